@@ -1,6 +1,8 @@
 package leader
 
 import (
+	"cmp"
+	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -82,4 +84,52 @@ func TestClientsWithManySessionsDoNotDelayRenewals(t *testing.T) {
 			}
 		}
 	})
+}
+
+// One client sends thousands of costly commands while the leader still expects them to be cheap, so
+// both entries in flight have far more than they can run. Whenever another client's release
+// arrives, it does not wait for all of these.
+func TestOverfullEntriesDoNotDelayOthers(t *testing.T) {
+	const sessions, copies, entriesMax = 300, 10_000, 4
+	for after := range fsm.Index(4) { // entries before the release is sent
+		synctest.Test(t, func(t *testing.T) {
+			r := newTestProposer(t, clustertest.Clock())
+			r.start()
+			busy := r.openFor("busy", sessions)
+			other := r.openFor("other", 1)
+			ask := func(id fsm.SessionID) *fsm.Command {
+				return &fsm.Command{
+					Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: 1, Mark: 1, Wait: fsm.Forever,
+					Identity: "busy", Wants: []fsm.Want{{Name: "n", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+				}
+			}
+			for i := range fsm.SessionID(sessions) {
+				r.Inbox.putCommand(ask(busy + i))
+			}
+			synctest.Wait()
+			blocked := make(chan struct{})
+			r.setGate(func() error { <-blocked; return nil })
+			var first, sent, answered fsm.Index
+			n := &clientNode{testProposer: r}
+			n.react = func(o *fsm.Outcome, at fsm.Index) {
+				first = cmp.Or(first, at)
+				if o.Key.Session == other {
+					answered = at
+				} else if sent == 0 && at >= first+after {
+					sent = at
+					n.send(&fsm.Command{
+						Op: fsm.OpRelease, Session: other, Incarnation: 1, Seq: 1, Grant: 1, Identity: "other",
+					})
+				}
+			}
+			flood := slices.Repeat([]fsm.Command{*ask(busy + sessions - 1)}, copies)
+			r.Inbox.PutAll(n, encoded(flood...))
+			close(blocked)
+			synctest.Wait()
+			r.end()
+			if answered == 0 || answered > sent+entriesMax {
+				t.Errorf("the release was sent after entry %d, and answered in entry %d", sent, answered)
+			}
+		})
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"container/heap"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm"
@@ -157,7 +158,9 @@ func (l *queues) fill(e *proposal) {
 	}
 	heap.Init(&next)
 	if len(next) > 0 {
-		l.begin = next[0].total()
+		// Commands in flight don't count: most of them might not run. A queue that began after their
+		// expected cost would wait until they all have.
+		l.begin = slices.MinFunc(next, func(a, b *queue) int { return a.cost - b.cost }).cost
 	}
 	for cost := 0; len(next) > 0 && cost < entrySteps && len(e.items) < fsm.CommandsMax; {
 		q := next[0]
