@@ -11,7 +11,7 @@ import (
 //
 // Until the first release, any change of an encoding, or of what the state machine makes of the same log, increases it,
 // and a build reads its own version only. It is encoded in one byte. Versions 1 to 5 were those of single formats.
-const FormatVersion = 10
+const FormatVersion = 11
 
 // ErrFormat is wrapped by the errors of all readers if data has another FormatVersion. It is not damaged: the build
 // that wrote it can read it.

@@ -104,11 +104,14 @@ const answersFree = 8
 
 func (w *window) charged() int { return max(0, w.size()-answersFree) }
 
-// keep stores an answer that is not settled, and charges the identity if that makes the ring larger.
+// keep stores an answer that is not settled. If that makes the ring larger, the identity is charged
+// for the new places, and each of them costs a step: one command can add a thousand.
 func (s *State) keep(ss *session, a answer) {
 	charged := ss.window.charged()
 	ss.window.put(a, ss.mark)
-	s.quotas.Add(ss.identity, quota.Answers, ss.window.charged()-charged)
+	added := ss.window.charged() - charged
+	s.quotas.Add(ss.identity, quota.Answers, added)
+	s.steps += added
 }
 
 // forget replaces the window by one for the answers that are still needed.

@@ -1,6 +1,10 @@
 package fsm
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/lockd-io/lockd/fsm/quota"
+)
 
 // TestSlotsAreUsedAgain: command 1 of a session gets no answer for a long time, and later ones do not wait for it.
 // A client uses a slot again when it needs nothing more of the command before. A late copy of that has no effect
@@ -71,5 +75,26 @@ func TestWaitsTakeTheirSlot(t *testing.T) {
 	}
 	if r := c.apply(later); r.Status != StatusQueued {
 		t.Errorf("the acquire that waits: %+v", r)
+	}
+}
+
+// Two commands whose seqs are half a window apart make a session's ring grow to its full size, and
+// a renewal shrinks it again. An entry runs only as many of them as it has time for.
+func TestGrowingWindowsCostSteps(t *testing.T) {
+	const sessions, placesMax = 2000, StepsMax
+	c := newCosts()
+	release := func(id SessionID, seq Seq) Command {
+		return Command{Op: OpRelease, Session: id, Incarnation: 1, Seq: seq, Mark: 1, Grant: 1}
+	}
+	var grow []Command
+	for i := range uint64(sessions) {
+		id := c.apply(Command{Op: OpOpen, Nonce: Nonce{Hi: i + 1}, TTL: Hour, Identity: "a"}).Session
+		c.apply(release(id, 1))
+		grow = append(grow, release(id, 1+WindowSize/2))
+	}
+	c.apply(grow...)
+	if places := c.s.quotas.Total(quota.Answers); places > placesMax {
+		t.Errorf("an entry of %d steps ran %d commands, which allocated %d places for answers",
+			c.s.Steps(), c.s.Ran(), places)
 	}
 }
