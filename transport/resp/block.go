@@ -20,7 +20,7 @@ func takeFirst(pop string) func(*call) ([]string, step) {
 		return x.patient(keys, func(a *attempt) (any, error) {
 			for _, key := range keys {
 				if item, err := a.run(pop, key); item != nil || err != nil {
-					if text, is := item.(string); is {
+					if text, is := item.(string); is && err == nil {
 						return []any{key, text}, nil
 					}
 					return item, err

@@ -89,6 +89,27 @@ func TestReplyTooLarge(t *testing.T) {
 	}
 }
 
+// Items that BLPOP takes count like any other reply.
+func TestItemsTooLarge(t *testing.T) {
+	standstill(t, Options{}, func(t *testing.T, connect func() *talker) {
+		const lists = 40
+		c := connect()
+		for i := range lists {
+			c.ask(fmt.Sprintf(`EVAL "redis.call('rpush', KEYS[1], string.rep('v', 32000))" 1 l%d`, i))
+		}
+		c.ask("MULTI")
+		for i := range lists {
+			c.ask(fmt.Sprintf("BLPOP l%d 0", i))
+		}
+		if got := c.ask("EXEC"); !strings.HasPrefix(got, "-LOCKD the reply would have more than") {
+			t.Errorf("a reply of %d bytes: %.50s", len(got), got)
+		}
+		if got := c.ask("LLEN l0"); got != ":1" {
+			t.Errorf("the transaction was committed: %s", got)
+		}
+	})
+}
+
 // TestNoRoomForALargeReply: if other clients of the identity do not read their replies, a command with a large one
 // fails. Small ones always have room.
 func TestNoRoomForALargeReply(t *testing.T) {
