@@ -77,6 +77,7 @@ func (x *call) resume() bool {
 		return false
 	case late && !x.waits: // a command that waits takes nothing for a client that has disconnected
 		x.expires = tooLate
+	case x.expires == tooLate: // the node has read it after a pause, so it can be of any age
 	case x.expires != 0 && !c.isBroken() && !c.finished && !c.isFull() && c.attention.has(time.Now()):
 		x.expires = max(x.expires, c.server.service.Expiry(c.ctx))
 	}

@@ -5,10 +5,12 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
@@ -90,6 +92,45 @@ func TestBehindSlowCommand(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A paused backend is that of a node that was stopped: the age of what it reads is not known.
+type paused struct {
+	*withholding
+	stopped atomic.Bool
+}
+
+func (b *paused) Expiry() fsm.Instant {
+	if b.stopped.Load() {
+		return tooLate
+	}
+	return b.withholding.Expiry()
+}
+
+// A release that a node finds in its socket after a pause can be of any age. It has no effect, even
+// if it waits for an earlier command until the node has recovered.
+func TestBehindSlowCommandAfterPause(t *testing.T) {
+	var b *paused
+	open := func() lockapi.Backend { b = &paused{withholding: newWithholding()}; return b }
+	standstillOver(t, open, Options{}, func(t *testing.T, connect func() *talker) {
+		c, other := connect(), connect()
+		other.ask("SET lock me") // again, after the client has given up on the release
+		b.stopped.Store(true)
+		b.read.Store(true)
+		if _, err := c.Write([]byte("GET lock\r\nDELIFEQ lock me\r\n")); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * time.Second)
+		b.stopped.Store(false)
+		close(b.gate)
+		c.answer()
+		if got := c.answer(); !strings.HasPrefix(got, "-TRYAGAIN") {
+			t.Errorf("the release: %s", got)
+		}
+		if got := other.ask("EXISTS lock"); got != ":1" {
+			t.Errorf("a late copy has released the lock: %s", got)
+		}
+	})
 }
 
 // What a client sends after a command that waits is executed after that, as in Redis, unless it writes and is too old by
