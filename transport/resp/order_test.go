@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"slices"
@@ -129,6 +130,39 @@ func TestBehindSlowCommandAfterPause(t *testing.T) {
 		}
 		if got := other.ask("EXISTS lock"); got != ":1" {
 			t.Errorf("a late copy has released the lock: %s", got)
+		}
+	})
+}
+
+// A localReads backend serves stale reads even if the context has ended, as a cluster does.
+type localReads struct{ *withholding }
+
+func (b localReads) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+	if q.Stale {
+		ctx = context.WithoutCancel(ctx)
+	}
+	return b.withholding.Inspect(ctx, q)
+}
+
+// A write that has waited too long for an earlier command gets an error, and the connection stays.
+func TestTooLongBehindSlowCommand(t *testing.T) {
+	var b localReads
+	open := func() lockapi.Backend { b = localReads{newWithholding()}; return b }
+	standstillOver(t, open, Options{}, func(t *testing.T, connect func() *talker) {
+		c := connect()
+		c.ask("SET lock me")
+		b.write.Store(true)
+		if _, err := c.Write([]byte("PUBLISH slow x\r\nDEL lock\r\n")); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(commandMax + time.Second)
+		close(b.gate)
+		c.answer()
+		if got := c.answer(); !strings.HasPrefix(got, "-TRYAGAIN") {
+			t.Errorf("the release: %s", got)
+		}
+		if got := c.ask("EXISTS lock"); got != ":1" {
+			t.Errorf("the next command: %s", got)
 		}
 	})
 }

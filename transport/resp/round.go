@@ -301,7 +301,7 @@ func (e *entry) unwritten(err error) (over bool) {
 	case errors.Is(err, lockapi.ErrUnknown), errors.Is(err, lockapi.ErrClosed):
 	case e.ctx.Err() == nil:
 		return false
-	case errors.Is(err, lockapi.ErrOverloaded):
+	case errors.Is(err, lockapi.ErrOverloaded), e.expires == tooLate:
 		e.void()
 		e.fail("TRYAGAIN " + err.Error())
 		return true
