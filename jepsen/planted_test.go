@@ -4,6 +4,7 @@ package jepsen_test
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -79,9 +80,40 @@ func TestPlanted(t *testing.T) {
 			t.Run("nothing/"+what, func(t *testing.T) { checkBaseline(t, p, unchanged) })
 		}
 	}
+	build := planter(t, all)
 	fmt.Println("| broken | in | command | caught after | how it shows |\n|---|---|---|---|---|")
-	for _, p := range all {
-		t.Run(p.name, func(t *testing.T) { checkCaught(t, p, unchanged, filepath.Join(scratch, "planted")) })
+	for i, p := range all {
+		t.Run(p.name, func(t *testing.T) { checkCaught(t, p, unchanged, build(t, i)) })
+	}
+}
+
+// planter builds lockd once with all these faults (see overlay.Schemata). It returns a function
+// that writes the program with one of them, and returns its path.
+func planter(t *testing.T, all []plantedFault) func(t *testing.T, fault int) string {
+	t.Helper()
+	changes := make([]overlay.Change, len(all))
+	for i, p := range all {
+		changes[i] = p.Change
+	}
+	schemata, err := overlay.NewSchemata("..", changes)
+	must(t, err)
+	must(t, errors.Join(schemata.Errors...))
+	description, err := schemata.Write(t.TempDir())
+	must(t, err)
+	combined := filepath.Join(t.TempDir(), "combined")
+	buildLockd(t, combined, description)
+	program, err := os.ReadFile(combined)
+	must(t, err)
+	return func(t *testing.T, fault int) string {
+		binary := filepath.Join(t.TempDir(), "planted")
+		if !schemata.Alone(fault) {
+			must(t, os.WriteFile(binary, overlay.Select(program, fault), 0o700))
+			return binary
+		}
+		description, err := overlay.Write("..", t.TempDir(), changes[fault])
+		must(t, err)
+		buildLockd(t, binary, description)
+		return binary
 	}
 }
 
@@ -117,13 +149,8 @@ func checkBaseline(t *testing.T, p plantedFault, unchanged string) {
 	}
 }
 
-// checkCaught plants the fault and runs clients until they detect it, several times.
+// checkCaught runs clients until they detect the fault that is in binary, several times.
 func checkCaught(t *testing.T, p plantedFault, unchanged, binary string) {
-	description, err := overlay.Write("..", t.TempDir(), p.Change)
-	if err != nil {
-		t.Fatal(err)
-	}
-	buildLockd(t, binary, description)
 	nodes, clients := binary, unchanged
 	if p.clients {
 		nodes, clients = unchanged, binary
@@ -243,4 +270,11 @@ func (e *experiment) logTails(t *testing.T) (text string) {
 		text += strings.Join(lines[max(0, len(lines)-10):], "\n") + "\n\n"
 	}
 	return text
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }
