@@ -12,9 +12,17 @@ func ValidName(name string) bool {
 	return name != "" && ValidText(name, NameSizeMax)
 }
 
-// ValidText tells whether text has at most sizeMax bytes of UTF-8 without NUL.
+// ValidText reports whether text has at most sizeMax bytes of UTF-8 without NUL.
 func ValidText(text string, sizeMax int) bool {
-	return len(text) <= sizeMax && utf8.ValidString(text) && strings.IndexByte(text, 0) < 0
+	if len(text) > sizeMax {
+		return false
+	}
+	for i := range len(text) { // most are short and ASCII, for which one pass is enough
+		if text[i] == 0 || text[i] >= utf8.RuneSelf {
+			return utf8.ValidString(text[i:]) && strings.IndexByte(text[i:], 0) < 0
+		}
+	}
+	return true
 }
 
 // Validate checks a command without the state, but for its feature level. The Result is zero if the

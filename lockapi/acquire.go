@@ -133,12 +133,12 @@ func (s *session) ask(ctx context.Context, a *acquiring) (*Grant, error) {
 // generatedOwner is unique among the acquires for the session: also among those of other
 // incarnations, and of Agents.
 func (s *session) generatedOwner(c *fsm.Command) string {
-	by := uint64(c.Incarnation)
-	kind := ownerPrefix
+	owner, by := append(make([]byte, 0, 48), ownerPrefix...), uint64(c.Incarnation)
 	if c.Behalf != fsm.BehalfSelf {
-		kind, by = ownerPrefix+"a", uint64(c.Session)
+		owner, by = append(owner, 'a'), uint64(c.Session)
 	}
-	return kind + strconv.FormatUint(by, 10) + "." + strconv.FormatUint(uint64(c.Seq), 10)
+	owner = append(strconv.AppendUint(owner, by, 10), '.')
+	return string(strconv.AppendUint(owner, uint64(c.Seq), 10))
 }
 
 // answered handles the answer to an acquire. It returns the grant if that is valid now.

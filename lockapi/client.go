@@ -142,6 +142,11 @@ func (c *Client) session(ctx context.Context) (*session, error) {
 		return nil, err
 	}
 	select {
+	case <-s.opened: // nearly always, and this takes no lock of the other channels
+		return s, nil
+	default:
+	}
+	select {
 	case <-s.opened:
 		return s, nil
 	case <-s.ctx.Done():

@@ -158,6 +158,9 @@ func (s *session) take(r rank, identity string) fsm.Seq {
 
 // issueWaiting gives numbers to waiting commands, as far as there are any.
 func (s *session) issueWaiting() {
+	if s.ordinary.IsEmpty() && s.urgent.IsEmpty() {
+		return
+	}
 	for _, r := range [...]rank{ordinary, urgent} {
 		for s.canIssue(r) {
 			t := s.queueOf(r).Next(s.allowed(r))

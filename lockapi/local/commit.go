@@ -73,6 +73,9 @@ func (b *Backend) deadUsers(batch []*call) []*call {
 			}
 		}
 	}
+	if len(names) == 0 {
+		return nil
+	}
 	slices.Sort(names)
 	var users []fsm.SessionID
 	for _, name := range slices.Compact(names) {

@@ -92,6 +92,10 @@ func (q *queue) take() []*call {
 		size += len(q.calls[n].body)
 		n++
 	}
+	if n == len(q.calls) {
+		q.batch, q.calls = q.calls, q.batch[:0]
+		return q.batch
+	}
 	q.batch = append(q.batch[:0], q.calls[:n]...)
 	q.calls = slices.Delete(q.calls, 0, n)
 	return q.batch

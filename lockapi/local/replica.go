@@ -49,7 +49,14 @@ func (r *replica) advance() error {
 }
 
 // catchUp applies the records that are in logs. They never change, so that it needs no lock.
-func (r *replica) catchUp() (err error) {
+func (r *replica) catchUp() error {
+	if r.log != nil && r.at >= r.control.flushed.Load() && r.control.current.Load() == r.log.start {
+		return nil
+	}
+	return r.applyLogs()
+}
+
+func (r *replica) applyLogs() (err error) {
 	defer readFault(debug.SetPanicOnFault(true), &err)
 	if r.log == nil {
 		if err := r.open(r.control.current.Load()); err != nil {

@@ -41,6 +41,9 @@ func (q *Turns[T]) Add(identity string, value T) *Turn[T] {
 	return t
 }
 
+// IsEmpty reports whether no value waits.
+func (q *Turns[T]) IsEmpty() bool { return q.order.Len() == 0 }
+
 // Has reports whether a value of an identity waits.
 func (q *Turns[T]) Has(identity string) bool { return q.lines[identity] != nil }
 
