@@ -29,12 +29,12 @@ type hub struct {
 	follow func() (Changes, error)
 	panics *contain.Panics // the changes are those of all clients
 
-	mu            sync.Mutex                    // guards the fields below; a connection's mutex is taken after it
-	channels      map[string]map[*conn]struct{} // subscribers
-	patterns      topics                        // of other channels than those of keyspace events
-	keyspace      topics                        // of keyspace events
-	eventChannels int                           // how many of channels are those of keyspace events
-	tracked       map[string]map[*conn]*track   // by the name of a lock
+	mu            sync.Mutex                  // guards the fields below; a connection's mutex is taken after it
+	channels      map[string]*audience        // by name
+	patterns      topics                      // of other channels than those of keyspace events
+	keyspace      topics                      // of keyspace events
+	eventChannels int                         // how many of channels are those of keyspace events
+	tracked       map[string]map[*conn]*track // by the name of a lock
 	trackers      map[*conn]*tracker
 	steps         int                             // see pause
 	awaited       map[string]map[*waiter]struct{} // by the name of a key
@@ -45,7 +45,8 @@ type hub struct {
 
 func newHub(follow func() (Changes, error), panics *contain.Panics) *hub {
 	return &hub{
-		follow: follow, panics: panics, channels: make(map[string]map[*conn]struct{}), patterns: newTopics(), keyspace: newTopics(),
+		follow: follow, panics: panics, channels: make(map[string]*audience),
+		patterns: newTopics(), keyspace: newTopics(),
 		tracked: make(map[string]map[*conn]*track), trackers: make(map[*conn]*tracker),
 		awaited: make(map[string]map[*waiter]struct{}),
 	}
@@ -59,24 +60,38 @@ func (h *hub) topicsOf(pattern string) *topics {
 	return &h.patterns
 }
 
-// subscribe returns once no later release is missed; or false if the identity has too many patterns.
-func (h *hub) subscribe(c *conn, identity, name string, pattern bool) bool {
+// subscribe returns once no later release is missed. On an error, which says what quota the
+// identity has used up, nothing has changed.
+func (h *hub) subscribe(c *conn, identity, name string, pattern bool) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	defer h.update()
+	if pattern {
+		return h.topicsOf(name).add(c, identity, name)
+	}
+	return h.addToChannel(c, identity, name)
+}
+
+func (h *hub) addToChannel(c *conn, identity, name string) error {
+	a, events := h.channels[name], strings.HasPrefix(name, keyChannels)
+	limit := channelSubscriptionsMax
+	if events {
+		limit = similarSubscriptionsMax
+	}
 	switch {
-	case pattern && !h.topicsOf(name).add(c, identity, name):
-		return false
-	case !pattern && h.channels[name] == nil:
-		h.channels[name] = make(map[*conn]struct{})
-		if strings.HasPrefix(name, keyChannels) {
+	case a == nil:
+		a = newAudience()
+		h.channels[name] = a
+		if events {
 			h.eventChannels++
 		}
+	case a.has(c):
+		return nil
+	case a.identities[identity] >= limit:
+		return tooManySubscriptions("one channel", identity, limit, shareSubscription)
 	}
-	if !pattern {
-		h.channels[name][c] = struct{}{}
-	}
-	h.update()
-	return true
+	a.join(c, identity)
+	return nil
 }
 
 func (h *hub) unsubscribe(c *conn, name string, pattern bool) {
@@ -84,8 +99,8 @@ func (h *hub) unsubscribe(c *conn, name string, pattern bool) {
 	defer h.mu.Unlock()
 	if pattern {
 		h.topicsOf(name).remove(c, name)
-	} else if by := h.channels[name]; by != nil {
-		if delete(by, c); len(by) == 0 {
+	} else if a := h.channels[name]; a.has(c) {
+		if a.leave(c); len(a.subscribers) == 0 {
 			delete(h.channels, name)
 			if strings.HasPrefix(name, keyChannels) {
 				h.eventChannels--
@@ -197,9 +212,11 @@ func (h *hub) publish(channel, text, name string) {
 
 // publishTo is publish to the subscribers of the channel itself, and to those of the given patterns.
 func (h *hub) publishTo(topics []*topic, channel, text, name string) {
-	for c := range h.channels[channel] {
-		c.pushAbout(name, "message", channel, text)
-		h.pause()
+	if a := h.channels[channel]; a != nil {
+		for c := range a.subscribers {
+			c.pushAbout(name, "message", channel, text)
+			h.pause()
+		}
 	}
 	for _, t := range topics {
 		for c := range t.subscribers {

@@ -107,7 +107,8 @@ func TestGreedyPatterns(t *testing.T) {
 		for client := range similarPatternsMax {
 			got := 0
 			for i := range 2 * similarPatternsMax {
-				if k.add(nil, fmt.Sprint("client ", client), fmt.Sprint("__key", client, "/", i, end)) {
+				text := fmt.Sprint("__key", client, "/", i, end)
+				if k.add(nil, fmt.Sprint("client ", client), text) == nil {
 					got++
 				}
 			}

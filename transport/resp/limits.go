@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/transport/usage"
 )
 
 const (
@@ -71,8 +72,22 @@ const (
 	// similarPatternsMax is how many places there are for different patterns with the same end, or none: all of them
 	// are compared with the same messages. Identities share them as they share a resource of package usage.
 	similarPatternsMax = 64
-	// endColonsMax is how many colons such an end has at most, so that a message is compared with the
-	// patterns of few ends.
+	// The next three limit one identity's subscriptions that a message visits. The hub takes a step
+	// for each, even if the subscriber has no right to read the key, and all other clients' messages
+	// wait meanwhile. Tracked keys and blocking commands need no such limit: a connection has at
+	// most one of each for a key.
+	//
+	// broadSubscriptionsMax is for patterns without an end, which can match every message: enough
+	// for one in each process of a large application.
+	broadSubscriptionsMax = 1 << 8
+	// similarSubscriptionsMax is for patterns with the same end, and for one channel of keyspace
+	// events. Each valkeyrie client that waits for a lock has one.
+	similarSubscriptionsMax = 1 << 10
+	// channelSubscriptionsMax is for any other channel. All of an identity's connections can wait
+	// for the same lock, as Redisson's do.
+	channelSubscriptionsMax = usage.ConnectionsMax / 2
+	// endColonsMax is how many colons a pattern's end has at most, so that a message is compared
+	// with the patterns of few ends.
 	endColonsMax = 4
 	// stepsMax is how many steps the hub takes before it lets others have its mutex: see hub.pause.
 	stepsMax = 64

@@ -40,10 +40,9 @@ func (x *call) subscribe(command string, own *map[string]bool, patterns bool) {
 		if !(*own)[name] && !x.keeps(&c.subscribed, keyOverhead+len(name)) {
 			return
 		}
-		if !c.server.hub.subscribe(c, x.identity(), name, patterns) { // a new one
+		if err := c.server.hub.subscribe(c, x.identity(), name, patterns); err != nil { // a new one
 			c.forget(&c.subscribed, keyOverhead+len(name))
-			x.fail("LOCKD " + x.identity() + " has its whole quota of patterns with the same end at this node: " +
-				"end this one with :KEY, have no special signs between two *, or subscribe to a channel")
+			x.fail("LOCKD " + err.Error())
 			return
 		}
 		if patternOf(name).matches(switchMaster) {

@@ -19,7 +19,7 @@ func TestExpensivePatterns(t *testing.T) {
 	added := func(format string) (n int) {
 		s := newTopics()
 		for i := range similarPatternsMax {
-			if s.add(nil, "client", fmt.Sprintf(format, i)) {
+			if s.add(nil, "client", fmt.Sprintf(format, i)) == nil {
 				n++
 			}
 		}
@@ -42,10 +42,10 @@ func TestExpensivePatterns(t *testing.T) {
 // A pattern counts for the identities that subscribe to it, and no longer for one that has left.
 func TestSharedPatterns(t *testing.T) {
 	s, first, second := newTopics(), new(conn), new(conn)
-	add := func(n int) bool { return s.add(first, "first", fmt.Sprint(n, "*")) }
+	add := func(n int) bool { return s.add(first, "first", fmt.Sprint(n, "*")) == nil }
 	n := 0
 	for add(n) {
-		if !s.add(second, "second", fmt.Sprint(n, "*")) {
+		if s.add(second, "second", fmt.Sprint(n, "*")) != nil {
 			t.Fatal("a client cannot subscribe to a pattern that is there already")
 		}
 		n++
@@ -56,7 +56,7 @@ func TestSharedPatterns(t *testing.T) {
 	if !add(n) {
 		t.Error("patterns count for a client that has left them")
 	}
-	if s.add(second, "second", "another*") {
+	if s.add(second, "second", "another*") == nil {
 		t.Error("patterns do not count for a client that has joined them")
 	}
 }

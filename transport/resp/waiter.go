@@ -7,7 +7,6 @@ const blindWait = 100 * time.Millisecond
 
 // A waiter waits until one of its keys has changed. Then the channel is closed.
 type waiter struct {
-	names   []string
 	changed chan struct{}
 	over    bool
 }
@@ -16,7 +15,7 @@ type waiter struct {
 func (h *hub) wait(names []string) (changed <-chan struct{}, forget func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	w := &waiter{names: names, changed: make(chan struct{})}
+	w := &waiter{changed: make(chan struct{})}
 	for _, name := range names {
 		if h.awaited[name] == nil {
 			h.awaited[name] = make(map[*waiter]struct{})
@@ -35,20 +34,22 @@ func (h *hub) wait(names []string) (changed <-chan struct{}, forget func()) {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		h.wake(w)
+		for _, name := range names {
+			if delete(h.awaited[name], w); len(h.awaited[name]) == 0 {
+				delete(h.awaited, name)
+			}
+			h.pause()
+		}
 		h.update()
 	}
 }
 
-// wake ends a wait.
+// wake ends a wait in one step. The waiter stays in awaited until its own goroutine calls forget:
+// it can have a thousand keys, and other clients' messages would wait for their removal.
 func (h *hub) wake(w *waiter) {
 	if w.over {
 		return
 	}
 	w.over = true
 	close(w.changed)
-	for _, name := range w.names {
-		if delete(h.awaited[name], w); len(h.awaited[name]) == 0 {
-			delete(h.awaited, name)
-		}
-	}
 }
