@@ -100,6 +100,9 @@ const (
 	// handle a late answer better than an error. Clients are told to wait at least as long: nobody
 	// waits for the answer of a later one, and it may have been sent again.
 	commandMax = 10 * time.Second
+	// postponeMax is how much later a command can expire because it has waited for earlier ones of
+	// its connection. With the 2.5 s that a cluster gives each command, that is commandMax (S28).
+	postponeMax = fsm.Duration(commandMax - 2500*time.Millisecond)
 	// patienceShared: commands that arrive within this time are given up together.
 	patienceShared = 100 * time.Millisecond
 	// idleMax is how many goroutines wait for the next command.

@@ -79,7 +79,11 @@ func (x *call) resume() bool {
 		x.expires = tooLate
 	case x.expires == tooLate: // the node has read it after a pause, so it can be of any age
 	case x.expires != 0 && !c.isBroken() && !c.finished && !c.isFull() && c.attention.has(time.Now()):
-		x.expires = max(x.expires, c.server.service.Expiry(c.ctx))
+		renewed := c.server.service.Expiry(c.ctx)
+		if !x.waits {
+			renewed = min(renewed, x.expires.Add(postponeMax))
+		}
+		x.expires = max(x.expires, renewed)
 	}
 	if c.resumed != nil && (late || x.looks || x.waits) {
 		until, _ := x.ctx.Deadline()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -235,5 +236,20 @@ func TestAttention(t *testing.T) {
 	a.until.Store(math.MaxInt64)
 	if a.has(start) || !a.has(start.Add(backlogTime)) {
 		t.Error("while it reads what came before")
+	}
+}
+
+// A command that has waited for an earlier one expires 10 s after its arrival at the latest (S28).
+func TestResumedCommandExpires(t *testing.T) {
+	at := func(ms fsm.Duration) fsm.Instant { return fsm.Instant(1).Add(ms * fsm.Millisecond) }
+	for resumed, want := range map[fsm.Duration]fsm.Duration{5000: 7500, 9900: 10000} {
+		s, _ := serveBackend(t, &clockBackend{mem.New(), at(resumed + 2500)}, Options{})
+		here, _ := net.Pipe()
+		c := newConn(s, here, 1)
+		c.attention.until.Store(math.MaxInt64)
+		x := &call{conn: c, ctx: t.Context(), expires: at(2500)}
+		if x.resume(); x.expires != at(want) {
+			t.Errorf("resumed after %d ms: expires at %d, not %d", resumed, x.expires, at(want))
+		}
 	}
 }
