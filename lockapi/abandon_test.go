@@ -3,6 +3,7 @@ package lockapi_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -330,6 +331,51 @@ func TestReleaseWhenNobodyAnswers(t *testing.T) {
 			t.Errorf("%d releases", n)
 		}
 		w.release(g)
+	})
+}
+
+// holdMany acquires many locks, and returns a function that releases them. If acquires wait for a
+// sequence number meanwhile, no further release or withdrawal gets a number before one of them.
+func (w *world) holdMany(c *lockapi.Client) (releaseAll func()) {
+	grants := make([]*lockapi.Grant, fsm.WindowSize/8)
+	for i := range grants {
+		grants[i] = w.acquire(c.Mutex(fmt.Sprint("many/", i)))
+	}
+	return func() {
+		for _, g := range grants {
+			w.release(g)
+		}
+	}
+}
+
+// Unanswered acquires fill the window and are canceled, while another acquire waits for a number
+// and is next. If the withdrawals waited behind it, no slot would ever become free.
+func TestAbandonBehindAWaitingAcquire(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, l := w.client(lockapi.Options{})
+		releaseAll := w.holdMany(c)
+		l.loseAcquireResponses()
+		ctx, cancel := context.WithCancel(w.ctx)
+		var canceled, patient sync.WaitGroup
+		for range fsm.WindowSize {
+			canceled.Go(func() { _, _ = c.Mutex("x").Acquire(ctx) })
+		}
+		synctest.Wait()
+		patient.Go(func() {
+			ctx, cancel := context.WithTimeout(w.ctx, time.Minute)
+			defer cancel()
+			if _, err := c.Mutex("y").Acquire(ctx); err != nil {
+				t.Error(err)
+			}
+		})
+		synctest.Wait()
+		releaseAll()
+		cancel()
+		canceled.Wait()
+		l.heal()
+		patient.Wait()
+		time.Sleep(2 * time.Second)
+		w.wantIdle("x")
 	})
 }
 

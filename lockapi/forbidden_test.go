@@ -134,14 +134,8 @@ func TestForbiddenAfterItWasSent(t *testing.T) {
 func TestManyForbiddenAfterTheyWereSent(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.client(lockapi.Options{})
-		held := w.acquire(c.Mutex("held"))
-		l.behave(func(_ context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
-			r, err := pass()
-			if c.Op == fsm.OpAcquire {
-				return fsm.Result{}, errLine
-			}
-			return r, err
-		}, nil)
+		held, releaseAll := w.acquire(c.Mutex("held")), w.holdMany(c)
+		l.loseAcquireResponses()
 		ctx, cancel := context.WithTimeout(w.ctx, time.Minute)
 		defer cancel()
 		var asked sync.WaitGroup
@@ -153,6 +147,7 @@ func TestManyForbiddenAfterTheyWereSent(t *testing.T) {
 			})
 		}
 		synctest.Wait()
+		releaseAll()
 		l.forbid(fsm.OpAcquire)
 		asked.Wait()
 		if err := held.Release(ctx); err != nil {

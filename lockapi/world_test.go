@@ -274,6 +274,17 @@ func (l *line) cut() {
 	}, func(fsm.Outcome) bool { return false })
 }
 
+// loseAcquireResponses has every command executed, but no acquire gets its response.
+func (l *line) loseAcquireResponses() {
+	l.behave(func(_ context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
+		r, err := pass()
+		if c.Op == fsm.OpAcquire {
+			return fsm.Result{}, errLine
+		}
+		return r, err
+	}, nil)
+}
+
 func (l *line) heal() { l.behave(nil, nil) }
 
 // inject puts an event into what the client hears.

@@ -93,7 +93,7 @@ func abandonFaults() []fault {
 		{
 			name: "client: withdrawals wait for each other when the window is full", property: "S10: a cancelled acquire leaves no hold and no place in the queue",
 			file: "lockapi/abandon.go", old: "if !ok && !a.resumed {",
-			new: "if !ok && false {", pkg: client, test: "TestAbandonWithAFullWindow",
+			new: "if !ok && false {", pkg: client, test: "TestAbandonBehindAWaitingAcquire",
 		},
 		{
 			name: "client: an ended context is reported as a lock held by another", property: "S20: only the machine says that another client holds a lock",
