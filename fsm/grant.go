@@ -43,8 +43,11 @@ var noTerms = &terms{}
 
 // keep returns the terms for a grant.
 func (t terms) keep() *terms {
-	if t == (terms{identity: t.identity}) {
-		return plainTerms(t.identity)
+	switch {
+	case t == terms{}:
+		return noTerms
+	case t.identity != nil && t == terms{span: t.span, identity: t.identity}:
+		return t.identity.Shared.(*sharedTerms).withSpan(t.span)
 	}
 	kept := t // only this is allocated
 	return &kept

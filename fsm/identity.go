@@ -10,17 +10,37 @@ import "github.com/lockd-io/lockd/fsm/quota"
 // session, a grant belongs to the identity that acquired it.
 type identity = quota.Identity
 
+// sharedSpansMax is for how many TTLs an identity's grants share their terms. Each new grant
+// searches them all.
+const sharedSpansMax = 4
+
 // newQuotas returns an empty table of what identities have. The plain grants of an identity share their terms.
 func newQuotas() *quota.Table {
-	return quota.New(func(i *identity) any { return &terms{identity: i} })
+	return quota.New(func(i *identity) any { return &sharedTerms{untimed: terms{identity: i}} })
 }
 
-// plainTerms are the terms of a grant that belongs to an identity, and has nothing else that few have.
-func plainTerms(i *identity) *terms {
-	if i == nil {
-		return noTerms
+// sharedTerms are the terms of an identity's plain grants: those that have at most a deadline.
+// A program uses few different TTLs, so its grants can share the terms of the latest ones.
+// They are derived state: no View reads them.
+type sharedTerms struct {
+	untimed terms
+	timed   [sharedSpansMax]*terms
+	oldest  int // in timed
+}
+
+// withSpan returns the terms of a plain grant. A span of 0 is for one without a deadline.
+func (p *sharedTerms) withSpan(span Duration) *terms {
+	if span == 0 {
+		return &p.untimed
 	}
-	return i.Shared.(*terms)
+	for _, t := range &p.timed {
+		if t != nil && t.span == span {
+			return t
+		}
+	}
+	t := &terms{span: span, identity: p.untimed.identity}
+	p.timed[p.oldest], p.oldest = t, (p.oldest+1)%sharedSpansMax
+	return t
 }
 
 // requester is the identity that a command on behalf of a session counts for, or of nobody's.
