@@ -92,7 +92,8 @@ func (c *checker) lock(l *lock) bool {
 	if !ok || last != nil && !c.depth(last, depth) {
 		return false
 	}
-	if counted.tally != l.tally || counted.limit != l.limit || !slices.Equal(counted.limits, l.limits) {
+	if counted.tally != l.tally || counted.limit != l.limit ||
+		!slices.Equal(counted.limitUses(), l.limitUses()) {
 		return c.broken("I1: %q counts %+v of %d, and has %+v of %d", l.name, l.tally, l.limit, counted.tally, counted.limit)
 	}
 	c.waiting += int(l.waiting)

@@ -19,7 +19,9 @@ type lock struct {
 	// Derived.
 	tally
 	holders holders
-	limits  []limitUse // nil if all holds have the same limit; replaced, never changed
+	// limits is nil if all holds have the same limit; replaced, never changed. Few locks have
+	// any, and a pointer keeps all locks in a smaller size class than a slice would.
+	limits *[]limitUse
 }
 
 // A tally counts what a lock has.
@@ -37,6 +39,14 @@ type limitUse struct {
 	holds uint32
 }
 
+// limitUses returns the limits of the holds, the smallest first; nil if they are all the same.
+func (l *lock) limitUses() []limitUse {
+	if l.limits == nil {
+		return nil
+	}
+	return *l.limits
+}
+
 // fits tells whether another hold is compatible with the existing ones (I1).
 //
 // Whoever takes permits says how many there are. Not all say the same while a new version of a program takes the place of an old one, or after an operator has
@@ -46,7 +56,9 @@ func (l *lock) fits(mode Mode, permits, limit Permits) bool {
 	case l.kind == KindSemaphore && l.holds == 0:
 		return permits <= limit
 	case l.kind == KindSemaphore:
-		if len(l.limits) == LimitsMax && !slices.ContainsFunc(l.limits, func(u limitUse) bool { return u.limit == limit }) {
+		uses := l.limitUses()
+		same := func(u limitUse) bool { return u.limit == limit }
+		if len(uses) == LimitsMax && !slices.ContainsFunc(uses, same) {
 			return false
 		}
 		limit = min(limit, l.limit)
@@ -84,7 +96,7 @@ func (l *lock) leave(permits, limit Permits) {
 
 // countLimit notes that so many more holds have a limit.
 func (l *lock) countLimit(limit Permits, more int) {
-	uses := slices.Clone(l.limits) // the old ones may be in a View
+	uses := slices.Clone(l.limitUses()) // the old ones may be in a View
 	if uses == nil {
 		uses = []limitUse{{l.limit, l.holds}}
 	}
@@ -95,7 +107,7 @@ func (l *lock) countLimit(limit Permits, more int) {
 	if uses[at].holds += uint32(more); uses[at].holds == 0 {
 		uses = slices.Delete(uses, at, at+1)
 	}
-	if l.limit, l.limits = uses[0].limit, uses; len(uses) == 1 {
+	if l.limit, l.limits = uses[0].limit, &uses; len(uses) == 1 {
 		l.limits = nil
 	}
 }
