@@ -20,13 +20,6 @@ type Feed struct {
 	closed  bool
 }
 
-// A chunk is a part of a feed. It is reused.
-type chunk struct {
-	changes [chunkSize]fsm.Change
-	size    int
-	text    int
-}
-
 // Add keeps the changes of an entry. Each entry must be added, also one without changes.
 func (f *Feed) Add(at fsm.Index, changes []fsm.Change) {
 	f.mu.Lock()
@@ -37,11 +30,11 @@ func (f *Feed) Add(at fsm.Index, changes []fsm.Change) {
 	}
 	for len(changes) > 0 {
 		c := f.room()
-		n, text := copy(c.changes[c.size:], changes), 0
+		n, text := min(chunkSize-c.size, len(changes)), 0
 		for i := range changes[:n] {
+			c.add(&changes[i])
 			text += len(changes[i].Name) + len(changes[i].Owner) + len(changes[i].Label)
 		}
-		c.size += n
 		c.text += text
 		f.text += text
 		changes = changes[n:]
@@ -83,14 +76,22 @@ func (f *Feed) next() uint64 {
 }
 
 // change returns one that is kept.
-func (f *Feed) change(number uint64) *fsm.Change {
+func (f *Feed) change(number uint64) fsm.Change {
 	at := number - f.first
-	return &f.chunks[at/chunkSize].changes[at%chunkSize]
+	return f.chunks[at/chunkSize].change(at % chunkSize)
+}
+
+// entry returns the index of the entry that made a kept change.
+func (f *Feed) entry(number uint64) fsm.Index {
+	at := number - f.first
+	return f.chunks[at/chunkSize].records[at%chunkSize].index
 }
 
 // since is the number of the first change after an entry.
 func (f *Feed) since(after fsm.Index) uint64 {
-	n := sort.Search(int(f.next()-f.first), func(i int) bool { return f.change(f.first+uint64(i)).Index > after })
+	n := sort.Search(int(f.next()-f.first), func(i int) bool {
+		return f.entry(f.first+uint64(i)) > after
+	})
 	return f.first + uint64(n)
 }
 
@@ -104,13 +105,13 @@ func (f *Feed) room() *chunk {
 		c = f.chunks[0]
 		f.chunks = slices.Delete(f.chunks, 0, 1)
 		f.first += chunkSize
-		f.after = c.changes[chunkSize-1].Index
+		f.after = c.records[chunkSize-1].index
 		f.text -= c.text
 	}
 	if c == nil {
 		c = new(chunk)
 	} else {
-		*c = chunk{}
+		c.reset()
 	}
 	f.chunks = append(f.chunks, c)
 	return c

@@ -56,7 +56,8 @@ func (r *Follower) read(dst []fsm.Change) ([]fsm.Change, <-chan struct{}, error)
 		return dst, nil, lockapi.ErrTooLate
 	}
 	end := f.next()
-	for r.at < end && f.change(r.at).Index <= r.after { // the reader comes from a node that was ahead of this one
+	// The reader may come from a node that was ahead of this one.
+	for r.at < end && f.entry(r.at) <= r.after {
 		r.at++
 	}
 	switch {
@@ -70,15 +71,15 @@ func (r *Follower) read(dst []fsm.Change) ([]fsm.Change, <-chan struct{}, error)
 		return dst, f.changed, nil
 	}
 	for first := true; r.at < end; first = false {
-		index, next := f.change(r.at).Index, r.at+1
-		for next < end && f.change(next).Index == index {
+		index, next := f.entry(r.at), r.at+1
+		for next < end && f.entry(next) == index {
 			next++
 		}
 		if !first && next-r.at > uint64(cap(dst)-len(dst)) {
 			break
 		}
 		for ; r.at < next; r.at++ {
-			dst = append(dst, *f.change(r.at))
+			dst = append(dst, f.change(r.at))
 		}
 		r.after = index
 	}

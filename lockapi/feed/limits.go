@@ -4,7 +4,8 @@ import "time"
 
 const (
 	// Size is how many changes are kept, unless their texts are too long: the last seconds of a
-	// busy cluster, or days of a quiet one. They take 10 MB without their texts.
+	// busy cluster, or days of a quiet one. Without their strings they take 10 MB, or 5.6 MB
+	// if they are all about keys of Redis clients.
 	Size = 1 << 16
 	// textMax is for their names, owners and labels, so that messages of Redis clients, of up to 32
 	// KiB, do not fill the memory: with more, the oldest go earlier. 65,536 changes with usual

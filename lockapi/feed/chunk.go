@@ -1,0 +1,76 @@
+package feed
+
+import "github.com/lockd-io/lockd/fsm"
+
+// A chunk is a part of a feed. It is reused.
+type chunk struct {
+	records [chunkSize]record
+	details *[chunkSize]detail // of the records; nil until a change has one
+	size    int
+	text    int
+}
+
+// A record is the part of an fsm.Change that nearly every change uses.
+type record struct {
+	index   fsm.Index
+	at      fsm.Instant
+	name    string
+	owner   string
+	grant   fsm.GrantID
+	token   fsm.Token
+	until   fsm.Instant
+	permits fsm.Permits
+	kind    fsm.ChangeKind
+	why     fsm.Status
+	mode    fsm.Mode
+	byValue bool
+}
+
+// A detail is the rest of an fsm.Change. It is zero unless a session or a wait is involved.
+type detail struct {
+	session fsm.SessionID
+	label   string
+	turn    fsm.WaiterID
+	within  fsm.GrantRef
+}
+
+// add appends a change. The chunk must not be full. It writes the fields in place, because a
+// composite literal would be built on the stack and copied, which takes longer.
+func (c *chunk) add(x *fsm.Change) {
+	r := &c.records[c.size]
+	r.index, r.at, r.name, r.owner = x.Index, x.At, x.Name, x.Owner
+	r.grant, r.token, r.until, r.permits = x.Grant, x.Token, x.Until, x.Permits
+	r.kind, r.why, r.mode, r.byValue = x.Kind, x.Why, x.Mode, x.ByValue
+	if x.Session != 0 || x.Label != "" || x.Turn != 0 || x.Within != (fsm.GrantRef{}) {
+		if c.details == nil {
+			c.details = new([chunkSize]detail)
+		}
+		d := &c.details[c.size]
+		d.session, d.label, d.turn, d.within = x.Session, x.Label, x.Turn, x.Within
+	}
+	c.size++
+}
+
+// change returns the change at a position, as it was added.
+func (c *chunk) change(i uint64) fsm.Change {
+	r := &c.records[i]
+	x := fsm.Change{
+		Index: r.index, At: r.at, Name: r.name, Owner: r.owner, Grant: r.grant, Token: r.token,
+		Until: r.until, Permits: r.permits, Kind: r.kind, Why: r.why, Mode: r.mode,
+		ByValue: r.byValue,
+	}
+	if c.details != nil {
+		d := &c.details[i]
+		x.Session, x.Label, x.Turn, x.Within = d.session, d.label, d.turn, d.within
+	}
+	return x
+}
+
+// reset empties the chunk. It keeps the room for details, so that a full feed does not allocate.
+func (c *chunk) reset() {
+	clear(c.records[:])
+	c.size, c.text = 0, 0
+	if c.details != nil {
+		clear(c.details[:])
+	}
+}
