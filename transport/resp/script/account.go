@@ -18,6 +18,8 @@ type account struct {
 	long   budget // of scripts that take more than shortMax
 	queued budget // of scripts that take more than shortMax while others wait for their keys
 	alone  budget // of scripts that run alone, which counts for neither all nor long
+
+	warned time.Time // when the log last reported a stopped script
 }
 
 // A budget is a time that may be spent per minute.
@@ -60,6 +62,17 @@ func (a *account) chargeEnd() {
 	defer a.mu.Unlock()
 	now := time.Now()
 	extend(&a.apartUntil, now, a.long.spend(now, endCost, longMax))
+}
+
+// mayWarn reports whether a stopped script may be logged now, and if so, counts it as logged.
+func (a *account) mayWarn() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if time.Since(a.warned) < warnInterval {
+		return false
+	}
+	a.warned = time.Now()
+	return true
 }
 
 func extend(until *atomic.Int64, now time.Time, d time.Duration) {

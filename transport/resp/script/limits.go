@@ -56,6 +56,9 @@ const (
 
 	// slowTime is how long a client runs its scripts alone after one has exceeded a limit.
 	slowTime = 10 * time.Minute
+	// warnInterval is the minimum time between two warnings about the scripts of one identity,
+	// so that a client cannot flood the log.
+	warnInterval = time.Minute
 	// slowShare: such clients together use one part in slowShare of a CPU.
 	slowShare = 4
 	// endsMax: a script whose worker was killed so many times while it ran alone, though it did not exceed a limit, is considered the reason.

@@ -132,6 +132,9 @@ func (r *Runner) execute(ctx context.Context, c *Call, x *exchange) (*frame.Resu
 			if x.took > askingMax || c.suspect == tooLarge && result.Took > shortMax {
 				r.markSlow(c)
 			}
+			if x.took > askingMax {
+				r.warnStopped(c, tooLong)
+			}
 			return result, w, nil
 		case !j.fate.suspected:
 		case !w.alone:
@@ -142,6 +145,7 @@ func (r *Runner) execute(ctx context.Context, c *Call, x *exchange) (*frame.Resu
 		default:
 			if ends++; j.fate.cause != none && j.fate.cause != hangs || j.exit.Crashed || ends == endsMax {
 				r.markSlow(c)
+				r.warnStopped(c, j.fate.cause)
 				return nil, nil, reasonOf(j)
 			}
 		}
@@ -199,6 +203,16 @@ func (r *Runner) markSlow(c *Call) {
 	now := time.Now()
 	extend(&c.Client.slowUntil, now, slowTime)
 	extend(&r.accountOf(c.Identity).apartUntil, now, slowTime)
+}
+
+// warnStopped logs whose script was stopped for time or memory. It omits the text and the
+// arguments, which can contain secrets.
+func (r *Runner) warnStopped(c *Call, why cause) {
+	limit := map[cause]string{tooLong: "time", tooLarge: "memory"}[why]
+	if limit != "" && r.accountOf(c.Identity).mayWarn() {
+		r.logger.Warn("a Redis client's script exceeded a limit and was stopped",
+			"identity", c.Identity, "sha", c.Script.Sum, "limit", limit)
+	}
 }
 
 // sharedBy is the slot that an identity shares with others.
