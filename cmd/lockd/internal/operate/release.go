@@ -54,7 +54,11 @@ It exits with 1 if nobody holds the lock. Who did this is in the log of the clus
 				switch {
 				case err != nil:
 					return err
-				case ended.Grants == 0 && (session != 0 || token != 0):
+				case ended.Grants == 0 && token != 0:
+					return cli.Error(cli.ExitFailure, fmt.Errorf(
+						"%q has no such hold with token %d (see lockd show), so nothing was changed",
+						name, token))
+				case ended.Grants == 0 && session != 0:
 					return cli.Error(cli.ExitFailure, fmt.Errorf("%q has no such hold (see lockd show), so nothing was changed", name))
 				case ended.Grants == 0:
 					return cli.Error(cli.ExitFailure, fmt.Errorf("nobody holds %q, so nothing was changed", name))
@@ -70,6 +74,8 @@ It exits with 1 if nobody holds the lock. Who did this is in the log of the clus
 	flags.BoolVar(&force, "force", false, "confirm that the holder is to lose the lock")
 	flags.Uint64Var(&session, "session", 0, "only if the session with this `number` holds it (see lockd show)")
 	flags.Uint64Var(&token, "token", 0, "only the hold with this `token` (see lockd show), never a later one")
+	// lockd run sets LOCKD_TOKEN to the token of its own lock.
+	flags.Lookup("token").Annotations = map[string][]string{cli.TypedOnly: {}}
 	flags.BoolVar(&asJSON, "json", false, "one JSON object")
 	return command
 }
