@@ -37,6 +37,16 @@ func (f *sessionFlags) add(command *cobra.Command) {
 	flags.BoolVar(&f.asJSON, "json", false, "one JSON object")
 }
 
+// validate rejects an empty filter, such as an unset shell variable: it would select too much.
+func (f *sessionFlags) validate(command *cobra.Command) error {
+	for _, name := range []string{"client", "identity"} {
+		if flag := command.Flags().Lookup(name); flag.Changed && flag.Value.String() == "" {
+			return cli.Usagef("--%s is empty: give a value, or leave the flag out", name)
+		}
+	}
+	return nil
+}
+
 func newSessions() *cobra.Command {
 	var f sessionFlags
 	command := &cobra.Command{
@@ -53,6 +63,9 @@ are counted for their identity, too. Such clients wait for locks in a session of
   lockd sessions --client build-17
   lockd sessions --identity 10.1.2.3 --json`,
 		RunE: func(command *cobra.Command, _ []string) error {
+			if err := f.validate(command); err != nil {
+				return err
+			}
 			return f.each(func(w *remote.Web) error {
 				all, err := f.list(command.Context(), w)
 				if err != nil {
@@ -85,11 +98,16 @@ Redis keys, etcd keys and leases, HTTP locks, and locks held by hand (lockd hold
 sessions: take its rights or its token away first.
 
 Without --yes, --client and --identity only list what would end. Who did this is in the log of the
-cluster. It exits with 1 if there was nothing to end.`,
+cluster. It exits with 1 if there was nothing to end.
+
+--client and --identity never select a node's own session ("node n1"): give its number.`,
 		Example: `  lockd sessions end 1742
   lockd sessions end --client build-17
   lockd sessions end --identity 10.1.2.3 --yes`,
 		RunE: func(command *cobra.Command, args []string) error {
+			if err := f.validate(command); err != nil {
+				return err
+			}
 			if (len(args) == 0) == (f.client == "" && f.identity == "") {
 				return cli.Usagef("give the numbers of sessions, or --client or --identity (see lockd sessions)")
 			}
@@ -100,18 +118,12 @@ cluster. It exits with 1 if there was nothing to end.`,
 					return err
 				}
 				if len(args) == 0 {
-					all, err := f.list(ctx, w)
+					all, err := f.listToEnd(ctx, w)
 					if err != nil {
 						return cli.WithExitCode(err)
 					}
-					if len(all.Sessions) == 0 && f.client != "" {
-						return cli.Error(cli.ExitFailure, fmt.Errorf("there was nothing to end"))
-					}
 					if !yes {
-						if err := printSessions(command.OutOrStdout(), all); err != nil {
-							return err
-						}
-						return cli.Usagef("nothing was ended: add --yes to end this")
+						return f.preview(command.OutOrStdout(), all)
 					}
 					paths = f.ends(all)
 				}
@@ -123,20 +135,56 @@ cluster. It exits with 1 if there was nothing to end.`,
 					}
 					ended += n
 				}
-				if ended == 0 {
-					return cli.Error(cli.ExitFailure, fmt.Errorf("there was nothing to end"))
-				}
-				if f.asJSON {
-					return printJSON(command.OutOrStdout(), web.Ended{Ended: ended})
-				}
-				fmt.Fprintf(command.OutOrStdout(), "ended %d: sessions, and locks, keys and leases that belong to none\n", ended)
-				return nil
+				return f.report(command.OutOrStdout(), ended)
 			})
 		},
 	}
 	f.add(command)
 	command.Flags().BoolVar(&yes, "yes", false, "end all that --client or --identity finds")
 	return command
+}
+
+var errNothingToEnd = errors.New("there was nothing to end")
+
+// listToEnd lists what the filters would end. That never includes a node's session, in which the
+// node's HTTP, Redis and etcd clients wait.
+func (f *sessionFlags) listToEnd(ctx context.Context, w *remote.Web) (web.Clients, error) {
+	all, err := f.list(ctx, w)
+	all.Sessions = slices.DeleteFunc(all.Sessions, func(s web.ClientSession) bool {
+		return s.Identity == "" && strings.HasPrefix(s.Label, "node ")
+	})
+	if f.client != "" { // only sessions end
+		all.Identities = []web.ClientIdentity{}
+	}
+	return all, err
+}
+
+// preview prints what would end. It always returns an error, because nothing has ended.
+func (f *sessionFlags) preview(out io.Writer, all web.Clients) error {
+	found := len(all.Sessions)+len(all.HoldNames)+len(all.Identities) > 0
+	var err error
+	if f.asJSON {
+		err = printJSON(out, all)
+	} else if found {
+		err = printSessions(out, all)
+	}
+	if !found {
+		return cmp.Or(err, cli.Error(cli.ExitFailure, errNothingToEnd))
+	}
+	return cmp.Or(err, cli.Usagef("nothing was ended: add --yes to end this"))
+}
+
+// report prints how much has ended. It returns an error if that is nothing.
+func (f *sessionFlags) report(out io.Writer, ended int) (err error) {
+	if f.asJSON {
+		err = printJSON(out, web.Ended{Ended: ended})
+	} else if ended > 0 {
+		fmt.Fprintf(out, "ended %d: sessions, and locks, keys and leases that belong to none\n", ended)
+	}
+	if err == nil && ended == 0 {
+		return cli.Error(cli.ExitFailure, errNothingToEnd)
+	}
+	return err
 }
 
 // what says what a path of endsOf or ends is about, such as "session 17".
@@ -147,7 +195,7 @@ func what(path string) string {
 // endsOf are the paths that end sessions with these numbers.
 func endsOf(ids []string) (paths []string, err error) {
 	for _, id := range ids {
-		if _, err := strconv.ParseUint(id, 10, 64); err != nil {
+		if n, err := strconv.ParseUint(id, 10, 64); err != nil || n == 0 {
 			return nil, cli.Usagef("%q is not the number of a session: see lockd sessions", id)
 		}
 		paths = append(paths, "/v1/sessions/"+id+"/end")
@@ -237,7 +285,9 @@ func printSessions(out io.Writer, all web.Clients) error {
 	if len(all.HoldNames) > 0 {
 		fmt.Fprintf(t, "\nheld without a session: %s\n", strings.Join(all.HoldNames, " "))
 	}
-	fmt.Fprintln(t, "\nIDENTITY\tUSES\tOF ITS QUOTA\tRESOURCE")
+	if len(all.Identities) > 0 {
+		fmt.Fprintln(t, "\nIDENTITY\tUSES\tOF ITS QUOTA\tRESOURCE")
+	}
 	for _, i := range all.Identities {
 		for _, q := range i.Quotas {
 			fmt.Fprintf(t, "%s\t%d\t%d%%\t%s\n", i.Identity, q.Used, q.Used*100/max(q.Allowed, 1), q.Resource)
