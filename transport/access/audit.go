@@ -1,6 +1,7 @@
 package access
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,6 +10,8 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
+
+	"github.com/lockd-io/lockd/fsm"
 )
 
 const (
@@ -79,8 +82,35 @@ func (a *Audit) open() error {
 	return err
 }
 
+type effectKey struct{}
+
+// WithEffect returns a context for an operator's request, and the string that SetEffect sets.
+func WithEffect(ctx context.Context) (context.Context, *string) {
+	effect := new(string)
+	return context.WithValue(ctx, effectKey{}, effect), effect
+}
+
+// SetEffect tells the audit log what the request with this context has changed.
+func SetEffect(ctx context.Context, text string) {
+	if effect, ok := ctx.Value(effectKey{}).(*string); ok {
+		*effect = text
+	}
+}
+
+// ForcedEffect describes a forced release. A session or token of 0 was not given.
+func ForcedEffect(session fsm.SessionID, token fsm.Token, ended int) string {
+	text := fmt.Sprintf("holds ended: %d", ended)
+	if session != 0 {
+		text += fmt.Sprintf(", only of session %d", session)
+	}
+	if token != 0 {
+		text += fmt.Sprintf(", only with token %d", token)
+	}
+	return text
+}
+
 // record adds a line, or counts it as dropped.
-func (c *Caller) record(action string, names []string, outcome error) {
+func (c *Caller) record(action string, names []string, effect string, outcome error) {
 	a := c.guard.audit
 	if a == nil {
 		return
@@ -90,6 +120,7 @@ func (c *Caller) record(action string, names []string, outcome error) {
 	if c.from != nil {
 		l.Peer = c.from.String()
 	}
+	l.Reason = effect
 	if outcome != nil {
 		l.Outcome, l.Reason = "failed", outcome.Error()
 	}

@@ -161,6 +161,20 @@ func (c *Caller) Check(action string, names ...string) error {
 	return nil
 }
 
+// CheckAs is Check for an action that, in this case, needs the rights of another action.
+func (c *Caller) CheckAs(action, other string, names ...string) error {
+	d := c.decide()
+	if c.guard.needs[other] == nil {
+		return unknownAction(other)
+	}
+	need := *c.guard.needs[other]
+	need.Action = action
+	if missing, ok := d.identity.allows(&need, names); !ok {
+		return c.deny(d, &need, missing, names)
+	}
+	return nil
+}
+
 // CheckPrefix is Check for all names that begin with a prefix.
 func (c *Caller) CheckPrefix(action, prefix string) error {
 	return c.CheckRange(action, prefix, after(prefix))
@@ -234,19 +248,20 @@ func (i *Identity) allows(need *Need, names []string) (missing string, ok bool) 
 
 func (c *Caller) deny(d *decision, need *Need, missing string, names []string) error {
 	denied := &Denied{Identity: d.identity.Name, BadToken: d.badToken, Need: *need, Names: missing}
-	c.record(need.Action, names, denied)
+	c.record(need.Action, names, "", denied)
 	return denied
 }
 
-// Done is called with the outcome of an act of an operator, for the audit log.
-type Done func(outcome error)
+// Done is called with the outcome of an act of an operator, for the audit log. effect says what
+// the act has changed; it may be "".
+type Done func(effect string, outcome error)
 
 // Begin is Check for an action that may be an act of an operator. done is nil if it is not.
 func (c *Caller) Begin(action string, names ...string) (done Done, err error) {
 	if err := c.Check(action, names...); err != nil || !c.guard.needs[action].Act {
 		return nil, err
 	}
-	return func(outcome error) { c.record(action, names, outcome) }, nil
+	return func(effect string, outcome error) { c.record(action, names, effect, outcome) }, nil
 }
 
 // Number stands for the identity of the client where a number is needed. Clients that are not known have that
@@ -281,6 +296,9 @@ func (d *Denied) Error() string {
 	what := "needs some right"
 	if d.Need.Rights != 0 {
 		what = strings.TrimSpace(fmt.Sprintf("needs the right to %s %s", d.Need.Rights, d.Names))
+	}
+	if d.Need.Rights == Script {
+		what = `needs the right "script" to run scripts ("no-script" in the policy removes it)`
 	}
 	if d.Identity == "" {
 		return "this " + what + ", and the node does not know this client: " + WhoAreYou

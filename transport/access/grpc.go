@@ -69,13 +69,14 @@ func Guarded(service grpc.ServiceDesc, allow Gate) grpc.ServiceDesc {
 		name, serve := "/"+service.ServiceName+"/"+m.MethodName, m.Handler
 		m.Handler = func(with any, ctx context.Context, decode func(any) error, i grpc.UnaryServerInterceptor) (any, error) {
 			var done Done
+			ctx, effect := WithEffect(ctx)
 			answer, err := serve(with, ctx, func(request any) (err error) {
 				if err = decode(request); err == nil {
 					done, err = allow(ctx, name, request)
 				}
 				return err
 			}, i)
-			done.with(err)
+			done.with(*effect, err)
 			return answer, err
 		}
 	}
@@ -91,7 +92,7 @@ func Guarded(service grpc.ServiceDesc, allow Gate) grpc.ServiceDesc {
 				}
 			}
 			err = serve(with, guarded)
-			guarded.done.with(err)
+			guarded.done.with("", err)
 			return err
 		}
 	}
@@ -99,13 +100,13 @@ func Guarded(service grpc.ServiceDesc, allow Gate) grpc.ServiceDesc {
 }
 
 // with reports the error of a call as its client sees it.
-func (done Done) with(err error) {
+func (done Done) with(effect string, err error) {
 	switch {
 	case done == nil:
 	case err == nil:
-		done(nil)
+		done(effect, nil)
 	default:
-		done(errors.New(status.Convert(err).Message()))
+		done(effect, errors.New(status.Convert(err).Message()))
 	}
 }
 

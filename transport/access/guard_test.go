@@ -112,8 +112,8 @@ func TestAudit(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		done(nil)
-		done(fmt.Errorf("no leader"))
+		done("", nil)
+		done("", fmt.Errorf("no leader"))
 		if err := ops.Check("acquire", "x"); err == nil {
 			t.Error("ops may acquire")
 		}

@@ -67,6 +67,25 @@ func (x *call) allowed(action string) bool {
 	return err == nil
 }
 
+// A keyAction is an action on one key.
+type keyAction struct{ action, name string }
+
+// checkKey returns an error if the client lacks the right to an action on a key. A command can run
+// several times, but each of its refusals is in the audit log once.
+func (x *call) checkKey(action, name string) error {
+	if err := x.denied[keyAction{action, name}]; err != nil {
+		return err
+	}
+	err := x.who.Check(action, name)
+	if err != nil {
+		if x.denied == nil {
+			x.denied = make(map[keyAction]error)
+		}
+		x.denied[keyAction{action, name}] = err
+	}
+	return err
+}
+
 // A client may do with a key what it has a right to, and with its own what its owner may. Its own is one
 // whose value it knows, and that was written by the same identity: every client with a right to a key may
 // read it, so the value alone proves nothing. (A value with several elements can be of several clients, with
@@ -78,7 +97,7 @@ func (x *call) mayRead(k *seenKey) error {
 	if k.identity != "" && x.who.Owns(k.identity) {
 		return nil
 	}
-	if err := x.who.Check(actionRead, k.name); err != nil {
+	if err := x.checkKey(actionRead, k.name); err != nil {
 		return data.Error("NOPERM " + err.Error())
 	}
 	return nil
@@ -144,7 +163,7 @@ func (a *attempt) mayWrite() bool {
 				action = another
 			}
 		}
-		if err := a.who.Check(action, c.Name); err != nil {
+		if err := a.checkKey(action, c.Name); err != nil {
 			hint := ""
 			if action != actionLock && a.who.Owns(was.identity) {
 				hint = ", unless the command names the key's value, as DELIFEQ does"

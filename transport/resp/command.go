@@ -62,6 +62,8 @@ type call struct {
 	queued        bool            // the same, as long as later ones can rely on that; guarded by conn.mu
 	before        []chan struct{} // closed when earlier ones for the same keys have ended
 	over          chan struct{}   // closed when this one has ended, or nil; guarded by conn.mu
+
+	denied map[keyAction]error // refusals that are already in the audit log
 }
 
 // servedCommands are the known commands, by their names in lower case.

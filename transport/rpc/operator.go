@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/service"
 	"github.com/lockd-io/lockd/transport/wire"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
@@ -56,10 +57,12 @@ func (s *operatorServer) ForceRelease(ctx context.Context, r *lockdv1.ForceRelea
 	if err != nil {
 		return nil, operatorError(err)
 	}
-	ended, err := o.ForceRelease(ctx, r.GetName(), fsm.SessionID(r.GetSession()), fsm.Token(r.GetToken()))
+	session, token := fsm.SessionID(r.GetSession()), fsm.Token(r.GetToken())
+	ended, err := o.ForceRelease(ctx, r.GetName(), session, token)
 	if err != nil {
 		return nil, operatorError(err)
 	}
+	access.SetEffect(ctx, access.ForcedEffect(session, token, ended.Grants))
 	return &lockdv1.ForceReleaseResponse{Grants: uint32(ended.Grants), Token: uint64(ended.Token)}, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/transport/access"
 )
 
 // Clients is the document of GET /v1/sessions.
@@ -134,5 +135,6 @@ func (s *Server) endIdentity(w http.ResponseWriter, r *http.Request, identity st
 	if err != nil {
 		return operatorError(err)
 	}
+	access.SetEffect(r.Context(), "sessions, locks, keys and leases ended: "+strconv.Itoa(ended))
 	return answer(w, Ended{ended})
 }

@@ -78,7 +78,7 @@ func (s *Server) release(w http.ResponseWriter, r *http.Request, name string) er
 	to.Own = to.Session == fsm.ReservedSession && !who.MayDo(acquireLock, name)
 	result, err := s.service.Agent.Release(r.Context(), to, name, g)
 	if to.Own && err == nil && result.Status == fsm.StatusNotHeld {
-		return who.Check(acquireLock, name) // it may be the lock of another
+		return who.CheckAs(releaseLock, acquireLock, name) // it may be the lock of another
 	}
 	if err := outcome(nil, result, err); err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/transport/access"
 )
 
 // forceRelease ends what others hold, as `lockd release --force` does. With a token, it ends only that hold: an operator may take minutes to confirm.
@@ -38,6 +39,8 @@ func (s *Server) forceRelease(w http.ResponseWriter, r *http.Request, name strin
 	if err != nil {
 		return operatorError(err)
 	}
+	effect := access.ForcedEffect(fsm.SessionID(session), fsm.Token(token), ended.Grants)
+	access.SetEffect(r.Context(), effect)
 	return answer(w, ended)
 }
 

@@ -34,6 +34,7 @@ type route struct {
 const (
 	// acquireLock may wait for a release, which is another request.
 	acquireLock = "POST /v1/locks/{name}/acquire"
+	releaseLock = "POST /v1/locks/{name}/release"
 	// listLocks needs the right to names that are in the query, which locks checks.
 	listLocks = "GET /v1/locks"
 	// showOverview may last as long as somebody looks.
@@ -58,7 +59,7 @@ func routes() []route {
 		{followEvents, "what happens to locks, as text/event-stream: ?prefix= &after=", readTimeout, nil},
 		{"GET /v1/locks/{name}", "one lock; write / in a name as %2F", readTimeout, (*Server).lock},
 		{acquireLock, `{"mode","permits","limit","wait_ms","max_hold_ms","min_hold_ms","max_waiters","converts","session","within"}`, waitMax + changeTimeout, (*Server).acquire},
-		{"POST /v1/locks/{name}/release", `{"grant","session"}`, changeTimeout, (*Server).release},
+		{releaseLock, `{"grant","session"}`, changeTimeout, (*Server).release},
 		{"POST /v1/locks/{name}/extend", `{"grant","max_hold_ms","session"}`, changeTimeout, (*Server).extend},
 		{"POST /v1/locks/{name}/store", `{"grant","value","session"}`, changeTimeout, (*Server).store},
 		{"GET /v1/sessions", "for operators: sessions, and what each identity has of its quotas: ?identity= &client= &after= &after_identity= &limit=", readTimeout, (*Server).clients},
@@ -159,7 +160,9 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) (failure error
 			return err
 		}
 		if done != nil {
-			defer func() { done(failure) }()
+			ctx, effect := access.WithEffect(r.Context())
+			r = r.WithContext(ctx)
+			defer func() { done(*effect, failure) }()
 		}
 	}
 	switch {

@@ -112,7 +112,11 @@ func startGuarded(t *testing.T) *guardedServer {
 		}
 		policy += fmt.Sprintf("  - name: %s\n    tokens: [%s]\n    rules: [{prefix: %s, rights: [%s]}]\n", c.name, access.HashToken(c.name), prefix, rights)
 	}
-	guard := accesstest.Open(t, policy)
+	return startWithGuard(t, accesstest.Open(t, policy))
+}
+
+func startWithGuard(t *testing.T, guard *access.Guard) *guardedServer {
+	t.Helper()
 	port, err := transport.Listen("127.0.0.1:0", transport.Options{})
 	if err != nil {
 		t.Fatal(err)

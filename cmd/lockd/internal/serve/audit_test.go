@@ -1,0 +1,83 @@
+package serve
+
+import (
+	"bufio"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/lockd-io/lockd/transport/access"
+)
+
+// The audit log has each request once, under its own name, and with its effect.
+func TestAuditLines(t *testing.T) {
+	t.Parallel()
+	policy := "identities:\n"
+	for name, rights := range map[string]string{
+		"a": "acquire, release, admin", "b": "acquire, no-script", "c": "read",
+	} {
+		policy += fmt.Sprintf("  - {name: %s, tokens: [%s], rules: [{prefix: '', rights: [%s]}]}\n",
+			name, access.HashToken(name), rights)
+	}
+	flags := accessFlags{policy: filepath.Join(t.TempDir(), "policy"), audit: "-"}
+	if err := os.WriteFile(flags.policy, []byte(policy), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var log strings.Builder
+	guard, closeGuard, err := flags.open(slog.New(slog.DiscardHandler), &log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	closeGuard = sync.OnceFunc(closeGuard)
+	t.Cleanup(closeGuard)
+	s := startWithGuard(t, guard)
+
+	held := s.post(t, "a", "/v1/locks/x/acquire", "", `{"max_hold_ms":600000}`, http.StatusOK)
+	grant := fmt.Sprintf(`{"grant":%q}`, held["grant"])
+	s.post(t, "c", "/v1/locks/x/release", "", grant, http.StatusForbidden)
+	if _, err := s.backend(t, "a").ForceRelease(t.Context(), "x", 0, 5); err != nil {
+		t.Fatal(err)
+	}
+	s.post(t, "a", "/v1/locks/x/force-release", "", "{}", http.StatusOK)
+	s.post(t, "a", "/v1/identities/nobody/end", "", "{}", http.StatusOK)
+
+	conn, err := net.Dial("tcp", s.address())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	replies := bufio.NewReader(conn)
+	for _, c := range [][2]string{
+		{"AUTH a", "+OK"}, {"SET k v", "+OK"}, {"AUTH b", "+OK"}, {"DEL k", "-NOPERM"},
+		{"EVAL return 0", `-NOPERM b needs the right "script" to run scripts`},
+	} {
+		words := strings.Fields(c[0])
+		request := fmt.Sprintf("*%d\r\n", len(words))
+		for _, word := range words {
+			request += fmt.Sprintf("$%d\r\n%s\r\n", len(word), word)
+		}
+		fmt.Fprint(conn, request)
+		if got, err := replies.ReadString('\n'); !strings.HasPrefix(got, c[1]) {
+			t.Errorf("%s: %q, %v", c[0], got, err)
+		}
+	}
+
+	closeGuard()
+	for _, want := range []string{
+		`"POST /v1/locks/{name}/release","names":["x"],"outcome":"denied"`,
+		`"done","reason":"holds ended: 0, only with token 5"`,
+		`"done","reason":"holds ended: 1"`,
+		`"done","reason":"sessions, locks, keys and leases ended: 0"`,
+		`"delete a key of another, or set its end"`,
+	} {
+		if strings.Count(log.String(), want) != 1 {
+			t.Errorf("want %s once in:\n%s", want, &log)
+		}
+	}
+}
