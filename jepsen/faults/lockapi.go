@@ -210,8 +210,8 @@ func sessionFaults() []fault {
 		},
 		{
 			name: "client: all acquires of a session have the same owner", property: "S1: at most one owner holds a lock",
-			file: "lockapi/acquire.go", old: "strconv.FormatUint(uint64(c.Seq), 10)",
-			new: "\"1\"", pkg: client, test: "TestEveryAcquireIsItsOwnOwner|TestWindowIsNeverExceeded",
+			file: "lockapi/acquire.go", old: "strconv.AppendUint(owner, uint64(c.Seq), 10)",
+			new: "owner", pkg: client, test: "TestEveryAcquireIsItsOwnOwner|TestWindowIsNeverExceeded",
 		},
 		{
 			name: "client: Close waits for a service that is gone", property: "every call ends",
@@ -288,8 +288,8 @@ func agentFaults() []fault {
 	return []fault{
 		{
 			name: "agent: all agents have the same owner", property: "S1: at most one owner holds a lock",
-			file: "lockapi/acquire.go", old: "kind, by = ownerPrefix+\"a\", uint64(c.Session)",
-			new: "kind = ownerPrefix+\"a\"", pkg: client, test: "TestAgentsAreDifferentOwners",
+			file: "lockapi/acquire.go", old: "owner, by = append(owner, 'a'), uint64(c.Session)",
+			new: "owner = append(owner, 'a')", pkg: client, test: "TestAgentsAreDifferentOwners",
 		},
 		{
 			name: "agent: a repeat under the next session gets a second grant", property: "S3: a command takes effect at most once",
