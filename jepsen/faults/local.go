@@ -200,6 +200,11 @@ func localFaults() []fault {
 			pkg: local, test: "TestResumeThatWasSkipped",
 		},
 		{
+			name: "local: a process that has skipped records misses the grants in them", property: "no waiter is dropped",
+			file: "lockapi/local/replica.go", old: "\tr.restored()\n", new: "",
+			pkg: local, test: "TestGrantThatWasSkipped",
+		},
+		{
 			name: "local: whoever loses a lock is woken only after that is in the log", property: "S1: at most one owner holds a lock",
 			file: "lockapi/local/watch.go", old: "if home, known := b.replica.homes[id]; known && home != b.control.me {", new: "if home, known := b.replica.homes[id]; known && false {",
 			pkg: local, test: "TestLosersAreWokenFirst",

@@ -3,6 +3,7 @@
 package local
 
 import (
+	"errors"
 	"os"
 	"testing"
 	"time"
@@ -70,5 +71,50 @@ func TestManyMissedEvents(t *testing.T) {
 		case <-time.After(10 * time.Second):
 			t.Fatalf("only %d of %d events", last, waits)
 		}
+	}
+}
+
+// TestGrantThatWasSkipped: a process is paused while its waiter is granted, and the log with that
+// grant is replaced and deleted. The process restores the state from a later log, and its waiter
+// gets the event.
+func TestGrantThatWasSkipped(t *testing.T) {
+	dir := t.TempDir()
+	paused, other := mustOpen(t, dir), mustOpen(t, dir)
+	holder, waiter := newSession(t, other, 1), newSession(t, paused, 2)
+	x := lockapi.Exclusive("x")
+	ask(t, other, fsm.Command{Op: fsm.OpAcquire, Session: holder, Seq: 1, Wants: []fsm.Want{x}})
+	waitOften(t, paused, waiter, x, 1)
+	attachment := lockapi.Attachment{Session: waiter, Incarnation: 1, Renewal: 1}
+	events, err := paused.Attach(t.Context(), attachment)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	other.control.lock()
+	other.mu.Lock()
+	paused.mu.Lock()
+	r, read := other.replica, fsm.Command{Op: fsm.OpRead}
+	release, _ := r.state.CloseCommand(holder)
+	err = r.advance()
+	for _, c := range []fsm.Command{read, release, read} {
+		old := logPath(dir, r.log.start)
+		err = errors.Join(err, r.append([]*call{newCall(&c)}), r.applyOwn(), r.replaceLog())
+		_ = os.Remove(old) // unless that has happened in the background
+	}
+	paused.mu.Unlock()
+	other.mu.Unlock()
+	other.control.unlock()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	ask(t, paused, read)
+	select {
+	case o := <-events:
+		if o.Kind != fsm.OutcomeGranted {
+			t.Errorf("%+v", o)
+		}
+	case <-time.After(10 * time.Second):
+		t.Error("the waiter never learns of its grant")
 	}
 }
