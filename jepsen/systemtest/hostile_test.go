@@ -53,8 +53,15 @@ func TestHostileClients(t *testing.T) {
 	}
 	attack := start(t, exec.Command("nice", "-n", "19", generator, "-endpoints", c.endpoints(), "-token-file", filepath.Join(dir, "mallory"),
 		"-time", hostileFor.String()))
-	for attack.running() {
+	var slowestEver int64 // before the current minute
+	for began, minutes := time.Now(), 1; attack.running(); {
 		time.Sleep(100 * time.Millisecond)
+		if time.Since(began) >= time.Duration(minutes)*time.Minute {
+			took := slowest.Swap(0)
+			t.Logf("minute %d: the slowest cycle took %v; %d cycles so far; peak memory in MiB: %v",
+				minutes, time.Duration(took).Round(time.Millisecond), cycles.Load(), memoryOf(c))
+			slowestEver, minutes = max(slowestEver, took), minutes+1
+		}
 		for _, n := range c.nodes {
 			if !n.running() {
 				t.Fatalf("%s has ended:\n%s", n.id, tail(n.log.String(), 30))
@@ -80,7 +87,8 @@ func TestHostileClients(t *testing.T) {
 		t.Errorf("%d cycles counted to %d", cycles.Load(), total)
 	}
 	t.Logf("hostile requests: %v", report)
-	t.Logf("%d cycles, the slowest took %v; memory of the nodes in MiB: %v", total, time.Duration(slowest.Load()).Round(time.Millisecond), memoryOf(c))
+	t.Logf("%d cycles, the slowest took %v; memory of the nodes in MiB: %v",
+		total, time.Duration(max(slowestEver, slowest.Load())).Round(time.Millisecond), memoryOf(c))
 }
 
 // countUnderLocks increments a number under a lock until the context ends. Only the lock
