@@ -22,7 +22,10 @@ import (
 
 func main() {
 	load := workload.Load{
-		Time: time.Hour, TTL: 200 * time.Millisecond, Wait: 50 * time.Millisecond, Timeout: time.Minute, Rest: time.Millisecond, RenameEvery: 200 * time.Millisecond,
+		Time: time.Hour, TTL: 200 * time.Millisecond, Wait: 50 * time.Millisecond,
+		Rest: time.Millisecond, RenameEvery: 200 * time.Millisecond,
+		// Longer than the suite waits for a response: a client that gave up first would hide a hang.
+		Timeout: 2 * time.Minute,
 	}
 	dir := flag.String("dir", "", "directory of the locks")
 	kind := flag.String("workload", "mixed", "what the clients do")
