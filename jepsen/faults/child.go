@@ -96,8 +96,8 @@ func descendantFaults() []fault {
 		{
 			name: "run: processes in their own process group get no signal",
 			file: "descendants_linux.go",
-			old:  "if up.parent == self && !p.otherChildren[up.pid] || r.group == p.pid {",
-			new:  "if r.group == p.pid {",
+			old:  "belongs := up.parent == self && !p.otherChildren[up.pid] || r.group == p.pid",
+			new:  "belongs := r.group == p.pid",
 			test: "TestSignalsEndAllProcesses|TestStopSignals",
 		},
 		{
@@ -195,6 +195,13 @@ func terminalFaults() []fault {
 			old:  "if (a > last) != (b > last) {",
 			new:  "if false {",
 			test: "TestYoungestFirst",
+		},
+		{
+			name: "run: a group is spared if a search finds only its zombies",
+			file: "descendants_linux.go",
+			old:  "slices.Concat(live, zombies)",
+			new:  "slices.Concat(live)",
+			test: "TestZombieLeadsToItsGroup",
 		},
 		{
 			name: "run: a command starts although its lock is lost",

@@ -3,6 +3,7 @@ package child
 import (
 	"errors"
 	"os"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -11,9 +12,17 @@ import (
 // descendants are the live processes of the command: the descendants of this process
 // that have not left its session.
 func (p *process) descendants() []processInfo {
-	all := processTable()
+	live, _ := p.search()
+	return live
+}
+
+// search returns the command's live processes and its zombies.
+//
+// It can miss a live process: one that was started during the search, by a parent that then
+// ended. That parent stays a zombie until the runner reaps it, so a later search finds it.
+func (p *process) search() (live, zombies []processInfo) {
+	all := processesAndZombies()
 	self := os.Getpid()
-	var found []processInfo
 	for _, r := range all {
 		if r.session != all[self].session || r.pid == self {
 			continue
@@ -27,36 +36,55 @@ func (p *process) descendants() []processInfo {
 			}
 			up = all[up.parent]
 		}
-		if up.parent == self && !p.otherChildren[up.pid] || r.group == p.pid {
-			found = append(found, r)
+		belongs := up.parent == self && !p.otherChildren[up.pid] || r.group == p.pid
+		if belongs && r.zombie {
+			zombies = append(zombies, r)
+		} else if belongs {
+			live = append(live, r)
 		}
 	}
-	return found
+	return live, zombies
 }
 
-// killAll sends SIGKILL to all processes of the command. left is how many were alive,
+// newZombies returns how many of these have ended since its last call. Each may have left a
+// process that the search has missed.
+func (p *process) newZombies(zombies []processInfo) int {
+	before := p.zombies
+	p.zombies = len(zombies)
+	return max(p.zombies-before, 0)
+}
+
+// killAll sends SIGKILL to all processes of the command. left is how many may have been alive,
 // refused how many of them this user may not kill. Call it until none is left: processes
 // whose parents die by it may only be found by the next call.
 func (p *process) killAll() (left, refused int) {
 	err := p.signalGroup(unix.SIGKILL) // all at once, so that none can start another
-	own := unix.Getpgrp()
-	for _, r := range p.descendants() {
+	live, zombies := p.search()
+	for _, r := range live {
 		left++
 		if errors.Is(p.send(r.pid, unix.SIGKILL), unix.EPERM) {
 			refused++
 		}
-		if r.group > 1 && r.group != own && r.group != p.pid { // 0 is a group outside of this container
-			_ = p.send(-r.group, unix.SIGKILL) // with what it has started meanwhile
+	}
+	// Their groups have what they have started meanwhile. 0 is a group outside of this container.
+	done := map[int]bool{0: true, 1: true, unix.Getpgrp(): true, p.pid: true}
+	for _, r := range slices.Concat(live, zombies) {
+		if !done[r.group] {
+			done[r.group] = true
+			_ = p.send(-r.group, unix.SIGKILL)
 		}
 	}
 	if errors.Is(err, unix.EPERM) && left == 0 && !p.hasEnded() {
 		return 1, 1 // /proc does not show processes of other users
 	}
-	return left, refused
+	return left + p.newZombies(zombies), refused
 }
 
-// countAlive is how many processes of the command are alive.
-func (p *process) countAlive() int { return len(p.descendants()) }
+// countAlive is how many processes of the command may be alive.
+func (p *process) countAlive() int {
+	live, zombies := p.search()
+	return len(live) + p.newZombies(zombies)
+}
 
 // terminateAll sends SIGTERM to all processes of the command, and returns their number.
 func (p *process) terminateAll() (left int) {

@@ -1,11 +1,13 @@
 package child
 
 import (
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -86,6 +88,31 @@ int main(int n, char **v) {
 }`)
 	for range 10 {
 		wantNoWritesAfterLoss(t, program)
+	}
+}
+
+// On a busy machine, every search can miss the live process of a fork chain. The zombies that the
+// chain leaves show that it continues, and in which group.
+func TestZombieLeadsToItsGroup(t *testing.T) {
+	var signaled []int
+	p := &process{pid: math.MaxInt32, otherChildren: ownChildren()}
+	p.send = func(pid int, _ syscall.Signal) error {
+		signaled = append(signaled, pid)
+		return nil
+	}
+	ended := exec.Command("true")
+	ended.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if err := ended.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = ended.Wait() }()
+	pid := ended.Process.Pid
+	eventually(t, "it has ended", func() bool { return processesAndZombies()[pid].zombie })
+	if left, _ := p.killAll(); left != 1 || !slices.Contains(signaled, -pid) {
+		t.Errorf("%d may be alive, and %v were signaled; want 1, and group %d", left, signaled, pid)
+	}
+	if left := p.countAlive(); left != 0 {
+		t.Errorf("%d may be alive, though no other has ended", left)
 	}
 }
 

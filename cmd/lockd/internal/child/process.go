@@ -18,6 +18,7 @@ type process struct {
 	ended         chan struct{}    // closed when it has ended
 	status        unix.WaitStatus  // once ended
 	stoppedPIDs   []int            // see stopAll
+	zombies       int              // see newZombies
 	otherChildren map[int]bool     // children of the runner that are not the command's
 
 	send func(pid int, sig unix.Signal) error // kill(2); tests replace it

@@ -3,6 +3,7 @@ package child
 import (
 	"bytes"
 	"cmp"
+	"maps"
 	"math"
 	"os"
 	"slices"
@@ -15,6 +16,7 @@ import (
 type processInfo struct {
 	pid, parent, group, session int
 	state                       byte
+	zombie                      bool // it has ended, and its parent has not reaped it yet
 }
 
 // threadsField is the number of threads in /proc/PID/stat, counted after the name.
@@ -22,6 +24,12 @@ const threadsField = 17
 
 // processTable has all live processes, by pid. It is empty if /proc does not show them.
 func processTable() map[int]processInfo {
+	all := processesAndZombies()
+	maps.DeleteFunc(all, func(_ int, r processInfo) bool { return r.zombie })
+	return all
+}
+
+func processesAndZombies() map[int]processInfo {
 	dir, err := os.Open("/proc")
 	if err != nil {
 		return nil
@@ -39,10 +47,12 @@ func processTable() map[int]processInfo {
 		}
 		// The name in parentheses may contain any byte.
 		f := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
-		if len(f) <= threadsField || f[0][0] == 'X' || f[0][0] == 'Z' && string(f[threadsField]) == "1" {
-			continue // a zombie with more threads has only lost its first one, and still runs
+		if len(f) <= threadsField || f[0][0] == 'X' {
+			continue
 		}
 		r := processInfo{pid: pid, state: f[0][0]}
+		// A zombie with more threads has only lost its first one, and still runs.
+		r.zombie = f[0][0] == 'Z' && string(f[threadsField]) == "1"
 		for i, field := range []*int{&r.parent, &r.group, &r.session} {
 			*field, _ = strconv.Atoi(string(f[i+1]))
 		}
@@ -104,7 +114,7 @@ func signalOthers(group int, sig unix.Signal) {
 // may have started them, and then become the runner by exec.
 func ownChildren() map[int]bool {
 	others := map[int]bool{}
-	for _, r := range processTable() {
+	for _, r := range processesAndZombies() {
 		if r.parent == os.Getpid() {
 			others[r.pid] = true
 		}
