@@ -39,9 +39,10 @@ func TestWhatConnectionsKeep(t *testing.T) {
 				if refused || conns == 0 {
 					before := table.Total(usage.UnreadBytes)
 					client.ask(c.after)
-					if after := table.Total(usage.UnreadBytes); after >= before {
-						t.Errorf("%s: %d bytes are counted, and %d before", c.after, after, before)
-					}
+					// Its replies count, too, until the node has written them.
+					waitFor(t, "fewer bytes to be counted after "+c.after, func() bool {
+						return table.Total(usage.UnreadBytes) < before
+					})
 				}
 			}
 		})

@@ -136,12 +136,18 @@ func TestRepliesCountAtOnce(t *testing.T) {
 		const commands, size, quota = 60, 50_000, 1 << 20
 		s.service.Usage.WithLimit(usage.UnreadBytes, 4*quota) // of which one identity may have half, and half of that for replies behind others
 		silent := connect()
+		// The scripts wait behind this. Otherwise the node could stop reading before it has them all.
+		if _, err := silent.Write([]byte("BLPOP start 0\r\n")); err != nil {
+			t.Fatal(err)
+		}
 		for i := range commands {
 			line := fmt.Sprintf("EVAL \"redis.call('set', KEYS[1], 1) return string.rep('x', %d)\" 1 k%d\r\n", size, i)
 			if _, err := silent.Write([]byte(line)); err != nil {
 				t.Fatal(err)
 			}
 		}
+		connect().ask("RPUSH start now")
+		silent.answer()
 		synctest.Wait()
 		replies := 0
 		for i := range commands {
