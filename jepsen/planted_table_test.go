@@ -196,7 +196,11 @@ func releasesPlanted() []plantedFault {
 		},
 		{
 			name: "of a semaphore's permits one comes back", workload: "semaphore",
-			Change: overlay.Change{File: "fsm/lock.go", Old: "l.taken -= permits", New: "l.taken -= min(1, permits)"},
+			// The hold stays counted, too: a semaphore without holds grants whatever has leaked.
+			Change: overlay.Change{
+				File: "fsm/lock.go", Old: "l.holds--\n\tl.taken -= permits",
+				New: "if permits <= 1 {\n\t\tl.holds--\n\t}\n\tl.taken -= min(1, permits)",
+			},
 		},
 		{
 			name: "replicas free several names in orders of their own", workload: "all",
@@ -264,7 +268,9 @@ func clusterPlanted() []plantedFault {
 		},
 		{
 			name: "a read is answered by what the node has applied", workload: "mutex", faults: "cut .* off",
-			Change: overlay.Change{File: "cluster/inspect.go", Old: "if stale {", New: "if stale || true {"},
+			Change: overlay.Change{
+				File: "cluster/inspect.go", Old: "n.readState(ctx, q.Stale)", New: "n.machine.View(), error(nil)",
+			},
 		},
 		{
 			name: "the leader's time runs half as fast again", workload: "mutex",
