@@ -8,7 +8,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/member"
 	"github.com/lockd-io/lockd/cluster/internal/peers"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/transport"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/leader"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // A client without a session, as those of Redis, that gets no answer sends its request again through another node. The first copy must

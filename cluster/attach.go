@@ -5,14 +5,14 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/machine"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // eventsBuffered is how many events an Attach channel buffers for a slow reader.
 const eventsBuffered = 64
 
-// Attach implements lockapi.Backend.
-func (n *Node) Attach(ctx context.Context, a lockapi.Attachment) (<-chan fsm.Outcome, error) {
+// Attach implements backend.Backend.
+func (n *Node) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
 	events := make(chan fsm.Outcome, eventsBuffered+1) // one more for the end of the session
 	c := attachCommand(&a)
 	sub, err := n.subs.Add(&a, c.Key(), machine.Listener{
@@ -42,7 +42,7 @@ func (n *Node) Attach(ctx context.Context, a lockapi.Attachment) (<-chan fsm.Out
 // called, the session ends, or the node stops. It must neither block nor call the node. If it
 // returns false, it had no room for the event, which is repeated with the next renewal. It must
 // accept the end of the session.
-func (n *Node) Subscribe(a lockapi.Attachment, onEvent func(*fsm.Outcome) bool, answer func(error)) (cancel func()) {
+func (n *Node) Subscribe(a backend.Attachment, onEvent func(*fsm.Outcome) bool, answer func(error)) (cancel func()) {
 	c := attachCommand(&a)
 	sub, err := n.subs.Add(&a, c.Key(), machine.Listener{OnEvent: onEvent})
 	if err != nil {
@@ -56,7 +56,7 @@ func (n *Node) Subscribe(a lockapi.Attachment, onEvent func(*fsm.Outcome) bool, 
 // attached ends a subscription if its command has failed.
 func (n *Node) attached(sub *machine.Subscription, r fsm.Result, err error) error {
 	if err == nil {
-		err = lockapi.ErrorOf(r)
+		err = backend.ErrorOf(r)
 	}
 	if err != nil {
 		n.subs.Remove(sub)
@@ -64,9 +64,9 @@ func (n *Node) attached(sub *machine.Subscription, r fsm.Result, err error) erro
 	return err
 }
 
-func attachCommand(a *lockapi.Attachment) fsm.Command {
+func attachCommand(a *backend.Attachment) fsm.Command {
 	return fsm.Command{
-		Op: fsm.OpAttach, Nonce: lockapi.NewNonce(), Session: a.Session, Incarnation: a.Incarnation,
+		Op: fsm.OpAttach, Nonce: backend.NewNonce(), Session: a.Session, Incarnation: a.Incarnation,
 		Seq: a.Renewal, Seen: a.Seen, Secret: a.Secret, Identity: a.Identity,
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 func (p *testSession) attach(at *testNode, ctx context.Context, renewal fsm.Seq) <-chan fsm.Outcome {
@@ -97,7 +98,7 @@ func TestAttachRepeatsWhatWasMissed(t *testing.T) {
 	w.until("the loss", func() bool {
 		ctx, cancel := w.context()
 		defer cancel()
-		v, err := at.Inspect(ctx, lockapi.Query{Name: "n"})
+		v, err := at.Inspect(ctx, backend.Query{Name: "n"})
 		return err == nil && len(v.Locks[0].Holders) == 0
 	})
 	first := p.attach(at, ctx, 1)
@@ -171,7 +172,7 @@ func TestAttachEndsTheEarlierProcess(t *testing.T) {
 	defer cancel()
 	p := w.open(w.leader(), time.Minute)
 	earlier := p.attach(w.leader(), ctx, 1)
-	resumed := w.do(w.leader(), fsm.Command{Op: fsm.OpResume, Session: p.id, Secret: p.secret, Nonce: lockapi.NewNonce()})
+	resumed := w.do(w.leader(), fsm.Command{Op: fsm.OpResume, Session: p.id, Secret: p.secret, Nonce: backend.NewNonce()})
 	now := p.attachment(1)
 	now.Incarnation = resumed.Incarnation
 	events, err := w.leader().Attach(ctx, now)

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/lockapi/wait"
 )
 
 // The autopilot of Config.ReplaceDeadAfter. It is off by default, since only an operator knows whether a node comes back. A spare, which is a living

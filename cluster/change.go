@@ -10,9 +10,9 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership"
 	"github.com/lockd-io/lockd/cluster/internal/peers"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A change of the membership is carried out by the node that was asked for it. It has the leader, whoever that is by then, take one
@@ -37,14 +37,14 @@ func (n *Node) ChangeMembers(ctx context.Context, c admin.MemberChange, progress
 	if !c.DryRun && slices.ContainsFunc(steps, func(s membership.Step) bool { return s.Do == membership.Remove && s.ID == n.cfg.ID }) {
 		defer n.answerThenLeave()()
 	}
-	id, replacing := lockapi.NewNonce(), false
+	id, replacing := backend.NewNonce(), false
 	for i, s := range steps {
 		progress(s.String())
 		if c.DryRun {
 			continue
 		}
 		if ctx.Err() != nil {
-			return fmt.Errorf("cluster: %s: %w: %w", s, lockapi.ErrUnknown, context.Cause(ctx))
+			return fmt.Errorf("cluster: %s: %w: %w", s, backend.ErrUnknown, context.Cause(ctx))
 		}
 		last := i == len(steps)-1
 		if s.Do == membership.Remove && !last { // from here on there is a voter less, until the new one has its vote
@@ -67,20 +67,20 @@ const finishTimeout = 10 * time.Second
 func (n *Node) planChange(ctx context.Context, c admin.MemberChange) ([]membership.Step, error) {
 	adds := c.Action == admin.AddMember || c.Action == admin.ReplaceMember
 	if err := member.ValidID(c.ID); err != nil && (adds || c.ID != "") {
-		return nil, fmt.Errorf("%w: node id: %w", lockapi.ErrInvalid, err)
+		return nil, fmt.Errorf("%w: node id: %w", backend.ErrInvalid, err)
 	}
 	if adds {
 		if err := member.ValidAddress(c.Address, member.Dialable); err != nil {
-			return nil, fmt.Errorf("%w: address %q: %w", lockapi.ErrInvalid, c.Address, err)
+			return nil, fmt.Errorf("%w: address %q: %w", backend.ErrInvalid, c.Address, err)
 		}
 	}
 	if leader, _ := n.Leader(); leader == "" {
-		return nil, membership.Passing(fmt.Errorf("%w: %w, so the members cannot be changed", lockapi.ErrRefused, errNoLeader))
+		return nil, membership.Passing(fmt.Errorf("%w: %w, so the members cannot be changed", backend.ErrRefused, errNoLeader))
 	}
 	// This node may lag, and the leader may have a change that is not committed. Afterwards this one has all earlier changes, committed: it
 	// must not say that a node is no member, whose disk is then wiped, if that may still turn out otherwise.
 	if _, err := n.readThroughLog(ctx); err != nil {
-		return nil, membership.Passing(fmt.Errorf("%w: %w that answers, so nothing was changed: %v", lockapi.ErrRefused, errNoLeader, err))
+		return nil, membership.Passing(fmt.Errorf("%w: %w that answers, so nothing was changed: %v", backend.ErrRefused, errNoLeader, err))
 	}
 	return membership.Plan(n.memberNodes(), c)
 }
@@ -105,22 +105,22 @@ func (n *Node) memberNodes() (all membership.Nodes) {
 // that are not alive: nothing was changed yet. The later ones do, since a change that is half done should be completed. The error is
 // ErrRefused if nothing was changed, and ErrUnknown if that is not certain.
 func (n *Node) haveTaken(ctx context.Context, q peers.Request, first bool, progress func(string)) error {
-	said, outcome := "", fmt.Errorf("%w: nothing was changed", lockapi.ErrRefused)
+	said, outcome := "", fmt.Errorf("%w: nothing was changed", backend.ErrRefused)
 	if !first {
-		outcome = lockapi.ErrUnknown
+		outcome = backend.ErrUnknown
 	}
 	leaves := q.Step.Do == membership.Remove && q.Step.ID == n.cfg.ID // then nobody may answer a second time
 	for start := n.now(); ; {
 		verdict := n.askLeader(ctx, q)
 		if verdict.Code == peers.RefusedDoubt {
-			outcome = lockapi.ErrUnknown
+			outcome = backend.ErrUnknown
 		}
 		switch {
 		case verdict == (peers.Refusal{}), leaves && n.callRoll(ctx, n.otherAddresses(ctx)):
 			return nil
 		case verdict.Code == peers.RefusedStep,
 			verdict.Code == peers.RefusedContacts && first && n.now()-start > contactsTimeouts*n.cfg.HeartbeatTimeout:
-			return fmt.Errorf("%w: %s", lockapi.ErrRefused, verdict.Reason)
+			return fmt.Errorf("%w: %s", backend.ErrRefused, verdict.Reason)
 		case verdict.Reason != said && ctx.Err() == nil:
 			said = verdict.Reason
 			progress("  " + said)

@@ -15,7 +15,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/peers"
 	"github.com/lockd-io/lockd/cluster/raftlog"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -71,7 +71,7 @@ func (n *Node) checkStep(ctx context.Context, s membership.Step) peers.Refusal {
 	if err == nil {
 		return peers.Refusal{}
 	}
-	verdict := refusedStep("%s", strings.TrimPrefix(err.Error(), lockapi.ErrRefused.Error()+": ")) // the asking node puts that before it
+	verdict := refusedStep("%s", strings.TrimPrefix(err.Error(), backend.ErrRefused.Error()+": ")) // the asking node puts that before it
 	if membership.IsPassing(err) {
 		verdict.Code = peers.RefusedContacts
 	}

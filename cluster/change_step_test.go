@@ -10,7 +10,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership"
 	"github.com/lockd-io/lockd/cluster/internal/peers"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // takeStep has the leader take a step of a change. It may have to wait until the founder has made its last change.
@@ -42,7 +42,7 @@ func TestHalfDoneChangeWaits(t *testing.T) {
 	w.until("the leader to miss it", func() bool { n, _ := leader.memberNodes().Find(c.id); return !n.Alive })
 	rest := slices.DeleteFunc(w.all(), func(n *testNode) bool { return n == leader })[0]
 	q := peers.Request{Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &membership.Step{Do: membership.Demote, ID: rest.id}}
-	if err := leader.haveTaken(t.Context(), q, true, func(string) {}); !errors.Is(err, lockapi.ErrRefused) || !leader.isVoter(rest.id) {
+	if err := leader.haveTaken(t.Context(), q, true, func(string) {}); !errors.Is(err, backend.ErrRefused) || !leader.isVoter(rest.id) {
 		t.Errorf("the first step: %v", err)
 	}
 	done, waits := make(chan error, 1), make(chan string, 99)

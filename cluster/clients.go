@@ -12,6 +12,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 var _ admin.ClientOperator = (*Node)(nil)
@@ -65,7 +66,7 @@ func (n *Node) EndSession(ctx context.Context, id fsm.SessionID) (ended bool, er
 		if ended = r.Status == fsm.StatusOK; ended || r.Status == fsm.StatusNotHeld {
 			return err
 		}
-		return errors.Join(err, lockapi.ErrorOf(r))
+		return errors.Join(err, backend.ErrorOf(r))
 	})
 	return ended, err
 }
@@ -73,7 +74,7 @@ func (n *Node) EndSession(ctx context.Context, id fsm.SessionID) (ended bool, er
 // EndIdentity implements admin.ClientOperator. Each hold is named by its token, so that no later one ends.
 func (n *Node) EndIdentity(ctx context.Context, identity string) (int, error) {
 	if identity == "" { // that of nodes and operators
-		return 0, fmt.Errorf("%w: the identity is missing", lockapi.ErrRefused)
+		return 0, fmt.Errorf("%w: the identity is missing", backend.ErrRefused)
 	}
 	view, err := n.readState(ctx, false)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // TestClients: an operator finds out what each client uses, and ends that of one client alone, however it was made.
@@ -19,7 +20,7 @@ func TestClients(t *testing.T) {
 	ctx, cancel := w.context()
 	defer cancel()
 	open := func() fsm.SessionID {
-		return w.do(n, fsm.Command{Op: fsm.OpOpen, Nonce: lockapi.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Hour, Label: "batch on web-1", Identity: "mallory"}).Session
+		return w.do(n, fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Hour, Label: "batch on web-1", Identity: "mallory"}).Session
 	}
 	opened := open()
 	agent, err := lockapi.NewAgent(n, lockapi.Options{Label: "node"})
@@ -28,7 +29,7 @@ func TestClients(t *testing.T) {
 	}
 	defer agent.Close(ctx)
 	for _, identity := range []string{"mallory", "alice"} {
-		r, err := agent.Acquire(ctx, lockapi.AgentRequest{For: lockapi.Beneficiary{Identity: identity}, Wants: []fsm.Want{lockapi.Exclusive("http " + identity)}, MaxHold: time.Hour})
+		r, err := agent.Acquire(ctx, lockapi.AgentRequest{For: lockapi.Beneficiary{Identity: identity}, Wants: []fsm.Want{backend.Exclusive("http " + identity)}, MaxHold: time.Hour})
 		if err != nil || r.Status != fsm.StatusOK {
 			t.Fatal(r.Status, err)
 		}
@@ -68,7 +69,7 @@ func TestClients(t *testing.T) {
 		t.Errorf("a session that has ended: %v, %v", ended, err)
 	}
 	waiting := func(name string) int {
-		v, err := n.Inspect(ctx, lockapi.Query{Name: name})
+		v, err := n.Inspect(ctx, backend.Query{Name: name})
 		if err != nil || len(v.Locks) == 0 {
 			t.Fatal(v, err)
 		}
@@ -78,7 +79,7 @@ func TestClients(t *testing.T) {
 	for _, identity := range []string{"mallory", "alice"} {
 		go func() {
 			r, _ := agent.Acquire(ctx, lockapi.AgentRequest{
-				For: lockapi.Beneficiary{Identity: identity}, Wants: []fsm.Want{lockapi.Exclusive("redis alice")}, MaxHold: time.Hour, Wait: time.Hour,
+				For: lockapi.Beneficiary{Identity: identity}, Wants: []fsm.Want{backend.Exclusive("redis alice")}, MaxHold: time.Hour, Wait: time.Hour,
 			})
 			waits <- r
 		}()
@@ -90,7 +91,7 @@ func TestClients(t *testing.T) {
 		t.Errorf("held without a session: %q", names)
 	}
 	open()
-	if _, err := n.EndIdentity(ctx, ""); !errors.Is(err, lockapi.ErrRefused) {
+	if _, err := n.EndIdentity(ctx, ""); !errors.Is(err, backend.ErrRefused) {
 		t.Errorf("no identity: %v", err)
 	}
 	if ended, err := n.EndIdentity(ctx, "mallory"); ended < 6 || err != nil {

@@ -3,16 +3,16 @@ package cluster
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backendtest"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/backend/backendtest"
 )
 
 // The backend contract, on a cluster of one node.
 func TestBackend(t *testing.T) {
-	backendtest.Run(t, func(t *testing.T) lockapi.Backend { return newTestCluster(t, 1, nil).leader() })
+	backendtest.Run(t, func(t *testing.T) backend.Backend { return newTestCluster(t, 1, nil).leader() })
 }
 
 // The backend contract, on a follower.
 func TestBackendAtAFollower(t *testing.T) {
-	backendtest.Run(t, func(t *testing.T) lockapi.Backend { return newTestCluster(t, 3, longHeartbeat).follower() })
+	backendtest.Run(t, func(t *testing.T) backend.Backend { return newTestCluster(t, 3, longHeartbeat).follower() })
 }

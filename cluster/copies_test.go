@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // When its leader dies, a client sends its command to several nodes, and each of them sends it to
@@ -39,7 +39,7 @@ func TestCopiesThroughSeveralNodes(t *testing.T) {
 	for _, n := range others {
 		// When this node has applied a read, it has also applied the copies.
 		ctx, cancel := w.context()
-		if _, err := n.Inspect(ctx, lockapi.Query{Name: "x"}); err != nil {
+		if _, err := n.Inspect(ctx, backend.Query{Name: "x"}); err != nil {
 			t.Errorf("%s: %v", n.id, err)
 		}
 		cancel()

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // stopWriting returns a leader that waits for its disk until wake is called. Its proposer has nothing in flight, and knows of nothing.
@@ -35,7 +35,7 @@ func TestRaftTakesNoEntry(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	c, wake := w.stopWriting()
 	defer wake()
-	w.submit(c, fsm.Command{Op: fsm.OpRead, Nonce: lockapi.NewNonce()})
+	w.submit(c, fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()})
 	w.until("the entry to be given up", func() bool { return c.Metrics().ProposalsRefused > 0 })
 }
 
@@ -70,11 +70,11 @@ func TestDeposedLeaderServesNoStaleRead(t *testing.T) {
 	if old.raft.State() != raft.Leader || old.leadership.Current().Proposer == nil {
 		t.Error("it knows that it does not lead; nothing is tested")
 	}
-	views := make(chan lockapi.View, 1)
+	views := make(chan backend.View, 1)
 	go func() {
 		ctx, cancel := w.context()
 		defer cancel()
-		v, err := old.Inspect(ctx, lockapi.Query{Name: "n"})
+		v, err := old.Inspect(ctx, backend.Query{Name: "n"})
 		if err != nil {
 			t.Error(err)
 		}
@@ -95,7 +95,7 @@ func TestReadWithADeposedLeader(t *testing.T) {
 	old, wake := w.stopWriting()
 	defer wake()
 	follower := w.others(old)[0]
-	if _, err := follower.Inspect(t.Context(), lockapi.Query{Name: "n", Stale: true}); err != nil {
+	if _, err := follower.Inspect(t.Context(), backend.Query{Name: "n", Stale: true}); err != nil {
 		t.Fatal(err)
 	}
 	w.partition(old, follower)
@@ -110,11 +110,11 @@ func TestReadWithADeposedLeader(t *testing.T) {
 	})
 	p := w.open(next, time.Minute)
 	grant := w.do(next, p.acquire("n", 0))
-	views := make(chan lockapi.View, 1)
+	views := make(chan backend.View, 1)
 	go func() {
 		ctx, cancel := w.context()
 		defer cancel()
-		v, err := follower.Inspect(ctx, lockapi.Query{Name: "n"})
+		v, err := follower.Inspect(ctx, backend.Query{Name: "n"})
 		if err != nil {
 			t.Error(err)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/failure"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // alter changes all entries before a node applies them, except those of takeovers, which have no time.
@@ -115,7 +116,7 @@ func TestWithoutAMajorityNobodyAnswers(t *testing.T) {
 		if s, err := c.Status(context.Background()); err != nil || s.Waiting == "" {
 			t.Errorf("%s: status %+v, %v", c.id, s, err)
 		}
-		if _, err := c.Inspect(context.Background(), lockapi.Query{Name: "n", Stale: true}); !errors.Is(err, lockapi.ErrUnavailable) {
+		if _, err := c.Inspect(context.Background(), backend.Query{Name: "n", Stale: true}); !errors.Is(err, lockapi.ErrUnavailable) {
 			t.Errorf("%s: reads: %v", c.id, err)
 		}
 		if _, err := c.machine.Snapshot(); err == nil {
@@ -207,7 +208,7 @@ func TestSilentDifference(t *testing.T) {
 	w.until("it to stop", func() bool {
 		ctx, cancel := w.context()
 		defer cancel()
-		if _, err := right.Do(ctx, fsm.Command{Op: fsm.OpRead, Nonce: lockapi.NewNonce()}); err != nil { // an entry that advances time
+		if _, err := right.Do(ctx, fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()}); err != nil { // an entry that advances time
 			t.Error(err)
 		}
 		return wrong.Err() != nil

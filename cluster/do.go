@@ -6,7 +6,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/forward"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A call is one call of Do that waits for its answer. Calls are pooled, because each needs a
@@ -28,14 +28,14 @@ func newCall() any {
 }
 
 // errNotForCallers: only nodes themselves may submit these commands.
-var errNotForCallers = fmt.Errorf("cluster: %w: a command of the cluster itself", lockapi.ErrInvalid)
+var errNotForCallers = fmt.Errorf("cluster: %w: a command of the cluster itself", backend.ErrInvalid)
 
 // ofNodes tells whether only nodes themselves may submit an op.
 func ofNodes(o fsm.Op) bool {
 	return o == fsm.OpTakeover || o == fsm.OpRecover || o == fsm.OpLevel
 }
 
-// Do implements lockapi.Backend. If ctx ends first, the error wraps its cause, and ErrUnknown if
+// Do implements backend.Backend. If ctx ends first, the error wraps its cause, and ErrUnknown if
 // c was sent, else ErrUnavailable. When the node has stopped, also by itself, it is ErrClosed, and ErrUnknown if c was sent in
 // this call. A malformed command is answered here and not sent; its Result
 // has no Index.
@@ -61,7 +61,7 @@ func (n *Node) do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 		n.calls.Put(d)
 		return fsm.Result{}, err
 	}
-	first, second := lockapi.Ends(ctx)
+	first, second := backend.Ends(ctx)
 	select {
 	case <-d.done:
 		return n.finish(d)
@@ -125,9 +125,9 @@ func (n *Node) submit(c *fsm.Command, view **fsm.View, answer func(fsm.Result, e
 		return forward.Ticket{}, nil
 	}
 	if c.HasSecret() {
-		c.Secret = lockapi.HashSecret(c.Secret)
+		c.Secret = backend.HashSecret(c.Secret)
 	}
 	return n.pending.Submit(c, view, answer)
 }
 
-var _ lockapi.Backend = (*Node)(nil)
+var _ backend.Backend = (*Node)(nil)

@@ -1,5 +1,5 @@
 // Package cluster is the replicated lock service: a [Node] is one member of a
-// cluster, in this process, and implements lockapi.Backend.
+// cluster, in this process, and implements backend.Backend.
 //
 //	node, err := cluster.Open(cluster.Config{
 //		ID: "a", DataDir: "/var/lib/app/locks", Listen: "10.0.0.1:7600",

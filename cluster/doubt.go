@@ -7,7 +7,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/machine"
 	"github.com/lockd-io/lockd/cluster/internal/peers"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // This file connects a node that is in doubt about its state with the other voters. The rules are
@@ -17,7 +17,7 @@ import (
 const inDoubt = "answers nothing until a majority has the same state: "
 
 func errInDoubt(d *machine.Doubt) error {
-	return fmt.Errorf("cluster: %w: this node %s%w", lockapi.ErrUnavailable, inDoubt, d.Why)
+	return fmt.Errorf("cluster: %w: this node %s%w", backend.ErrUnavailable, inDoubt, d.Why)
 }
 
 func (n *Node) inDoubt() bool { return n.machine.Doubt() != nil }

@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/failure"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // wantStopped waits until a node has stopped by itself, and checks that it answers nothing more.
@@ -30,7 +31,7 @@ func (w *testCluster) wantStopped(c *testNode, why error) {
 	if _, err := c.Do(context.Background(), *clustertest.Release(1, 1)); !errors.Is(err, lockapi.ErrClosed) || errors.Is(err, lockapi.ErrUnknown) {
 		w.t.Errorf("node %s, stopped: %v", c.id, err)
 	}
-	if _, err := c.Inspect(context.Background(), lockapi.Query{Name: "n", Stale: true}); err == nil {
+	if _, err := c.Inspect(context.Background(), backend.Query{Name: "n", Stale: true}); err == nil {
 		w.t.Errorf("node %s, stopped, reads", c.id)
 	}
 	if err := c.Ready(); !errors.Is(err, why) {
@@ -39,7 +40,7 @@ func (w *testCluster) wantStopped(c *testNode, why error) {
 	if err := c.WaitReady(context.Background()); !errors.Is(err, why) {
 		w.t.Errorf("node %s, stopped: wait ready %v", c.id, err)
 	}
-	if _, err := c.Attach(context.Background(), lockapi.Attachment{Session: 1, Incarnation: 1}); err == nil {
+	if _, err := c.Attach(context.Background(), backend.Attachment{Session: 1, Incarnation: 1}); err == nil {
 		w.t.Errorf("node %s, stopped, attaches", c.id)
 	}
 }

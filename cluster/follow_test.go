@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A client that follows the changes and inspects the state once knows at any time who holds what.
@@ -23,7 +23,7 @@ func TestFollow(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer changes.Close()
-		view, err := c.Inspect(context.Background(), lockapi.Query{})
+		view, err := c.Inspect(context.Background(), backend.Query{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -70,9 +70,9 @@ func TestWatchLooksBack(t *testing.T) {
 	second := w.do(w.leader(), p.acquire("y", 0))
 	w.restart(c)
 	w.ready(c)
-	var want []lockapi.Event
+	var want []fsm.Change
 	for _, n := range []*testNode{w.leader(), c} {
-		var all []lockapi.Event
+		var all []fsm.Change
 		for events, err := range n.Watch(t.Context(), "", first.Index-1) {
 			if err != nil {
 				t.Fatal(err)

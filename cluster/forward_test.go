@@ -11,6 +11,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/forward"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -156,7 +157,7 @@ func TestDeposedLeaderAnswersNothing(t *testing.T) {
 	if got := lost.answers(); len(got) != 0 {
 		t.Fatalf("the old leader answered %+v", got)
 	}
-	if _, err := old.Inspect(ctx, lockapi.Query{Name: "n"}); !errors.Is(err, lockapi.ErrUnavailable) {
+	if _, err := old.Inspect(ctx, backend.Query{Name: "n"}); !errors.Is(err, lockapi.ErrUnavailable) {
 		t.Errorf("the old leader read: %v", err)
 	}
 	w.partition()
@@ -171,7 +172,7 @@ func TestEntryOfAnOlderTermDoesNotAdvanceTime(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	leader := w.leader()
 	p := w.open(leader, time.Minute)
-	c := fsm.Command{Op: fsm.OpOpen, Nonce: lockapi.NewNonce(), TTL: 60 * fsm.Second}
+	c := fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), TTL: 60 * fsm.Second}
 	term := fsm.Term(leader.raft.CurrentTerm())
 	logged := c
 	logged.Secret = sha256.Sum256(c.Secret[:])
@@ -182,7 +183,7 @@ func TestEntryOfAnOlderTermDoesNotAdvanceTime(t *testing.T) {
 	}
 	for _, node := range w.all() {
 		ctx, cancel := w.context()
-		view, err := node.Inspect(ctx, lockapi.Query{Name: "n"})
+		view, err := node.Inspect(ctx, backend.Query{Name: "n"})
 		cancel()
 		if err != nil || view.At >= fsm.Instant(fsm.Hour) {
 			t.Errorf("%s: at %v, %v", node.id, time.Duration(view.At), err)

@@ -22,7 +22,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -389,7 +389,7 @@ func (w *testCluster) open(at *testNode, ttl time.Duration) *testSession {
 	w.t.Helper()
 	p := &testSession{w: w}
 	rand.Read(p.secret[:])
-	r := w.do(at, fsm.Command{Op: fsm.OpOpen, Nonce: lockapi.NewNonce(), Secret: p.secret, TTL: fsm.Duration(ttl), Label: "test"})
+	r := w.do(at, fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: p.secret, TTL: fsm.Duration(ttl), Label: "test"})
 	if r.Status != fsm.StatusOK {
 		w.t.Fatalf("open: %+v", r)
 	}
@@ -460,6 +460,6 @@ func (p *testSession) release(g fsm.GrantID) fsm.Command {
 	return p.next(fsm.Command{Op: fsm.OpRelease, Grant: g})
 }
 
-func (p *testSession) attachment(renewal fsm.Seq) lockapi.Attachment {
-	return lockapi.Attachment{Session: p.id, Incarnation: 1, Renewal: renewal, Secret: p.secret}
+func (p *testSession) attachment(renewal fsm.Seq) backend.Attachment {
+	return backend.Attachment{Session: p.id, Incarnation: 1, Renewal: renewal, Secret: p.secret}
 }

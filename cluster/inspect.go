@@ -9,8 +9,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/leader"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A linearizable read shows everything that was acknowledged before it began. The leader answers
@@ -36,10 +36,10 @@ type round struct {
 	err  error
 }
 
-// Inspect implements lockapi.Backend.
-func (n *Node) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+// Inspect implements backend.Backend.
+func (n *Node) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if err := q.Validate(); err != nil {
-		return lockapi.View{}, fmt.Errorf("cluster: %w", err)
+		return backend.View{}, fmt.Errorf("cluster: %w", err)
 	}
 	if q.Stale && q.Brief && q.Name != "" {
 		if !q.Optimistic {
@@ -49,17 +49,17 @@ func (n *Node) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, erro
 	}
 	view, err := n.readState(ctx, q.Stale)
 	if err != nil {
-		return lockapi.View{}, err
+		return backend.View{}, err
 	}
 	found, err := q.Of(view)
 	if err != nil {
-		return lockapi.View{}, fmt.Errorf("cluster: %w", err)
+		return backend.View{}, fmt.Errorf("cluster: %w", err)
 	}
 	return found, nil
 }
 
 // lookAt reads one lock briefly, as this node knows it.
-func (n *Node) lookAt(q lockapi.Query) (found lockapi.View, err error) {
+func (n *Node) lookAt(q backend.Query) (found backend.View, err error) {
 	if err := n.mayTell(); err != nil {
 		return found, err
 	}
@@ -224,7 +224,7 @@ func (r *round) wait(ctx context.Context) (*fsm.View, error) {
 	case <-r.done:
 		return r.view, r.err
 	case <-ctx.Done():
-		return nil, fmt.Errorf("cluster: %w: %w", lockapi.ErrUnavailable, context.Cause(ctx))
+		return nil, fmt.Errorf("cluster: %w: %w", backend.ErrUnavailable, context.Cause(ctx))
 	}
 }
 
@@ -250,7 +250,7 @@ func (r *reads) join(read func() (*fsm.View, error)) *round {
 }
 
 func (n *Node) sendRead() (view *fsm.View, err error) {
-	c := fsm.Command{Op: fsm.OpRead, Nonce: lockapi.NewNonce()}
+	c := fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()}
 	answered := make(chan error, 1)
 	if _, err := n.submit(&c, &view, func(_ fsm.Result, err error) { answered <- err }); err != nil {
 		return nil, err

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // Two of three nodes are gone. The third says whom it misses, and refuses what it could only do with them; an operator does not wait for nothing.
@@ -18,7 +18,7 @@ func TestNoMajority(t *testing.T) {
 	w.leader()
 	w.kill(nodes[2])
 	err := nodes[0].SaveSnapshot(t.Context(), new(bytes.Buffer))
-	if !errors.Is(err, lockapi.ErrRefused) || !strings.Contains(err.Error(), "no answer from b, c") {
+	if !errors.Is(err, backend.ErrRefused) || !strings.Contains(err.Error(), "no answer from b, c") {
 		t.Errorf("a backup: %v", err)
 	}
 	if s, err := nodes[0].Status(t.Context()); err != nil || !strings.Contains(s.Waiting, "no answer from b, c") {

@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // These tests are about what raft itself would do wrong, or lets its callers do wrong, when members change. docs/testing.md has the list.
@@ -70,7 +70,7 @@ func TestGrowFromOneNode(t *testing.T) {
 			cancel() // it waits for the node
 		}
 	})
-	if !errors.Is(err, lockapi.ErrRefused) || len(a.memberNodes()) != 1 {
+	if !errors.Is(err, backend.ErrRefused) || len(a.memberNodes()) != 1 {
 		t.Errorf("%v; %+v", err, a.memberNodes())
 	}
 	for _, id := range []string{"b", "c"} {

@@ -19,6 +19,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // add starts a node that finds the cluster and waits to be added.
@@ -53,7 +54,7 @@ func (w *testCluster) mustChange(at *testNode, c admin.MemberChange) {
 	w.t.Helper()
 	w.until(fmt.Sprintf("%+v", c), func() bool {
 		said, err := w.change(at, c)
-		if err != nil && !errors.Is(err, lockapi.ErrRefused) {
+		if err != nil && !errors.Is(err, backend.ErrRefused) {
 			w.t.Fatalf("%+v: %v, after %q", c, err, said)
 		}
 		return err == nil
@@ -115,8 +116,8 @@ func TestReplaceWipedMember(t *testing.T) {
 		ctx, cancel := w.context()
 		defer cancel()
 		go func() {
-			err := lockapi.ErrRefused
-			for errors.Is(err, lockapi.ErrRefused) && ctx.Err() == nil { // as in mustChange
+			err := backend.ErrRefused
+			for errors.Is(err, backend.ErrRefused) && ctx.Err() == nil { // as in mustChange
 				err = at.ChangeMembers(ctx, replaceByItself(c), func(text string) { said.Write([]byte(text + "\n")) })
 			}
 			done <- err
@@ -204,7 +205,7 @@ func TestRefusedChanges(t *testing.T) {
 	} {
 		before := leader.members()
 		_, err := w.change(rest, c.change)
-		if err == nil || !strings.Contains(err.Error(), c.why) || !errors.Is(err, lockapi.ErrRefused) && !errors.Is(err, lockapi.ErrInvalid) {
+		if err == nil || !strings.Contains(err.Error(), c.why) || !errors.Is(err, backend.ErrRefused) && !errors.Is(err, lockapi.ErrInvalid) {
 			t.Errorf("%+v: %v, want %q", c.change, err, c.why)
 		}
 		if !slices.Equal(leader.members(), before) {
@@ -311,7 +312,7 @@ func TestBackup(t *testing.T) {
 	if err := old.leader().SaveSnapshot(t.Context(), &file); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := old.leader().RestoreSnapshot(t.Context(), bytes.NewReader(file.Bytes()), admin.Restore{Epoch: 2}); !errors.Is(err, lockapi.ErrRefused) {
+	if _, err := old.leader().RestoreSnapshot(t.Context(), bytes.NewReader(file.Bytes()), admin.Restore{Epoch: 2}); !errors.Is(err, backend.ErrRefused) {
 		t.Errorf("into the cluster itself, which is in use: %v", err)
 	}
 	w := newTestCluster(t, 3, nil)
@@ -336,7 +337,7 @@ func TestBackup(t *testing.T) {
 	if after.Status != fsm.StatusOK || after.Token <= before.Token || after.At.Sub(start) < fsm.Duration(done.Quiet) {
 		t.Errorf("granted %v after %v, token %v after %v", after.Status, after.At.Sub(start), after.Token, before.Token)
 	}
-	if _, err := restore(w.leader(), admin.Restore{Epoch: 2, ClientsStopped: true}); !errors.Is(err, lockapi.ErrRefused) {
+	if _, err := restore(w.leader(), admin.Restore{Epoch: 2, ClientsStopped: true}); !errors.Is(err, backend.ErrRefused) {
 		t.Errorf("into a cluster that was restored: %v", err)
 	}
 	if _, err := w.leader().RestoreSnapshot(t.Context(), bytes.NewReader(file.Bytes()[:file.Len()-9]), admin.Restore{Epoch: 3}); !errors.Is(err, lockapi.ErrInvalid) {

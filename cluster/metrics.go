@@ -8,7 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/machine"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi/logqueue"
+	"github.com/lockd-io/lockd/internal/logqueue"
 )
 
 // Metrics are the counters and gauges of a node. Counters start at zero when the node is opened and

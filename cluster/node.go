@@ -21,11 +21,11 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/rafttransport"
 	"github.com/lockd-io/lockd/cluster/internal/storage"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
 )
 
-// A Node is one member of a cluster, in this process. It implements lockapi.Backend, so
+// A Node is one member of a cluster, in this process. It implements backend.Backend, so
 // lockapi.New(node, lockapi.Options{}) is a client without a network in between. All methods
 // may be called by several goroutines at once.
 type Node struct {
@@ -154,11 +154,11 @@ func (n *Node) takeSnapshots(ctx context.Context) {
 // now is the monotonic time since the node was opened.
 func (n *Node) now() time.Duration { return time.Since(n.startedAt) }
 
-// Capabilities implements lockapi.Backend.
-func (n *Node) Capabilities() lockapi.Capabilities {
-	return lockapi.Capabilities{
+// Capabilities implements backend.Backend.
+func (n *Node) Capabilities() backend.Capabilities {
+	return backend.Capabilities{
 		Backend: "cluster", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true, MinHold: true, Deadlocks: true,
 		Conversions: true, Choice: true, Resizing: true, Values: true, Events: true,
-		Survives: lockapi.SurvivesMinority,
+		Survives: backend.SurvivesMinority,
 	}
 }

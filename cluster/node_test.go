@@ -16,6 +16,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/member"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A read at any node shows everything that was acknowledged before the read began.
@@ -27,20 +28,20 @@ func TestInspectIsLinearizable(t *testing.T) {
 	for i := range 5 {
 		name := fmt.Sprintf("n/%d", i)
 		got := w.do(w.leader(), p.acquire(name, 0))
-		v, err := w.follower().Inspect(ctx, lockapi.Query{Name: name})
+		v, err := w.follower().Inspect(ctx, backend.Query{Name: name})
 		if err != nil || v.Index < got.Index || len(v.Locks) != 1 || len(v.Locks[0].Holders) != 1 || v.Locks[0].Holders[0].Token != got.Token {
 			t.Fatalf("%+v, %v; granted %+v", v, err, got)
 		}
 	}
-	page, err := w.follower().Inspect(ctx, lockapi.Query{Prefix: "n/", After: "n/0", Limit: 3})
+	page, err := w.follower().Inspect(ctx, backend.Query{Prefix: "n/", After: "n/0", Limit: 3})
 	if err != nil || len(page.Locks) != 3 || !page.More || page.Locks[0].Name != "n/1" {
 		t.Errorf("%+v, %v", page, err)
 	}
-	stale, err := w.leader().Inspect(ctx, lockapi.Query{Stale: true})
+	stale, err := w.leader().Inspect(ctx, backend.Query{Stale: true})
 	if err != nil || len(stale.Locks) != 5 {
 		t.Errorf("%+v, %v", stale, err)
 	}
-	for _, q := range []lockapi.Query{{Limit: -1}, {Limit: 1001}, {Name: "a\x00"}, {Prefix: "\xff"}} {
+	for _, q := range []backend.Query{{Limit: -1}, {Limit: 1001}, {Name: "a\x00"}, {Prefix: "\xff"}} {
 		if _, err := w.leader().Inspect(ctx, q); !errors.Is(err, lockapi.ErrInvalid) {
 			t.Errorf("%+v: %v", q, err)
 		}
@@ -206,7 +207,7 @@ func TestRestartFromSnapshot(t *testing.T) {
 	w.ready(c)
 	ctx, cancel := w.context()
 	defer cancel()
-	v, err := c.Inspect(ctx, lockapi.Query{Prefix: "n/", Limit: 1000})
+	v, err := c.Inspect(ctx, backend.Query{Prefix: "n/", Limit: 1000})
 	if err != nil || len(v.Locks) != min(held, 1000) {
 		t.Errorf("%d locks, %v; want %d", len(v.Locks), err, held)
 	}
@@ -230,7 +231,7 @@ func TestMalformedCommandIsNotSent(t *testing.T) {
 	if now := c.machine.Facts().Applied; now != before {
 		t.Errorf("%d entries for nothing", now-before)
 	}
-	forged := fsm.Command{Op: fsm.OpLevel, Nonce: lockapi.NewNonce(), Level: fsm.LevelLatest}
+	forged := fsm.Command{Op: fsm.OpLevel, Nonce: backend.NewNonce(), Level: fsm.LevelLatest}
 	if got := w.submit(c, forged).answer(); !errors.Is(got.err, lockapi.ErrInvalid) {
 		t.Errorf("%+v", got)
 	}

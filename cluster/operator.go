@@ -16,6 +16,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 var _ admin.Operator = (*Node)(nil)
@@ -33,7 +34,7 @@ func (n *Node) ForceRelease(ctx context.Context, name string, of fsm.SessionID, 
 	case r.Status == fsm.StatusNotHeld:
 		return admin.Forced{}, nil
 	}
-	return admin.Forced{Grants: int(r.Value), Token: r.Token}, lockapi.ErrorOf(r)
+	return admin.Forced{Grants: int(r.Value), Token: r.Token}, backend.ErrorOf(r)
 }
 
 // SaveSnapshot implements admin.Operator.
@@ -41,7 +42,7 @@ func (n *Node) SaveSnapshot(ctx context.Context, to io.Writer) error {
 	reading, done := n.whileMajority(ctx)
 	state, err := n.readThroughLog(reading)
 	done()
-	if why := context.Cause(reading); err != nil && errors.Is(why, lockapi.ErrRefused) {
+	if why := context.Cause(reading); err != nil && errors.Is(why, backend.ErrRefused) {
 		return why
 	}
 	if err != nil {
@@ -77,18 +78,18 @@ func (n *Node) RestoreSnapshot(ctx context.Context, from io.Reader, o admin.Rest
 	if !o.NoBackup {
 		var err error
 		if origin, old, err = backup.Read(from); err != nil {
-			return admin.Restored{}, fmt.Errorf("%w: %w", lockapi.ErrInvalid, err)
+			return admin.Restored{}, fmt.Errorf("%w: %w", backend.ErrInvalid, err)
 		}
 	}
 	if err := checkEpoch(old.LastToken().Epoch(), o); err != nil {
 		return admin.Restored{}, err
 	}
 	if o.LongestTTL < 0 || o.LongestTTL > quietMax {
-		return admin.Restored{}, fmt.Errorf("%w: the longest TTL of a client is at most %v", lockapi.ErrInvalid, quietMax)
+		return admin.Restored{}, fmt.Errorf("%w: the longest TTL of a client is at most %v", backend.ErrInvalid, quietMax)
 	}
 	// Whoever has a backup to restore has lost a cluster, whose clients may still work. So nothing is granted from here on, also if this restore is
 	// refused. If the cluster is in use, or this restore comes again, that has no effect.
-	if err := n.awaitBackup(ctx); err != nil && !errors.Is(err, lockapi.ErrRefused) {
+	if err := n.awaitBackup(ctx); err != nil && !errors.Is(err, backend.ErrRefused) {
 		return admin.Restored{}, err
 	}
 	commands, done := recovery(origin.ClusterID, old, o)
@@ -112,13 +113,13 @@ func checkEpoch(last fsm.Epoch, o admin.Restore) error {
 	case o.NoBackup && o.Epoch > last:
 		return nil // only the operator can know
 	case o.NoBackup:
-		return fmt.Errorf("%w: epoch %d: without a backup, give one that is greater than any that there has ever been, and at least %d", lockapi.ErrInvalid, o.Epoch, last+1)
+		return fmt.Errorf("%w: epoch %d: without a backup, give one that is greater than any that there has ever been, and at least %d", backend.ErrInvalid, o.Epoch, last+1)
 	case o.Epoch <= last:
 		return fmt.Errorf("%w: epoch %d: the backup has epoch %d, and the new one must be greater than any that there has ever been",
-			lockapi.ErrInvalid, o.Epoch, last)
+			backend.ErrInvalid, o.Epoch, last)
 	case o.Epoch > last+1 && !o.SkipEpochs:
 		return fmt.Errorf("%w: epoch %d: the backup has epoch %d, so the next one is %d, unless a backup of this service was restored after this one was saved; "+
-			"then say so (--skip-epochs)", lockapi.ErrInvalid, o.Epoch, last, last+1)
+			"then say so (--skip-epochs)", backend.ErrInvalid, o.Epoch, last, last+1)
 	}
 	return nil
 }
@@ -136,7 +137,7 @@ func checkLasting(old *fsm.State, quiet time.Duration) error {
 	if list, all := old.Lasting(fsm.Duration(quietMax), lastingListed); all > 0 {
 		names := make([]string, len(list))
 		for i, l := range list {
-			if n, ok := lockapi.NoteOf(&fsm.HolderView{Owner: l.Owner}); ok {
+			if n, ok := admin.NoteOf(&fsm.HolderView{Owner: l.Owner}); ok {
 				l.Owner = n.Holder()
 			}
 			names[i] = fmt.Sprintf("%q by %q", l.Name, l.Owner)
@@ -145,10 +146,10 @@ func checkLasting(old *fsm.State, quiet time.Duration) error {
 			names = append(names, fmt.Sprintf("and %d more", all-len(list)))
 		}
 		return fmt.Errorf("%w: clients hold locks of the backup without an expiry, or with one after more than %v, and nobody can tell them that these are over: %s. %s",
-			lockapi.ErrRefused, quietMax, strings.Join(names, ", "), remedy)
+			backend.ErrRefused, quietMax, strings.Join(names, ", "), remedy)
 	}
 	if quiet > quietMax {
-		return fmt.Errorf("%w: a lease of a client of etcd in the backup, or a lock for which somebody waited over HTTP, can last for %v, and nothing would be granted for so long. %s", lockapi.ErrRefused, quiet, remedy)
+		return fmt.Errorf("%w: a lease of a client of etcd in the backup, or a lock for which somebody waited over HTTP, can last for %v, and nothing would be granted for so long. %s", backend.ErrRefused, quiet, remedy)
 	}
 	return nil
 }
@@ -164,7 +165,7 @@ func recovery(cluster string, old *fsm.State, o admin.Restore) (commands []fsm.C
 	done = admin.Restored{Epoch: o.Epoch, Keys: keys}
 	if !o.ClientsStopped {
 		// Sessions may have been opened after the backup. Their TTL is usually the default.
-		done.Quiet = max(time.Duration(old.LongestBelief()), lockapi.DefaultTTL, o.LongestTTL)
+		done.Quiet = max(time.Duration(old.LongestBelief()), backend.DefaultTTL, o.LongestTTL)
 	}
 	requests = append(requests, old.StoredValues()...)
 	content := sha256.New()
@@ -184,7 +185,7 @@ func recovery(cluster string, old *fsm.State, o admin.Restore) (commands []fsm.C
 // awaitBackup has the cluster grant nothing until a backup was restored. The error is ErrRefused if it is in use, or was restored before. It may be
 // called again.
 func (n *Node) awaitBackup(ctx context.Context) error {
-	return n.recoverPart(ctx, fsm.Command{Op: fsm.OpRecover, Nonce: fsm.Nonce{Hi: lockapi.NewNonce().Hi | 1}, Past: new(fsm.Past), MaxHold: fsm.Forever})
+	return n.recoverPart(ctx, fsm.Command{Op: fsm.OpRecover, Nonce: fsm.Nonce{Hi: backend.NewNonce().Hi | 1}, Past: new(fsm.Past), MaxHold: fsm.Forever})
 }
 
 // recoverPart sends one command of a recovery until it is answered.
@@ -192,16 +193,16 @@ func (n *Node) recoverPart(ctx context.Context, c fsm.Command) error {
 	for {
 		r, err := n.do(ctx, c)
 		switch {
-		case errors.Is(err, lockapi.ErrUnknown) && ctx.Err() == nil:
+		case errors.Is(err, backend.ErrUnknown) && ctx.Err() == nil:
 			continue // it has effect once
 		case err != nil:
 			return err
 		case r.Status == fsm.StatusBusy:
 			return fmt.Errorf("%w: this cluster is in use, or was restored before. A backup needs a new one, which grants nothing until then: "+
-				"stop all nodes, empty their data directories, start them with --await-backup, and repeat this", lockapi.ErrRefused)
+				"stop all nodes, empty their data directories, start them with --await-backup, and repeat this", backend.ErrRefused)
 		case r.Status == fsm.StatusInvalid:
-			return fmt.Errorf("%w: epoch %d: this cluster has had it already, or it is too great", lockapi.ErrInvalid, c.Past.Epoch)
+			return fmt.Errorf("%w: epoch %d: this cluster has had it already, or it is too great", backend.ErrInvalid, c.Past.Epoch)
 		}
-		return lockapi.ErrorOf(r)
+		return backend.ErrorOf(r)
 	}
 }

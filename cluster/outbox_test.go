@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // inspect returns the result of a linearizable read of a name.
@@ -13,7 +14,7 @@ func (w *testCluster) inspect(name string) fsm.LockView {
 	w.t.Helper()
 	ctx, cancel := w.context()
 	defer cancel()
-	v, err := w.leader().Inspect(ctx, lockapi.Query{Name: name})
+	v, err := w.leader().Inspect(ctx, backend.Query{Name: name})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -39,7 +40,7 @@ func TestDelayedCommandsOfAPartitionedNode(t *testing.T) {
 	leader, cutOff := w.leaderAndFollower()
 	p, q, taken := w.open(leader, time.Minute), w.open(leader, time.Minute), w.open(leader, time.Minute)
 	short := &testSession{w: w, secret: fsm.Secret{1}}
-	opening := fsm.Command{Op: fsm.OpOpen, Nonce: lockapi.NewNonce(), Secret: short.secret, TTL: fsm.TTLMin}
+	opening := fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: short.secret, TTL: fsm.TTLMin}
 	short.id = w.do(leader, opening).Session
 	held := w.do(leader, q.acquire("refused", 0))
 	// Its answers to the next commands must not come from entries that it has yet to apply.
@@ -60,7 +61,7 @@ func TestDelayedCommandsOfAPartitionedNode(t *testing.T) {
 		t.Errorf("a try: %+v", r)
 	}
 	w.do(leader, q.release(held.Grant))
-	resume := fsm.Command{Op: fsm.OpResume, Session: taken.id, Secret: taken.secret, Nonce: lockapi.NewNonce()}
+	resume := fsm.Command{Op: fsm.OpResume, Session: taken.id, Secret: taken.secret, Nonce: backend.NewNonce()}
 	resumed := w.do(leader, resume)
 	heir := taken.acquire("heir", 0)
 	heir.Seq, heir.Incarnation, heir.Mark = fsm.Seq(resumed.Value), resumed.Incarnation, fsm.Seq(resumed.Value)

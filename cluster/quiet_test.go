@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // After a restore, a leader that was just started does not know the quiet time before it has applied its log, and takes
@@ -34,7 +35,7 @@ func TestQuietAfterRestart(t *testing.T) {
 	start := a.machine.Facts().Now
 	w.kill(a)
 	w.restart(a)
-	opened := w.submit(w.nodes["a"], fsm.Command{Op: fsm.OpOpen, Nonce: lockapi.NewNonce(), TTL: fsm.Duration(lockapi.DefaultTTL)}).answer()
+	opened := w.submit(w.nodes["a"], fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), TTL: fsm.Duration(lockapi.DefaultTTL)}).answer()
 	if since := opened.result.At.Sub(start); opened.result.Status != fsm.StatusOK || since < fsm.Duration(done.Quiet)*9/10 {
 		t.Errorf("%v after %v, want after %v", opened.result.Status, since, done.Quiet)
 	}
@@ -104,7 +105,7 @@ func TestRestoreWithALongLease(t *testing.T) {
 	if err := w.leader().SaveSnapshot(t.Context(), &file); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.leader().RestoreSnapshot(t.Context(), &file, admin.Restore{Epoch: 2}); !errors.Is(err, lockapi.ErrRefused) || !strings.Contains(err.Error(), "lease") || w.leader().machine.Quiet() {
+	if _, err := w.leader().RestoreSnapshot(t.Context(), &file, admin.Restore{Epoch: 2}); !errors.Is(err, backend.ErrRefused) || !strings.Contains(err.Error(), "lease") || w.leader().machine.Quiet() {
 		t.Error(err)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A follower has applied an entry and told its client, and the leader has not applied it yet. A read at the leader shows it all the same.
@@ -17,11 +17,11 @@ func TestReadShowsWhatOthersHaveApplied(t *testing.T) {
 	leader.stateMachine.mu.Lock()
 	w.submit(follower, p.acquire("n", 0)).wantOK()
 
-	views := make(chan lockapi.View, 1)
+	views := make(chan backend.View, 1)
 	go func() {
 		ctx, cancel := w.context()
 		defer cancel()
-		v, err := leader.Inspect(ctx, lockapi.Query{Name: "n"})
+		v, err := leader.Inspect(ctx, backend.Query{Name: "n"})
 		if err != nil {
 			t.Error(err)
 		}
@@ -40,7 +40,7 @@ func TestReadWhileNothingIsCommitted(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, wake := w.stopWriting()
 	defer wake()
-	w.submit(leader, fsm.Command{Op: fsm.OpRead, Nonce: lockapi.NewNonce()})
+	w.submit(leader, fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()})
 	p := leader.leadership.Current().Proposer
 	w.until("the entry to be late", p.Stalled)
 	proposed, view := p.Proposed(), make(chan bool, 1)
@@ -62,7 +62,7 @@ func TestReadAtAFollower(t *testing.T) {
 	for range 5 {
 		grant := w.do(follower, p.acquire("n", 0))
 		before := w.leader().Metrics().Entries
-		v, err := follower.Inspect(t.Context(), lockapi.Query{Name: "n"})
+		v, err := follower.Inspect(t.Context(), backend.Query{Name: "n"})
 		if err != nil || len(v.Locks[0].Holders) != 1 || v.Locks[0].Holders[0].Token != grant.Token {
 			t.Fatalf("%+v, %v; token %d holds", v.Locks, err, grant.Token)
 		}
@@ -78,10 +78,10 @@ func TestStaleReadsAreNotOlderThanReplies(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	follower := w.follower()
 	p := w.open(follower, time.Minute)
-	for _, q := range []lockapi.Query{{Prefix: "n", Limit: 1, Stale: true}, {Name: "n", Stale: true}} {
+	for _, q := range []backend.Query{{Prefix: "n", Limit: 1, Stale: true}, {Name: "n", Stale: true}} {
 		follower.stateMachine.mu.Lock()
 		grant := w.do(follower, p.acquire("n", 0))
-		views := make(chan lockapi.View, 1)
+		views := make(chan backend.View, 1)
 		go func() {
 			v, err := follower.Inspect(t.Context(), q)
 			if err != nil {

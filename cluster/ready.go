@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 const (
@@ -28,7 +28,7 @@ const (
 var errNoLeader = errors.New("no leader is known")
 
 // errStopping: this node takes no more commands; the others do.
-var errStopping = fmt.Errorf("cluster: the node is about to stop: %w", lockapi.ErrClosed)
+var errStopping = fmt.Errorf("cluster: the node is about to stop: %w", backend.ErrClosed)
 
 // errAwaitsBackup: the cluster was founded to take the place of a lost one.
 var errAwaitsBackup = errors.New("the cluster grants nothing before it has the backup of the lost one: lockd snapshot restore FILE --epoch N (if there is none: lockd snapshot restore --no-backup --epoch N)")
@@ -82,7 +82,7 @@ func (n *Node) Ready() error {
 	case n.Err() != nil:
 		return n.Err()
 	case n.ctx.Err() != nil:
-		return lockapi.ErrClosed
+		return backend.ErrClosed
 	case n.stopping.Load():
 		return errStopping
 	case doubt != nil:
@@ -122,7 +122,7 @@ func (n *Node) outside() string {
 	return n.noMajority()
 }
 
-// WaitReady returns when Ready is nil, when the node has stopped (with Err, or lockapi.ErrClosed),
+// WaitReady returns when Ready is nil, when the node has stopped (with Err, or backend.ErrClosed),
 // or when ctx ends; then the error says what is missing.
 func (n *Node) WaitReady(ctx context.Context) error {
 	for pause := readyMin; ; pause = min(2*pause, readyMax) {
@@ -136,7 +136,7 @@ func (n *Node) WaitReady(ctx context.Context) error {
 			if err := n.Err(); err != nil {
 				return err
 			}
-			return lockapi.ErrClosed
+			return backend.ErrClosed
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %w", context.Cause(ctx), err)
 		}

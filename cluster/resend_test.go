@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // X7, with a real raft and all kinds of commands: each copy of a command gets the same answer, or
@@ -26,18 +27,18 @@ func TestInstalledSnapshotAnswersAllCommands(t *testing.T) {
 
 	granted, parked := p.acquire("free", 0), p.acquire("held", fsm.Forever)
 	released := p.next(fsm.Command{Op: fsm.OpRelease, Grant: 1 << 40})
-	open := fsm.Command{Op: fsm.OpOpen, Nonce: lockapi.NewNonce(), Secret: p.secret, TTL: 10 * fsm.Second}
+	open := fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: p.secret, TTL: 10 * fsm.Second}
 	renew := fsm.Command{Op: fsm.OpRenew, Session: p.id, Incarnation: 1, Seq: 7}
 	all := []fsm.Command{granted, parked, released, open, renew}
 	var waiting []*submission
 	for _, c := range all {
 		waiting = append(waiting, w.submit(follower, c))
 	}
-	read := make(chan lockapi.View, 1)
+	read := make(chan backend.View, 1)
 	ctx, cancel := w.context()
 	defer cancel()
 	go func() {
-		view, err := follower.Inspect(ctx, lockapi.Query{Name: "held"})
+		view, err := follower.Inspect(ctx, backend.Query{Name: "held"})
 		if err != nil {
 			t.Error(err)
 		}
@@ -134,7 +135,7 @@ func (w *testCluster) occupy(leader *testNode) (busy []*submission) {
 	w.t.Helper()
 	inbox := leader.leadership.Current().Proposer.Inbox
 	read := func() int {
-		c := fsm.Command{Op: fsm.OpRead, Nonce: lockapi.NewNonce()}
+		c := fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()}
 		busy = append(busy, w.submit(leader, c))
 		return len(fsm.AppendCommand(nil, &c))
 	}
@@ -175,7 +176,7 @@ func TestSentAgainWhenTheInboxIsFull(t *testing.T) {
 		!strings.Contains(got.err.Error(), "1048576") {
 		t.Errorf("at the leader: %+v", got)
 	}
-	if _, err := leader.Inspect(context.Background(), lockapi.Query{Name: "n"}); !errors.Is(err, lockapi.ErrOverloaded) {
+	if _, err := leader.Inspect(context.Background(), backend.Query{Name: "n"}); !errors.Is(err, lockapi.ErrOverloaded) {
 		t.Errorf("a read at the leader: %v", err)
 	}
 	w.until("a refusal to have come", func() bool { return follower.Metrics().ResentRefused > before.ResentRefused })

@@ -10,6 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // awaits waits until a node says that its cluster waits for a backup.
@@ -39,7 +40,7 @@ func TestAwaitBackup(t *testing.T) {
 	storeValue(t, old.leader(), "checkpoint")
 	file := old.save(old.leader())
 	w := newAwaitingCluster(t, 3)
-	early := w.submit(w.all()[0], fsm.Command{Op: fsm.OpOpen, Nonce: lockapi.NewNonce(), TTL: fsm.Duration(lockapi.DefaultTTL)})
+	early := w.submit(w.all()[0], fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), TTL: fsm.Duration(lockapi.DefaultTTL)})
 	w.tune = nil
 	nodes := w.all()
 	for _, c := range nodes[1:] {
@@ -64,14 +65,14 @@ func TestAwaitBackup(t *testing.T) {
 		if s, err := c.Status(t.Context()); err != nil || s.AwaitsBackup || !slices.Equal(s.Predecessors, []string{lost}) {
 			t.Errorf("%+v, %v", s, err)
 		}
-		if v, err := c.Inspect(t.Context(), lockapi.Query{Name: "job"}); err != nil || v.Locks[0].Stored.Value != "checkpoint" {
+		if v, err := c.Inspect(t.Context(), backend.Query{Name: "job"}); err != nil || v.Locks[0].Stored.Value != "checkpoint" {
 			t.Errorf("%+v, %v", v, err)
 		}
 	}
 }
 
 // storeValue stores a value with the lock "job", and releases that.
-func storeValue(t *testing.T, b lockapi.Backend, value string) {
+func storeValue(t *testing.T, b backend.Backend, value string) {
 	t.Helper()
 	c, err := lockapi.New(b, lockapi.Options{})
 	if err != nil {
@@ -119,7 +120,7 @@ func TestRestoreRefusesLastingLocks(t *testing.T) {
 	file := old.save(old.leader())
 	w := newTestCluster(t, 1, nil)
 	a := w.leader()
-	if _, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file), admin.Restore{Epoch: 2}); !errors.Is(err, lockapi.ErrRefused) || !strings.Contains(err.Error(), `"job" by "v"`) {
+	if _, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file), admin.Restore{Epoch: 2}); !errors.Is(err, backend.ErrRefused) || !strings.Contains(err.Error(), `"job" by "v"`) {
 		t.Errorf("%v", err)
 	}
 	w.awaits(a)

@@ -11,8 +11,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/leader"
 	"github.com/lockd-io/lockd/cluster/internal/member"
 	"github.com/lockd-io/lockd/cluster/internal/peers"
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A node that was removed is not told so by raft: if it was running, it only hears nothing any more; if it was down, it wants to be
@@ -136,7 +136,7 @@ func (n *Node) whileMajority(ctx context.Context) (_ context.Context, done func(
 	watch.Go(func() {
 		for ctx.Err() == nil {
 			if why := n.noMajority(); why != "" {
-				cancel(fmt.Errorf("cluster: %w: %s", lockapi.ErrRefused, why))
+				cancel(fmt.Errorf("cluster: %w: %s", backend.ErrRefused, why))
 			}
 			wait.For(ctx, nil, majorityInterval)
 		}

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // A leader writes every entry to its log before the next one, so that a slow disk delays all clients. A follower with a slow disk delays nobody as

@@ -9,8 +9,8 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/failure"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/logqueue"
+	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // closeTimeout bounds Close. If a disk hangs, raft hangs with it, and only the end of the process
@@ -26,7 +26,7 @@ func (n *Node) fail(why error) {
 	n.cfg.Logger.Error("node stops", "why", why)
 	go func() {
 		<-n.opened
-		n.shutDown(fmt.Errorf("cluster: %w: %w", lockapi.ErrClosed, why))
+		n.shutDown(fmt.Errorf("cluster: %w: %w", backend.ErrClosed, why))
 	}()
 }
 
@@ -89,7 +89,7 @@ func (n *Node) Stop(ctx context.Context) error {
 // again.
 func (n *Node) Close() error {
 	n.closeOnce.Do(func() {
-		n.shutDown(lockapi.ErrClosed)
+		n.shutDown(backend.ErrClosed)
 		n.closeErr = n.release()
 	})
 	return n.closeErr

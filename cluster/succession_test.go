@@ -9,7 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/leader"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // missAfter has followers of a leader campaign after this time without a heartbeat.
@@ -37,7 +37,7 @@ func TestDeadLeaderIsReplacedAtOnce(t *testing.T) {
 			return slices.ContainsFunc(w.all(), func(c *testNode) bool { return c.raft.CurrentTerm() > term })
 		})
 		w.missAfter(normal) // on a busy machine, the first one may not win
-		w.do(w.leader(), fsm.Command{Op: fsm.OpRead, Nonce: lockapi.NewNonce()})
+		w.do(w.leader(), fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()})
 	}
 }
 
@@ -50,7 +50,7 @@ func TestBrokenConnectionsDeposeNobody(t *testing.T) {
 		for _, c := range w.all() {
 			c.gate.breakAll()
 		}
-		w.do(follower, fsm.Command{Op: fsm.OpRead, Nonce: lockapi.NewNonce()})
+		w.do(follower, fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()})
 	}
 	if now := leader.raft.CurrentTerm(); now != term {
 		t.Errorf("term %d after %d", now, term)

@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -54,7 +55,7 @@ func TestWaitingChangeBlocksNobody(t *testing.T) {
 	w.mustChange(w.follower(), admin.MemberChange{Action: admin.DemoteMember, ID: demoted.id})
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.PromoteMember, ID: demoted.id})
 	cancel()
-	if err := <-done; !errors.Is(err, lockapi.ErrRefused) || !strings.Contains(err.Error(), "nothing was changed") {
+	if err := <-done; !errors.Is(err, backend.ErrRefused) || !strings.Contains(err.Error(), "nothing was changed") {
 		t.Error(err)
 	}
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/peers"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // Upgrades. Nodes are upgraded one by one, so for a while there are two builds in a cluster. Until then they only do what both know: the
@@ -35,7 +35,7 @@ func (n *Node) Finalize(ctx context.Context, dryRun bool) (admin.Upgrade, error)
 	}
 	if missing := u.Missing(); len(missing) > 0 {
 		return u, fmt.Errorf("%w: the cluster stays at feature level %d: %s. Start the same version on all nodes, or remove those that are gone for good, "+
-			"and repeat this", lockapi.ErrRefused, u.Level, strings.Join(missing, "; "))
+			"and repeat this", backend.ErrRefused, u.Level, strings.Join(missing, "; "))
 	}
 	if err := n.raise(ctx, u.Latest); err != nil {
 		return u, err
@@ -75,9 +75,9 @@ func (n *Node) raise(ctx context.Context, to fsm.Level) error {
 	if n.machine.Level() >= to {
 		return nil
 	}
-	r, err := n.do(ctx, fsm.Command{Op: fsm.OpLevel, Nonce: lockapi.NewNonce(), Level: to})
+	r, err := n.do(ctx, fsm.Command{Op: fsm.OpLevel, Nonce: backend.NewNonce(), Level: to})
 	if err == nil {
-		err = lockapi.ErrorOf(r)
+		err = backend.ErrorOf(r)
 	}
 	if err != nil {
 		return fmt.Errorf("cluster: raise the feature level to %d: %w", to, err)
@@ -97,20 +97,20 @@ func (n *Node) begin(ctx context.Context, founding datadir.Record) error {
 	if err != nil || !founding.AwaitBackup {
 		return err
 	}
-	if err = n.awaitBackup(ctx); errors.Is(err, lockapi.ErrRefused) {
+	if err = n.awaitBackup(ctx); errors.Is(err, backend.ErrRefused) {
 		return nil // it has its backup already
 	}
 	return err
 }
 
 func (n *Node) guard(ctx context.Context) error {
-	c := fsm.Command{Op: fsm.OpGuard, Nonce: lockapi.NewNonce()}
+	c := fsm.Command{Op: fsm.OpGuard, Nonce: backend.NewNonce()}
 	for _, prefix := range n.cfg.Guard {
 		c.Wants = append(c.Wants, fsm.Want{Name: prefix})
 	}
 	r, err := n.do(ctx, c)
 	if err == nil {
-		err = lockapi.ErrorOf(r)
+		err = backend.ErrorOf(r)
 	}
 	return err
 }
@@ -138,7 +138,7 @@ func (n *Node) mayBeBehind(c *fsm.Command) bool {
 // After an error, c was not sent.
 func (n *Node) learnLevel(ctx context.Context) error {
 	if _, err := n.readThroughLog(ctx); err != nil {
-		return fmt.Errorf("cluster: %w: this node does not know the feature level: %v", lockapi.ErrUnavailable, err)
+		return fmt.Errorf("cluster: %w: this node does not know the feature level: %v", backend.ErrUnavailable, err)
 	}
 	return nil
 }

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // putKey is a command of level 2.
@@ -65,11 +65,11 @@ func TestFinalize(t *testing.T) {
 	a, b, c := w.nodes["a"], w.nodes["b"], w.nodes["c"]
 	refused := func(at *testNode, why string) {
 		t.Helper()
-		if u, err := w.finalize(at, false); !errors.Is(err, lockapi.ErrRefused) || !strings.Contains(err.Error(), why) || u.Level != fsm.LevelFirst {
+		if u, err := w.finalize(at, false); !errors.Is(err, backend.ErrRefused) || !strings.Contains(err.Error(), why) || u.Level != fsm.LevelFirst {
 			t.Errorf("%+v, %v, want %q", u, err, why)
 		}
 		r := w.do(at, w.open(at, time.Minute).putKey("x"))
-		if err := lockapi.ErrorOf(r); r.Status != fsm.StatusLevel || !strings.Contains(err.Error(), "lockd upgrade finalize") {
+		if err := backend.ErrorOf(r); r.Status != fsm.StatusLevel || !strings.Contains(err.Error(), "lockd upgrade finalize") {
 			t.Errorf("%+v, %v", r, err)
 		}
 	}

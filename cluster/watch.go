@@ -6,14 +6,14 @@ import (
 	"iter"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/feed"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/backend/feed"
 )
 
-var _ lockapi.Watcher = (*Node)(nil)
+var _ backend.Watcher = (*Node)(nil)
 
 // Follow returns a reader of changes: locks granted and released, acquires that wait. It begins
-// after the given entry, or now if after is 0. It returns lockapi.ErrTooLate if that entry is too old: a
+// after the given entry, or now if after is 0. It returns backend.ErrTooLate if that entry is too old: a
 // node keeps the last 65,536 changes, whether or not somebody follows; after a restart, of these
 // only what came after its last snapshot.
 //
@@ -24,11 +24,11 @@ func (n *Node) Follow(after fsm.Index) (*feed.Follower, error) {
 	return n.machine.Changes.Follow(after)
 }
 
-// Watch implements lockapi.Watcher, with the changes of this node, as Follow.
-func (n *Node) Watch(ctx context.Context, prefix string, after fsm.Index) iter.Seq2[lockapi.Events, error] {
+// Watch implements backend.Watcher, with the changes of this node, as Follow.
+func (n *Node) Watch(ctx context.Context, prefix string, after fsm.Index) iter.Seq2[backend.Events, error] {
 	if after == 0 && n.caughtUp.Load() == nil { // what it applies now is long past
-		return func(yield func(lockapi.Events, error) bool) {
-			yield(lockapi.Events{}, fmt.Errorf("%w: %w", lockapi.ErrUnavailable, n.Ready()))
+		return func(yield func(backend.Events, error) bool) {
+			yield(backend.Events{}, fmt.Errorf("%w: %w", backend.ErrUnavailable, n.Ready()))
 		}
 	}
 	return n.machine.Changes.Watch(ctx, prefix, after)

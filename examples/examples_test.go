@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	_ "github.com/lockd-io/lockd/lockapi/local"
 	_ "github.com/lockd-io/lockd/lockapi/remote"
 )
@@ -174,7 +175,7 @@ func hold(t *testing.T, client *lockapi.Client, name string) *lockapi.Grant {
 func awaitWaits(t *testing.T, client *lockapi.Client, name string, n uint32) {
 	t.Helper()
 	for deadline := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
-		view, err := client.Inspect(t.Context(), lockapi.Query{Name: name})
+		view, err := client.Inspect(t.Context(), backend.Query{Name: name})
 		switch {
 		case err != nil:
 			t.Fatal(err)

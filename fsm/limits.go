@@ -17,7 +17,7 @@ const (
 	// ValueSizeMax: the value of a key is that of a lock, or a list of those who share one.
 	ValueSizeMax = 32 << 10
 	// ShownSizeMax: what people see of the value of a key. The note of a lock that a person holds
-	// fits (see lockapi.Note). A page of locks, or a message of events, may have a thousand of
+	// fits (see admin.Note). A page of locks, or a message of events, may have a thousand of
 	// them.
 	ShownSizeMax = 2 << 10
 	// StoredSizeMax: the value of a lock is a state or an address, not a file.

@@ -15,10 +15,11 @@ import (
 	"github.com/lockd-io/lockd/jepsen/verdict"
 	"github.com/lockd-io/lockd/jepsen/workload"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
-func load(ways ...lockapi.Backend) *workload.Load {
+func load(ways ...backend.Backend) *workload.Load {
 	return &workload.Load{
 		Seed: uint64(time.Now().UnixNano()), Clients: 8, Time: 3 * time.Second,
 		TTL: 600 * time.Millisecond, Wait: 100 * time.Millisecond, Timeout: 300 * time.Millisecond,
@@ -134,7 +135,7 @@ func TestEngine(t *testing.T) {
 	e := workload.Engine{
 		Resource: resource, Clock: history.MachineClock, Work: 100 * time.Microsecond,
 		Seed: 1, Clients: 6, Time: 3 * time.Second, TTL: 600 * time.Millisecond, Name: "resource",
-		Open: func(int) (lockapi.Backend, error) { return machine.Another(), nil },
+		Open: func(int) (backend.Backend, error) { return machine.Another(), nil },
 	}
 	var beliefs []history.Belief
 	for err := error(nil); len(beliefs) < 10 && err == nil; e.Time *= 2 { // a busy machine does less in the same time
@@ -155,7 +156,7 @@ func TestEngine(t *testing.T) {
 // Three nodes run in this process, on loopback.
 func TestCluster(t *testing.T) {
 	addresses := freeAddresses(t, 3)
-	var nodes []lockapi.Backend
+	var nodes []backend.Backend
 	for i, address := range addresses {
 		node, err := cluster.Open(cluster.Config{
 			ID: fmt.Sprintf("n%d", i+1), DataDir: t.TempDir(), Listen: address, Join: addresses, BootstrapExpect: 3,

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // withdrawTimeout is how long a call whose context has ended waits for the answer that the
@@ -107,9 +108,9 @@ func (s *session) withdrawnError(a *acquiring, cause error) error {
 	defer s.unlock()
 	rejected := a.settled && a.grant == nil
 	if a.uncertain || rejected && a.result.Status == fsm.StatusUnconfirmed {
-		return fmt.Errorf("%w: %w", unconfirmedError{}, cause)
+		return fmt.Errorf("%w: %w", backend.ErrUnconfirmed, cause)
 	}
-	if a.parked || rejected && errors.Is(ErrorOf(*a.result), ErrNotAcquired) {
+	if a.parked || rejected && errors.Is(backend.ErrorOf(*a.result), ErrNotAcquired) {
 		return fmt.Errorf("%w: %w", ErrNotAcquired, cause)
 	}
 	return cause

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // An acquiring is an acquire in flight, until its final answer, or until it is withdrawn.
@@ -115,7 +116,7 @@ func (s *session) ask(ctx context.Context, a *acquiring) (*Grant, error) {
 		}
 		return nil, err
 	}
-	within, release := s.within(ctx)
+	within, release := backend.Join(ctx, s.ctx)
 	r, err := s.do(within, &a.cmd, false)
 	release()
 	switch {
@@ -133,7 +134,7 @@ func (s *session) ask(ctx context.Context, a *acquiring) (*Grant, error) {
 // generatedOwner is unique among the acquires for the session: also among those of other
 // incarnations, and of Agents.
 func (s *session) generatedOwner(c *fsm.Command) string {
-	owner, by := append(make([]byte, 0, 48), ownerPrefix...), uint64(c.Incarnation)
+	owner, by := append(make([]byte, 0, 48), backend.OwnerPrefix...), uint64(c.Incarnation)
 	if c.Behalf != fsm.BehalfSelf {
 		owner, by = append(owner, 'a'), uint64(c.Session)
 	}
@@ -264,7 +265,7 @@ func (s *session) outcome(ctx context.Context, a *acquiring) (*Grant, error) {
 
 // refused is the error of an acquire that ended without a grant.
 func refused(a *acquiring) error {
-	err := Refusal(a.cmd.Wants, *a.result)
+	err := backend.Refusal(a.cmd.Wants, *a.result)
 	if a.result.Status == fsm.StatusTimeout || a.result.Status == fsm.StatusUnconfirmed && a.cmd.Wait != 0 {
 		return fmt.Errorf("%w: %w", err, context.DeadlineExceeded)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // An Agent acquires, releases and extends on behalf of others, as a node does for its HTTP
@@ -76,7 +77,7 @@ type AgentRequest struct {
 
 // NewAgent returns an agent that uses b, which it does not close. It sends nothing. The error
 // is ErrInvalid, with all errors in the options, or ErrUnsupported: see New.
-func NewAgent(b Backend, o Options) (*Agent, error) {
+func NewAgent(b backend.Backend, o Options) (*Agent, error) {
 	c, err := New(b, o)
 	if err != nil {
 		return nil, err
@@ -103,7 +104,7 @@ func (a *Agent) Acquire(ctx context.Context, r AgentRequest) (fsm.Result, error)
 	if r.Key != (fsm.Nonce{}) {
 		return a.join(ctx, r)
 	}
-	r.Key = NewNonce().Passing() // so that it can be repeated with another session
+	r.Key = backend.NewNonce().Passing() // so that it can be repeated with another session
 	return a.acquire(ctx, &r, false)
 }
 
@@ -272,7 +273,7 @@ func (s *session) command(ctx context.Context, c *fsm.Command, rank rank, over f
 	if err != nil {
 		return r, false, unsentError(ctx, err)
 	}
-	within, release := s.within(ctx)
+	within, release := backend.Join(ctx, s.ctx)
 	r, err = s.do(within, c, false)
 	release()
 	switch {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // Keyspace sends a request for an etcd client with this identity. It takes effect at most once: if that cannot be told, because
@@ -23,7 +24,7 @@ func (a *Agent) Keyspace(ctx context.Context, identity string, r *keyspace.Reque
 	}
 	result, err := a.do(ctx, c, rank)
 	if err == nil && result.Status != fsm.StatusOK {
-		err = ErrorOf(result)
+		err = backend.ErrorOf(result)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("lockapi: keyspace: %w", err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A client gives up a command that expires. It may send it again through another node, so that this agent does not send it any more.
@@ -90,7 +91,7 @@ func TestForceSparesTheNextHolder(t *testing.T) {
 		const readers = 200 // two commands end as many
 		for range readers {
 			r := request(nobody, "x", 0)
-			r.Wants = []fsm.Want{lockapi.Shared("x")}
+			r.Wants = []fsm.Want{backend.Shared("x")}
 			w.gets(a, r, fsm.StatusOK)
 		}
 		writer := w.asks(w.ctx, a, request(nobody, "x", time.Minute))

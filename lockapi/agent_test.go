@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // agent returns an agent, and its line to the machine.
@@ -40,7 +41,7 @@ func (w *world) beneficiary(n byte) lockapi.Beneficiary {
 
 // request is for one name, exclusively.
 func request(to lockapi.Beneficiary, name string, wait time.Duration) lockapi.AgentRequest {
-	r := lockapi.AgentRequest{For: to, Wants: []fsm.Want{lockapi.Exclusive(name)}, Wait: wait}
+	r := lockapi.AgentRequest{For: to, Wants: []fsm.Want{backend.Exclusive(name)}, Wait: wait}
 	if to.Session == 0 {
 		r.MaxHold = time.Hour
 	}
@@ -369,7 +370,7 @@ func TestAgentKeys(t *testing.T) {
 			t.Errorf("a request with a key waits %d times", len(v.Waiters))
 		}
 		other := r
-		other.Wants = []fsm.Want{lockapi.Shared("x")}
+		other.Wants = []fsm.Want{backend.Shared("x")}
 		w.gets(one, other, fsm.StatusInvalid)
 		if _, err := one.Release(w.ctx, nobody, "x", held.Grant); err != nil {
 			t.Fatal(err)

@@ -9,12 +9,13 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
 // limited is a backend that guarantees only what it says.
 type limited struct {
-	lockapi.Backend
+	backend.Backend
 	has lockapi.Capabilities
 }
 
@@ -88,7 +89,7 @@ func TestCaveatIsLogged(t *testing.T) {
 
 // asked counts how often a backend was asked what it guarantees.
 type asked struct {
-	lockapi.Backend
+	backend.Backend
 	times atomic.Int32
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // poolSize is the limit of the semaphores.
@@ -171,7 +172,7 @@ func (c *chaos) handle(client *lockapi.Client, maxHold time.Duration) acquiring 
 	case 1:
 		return permitsOf(client.Semaphore(pool, poolSize).WithMaxHold(maxHold), 1+c.n(poolSize))
 	case 2:
-		other := lockapi.Shared(fmt.Sprintf("other %d", c.n(2)))
+		other := backend.Shared(fmt.Sprintf("other %d", c.n(2)))
 		return client.All(lockapi.Exclusive(lock), lockapi.Permits(pool, 1+c.n(poolSize), poolSize), other).WithMaxHold(maxHold).Acquire
 	default:
 		return client.Mutex(lock).WithMaxHold(maxHold).Acquire

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // validate checks the request before anything is sent. (The machine checks it, too.)
@@ -22,8 +23,8 @@ func (q *request) validate() error {
 	switch {
 	case !fsm.ValidText(q.owner, fsm.OwnerSizeMax):
 		return fmt.Errorf("%w (%s)", ErrInvalid, fsm.LimitOwner)
-	case strings.HasPrefix(q.owner, ownerPrefix):
-		return fmt.Errorf("%w: an owner must not begin with %q", ErrInvalid, ownerPrefix)
+	case strings.HasPrefix(q.owner, backend.OwnerPrefix):
+		return fmt.Errorf("%w: an owner must not begin with %q", ErrInvalid, backend.OwnerPrefix)
 	case q.need < 0 || q.need > len(q.wants):
 		return fmt.Errorf("%w: %d of %d names", ErrInvalid, q.need, len(q.wants))
 	case q.waiters < 0 || int64(q.waiters) > math.MaxUint32:
@@ -102,8 +103,8 @@ func checkName(name string) error {
 // checkPermits checks the number of permits and the limit.
 func checkPermits(n, limit int64) error {
 	switch {
-	case limit < 1 || limit > permitsMax:
-		return fmt.Errorf("%w: a semaphore's limit must be 1 to %d, not %d", ErrInvalid, permitsMax, limit)
+	case limit < 1 || limit > backend.PermitsMax:
+		return fmt.Errorf("%w: a semaphore's limit must be 1 to %d, not %d", ErrInvalid, backend.PermitsMax, limit)
 	case n < 1:
 		return fmt.Errorf("%w: %d permits: must be at least 1", ErrInvalid, n)
 	case n > limit:

@@ -8,8 +8,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi/logqueue"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A Client has a session with the service, renews it, and holds what is acquired
@@ -18,7 +19,7 @@ import (
 // The first acquire opens the session. If the session is lost, all grants are lost, and
 // the next acquire opens another.
 type Client struct {
-	backend      Backend
+	backend      backend.Backend
 	options      Options      // with defaults
 	owned        bool         // Close closes backend
 	agent        bool         // the client of an Agent
@@ -38,12 +39,12 @@ type Client struct {
 // New returns a client that uses b, which it does not close. It sends nothing. The error
 // is ErrInvalid, with all errors in the options, or ErrUnsupported if b lacks any of
 // Options.Require.
-func New(b Backend, o Options) (*Client, error) {
+func New(b backend.Backend, o Options) (*Client, error) {
 	if err := o.validate(); err != nil {
 		return nil, fmt.Errorf("lockapi: %w", err)
 	}
 	has := b.Capabilities()
-	if err := has.check(o.Require); err != nil {
+	if err := has.Check(o.Require); err != nil {
 		return nil, fmt.Errorf("lockapi: %w", err)
 	}
 	o = o.withDefaults()
@@ -56,20 +57,20 @@ func New(b Backend, o Options) (*Client, error) {
 // Inspect reads locks, or a session. The result has every change that was acknowledged
 // before, unless q.Stale. It opens no session. It retries until there is an answer or ctx
 // ends.
-func (c *Client) Inspect(ctx context.Context, q Query) (View, error) {
+func (c *Client) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	view, err := c.inspect(ctx, q)
 	return view, wrapError("inspect", q.Name, err)
 }
 
-func (c *Client) inspect(ctx context.Context, q Query) (View, error) {
+func (c *Client) inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	for n := 0; ; n++ {
 		view, err := c.backend.Inspect(ctx, q)
 		again := errors.Is(err, ErrUnavailable) || errors.Is(err, ErrUnknown)
 		if err == nil || !again || errors.Is(err, ErrClosed) || ctx.Err() != nil {
 			return view, err
 		}
-		if !wait.For(ctx, nil, PauseAfter(err, n)) {
-			return View{}, unsentError(ctx, err)
+		if !wait.For(ctx, nil, backend.PauseAfter(err, n)) {
+			return backend.View{}, unsentError(ctx, err)
 		}
 	}
 }
@@ -207,5 +208,17 @@ func wrapError(did, name string, err error) error {
 		return fmt.Errorf("lockapi: %s: %w", did, err)
 	default:
 		return fmt.Errorf("lockapi: %s %q: %w", did, name, err)
+	}
+}
+
+// lingering returns a context that ends withdrawTimeout after ctx, with ctx's error as its cause. Call cancel.
+func lingering(ctx context.Context) (longer context.Context, cancel func()) {
+	longer, end := context.WithCancelCause(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() {
+		time.AfterFunc(withdrawTimeout, func() { end(ctx.Err()) })
+	})
+	return longer, func() {
+		stop()
+		end(nil)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // afterAll is greater than the number of any grant or wait.
@@ -12,7 +13,7 @@ const afterAll = math.MaxUint64 - 1
 
 // readContents reads what the session holds and waits for, in pages.
 func (s *session) readContents(left *fsm.SessionView) error {
-	q := Query{Session: s.id, Secret: s.secret, Limit: pageMax, AfterGrant: afterAll}
+	q := backend.Query{Session: s.id, Secret: s.secret, Limit: backend.PageMax, AfterGrant: afterAll}
 	for _, of := range [...]string{"waits", "grants"} {
 		for more := true; more; {
 			v, err := s.client.inspect(s.ctx, q)

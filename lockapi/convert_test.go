@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // lateWithdrawal executes conversions and loses their answers. What withdraws them arrives when the result is called.
@@ -211,7 +212,7 @@ func TestUpgradeWithKeyOfAnother(t *testing.T) {
 		var reads [2]fsm.Result
 		for i := range reads {
 			q := request(nobody, "x", 0)
-			q.Wants = []fsm.Want{lockapi.Shared("x")}
+			q.Wants = []fsm.Want{backend.Shared("x")}
 			reads[i] = w.gets(a, q, fsm.StatusOK)
 		}
 		upgrade := request(nobody, "x", time.Hour)

@@ -7,12 +7,13 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A mortal is the connection of a process that crashes at a step: from then on it sends and
 // receives nothing.
 type mortal struct {
-	lockapi.Backend
+	backend.Backend
 	crash func() bool // called once a step, until it is true
 	after bool        // the step is taken, and its answer not heard
 
@@ -64,7 +65,7 @@ func (m *mortal) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	return hang(ctx)
 }
 
-func (m *mortal) Attach(ctx context.Context, a lockapi.Attachment) (<-chan fsm.Outcome, error) {
+func (m *mortal) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
 	acts, hears := m.lives()
 	if acts {
 		in, err := m.Backend.Attach(ctx, a)
@@ -82,11 +83,11 @@ func (m *mortal) Attach(ctx context.Context, a lockapi.Attachment) (<-chan fsm.O
 	return nil, errors.Join(errLine, ctx.Err())
 }
 
-func (m *mortal) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+func (m *mortal) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	acts, hears := m.lives()
 	if acts && hears {
 		return m.Backend.Inspect(ctx, q)
 	}
 	<-ctx.Done()
-	return lockapi.View{}, errors.Join(lockapi.ErrUnavailable, ctx.Err())
+	return backend.View{}, errors.Join(lockapi.ErrUnavailable, ctx.Err())
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A Prospect is what an acquire would have met, a moment ago.
@@ -25,7 +26,7 @@ func (a *All) DryRun(ctx context.Context) (Prospect, error) {
 		return Prospect{}, a.q.wrapError(err)
 	}
 	for _, w := range a.q.wants {
-		view, err := a.q.client.Inspect(ctx, Query{Name: w.Name})
+		view, err := a.q.client.Inspect(ctx, backend.Query{Name: w.Name})
 		if err != nil {
 			return Prospect{}, err
 		}

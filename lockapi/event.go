@@ -7,7 +7,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // An earlyLoss is the loss of a grant that the client does not know yet.
@@ -29,7 +30,7 @@ func (s *session) attach() (<-chan fsm.Outcome, error) {
 		case final(err), s.isShutOut(err):
 			return nil, err
 		}
-		if !wait.For(s.ctx, nil, backoff(n)) {
+		if !wait.For(s.ctx, nil, backend.PauseAfter(nil, n)) {
 			return nil, s.cause()
 		}
 	}
@@ -39,7 +40,7 @@ func (s *session) attach() (<-chan fsm.Outcome, error) {
 func (s *session) attachOnce() (<-chan fsm.Outcome, error) {
 	s.mu.Lock()
 	s.renewals.last++
-	a := Attachment{
+	a := backend.Attachment{
 		Session: s.id, Incarnation: s.incarnation, Renewal: s.renewals.last,
 		Seen: s.seen, Secret: s.secret,
 	}
@@ -77,7 +78,7 @@ func (s *session) listen(events <-chan fsm.Outcome) {
 				s.wantRenewal() // events may have been dropped
 			}
 		}
-		if !wait.For(s.ctx, nil, backoff(n)) {
+		if !wait.For(s.ctx, nil, backend.PauseAfter(nil, n)) {
 			return
 		}
 		var err error
@@ -94,7 +95,7 @@ func (s *session) handleEvent(o *fsm.Outcome) {
 		return
 	}
 	if o.Kind == fsm.OutcomeEnded {
-		err := ErrorOf(o.Result)
+		err := backend.ErrorOf(o.Result)
 		if err == nil { // this session has closed itself
 			err = ErrSessionGone
 		}

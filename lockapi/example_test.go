@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	_ "github.com/lockd-io/lockd/lockapi/mem" // mem://
 )
 
@@ -145,7 +146,7 @@ func ExampleClient_Inspect() {
 
 	grant, _ := client.Mutex("shelf/a").WithOwner("ann").Acquire(ctx)
 	defer grant.Release(ctx)
-	view, _ := client.Inspect(ctx, lockapi.Query{Prefix: "shelf/"})
+	view, _ := client.Inspect(ctx, backend.Query{Prefix: "shelf/"})
 	for _, l := range view.Locks {
 		fmt.Println(l.Name, l.Holders[0].Owner, l.Holders[0].Token == grant.Token)
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // Extend moves the end of the grant's MaxHold to d from now, but never to an earlier time.
@@ -37,7 +38,7 @@ func (g *Grant) extend(ctx context.Context, d time.Duration) error {
 	case err != nil:
 		return err
 	}
-	within, release := s.within(ctx)
+	within, release := backend.Join(ctx, s.ctx)
 	r, err := s.do(within, &c, false)
 	release()
 	switch {
@@ -75,5 +76,5 @@ func (g *Grant) extended(c *fsm.Command, sent time.Duration, r fsm.Result) error
 	if gone := g.gone(); gone != nil {
 		return gone
 	}
-	return ErrorOf(r)
+	return backend.ErrorOf(r)
 }

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"log/slog"
 	"testing"
+
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // nobody is a Backend that answers nothing.
-type nobody struct{ Backend }
+type nobody struct{ backend.Backend }
 
 func (nobody) Capabilities() Capabilities { return Capabilities{Expiry: true} }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // forbid has the policy of the cluster refuse all these ops, or everything.
@@ -193,9 +194,9 @@ func TestForbiddenAttach(t *testing.T) {
 	})
 }
 
-type noAttach struct{ lockapi.Backend }
+type noAttach struct{ backend.Backend }
 
-func (noAttach) Attach(context.Context, lockapi.Attachment) (<-chan fsm.Outcome, error) {
+func (noAttach) Attach(context.Context, backend.Attachment) (<-chan fsm.Outcome, error) {
 	return nil, lockapi.ErrForbidden
 }
 

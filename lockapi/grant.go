@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A Token is a fencing token: a number that increases with every new hold, over all names. It fits into a signed 64-bit integer. As text it is decimal, which
@@ -97,7 +98,7 @@ func (g *Grant) TokenOf(name string) Token {
 }
 
 // Owner is the owner given by WithOwner; "" if there was none.
-func (g *Grant) Owner() string { return GivenOwner(g.owner) }
+func (g *Grant) Owner() string { return backend.GivenOwner(g.owner) }
 
 // Context ends when the grant does. Its cause is ErrLost, unless the grant was released
 // (context.Canceled) or its client closed (ErrClosed). Do the work that the lock protects

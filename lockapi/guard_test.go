@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // keyLives is for how long a mirror's confirmation counts in these tests.
@@ -28,7 +29,7 @@ type mirror struct {
 func (w *world) guard(names ...string) *mirror {
 	w.t.Helper()
 	m := &mirror{w: w, names: names}
-	c := fsm.Command{Op: fsm.OpGuard, Nonce: lockapi.NewNonce()}
+	c := fsm.Command{Op: fsm.OpGuard, Nonce: backend.NewNonce()}
 	for _, name := range names {
 		c.Wants = append(c.Wants, fsm.Want{Name: name})
 	}
@@ -75,9 +76,9 @@ func (m *mirror) confirmAll() {
 }
 
 func (m *mirror) confirm(name string, turn fsm.WaiterID, hold time.Duration) fsm.Status {
-	since := m.do(fsm.Command{Op: fsm.OpRead, Nonce: lockapi.NewNonce()}).At
+	since := m.do(fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()}).At
 	return m.do(fsm.Command{
-		Op: fsm.OpConfirm, Nonce: lockapi.NewNonce(), Turn: turn, Since: since,
+		Op: fsm.OpConfirm, Nonce: backend.NewNonce(), Turn: turn, Since: since,
 		MaxHold: fsm.Duration(hold), Wants: []fsm.Want{{Name: name}},
 	}).Status
 }
@@ -256,7 +257,7 @@ func TestNoLongerGuarded(t *testing.T) {
 		g := w.acquire(c.Mutex("x").WithOwner("o"))
 		limited := w.take(c.Mutex("x").WithOwner("o").WithMaxHold(time.Minute).TryAcquire)
 		m.stop()
-		m.do(fsm.Command{Op: fsm.OpGuard, Nonce: lockapi.NewNonce()})
+		m.do(fsm.Command{Op: fsm.OpGuard, Nonce: backend.NewNonce()})
 		time.Sleep(55 * time.Second)
 		if !limited.Valid() {
 			t.Error("lost before its MaxHold")

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // Holders lists who holds the lock, for people to read: with the label of each client, its owner
@@ -57,7 +58,7 @@ func (q *request) inspect(ctx context.Context) (fsm.LockView, error) {
 	if err := checkName(name); err != nil { // a query without a name is for all
 		return fsm.LockView{}, wrapError("inspect", name, err)
 	}
-	v, err := q.client.Inspect(ctx, Query{Name: name})
+	v, err := q.client.Inspect(ctx, backend.Query{Name: name})
 	if err != nil || len(v.Locks) == 0 {
 		return fsm.LockView{}, err
 	}

@@ -8,21 +8,22 @@ import (
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
 func TestMain(m *testing.M) {
-	lockapi.Register("refusing", func(context.Context, *url.URL) (lockapi.Backend, error) {
+	backend.Register("refusing", func(context.Context, *url.URL) (backend.Backend, error) {
 		return nil, lockapi.ErrUnavailable
 	})
-	lockapi.Register("counting", func(context.Context, *url.URL) (lockapi.Backend, error) {
+	backend.Register("counting", func(context.Context, *url.URL) (backend.Backend, error) {
 		return &counting{Backend: mem.New()}, nil
 	})
 	leaktest.Main(m)
 }
 
 // counting is a backend that counts how often it was closed.
-type counting struct{ lockapi.Backend }
+type counting struct{ backend.Backend }
 
 func (c *counting) Close() error {
 	closes.Add(1)

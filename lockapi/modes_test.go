@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // An acquiring is any handle's Acquire.
@@ -286,7 +287,7 @@ func TestBadRequests(t *testing.T) {
 		c, l := w.client(lockapi.Options{})
 		many := make([]fsm.Want, fsm.WantsMax+1)
 		for i := range many {
-			many[i] = lockapi.Exclusive(fmt.Sprint(i))
+			many[i] = backend.Exclusive(fmt.Sprint(i))
 		}
 		for want, acquire := range map[string]acquiring{
 			"the name is empty":                        c.Mutex("").Acquire,
@@ -365,7 +366,7 @@ func TestCloseEndsEveryMode(t *testing.T) {
 
 // Each status with which the machine refuses an acquire has an error kind.
 func TestRefusalKinds(t *testing.T) {
-	wants := []fsm.Want{lockapi.Exclusive("a"), lockapi.Permits("s", 1, 2)}
+	wants := []fsm.Want{backend.Exclusive("a"), backend.Permits("s", 1, 2)}
 	for _, c := range []struct {
 		r    fsm.Result
 		kind error
@@ -380,11 +381,11 @@ func TestRefusalKinds(t *testing.T) {
 		{fsm.Result{Status: fsm.StatusNobody}, lockapi.ErrDenied, ""},
 		{fsm.Result{Status: fsm.StatusTimeout}, lockapi.ErrNotAcquired, ""},
 	} {
-		if err := lockapi.Refusal(wants, c.r); !errors.Is(err, c.kind) || !strings.Contains(err.Error(), c.text) {
+		if err := backend.Refusal(wants, c.r); !errors.Is(err, c.kind) || !strings.Contains(err.Error(), c.text) {
 			t.Errorf("%+v: %v", c.r, err)
 		}
 	}
-	if err := lockapi.Refusal(wants, fsm.Result{Status: fsm.StatusQueued, Place: 2}); err != nil {
+	if err := backend.Refusal(wants, fsm.Result{Status: fsm.StatusQueued, Place: 2}); err != nil {
 		t.Error(err)
 	}
 }

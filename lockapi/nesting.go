@@ -2,10 +2,9 @@ package lockapi
 
 import (
 	"context"
-	"fmt"
-	"strings"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // Whoever acquires a lock while he holds another one may wait for himself: for somebody who waits for what he holds. The machine finds that at once if
@@ -21,11 +20,8 @@ func Within(ctx context.Context, chain ...fsm.GrantRef) context.Context {
 	if len(chain) == 0 {
 		return ctx
 	}
-	return context.WithValue(ctx, withinKey{}, latest(chain))
+	return context.WithValue(ctx, withinKey{}, backend.TrimChain(chain))
 }
-
-// latest are the grants of a chain that the machine can know.
-func latest(chain []fsm.GrantRef) []fsm.GrantRef { return chain[max(0, len(chain)-fsm.WithinMax):] }
 
 // Chain names the grant for Within, and before it those within which it was acquired.
 func (g *Grant) Chain() []fsm.GrantRef {
@@ -37,7 +33,7 @@ func (b *Beneficiary) Ref(g fsm.GrantID) fsm.GrantRef {
 	if b.Session == fsm.ReservedSession {
 		return fsm.GrantRef{Grant: g, Proof: b.Proof}
 	}
-	return fsm.GrantRef{Session: b.Session, Grant: g, Proof: HashSecret(b.Secret).Proof()}
+	return fsm.GrantRef{Session: b.Session, Grant: g, Proof: backend.HashSecret(b.Secret).Proof()}
 }
 
 // nest says in an acquire to what it belongs. holds: its owner may have other locks. A service that does not know deadlocks is not told, but locks of another one can follow.
@@ -49,25 +45,4 @@ func (a *acquiring) nest(ctx context.Context, in *Client, holds bool) {
 	c := &a.cmd
 	c.Within = a.within
 	c.Detect = c.Wait != 0 && !in.options.WaitInDeadlocks && (holds || len(c.Within) > 0)
-}
-
-// FormatChain is a chain as text, for the environment of a process. Whoever has it can make others believe that he works under these grants, and store the values of their
-// locks (Client.Store), and do nothing else.
-func FormatChain(chain []fsm.GrantRef) string {
-	words := make([]string, len(chain))
-	for i, ref := range chain {
-		words[i] = fmt.Sprintf("%d:%d:%016x", ref.Session, ref.Grant, ref.Proof)
-	}
-	return strings.Join(words, " ")
-}
-
-// ParseChain reads what FormatChain has written, for Within or an AgentRequest. It leaves out everything else.
-func ParseChain(text string) (chain []fsm.GrantRef) {
-	for word := range strings.FieldsSeq(text) {
-		var ref fsm.GrantRef
-		if _, err := fmt.Sscanf(word, "%d:%d:%x", &ref.Session, &ref.Grant, &ref.Proof); err == nil {
-			chain = append(chain, ref)
-		}
-	}
-	return latest(chain)
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
@@ -46,7 +47,7 @@ func TestOpenRefusals(t *testing.T) {
 	if err := c.Close(t.Context()); err != nil || closes.Load() != before+1 {
 		t.Errorf("close: %v, the backend was closed %d times", err, closes.Load()-before)
 	}
-	b, err := lockapi.OpenBackend(t.Context(), "counting://x")
+	b, err := backend.Open(t.Context(), "counting://x")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +62,7 @@ func TestOpenRefusals(t *testing.T) {
 			t.Error("a scheme was registered twice")
 		}
 	}()
-	lockapi.Register("counting", func(context.Context, *url.URL) (lockapi.Backend, error) { return nil, nil })
+	backend.Register("counting", func(context.Context, *url.URL) (backend.Backend, error) { return nil, nil })
 }
 
 func TestDefaults(t *testing.T) {
@@ -79,7 +80,7 @@ func TestDefaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v, err := c.Inspect(t.Context(), lockapi.Query{Name: "x"})
+	v, err := c.Inspect(t.Context(), backend.Query{Name: "x"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -156,31 +157,31 @@ func TestInspectRetries(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.clients = append(w.clients, c)
-		if _, err := c.Inspect(t.Context(), lockapi.Query{Name: "x"}); err != nil || failing.fails != 0 {
+		if _, err := c.Inspect(t.Context(), backend.Query{Name: "x"}); err != nil || failing.fails != 0 {
 			t.Errorf("%v with %d failures left", err, failing.fails)
 		}
 		failing.fails = 1 << 30
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if _, err := c.Inspect(ctx, lockapi.Query{Name: "x"}); !errors.Is(err, lockapi.ErrUnavailable) || !errors.Is(err, context.DeadlineExceeded) {
+		if _, err := c.Inspect(ctx, backend.Query{Name: "x"}); !errors.Is(err, lockapi.ErrUnavailable) || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("error %v", err)
 		}
 		failing.fails = 0
-		if _, err := c.Inspect(t.Context(), lockapi.Query{Limit: -1}); !errors.Is(err, lockapi.ErrInvalid) {
+		if _, err := c.Inspect(t.Context(), backend.Query{Limit: -1}); !errors.Is(err, lockapi.ErrInvalid) {
 			t.Errorf("error %v", err)
 		}
 	})
 }
 
 type blind struct {
-	lockapi.Backend
+	backend.Backend
 	fails int
 }
 
-func (b *blind) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+func (b *blind) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if b.fails > 0 {
 		b.fails--
-		return lockapi.View{}, lockapi.ErrUnavailable
+		return backend.View{}, lockapi.ErrUnavailable
 	}
 	return b.Backend.Inspect(ctx, q)
 }
@@ -188,17 +189,17 @@ func (b *blind) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, err
 // ErrorOf has an error for every status.
 func TestErrorOf(t *testing.T) {
 	for status := fsm.StatusOK; status <= fsm.StatusLevel; status++ {
-		err := lockapi.ErrorOf(fsm.Result{Status: status, Limit: fsm.LimitName, Value: 7})
+		err := backend.ErrorOf(fsm.Result{Status: status, Limit: fsm.LimitName, Value: 7})
 		if fine := status == fsm.StatusOK || status == fsm.StatusQueued; (err == nil) != fine {
 			t.Errorf("status %d: %v", status, err)
 		}
 	}
-	err := lockapi.ErrorOf(fsm.Result{Status: fsm.StatusLimit, Limit: fsm.LimitReentry, Value: 1025})
+	err := backend.ErrorOf(fsm.Result{Status: fsm.StatusLimit, Limit: fsm.LimitReentry, Value: 1025})
 	var limit *lockapi.LimitError
 	if !errors.Is(err, lockapi.ErrLimit) || !errors.As(err, &limit) || limit.Value != 1025 || !strings.Contains(err.Error(), "1025") {
 		t.Errorf("limit: %v", err)
 	}
-	if err := lockapi.ErrorOf(fsm.Result{Status: 200}); !errors.Is(err, lockapi.ErrUnsupported) {
+	if err := backend.ErrorOf(fsm.Result{Status: 200}); !errors.Is(err, lockapi.ErrUnsupported) {
 		t.Errorf("a status from the future: %v", err)
 	}
 }

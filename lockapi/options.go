@@ -11,13 +11,23 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi/internal/clock"
-	"github.com/lockd-io/lockd/lockapi/logqueue"
+	"github.com/lockd-io/lockd/internal/clock"
+	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// DefaultTTL is longer than an election. A client renews after a third of it, so that two
-// renewals may fail.
-const DefaultTTL = 10 * time.Second
+// DefaultTTL is the TTL of a session unless Options.TTL is set: 10 seconds.
+const DefaultTTL = backend.DefaultTTL
+
+// Capabilities are the guarantees of a backend: see Options.Require.
+type Capabilities = backend.Capabilities
+
+// The failures that grants can survive, for Capabilities.Survives.
+const (
+	SurvivesClient   = backend.SurvivesClient
+	SurvivesProcess  = backend.SurvivesProcess
+	SurvivesMinority = backend.SurvivesMinority
+)
 
 // Options of a Client. The zero value works.
 type Options struct {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 func TestOverloadErrorKinds(t *testing.T) {
@@ -33,7 +34,7 @@ func TestPauseAfter(t *testing.T) {
 	} {
 		seen := map[time.Duration]bool{}
 		for range 50 {
-			d := lockapi.PauseAfter(&lockapi.OverloadError{RetryAfter: c.asked}, 0)
+			d := backend.PauseAfter(&lockapi.OverloadError{RetryAfter: c.asked}, 0)
 			if d < c.least || d > c.most {
 				t.Errorf("asked for %v, paused for %v", c.asked, d)
 			}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // Position asks the service for the present place in the queue, in the longest one if the
@@ -71,7 +72,7 @@ func (s *session) placeOf(ctx context.Context, a *acquiring) (place int, err err
 		return 0, err
 	}
 	defer s.settleCommand(&slot)
-	within, release := s.within(ctx)
+	within, release := backend.Join(ctx, s.ctx)
 	defer release()
 	// The answer does not renew the belief: it may be that to an earlier copy.
 	r, err := s.do(within, &a.cmd, true)
@@ -80,7 +81,7 @@ func (s *session) placeOf(ctx context.Context, a *acquiring) (place int, err err
 	case err != nil:
 		return 0, err
 	case endsSession(r.Status):
-		return 0, ErrorOf(r)
+		return 0, backend.ErrorOf(r)
 	case r.Status != fsm.StatusQueued:
 		return 0, nil
 	}

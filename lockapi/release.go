@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A releaseState is the state of a Release. session.mu guards it.
@@ -62,7 +63,7 @@ func (g *Grant) sendRelease(ctx context.Context, c *fsm.Command, sent time.Durat
 		}
 	}
 	if err == nil {
-		within, release := s.within(ctx)
+		within, release := backend.Join(ctx, s.ctx)
 		var r fsm.Result
 		r, err = s.do(within, c, true)
 		release()
@@ -96,7 +97,7 @@ func (g *Grant) released(r fsm.Result, over error) {
 	case over != nil:
 		g.release.err = fmt.Errorf("%w: %w", ErrLost, over)
 	case r.Status != fsm.StatusOK:
-		g.release.err = fmt.Errorf("%w: %w", ErrLost, ErrorOf(r))
+		g.release.err = fmt.Errorf("%w: %w", ErrLost, backend.ErrorOf(r))
 	}
 	g.release.over = true
 	if g.release.done != nil {

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // Resumed is what a resumed session holds and waits for.
@@ -81,7 +82,7 @@ func (c *Client) startResume(ctx context.Context) (*session, <-chan resumeResult
 	case c.current != nil && (c.current.cause() == nil || c.current.number() != 0): // also if it is being fenced now
 		return nil, nil, fmt.Errorf("%w: Resume must be called before the first acquire, and only once", ErrInvalid)
 	case c.resumeNonce == (fsm.Nonce{}):
-		c.resumeNonce = NewNonce()
+		c.resumeNonce = backend.NewNonce()
 	}
 	s := newSession(c)
 	s.id, s.secret = r.session, r.secret

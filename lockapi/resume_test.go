@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // filed are options with a session file.
@@ -87,7 +88,7 @@ func TestResume(t *testing.T) {
 		if g := byName["a"]; g.TokenOf("b") != all.TokenOf("b") || g.TokenOf("a") != all.TokenOf("a") || len(g.Held()) != 2 || g.Held()[0].Permits != 2 || g.Held()[0].Limit != 3 || g.Owner() != "" {
 			t.Errorf("%+v", g.Held())
 		}
-		if len(found.Waits) != 1 || found.Waits[0].Wants()[0] != lockapi.Exclusive("wanted") || found.Waits[0].Owner() != "" || found.Waits[0].MaxHold() != 0 {
+		if len(found.Waits) != 1 || found.Waits[0].Wants()[0] != backend.Exclusive("wanted") || found.Waits[0].Owner() != "" || found.Waits[0].MaxHold() != 0 {
 			t.Fatalf("%+v", found.Waits)
 		}
 
@@ -325,7 +326,7 @@ func TestUnknownGrantIsIgnored(t *testing.T) {
 // later shows grants without names.
 type later struct{ *line }
 
-func (l *later) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+func (l *later) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	v, err := l.line.Inspect(ctx, q)
 	if v.Session != nil {
 		for i := range v.Session.Grants {
@@ -341,7 +342,7 @@ type slowly struct {
 	by time.Duration
 }
 
-func (l *slowly) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+func (l *slowly) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	v, err := l.line.Inspect(ctx, q)
 	time.Sleep(l.by)
 	l.by = 0

@@ -90,6 +90,6 @@ func (s *Semaphore) acquire(ctx context.Context, n int, wait bool) (*Grant, erro
 // request is one for n permits.
 func (s *Semaphore) request(n int) (*request, error) {
 	q := s.q
-	q.want.Permits = permits(n)
+	q.want = Permits(q.want.Name, n, s.limit)
 	return &q, checkPermits(int64(n), int64(s.limit))
 }

@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // doubtShare: a command that is not answered within this share of the TTL is sent a second
@@ -136,7 +137,7 @@ func (s *session) finishCommand(c *fsm.Command, sent time.Duration, r fsm.Result
 // endIfGone ends the session if an answer says that it has ended.
 func (s *session) endIfGone(r fsm.Result) {
 	if endsSession(r.Status) {
-		s.end(ErrorOf(r))
+		s.end(backend.ErrorOf(r))
 	}
 }
 
@@ -170,4 +171,14 @@ func (s *session) credit(sent, now time.Duration, r fsm.Result) {
 		close(s.credited)
 		s.credited = nil
 	}
+}
+
+// pauseAfter is PauseAfter, but shorter for renewals: a session must not expire because an
+// overloaded node has asked it to wait.
+func (s *session) pauseAfter(c *fsm.Command, err error, n int) time.Duration {
+	d := backend.PauseAfter(err, n)
+	if c.Op == fsm.OpRenew {
+		d = min(d, s.ttl/doubtShare)
+	}
+	return d
 }

@@ -3,19 +3,17 @@ package lockapi
 import (
 	"context"
 	"crypto/rand"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"sync"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 const (
-	// ownerPrefix starts the owners that the client generates.
-	ownerPrefix = "~"
 	// reopenPauseMax is the longest pause before opening a session if the last one ended soon
 	// after it was opened.
 	reopenPauseMax = 500 * time.Millisecond
@@ -27,7 +25,7 @@ const (
 // session, lapse.go ends grants that the client no longer believes in.
 type session struct {
 	client  *Client
-	backend Backend
+	backend backend.Backend
 	now     func() time.Duration
 	born    time.Duration
 	secret  fsm.Secret
@@ -110,13 +108,6 @@ func (c *Client) lifeOf(ttl time.Duration) time.Duration {
 
 func fillRandom(b []byte) { _, _ = rand.Read(b) } // rand.Read never returns an error
 
-// NewNonce returns a unique number for a command.
-func NewNonce() fsm.Nonce {
-	var b [16]byte
-	fillRandom(b[:])
-	return fsm.Nonce{Hi: binary.LittleEndian.Uint64(b[:8]), Lo: binary.LittleEndian.Uint64(b[8:])}
-}
-
 // run opens the session, attaches to its events and renews it. It returns when the session and
 // all its goroutines have ended.
 func (s *session) run(rest time.Duration) {
@@ -174,7 +165,7 @@ func (s *session) closeUnused() {
 // open sends OpOpen until it is answered.
 func (s *session) open() error {
 	c := fsm.Command{
-		Op: fsm.OpOpen, Nonce: NewNonce(), Secret: s.secret,
+		Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: s.secret,
 		TTL: fsm.Duration(s.life), Label: s.client.options.Label,
 	}
 	sent := s.now()
@@ -182,7 +173,7 @@ func (s *session) open() error {
 	if err != nil {
 		return err
 	}
-	if err := ErrorOf(r); err != nil {
+	if err := backend.ErrorOf(r); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -288,7 +279,7 @@ func (s *session) close(ctx context.Context) error {
 	c := fsm.Command{Op: fsm.OpClose}
 	sent, err := s.issue(ctx, &c, nil, urgent)
 	if err == nil {
-		within, done := s.within(ctx)
+		within, done := backend.Join(ctx, s.ctx)
 		var r fsm.Result
 		if r, err = s.do(within, &c, true); err == nil {
 			s.finishCommand(&c, sent, r)

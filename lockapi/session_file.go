@@ -11,7 +11,7 @@ import (
 	"os"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi/internal/durable"
+	"github.com/lockd-io/lockd/internal/durable"
 )
 
 // ErrSessionFile: the session file cannot be used. It cannot be read or written, is damaged,

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // 5,000 goroutines at once, on names of their own and on one for all.
@@ -273,11 +274,11 @@ func TestEventsThatFindNoRoom(t *testing.T) {
 
 // narrow gives events in bursts to a channel with room for few.
 type narrow struct {
-	lockapi.Backend
+	backend.Backend
 	dropped atomic.Int32
 }
 
-func (b *narrow) Attach(ctx context.Context, a lockapi.Attachment) (<-chan fsm.Outcome, error) {
+func (b *narrow) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
 	in, err := b.Backend.Attach(ctx, a)
 	if err != nil {
 		return nil, err
@@ -482,7 +483,7 @@ func TestBackendCloses(t *testing.T) {
 		if g.Valid() {
 			t.Error("valid without a backend")
 		}
-		if _, err := c.Inspect(t.Context(), lockapi.Query{}); !errors.Is(err, lockapi.ErrClosed) {
+		if _, err := c.Inspect(t.Context(), backend.Query{}); !errors.Is(err, lockapi.ErrClosed) {
 			t.Errorf("inspect: %v", err)
 		}
 	})

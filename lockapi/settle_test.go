@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // wantSettled fails if a number of the client's session is not settled although it is no longer
@@ -159,7 +160,7 @@ func TestUnwantedGrantIsReleased(t *testing.T) {
 		c, l := w.client(lockapi.Options{})
 		w.release(w.acquire(c.Mutex("warm")))
 		r, err := w.machine.Do(w.ctx, fsm.Command{
-			Op: fsm.OpAcquire, Session: c.Session(), Incarnation: 1, Seq: 900, Mark: 1, Owner: "o", Wants: []fsm.Want{lockapi.Exclusive("x")},
+			Op: fsm.OpAcquire, Session: c.Session(), Incarnation: 1, Seq: 900, Mark: 1, Owner: "o", Wants: []fsm.Want{backend.Exclusive("x")},
 		})
 		if err != nil || r.Status != fsm.StatusOK {
 			t.Fatalf("%+v, %v", r, err)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // Store stores a value with the lock, in place of the last one: the latest checkpoint of a job, or the address of a leader. Client.Load
@@ -66,7 +67,7 @@ func (c *Client) Load(ctx context.Context, name string) (fsm.Stored, error) {
 	if err := c.checkValue(name, ""); err != nil {
 		return fsm.Stored{}, wrapError("load the value of", name, err)
 	}
-	v, err := c.Inspect(ctx, Query{Name: name})
+	v, err := c.Inspect(ctx, backend.Query{Name: name})
 	if err != nil || len(v.Locks) == 0 {
 		return fsm.Stored{}, err
 	}
@@ -138,5 +139,5 @@ func storeError(r fsm.Result, sent bool, err error) error {
 	case r.Status == fsm.StatusModeConflict, r.Status == fsm.StatusKindConflict:
 		return errNotExclusive
 	}
-	return ErrorOf(r)
+	return backend.ErrorOf(r)
 }

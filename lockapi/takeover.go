@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // runResumed is live for a resumed session.
@@ -40,7 +41,7 @@ func (s *session) takeOver(nonce fsm.Nonce) (*Resumed, error) {
 	sent := s.now()
 	r, err := s.doHedged(s.ctx, &c)
 	if err == nil {
-		err = ErrorOf(r)
+		err = backend.ErrorOf(r)
 	}
 	if err != nil {
 		return nil, err

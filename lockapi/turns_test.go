@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // A session through which a node serves all of its Redis, etcd and HTTP clients gives its numbers to their

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A Waiting is an acquire of an earlier process, whose place in the queue this process has
@@ -23,7 +24,7 @@ type Waiting struct {
 func (w *Waiting) Wants() []fsm.Want { return append([]fsm.Want(nil), w.acquiring.cmd.Wants...) }
 
 // Owner is the explicit owner of the acquire, if any: see Grant.Owner.
-func (w *Waiting) Owner() string { return GivenOwner(w.acquiring.cmd.Owner) }
+func (w *Waiting) Owner() string { return backend.GivenOwner(w.acquiring.cmd.Owner) }
 
 // MaxHold is the grant's maximal time, counted from the grant; 0 is no limit.
 func (w *Waiting) MaxHold() time.Duration { return time.Duration(w.acquiring.cmd.MaxHold) }
@@ -56,7 +57,7 @@ func (w *Waiting) Abandon(ctx context.Context) error {
 	gone, cancel := context.WithCancel(ctx)
 	cancel()
 	err := w.session.withdraw(gone, w.acquiring, ErrUnknown)
-	if errors.Is(err, ErrNotAcquired) || errors.Is(err, unconfirmedError{}) {
+	if errors.Is(err, ErrNotAcquired) || errors.Is(err, backend.ErrUnconfirmed) {
 		return nil
 	}
 	select {

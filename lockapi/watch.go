@@ -7,27 +7,9 @@ import (
 	"iter"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
-
-// An Event is what became of one name: somebody got it, waits for it, has lost it and so on.
-type Event = fsm.Change
-
-// Events are what happened to locks, complete up to an entry of the service's log.
-type Events struct {
-	// Index is that of the entry: a watch that begins after it continues without a gap, and without a repeat.
-	Index fsm.Index
-	// All are in the order in which they happened. There may be none: then nothing has happened for a while, or only to other names.
-	All []Event
-}
-
-// A Watcher is a Backend with Capabilities.Events.
-type Watcher interface {
-	// Watch yields what happens to the names with a prefix after an entry, or from now on if that is 0. The first Events have none, and come as soon as
-	// the watch has begun; later ones come at least every 10 seconds. The last pair has an error: ErrUnavailable if another try may
-	// continue after the last Index; ErrTooLate; ErrClosed; or the cause of ctx.
-	Watch(ctx context.Context, prefix string, after fsm.Index) iter.Seq2[Events, error]
-}
 
 // Watch yields what happens to the locks whose names begin with a prefix, also to those of others, in order, until ctx ends or the loop does. It begins
 // with what comes next; or after an earlier Events.Index, also that of another client.
@@ -48,17 +30,17 @@ type Watcher interface {
 // The last pair has the error that ended the watch. ErrTooLate: the service does not have the next events any more, since it keeps a limited number: read
 // the locks, and watch from now on. ErrUnsupported: the backend lacks Capabilities.Events. ErrForbidden: the client may not read all names with the
 // prefix. ErrClosed, ErrInvalid, or that of ctx.
-func (c *Client) Watch(ctx context.Context, prefix string, after fsm.Index) iter.Seq2[Events, error] {
-	return func(yield func(Events, error) bool) {
+func (c *Client) Watch(ctx context.Context, prefix string, after fsm.Index) iter.Seq2[backend.Events, error] {
+	return func(yield func(backend.Events, error) bool) {
 		if err := c.watch(ctx, prefix, after, yield); err != nil {
-			yield(Events{}, wrapError("watch", prefix, err))
+			yield(backend.Events{}, wrapError("watch", prefix, err))
 		}
 	}
 }
 
 // watch returns nil if the loop has ended, or the error that ended the watch.
-func (c *Client) watch(ctx context.Context, prefix string, after fsm.Index, yield func(Events, error) bool) error {
-	b, ok := c.backend.(Watcher)
+func (c *Client) watch(ctx context.Context, prefix string, after fsm.Index, yield func(backend.Events, error) bool) error {
+	b, ok := c.backend.(backend.Watcher)
 	switch {
 	case !ok || !c.capabilities.Events:
 		return fmt.Errorf("%w: the backend %q does not tell what happens", ErrUnsupported, c.capabilities.Backend)
@@ -79,7 +61,7 @@ func (c *Client) watch(ctx context.Context, prefix string, after fsm.Index, yiel
 		if !errors.Is(failed, ErrUnavailable) || errors.Is(failed, ErrClosed) || ctx.Err() != nil {
 			return failed
 		}
-		if !wait.For(ctx, nil, PauseAfter(failed, n)) {
+		if !wait.For(ctx, nil, backend.PauseAfter(failed, n)) {
 			return context.Cause(ctx)
 		}
 	}

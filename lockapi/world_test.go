@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
@@ -121,7 +122,7 @@ func (w *world) release(g *lockapi.Grant) {
 // show is what the machine knows of a name.
 func (w *world) show(name string) fsm.LockView {
 	w.t.Helper()
-	v, err := w.machine.Inspect(context.Background(), lockapi.Query{Name: name})
+	v, err := w.machine.Inspect(context.Background(), backend.Query{Name: name})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -141,7 +142,7 @@ func (w *world) wantIdle(name string) {
 // The line's log has what the client gave to it and when, and what the machine
 // executed.
 type line struct {
-	lockapi.Backend
+	backend.Backend
 
 	mu     sync.Mutex // guards the fields below
 	do     doing      // nil: straight on
@@ -183,7 +184,7 @@ func (l *line) step() {
 }
 
 // Inspect is a step as well.
-func (l *line) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+func (l *line) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	l.step()
 	return l.Backend.Inspect(ctx, q)
 }
@@ -211,7 +212,7 @@ func (l *line) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 }
 
 // Attach filters and injects events.
-func (l *line) Attach(ctx context.Context, a lockapi.Attachment) (<-chan fsm.Outcome, error) {
+func (l *line) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
 	l.step()
 	ctx, end := context.WithCancel(ctx)
 	in, err := l.Backend.Attach(ctx, a)

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/transport/usage"
 )
 

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/lockd-io/lockd/lockapi/logqueue"
+	"github.com/lockd-io/lockd/internal/logqueue"
 	"github.com/lockd-io/lockd/transport/certs"
 	"github.com/lockd-io/lockd/transport/contain"
 	"github.com/lockd-io/lockd/transport/usage"

@@ -281,8 +281,8 @@ func clusterFaults() []fault {
 		},
 		{
 			name: "feed: a reader that is too slow misses changes without an error", property: "a reader of changes misses none, or gets an error",
-			file: "lockapi/feed/follower.go", old: "if r.at < f.first {", new: "if r.at = max(r.at, f.first); false {",
-			pkg: "./lockapi/feed", test: "TestTooLate",
+			file: "lockapi/backend/feed/follower.go", old: "if r.at < f.first {", new: "if r.at = max(r.at, f.first); false {",
+			pkg: "./lockapi/backend/feed", test: "TestTooLate",
 		},
 		{
 			name: "feed: a reader is not told that a snapshot was installed", property: "a reader of changes misses none, or gets an error",

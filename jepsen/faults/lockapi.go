@@ -370,8 +370,8 @@ func resumeFaults() []fault {
 		},
 		{
 			name: "client: its clock stops while the machine sleeps", property: "S8: a client gives up a lock before another can get it",
-			file: "lockapi/internal/clock/boot_linux.go", old: "(wall-monotonic-last.drift).Abs() > askJitter", new: "(wall-monotonic-last.drift).Abs() > 1e6*askJitter",
-			pkg: "./lockapi/internal/clock", test: "TestBootClock",
+			file: "internal/clock/boot_linux.go", old: "(wall-monotonic-last.drift).Abs() > askJitter", new: "(wall-monotonic-last.drift).Abs() > 1e6*askJitter",
+			pkg: "./internal/clock", test: "TestBootClock",
 		},
 		{
 			name: "client: a call continues after its session has ended", property: "a call ends with an error when its session has ended",

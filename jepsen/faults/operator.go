@@ -51,13 +51,13 @@ func operatorFaults() []fault {
 		},
 		{
 			name: "changes: who comes too late misses some", property: "a reader of changes misses none, or gets an error",
-			file: "lockapi/feed/follower.go", old: "case after < f.after:", new: "case after < f.after && f.closed:",
-			pkg: "./lockapi/feed", test: "TestTooLate",
+			file: "lockapi/backend/feed/follower.go", old: "case after < f.after:", new: "case after < f.after && f.closed:",
+			pkg: "./lockapi/backend/feed", test: "TestTooLate",
 		},
 		{
 			name: "changes: a reader goes on in the middle of an entry", property: "a reader of changes misses none, or gets an error",
-			file: "lockapi/feed/follower.go", old: "if !first && next-r.at", new: "if next = min(next, r.at+1); !first && next-r.at",
-			pkg: "./lockapi/feed", test: "TestFollow",
+			file: "lockapi/backend/feed/follower.go", old: "if !first && next-r.at", new: "if next = min(next, r.at+1); !first && next-r.at",
+			pkg: "./lockapi/backend/feed", test: "TestFollow",
 		},
 		{
 			name: "client: the context of a grant without a MaxHold may end late", property: "S6: the context of a grant ends before another can have the lock",

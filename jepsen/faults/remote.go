@@ -86,8 +86,8 @@ func remoteFaults() []fault {
 		},
 		{
 			name: "backendtest: a backend does what it says that it cannot do", property: "a backend that lacks a capability refuses what needs it",
-			file: "lockapi/backendtest/simple_test.go", old: "case valid && c.Op == fsm.OpAcquire", new: "case false && c.Op == fsm.OpAcquire",
-			pkg: "./lockapi/backendtest", test: "TestSimpleBackend/permits",
+			file: "lockapi/backend/backendtest/simple_test.go", old: "case valid && c.Op == fsm.OpAcquire", new: "case false && c.Op == fsm.OpAcquire",
+			pkg: "./lockapi/backend/backendtest", test: "TestSimpleBackend/permits",
 		},
 		{
 			name: "remote: a node's \"unknown\" counts as a refusal", property: "refusals and unknown outcomes are not confused",

@@ -2,11 +2,11 @@ package main
 
 // stuckLogFaults let somebody wait for a log that cannot be written.
 func stuckLogFaults() []fault {
-	const queue, program, property = "./lockapi/logqueue", "./cmd/lockd", "a log that cannot be written stops nobody"
+	const queue, program, property = "./internal/logqueue", "./cmd/lockd", "a log that cannot be written stops nobody"
 	return []fault{
 		{
 			name: "stuck log: a client logs where it renews its session and ends contexts", property: "S8: a client gives up a lock before another can get it",
-			file: "lockapi/logqueue/handler.go", old: "h.queue.add(line{to: h.to, ctx: context.WithoutCancel(ctx), record: now})", new: "_ = h.to.Handle(ctx, now)",
+			file: "internal/logqueue/handler.go", old: "h.queue.add(line{to: h.to, ctx: context.WithoutCancel(ctx), record: now})", new: "_ = h.to.Handle(ctx, now)",
 			pkg: client, test: "TestStuckLog",
 		},
 		{
@@ -16,17 +16,17 @@ func stuckLogFaults() []fault {
 		},
 		{
 			name: "stuck log: lines wait without a bound", property: property,
-			file: "lockapi/logqueue/queue.go", old: "n >= linesMax", new: "n < 0",
+			file: "internal/logqueue/queue.go", old: "n >= linesMax", new: "n < 0",
 			pkg: queue, test: "TestFullLog",
 		},
 		{
 			name: "stuck log: a value is logged as it is when the line is written", property: "the log says what was true",
-			file: "lockapi/logqueue/handler.go", old: "now.AddAttrs(resolved(a))", new: "now.AddAttrs(a)",
+			file: "internal/logqueue/handler.go", old: "now.AddAttrs(resolved(a))", new: "now.AddAttrs(a)",
 			pkg: queue, test: "TestValuesOfTheCall",
 		},
 		{
 			name: "stuck log: the last words of a program wait to be read", property: property,
-			file: "lockapi/logqueue/writer.go", old: "w.lines.Handle(", new: "plain{w.To}.Handle(",
+			file: "internal/logqueue/writer.go", old: "w.lines.Handle(", new: "plain{w.To}.Handle(",
 			pkg: program, test: "TestStuckStandardError",
 		},
 		{

@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/workload"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	_ "github.com/lockd-io/lockd/lockapi/local" // local://
 )
 
@@ -47,15 +48,15 @@ func run(dir, kind string, load *workload.Load) error {
 		return fmt.Errorf("there is no workload %q", kind)
 	}
 	url := "local://" + dir
-	b, err := lockapi.OpenBackend(ctx, url)
+	b, err := backend.Open(ctx, url)
 	for errors.Is(err, lockapi.ErrUnavailable) && ctx.Err() == nil { // the disk is full
 		time.Sleep(time.Millisecond)
-		b, err = lockapi.OpenBackend(ctx, url)
+		b, err = backend.Open(ctx, url)
 	}
 	if err != nil {
 		return err
 	}
-	load.Backends = []lockapi.Backend{b}
+	load.Backends = []backend.Backend{b}
 	var lost error // set by the recorder, which makes one call at a time
 	record := history.RecordEach(func(o history.Op) {
 		if err := history.Save(os.Stdout, history.History{o}); err != nil {

@@ -91,7 +91,7 @@ var layers = []layer{
 	{40, "lockapi/redis", []string{"github.com/redis/go-redis/v9"}},
 	{40, "lockapi/etcd", []string{"go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", "google.golang.org/grpc"}},
 	// For backends that have the machine in their process.
-	{12, "lockapi/feed", nil},
+	{12, "lockapi/backend/feed", nil},
 	{15, "lockapi/internal/delivery", nil},
 	{15, "lockapi/internal/machine", nil},
 	{0, "lockapi/internal/tlsfile", nil},
@@ -124,14 +124,19 @@ var layers = []layer{
 	{11, "transport/contain/calls", []string{"google.golang.org/grpc"}},
 	// Clients have certificates, too.
 	{12, "transport/certs", nil},
-	{20, "lockapi/backendtest", []string{"github.com/cockroachdb/datadriven"}},
+	{20, "lockapi/backend/backendtest", []string{"github.com/cockroachdb/datadriven"}},
 	// For applications, over the API of lockapi.
 	{20, "lockapi/election", nil},
 	{20, "lockapi/fence", []string{"golang.org/x/sys/unix"}},
 	// What the client of gRPC and its server both need lies beneath them.
 	{20, "transport/wire", []string{"google.golang.org/grpc", "google.golang.org/protobuf"}},
 
-	{10, "lockapi", []string{"golang.org/x/sys/unix"}},
+	{10, "transport/web/jsondoc", nil},
+	{10, "lockapi", nil},
+
+	{8, "lockapi/backend", nil},
+	{0, "internal/clock", []string{"golang.org/x/sys/unix"}},
+	{0, "internal/durable", nil},
 
 	// For tests alone.
 	{5, "jepsen/systemtest/logtest", nil},
@@ -140,8 +145,8 @@ var layers = []layer{
 	// For those who run a cluster.
 	{5, "lockapi/admin", nil},
 	// Whoever is given a logger.
-	{2, "lockapi/logqueue", nil},
-	{0, "lockapi/wait", nil},
+	{2, "internal/logqueue", nil},
+	{0, "internal/wait", nil},
 	{2, "fsm", []string{"github.com/google/btree"}},
 	{1, "fsm/keyspace", []string{"github.com/google/btree"}},
 	{0, "fsm/quota", []string{"github.com/google/btree"}},

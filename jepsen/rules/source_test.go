@@ -143,7 +143,7 @@ func registersSchemes(fn *ast.FuncDecl) bool {
 			return true
 		}
 		call, ok := statement.X.(*ast.CallExpr)
-		return !ok || called(call) != "lockapi.Register"
+		return !ok || called(call) != "backend.Register"
 	})
 }
 

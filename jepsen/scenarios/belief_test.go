@@ -11,12 +11,13 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A faultyBackend is a client's connection to a node, on which a test can intercept
 // commands. While it does, attaches fail and events are lost.
 type faultyBackend struct {
-	lockapi.Backend // the node that it uses now
+	backend.Backend // the node that it uses now
 
 	mu        sync.Mutex
 	intercept func(c fsm.Command) (fsm.Result, error, bool) // false: send it to the node
@@ -34,7 +35,7 @@ func (w *faultyBackend) Do(ctx context.Context, c fsm.Command) (fsm.Result, erro
 	return node.Do(ctx, c)
 }
 
-func (w *faultyBackend) Attach(ctx context.Context, a lockapi.Attachment) (<-chan fsm.Outcome, error) {
+func (w *faultyBackend) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
 	w.mu.Lock()
 	intercept, node := w.intercept, w.Backend
 	w.mu.Unlock()
@@ -61,7 +62,7 @@ func (w *faultyBackend) Attach(ctx context.Context, a lockapi.Attachment) (<-cha
 
 // route sets the node that the client uses from now on, and what intercepts its
 // commands.
-func (w *faultyBackend) route(node lockapi.Backend, intercept func(fsm.Command) (fsm.Result, error, bool)) {
+func (w *faultyBackend) route(node backend.Backend, intercept func(fsm.Command) (fsm.Result, error, bool)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.Backend, w.intercept = node, intercept

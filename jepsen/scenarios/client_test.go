@@ -10,7 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/workload"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A client takes the steps of a scenario, with a session of its own. Its operations are
@@ -32,7 +32,7 @@ func (s *scenario) newClient(at *node, ttl time.Duration) *client {
 	s.clients++
 	a := &client{s: s, number: s.clients, ttl: ttl}
 	_, _ = rand.Read(a.secret[:])
-	c := fsm.Command{Op: fsm.OpOpen, Nonce: lockapi.NewNonce(), Secret: a.secret, TTL: fsm.Duration(ttl), Label: fmt.Sprint("client ", a.number)}
+	c := fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: a.secret, TTL: fsm.Duration(ttl), Label: fmt.Sprint("client ", a.number)}
 	op := s.record.Call(history.Op{Client: a.number, Node: at.cfg.ID, Kind: history.Open, TTL: int64(ttl)})
 	r := a.send(at, c)
 	a.id = r.Session
@@ -84,7 +84,7 @@ func (a *client) numbered(c fsm.Command) fsm.Command {
 }
 
 func (a *client) acquireCommand(name string, wait fsm.Duration) fsm.Command {
-	return a.numbered(fsm.Command{Op: fsm.OpAcquire, Wait: wait, Owner: "o", Wants: []fsm.Want{lockapi.Exclusive(name)}})
+	return a.numbered(fsm.Command{Op: fsm.OpAcquire, Wait: wait, Owner: "o", Wants: []fsm.Want{backend.Exclusive(name)}})
 }
 
 func acquireOp(name string, wait fsm.Duration) history.Op {
@@ -134,7 +134,7 @@ func (w *queuedAcquire) awaitGrant(at *node) fsm.Result {
 	ctx, cancel := context.WithCancel(w.a.s.ctx)
 	defer cancel()
 	w.a.renewal++
-	events, err := at.Attach(ctx, lockapi.Attachment{Session: w.a.id, Incarnation: 1, Renewal: w.a.renewal, Secret: w.a.secret})
+	events, err := at.Attach(ctx, backend.Attachment{Session: w.a.id, Incarnation: 1, Renewal: w.a.renewal, Secret: w.a.secret})
 	if err != nil {
 		w.a.s.t.Fatal(err)
 	}
@@ -187,7 +187,7 @@ func (a *client) closeSession(at *node) {
 func (a *client) inspect(at *node, name string) fsm.LockView {
 	a.s.t.Helper()
 	op := a.call(at, history.Op{Kind: history.Inspect, Name: name})
-	v, err := at.Inspect(a.s.ctx, lockapi.Query{Name: name})
+	v, err := at.Inspect(a.s.ctx, backend.Query{Name: name})
 	if err != nil {
 		a.s.t.Fatal(err)
 	}

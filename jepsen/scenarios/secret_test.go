@@ -16,7 +16,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A logBuffer has what all nodes log, at every level.
@@ -66,11 +66,11 @@ func TestSecretsAreNotExposed(t *testing.T) {
 		return true
 	})
 	for _, n := range s.nodes {
-		show(n.Inspect(s.ctx, lockapi.Query{Name: "x"}))
-		show(n.Inspect(s.ctx, lockapi.Query{Session: holder.id, Secret: holder.secret}))
+		show(n.Inspect(s.ctx, backend.Query{Name: "x"}))
+		show(n.Inspect(s.ctx, backend.Query{Session: holder.id, Secret: holder.secret}))
 		show(n.Status(s.ctx))
 	}
-	denied := lockapi.Attachment{Session: holder.id, Incarnation: 1, Secret: waiter.secret}
+	denied := backend.Attachment{Session: holder.id, Incarnation: 1, Secret: waiter.secret}
 	_, err := s.nodes[2].Attach(s.ctx, denied)
 	show(fmt.Sprint(err), nil)
 	show(holder.release(s.nodes[0], "x", g.Grant), nil)

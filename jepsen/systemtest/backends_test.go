@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/installed"
 	"github.com/lockd-io/lockd/jepsen/systemtest/servers"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	_ "github.com/lockd-io/lockd/lockapi/etcd"
 	_ "github.com/lockd-io/lockd/lockapi/local"
 	_ "github.com/lockd-io/lockd/lockapi/mem"
@@ -58,7 +59,7 @@ func TestBackends(t *testing.T) {
 		if string(out) != first {
 			t.Errorf("%s:\n%s", url, out)
 		}
-		backend, err := lockapi.OpenBackend(t.Context(), url)
+		backend, err := backend.Open(t.Context(), url)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -20,7 +20,7 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
@@ -31,13 +31,13 @@ func badGRPC(c *cluster) []refusal {
 	}
 	const inspect = "/lockd.v1.Lockd/Inspect"
 	return []refusal{
-		{"an empty name", acquire(lockapi.Exclusive("")), "invalid", "1..512 bytes"},
-		{"a name that is not UTF-8", acquire(lockapi.Exclusive("\xff")), "invalid", "UTF-8"},
-		{"a name twice", acquire(lockapi.Exclusive("a"), lockapi.Shared("a")), "invalid", "no name twice"},
+		{"an empty name", acquire(backend.Exclusive("")), "invalid", "1..512 bytes"},
+		{"a name that is not UTF-8", acquire(backend.Exclusive("\xff")), "invalid", "UTF-8"},
+		{"a name twice", acquire(backend.Exclusive("a"), backend.Shared("a")), "invalid", "no name twice"},
 		{"no name", acquire(), "invalid", "1..64"},
-		{"a semaphore as a lock", acquire(lockapi.Exclusive("rooms")), "kind_conflict", "is a semaphore now"},
-		{"a lock as a semaphore", acquire(lockapi.Permits("before", 1, 4)), "kind_conflict", "use another name"},
-		{"no permits", acquire(lockapi.Permits("rooms", 0, 3)), "invalid", "permits"},
+		{"a semaphore as a lock", acquire(backend.Exclusive("rooms")), "kind_conflict", "is a semaphore now"},
+		{"a lock as a semaphore", acquire(backend.Permits("before", 1, 4)), "kind_conflict", "use another name"},
+		{"no permits", acquire(backend.Permits("rooms", 0, 3)), "invalid", "permits"},
 		{"releasing what is not held", c.raw(fsm.Command{Op: fsm.OpRelease, Grant: 1}), "not_held", "nothing was changed"},
 		{"a TTL out of range", c.do(fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: 3}, Secret: fsm.Secret{1}, TTL: 1}), "invalid", "500ms..24h"},
 		{"speaking for another session", c.do(fsm.Command{Op: fsm.OpClose, Session: 1, Incarnation: 1, Seq: 1}), "bad_secret", "wrong secret"},
@@ -91,16 +91,16 @@ func answered(t *testing.T, b *remote.Backend, command fsm.Command) (string, str
 	if err != nil {
 		return "refused", err.Error()
 	}
-	why := lockapi.ErrorOf(r)
+	why := backend.ErrorOf(r)
 	if command.Op == fsm.OpAcquire {
-		why = lockapi.Refusal(command.Wants, r)
+		why = backend.Refusal(command.Wants, r)
 	}
 	return r.Status.String(), fmt.Sprint(why)
 }
 
 func (c *cluster) attach(id fsm.SessionID) func(*testing.T) (string, string) {
 	return func(t *testing.T) (string, string) {
-		_, err := c.dial(t).Attach(t.Context(), lockapi.Attachment{Session: id, Incarnation: 1, Renewal: 1})
+		_, err := c.dial(t).Attach(t.Context(), backend.Attachment{Session: id, Incarnation: 1, Renewal: 1})
 		return "refused", fmt.Sprint(err)
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A node is one `lockd serve`, through its restarts.
@@ -195,7 +195,7 @@ func awaitReady(t *testing.T, node *process) {
 func longNames(prefix string) (names []fsm.Want) {
 	for i := range fsm.WantsMax {
 		name := fmt.Sprint(prefix, i)
-		names = append(names, lockapi.Exclusive(name+strings.Repeat(".", fsm.NameSizeMax-len(name))))
+		names = append(names, backend.Exclusive(name+strings.Repeat(".", fsm.NameSizeMax-len(name))))
 	}
 	return names
 }

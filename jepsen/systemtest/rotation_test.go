@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/transport/certs"
 )
@@ -107,7 +108,7 @@ type load struct {
 	end   func() // also checks that there was no error, and some work
 }
 
-func loadLocks(t *testing.T, b lockapi.Backend) *load {
+func loadLocks(t *testing.T, b backend.Backend) *load {
 	t.Helper()
 	client, err := lockapi.New(b, lockapi.Options{})
 	if err != nil {

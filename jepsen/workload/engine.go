@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // An Engine runs applications, each with a lockapi.Client of its own. It tests the
@@ -33,7 +34,7 @@ type Engine struct {
 	// the resource.
 	Work time.Duration
 	// Open connects a client to the service.
-	Open func(client int) (lockapi.Backend, error)
+	Open func(client int) (backend.Backend, error)
 	// OnBelief is called each time a belief has grown, for a process that may be killed
 	// before Run returns. It may be nil.
 	OnBelief func(history.Belief) error

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/history"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
@@ -19,7 +19,7 @@ func engine(t *testing.T, r AnyResource) (e *Engine, reported *[]history.Belief)
 	reported = new([]history.Belief)
 	return &Engine{
 		Seed: 1, Clients: 1, FirstClient: 7, Time: time.Minute, TTL: time.Minute, Name: "resource", Resource: r, Clock: history.MachineClock,
-		Open:     func(int) (lockapi.Backend, error) { return machine.Another(), nil },
+		Open:     func(int) (backend.Backend, error) { return machine.Another(), nil },
 		OnBelief: func(b history.Belief) error { *reported = append(*reported, b); return nil },
 	}, reported
 }

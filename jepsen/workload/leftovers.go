@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // leftoverTTLs is how many TTLs the sessions of clients that left may live. One would
@@ -37,11 +37,11 @@ func (l *Load) AwaitNoHolders(ctx context.Context) error {
 
 // findHeld returns a lock that is held, if there is one, and whether the service
 // answered.
-func (l *Load) findHeld(ctx context.Context, b lockapi.Backend) (held string, known bool) {
+func (l *Load) findHeld(ctx context.Context, b backend.Backend) (held string, known bool) {
 	ctx, cancel := context.WithTimeout(ctx, l.TTL)
 	defer cancel()
 	for _, name := range l.Names {
-		view, err := b.Inspect(ctx, lockapi.Query{Prefix: name.Name})
+		view, err := b.Inspect(ctx, backend.Query{Prefix: name.Name})
 		if err != nil {
 			return "", false
 		}

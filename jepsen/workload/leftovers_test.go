@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
@@ -18,15 +18,15 @@ func TestAwaitNoHolders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := mem.New()
 		defer b.Close()
-		load := Load{TTL: time.Second, Names: Names("mutex", "left/"), Backends: []lockapi.Backend{b}}
+		load := Load{TTL: time.Second, Names: Names("mutex", "left/"), Backends: []backend.Backend{b}}
 		hold := func(ttl time.Duration) {
 			t.Helper()
-			r, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpOpen, Nonce: lockapi.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Duration(ttl)})
+			r, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Duration(ttl)})
 			if err != nil || r.Status != fsm.StatusOK {
 				t.Fatal(r, err)
 			}
 			r, err = b.Do(t.Context(), fsm.Command{Op: fsm.OpAcquire, Session: r.Session, Incarnation: 1, Seq: 1, Mark: 1,
-				Owner: "o", Wants: []fsm.Want{lockapi.Exclusive("left/b/17")}})
+				Owner: "o", Wants: []fsm.Want{backend.Exclusive("left/b/17")}})
 			if err != nil || r.Status != fsm.StatusOK {
 				t.Fatal(r, err)
 			}

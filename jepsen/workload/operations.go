@@ -9,6 +9,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // run does one random operation after the other, until the session has ended, the
@@ -77,11 +78,11 @@ func (s *session) randomWants() (wants []fsm.Want) {
 		what := l.Names[slices.IndexFunc(l.Names, func(n Name) bool { return n.Name == one })]
 		switch {
 		case what.Limit > 0:
-			wants = append(wants, lockapi.Permits(one+round, 1+rng.IntN(what.Limit), what.Limit))
+			wants = append(wants, backend.Permits(one+round, 1+rng.IntN(what.Limit), what.Limit))
 		case what.Shared && rng.IntN(2) == 0:
-			wants = append(wants, lockapi.Shared(one+round))
+			wants = append(wants, backend.Shared(one+round))
 		default:
-			wants = append(wants, lockapi.Exclusive(one+round))
+			wants = append(wants, backend.Exclusive(one+round))
 		}
 	}
 	return wants
@@ -203,7 +204,7 @@ func (s *session) inspect(ctx context.Context) (alive bool) {
 	op := c.call(history.Op{Kind: history.Inspect, Name: s.randomWants()[0].Name})
 	ctx, cancel := context.WithTimeout(ctx, c.load.Timeout)
 	defer cancel()
-	view, err := c.backend().Inspect(ctx, lockapi.Query{Name: op.Name})
+	view, err := c.backend().Inspect(ctx, backend.Query{Name: op.Name})
 	if err != nil { // a read has no effect, whatever its outcome
 		c.load.record.Return(op, history.Fail, history.Unavailable)
 		return true

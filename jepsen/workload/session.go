@@ -10,12 +10,13 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // retryAfter is how long a client waits before it sends a command again.
 const retryAfter = 20 * time.Millisecond
 
-// A session talks to a backend by the contract of lockapi.Backend, without the client's
+// A session talks to a backend by the contract of backend.Backend, without the client's
 // engine, which could hide faults.
 type session struct {
 	client  *client
@@ -118,7 +119,7 @@ func (c *client) open(ctx context.Context) *session {
 	ttl := c.load.TTL/2 + time.Duration(c.rng.Int64N(int64(c.load.TTL)*3/2+1))
 	s := &session{client: c, ttl: max(fsm.Duration(ttl), fsm.TTLMin), events: make(chan fsm.Outcome, 64)}
 	_, _ = rand.Read(s.secret[:])
-	cmd := fsm.Command{Op: fsm.OpOpen, Nonce: lockapi.NewNonce(), Secret: s.secret, TTL: s.ttl, Label: fmt.Sprintf("client %d", c.number)}
+	cmd := fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: s.secret, TTL: s.ttl, Label: fmt.Sprintf("client %d", c.number)}
 	open := history.Op{Kind: history.Open}
 	if c.sessionsExpire() {
 		open.TTL = int64(s.ttl)
@@ -144,7 +145,7 @@ func (c *client) open(ctx context.Context) *session {
 func (s *session) attach(ctx context.Context, index int) error {
 	s.attempt++
 	listening, leave := context.WithCancel(s.ctx)
-	outcomes, err := s.client.backends[index].Attach(listening, lockapi.Attachment{
+	outcomes, err := s.client.backends[index].Attach(listening, backend.Attachment{
 		Session: s.id, Incarnation: 1, Renewal: 1<<32 + s.attempt, Seen: s.seen, Secret: s.secret,
 	})
 	if err != nil {

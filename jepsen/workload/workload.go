@@ -1,5 +1,5 @@
 // Package workload runs clients that use a lock service in difficult ways, and records
-// what they are answered. It needs only a lockapi.Backend, so that it can test any
+// what they are answered. It needs only a backend.Backend, so that it can test any
 // service that implements it.
 //
 // Clients contend for few names in every mode, let sessions expire, withdraw acquires,
@@ -21,6 +21,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A Load says what clients do, and for how long.
@@ -39,7 +40,7 @@ type Load struct {
 	// then, after a burst. A service that answers in microseconds would fill the history.
 	Rest time.Duration
 	// Backends are the ways to the service: each client starts with one of them.
-	Backends []lockapi.Backend
+	Backends []backend.Backend
 	// Pinned is the number of clients that stay with their backend.
 	Pinned int
 
@@ -109,13 +110,13 @@ type client struct {
 	load     *Load
 	number   int // it grows by Load.Clients when the client becomes another
 	rng      *rand.Rand
-	backends []lockapi.Backend
+	backends []backend.Backend
 	index    int
 	pinned   bool
 	stores   bool // the service has values of locks
 }
 
-func (c *client) backend() lockapi.Backend { return c.backends[c.index] }
+func (c *client) backend() backend.Backend { return c.backends[c.index] }
 
 // switchBackend chooses a backend at random, unless the client is pinned.
 func (c *client) switchBackend() {

@@ -9,6 +9,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/election"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
@@ -44,7 +45,7 @@ func endSession(t *testing.T, machine *mem.Backend, c *lockapi.Client) {
 func waitFor(t *testing.T, machine *mem.Backend, wanted func(fsm.LockView) bool) {
 	t.Helper()
 	for {
-		v, err := machine.Inspect(t.Context(), lockapi.Query{Name: "seat"})
+		v, err := machine.Inspect(t.Context(), backend.Query{Name: "seat"})
 		if err != nil {
 			t.Fatal(err)
 		}

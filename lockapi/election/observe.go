@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // DefaultInterval is how often Observe asks the service by default. Each question is a read
@@ -89,7 +90,7 @@ func observe(ctx context.Context, client *lockapi.Client, name string, interval 
 
 // ask asks the service who leads now.
 func ask(ctx context.Context, client *lockapi.Client, name string) (Leader, error) {
-	view, err := client.Inspect(ctx, lockapi.Query{Name: name})
+	view, err := client.Inspect(ctx, backend.Query{Name: name})
 	if err != nil {
 		return Leader{}, err
 	}
@@ -97,7 +98,7 @@ func ask(ctx context.Context, client *lockapi.Client, name string) (Leader, erro
 	for _, lock := range view.Locks {
 		for _, h := range lock.Holders {
 			if h.Mode == fsm.Exclusive { // readers of an RWMutex lead nobody
-				leader.Candidate, leader.Token = lockapi.GivenOwner(h.Owner), h.Token
+				leader.Candidate, leader.Token = backend.GivenOwner(h.Owner), h.Token
 				leader.Since = leader.Since.Add(-time.Duration(h.Held))
 			}
 		}

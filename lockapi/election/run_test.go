@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/election"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
@@ -83,7 +84,7 @@ func TestRunResigns(t *testing.T) {
 }
 
 // A silent backend does not answer releases.
-type silent struct{ lockapi.Backend }
+type silent struct{ backend.Backend }
 
 func (s silent) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if c.Op == fsm.OpRelease {

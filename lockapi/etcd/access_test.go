@@ -24,6 +24,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A user with the right to one prefix can lock there, and only there.
@@ -51,7 +52,7 @@ func TestUserOfEtcd(t *testing.T) {
 		t.Fatal(err)
 	}
 	waiting := waits(t, other.Mutex("x"))
-	v, err := other.Inspect(ctx, lockapi.Query{})
+	v, err := other.Inspect(ctx, backend.Query{})
 	if err != nil || len(v.Locks) != 3 || v.Locks[0].Name != "x" || len(v.Locks[0].Waiters) != 1 {
 		t.Errorf("%+v, %v", v, err)
 	}
@@ -62,7 +63,7 @@ func TestUserOfEtcd(t *testing.T) {
 		t.Error(err)
 	}
 	for what, url := range map[string]string{"another prefix": as("locker:p%40ss%2Fword", ""), "a wrong password": as("locker:wrong", "locks/")} {
-		_, err := user(t, url, lockapi.Options{}).Inspect(ctx, lockapi.Query{Name: "x"})
+		_, err := user(t, url, lockapi.Options{}).Inspect(ctx, backend.Query{Name: "x"})
 		if err == nil || errors.Is(err, lockapi.ErrUnavailable) || !strings.Contains(err.Error(), "password") {
 			t.Errorf("%s: %v", what, err)
 		}
@@ -118,7 +119,7 @@ func TestTLS(t *testing.T) {
 	}
 	for what, bad := range map[string]string{"a client without a certificate": url + "?ca=" + cert, "a server with an unknown certificate": url} {
 		short, cancel := context.WithTimeout(ctx, 3*time.Second)
-		_, err := open(t, bad).Inspect(short, lockapi.Query{Name: "x"})
+		_, err := open(t, bad).Inspect(short, backend.Query{Name: "x"})
 		// With TLS 1.3 a client does not always read why the server has refused it before the connection is closed.
 		if err == nil || bad == url && !strings.Contains(err.Error(), "certificate") {
 			t.Errorf("%s: %v", what, err)

@@ -12,13 +12,13 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/internal/clock"
+	"github.com/lockd-io/lockd/internal/clock"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/internal/delivery"
 	"github.com/lockd-io/lockd/lockapi/internal/machine"
 )
 
-// Backend is one process that locks in etcd. It implements lockapi.Backend.
+// Backend is one process that locks in etcd. It implements backend.Backend.
 type Backend struct {
 	client  *clientv3.Client
 	leases  pb.LeaseClient
@@ -51,7 +51,7 @@ type Backend struct {
 	ending   []*session    // to be ended by flush
 }
 
-var _ lockapi.Backend = (*Backend)(nil)
+var _ backend.Backend = (*Backend)(nil)
 
 func newBackend(client *clientv3.Client, prefix string) *Backend {
 	ctx, cancel := context.WithCancel(context.Background())
@@ -75,13 +75,13 @@ type call struct {
 	err    error
 }
 
-// Do implements lockapi.Backend.
+// Do implements backend.Backend.
 func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if err := ctx.Err(); err != nil {
-		return fsm.Result{}, fmt.Errorf("etcd: %w: %w", lockapi.ErrUnavailable, err)
+		return fsm.Result{}, fmt.Errorf("etcd: %w: %w", backend.ErrUnavailable, err)
 	}
 	if c.HasSecret() {
-		c.Secret = lockapi.HashSecret(c.Secret)
+		c.Secret = backend.HashSecret(c.Secret)
 	}
 	if c.Session == b.machine.Own() {
 		return fsm.Result{Status: fsm.StatusSessionGone}, nil
@@ -166,20 +166,20 @@ func (b *Backend) decide(c *fsm.Command, valid bool, next int) (answer fsm.Resul
 	return answer, nil
 }
 
-// Attach implements lockapi.Backend.
-func (b *Backend) Attach(ctx context.Context, a lockapi.Attachment) (<-chan fsm.Outcome, error) {
+// Attach implements backend.Backend.
+func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
 	return b.readers.Attach(ctx, a, b.Do)
 }
 
-// Capabilities implements lockapi.Backend.
-func (b *Backend) Capabilities() lockapi.Capabilities {
-	return lockapi.Capabilities{
+// Capabilities implements backend.Backend.
+func (b *Backend) Capabilities() backend.Capabilities {
+	return backend.Capabilities{
 		Backend: "etcd", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true,
-		Survives: lockapi.SurvivesMinority,
+		Survives: backend.SurvivesMinority,
 	}
 }
 
-// Close implements lockapi.Backend. The keys of sessions that are open stay until their leases end.
+// Close implements backend.Backend. The keys of sessions that are open stay until their leases end.
 func (b *Backend) Close() error {
 	b.mu.Lock()
 	b.cancel()
@@ -196,5 +196,5 @@ func (b *Backend) Close() error {
 
 // unknown is the error of a caller that has not waited for the answer.
 func (b *Backend) unknown(err error) error {
-	return fmt.Errorf("etcd: %w: %w", lockapi.ErrUnknown, b.reason(err))
+	return fmt.Errorf("etcd: %w: %w", backend.ErrUnknown, b.reason(err))
 }

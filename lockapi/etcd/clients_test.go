@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A holder is an etcdctl lock that holds or waits.
@@ -84,7 +85,7 @@ func TestEtcdctl(t *testing.T) {
 	if _, err := u.All(lockapi.Shared("x")).TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
 		t.Errorf("a reader, while etcdctl holds the lock: %v", err)
 	}
-	v, err := u.Inspect(ctx, lockapi.Query{Name: "x"})
+	v, err := u.Inspect(ctx, backend.Query{Name: "x"})
 	if err != nil || len(v.Locks[0].Holders) != 1 || v.Locks[0].Holders[0].Token == 0 || v.Locks[0].Holders[0].Expires <= 0 {
 		t.Errorf("shown as %+v, %v", v, err)
 	}
@@ -133,7 +134,7 @@ func TestMutexOfEtcd(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer session.Close()
-	for _, want := range []fsm.Want{lockapi.Exclusive("x"), lockapi.Shared("x"), lockapi.Permits("x", 1, 2)} {
+	for _, want := range []fsm.Want{backend.Exclusive("x"), backend.Shared("x"), backend.Permits("x", 1, 2)} {
 		g, err := u.All(want).Acquire(ctx)
 		if err != nil {
 			t.Fatal(err)
@@ -175,7 +176,7 @@ func TestNestedNames(t *testing.T) {
 			t.Errorf("%s again: %v", name, err)
 		}
 	}
-	v, err := other.Inspect(ctx, lockapi.Query{Prefix: "a", Limit: 3})
+	v, err := other.Inspect(ctx, backend.Query{Prefix: "a", Limit: 3})
 	if err != nil || len(v.Locks) != 3 || !v.More || v.Locks[0].Name != "a" || v.Locks[2].Name != "a/b" || len(v.Locks[2].Holders) != 1 {
 		t.Errorf("%+v, %v", v, err)
 	}

@@ -12,7 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // opsMax is how many operations a server takes in one transaction, unless it is told otherwise.
@@ -177,7 +177,7 @@ func (b *Backend) fence(s *session) {
 		return
 	}
 	s.over = true
-	c.Incarnation = b.apply(nil, fsm.Command{Op: fsm.OpResume, Session: s.id, Secret: s.secret, Nonce: lockapi.NewNonce()}).Incarnation
+	c.Incarnation = b.apply(nil, fsm.Command{Op: fsm.OpResume, Session: s.id, Secret: s.secret, Nonce: backend.NewNonce()}).Incarnation
 	c.Op = fsm.OpAbandon
 	for of := range b.acquires {
 		if of.session == s.id {

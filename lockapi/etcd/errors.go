@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // codeOf is the code of an error of etcd's client.
@@ -40,18 +40,18 @@ func badCertificate(err error) bool {
 // failure is the error of a command that the machine has not seen.
 func (b *Backend) failure(err error) error {
 	switch {
-	case errors.Is(err, lockapi.ErrClosed) || b.ctx.Err() != nil:
-		return fmt.Errorf("etcd: %w", lockapi.ErrClosed)
+	case errors.Is(err, backend.ErrClosed) || b.ctx.Err() != nil:
+		return fmt.Errorf("etcd: %w", backend.ErrClosed)
 	case errors.Is(err, errGone) || errors.Is(err, errFenced) || errors.Is(err, rpctypes.ErrLeaseNotFound):
-		return fmt.Errorf("etcd: %w: %w", lockapi.ErrUnknown, err) // the machine will say so
+		return fmt.Errorf("etcd: %w: %w", backend.ErrUnknown, err) // the machine will say so
 	case badCertificate(err):
 		return fmt.Errorf("etcd: %w; check ca, cert and key in the URL", err)
 	case strings.Contains(err.Error(), "this is a node of lockd"): // a node answers so to each acquire
-		return fmt.Errorf("etcd: %w: %w", lockapi.ErrInvalid, err)
+		return fmt.Errorf("etcd: %w: %w", backend.ErrInvalid, err)
 	case refused(err):
 		return fmt.Errorf("etcd: %w; check the user and the password in the URL, and the user's rights", err)
 	}
-	return fmt.Errorf("etcd: %w: %w", lockapi.ErrUnavailable, b.reason(err))
+	return fmt.Errorf("etcd: %w: %w", backend.ErrUnavailable, b.reason(err))
 }
 
 // reason adds the last trouble with etcd to the error of a context.

@@ -6,11 +6,11 @@ import (
 	"context"
 	"testing"
 
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // Idle tells whether a backend has forgotten all names and places.
-func Idle(b lockapi.Backend) bool {
+func Idle(b backend.Backend) bool {
 	own := b.(*Backend)
 	own.mu.Lock()
 	defer own.mu.Unlock()
@@ -19,7 +19,7 @@ func Idle(b lockapi.Backend) bool {
 
 // A URL is opened without a server, also with a user.
 func TestOpenDoesNotConnect(t *testing.T) {
-	b, err := lockapi.OpenBackend(context.Background(), "etcd://user:password@127.0.0.1:1")
+	b, err := backend.Open(context.Background(), "etcd://user:password@127.0.0.1:1")
 	if err != nil {
 		t.Fatal(err)
 	}

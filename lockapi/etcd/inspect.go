@@ -10,40 +10,40 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // keysAtOnce is how many keys a server sends in one answer to a list.
 const keysAtOnce = 10000
 
-// Inspect implements lockapi.Backend. It is linearizable, even if q.Stale. A session is only shown by the process that uses it.
-func (b *Backend) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+// Inspect implements backend.Backend. It is linearizable, even if q.Stale. A session is only shown by the process that uses it.
+func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if err := ctx.Err(); err != nil {
-		return lockapi.View{}, fmt.Errorf("etcd: %w: %w", lockapi.ErrUnavailable, err)
+		return backend.View{}, fmt.Errorf("etcd: %w: %w", backend.ErrUnavailable, err)
 	}
 	if err := q.Validate(); err != nil {
-		return lockapi.View{}, err
+		return backend.View{}, err
 	}
 	if q.Session != 0 {
 		view, err := b.read(ctx)
 		if err != nil {
-			return lockapi.View{}, err
+			return backend.View{}, err
 		}
 		return q.Of(view)
 	}
 	names, more, err := b.page(ctx, q)
 	if err != nil {
-		return lockapi.View{}, b.failure(err)
+		return backend.View{}, b.failure(err)
 	}
 	queues, err := b.readQueues(ctx, names)
 	if err != nil {
-		return lockapi.View{}, b.failure(err)
+		return backend.View{}, b.failure(err)
 	}
 	view, err := b.read(ctx)
 	if err != nil {
-		return lockapi.View{}, err
+		return backend.View{}, err
 	}
-	v := lockapi.View{Index: view.Applied(), At: view.Now(), More: more}
+	v := backend.View{Index: view.Applied(), At: view.Now(), More: more}
 	for i := range queues {
 		l := view.Lock(names[i])
 		if b.othersIn(&queues[i]) {
@@ -62,13 +62,13 @@ func (b *Backend) read(ctx context.Context) (*fsm.View, error) {
 		return nil, b.failure(err)
 	}
 	defer b.mu.Unlock()
-	b.apply(nil, fsm.Command{Op: fsm.OpRead, Nonce: lockapi.NewNonce()})
+	b.apply(nil, fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()})
 	b.flush()
 	return b.machine.State.View(), nil
 }
 
 // page lists the names of one page, sorted.
-func (b *Backend) page(ctx context.Context, q lockapi.Query) (names []string, more bool, err error) {
+func (b *Backend) page(ctx context.Context, q backend.Query) (names []string, more bool, err error) {
 	if q.Name != "" {
 		return []string{q.Name}, false, nil
 	}

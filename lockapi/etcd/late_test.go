@@ -9,7 +9,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // Two processes, one lock. To see that the store does what the package needs.
@@ -95,7 +95,7 @@ func TestOldAnswer(t *testing.T) {
 // openSession opens a session, and returns what its process knows of it.
 func openSession(t *testing.T, b *Backend) *session {
 	t.Helper()
-	r, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpOpen, Nonce: lockapi.NewNonce(), Secret: fsm.Secret{1}, TTL: 60 * fsm.Second})
+	r, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: 60 * fsm.Second})
 	if err != nil || r.Status != fsm.StatusOK {
 		t.Fatalf("%+v, %v", r, err)
 	}
@@ -147,7 +147,7 @@ func TestPlaceOfAWaiterIsDeleted(t *testing.T) {
 	b := s.open(t)
 	own := openSession(t, b)
 	r, err := b.Do(t.Context(), fsm.Command{
-		Op: fsm.OpAcquire, Session: own.id, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o", Wants: []fsm.Want{lockapi.Exclusive("x")}, Wait: fsm.Forever,
+		Op: fsm.OpAcquire, Session: own.id, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o", Wants: []fsm.Want{backend.Exclusive("x")}, Wait: fsm.Forever,
 	})
 	if err != nil || r.Status != fsm.StatusQueued {
 		t.Fatalf("%+v, %v", r, err)

@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A name is what this process knows of a lock. It is kept while anything is set.
@@ -146,7 +146,7 @@ func (b *Backend) addOther(n *name, q *queueAt, kv *mvccpb.KeyValue) error {
 		n.others = slices.Insert(n.others, at, s)
 	case fsm.StatusKindConflict, fsm.StatusLimitConflict:
 	default:
-		return lockapi.ErrorOf(r)
+		return backend.ErrorOf(r)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // Neighbours are two clients of one process. The first has a lock for which the second waits.
@@ -189,7 +190,7 @@ func TestLeaseOfALostSession(t *testing.T) {
 	s := newStore()
 	b := s.open(t)
 	own := openSession(t, b)
-	events, err := b.Attach(t.Context(), lockapi.Attachment{Session: own.id, Incarnation: 1, Renewal: 1, Secret: fsm.Secret{1}})
+	events, err := b.Attach(t.Context(), backend.Attachment{Session: own.id, Incarnation: 1, Renewal: 1, Secret: fsm.Secret{1}})
 	if err != nil {
 		t.Fatal(err)
 	}

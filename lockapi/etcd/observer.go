@@ -6,7 +6,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // noLease is the session of keys without a lease.
@@ -36,7 +36,7 @@ func (o *observer) add(name string, kv *mvccpb.KeyValue) {
 	if _, known := o.sessions[id]; !known {
 		o.sessions[id] = 0
 		o.state.NextSession(id)
-		o.apply(fsm.Command{Op: fsm.OpOpen, Nonce: lockapi.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.TTLMax, Label: c.Label})
+		o.apply(fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.TTLMax, Label: c.Label})
 	}
 	token := c.Token
 	if token == 0 {

@@ -14,20 +14,20 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/internal/tlsfile"
 )
 
 func init() {
-	lockapi.Register("etcd", open)
-	lockapi.Register("etcds", open)
+	backend.Register("etcd", open)
+	backend.Register("etcds", open)
 }
 
 // open opens the URLs that the package comment describes. It does not connect yet.
-func open(_ context.Context, u *url.URL) (lockapi.Backend, error) {
+func open(_ context.Context, u *url.URL) (backend.Backend, error) {
 	config, prefix, err := configOf(u)
 	if err != nil {
-		return nil, fmt.Errorf("etcd: %w: %w", lockapi.ErrInvalid, err)
+		return nil, fmt.Errorf("etcd: %w: %w", backend.ErrInvalid, err)
 	}
 	// With a user, New would ask the servers for a token, and fail if they do not answer now. So they seem to want none until it has
 	// returned; the first request gets one.

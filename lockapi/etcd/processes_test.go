@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/etcd"
 )
 
@@ -36,7 +37,7 @@ func (s *servers) keys() (all []string) {
 // other orders. Nothing is left in etcd.
 func TestProcesses(t *testing.T) {
 	s := startServers(t, 3)
-	x, y := lockapi.Exclusive("x"), lockapi.Exclusive("y")
+	x, y := backend.Exclusive("x"), backend.Exclusive("y")
 	orders := [][]fsm.Want{{x, y}, {y, x}, {x}}
 	count, last, ctx := 0, fsm.Token(0), testContext(t)
 	var all sync.WaitGroup
@@ -274,7 +275,7 @@ func TestIdleNamesAreForgotten(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	waiting := waits(t, u.Mutex("theirs"))
-	for _, want := range []fsm.Want{lockapi.Exclusive("x"), lockapi.Shared("y"), lockapi.Permits("z", 1, 2)} {
+	for _, want := range []fsm.Want{backend.Exclusive("x"), backend.Shared("y"), backend.Permits("z", 1, 2)} {
 		g, err := u.All(want).Acquire(ctx)
 		if err != nil {
 			t.Fatal(err)

@@ -14,7 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // adopt does an OpResume of a session that was another process's: it writes this process into the record, which fences the other
@@ -51,7 +51,7 @@ func (b *Backend) adopt(c *fsm.Command) (fsm.Result, error) {
 		b.apply(nil, old)
 	}
 	b.machine.State.NextSession(s.id)
-	opened := fsm.Command{Op: fsm.OpOpen, Nonce: lockapi.NewNonce(), Secret: s.secret, TTL: fsm.Duration(s.ttl), Label: s.label}
+	opened := fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: s.secret, TTL: fsm.Duration(s.ttl), Label: s.label}
 	if r := b.apply(nil, opened); r.Status != fsm.StatusOK {
 		b.mu.Unlock()
 		return r, nil
@@ -166,7 +166,7 @@ func (b *Backend) recognize(found []*acquire) error {
 	for _, a := range found {
 		for _, p := range a.places {
 			if known(p) >= 0 && len(b.names[p.name].waits) > 0 { // they would pass the session
-				return fmt.Errorf("%w: this process waits for %q behind the session that it resumes; resume it first", lockapi.ErrUnavailable, p.name)
+				return fmt.Errorf("%w: this process waits for %q behind the session that it resumes; resume it first", backend.ErrUnavailable, p.name)
 			}
 		}
 	}

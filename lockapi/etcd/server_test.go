@@ -22,6 +22,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	_ "github.com/lockd-io/lockd/lockapi/etcd"
 )
 
@@ -153,9 +154,9 @@ func (s *servers) url() string {
 }
 
 // open opens a backend, as a process of its own would.
-func open(t *testing.T, url string) lockapi.Backend {
+func open(t *testing.T, url string) backend.Backend {
 	t.Helper()
-	b, err := lockapi.OpenBackend(t.Context(), url)
+	b, err := backend.Open(t.Context(), url)
 	if err != nil {
 		t.Fatal(err)
 	}

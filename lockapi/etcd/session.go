@@ -12,7 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/internal/machine"
 )
 
@@ -52,7 +52,7 @@ func (b *Backend) open(c *fsm.Command) (fsm.Result, error) {
 		return b.leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: int64(s.id), TTL: seconds})
 	})
 	if errors.Is(rpctypes.Error(err), rpctypes.ErrLeaseExist) { // an answer was lost
-		return fsm.Result{}, lockapi.ErrUnavailable // the next try has another number; this lease ends by itself
+		return fsm.Result{}, backend.ErrUnavailable // the next try has another number; this lease ends by itself
 	}
 	if err != nil {
 		return fsm.Result{}, err
@@ -140,7 +140,7 @@ func (b *Backend) keepAlive(ctx context.Context, id fsm.SessionID) (time.Duratio
 		return 0, err
 	}
 	if r.Header.RaftTerm != read.Header.RaftTerm {
-		return 0, fmt.Errorf("there was an election during the renewal: %w", lockapi.ErrUnavailable)
+		return 0, fmt.Errorf("there was an election during the renewal: %w", backend.ErrUnavailable)
 	}
 	if read.Count == 0 {
 		return 0, nil

@@ -9,8 +9,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // tryTimeout is for one attempt. A server answers in milliseconds, unless there is an election, or it is cut off: then
@@ -124,14 +124,14 @@ func try[T any](b *Backend, ask func(context.Context) (T, error)) (T, error) {
 // retry waits before the next attempt after the n-th has failed. It returns an error if there must not be one.
 func (b *Backend) retry(err error, n int) error {
 	if b.ctx.Err() != nil {
-		return lockapi.ErrClosed
+		return backend.ErrClosed
 	}
 	if _, useless := errors.AsType[outcast](err); useless || refused(err) {
 		return err
 	}
 	b.trouble.Store(&err)
-	if !wait.For(b.ctx, nil, lockapi.PauseAfter(err, n)) {
-		return lockapi.ErrClosed
+	if !wait.For(b.ctx, nil, backend.PauseAfter(err, n)) {
+		return backend.ErrClosed
 	}
 	return nil
 }

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"github.com/lockd-io/lockd/internal/durable"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/internal/durable"
 )
 
 // tokenFileSuffix is added to the name of a file for the one with its highest token.

@@ -10,14 +10,14 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/internal/delivery"
 )
 
-// Backend is this process's use of a directory. It implements lockapi.Backend.
+// Backend is this process's use of a directory. It implements backend.Backend.
 type Backend struct {
 	control *control
-	caveat  string // see lockapi.Capabilities
+	caveat  string // see backend.Capabilities
 	queue   queue
 	work    sync.WaitGroup
 
@@ -37,10 +37,10 @@ type Backend struct {
 	old     fsm.Instant // when its files begin to look old to those who clean up
 }
 
-var _ lockapi.Backend = (*Backend)(nil)
+var _ backend.Backend = (*Backend)(nil)
 
 // Open opens a directory, and makes it if there is none. ctx is only used while opening. The error is
-// lockapi.ErrInvalid if dir cannot be used by several processes of this machine.
+// backend.ErrInvalid if dir cannot be used by several processes of this machine.
 func Open(ctx context.Context, dir string) (*Backend, error) {
 	c, err := (*control)(nil), errDeleted
 	for errors.Is(err, errDeleted) && ctx.Err() == nil {
@@ -65,11 +65,11 @@ func Open(ctx context.Context, dir string) (*Backend, error) {
 	return b, nil
 }
 
-// Do implements lockapi.Backend. If another process is stopped while it appends, Do waits for it
+// Do implements backend.Backend. If another process is stopped while it appends, Do waits for it
 // until ctx ends.
 func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if err := ctx.Err(); err != nil {
-		return fsm.Result{}, fmt.Errorf("local: %w: %w", lockapi.ErrUnavailable, err)
+		return fsm.Result{}, fmt.Errorf("local: %w: %w", backend.ErrUnavailable, err)
 	}
 	if err := b.queue.enter(); err != nil {
 		return fsm.Result{}, err
@@ -83,7 +83,7 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 		return fsm.Result{Status: fsm.StatusLevel}, nil
 	}
 	if c.HasSecret() {
-		c.Secret = lockapi.HashSecret(c.Secret)
+		c.Secret = backend.HashSecret(c.Secret)
 	}
 	if c.Op == fsm.OpOpen {
 		c.TTL = fsm.TTLMax // it ends with this process
@@ -98,7 +98,7 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 		return a.result, a.err
 	default:
 	}
-	first, second := lockapi.Ends(ctx)
+	first, second := backend.Ends(ctx)
 	select {
 	case <-a.done:
 		return a.result, a.err
@@ -106,28 +106,28 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	case <-second:
 	}
 	if b.queue.remove(a) {
-		return fsm.Result{}, fmt.Errorf("local: %w: %w", lockapi.ErrUnavailable, context.Cause(ctx))
+		return fsm.Result{}, fmt.Errorf("local: %w: %w", backend.ErrUnavailable, context.Cause(ctx))
 	}
 	<-a.done // it is being appended
 	return a.result, a.err
 }
 
-// Attach implements lockapi.Backend.
-func (b *Backend) Attach(ctx context.Context, a lockapi.Attachment) (<-chan fsm.Outcome, error) {
+// Attach implements backend.Backend.
+func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
 	return b.readers.Attach(ctx, a, b.Do)
 }
 
-// Inspect implements lockapi.Backend.
-func (b *Backend) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+// Inspect implements backend.Backend.
+func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if q.Stale {
 		b.refresh()
 	} else if _, err := b.Do(ctx, fsm.Command{Op: fsm.OpRead}); err != nil {
-		return lockapi.View{}, err
+		return backend.View{}, err
 	}
 	b.mu.Lock()
 	if b.err != nil {
 		defer b.mu.Unlock()
-		return lockapi.View{}, b.err
+		return backend.View{}, b.err
 	}
 	v := b.replica.state.View()
 	b.mu.Unlock()
@@ -177,7 +177,7 @@ func (b *Backend) apply(records func() error) error {
 	case errors.Is(err, errDamaged), errors.Is(err, errDiverged):
 		b.stop(err)
 	default:
-		return fmt.Errorf("local: %w: %w", lockapi.ErrUnavailable, err)
+		return fmt.Errorf("local: %w: %w", backend.ErrUnavailable, err)
 	}
 	return b.err
 }
@@ -198,17 +198,17 @@ func (b *Backend) checkDeleted() {
 	}
 }
 
-// Capabilities implements lockapi.Backend.
-func (b *Backend) Capabilities() lockapi.Capabilities {
+// Capabilities implements backend.Backend.
+func (b *Backend) Capabilities() backend.Capabilities {
 	latest := b.level >= (&fsm.Command{Op: fsm.OpAcquire, Detect: true}).Needs()
-	return lockapi.Capabilities{
-		Backend: "local", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, MinHold: true, Survives: lockapi.SurvivesProcess,
+	return backend.Capabilities{
+		Backend: "local", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, MinHold: true, Survives: backend.SurvivesProcess,
 		Deadlocks: latest, Conversions: latest, Choice: latest, Resizing: latest, Values: latest,
 		Caveat: b.caveat,
 	}
 }
 
-// Close implements lockapi.Backend. To other processes, this one is dead: its locks are released.
+// Close implements backend.Backend. To other processes, this one is dead: its locks are released.
 func (b *Backend) Close() error {
 	if !b.queue.close() {
 		return nil
@@ -230,7 +230,7 @@ func (b *Backend) Close() error {
 // Clients lose what they hold, and after damage others can get it. mu is held.
 func (b *Backend) stop(why error) {
 	if b.err == nil {
-		b.err = fmt.Errorf("local: %w", lockapi.ErrClosed)
+		b.err = fmt.Errorf("local: %w", backend.ErrClosed)
 		if why != nil {
 			b.err = fmt.Errorf("%w: %s: %w", b.err, b.replica.dir, why)
 		}

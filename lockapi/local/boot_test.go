@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 func mustOpen(t *testing.T, dir string) *Backend {
@@ -37,7 +38,7 @@ func newSession(t *testing.T, b *Backend, nonce uint64) fsm.SessionID {
 // take has b acquire a lock in a new session.
 func take(t *testing.T, b *Backend, name string, nonce uint64) fsm.Result {
 	t.Helper()
-	return ask(t, b, fsm.Command{Op: fsm.OpAcquire, Session: newSession(t, b, nonce), Seq: 1, Wants: []fsm.Want{lockapi.Exclusive(name)}})
+	return ask(t, b, fsm.Command{Op: fsm.OpAcquire, Session: newSession(t, b, nonce), Seq: 1, Wants: []fsm.Want{backend.Exclusive(name)}})
 }
 
 // ask sends a command of a new session.

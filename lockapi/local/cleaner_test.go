@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // soon ends before the test does.
@@ -172,7 +173,7 @@ func TestOneLooksForDeaths(t *testing.T) {
 	dir := t.TempDir()
 	b, dead := mustOpen(t, dir), mustOpen(t, dir)
 	take(t, dead, "x", 1)
-	waitOften(t, b, newSession(t, b, 2), lockapi.Exclusive("x"), 1)
+	waitOften(t, b, newSession(t, b, 2), backend.Exclusive("x"), 1)
 	b.control.lock()
 	defer b.control.unlock()
 	if err := dead.Close(); err != nil {

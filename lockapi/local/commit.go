@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 const (
@@ -36,7 +36,7 @@ func (b *Backend) commit(batch []*call) (left []*call, err error) {
 		}
 		b.wakeLosers(batch)
 		if err = b.replica.append(batch); err != nil {
-			err = fmt.Errorf("local: %w: %w", lockapi.ErrUnavailable, err)
+			err = fmt.Errorf("local: %w: %w", backend.ErrUnavailable, err)
 		}
 	}
 	b.control.unlock()
@@ -44,7 +44,7 @@ func (b *Backend) commit(batch []*call) (left []*call, err error) {
 		b.calls = batch
 		if broken := b.replica.applyOwn(); broken != nil {
 			b.stop(broken)
-			err = fmt.Errorf("%w: %w", lockapi.ErrUnknown, b.err)
+			err = fmt.Errorf("%w: %w", backend.ErrUnknown, b.err)
 		}
 		b.calls = nil
 		if ran := b.replica.state.Ran(); err == nil && ran < len(batch) {

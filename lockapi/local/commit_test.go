@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // TestManyTriesAfterADeath: the entry that ends a dead process's session has room, however often the process
@@ -17,13 +17,13 @@ func TestManyTriesAfterADeath(t *testing.T) {
 	dir := t.TempDir()
 	dead, b := mustOpen(t, dir), mustOpen(t, dir)
 	take(t, b, "x", 1)
-	waitOften(t, dead, newSession(t, dead, 2), lockapi.Exclusive("x"), 300)
+	waitOften(t, dead, newSession(t, dead, 2), backend.Exclusive("x"), 300)
 	if err := dead.Close(); err != nil {
 		t.Fatal(err)
 	}
 	batch := make([]*call, batchMax)
 	for i := range batch {
-		batch[i] = newCall(&fsm.Command{Op: fsm.OpAcquire, Wants: []fsm.Want{lockapi.Exclusive("x")}})
+		batch[i] = newCall(&fsm.Command{Op: fsm.OpAcquire, Wants: []fsm.Want{backend.Exclusive("x")}})
 	}
 	b.control.lock()
 	b.mu.Lock()
@@ -44,7 +44,7 @@ func TestInspectAfterADeath(t *testing.T) {
 	if err := dead.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if v, err := b.Inspect(t.Context(), lockapi.Query{Name: "x"}); err != nil || len(v.Locks[0].Holders) > 0 {
+	if v, err := b.Inspect(t.Context(), backend.Query{Name: "x"}); err != nil || len(v.Locks[0].Holders) > 0 {
 		t.Errorf("%+v, %v", v.Locks, err)
 	}
 }
@@ -59,8 +59,8 @@ func TestExpensiveCommands(t *testing.T) {
 	releases := make([]fsm.Command, batchMax)
 	for i := range releases {
 		name, id := fmt.Sprint("x", i), newSession(t, b, uint64(2*i+1))
-		held := ask(t, b, fsm.Command{Op: fsm.OpAcquire, Session: id, Seq: 1, Wants: []fsm.Want{lockapi.Exclusive(name)}})
-		waitOften(t, b, newSession(t, b, uint64(2*i+2)), lockapi.Shared(name), readers)
+		held := ask(t, b, fsm.Command{Op: fsm.OpAcquire, Session: id, Seq: 1, Wants: []fsm.Want{backend.Exclusive(name)}})
+		waitOften(t, b, newSession(t, b, uint64(2*i+2)), backend.Shared(name), readers)
 		releases[i] = fsm.Command{Op: fsm.OpRelease, Session: id, Incarnation: 1, Seq: 2, Mark: 1, Grant: held.Grant}
 	}
 	applied := func() fsm.Index {

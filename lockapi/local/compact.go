@@ -11,7 +11,7 @@ import (
 	"runtime/debug"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // Logs are replaced before they are full. The process whose entry fills the first half of a log writes the next one, beginning
@@ -117,7 +117,7 @@ func makeFirstLog(dir string) func(*control) error {
 		start := c.published.Load()
 		next, err := makeLog(logPath(dir, start), start, fsm.NewAfter(fsm.Token(c.token.Load())).View(), nil)
 		if err != nil {
-			return fmt.Errorf("%w: %w", lockapi.ErrUnavailable, noRoom(dir, err))
+			return fmt.Errorf("%w: %w", backend.ErrUnavailable, noRoom(dir, err))
 		}
 		next.close()
 		c.current.Store(start)

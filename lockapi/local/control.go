@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // controlFile is the control file, which is mapped by every process that uses the directory, and never shrinks. Positions
@@ -87,7 +87,7 @@ func openControl(ctx context.Context, dir string, reset func(*control) error) (_
 	}
 	for !lockOpening(c.file) {
 		if !wait.For(ctx, nil, openingPause) {
-			return nil, fmt.Errorf("%w: another process opens %s: %w", lockapi.ErrUnavailable, dir, ctx.Err())
+			return nil, fmt.Errorf("%w: another process opens %s: %w", backend.ErrUnavailable, dir, ctx.Err())
 		}
 	}
 	defer unlockOpening(c.file)
@@ -96,10 +96,10 @@ func openControl(ctx context.Context, dir string, reset func(*control) error) (_
 	}
 	magic := make([]byte, 8)
 	if n, _ := c.file.ReadAt(magic, 0); n > 0 && string(magic) != controlMagic && string(magic) != string(make([]byte, 8)) {
-		return nil, fmt.Errorf("%w: %s is of another build of lockd, or no lock directory: once no process uses %s, delete it", lockapi.ErrInvalid, c.path, dir)
+		return nil, fmt.Errorf("%w: %s is of another build of lockd, or no lock directory: once no process uses %s, delete it", backend.ErrInvalid, c.path, dir)
 	}
 	if err := allocate(c.file, int64(controlSize)); err != nil {
-		return nil, fmt.Errorf("%w: no room for %s: %w", lockapi.ErrUnavailable, c.path, err)
+		return nil, fmt.Errorf("%w: no room for %s: %w", backend.ErrUnavailable, c.path, err)
 	}
 	if c.data, err = unix.Mmap(int(c.file.Fd()), 0, controlSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED); err != nil {
 		return nil, err
@@ -127,7 +127,7 @@ func openControl(ctx context.Context, dir string, reset func(*control) error) (_
 // reset begins a boot: nothing is held. The directory is new, or of an earlier boot, or has lost its log.
 func (c *control) reset(boot [32]byte, makeLog func(*control) error) error {
 	if c.inUse() {
-		return fmt.Errorf("%w: processes with another boot ID or time namespace use %s: run all containers with those of the host", lockapi.ErrInvalid, c.dir.Name())
+		return fmt.Errorf("%w: processes with another boot ID or time namespace use %s: run all containers with those of the host", backend.ErrInvalid, c.dir.Name())
 	}
 	c.magic = [8]byte{} // if this process dies, the next begins again
 	first := tokenAfter(c.token.Load(), time.Now())

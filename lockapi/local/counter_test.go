@@ -19,8 +19,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/clock"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/internal/clock"
 )
 
 const (

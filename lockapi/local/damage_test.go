@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/local"
 )
 
@@ -61,7 +62,7 @@ func wantHeld(t *testing.T, dir, name string) error {
 		return err
 	}
 	defer b.Close()
-	v, err := b.Inspect(t.Context(), lockapi.Query{Name: name})
+	v, err := b.Inspect(t.Context(), backend.Query{Name: name})
 	if err != nil {
 		return err
 	}

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // Everybody who uses a directory has it open, with a shared lock of flock(2). So systemd-tmpfiles leaves it alone, which
@@ -60,7 +60,7 @@ func enter(ctx context.Context, dir string) (*os.File, error) {
 		}
 		if !wait.For(ctx, nil, openingPause) {
 			_ = d.Close()
-			return nil, fmt.Errorf("%w: another process opens %s, or still uses files that were deleted there: %w", lockapi.ErrUnavailable, dir, ctx.Err())
+			return nil, fmt.Errorf("%w: another process opens %s, or still uses files that were deleted there: %w", backend.ErrUnavailable, dir, ctx.Err())
 		}
 	}
 }

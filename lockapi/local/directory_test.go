@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/local"
 )
 
@@ -35,7 +36,7 @@ func TestDeletedDirectory(t *testing.T) {
 		waited <- err
 	}()
 	for waiting := false; !waiting; {
-		v, err := idle.Inspect(t.Context(), lockapi.Query{Name: "x"})
+		v, err := idle.Inspect(t.Context(), backend.Query{Name: "x"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -57,7 +58,7 @@ func TestDeletedDirectory(t *testing.T) {
 		t.Errorf("the one who waited: %v", err)
 	}
 	for err = nil; err == nil && soon.Err() == nil; { // it looks once a second
-		_, err = idle.Inspect(t.Context(), lockapi.Query{})
+		_, err = idle.Inspect(t.Context(), backend.Query{})
 	}
 	if err == nil || !strings.Contains(err.Error(), "deleted or replaced: open it again") {
 		t.Errorf("the one who was idle: %v", err)

@@ -12,7 +12,8 @@ import (
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backendtest"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/backend/backendtest"
 	"github.com/lockd-io/lockd/lockapi/local"
 )
 
@@ -43,7 +44,7 @@ func open(t *testing.T, dir string) *local.Backend {
 
 func TestContract(t *testing.T) {
 	dir := t.TempDir()
-	backendtest.Run(t, func(t *testing.T) lockapi.Backend { return open(t, dir) })
+	backendtest.Run(t, func(t *testing.T) backend.Backend { return open(t, dir) })
 }
 
 // TestDirectories: what cannot be shared is refused, with the reason, and left as it is.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/local"
 )
 
@@ -23,7 +24,7 @@ func cycle(tb testing.TB, b *local.Backend, n int, nonce uint64) (last fsm.Token
 		return r
 	}
 	id := do(fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: nonce}, TTL: fsm.Hour}).Session
-	wants := []fsm.Want{lockapi.Exclusive("cycle")}
+	wants := []fsm.Want{backend.Exclusive("cycle")}
 	for seq := fsm.Seq(1); n > 0; n-- {
 		r := do(fsm.Command{Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: seq, Wants: wants})
 		do(fsm.Command{Op: fsm.OpRelease, Session: id, Incarnation: 1, Seq: seq + 1, Mark: seq + 1, Grant: r.Grant})
@@ -48,7 +49,7 @@ func TestLogsAreReplaced(t *testing.T) {
 	last := cycle(t, one, 80_000, 1)
 	three := open(t, dir)
 	for _, b := range []*local.Backend{two, three} {
-		v, err := b.Inspect(t.Context(), lockapi.Query{Name: "held"})
+		v, err := b.Inspect(t.Context(), backend.Query{Name: "held"})
 		if err != nil || len(v.Locks[0].Holders) != 1 {
 			t.Errorf("%+v, %v", v, err)
 		}

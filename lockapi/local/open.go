@@ -16,15 +16,15 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-func init() { lockapi.Register("local", openURL) }
+func init() { backend.Register("local", openURL) }
 
 // openURL opens local:///DIRECTORY. Other parts of a URL are errors, since they would have no effect.
-func openURL(ctx context.Context, u *url.URL) (lockapi.Backend, error) {
+func openURL(ctx context.Context, u *url.URL) (backend.Backend, error) {
 	if u.Host != "" || u.Opaque != "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" || u.Path == "" {
-		return nil, fmt.Errorf("local: %w: the URL must be local:///DIRECTORY, with an absolute path and nothing after it", lockapi.ErrInvalid)
+		return nil, fmt.Errorf("local: %w: the URL must be local:///DIRECTORY, with an absolute path and nothing after it", backend.ErrInvalid)
 	}
 	return Open(ctx, u.Path)
 }
@@ -32,30 +32,30 @@ func openURL(ctx context.Context, u *url.URL) (lockapi.Backend, error) {
 // prepare makes the directory, if there is none, and checks that it can be used.
 func prepare(dir string) error {
 	if !filepath.IsAbs(dir) {
-		return fmt.Errorf("%w: %q is a relative path: processes with different working directories would not share it", lockapi.ErrInvalid, dir)
+		return fmt.Errorf("%w: %q is a relative path: processes with different working directories would not share it", backend.ErrInvalid, dir)
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		if at := new(fs.PathError); errors.Is(err, unix.ENOTDIR) && errors.As(err, &at) {
-			return fmt.Errorf("%w: %s is a file, not a directory", lockapi.ErrInvalid, at.Path)
+			return fmt.Errorf("%w: %s is a file, not a directory", backend.ErrInvalid, at.Path)
 		}
 		if errors.Is(err, fs.ErrPermission) {
-			return fmt.Errorf("%w: this user cannot make the directory; root can, for a group: install -d -m 2770 -g GROUP %s: %w", lockapi.ErrInvalid, dir, err)
+			return fmt.Errorf("%w: this user cannot make the directory; root can, for a group: install -d -m 2770 -g GROUP %s: %w", backend.ErrInvalid, dir, err)
 		}
 		return err
 	}
 	if other := foreign(dir); other != "" {
-		return fmt.Errorf("%w: %s has other files, such as %s: choose a directory for locks alone", lockapi.ErrInvalid, dir, other)
+		return fmt.Errorf("%w: %s has other files, such as %s: choose a directory for locks alone", backend.ErrInvalid, dir, other)
 	}
 	info, err := os.Stat(dir)
 	if err != nil {
 		return err
 	}
 	if info.Mode().Perm()&0o002 != 0 {
-		return fmt.Errorf("%w: everybody can write to %s: choose a directory below it", lockapi.ErrInvalid, dir)
+		return fmt.Errorf("%w: everybody can write to %s: choose a directory below it", backend.ErrInvalid, dir)
 	}
 	kind, err := unsuitable(dir)
 	if err == nil && kind != "" {
-		err = fmt.Errorf("%w: %s is on %s", lockapi.ErrInvalid, dir, kind)
+		err = fmt.Errorf("%w: %s is on %s", backend.ErrInvalid, dir, kind)
 	}
 	return err
 }
@@ -93,7 +93,7 @@ func openShared(path string, flags int) (*os.File, error) {
 // advised adds to an error how several users can share a directory, if one of them has no right to it.
 func advised(err error) error {
 	if errors.Is(err, fs.ErrPermission) {
-		return fmt.Errorf("%w: to share locks with other users, make a group the owner of an empty directory, with mode 2770: %w", lockapi.ErrInvalid, err)
+		return fmt.Errorf("%w: to share locks with other users, make a group the owner of an empty directory, with mode 2770: %w", backend.ErrInvalid, err)
 	}
 	return err
 }

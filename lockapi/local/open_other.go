@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"net/url"
 
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 func init() {
-	lockapi.Register("local", func(context.Context, *url.URL) (lockapi.Backend, error) {
-		return nil, fmt.Errorf("local: %w: it needs Linux or macOS; use a cluster (lockd://) here", lockapi.ErrUnsupported)
+	backend.Register("local", func(context.Context, *url.URL) (backend.Backend, error) {
+		return nil, fmt.Errorf("local: %w: it needs Linux or macOS; use a cluster (lockd://) here", backend.ErrUnsupported)
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // startChild starts a process with a role, and returns its output. It is killed at the end of the test.
@@ -57,7 +58,7 @@ func TestDeadProcessReleasesItsLocks(t *testing.T) {
 	go func() {
 		defer close(killed)
 		for { // until the acquire waits
-			v, err := client.Inspect(t.Context(), lockapi.Query{Name: "x"})
+			v, err := client.Inspect(t.Context(), backend.Query{Name: "x"})
 			if err != nil || len(v.Locks) == 1 && v.Locks[0].Waits == 1 {
 				break
 			}

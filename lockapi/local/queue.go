@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // batchMax is how many commands go into one entry: others must not wait long for the order lock.
@@ -55,7 +55,7 @@ func (q *queue) enter() error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.closed {
-		return fmt.Errorf("local: %w", lockapi.ErrClosed)
+		return fmt.Errorf("local: %w", backend.ErrClosed)
 	}
 	q.users.Add(1)
 	return nil
@@ -148,7 +148,7 @@ func (b *Backend) runQueue() {
 			if locked := b.control.lock(); locked {
 				b.commitQueue()
 			} else {
-				answer(b.queue.take(), fmt.Errorf("local: %w", lockapi.ErrClosed))
+				answer(b.queue.take(), fmt.Errorf("local: %w", backend.ErrClosed))
 			}
 		}
 	})

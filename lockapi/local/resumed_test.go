@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // resumedElsewhere returns two processes; the second has resumed a session of the first.
@@ -16,11 +16,11 @@ func resumedElsewhere(t *testing.T) (first, second *Backend, resume fsm.Command)
 	t.Helper()
 	dir := t.TempDir()
 	first, second = mustOpen(t, dir), mustOpen(t, dir)
-	r, err := first.Do(t.Context(), fsm.Command{Op: fsm.OpOpen, Nonce: lockapi.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Hour})
+	r, err := first.Do(t.Context(), fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Hour})
 	if err != nil {
 		t.Fatal(err)
 	}
-	resume = fsm.Command{Op: fsm.OpResume, Session: r.Session, Secret: fsm.Secret{1}, Nonce: lockapi.NewNonce()}
+	resume = fsm.Command{Op: fsm.OpResume, Session: r.Session, Secret: fsm.Secret{1}, Nonce: backend.NewNonce()}
 	if r, err := second.Do(t.Context(), resume); err != nil || r.Incarnation != 2 {
 		t.Fatalf("%+v, %v", r, err)
 	}
@@ -35,7 +35,7 @@ func TestResumeThatWasSkipped(t *testing.T) {
 		t.Fatal(err)
 	}
 	unseen := func(context.Context, fsm.Command) (fsm.Result, error) { return fsm.Result{Status: fsm.StatusOK}, nil }
-	events, err := first.readers.Attach(t.Context(), lockapi.Attachment{Session: resume.Session, Incarnation: 1}, unseen)
+	events, err := first.readers.Attach(t.Context(), backend.Attachment{Session: resume.Session, Incarnation: 1}, unseen)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +59,7 @@ func TestLosersAreWokenFirst(t *testing.T) {
 	if _, err := second.Do(t.Context(), fsm.Command{Op: fsm.OpRead}); err != nil {
 		t.Fatal(err)
 	}
-	again, err := second.Do(t.Context(), fsm.Command{Op: fsm.OpOpen, Nonce: lockapi.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Hour})
+	again, err := second.Do(t.Context(), fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Hour})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // slotsMax is how many processes can use a directory at a time.
@@ -61,7 +61,7 @@ func (c *control) takeSlot() error {
 		own.namespace.Store(c.namespace)
 		return nil
 	}
-	return fmt.Errorf("%w: %d processes use the directory already", lockapi.ErrLimit, slotsMax)
+	return fmt.Errorf("%w: %d processes use the directory already", backend.ErrLimit, slotsMax)
 }
 
 // dead tells whether a writer has died.

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi/internal/clock"
+	"github.com/lockd-io/lockd/internal/clock"
 )
 
 // Kernel locks are on bytes that are not in the control file: one for who opens or resets the

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // TestSleepsWhileOthersWork: a process that holds a lock, and does nothing, does not follow what others
@@ -54,10 +55,10 @@ func TestManyMissedEvents(t *testing.T) {
 	const waits = fsm.EventsRepeated + 44
 	b := mustOpen(t, t.TempDir())
 	holder, waiter := newSession(t, b, 1), newSession(t, b, 2)
-	ask(t, b, fsm.Command{Op: fsm.OpAcquire, Session: holder, Seq: 1, Wants: []fsm.Want{lockapi.Exclusive("x")}})
-	waitOften(t, b, waiter, lockapi.Shared("x"), waits)
+	ask(t, b, fsm.Command{Op: fsm.OpAcquire, Session: holder, Seq: 1, Wants: []fsm.Want{backend.Exclusive("x")}})
+	waitOften(t, b, waiter, backend.Shared("x"), waits)
 	ask(t, b, fsm.Command{Op: fsm.OpClose, Session: holder, Seq: 2})
-	events, err := b.Attach(t.Context(), lockapi.Attachment{Session: waiter, Incarnation: 1, Renewal: 1})
+	events, err := b.Attach(t.Context(), backend.Attachment{Session: waiter, Incarnation: 1, Renewal: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,10 +82,10 @@ func TestGrantThatWasSkipped(t *testing.T) {
 	dir := t.TempDir()
 	paused, other := mustOpen(t, dir), mustOpen(t, dir)
 	holder, waiter := newSession(t, other, 1), newSession(t, paused, 2)
-	x := lockapi.Exclusive("x")
+	x := backend.Exclusive("x")
 	ask(t, other, fsm.Command{Op: fsm.OpAcquire, Session: holder, Seq: 1, Wants: []fsm.Want{x}})
 	waitOften(t, paused, waiter, x, 1)
-	attachment := lockapi.Attachment{Session: waiter, Incarnation: 1, Renewal: 1}
+	attachment := backend.Attachment{Session: waiter, Incarnation: 1, Renewal: 1}
 	events, err := paused.Attach(t.Context(), attachment)
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // Acquire waits until the lock is granted or ctx ends. On success it is held; on error it is
@@ -217,7 +218,7 @@ func (m *Manager) checkOthers(ctx context.Context, h *Hold, next *service) error
 
 // shows tells whether an owner holds a lock of the service.
 func (s *service) shows(ctx context.Context, name, owner string) (bool, error) {
-	view, err := s.Client.Inspect(ctx, lockapi.Query{Name: name})
+	view, err := s.Client.Inspect(ctx, backend.Query{Name: name})
 	if err != nil {
 		return false, err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/manager"
 )
 
@@ -169,11 +170,11 @@ func TestSameServiceIsFoundAfterALoss(t *testing.T) {
 
 // A looked is a backend that calls a function before it shows anything.
 type looked struct {
-	lockapi.Backend
+	backend.Backend
 	before func()
 }
 
-func (l *looked) Inspect(_ context.Context, q lockapi.Query) (lockapi.View, error) {
+func (l *looked) Inspect(_ context.Context, q backend.Query) (backend.View, error) {
 	l.before()
 	return l.Backend.Inspect(context.Background(), q) // also if the manager knows of the loss by now
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A Service is a lock service as a manager uses it.
@@ -102,7 +103,7 @@ func checkWants(wants []fsm.Want) error {
 	}
 	c := fsm.Command{Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Wants: wants}
 	if r := c.Validate(fsm.LevelFirst); r.Status != 0 {
-		return lockapi.Refusal(wants, r)
+		return backend.Refusal(wants, r)
 	}
 	return nil
 }

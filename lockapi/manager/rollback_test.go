@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/manager"
 )
 
@@ -129,7 +130,7 @@ func TestRollBackIsNotConfirmed(t *testing.T) {
 
 // A slow backend calls a function between an acquire and its answer.
 type slow struct {
-	lockapi.Backend
+	backend.Backend
 	between func()
 }
 

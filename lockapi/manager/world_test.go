@@ -9,6 +9,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/manager"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
@@ -35,7 +36,7 @@ func (m machine) service(name string) manager.Service {
 	return m.serviceOver(m.Backend, name)
 }
 
-func (m machine) serviceOver(b lockapi.Backend, name string) manager.Service {
+func (m machine) serviceOver(b backend.Backend, name string) manager.Service {
 	m.t.Helper()
 	c, err := lockapi.New(b, lockapi.Options{TTL: time.Minute}) // a busy machine loses nothing
 	if err != nil {
@@ -48,7 +49,7 @@ func (m machine) serviceOver(b lockapi.Backend, name string) manager.Service {
 // show is what the service knows of a lock.
 func (m machine) show(name string) fsm.LockView {
 	m.t.Helper()
-	v, err := m.Inspect(context.Background(), lockapi.Query{Name: name})
+	v, err := m.Inspect(context.Background(), backend.Query{Name: name})
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -58,7 +59,7 @@ func (m machine) show(name string) fsm.LockView {
 // wantIdle fails if anybody holds a lock of the service or waits for one.
 func (m machine) wantIdle() {
 	m.t.Helper()
-	v, err := m.Inspect(context.Background(), lockapi.Query{})
+	v, err := m.Inspect(context.Background(), backend.Query{})
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -118,7 +119,7 @@ func release(t *testing.T, h *manager.Hold) {
 
 // deaf is a backend that does not answer releases while it is silent.
 type deaf struct {
-	lockapi.Backend
+	backend.Backend
 	silent atomic.Bool
 }
 

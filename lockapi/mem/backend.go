@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/feed"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/backend/feed"
 	"github.com/lockd-io/lockd/lockapi/internal/delivery"
 	inner "github.com/lockd-io/lockd/lockapi/internal/machine"
 )
@@ -41,7 +41,7 @@ func (m *machine) apply(command ...fsm.Command) fsm.Result {
 	return answer.Result
 }
 
-// Backend is one user of a machine. It implements lockapi.Backend.
+// Backend is one user of a machine. It implements backend.Backend.
 type Backend struct {
 	machine *machine
 	readers delivery.Table
@@ -49,7 +49,7 @@ type Backend struct {
 	end     context.CancelFunc
 }
 
-var _ lockapi.Backend = (*Backend)(nil)
+var _ backend.Backend = (*Backend)(nil)
 
 // New returns a backend with a new machine.
 func New() *Backend { return newMachine().backend() }
@@ -67,11 +67,11 @@ func (m *machine) backend() *Backend {
 	return b
 }
 
-// Do implements lockapi.Backend. It never blocks and never returns ErrUnknown: an error means
+// Do implements backend.Backend. It never blocks and never returns ErrUnknown: an error means
 // that nothing was done.
 func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if err := ctx.Err(); err != nil {
-		return fsm.Result{}, fmt.Errorf("mem: %w: %w", lockapi.ErrUnavailable, err)
+		return fsm.Result{}, fmt.Errorf("mem: %w: %w", backend.ErrUnavailable, err)
 	}
 	return b.do(c)
 }
@@ -81,13 +81,13 @@ func (b *Backend) Submit(c fsm.Command, answer func(fsm.Result, error)) { answer
 
 func (b *Backend) do(c fsm.Command) (fsm.Result, error) {
 	if c.HasSecret() {
-		c.Secret = lockapi.HashSecret(c.Secret)
+		c.Secret = backend.HashSecret(c.Secret)
 	}
 	m := b.machine
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if _, open := m.users[b]; !open {
-		return fsm.Result{}, fmt.Errorf("mem: %w", lockapi.ErrClosed)
+		return fsm.Result{}, fmt.Errorf("mem: %w", backend.ErrClosed)
 	}
 	answer := m.apply(c)
 	if c.Op == fsm.OpAttach && answer.Status == fsm.StatusOK {
@@ -98,31 +98,31 @@ func (b *Backend) do(c fsm.Command) (fsm.Result, error) {
 	return answer, nil
 }
 
-// Attach implements lockapi.Backend.
-func (b *Backend) Attach(ctx context.Context, a lockapi.Attachment) (<-chan fsm.Outcome, error) {
+// Attach implements backend.Backend.
+func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
 	return b.readers.Attach(ctx, a, b.Do)
 }
 
-// Inspect implements lockapi.Backend. It shows the latest state, even if q.Stale.
-func (b *Backend) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+// Inspect implements backend.Backend. It shows the latest state, even if q.Stale.
+func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if _, err := b.Do(ctx, fsm.Command{Op: fsm.OpRead}); err != nil {
-		return lockapi.View{}, err
+		return backend.View{}, err
 	}
 	b.machine.mu.Lock()
 	defer b.machine.mu.Unlock()
 	return q.Of(b.machine.inner.State.Peek())
 }
 
-// Capabilities implements lockapi.Backend.
-func (b *Backend) Capabilities() lockapi.Capabilities {
-	return lockapi.Capabilities{
+// Capabilities implements backend.Backend.
+func (b *Backend) Capabilities() backend.Capabilities {
+	return backend.Capabilities{
 		Backend: "mem", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true, MinHold: true, Deadlocks: true,
 		Conversions: true, Choice: true, Resizing: true, Values: true, Events: true,
-		Survives: lockapi.SurvivesClient,
+		Survives: backend.SurvivesClient,
 	}
 }
 
-// Close implements lockapi.Backend. Other backends of the machine stay open.
+// Close implements backend.Backend. Other backends of the machine stay open.
 func (b *Backend) Close() error {
 	m := b.machine
 	m.mu.Lock()

@@ -1,4 +1,4 @@
-// Package mem is the lock machine in this process: a lockapi.Backend for tests of
+// Package mem is the lock machine in this process: a backend.Backend for tests of
 // applications, for experiments, and for a program that may have more processes later.
 //
 // It is the same machine as the replicated one (package fsm), with commands ordered by a

@@ -10,14 +10,15 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backendtest"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/backend/backendtest"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
 func TestContract(t *testing.T) {
-	backendtest.Run(t, func(t *testing.T) lockapi.Backend {
+	backendtest.Run(t, func(t *testing.T) backend.Backend {
 		b := mem.New()
 		t.Cleanup(func() {
 			if err := b.Close(); err != nil {
@@ -34,7 +35,7 @@ func TestUsersShareAMachine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		first := mem.New()
 		one, two := first.Another(), first.Another()
-		open := func(b lockapi.Backend) fsm.SessionID {
+		open := func(b backend.Backend) fsm.SessionID {
 			r, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1}, TTL: fsm.Second})
 			if err != nil || r.Status != fsm.StatusOK {
 				t.Fatalf("%+v, %v", r, err)
@@ -45,7 +46,7 @@ func TestUsersShareAMachine(t *testing.T) {
 		if other := open(two); other != id {
 			t.Errorf("two machines: sessions %d and %d", id, other)
 		}
-		events, err := two.Attach(t.Context(), lockapi.Attachment{Session: id, Incarnation: 1, Renewal: 1})
+		events, err := two.Attach(t.Context(), backend.Attachment{Session: id, Incarnation: 1, Renewal: 1})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -78,7 +79,7 @@ func TestTimerAfterARenewal(t *testing.T) {
 		if err != nil || r.Status != fsm.StatusOK {
 			t.Fatalf("%+v, %v", r, err)
 		}
-		events, err := b.Attach(t.Context(), lockapi.Attachment{Session: r.Session, Incarnation: 1, Renewal: 1})
+		events, err := b.Attach(t.Context(), backend.Attachment{Session: r.Session, Incarnation: 1, Renewal: 1})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -146,7 +147,7 @@ func TestSlowReader(t *testing.T) {
 				t.Fatal(err)
 			}
 			ctx, cancel := context.WithCancel(t.Context())
-			events, err := b.Attach(ctx, lockapi.Attachment{Session: r.Session, Incarnation: 1, Renewal: 1})
+			events, err := b.Attach(ctx, backend.Attachment{Session: r.Session, Incarnation: 1, Renewal: 1})
 			if err != nil {
 				t.Fatal(err)
 			}

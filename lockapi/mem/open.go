@@ -6,10 +6,10 @@ import (
 	"net/url"
 	"sync"
 
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-func init() { lockapi.Register("mem", (&registry{machines: make(map[string]*machine)}).open) }
+func init() { backend.Register("mem", (&registry{machines: make(map[string]*machine)}).open) }
 
 // A registry has the machines by name.
 type registry struct {
@@ -18,9 +18,9 @@ type registry struct {
 }
 
 // open opens mem://NAME. Other parts of a URL are errors, since they would have no effect.
-func (h *registry) open(_ context.Context, u *url.URL) (lockapi.Backend, error) {
+func (h *registry) open(_ context.Context, u *url.URL) (backend.Backend, error) {
 	if u.Opaque != "" || u.User != nil || u.Path != "" || u.RawQuery != "" || u.Fragment != "" {
-		return nil, fmt.Errorf("mem: %w: the URL must be mem://NAME", lockapi.ErrInvalid)
+		return nil, fmt.Errorf("mem: %w: the URL must be mem://NAME", backend.ErrInvalid)
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()

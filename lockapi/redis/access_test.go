@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A user with the rights that the package comment lists can lock, and only under its prefix.
@@ -44,11 +45,11 @@ func TestUserOfRedis(t *testing.T) {
 	if _, err := waiting.Result(); err != nil {
 		t.Error(err)
 	}
-	if _, err := other.Inspect(ctx, lockapi.Query{}); err != nil {
+	if _, err := other.Inspect(ctx, backend.Query{}); err != nil {
 		t.Error(err)
 	}
 	for what, url := range map[string]string{"another prefix": as("locker:p%40ss%2Fword", ""), "a wrong password": as("locker:wrong", "locks:")} {
-		if _, err := user(t, url, lockapi.Options{}).Inspect(ctx, lockapi.Query{Name: "x"}); err == nil || errors.Is(err, lockapi.ErrUnavailable) {
+		if _, err := user(t, url, lockapi.Options{}).Inspect(ctx, backend.Query{Name: "x"}); err == nil || errors.Is(err, lockapi.ErrUnavailable) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
@@ -93,7 +94,7 @@ func TestTLS(t *testing.T) {
 		t.Error(err)
 	}
 	for what, bad := range map[string]string{"a client without a certificate": url, "a server with an unknown certificate": "rediss://127.0.0.1:" + port} {
-		if _, err := open(t, bad).Inspect(ctx, lockapi.Query{Name: "x"}); err == nil || errors.Is(err, lockapi.ErrUnavailable) || !strings.Contains(err.Error(), "certificate") {
+		if _, err := open(t, bad).Inspect(ctx, backend.Query{Name: "x"}); err == nil || errors.Is(err, lockapi.ErrUnavailable) || !strings.Contains(err.Error(), "certificate") {
 			t.Errorf("%s: %v", what, err)
 		}
 	}

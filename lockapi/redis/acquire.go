@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // An acquire is what is known of an OpAcquire, until its client needs no answer about it any more.
@@ -91,7 +91,7 @@ func (b *Backend) acquire(ctx context.Context, c fsm.Command, minHold time.Durat
 		select {
 		case <-a.decided:
 		case <-ctx.Done():
-			return fsm.Result{}, fmt.Errorf("redis: %w: %w", lockapi.ErrUnknown, ctx.Err())
+			return fsm.Result{}, fmt.Errorf("redis: %w: %w", backend.ErrUnknown, ctx.Err())
 		}
 		if first || a.err != nil {
 			return a.answer, a.err
@@ -130,7 +130,7 @@ func (b *Backend) decide(a *acquire, c fsm.Command) {
 	switch {
 	case err != nil:
 	case a.entered == nil && !b.shut(a): // refused, or lost since
-		err = lockapi.ErrUnavailable
+		err = backend.ErrUnavailable
 	default:
 		a.answer = b.apply(c)
 		b.prune(&c)

@@ -15,13 +15,13 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/internal/clock"
+	"github.com/lockd-io/lockd/internal/clock"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/internal/delivery"
 	"github.com/lockd-io/lockd/lockapi/internal/machine"
 )
 
-// Backend is one process that locks in Redis. It implements lockapi.Backend.
+// Backend is one process that locks in Redis. It implements backend.Backend.
 type Backend struct {
 	masters masters
 	news    []*news         // of each master
@@ -45,7 +45,7 @@ type Backend struct {
 	ended     []fsm.Outcome // ends of sessions, to be delivered after that: a client that has closed its session may exit
 }
 
-var _ lockapi.Backend = (*Backend)(nil)
+var _ backend.Backend = (*Backend)(nil)
 
 func newBackend(m masters) *Backend {
 	ctx, cancel := context.WithCancel(context.Background())
@@ -71,13 +71,13 @@ func newBackend(m masters) *Backend {
 	return b
 }
 
-// Do implements lockapi.Backend.
+// Do implements backend.Backend.
 func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if err := ctx.Err(); err != nil {
-		return fsm.Result{}, fmt.Errorf("redis: %w: %w", lockapi.ErrUnavailable, err)
+		return fsm.Result{}, fmt.Errorf("redis: %w: %w", backend.ErrUnavailable, err)
 	}
 	if c.HasSecret() {
-		c.Secret = lockapi.HashSecret(c.Secret)
+		c.Secret = backend.HashSecret(c.Secret)
 	}
 	minHold := time.Duration(c.MinHold)
 	if minHold != 0 { // Redis keeps the names, not the machine
@@ -103,9 +103,9 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	case <-released:
 		return answer, nil
 	case <-ctx.Done():
-		return fsm.Result{}, fmt.Errorf("redis: %w: %w", lockapi.ErrUnknown, ctx.Err())
+		return fsm.Result{}, fmt.Errorf("redis: %w: %w", backend.ErrUnknown, ctx.Err())
 	case <-b.ctx.Done():
-		return fsm.Result{}, fmt.Errorf("redis: %w", lockapi.ErrUnknown)
+		return fsm.Result{}, fmt.Errorf("redis: %w", backend.ErrUnknown)
 	}
 }
 
@@ -144,21 +144,21 @@ func (b *Backend) act(ctx context.Context, id fsm.SessionID, c fsm.Command) (ans
 	return answer, b.flush(), nil
 }
 
-// Attach implements lockapi.Backend.
-func (b *Backend) Attach(ctx context.Context, a lockapi.Attachment) (<-chan fsm.Outcome, error) {
+// Attach implements backend.Backend.
+func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
 	return b.readers.Attach(ctx, a, b.Do)
 }
 
-// Capabilities implements lockapi.Backend. Grants survive neither the loss of Redis' memory nor, for certain, a failover:
+// Capabilities implements backend.Backend. Grants survive neither the loss of Redis' memory nor, for certain, a failover:
 // see the package comment.
-func (b *Backend) Capabilities() lockapi.Capabilities {
-	c := lockapi.Capabilities{Backend: "redis", Fencing: true, Shared: true, Expiry: true, MinHold: true, Survives: lockapi.SurvivesClient}
+func (b *Backend) Capabilities() backend.Capabilities {
+	c := backend.Capabilities{Backend: "redis", Fencing: true, Shared: true, Expiry: true, MinHold: true, Survives: backend.SurvivesClient}
 	c.Semaphores = len(b.masters) == 1 // three holders could each have one of two permits on another two of three servers
 	c.Atomic = !b.masters[0].spread
 	return c
 }
 
-// Close implements lockapi.Backend. The keys of sessions that are open stay until their life ends.
+// Close implements backend.Backend. The keys of sessions that are open stay until their life ends.
 func (b *Backend) Close() error {
 	b.mu.Lock()
 	first := b.ctx.Err() == nil
@@ -179,12 +179,12 @@ func (b *Backend) Close() error {
 // failure is the error of a command that the machine has not seen.
 func (b *Backend) failure(err error) error {
 	switch {
-	case errors.Is(err, lockapi.ErrClosed) || b.ctx.Err() != nil:
-		return fmt.Errorf("redis: %w", lockapi.ErrClosed)
-	case errors.Is(err, lockapi.ErrUnavailable):
+	case errors.Is(err, backend.ErrClosed) || b.ctx.Err() != nil:
+		return fmt.Errorf("redis: %w", backend.ErrClosed)
+	case errors.Is(err, backend.ErrUnavailable):
 		return err
 	case strings.Contains(err.Error(), "a node of lockd"): // see identity
-		return fmt.Errorf("redis: %w: this is a node of lockd, not a Redis server: its URL begins with lockd://", lockapi.ErrInvalid)
+		return fmt.Errorf("redis: %w: this is a node of lockd, not a Redis server: its URL begins with lockd://", backend.ErrInvalid)
 	}
 	for _, refusal := range []string{"WRONGPASS", "NOAUTH", "NOPERM"} {
 		if redis.HasErrorPrefix(err, refusal) {
@@ -195,5 +195,5 @@ func (b *Backend) failure(err error) error {
 	if errors.As(err, new(*tls.CertificateVerificationError)) || errors.As(err, &theirs) && theirs.Op == "remote error" { // of TLS
 		return fmt.Errorf("redis: %w; check ca, cert and key in the URL", err)
 	}
-	return fmt.Errorf("redis: %w: %w", lockapi.ErrUnavailable, err)
+	return fmt.Errorf("redis: %w: %w", backend.ErrUnavailable, err)
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // startCluster starts a Redis Cluster of three masters, and returns its URL.
@@ -62,7 +63,7 @@ func TestCluster(t *testing.T) {
 	if _, err := u.All(lockapi.Exclusive("a"), lockapi.Exclusive("b")).Acquire(ctx); !errors.Is(err, lockapi.ErrUnsupported) {
 		t.Errorf("names on different servers: %v", err)
 	}
-	if v, err := other.Inspect(ctx, lockapi.Query{Prefix: "x"}); err != nil || len(v.Locks) != len(held) {
+	if v, err := other.Inspect(ctx, backend.Query{Prefix: "x"}); err != nil || len(v.Locks) != len(held) {
 		t.Errorf("%d locks are listed, %v", len(v.Locks), err)
 	}
 	renewed(t, 10*time.Second, append(held, both)...)

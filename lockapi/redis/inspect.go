@@ -8,36 +8,36 @@ import (
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Inspect implements lockapi.Backend. Who holds a name is read from Redis, even if q.Stale. Of other processes it
+// Inspect implements backend.Backend. Who holds a name is read from Redis, even if q.Stale. Of other processes it
 // shows the label, or, if it is not lockd, the value of the key as the owner, and no waits. Lists have only the names that lockd holds.
-func (b *Backend) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if err := ctx.Err(); err != nil {
-		return lockapi.View{}, fmt.Errorf("redis: %w: %w", lockapi.ErrUnavailable, err)
+		return backend.View{}, fmt.Errorf("redis: %w: %w", backend.ErrUnavailable, err)
 	}
 	if err := q.Validate(); err != nil {
-		return lockapi.View{}, err
+		return backend.View{}, err
 	}
 	if q.Session != 0 {
 		return b.inspectSession(ctx, q)
 	}
 	names, more, err := b.page(ctx, q)
 	if err != nil {
-		return lockapi.View{}, b.failure(err)
+		return backend.View{}, b.failure(err)
 	}
 	held, err := b.masters.look(ctx, names)
 	if err != nil {
-		return lockapi.View{}, b.failure(err)
+		return backend.View{}, b.failure(err)
 	}
 	if err := b.lockFresh(ctx, 0); err != nil {
-		return lockapi.View{}, b.failure(err)
+		return backend.View{}, b.failure(err)
 	}
 	defer b.mu.Unlock()
-	read := b.apply(fsm.Command{Op: fsm.OpRead, Nonce: lockapi.NewNonce()})
+	read := b.apply(fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()})
 	b.flush()
-	v := lockapi.View{Index: read.Index, At: read.At, More: more}
+	v := backend.View{Index: read.Index, At: read.At, More: more}
 	for _, of := range names {
 		l := b.view(of, held[of])
 		if l.Kind != 0 || q.Name != "" {
@@ -47,9 +47,9 @@ func (b *Backend) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, e
 	return v, nil
 }
 
-func (b *Backend) inspectSession(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+func (b *Backend) inspectSession(ctx context.Context, q backend.Query) (backend.View, error) {
 	if err := b.lockFresh(ctx, 0); err != nil {
-		return lockapi.View{}, b.failure(err)
+		return backend.View{}, b.failure(err)
 	}
 	defer b.mu.Unlock()
 	b.apply()
@@ -62,7 +62,7 @@ func (b *Backend) inspectSession(ctx context.Context, q lockapi.Query) (lockapi.
 }
 
 // page lists the names of one page, sorted.
-func (b *Backend) page(ctx context.Context, q lockapi.Query) (names []string, more bool, err error) {
+func (b *Backend) page(ctx context.Context, q backend.Query) (names []string, more bool, err error) {
 	if q.Name != "" {
 		return []string{q.Name}, false, nil
 	}

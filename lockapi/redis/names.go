@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A hold is what an owner in this process has of a name in Redis. Of a semaphore, each acquire has its own.
@@ -111,7 +111,7 @@ func (b *Backend) take(a *acquire) error {
 		case <-a.over:
 			return nil
 		case <-b.ctx.Done():
-			return lockapi.ErrClosed
+			return backend.ErrClosed
 		case <-patience:
 			return context.DeadlineExceeded
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A client that locks by SET NX, and lockd, exclude each other.
@@ -26,7 +27,7 @@ func TestNativeClients(t *testing.T) {
 	if _, err := u.Mutex("x").TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
 		t.Errorf("lockd, while SET NX holds: %v", err)
 	}
-	v, err := u.Inspect(ctx, lockapi.Query{Name: "x"})
+	v, err := u.Inspect(ctx, backend.Query{Name: "x"})
 	if err != nil || len(v.Locks[0].Holders) != 1 || v.Locks[0].Holders[0].Owner != "theirs" || v.Locks[0].Holders[0].Expires < 50*60*fsm.Second {
 		t.Errorf("shown as %+v, %v", v, err)
 	}
@@ -54,7 +55,7 @@ func TestKeysOfOtherTypes(t *testing.T) {
 	if _, err := u.Mutex("x").TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
 		t.Errorf("the key is a hash: %v", err)
 	}
-	v, err := u.Inspect(ctx, lockapi.Query{Name: "x"})
+	v, err := u.Inspect(ctx, backend.Query{Name: "x"})
 	if err != nil || len(v.Locks[0].Holders) != 1 {
 		t.Errorf("shown as %+v, %v", v, err)
 	}
@@ -112,7 +113,7 @@ func TestPrefix(t *testing.T) {
 			t.Errorf("the key %q has no prefix", key)
 		}
 	}
-	v, err := c.Inspect(ctx, lockapi.Query{})
+	v, err := c.Inspect(ctx, backend.Query{})
 	if err != nil || len(v.Locks) != 1 || v.Locks[0].Name != "x" || len(keys) != 2 {
 		t.Errorf("%+v, %v; keys %q", v, err, keys)
 	}

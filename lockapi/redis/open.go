@@ -14,20 +14,20 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/internal/tlsfile"
 )
 
 func init() {
-	lockapi.Register("redis", open)
-	lockapi.Register("rediss", open)
+	backend.Register("redis", open)
+	backend.Register("rediss", open)
 }
 
 // open opens the URLs that the package comment describes. It does not connect yet.
-func open(_ context.Context, u *url.URL) (lockapi.Backend, error) {
+func open(_ context.Context, u *url.URL) (backend.Backend, error) {
 	m, err := mastersOf(*u)
 	if err != nil {
-		return nil, fmt.Errorf("redis: %w: %w", lockapi.ErrInvalid, err)
+		return nil, fmt.Errorf("redis: %w: %w", backend.ErrInvalid, err)
 	}
 	return newBackend(m), nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // Processes exclude each other, with tokens that rise from holder to holder, and do not deadlock if they want the
@@ -20,7 +21,7 @@ func TestProcesses(t *testing.T) {
 }
 
 func excludeEachOther(t *testing.T, url string) {
-	x, y := lockapi.Exclusive("x"), lockapi.Exclusive("y")
+	x, y := backend.Exclusive("x"), backend.Exclusive("y")
 	orders := [][]fsm.Want{{x, y}, {y, x}, {x}}
 	count, last, ctx := 0, fsm.Token(0), testContext(t)
 	var all sync.WaitGroup

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 func startServers(t *testing.T, n int) []*server {
@@ -57,7 +58,7 @@ func TestRedlockFailures(t *testing.T) {
 	}
 	renewed(t, 10*time.Second, kept)
 	all[2].stop()
-	if _, err := open(t, urlOf(all)).Inspect(ctx, lockapi.Query{Name: "kept"}); !errors.Is(err, lockapi.ErrUnavailable) ||
+	if _, err := open(t, urlOf(all)).Inspect(ctx, backend.Query{Name: "kept"}); !errors.Is(err, lockapi.ErrUnavailable) ||
 		!strings.Contains(err.Error(), all[0].address) || strings.Contains(err.Error(), all[4].address) {
 		t.Errorf("without a majority: %v", err)
 	}
@@ -133,7 +134,7 @@ func TestNativeRedlock(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v, err := u.Inspect(ctx, lockapi.Query{})
+	v, err := u.Inspect(ctx, backend.Query{})
 	if err != nil || len(v.Locks) != 1 || v.Locks[0].Holders[0].Token != g.Token {
 		t.Errorf("shown as %+v, %v", v, err)
 	}

@@ -3,7 +3,7 @@ package redis
 import (
 	"slices"
 
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // leave ends what a has entered, and releases in Redis what nobody else has entered. b.mu is held.

@@ -11,7 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/internal/machine"
 )
 
@@ -134,7 +134,7 @@ func TestAllIsLostAtOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	for seq := fsm.Seq(1); seq < 3*fsm.SweepMax; seq++ {
-		wants := []fsm.Want{lockapi.Exclusive(fmt.Sprint(seq))}
+		wants := []fsm.Want{backend.Exclusive(fmt.Sprint(seq))}
 		if r, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpAcquire, Session: own.Session, Incarnation: 1, Seq: seq, Mark: seq, Wants: wants}); err != nil || r.Status != fsm.StatusOK {
 			t.Fatal(r, err)
 		}

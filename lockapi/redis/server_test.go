@@ -18,6 +18,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	_ "github.com/lockd-io/lockd/lockapi/redis"
 )
 
@@ -105,9 +106,9 @@ func (s *server) signal(what os.Signal) {
 func (s *server) url() string { return "redis://" + s.address }
 
 // open returns a backend, as another process would have it.
-func open(t *testing.T, url string) lockapi.Backend {
+func open(t *testing.T, url string) backend.Backend {
 	t.Helper()
-	b, err := lockapi.OpenBackend(t.Context(), url)
+	b, err := backend.Open(t.Context(), url)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // Readers and writers of several processes exclude each other as they should, and so do the permits of a semaphore.
@@ -31,12 +32,12 @@ func TestSharingProcesses(t *testing.T) {
 		for i := range 5 {
 			all.Go(func() {
 				for range 15 {
-					want, inside, n, atMost := lockapi.Shared("rw"), &readers, int32(1), int32(100)
+					want, inside, n, atMost := backend.Shared("rw"), &readers, int32(1), int32(100)
 					switch i {
 					case 0:
-						want, inside, atMost = lockapi.Exclusive("rw"), &writers, 1
+						want, inside, atMost = backend.Exclusive("rw"), &writers, 1
 					case 1, 2:
-						want, inside, n, atMost = lockapi.Permits("pool", i, limit), &permits, int32(i), limit
+						want, inside, n, atMost = backend.Permits("pool", i, limit), &permits, int32(i), limit
 					}
 					g, err := u.All(want).Acquire(ctx)
 					if err != nil {
@@ -73,7 +74,7 @@ func TestSharingProcesses(t *testing.T) {
 // If a process dies, others get its part of what it shared, by the clock of the server; the parts of the living stay.
 func TestDeadSharer(t *testing.T) {
 	s, ctx := startServer(t), testContext(t)
-	wants := []fsm.Want{lockapi.Shared("rw"), lockapi.Permits("pool", 2, 3)}
+	wants := []fsm.Want{backend.Shared("rw"), backend.Permits("pool", 2, 3)}
 	b := open(t, s.url())
 	dead, err := lockapi.New(b, lockapi.Options{TTL: 10 * time.Second})
 	if err != nil {
@@ -103,7 +104,7 @@ func TestDeadSharer(t *testing.T) {
 	if _, err := other.Semaphore("pool", 3).Acquire(ctx, 2); err != nil {
 		t.Error(err)
 	}
-	for _, busy := range []fsm.Want{lockapi.Exclusive("rw"), lockapi.Permits("pool", 1, 3)} {
+	for _, busy := range []fsm.Want{backend.Exclusive("rw"), backend.Permits("pool", 1, 3)} {
 		if _, err := other.All(busy).TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
 			t.Errorf("%+v, while others hold it: %v", busy, err)
 		}
@@ -124,13 +125,13 @@ func TestConflictsOfProcesses(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, w := range []fsm.Want{
-		lockapi.Permits("lock", 1, 2), lockapi.Permits("rw", 1, 2), lockapi.Exclusive("pool"), lockapi.Shared("pool"), lockapi.Permits("pool", 1, 4),
+		backend.Permits("lock", 1, 2), backend.Permits("rw", 1, 2), backend.Exclusive("pool"), backend.Shared("pool"), backend.Permits("pool", 1, 4),
 	} {
 		if _, err := other.All(w).Acquire(ctx); !errors.Is(err, lockapi.ErrConflict) { // which does not wait
 			t.Errorf("%+v: %v", w, err)
 		}
 	}
-	v, err := other.Inspect(ctx, lockapi.Query{})
+	v, err := other.Inspect(ctx, backend.Query{})
 	if err != nil || len(v.Locks) != 3 || v.Locks[1].Kind != fsm.KindSemaphore || v.Locks[1].Limit != 3 || v.Locks[2].Holders[0].Mode != fsm.Shared {
 		t.Errorf("%+v, %v", v, err)
 	}

@@ -12,15 +12,15 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/lockapi/logqueue"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/wire"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-// Backend is a lockapi.Backend that sends commands to a cluster by gRPC.
+// Backend is a backend.Backend that sends commands to a cluster by gRPC.
 type Backend struct {
 	options Options
 	log     *slog.Logger
@@ -44,7 +44,7 @@ type Backend struct {
 	attachNonce fsm.Nonce     // of the last attach
 }
 
-var _ lockapi.Backend = (*Backend)(nil)
+var _ backend.Backend = (*Backend)(nil)
 
 // Open returns a backend for the cluster that the endpoints belong to. Each is HOST:PORT, and
 // one that answers is enough. All addresses of a host name are tried, and the name is resolved
@@ -82,16 +82,16 @@ func newBackend(known *addressBook, o Options) *Backend {
 	return b
 }
 
-// Capabilities implements lockapi.Backend.
-func (b *Backend) Capabilities() lockapi.Capabilities {
-	return lockapi.Capabilities{
+// Capabilities implements backend.Backend.
+func (b *Backend) Capabilities() backend.Capabilities {
+	return backend.Capabilities{
 		Backend: Scheme, Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true, MinHold: true, Deadlocks: true,
 		Conversions: true, Choice: true, Resizing: true, Values: true, Events: true,
-		Survives: lockapi.SurvivesMinority,
+		Survives: backend.SurvivesMinority,
 	}
 }
 
-// Close implements lockapi.Backend. Waiting calls return ErrClosed, and also ErrUnknown if
+// Close implements backend.Backend. Waiting calls return ErrClosed, and also ErrUnknown if
 // their command may have taken effect. When Close returns, all goroutines of the backend have
 // ended.
 func (b *Backend) Close() error {
@@ -100,9 +100,9 @@ func (b *Backend) Close() error {
 	b.closed = true
 	var woken []*call
 	for _, a := range b.inflight {
-		err := error(lockapi.ErrClosed)
+		err := error(backend.ErrClosed)
 		if a.mayHaveEffect() {
-			err = fmt.Errorf("%w: %w", lockapi.ErrUnknown, lockapi.ErrClosed)
+			err = fmt.Errorf("%w: %w", backend.ErrUnknown, backend.ErrClosed)
 		}
 		woken = b.complete(a, fsm.Result{}, err, woken)
 	}
@@ -120,13 +120,13 @@ func (b *Backend) Close() error {
 	return nil
 }
 
-// Inspect implements lockapi.Backend. It tries until a node answers or ctx ends; then the error
+// Inspect implements backend.Backend. It tries until a node answers or ctx ends; then the error
 // is an *UnreachedError. It is ErrInvalid if the query is invalid, or the node refuses it.
-func (b *Backend) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if err := q.Validate(); err != nil {
-		return lockapi.View{}, fmt.Errorf("inspect: %w", err)
+		return backend.View{}, fmt.Errorf("inspect: %w", err)
 	}
-	var v lockapi.View
+	var v backend.View
 	err := b.callNode(ctx, "inspect", func(ctx context.Context, node lockdv1.LockdClient) error {
 		reply, err := node.Inspect(ctx, wire.QueryRequest(q), grpc.MaxCallRecvMsgSize(wire.InspectSizeMax))
 		v = wire.ViewOf(reply)
@@ -167,14 +167,14 @@ func (b *Backend) callNode(ctx context.Context, what string, ask func(context.Co
 			return nil
 		}
 		definite := wire.ErrorOf(err)
-		outdated := errors.Is(definite, lockapi.ErrForbidden) && b.isOutdated(l)
-		if !errors.Is(definite, lockapi.ErrUnavailable) && !outdated {
+		outdated := errors.Is(definite, backend.ErrForbidden) && b.isOutdated(l)
+		if !errors.Is(definite, backend.ErrUnavailable) && !outdated {
 			return fmt.Errorf("%s: %w", what, definite)
 		}
 		if silent {
 			l.markSuspect()
 		}
-		if !wait.For(ctx, nil, max(wait.Backoff(n, backoffMin, backoffMax), lockapi.PauseAfter(definite, n))) {
+		if !wait.For(ctx, nil, max(wait.Backoff(n, backoffMin, backoffMax), backend.PauseAfter(definite, n))) {
 			return fmt.Errorf("%s: %w", what, b.unreachedError(ctx))
 		}
 	}
@@ -189,7 +189,7 @@ func (b *Backend) currentLink(ctx context.Context) (*link, error) {
 		conflict := b.book.clusterConflict()
 		switch {
 		case closed:
-			return nil, lockapi.ErrClosed
+			return nil, backend.ErrClosed
 		case conflict != nil:
 			return nil, conflict
 		case l != nil:

@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/wire"
 )
 
 // errNumberInUse: a caller uses the number of another command. The machine would end the
 // session for it, so the second command is not sent.
-var errNumberInUse = fmt.Errorf("%w: another command with the same number is under way", lockapi.ErrInvalid)
+var errNumberInUse = fmt.Errorf("%w: another command with the same number is under way", backend.ErrInvalid)
 
 // A call is one caller's wait for the answer to a command. If several callers wait for the same
 // command, the first call has its state, and lists the others. Calls are pooled.
@@ -41,13 +41,13 @@ type commandState struct {
 	sentOn   *link         // where it waits for its answer; nil if it must be sent (again)
 	sentAt   linkTime
 	unknown  bool                   // it was sent before, and may have taken effect then
-	overload *lockapi.OverloadError // why a node refused it; it will be sent again
+	overload *backend.OverloadError // why a node refused it; it will be sent again
 }
 
 // mayHaveEffect tells whether the command may have taken effect, though no answer has come.
 func (c *commandState) mayHaveEffect() bool { return c.sentOn != nil || c.unknown }
 
-// Do implements lockapi.Backend. It sends c until there is an answer or ctx ends. Then the
+// Do implements backend.Backend. It sends c until there is an answer or ctx ends. Then the
 // error is ErrUnknown if c may have taken effect, else ErrUnavailable, and in both cases also
 // that of ctx. If c cannot be sent, it is ErrInvalid or ErrUnsupported.
 func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
@@ -55,7 +55,7 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 		return fsm.Result{}, err
 	}
 	if err := ctx.Err(); err != nil {
-		return fsm.Result{}, fmt.Errorf("%w: %w", lockapi.ErrUnavailable, err)
+		return fsm.Result{}, fmt.Errorf("%w: %w", backend.ErrUnavailable, err)
 	}
 	if needsAttach(&c) && (c.Session == 0 || c.Incarnation == 0) {
 		return fsm.Result{Status: fsm.StatusInvalid}, nil // there is no session to attach
@@ -78,16 +78,16 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 func checkCommand(c *fsm.Command) error {
 	switch {
 	case !c.Op.OfClients():
-		return fmt.Errorf("%w: clients do not send op %d", lockapi.ErrUnsupported, c.Op)
+		return fmt.Errorf("%w: clients do not send op %d", backend.ErrUnsupported, c.Op)
 	case c.Behalf != fsm.BehalfSelf:
-		return fmt.Errorf("%w: a client cannot act on behalf of others over this protocol", lockapi.ErrUnsupported)
+		return fmt.Errorf("%w: a client cannot act on behalf of others over this protocol", backend.ErrUnsupported)
 	}
 	size := 256 + len(c.Label) + len(c.Owner)
 	for i := range c.Wants {
 		size += 32 + len(c.Wants[i].Name)
 	}
 	if size > wire.CommandSizeMax {
-		return fmt.Errorf("%w: a command of %d bytes, at most %d", lockapi.ErrInvalid, size, wire.CommandSizeMax)
+		return fmt.Errorf("%w: a command of %d bytes, at most %d", backend.ErrInvalid, size, wire.CommandSizeMax)
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func (b *Backend) startCall(c *fsm.Command, r *reader) (*call, error) {
 	switch {
 	case b.closed:
 		b.recycle(a)
-		return nil, lockapi.ErrClosed
+		return nil, backend.ErrClosed
 	case opensOrResumes(c) && conflict != nil:
 		b.recycle(a)
 		return nil, conflict
@@ -155,7 +155,7 @@ func (b *Backend) send(a *call) {
 
 // await returns a's answer, or an error when ctx ends. a must not be used afterwards.
 func (b *Backend) await(ctx context.Context, a *call) (fsm.Result, error) {
-	first, second := lockapi.Ends(ctx)
+	first, second := backend.Ends(ctx)
 	select {
 	case <-a.ready:
 		return b.takeResult(a)
@@ -168,10 +168,10 @@ func (b *Backend) await(ctx context.Context, a *call) (fsm.Result, error) {
 		return b.takeResult(a)
 	}
 	b.recycle(a)
-	kind := lockapi.ErrUnavailable
+	kind := backend.ErrUnavailable
 	switch {
 	case mayHaveEffect:
-		kind = lockapi.ErrUnknown
+		kind = backend.ErrUnknown
 	case overload != nil:
 		kind = overload
 	}
@@ -193,7 +193,7 @@ func (b *Backend) recycle(a *call) {
 
 // cancelCall removes a caller that gives up. cancelled is false if the caller has been
 // answered, or is about to be.
-func (b *Backend) cancelCall(a *call) (mayHaveEffect bool, overload *lockapi.OverloadError, cancelled bool) {
+func (b *Backend) cancelCall(a *call) (mayHaveEffect bool, overload *backend.OverloadError, cancelled bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if a.done {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // TestSecondCallerInheritsUnknown: three callers wait for the same command, and two give up,
@@ -98,7 +99,7 @@ func TestEndedContext(t *testing.T) {
 		}
 	}
 	u.do(u.release(1 << 40)) // comes after whatever was sent before
-	if v, err := w.machine.Inspect(t.Context(), lockapi.Query{Name: "x"}); err != nil || v.Locks[0].Kind != 0 {
+	if v, err := w.machine.Inspect(t.Context(), backend.Query{Name: "x"}); err != nil || v.Locks[0].Kind != 0 {
 		t.Errorf("an acquire was sent: %+v, %v", v, err)
 	}
 }

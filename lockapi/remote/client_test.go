@@ -10,7 +10,8 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backendtest"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/backend/backendtest"
 )
 
 // TestClientsUnderFaults: several clients compete for a few locks while connections break,
@@ -89,7 +90,7 @@ func TestContract(t *testing.T) {
 	for name, nodes := range map[string][]int{"leader": {0}, "any": {0, 1}} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, 2)
-			backendtest.Run(t, func(t *testing.T) lockapi.Backend {
+			backendtest.Run(t, func(t *testing.T) backend.Backend {
 				b := w.open(Options{Spread: len(nodes) > 1}, nodes...)
 				return b
 			})

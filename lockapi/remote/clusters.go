@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
@@ -29,11 +29,11 @@ func (e *ClustersError) Error() string {
 		all = append(all, endpoint+" to "+e.Clusters[endpoint])
 	}
 	return fmt.Sprintf("%v: the endpoints belong to different clusters, which would grant the same locks: %s. Use endpoints of one cluster; "+
-		"if the nodes should have formed one, run lockd status at each; if one was lost and the other takes its place, restore its backup there", lockapi.ErrInvalid, strings.Join(all, ", "))
+		"if the nodes should have formed one, run lockd status at each; if one was lost and the other takes its place, restore its backup there", backend.ErrInvalid, strings.Join(all, ", "))
 }
 
 // Unwrap returns ErrInvalid.
-func (e *ClustersError) Unwrap() error { return lockapi.ErrInvalid }
+func (e *ClustersError) Unwrap() error { return backend.ErrInvalid }
 
 // A foreignNode is a node of another cluster that answered at an address of an endpoint.
 type foreignNode struct{ endpoint, cluster string }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
@@ -46,7 +47,7 @@ func TestEndpointsOfTwoClusters(t *testing.T) {
 		}
 		ctx := context.Background()
 		_, opens := b.Do(ctx, openCommand(1))
-		_, reads := b.Inspect(ctx, lockapi.Query{Name: "x"})
+		_, reads := b.Inspect(ctx, backend.Query{Name: "x"})
 		for _, err := range []error{opens, reads} {
 			var two *ClustersError
 			if !errors.As(err, &two) || len(two.Clusters) != 2 || !is(err, lockapi.ErrInvalid) ||

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // connect tries all addresses until it has a link that can replace l. It returns nil if the
@@ -22,7 +22,7 @@ func (b *Backend) connect(l *link, failures int) *link {
 	var overload error // of a node that refused the connection; says when to retry
 	draining := l != nil && l.hello.Load().GetDraining()
 	for {
-		if failures > 0 && !wait.For(b.ctx, nil, max(wait.Backoff(failures-1, backoffMin, backoffMax), lockapi.PauseAfter(overload, 0))) {
+		if failures > 0 && !wait.For(b.ctx, nil, max(wait.Backoff(failures-1, backoffMin, backoffMax), backend.PauseAfter(overload, 0))) {
 			return nil
 		}
 		if draining && l.works() && !l.hello.Load().GetDraining() {
@@ -123,7 +123,7 @@ func (r *race) handle(done dialResult) bool {
 		return r.compare(done.endpoint, done.link)
 	}
 	r.b.log.Debug("remote: cannot connect", "endpoint", done.endpoint, "error", done.err)
-	if errors.Is(done.err, lockapi.ErrOverloaded) {
+	if errors.Is(done.err, backend.ErrOverloaded) {
 		r.overload = done.err
 	}
 	return r.best != nil && !r.betterMayAnswer(r.best)

@@ -1,4 +1,4 @@
-// Package remote is the client side of a lockd cluster: a lockapi.Backend that sends commands
+// Package remote is the client side of a lockd cluster: a backend.Backend that sends commands
 // to a node by gRPC.
 //
 //	import _ "github.com/lockd-io/lockd/lockapi/remote"

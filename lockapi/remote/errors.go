@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/grpc/status"
 
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
@@ -38,7 +38,7 @@ func (e *UnreachedError) Error() string {
 			failed = append(failed, p.Endpoint+": "+p.Err.Error())
 		}
 	}
-	text := lockapi.ErrUnavailable.Error()
+	text := backend.ErrUnavailable.Error()
 	if len(failed) > 0 {
 		text += " (" + strings.Join(failed, "; ") + ")"
 	}
@@ -49,7 +49,7 @@ func (e *UnreachedError) Error() string {
 }
 
 // Unwrap returns ErrUnavailable and the context's error.
-func (e *UnreachedError) Unwrap() []error { return []error{lockapi.ErrUnavailable, e.cause} }
+func (e *UnreachedError) Unwrap() []error { return []error{backend.ErrUnavailable, e.cause} }
 
 // Failed tells whether the last connection attempt to every endpoint failed.
 func (e *UnreachedError) Failed() bool {
@@ -80,7 +80,7 @@ func (b *Backend) Reach(ctx context.Context) error {
 	l, err := b.currentLink(ctx)
 	if err == nil && l.hello.Load().GetAwaitsBackup() && ctx.Err() != nil {
 		return fmt.Errorf("%w: the cluster takes the place of a lost one, and grants nothing before it has its backup (lockd snapshot restore): %w",
-			lockapi.ErrUnavailable, ctx.Err())
+			backend.ErrUnavailable, ctx.Err())
 	}
 	return err
 }
@@ -96,7 +96,7 @@ func reason(err error) error {
 	var errno syscall.Errno
 	var op *net.OpError
 	var problem *certs.Problem
-	var overload *lockapi.OverloadError
+	var overload *backend.OverloadError
 	switch {
 	case errors.As(err, &problem):
 		return problem

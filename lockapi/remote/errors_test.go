@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // TestUnreached: when the context ends, the error says what is wrong with each endpoint.
@@ -41,7 +42,7 @@ func TestUnreached(t *testing.T) {
 			defer b.Close()
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			defer cancel()
-			_, inspected := b.Inspect(ctx, lockapi.Query{Name: "x"})
+			_, inspected := b.Inspect(ctx, backend.Query{Name: "x"})
 			client, err := lockapi.New(b, lockapi.Options{})
 			if err != nil {
 				t.Fatal(err)

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/wire"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
@@ -25,7 +25,7 @@ func (b *Backend) Hold(ctx context.Context, h admin.Hold) (held bool, lock fsm.L
 			held, lock = r.GetHeld(), wire.LockOf(r.GetLock())
 			return err
 		})
-		if !errors.Is(err, lockapi.ErrUnknown) || !wait.For(ctx, nil, lockapi.PauseAfter(err, n)) {
+		if !errors.Is(err, backend.ErrUnknown) || !wait.For(ctx, nil, backend.PauseAfter(err, n)) {
 			return held, lock, err
 		}
 	}

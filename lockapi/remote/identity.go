@@ -5,7 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/wire"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
@@ -55,7 +55,7 @@ func (l *link) isKnown() bool {
 	defer cancel()
 	_, err := l.node.Status(ctx, &lockdv1.StatusRequest{})
 	err = wire.ErrorOf(err)
-	return !errors.Is(err, lockapi.ErrForbidden) && !errors.Is(err, lockapi.ErrUnavailable) // a node that stops does not know
+	return !errors.Is(err, backend.ErrForbidden) && !errors.Is(err, backend.ErrUnavailable) // a node that stops does not know
 }
 
 // keep is called when no node could be connected to in place of l. If l is outdated, what was refused there has waited for that. It

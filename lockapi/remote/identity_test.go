@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/certs"
 )
@@ -100,7 +101,7 @@ func TestTokenIsReplaced(t *testing.T) {
 			}
 		},
 		func() {
-			if _, err := b.Inspect(t.Context(), lockapi.Query{Name: "x"}); err != nil {
+			if _, err := b.Inspect(t.Context(), backend.Query{Name: "x"}); err != nil {
 				t.Errorf("inspect: %v", err)
 			}
 		},
@@ -122,7 +123,7 @@ func TestTokenIsReplaced(t *testing.T) {
 		if _, err := b.Do(t.Context(), u.acquire("y")); !is(err, lockapi.ErrForbidden) || is(err, lockapi.ErrUnknown) {
 			t.Errorf("with a token that the nodes do not know: %v", err)
 		}
-		if _, err := b.Inspect(t.Context(), lockapi.Query{Name: "y"}); !is(err, lockapi.ErrForbidden) {
+		if _, err := b.Inspect(t.Context(), backend.Query{Name: "y"}); !is(err, lockapi.ErrForbidden) {
 			t.Errorf("with a token that the nodes do not know: %v", err)
 		}
 	}
@@ -150,7 +151,7 @@ func TestWrongTokenInFile(t *testing.T) {
 		if _, err := b.Do(t.Context(), u.acquire("x")); !is(err, lockapi.ErrForbidden) {
 			t.Errorf("acquire: %v", err)
 		}
-		if _, err := b.Inspect(t.Context(), lockapi.Query{Name: "x"}); !is(err, lockapi.ErrForbidden) {
+		if _, err := b.Inspect(t.Context(), backend.Query{Name: "x"}); !is(err, lockapi.ErrForbidden) {
 			t.Errorf("inspect: %v", err)
 		}
 		if r := u.do(u.acquire("mine/x")); r.Status != fsm.StatusOK {
@@ -184,13 +185,13 @@ func TestNoLinkWithNewToken(t *testing.T) {
 		if _, err := b.Do(ctx, u.acquire("x")); !is(err, lockapi.ErrForbidden) {
 			t.Errorf("acquire: %v", err)
 		}
-		if _, err := b.Inspect(ctx, lockapi.Query{Name: "x"}); !is(err, lockapi.ErrForbidden) {
+		if _, err := b.Inspect(ctx, backend.Query{Name: "x"}); !is(err, lockapi.ErrForbidden) {
 			t.Errorf("inspect: %v", err)
 		}
 	}
 	refuse.Store(false)
 	until(t, "the new token is used", func() bool {
-		_, err := b.Inspect(t.Context(), lockapi.Query{Name: "x"})
+		_, err := b.Inspect(t.Context(), backend.Query{Name: "x"})
 		return err == nil
 	})
 	if r := u.do(u.acquire("x")); r.Status != fsm.StatusOK {

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/certs"
 	"github.com/lockd-io/lockd/transport/wire"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
@@ -107,7 +107,7 @@ func (b *Backend) newConn(endpoint, address string, token bearer) (conn *grpc.Cl
 
 // refusalOf returns the reason in the error of a node that has ended the first call.
 func refusalOf(err error) error {
-	overload := new(lockapi.OverloadError)
+	overload := new(backend.OverloadError)
 	switch {
 	case errors.As(wire.ErrorOf(err), &overload):
 		return overload

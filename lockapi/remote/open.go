@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // waitToOpen waits until a session may be opened. The caller calls done when that is answered.
@@ -19,14 +19,14 @@ func (b *Backend) waitToOpen(ctx context.Context) (done func(), err error) {
 	select {
 	case b.openSlots <- struct{}{}:
 	case <-b.ctx.Done():
-		return nil, lockapi.ErrClosed
+		return nil, backend.ErrClosed
 	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: %w", lockapi.ErrUnavailable, ctx.Err())
+		return nil, fmt.Errorf("%w: %w", backend.ErrUnavailable, ctx.Err())
 	}
 	done = func() { <-b.openSlots }
 	if err := ctx.Err(); err != nil { // both were ready
 		done()
-		return nil, fmt.Errorf("%w: %w", lockapi.ErrUnavailable, err)
+		return nil, fmt.Errorf("%w: %w", backend.ErrUnavailable, err)
 	}
 	for logged := false; b.anyOverdue(); logged = true {
 		if !logged {
@@ -36,9 +36,9 @@ func (b *Backend) waitToOpen(ctx context.Context) (done func(), err error) {
 		case <-time.After(checkInterval):
 			continue
 		case <-b.ctx.Done():
-			err = lockapi.ErrClosed
+			err = backend.ErrClosed
 		case <-ctx.Done():
-			err = fmt.Errorf("%w: no session is opened while commands of others are not answered in time: %w", lockapi.ErrUnavailable, ctx.Err())
+			err = fmt.Errorf("%w: no session is opened while commands of others are not answered in time: %w", backend.ErrUnavailable, ctx.Err())
 		}
 		done()
 		return nil, err

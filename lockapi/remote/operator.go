@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/wire"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
@@ -37,7 +37,7 @@ func (b *Backend) operatorNode(ctx context.Context) (link *link, endpoint, addre
 			return nil, "", "", err
 		}
 		for _, p := range unreached.Endpoints {
-			if errors.Is(p.Err, lockapi.ErrOverloaded) {
+			if errors.Is(p.Err, backend.ErrOverloaded) {
 				return nil, p.Endpoint, p.Endpoint, nil
 			}
 		}
@@ -67,7 +67,7 @@ func (b *Backend) operate(ctx context.Context, what string, call func(lockdv1.Op
 		return nil
 	case ctx.Err() != nil, status.Code(err) == codes.Unavailable:
 		// The connection may have broken, or the node has lost its leader, in the middle.
-		return fmt.Errorf("%s: %w: %s", what, lockapi.ErrUnknown, status.Convert(err).Message())
+		return fmt.Errorf("%s: %w: %s", what, backend.ErrUnknown, status.Convert(err).Message())
 	default:
 		return fmt.Errorf("%s: %w", what, wire.ErrorOf(err))
 	}
@@ -86,7 +86,7 @@ func (b *Backend) StatusAt(ctx context.Context, address string) (s admin.Status,
 	defer conn.Close()
 	reply, err := lockdv1.NewLockdClient(conn).Status(ctx, &lockdv1.StatusRequest{})
 	switch why := failed.Load(); {
-	case errors.Is(wire.ErrorOf(err), lockapi.ErrForbidden):
+	case errors.Is(wire.ErrorOf(err), backend.ErrForbidden):
 		return s, wire.ErrorOf(err)
 	case err != nil && why != nil:
 		return s, *why

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/logqueue"
+	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
@@ -48,7 +48,7 @@ type Options struct {
 	credentials *certs.Credentials
 }
 
-func openURL(_ context.Context, u *url.URL) (lockapi.Backend, error) {
+func openURL(_ context.Context, u *url.URL) (backend.Backend, error) {
 	endpoints, o, err := ParseURL(u)
 	if err != nil {
 		return nil, err
@@ -73,11 +73,11 @@ func ParseURL(u *url.URL) (endpoints []string, o Options, err error) {
 		case key == "token-file":
 			o.TokenFile = value
 		default:
-			return nil, Options{}, fmt.Errorf("%w: unknown option %s=%s in the URL", lockapi.ErrInvalid, key, value)
+			return nil, Options{}, fmt.Errorf("%w: unknown option %s=%s in the URL", backend.ErrInvalid, key, value)
 		}
 	}
 	if u.User != nil || u.Path != "" && u.Path != "/" {
-		return nil, Options{}, fmt.Errorf("%w: the URL must be lockd://HOST:PORT,HOST:PORT, without a user or a path", lockapi.ErrInvalid)
+		return nil, Options{}, fmt.Errorf("%w: the URL must be lockd://HOST:PORT,HOST:PORT, without a user or a path", backend.ErrInvalid)
 	}
 	return strings.Split(u.Host, ","), o, nil
 }
@@ -94,7 +94,7 @@ func (o *Options) prepare(endpoints []string) error {
 	if o.TLS.Given() {
 		var err error
 		if o.credentials, err = certs.OpenClient(o.Logger, o.TLS); err != nil {
-			return fmt.Errorf("%w: TLS: %w", lockapi.ErrInvalid, err)
+			return fmt.Errorf("%w: TLS: %w", backend.ErrInvalid, err)
 		}
 	}
 	return nil
@@ -137,5 +137,5 @@ func checkEndpoints(endpoints []string) error {
 	if len(wrong) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w: %w", lockapi.ErrInvalid, errors.Join(wrong...))
+	return fmt.Errorf("%w: %w", backend.ErrInvalid, errors.Join(wrong...))
 }

@@ -3,15 +3,15 @@ package remote
 import (
 	"time"
 
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // retryLater sends a's command again after the pause that the overloaded node asked for. The
 // link is not replaced: commands are the leader's work, whichever node forwards them. If the
 // link is replaced for another reason, the command is sent on the new one at once.
-func (b *Backend) retryLater(a *call, overload *lockapi.OverloadError) {
+func (b *Backend) retryLater(a *call, overload *backend.OverloadError) {
 	if overload == nil { // the node gave no details
-		overload = &lockapi.OverloadError{}
+		overload = &backend.OverloadError{}
 	}
 	a.overload = overload
 	key := a.key
@@ -24,8 +24,8 @@ func (b *Backend) retryLater(a *call, overload *lockapi.OverloadError) {
 }
 
 // afterPause runs f, with mu held, after the pause that the overloaded node asked for.
-func (b *Backend) afterPause(overload *lockapi.OverloadError, f func()) {
-	time.AfterFunc(lockapi.PauseAfter(overload, 0), func() {
+func (b *Backend) afterPause(overload *backend.OverloadError, f func()) {
+	time.AfterFunc(backend.PauseAfter(overload, 0), func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		if !b.closed {

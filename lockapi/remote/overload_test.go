@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // TestOverloadRetry: if a node is overloaded, the client sends the command again when the node
@@ -50,7 +51,7 @@ func TestOverloadRetry(t *testing.T) {
 	w.nodes[0].setFault(healthy, full)
 	ctx, cancel := context.WithTimeout(context.Background(), wait/2)
 	defer cancel()
-	if _, err := b.Inspect(ctx, lockapi.Query{Name: "x"}); !is(err, lockapi.ErrUnavailable, context.DeadlineExceeded) {
+	if _, err := b.Inspect(ctx, backend.Query{Name: "x"}); !is(err, lockapi.ErrUnavailable, context.DeadlineExceeded) {
 		t.Errorf("inspect: %v", err)
 	}
 }

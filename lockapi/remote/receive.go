@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/wire"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
@@ -115,7 +115,7 @@ func (b *Backend) handleRefusal(l *link, a *call, o *wire.Outcome, woken []*call
 	switch o.Refusal {
 	case lockdv1.Refusal_REFUSAL_NOT_ATTACHED:
 		if a.session == nil {
-			return b.refuse(a, fmt.Errorf("%w: the node does not let clients open or attach sessions", lockapi.ErrUnsupported), woken)
+			return b.refuse(a, fmt.Errorf("%w: the node does not let clients open or attach sessions", backend.ErrUnsupported), woken)
 		}
 		if a.session.attachedOn == l {
 			a.session.attachedOn = nil
@@ -138,13 +138,13 @@ func (b *Backend) handleRefusal(l *link, a *call, o *wire.Outcome, woken []*call
 
 // forbid answers a command that the cluster's policy does not allow.
 func (b *Backend) forbid(a *call, o *wire.Outcome, woken []*call) []*call {
-	return b.refuse(a, fmt.Errorf("%w: %s", lockapi.ErrForbidden, o.Reason), woken)
+	return b.refuse(a, fmt.Errorf("%w: %s", backend.ErrForbidden, o.Reason), woken)
 }
 
 // refuse answers a command with the error for which a node has not executed it.
 func (b *Backend) refuse(a *call, err error, woken []*call) []*call {
 	if a.mayHaveEffect() { // an earlier node may have executed it
-		err = fmt.Errorf("%w: %w", lockapi.ErrUnknown, err)
+		err = fmt.Errorf("%w: %w", backend.ErrUnknown, err)
 	}
 	return b.complete(a, fsm.Result{}, err, woken)
 }

@@ -1,5 +1,5 @@
 package remote
 
-import "github.com/lockd-io/lockd/lockapi"
+import "github.com/lockd-io/lockd/lockapi/backend"
 
-func init() { lockapi.Register(Scheme, openURL) }
+func init() { backend.Register(Scheme, openURL) }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 func TestAcquireAndRelease(t *testing.T) {
@@ -310,7 +311,7 @@ func TestNeverSent(t *testing.T) {
 	go func() {
 		_, err := b.Do(ctx, fsm.Command{Op: fsm.OpOpen, TTL: fsm.Hour})
 		failed <- err
-		_, err = b.Inspect(ctx, lockapi.Query{})
+		_, err = b.Inspect(ctx, backend.Query{})
 		failed <- err
 	}()
 	until(t, "the caller waits", func() bool { b.mu.Lock(); defer b.mu.Unlock(); return len(b.inflight) > 0 })
@@ -377,7 +378,7 @@ func TestSessionOfAnotherClient(t *testing.T) {
 		t.Errorf("another incarnation: %+v, %v", r, err)
 	}
 	for secret, kind := range map[fsm.Secret]error{{1}: lockapi.ErrDenied, u.secret: nil} {
-		_, err := others.Attach(context.Background(), lockapi.Attachment{Session: u.id, Incarnation: 1, Secret: secret})
+		_, err := others.Attach(context.Background(), backend.Attachment{Session: u.id, Incarnation: 1, Secret: secret})
 		if !errors.Is(err, kind) {
 			t.Errorf("attach: %v", err)
 		}
@@ -408,7 +409,7 @@ func TestInvalidCommands(t *testing.T) {
 	if r := u.do(u.acquire("\xff")); r.Status != fsm.StatusInvalid || r.Limit != fsm.LimitName {
 		t.Errorf("%+v", r)
 	}
-	for _, q := range []lockapi.Query{{Name: "\xff"}, {Prefix: long}, {Limit: -1}, {Limit: 5000}} {
+	for _, q := range []backend.Query{{Name: "\xff"}, {Prefix: long}, {Limit: -1}, {Limit: 5000}} {
 		_, err := b.Inspect(ctx, q)
 		if !is(err, lockapi.ErrInvalid) || strings.Contains(err.Error(), "a page has") != (q.Limit != 0) {
 			t.Errorf("limit %d: %v", q.Limit, err)
@@ -480,8 +481,8 @@ func TestClose(t *testing.T) {
 	}
 	ctx := context.Background()
 	_, doing := b.Do(ctx, u.acquire("x"))
-	_, attaching := b.Attach(ctx, lockapi.Attachment{Session: u.id, Incarnation: 1})
-	_, inspecting := b.Inspect(ctx, lockapi.Query{})
+	_, attaching := b.Attach(ctx, backend.Attachment{Session: u.id, Incarnation: 1})
+	_, inspecting := b.Inspect(ctx, backend.Query{})
 	for _, err := range []error{doing, attaching, inspecting} {
 		if !is(err, lockapi.ErrClosed) || errors.Is(err, lockapi.ErrUnknown) {
 			t.Error(err)
@@ -535,7 +536,7 @@ func TestInspectAndStatus(t *testing.T) {
 		}
 	})
 	ctx := context.Background()
-	v, err := b.Inspect(ctx, lockapi.Query{Name: "x"})
+	v, err := b.Inspect(ctx, backend.Query{Name: "x"})
 	if err != nil || len(v.Locks) != 1 || len(v.Locks[0].Holders) != 1 || v.Locks[0].Holders[0].Token != held.Token || v.Index == 0 {
 		t.Errorf("%+v, %v", v, err)
 	}
@@ -546,7 +547,7 @@ func TestInspectAndStatus(t *testing.T) {
 	}
 	// If the node hangs, the client connects to another, which answers.
 	w.nodes[0].setFault(ignoring, nil)
-	if v, err := b.Inspect(ctx, lockapi.Query{Prefix: "x"}); err != nil || len(v.Locks) != 1 {
+	if v, err := b.Inspect(ctx, backend.Query{Prefix: "x"}); err != nil || len(v.Locks) != 1 {
 		t.Errorf("%+v, %v", v, err)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A session is what the backend knows of one session of the lock machine: what it needs to
@@ -94,7 +94,7 @@ func (b *Backend) reattach(s *session, l *link) {
 		return
 	}
 	s.attachingOn = l
-	c := b.attachCommand(lockapi.Attachment{
+	c := b.attachCommand(backend.Attachment{
 		Session: s.id, Incarnation: s.incarnation, Renewal: s.renewal, Secret: s.secret,
 	})
 	l.attaches[c.Key()] = pendingAttach{s, s.incarnation, s.secret}
@@ -103,7 +103,7 @@ func (b *Backend) reattach(s *session, l *link) {
 
 // attachCommand returns an attach with a new nonce, by which the backend finds the answer. The
 // node does not forward the nonce.
-func (b *Backend) attachCommand(a lockapi.Attachment) fsm.Command {
+func (b *Backend) attachCommand(a backend.Attachment) fsm.Command {
 	b.attachNonce.Lo++
 	return fsm.Command{
 		Op: fsm.OpAttach, Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal,
@@ -111,12 +111,12 @@ func (b *Backend) attachCommand(a lockapi.Attachment) fsm.Command {
 	}
 }
 
-// Attach implements lockapi.Backend. On each new link the session is attached again
+// Attach implements backend.Backend. On each new link the session is attached again
 // automatically. If the machine then says that the session has ended, the channel gets
 // OutcomeEnded and is closed.
-func (b *Backend) Attach(ctx context.Context, a lockapi.Attachment) (<-chan fsm.Outcome, error) {
+func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
 	if err := ctx.Err(); err != nil {
-		return nil, fmt.Errorf("%w: %w", lockapi.ErrUnavailable, err)
+		return nil, fmt.Errorf("%w: %w", backend.ErrUnavailable, err)
 	}
 	b.mu.Lock()
 	c := b.attachCommand(a)
@@ -128,7 +128,7 @@ func (b *Backend) Attach(ctx context.Context, a lockapi.Attachment) (<-chan fsm.
 	}
 	answer, err := b.await(ctx, waiting)
 	if err == nil {
-		err = lockapi.ErrorOf(answer)
+		err = backend.ErrorOf(answer)
 	}
 	if err != nil {
 		r.close()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/wire"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
@@ -88,7 +89,7 @@ func TestSecondAttach(t *testing.T) {
 	u := w.user(b, 1)
 	first := u.attach()
 	ctx, cancel := context.WithCancel(context.Background())
-	second, err := b.Attach(ctx, lockapi.Attachment{Session: u.id, Incarnation: 1, Renewal: 2, Secret: u.secret})
+	second, err := b.Attach(ctx, backend.Attachment{Session: u.id, Incarnation: 1, Renewal: 2, Secret: u.secret})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +112,7 @@ func TestSecondAttach(t *testing.T) {
 	ctx, cancel = context.WithCancel(context.Background())
 	failed := make(chan error)
 	go func() {
-		_, err := b.Attach(ctx, lockapi.Attachment{Session: u.id, Incarnation: 1, Renewal: 3, Secret: u.secret})
+		_, err := b.Attach(ctx, backend.Attachment{Session: u.id, Incarnation: 1, Renewal: 3, Secret: u.secret})
 		failed <- err
 	}()
 	until(t, "the command is sent", func() bool { return w.nodes[0].commands() > before })

@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // errClear: whoever reads the network could use the token.
@@ -70,7 +70,7 @@ func (o *Options) checkToken(endpoints []string) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %w", lockapi.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", backend.ErrInvalid, err)
 	}
 	return nil
 }

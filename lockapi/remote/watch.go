@@ -10,27 +10,27 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/wire"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-var _ lockapi.Watcher = (*Backend)(nil)
+var _ backend.Watcher = (*Backend)(nil)
 
 // errNoEvents: a node says something every ten seconds.
-var errNoEvents = fmt.Errorf("%w: the node says nothing any more", lockapi.ErrUnavailable)
+var errNoEvents = fmt.Errorf("%w: the node says nothing any more", backend.ErrUnavailable)
 
-// Watch implements lockapi.Watcher, with the node of the present link. When that is replaced, the error is ErrUnavailable.
-func (b *Backend) Watch(ctx context.Context, prefix string, after fsm.Index) iter.Seq2[lockapi.Events, error] {
-	return func(yield func(lockapi.Events, error) bool) {
+// Watch implements backend.Watcher, with the node of the present link. When that is replaced, the error is ErrUnavailable.
+func (b *Backend) Watch(ctx context.Context, prefix string, after fsm.Index) iter.Seq2[backend.Events, error] {
+	return func(yield func(backend.Events, error) bool) {
 		if err := b.watch(ctx, prefix, after, yield); err != nil {
-			yield(lockapi.Events{}, err)
+			yield(backend.Events{}, err)
 		}
 	}
 }
 
 // watch returns nil if the loop has ended, or the error that ended the watch.
-func (b *Backend) watch(ctx context.Context, prefix string, after fsm.Index, yield func(lockapi.Events, error) bool) error {
+func (b *Backend) watch(ctx context.Context, prefix string, after fsm.Index, yield func(backend.Events, error) bool) error {
 	l, err := b.currentLink(ctx)
 	if err != nil {
 		return err
@@ -43,7 +43,7 @@ func (b *Backend) watch(ctx context.Context, prefix string, after fsm.Index, yie
 	})
 	defer silence.Stop()
 	messages, err := l.node.Watch(within, &lockdv1.WatchRequest{Prefix: prefix, After: uint64(after)}, grpc.MaxCallRecvMsgSize(wire.WatchSizeMax))
-	var events lockapi.Events
+	var events backend.Events
 	for err == nil {
 		var m *lockdv1.Events
 		if m, err = messages.Recv(); err != nil {
@@ -64,9 +64,9 @@ func (b *Backend) watch(ctx context.Context, prefix string, after fsm.Index, yie
 	case within.Err() != nil:
 		return context.Cause(within)
 	case b.ctx.Err() != nil:
-		return lockapi.ErrClosed
-	case errors.Is(definite, lockapi.ErrForbidden) && b.isOutdated(l): // the next link has another token
-		return fmt.Errorf("%w: %w", lockapi.ErrUnavailable, err)
+		return backend.ErrClosed
+	case errors.Is(definite, backend.ErrForbidden) && b.isOutdated(l): // the next link has another token
+		return fmt.Errorf("%w: %w", backend.ErrUnavailable, err)
 	}
 	return definite
 }

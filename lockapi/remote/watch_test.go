@@ -8,7 +8,8 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/feed"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/backend/feed"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/access/accesstest"
 )
@@ -96,7 +97,7 @@ func TestWatchIsRefused(t *testing.T) {
 	}
 	u := w.user(w.machine, 1)
 	for seq := fsm.Seq(1); seq <= 2*feed.Size; seq += 2 {
-		c := fsm.Command{Op: fsm.OpAcquire, Session: u.id, Incarnation: 1, Seq: seq, Mark: seq, Wants: []fsm.Want{lockapi.Exclusive("mine/x")}}
+		c := fsm.Command{Op: fsm.OpAcquire, Session: u.id, Incarnation: 1, Seq: seq, Mark: seq, Wants: []fsm.Want{backend.Exclusive("mine/x")}}
 		r := u.do(c)
 		c.Op, c.Seq, c.Wants, c.Grant = fsm.OpRelease, seq+1, nil, r.Grant
 		if r := u.do(c); r.Status != fsm.StatusOK {

@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/rpc"
@@ -171,7 +172,7 @@ func (n *node) runSlowly(f func()) {
 	}()
 }
 
-func (n *node) Attach(ctx context.Context, a lockapi.Attachment) (<-chan fsm.Outcome, error) {
+func (n *node) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
 	f, failure := n.nextFault()
 	if f == refusingAcquires || f == ignoringAcquires {
 		return n.Backend.Attach(ctx, a)
@@ -186,14 +187,14 @@ func (n *node) Attach(ctx context.Context, a lockapi.Attachment) (<-chan fsm.Out
 	return n.Backend.Attach(ctx, a)
 }
 
-func (n *node) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+func (n *node) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	f, failure := n.nextFault()
 	if failure != nil {
-		return lockapi.View{}, failure
+		return backend.View{}, failure
 	}
 	if f != healthy {
 		<-ctx.Done()
-		return lockapi.View{}, ctx.Err()
+		return backend.View{}, ctx.Err()
 	}
 	return n.Backend.Inspect(ctx, q)
 }
@@ -451,7 +452,7 @@ func (b *Backend) connectedTo() string {
 // A user is a session whose commands a test sends one by one.
 type user struct {
 	t      *testing.T
-	b      lockapi.Backend
+	b      backend.Backend
 	id     fsm.SessionID
 	secret fsm.Secret
 
@@ -460,7 +461,7 @@ type user struct {
 }
 
 // user opens session n of a test.
-func (w *world) user(b lockapi.Backend, n byte) *user {
+func (w *world) user(b backend.Backend, n byte) *user {
 	w.t.Helper()
 	u := &user{t: w.t, b: b, secret: fsm.Secret{n, 9}}
 	r := u.do(fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: uint64(n)}, Secret: u.secret, TTL: fsm.Hour})
@@ -499,7 +500,7 @@ func (u *user) release(g fsm.GrantID) fsm.Command {
 
 func (u *user) attach() <-chan fsm.Outcome {
 	u.t.Helper()
-	events, err := u.b.Attach(context.Background(), lockapi.Attachment{Session: u.id, Incarnation: 1, Secret: u.secret})
+	events, err := u.b.Attach(context.Background(), backend.Attachment{Session: u.id, Incarnation: 1, Secret: u.secret})
 	if err != nil {
 		u.t.Fatal(err)
 	}

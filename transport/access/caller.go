@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
@@ -148,7 +148,7 @@ func (c *Caller) MayDo(action, name string) bool {
 }
 
 // Check returns a *Denied if the client may not do an action with all these names. Each refusal is in the audit log.
-// It is lockapi.ErrUnsupported if the action is not in the table.
+// It is backend.ErrUnsupported if the action is not in the table.
 func (c *Caller) Check(action string, names ...string) error {
 	d := c.decide()
 	need := c.guard.needs[action]
@@ -219,7 +219,7 @@ func (c *Caller) CheckCommand(command *fsm.Command) error {
 }
 
 func unknownAction(action string) error {
-	return fmt.Errorf("%w: the table of rights does not have %q", lockapi.ErrUnsupported, action)
+	return fmt.Errorf("%w: the table of rights does not have %q", backend.ErrUnsupported, action)
 }
 
 // allows tells whether the identity may do an action, or on which names it may not.
@@ -271,13 +271,13 @@ func (c *Caller) Number() uint64 {
 	return max(binary.LittleEndian.Uint64(sum[:]), 1)
 }
 
-// Secret is what the lock machine gets for the secret of a session, which belongs to the identity: see lockapi.BindSecret.
+// Secret is what the lock machine gets for the secret of a session, which belongs to the identity: see backend.BindSecret.
 func (c *Caller) Secret(secret fsm.Secret) fsm.Secret {
-	return lockapi.BindSecret(secret, c.Identity())
+	return backend.BindSecret(secret, c.Identity())
 }
 
 // A Denied is the error for a client that may not do what it has asked for. Nothing was done. It is a
-// lockapi.ErrForbidden.
+// backend.ErrForbidden.
 type Denied struct {
 	Identity string // "" if the client is not known
 	BadToken bool   // the client has sent a token that the policy does not know
@@ -306,8 +306,8 @@ func (d *Denied) Error() string {
 	return d.Identity + " " + what
 }
 
-// Is makes a Denied a lockapi.ErrForbidden.
-func (d *Denied) Is(target error) bool { return target == lockapi.ErrForbidden }
+// Is makes a Denied a backend.ErrForbidden.
+func (d *Denied) Is(target error) bool { return target == backend.ErrForbidden }
 
 // Unknown tells whether the client could have more rights if it said who it is.
 func (d *Denied) Unknown() bool { return d.Identity == "" }

@@ -12,8 +12,8 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/feed"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/backend/feed"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/access/accesstest"
 )
@@ -80,7 +80,7 @@ func (m *machine) apply(c fsm.Command) fsm.Result {
 
 func (m *machine) open(label string, ttl fsm.Duration) fsm.SessionID {
 	m.t.Helper()
-	return m.apply(fsm.Command{Op: fsm.OpOpen, Nonce: lockapi.NewNonce(), TTL: ttl, Label: label}).Session
+	return m.apply(fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), TTL: ttl, Label: label}).Session
 }
 
 // acquire acquires names for an owner; those that begin with "r:" for reading.
@@ -94,9 +94,9 @@ func (m *machine) acquireWithin(id fsm.SessionID, owner string, outer fsm.GrantR
 	c := fsm.Command{Op: fsm.OpAcquire, Session: id, Owner: owner, Wait: fsm.Forever}
 	for _, name := range names {
 		if shared, reads := strings.CutPrefix(name, "r:"); reads {
-			c.Wants = append(c.Wants, lockapi.Shared(shared))
+			c.Wants = append(c.Wants, backend.Shared(shared))
 		} else {
-			c.Wants = append(c.Wants, lockapi.Exclusive(name))
+			c.Wants = append(c.Wants, backend.Exclusive(name))
 		}
 	}
 	if outer.Grant != 0 {
@@ -203,7 +203,7 @@ func TestOrdersOfAConvertedGrant(t *testing.T) {
 		one, two := m.open("one", fsm.Hour), m.open("two", fsm.Hour)
 		outer := m.acquire(one, "~1", "a")
 		reads := m.acquireWithin(one, "~2", fsm.GrantRef{Session: one, Grant: outer}, "r:b")
-		writes := m.apply(fsm.Command{Op: fsm.OpAcquire, Session: one, Owner: "~2", Converts: reads, Wants: []fsm.Want{lockapi.Exclusive("b")}}).Grant
+		writes := m.apply(fsm.Command{Op: fsm.OpAcquire, Session: one, Owner: "~2", Converts: reads, Wants: []fsm.Want{backend.Exclusive("b")}}).Grant
 		last := m.acquireWithin(one, "~3", fsm.GrantRef{Session: one, Grant: writes}, "c")
 		m.release(one, outer, writes, last)
 		m.inTurn(two, "o", "d", "r:e")

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/feed"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/backend/feed"
 )
 
 // A Node is what the advice is about: methods of a cluster.Node.
@@ -53,7 +53,7 @@ func (a *Advisor) run(ctx context.Context) {
 		if err == nil {
 			err = a.follow(ctx, changes, &next)
 		}
-		if errors.Is(err, lockapi.ErrClosed) {
+		if errors.Is(err, backend.ErrClosed) {
 			return
 		}
 		a.mu.Lock()

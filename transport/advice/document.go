@@ -8,7 +8,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
 )
 
@@ -109,7 +110,7 @@ func circleDocument(circle []*order, now fsm.Instant) Circle {
 	var says []string
 	for _, one := range circle {
 		o := Order{
-			First: one.first.name, Second: one.second.name, Session: one.who.Session, Label: one.who.Label, Owner: lockapi.GivenOwner(one.who.Owner),
+			First: one.first.name, Second: one.second.name, Session: one.who.Session, Label: one.who.Label, Owner: backend.GivenOwner(one.who.Owner),
 			AgoMS: millis(now.Sub(one.last)), Times: one.times,
 		}
 		d.Locks, d.Orders = append(d.Locks, o.First), append(d.Orders, o)
@@ -121,10 +122,10 @@ func circleDocument(circle []*order, now fsm.Instant) Circle {
 
 func (w *longWait) document() Wait {
 	d := Wait{Name: w.name, WaitingMS: millis(w.waits), Granted: w.granted}
-	d.Waiter = fsm.Party{Session: w.waiter.Session, Label: w.waiter.Label, Owner: lockapi.GivenOwner(w.waiter.Owner)}.String()
+	d.Waiter = fsm.Party{Session: w.waiter.Session, Label: w.waiter.Label, Owner: backend.GivenOwner(w.waiter.Owner)}.String()
 	if w.holder != nil {
-		by, _ := lockapi.NoteOf(w.holder)
-		d.Holder = cmp.Or(by.Holder(), fsm.Party{Session: w.holder.Session, Label: w.holder.Label, Owner: lockapi.GivenOwner(w.holder.Owner)}.String())
+		by, _ := admin.NoteOf(w.holder)
+		d.Holder = cmp.Or(by.Holder(), fsm.Party{Session: w.holder.Session, Label: w.holder.Label, Owner: backend.GivenOwner(w.holder.Owner)}.String())
 		d.HeldMS = millis(w.holder.Held)
 	}
 	d.Text = fmt.Sprintf("%s has waited for %q for %s", d.Waiter, w.name, duration(w.waits))

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // An owner is whose grants belong together, as the lock machine has it.
@@ -74,7 +74,7 @@ func (h *holds) add(c *fsm.Change) (before []held) {
 
 // severalOf tells whether an owner can have several grants. Those that a client generates have one.
 func severalOf(by owner) bool {
-	return lockapi.GivenOwner(by.id) == by.id && by != owner{}
+	return backend.GivenOwner(by.id) == by.id && by != owner{}
 }
 
 func (h *holds) begin(c *fsm.Change, by owner, ref fsm.GrantRef) {

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/etcd"
@@ -28,16 +28,16 @@ import (
 )
 
 // A faulty backend panics if it is asked for the lock "bug", and when a client watches.
-type faulty struct{ lockapi.Backend }
+type faulty struct{ backend.Backend }
 
-func (b faulty) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+func (b faulty) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if q.Name == "bug" {
 		panic("a bug that this test has planted")
 	}
 	return b.Backend.Inspect(ctx, q)
 }
 
-func (faulty) Watch(context.Context, string, fsm.Index) iter.Seq2[lockapi.Events, error] {
+func (faulty) Watch(context.Context, string, fsm.Index) iter.Seq2[backend.Events, error] {
 	panic("a bug that this test has planted")
 }
 

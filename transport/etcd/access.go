@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
 )
 
@@ -35,7 +35,7 @@ const (
 // allow is the access.Gate of the server's calls. Watches are checked one by one, when they begin.
 func (s *Server) allow(ctx context.Context, method string, request any) (access.Done, error) {
 	err := check(s.service.Guard.CallerOf(ctx), method, request)
-	if errors.Is(err, lockapi.ErrUnsupported) {
+	if errors.Is(err, backend.ErrUnsupported) {
 		return nil, status.Errorf(codes.Unimplemented, "lockd: %s is not served: there are keys, leases, watches, locks and elections", method[strings.LastIndexByte(method, '/')+1:])
 	}
 	return nil, denied(err)

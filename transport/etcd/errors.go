@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 var (
@@ -69,13 +69,13 @@ func errorOf(err error) error {
 		return status.FromContextError(context.Canceled).Err()
 	case errors.Is(err, context.DeadlineExceeded):
 		return status.FromContextError(context.DeadlineExceeded).Err()
-	case errors.Is(err, lockapi.ErrOverloaded):
+	case errors.Is(err, backend.ErrOverloaded):
 		return rpctypes.ErrGRPCRequestTooManyRequests
-	case errors.Is(err, lockapi.ErrClosed):
+	case errors.Is(err, backend.ErrClosed):
 		return rpctypes.ErrGRPCStopped
-	case errors.Is(err, lockapi.ErrUnavailable), errors.Is(err, lockapi.ErrUnknown):
+	case errors.Is(err, backend.ErrUnavailable), errors.Is(err, backend.ErrUnknown):
 		return rpctypes.ErrGRPCTimeout
-	case errors.Is(err, lockapi.ErrInvalid):
+	case errors.Is(err, backend.ErrInvalid):
 		return rpctypes.ErrGRPCRequestTooLarge
 	default:
 		return status.Error(codes.Internal, err.Error())

@@ -16,6 +16,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // lease grants a lease with this id.
@@ -124,7 +125,7 @@ func TestLockIsOneQueue(t *testing.T) {
 	first := n.lock(t, "a", 1).held()
 	native := make(chan fsm.Result, 1)
 	go func() {
-		r, err := n.service.Agent.Acquire(t.Context(), lockapi.AgentRequest{Wants: []fsm.Want{lockapi.Exclusive("a")}, Wait: time.Minute, MaxHold: time.Minute})
+		r, err := n.service.Agent.Acquire(t.Context(), lockapi.AgentRequest{Wants: []fsm.Want{backend.Exclusive("a")}, Wait: time.Minute, MaxHold: time.Minute})
 		if err != nil {
 			t.Error(err)
 		}

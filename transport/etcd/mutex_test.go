@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // Clients of etcd and of lockd at different nodes increase a number, which only one may do at a time.
@@ -147,7 +148,7 @@ func TestMutexWaitersLeave(t *testing.T) {
 // waiters counts who waits for the lock "n".
 func waiters(t testing.TB, n *testNode) int {
 	t.Helper()
-	v, err := n.Inspect(contextOf(t), lockapi.Query{Name: "n"})
+	v, err := n.Inspect(contextOf(t), backend.Query{Name: "n"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // leaseTTL is that of the lease that a caller without one gets, in seconds. Nobody renews it.
@@ -165,7 +165,7 @@ func (s *Server) awaitChange(ctx context.Context, from keyspace.Revision, of ...
 		}
 		events, err := s.feed.read(w, messageSize)
 		switch {
-		case errors.Is(err, keyspace.ErrCompacted), errors.Is(err, lockapi.ErrUnavailable), len(events) > 0:
+		case errors.Is(err, keyspace.ErrCompacted), errors.Is(err, backend.ErrUnavailable), len(events) > 0:
 			return nil
 		case err != nil:
 			return errorOf(err)

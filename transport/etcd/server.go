@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/logqueue"
+	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/service"
 )
@@ -35,7 +35,7 @@ type Node interface {
 	NoneCreatedUntil(last keyspace.Revision, i keyspace.Interval) (now keyspace.Revision, count int64, none bool)
 	// KeyspaceEvents waits until there are changes at or after a revision, and appends them to dst, all or
 	// none of each revision. If ctx has ended already, it does not wait. The error is keyspace.ErrCompacted
-	// if some of them are no longer kept, and lockapi.ErrClosed after the last one if the node has stopped.
+	// if some of them are no longer kept, and backend.ErrClosed after the last one if the node has stopped.
 	KeyspaceEvents(ctx context.Context, from keyspace.Revision, dst []*keyspace.Event) ([]*keyspace.Event, error)
 }
 
@@ -121,7 +121,7 @@ func (c *callers) begin(ctx context.Context) (waiting context.Context, done func
 	}
 	c.calls.Add(1)
 	ctx, cancel := context.WithCancelCause(ctx)
-	stop := context.AfterFunc(c.closing, func() { cancel(lockapi.ErrClosed) })
+	stop := context.AfterFunc(c.closing, func() { cancel(backend.ErrClosed) })
 	return ctx, func() {
 		stop()
 		cancel(nil)

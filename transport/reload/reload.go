@@ -13,8 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/lockapi/logqueue"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // interval is how often the files are looked at. Who has replaced one waits no longer than that for

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/resp/data"
 	"github.com/lockd-io/lockd/transport/service"
@@ -130,8 +130,8 @@ func (a *attempt) mentions(text string) bool {
 
 // owns reports whether the client has shown that a key is its own. That of a person who holds the lock by hand is not.
 func (a *attempt) owns(k *seenKey) bool {
-	n, _ := lockapi.NoteOf(&fsm.HolderView{Owner: k.Value})
-	if n.Operation == lockapi.NoteByHand {
+	n, _ := admin.NoteOf(&fsm.HolderView{Owner: k.Value})
+	if n.Operation == admin.NoteByHand {
 		return false
 	}
 	names, oneHolder := data.HoldersOf(k.Value)

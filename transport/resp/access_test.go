@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/access/accesstest"
@@ -196,7 +196,7 @@ func TestReleaseByScriptAlone(t *testing.T) {
 
 // askAs starts a node whose policy lets anna and ben acquire names with a prefix, and returns a function that
 // sends a command as one of them.
-func askAs(t *testing.T, b lockapi.Backend, prefix string) func(who, line string) string {
+func askAs(t *testing.T, b backend.Backend, prefix string) func(who, line string) string {
 	t.Helper()
 	identity := func(name string) string {
 		return "{name: " + name + ", tokens: [" + access.HashToken(name) + "], rules: [{prefix: '" + prefix + "', rights: [acquire]}]}"

@@ -13,13 +13,14 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/service"
 )
 
 // A stalling backend executes writes only once it is released, as a cluster without a leader does.
 type stalling struct {
-	lockapi.Backend
+	backend.Backend
 	arrived chan string // the first name of each write
 	said    chan string // the channels of all messages
 	release chan struct{}
@@ -50,7 +51,7 @@ func (b *stalling) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 // replies come in the order of the commands. What comes after a command that waits for another one is read: it must not get old in the socket.
 func TestPipeline(t *testing.T) {
 	var b *stalling
-	standstillOver(t, func() lockapi.Backend { b = newStalling(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
+	standstillOver(t, func() backend.Backend { b = newStalling(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
 		c := connect()
 		if _, err := c.Write([]byte("SET a 1 NX\r\nSET b 1 NX\r\nPING\r\nSET a 2 NX\r\nGET b\r\nSET c 1 NX\r\n")); err != nil {
 			t.Fatal(err)
@@ -72,7 +73,7 @@ func TestPipeline(t *testing.T) {
 // A command that waits for another one is given up when that is, and not as much later.
 func TestPipelineThatWaits(t *testing.T) {
 	var b *stalling
-	standstillOver(t, func() lockapi.Backend { b = newStalling(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
+	standstillOver(t, func() backend.Backend { b = newStalling(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
 		c, began := connect(), time.Now()
 		if _, err := c.Write([]byte(strings.Repeat("APPEND a 1\r\n", 2*queuedMax))); err != nil {
 			t.Fatal(err)
@@ -125,7 +126,7 @@ func TestBacklog(t *testing.T) {
 }
 
 type clockBackend struct {
-	lockapi.Backend
+	backend.Backend
 	expiry fsm.Instant
 }
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/access/accesstest"
@@ -41,7 +41,7 @@ func (b *contended) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 }
 
 // Inspect adds no entry to the log, as in a cluster: only writes change the index.
-func (b *contended) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+func (b *contended) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if before := b.before.Swap(nil); before != nil && q.Name == "" {
 		(*before)()
 	} else {

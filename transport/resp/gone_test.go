@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/usage"
 )
@@ -35,7 +35,7 @@ func (b *withholding) Do(ctx context.Context, c fsm.Command) (fsm.Result, error)
 	return r, err
 }
 
-func (b *withholding) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+func (b *withholding) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	withheld := b.read.Swap(false)
 	v, err := b.Backend.Inspect(ctx, q)
 	if withheld {
@@ -45,7 +45,7 @@ func (b *withholding) Inspect(ctx context.Context, q lockapi.Query) (lockapi.Vie
 }
 
 func (b *withholding) Expiry() fsm.Instant {
-	view, _ := b.Backend.Inspect(context.Background(), lockapi.Query{Name: "time"})
+	view, _ := b.Backend.Inspect(context.Background(), backend.Query{Name: "time"})
 	return view.At.Add(fsm.Duration(2500 * time.Millisecond))
 }
 
@@ -68,7 +68,7 @@ func TestGoneClientHoldsLockAgain(t *testing.T) {
 	} {
 		t.Run(c.first+" "+c.then, func(t *testing.T) {
 			var b *withholding
-			standstillOver(t, func() lockapi.Backend { b = newWithholding(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
+			standstillOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
 				_, another, stop := serveStandstill(t, b.Another(), Options{})
 				defer stop()
 				gone := connect()
@@ -100,7 +100,7 @@ func TestGoneClientTakesNoItem(t *testing.T) {
 		for _, withheld := range []string{"read", "write"} {
 			t.Run(command+" "+withheld, func(t *testing.T) {
 				var b *withholding
-				standstillOver(t, func() lockapi.Backend { b = newWithholding(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
+				standstillOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
 					other := connect()
 					other.ask("RPUSH sem a b c")
 					b.read.Store(withheld == "read")
@@ -129,7 +129,7 @@ func TestDroppedReplyTakesNothing(t *testing.T) {
 	for _, second := range []string{"SET b me NX", "BLPOP list 0", `EVAL "return redis.call('set', KEYS[1], 'me')" 1 b`} {
 		t.Run(second, func(t *testing.T) {
 			var b *withholding
-			standstillOver(t, func() lockapi.Backend { b = newWithholding(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
+			standstillOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
 				gone, other := connect(), connect()
 				other.ask("RPUSH list job")
 				b.write.Store(true)
@@ -158,7 +158,7 @@ func TestDroppedReplyTakesNothing(t *testing.T) {
 
 // A lock is not acquired if the reply has no room in the quota, because other clients of the identity read nothing.
 func TestNoRoomForTheReplyToALock(t *testing.T) {
-	standstillWith(t, func() lockapi.Backend { return newWithholding() }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
+	standstillWith(t, func() backend.Backend { return newWithholding() }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
 		c, other := connect(), connect()
 		c.ask("PING")
 		for c := range s.conns {
@@ -177,7 +177,7 @@ func TestNoRoomForTheReplyToALock(t *testing.T) {
 // A client that can still read is not told that it has a lock which was given back.
 func TestDroppedReplyIsNotSent(t *testing.T) {
 	var b *withholding
-	standstillOver(t, func() lockapi.Backend { b = newWithholding(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
+	standstillOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
 		c := connect()
 		b.read.Store(true)
 		for _, line := range []string{"GET a", "SET b me NX", "*no number"} { // the last one ends the connection

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/contain"
 )
@@ -103,7 +103,7 @@ func TestTrackingOwnChanges(t *testing.T) {
 		for _, line := range []string{"HELLO 3", "CLIENT TRACKING ON" + options, "GET other", "SET k v", "GET k", "DEL k"} {
 			c.ask(line)
 		}
-		now, err := b.Inspect(t.Context(), lockapi.Query{Name: "k"}) // one entry after DEL
+		now, err := b.Inspect(t.Context(), backend.Query{Name: "k"}) // one entry after DEL
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/resp/data"
 )
 
@@ -26,7 +26,7 @@ func (a *attempt) list(prefix string) ([]string, error) {
 	if a.round.changes {
 		return nil, errUnsettled
 	}
-	v, err := a.inspect(lockapi.Query{Prefix: prefix, Limit: listedMax})
+	v, err := a.inspect(backend.Query{Prefix: prefix, Limit: listedMax})
 	if err != nil {
 		return nil, err
 	}

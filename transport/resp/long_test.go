@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/resp/script"
 	"github.com/lockd-io/lockd/transport/resp/script/frame"
@@ -71,7 +71,7 @@ func TestLongScriptsLoseTheirPlaces(t *testing.T) {
 func TestLongScriptsEndRound(t *testing.T) {
 	o, run := scriptsTaking(longTime)
 	b := new(gated)
-	standstillOver(t, func() lockapi.Backend {
+	standstillOver(t, func() backend.Backend {
 		b.Backend, b.gate = mem.New(), make(chan struct{})
 		return b
 	}, o, func(t *testing.T, connect func() *talker) {

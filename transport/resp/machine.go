@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/resp/data"
 )
 
@@ -19,8 +19,8 @@ func (s *Server) write(ctx context.Context, identity string, writes []fsm.Write,
 	}
 	for n := 0; ; n++ {
 		r, err := write(ctx, identity, writes, expires)
-		overloaded := errors.Is(err, lockapi.ErrOverloaded) && !errors.Is(err, lockapi.ErrUnknown)
-		if !overloaded || !wait.For(ctx, nil, lockapi.PauseAfter(err, n)) {
+		overloaded := errors.Is(err, backend.ErrOverloaded) && !errors.Is(err, backend.ErrUnknown)
+		if !overloaded || !wait.For(ctx, nil, backend.PauseAfter(err, n)) {
 			return r, err
 		}
 	}
@@ -29,21 +29,21 @@ func (s *Server) write(ctx context.Context, identity string, writes []fsm.Write,
 // refused answers with the error of a command that the state machine has rejected for good.
 func (x *call) refused(r fsm.Result) {
 	if r.Status == fsm.StatusLate {
-		x.fail("TRYAGAIN " + lockapi.ErrorOf(r).Error())
+		x.fail("TRYAGAIN " + backend.ErrorOf(r).Error())
 		return
 	}
-	x.fail("LOCKD refused: " + lockapi.ErrorOf(r).Error())
+	x.fail("LOCKD refused: " + backend.ErrorOf(r).Error())
 }
 
 // look reads a lock: as this node knows it, or the latest.
-func (x *call) look(name string, latest bool) (lockapi.View, error) {
-	return x.inspect(lockapi.Query{Name: name, Stale: !latest, Optimistic: true, Brief: true})
+func (x *call) look(name string, latest bool) (backend.View, error) {
+	return x.inspect(backend.Query{Name: name, Stale: !latest, Optimistic: true, Brief: true})
 }
 
-func (x *call) inspect(q lockapi.Query) (lockapi.View, error) {
+func (x *call) inspect(q backend.Query) (backend.View, error) {
 	for n := 0; ; n++ {
 		v, err := x.conn.server.service.Inspect(x.ctx, q)
-		if err == nil || errors.Is(err, lockapi.ErrClosed) || !wait.For(x.ctx, nil, lockapi.PauseAfter(err, n)) {
+		if err == nil || errors.Is(err, backend.ErrClosed) || !wait.For(x.ctx, nil, backend.PauseAfter(err, n)) {
 			return v, err
 		}
 	}
@@ -55,6 +55,6 @@ func (x *call) unanswered(err error) {
 	if !errors.As(err, &said) && errors.Is(err, errTooMany) {
 		said = data.Error("LOCKD " + err.Error())
 	}
-	x.quiet = errors.Is(err, lockapi.ErrClosed) || x.conn.ctx.Err() != nil
+	x.quiet = errors.Is(err, backend.ErrClosed) || x.conn.ctx.Err() != nil
 	x.fail(string(said))
 }

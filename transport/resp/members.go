@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/resp/data"
 )
 
@@ -51,7 +51,7 @@ func (x *call) livingMembers() []member {
 	s := x.conn.server
 	ctx, cancel := context.WithTimeout(x.ctx, leaderAnswers)
 	defer cancel()
-	_, silent := s.service.Inspect(ctx, lockapi.Query{Name: "leader"})
+	_, silent := s.service.Inspect(ctx, backend.Query{Name: "leader"})
 	status, err := s.service.Status(ctx)
 	if err != nil {
 		return nil

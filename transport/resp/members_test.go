@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
@@ -22,10 +22,10 @@ type clustered struct {
 	takes   time.Duration // to tell the status
 }
 
-func (b *clustered) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+func (b *clustered) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if b.silent {
 		<-ctx.Done()
-		return lockapi.View{}, ctx.Err()
+		return backend.View{}, ctx.Err()
 	}
 	return b.Backend.Inspect(ctx, q)
 }

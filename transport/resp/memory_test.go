@@ -10,7 +10,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/service"
 )
@@ -58,7 +58,7 @@ func TestLargeCommands(t *testing.T) {
 
 // A command that is done needs no memory while its answer waits for that of an earlier one. Only the answer counts then.
 func TestLargeCommandsThatAreDone(t *testing.T) {
-	standstillOver(t, func() lockapi.Backend { return newStalling() }, Options{}, func(t *testing.T, connect func() *talker) {
+	standstillOver(t, func() backend.Backend { return newStalling() }, Options{}, func(t *testing.T, connect func() *talker) {
 		c := connect()
 		send := func(words ...string) {
 			if _, err := c.Write([]byte(encode(words))); err != nil {
@@ -86,7 +86,7 @@ func TestLargeCommandsThatAreDone(t *testing.T) {
 // Transactions count until they are answered, like other commands: a client cannot keep any number of them at a
 // node by having them wait.
 func TestLargeTransactionsThatWait(t *testing.T) {
-	standstillOver(t, func() lockapi.Backend { return newStalling() }, Options{}, func(t *testing.T, connect func() *talker) {
+	standstillOver(t, func() backend.Backend { return newStalling() }, Options{}, func(t *testing.T, connect func() *talker) {
 		c, text, sent := connect(), strings.Repeat("x", commandSizeMax/2), atomic.Int64{}
 		go func() { _, _ = io.Copy(io.Discard, c) }()
 		go func() {

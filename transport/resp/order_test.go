@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
@@ -37,7 +37,7 @@ func TestUndeclaredKeysInOrder(t *testing.T) {
 	} {
 		t.Run(c.lines, func(t *testing.T) {
 			var b *stalling
-			standstillOver(t, func() lockapi.Backend { b = newStalling(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
+			standstillOver(t, func() backend.Backend { b = newStalling(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
 				client := connect()
 				go func() { _, _ = client.Write([]byte(strings.ReplaceAll(c.lines, "\n", "\r\n") + "\r\n")) }()
 				synctest.Wait()
@@ -67,7 +67,7 @@ func TestBehindSlowCommand(t *testing.T) {
 	for _, gone := range []bool{false, true} {
 		t.Run(fmt.Sprint("gone=", gone), func(t *testing.T) {
 			var b *withholding
-			standstillOver(t, func() lockapi.Backend { b = newWithholding(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
+			standstillOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
 				c, other := connect(), connect()
 				other.ask("SET extended me PX 9000")
 				other.ask("SET released me")
@@ -113,7 +113,7 @@ func (b *paused) Expiry() fsm.Instant {
 // if it waits for an earlier command until the node has recovered.
 func TestBehindSlowCommandAfterPause(t *testing.T) {
 	var b *paused
-	open := func() lockapi.Backend { b = &paused{withholding: newWithholding()}; return b }
+	open := func() backend.Backend { b = &paused{withholding: newWithholding()}; return b }
 	standstillOver(t, open, Options{}, func(t *testing.T, connect func() *talker) {
 		c, other := connect(), connect()
 		other.ask("SET lock me") // again, after the client has given up on the release
@@ -138,7 +138,7 @@ func TestBehindSlowCommandAfterPause(t *testing.T) {
 // A localReads backend serves stale reads even if the context has ended, as a cluster does.
 type localReads struct{ *withholding }
 
-func (b localReads) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+func (b localReads) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if q.Stale {
 		ctx = context.WithoutCancel(ctx)
 	}
@@ -148,7 +148,7 @@ func (b localReads) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View,
 // A write that has waited too long for an earlier command gets an error, and the connection stays.
 func TestTooLongBehindSlowCommand(t *testing.T) {
 	var b localReads
-	open := func() lockapi.Backend { b = localReads{newWithholding()}; return b }
+	open := func() backend.Backend { b = localReads{newWithholding()}; return b }
 	standstillOver(t, open, Options{}, func(t *testing.T, connect func() *talker) {
 		c := connect()
 		c.ask("SET lock me")
@@ -208,7 +208,7 @@ func TestBehindWait(t *testing.T) {
 
 // A client that sends QUIT while it waits for an item, and disconnects, is noticed, and takes no item.
 func TestQuitWhileWaiting(t *testing.T) {
-	standstillWith(t, func() lockapi.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
+	standstillWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
 		c, other := connect(), connect()
 		if _, err := c.Write([]byte("BLPOP queue 0\r\nQUIT\r\n")); err != nil {
 			t.Fatal(err)

@@ -12,12 +12,13 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/resp/script"
 )
 
 // An overtaken backend rejects some writes, as if other nodes had changed the keys.
-type overtaken struct{ lockapi.Backend }
+type overtaken struct{ backend.Backend }
 
 func (b overtaken) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if c.Op == fsm.OpWrite && rand.IntN(3) > 0 {

@@ -8,13 +8,13 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
 // A refusing backend rejects writes while it is told to, as if another node had changed the keys.
 type refusing struct {
-	lockapi.Backend
+	backend.Backend
 	busy atomic.Bool
 }
 
@@ -51,7 +51,7 @@ func (c *conn) enter(keys []string, do step) *entry {
 func TestHandedOverMembers(t *testing.T) {
 	b := &refusing{}
 	b.busy.Store(true)
-	standstillWith(t, func() lockapi.Backend { b.Backend = mem.New(); return b }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
+	standstillWith(t, func() backend.Backend { b.Backend = mem.New(); return b }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
 		connect()
 		c := onlyConn(s)
 		first := c.enter([]string{"a"}, incrementing("a", "u"))
@@ -83,7 +83,7 @@ func TestHandedOverMembers(t *testing.T) {
 
 // Commands that take long, whatever they do, do not delay those ahead of them, and lose their places.
 func TestLongCommandsEndRound(t *testing.T) {
-	standstillWith(t, func() lockapi.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
+	standstillWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
 		connect()
 		c := onlyConn(s)
 		run := 0
@@ -114,7 +114,7 @@ func TestLongCommandsEndRound(t *testing.T) {
 // A transaction of commands that take long, as those on large values do, keeps others from its keys no longer than
 // a script does, and its client can keep them for a limited time in all.
 func TestLongCommandsLoseTheirPlaces(t *testing.T) {
-	standstillWith(t, func() lockapi.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
+	standstillWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
 		for range 10 {
 			c := connect()
 			go func() { _, _ = io.Copy(io.Discard, c) }()
@@ -156,7 +156,7 @@ func TestLongCommandsLoseTheirPlaces(t *testing.T) {
 // knows is the latest.
 func TestManyKeysAskLeaderOnce(t *testing.T) {
 	b := new(counting)
-	standstillOver(t, func() lockapi.Backend { b.Backend = mem.New(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
+	standstillOver(t, func() backend.Backend { b.Backend = mem.New(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
 		c := connect()
 		c.ask("MSET a 1 b 2 c 3")
 		for _, line := range []string{"MGET a b c", "EXISTS a b c", `EVAL "return redis.call('mget', 'a', 'b', 'c')" 0`} {
@@ -173,11 +173,11 @@ func TestManyKeysAskLeaderOnce(t *testing.T) {
 
 // A counting backend counts the reads of the latest state.
 type counting struct {
-	lockapi.Backend
+	backend.Backend
 	latest atomic.Int64
 }
 
-func (b *counting) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+func (b *counting) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if !q.Stale {
 		b.latest.Add(1)
 	}

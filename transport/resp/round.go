@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/resp/data"
 	"github.com/lockd-io/lockd/transport/resp/script"
 )
@@ -178,7 +178,7 @@ func (e *entry) stepAside() {
 }
 
 // errPanicked ends the connection whose command panics.
-var errPanicked = fmt.Errorf("%w: a bug of lockd", lockapi.ErrClosed)
+var errPanicked = fmt.Errorf("%w: a bug of lockd", backend.ErrClosed)
 
 // contained runs a member's command, perhaps in the goroutine of another connection, which continues if it panics.
 func (a *attempt) contained(do step) (reply any, err error) {
@@ -298,10 +298,10 @@ func (e *entry) overtaken() (over bool) {
 // are certainly not. It returns false if there is time to try again.
 func (e *entry) unwritten(err error) (over bool) {
 	switch {
-	case errors.Is(err, lockapi.ErrUnknown), errors.Is(err, lockapi.ErrClosed):
+	case errors.Is(err, backend.ErrUnknown), errors.Is(err, backend.ErrClosed):
 	case e.ctx.Err() == nil:
 		return false
-	case errors.Is(err, lockapi.ErrOverloaded), e.expires == tooLate:
+	case errors.Is(err, backend.ErrOverloaded), e.expires == tooLate:
 		e.void()
 		e.fail("TRYAGAIN " + err.Error())
 		return true

@@ -14,12 +14,13 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
 // A gated backend lets no write of a key through until the gate opens, and counts them.
 type gated struct {
-	lockapi.Backend
+	backend.Backend
 	gate    chan struct{}
 	written atomic.Int64
 	last    atomic.Pointer[[]fsm.Write] // of the last command
@@ -42,8 +43,8 @@ func crowd(t *testing.T, lines ...string) (replies []string, writes int64) {
 }
 
 // crowdOver is crowd for a backend that is, or has, a gated one.
-func crowdOver(t *testing.T, b lockapi.Backend, at *gated, lines ...string) (replies []string) {
-	standstillOver(t, func() lockapi.Backend {
+func crowdOver(t *testing.T, b backend.Backend, at *gated, lines ...string) (replies []string) {
+	standstillOver(t, func() backend.Backend {
 		at.Backend, at.gate = mem.New(), make(chan struct{})
 		return b
 	}, Options{}, func(t *testing.T, connect func() *talker) {
@@ -133,7 +134,7 @@ func TestRoundWithRejected(t *testing.T) {
 // the round changes its value.
 func TestRoundWithTime(t *testing.T) {
 	b := new(gated)
-	standstillOver(t, func() lockapi.Backend {
+	standstillOver(t, func() backend.Backend {
 		b.Backend, b.gate = mem.New(), make(chan struct{})
 		return b
 	}, Options{}, func(t *testing.T, connect func() *talker) {
@@ -162,7 +163,7 @@ func TestRoundWithTime(t *testing.T) {
 // The next waiter gets a lock when its key is deleted, however many Redis clients want it.
 func TestRoundBehindWaiter(t *testing.T) {
 	b := new(gated)
-	standstillOver(t, func() lockapi.Backend {
+	standstillOver(t, func() backend.Backend {
 		b.Backend, b.gate = mem.New(), make(chan struct{})
 		close(b.gate)
 		return b
@@ -250,7 +251,7 @@ func sumOf(reply string) (sum int) {
 // Clients in JavaScript send the commands of all their tasks over one connection. Those for one key are committed together, too.
 func TestPipelineForOneKey(t *testing.T) {
 	b := new(gated)
-	standstillOver(t, func() lockapi.Backend {
+	standstillOver(t, func() backend.Backend {
 		b.Backend, b.gate = mem.New(), make(chan struct{})
 		return b
 	}, Options{}, func(t *testing.T, connect func() *talker) {

@@ -8,18 +8,18 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
 // A slowReader answers no read before it is released, and counts them.
 type slowReader struct {
-	lockapi.Backend
+	backend.Backend
 	reads   atomic.Int64
 	release chan struct{}
 }
 
-func (b *slowReader) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+func (b *slowReader) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	b.reads.Add(1)
 	<-b.release
 	return b.Backend.Inspect(ctx, q)
@@ -30,7 +30,7 @@ func (b *slowReader) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View
 // behind a million goroutines. A client can still say who it is, which may give it a quota of its own.
 func TestPipelinesTakeTurns(t *testing.T) {
 	var b *slowReader
-	open := func() lockapi.Backend {
+	open := func() backend.Backend {
 		b = &slowReader{Backend: mem.New(), release: make(chan struct{})}
 		return b
 	}
@@ -62,7 +62,7 @@ func TestPipelinesTakeTurns(t *testing.T) {
 // Scripts that wait until others of the same identity have ended do not keep its other commands from running.
 func TestSlowScriptsLeaveRoom(t *testing.T) {
 	o, _ := scriptsTaking(time.Minute)
-	standstillWith(t, func() lockapi.Backend { return mem.New() }, o, func(t *testing.T, s *Server, connect func() *talker) {
+	standstillWith(t, func() backend.Backend { return mem.New() }, o, func(t *testing.T, s *Server, connect func() *talker) {
 		slow, other := connect(), connect()
 		slow.ask(`EVAL "return 1" 0`)
 		for c := range s.conns {

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/lockapi/logqueue"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/transport/resp/script"
 	"github.com/lockd-io/lockd/transport/service"
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/resp/script/scripttest"
 	"github.com/lockd-io/lockd/transport/resp/script/worker"
@@ -35,12 +35,12 @@ func startServer(t testing.TB, o Options) string {
 	return address
 }
 
-func serveBackend(t testing.TB, b lockapi.Backend, o Options) (*Server, string) {
+func serveBackend(t testing.TB, b backend.Backend, o Options) (*Server, string) {
 	t.Helper()
 	return serveWith(t, b, service.Options{}, o)
 }
 
-func serveWith(t testing.TB, b lockapi.Backend, with service.Options, o Options) (*Server, string) {
+func serveWith(t testing.TB, b backend.Backend, with service.Options, o Options) (*Server, string) {
 	t.Helper()
 	svc, err := service.New(b, with)
 	if err != nil {
@@ -74,14 +74,14 @@ func withWorker(o Options) Options {
 // standstill runs a test with a server, and what connects to it. Time only passes there while all of them wait for it, so that a lock has just as
 // long left as its client has said.
 func standstill(t *testing.T, o Options, test func(t *testing.T, connect func() *talker)) {
-	standstillOver(t, func() lockapi.Backend { return mem.New() }, o, test)
+	standstillOver(t, func() backend.Backend { return mem.New() }, o, test)
 }
 
-func standstillOver(t *testing.T, open func() lockapi.Backend, o Options, test func(t *testing.T, connect func() *talker)) {
+func standstillOver(t *testing.T, open func() backend.Backend, o Options, test func(t *testing.T, connect func() *talker)) {
 	standstillWith(t, open, o, func(t *testing.T, _ *Server, connect func() *talker) { test(t, connect) })
 }
 
-func standstillWith(t *testing.T, open func() lockapi.Backend, o Options, test func(t *testing.T, s *Server, connect func() *talker)) {
+func standstillWith(t *testing.T, open func() backend.Backend, o Options, test func(t *testing.T, s *Server, connect func() *talker)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := open()
 		defer b.Close()
@@ -92,7 +92,7 @@ func standstillWith(t *testing.T, open func() lockapi.Backend, o Options, test f
 }
 
 // serveStandstill starts a server within a test of standstill.
-func serveStandstill(t *testing.T, b lockapi.Backend, o Options) (s *Server, connect func() *talker, stop func()) {
+func serveStandstill(t *testing.T, b backend.Backend, o Options) (s *Server, connect func() *talker, stop func()) {
 	svc, err := service.New(b, service.Options{})
 	if err != nil {
 		t.Fatal(err)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/resp/data"
 )
 
@@ -147,7 +147,7 @@ func (a *attempt) find(name string) (*seenKey, error) {
 
 // look reads a key for the round. Once this node has had the latest keys, what it knows is as new: others wait
 // while it asks the leader.
-func (r *round) look(x *call, name string) (lockapi.View, error) {
+func (r *round) look(x *call, name string) (backend.View, error) {
 	ask := r.latest && !r.asked
 	v, err := x.look(name, ask)
 	if err != nil {
@@ -175,7 +175,7 @@ func (a *attempt) seen(name string) *seenKey {
 }
 
 // keyIn is what a client of Redis sees of a name. Whoever else holds it is a key, too, that cannot be changed.
-func keyIn(v *lockapi.View) (k seenKey) {
+func keyIn(v *backend.View) (k seenKey) {
 	l := &v.Locks[0]
 	k.name = l.Name
 	if len(l.Holders) == 0 {

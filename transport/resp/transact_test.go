@@ -8,15 +8,16 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
 // A laggard knows of no lock, unless it asks for the latest.
-type laggard struct{ lockapi.Backend }
+type laggard struct{ backend.Backend }
 
-func (b laggard) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+func (b laggard) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if q.Stale {
-		return b.Backend.Inspect(ctx, lockapi.Query{Name: "nobody has this"})
+		return b.Backend.Inspect(ctx, backend.Query{Name: "nobody has this"})
 	}
 	return b.Backend.Inspect(ctx, q)
 }
@@ -63,11 +64,11 @@ func TestTooManyKeys(t *testing.T) {
 
 // A remembering node answers with what it knew of a lock when it was first asked, unless it is asked for the latest.
 type remembering struct {
-	lockapi.Backend
-	old lockapi.View
+	backend.Backend
+	old backend.View
 }
 
-func (b *remembering) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+func (b *remembering) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if q.Stale && q.Name == b.old.Locks[0].Name {
 		return b.old, nil
 	}
@@ -88,7 +89,7 @@ func TestStaleHolder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if b.old, err = b.Backend.Inspect(t.Context(), lockapi.Query{Name: "x"}); err != nil {
+	if b.old, err = b.Backend.Inspect(t.Context(), backend.Query{Name: "x"}); err != nil {
 		t.Fatal(err)
 	}
 	_, address := serveBackend(t, b, Options{})
@@ -113,7 +114,7 @@ func TestWatchedEnd(t *testing.T) {
 	defer b.Close()
 	remember := func(name string) {
 		var err error
-		if b.old, err = b.Backend.Inspect(t.Context(), lockapi.Query{Name: name}); err != nil {
+		if b.old, err = b.Backend.Inspect(t.Context(), backend.Query{Name: name}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -133,11 +134,11 @@ func TestWatchedEnd(t *testing.T) {
 
 // A distant node does not answer questions for the latest state of one lock.
 type distant struct {
-	lockapi.Backend
+	backend.Backend
 	asked, over chan struct{}
 }
 
-func (b *distant) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+func (b *distant) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if !q.Stale && q.Name == "far" {
 		b.asked <- struct{}{}
 		<-b.over
@@ -185,7 +186,7 @@ func TestRepliesAreNotOlderThanEarlierOnes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if b.old, err = b.Backend.Inspect(t.Context(), lockapi.Query{Name: "x"}); err != nil {
+		if b.old, err = b.Backend.Inspect(t.Context(), backend.Query{Name: "x"}); err != nil {
 			t.Fatal(err)
 		}
 		if err := grant.Release(t.Context()); err != nil {
@@ -198,21 +199,21 @@ func TestRepliesAreNotOlderThanEarlierOnes(t *testing.T) {
 		if got := c.ask(step.line); got != step.want {
 			t.Errorf("%s: %s, not %s", step.line, got, step.want)
 		}
-		b.old = lockapi.View{Locks: []fsm.LockView{{}}}
+		b.old = backend.View{Locks: []fsm.LockView{{}}}
 		c.ask("DEL x")
 	}
 }
 
 // An unreachable backend answers no read while it is down, like a node without a leader.
 type unreachable struct {
-	lockapi.Backend
+	backend.Backend
 	down atomic.Bool
 }
 
-func (b *unreachable) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+func (b *unreachable) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if b.down.Load() {
 		<-ctx.Done()
-		return lockapi.View{}, ctx.Err()
+		return backend.View{}, ctx.Err()
 	}
 	return b.Backend.Inspect(ctx, q)
 }
@@ -220,7 +221,7 @@ func (b *unreachable) Inspect(ctx context.Context, q lockapi.Query) (lockapi.Vie
 // A WATCH that follows one that has failed reads the keys that the first one could not read.
 func TestWatchAgain(t *testing.T) {
 	b := &unreachable{}
-	standstillOver(t, func() lockapi.Backend { b.Backend = mem.New(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
+	standstillOver(t, func() backend.Backend { b.Backend = mem.New(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
 		c := connect()
 		b.down.Store(true)
 		if got := c.ask("WATCH k"); !strings.HasPrefix(got, "-TRYAGAIN") {

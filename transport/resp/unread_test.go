@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/usage"
 )
@@ -39,7 +39,7 @@ func TestUnreadReplies(t *testing.T) {
 		{"an identity with small replies", "EXISTS KEY\r\nECHO " + strings.Repeat("x", 900) + "\r\n", 200, quota + 200*(unreadStep+32<<10)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			standstillWith(t, func() lockapi.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
+			standstillWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
 				s.service.Usage.WithLimit(usage.UnreadBytes, 2*quota)
 				for i := range 8 { // commands for the same key wait for each other
 					if got := connect().ask(fmt.Sprintf(`EVAL "return redis.call('set', KEYS[1], string.rep('v', 32000))" 1 k%d`, i)); got != "+OK" {
@@ -113,7 +113,7 @@ func TestItemsTooLarge(t *testing.T) {
 // TestNoRoomForALargeReply: if other clients of the identity do not read their replies, a command with a large one
 // fails. Small ones always have room.
 func TestNoRoomForALargeReply(t *testing.T) {
-	standstillWith(t, func() lockapi.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
+	standstillWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
 		c := connect()
 		c.ask(`EVAL "return redis.call('set', KEYS[1], string.rep('v', 32000))" 1 k`)
 		for c := range s.conns {
@@ -132,7 +132,7 @@ func TestNoRoomForALargeReply(t *testing.T) {
 // Replies count from the moment they exist. A client that sends many commands and reads nothing gets errors for
 // those that have no room, before they have any effect.
 func TestRepliesCountAtOnce(t *testing.T) {
-	standstillWith(t, func() lockapi.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
+	standstillWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
 		const commands, size, quota = 60, 50_000, 1 << 20
 		s.service.Usage.WithLimit(usage.UnreadBytes, 4*quota) // of which one identity may have half, and half of that for replies behind others
 		silent := connect()
@@ -180,7 +180,7 @@ func TestLargeTransactionEndsEarly(t *testing.T) {
 		"return redis.call('publish', 'c', string.rep('x', 100000))",
 	} {
 		t.Run(script, func(t *testing.T) {
-			standstillWith(t, func() lockapi.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
+			standstillWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
 				c := connect()
 				c.ask("MULTI")
 				for range 50 {

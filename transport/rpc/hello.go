@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
@@ -59,7 +59,7 @@ func (s *Server) refreshForStream(ctx context.Context) {
 func (s *Server) refreshStatus(ctx context.Context) {
 	changed := s.service.LeaderChanges()
 	now, err := s.service.Status(ctx)
-	if errors.Is(err, lockapi.ErrUnsupported) {
+	if errors.Is(err, backend.ErrUnsupported) {
 		return // clients do not learn of a leader and stay with this node
 	}
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -43,7 +44,7 @@ func (m *machine) run(c fsm.Command) (fsm.Result, error) {
 		}
 	}
 	if c.HasSecret() {
-		c.Secret = lockapi.HashSecret(c.Secret)
+		c.Secret = backend.HashSecret(c.Secret)
 	}
 	m.index++
 	var answer fsm.Result
@@ -100,7 +101,7 @@ func (m *machine) release() {
 	}
 }
 
-func (m *machine) Attach(ctx context.Context, a lockapi.Attachment) (<-chan fsm.Outcome, error) {
+func (m *machine) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
 	feed := make(chan fsm.Outcome, 1000)
 	m.mu.Lock()
 	m.subscribers[a.Session] = append(m.subscribers[a.Session], feed)
@@ -112,7 +113,7 @@ func (m *machine) Attach(ctx context.Context, a lockapi.Attachment) (<-chan fsm.
 	}
 	r, err := m.run(fsm.Command{Op: fsm.OpAttach, Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal, Seen: a.Seen, Secret: a.Secret})
 	if err == nil {
-		err = lockapi.ErrorOf(r)
+		err = backend.ErrorOf(r)
 	}
 	if err != nil {
 		leave()
@@ -137,16 +138,16 @@ func (m *machine) subscriptions(id fsm.SessionID) int {
 	return len(m.subscribers[id])
 }
 
-func (m *machine) Inspect(_ context.Context, q lockapi.Query) (lockapi.View, error) {
+func (m *machine) Inspect(_ context.Context, q backend.Query) (backend.View, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.fault != nil {
 		if err := m.fault(&fsm.Command{Op: fsm.OpRead}); err != nil {
-			return lockapi.View{}, err
+			return backend.View{}, err
 		}
 	}
 	v := m.state.View()
-	found := lockapi.View{Index: v.Applied(), At: v.Now()}
+	found := backend.View{Index: v.Applied(), At: v.Now()}
 	if q.Name != "" {
 		found.Locks = []fsm.LockView{v.Lock(q.Name)}
 	} else {

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/service"
 	"github.com/lockd-io/lockd/transport/wire"
@@ -95,9 +95,9 @@ func (s *operatorServer) SaveSnapshot(_ *lockdv1.SaveSnapshotRequest, to grpc.Se
 // operatorError converts an error. For a change of the cluster it matters whether it may have been made.
 func operatorError(err error) error {
 	switch {
-	case errors.Is(err, lockapi.ErrUnknown):
+	case errors.Is(err, backend.ErrUnknown):
 		return status.Error(codes.Aborted, err.Error())
-	case errors.Is(err, lockapi.ErrRefused), errors.Is(err, lockapi.ErrConflict), errors.Is(err, lockapi.ErrLimit): // also if the time is up: nothing was changed
+	case errors.Is(err, backend.ErrRefused), errors.Is(err, backend.ErrConflict), errors.Is(err, backend.ErrLimit): // also if the time is up: nothing was changed
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}
 	return wire.StatusError(err)

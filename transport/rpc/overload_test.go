@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/service"
 	"github.com/lockd-io/lockd/transport/wire"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
@@ -41,7 +42,7 @@ func TestOverloadOfTheBackend(t *testing.T) {
 // A resume needs the session's secret, and allows further commands of the session on the stream. A
 // client cannot send commands on behalf of others.
 func TestResume(t *testing.T) {
-	withBothBackends(t, func(t *testing.T, m *machine, b lockapi.Backend) {
+	withBothBackends(t, func(t *testing.T, m *machine, b backend.Backend) {
 		_, conn := serve(t, b, service.Options{})
 		old := dial(t, conn)
 		id := old.open(1)

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/access/accesstest"
 	"github.com/lockd-io/lockd/transport/service"
@@ -57,11 +58,11 @@ func TestOutcomeOfAChange(t *testing.T) {
 		err  error
 		code codes.Code
 	}{
-		{lockapi.ErrRefused, codes.FailedPrecondition},
+		{backend.ErrRefused, codes.FailedPrecondition},
 		{lockapi.ErrConflict, codes.FailedPrecondition},
 		{&lockapi.LimitError{}, codes.FailedPrecondition},
 		{lockapi.ErrUnknown, codes.Aborted},
-		{fmt.Errorf("%w: %w", lockapi.ErrUnknown, lockapi.ErrRefused), codes.Aborted},
+		{fmt.Errorf("%w: %w", lockapi.ErrUnknown, backend.ErrRefused), codes.Aborted},
 	} {
 		if got := status.Code(operatorError(c.err)); got != c.code {
 			t.Errorf("%v: %v", c.err, got)

@@ -26,13 +26,14 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/service"
 	"github.com/lockd-io/lockd/transport/wire"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
 // newServer returns a server for b. Its service is closed when the test ends.
-func newServer(t *testing.T, b lockapi.Backend, o service.Options) *Server {
+func newServer(t *testing.T, b backend.Backend, o service.Options) *Server {
 	t.Helper()
 	svc, err := service.New(b, o)
 	if err != nil {
@@ -43,13 +44,13 @@ func newServer(t *testing.T, b lockapi.Backend, o service.Options) *Server {
 }
 
 // serve starts a server for b on a listener in memory, and connects to it.
-func serve(t *testing.T, b lockapi.Backend, o service.Options) (*Server, *grpc.ClientConn) {
+func serve(t *testing.T, b backend.Backend, o service.Options) (*Server, *grpc.ClientConn) {
 	t.Helper()
 	return serveOn(t, b, o, func(l net.Listener) net.Listener { return l })
 }
 
 // serveOn is serve with another listener, which accepts from the one in memory.
-func serveOn(t *testing.T, b lockapi.Backend, o service.Options, listener func(net.Listener) net.Listener) (*Server, *grpc.ClientConn) {
+func serveOn(t *testing.T, b backend.Backend, o service.Options, listener func(net.Listener) net.Listener) (*Server, *grpc.ClientConn) {
 	t.Helper()
 	l := bufconn.Listen(1 << 20)
 	s := newServer(t, b, o)
@@ -165,13 +166,13 @@ func attach(id fsm.SessionID, nonce uint64, secret fsm.Secret) fsm.Command {
 }
 
 // withBothBackends runs a test with a backend that has Submit, and with one that has not.
-func withBothBackends(t *testing.T, f func(*testing.T, *machine, lockapi.Backend)) {
+func withBothBackends(t *testing.T, f func(*testing.T, *machine, backend.Backend)) {
 	t.Run("do", func(t *testing.T) { m := newMachine(); f(t, m, m) })
 	t.Run("submit", func(t *testing.T) { m := newMachine(); f(t, m, asyncMachine{m}) })
 }
 
 func TestLockCycle(t *testing.T) {
-	withBothBackends(t, func(t *testing.T, _ *machine, b lockapi.Backend) {
+	withBothBackends(t, func(t *testing.T, _ *machine, b backend.Backend) {
 		_, conn := serve(t, b, service.Options{})
 		one, two := dial(t, conn), dial(t, conn)
 		s1, s2 := one.open(1), two.open(2)
@@ -226,7 +227,7 @@ func TestLockCycle(t *testing.T) {
 // Commands of a client that knows a session's number but not its secret are refused and do not
 // reach the machine.
 func TestCommandsWithoutSecret(t *testing.T) {
-	withBothBackends(t, func(t *testing.T, m *machine, b lockapi.Backend) {
+	withBothBackends(t, func(t *testing.T, m *machine, b backend.Backend) {
 		_, conn := serve(t, b, service.Options{})
 		one, two := dial(t, conn), dial(t, conn)
 		id := one.open(1)
@@ -282,7 +283,7 @@ func TestCommandsWithoutSecret(t *testing.T) {
 // After several attaches on one stream, only the last subscription is left, so that each event arrives once. The others
 // end soon after the last attach is answered; an event of that moment can arrive twice.
 func TestReattach(t *testing.T) {
-	withBothBackends(t, func(t *testing.T, m *machine, b lockapi.Backend) {
+	withBothBackends(t, func(t *testing.T, m *machine, b backend.Backend) {
 		_, conn := serve(t, b, service.Options{})
 		c, other := dial(t, conn), dial(t, conn)
 		id, holder := c.open(1), other.open(2)
@@ -314,7 +315,7 @@ type delayedAttach struct {
 	proceed chan struct{}
 }
 
-func (s delayedAttach) Attach(ctx context.Context, a lockapi.Attachment) (<-chan fsm.Outcome, error) {
+func (s delayedAttach) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
 	events, err := s.machine.Attach(ctx, a)
 	if a.Renewal == 1 {
 		<-s.proceed
@@ -352,7 +353,7 @@ func TestAttachAnswersOutOfOrder(t *testing.T) {
 }
 
 func TestRefusals(t *testing.T) {
-	withBothBackends(t, func(t *testing.T, m *machine, b lockapi.Backend) {
+	withBothBackends(t, func(t *testing.T, m *machine, b backend.Backend) {
 		_, conn := serve(t, b, service.Options{})
 		c := dial(t, conn)
 		id := c.open(1)
@@ -388,7 +389,7 @@ func TestRefusals(t *testing.T) {
 // The server stops reading from a client that does not wait for answers. In the end all commands
 // are answered.
 func TestBackpressure(t *testing.T) {
-	withBothBackends(t, func(t *testing.T, m *machine, b lockapi.Backend) {
+	withBothBackends(t, func(t *testing.T, m *machine, b backend.Backend) {
 		_, conn := serve(t, b, service.Options{})
 		c := dial(t, conn)
 		id := c.open(1)
@@ -514,7 +515,7 @@ func TestInspectAndStatus(t *testing.T) {
 	}
 	ctx := context.Background()
 	api := lockdv1.NewLockdClient(conn)
-	for _, q := range []lockapi.Query{{Name: "a/1"}, {Prefix: "a/", Limit: 1}, {Prefix: "a/", After: "a/1", Limit: 5, Stale: true}, {Name: "idle"}} {
+	for _, q := range []backend.Query{{Name: "a/1"}, {Prefix: "a/", Limit: 1}, {Prefix: "a/", After: "a/1", Limit: 5, Stale: true}, {Name: "idle"}} {
 		want, _ := m.Inspect(ctx, q)
 		reply, err := api.Inspect(ctx, wire.QueryRequest(q))
 		if err != nil {
@@ -537,7 +538,7 @@ func TestInspectAndStatus(t *testing.T) {
 		m.mu.Lock()
 		m.fault = func(*fsm.Command) error { return fmt.Errorf("node n1: %w", failure) }
 		m.mu.Unlock()
-		_, err := api.Inspect(ctx, wire.QueryRequest(lockapi.Query{}))
+		_, err := api.Inspect(ctx, wire.QueryRequest(backend.Query{}))
 		if err := wire.ErrorOf(err); !errors.Is(err, kind) || !strings.Contains(err.Error(), "node n1") {
 			t.Errorf("%v arrived as %v", failure, err)
 		}
@@ -554,7 +555,7 @@ func TestLongPages(t *testing.T) {
 	for i := range big.Waiters {
 		big.Waiters[i] = fsm.WaiterView{Label: label, Owner: label}
 	}
-	m := wire.ViewResponse(lockapi.View{Locks: []fsm.LockView{big, {Name: "next"}}})
+	m := wire.ViewResponse(backend.View{Locks: []fsm.LockView{big, {Name: "next"}}})
 	if len(m.GetLocks()) != 1 || !m.GetMore() {
 		t.Errorf("%d locks, more: %v", len(m.GetLocks()), m.GetMore())
 	}
@@ -740,7 +741,7 @@ func TestOpenNeedsASecret(t *testing.T) {
 // An open or resume that fails gives no access, neither to the requested session nor to the
 // reserved session 0, which the failed answer contains.
 func TestFailedOpenGivesNoAccess(t *testing.T) {
-	withBothBackends(t, func(t *testing.T, m *machine, b lockapi.Backend) {
+	withBothBackends(t, func(t *testing.T, m *machine, b backend.Backend) {
 		_, conn := serve(t, b, service.Options{})
 		owner, c := dial(t, conn), dial(t, conn)
 		id := owner.open(1)

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/service"
 	"github.com/lockd-io/lockd/transport/usage"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
@@ -136,10 +136,10 @@ type slowReader struct {
 	release chan struct{}
 }
 
-func (b slowReader) Inspect(context.Context, lockapi.Query) (lockapi.View, error) {
+func (b slowReader) Inspect(context.Context, backend.Query) (backend.View, error) {
 	b.reads.Add(1)
 	<-b.release
-	return lockapi.View{Locks: []fsm.LockView{{Name: strings.Repeat("n", 50<<10)}}}, nil
+	return backend.View{Locks: []fsm.LockView{{Name: strings.Repeat("n", 50<<10)}}}, nil
 }
 
 // TestRepliesAtTheSameMoment: calls that begin while nothing is unread cannot exceed the quota when all of

@@ -4,14 +4,14 @@ import (
 	"context"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // attach sends an attach to the backend. If it succeeds, the connection may use the session and
 // receives its events until the session or the connection ends.
 func (conn *Conn) attach(c *fsm.Command, addsSession bool) {
 	k, id, s := c.Key(), c.Session, &attachedSession{}
-	cancel := conn.service.subscribe(lockapi.Attachment{
+	cancel := conn.service.subscribe(backend.Attachment{
 		Session: c.Session, Incarnation: c.Incarnation, Renewal: c.Seq, Seen: c.Seen, Secret: c.Secret, Identity: c.Identity,
 	}, func(o *fsm.Outcome) bool { return conn.event(o, s) }, func(err error) { conn.attachAnswered(k, id, addsSession, s, err) })
 
@@ -98,7 +98,7 @@ func (s *Service) submitBlocking(c fsm.Command, answer func(fsm.Result, error)) 
 }
 
 // subscribeBlocking calls Attach of a backend that has no Subscribe, in a goroutine.
-func (s *Service) subscribeBlocking(a lockapi.Attachment, tell func(*fsm.Outcome) bool, answer func(error)) (cancel func()) {
+func (s *Service) subscribeBlocking(a backend.Attachment, tell func(*fsm.Outcome) bool, answer func(error)) (cancel func()) {
 	ctx, cancel := context.WithCancel(s.ctx)
 	s.work.Go(func() {
 		defer cancel()

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/usage"
 )
@@ -18,7 +18,7 @@ var ErrNotAttached = errors.New("service: this connection has not shown the sess
 // A Receiver gets the answers and events of a connection. Its methods are called from any
 // goroutine, one at a time. They must not block and must not call the Conn.
 type Receiver interface {
-	// Answer is called once for each command, with the result of lockapi.Backend's Do,
+	// Answer is called once for each command, with the result of backend.Backend's Do,
 	// ErrNotAttached, an *access.Denied or an *OverloadError.
 	Answer(k fsm.Key, r fsm.Result, err error)
 	// Event is called for each event of an attached session, after the answer to the attach; twice if
@@ -149,12 +149,12 @@ func (conn *Conn) check(c *fsm.Command) (fsm.Result, error) {
 	}
 	switch known := conn.sessions[c.Session] != nil; {
 	case c.Op == fsm.OpAttach && conn.attaching[c.Session] >= attachesMax:
-		return fsm.Result{}, lockapi.Overloaded("attaches of one session in flight on one stream", attachesMax)
+		return fsm.Result{}, backend.Overloaded("attaches of one session in flight on one stream", attachesMax)
 	case known:
 	case !showsSecret(c.Op):
-		return fsm.Result{}, fmt.Errorf("%w: %w", lockapi.ErrDenied, ErrNotAttached)
+		return fsm.Result{}, fmt.Errorf("%w: %w", backend.ErrDenied, ErrNotAttached)
 	case len(conn.sessions)+conn.sessionsPending >= conn.sessionsMax:
-		return fsm.Result{}, lockapi.Overloaded("sessions of one stream", conn.sessionsMax)
+		return fsm.Result{}, backend.Overloaded("sessions of one stream", conn.sessionsMax)
 	}
 	return fsm.Result{}, nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
 )
 
@@ -34,9 +35,9 @@ const (
 func (s *Service) Hold(ctx context.Context, who *access.Caller, h admin.Hold) (held bool, lock fsm.LockView, err error) {
 	by, err := noteOf(who, h.By)
 	if err == nil && (!fsm.ValidText(h.Why, noteTextMax) || !fsm.ValidName(h.Name)) {
-		err = fmt.Errorf("%w: a name has 1 to %d bytes, and a reason at most %d", lockapi.ErrInvalid, fsm.NameSizeMax, noteTextMax)
+		err = fmt.Errorf("%w: a name has 1 to %d bytes, and a reason at most %d", backend.ErrInvalid, fsm.NameSizeMax, noteTextMax)
 	}
-	nobody := lockapi.Beneficiary{Identity: who.IdentityOrAddress(), Proof: lockapi.NewNonce().Lo}
+	nobody := lockapi.Beneficiary{Identity: who.IdentityOrAddress(), Proof: backend.NewNonce().Lo}
 	for end := time.Now().Add(h.Wait); err == nil; {
 		expires := s.Expiry(ctx) // of a change: its sender may have given up, and have sent another one
 		if lock, err = s.lock(ctx, who, h.Name); err != nil {
@@ -64,9 +65,9 @@ func (s *Service) Hold(ctx context.Context, who *access.Caller, h admin.Hold) (h
 			return true, lock, err
 		}
 		if err == nil && r.Status != fsm.StatusBusy { // else the lock was freed meanwhile, or changed
-			err = lockapi.ErrorOf(r)
+			err = backend.ErrorOf(r)
 		}
-		if err != nil && claimed.Grant != 0 && !errors.Is(err, lockapi.ErrUnknown) {
+		if err != nil && claimed.Grant != 0 && !errors.Is(err, backend.ErrUnknown) {
 			_, _ = s.Agent.Release(ctx, nobody, h.Name, claimed.Grant) // if that fails, it ends by itself
 		}
 	}
@@ -75,16 +76,16 @@ func (s *Service) Hold(ctx context.Context, who *access.Caller, h admin.Hold) (h
 
 // claim gets a lock for a moment, in the queue, where others see who waits. The token is 0 if somebody else has it.
 func (s *Service) claim(ctx context.Context, to lockapi.Beneficiary, name, who string, wait time.Duration) (fsm.Result, error) {
-	wants := []fsm.Want{lockapi.Exclusive(name)}
-	owner := fmt.Sprintf("%s, by hand ~%x", who, uint32(lockapi.NewNonce().Lo)) // the same owner would get it twice
+	wants := []fsm.Want{backend.Exclusive(name)}
+	owner := fmt.Sprintf("%s, by hand ~%x", who, uint32(backend.NewNonce().Lo)) // the same owner would get it twice
 	r, err := s.Agent.Acquire(ctx, lockapi.AgentRequest{
 		For: to, Wants: wants, Owner: owner, Wait: wait, MaxHold: claimTime, Expires: s.Expiry(ctx),
 	})
 	switch {
-	case errors.Is(err, lockapi.ErrNotAcquired), err == nil && (r.Status == fsm.StatusBusy || r.Status == fsm.StatusTimeout):
+	case errors.Is(err, backend.ErrNotAcquired), err == nil && (r.Status == fsm.StatusBusy || r.Status == fsm.StatusTimeout):
 		return fsm.Result{}, nil
 	case err == nil:
-		err = lockapi.Refusal(wants, r)
+		err = backend.Refusal(wants, r)
 	}
 	return r, err
 }
@@ -124,40 +125,40 @@ func (s *Service) Free(ctx context.Context, who *access.Caller, f admin.Free) (f
 		case r.Status == fsm.StatusOK:
 			return true, lock, nil
 		case r.Status != fsm.StatusBusy: // else it was changed meanwhile
-			err = lockapi.ErrorOf(r)
+			err = backend.ErrorOf(r)
 		}
 	}
 	return false, lock, err
 }
 
 // noteOf is the note of a person.
-func noteOf(who *access.Caller, p admin.Person) (lockapi.Note, error) {
-	n := lockapi.Note{Operation: lockapi.NoteByHand, Created: time.Now().UTC().Truncate(time.Second)}
+func noteOf(who *access.Caller, p admin.Person) (admin.Note, error) {
+	n := admin.Note{Operation: admin.NoteByHand, Created: time.Now().UTC().Truncate(time.Second)}
 	if who.HasPolicy() {
 		n.Identity = who.Identity()
 	}
 	if n.Who = cmp.Or(p.As, n.Identity, p.User); n.Who == "" || !fsm.ValidText(n.Who, personSizeMax) {
-		return n, fmt.Errorf("%w: who holds the lock must have a name of at most %d bytes", lockapi.ErrInvalid, personSizeMax)
+		return n, fmt.Errorf("%w: who holds the lock must have a name of at most %d bytes", backend.ErrInvalid, personSizeMax)
 	}
 	return n, nil
 }
 
 // byHand returns the note of a lock that a person holds, and its token, which is 0 otherwise.
-func byHand(lock *fsm.LockView) (lockapi.Note, fsm.Token) {
+func byHand(lock *fsm.LockView) (admin.Note, fsm.Token) {
 	if len(lock.Holders) != 1 || !lock.Holders[0].ByValue {
-		return lockapi.Note{}, 0
+		return admin.Note{}, 0
 	}
 	h := &lock.Holders[0]
 	note := fsm.HolderView{Owner: h.Value} // h.Owner may be shortened
-	if n, ok := lockapi.NoteOf(&note); ok && n.Operation == lockapi.NoteByHand {
+	if n, ok := admin.NoteOf(&note); ok && n.Operation == admin.NoteByHand {
 		return n, h.Token
 	}
-	return lockapi.Note{}, 0
+	return admin.Note{}, 0
 }
 
 // lock is a lock, without the names of others that the client may not read.
 func (s *Service) lock(ctx context.Context, who *access.Caller, name string) (fsm.LockView, error) {
-	view, err := s.Inspect(ctx, lockapi.Query{Name: name})
+	view, err := s.Inspect(ctx, backend.Query{Name: name})
 	if err != nil || len(view.Locks) == 0 {
 		return fsm.LockView{Name: name}, err
 	}

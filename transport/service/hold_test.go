@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/access/accesstest"
@@ -30,7 +31,7 @@ func (b *interrupting) Expiry() fsm.Instant {
 	if b.patience == 0 {
 		return 0
 	}
-	view, _ := b.Inspect(context.Background(), lockapi.Query{Name: "x"})
+	view, _ := b.Inspect(context.Background(), backend.Query{Name: "x"})
 	return view.At.Add(b.patience)
 }
 
@@ -85,7 +86,7 @@ func (p *people) say(lock *fsm.LockView, err error) string {
 		return "nobody"
 	}
 	h := &lock.Holders[0]
-	note, ok := lockapi.NoteOf(h)
+	note, ok := admin.NoteOf(h)
 	if !ok {
 		return h.Label + h.Owner
 	}
@@ -259,7 +260,7 @@ func TestHoldIsRefused(t *testing.T) {
 // A name that is locked in a Redis server, too, needs a process that renews the key there.
 func TestHoldOfAGuardedName(t *testing.T) {
 	p := newPeople(t, nil)
-	guard := fsm.Command{Op: fsm.OpGuard, Nonce: lockapi.NewNonce(), Wants: []fsm.Want{{Name: "x"}}}
+	guard := fsm.Command{Op: fsm.OpGuard, Nonce: backend.NewNonce(), Wants: []fsm.Want{{Name: "x"}}}
 	if r, err := p.backend.Do(t.Context(), guard); err != nil || r.Status != fsm.StatusOK {
 		t.Fatalf("%v, %v", r.Status, err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/access/accesstest"
@@ -36,7 +37,7 @@ func TestSessionBelongsToAnIdentity(t *testing.T) {
 		conn := s.NewConn(guard.Caller("test", nil, nil).With(token), l, 9)
 		defer conn.Close()
 		conn.Submit(c)
-		return l.lastResult, errors.Join(append(l.errs, lockapi.ErrorOf(l.lastResult))...)
+		return l.lastResult, errors.Join(append(l.errs, backend.ErrorOf(l.lastResult))...)
 	}
 	open := openCommand(1)
 	open.Identity = "thief" // it is not the client's to choose
@@ -44,10 +45,10 @@ func TestSessionBelongsToAnIdentity(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpAcquire, Session: opened.Session, Incarnation: 1, Seq: 1, Wants: []fsm.Want{lockapi.Exclusive("x")}}); err != nil {
+	if _, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpAcquire, Session: opened.Session, Incarnation: 1, Seq: 1, Wants: []fsm.Want{backend.Exclusive("x")}}); err != nil {
 		t.Fatal(err)
 	}
-	if v, err := s.Inspect(t.Context(), lockapi.Query{Name: "x"}); err != nil || v.Locks[0].Holders[0].Identity != "owner" {
+	if v, err := s.Inspect(t.Context(), backend.Query{Name: "x"}); err != nil || v.Locks[0].Holders[0].Identity != "owner" {
 		t.Errorf("what the session holds belongs to somebody else: %+v, %v", v.Locks, err)
 	}
 	attach := attachCommand(opened.Session, 1)
@@ -80,7 +81,7 @@ func TestClosedSessionsDoNotCount(t *testing.T) {
 // The leader may have executed a command, and failed before its answer. What later nodes say about the repeats does not change that:
 // the command is repeated until it is answered, and a refusal leaves it unknown.
 func TestRetryAfterADoubt(t *testing.T) {
-	full := lockapi.Overloaded("commands", 1)
+	full := backend.Overloaded("commands", 1)
 	for name, c := range map[string]struct {
 		answers []error
 		calls   int

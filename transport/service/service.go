@@ -25,9 +25,10 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/contain"
 	"github.com/lockd-io/lockd/transport/usage"
@@ -63,9 +64,9 @@ type Service struct {
 	// Usage counts what a protocol keeps for a client: see Begin.
 	Usage *usage.Table
 
-	backend       lockapi.Backend
+	backend       backend.Backend
 	submit        func(fsm.Command, func(fsm.Result, error))
-	subscribe     func(lockapi.Attachment, func(*fsm.Outcome) bool, func(error)) (cancel func())
+	subscribe     func(backend.Attachment, func(*fsm.Outcome) bool, func(error)) (cancel func())
 	status        func(context.Context) (admin.Status, error)
 	leaderChanges func() <-chan struct{}
 	ready         func() error
@@ -87,7 +88,7 @@ type (
 	// attach succeeds, it calls tell for each event, one at a time, until cancel is called or the
 	// session ends.
 	subscriber interface {
-		Subscribe(a lockapi.Attachment, tell func(*fsm.Outcome) bool, answer func(error)) (cancel func())
+		Subscribe(a backend.Attachment, tell func(*fsm.Outcome) bool, answer func(error)) (cancel func())
 	}
 	statuser interface {
 		Status(context.Context) (admin.Status, error)
@@ -105,7 +106,7 @@ const agentLabel = "node"
 
 // New returns a service for a backend. The backend still belongs to the caller, who must close it
 // after the service.
-func New(b lockapi.Backend, o Options) (*Service, error) {
+func New(b backend.Backend, o Options) (*Service, error) {
 	s := &Service{Guard: o.Guard, Panics: o.Panics, backend: b, Usage: o.Usage, status: o.Status}
 	if s.Panics == nil {
 		s.Panics = contain.New(o.Logger)
@@ -166,7 +167,7 @@ func (s *Service) Close(ctx context.Context) error {
 }
 
 // Inspect calls the backend's Inspect.
-func (s *Service) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+func (s *Service) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	return s.backend.Inspect(ctx, q)
 }
 
@@ -174,7 +175,7 @@ func (s *Service) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, e
 // backend is not a cluster.
 func (s *Service) Status(ctx context.Context) (admin.Status, error) {
 	if s.status == nil {
-		return admin.Status{}, fmt.Errorf("%w: this backend is no cluster", lockapi.ErrUnsupported)
+		return admin.Status{}, fmt.Errorf("%w: this backend is no cluster", backend.ErrUnsupported)
 	}
 	now, err := s.status(ctx)
 	now.Condition.Policy = s.Guard.PolicyHash()
@@ -187,7 +188,7 @@ func (s *Service) Status(ctx context.Context) (admin.Status, error) {
 func (s *Service) Operator() (admin.Operator, error) {
 	o, ok := s.backend.(admin.Operator)
 	if !ok {
-		return nil, fmt.Errorf("%w: this backend is no cluster", lockapi.ErrUnsupported)
+		return nil, fmt.Errorf("%w: this backend is no cluster", backend.ErrUnsupported)
 	}
 	return o, nil
 }
@@ -281,7 +282,7 @@ func (s *Service) Do(ctx context.Context, c fsm.Command) (r fsm.Result, err erro
 }
 
 // Attach calls the backend's Attach until it is answered or ctx ends.
-func (s *Service) Attach(ctx context.Context, a lockapi.Attachment) (events <-chan fsm.Outcome, err error) {
+func (s *Service) Attach(ctx context.Context, a backend.Attachment) (events <-chan fsm.Outcome, err error) {
 	err = retry(ctx, func() (err error) {
 		events, err = s.backend.Attach(ctx, a)
 		return err
@@ -298,13 +299,13 @@ func retry(ctx context.Context, do func() error) error {
 	wasUnknown := false
 	for n := 0; ; n++ {
 		err := do()
-		unknown := errors.Is(err, lockapi.ErrUnknown)
+		unknown := errors.Is(err, backend.ErrUnknown)
 		wasUnknown = wasUnknown || unknown
-		again := unknown || errors.Is(err, lockapi.ErrUnavailable) && (wasUnknown || !errors.Is(err, lockapi.ErrOverloaded))
+		again := unknown || errors.Is(err, backend.ErrUnavailable) && (wasUnknown || !errors.Is(err, backend.ErrOverloaded))
 		if err != nil && wasUnknown && !unknown {
-			err = fmt.Errorf("%w: %w", lockapi.ErrUnknown, err)
+			err = fmt.Errorf("%w: %w", backend.ErrUnknown, err)
 		}
-		if err == nil || !again || errors.Is(err, lockapi.ErrClosed) || ctx.Err() != nil || !wait.For(ctx, nil, lockapi.PauseAfter(err, n)) {
+		if err == nil || !again || errors.Is(err, backend.ErrClosed) || ctx.Err() != nil || !wait.For(ctx, nil, backend.PauseAfter(err, n)) {
 			return err
 		}
 	}

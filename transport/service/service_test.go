@@ -12,6 +12,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/usage"
@@ -58,13 +59,13 @@ func (b *delayingBackend) Submit(c fsm.Command, answer func(fsm.Result, error)) 
 	b.Backend.Submit(c, func(r fsm.Result, err error) { b.deliver(func() { answer(r, err) }) })
 }
 
-func (b *delayingBackend) Subscribe(a lockapi.Attachment, tell func(*fsm.Outcome) bool, answer func(error)) func() {
+func (b *delayingBackend) Subscribe(a backend.Attachment, tell func(*fsm.Outcome) bool, answer func(error)) func() {
 	sub := &subscription{tell: tell}
 	b.subs = append(b.subs, sub)
 	b.Submit(fsm.Command{
-		Op: fsm.OpAttach, Nonce: lockapi.NewNonce(), Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal, Secret: a.Secret,
+		Op: fsm.OpAttach, Nonce: backend.NewNonce(), Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal, Secret: a.Secret,
 		Identity: a.Identity,
-	}, func(r fsm.Result, _ error) { answer(lockapi.ErrorOf(r)) })
+	}, func(r fsm.Result, _ error) { answer(backend.ErrorOf(r)) })
 	if b.duringSubscribe != nil {
 		b.duringSubscribe()
 	}
@@ -120,7 +121,7 @@ func openCommand(n uint64) *fsm.Command {
 }
 
 func acquireCommand(id fsm.SessionID, seq fsm.Seq) *fsm.Command {
-	return &fsm.Command{Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: 1, Wants: []fsm.Want{lockapi.Exclusive(fmt.Sprint("n", seq))}}
+	return &fsm.Command{Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: 1, Wants: []fsm.Want{backend.Exclusive(fmt.Sprint("n", seq))}}
 }
 
 func attachCommand(id fsm.SessionID, n fsm.Seq) *fsm.Command {

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/quota"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A Resource is something of a node that clients can use up. The limits, with the reasons for the numbers,
@@ -192,7 +192,7 @@ func (a *Account) allowed(r Resource, used, total int64, by Rank) int64 {
 	return share
 }
 
-// An Excess is the error for a client whose identity has used up its quota. It is a lockapi.ErrOverloaded:
+// An Excess is the error for a client whose identity has used up its quota. It is a backend.ErrOverloaded:
 // nothing was done.
 type Excess struct {
 	Resource Resource
@@ -203,15 +203,15 @@ type Excess struct {
 // Error says which limit it is, whose, and what to do.
 func (e *Excess) Error() string { return e.overload().Error() }
 
-// Unwrap returns a lockapi.OverloadError, for errors.As.
+// Unwrap returns a backend.OverloadError, for errors.As.
 func (e *Excess) Unwrap() error { return e.overload() }
 
 // retryAfter is about how long it takes until commands and requests in progress have ended.
 const retryAfter = time.Second
 
-func (e *Excess) overload() *lockapi.OverloadError {
+func (e *Excess) overload() *backend.OverloadError {
 	of := resourceInfo[e.Resource]
-	return &lockapi.OverloadError{
+	return &backend.OverloadError{
 		What: fmt.Sprintf("%s at this node: %s has its whole quota, %d: %s", of.name, e.Identity, e.Allowed, of.advice), RetryAfter: retryAfter,
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/usage"
 )
@@ -92,7 +92,7 @@ func (s *Server) refusalOf(h http.Header, r *http.Request, err error) *refusal {
 	}
 	status := http.StatusInternalServerError
 	denied, isDenied := errors.AsType[*access.Denied](err)
-	overload, isOverload := errors.AsType[*lockapi.OverloadError](err)
+	overload, isOverload := errors.AsType[*backend.OverloadError](err)
 	switch {
 	case isDenied && denied.Unknown():
 		h.Set("WWW-Authenticate", `Bearer realm="lockd"`)
@@ -105,15 +105,15 @@ func (s *Server) refusalOf(h http.Header, r *http.Request, err error) *refusal {
 			return &refusal{http.StatusTooManyRequests, fsm.StatusLimit.String(), err.Error()}
 		}
 		return &refusal{http.StatusServiceUnavailable, codeOverloaded, err.Error()}
-	case errors.Is(err, lockapi.ErrInvalid), errors.Is(err, lockapi.ErrLimit):
+	case errors.Is(err, backend.ErrInvalid), errors.Is(err, backend.ErrLimit):
 		status = http.StatusBadRequest
-	case errors.Is(err, lockapi.ErrTooLate):
+	case errors.Is(err, backend.ErrTooLate):
 		status = http.StatusGone
-	case errors.Is(err, lockapi.ErrUnsupported):
+	case errors.Is(err, backend.ErrUnsupported):
 		status = http.StatusNotImplemented
 	case errors.Is(err, context.DeadlineExceeded):
 		status, err = http.StatusServiceUnavailable, errors.New("no answer in time, perhaps because there is no leader; with stale=true a read needs none")
-	case errors.Is(err, lockapi.ErrUnavailable), errors.Is(err, lockapi.ErrUnknown), errors.Is(err, lockapi.ErrClosed),
+	case errors.Is(err, backend.ErrUnavailable), errors.Is(err, backend.ErrUnknown), errors.Is(err, backend.ErrClosed),
 		errors.Is(err, context.Canceled):
 		status = http.StatusServiceUnavailable
 	default:
@@ -145,21 +145,21 @@ func answer(w http.ResponseWriter, document any) error {
 // that were not executed from those whose outcome is unknown. wants are those of an acquire, else nil.
 func outcome(wants []fsm.Want, result fsm.Result, err error) error {
 	switch {
-	case errors.Is(err, lockapi.ErrUnknown): // first, because the error may also contain the refusal of a repetition
+	case errors.Is(err, backend.ErrUnknown): // first, because the error may also contain the refusal of a repetition
 		return refuse(http.StatusGatewayTimeout,
 			"the request may or may not have been executed: repeat it with the same "+headerKey+", or read the lock: "+err.Error())
-	case errors.Is(err, lockapi.ErrOverloaded):
+	case errors.Is(err, backend.ErrOverloaded):
 		return err
-	case errors.Is(err, lockapi.ErrNotAcquired):
+	case errors.Is(err, backend.ErrNotAcquired):
 		return &refusal{http.StatusConflict, fsm.StatusTimeout.String(), err.Error()}
-	case errors.Is(err, lockapi.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, backend.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
 		return refuse(http.StatusServiceUnavailable, "nothing was done, because no node with a leader answered in time: "+err.Error())
 	case err != nil || result.Status == fsm.StatusOK:
 		return err
 	case result.Status == fsm.StatusNobody:
 		return errNoSession
 	}
-	return &refusal{statusOf(result.Status), result.Status.String(), lockapi.Refusal(wants, result).Error()}
+	return &refusal{statusOf(result.Status), result.Status.String(), backend.Refusal(wants, result).Error()}
 }
 
 // errNoSession does not reveal whether a session exists, because the client may not be its owner.

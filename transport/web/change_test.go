@@ -14,8 +14,8 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
 // A testServer is a server with a log, and with methods to send requests to it.
@@ -106,7 +106,7 @@ func (ts *testServer) expect(status int, code, method, target, body string, head
 func (ts *testServer) holders(name string) int {
 	ts.t.Helper()
 	w := get(ts.Handler(), "/v1/locks/"+name)
-	var l lockapi.LockDocument
+	var l jsondoc.Lock
 	if err := json.Unmarshal(w.Body.Bytes(), &l); err != nil {
 		ts.t.Fatal(err)
 	}
@@ -268,7 +268,7 @@ func TestWaitEndsWithItsClient(t *testing.T) {
 	}()
 	waiting := func() int {
 		w := get(ts.Handler(), "/v1/locks/x")
-		var l lockapi.LockDocument
+		var l jsondoc.Lock
 		if err := json.Unmarshal(w.Body.Bytes(), &l); err != nil {
 			t.Fatal(err)
 		}

@@ -5,8 +5,8 @@ import (
 	"strconv"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
 )
 
@@ -54,7 +54,7 @@ func (s *Server) clientOperator() (admin.ClientOperator, error) {
 	if o, ok := operator.(admin.ClientOperator); ok {
 		return o, nil
 	}
-	return nil, lockapi.ErrUnsupported
+	return nil, backend.ErrUnsupported
 }
 
 // clients lists sessions and identities.

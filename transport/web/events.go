@@ -8,8 +8,9 @@ import (
 	"strconv"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
+	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
 // followEvents sends what happens to the locks of a prefix, in the order of the log, until the client goes or loses its rights.
@@ -50,9 +51,9 @@ func (s *Server) followEvents(w http.ResponseWriter, r *http.Request) error {
 }
 
 // describe encodes events. The last message has the index after which to go on; it may have no event.
-func describe(events *lockapi.Events) (messages []byte) {
+func describe(events *backend.Events) (messages []byte) {
 	for i := range events.All {
-		text, err := json.Marshal(lockapi.EventJSON(&events.All[i]))
+		text, err := json.Marshal(jsondoc.NewEvent(&events.All[i]))
 		if err != nil {
 			panic("web: " + err.Error()) // only texts and numbers
 		}

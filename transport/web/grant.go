@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/usage"
 )
@@ -131,14 +132,14 @@ func (q *acquireRequest) want(name string) (fsm.Want, error) {
 	switch q.Mode {
 	case "", "exclusive":
 		q.Mode = "exclusive"
-		return lockapi.Exclusive(name), nil
+		return backend.Exclusive(name), nil
 	case "shared":
-		return lockapi.Shared(name), nil
+		return backend.Shared(name), nil
 	case "permits":
 		if q.Permits < 1 || q.Permits > q.Limit {
 			return fsm.Want{}, invalid(fsm.LimitPermits.String())
 		}
-		return lockapi.Permits(name, int(q.Permits), int(q.Limit)), nil
+		return backend.Permits(name, int(q.Permits), int(q.Limit)), nil
 	}
 	return fsm.Want{}, invalid("mode must be exclusive, shared or permits")
 }
@@ -154,7 +155,7 @@ func (q *acquireRequest) ask(to lockapi.Beneficiary, name string) (lockapi.Agent
 		converts, convertsErr = parseHandle(q.Converts, "converts", &to)
 	}
 	ask := lockapi.AgentRequest{
-		For: to, Wants: []fsm.Want{want}, Wait: wait, MaxHold: hold, MinHold: least, Within: lockapi.ParseChain(q.Within), MaxWaiters: q.MaxWaiters,
+		For: to, Wants: []fsm.Want{want}, Wait: wait, MaxHold: hold, MinHold: least, Within: backend.ParseChain(q.Within), MaxWaiters: q.MaxWaiters,
 		Converts: converts,
 	}
 	switch err := cmp.Or(err, waitErr, holdErr, leastErr, convertsErr); {
@@ -227,7 +228,7 @@ func (s *Server) acquire(w http.ResponseWriter, r *http.Request, name string) er
 	a := grantOf(name, ask.For, result)
 	a.Mode, a.Permits = q.Mode, q.Permits
 	if to.Session != fsm.ReservedSession {
-		a.Within = lockapi.FormatChain(append(ask.Within, to.Ref(result.Grant)))
+		a.Within = backend.FormatChain(append(ask.Within, to.Ref(result.Grant)))
 	}
 	return answer(w, a)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A client names its grant by a handle, the field grant: what acquire has returned. With a session, that is the number of the grant, since the
@@ -51,7 +52,7 @@ func parseHandle(text, field string, to *lockapi.Beneficiary) (fsm.GrantID, erro
 func newProof(r *http.Request, name string) (uint64, error) {
 	n, err := nonceOfKey(r, "proof", name)
 	if err == nil && n == (fsm.Nonce{}) {
-		n = lockapi.NewNonce()
+		n = backend.NewNonce()
 	}
 	return max(n.Lo, 1), err
 }

@@ -45,7 +45,7 @@ const (
 	// lossTimeout is how long a renewal waits for the events of losses that the machine has
 	// announced.
 	lossTimeout = time.Second
-	// pageDefault and pageMax are the default and the maximum of lockapi.Query.Limit.
+	// pageDefault and pageMax are the default and the maximum of backend.Query.Limit.
 	pageDefault = 100
 	pageMax     = 1000
 )

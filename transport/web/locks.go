@@ -10,8 +10,9 @@ import (
 	"strconv"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
+	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
 // lock serves one lock.
@@ -25,7 +26,7 @@ func (s *Server) lock(w http.ResponseWriter, r *http.Request, name string) error
 	case !fsm.ValidName(name):
 		return invalid(fsm.LimitName.String())
 	}
-	view, err := s.service.Inspect(r.Context(), lockapi.Query{Name: name, Stale: parameters.stale})
+	view, err := s.service.Inspect(r.Context(), backend.Query{Name: name, Stale: parameters.stale})
 	if err != nil {
 		return err
 	}
@@ -37,7 +38,7 @@ func (s *Server) lock(w http.ResponseWriter, r *http.Request, name string) error
 		}
 	}
 	setAsOfHeaders(w, &view)
-	return answer(w, lockapi.LockJSON(found))
+	return answer(w, jsondoc.NewLock(found))
 }
 
 func (s *Server) locks(w http.ResponseWriter, r *http.Request, _ string) error {
@@ -48,7 +49,7 @@ func (s *Server) locks(w http.ResponseWriter, r *http.Request, _ string) error {
 	if err := access.From(r.Context()).CheckPrefix(listLocks, p.prefix); err != nil {
 		return err
 	}
-	view, err := s.service.Inspect(r.Context(), lockapi.Query{Prefix: p.prefix, After: p.after, Limit: p.limit, Stale: p.stale})
+	view, err := s.service.Inspect(r.Context(), backend.Query{Prefix: p.prefix, After: p.after, Limit: p.limit, Stale: p.stale})
 	if err != nil {
 		return err
 	}
@@ -60,13 +61,13 @@ func (s *Server) locks(w http.ResponseWriter, r *http.Request, _ string) error {
 
 // writePage encodes one lock at a time, because a page with long queues could need hundreds of
 // megabytes. It stops on an error, which means that the client has disconnected.
-func writePage(out *bufio.Writer, view *lockapi.View) {
+func writePage(out *bufio.Writer, view *backend.View) {
 	_, _ = out.WriteString(`{"locks":[`)
 	for i := range view.Locks {
 		if i > 0 {
 			_ = out.WriteByte(',')
 		}
-		lock, err := json.Marshal(lockapi.LockJSON(view.Locks[i]))
+		lock, err := json.Marshal(jsondoc.NewLock(view.Locks[i]))
 		if err != nil {
 			panic("web: " + err.Error()) // cannot fail: only strings and numbers
 		}
@@ -79,7 +80,7 @@ func writePage(out *bufio.Writer, view *lockapi.View) {
 }
 
 // setAsOfHeaders tells the client how recent the answer is.
-func setAsOfHeaders(w http.ResponseWriter, view *lockapi.View) {
+func setAsOfHeaders(w http.ResponseWriter, view *backend.View) {
 	w.Header().Set("Lockd-Applied-Index", strconv.FormatUint(uint64(view.Index), 10))
 	w.Header().Set("Lockd-Machine-Time-Ms", strconv.FormatInt(int64(view.At)/int64(fsm.Millisecond), 10))
 }

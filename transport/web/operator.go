@@ -6,8 +6,8 @@ import (
 	"net/http"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
 )
 
@@ -67,11 +67,11 @@ func (s *Server) transfer(w http.ResponseWriter, r *http.Request, _ string) erro
 // operatorError says whether a change of the cluster may have been made.
 func operatorError(err error) error {
 	switch {
-	case errors.Is(err, lockapi.ErrRefused): // first, since nothing was changed then, also if the time is up
+	case errors.Is(err, backend.ErrRefused): // first, since nothing was changed then, also if the time is up
 		return &refusal{http.StatusConflict, "refused", err.Error()}
-	case errors.Is(err, lockapi.ErrUnavailable) && !errors.Is(err, lockapi.ErrUnknown):
+	case errors.Is(err, backend.ErrUnavailable) && !errors.Is(err, backend.ErrUnknown):
 		return outcome(nil, fsm.Result{}, err)
-	case errors.Is(err, lockapi.ErrUnknown), errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, backend.ErrUnknown), errors.Is(err, context.DeadlineExceeded):
 		return refuse(http.StatusGatewayTimeout, "it may or may not have been done: look before you repeat it: "+err.Error())
 	}
 	return err

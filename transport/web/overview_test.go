@@ -19,6 +19,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/advice"
 	"github.com/lockd-io/lockd/transport/web/overview"
 )
@@ -131,7 +132,7 @@ func TestOperatorsOverHTTP(t *testing.T) {
 		{path: "locks/a/force-release", body: "{}", fails: lockapi.ErrUnknown, code: 504, says: "may or may not", did: "release a of 0"},
 		{path: "locks/a/force-release", body: "{}", fails: errors.Join(lockapi.ErrUnavailable, context.DeadlineExceeded), code: 503, says: "nothing was done", did: "release a of 0"},
 		{path: "leader", body: `{"node":"b"}`, code: 200, says: `{"steps":["b leads"]}`, did: "transfer b"},
-		{path: "leader", body: "{}", fails: lockapi.ErrRefused, code: 409, says: "refused", did: "transfer "},
+		{path: "leader", body: "{}", fails: backend.ErrRefused, code: 409, says: "refused", did: "transfer "},
 	} {
 		n.did, n.fails = nil, c.fails
 		w := httptest.NewRecorder()

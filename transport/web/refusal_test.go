@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/access/accesstest"
@@ -23,7 +24,7 @@ import (
 // A failingBackend returns err for all commands of clients. Commands of the server's own session
 // work.
 type failingBackend struct {
-	lockapi.Backend
+	backend.Backend
 	err     error
 	refused chan struct{} // if not nil, receives a value when it refuses a command
 }
@@ -48,7 +49,7 @@ func (b failingBackend) Do(ctx context.Context, c fsm.Command) (fsm.Result, erro
 	return b.Backend.Do(ctx, c)
 }
 
-func (b failingBackend) Attach(ctx context.Context, a lockapi.Attachment) (<-chan fsm.Outcome, error) {
+func (b failingBackend) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
 	if a.Session == clientSession {
 		return nil, b.err
 	}

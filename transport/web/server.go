@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/lockd-io/lockd/lockapi/logqueue"
+	"github.com/lockd-io/lockd/internal/logqueue"
 	"github.com/lockd-io/lockd/transport/advice"
 	"github.com/lockd-io/lockd/transport/service"
 	"github.com/lockd-io/lockd/transport/web/overview"

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
 )
 
@@ -33,7 +34,7 @@ type sessionAnswer struct {
 // accepted only together with a secret chosen by the client. Otherwise anybody who guesses the key
 // would get the secret.
 func (s *Server) openSession(w http.ResponseWriter, r *http.Request, _ string) error {
-	q := sessionRequest{TTLMillis: lockapi.DefaultTTL.Milliseconds()}
+	q := sessionRequest{TTLMillis: backend.DefaultTTL.Milliseconds()}
 	if err := decode(r, &q); err != nil {
 		return err
 	}
@@ -54,7 +55,7 @@ func (s *Server) openSession(w http.ResponseWriter, r *http.Request, _ string) e
 		_, _ = rand.Read(secret[:]) // never fails: without random numbers the process ends
 	}
 	result, err := s.service.Do(r.Context(), fsm.Command{
-		Op: fsm.OpOpen, Nonce: cmp.Or(key, lockapi.NewNonce()), Secret: access.From(r.Context()).Secret(secret), TTL: fsm.Duration(ttl), Label: cmp.Or(q.Label, "http"),
+		Op: fsm.OpOpen, Nonce: cmp.Or(key, backend.NewNonce()), Secret: access.From(r.Context()).Secret(secret), TTL: fsm.Duration(ttl), Label: cmp.Or(q.Label, "http"),
 		Identity: access.From(r.Context()).IdentityOrAddress(),
 	})
 	if err := outcome(nil, result, err); err != nil {
@@ -68,7 +69,7 @@ func (s *Server) openSession(w http.ResponseWriter, r *http.Request, _ string) e
 }
 
 // randomSeq is the number of a renewal: each has its own.
-func randomSeq() fsm.Seq { return fsm.Seq(lockapi.NewNonce().Lo>>2 | 1) }
+func randomSeq() fsm.Seq { return fsm.Seq(backend.NewNonce().Lo>>2 | 1) }
 
 // sessionWithSecret returns the session with this id and the secret from the header.
 func sessionWithSecret(r *http.Request, id string) (b lockapi.Beneficiary, err error) {
@@ -157,10 +158,10 @@ func collectLosses(id fsm.SessionID, events <-chan fsm.Outcome, seen, last fsm.E
 // attach checks the secret and renews the session. The error does not reveal whether the session does not exist
 // or the secret is wrong.
 func (s *Server) attach(ctx context.Context, b lockapi.Beneficiary, seen fsm.EventID) (<-chan fsm.Outcome, error) {
-	events, err := s.service.Attach(ctx, lockapi.Attachment{
+	events, err := s.service.Attach(ctx, backend.Attachment{
 		Session: b.Session, Incarnation: firstIncarnation, Renewal: randomSeq(), Seen: seen, Secret: b.Secret, Identity: b.Identity,
 	})
-	if errors.Is(err, lockapi.ErrSessionGone) || errors.Is(err, lockapi.ErrDenied) || errors.Is(err, lockapi.ErrFenced) {
+	if errors.Is(err, backend.ErrSessionGone) || errors.Is(err, backend.ErrDenied) || errors.Is(err, backend.ErrFenced) {
 		return nil, errNoSession
 	}
 	return events, outcome(nil, fsm.Result{Status: fsm.StatusOK}, err)

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
 )
 
@@ -41,7 +41,7 @@ func (s *Server) lockState(w http.ResponseWriter, r *http.Request, name string) 
 	for expires := s.service.Expiry(r.Context()); ; {
 		result, err := s.service.Agent.Write(r.Context(), access.From(r.Context()).IdentityOrAddress(), []fsm.Write{write}, expires)
 		if err != nil || result.Status != fsm.StatusBusy {
-			return outcome([]fsm.Want{lockapi.Exclusive(write.Name)}, result, err)
+			return outcome([]fsm.Want{backend.Exclusive(write.Name)}, result, err)
 		}
 		k, err := s.stateKey(r, write.Name)
 		switch {
@@ -95,7 +95,7 @@ func (s *Server) unlockState(w http.ResponseWriter, r *http.Request, name string
 		}
 		result, err := s.service.Agent.Write(r.Context(), access.From(r.Context()).IdentityOrAddress(), []fsm.Write{{Name: name, Token: k.token, Kind: fsm.WriteDelete}}, expires)
 		if err != nil || result.Status != fsm.StatusBusy {
-			return outcome([]fsm.Want{lockapi.Exclusive(name)}, result, err)
+			return outcome([]fsm.Want{backend.Exclusive(name)}, result, err)
 		}
 	}
 }
@@ -117,7 +117,7 @@ func (k *stateKey) isOwn(r *http.Request, id string) bool {
 }
 
 func (s *Server) stateKey(r *http.Request, name string) (k stateKey, err error) {
-	view, err := s.service.Inspect(r.Context(), lockapi.Query{Name: name})
+	view, err := s.service.Inspect(r.Context(), backend.Query{Name: name})
 	if err != nil || len(view.Locks) == 0 || len(view.Locks[0].Holders) == 0 {
 		return k, err
 	}

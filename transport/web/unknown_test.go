@@ -17,14 +17,16 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/usage"
+	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
 // A lossyBackend executes a command with the given op but loses the answer. Afterwards it is
 // unavailable for such commands.
 type lossyBackend struct {
-	lockapi.Backend
+	backend.Backend
 	op      fsm.Op
 	sent    atomic.Bool
 	refused chan struct{} // receives a value when it refuses a command
@@ -78,7 +80,7 @@ func TestUnknownIsNotOverloaded(t *testing.T) {
 
 // A silentBackend does not answer acquires. It answers everything else, so that an abandoned
 // acquire is known to be withdrawn.
-type silentBackend struct{ lockapi.Backend }
+type silentBackend struct{ backend.Backend }
 
 func (b silentBackend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if c.Op != fsm.OpAcquire {
@@ -115,16 +117,16 @@ func noAnswerIsNotBusy(t *testing.T) {
 
 // inspectableBackend sends commands to one backend and answers Inspect from another.
 type inspectableBackend struct {
-	lockapi.Backend
+	backend.Backend
 	machine *mem.Backend
 }
 
-func (s inspectableBackend) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+func (s inspectableBackend) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	return s.machine.Inspect(ctx, q)
 }
 
 // newTestServerWith returns a server that sends commands to b and answers reads from machine.
-func newTestServerWith(t *testing.T, machine *mem.Backend, b lockapi.Backend) *testServer {
+func newTestServerWith(t *testing.T, machine *mem.Backend, b backend.Backend) *testServer {
 	t.Helper()
 	s, err := newServer(inspectableBackend{b, machine}, Options{})
 	if err != nil {
@@ -223,7 +225,7 @@ func postAcquire(ctx context.Context, to *pipes) <-chan string {
 func (ts *testServer) waitForWaiters(name string, n int) {
 	ts.t.Helper()
 	for begun := time.Now(); ; time.Sleep(time.Millisecond) {
-		var l lockapi.LockDocument
+		var l jsondoc.Lock
 		if err := json.Unmarshal(get(ts.Handler(), "/v1/locks/"+name).Body.Bytes(), &l); err != nil {
 			ts.t.Fatal(err)
 		}

@@ -21,48 +21,50 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/quota"
+	"github.com/lockd-io/lockd/internal/logqueue"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/lockapi/feed"
-	"github.com/lockd-io/lockd/lockapi/logqueue"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/backend/feed"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/service"
 	"github.com/lockd-io/lockd/transport/usage"
+	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
 // fakeNode is a backend that answers with the values of its fields.
 type fakeNode struct {
-	lockapi.Backend // nil: these tests acquire no locks
+	backend.Backend // nil: these tests acquire no locks
 	changes         feed.Feed
-	view            lockapi.View
+	view            backend.View
 	status          admin.Status
 	err             error // returned by Inspect and Status
 	unready         error
 	block           bool          // Inspect blocks until its context ends
 	blocked         chan struct{} // if not nil, receives a value when Inspect blocks
 
-	asked lockapi.Query
+	asked backend.Query
 }
 
 func (*fakeNode) Capabilities() lockapi.Capabilities { return lockapi.Capabilities{} }
 
-func (n *fakeNode) Inspect(ctx context.Context, q lockapi.Query) (lockapi.View, error) {
+func (n *fakeNode) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if n.block {
 		select {
 		case n.blocked <- struct{}{}:
 		default:
 		}
 		<-ctx.Done()
-		return lockapi.View{}, ctx.Err()
+		return backend.View{}, ctx.Err()
 	}
 	n.asked = q
 	return n.view, n.err
 }
 
-func (n *fakeNode) Watch(ctx context.Context, prefix string, after fsm.Index) iter.Seq2[lockapi.Events, error] {
+func (n *fakeNode) Watch(ctx context.Context, prefix string, after fsm.Index) iter.Seq2[backend.Events, error] {
 	return n.changes.Watch(ctx, prefix, after)
 }
 
@@ -79,7 +81,7 @@ func serverFor(t *testing.T, n *fakeNode, o Options) *Server {
 }
 
 // newServer returns a server and the service that it uses.
-func newServer(b lockapi.Backend, o Options) (*Server, error) {
+func newServer(b backend.Backend, o Options) (*Server, error) {
 	svc, err := service.New(b, service.Options{Logger: o.Logger})
 	if err != nil {
 		return nil, err
@@ -133,12 +135,12 @@ const heldJSON = `{"name":"a/b","kind":"lock","limit":0,"holder_count":0,"waiter
 	`"mode":"exclusive","permits":0,"count":1,"token":"7","held_ms":1000,"expires_in_ms":2000}],"waiters":[]}`
 
 func TestLock(t *testing.T) {
-	n := &fakeNode{view: lockapi.View{Index: 12, At: 3_999_999, Locks: []fsm.LockView{heldLock}}}
+	n := &fakeNode{view: backend.View{Index: 12, At: 3_999_999, Locks: []fsm.LockView{heldLock}}}
 	w := get(serverFor(t, n, Options{}).Handler(), "/v1/locks/a%2Fb?stale=true")
 	if w.Code != http.StatusOK || w.Body.String() != heldJSON+"\n" {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
-	if n.asked != (lockapi.Query{Name: "a/b", Stale: true}) {
+	if n.asked != (backend.Query{Name: "a/b", Stale: true}) {
 		t.Errorf("asked %+v", n.asked)
 	}
 	for key, want := range map[string]string{
@@ -157,7 +159,7 @@ func TestLockNames(t *testing.T) {
 	h := serverFor(t, n, Options{}).Handler()
 	for _, name := range []string{"a", "..", ".", "a/../b", "a/b", "/", "//a", "%2F", "a b+c?d#e&f=g;h", "ünïcode \u2028", "<script>", "\n", strings.Repeat("n", 512)} {
 		w := get(h, "/v1/locks/"+url.PathEscape(name))
-		var d lockapi.LockDocument
+		var d jsondoc.Lock
 		if err := json.Unmarshal(w.Body.Bytes(), &d); err != nil || w.Code != http.StatusOK || d.Name != name || n.asked.Name != name {
 			t.Errorf("%q: %d, asked for %q, %v: %s", name, w.Code, n.asked.Name, err, w.Body)
 		}
@@ -176,21 +178,21 @@ func TestLockNames(t *testing.T) {
 }
 
 func TestLocks(t *testing.T) {
-	n := &fakeNode{view: lockapi.View{Index: 1, Locks: []fsm.LockView{heldLock, {Name: "b"}}, More: true}}
+	n := &fakeNode{view: backend.View{Index: 1, Locks: []fsm.LockView{heldLock, {Name: "b"}}, More: true}}
 	h := serverFor(t, n, Options{}).Handler()
 	w := get(h, "/v1/locks?prefix=a&after=a%2Fa&limit=2&stale=1")
 	want := `{"locks":[` + heldJSON + `,{"name":"b","kind":"","limit":0,"holder_count":0,"waiter_count":0,"holders":[],"waiters":[]}],"more":true}` + "\n"
 	if diff := cmp.Diff(want, w.Body.String()); diff != "" || w.Code != http.StatusOK {
 		t.Errorf("%d %s", w.Code, diff)
 	}
-	if n.asked != (lockapi.Query{Prefix: "a", After: "a/a", Limit: 2, Stale: true}) {
+	if n.asked != (backend.Query{Prefix: "a", After: "a/a", Limit: 2, Stale: true}) {
 		t.Errorf("asked %+v", n.asked)
 	}
-	n.view = lockapi.View{}
+	n.view = backend.View{}
 	if w := get(h, "/v1/locks?prefix=&stale="); w.Body.String() != `{"locks":[],"more":false}`+"\n" {
 		t.Errorf("%s", w.Body)
 	}
-	if n.asked != (lockapi.Query{Limit: 100}) {
+	if n.asked != (backend.Query{Limit: 100}) {
 		t.Errorf("asked %+v", n.asked)
 	}
 	for _, query := range []string{"limit=0", "limit=1001", "limit=x", "limit=-1", "stale=maybe", "perfix=a", "prefix=a&prefix=b",
@@ -408,7 +410,7 @@ func TestOverPort(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := serverFor(t, &fakeNode{view: lockapi.View{Locks: []fsm.LockView{heldLock}}}, Options{})
+	s := serverFor(t, &fakeNode{view: backend.View{Locks: []fsm.LockView{heldLock}}}, Options{})
 	listener := p.Listener(transport.HTTP) // from here on the port serves HTTP
 	served := make(chan error)
 	go func() { served <- s.Serve(listener) }()

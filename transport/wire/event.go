@@ -5,12 +5,12 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
 // EventsMessages converts events to messages, of which all but the last one say that there are more.
-func EventsMessages(events lockapi.Events) iter.Seq[*lockdv1.Events] {
+func EventsMessages(events backend.Events) iter.Seq[*lockdv1.Events] {
 	return func(yield func(*lockdv1.Events) bool) {
 		for rest := events.All; ; {
 			part := rest[:min(len(rest), eventsPerMessage)]
@@ -26,7 +26,7 @@ func EventsMessages(events lockapi.Events) iter.Seq[*lockdv1.Events] {
 	}
 }
 
-func eventMessage(e *lockapi.Event) *lockdv1.Event {
+func eventMessage(e *fsm.Change) *lockdv1.Event {
 	m := &lockdv1.Event{
 		Index: uint64(e.Index), AtNanos: int64(e.At), Kind: lockdv1.EventKind(e.Kind), Why: lockdv1.Status(e.Why), Name: e.Name,
 		Session: uint64(e.Session), Label: e.Label, Owner: e.Owner, Mode: lockdv1.Mode(e.Mode), Permits: uint32(e.Permits),
@@ -39,10 +39,10 @@ func eventMessage(e *lockapi.Event) *lockdv1.Event {
 }
 
 // AppendEvents appends the events of a message to those before it. They are complete unless the message says that there are more.
-func AppendEvents(events []lockapi.Event, m *lockdv1.Events) []lockapi.Event {
+func AppendEvents(events []fsm.Change, m *lockdv1.Events) []fsm.Change {
 	events = slices.Grow(events, len(m.GetEvents()))
 	for _, e := range m.GetEvents() {
-		events = append(events, lockapi.Event{
+		events = append(events, fsm.Change{
 			Index: fsm.Index(e.GetIndex()), At: fsm.Instant(e.GetAtNanos()), Kind: fsm.ChangeKind(e.GetKind()), Why: fsm.Status(e.GetWhy()), Name: e.GetName(),
 			Session: fsm.SessionID(e.GetSession()), Label: e.GetLabel(), Owner: e.GetOwner(), Mode: fsm.Mode(e.GetMode()), Permits: fsm.Permits(e.GetPermits()),
 			Grant: fsm.GrantID(e.GetGrant()), Token: fsm.Token(e.GetToken()), Until: fsm.Instant(e.GetUntilNanos()), Turn: fsm.WaiterID(e.GetTurn()),

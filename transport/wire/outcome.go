@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
@@ -25,7 +25,7 @@ const (
 type Outcome struct {
 	fsm.Outcome
 	Refusal  lockdv1.Refusal
-	Overload *lockapi.OverloadError
+	Overload *backend.OverloadError
 	Reason   string
 }
 
@@ -74,7 +74,7 @@ func appendOutcome(dst []byte, o *Outcome) []byte {
 	return endField(dst, start)
 }
 
-func appendOverload(dst []byte, overload *lockapi.OverloadError) []byte {
+func appendOverload(dst []byte, overload *backend.OverloadError) []byte {
 	dst = protowire.AppendTag(dst, 23, protowire.BytesType)
 	m := overloadMessage(overload)
 	body, _ := proto.Marshal(m) // error ignored as in appendHello

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
@@ -20,26 +20,26 @@ func OutcomeOf(k fsm.Key, r fsm.Result, err error) Outcome {
 	if err == nil {
 		return o // before the variables below are allocated
 	}
-	var limit *lockapi.LimitError
-	var overload *lockapi.OverloadError
+	var limit *backend.LimitError
+	var overload *backend.OverloadError
 	switch {
-	case errors.Is(err, lockapi.ErrUnknown):
+	case errors.Is(err, backend.ErrUnknown):
 		o.Result, o.Refusal = fsm.Result{}, lockdv1.Refusal_REFUSAL_UNKNOWN
 	case errors.As(err, &overload):
 		o.Result, o.Refusal, o.Overload = fsm.Result{}, lockdv1.Refusal_REFUSAL_OVERLOADED, overload
-	case errors.Is(err, lockapi.ErrForbidden):
+	case errors.Is(err, backend.ErrForbidden):
 		o.Result, o.Refusal, o.Reason = fsm.Result{}, lockdv1.Refusal_REFUSAL_FORBIDDEN, strings.ToValidUTF8(err.Error(), "?")
-	case errors.Is(err, lockapi.ErrDenied):
+	case errors.Is(err, backend.ErrDenied):
 		o.Result = fsm.Result{Status: fsm.StatusBadSecret}
-	case errors.Is(err, lockapi.ErrSessionGone):
+	case errors.Is(err, backend.ErrSessionGone):
 		o.Result = fsm.Result{Status: fsm.StatusSessionGone}
-	case errors.Is(err, lockapi.ErrFenced):
+	case errors.Is(err, backend.ErrFenced):
 		o.Result = fsm.Result{Status: fsm.StatusFenced}
 	case errors.As(err, &limit):
 		o.Result = limit.Result()
-	case errors.Is(err, lockapi.ErrInvalid):
+	case errors.Is(err, backend.ErrInvalid):
 		o.Result = fsm.Result{Status: fsm.StatusInvalid}
-	case errors.Is(err, lockapi.ErrUnsupported):
+	case errors.Is(err, backend.ErrUnsupported):
 		o.Result = fsm.Result{Status: fsm.StatusLevel}
 	default: // any error but ErrUnknown means that the command was not executed
 		o.Result, o.Refusal = fsm.Result{}, lockdv1.Refusal_REFUSAL_UNAVAILABLE
@@ -52,19 +52,19 @@ func Refused(k fsm.Key, why lockdv1.Refusal) Outcome {
 	return Outcome{Outcome: fsm.Outcome{Kind: fsm.OutcomeAnswer, Key: k, Pos: -1}, Refusal: why}
 }
 
-func overloadMessage(overload *lockapi.OverloadError) *lockdv1.Overload {
+func overloadMessage(overload *backend.OverloadError) *lockdv1.Overload {
 	ms := max(0, min(overload.RetryAfter.Milliseconds(), 1<<31-1))
 	return &lockdv1.Overload{What: overload.What, RetryAfterMs: uint32(ms)}
 }
 
-func overloadOf(m *lockdv1.Overload) *lockapi.OverloadError {
-	return &lockapi.OverloadError{What: m.GetWhat(), RetryAfter: time.Duration(m.GetRetryAfterMs()) * time.Millisecond}
+func overloadOf(m *lockdv1.Overload) *backend.OverloadError {
+	return &backend.OverloadError{What: m.GetWhat(), RetryAfter: time.Duration(m.GetRetryAfterMs()) * time.Millisecond}
 }
 
 // StatusError converts an error to a gRPC status, for calls other than commands.
 func StatusError(err error) error {
 	code := codes.Unavailable
-	var overload *lockapi.OverloadError
+	var overload *backend.OverloadError
 	switch {
 	case err == nil:
 		return nil
@@ -78,19 +78,19 @@ func StatusError(err error) error {
 		code = codes.DeadlineExceeded
 	case errors.Is(err, context.Canceled):
 		code = codes.Canceled
-	case errors.Is(err, lockapi.ErrInvalid):
+	case errors.Is(err, backend.ErrInvalid):
 		code = codes.InvalidArgument
-	case errors.Is(err, lockapi.ErrUnsupported):
+	case errors.Is(err, backend.ErrUnsupported):
 		code = codes.Unimplemented
-	case errors.Is(err, lockapi.ErrTooLate):
+	case errors.Is(err, backend.ErrTooLate):
 		code = codes.OutOfRange
-	case errors.Is(err, lockapi.ErrSessionGone):
+	case errors.Is(err, backend.ErrSessionGone):
 		code = codes.NotFound
-	case errors.Is(err, lockapi.ErrForbidden):
+	case errors.Is(err, backend.ErrForbidden):
 		code = codes.PermissionDenied
-	case errors.Is(err, lockapi.ErrDenied):
+	case errors.Is(err, backend.ErrDenied):
 		code = codes.Unauthenticated
-	case errors.Is(err, lockapi.ErrRefused):
+	case errors.Is(err, backend.ErrRefused):
 		code = codes.FailedPrecondition
 	}
 	return status.Error(code, err.Error())
@@ -108,23 +108,23 @@ func ErrorOf(err error) error {
 	case codes.OK:
 		return nil
 	case codes.InvalidArgument:
-		return kindError{lockapi.ErrInvalid, err}
+		return kindError{backend.ErrInvalid, err}
 	case codes.OutOfRange:
-		return kindError{lockapi.ErrTooLate, err}
+		return kindError{backend.ErrTooLate, err}
 	case codes.Unimplemented:
-		return kindError{lockapi.ErrUnsupported, err}
+		return kindError{backend.ErrUnsupported, err}
 	case codes.NotFound:
-		return kindError{lockapi.ErrSessionGone, err}
+		return kindError{backend.ErrSessionGone, err}
 	case codes.PermissionDenied:
-		return kindError{lockapi.ErrForbidden, err}
+		return kindError{backend.ErrForbidden, err}
 	case codes.Unauthenticated:
-		return kindError{lockapi.ErrDenied, err}
+		return kindError{backend.ErrDenied, err}
 	case codes.FailedPrecondition:
-		return kindError{lockapi.ErrRefused, err}
+		return kindError{backend.ErrRefused, err}
 	case codes.Aborted:
-		return kindError{lockapi.ErrUnknown, err}
+		return kindError{backend.ErrUnknown, err}
 	default:
-		return kindError{lockapi.ErrUnavailable, err}
+		return kindError{backend.ErrUnavailable, err}
 	}
 }
 

@@ -4,12 +4,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
 // QueryRequest converts q to a message.
-func QueryRequest(q lockapi.Query) *lockdv1.InspectRequest {
+func QueryRequest(q backend.Query) *lockdv1.InspectRequest {
 	r := &lockdv1.InspectRequest{
 		Name: q.Name, Prefix: q.Prefix, After: q.After,
 		PageSize: uint32(max(0, min(q.Limit, 1<<31-1))), Stale: q.Stale,
@@ -22,8 +22,8 @@ func QueryRequest(q lockapi.Query) *lockdv1.InspectRequest {
 }
 
 // QueryOf converts a message to a query.
-func QueryOf(r *lockdv1.InspectRequest) lockapi.Query {
-	q := lockapi.Query{
+func QueryOf(r *lockdv1.InspectRequest) backend.Query {
+	q := backend.Query{
 		Name: r.GetName(), Prefix: r.GetPrefix(), After: r.GetAfter(),
 		Limit: int(min(r.GetPageSize(), 1<<31-1)), Stale: r.GetStale(),
 		Session: fsm.SessionID(r.GetSession()), AfterGrant: fsm.GrantID(r.GetAfterGrant()), AfterWait: fsm.Seq(r.GetAfterWait()),
@@ -34,7 +34,7 @@ func QueryOf(r *lockdv1.InspectRequest) lockapi.Query {
 
 // ViewResponse converts v to a message. After pageSizeCutoff bytes it leaves out the remaining
 // locks and sets More.
-func ViewResponse(v lockapi.View) *lockdv1.InspectResponse {
+func ViewResponse(v backend.View) *lockdv1.InspectResponse {
 	m := &lockdv1.InspectResponse{Index: uint64(v.Index), AtNanos: int64(v.At), More: v.More}
 	if v.Session != nil {
 		m.Session, m.More = sessionMessage(v.Session, m.GetMore())
@@ -83,8 +83,8 @@ func LockMessage(l *fsm.LockView) *lockdv1.Lock {
 }
 
 // ViewOf converts a message to a view.
-func ViewOf(m *lockdv1.InspectResponse) lockapi.View {
-	v := lockapi.View{Index: fsm.Index(m.GetIndex()), At: fsm.Instant(m.GetAtNanos()), More: m.GetMore()}
+func ViewOf(m *lockdv1.InspectResponse) backend.View {
+	v := backend.View{Index: fsm.Index(m.GetIndex()), At: fsm.Instant(m.GetAtNanos()), More: m.GetMore()}
 	for _, l := range m.GetLocks() {
 		v.Locks = append(v.Locks, LockOf(l))
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/member"
 	"github.com/lockd-io/lockd/cluster/internal/peers"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 const (

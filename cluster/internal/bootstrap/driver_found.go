@@ -11,7 +11,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/membership"
 	"github.com/lockd-io/lockd/cluster/internal/peers"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // addRetryInterval is the time between two attempts to add a node.
@@ -120,7 +120,7 @@ func (d *Driver) AddFounder(ctx context.Context, p datadir.FoundingNode) error {
 		}
 	}
 	step := membership.Step{Do: membership.Found, ID: p.ID, Instance: p.Instance, Address: p.Address}
-	if verdict := d.Hooks.AskLeader(ctx, peers.Request{Kind: peers.RequestChange, Step: &step, Change: lockapi.NewNonce()}); verdict != (peers.Refusal{}) {
+	if verdict := d.Hooks.AskLeader(ctx, peers.Request{Kind: peers.RequestChange, Step: &step, Change: backend.NewNonce()}); verdict != (peers.Refusal{}) {
 		return errors.New(verdict.Reason)
 	}
 	return nil

@@ -20,7 +20,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/member"
 	"github.com/lockd-io/lockd/cluster/raftlog"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -159,7 +159,7 @@ func (i *Identity) syncDir() error {
 
 // create writes a new identity. checkDir has made sure that no other part of a node is there.
 func (i *Identity) create(id string) error {
-	return i.Save(Record{Version: fsm.FormatVersion, Ref: member.Ref{ID: id, Instance: member.Instance(lockapi.NewNonce())}})
+	return i.Save(Record{Version: fsm.FormatVersion, Ref: member.Ref{ID: id, Instance: member.Instance(backend.NewNonce())}})
 }
 
 // Close unlocks the directory. Nothing may be saved after it.

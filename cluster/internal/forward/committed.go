@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // Raft tells a follower what is committed only with the next entries, or some hundredths of a second later. Who waits until another node

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 const (
@@ -28,7 +28,7 @@ const (
 
 // errKeyReused: the caller has used one sequence number for two commands. The lock machine would
 // end the session for that; here the second command is refused and not sent.
-var errKeyReused = fmt.Errorf("cluster: %w: another command with the same number is under way", lockapi.ErrInvalid)
+var errKeyReused = fmt.Errorf("cluster: %w: another command with the same number is under way", backend.ErrInvalid)
 
 // A Sender sends an encoded command to the leader. Put does not block and does not keep raw. It
 // returns false if the command was certainly lost; after true, it may still get lost. So callers
@@ -161,7 +161,7 @@ func (p *PendingCommands) add(c *fsm.Command, view **fsm.View, answer func(fsm.R
 	}
 	if len(p.byKey) >= pendingMax {
 		p.refused++
-		return Ticket{}, nil, fmt.Errorf("cluster: %w", lockapi.Overloaded("commands under way at this node", pendingMax))
+		return Ticket{}, nil, fmt.Errorf("cluster: %w", backend.Overloaded("commands under way at this node", pendingMax))
 	}
 	w = &pending{key: key, op: c.Op, session: c.Session, sum: sum, view: view, after: after}
 	w.raw = append(w.inline[:0], raw...)

@@ -8,6 +8,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A receivedAnswer is an answer that a caller got.
@@ -298,7 +299,7 @@ func TestOneNumberTwoCommands(t *testing.T) {
 func TestRepeatAtAHigherLevel(t *testing.T) {
 	b := newTestPending(t)
 	acquire := func(detect bool) *fsm.Command {
-		return &fsm.Command{Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: 5, Wait: fsm.Forever, Detect: detect, Wants: []fsm.Want{lockapi.Exclusive("a")}}
+		return &fsm.Command{Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: 5, Wait: fsm.Forever, Detect: detect, Wants: []fsm.Want{backend.Exclusive("a")}}
 	}
 	first, _ := b.ask(acquire(false))
 	again, _ := b.ask(acquire(true))

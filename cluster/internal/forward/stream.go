@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/transport"
 )
 

@@ -24,7 +24,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/hashilog"
 	"github.com/lockd-io/lockd/cluster/internal/member"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // Addresses from gossip are used like those of Join: the node there is asked for its identity over

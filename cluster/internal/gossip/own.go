@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // oldNameTimeout is how long a name may still lead to the address that a node had before it moved: as long as two name

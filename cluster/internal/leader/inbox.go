@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 const (
@@ -176,7 +176,7 @@ func (b *inbox) Full() error {
 	if b.closed || len(b.batch.raw) <= b.InboxBytes-fsm.EntrySizeMax {
 		return nil
 	}
-	return lockapi.Overloaded("bytes that wait for a place in the log", b.InboxBytes)
+	return backend.Overloaded("bytes that wait for a place in the log", b.InboxBytes)
 }
 
 // Size is the number of bytes that wait.

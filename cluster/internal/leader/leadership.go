@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // takeoverRetryAfter is how long to wait before a new takeover, if a proposer has ended although

@@ -7,7 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/failure"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 const (

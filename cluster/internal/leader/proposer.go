@@ -27,8 +27,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // errDeposed: the leadership is lost. Commands that were not proposed yet are discarded.
@@ -161,7 +161,7 @@ func (p *Proposer) run() error {
 // entry itself is stamped with no term, so it does not advance machine time, whichever leader
 // commits it (T3).
 func (p *Proposer) takeover() error {
-	command := fsm.Command{Op: fsm.OpTakeover, Nonce: lockapi.NewNonce()}
+	command := fsm.Command{Op: fsm.OpTakeover, Nonce: backend.NewNonce()}
 	body := fsm.AppendCommand(fsm.AppendEntryHeader(nil), &command)
 	seal := func() []byte { return fsm.SealEntry(body, 0, 0, fsm.Check{}, 1) }
 	p.progress.begin()

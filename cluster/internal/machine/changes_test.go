@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // acquireAndRelease acquires and releases one name in each of n entries.
@@ -17,7 +18,7 @@ func (m *testMachine) acquireAndRelease(n int) {
 	for range n {
 		c := fsm.Command{Session: 1, Incarnation: 1, Seq: fsm.Seq(2 * m.index), Mark: fsm.Seq(2 * m.index)}
 		take, leave := c, c
-		take.Op, take.Wants = fsm.OpAcquire, []fsm.Want{lockapi.Exclusive(fmt.Sprint("n", m.index+1))}
+		take.Op, take.Wants = fsm.OpAcquire, []fsm.Want{backend.Exclusive(fmt.Sprint("n", m.index+1))}
 		leave.Op, leave.Seq, leave.Target = fsm.OpAbandon, c.Seq+1, c.Seq
 		m.run(fsm.Check{}, take, leave)
 	}
@@ -89,7 +90,7 @@ func BenchmarkChanges(b *testing.B) {
 			for n := 0; n < b.N; n += batch {
 				for i := range commands {
 					commands[i] = next()
-					commands[i].Op, commands[i].Wants = fsm.OpAcquire, []fsm.Want{lockapi.Exclusive(names[i])}
+					commands[i].Op, commands[i].Wants = fsm.OpAcquire, []fsm.Want{backend.Exclusive(names[i])}
 				}
 				m.run(fsm.Check{}, commands...)
 				for i := range commands {

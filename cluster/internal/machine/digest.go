@@ -11,7 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/failure"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // The hash of outcomes does not show a state that differs without any effect so far: a snapshot that was restored without

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // checksKept is how many hashes a node remembers, to compare them with other nodes: those of a second under load, in

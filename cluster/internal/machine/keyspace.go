@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // eventsAtOnce is how many changes KeyspaceEvents returns at once, or more if they have one
@@ -48,13 +48,13 @@ func (m *Machine) KeyspaceEvents(ctx context.Context, from keyspace.Revision, ds
 			return dst, nil
 		}
 		if closed {
-			return dst, lockapi.ErrClosed
+			return dst, backend.ErrClosed
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
 			if d := m.Doubt(); d != nil { // there may be changes, which nobody may see yet
-				return dst, fmt.Errorf("%w: %w", lockapi.ErrUnavailable, d.Why)
+				return dst, fmt.Errorf("%w: %w", backend.ErrUnavailable, d.Why)
 			}
 			return dst, context.Cause(ctx)
 		}

@@ -41,7 +41,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi/feed"
+	"github.com/lockd-io/lockd/lockapi/backend/feed"
 )
 
 // A Machine implements raft.FSM with a fsm.State. raft calls Apply, Snapshot and Restore from one

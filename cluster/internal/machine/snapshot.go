@@ -10,7 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/failure"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // installsMax is how many snapshots may be installed in a row without an entry in between. More

@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // eventsRemembered is how many events a subscription keeps an eventDelivery for.
@@ -79,11 +79,11 @@ func NewSubscriptions() *Subscriptions {
 }
 
 // Add adds a subscription that begins with the answer to the attach command with the given key.
-func (s *Subscriptions) Add(a *lockapi.Attachment, attach fsm.Key, l Listener) (*Subscription, error) {
+func (s *Subscriptions) Add(a *backend.Attachment, attach fsm.Key, l Listener) (*Subscription, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
-		return nil, lockapi.ErrClosed
+		return nil, backend.ErrClosed
 	}
 	sub := &Subscription{
 		Listener: l, session: a.Session, incarnation: a.Incarnation, acknowledged: a.Seen, attach: attach,

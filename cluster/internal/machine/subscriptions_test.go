@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // eventsBuffered is how many events the listeners of these tests have room for.
@@ -20,7 +20,7 @@ type listener struct {
 
 func listen(s *Subscriptions, seen fsm.EventID) listener {
 	events := make(chan fsm.Outcome, eventsBuffered+1)
-	sub, err := s.Add(&lockapi.Attachment{Session: 1, Incarnation: 1, Seen: seen}, attachKey, Listener{
+	sub, err := s.Add(&backend.Attachment{Session: 1, Incarnation: 1, Seen: seen}, attachKey, Listener{
 		OnEvent: func(o *fsm.Outcome) bool {
 			if len(events) == eventsBuffered && o.Kind != fsm.OutcomeEnded {
 				return false
@@ -169,7 +169,7 @@ func TestResumeEndsEarlierIncarnations(t *testing.T) {
 func addListener(t *testing.T, s *Subscriptions, id fsm.SessionID, n fsm.Incarnation, l Listener) *Subscription {
 	t.Helper()
 	key := fsm.Key{Class: fsm.ClassNonce, Seq: 1}
-	sub, err := s.Add(&lockapi.Attachment{Session: id, Incarnation: n}, key, l)
+	sub, err := s.Add(&backend.Attachment{Session: id, Incarnation: n}, key, l)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -185,7 +185,7 @@ func TestManyListenersOfOneSession(t *testing.T) {
 	onEvent := func(*fsm.Outcome) bool { notified++; return true }
 	for i := range fsm.Seq(many) {
 		key := fsm.Key{Class: fsm.ClassNonce, Session: 1, Seq: i}
-		if _, err := s.Add(&lockapi.Attachment{Session: 1, Incarnation: 1}, key, Listener{OnEvent: onEvent}); err != nil {
+		if _, err := s.Add(&backend.Attachment{Session: 1, Incarnation: 1}, key, Listener{OnEvent: onEvent}); err != nil {
 			t.Fatal(err)
 		}
 	}

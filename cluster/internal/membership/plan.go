@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"github.com/lockd-io/lockd/cluster/internal/member"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // An Action is what a step does. Each one is a single entry of raft's, or none.
@@ -106,7 +106,7 @@ func planOf(now Nodes, c admin.MemberChange) ([]Step, error) {
 	case admin.ReplaceMember:
 		return planReplace(now, c, known, away)
 	}
-	return nil, fmt.Errorf("%w: no change of members is called %q", lockapi.ErrInvalid, c.Action)
+	return nil, fmt.Errorf("%w: no change of members is called %q", backend.ErrInvalid, c.Action)
 }
 
 // joining are the steps by which a node becomes a member.
@@ -276,7 +276,7 @@ func (all Nodes) unknown(id string) error {
 }
 
 func refuse(format string, args ...any) error {
-	return fmt.Errorf("%w: %s", lockapi.ErrRefused, fmt.Sprintf(format, args...))
+	return fmt.Errorf("%w: %s", backend.ErrRefused, fmt.Sprintf(format, args...))
 }
 
 func refuseNow(format string, args ...any) error { return Passing(refuse(format, args...)) }

@@ -8,6 +8,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/member"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // cluster parses members: n1* leads, n2 is a voter, n3! is a dead one, n4- has no vote.
@@ -79,7 +80,7 @@ func TestPlan(t *testing.T) {
 			got = append(got, string(s.Do)+" "+s.ID)
 		}
 		switch text := strings.Join(got, ", "); {
-		case err != nil && (!strings.Contains(err.Error(), c.want) || !errors.Is(err, lockapi.ErrRefused) && !errors.Is(err, lockapi.ErrInvalid)):
+		case err != nil && (!strings.Contains(err.Error(), c.want) || !errors.Is(err, backend.ErrRefused) && !errors.Is(err, lockapi.ErrInvalid)):
 			t.Errorf("%s, %+v: %v, want %s", c.now, c.change, err, c.want)
 		case err == nil && text != c.want:
 			t.Errorf("%s, %+v: %s, want %s", c.now, c.change, text, c.want)
@@ -108,7 +109,7 @@ func TestStepIsForOneDisk(t *testing.T) {
 // n1 has handed over the leadership, as planned, and was elected again before the next step.
 func TestStepThatFindsALeader(t *testing.T) {
 	for _, do := range []Action{Remove, Demote} {
-		if err := (Step{Do: do, ID: "n1"}).Check(cluster("n1* n2 n3")); !errors.Is(err, lockapi.ErrRefused) {
+		if err := (Step{Do: do, ID: "n1"}).Check(cluster("n1* n2 n3")); !errors.Is(err, backend.ErrRefused) {
 			t.Errorf("%s a leader: %v", do, err)
 		}
 	}
@@ -146,7 +147,7 @@ func FuzzPlan(f *testing.F) {
 // votes that it has given.
 func TestJoinTakesNoPlace(t *testing.T) {
 	step := Step{Do: Join, ID: "n2", Address: "elsewhere:1"}
-	if now := cluster("n1* n2 n3"); step.Done(now) || !errors.Is(step.Check(now), lockapi.ErrRefused) {
+	if now := cluster("n1* n2 n3"); step.Done(now) || !errors.Is(step.Check(now), backend.ErrRefused) {
 		t.Errorf("%v: %v", step, step.Check(now))
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/member"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/certs"
 )
@@ -84,7 +84,7 @@ func New(o Options) *Peers {
 	}
 	o.Knows, o.OldAddressTimeout = cmp.Or(o.Knows, fsm.LevelLatest), cmp.Or(o.OldAddressTimeout, oldAddressTimeout)
 	return &Peers{
-		Options: o, Boot: member.Instance(lockapi.NewNonce()), key: transport.NewKey(o.Key), names: newNames(),
+		Options: o, Boot: member.Instance(backend.NewNonce()), key: transport.NewKey(o.Key), names: newNames(),
 		verified: make(map[string]process), moves: make(map[string]move), lastRefusals: make(map[string]string),
 	}
 }

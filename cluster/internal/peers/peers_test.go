@@ -18,7 +18,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/member"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -231,7 +231,7 @@ func TestPeersRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := b.Boot
-	b.Boot = member.Instance(lockapi.NewNonce())
+	b.Boot = member.Instance(backend.NewNonce())
 	if err := b.open(t, a); err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // A leader that reads its own state must know that nobody has replaced it. After the read has begun, it sends the other voters a heartbeat of its term.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // raft limits a message by its number of entries alone, so that the limit must be low: an entry can have 256 KiB (storage.RaftOptions). And

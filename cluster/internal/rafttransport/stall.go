@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // A leader that hands over tells its successor to campaign at once (TimeoutNow), and the others then vote against a healthy leader.

@@ -8,12 +8,13 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // commands opens a session and sends what no client library would: numbers with large gaps, acknowledgments
 // that never come, repeats, and attaches by the hundred. The session is never closed.
 func commands(ctx context.Context, c *client) error {
-	backend, err := lockapi.OpenBackend(ctx, c.address())
+	backend, err := backend.Open(ctx, c.address())
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // eventsKept is how many events are kept for a slow reader. Others are dropped; a renewal
@@ -37,14 +37,14 @@ type reader struct {
 // Attach attaches to a session with a command, which do does, and returns the events. The machine
 // repeats those that the client has not acknowledged, so the reader is there before. The channel is
 // closed after the last event, when ctx ends, and by End.
-func (t *Table) Attach(ctx context.Context, a lockapi.Attachment, do func(context.Context, fsm.Command) (fsm.Result, error)) (<-chan fsm.Outcome, error) {
+func (t *Table) Attach(ctx context.Context, a backend.Attachment, do func(context.Context, fsm.Command) (fsm.Result, error)) (<-chan fsm.Outcome, error) {
 	r, events := t.add(ctx, &a)
 	answer, err := do(ctx, fsm.Command{
-		Op: fsm.OpAttach, Nonce: lockapi.NewNonce(), Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal, Seen: a.Seen, Secret: a.Secret,
+		Op: fsm.OpAttach, Nonce: backend.NewNonce(), Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal, Seen: a.Seen, Secret: a.Secret,
 		Identity: a.Identity,
 	})
 	if err == nil {
-		err = lockapi.ErrorOf(answer)
+		err = backend.ErrorOf(answer)
 	}
 	if err != nil {
 		r.end()
@@ -54,7 +54,7 @@ func (t *Table) Attach(ctx context.Context, a lockapi.Attachment, do func(contex
 	return events, nil
 }
 
-func (t *Table) add(ctx context.Context, a *lockapi.Attachment) (*reader, <-chan fsm.Outcome) {
+func (t *Table) add(ctx context.Context, a *backend.Attachment) (*reader, <-chan fsm.Outcome) {
 	r, events := &reader{incarnation: a.Incarnation, more: make(chan struct{}, 1)}, make(chan fsm.Outcome)
 	r.ctx, r.end = context.WithCancel(ctx)
 	t.mu.Lock()

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A renewal is under way, of what a session has in a store outside this process.
@@ -23,7 +23,7 @@ func LockFresh[S interface{ Fresh(now time.Duration) bool }](
 		m.mu.Lock()
 		if !m.running {
 			m.mu.Unlock()
-			return lockapi.ErrClosed
+			return backend.ErrClosed
 		}
 		s, known := sessions[id]
 		if !known || s.Fresh(time.Duration(m.Freeze())) {

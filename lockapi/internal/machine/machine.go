@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // theTerm is the only term: there are no elections.
@@ -87,7 +87,7 @@ func (m *Machine) Apply(command ...fsm.Command) (answer fsm.Outcome, events []fs
 
 // OpenOwn opens a session for the user of the machine, which never expires. Nobody else knows its secret.
 func (m *Machine) OpenOwn() {
-	c := fsm.Command{Op: fsm.OpOpen, TTL: fsm.TTLMax, Nonce: lockapi.NewNonce()}
+	c := fsm.Command{Op: fsm.OpOpen, TTL: fsm.TTLMax, Nonce: backend.NewNonce()}
 	_, _ = rand.Read(c.Secret[:])
 	answer, _ := m.Apply(c)
 	m.own.id = answer.Result.Session

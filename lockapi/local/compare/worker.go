@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/local"
 )
 
@@ -85,15 +86,15 @@ func openBackend(ctx context.Context, dir string) (lock, error) {
 	do := func(c fsm.Command) (fsm.Result, error) {
 		r, err := b.Do(ctx, c)
 		if err == nil {
-			err = lockapi.ErrorOf(r)
+			err = backend.ErrorOf(r)
 		}
 		return r, err
 	}
-	session, err := do(fsm.Command{Op: fsm.OpOpen, Nonce: lockapi.NewNonce(), TTL: fsm.Hour})
+	session, err := do(fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), TTL: fsm.Hour})
 	if err != nil {
 		return lock{}, err
 	}
-	wants := []fsm.Want{lockapi.Exclusive("x")}
+	wants := []fsm.Want{backend.Exclusive("x")}
 	seq, held := fsm.Seq(0), fsm.GrantID(0)
 	next := func(c fsm.Command) (fsm.Result, error) {
 		seq++

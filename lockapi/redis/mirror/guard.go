@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A guard has the keys of guarded names agree with the lock machine, while a node leads.
@@ -41,7 +41,7 @@ func (g *guard) look(ctx context.Context, names map[string]mark) error {
 			continue // not yet: see complete
 		}
 		// The state of this node has everything that has marked the name.
-		v, err := g.node.Inspect(ctx, lockapi.Query{Name: name, Stale: true})
+		v, err := g.node.Inspect(ctx, backend.Query{Name: name, Stale: true})
 		if err != nil {
 			return err
 		}
@@ -68,7 +68,7 @@ func (g *guard) look(ctx context.Context, names map[string]mark) error {
 
 // next returns the next step for a name: a key to set, or the turn whose key is deleted, with those of lower turns, or
 // neither.
-func (g *guard) next(name string, m mark, v *lockapi.View) (set *task, ended fsm.WaiterID) {
+func (g *guard) next(name string, m mark, v *backend.View) (set *task, ended fsm.WaiterID) {
 	l := &v.Locks[0]
 	if len(l.Holders)+len(l.Waiters) == 0 {
 		g.set(name, Free)
@@ -121,7 +121,7 @@ func (g *guard) take(ctx context.Context, tasks []task) error {
 	}
 	// The client counts from a command that it sent before this machine time, so this must be before the keys are set. It is that of an entry: the next
 	// leader goes on from there, and what is due is seen also while nothing else happens.
-	before, err := g.node.Do(ctx, fsm.Command{Op: fsm.OpRead, Nonce: lockapi.NewNonce()})
+	before, err := g.node.Do(ctx, fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()})
 	if err != nil {
 		return err
 	}
@@ -194,6 +194,6 @@ func (g *guard) refuse(ctx context.Context, t *task, since fsm.Instant, told *sy
 // another client has it.
 func (g *guard) tell(ctx context.Context, name string, turn fsm.WaiterID, since fsm.Instant, hold time.Duration) (fsm.Result, error) {
 	return g.node.Do(ctx, fsm.Command{
-		Op: fsm.OpConfirm, Nonce: lockapi.NewNonce(), Wants: []fsm.Want{{Name: name}}, Turn: turn, Since: since, MaxHold: fsm.Duration(hold),
+		Op: fsm.OpConfirm, Nonce: backend.NewNonce(), Wants: []fsm.Want{{Name: name}}, Turn: turn, Since: since, MaxHold: fsm.Duration(hold),
 	})
 }

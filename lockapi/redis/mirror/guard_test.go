@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A guarded lock and the key of its name exclude each other, both ways.
@@ -199,7 +200,7 @@ func TestWaitEnds(t *testing.T) {
 		defer stop()
 		pending := w.client.Mutex("lock:a").AcquireAsync(ctx)
 		eventually(t, until, func() bool {
-			view, err := w.node.Inspect(w.ctx, lockapi.Query{Name: "lock:a"})
+			view, err := w.node.Inspect(w.ctx, backend.Query{Name: "lock:a"})
 			return err == nil && len(view.Locks[0].Waiters) == 1 && met(&view.Locks[0].Waiters[0])
 		})
 		stop()
@@ -242,7 +243,7 @@ func (w *world) confirmedLate() (since, unwritten fsm.Instant) {
 	pending := w.acquireLater("lock:a")
 	waits := regexp.MustCompile(`flags=b .*cmd=evalsha`)
 	eventually(w.t, "a script waits in Redis", func() bool { return waits.MatchString(w.redis.Client.ClientList(w.ctx).Val()) })
-	view, err := w.node.Inspect(w.ctx, lockapi.Query{Name: "lock:a"})
+	view, err := w.node.Inspect(w.ctx, backend.Query{Name: "lock:a"})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -275,7 +276,7 @@ func TestQueueLeavesTheKeyFree(t *testing.T) {
 		}()
 	}
 	eventually(t, "there is a queue", func() bool {
-		view, err := w.node.Inspect(w.ctx, lockapi.Query{Name: "lock:a"})
+		view, err := w.node.Inspect(w.ctx, backend.Query{Name: "lock:a"})
 		return err == nil && len(view.Locks[0].Waiters) == clients-1
 	})
 	for !w.setNX("lock:a") {
@@ -299,7 +300,7 @@ func TestGuardEnds(t *testing.T) {
 	}
 	pending := w.acquireLater("lock:b")
 	eventually(t, "somebody waits", func() bool { return w.mirror.Metrics().Names[Foreign] == 1 })
-	r, err := w.node.Do(w.ctx, fsm.Command{Op: fsm.OpGuard, Nonce: lockapi.NewNonce()})
+	r, err := w.node.Do(w.ctx, fsm.Command{Op: fsm.OpGuard, Nonce: backend.NewNonce()})
 	if err != nil || r.Status != fsm.StatusOK {
 		t.Fatalf("%v, %v", r.Status, err)
 	}

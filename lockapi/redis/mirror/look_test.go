@@ -13,7 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A stage is a lock machine with one name, and a Redis server that gives one answer. Redis takes a second to answer.
@@ -38,10 +38,10 @@ type told struct {
 	hold  fsm.Duration
 }
 
-func (s *stage) Inspect(context.Context, lockapi.Query) (lockapi.View, error) {
+func (s *stage) Inspect(context.Context, backend.Query) (backend.View, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return lockapi.View{At: s.now, Locks: []fsm.LockView{s.lock}}, nil
+	return backend.View{At: s.now, Locks: []fsm.LockView{s.lock}}, nil
 }
 
 func (s *stage) Guarded() []string { return s.guarded }

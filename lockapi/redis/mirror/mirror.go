@@ -10,16 +10,16 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/lockapi/logqueue"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A Node is what the mirror needs of a node. *cluster.Node is one.
 type Node interface {
 	Do(context.Context, fsm.Command) (fsm.Result, error)
-	Inspect(context.Context, lockapi.Query) (lockapi.View, error)
+	Inspect(context.Context, backend.Query) (backend.View, error)
 	Status(context.Context) (admin.Status, error)
 	Leader() (id, address string)
 	// Guarded lists the prefixes of guarded names.
@@ -184,7 +184,7 @@ func (m *Mirror) prepare(ctx context.Context) (cluster string, complete bool, er
 }
 
 func (m *Mirror) guardNames(ctx context.Context) (fsm.Result, error) {
-	c := fsm.Command{Op: fsm.OpGuard, Nonce: lockapi.NewNonce()}
+	c := fsm.Command{Op: fsm.OpGuard, Nonce: backend.NewNonce()}
 	for _, prefix := range m.options.Guard {
 		c.Wants = append(c.Wants, fsm.Want{Name: prefix})
 	}

@@ -3,14 +3,14 @@ package mirror
 import (
 	"context"
 
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // publish writes who holds the names. After an error it can be called again with the same names.
 func (m *Mirror) publish(ctx context.Context, names map[string]mark) error {
 	notices := make([]notice, 0, len(names))
 	for name := range names {
-		v, err := m.node.Inspect(ctx, lockapi.Query{Name: name, Stale: true})
+		v, err := m.node.Inspect(ctx, backend.Query{Name: name, Stale: true})
 		if err != nil {
 			return err
 		}

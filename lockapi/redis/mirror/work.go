@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // follow marks the names that change, on every node.
@@ -70,7 +70,7 @@ func (m *Mirror) work(ctx context.Context, w *worklist, period time.Duration, lo
 // markAll marks the names that are in use.
 func (m *Mirror) markAll(ctx context.Context, w *worklist) {
 	for _, prefix := range w.prefixes {
-		q := lockapi.Query{Prefix: prefix, Stale: true}
+		q := backend.Query{Prefix: prefix, Stale: true}
 		for more := true; more; {
 			page, err := m.node.Inspect(ctx, q)
 			if err != nil {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // A lane runs the scripts that must run alone, one at a time, in a worker of its own. Identities take turns,

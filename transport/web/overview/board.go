@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/contain"
 )
@@ -76,7 +76,7 @@ func (b *Board) Watch(caller *access.Caller, chosen string) (*Viewer, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.closed {
-		return nil, lockapi.ErrClosed
+		return nil, backend.ErrClosed
 	}
 	v := &Viewer{board: b, caller: caller, chosen: chosen}
 	b.viewers[v] = struct{}{}
@@ -136,7 +136,7 @@ func (v *Viewer) Next(ctx context.Context) (*Page, error) {
 		b.mu.Unlock()
 		switch {
 		case closed:
-			return nil, lockapi.ErrClosed
+			return nil, backend.ErrClosed
 		case last != nil && last != v.seen && last.knows(v):
 			v.seen = last
 			return last.page(v), nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/contain"
 )
@@ -362,7 +363,7 @@ func TestTallyIsBounded(t *testing.T) {
 
 // A lock that a person holds shows who and why, not how that is written in the key.
 func TestPageHasNotes(t *testing.T) {
-	note := lockapi.Note{Operation: lockapi.NoteByHand, Who: "anna", Info: "release freeze", Before: time.Minute}
+	note := admin.Note{Operation: admin.NoteByHand, Who: "anna", Info: "release freeze", Before: time.Minute}
 	row := lockRow{at: fsm.Instant(2 * time.Minute), LockView: fsm.LockView{Name: "x", Kind: fsm.KindLock, Holds: 1, Holders: []fsm.HolderView{{Owner: note.String(), Held: fsm.Second}}}}
 	if h := row.document(1).Holders[0]; h.Label != "anna" || h.Owner != "release freeze" || h.Since != 59_000 {
 		t.Errorf("%+v", h)

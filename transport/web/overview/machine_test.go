@@ -10,8 +10,8 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/access/accesstest"
 )
@@ -86,7 +86,7 @@ func (m *machine) apply(commands ...fsm.Command) fsm.Result {
 // open opens a session.
 func (m *machine) open(label string) fsm.SessionID {
 	m.t.Helper()
-	return m.apply(fsm.Command{Op: fsm.OpOpen, Nonce: lockapi.NewNonce(), TTL: fsm.TTLMax, Label: label}).Session
+	return m.apply(fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), TTL: fsm.TTLMax, Label: label}).Session
 }
 
 func (m *machine) numbered(id fsm.SessionID, c fsm.Command) fsm.Command {

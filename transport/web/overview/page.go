@@ -6,8 +6,10 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
+	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
 // Actions of the table in package access that a page says are allowed.
@@ -116,7 +118,7 @@ func (s *summary) loads(all bool, may func(string) bool) []Session {
 
 // document has the first holders and waiters of a lock.
 func (row *lockRow) document(listed int) Lock {
-	d := lockapi.LockJSON(fsm.LockView{Name: row.Name, Kind: row.Kind, Limit: row.Limit, Holds: row.Holds, Waits: row.Waits,
+	d := jsondoc.NewLock(fsm.LockView{Name: row.Name, Kind: row.Kind, Limit: row.Limit, Holds: row.Holds, Waits: row.Waits,
 		Holders: row.Holders[:min(len(row.Holders), listed)], Waiters: row.Waiters[:min(len(row.Waiters), listed)]})
 	l := Lock{
 		Name: d.Name, Kind: d.Kind, Limit: d.Limit, Grants: row.rate, HolderCount: d.HolderCount, WaiterCount: d.WaiterCount,
@@ -124,7 +126,7 @@ func (row *lockRow) document(listed int) Lock {
 	}
 	for i, h := range d.Holders {
 		held, label, owner := row.Holders[i].Held, h.Label, h.Owner
-		if n, ok := lockapi.NoteOf(&row.Holders[i]); ok {
+		if n, ok := admin.NoteOf(&row.Holders[i]); ok {
 			held, label, owner = held+fsm.Duration(n.Before), n.Holder(), n.Why()
 		}
 		if row.Holders[i].IsLeft() {
@@ -155,7 +157,7 @@ func (row *lockRow) detail() *Detail {
 		if e.kind == fsm.ChangeEnded || e.kind == fsm.ChangeLeft {
 			why = e.why.String()
 		}
-		d.Recent = append(d.Recent, Event{millis(e.at), e.kind.String(), why, e.session, e.label, lockapi.GivenOwner(e.owner), e.token})
+		d.Recent = append(d.Recent, Event{millis(e.at), e.kind.String(), why, e.session, e.label, backend.GivenOwner(e.owner), e.token})
 	}
 	return d
 }

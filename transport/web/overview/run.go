@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // run makes summaries until ctx ends. It never waits for changes, which may come thousands of times
@@ -96,7 +96,7 @@ func drain(changes Changes, t *tally, buffer []fsm.Change) error {
 		switch {
 		case errors.Is(err, context.Canceled):
 			return nil
-		case errors.Is(err, lockapi.ErrClosed):
+		case errors.Is(err, backend.ErrClosed):
 			return err
 		case err != nil:
 			return fmt.Errorf("%w: %w", errMissed, err)

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // A tally counts changes, by name and by session, in bounded memory. If there are more names than it can count, it keeps those with most traffic and those
@@ -99,7 +99,7 @@ func (n *nameCount) note(c *fsm.Change) {
 		n.recent = slices.Delete(n.recent, 0, len(n.recent)-most+1)
 	}
 	owner := c.Owner
-	if by, ok := lockapi.NoteOf(&fsm.HolderView{Session: c.Session, Owner: owner}); ok {
+	if by, ok := admin.NoteOf(&fsm.HolderView{Session: c.Session, Owner: owner}); ok {
 		owner = by.Holder()
 	}
 	n.recent = append(n.recent, event{c.At, c.Kind, c.Why, c.Session, c.Token, c.Label, cut(owner)})

@@ -10,8 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 const (
@@ -49,7 +50,7 @@ type bench struct {
 
 // A stream is a lockapi.Client with a backend of its own.
 type stream struct {
-	backend lockapi.Backend
+	backend backend.Backend
 	client  *lockapi.Client
 }
 
@@ -62,7 +63,7 @@ type client struct {
 
 // openBench opens the streams, each with a backend from dial, and acquires a lock with each.
 // On error nothing is left open. The plan was checked.
-func openBench(ctx context.Context, p plan, dial func() (lockapi.Backend, error)) (*bench, error) {
+func openBench(ctx context.Context, p plan, dial func() (backend.Backend, error)) (*bench, error) {
 	b := &bench{plan: p, opened: time.Now(), measurement: measurement{
 		Streams: p.streams(), Processes: 1, Contended: p.Contended, Acquire: new(histogram), Cycle: new(histogram), Ends: newTimeline(p.Duration),
 	}}
@@ -85,7 +86,7 @@ func openBench(ctx context.Context, p plan, dial func() (lockapi.Backend, error)
 }
 
 // open opens a stream and does one cycle, which opens its session.
-func open(ctx context.Context, name string, dial func() (lockapi.Backend, error)) (*stream, error) {
+func open(ctx context.Context, name string, dial func() (backend.Backend, error)) (*stream, error) {
 	backend, err := dial()
 	if err != nil {
 		return nil, err

@@ -10,17 +10,18 @@ import (
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
 // dialler returns a function that opens backends of the same lock machine.
-func dialler(t testing.TB) func() (lockapi.Backend, error) {
+func dialler(t testing.TB) func() (backend.Backend, error) {
 	t.Helper()
 	b := mem.New()
 	t.Cleanup(func() { _ = b.Close() })
-	return func() (lockapi.Backend, error) { return b.Another(), nil }
+	return func() (backend.Backend, error) { return b.Another(), nil }
 }
 
 func measure(t *testing.T, p plan) measurement {
@@ -81,9 +82,9 @@ func TestBenchIsEnded(t *testing.T) {
 	if r := m.Row(); r.Cycles == 0 || r.Seconds <= 0 || r.Seconds > 3600 {
 		t.Errorf("%+v", r)
 	}
-	backend, _ := dial()
-	defer backend.Close()
-	view, err := backend.Inspect(t.Context(), lockapi.Query{Prefix: "ended/"})
+	service, _ := dial()
+	defer service.Close()
+	view, err := service.Inspect(t.Context(), backend.Query{Prefix: "ended/"})
 	if err != nil || len(view.Locks) > 0 {
 		t.Errorf("left behind: %v, %v", view.Locks, err)
 	}
@@ -182,7 +183,7 @@ func TestRunInWorkersReportsErrors(t *testing.T) {
 	inRead, in := io.Pipe()
 	out, outWrite := io.Pipe()
 	go func() {
-		_ = work(context.Background(), inRead, outWrite, func() (lockapi.Backend, error) { return nil, lockapi.ErrUnavailable })
+		_ = work(context.Background(), inRead, outWrite, func() (backend.Backend, error) { return nil, lockapi.ErrUnavailable })
 		_ = outWrite.Close()
 		_ = inRead.Close()
 	}()

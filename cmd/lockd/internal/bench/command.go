@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // openTimeout is how long to look for a node with a leader.
@@ -160,8 +160,8 @@ func (f *benchFlags) measure(ctx context.Context, clients int, stderr io.Writer)
 	return b.run(ctx, time.Now())
 }
 
-func (f *benchFlags) dial(ctx context.Context) func() (lockapi.Backend, error) {
-	return func() (lockapi.Backend, error) { return f.Open(ctx) }
+func (f *benchFlags) dial(ctx context.Context) func() (backend.Backend, error) {
+	return func() (backend.Backend, error) { return f.Open(ctx) }
 }
 
 func profileTo(path string) (stop func(), err error) {

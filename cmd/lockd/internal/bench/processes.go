@@ -18,7 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 func (f *benchFlags) measureInProcesses(ctx context.Context, p plan, stderr io.Writer) (_ measurement, err error) {
@@ -172,7 +172,7 @@ type report struct {
 // worker does not outlive the process that has started it.
 //
 // The error was written to out, too. A goroutine reads in until it ends.
-func work(ctx context.Context, in io.Reader, out io.Writer, dial func() (lockapi.Backend, error)) error {
+func work(ctx context.Context, in io.Reader, out io.Writer, dial func() (backend.Backend, error)) error {
 	encode := json.NewEncoder(out)
 	m, err := measurePart(ctx, encode, json.NewDecoder(in), dial)
 	if err != nil {
@@ -181,7 +181,7 @@ func work(ctx context.Context, in io.Reader, out io.Writer, dial func() (lockapi
 	return encode.Encode(report{Measurement: &m})
 }
 
-func measurePart(ctx context.Context, out *json.Encoder, in *json.Decoder, dial func() (lockapi.Backend, error)) (measurement, error) {
+func measurePart(ctx context.Context, out *json.Encoder, in *json.Decoder, dial func() (backend.Backend, error)) (measurement, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var p plan

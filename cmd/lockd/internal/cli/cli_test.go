@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/logqueue"
+	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/transport/access"
 )
@@ -74,7 +74,7 @@ func TestPrintedErrors(t *testing.T) {
 
 // A node that refuses a client runs, and says itself which limit the client has reached, and what to do.
 func TestOverloadedNode(t *testing.T) {
-	refused := lockapi.Overloaded("connections of 10.0.0.1: close some", 5)
+	refused := backend.Overloaded("connections of 10.0.0.1: close some", 5)
 	err := WithExitCode(&remote.UnreachedError{Endpoints: []remote.EndpointError{{Endpoint: "a:1", Err: refused}}})
 	if text := err.Error(); ExitCode(err) != ExitUnavailable || strings.Contains(text, "running") ||
 		!strings.Contains(text, "a:1 ("+refused.Error()+")") {

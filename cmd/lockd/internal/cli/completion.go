@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
@@ -39,7 +39,7 @@ func (s *Service) CompleteNames(command *cobra.Command, args []string, prefix st
 		return nil, directive
 	}
 	defer b.Close()
-	view, err := b.Inspect(ctx, lockapi.Query{Prefix: prefix, Limit: completionsMax, Stale: true})
+	view, err := b.Inspect(ctx, backend.Query{Prefix: prefix, Limit: completionsMax, Stale: true})
 	if err != nil {
 		return nil, directive
 	}

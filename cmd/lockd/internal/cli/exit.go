@@ -9,8 +9,8 @@ import (
 	"syscall"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
+	"github.com/lockd-io/lockd/internal/logqueue"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/logqueue"
 	"github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/certs"

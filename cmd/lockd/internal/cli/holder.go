@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // whyInListMax is how many characters of a reason a list has.
@@ -14,7 +14,7 @@ const whyInListMax = 60
 // Holder says who holds a lock: a person or a run of Terraform by its note, otherwise the label of a session. A lock
 // that was acquired by a Redis command, or by a single HTTP request, has neither: then it is the client's identity.
 func Holder(h *fsm.HolderView) string {
-	if n, ok := lockapi.NoteOf(h); ok {
+	if n, ok := admin.NoteOf(h); ok {
 		return Printable(n.Holder())
 	}
 	if h.Label == "" {
@@ -25,7 +25,7 @@ func Holder(h *fsm.HolderView) string {
 
 // HeldFor is how long a holder has had a lock.
 func HeldFor(h *fsm.HolderView) fsm.Duration {
-	n, _ := lockapi.NoteOf(h)
+	n, _ := admin.NoteOf(h)
 	return h.Held + fsm.Duration(n.Before)
 }
 
@@ -42,7 +42,7 @@ func HolderInList(h *fsm.HolderView, now time.Time) string {
 
 // untilAndWhy is empty for a session, which ends when it is no longer renewed.
 func untilAndWhy(h *fsm.HolderView, now time.Time, whyMax int) (text string) {
-	n, ok := lockapi.NoteOf(h)
+	n, ok := admin.NoteOf(h)
 	if !ok && !h.IsLeft() {
 		return ""
 	}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	_ "github.com/lockd-io/lockd/lockapi/etcd" // for --backend etcd://
 	"github.com/lockd-io/lockd/lockapi/local"
 	_ "github.com/lockd-io/lockd/lockapi/redis" // for --backend redis://
@@ -91,7 +92,7 @@ func (s *Service) Check() error {
 
 // Open opens the lock service, and does not wait for an answer. Each call opens another backend,
 // which the caller closes. A cluster is used through the endpoints at, if there are any, and else through all.
-func (s *Service) Open(ctx context.Context, at ...string) (lockapi.Backend, error) {
+func (s *Service) Open(ctx context.Context, at ...string) (backend.Backend, error) {
 	if err := s.Check(); err != nil {
 		return nil, err
 	}
@@ -101,7 +102,7 @@ func (s *Service) Open(ctx context.Context, at ...string) (lockapi.Backend, erro
 		}
 		return s.dial(at)
 	}
-	b, err := lockapi.OpenBackend(ctx, s.url())
+	b, err := backend.Open(ctx, s.url())
 	switch {
 	case errors.Is(err, lockapi.ErrInvalid), errors.Is(err, lockapi.ErrUnsupported):
 		return nil, Usagef("--backend: %w", err)
@@ -124,7 +125,7 @@ func (s *Service) url() string {
 }
 
 // dial opens a cluster. It does not connect yet.
-func (s *Service) dial(endpoints []string) (lockapi.Backend, error) {
+func (s *Service) dial(endpoints []string) (backend.Backend, error) {
 	b, err := remote.Open(endpoints, remote.Options{TLS: s.tls, TokenFile: s.tokenFile})
 	if err != nil {
 		return nil, Usagef("%w", err) // a nil interface, not a nil *remote.Backend
@@ -171,7 +172,7 @@ func (s *Service) checkExists() error {
 }
 
 // Read runs f with a backend, once that can be reached, for at most ten seconds. It makes no directory.
-func (s *Service) Read(ctx context.Context, f func(context.Context, lockapi.Backend) error) error {
+func (s *Service) Read(ctx context.Context, f func(context.Context, backend.Backend) error) error {
 	if err := s.checkExists(); err != nil {
 		return err
 	}
@@ -184,11 +185,11 @@ func (s *Service) Read(ctx context.Context, f func(context.Context, lockapi.Back
 func (s *Service) CheckReachable(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	return s.Use(ctx, func(context.Context, lockapi.Backend) error { return nil })
+	return s.Use(ctx, func(context.Context, backend.Backend) error { return nil })
 }
 
 // Use runs f with a backend, once that can be reached. The error has an exit code.
-func (s *Service) Use(ctx context.Context, f func(context.Context, lockapi.Backend) error) error {
+func (s *Service) Use(ctx context.Context, f func(context.Context, backend.Backend) error) error {
 	b, err := s.Open(ctx)
 	if err != nil {
 		return err
@@ -202,7 +203,7 @@ func (s *Service) Use(ctx context.Context, f func(context.Context, lockapi.Backe
 
 // reach returns an error if all endpoints refuse connections for refusedTimeout. Only a cluster
 // has endpoints.
-func reach(ctx context.Context, b lockapi.Backend) error {
+func reach(ctx context.Context, b backend.Backend) error {
 	cluster, ok := b.(interface{ Reach(context.Context) error })
 	if !ok {
 		return nil

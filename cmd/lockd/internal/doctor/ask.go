@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/lockapi/wait"
 )
 
 // answerTimeout is how long a node may take to answer. One that is well needs a round trip.

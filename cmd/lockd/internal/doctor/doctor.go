@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A Finding is something to mend.
@@ -52,7 +52,7 @@ answers.`,
   lockd doctor > /dev/null || mail -s "lockd needs care" ops@example.com < /dev/null   # from cron`,
 		RunE: func(command *cobra.Command, _ []string) error {
 			var found *cluster
-			err := s.Read(command.Context(), func(ctx context.Context, b lockapi.Backend) (err error) {
+			err := s.Read(command.Context(), func(ctx context.Context, b backend.Backend) (err error) {
 				asked, ok := b.(nodes)
 				if !ok {
 					return cli.Usagef("%s has no nodes: only a cluster has (lockd://HOST:PORT,...)", &s)

@@ -16,7 +16,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 	"github.com/lockd-io/lockd/jepsen/workload"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // ownWork is the time between reading and writing the resource, if that is in this process.
@@ -28,7 +28,7 @@ func (f *jepsenFlags) engine(ctx context.Context, stderr io.Writer) (_ jepsenRes
 	e := workload.Engine{
 		Seed: f.load.Seed, Clients: f.load.Clients, FirstClient: f.first, Time: f.load.Time, TTL: f.load.TTL, Name: f.prefix + "resource",
 		Resource: new(workload.Resource), Clock: record.Now, Work: ownWork,
-		Open: func(int) (lockapi.Backend, error) { return f.Open(ctx) },
+		Open: func(int) (backend.Backend, error) { return f.Open(ctx) },
 	}
 	if f.resource != "" {
 		shared, err := workload.DialResource(f.resource)

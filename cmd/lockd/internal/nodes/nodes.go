@@ -14,9 +14,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/lockapi/wait"
 	"github.com/lockd-io/lockd/transport/certs"
 )
 

@@ -17,6 +17,8 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
 const asHelp = `
@@ -47,7 +49,7 @@ type byHand interface {
 func (f *handFlags) use(ctx context.Context, wait time.Duration, do func(context.Context, byHand) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, wait+releaseTimeout, errors.New("the cluster has not answered in time"))
 	defer cancel()
-	return f.Use(ctx, func(ctx context.Context, b lockapi.Backend) error {
+	return f.Use(ctx, func(ctx context.Context, b backend.Backend) error {
 		cluster, ok := b.(byHand)
 		if !ok {
 			instead := "lockd run NAME -- sleep 2h holds one as long as it runs"
@@ -126,7 +128,7 @@ the queue, like everybody else.` + asHelp,
 					}
 					return notMine(&lock, hint)
 				case f.asJSON:
-					return printJSON(command.OutOrStdout(), lockapi.LockJSON(lock))
+					return printJSON(command.OutOrStdout(), jsondoc.NewLock(lock))
 				}
 				return printHeld(command.OutOrStdout(), &lock)
 			})
@@ -190,7 +192,7 @@ was changed.` + asHelp,
 				case !freed:
 					return notMine(&lock, instead(&lock))
 				case f.asJSON:
-					return printJSON(command.OutOrStdout(), lockapi.LockJSON(lock))
+					return printJSON(command.OutOrStdout(), jsondoc.NewLock(lock))
 				}
 				_, err = fmt.Fprintf(command.OutOrStdout(), "freed %s, which was held by %s\n", cli.Printable(lock.Name), cli.Holding(&lock.Holders[0], time.Now()))
 				return err
@@ -204,7 +206,7 @@ was changed.` + asHelp,
 
 // instead says how to free a lock that is not one's own.
 func instead(lock *fsm.LockView) string {
-	if n, ok := lockapi.NoteOf(&lock.Holders[0]); ok && n.Operation == lockapi.NoteByHand {
+	if n, ok := admin.NoteOf(&lock.Holders[0]); ok && n.Operation == admin.NoteByHand {
 		return "; --force frees it all the same"
 	}
 	return "; to take it away, use lockd release --force"

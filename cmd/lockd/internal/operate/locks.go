@@ -12,7 +12,9 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
 // pageSize is how many locks ls asks for at a time.
@@ -30,11 +32,11 @@ func newList() *cobra.Command {
   lockd ls --json | jq -r 'select(.waiters != []) | .name'`,
 		ValidArgsFunction: l.CompleteNames,
 		RunE: func(command *cobra.Command, args []string) error {
-			q := lockapi.Query{Limit: pageSize}
+			q := backend.Query{Limit: pageSize}
 			if len(args) > 0 {
 				q.Prefix = args[0]
 			}
-			return l.Read(command.Context(), func(ctx context.Context, b lockapi.Backend) error {
+			return l.Read(command.Context(), func(ctx context.Context, b backend.Backend) error {
 				return list(ctx, b, q, l.asJSON, command.OutOrStdout())
 			})
 		},
@@ -43,7 +45,7 @@ func newList() *cobra.Command {
 	return command
 }
 
-func list(ctx context.Context, b lockapi.Backend, q lockapi.Query, asJSON bool, out io.Writer) error {
+func list(ctx context.Context, b backend.Backend, q backend.Query, asJSON bool, out io.Writer) error {
 	w := table(out)
 	if !asJSON {
 		fmt.Fprintln(w, "NAME\tHOLDER\tTOKEN\tHELD\tWAITING")
@@ -55,7 +57,7 @@ func list(ctx context.Context, b lockapi.Backend, q lockapi.Query, asJSON bool, 
 		}
 		for _, lock := range view.Locks {
 			if asJSON {
-				if err := json.NewEncoder(out).Encode(lockapi.LockJSON(lock)); err != nil {
+				if err := json.NewEncoder(out).Encode(jsondoc.NewLock(lock)); err != nil {
 					return err
 				}
 				continue
@@ -102,8 +104,8 @@ A free name is not an error: show says so and exits with 0; with --json its kind
   lockd show deploy --json | jq -r '.holders[0].token'`,
 		ValidArgsFunction: l.CompleteNames,
 		RunE: func(command *cobra.Command, args []string) error {
-			return l.Read(command.Context(), func(ctx context.Context, b lockapi.Backend) error {
-				view, err := b.Inspect(ctx, lockapi.Query{Name: args[0]})
+			return l.Read(command.Context(), func(ctx context.Context, b backend.Backend) error {
+				view, err := b.Inspect(ctx, backend.Query{Name: args[0]})
 				if err != nil {
 					return err
 				}
@@ -112,7 +114,7 @@ A free name is not an error: show says so and exits with 0; with --json its kind
 					lock = view.Locks[0]
 				}
 				if l.asJSON {
-					return printJSON(command.OutOrStdout(), lockapi.LockJSON(lock))
+					return printJSON(command.OutOrStdout(), jsondoc.NewLock(lock))
 				}
 				if why {
 					return showWhy(command.OutOrStdout(), &lock)
@@ -140,7 +142,7 @@ func showWhy(out io.Writer, lock *fsm.LockView) error {
 
 // printBlocked says what the holders of a lock wait for.
 func printBlocked(out io.Writer, lock *fsm.LockView) error {
-	for _, sentence := range lockapi.LockJSON(*lock).Blocked {
+	for _, sentence := range jsondoc.NewLock(*lock).Blocked {
 		if _, err := fmt.Fprintln(out, cli.Printable(sentence)); err != nil {
 			return err
 		}
@@ -157,8 +159,8 @@ func show(out io.Writer, lock fsm.LockView) error {
 	fmt.Fprintln(w, "\tLABEL\tOWNER\tSESSION\tMODE\tTOKEN\tFOR\tEXPIRES IN")
 	note := ""
 	for _, h := range lock.Holders {
-		owner := lockapi.GivenOwner(h.Owner)
-		if _, ok := lockapi.NoteOf(&h); ok {
+		owner := backend.GivenOwner(h.Owner)
+		if _, ok := admin.NoteOf(&h); ok {
 			owner, note = "", fmt.Sprintf("%s is held by %s\n", cli.Printable(lock.Name), cli.Holding(&h, time.Now()))
 		}
 		fmt.Fprintf(w, "held by\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", cli.Holder(&h), cli.Printable(owner), h.Session,
@@ -166,7 +168,7 @@ func show(out io.Writer, lock fsm.LockView) error {
 	}
 	unlisted(w, "held by", lock.Holds, len(lock.Holders))
 	for _, p := range lock.Waiters {
-		fmt.Fprintf(w, "%d. waits\t%s\t%s\t%s\t%s\t\t%s\t\n", p.Position, cli.Printable(p.Label), cli.Printable(lockapi.GivenOwner(p.Owner)), p.Session,
+		fmt.Fprintf(w, "%d. waits\t%s\t%s\t%s\t%s\t\t%s\t\n", p.Position, cli.Printable(p.Label), cli.Printable(backend.GivenOwner(p.Owner)), p.Session,
 			mode(p.Mode, p.Permits, lock.Limit), formatDuration(p.Waiting))
 	}
 	unlisted(w, "wait", lock.Waits, len(lock.Waiters))

@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 const (
@@ -52,7 +52,7 @@ func (l *readFlags) add(command *cobra.Command, form string) {
 
 // status calls show with the status of the first node that answers.
 func (l *readFlags) status(ctx context.Context, show func(admin.Status) error) error {
-	return l.Read(ctx, func(ctx context.Context, b lockapi.Backend) error {
+	return l.Read(ctx, func(ctx context.Context, b backend.Backend) error {
 		cluster, ok := b.(interface {
 			Status(context.Context) (admin.Status, error)
 		})
@@ -82,13 +82,13 @@ func (f *operatorFlags) add(command *cobra.Command, timeout time.Duration) {
 func (f *operatorFlags) operate(ctx context.Context, do func(context.Context, admin.Operator) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, f.timeout, fmt.Errorf("not done within %v (--timeout)", f.timeout))
 	defer cancel()
-	return f.Use(ctx, func(ctx context.Context, b lockapi.Backend) error {
+	return f.Use(ctx, func(ctx context.Context, b backend.Backend) error {
 		cluster, ok := b.(admin.Operator)
 		if !ok {
 			return cli.Usagef("%s has no nodes: only a cluster has (lockd://HOST:PORT,...)", f)
 		}
 		err := do(ctx, cluster)
-		if errors.Is(err, lockapi.ErrRefused) {
+		if errors.Is(err, backend.ErrRefused) {
 			return cli.Error(cli.ExitFailure, err)
 		}
 		return err

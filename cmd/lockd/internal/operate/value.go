@@ -12,6 +12,8 @@ import (
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
 func newValue() *cobra.Command {
@@ -57,7 +59,7 @@ nothing was changed.` + readHelp + readLocalHelp,
 					return cli.WithExitCode(err)
 				}
 			}
-			return l.Read(command.Context(), func(ctx context.Context, b lockapi.Backend) error {
+			return l.Read(command.Context(), func(ctx context.Context, b backend.Backend) error {
 				client, err := lockapi.New(b, lockapi.Options{Label: lockapi.LabelFor("lockd value")})
 				if err != nil {
 					return err
@@ -100,7 +102,7 @@ func printValue(ctx context.Context, client *lockapi.Client, name string, asJSON
 	case err != nil:
 		return err
 	case asJSON:
-		return printJSON(out, lockapi.StoredJSON(v))
+		return printJSON(out, jsondoc.NewStored(v))
 	case cli.IsTerminal(out) && v.Value != "":
 		_, err = fmt.Fprintln(out, cli.PrintableLines(v.Value))
 	default:

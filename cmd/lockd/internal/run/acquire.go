@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
@@ -28,7 +29,7 @@ const (
 
 // openInTime opens the lock service. That of one machine waits while another process opens or cleans its directory,
 // which may stand still.
-func (f *runFlags) openInTime(ctx context.Context, signals <-chan os.Signal) (lockapi.Backend, error) {
+func (f *runFlags) openInTime(ctx context.Context, signals <-chan os.Signal) (backend.Backend, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.contactLimit())
 	defer cancel()
 	ctx, done := cancelOnSignal(ctx, signals)
@@ -90,7 +91,7 @@ func (f *runFlags) heldBy(ctx context.Context, client *lockapi.Client) (name, by
 	ctx, cancel := context.WithTimeout(ctx, tryTimeout)
 	defer cancel()
 	for _, name := range f.request.names {
-		view, err := client.Inspect(ctx, lockapi.Query{Name: name})
+		view, err := client.Inspect(ctx, backend.Query{Name: name})
 		if err != nil {
 			return "", "", false, err
 		}
@@ -142,7 +143,7 @@ func (f *runFlags) contact(ctx context.Context, client *lockapi.Client) error {
 	limit := f.contactLimit()
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	_, err := client.Inspect(ctx, lockapi.Query{Name: f.request.names[0]})
+	_, err := client.Inspect(ctx, backend.Query{Name: f.request.names[0]})
 	if _, unreached := errors.AsType[*remote.UnreachedError](err); errors.Is(err, context.DeadlineExceeded) && !unreached && f.Endpoints() != nil {
 		return cli.Error(cli.ExitUnavailable, fmt.Errorf("%w within %v at %s%s", lockapi.ErrUnavailable, limit, f, f.statusHint()))
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
 // dryRun says what the run would meet, and runs nothing.
@@ -39,7 +40,7 @@ func (f *runFlags) dryRun(ctx context.Context, out io.Writer) error {
 		by = "held by " + cli.Holding(&p.Lock.Holders[0], time.Now())
 	}
 	fmt.Fprintf(out, "%q: %s\nplace in the queue: %d\n", p.Lock.Name, by, p.Place)
-	for _, sentence := range lockapi.LockJSON(p.Lock).Blocked {
+	for _, sentence := range jsondoc.NewLock(p.Lock).Blocked {
 		fmt.Fprintln(out, cli.Printable(sentence))
 	}
 	return cli.Error(cli.ExitNotAcquired, nil)

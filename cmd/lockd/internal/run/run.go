@@ -21,6 +21,7 @@ import (
 	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // closeTimeoutLost is for closing the client after the lock was lost: most likely there
@@ -54,7 +55,7 @@ func run(ctx context.Context, f *runFlags, stderr io.Writer) error {
 	}
 	chain := grant.Chain()
 	result, err := child.Run(grant, child.Command{
-		Path: f.path, Args: f.args, Env: environment(f.request.held(grant.TokenOf), lockapi.FormatChain(chain)), Mark: lockapi.FormatChain(chain[len(chain)-1:]),
+		Path: f.path, Args: f.args, Env: environment(f.request.held(grant.TokenOf), backend.FormatChain(chain)), Mark: backend.FormatChain(chain[len(chain)-1:]),
 		Files: [3]*os.File{os.Stdin, os.Stdout, os.Stderr}, Grace: f.grace.value, Signals: signals,
 		Warn: func(text string) { fmt.Fprintf(stderr, "lockd: %s: %s\n", f.request, text) },
 	})

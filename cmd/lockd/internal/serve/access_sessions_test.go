@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
@@ -28,7 +29,7 @@ func TestSessionsBelongToIdentities(t *testing.T) {
 	if err != nil || r.Status != fsm.StatusOK {
 		t.Fatalf("%+v, %v", r, err)
 	}
-	attachment := lockapi.Attachment{Session: r.Session, Incarnation: 1, Renewal: 1, Secret: secret}
+	attachment := backend.Attachment{Session: r.Session, Incarnation: 1, Renewal: 1, Secret: secret}
 	if _, err := thief.Attach(t.Context(), attachment); !errors.Is(err, lockapi.ErrDenied) {
 		t.Errorf("attach: %v", err)
 	}
@@ -36,10 +37,10 @@ func TestSessionsBelongToIdentities(t *testing.T) {
 	if r, err := thief.Do(t.Context(), resume); err != nil || r.Status != fsm.StatusBadSecret {
 		t.Errorf("resume: %+v, %v", r, err)
 	}
-	if _, err := thief.Inspect(t.Context(), lockapi.Query{Session: r.Session, Secret: secret}); !errors.Is(err, lockapi.ErrDenied) {
+	if _, err := thief.Inspect(t.Context(), backend.Query{Session: r.Session, Secret: secret}); !errors.Is(err, lockapi.ErrDenied) {
 		t.Errorf("inspect: %v", err)
 	}
-	if _, err := owner.Inspect(t.Context(), lockapi.Query{Session: r.Session, Secret: secret}); err != nil {
+	if _, err := owner.Inspect(t.Context(), backend.Query{Session: r.Session, Secret: secret}); err != nil {
 		t.Errorf("the owner inspects: %v", err)
 	}
 	if _, err := owner.Attach(t.Context(), attachment); err != nil {

@@ -21,7 +21,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/lockapi/logqueue"
+	"github.com/lockd-io/lockd/internal/logqueue"
 	"github.com/lockd-io/lockd/transport"
 )
 

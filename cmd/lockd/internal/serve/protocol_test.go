@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/service"
 )
@@ -37,7 +38,7 @@ func (p *toy) Serve(l net.Listener) error {
 			line, _ := bufio.NewReader(nc).ReadString('\n')
 			name := strings.TrimSpace(strings.TrimPrefix(line, "TOY "))
 			r, err := p.service.Agent.Acquire(context.Background(), lockapi.AgentRequest{
-				Wants: []fsm.Want{lockapi.Exclusive(name)}, MaxHold: time.Minute,
+				Wants: []fsm.Want{backend.Exclusive(name)}, MaxHold: time.Minute,
 			})
 			fmt.Fprintln(nc, r.Status, err)
 		})

@@ -20,6 +20,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
 type flags struct {
@@ -157,7 +158,7 @@ func (f *flags) event(out io.Writer, e nodes.Event) error {
 		_, err := fmt.Fprintf(out, "%s\n", e.Data)
 		return err
 	}
-	var d lockapi.EventDocument
+	var d jsondoc.Event
 	if err := json.Unmarshal(e.Data, &d); err != nil {
 		return nodes.ErrForeign
 	}
@@ -177,7 +178,7 @@ func timeOf(at time.Time) string {
 }
 
 // describe is an event in a sentence; "" if another event says the same.
-func describe(d *lockapi.EventDocument) string {
+func describe(d *jsondoc.Event) string {
 	who := (fsm.Party{Session: d.Session, Label: d.Label, Owner: d.Owner}).String()
 	how := map[string]string{"shared": " (shared)", "permits": fmt.Sprintf(" (%d permits)", d.Permits)}[d.Mode]
 	switch d.What {

@@ -1,0 +1,130 @@
+package backendtest
+
+import (
+	"slices"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// renewalOfAttach is greater than the numbers of renewals in the books.
+const renewalOfAttach = 1 << 32
+
+// An actor is a session of a storybook in its replay. Its commands have greater numbers here, because
+// there are extra ones; its events have lower numbers, because some do not come (see replay.lapse).
+type actor struct {
+	incarnation fsm.Incarnation
+	last        fsm.Seq       // the greatest number of a command so far, in the book
+	extra       []fsm.Seq     // for each extra command, last before it
+	silent      []fsm.EventID // events in the book that do not come here
+
+	secret fsm.Secret
+	events <-chan fsm.Outcome
+	heard  fsm.EventID // the last event that has come here
+}
+
+// seqHere returns the number here of a command of the book.
+func (a *actor) seqHere(book fsm.Seq) fsm.Seq {
+	here := book
+	for _, last := range a.extra {
+		if book > last {
+			here++
+		}
+	}
+	return here
+}
+
+// eventHere returns the number here of an event of the book. If that does not come here, it is the number
+// of the last one before it.
+func (a *actor) eventHere(book fsm.EventID) fsm.EventID {
+	here := book
+	for _, silent := range a.silent {
+		if silent <= book {
+			here--
+		}
+	}
+	return here
+}
+
+// listen attaches to a session that was opened or resumed.
+func (r *replay) listen(id fsm.SessionID, incarnation fsm.Incarnation, secret fsm.Secret) {
+	a := r.actors[id]
+	if a == nil {
+		a = &actor{secret: secret}
+		r.actors[id] = a
+	}
+	if a.incarnation == incarnation {
+		return
+	}
+	a.incarnation = incarnation
+	var err error
+	a.events, err = r.b.Attach(r.ctx, backend.Attachment{
+		Session: r.sessions.here(id), Incarnation: incarnation, Renewal: renewalOfAttach, Secret: secret,
+	})
+	if err != nil {
+		r.t.Fatalf("%s: attach: %v", r.at, err)
+	}
+}
+
+// hear waits for an event of the book, unless it is a repetition there.
+func (r *replay) hear(want *fsm.Outcome) {
+	a := r.actors[want.Key.Session]
+	if want.Kind != fsm.OutcomeEnded && a.eventHere(want.Event) <= a.heard {
+		return
+	}
+	r.seen = a.heard
+	got := r.next(a.events)
+	same := got.Kind == want.Kind && got.Key.Session == r.sessions.here(want.Key.Session)
+	if same && want.Kind != fsm.OutcomeEnded {
+		waited := &fsm.Command{Session: want.Key.Session}
+		same = got.Event == a.heard+1 && got.Key.Seq == a.seqHere(want.Key.Seq) && r.sameResult(waited, want.Result, got.Result)
+		a.heard = got.Event
+	}
+	if !same {
+		r.t.Fatalf("%s: event %+v\nin the book %+v", r.at, got, want)
+	}
+}
+
+// commandHere returns a command of the book with the numbers, names and durations here.
+func (r *replay) commandHere(c *fsm.Command) fsm.Command {
+	here := *c
+	here.Session, here.Grant, here.Converts = r.sessions.here(c.Session), r.grants.here(c.Grant), r.grants.here(c.Converts)
+	if c.Nonce != (fsm.Nonce{}) {
+		here.Nonce.Hi = r.nonces
+	}
+	if a := r.actors[c.Session]; a != nil {
+		here.Seen = a.eventHere(c.Seen)
+		if c.Key().Class == fsm.ClassSeq {
+			here.Seq, here.Mark, here.Target = a.seqHere(c.Seq), a.seqHere(c.Mark), a.seqHere(c.Target)
+		}
+	}
+	here.Wants = slices.Clone(c.Wants)
+	for i := range here.Wants {
+		here.Wants[i].Name = r.nameHere(here.Wants[i].Name)
+	}
+	here.Within = slices.Clone(c.Within)
+	for i, ref := range here.Within {
+		here.Within[i] = fsm.GrantRef{Session: r.sessions.here(ref.Session), Grant: r.grants.here(ref.Grant), Proof: ref.Proof}
+		if a := r.actors[ref.Session]; a != nil && ref.Proof == a.secret.Proof() { // a backend has only the hash of the secret
+			here.Within[i].Proof = backend.HashSecret(a.secret).Proof()
+		}
+	}
+	here.TTL, here.Wait, here.MaxHold = longer(c.TTL, fsm.TTLMin, fsm.TTLMax), longer(c.Wait, 1, fsm.WaitMax), longer(c.MaxHold, 1, fsm.MaxHoldMax)
+	return here
+}
+
+// nameHere adds the prefix, in place of the first bytes if the name would be too long.
+func (r *replay) nameHere(n string) string {
+	if !fsm.ValidName(n) {
+		return n
+	}
+	return r.prefix + n[max(0, len(r.prefix)+len(n)-fsm.NameSizeMax):]
+}
+
+// longer adds an hour, if the duration is valid and stays so.
+func longer(d, least, most fsm.Duration) fsm.Duration {
+	if d < least || d > most-fsm.Hour {
+		return d
+	}
+	return d + fsm.Hour
+}

@@ -1,0 +1,101 @@
+package backendtest
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// A clause is one case of the contract.
+type clause struct {
+	says  string
+	needs need
+	holds func(t *testing.T, b backend.Backend)
+}
+
+// A need is a set of capabilities.
+type need uint
+
+const (
+	fair need = 1 << iota
+	fencing
+	shared
+	semaphores
+	atomically
+	expires
+	keeps
+	detects
+	converts
+	chooses
+	stores
+	tells
+)
+
+func (n need) capabilities() lockapi.Capabilities {
+	return lockapi.Capabilities{
+		Fair: n&fair != 0, Fencing: n&fencing != 0, Shared: n&shared != 0,
+		Semaphores: n&semaphores != 0, Atomic: n&atomically != 0, Expiry: n&expires != 0, MinHold: n&keeps != 0, Deadlocks: n&detects != 0,
+		Conversions: n&converts != 0, Choice: n&chooses != 0, Values: n&stores != 0, Events: n&tells != 0,
+	}
+}
+
+// check tests the clause. A backend without a capability that the clause needs must refuse what
+// relies on it instead.
+func (c *clause) check(t *testing.T, b backend.Backend) {
+	required := lockapi.Options{Label: "backendtest", Require: c.needs.capabilities()}
+	if _, err := lockapi.New(b, required); errors.Is(err, lockapi.ErrUnsupported) {
+		refuses(t, b, c.needs)
+		return
+	}
+	c.holds(t, b)
+}
+
+// refuses wants ErrUnsupported from every kind of acquire that the backend does not support. (Who
+// relies on one of the other capabilities is refused by Options.Require.)
+func refuses(t *testing.T, b backend.Backend, needs need) {
+	has, n := b.Capabilities(), name("unsupported")
+	u := newUser(t, b)
+	for _, kind := range []struct {
+		needed need
+		here   bool
+		wants  []fsm.Want
+	}{
+		{shared, has.Shared, []fsm.Want{lockapi.Shared(n)}},
+		{semaphores, has.Semaphores, []fsm.Want{lockapi.Permits(n, 1, 2)}},
+		{atomically, has.Atomic, []fsm.Want{lockapi.Exclusive(n), lockapi.Exclusive(n + "/b")}},
+	} {
+		if needs&kind.needed != 0 && !kind.here {
+			u.refused(u.All(kind.wants...), lockapi.ErrUnsupported)
+		}
+	}
+	if needs&keeps != 0 {
+		u.refused(u.Mutex(n).WithMinHold(time.Second), lockapi.ErrUnsupported)
+	}
+	if needs&detects != 0 { // the same level of the state machine has both
+		u.refused(u.Mutex(n).WithMaxWaiters(1), lockapi.ErrUnsupported)
+	}
+	if needs&tells != 0 {
+		for _, err := range u.Watch(u.ctx, "", 0) {
+			if !errors.Is(err, lockapi.ErrUnsupported) {
+				t.Errorf("watch: %v", err)
+			}
+		}
+	}
+	if needs&chooses != 0 {
+		u.refused(u.Some(1, lockapi.Exclusive(n)), lockapi.ErrUnsupported)
+	}
+	g := u.take(u.Mutex(n)) // nothing of it is held
+	if _, err := g.TryUpgrade(u.ctx); needs&converts != 0 && !errors.Is(err, lockapi.ErrUnsupported) {
+		t.Errorf("upgrade: %v", err)
+	}
+	if _, err := g.Downgrade(u.ctx); needs&converts != 0 && (!errors.Is(err, lockapi.ErrUnsupported) || !g.Valid()) {
+		t.Errorf("downgrade: %v", err)
+	}
+	if needs&stores != 0 && !has.Values {
+		u.store(g, "v", lockapi.ErrUnsupported)
+	}
+}

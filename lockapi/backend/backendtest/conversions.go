@@ -1,0 +1,142 @@
+package backendtest
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+func conversionClauses() []clause {
+	return []clause{
+		{"a writer becomes a reader, and no writer gets in between", converts, downgrade},
+		{"a reader becomes a writer when the other readers have gone", converts, upgrade},
+		{"of two readers that want to write, one is told at once", converts, twoUpgrades},
+		{"whoever gives up an upgrade reads on", converts, upgradeGivenUp},
+		{"whoever holds several times converts nothing", converts, convertedTwice},
+		{"several names are converted together", converts, convertSeveral},
+	}
+}
+
+func downgrade(t *testing.T, b backend.Backend) {
+	u, other := newUser(t, b), newUser(t, b)
+	n := name("downgrade")
+	writes := u.take(u.RWMutex(n))
+	writer := other.queue(other.RWMutex(n), 1)
+	reads, err := writes.Downgrade(u.ctx)
+	if err != nil || reads.Token != writes.Token || writes.Valid() || !reads.Valid() {
+		t.Fatalf("%+v, %v", reads, err)
+	}
+	if _, err := writes.Downgrade(u.ctx); !errors.Is(err, lockapi.ErrNotHeld) {
+		t.Errorf("a second time: %v", err)
+	}
+	other.waits(writer, 1)
+	u.release(writes, reads) // the first is over, so that its release does nothing
+	other.granted(writer)
+	pool := u.take(some{1, u.Semaphore(name("pool"), 2)})
+	if _, err := pool.Downgrade(u.ctx); !errors.Is(err, lockapi.ErrInvalid) || !pool.Valid() {
+		t.Errorf("permits: %v", err)
+	}
+}
+
+func upgrade(t *testing.T, b backend.Backend) {
+	u, other := newUser(t, b), newUser(t, b)
+	n := name("upgrade")
+	reads, one := u.take(reading{u.RWMutex(n)}), other.take(reading{other.RWMutex(n)})
+	writer := other.queue(other.RWMutex(n), 1)
+	if _, err := reads.TryUpgrade(u.ctx); !errors.Is(err, lockapi.ErrNotAcquired) || !reads.Valid() {
+		t.Errorf("with another reader: %v", err)
+	}
+	done := make(chan *lockapi.Grant)
+	go func() {
+		writes, err := reads.Upgrade(u.ctx)
+		if err != nil {
+			t.Error(err)
+		}
+		done <- writes
+	}()
+	other.waits(writer, 2) // the upgrade is before it
+	other.release(one)
+	writes := <-done
+	if writes == nil || writes.Token <= one.Token || reads.Valid() {
+		t.Fatalf("%+v", writes)
+	}
+	other.busy(reading{other.RWMutex(n)})
+	u.release(reads, writes)
+	other.granted(writer)
+}
+
+func twoUpgrades(t *testing.T, b backend.Backend) {
+	u, other := newUser(t, b), newUser(t, b)
+	n := name("two upgrades")
+	mine, theirs := u.take(reading{u.RWMutex(n)}), other.take(reading{other.RWMutex(n)})
+	results := make(chan error, 2)
+	for _, g := range []*lockapi.Grant{mine, theirs} {
+		go func() {
+			writes, err := g.Upgrade(u.ctx)
+			if err != nil {
+				writes = g
+			}
+			results <- err
+			_ = writes.Release(u.ctx)
+		}()
+	}
+	first, second := <-results, <-results
+	if !errors.Is(first, lockapi.ErrDeadlock) || second != nil {
+		t.Errorf("%v, then %v", first, second)
+	}
+}
+
+func upgradeGivenUp(t *testing.T, b backend.Backend) {
+	u, other := newUser(t, b), newUser(t, b)
+	n := name("given up")
+	reads, one := u.take(reading{u.RWMutex(n)}), other.take(reading{other.RWMutex(n)})
+	ctx, cancel := context.WithTimeout(u.ctx, 50*time.Millisecond)
+	defer cancel()
+	if _, err := reads.Upgrade(ctx); !errors.Is(err, lockapi.ErrNotAcquired) && !errors.Is(err, lockapi.ErrUnknown) {
+		t.Errorf("%v", err)
+	}
+	if !reads.Valid() {
+		t.Error("it does not read any more")
+	}
+	other.release(one)
+	u.release(u.granted(reading{u.RWMutex(n)}.AcquireAsync(u.ctx)))
+	writes, err := reads.Upgrade(u.ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	u.release(writes)
+	other.take(other.RWMutex(n))
+}
+
+func convertedTwice(t *testing.T, b backend.Backend) {
+	u := newUser(t, b)
+	m := reading{u.RWMutex(name("twice")).WithOwner("o")}
+	one, two := u.take(m), u.take(m)
+	if _, err := one.Upgrade(u.ctx); !errors.Is(err, lockapi.ErrConflict) || !one.Valid() {
+		t.Errorf("%v", err)
+	}
+	u.release(two)
+	if _, err := one.Upgrade(u.ctx); err != nil {
+		t.Error(err)
+	}
+}
+
+func convertSeveral(t *testing.T, b backend.Backend) {
+	u, other := newUser(t, b), newUser(t, b)
+	x, y := name("x"), name("y")
+	reads := u.take(u.All(lockapi.Shared(x), lockapi.Shared(y)))
+	writes, err := reads.Upgrade(u.ctx)
+	if err != nil || writes.TokenOf(y) <= reads.TokenOf(y) {
+		t.Fatalf("%+v, %v", writes, err)
+	}
+	other.busy(reading{other.RWMutex(y)})
+	again, err := writes.Downgrade(u.ctx)
+	if err != nil || again.TokenOf(x) != writes.TokenOf(x) {
+		t.Fatalf("%+v, %v", again, err)
+	}
+	other.take(reading{other.RWMutex(y)})
+}

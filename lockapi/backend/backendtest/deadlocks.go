@@ -1,0 +1,75 @@
+package backendtest
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+func deadlockClauses() []clause {
+	return []clause{
+		{"whoever closes a circle of waits is told, and the others go on", detects, deadlock},
+		{"an acquire within a grant of another session belongs to it", detects, deadlockOfProcesses},
+		{"whoever wants to can wait in a deadlock", detects, waitsInDeadlock},
+		{"an acquire does not wait if too many do", detects, maxWaiters},
+	}
+}
+
+// crossed are two grants, of a and b, and an acquire of b within the first one, which waits.
+func crossed(one, two *user, a, b string) (ga, gb *lockapi.Grant, waits *lockapi.Pending) {
+	ga, gb = one.take(one.Mutex(a)), two.take(two.Mutex(b))
+	waits = one.Mutex(b).AcquireAsync(ga.Context())
+	one.waits(waits, 1)
+	return ga, gb, waits
+}
+
+func deadlock(t *testing.T, b backend.Backend) {
+	one, two := newUser(t, b), newUser(t, b)
+	n, m := name("a"), name("b")
+	_, gb, waits := crossed(one, two, n, m)
+	_, err := two.Mutex(n).Acquire(gb.Context())
+	var why *lockapi.DeadlockError
+	if !errors.Is(err, lockapi.ErrDeadlock) || !errors.As(err, &why) || len(why.Circle) != 2 || why.Circle[0].Name != n || why.Circle[1].Name != m {
+		t.Errorf("%v", err)
+	}
+	two.refused(two.Mutex(n), lockapi.ErrNotAcquired) // it is still held
+	two.release(gb)
+	one.granted(waits)
+}
+
+func deadlockOfProcesses(t *testing.T, b backend.Backend) {
+	one, two, child := newUser(t, b), newUser(t, b), newUser(t, b)
+	n, m := name("a"), name("b")
+	_, gb, _ := crossed(one, two, n, m)
+	chain := backend.ParseChain(backend.FormatChain(gb.Chain()))
+	if _, err := child.Mutex(n).Acquire(lockapi.Within(child.ctx, chain...)); !errors.Is(err, lockapi.ErrDeadlock) {
+		t.Errorf("%v", err)
+	}
+}
+
+func waitsInDeadlock(t *testing.T, b backend.Backend) {
+	one, two := newUser(t, b), newUserWith(t, b, lockapi.Options{WaitInDeadlocks: true})
+	n, m := name("a"), name("b")
+	ga, gb, waits := crossed(one, two, n, m)
+	other := two.Mutex(n).AcquireAsync(gb.Context())
+	two.waits(other, 1)
+	one.release(ga) // its context ends, and the wait under it
+	if _, err := waits.Result(); err == nil {
+		t.Error("the wait goes on after its grant has ended")
+	}
+	two.granted(other)
+}
+
+func maxWaiters(t *testing.T, b backend.Backend) {
+	one, two := newUser(t, b), newUser(t, b)
+	n := name("short queue")
+	g := one.take(one.Mutex(n))
+	first := two.queue(two.Mutex(n).WithMaxWaiters(1), 1)
+	if _, err := two.Mutex(n).WithMaxWaiters(1).Acquire(two.ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
+		t.Error(err)
+	}
+	one.release(g)
+	two.release(two.granted(first))
+}

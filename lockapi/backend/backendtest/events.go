@@ -1,0 +1,146 @@
+package backendtest
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+func eventClauses() []clause {
+	return []clause{
+		{"events are repeated until acknowledged", 0, eventsRepeat},
+		{"events come in order", 0, eventsInOrder},
+		{"an event that nobody heard comes with the next attach", 0, missedEvent},
+		{"a session gets its own events only", 0, ownEventsOnly},
+		{"attach needs the secret", 0, attachSecret},
+		{"a session may have several readers", 0, attachTwice},
+		{"the channel closes with its context", 0, attachContext},
+	}
+}
+
+func eventsRepeat(t *testing.T, b backend.Backend) {
+	s := openSession(t, b, fsm.Hour)
+	g := s.want(s.do(s.acquire(name("again"), 0, fsm.Millisecond)), fsm.StatusOK)
+	var first fsm.Outcome
+	for i := range 3 { // without an acknowledgement
+		ctx, cancel := context.WithCancel(s.ctx)
+		events := s.attach(ctx)
+		o := s.nextIs(events, fsm.OutcomeLoss, fsm.StatusMaxHold)
+		if i == 0 {
+			first = o
+		}
+		if o != first || o.Result.Grant != g.Grant {
+			t.Fatalf("%+v, then %+v", first, o)
+		}
+		if i == 2 { // a renewal repeats it on the same channel
+			s.want(s.do(s.renew()), fsm.StatusOK)
+			if o := s.next(events); o != first {
+				t.Fatalf("%+v, with a renewal %+v", first, o)
+			}
+		}
+		cancel()
+		s.wantEnd(events)
+	}
+	s.seen = first.Event
+	events := s.attach(s.ctx)
+	s.want(s.do(s.acquire(name("again"), 0, fsm.Millisecond)), fsm.StatusOK)
+	o := s.next(events)
+	for o == first { // a repetition may have been on its way
+		o = s.next(events)
+	}
+	if o.Event != first.Event+1 {
+		t.Errorf("after the acknowledgement: %+v", o)
+	}
+}
+
+func attachSecret(t *testing.T, b backend.Backend) {
+	s := openSession(t, b, fsm.Hour)
+	events := s.attach(s.ctx)
+	a := s.attachment()
+	a.Secret[31]++
+	if _, err := s.b.Attach(s.ctx, a); !errors.Is(err, lockapi.ErrDenied) {
+		t.Errorf("attach with a wrong secret: %v", err)
+	}
+	a = s.attachment()
+	a.Session = 1 << 60
+	if _, err := s.b.Attach(s.ctx, a); !errors.Is(err, lockapi.ErrSessionGone) {
+		t.Errorf("attach to no session: %v", err)
+	}
+	a = s.attachment()
+	a.Incarnation++
+	if _, err := s.b.Attach(s.ctx, a); !errors.Is(err, lockapi.ErrFenced) {
+		t.Errorf("attach as another incarnation: %v", err)
+	}
+	// The refused attaches have not ended the first reader.
+	s.want(s.do(s.acquire(name("secret"), 0, fsm.Millisecond)), fsm.StatusOK)
+	s.nextIs(events, fsm.OutcomeLoss, fsm.StatusMaxHold)
+}
+
+func attachTwice(t *testing.T, b backend.Backend) {
+	s := openSession(t, b, fsm.Hour)
+	ctx, cancel := context.WithCancel(s.ctx)
+	first, second, third := s.attach(s.ctx), s.attach(ctx), s.attach(s.ctx)
+	cancel()
+	s.wantEnd(second)
+	s.want(s.do(s.acquire(name("twice"), 0, fsm.Millisecond)), fsm.StatusOK)
+	s.nextIs(first, fsm.OutcomeLoss, fsm.StatusMaxHold)
+	s.nextIs(third, fsm.OutcomeLoss, fsm.StatusMaxHold)
+
+	// An attach of a later incarnation ends the readers of the earlier one.
+	r := s.want(s.do(fsm.Command{Op: fsm.OpResume, Session: s.id, Secret: s.secret, Nonce: nonce()}), fsm.StatusOK)
+	next := s.resumed(r)
+	next.attach(next.ctx)
+	s.wantEnd(first)
+	s.wantEnd(third)
+}
+
+func attachContext(t *testing.T, b backend.Backend) {
+	s := openSession(t, b, fsm.Hour)
+	ctx, cancel := context.WithCancel(s.ctx)
+	events := s.attach(ctx)
+	cancel()
+	s.wantEnd(events)
+	s.want(s.do(s.renew()), fsm.StatusOK) // the session stays open
+}
+
+func eventsInOrder(t *testing.T, b backend.Backend) {
+	s := openSession(t, b, fsm.Hour)
+	events := s.attach(s.ctx)
+	for range 20 {
+		g := s.want(s.do(s.acquire(name("order"), 0, fsm.Millisecond)), fsm.StatusOK)
+		o := s.nextIs(events, fsm.OutcomeLoss, fsm.StatusMaxHold)
+		if o.Result.Grant != g.Grant {
+			t.Fatalf("lost %+v, want grant %d", o, g.Grant)
+		}
+		s.seen = o.Event
+	}
+}
+
+func missedEvent(t *testing.T, b backend.Backend) {
+	holder, s := openSession(t, b, fsm.Hour), openSession(t, b, fsm.Hour)
+	n := name("missed")
+	held := holder.hold(n)
+	c := s.acquire(n, fsm.Forever, 0)
+	s.want(s.do(c), fsm.StatusQueued)
+	holder.want(holder.do(holder.release(held.Grant)), fsm.StatusOK)
+	if o := s.nextIs(s.attach(s.ctx), fsm.OutcomeGranted, fsm.StatusOK); o.Key.Seq != c.Seq {
+		t.Errorf("%+v, want the grant of %d", o, c.Seq)
+	}
+}
+
+func ownEventsOnly(t *testing.T, b backend.Backend) {
+	s, other := openSession(t, b, fsm.Hour), openSession(t, b, fsm.Hour)
+	events, others := s.attach(s.ctx), other.attach(other.ctx)
+	for range 3 {
+		other.want(other.do(other.acquire(name("other"), 0, fsm.Millisecond)), fsm.StatusOK)
+		other.seen = other.nextIs(others, fsm.OutcomeLoss, fsm.StatusMaxHold).Event
+	}
+	g := s.want(s.do(s.acquire(name("own"), 0, fsm.Millisecond)), fsm.StatusOK)
+	if o := s.nextIs(events, fsm.OutcomeLoss, fsm.StatusMaxHold); o.Result.Grant != g.Grant {
+		t.Errorf("%+v, want grant %d", o, g.Grant)
+	}
+}

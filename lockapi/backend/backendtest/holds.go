@@ -1,0 +1,220 @@
+package backendtest
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+func holdClauses() []clause {
+	return []clause{
+		{"max hold ends a grant", 0, maxHold},
+		{"max hold lets the next in", 0, maxHoldLetsNextIn},
+		{"max hold counts from the grant, not from the acquire", 0, maxHoldCountsFromGrant},
+		{"max hold ends one grant of an owner, not the others", 0, maxHoldEndsOneGrant},
+		{"the application learns that max hold has ended a grant", 0, maxHoldReachesApplication},
+		{"an extension moves the deadline", 0, extends},
+		{"an extension never moves the deadline closer", 0, extendsNeverCloser},
+		{"an extension gives no deadline to a grant without one", 0, extendsNothing},
+		{"only the session that has a grant can extend it", 0, extendsOwnOnly},
+		{"a released grant cannot be extended", 0, extendsNoReleased},
+		{"only the session that has a grant can release it", 0, releasesOwnOnly},
+		{"a min hold outlives its holder", keeps, minHold},
+		{"a min hold lets the next in when it is over", keeps, minHoldLetsNextIn},
+	}
+}
+
+func minHold(t *testing.T, b backend.Backend) {
+	u := newUser(t, b)
+	released, dead := name("released"), name("dead")
+	g := u.take(u.Mutex(released).WithMinHold(time.Hour))
+	if err := g.Release(u.ctx); err != nil {
+		t.Error(err)
+	}
+	s := openSession(t, b, fsm.Hour)
+	c := s.acquire(dead, 0, 0)
+	c.MinHold = fsm.Hour
+	s.want(s.do(c), fsm.StatusOK)
+	s.want(s.do(s.numbered(fsm.Command{Op: fsm.OpClose})), fsm.StatusOK)
+	for _, n := range []string{released, dead} {
+		u.refused(u.Mutex(n), lockapi.ErrNotAcquired)
+		if v := s.inspect(n); len(v.Holders) != 1 || v.Holders[0].Session != 0 || v.Holders[0].Token <= g.Token {
+			t.Errorf("%+v", v)
+		}
+	}
+}
+
+func minHoldLetsNextIn(t *testing.T, b backend.Backend) {
+	u := newUser(t, b)
+	m := u.Mutex(name("next")).WithMinHold(100 * time.Millisecond)
+	for range 2 {
+		g, err := m.Acquire(u.ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := g.Release(u.ctx); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func maxHold(t *testing.T, b backend.Backend) {
+	s := openSession(t, b, fsm.Hour)
+	events := s.attach(s.ctx)
+	n := name("maxhold")
+	g := s.want(s.do(s.acquire(n, 0, 50*fsm.Millisecond)), fsm.StatusOK)
+	if g.Until != g.At.Add(50*fsm.Millisecond) {
+		t.Errorf("until %d, granted at %d", g.Until, g.At)
+	}
+	o := s.nextIs(events, fsm.OutcomeLoss, fsm.StatusMaxHold)
+	if o.Result.Grant != g.Grant || o.Result.At < g.Until {
+		t.Errorf("loss %+v of %+v", o, g)
+	}
+	s.seen = o.Event
+	s.want(s.do(s.release(g.Grant)), fsm.StatusNotHeld)
+	g = s.want(s.do(s.acquire(n, 0, 50*fsm.Millisecond)), fsm.StatusOK)
+	r := s.do(s.extend(g.Grant, fsm.Hour))
+	switch r.Status {
+	case fsm.StatusOK:
+		if r.Until < g.Until {
+			t.Errorf("extended from %d to %d", g.Until, r.Until)
+		}
+		s.want(s.do(s.release(g.Grant)), fsm.StatusOK)
+	case fsm.StatusNotHeld: // the grant ended before the extend came
+	default:
+		t.Errorf("extend: %+v", r)
+	}
+}
+
+func maxHoldLetsNextIn(t *testing.T, b backend.Backend) {
+	s, next := openSession(t, b, fsm.Hour), openSession(t, b, fsm.Hour)
+	n := name("next")
+	events := next.attach(next.ctx)
+	g := s.want(s.do(s.acquire(n, 0, 50*fsm.Millisecond)), fsm.StatusOK)
+	r := next.do(next.acquire(n, fsm.Forever, 0))
+	if r.Status == fsm.StatusQueued { // else the time was over before it asked
+		r = next.nextIs(events, fsm.OutcomeGranted, fsm.StatusOK).Result
+	}
+	if next.want(r, fsm.StatusOK); r.At < g.Until {
+		t.Errorf("granted at %d, but held until %d", r.At, g.Until)
+	}
+	if v := s.inspect(n); len(v.Holders) != 1 || v.Holders[0].Session != next.id {
+		t.Errorf("%+v", v)
+	}
+}
+
+func maxHoldCountsFromGrant(t *testing.T, b backend.Backend) {
+	holder, s := openSession(t, b, fsm.Hour), openSession(t, b, fsm.Hour)
+	n := name("count")
+	events := s.attach(s.ctx)
+	held := holder.hold(n)
+	s.want(s.do(s.acquire(n, fsm.Forever, fsm.Hour)), fsm.StatusQueued)
+	holder.want(holder.do(holder.release(held.Grant)), fsm.StatusOK)
+	if r := s.nextIs(events, fsm.OutcomeGranted, fsm.StatusOK).Result; r.Until != r.At.Add(fsm.Hour) {
+		t.Errorf("granted at %d until %d", r.At, r.Until)
+	}
+}
+
+func maxHoldEndsOneGrant(t *testing.T, b backend.Backend) {
+	s := openSession(t, b, fsm.Hour)
+	n := name("one")
+	events := s.attach(s.ctx)
+	s.hold(n)
+	short := s.want(s.do(s.acquire(n, 0, fsm.Millisecond)), fsm.StatusOK)
+	if o := s.nextIs(events, fsm.OutcomeLoss, fsm.StatusMaxHold); o.Result.Grant != short.Grant {
+		t.Errorf("lost %+v, want grant %d", o, short.Grant)
+	}
+	if v := s.inspect(n); len(v.Holders) != 1 || v.Holders[0].Count != 1 {
+		t.Errorf("%+v", v)
+	}
+}
+
+func maxHoldReachesApplication(t *testing.T, b backend.Backend) {
+	u := newUserWith(t, b, lockapi.Options{TTL: 10 * time.Second})
+	n := name("lost")
+	other := u.take(u.Mutex(name("other")))
+	hold := 1100 * time.Millisecond // 1 s is the margin
+	g, err := u.Mutex(n).WithMaxHold(hold).Acquire(u.ctx)
+	for errors.Is(err, lockapi.ErrLost) { // the answer took longer than that
+		hold *= 2
+		g, err = u.Mutex(n).WithMaxHold(hold).Acquire(u.ctx)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	<-g.Context().Done()
+	if cause := context.Cause(g.Context()); !errors.Is(cause, lockapi.ErrLost) || g.Valid() {
+		t.Errorf("valid %v, cause %v", g.Valid(), cause)
+	}
+	if err := g.Release(u.ctx); !errors.Is(err, lockapi.ErrLost) {
+		t.Errorf("release: %v", err)
+	}
+	if !other.Valid() {
+		t.Error("another grant of the client has ended")
+	}
+}
+
+// deadline returns when a grant ends that is acquired for before and then extended by more.
+func deadline(t *testing.T, b backend.Backend, before, more fsm.Duration) (acquired, extended fsm.Result) {
+	t.Helper()
+	s := openSession(t, b, fsm.Hour)
+	acquired = s.want(s.do(s.acquire(name("extend"), 0, before)), fsm.StatusOK)
+	return acquired, s.want(s.do(s.extend(acquired.Grant, more)), fsm.StatusOK)
+}
+
+func extends(t *testing.T, b backend.Backend) {
+	if _, r := deadline(t, b, fsm.Hour, 3*fsm.Hour); r.Until != r.At.Add(3*fsm.Hour) {
+		t.Errorf("at %d until %d", r.At, r.Until)
+	}
+}
+
+func extendsNeverCloser(t *testing.T, b backend.Backend) {
+	if g, r := deadline(t, b, 3*fsm.Hour, fsm.Hour); r.Until != g.Until {
+		t.Errorf("until %d, then until %d", g.Until, r.Until)
+	}
+}
+
+func extendsNothing(t *testing.T, b backend.Backend) {
+	if _, r := deadline(t, b, 0, fsm.Hour); r.Until != 0 {
+		t.Errorf("until %d", r.Until)
+	}
+}
+
+func extendsOwnOnly(t *testing.T, b backend.Backend) {
+	s, other := openSession(t, b, fsm.Hour), openSession(t, b, fsm.Hour)
+	n := name("extend")
+	g := s.want(s.do(s.acquire(n, 0, fsm.Hour)), fsm.StatusOK)
+	other.want(other.do(other.extend(g.Grant, 5*fsm.Hour)), fsm.StatusNotHeld)
+	other.want(other.do(other.extend(1<<60, fsm.Hour)), fsm.StatusNotHeld)
+	if r := s.do(s.extend(g.Grant, 1)); r.Until != g.Until {
+		t.Errorf("until %d, then until %d", g.Until, r.Until)
+	}
+}
+
+func extendsNoReleased(t *testing.T, b backend.Backend) {
+	s := openSession(t, b, fsm.Hour)
+	n := name("released")
+	g := s.want(s.do(s.acquire(n, 0, fsm.Hour)), fsm.StatusOK)
+	s.want(s.do(s.release(g.Grant)), fsm.StatusOK)
+	s.want(s.do(s.extend(g.Grant, fsm.Hour)), fsm.StatusNotHeld)
+	if v := s.inspect(n); v.Kind != 0 {
+		t.Errorf("held again: %+v", v)
+	}
+}
+
+func releasesOwnOnly(t *testing.T, b backend.Backend) {
+	s, other := openSession(t, b, fsm.Hour), openSession(t, b, fsm.Hour)
+	n := name("own")
+	g := s.hold(n)
+	for _, grant := range []fsm.GrantID{g.Grant, 0, 1 << 60} {
+		other.want(other.do(other.release(grant)), fsm.StatusNotHeld)
+	}
+	other.want(other.do(other.acquire(n, 0, 0)), fsm.StatusBusy)
+	s.want(s.do(s.release(g.Grant)), fsm.StatusOK)
+	other.hold(n)
+}

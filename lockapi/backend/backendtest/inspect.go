@@ -1,0 +1,226 @@
+package backendtest
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+func inspectClauses() []clause {
+	return []clause{
+		{"a session is shown only with its secret", semaphores | shared | atomically, inspectSession},
+		{"inspect shows what was acknowledged", 0, inspectOne},
+		{"inspect pages through names", 0, inspectPages},
+		{"waiters are shown in their order", fair, inspectWaiters},
+		{"a name that nobody uses is in no list", 0, idleNames},
+		{"the end of the list is empty", 0, inspectEnd},
+		{"machine time and index never go back", 0, inspectTime},
+	}
+}
+
+func inspectOne(t *testing.T, b backend.Backend) {
+	s, waiting := openSession(t, b, fsm.Hour), openSession(t, b, fsm.Hour)
+	n := name("inspect")
+	if v := s.inspect(n); v.Kind != 0 || len(v.Holders)+len(v.Waiters) != 0 {
+		t.Errorf("idle: %+v", v)
+	}
+	for range 20 {
+		g := s.hold(n)
+		v := s.inspect(n)
+		if v.Kind != fsm.KindLock || len(v.Holders) != 1 {
+			t.Fatalf("after an acknowledged acquire: %+v", v)
+		}
+		if h := v.Holders[0]; h.Session != s.id || h.Owner != "o" || h.Label != "backendtest" ||
+			h.Mode != fsm.Exclusive || h.Count != 1 {
+			t.Fatalf("holder %+v", h)
+		}
+		c := waiting.acquire(n, fsm.Forever, 0)
+		waiting.want(waiting.do(c), fsm.StatusQueued)
+		if v := s.inspect(n); len(v.Waiters) != 1 || v.Waiters[0].Session != waiting.id || v.Waiters[0].Position != 1 {
+			t.Fatalf("after an acknowledged wait: %+v", v)
+		}
+		waiting.want(waiting.do(waiting.abandon(c.Seq)), fsm.StatusOK)
+		s.want(s.do(s.release(g.Grant)), fsm.StatusOK)
+		if v := s.inspect(n); v.Kind != 0 {
+			t.Fatalf("after an acknowledged release: %+v", v)
+		}
+	}
+	for _, q := range []backend.Query{{Name: "a\x00"}, {Limit: -1}, {Limit: 1001}} {
+		if _, err := s.b.Inspect(s.ctx, q); !errors.Is(err, lockapi.ErrInvalid) {
+			t.Errorf("%+v: %v", q, err)
+		}
+	}
+}
+
+func inspectPages(t *testing.T, b backend.Backend) {
+	s := openSession(t, b, fsm.Hour)
+	prefix := name("pages")
+	want := []string{prefix + "/a", prefix + "/b", prefix + "/c", prefix + "/d", prefix + "/e"}
+	for _, n := range want {
+		s.hold(n)
+	}
+	s.hold(prefix + "0") // not under prefix/
+	var got []string
+	q := backend.Query{Prefix: prefix + "/", Limit: 2}
+	for more := true; more; {
+		v, err := s.b.Inspect(s.ctx, q)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if more = v.More; len(v.Locks) > 2 || more && len(v.Locks) == 0 {
+			t.Fatalf("page %+v", v)
+		}
+		for _, l := range v.Locks {
+			got = append(got, l.Name)
+			q.After = l.Name
+		}
+	}
+	if len(got) != len(want) {
+		t.Fatalf("pages %q, want %q", got, want)
+	}
+	for i := range want {
+		if got[i] != want[i] {
+			t.Fatalf("pages %q, want %q", got, want)
+		}
+	}
+	// A stale read may be behind, but shows the same in the end.
+	for stale := 0; stale < len(want); {
+		v, err := s.b.Inspect(s.ctx, backend.Query{Prefix: prefix + "/", Stale: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		stale = len(v.Locks)
+	}
+}
+
+// page returns a page of what the session holds and waits for.
+func (s *session) page(q backend.Query) fsm.SessionView {
+	s.t.Helper()
+	q.Session, q.Secret = s.id, s.secret
+	v, err := s.b.Inspect(s.ctx, q)
+	if err != nil || v.Session == nil {
+		s.t.Fatalf("%+v, %v", v, err)
+	}
+	return *v.Session
+}
+
+func inspectSession(t *testing.T, b backend.Backend) {
+	s, other := openSession(t, b, fsm.Hour), openSession(t, b, fsm.Hour)
+	prefix := name("session")
+	var grants []fsm.GrantID
+	for _, n := range []string{"/a", "/b", "/c"} {
+		grants = append(grants, s.hold(prefix+n).Grant)
+	}
+	both := s.want(s.do(s.acquireAs("two", 0, lockapi.Permits(prefix+"/p", 2, 3), lockapi.Shared(prefix+"/d"))), fsm.StatusOK)
+	grants = append(grants, both.Grant)
+	other.hold(prefix + "/e")
+	wait := s.acquire(prefix+"/e", fsm.Hour, fsm.Hour)
+	s.want(s.do(wait), fsm.StatusQueued)
+
+	var shown fsm.SessionView
+	q := backend.Query{Session: s.id, Secret: s.secret, Limit: 2}
+	for more := true; more; {
+		v, err := s.b.Inspect(s.ctx, q)
+		if err != nil || v.Session == nil {
+			t.Fatalf("%+v, %v", v, err)
+		}
+		more = v.More
+		shown.Grants, shown.Waits = append(shown.Grants, v.Session.Grants...), append(shown.Waits, v.Session.Waits...)
+		for _, g := range v.Session.Grants {
+			q.AfterGrant = g.Grant
+		}
+		for _, w := range v.Session.Waits {
+			q.AfterWait = w.Seq
+		}
+	}
+	if len(shown.Grants) != len(grants) || len(shown.Waits) != 1 {
+		t.Fatalf("%+v", shown)
+	}
+	for i, g := range shown.Grants {
+		if g.Grant != grants[i] {
+			t.Errorf("grant %d is %d, want %d", i, g.Grant, grants[i])
+		}
+	}
+	want := fsm.HeldView{Want: lockapi.Permits(prefix+"/p", 2, 3), Token: both.Token}
+	if last := shown.Grants[3]; last.Owner != "two" || len(last.Names) != 2 || last.Names[1] != want {
+		t.Errorf("%+v, want %+v", last, want)
+	}
+	if w := shown.Waits[0]; w.Seq != wait.Seq || w.Owner != "o" || w.MaxHold != fsm.Hour || w.Deadline == 0 || w.Wants[0] != wait.Wants[0] {
+		t.Errorf("%+v", w)
+	}
+	if page := s.page(backend.Query{}); page.Label != "backendtest" || page.TTL < fsm.Hour || page.Incarnation != 1 || page.Session != s.id || page.Expires <= 0 {
+		t.Errorf("%+v", page)
+	}
+	for q, kind := range map[backend.Query]error{
+		{Session: s.id, Secret: other.secret}:            lockapi.ErrDenied,
+		{Session: s.id}:                                  lockapi.ErrDenied,
+		{Session: 1 << 60, Secret: s.secret}:             lockapi.ErrSessionGone,
+		{Session: s.id, Secret: s.secret, Name: "x"}:     lockapi.ErrInvalid,
+		{Session: s.id, Secret: s.secret, Limit: 100000}: lockapi.ErrInvalid,
+	} {
+		if v, err := s.b.Inspect(s.ctx, q); !errors.Is(err, kind) {
+			t.Errorf("%+v: %+v, %v", q, v, err)
+		}
+	}
+}
+
+func inspectWaiters(t *testing.T, b backend.Backend) {
+	n := name("waiters")
+	first, _, _, _ := startWaiting(t, b, n, fsm.Forever)
+	want := []fsm.SessionID{first.id}
+	for range 4 {
+		s := openSession(t, b, fsm.Hour)
+		s.want(s.do(s.acquire(n, fsm.Hour, 0)), fsm.StatusQueued)
+		want = append(want, s.id)
+	}
+	v := first.inspect(n)
+	if len(v.Waiters) != len(want) || int(v.Waits) != len(want) || v.Holds != 1 {
+		t.Fatalf("%+v, want %d waiters", v, len(want))
+	}
+	for i, w := range v.Waiters {
+		if w.Session != want[i] || int(w.Position) != i+1 || w.Mode != fsm.Exclusive || w.Label != "backendtest" {
+			t.Errorf("waiter %d is %+v, want session %d", i+1, w, want[i])
+		}
+	}
+}
+
+func idleNames(t *testing.T, b backend.Backend) {
+	s := openSession(t, b, fsm.Hour)
+	prefix := name("idle")
+	g := s.hold(prefix + "/a")
+	s.hold(prefix + "/b")
+	s.inspect(prefix + "/c")
+	s.want(s.do(s.release(g.Grant)), fsm.StatusOK)
+	v, err := s.b.Inspect(s.ctx, backend.Query{Prefix: prefix})
+	if err != nil || len(v.Locks) != 1 || v.Locks[0].Name != prefix+"/b" || v.More {
+		t.Errorf("%+v, %v", v, err)
+	}
+}
+
+func inspectEnd(t *testing.T, b backend.Backend) {
+	s := openSession(t, b, fsm.Hour)
+	n := name("end")
+	s.hold(n)
+	for _, q := range []backend.Query{{Prefix: n, After: n}, {Prefix: n + "/none"}, {Prefix: n, After: n, Limit: 1}} {
+		if v, err := s.b.Inspect(s.ctx, q); err != nil || len(v.Locks) != 0 || v.More {
+			t.Errorf("%+v: %+v, %v", q, v, err)
+		}
+	}
+}
+
+func inspectTime(t *testing.T, b backend.Backend) {
+	s := openSession(t, b, fsm.Hour)
+	for range 20 {
+		g := s.hold(name("time"))
+		v, err := s.b.Inspect(s.ctx, backend.Query{Limit: 1})
+		if err != nil || v.At < g.At || v.Index < g.Index {
+			t.Fatalf("%+v, %v; after %+v", v, err, g)
+		}
+		if next := s.hold(name("time")); next.At < v.At || next.Index <= g.Index {
+			t.Fatalf("%+v after %+v", next, v)
+		}
+	}
+}

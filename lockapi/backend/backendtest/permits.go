@@ -1,0 +1,173 @@
+package backendtest
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+func permitClauses() []clause {
+	return []clause{
+		{"each acquire has its own permits and token", semaphores | fencing, permits},
+		{"at most the limit is held", semaphores, permitsAreCounted},
+		{"an acquire of many permits is not overtaken by those of few", semaphores | fair, manyAreNotOvertaken},
+		{"a withdrawn acquire of many permits lets those of few in", semaphores | fair, withdrawnManyLetsFewIn},
+		{"one release can grant several acquires", semaphores | fair, oneReleaseGrantsSeveral},
+		{"an owner does not get the same permit again", semaphores, permitsAreNotReentrant},
+		{"another limit is refused while permits are held, or the smallest counts", semaphores, limitsDisagree},
+		{"the limit can change when nobody holds permits", semaphores, limitChanges},
+		{"a name is either a lock or a semaphore", semaphores, kindsConflict},
+		{"a semaphore is locked when all permits are held", semaphores, allPermitsLocked},
+	}
+}
+
+func permits(t *testing.T, b backend.Backend) {
+	s := openSession(t, b, fsm.Hour)
+	events := s.attach(s.ctx)
+	n := name("permits")
+	one := s.want(s.do(s.acquireAs("o", 0, lockapi.Permits(n, 2, 5))), fsm.StatusOK)
+	two := s.want(s.do(s.acquireAs("o", 0, lockapi.Permits(n, 3, 5))), fsm.StatusOK)
+	if one.Token == two.Token || two.Count != 1 {
+		t.Errorf("permits were re-entered: %+v", two)
+	}
+	s.want(s.do(s.acquireAs("o", 0, lockapi.Permits(n, 1, 5))), fsm.StatusBusy)
+	waiting := s.acquireAs("o", fsm.Forever, lockapi.Permits(n, 4, 5))
+	s.want(s.do(waiting), fsm.StatusQueued)
+	s.want(s.do(s.release(one.Grant)), fsm.StatusOK)
+	if v := s.inspect(n); v.Kind != fsm.KindSemaphore || v.Limit != 5 || len(v.Holders) != 1 || v.Holders[0].Permits != 3 || v.Waiters[0].Permits != 4 {
+		t.Errorf("%+v", v)
+	}
+	s.want(s.do(s.release(two.Grant)), fsm.StatusOK)
+	if o := s.nextIs(events, fsm.OutcomeGranted, fsm.StatusOK); o.Key.Seq != waiting.Seq {
+		t.Errorf("the grant of the waiting acquire: %+v", o)
+	}
+}
+
+func permitsAreCounted(t *testing.T, b backend.Backend) {
+	u, other := newUser(t, b), newUser(t, b)
+	n := name("counted")
+	two := u.take(some{2, u.Semaphore(n, 3)})
+	other.busy(some{2, other.Semaphore(n, 3)})
+	one := other.take(some{1, other.Semaphore(n, 3)})
+	u.busy(some{1, u.Semaphore(n, 3)})
+	u.release(two)
+	u.busy(some{3, u.Semaphore(n, 3)})
+	u.take(some{2, u.Semaphore(n, 3)})
+	other.release(one)
+	other.take(some{1, other.Semaphore(n, 3)})
+}
+
+func manyAreNotOvertaken(t *testing.T, b backend.Backend) {
+	u, other := newUser(t, b), newUser(t, b)
+	n := name("many")
+	held := u.take(some{2, u.Semaphore(n, 3)})
+	many := other.queue(some{3, other.Semaphore(n, 3)}, 1)
+	u.busy(some{1, u.Semaphore(n, 3)}) // which is free
+	few := u.queue(some{1, u.Semaphore(n, 3)}, 2)
+	u.release(held)
+	all := other.granted(many)
+	u.waits(few, 1)
+	other.release(all)
+	u.granted(few)
+}
+
+func withdrawnManyLetsFewIn(t *testing.T, b backend.Backend) {
+	u, other := newUser(t, b), newUser(t, b)
+	n := name("many")
+	u.take(some{2, u.Semaphore(n, 3)})
+	many := other.queue(some{2, other.Semaphore(n, 3)}, 1)
+	few := u.queue(some{1, u.Semaphore(n, 3)}, 2)
+	other.withdraw(many)
+	u.granted(few)
+}
+
+func oneReleaseGrantsSeveral(t *testing.T, b backend.Backend) {
+	u := newUser(t, b)
+	pool := u.Semaphore(name("several"), 3)
+	held := u.take(some{3, pool})
+	one, two, more := u.queue(some{1, pool}, 1), u.queue(some{2, pool}, 2), u.queue(some{1, pool}, 3)
+	u.release(held)
+	first, second := u.granted(one), u.granted(two)
+	u.waits(more, 1)
+	u.release(first, second)
+	u.granted(more)
+}
+
+func permitsAreNotReentrant(t *testing.T, b backend.Backend) {
+	u := newUser(t, b)
+	pool := u.Semaphore(name("owner"), 2).WithOwner("o")
+	first := u.take(some{1, pool})
+	if second := u.take(some{1, pool}); second.Count() != 1 {
+		t.Errorf("count %d", second.Count())
+	}
+	u.busy(some{1, pool})
+	u.release(first)
+	u.take(some{1, pool})
+}
+
+func limitsDisagree(t *testing.T, b backend.Backend) {
+	u, other := newUser(t, b), newUser(t, b)
+	n := name("limits")
+	held := u.take(some{1, u.Semaphore(n, 3)})
+	if b.Capabilities().Resizing {
+		small := other.queue(some{1, other.Semaphore(n, 1)}, 1) // while another permit is held
+		u.busy(some{1, u.Semaphore(n, 3)})                      // which is not overtaken
+		u.release(held)
+		one := other.granted(small)
+		u.busy(some{1, u.Semaphore(n, 3)})
+		other.release(one)
+		u.take(some{2, u.Semaphore(n, 8)})
+		other.take(some{1, other.Semaphore(n, 3)})
+		u.busy(some{1, u.Semaphore(n, 8)})
+		return
+	}
+	for _, limit := range []int{1, 2, 4} {
+		conflict := new(lockapi.ConflictError)
+		err := other.refused(some{1, other.Semaphore(n, limit)}, lockapi.ErrConflict)
+		if !errors.As(err, &conflict) || conflict.Limit != 3 {
+			t.Errorf("limit %d: %v", limit, err)
+		}
+	}
+	other.take(some{2, other.Semaphore(n, 3)}) // nothing was changed
+}
+
+func limitChanges(t *testing.T, b backend.Backend) {
+	u := newUser(t, b)
+	n := name("limit")
+	for _, limit := range []int{3, 1, 5} {
+		g := u.take(some{limit, u.Semaphore(n, limit)})
+		u.busy(some{1, u.Semaphore(n, limit)})
+		u.release(g)
+	}
+}
+
+func kindsConflict(t *testing.T, b backend.Backend) {
+	u := newUser(t, b)
+	n := name("kind")
+	m, pool := u.Mutex(n), some{1, u.Semaphore(n, 1)}
+	for range 2 {
+		g := u.take(m)
+		u.refused(pool, lockapi.ErrConflict)
+		u.release(g)
+		g = u.take(pool)
+		u.refused(m, lockapi.ErrConflict)
+		u.release(g)
+	}
+}
+
+func allPermitsLocked(t *testing.T, b backend.Backend) {
+	u := newUser(t, b)
+	pool := u.Semaphore(name("locked"), 3)
+	for i, n := range []int{1, 1, 1} {
+		if locked, err := pool.IsLocked(u.ctx); err != nil || locked {
+			t.Errorf("locked with %d of 3 permits: %v", i, err)
+		}
+		u.take(some{n, pool})
+	}
+	if locked, err := pool.IsLocked(u.ctx); err != nil || !locked {
+		t.Errorf("not locked with all permits: %v", err)
+	}
+}

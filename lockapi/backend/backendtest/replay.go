@@ -1,0 +1,196 @@
+package backendtest
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// A replay sends the commands of a storybook to a backend. The same session, grant or token has one number
+// in the book, and another in the backend: that is the number "here".
+type replay struct {
+	*session // sends all commands, and waits for all events
+	machine  *fsm.State
+	at       string // the place in the book
+
+	prefix   string // of all names here
+	nonces   uint64 // the first half of all nonces here
+	sessions numbers[fsm.SessionID]
+	grants   numbers[fsm.GrantID]
+	tokens   numbers[fsm.Token]
+	actors   map[fsm.SessionID]*actor
+	answers  map[fsm.Key]fsm.Result // the last ones
+}
+
+func newReplay(t *testing.T, b backend.Backend) *replay {
+	level := fsm.LevelLatest
+	if !b.Capabilities().Resizing {
+		level = fsm.LevelFirst // which refuses another limit
+	}
+	return &replay{
+		session: &session{t: t, b: patient{b}, ctx: testContext(t)}, machine: fsm.NewAt(level),
+		prefix: name("story") + "/", nonces: nonce().Hi, actors: make(map[fsm.SessionID]*actor), answers: make(map[fsm.Key]fsm.Result),
+		sessions: numbers[fsm.SessionID]{0: 0}, grants: numbers[fsm.GrantID]{0: 0}, tokens: numbers[fsm.Token]{0: 0},
+	}
+}
+
+// numbers maps the numbers of the book to those here.
+type numbers[N ~uint64] map[N]N
+
+// here returns a number here. If the book never got that number, it is one that nobody has.
+func (m numbers[N]) here(book N) N {
+	if n, known := m[book]; known {
+		return n
+	}
+	return book + 1<<60
+}
+
+// match notes that n is the number here of one in the book. It returns false if that had another number
+// before, or if the order is not that of the book.
+func (m numbers[N]) match(book, n N) bool {
+	for other, here := range m {
+		if (other < book) != (here < n) || (other == book) != (here == n) {
+			return false
+		}
+	}
+	m[book] = n
+	return true
+}
+
+// entry replays an entry. outcomes are those of the machine.
+func (r *replay) entry(e *fsm.Entry, outcomes []fsm.Outcome) {
+	first := slices.IndexFunc(outcomes, func(o fsm.Outcome) bool { return o.Kind == fsm.OutcomeAnswer })
+	if first < 0 {
+		first = len(outcomes)
+	}
+	r.lapse(outcomes[:first]) // time passes before the commands
+	for _, o := range outcomes[first:] {
+		if o.Kind != fsm.OutcomeAnswer {
+			r.hear(&o)
+		} else if c := &e.Commands[o.Pos]; c.Op.OfClients() { // the others change nothing for clients
+			r.send(c, o.Result)
+		}
+	}
+}
+
+// lapse replays what time has done: it closes sessions that have expired, releases grants whose max hold
+// has passed, and abandons waits that have timed out.
+func (r *replay) lapse(outcomes []fsm.Outcome) {
+	var consequences []fsm.Outcome
+	for _, o := range outcomes {
+		a := r.actors[o.Key.Session]
+		c := fsm.Command{Session: r.sessions.here(o.Key.Session), Incarnation: a.incarnation, Seq: a.seqHere(a.last + 1)}
+		switch {
+		case o.Kind == fsm.OutcomeEnded:
+			c.Op = fsm.OpClose
+			consequences = append(consequences, o)
+		case o.Kind == fsm.OutcomeLoss:
+			c.Op, c.Grant = fsm.OpRelease, r.grants.here(o.Result.Grant)
+		case o.Result.Status == fsm.StatusTimeout:
+			c.Op, c.Target = fsm.OpAbandon, a.seqHere(o.Key.Seq)
+		default:
+			consequences = append(consequences, o)
+			continue
+		}
+		a.extra = append(a.extra, a.last)
+		if o.Event != 0 {
+			a.silent = append(a.silent, o.Event)
+		}
+		if got := r.do(c); got.Status != fsm.StatusOK {
+			r.t.Fatalf("%s: %v in place of the end by time: %+v", r.at, c.Op, got)
+		}
+	}
+	for _, o := range consequences {
+		r.hear(&o)
+	}
+}
+
+// send sends a command of the book, and compares the answer.
+func (r *replay) send(c *fsm.Command, want fsm.Result) {
+	here := r.commandHere(c)
+	if c.Op == fsm.OpAttach {
+		ctx, cancel := context.WithCancel(r.ctx)
+		defer cancel()
+		_, err := r.b.Attach(ctx, backend.Attachment{
+			Session: here.Session, Incarnation: here.Incarnation, Renewal: renewalOfAttach, Seen: here.Seen, Secret: here.Secret,
+		})
+		if refusal := backend.ErrorOf(want); !errors.Is(err, refusal) {
+			r.t.Fatalf("%s: attach: %v, want %v", r.at, err, refusal)
+		}
+		return
+	}
+	got := r.do(here)
+	// A backend may refuse a malformed command before the machine sees it, which can have another reason.
+	malformed := got.Status == fsm.StatusInvalid && c.Validate(fsm.LevelLatest).Status == fsm.StatusInvalid
+	// The answer to the first copy of a command may come late, and be that of the second one.
+	before, sent := r.answers[here.Key()]
+	again := sent && got.Index > 0 && got.Index == before.Index && got.Order == before.Order
+	r.answers[here.Key()] = got
+	if !malformed && !again && !r.sameResult(c, want, got) {
+		r.t.Fatalf("%s: %v\nis answered %+v\nin the book %+v", r.at, c.Op, got, want)
+	}
+	if a := r.actors[c.Session]; a != nil && c.Key().Class == fsm.ClassSeq && got.Status != fsm.StatusFenced {
+		a.last = max(a.last, c.Seq)
+	}
+	if (c.Op == fsm.OpOpen || c.Op == fsm.OpResume) && want.Status == fsm.StatusOK {
+		r.listen(want.Session, max(want.Incarnation, 1), c.Secret)
+	}
+}
+
+// sameResult compares two answers to c, or two events of an acquire that has waited, without their times and
+// positions in the log.
+func (r *replay) sameResult(c *fsm.Command, want, got fsm.Result) bool {
+	if want.Status == fsm.StatusTimeout {
+		want.Status = fsm.StatusAbandoned // see lapse
+	}
+	switch a := r.actors[c.Session]; {
+	case a != nil && c.Op == fsm.OpRenew:
+		want.Value = uint64(a.eventHere(fsm.EventID(want.Value)))
+	case a != nil && c.Op == fsm.OpResume:
+		want.Value = uint64(a.seqHere(fsm.Seq(want.Value)))
+	}
+	rest, restHere := want.Rest.All(), got.Rest.All()
+	same := want.Status == got.Status && want.Incarnation == got.Incarnation && want.Count == got.Count && want.Place == got.Place &&
+		want.Limit == got.Limit && want.Value == got.Value && (want.Until == 0) == (got.Until == 0) && len(rest) == len(restHere) &&
+		r.sessions.match(want.Session, got.Session) && r.grants.match(want.Grant, got.Grant) && r.tokens.match(want.Token, got.Token)
+	for i := range rest {
+		same = same && r.tokens.match(rest[i], restHere[i])
+	}
+	return same
+}
+
+// compareLocks compares all locks of the book, without times.
+func (r *replay) compareLocks() {
+	page, _ := r.machine.View().Locks("", "", 1000)
+	v, err := r.b.Inspect(r.ctx, backend.Query{Prefix: r.prefix, Limit: 1000})
+	if err != nil || len(v.Locks) != len(page) {
+		r.t.Fatalf("%s: the locks are %+v, %v\nin the book %+v", r.at, v.Locks, err, page)
+	}
+	for i, l := range page {
+		here := v.Locks[i]
+		for k := range l.Holders {
+			h := &l.Holders[k]
+			h.Session, h.Token, h.Held, h.Expires = r.sessions.here(h.Session), r.tokens.here(h.Token), 0, 0
+			h.Identity = "" // the node of the backend knows the client by its address
+		}
+		for k := range l.Waiters {
+			w := &l.Waiters[k]
+			w.Session, w.Waiting, w.Turn, w.Within = r.sessions.here(w.Session), 0, 0, nil
+		}
+		for k := range here.Holders {
+			here.Holders[k].Held, here.Holders[k].Expires, here.Holders[k].Identity = 0, 0, ""
+		}
+		for k := range here.Waiters {
+			here.Waiters[k].Waiting, here.Waiters[k].Turn, here.Waiters[k].Within = 0, 0, nil
+		}
+		if here.Name != r.nameHere(l.Name) || here.Kind != l.Kind || here.Limit != l.Limit || here.Holds != l.Holds || here.Waits != l.Waits ||
+			!slices.Equal(here.Holders, l.Holders) || !slices.EqualFunc(here.Waiters, l.Waiters, func(a, b fsm.WaiterView) bool { return reflect.DeepEqual(a, b) }) {
+			r.t.Fatalf("%s: the lock is %+v\nin the book %+v", r.at, here, l)
+		}
+	}
+}

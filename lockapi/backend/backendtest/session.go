@@ -1,0 +1,221 @@
+package backendtest
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// testTimeout is the time limit of each test. None comes near it, unless something hangs.
+const testTimeout = time.Minute
+
+// testContext returns a context that ends after testTimeout, or with the test.
+func testContext(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+// A patient backend repeats calls that cannot be answered now, as lockapi.Client does. The service behind a backend may elect a leader at any
+// time, above all on a busy machine.
+type patient struct{ backend.Backend }
+
+func (p patient) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+	return answered(ctx, func() (fsm.Result, error) { return p.Backend.Do(ctx, c) })
+}
+
+func (p patient) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
+	return answered(ctx, func() (<-chan fsm.Outcome, error) { return p.Backend.Attach(ctx, a) })
+}
+
+func (p patient) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
+	return answered(ctx, func() (backend.View, error) { return p.Backend.Inspect(ctx, q) })
+}
+
+func answered[T any](ctx context.Context, call func() (T, error)) (T, error) {
+	for {
+		answer, err := call()
+		if !errors.Is(err, lockapi.ErrUnknown) && !errors.Is(err, lockapi.ErrUnavailable) || errors.Is(err, lockapi.ErrClosed) || ctx.Err() != nil {
+			return answer, err
+		}
+		time.Sleep(10 * time.Millisecond) // between attempts
+	}
+}
+
+// A session sends commands as a test tells it, without the renewals of lockapi.Client.
+type session struct {
+	t           *testing.T
+	b           patient
+	ctx         context.Context
+	open        fsm.Command
+	opened      fsm.Instant
+	id          fsm.SessionID
+	incarnation fsm.Incarnation
+	secret      fsm.Secret
+	seq         fsm.Seq
+	renewal     fsm.Seq
+	seen        fsm.EventID
+}
+
+// openSession opens a session.
+func openSession(t *testing.T, b backend.Backend, ttl fsm.Duration) *session {
+	t.Helper()
+	s := &session{t: t, b: patient{b}, ctx: testContext(t), incarnation: 1}
+	_, _ = rand.Read(s.secret[:])
+	s.open = fsm.Command{Op: fsm.OpOpen, Nonce: nonce(), Secret: s.secret, TTL: ttl, Label: "backendtest"}
+	r := s.do(s.open)
+	if r.Status != fsm.StatusOK || r.Session == 0 {
+		t.Fatalf("open: %+v", r)
+	}
+	s.id, s.opened = r.Session, r.At
+	return s
+}
+
+func nonce() fsm.Nonce {
+	var b [16]byte
+	_, _ = rand.Read(b[:])
+	return fsm.Nonce{Hi: binary.LittleEndian.Uint64(b[:8]), Lo: binary.LittleEndian.Uint64(b[8:])}
+}
+
+// name returns a name that no other test uses.
+func name(prefix string) string { return prefix + "/" + rand.Text() }
+
+// do returns the answer to c.
+func (s *session) do(c fsm.Command) fsm.Result {
+	s.t.Helper()
+	r, err := s.b.Do(s.ctx, c)
+	if err != nil {
+		s.t.Fatalf("%+v: %v", c, err)
+	}
+	return r
+}
+
+// numbered completes c with the session and its next number.
+func (s *session) numbered(c fsm.Command) fsm.Command {
+	s.seq++
+	c.Session, c.Incarnation, c.Seq, c.Mark, c.Seen = s.id, s.incarnation, s.seq, s.seq, s.seen
+	return c
+}
+
+func (s *session) acquire(name string, wait, maxHold fsm.Duration) fsm.Command {
+	c := s.acquireAs("o", wait, lockapi.Exclusive(name))
+	c.MaxHold = maxHold
+	return c
+}
+
+func (s *session) acquireAs(owner string, wait fsm.Duration, wants ...fsm.Want) fsm.Command {
+	return s.numbered(fsm.Command{Op: fsm.OpAcquire, Wants: wants, Owner: owner, Wait: wait})
+}
+
+func (s *session) release(g fsm.GrantID) fsm.Command {
+	return s.numbered(fsm.Command{Op: fsm.OpRelease, Grant: g})
+}
+
+func (s *session) extend(g fsm.GrantID, maxHold fsm.Duration) fsm.Command {
+	return s.numbered(fsm.Command{Op: fsm.OpExtend, Grant: g, MaxHold: maxHold})
+}
+
+func (s *session) abandon(target fsm.Seq) fsm.Command {
+	return s.numbered(fsm.Command{Op: fsm.OpAbandon, Target: target})
+}
+
+func (s *session) renew() fsm.Command {
+	s.renewal++
+	return fsm.Command{Op: fsm.OpRenew, Session: s.id, Incarnation: s.incarnation, Seq: s.renewal, Seen: s.seen}
+}
+
+// hold acquires a free name.
+func (s *session) hold(name string) fsm.Result {
+	s.t.Helper()
+	return s.want(s.do(s.acquire(name, 0, 0)), fsm.StatusOK)
+}
+
+// want fails unless the answer has the status.
+func (s *session) want(r fsm.Result, status fsm.Status) fsm.Result {
+	s.t.Helper()
+	if r.Status != status {
+		s.t.Fatalf("status %d, want %d: %+v", r.Status, status, r)
+	}
+	return r
+}
+
+func (s *session) attachment() backend.Attachment {
+	s.renewal++
+	return backend.Attachment{Session: s.id, Incarnation: s.incarnation, Renewal: s.renewal, Seen: s.seen, Secret: s.secret}
+}
+
+// attach returns the session's events.
+func (s *session) attach(ctx context.Context) <-chan fsm.Outcome {
+	s.t.Helper()
+	events, err := s.b.Attach(ctx, s.attachment())
+	if err != nil {
+		s.t.Fatalf("attach: %v", err)
+	}
+	return events
+}
+
+// next returns the next event, and skips repeats of acknowledged ones.
+func (s *session) next(events <-chan fsm.Outcome) fsm.Outcome {
+	s.t.Helper()
+	for {
+		select {
+		case o, open := <-events:
+			if !open {
+				s.t.Fatal("the channel closed instead of an event")
+			}
+			if o.Event > s.seen || o.Event == 0 {
+				return o
+			}
+		case <-s.ctx.Done():
+			s.t.Fatal("no event came")
+		}
+	}
+}
+
+// nextIs returns the next event, which must have this kind and status.
+func (s *session) nextIs(events <-chan fsm.Outcome, kind fsm.OutcomeKind, status fsm.Status) fsm.Outcome {
+	s.t.Helper()
+	o := s.next(events)
+	if o.Kind != kind || o.Result.Status != status || o.Key.Session != s.id {
+		s.t.Fatalf("event %+v, want kind %d with status %d", o, kind, status)
+	}
+	if o.Event > 0 && o.Event != s.seen+1 {
+		s.t.Fatalf("event %d after %d", o.Event, s.seen)
+	}
+	return o
+}
+
+// wantEnd reads the events until the channel is closed.
+func (s *session) wantEnd(events <-chan fsm.Outcome) {
+	s.t.Helper()
+	for {
+		select {
+		case _, open := <-events:
+			if !open {
+				return
+			}
+		case <-s.ctx.Done():
+			s.t.Fatal("the channel stayed open")
+		}
+	}
+}
+
+// inspect returns the state of one name.
+func (s *session) inspect(name string) fsm.LockView {
+	s.t.Helper()
+	v, err := s.b.Inspect(s.ctx, backend.Query{Name: name})
+	if err != nil {
+		s.t.Fatalf("inspect: %v", err)
+	}
+	if len(v.Locks) != 1 || v.Locks[0].Name != name {
+		s.t.Fatalf("inspect of %q: %+v", name, v)
+	}
+	return v.Locks[0]
+}

@@ -1,0 +1,41 @@
+package backendtest_test
+
+import (
+	"context"
+	"testing"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/backend/backendtest"
+	"github.com/lockd-io/lockd/lockapi/mem"
+)
+
+// A simple backend only has exclusive locks of one name, without tokens, whose sessions end when
+// they are closed.
+type simple struct{ backend.Backend }
+
+func (simple) Capabilities() lockapi.Capabilities {
+	return lockapi.Capabilities{Backend: "simple", Survives: lockapi.SurvivesClient}
+}
+
+func (b simple) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+	switch valid := c.Validate(fsm.LevelLatest).Status == 0; {
+	case valid && c.Op == fsm.OpOpen:
+		c.TTL = fsm.TTLMax
+	case valid && c.Op == fsm.OpAcquire && (len(c.Wants) > 1 || c.Wants[0].Mode != fsm.Exclusive || c.MaxWaiters > 0):
+		return fsm.Result{Status: fsm.StatusLevel}, nil
+	}
+	r, err := b.Backend.Do(ctx, c)
+	r.Token = 0
+	return r, err
+}
+
+// A backend that lacks capabilities passes if it refuses what relies on them.
+func TestSimpleBackend(t *testing.T) {
+	backendtest.Run(t, func(t *testing.T) backend.Backend {
+		b := mem.New()
+		t.Cleanup(func() { _ = b.Close() })
+		return simple{b}
+	})
+}

@@ -1,0 +1,103 @@
+package backendtest
+
+import (
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/cockroachdb/datadriven"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/story"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// The storybooks of the lock machine (package story) are replayed through the backend. It must give the
+// answers and events of fsm.State, which are those in the books, as the tests of fsm see to. Numbers of
+// sessions, grants and tokens may differ, but must have the same order.
+//
+// A backend has its own clock, so nothing in a replay ends by time: all durations are an hour longer.
+// What ends by time in a book, a command ends in the replay (see replay.lapse).
+//
+// Of the directives, only "entry" is replayed. The others look into the machine: wherever a book does
+// that, and at its end, all its locks are compared. What clients cannot send is left out, and
+// testdata/replayed.txt lists it.
+
+// entryMax is the greatest number of commands in an entry that is replayed. They are sent one after the
+// other, and thousands would take too long.
+const entryMax = 100
+
+// whyEnds says why a replay ends before an entry; "" if it goes on.
+func whyEnds(e *fsm.Entry) string {
+	switch {
+	case slices.ContainsFunc(e.Commands, func(c fsm.Command) bool { return c.Behalf != fsm.BehalfSelf }):
+		return "a command on behalf of another, which only nodes send"
+	case slices.ContainsFunc(e.Commands, func(c fsm.Command) bool { return c.Op == fsm.OpGuard }):
+		return "names are guarded, which only nodes do"
+	case slices.ContainsFunc(e.Commands, func(c fsm.Command) bool { return c.Op == fsm.OpForce || c.Op == fsm.OpRecover }):
+		return "a command of an operator, which only nodes send"
+	case slices.ContainsFunc(e.Commands, func(c fsm.Command) bool { return c.Op == fsm.OpWrite }):
+		return "a write of a client of Redis, which only nodes send"
+	case slices.ContainsFunc(e.Commands, func(c fsm.Command) bool { return c.Op == fsm.OpKeyspace }):
+		return "a request of a client of etcd, which only nodes send"
+	case slices.ContainsFunc(e.Commands, func(c fsm.Command) bool { return c.MinHold != 0 }):
+		return "a hold that nothing but its time ends"
+	case len(e.Commands) > entryMax:
+		return "an entry with more than a hundred commands"
+	}
+	return ""
+}
+
+// withoutClients are the books from which no client can send anything.
+var withoutClients = []string{"awaits_backup", "etcd_absent", "etcd_lease", "etcd_mutex", "etcd_refusals", "etcd_rights", "etcd_single", "force", "guard", "recover", "sweep_limit"}
+
+// ofLevel3 are the books with what a backend has at feature level 3, or not at all.
+var ofLevel3 = []string{"any_of", "convert", "deadlock", "max_waiters", "resize"}
+
+func storyClauses() []clause {
+	books := story.Books()
+	for _, name := range withoutClients {
+		delete(books, name)
+	}
+	var all []clause
+	for _, name := range slices.Sorted(maps.Keys(books)) {
+		needs := fair | fencing | shared | semaphores | atomically
+		if slices.Contains(ofLevel3, name) {
+			needs |= detects | converts | chooses
+		}
+		if name == "store" {
+			needs |= stores
+		}
+		all = append(all, clause{name, needs, replayBook(books[name])})
+	}
+	return all
+}
+
+func replayBook(text string) func(t *testing.T, b backend.Backend) {
+	return func(t *testing.T, b backend.Backend) {
+		r, index, term := newReplay(t, b), fsm.Index(0), fsm.Term(1)
+		ended := false
+		datadriven.RunTestFromString(t, text, func(t *testing.T, d *datadriven.TestData) string {
+			switch {
+			case ended:
+			case d.Cmd == "entry":
+				e, in, _ := story.Entry(t, d, r.machine.Now(), term)
+				if ended = whyEnds(&e) != ""; ended {
+					return d.Expected
+				}
+				for term, r.at = in, d.Pos; ; {
+					index++
+					r.entry(&e, r.machine.Apply(index, term, &e))
+					ran := r.machine.Ran()
+					if e.Commands = e.Commands[ran:]; len(e.Commands) == 0 { // the rest would have cost too much
+						break
+					}
+				}
+			default:
+				r.compareLocks()
+			}
+			return d.Expected
+		})
+		r.compareLocks()
+	}
+}

@@ -1,0 +1,146 @@
+package backendtest
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// A user is a client that fails the test if something else happens than its methods say.
+type user struct {
+	*lockapi.Client
+	t   *testing.T
+	ctx context.Context
+}
+
+// newUser returns a user of b, whose client is closed at the end of the test.
+func newUser(t *testing.T, b backend.Backend) *user {
+	t.Helper()
+	return newUserWith(t, b, lockapi.Options{})
+}
+
+func newUserWith(t *testing.T, b backend.Backend, o lockapi.Options) *user {
+	t.Helper()
+	o.Label = "backendtest"
+	c, err := lockapi.New(b, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := c.Close(testContext(t)); err != nil {
+			t.Errorf("close: %v", err)
+		}
+	})
+	return &user{Client: c, t: t, ctx: testContext(t)}
+}
+
+// A lock can be acquired: a Mutex, the writing side of an RWMutex, an All, a reading or some.
+type lock interface {
+	Acquire(ctx context.Context) (*lockapi.Grant, error)
+	TryAcquire(ctx context.Context) (*lockapi.Grant, error)
+	AcquireAsync(ctx context.Context) *lockapi.Pending
+}
+
+// reading is the reading side of an RWMutex.
+type reading struct{ of *lockapi.RWMutex }
+
+func (r reading) Acquire(ctx context.Context) (*lockapi.Grant, error) { return r.of.RAcquire(ctx) }
+func (r reading) TryAcquire(ctx context.Context) (*lockapi.Grant, error) {
+	return r.of.TryRAcquire(ctx)
+}
+func (r reading) AcquireAsync(ctx context.Context) *lockapi.Pending { return r.of.RAcquireAsync(ctx) }
+
+// some is a number of permits of a semaphore.
+type some struct {
+	n  int
+	of *lockapi.Semaphore
+}
+
+func (s some) Acquire(ctx context.Context) (*lockapi.Grant, error) { return s.of.Acquire(ctx, s.n) }
+func (s some) TryAcquire(ctx context.Context) (*lockapi.Grant, error) {
+	return s.of.TryAcquire(ctx, s.n)
+}
+func (s some) AcquireAsync(ctx context.Context) *lockapi.Pending { return s.of.AcquireAsync(ctx, s.n) }
+
+// take acquires a lock that is free.
+func (u *user) take(l lock) *lockapi.Grant {
+	u.t.Helper()
+	g, err := l.TryAcquire(u.ctx)
+	if err != nil {
+		u.t.Fatalf("not free: %v", err)
+	}
+	if !g.Valid() {
+		u.t.Fatalf("the grant of %q has ended: %v", g.Name, context.Cause(g.Context()))
+	}
+	return g
+}
+
+// refused wants this kind of error from an acquire that does not wait, and returns it.
+func (u *user) refused(l lock, kind error) error {
+	u.t.Helper()
+	g, err := l.TryAcquire(u.ctx)
+	if !errors.Is(err, kind) {
+		u.t.Fatalf("%+v, %v; want: %v", g, err, kind)
+	}
+	return err
+}
+
+// busy wants the lock to be held by somebody else.
+func (u *user) busy(l lock) {
+	u.t.Helper()
+	u.refused(l, lockapi.ErrNotAcquired)
+}
+
+// queue starts an acquire, which must wait at this place.
+func (u *user) queue(l lock, place int) *lockapi.Pending {
+	u.t.Helper()
+	p := l.AcquireAsync(u.ctx)
+	u.waits(p, place)
+	return p
+}
+
+// waits wants an acquire to wait at this place. An answer may be that of a moment before: on a busy machine, a node sends a command again,
+// and the second answer to it comes when the next one was asked for.
+func (u *user) waits(p *lockapi.Pending, place int) {
+	u.t.Helper()
+	for last := 0; ; {
+		at, err := p.Position(u.ctx)
+		if err != nil {
+			u.t.Fatalf("place %d, %v; want %d", last, err, place)
+		}
+		if last = at; at == place {
+			return
+		}
+	}
+}
+
+// granted returns the grant of an acquire that has waited.
+func (u *user) granted(p *lockapi.Pending) *lockapi.Grant {
+	u.t.Helper()
+	g, err := p.Result()
+	if err != nil {
+		u.t.Fatalf("not granted: %v", err)
+	}
+	return g
+}
+
+// withdraw ends an acquire that waits.
+func (u *user) withdraw(p *lockapi.Pending) {
+	u.t.Helper()
+	p.Cancel()
+	if _, err := p.Result(); !errors.Is(err, context.Canceled) {
+		u.t.Fatalf("withdrawn: %v", err)
+	}
+}
+
+func (u *user) release(grants ...*lockapi.Grant) {
+	u.t.Helper()
+	for _, g := range grants {
+		if err := g.Release(u.ctx); err != nil {
+			u.t.Fatalf("release: %v", err)
+		}
+	}
+}

@@ -1,0 +1,90 @@
+package backendtest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+func watchClauses() []clause {
+	return []clause{
+		{"a watch tells what happens to its names, in order", tells, watch},
+		{"a watch goes on after any index, without a gap or a repeat", tells, watchAgain},
+		{"a watch ends with its context", tells, watchEnds},
+	}
+}
+
+// watched returns the next n events of the names with a prefix, and the index of each pair that has brought some.
+func (u *user) watched(prefix string, after fsm.Index, n int, begun func()) (all []string, indexes []fsm.Index) {
+	u.t.Helper()
+	for events, err := range u.Watch(u.ctx, prefix, after) {
+		if err != nil {
+			u.t.Fatalf("after %q: %v", all, err)
+		}
+		if begun != nil {
+			begun()
+			begun = nil
+		}
+		for _, e := range events.All {
+			all = append(all, fmt.Sprintf("%s %v %s", e.Name[len(prefix):], e.Kind, e.Label))
+			indexes = append(indexes, events.Index)
+		}
+		if len(all) >= n {
+			return all, indexes
+		}
+	}
+	return all, indexes
+}
+
+// pass has a lock handed over from one user to the next, and another name used meanwhile.
+func pass(one, two *user, prefix string) {
+	g := one.take(one.Mutex(prefix + "x"))
+	next := two.queue(two.Mutex(prefix+"x"), 1)
+	one.release(one.take(one.Mutex(name("other"))))
+	one.release(g)
+	two.release(two.granted(next))
+}
+
+var passed = []string{"x granted backendtest", "x queued backendtest", "x ended backendtest", "x left backendtest", "x granted backendtest", "x ended backendtest"}
+
+func watch(t *testing.T, b backend.Backend) {
+	one, two, prefix := newUser(t, b), newUser(t, b), name("watch")+"/"
+	all, _ := one.watched(prefix, 0, len(passed), func() { pass(one, two, prefix) })
+	if !slices.Equal(all, passed) {
+		t.Errorf("%q, not %q", all, passed)
+	}
+}
+
+func watchAgain(t *testing.T, b backend.Backend) {
+	one, two, prefix := newUser(t, b), newUser(t, b), name("again")+"/"
+	all, indexes := one.watched(prefix, 0, len(passed), func() { pass(one, two, prefix) })
+	for i := range all {
+		if i+1 < len(all) && indexes[i+1] == indexes[i] {
+			continue // not the last event of its pair
+		}
+		one.release(one.take(one.Mutex(prefix + "y")))
+		want := append(slices.Clone(all[i+1:]), "y granted backendtest")
+		if got, _ := two.watched(prefix, indexes[i], len(want), nil); !slices.Equal(got[:len(want)], want) {
+			t.Errorf("after %d: %q, not %q", indexes[i], got, want)
+		}
+	}
+}
+
+func watchEnds(t *testing.T, b backend.Backend) {
+	u := newUser(t, b)
+	ctx, cancel := context.WithCancel(u.ctx)
+	defer cancel()
+	var last error
+	for _, err := range u.Watch(ctx, name("ends"), 0) {
+		cancel()
+		last = err
+	}
+	if !errors.Is(last, context.Canceled) {
+		t.Errorf("%v", last)
+	}
+}

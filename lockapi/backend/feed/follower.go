@@ -1,0 +1,90 @@
+package feed
+
+import (
+	"context"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// A Follower reads changes in their order. It must not be used by several goroutines at once.
+type Follower struct {
+	feed  *Feed
+	at    uint64    // number of the next change to read
+	after fsm.Index // changes up to and including this entry are skipped
+}
+
+// Follow returns a Follower for the changes of all entries after the given one, or for those from now on if it is 0. The error is backend.ErrTooLate if
+// some of them are no longer kept, or backend.ErrClosed.
+func (f *Feed) Follow(after fsm.Index) (*Follower, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch {
+	case f.closed:
+		return nil, backend.ErrClosed
+	case after == 0:
+		after = f.applied
+	case after < f.after:
+		return nil, backend.ErrTooLate
+	}
+	return &Follower{feed: f, at: f.since(after), after: after}, nil
+}
+
+// Next waits until there are changes, and appends them to dst: all those of at least one entry, so that a reader can continue after the Index of the
+// last one, and no more entries than fit into dst. The error is backend.ErrTooLate if changes were lost before they were read, because the follower was
+// too slow or the state was replaced; backend.ErrClosed when the feed has ended; or the cause of ctx.
+func (r *Follower) Next(ctx context.Context, dst []fsm.Change) ([]fsm.Change, error) {
+	for {
+		all, changed, err := r.read(dst)
+		if changed == nil {
+			return all, err
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return dst, context.Cause(ctx)
+		}
+	}
+}
+
+// read returns a channel if there is nothing to read yet, which is closed when there may be.
+func (r *Follower) read(dst []fsm.Change) ([]fsm.Change, <-chan struct{}, error) {
+	f := r.feed
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if r.at < f.first {
+		return dst, nil, backend.ErrTooLate
+	}
+	end := f.next()
+	// The reader may come from a node that was ahead of this one.
+	for r.at < end && f.entry(r.at) <= r.after {
+		r.at++
+	}
+	switch {
+	case r.at < end:
+	case f.closed:
+		return dst, nil, backend.ErrClosed
+	default:
+		if f.changed == nil {
+			f.changed = make(chan struct{})
+		}
+		return dst, f.changed, nil
+	}
+	for first := true; r.at < end; first = false {
+		index, next := f.entry(r.at), r.at+1
+		for next < end && f.entry(next) == index {
+			next++
+		}
+		if !first && next-r.at > uint64(cap(dst)-len(dst)) {
+			break
+		}
+		for ; r.at < next; r.at++ {
+			dst = append(dst, f.change(r.at))
+		}
+		r.after = index
+	}
+	return dst, nil, nil
+}
+
+// Close ends the reading, and lets go of the feed: from then on, Next returns backend.ErrClosed.
+func (r *Follower) Close() { r.feed = &Feed{closed: true} }

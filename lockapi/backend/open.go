@@ -1,0 +1,83 @@
+package backend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// An Opener opens the backend that a URL describes.
+type Opener func(ctx context.Context, u *url.URL) (Backend, error)
+
+// schemes are the registered backends.
+var schemes struct {
+	mu      sync.Mutex // guards openers
+	openers map[string]Opener
+}
+
+// Register makes a backend available to Open under a scheme. Packages of
+// backends call it from init; a second registration of a scheme panics.
+func Register(scheme string, open Opener) {
+	schemes.mu.Lock()
+	defer schemes.mu.Unlock()
+	if _, taken := schemes.openers[scheme]; taken || scheme == "" || open == nil {
+		panic(fmt.Sprintf("lockapi: Register(%q) was called twice, or without a scheme or an opener", scheme))
+	}
+	if schemes.openers == nil {
+		schemes.openers = make(map[string]Opener)
+	}
+	schemes.openers[scheme] = open
+}
+
+// Open returns the backend that rawURL names, for tools that read locks without a
+// session, or use more of a backend than a Client does. It is what Open uses, with the same
+// errors. The caller closes it, after the clients that use it (New).
+func Open(ctx context.Context, rawURL string) (Backend, error) {
+	u, err := parseURL(rawURL)
+	if err != nil {
+		if detail := new(url.Error); errors.As(err, &detail) {
+			err = detail.Err // without the URL, which may have a password
+		}
+		return nil, fmt.Errorf("lockapi: open: %w: %w", ErrInvalid, err)
+	}
+	open, err := opener(u.Scheme)
+	if err != nil {
+		return nil, err
+	}
+	b, err := open(ctx, u)
+	if err != nil {
+		return nil, fmt.Errorf("lockapi: open %q: %w", u.Redacted(), err)
+	}
+	return b, nil
+}
+
+func opener(scheme string) (Opener, error) {
+	schemes.mu.Lock()
+	defer schemes.mu.Unlock()
+	if open := schemes.openers[scheme]; open != nil {
+		return open, nil
+	}
+	known := slices.Sorted(maps.Keys(schemes.openers))
+	for i, scheme := range known {
+		known[i] = scheme + "://"
+	}
+	if scheme == "" {
+		return nil, fmt.Errorf("lockapi: open: %w: a URL begins with a scheme: %s", ErrInvalid, strings.Join(known, ", "))
+	}
+	hint := ""
+	if name := packages[scheme]; name != "" {
+		hint = fmt.Sprintf("; import _ %q", "github.com/lockd-io/lockd/lockapi/"+name)
+	}
+	if len(known) == 0 {
+		known = []string{"none"}
+	}
+	return nil, fmt.Errorf("lockapi: open: %w: no backend for %s://, only for: %s%s", ErrUnsupported, scheme, strings.Join(known, ", "), hint)
+}
+
+// packages are those of this module that register a scheme.
+var packages = map[string]string{"local": "local", "lockd": "remote", "mem": "mem", "redis": "redis", "rediss": "redis", "etcd": "etcd", "etcds": "etcd"}

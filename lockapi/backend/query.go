@@ -1,0 +1,76 @@
+package backend
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/lockd-io/lockd/fsm"
+)
+
+const (
+	// pageDefault is the page size if Limit is 0.
+	pageDefault = 100
+	// PageMax keeps an answer within the maximal size of a message.
+	PageMax = 1000
+)
+
+// Validate checks the query. The error is ErrInvalid.
+func (q Query) Validate() error {
+	switch {
+	case q.Limit < 0 || q.Limit > PageMax:
+		return fmt.Errorf("%w: a page has 1 to %d locks, not %d", ErrInvalid, PageMax, q.Limit)
+	case q.Name != "" && !fsm.ValidName(q.Name),
+		!fsm.ValidText(q.Prefix, fsm.NameSizeMax), !fsm.ValidText(q.After, fsm.NameSizeMax):
+		return fmt.Errorf("%w (%s)", ErrInvalid, fsm.LimitName)
+	case q.Session != 0 && (q.Name != "" || q.Prefix != "" || q.After != ""):
+		return fmt.Errorf("%w: query either names or a session, not both", ErrInvalid)
+	}
+	return nil
+}
+
+// Of answers the query from a view of the machine, for backends that have one. The error
+// is ErrInvalid, or for a session ErrSessionGone or ErrDenied.
+func (q Query) Of(v *fsm.View) (View, error) {
+	if err := q.Validate(); err != nil {
+		return View{}, err
+	}
+	found := View{Index: v.Applied(), At: v.Now()}
+	if q.Name != "" && q.Brief {
+		return q.OfBrief(v.Brief()), nil
+	}
+	if q.Name != "" {
+		found.Locks = []fsm.LockView{v.Lock(q.Name)}
+		return found, nil
+	}
+	limit := cmp.Or(q.Limit, pageDefault)
+	if q.Session != 0 {
+		page, more, exists := v.Session(q.Session, q.AfterGrant, q.AfterWait, limit)
+		switch {
+		case !exists:
+			return View{}, ErrSessionGone
+		case !v.Proves(q.Session, HashSecret(q.Secret)):
+			return View{}, ErrDenied
+		}
+		found.Session, found.More = &page, more
+		return found, nil
+	}
+	found.Locks, found.More = v.Locks(q.Prefix, q.After, limit)
+	return found, nil
+}
+
+// OfBrief answers a Brief query of one name.
+func (q Query) OfBrief(v fsm.BriefView) View {
+	return View{Index: v.Applied(), At: v.Now(), Locks: []fsm.LockView{v.Glance(q.Name, 1)}}
+}
+
+// Page returns those names that the query asks for, sorted, for backends whose names are not in a
+// machine. It may change the slice.
+func (q Query) Page(names []string) (page []string, more bool) {
+	names = slices.DeleteFunc(names, func(name string) bool { return name <= q.After || !strings.HasPrefix(name, q.Prefix) })
+	slices.Sort(names)
+	names = slices.Compact(names)
+	limit := cmp.Or(q.Limit, pageDefault)
+	return names[:min(limit, len(names))], len(names) > limit
+}

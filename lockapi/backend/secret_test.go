@@ -1,0 +1,29 @@
+package backend_test
+
+import (
+	"crypto/sha256"
+	"testing"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// TestBoundSecrets: for another identity the secret is wrong, and who has stolen it cannot show what is bound to its owner. But its proof stays
+// that which the client knows.
+func TestBoundSecrets(t *testing.T) {
+	secret := fsm.Secret{1, 2, 3}
+	plain := backend.HashSecret(secret)
+	if plain != sha256.Sum256(secret[:]) || backend.BindSecret(secret, "") != secret {
+		t.Error("the secret of a client that is not known is changed")
+	}
+	anna, ben := backend.BindSecret(secret, "anna"), backend.BindSecret(secret, "ben")
+	if anna == ben || backend.HashSecret(anna) == backend.HashSecret(ben) || anna == secret {
+		t.Error("the secret does not belong to an identity")
+	}
+	if proof := backend.HashSecret(anna).Proof(); proof != plain.Proof() {
+		t.Errorf("proof %x, and the client has %x", proof, plain.Proof())
+	}
+	if backend.BindSecret(anna, "") == anna || backend.BindSecret(anna, "anna") == anna {
+		t.Error("a bound secret can be shown")
+	}
+}

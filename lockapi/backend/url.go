@@ -1,0 +1,39 @@
+package backend
+
+import (
+	"errors"
+	"net/url"
+	"strings"
+)
+
+// parseURL is url.Parse for URLs that may have several hosts: HOST:PORT,HOST:PORT. It
+// parses each host separately, since url.Parse allows the brackets of IPv6 only around a
+// single one. The URL's Host is the list.
+func parseURL(raw string) (*url.URL, error) {
+	scheme, rest, found := strings.Cut(raw, "://")
+	if !found {
+		u, err := url.Parse(raw)
+		if err != nil { // such as 127.0.0.1:7600
+			err = errors.New("it needs a scheme, as in lockd://127.0.0.1:7600")
+		}
+		return u, err
+	}
+	end := strings.IndexAny(rest, "/?#")
+	if end < 0 {
+		end = len(rest)
+	}
+	at := strings.LastIndex(rest[:end], "@") + 1 // after the user
+	hosts := strings.Split(rest[at:end], ",")
+	u, err := url.Parse(scheme + "://" + rest[:at] + hosts[0] + rest[end:])
+	if err != nil {
+		return nil, err
+	}
+	for _, host := range hosts[1:] {
+		one, err := url.Parse(scheme + "://" + host)
+		if err != nil {
+			return nil, err
+		}
+		u.Host += "," + one.Host
+	}
+	return u, nil
+}

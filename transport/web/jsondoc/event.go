@@ -1,0 +1,38 @@
+package jsondoc
+
+import (
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// Event is the JSON of an fsm.Change, as in GET /v1/events and `lockd watch --json`.
+type Event struct {
+	Index   fsm.Index     `json:"index"` // of the entry in the log, which is the same on all nodes
+	AtMS    int64         `json:"at_ms"` // machine time
+	What    string        `json:"what"`  // granted, extended, ended, queued, left
+	Why     string        `json:"why,omitempty"`
+	Name    string        `json:"name"`
+	Session fsm.SessionID `json:"session,string"` // 0 if it has none
+	Label   string        `json:"label,omitempty"`
+	Owner   string        `json:"owner,omitempty"`
+	Mode    string        `json:"mode"`
+	Permits fsm.Permits   `json:"permits,omitempty"`
+	Grant   fsm.GrantID   `json:"grant,omitempty,string"`
+	Token   fsm.Token     `json:"token,omitempty,string"`
+}
+
+// NewEvent returns the document of an event, for encoding/json. Why a hold or a wait is over is left out if it was released, or granted.
+func NewEvent(e *fsm.Change) Event {
+	d := Event{
+		Index: e.Index, AtMS: int64(e.At) / int64(fsm.Millisecond), What: e.Kind.String(), Name: e.Name, Session: e.Session, Label: e.Label,
+		Owner: backend.GivenOwner(e.Owner), Mode: backend.ModeName(e.Mode), Permits: e.Permits, Grant: e.Grant, Token: e.Token,
+	}
+	if by, ok := admin.NoteOf(&fsm.HolderView{Session: e.Session, Owner: e.Owner}); ok {
+		d.Owner = by.Holder()
+	}
+	if e.Why != 0 && e.Why != fsm.StatusOK {
+		d.Why = e.Why.String()
+	}
+	return d
+}

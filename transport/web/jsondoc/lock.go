@@ -1,0 +1,118 @@
+// Package jsondoc defines the JSON documents that the HTTP API and the command line share.
+package jsondoc
+
+import (
+	"unicode/utf8"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// Lock is the JSON of a lock, as in `lockd show --json` and GET /v1/locks/{name}.
+// Numbers that may exceed 2^53 are decimal strings. The lists are never null.
+type Lock struct {
+	Name  string      `json:"name"`
+	Kind  string      `json:"kind"`  // lock, semaphore; empty if it is free
+	Limit fsm.Permits `json:"limit"` // 0 unless a semaphore
+	// HolderCount and WaiterCount are the total numbers; the lists have the first thousand
+	// of each.
+	HolderCount uint32   `json:"holder_count"`
+	WaiterCount uint32   `json:"waiter_count"`
+	Holders     []Holder `json:"holders"`
+	Waiters     []Waiter `json:"waiters"`
+	// Blocked is what keeps it from becoming free, if a holder waits for something else: a sentence for each who waits.
+	Blocked []string `json:"blocked,omitempty"`
+	// Stored is its value, if it has one, also while it is free.
+	Stored *Stored `json:"stored,omitempty"`
+}
+
+// Stored is the value of a lock: see Grant.Store. All is 0 or absent if there is none.
+type Stored struct {
+	Value  string    `json:"value,omitempty"`        // if it is UTF-8
+	Base64 []byte    `json:"value_base64,omitempty"` // else
+	Token  fsm.Token `json:"token,string"`           // of the hold that has stored it
+	AgeMS  int64     `json:"age_ms"`
+}
+
+// NewStored returns the document of a value, for encoding/json.
+func NewStored(v fsm.Stored) Stored {
+	d := Stored{Value: v.Value, Token: v.Token, AgeMS: millis(v.Age)}
+	if !utf8.ValidString(v.Value) {
+		d.Value, d.Base64 = "", []byte(v.Value)
+	}
+	return d
+}
+
+// Holder is one hold of a lock.
+type Holder struct {
+	Session     fsm.SessionID `json:"session,string"`
+	Label       string        `json:"label"`
+	Identity    string        `json:"identity,omitempty"` // of the client: its name in the policy, or its address
+	Owner       string        `json:"owner"`              // "" unless the program gave one
+	Mode        string        `json:"mode"`               // exclusive, shared, permits
+	Permits     fsm.Permits   `json:"permits"`
+	Count       uint32        `json:"count"` // grants of the hold
+	Token       fsm.Token     `json:"token,string"`
+	HeldMS      int64         `json:"held_ms"`
+	ExpiresInMS *int64        `json:"expires_in_ms"` // without a renewal; 0 if overdue, null if it does not end by itself
+	Who         string        `json:"who,omitempty"` // a person who holds it by hand, or a run of Terraform: see Note
+	Why         string        `json:"why,omitempty"`
+}
+
+// Waiter is one place in a lock's queue.
+type Waiter struct {
+	Session   fsm.SessionID `json:"session,string"`
+	Label     string        `json:"label"`
+	Owner     string        `json:"owner"`
+	Mode      string        `json:"mode"`
+	Permits   fsm.Permits   `json:"permits"`
+	Position  uint32        `json:"position"` // from 1
+	WaitingMS int64         `json:"waiting_ms"`
+}
+
+// NewLock returns the document of a lock, for encoding/json.
+func NewLock(v fsm.LockView) Lock {
+	d := Lock{
+		Name: v.Name, Kind: backend.KindName(v.Kind), Limit: v.Limit, HolderCount: v.Holds, WaiterCount: v.Waits,
+		Holders: make([]Holder, 0, len(v.Holders)),
+		Waiters: make([]Waiter, 0, len(v.Waiters)),
+	}
+	for i := range v.Holders {
+		h := &v.Holders[i]
+		n, _ := admin.NoteOf(h)
+		d.Holders = append(d.Holders, Holder{
+			Session: h.Session, Label: h.Label, Identity: h.Identity, Owner: backend.GivenOwner(h.Owner), Mode: backend.ModeName(h.Mode),
+			Permits: h.Permits,
+			Count:   h.Count, Token: h.Token, HeldMS: millis(h.Held + fsm.Duration(n.Before)), ExpiresInMS: expiry(h),
+			Who: n.Holder(), Why: n.Why(),
+		})
+	}
+	for i := range v.Waiters {
+		w := &v.Waiters[i]
+		d.Waiters = append(d.Waiters, Waiter{
+			Session: w.Session, Label: w.Label, Owner: backend.GivenOwner(w.Owner), Mode: backend.ModeName(w.Mode), Permits: w.Permits,
+			Position: w.Position, WaitingMS: millis(w.Waiting),
+		})
+	}
+	for _, link := range backend.GivenOwners(v.Why) {
+		d.Blocked = append(d.Blocked, link.String())
+	}
+	if v.Stored.Value != "" {
+		stored := NewStored(v.Stored)
+		d.Stored = &stored
+	}
+	return d
+}
+
+// expiry is when a hold ends by itself; nil is never.
+func expiry(h *fsm.HolderView) *int64 {
+	if !h.Ends() {
+		return nil
+	}
+	left := millis(h.Expires)
+	return &left
+}
+
+// millis rounds down; a negative duration, which is overdue, is 0.
+func millis(d fsm.Duration) int64 { return int64(max(d, 0) / fsm.Millisecond) }
