@@ -39,7 +39,7 @@ test: ## every test
 test-rest: ## the tests that test-race leaves out, so that the two together run each test once
 	@packages=$$($(GO) list ./... | grep -vxF "$$($(GO) list ./fsm $(CONCURRENT))"); \
 	  $(GO) list -test -deps -export -f '{{if 0}}{{end}}' $$packages; \
-	  $(GO) test -vet=off -p 4 -parallel 8 -json -v=false $$packages ./cluster/internal/storage | .ci/tested
+	  $(GO) test -vet=off -p 4 -parallel 8 -json -v=false $$packages ./cluster/internal/disk/storage | .ci/tested
 
 # Of fsm, only the views are used by several goroutines; with the detector, the rest would take three minutes.
 test-race: ## the tests of packages with goroutines, with the race detector; fails under 85 % coverage of fsm, lockapi or cluster

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/cluster/internal/member"
-	"github.com/lockd-io/lockd/cluster/internal/membership"
-	"github.com/lockd-io/lockd/cluster/internal/peers"
+	"github.com/lockd-io/lockd/cluster/internal/links/peers"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
@@ -85,7 +85,7 @@ func (n *Node) reportMove(ctx context.Context, at member.Place) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, peers.AddMemberTimeout)
 	defer cancel()
-	step := membership.Step{Do: membership.Move, ID: at.ID, Instance: at.Instance, Address: n.address}
+	step := planner.Step{Do: planner.Move, ID: at.ID, Instance: at.Instance, Address: n.address}
 	if verdict := n.askLeader(ctx, peers.Request{Kind: peers.RequestChange, Step: &step, Change: backend.NewNonce()}); verdict != (peers.Refusal{}) {
 		n.cfg.Logger.Info("new address not committed yet", "why", verdict.Reason)
 	}

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/cluster/internal/leader"
+	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/wait"
 )

@@ -3,7 +3,7 @@ package cluster
 import (
 	"context"
 
-	"github.com/lockd-io/lockd/cluster/internal/machine"
+	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )

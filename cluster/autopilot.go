@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/lockd-io/lockd/cluster/internal/membership"
+	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
@@ -24,7 +24,7 @@ type deathWatch struct {
 }
 
 // next returns a voter that has been dead for the given time, and the next change by which it is replaced.
-func (w *deathWatch) next(now membership.Nodes, at, after time.Duration) (dead string, change admin.MemberChange) {
+func (w *deathWatch) next(now planner.Nodes, at, after time.Duration) (dead string, change admin.MemberChange) {
 	voters, spare := 0, ""
 	if at-w.looked > after/2 {
 		w.since = at // this process was paused, or busy: that it has heard from nobody says nothing about them

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/cluster/internal/member"
-	"github.com/lockd-io/lockd/cluster/internal/membership"
-	"github.com/lockd-io/lockd/cluster/internal/peers"
+	"github.com/lockd-io/lockd/cluster/internal/links/peers"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -26,7 +26,7 @@ const stepInterval = 250 * time.Millisecond
 func (n *Node) ChangeMembers(ctx context.Context, c admin.MemberChange, progress func(string)) error {
 	steps, err := n.planChange(ctx, c)
 	// A new leader has not heard from all others yet, and a busy one hears late. A leader is waited for until ctx ends.
-	for start := n.now(); membership.IsPassing(err) && ctx.Err() == nil &&
+	for start := n.now(); planner.IsPassing(err) && ctx.Err() == nil &&
 		(errors.Is(err, errNoLeader) || n.now()-start < contactsTimeouts*n.cfg.HeartbeatTimeout); {
 		wait.For(ctx, nil, n.cfg.HeartbeatTimeout/10)
 		steps, err = n.planChange(ctx, c)
@@ -34,7 +34,7 @@ func (n *Node) ChangeMembers(ctx context.Context, c admin.MemberChange, progress
 	if err != nil {
 		return fmt.Errorf("cluster: %w", err)
 	}
-	if !c.DryRun && slices.ContainsFunc(steps, func(s membership.Step) bool { return s.Do == membership.Remove && s.ID == n.cfg.ID }) {
+	if !c.DryRun && slices.ContainsFunc(steps, func(s planner.Step) bool { return s.Do == planner.Remove && s.ID == n.cfg.ID }) {
 		defer n.answerThenLeave()()
 	}
 	id, replacing := backend.NewNonce(), false
@@ -47,7 +47,7 @@ func (n *Node) ChangeMembers(ctx context.Context, c admin.MemberChange, progress
 			return fmt.Errorf("cluster: %s: %w: %w", s, backend.ErrUnknown, context.Cause(ctx))
 		}
 		last := i == len(steps)-1
-		if s.Do == membership.Remove && !last { // from here on there is a voter less, until the new one has its vote
+		if s.Do == planner.Remove && !last { // from here on there is a voter less, until the new one has its vote
 			late, cancel := context.WithCancel(context.WithoutCancel(ctx))
 			defer cancel()
 			defer context.AfterFunc(ctx, func() { time.AfterFunc(finishTimeout, cancel) })()
@@ -64,7 +64,7 @@ func (n *Node) ChangeMembers(ctx context.Context, c admin.MemberChange, progress
 // finishTimeout is for how long a replacement that is half done goes on when its time is up.
 const finishTimeout = 10 * time.Second
 
-func (n *Node) planChange(ctx context.Context, c admin.MemberChange) ([]membership.Step, error) {
+func (n *Node) planChange(ctx context.Context, c admin.MemberChange) ([]planner.Step, error) {
 	adds := c.Action == admin.AddMember || c.Action == admin.ReplaceMember
 	if err := member.ValidID(c.ID); err != nil && (adds || c.ID != "") {
 		return nil, fmt.Errorf("%w: node id: %w", backend.ErrInvalid, err)
@@ -75,25 +75,25 @@ func (n *Node) planChange(ctx context.Context, c admin.MemberChange) ([]membersh
 		}
 	}
 	if leader, _ := n.Leader(); leader == "" {
-		return nil, membership.Passing(fmt.Errorf("%w: %w, so the members cannot be changed", backend.ErrRefused, errNoLeader))
+		return nil, planner.Passing(fmt.Errorf("%w: %w, so the members cannot be changed", backend.ErrRefused, errNoLeader))
 	}
 	// This node may lag, and the leader may have a change that is not committed. Afterwards this one has all earlier changes, committed: it
 	// must not say that a node is no member, whose disk is then wiped, if that may still turn out otherwise.
 	if _, err := n.readThroughLog(ctx); err != nil {
-		return nil, membership.Passing(fmt.Errorf("%w: %w that answers, so nothing was changed: %v", backend.ErrRefused, errNoLeader, err))
+		return nil, planner.Passing(fmt.Errorf("%w: %w that answers, so nothing was changed: %v", backend.ErrRefused, errNoLeader, err))
 	}
-	return membership.Plan(n.memberNodes(), c)
+	return planner.Plan(n.memberNodes(), c)
 }
 
 // memberNodes returns the members as this node knows them.
-func (n *Node) memberNodes() (all membership.Nodes) {
+func (n *Node) memberNodes() (all planner.Nodes) {
 	current := n.leadership.Current()
 	alive := n.link.Alive()
 	if current.Proposer != nil {
 		alive = n.server.Alive()
 	}
 	for _, m := range n.members() {
-		all = append(all, membership.Node{
+		all = append(all, planner.Node{
 			Ref: m.Ref, Address: m.Address, Voter: m.Voter,
 			Leader: m.ID == current.ID, Alive: m.ID == n.cfg.ID || m.ID == current.ID || slices.Contains(alive, m.ID),
 		})
@@ -109,7 +109,7 @@ func (n *Node) haveTaken(ctx context.Context, q peers.Request, first bool, progr
 	if !first {
 		outcome = backend.ErrUnknown
 	}
-	leaves := q.Step.Do == membership.Remove && q.Step.ID == n.cfg.ID // then nobody may answer a second time
+	leaves := q.Step.Do == planner.Remove && q.Step.ID == n.cfg.ID // then nobody may answer a second time
 	for start := n.now(); ; {
 		verdict := n.askLeader(ctx, q)
 		if verdict.Code == peers.RefusedDoubt {

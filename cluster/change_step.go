@@ -10,9 +10,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/lockd-io/lockd/cluster/internal/member"
-	"github.com/lockd-io/lockd/cluster/internal/membership"
-	"github.com/lockd-io/lockd/cluster/internal/peers"
+	"github.com/lockd-io/lockd/cluster/internal/links/peers"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/cluster/raftlog"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -56,8 +56,8 @@ func (n *Node) takeStep(ctx context.Context, q peers.Request) (verdict peers.Ref
 }
 
 // checkStep refuses a step that cannot be taken now.
-func (n *Node) checkStep(ctx context.Context, s membership.Step) peers.Refusal {
-	if s.ID == n.cfg.ID && (s.Do == membership.Remove || s.Do == membership.Demote) { // it was elected again after it had handed over
+func (n *Node) checkStep(ctx context.Context, s planner.Step) peers.Refusal {
+	if s.ID == n.cfg.ID && (s.Do == planner.Remove || s.Do == planner.Demote) { // it was elected again after it had handed over
 		if err := n.transfer(ctx, ""); err != nil {
 			return peers.Refusal{Code: peers.RefusedNow, Reason: err.Error()}
 		}
@@ -72,7 +72,7 @@ func (n *Node) checkStep(ctx context.Context, s membership.Step) peers.Refusal {
 		return peers.Refusal{}
 	}
 	verdict := refusedStep("%s", strings.TrimPrefix(err.Error(), backend.ErrRefused.Error()+": ")) // the asking node puts that before it
-	if membership.IsPassing(err) {
+	if planner.IsPassing(err) {
 		verdict.Code = peers.RefusedContacts
 	}
 	return verdict
@@ -80,7 +80,7 @@ func (n *Node) checkStep(ctx context.Context, s membership.Step) peers.Refusal {
 
 // storingNodes returns the members, of which only those count as alive that store entries now. One whose disk is full answers, too; but a majority
 // with it commits nothing, and could not even be changed.
-func (n *Node) storingNodes() membership.Nodes {
+func (n *Node) storingNodes() planner.Nodes {
 	all := n.memberNodes()
 	for i := range all {
 		m := &all[i]
@@ -94,32 +94,32 @@ func refusedStep(format string, args ...any) peers.Refusal {
 }
 
 // carryOut takes a step that was checked. raft reports success also for a change that changes nothing, so the callers compare.
-func (n *Node) carryOut(ctx context.Context, s membership.Step) (peers.Refusal, error) {
+func (n *Node) carryOut(ctx context.Context, s planner.Step) (peers.Refusal, error) {
 	m, known := n.member(s.ID)
-	if !known && s.Address == "" && s.Do != membership.Transfer {
+	if !known && s.Address == "" && s.Do != planner.Transfer {
 		return peers.Refusal{Code: peers.RefusedNow, Reason: fmt.Sprintf("no longer has a member %s", s.ID)}, nil
 	}
 	switch s.Do {
-	case membership.Join:
+	case planner.Join:
 		return n.join(ctx, s)
-	case membership.Found, membership.Move:
+	case planner.Found, planner.Move:
 		add, at := n.raft.AddVoter, member.Place{Ref: member.Ref{ID: s.ID, Instance: s.Instance}, Address: s.Address}
-		if s.Do == membership.Move {
+		if s.Do == planner.Move {
 			at.Move = m.Move + 1
 			if !m.Voter {
 				add = n.raft.AddNonvoter
 			}
 		}
 		return peers.Refusal{}, n.result(add(at.Server(), at.Raft(), 0, voterTimeout))
-	case membership.CatchUp:
+	case planner.CatchUp:
 		return n.progressOf(s.ID), nil
-	case membership.Promote:
+	case planner.Promote:
 		return peers.Refusal{}, n.result(n.raft.AddVoter(m.Server(), m.Raft(), 0, voterTimeout))
-	case membership.Demote:
+	case planner.Demote:
 		return peers.Refusal{}, n.result(n.raft.DemoteVoter(m.Server(), 0, voterTimeout))
-	case membership.Remove:
+	case planner.Remove:
 		return peers.Refusal{}, n.removeMember(ctx, m)
-	case membership.Transfer:
+	case planner.Transfer:
 		return peers.Refusal{}, n.transfer(ctx, s.ID)
 	}
 	return refusedStep("does not know the step %q: it may run an older version", s.Do), nil
@@ -136,7 +136,7 @@ func (n *Node) result(change raft.IndexFuture) error {
 }
 
 // join makes the node that runs at an address a member without a vote, with the data directory that it has now.
-func (n *Node) join(ctx context.Context, s membership.Step) (peers.Refusal, error) {
+func (n *Node) join(ctx context.Context, s planner.Step) (peers.Refusal, error) {
 	found, err := n.peers.Ask(ctx, s.Address, peers.Request{Kind: peers.RequestWho})
 	other := new(transport.RefusedError)
 	switch {

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/cluster/internal/membership"
-	"github.com/lockd-io/lockd/cluster/internal/peers"
+	"github.com/lockd-io/lockd/cluster/internal/links/peers"
+	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -29,7 +29,7 @@ func (w *testCluster) takeStep(q peers.Request) {
 func TestLeaderHandsOverAgain(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	leader := w.leader()
-	q := peers.Request{Change: fsm.Nonce{Hi: 1}, Step: &membership.Step{Do: membership.Remove, ID: leader.id}}
+	q := peers.Request{Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Do: planner.Remove, ID: leader.id}}
 	w.takeStep(q)
 	w.wantStoppedBecause(leader, "was removed")
 }
@@ -41,7 +41,7 @@ func TestHalfDoneChangeWaits(t *testing.T) {
 	w.kill(c)
 	w.until("the leader to miss it", func() bool { n, _ := leader.memberNodes().Find(c.id); return !n.Alive })
 	rest := slices.DeleteFunc(w.all(), func(n *testNode) bool { return n == leader })[0]
-	q := peers.Request{Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &membership.Step{Do: membership.Demote, ID: rest.id}}
+	q := peers.Request{Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Do: planner.Demote, ID: rest.id}}
 	if err := leader.haveTaken(t.Context(), q, true, func(string) {}); !errors.Is(err, backend.ErrRefused) || !leader.isVoter(rest.id) {
 		t.Errorf("the first step: %v", err)
 	}

@@ -34,12 +34,12 @@
 // not decode, if its log cannot be written, or if a majority has another state. It closes
 // its streams, applies and answers nothing more, and closes Done. A node that differs from
 // another one answers nothing until a majority has decided which of them is wrong. The
-// argument is in internal/machine.
+// argument is in internal/replication/machine.
 //
 // # Time
 //
 // Machine time is counted by the leader and stamped into entries. The rules are in
-// internal/leader/clock.go, with the numbers (T2 to T5) by which other files cite them.
+// internal/replication/leader/clock.go, with the numbers (T2 to T5) by which other files cite them.
 // A leader begins with a takeover, a committed command whose outcome gives the term of
 // its own entry and the machine time at it. Every later entry is stamped with that term.
 // An entry that is committed in another term does not advance machine time.

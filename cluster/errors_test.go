@@ -8,8 +8,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/lockd-io/lockd/cluster/internal/forward"
-	"github.com/lockd-io/lockd/cluster/internal/machine"
+	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
+	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/lockapi"
 )
 

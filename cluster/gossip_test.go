@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
-	"github.com/lockd-io/lockd/cluster/internal/datadir"
-	"github.com/lockd-io/lockd/cluster/internal/hashilog"
-	"github.com/lockd-io/lockd/cluster/internal/member"
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/cluster/internal/links/hashilog"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 )
 
 func above(address string) string {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/lockd-io/lockd/cluster/internal/peers"
+	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )

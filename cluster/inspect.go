@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/lockd-io/lockd/cluster/internal/forward"
-	"github.com/lockd-io/lockd/cluster/internal/leader"
+	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
+	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/wait"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/lockd-io/lockd/cluster/internal/member"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 )
 
 // Raft's configuration is the one table of members: who they are, where they are, and who votes. It is adopted when it is appended, and

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
-	"github.com/lockd-io/lockd/cluster/internal/member"
-	"github.com/lockd-io/lockd/cluster/internal/membership"
-	"github.com/lockd-io/lockd/cluster/internal/peers"
+	"github.com/lockd-io/lockd/cluster/internal/links/peers"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
 	"github.com/lockd-io/lockd/lockapi"
@@ -222,8 +222,8 @@ func TestMemberThatIsNeededStays(t *testing.T) {
 		if m.ID == leader.id || m.ID == slow.id {
 			continue
 		}
-		for _, action := range []membership.Action{membership.Remove, membership.Demote} {
-			verdict := leader.checkStep(t.Context(), membership.Step{Do: action, ID: m.ID})
+		for _, action := range []planner.Action{planner.Remove, planner.Demote} {
+			verdict := leader.checkStep(t.Context(), planner.Step{Do: action, ID: m.ID})
 			if verdict.Code != peers.RefusedContacts || !strings.Contains(verdict.Reason, "1 of 2 voters") {
 				t.Errorf("%s: %v", action, verdict)
 			}
@@ -269,10 +269,10 @@ func TestAutopilotLeavesWhoIsBack(t *testing.T) {
 
 func TestDeathWatch(t *testing.T) {
 	// a leads. Capital letters are voters, and a dash is before those that are dead.
-	nodes := func(text string) (all membership.Nodes) {
+	nodes := func(text string) (all planner.Nodes) {
 		for _, id := range strings.Fields(text) {
 			name := strings.ToLower(strings.TrimPrefix(id, "-"))
-			all = append(all, membership.Node{Ref: member.Ref{ID: name}, Voter: !strings.Contains(id, name), Alive: id[0] != '-'})
+			all = append(all, planner.Node{Ref: member.Ref{ID: name}, Voter: !strings.Contains(id, name), Alive: id[0] != '-'})
 		}
 		return all
 	}

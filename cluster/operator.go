@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/backup"
-	"github.com/lockd-io/lockd/cluster/internal/datadir"
-	"github.com/lockd-io/lockd/cluster/internal/storage"
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/cluster/internal/disk/storage"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"

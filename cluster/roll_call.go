@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/cluster/internal/leader"
-	"github.com/lockd-io/lockd/cluster/internal/member"
-	"github.com/lockd-io/lockd/cluster/internal/peers"
+	"github.com/lockd-io/lockd/cluster/internal/links/peers"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
-	"github.com/lockd-io/lockd/cluster/internal/member"
-	"github.com/lockd-io/lockd/cluster/internal/membership"
-	"github.com/lockd-io/lockd/cluster/internal/peers"
+	"github.com/lockd-io/lockd/cluster/internal/links/peers"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -66,7 +66,7 @@ func TestMoveOfARemovedMember(t *testing.T) {
 	moved := w.follower()
 	at, _ := w.leader().member(moved.id)
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.RemoveMember, ID: moved.id})
-	q := peers.Request{Change: fsm.Nonce{Hi: 1}, Step: &membership.Step{Do: membership.Move, ID: at.ID, Instance: at.Instance, Address: clustertest.Address(t)}}
+	q := peers.Request{Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Do: planner.Move, ID: at.ID, Instance: at.Instance, Address: clustertest.Address(t)}}
 	w.until("the leader to answer", func() bool {
 		verdict := w.leader().takeStep(t.Context(), q)
 		return verdict.Code != peers.RefusedNotLeader && verdict.Code != peers.RefusedNow
@@ -83,7 +83,7 @@ func TestMoveOfAMemberWithoutAVote(t *testing.T) {
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.DemoteMember, ID: moved.id})
 	before, _ := w.leader().member(moved.id)
 	to := clustertest.Address(t)
-	w.takeStep(peers.Request{Change: fsm.Nonce{Hi: 1}, Step: &membership.Step{Do: membership.Move, ID: moved.id, Instance: before.Instance, Address: to}})
+	w.takeStep(peers.Request{Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Do: planner.Move, ID: moved.id, Instance: before.Instance, Address: to}})
 	if at, _ := w.leader().member(moved.id); at.Voter || at.Address != to || at.Move != before.Move+1 {
 		t.Errorf("%+v, and was %+v", at, before)
 	}
@@ -97,7 +97,7 @@ func TestStepThatMayBeTaken(t *testing.T) {
 	w.blockStreams(transport.KindControl, true)
 	ctx, cancel := w.context()
 	defer cancel()
-	q := peers.Request{Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &membership.Step{Do: membership.Demote, ID: asked.id}}
+	q := peers.Request{Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Do: planner.Demote, ID: asked.id}}
 	err := asked.haveTaken(ctx, q, true, func(text string) {
 		if strings.Contains(text, "does not answer") {
 			cancel()
@@ -127,7 +127,7 @@ func TestRemovedWithoutAnAnswer(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	gone := w.follower()
 	defer gone.answerThenLeave()()
-	q := peers.Request{Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &membership.Step{Do: membership.Remove, ID: gone.id}}
+	q := peers.Request{Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Do: planner.Remove, ID: gone.id}}
 	w.takeStep(q)
 	ctx, cancel := w.context()
 	defer cancel()

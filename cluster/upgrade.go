@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/cluster/internal/datadir"
-	"github.com/lockd-io/lockd/cluster/internal/peers"
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"

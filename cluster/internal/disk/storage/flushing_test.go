@@ -1,0 +1,145 @@
+package storage
+
+import (
+	"errors"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
+)
+
+// A lazyStore flushes when the test says so, with the result that it gives.
+type lazyStore struct {
+	*fakeStore
+	flushes chan error
+	lazy    int // how many entries were written without a flush
+}
+
+func (s *lazyStore) Append(entries []*raft.Log) error {
+	s.lazy += len(entries)
+	return s.fakeStore.StoreLogs(entries)
+}
+
+func (s *lazyStore) Flush() error { return <-s.flushes }
+
+type countingFSM struct {
+	noopFSM
+	applied int
+}
+
+func (m *countingFSM) Apply(*raft.Log) any { m.applied++; return nil }
+
+// While a leader's entries are not flushed, it applies none of them, tells nobody that they are committed, writes no other, does not change its term, and
+// does not vote. When they are, all that goes on; when the flush fails, it never does.
+func TestUnflushedEntriesCountNowhere(t *testing.T) {
+	for _, result := range []error{nil, syscall.EIO} {
+		synctest.Test(t, func(t *testing.T) {
+			store := &lazyStore{fakeStore: newFakeStore(), flushes: make(chan error)}
+			logs, _ := newFailStop(store, time.Hour)
+			logs.votes, logs.role = store, func() (runs, leads bool) { return false, true } // whoever fails to raise the term returns
+			f := &logs.flushing
+			machine := new(countingFSM)
+			if err := logs.StoreLogs([]*raft.Log{{Index: 1, Term: 1, Type: raft.LogNoop}}); err != nil || store.lazy != 0 {
+				t.Fatal("the first entry of a term is flushed at once:", err, store.lazy)
+			}
+			if err := logs.StoreLogs(testLogs(2, 3)); err != nil || store.lazy != 2 {
+				t.Fatal(err, store.lazy)
+			}
+			if at := f.bound(3); at != 1 {
+				t.Error("others would hear that", at, "is committed")
+			}
+			fsm := storedFSM{machine, f}
+			fsm.Apply(&raft.Log{Index: 1})
+			done := make(chan error, 4)
+			go func() { err, _ := fsm.Apply(&raft.Log{Index: 2}).(error); done <- err }()
+			go func() { done <- logs.StoreLogs([]*raft.Log{{Index: 4, Term: 1, Type: raft.LogConfiguration}}) }()
+			go func() { done <- logs.SetUint64([]byte(keyTerm), 2) }()
+			go func() { done <- logs.Set([]byte(keyVoteFor), []byte("n2")) }()
+			synctest.Wait()
+			if last, _ := store.LastIndex(); len(done) > 0 || machine.applied != 1 || last != 3 {
+				t.Error("done before the flush:", len(done), machine.applied, last)
+			}
+			store.flushes <- result
+			for range cap(done) {
+				if err := <-done; (err != nil) != (result != nil) || err != nil && !errors.Is(err, failure.ErrStorage) {
+					t.Error(err)
+				}
+			}
+			if store.lazy != 2 {
+				t.Error("a change of the members is not flushed at once")
+			}
+			if at := f.bound(3); (at == 3) != (result == nil) || (machine.applied == 2) != (result == nil) {
+				t.Errorf("after %v: %d is committed, %d applied", result, at, machine.applied)
+			}
+		})
+	}
+}
+
+// A flush that hangs stops the storage, and nobody waits for it any more.
+func TestFlushHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := &lazyStore{fakeStore: newFakeStore(), flushes: make(chan error)}
+		logs, failures := newFailStop(store, time.Second)
+		logs.role = leading
+		if err := logs.StoreLogs(testLogs(1, 1)); err != nil {
+			t.Fatal(err)
+		}
+		if err := (storedFSM{new(countingFSM), &logs.flushing}).Apply(&raft.Log{Index: 1}); err == nil || len(failures) != 1 {
+			t.Error(err, len(failures))
+		}
+		if err := logs.StoreLogs(testLogs(2, 2)); !errors.Is(err, failure.ErrStorage) {
+			t.Error(err)
+		}
+		store.flushes <- nil
+		synctest.Wait()
+		if at := logs.flushing.bound(1); at != 0 {
+			t.Error("it counts after it was given up")
+		}
+	})
+}
+
+// Entries that a majority has without the leader do not wait for its disk, as long as they are those of its own term. Its vote does.
+func TestLeaderNeedNotStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := &lazyStore{fakeStore: newFakeStore(), flushes: make(chan error)}
+		logs, _ := newFailStop(store, time.Hour)
+		logs.votes, logs.role = store, leading
+		f, machine := &logs.flushing, new(countingFSM)
+		entries := testLogs(1, 3)
+		for _, e := range entries {
+			e.Term = 2
+		}
+		if err := logs.StoreLogs(entries); err != nil {
+			t.Fatal(err)
+		}
+		applied, voted := make(chan any, 3), make(chan error, 1)
+		go func() {
+			for _, e := range entries {
+				applied <- storedFSM{machine, f}.Apply(e)
+			}
+		}()
+		go func() { voted <- logs.SetUint64([]byte(keyTerm), 3) }()
+		for _, c := range []struct {
+			term, index uint64
+			want        int
+		}{{0, 0, 0}, {1, 3, 0}, {3, 3, 0}, {2, 2, 2}, {2, 1, 2}} {
+			f.storedByOthers(c.term, c.index)
+			synctest.Wait()
+			if at := f.bound(3); len(applied) != c.want || at != uint64(c.want) || len(voted) > 0 {
+				t.Errorf("others have %d entries of term %d: %d are applied, %d committed, %d votes written", c.index, c.term, len(applied), at, len(voted))
+			}
+		}
+		store.flushes <- nil
+		if err := <-voted; err != nil {
+			t.Error(err)
+		}
+		synctest.Wait()
+		if at := f.bound(3); len(applied) != 3 || at != 3 {
+			t.Errorf("after the flush, %d are applied, %d committed", len(applied), at)
+		}
+	})
+}

@@ -1,0 +1,116 @@
+//go:build unix
+
+package storage
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
+	"github.com/lockd-io/lockd/cluster/raftlog"
+)
+
+// If a write fails because too many files are open, it is tried again, and the storage does not
+// fail. If that lasts as long as a write may take, the error says so.
+func TestWritesWaitForDescriptors(t *testing.T) {
+	var failed atomic.Int32
+	g := &failStop{role: idle, writeTimeout: time.Hour, onFail: func(error) { failed.Add(1) }}
+	for _, none := range []error{syscall.EMFILE, syscall.ENFILE} {
+		for what, do := range map[string]func(string, func() error) error{"write": g.write, "read": g.read} {
+			tries := 0
+			err := do(what, func() error {
+				if tries++; tries < 4 {
+					return &os.PathError{Op: "open", Path: "x", Err: none}
+				}
+				return nil
+			})
+			if err != nil || g.err() != nil || failed.Load() != 0 {
+				t.Fatalf("%s, %v: %v, %v", what, none, err, g.err())
+			}
+		}
+	}
+	g.writeTimeout = 100 * time.Millisecond
+	err := g.write("append", func() error { return syscall.EMFILE })
+	if !errors.Is(err, syscall.EMFILE) || !errors.Is(err, failure.ErrStorage) || g.err() == nil || failed.Load() != 1 {
+		t.Fatal(err, g.err())
+	}
+}
+
+// The node's own files are retried too: a promise, and snapshots that are written or read.
+func TestFilesWaitForDescriptors(t *testing.T) {
+	dir := t.TempDir()
+	me, err := datadir.Open(dir, "n1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer me.Close()
+	g := &failStop{role: following}
+	snaps, err := openSnapshots(dir, datadir.Record{}, slog.New(slog.DiscardHandler), g, &space{dir: dir}, new(atomic.Uint64))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, trans := raft.NewInmemTransport("")
+	id := ""
+	for _, c := range []struct {
+		what string
+		do   func() error
+	}{
+		{"a promise", func() error { return me.Save(me.Record()) }},
+		{"a snapshot", func() error {
+			sink, err := snaps.Create(1, 5, 1, raft.Configuration{}, 1, trans)
+			if err != nil {
+				return err
+			}
+			id = sink.ID()
+			return errors.Join(sink.(privateSink).writeLabel(), sink.Close())
+		}},
+		{"a snapshot that is read", func() error {
+			_, content, err := snaps.Open(id)
+			if err != nil {
+				return err
+			}
+			return content.Close()
+		}},
+	} {
+		release := useAllDescriptors(t)
+		time.AfterFunc(60*time.Millisecond, release)
+		if err := c.do(); err != nil || g.err() != nil {
+			t.Errorf("%s: %v, %v", c.what, err, g.err())
+		}
+		release()
+	}
+}
+
+// useAllDescriptors opens files until the process cannot open any more. release closes them.
+func useAllDescriptors(t *testing.T) (release func()) {
+	t.Helper()
+	lift := setLimit(t, unix.RLIMIT_NOFILE, 64)
+	var held []*os.File
+	release = sync.OnceFunc(func() {
+		for _, file := range held {
+			_ = file.Close()
+		}
+		lift()
+	})
+	t.Cleanup(release)
+	for {
+		file, err := os.Open(os.DevNull)
+		if raftlog.OutOfDescriptors(err) {
+			return release
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		held = append(held, file)
+	}
+}

@@ -1,0 +1,134 @@
+package storage
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
+)
+
+// A snapshot begins with a label: a copy of what raft keeps in a separate file, meta.json,
+// which has no checksum. A single flipped bit there could change a member's address; the node
+// would use it, and as the leader send it to others with the snapshot. The label is part of
+// the content, which has a checksum and is sent along.
+
+const (
+	contentFile = "state.bin" // raft's name for it
+	labelMagic  = "lockd-snapshot-1"
+	// labelFixed is the size of the fixed fields after labelMagic: version, index, term, and
+	// the configuration's index and length.
+	labelFixed = 1 + 8 + 8 + 8 + 4
+	// labelConfigurationMax is a thousand times what nine members need.
+	labelConfigurationMax = 1 << 20
+)
+
+func snapshotLabel(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64) []byte {
+	encoded := raft.EncodeConfiguration(configuration)
+	b := append([]byte(labelMagic), byte(version))
+	b = binary.LittleEndian.AppendUint64(b, index)
+	b = binary.LittleEndian.AppendUint64(b, term)
+	b = binary.LittleEndian.AppendUint64(b, configurationIndex)
+	b = binary.LittleEndian.AppendUint32(b, uint32(len(encoded)))
+	return append(b, encoded...)
+}
+
+// A storedFSM is what raft gets in place of an FSM. It applies only what is stored, and writes and skips the labels of snapshots. A snapshot that
+// comes from a leader already has its label.
+type storedFSM struct {
+	raft.FSM
+	flushing *flushing
+}
+
+// Apply implements raft.FSM.
+func (m storedFSM) Apply(entry *raft.Log) any {
+	if !m.flushing.awaitStored(entry.Index) {
+		return failure.ErrStorage
+	}
+	return m.FSM.Apply(entry)
+}
+
+// Snapshot implements raft.FSM.
+func (m storedFSM) Snapshot() (raft.FSMSnapshot, error) {
+	s, err := m.FSM.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	return labelledSnapshot{s}, nil
+}
+
+// Restore implements raft.FSM. The inner FSM reads the content after the label. If the label
+// cannot be read, the inner FSM gets that error from its first read.
+func (m storedFSM) Restore(content io.ReadCloser) error {
+	if err := skipLabel(content); err != nil {
+		return m.FSM.Restore(labelledContent{failingReader{err}, content})
+	}
+	return m.FSM.Restore(content)
+}
+
+type failingReader struct{ err error }
+
+func (b failingReader) Read([]byte) (int, error) { return 0, b.err }
+
+type labelledSnapshot struct{ raft.FSMSnapshot }
+
+// Persist implements raft.FSMSnapshot. Only sinks of this storage have a label to write.
+func (s labelledSnapshot) Persist(sink raft.SnapshotSink) error {
+	if own, ok := sink.(privateSink); ok {
+		if err := own.writeLabel(); err != nil {
+			return errors.Join(err, sink.Cancel())
+		}
+	}
+	return s.FSMSnapshot.Persist(sink)
+}
+
+// labelledContent joins a reader to the Closer of the file beneath it.
+type labelledContent struct {
+	io.Reader
+	io.Closer
+}
+
+// errMeta: meta.json is damaged, or not of this snapshot. The content is sound.
+var errMeta = errors.New("meta.json is not what the snapshot says of itself")
+
+// checkLabel compares the label and the size of the content in dir with meta. It returns the
+// content from its beginning, label included.
+func checkLabel(meta *raft.SnapshotMeta, content io.ReadCloser, dir string) (io.ReadCloser, error) {
+	if info, err := os.Stat(filepath.Join(dir, contentFile)); err != nil {
+		return nil, err
+	} else if info.Size() != meta.Size || filepath.Base(dir) != meta.ID {
+		return nil, errMeta
+	}
+	want := snapshotLabel(meta.Version, meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex)
+	got := make([]byte, len(want))
+	if _, err := io.ReadFull(content, got); err != nil {
+		return nil, fmt.Errorf("label: %w", err)
+	}
+	if !bytes.Equal(got, want) {
+		return nil, errMeta
+	}
+	return labelledContent{io.MultiReader(bytes.NewReader(got), content), content}, nil
+}
+
+// skipLabel reads past the label.
+func skipLabel(content io.Reader) error {
+	var head [len(labelMagic) + labelFixed]byte
+	if _, err := io.ReadFull(content, head[:]); err != nil {
+		return fmt.Errorf("label: %w", err)
+	}
+	if string(head[:len(labelMagic)]) != labelMagic {
+		return fmt.Errorf("label: it begins with %q", head[:len(labelMagic)])
+	}
+	length := binary.LittleEndian.Uint32(head[len(head)-4:])
+	if length > labelConfigurationMax {
+		return fmt.Errorf("label: a configuration of %d bytes", length)
+	}
+	_, err := io.CopyN(io.Discard, content, int64(length))
+	return err
+}

@@ -1,0 +1,128 @@
+package storage
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
+	"github.com/lockd-io/lockd/cluster/raftlog"
+)
+
+// A log without space for its next part does not stop the storage: nothing was written. It is told, and
+// forgotten when an append works again.
+func TestFullLogIsNoFailure(t *testing.T) {
+	store, room := newFakeStore(), &space{}
+	logs, failures := newFailStop(store, time.Hour)
+	logs.onStored = room.stored
+	store.err = errors.Join(raftlog.ErrFull, syscall.ENOSPC)
+	if err := logs.StoreLogs(testLogs(1, 1)); !errors.Is(err, raftlog.ErrFull) || !room.read().Full {
+		t.Fatal(err, room.read())
+	}
+	store.err = nil
+	if err := logs.StoreLogs(testLogs(1, 1)); err != nil || room.read().Full || len(failures) != 0 {
+		t.Fatal(err, room.read(), len(failures))
+	}
+	store.err = syscall.ENOSPC // in the middle of a write: the content of the disk is unknown
+	if err := logs.StoreLogs(testLogs(2, 2)); err == nil || len(failures) != 1 {
+		t.Fatal(err, len(failures))
+	}
+}
+
+// The node keeps a reserve, which a snapshot gets when the disk is low.
+func TestReserveIsForSnapshots(t *testing.T) {
+	dir := t.TempDir()
+	s := writtenStorage(t, dir)
+	reserve := filepath.Join(dir, datadir.ReserveFile)
+	now, err := s.CheckSpace()
+	if err != nil || now.Low || now.Free == 0 {
+		t.Fatalf("the test needs a disk with space: %+v, %v", now, err)
+	}
+	if info, err := os.Stat(reserve); err != nil || info.Size() == 0 {
+		t.Fatal(info, err)
+	}
+	takeSnapshot(t, s, 5)
+	if _, err := os.Stat(reserve); err != nil {
+		t.Fatal("it is gone though the disk has space:", err)
+	}
+	s.space.now.Low = true
+	takeSnapshot(t, s, 6)
+	if _, err := os.Stat(reserve); !errors.Is(err, os.ErrNotExist) {
+		t.Fatal("the snapshot did not get it:", err)
+	}
+	if now, err := s.CheckSpace(); err != nil || now.Low {
+		t.Fatal(now, err)
+	}
+	if _, err := os.Stat(reserve); err != nil {
+		t.Fatal("it is not there again:", err)
+	}
+}
+
+// raft is told why an append has failed. What it could not append is not in memory either.
+func TestLogKeepsErrors(t *testing.T) {
+	store, room := newFakeStore(), &space{}
+	logs, _ := newFailStop(store, time.Hour)
+	logs.onStored = room.stored
+	store.err = errors.Join(raftlog.ErrFull, syscall.ENOSPC)
+	if err := logs.StoreLogs(testLogs(1, 1)); !errors.Is(err, raftlog.ErrFull) {
+		t.Error(err)
+	}
+	store.err = nil
+	if logs.latest.get(1, new(raft.Log)) {
+		t.Error("it is in memory")
+	}
+	if err := logs.StoreLog(testLogs(1, 1)[0]); err != nil {
+		t.Error(err)
+	}
+}
+
+// A badSector is a log of which one entry cannot be read while raft runs.
+type badSector struct {
+	logFile
+	role func() (runs, leads bool)
+	err  error
+}
+
+func (l badSector) GetLog(index uint64, entry *raft.Log) error {
+	if runs, _ := l.role(); runs && index == 2 {
+		return l.err
+	}
+	return l.logFile.GetLog(index, entry)
+}
+
+// After a restart, a node reads entries from the disk to apply them as soon as it leads, and raft panics if it cannot. The storage stops instead; this
+// test runs on, and raft can shut down. Others that read the log, such as those who replicate it, get an error.
+func TestUnreadableEntryEndsRaftsLoop(t *testing.T) {
+	for _, why := range []error{syscall.EIO, raft.ErrLogNotFound} {
+		s := mustStorage(t, t.TempDir())
+		o := testRaft()
+		o.HeartbeatTimeout = 20 * time.Millisecond
+		_, own := raft.NewInmemTransport("n1")
+		trans := testTransport{own}
+		if err := errors.Join(raft.BootstrapCluster(o.config(), s.failStop, s.failStop, s.snaps, trans,
+			raft.Configuration{Servers: []raft.Server{{ID: "n1", Address: trans.LocalAddr()}}}), s.failStop.StoreLogs(testLogs(2, 3))); err != nil {
+			t.Fatal(err)
+		}
+		s.failStop.latest.clear()
+		s.failStop.log = badSector{s.log, s.role, why}
+		r, err := s.StartRaft(o, noopFSM{}, trans)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := <-s.failed; !errors.Is(err, failure.ErrStorage) {
+			t.Error(err)
+		}
+		if err := s.failStop.GetLog(2, new(raft.Log)); !errors.Is(err, failure.ErrStorage) {
+			t.Error(err)
+		}
+		if err := r.Shutdown().Error(); err != nil {
+			t.Error(err)
+		}
+	}
+}

@@ -1,0 +1,776 @@
+package storage
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/cluster/internal/clustertest"
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+)
+
+// openedStorage is a storage with its identity, both closed at the test's end.
+type openedStorage struct {
+	*Storage
+	me     *datadir.Identity
+	failed chan error
+}
+
+func (s *openedStorage) close(t *testing.T) {
+	t.Helper()
+	if err := errors.Join(s.Close(), s.me.Close()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func tryStorage(t *testing.T, dir string) (*openedStorage, error) {
+	t.Helper()
+	me, err := datadir.Open(dir, "n1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	failed := make(chan error, 1)
+	s, err := Open(dir, Options{
+		WriteTimeout: clustertest.Timeout, Fail: func(err error) { failed <- err }, Logger: slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		me.Close()
+		return nil, err
+	}
+	t.Cleanup(func() { s.Close(); me.Close() })
+	return &openedStorage{s, me, failed}, nil
+}
+
+func mustStorage(t *testing.T, dir string) *openedStorage {
+	t.Helper()
+	s, err := tryStorage(t, dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// writtenStorage is a new storage whose term is 9, as raft would have raised it before it wrote
+// entries and snapshots of lower terms.
+func writtenStorage(t *testing.T, dir string) *openedStorage {
+	t.Helper()
+	s := mustStorage(t, dir)
+	s.raiseTerm(t, 9)
+	return s
+}
+
+// raiseTerm raises raft's term, and writes it as for an entry of that term.
+func (s *openedStorage) raiseTerm(t *testing.T, term uint64) {
+	t.Helper()
+	if err := errors.Join(s.failStop.SetUint64([]byte(keyTerm), term), s.failStop.saveTerm(term)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// testRaft returns the raft options of a node n1.
+func testRaft() RaftOptions {
+	return RaftOptions{Self: "n1", HeartbeatTimeout: 700 * time.Millisecond, TrailingLogs: 1024, Logger: slog.New(slog.DiscardHandler)}
+}
+
+func promiseSomebody(t *testing.T, me *datadir.Identity) {
+	t.Helper()
+	next := me.Record()
+	next.Promised = member.Ref{ID: "n0", Instance: member.Instance{Hi: 1, Lo: 2}}
+	if err := me.Save(next); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func testLogs(first, last uint64) (logs []*raft.Log) {
+	for i := first; i <= last; i++ {
+		logs = append(logs, &raft.Log{Index: i, Term: 1, Type: raft.LogCommand, Data: []byte{byte(i)}})
+	}
+	return logs
+}
+
+func wantLogs(t *testing.T, logs raft.LogStore, first, last uint64) {
+	t.Helper()
+	gotFirst, err := logs.FirstIndex()
+	if err != nil {
+		t.Fatal(err)
+	}
+	gotLast, err := logs.LastIndex()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if gotFirst != first || gotLast != last {
+		t.Fatalf("log is %d..%d, want %d..%d", gotFirst, gotLast, first, last)
+	}
+}
+
+func TestStorageKeeps(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "data")
+	s := mustStorage(t, dir)
+	promiseSomebody(t, s.me)
+	if err := s.failStop.StoreLogs(testLogs(1, 3)); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.failStop.StoreLog(testLogs(4, 4)[0]); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.failStop.SetUint64([]byte(keyTerm), 7); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.failStop.Set([]byte("LastVoteCand"), []byte("n0")); err != nil {
+		t.Fatal(err)
+	}
+	s.close(t)
+	s = mustStorage(t, dir)
+	wantLogs(t, s.failStop, 1, 4)
+	var entry raft.Log
+	if err := s.failStop.GetLog(3, &entry); err != nil || entry.Data[0] != 3 {
+		t.Fatal(err, entry)
+	}
+	if err := s.failStop.GetLog(5, &entry); !errors.Is(err, raft.ErrLogNotFound) {
+		t.Fatal(err)
+	}
+	if term, err := s.failStop.GetUint64([]byte(keyTerm)); err != nil || term != 7 {
+		t.Fatal(term, err)
+	}
+	if vote, err := s.failStop.Get([]byte("LastVoteCand")); err != nil || string(vote) != "n0" {
+		t.Fatal(vote, err)
+	}
+	clustertest.WantModes(t, dir)
+}
+
+func takeSnapshot(t *testing.T, s *openedStorage, index uint64) {
+	t.Helper()
+	takeSnapshotOf(t, s, index, 1)
+}
+
+func takeSnapshotOf(t *testing.T, s *openedStorage, index, term uint64) {
+	t.Helper()
+	_, trans := raft.NewInmemTransport("")
+	sink, err := s.snaps.Create(1, index, term, raft.Configuration{}, 1, trans)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := sink.(privateSink).writeLabel(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := sink.Write([]byte("state")); err != nil {
+		t.Fatal(err)
+	}
+	if err := sink.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// A node whose log has entries 3 to 5 of term 1, after a snapshot, is asked which entries it has. If it said that it had the next
+// one, it would not take the snapshot that brings it.
+func TestStorageHasEntry(t *testing.T) {
+	s := mustStorage(t, t.TempDir())
+	s.snapshotted.Store(2)
+	if err := s.failStop.StoreLogs(testLogs(3, 5)); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		index, term uint64
+		want        bool
+	}{{1, 1, true}, {3, 1, true}, {5, 1, true}, {5, 2, false}, {6, 1, false}} {
+		if got := s.HasEntry(c.index, c.term); got != c.want {
+			t.Errorf("entry %d of term %d: %t", c.index, c.term, got)
+		}
+	}
+}
+
+func TestStorageSnapshots(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "data")
+	s := writtenStorage(t, dir)
+	for index := range uint64(4) {
+		takeSnapshot(t, s, 10+index)
+	}
+	list, err := s.snaps.List()
+	if err != nil || len(list) != snapshotsKept || list[0].Index != 13 {
+		t.Fatal(list, err)
+	}
+	_, content, err := s.snaps.Open(list[0].ID)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := skipLabel(content); err != nil {
+		t.Fatal(err)
+	}
+	if state, err := io.ReadAll(content); err != nil || string(state) != "state" {
+		t.Fatal(state, err)
+	}
+	content.Close()
+
+	// A node that crashes while it takes a snapshot leaves a part of it.
+	_, trans := raft.NewInmemTransport("")
+	if _, err := s.snaps.Create(1, 14, 1, raft.Configuration{}, 1, trans); err != nil {
+		t.Fatal(err)
+	}
+	clustertest.WantModes(t, dir)
+	s.close(t)
+	mustStorage(t, dir)
+	entries, err := os.ReadDir(filepath.Join(dir, datadir.SnapshotDir))
+	if err != nil || len(entries) != snapshotsKept {
+		t.Fatal(entries, err)
+	}
+}
+
+func TestStorageOfAnInterruptedCreation(t *testing.T) {
+	dir := t.TempDir()
+	me, err := datadir.Open(dir, "n1") // the identity must exist first
+	if err != nil {
+		t.Fatal(err)
+	}
+	me.Close()
+	if err := os.WriteFile(filepath.Join(dir, datadir.StoreFile+datadir.TemporarySuffix), []byte("rubbish"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	mustStorage(t, dir)
+}
+
+func TestStorageRefusesPartOfADirectory(t *testing.T) {
+	t.Run("no identity", func(t *testing.T) {
+		if _, err := Open(t.TempDir(), Options{Logger: slog.New(slog.DiscardHandler)}); !errors.Is(err, os.ErrNotExist) {
+			t.Fatal(err)
+		}
+	})
+	t.Run("unbound without store", func(t *testing.T) {
+		dir := t.TempDir()
+		mustStorage(t, dir).close(t)
+		if err := os.Remove(filepath.Join(dir, datadir.StoreFile)); err != nil {
+			t.Fatal(err)
+		}
+		mustStorage(t, dir) // not in use by other nodes
+	})
+	for part, want := range map[string]string{datadir.StoreFile: "partly wiped", datadir.VoteFile: "vote is missing", datadir.LogDir: "log is missing", datadir.SnapshotDir: "snapshots is missing"} {
+		t.Run("bound without "+part, func(t *testing.T) {
+			dir := t.TempDir()
+			s := mustStorage(t, dir)
+			promiseSomebody(t, s.me)
+			s.close(t)
+			if err := os.RemoveAll(filepath.Join(dir, part)); err != nil {
+				t.Fatal(err)
+			}
+			_, err := tryStorage(t, dir)
+			clustertest.WantError(t, err, want)
+		})
+	}
+	t.Run("another's log", func(t *testing.T) {
+		dir, other := t.TempDir(), t.TempDir()
+		mustStorage(t, dir).close(t)
+		mustStorage(t, other).close(t)
+		if err := os.RemoveAll(filepath.Join(dir, datadir.LogDir)); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.Rename(filepath.Join(other, datadir.LogDir), filepath.Join(dir, datadir.LogDir)); err != nil {
+			t.Fatal(err)
+		}
+		_, err := tryStorage(t, dir)
+		clustertest.WantError(t, err, "another directory's")
+	})
+	t.Run("damaged log", func(t *testing.T) {
+		dir := t.TempDir()
+		s := mustStorage(t, dir)
+		if err := s.failStop.StoreLogs(testLogs(1, 3)); err != nil {
+			t.Fatal(err)
+		}
+		s.close(t)
+		segments, err := filepath.Glob(filepath.Join(dir, datadir.LogDir, "*"))
+		if err != nil || len(segments) != 1 {
+			t.Fatal(segments, err)
+		}
+		damageFile(t, segments[0], 0)
+		_, err = tryStorage(t, dir)
+		clustertest.WantError(t, err, "keep a copy")
+	})
+}
+
+// damageFile overwrites a file from the given offset on.
+func damageFile(t *testing.T, path string, from int) {
+	t.Helper()
+	data, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := from; i < len(data); i++ {
+		data[i] = 0xff
+	}
+	if err := os.WriteFile(path, data, 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// The log continues the newest snapshot, whatever a crash has left.
+func TestStorageReconcilesLogAndSnapshot(t *testing.T) {
+	for name, tc := range map[string]struct {
+		first, last uint64 // of the log; all entries have term 1
+		index, term uint64 // of the snapshot; 0 if there is none
+		want        [2]uint64
+		refused     string
+	}{
+		"no snapshot":                   {first: 1, last: 9, want: [2]uint64{1, 9}},
+		"no snapshot, no beginning":     {first: 2, last: 9, refused: "a snapshot or a part of the log is missing"},
+		"trailing entries":              {first: 3, last: 9, index: 5, term: 1, want: [2]uint64{3, 9}},
+		"it ends with the snapshot":     {first: 3, last: 5, index: 5, term: 1, want: [2]uint64{3, 5}},
+		"it begins after it":            {first: 6, last: 9, index: 5, term: 1, want: [2]uint64{6, 9}},
+		"a gap":                         {first: 7, last: 9, index: 5, term: 1, refused: "the log begins with entry 7"},
+		"installed far ahead":           {first: 1, last: 4, index: 90, term: 3},
+		"installed over another's":      {first: 1, last: 9, index: 5, term: 2},
+		"installed over another's, end": {first: 1, last: 5, index: 5, term: 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			s := writtenStorage(t, dir)
+			if err := s.failStop.StoreLogs(testLogs(tc.first, tc.last)); err != nil {
+				t.Fatal(err)
+			}
+			if tc.index > 0 {
+				takeSnapshotOf(t, s, tc.index, tc.term)
+			}
+			s.close(t)
+			s, err := tryStorage(t, dir)
+			if tc.refused != "" {
+				clustertest.WantError(t, err, tc.refused)
+				return
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			wantLogs(t, s.failStop, tc.want[0], tc.want[1])
+			if err := s.failStop.StoreLogs(testLogs(max(tc.want[1], tc.index)+1, max(tc.want[1], tc.index)+2)); err != nil {
+				t.Fatal("cannot go on:", err)
+			}
+		})
+	}
+}
+
+// If the log does not reach back far enough, a damaged snapshot is not replaced by the previous
+// one.
+func TestStorageRefusesADamagedSnapshot(t *testing.T) {
+	for name, logs := range map[string][]*raft.Log{"no log": nil, "another's log": testLogs(1, 9), "an old log": testLogs(1, 3)} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			s := writtenStorage(t, dir)
+			if err := s.failStop.StoreLogs(logs); err != nil {
+				t.Fatal(err)
+			}
+			takeSnapshotOf(t, s, 2, 1)
+			takeSnapshotOf(t, s, 5, 7)
+			list, err := s.snaps.List()
+			if err != nil || len(list) != 2 || list[0].Index != 5 {
+				t.Fatal(list, err)
+			}
+			s.close(t)
+			damageFile(t, filepath.Join(dir, datadir.SnapshotDir, list[0].ID, "state.bin"), 0)
+			_, err = tryStorage(t, dir)
+			clustertest.WantError(t, err, "snapshot "+list[0].ID)
+		})
+	}
+}
+
+// The entries between the previous snapshot and the beginning of the log are lost.
+func TestStorageRefusesADamagedSnapshotBeforeAGap(t *testing.T) {
+	for first, refused := range map[uint64]bool{3: false, 4: true} {
+		dir := t.TempDir()
+		s := writtenStorage(t, dir)
+		if err := s.failStop.StoreLogs(testLogs(first, 9)); err != nil {
+			t.Fatal(err)
+		}
+		takeSnapshotOf(t, s, 2, 1)
+		takeSnapshotOf(t, s, 5, 1)
+		list, err := s.snaps.List()
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.close(t)
+		damageFile(t, filepath.Join(dir, datadir.SnapshotDir, list[0].ID, contentFile), 0)
+		if _, err = tryStorage(t, dir); (err != nil) != refused {
+			t.Errorf("the log begins with %d: %v", first, err)
+		}
+	}
+}
+
+// A snapshot whose meta.json is damaged, or makes it look older than the previous one, is not
+// skipped either.
+func TestStorageRefusesASnapshotThatIsNotListed(t *testing.T) {
+	for name, damage := range map[string]func(data []byte) []byte{
+		"empty":         func([]byte) []byte { return nil },
+		"another order": func(data []byte) []byte { return bytes.Replace(data, []byte(`"Term":7`), []byte(`"Term":0`), 1) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			s := writtenStorage(t, dir)
+			takeSnapshotOf(t, s, 2, 1)
+			takeSnapshotOf(t, s, 5, 7)
+			list, err := s.snaps.List()
+			if err != nil || len(list) != 2 || list[0].Index != 5 {
+				t.Fatal(list, err)
+			}
+			s.close(t)
+			path := filepath.Join(dir, datadir.SnapshotDir, list[0].ID, "meta.json")
+			data, err := os.ReadFile(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			changed := damage(data)
+			if bytes.Equal(changed, data) {
+				t.Fatalf("nothing to damage in %s", data)
+			}
+			if err := os.WriteFile(path, changed, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			_, err = tryStorage(t, dir)
+			clustertest.WantError(t, err, "snapshot "+list[0].ID)
+		})
+	}
+}
+
+// A founding node that crashed between the two writes of its bootstrap can bootstrap again.
+func TestStorageUndoesAPartialBootstrap(t *testing.T) {
+	dir := t.TempDir()
+	s := mustStorage(t, dir)
+	next := s.me.Record()
+	next.Cluster, next.Promised, next.ToAdd = member.ClusterID{1}, next.Ref, []datadir.FoundingNode{{Ref: next.Ref, Address: "127.0.0.1:1"}}
+	if err := s.me.Save(next); err != nil {
+		t.Fatal(err)
+	}
+	s.raiseTerm(t, 1)
+	s.close(t)
+
+	s = mustStorage(t, dir)
+	o := testRaft()
+	_, trans := raft.NewInmemTransport("127.0.0.1:1")
+	configuration := raft.Configuration{Servers: []raft.Server{{ID: "n1", Address: "127.0.0.1:1"}}}
+	bootstrap := func() error {
+		return raft.BootstrapCluster(o.config(), s.failStop, s.failStop, s.snaps, trans, configuration)
+	}
+	if err := bootstrap(); err != nil {
+		t.Fatal(err)
+	}
+	if err := bootstrap(); !errors.Is(err, raft.ErrCantBootstrap) {
+		t.Fatal(err)
+	}
+	s.close(t)
+	s = mustStorage(t, dir)
+	wantLogs(t, s.failStop, 1, 1)
+	if term, err := s.failStop.GetUint64([]byte(keyTerm)); err != nil || term != 1 {
+		t.Fatal(term, err)
+	}
+}
+
+// fakeStore is a log in memory that can be made to fail or hang.
+type fakeStore struct {
+	raft.InmemStore
+	deleted [][2]uint64
+	steps   func() // of a deletion, may be nil
+	err     error
+	panics  bool
+	hang    chan struct{}
+}
+
+func newFakeStore() *fakeStore { return &fakeStore{InmemStore: *raft.NewInmemStore()} }
+
+func (f *fakeStore) check() error {
+	if f.hang != nil {
+		<-f.hang
+	}
+	if f.panics {
+		panic("assertion failed: page is not a leaf")
+	}
+	return f.err
+}
+
+func (f *fakeStore) StoreLogs(logs []*raft.Log) error {
+	return errors.Join(f.check(), f.InmemStore.StoreLogs(logs))
+}
+
+func (f *fakeStore) Append(logs []*raft.Log) error { return f.StoreLogs(logs) }
+func (f *fakeStore) Flush() error                  { return f.check() }
+func (f *fakeStore) IsMonotonic() bool             { return true }
+
+func (f *fakeStore) GetLog(index uint64, log *raft.Log) error {
+	if err := f.check(); err != nil {
+		return err
+	}
+	return f.InmemStore.GetLog(index, log)
+}
+
+func (f *fakeStore) SetUint64(key []byte, value uint64) error {
+	if err := f.check(); err != nil {
+		return err
+	}
+	return f.InmemStore.SetUint64(key, value)
+}
+
+func (f *fakeStore) DeleteRange(low, high uint64) error {
+	f.deleted = append(f.deleted, [2]uint64{low, high})
+	if f.steps != nil {
+		f.steps()
+	}
+	return errors.Join(f.check(), f.InmemStore.DeleteRange(low, high))
+}
+
+func idle() (runs, leads bool)      { return false, false }
+func following() (runs, leads bool) { return true, false }
+func leading() (runs, leads bool)   { return true, true }
+
+// newFailStop wraps a store in a failStop, and returns a channel with its failures.
+func newFailStop(store logFile, writeTimeout time.Duration) (*failStop, chan error) {
+	failures := make(chan error, 9)
+	return &failStop{log: store, role: idle, writeTimeout: writeTimeout, onFail: func(err error) { failures <- err }}, failures
+}
+
+func TestStorageStopsAtTheFirstFailure(t *testing.T) {
+	for name, fail := range map[string]func(*fakeStore){
+		"error": func(s *fakeStore) { s.err = io.ErrShortWrite },
+		"panic": func(s *fakeStore) { s.panics = true },
+	} {
+		for _, what := range []string{"append", "delete", "read"} {
+			t.Run(name+" of "+what, func(t *testing.T) {
+				store := newFakeStore()
+				logs, failures := newFailStop(store, time.Hour)
+				if err := logs.StoreLogs(testLogs(1, 9)); err != nil {
+					t.Fatal(err)
+				}
+				logs.latest.clear()
+				fail(store)
+				var err error
+				switch what {
+				case "append":
+					err = logs.StoreLog(testLogs(10, 10)[0])
+				case "delete":
+					err = logs.DeleteRange(1, 3)
+				case "read":
+					err = logs.GetLog(1, new(raft.Log))
+				}
+				if !errors.Is(err, failure.ErrStorage) || len(failures) != 1 {
+					t.Fatal(err, len(failures))
+				}
+				store.err, store.panics = nil, false // the kernel reports success again
+				if err := logs.StoreLog(testLogs(10, 10)[0]); !errors.Is(err, failure.ErrStorage) {
+					t.Fatal("went on:", err)
+				}
+				if _, err := logs.FirstIndex(); !errors.Is(err, failure.ErrStorage) {
+					t.Fatal("went on:", err)
+				}
+				if _, err := logs.LastIndex(); !errors.Is(err, failure.ErrStorage) {
+					t.Fatal("went on:", err)
+				}
+				if err := logs.DeleteRange(1, 2); !errors.Is(err, failure.ErrStorage) {
+					t.Fatal("went on:", err)
+				}
+				if len(failures) != 1 {
+					t.Fatal("told more than once:", len(failures))
+				}
+			})
+		}
+	}
+}
+
+// A write that hangs is noticed while it hangs. A write that is only slow is accepted, by a leader, too.
+func TestStorageStopsWhileAWriteHangs(t *testing.T) {
+	for _, role := range []func() (runs, leads bool){leading, following} {
+		synctest.Test(t, func(t *testing.T) {
+			store := newFakeStore()
+			store.hang = make(chan struct{})
+			logs, failures := newFailStop(store, 3*time.Second)
+			logs.role = role
+			done := make(chan error, 1)
+			go func() { done <- logs.StoreLogs(testLogs(1, 1)) }()
+			time.Sleep(9*time.Second - time.Nanosecond)
+			synctest.Wait()
+			if len(failures) != 0 {
+				t.Fatal(len(failures), "failures")
+			}
+			time.Sleep(time.Nanosecond)
+			synctest.Wait()
+			if len(failures) != 1 || !errors.Is(<-failures, failure.ErrStorage) || !logs.writeHangs() {
+				t.Fatal(len(failures), "failures")
+			}
+			close(store.hang)
+			if err := <-done; !errors.Is(err, failure.ErrStorage) {
+				t.Fatal("acknowledged after it was given up:", err)
+			}
+			if logs.writeHangs() {
+				t.Fatal("hangs still")
+			}
+		})
+	}
+}
+
+// A write that takes much longer than the latest ones is a stall: another node should lead. On a disk that has been slow for a while, it is not.
+func TestStalled(t *testing.T) {
+	const timeout = 3 * time.Second
+	synctest.Test(t, func(t *testing.T) {
+		logs, failures := newFailStop(newFakeStore(), timeout)
+		write := func(took time.Duration) (stalled bool) {
+			err := logs.writeLog("append", func() error {
+				time.Sleep(took)
+				synctest.Wait()
+				stalled = logs.stalled()
+				return nil
+			})
+			if err != nil || logs.stalled() {
+				t.Errorf("after %v: %v, stalled %v", took, err, logs.stalled())
+			}
+			return stalled
+		}
+		for i, c := range []struct {
+			took    time.Duration
+			stalled bool
+		}{
+			{time.Millisecond, false}, {timeout - 1, false}, {time.Millisecond, false}, {time.Millisecond, false}, {timeout, true},
+			{timeout, false}, {2 * timeout, true}, {2 * timeout, false}, {time.Millisecond, false}, {2 * timeout, false},
+		} {
+			if got := write(c.took); got != c.stalled {
+				t.Errorf("write %d, after %v: stalled %v", i, c.took, got)
+			}
+		}
+		if len(failures) > 0 {
+			t.Error(<-failures)
+		}
+	})
+}
+
+// A slow disk needs seconds for each fsync, and the log needs several to begin a new segment. That is no hang, as long as one after the other ends.
+func TestSlowWriteMakesProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		logs, failures := newFailStop(newFakeStore(), 3*time.Second)
+		logs.role = leading
+		steps := func(n int, progress func()) error {
+			return logs.writeLog("append", func() error {
+				for range n {
+					progress()
+					time.Sleep(6 * time.Second)
+				}
+				return nil
+			})
+		}
+		if err := steps(5, logs.progress); err != nil || len(failures) != 0 {
+			t.Errorf("with progress: %v", err)
+		}
+		if err := steps(5, func() {}); !errors.Is(err, failure.ErrStorage) || len(failures) != 1 {
+			t.Errorf("without: %v", err)
+		}
+	})
+}
+
+// An append that makes progress is not a hang, even if raft's snapshot goroutine removes old entries
+// meanwhile. Nor is the deletion of the last entries, which can begin a new segment, too.
+func TestCompactionDuringASlowWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := newFakeStore()
+		logs, failures := newFailStop(store, 3*time.Second)
+		if err := logs.StoreLogs(testLogs(1, 9)); err != nil {
+			t.Fatal(err)
+		}
+		logs.role = leading
+		slowly := func() {
+			for range 5 {
+				logs.progress()
+				time.Sleep(2 * time.Second)
+			}
+		}
+		err := logs.writeLog("append", func() error {
+			err := logs.DeleteRange(1, 3)
+			slowly()
+			return err
+		})
+		if err != nil || len(failures) != 0 {
+			t.Errorf("append: %v", err)
+		}
+		store.steps = slowly
+		if err := logs.DeleteRange(7, 9); err != nil || len(failures) != 0 {
+			t.Errorf("delete the last entries: %v", err)
+		}
+	})
+}
+
+// Close does not wait for a write that hangs.
+func TestStorageClosesWhileAWriteHangs(t *testing.T) {
+	s := mustStorage(t, t.TempDir())
+	entered, leave := make(chan struct{}), make(chan struct{})
+	done := make(chan error, 1)
+	go func() {
+		done <- s.failStop.write("test", func() error { close(entered); <-leave; return nil })
+	}()
+	<-entered
+	s.failStop.fail(errors.New("hangs"))
+	if err := s.Close(); !errors.Is(err, failure.ErrStorage) {
+		t.Fatal(err)
+	}
+	close(leave)
+	<-done
+	if err := s.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+type noopFSM struct{}
+
+func (noopFSM) Apply(*raft.Log) any                  { return nil }
+func (noopFSM) Snapshot() (raft.FSMSnapshot, error)  { return nil, errors.New("no snapshot") }
+func (noopFSM) Restore(snapshot io.ReadCloser) error { return snapshot.Close() }
+
+// testTransport is a transport without connections, so messages have no order to lose.
+type testTransport struct{ *raft.InmemTransport }
+
+func (testTransport) Ordered() {}
+
+// raft panics when it cannot write its term. The program that embeds the node must survive that,
+// and raft must still be able to shut down.
+func TestRaftSurvivesAFailingStore(t *testing.T) {
+	s := mustStorage(t, t.TempDir())
+	store := newFakeStore()
+	s.failStop.log, s.failStop.votes = store, store
+	o := testRaft()
+	o.HeartbeatTimeout = 20 * time.Millisecond
+	_, own := raft.NewInmemTransport("n1")
+	trans := testTransport{own}
+	if err := raft.BootstrapCluster(o.config(), s.failStop, s.failStop, s.snaps, trans,
+		raft.Configuration{Servers: []raft.Server{{ID: "n1", Address: trans.LocalAddr()}}}); err != nil {
+		t.Fatal(err)
+	}
+
+	store.err = io.ErrShortWrite
+	if _, err := s.StartRaft(o, noopFSM{}, trans); err == nil {
+		t.Fatal("started on a store that fails")
+	}
+	<-s.failed
+	s.failStop.failed, store.err = nil, nil
+
+	s.failStop.votes = failingStable{store, s.role}
+	r, err := s.StartRaft(o, noopFSM{}, trans)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := <-s.failed; !errors.Is(err, failure.ErrStorage) { // when the first election has written its term
+		t.Fatal(err)
+	}
+	if err := r.Shutdown().Error(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// failingStable fails at the first term that raft writes while it runs.
+type failingStable struct {
+	raft.StableStore
+	role func() (runs, leads bool)
+}
+
+func (s failingStable) SetUint64(key []byte, value uint64) error {
+	if runs, _ := s.role(); runs {
+		return io.ErrShortWrite
+	}
+	return s.StableStore.SetUint64(key, value)
+}

@@ -1,0 +1,53 @@
+//go:build !race
+
+// With the race detector, Go checks pointers too, and a length that bbolt reads from a damaged page ends the process, which nothing can
+// recover from. So a node that was built with -race does not start with such a raft.db.
+
+package storage
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+)
+
+// A single flipped bit never makes a node forget its last vote, wherever it is.
+func TestFlippedBitLosesNoVote(t *testing.T) {
+	dir, identity, last := votedDir(t)
+	if got, err := tryVotes(dir, identity); err != nil || got != last {
+		t.Fatal(got, err)
+	}
+	for _, name := range []string{datadir.StoreFile, datadir.VoteFile} {
+		path, refused, kept := filepath.Join(dir, name), 0, 0
+		sound, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for at, b := range sound {
+			if b == 0 && at%64 != 0 { // most of the file is zeros
+				continue
+			}
+			damaged := append([]byte(nil), sound...)
+			damaged[at] ^= 1 << (at % 8)
+			if err := os.WriteFile(path, damaged, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			switch got, err := tryVotes(dir, identity); {
+			case err != nil:
+				refused++
+			case got != last:
+				t.Errorf("%s, byte %d: %+v", name, at, got)
+			default:
+				kept++
+			}
+		}
+		if kept == 0 || refused > 0 {
+			t.Errorf("%s: refused %d, kept %d", name, refused, kept)
+		}
+		if err := os.WriteFile(path, sound, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

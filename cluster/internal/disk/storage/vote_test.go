@@ -1,0 +1,117 @@
+package storage
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+)
+
+// A vote is on the disk before it is answered, by one write, even if the power fails before raft.db has it. Terms are written with the next vote or
+// entry.
+func TestVoteIsWrittenOnce(t *testing.T) {
+	dir := t.TempDir()
+	s := mustStorage(t, dir)
+	vote(t, s, 3, "n2")
+	s.votes.following.Wait()
+	before := s.votes.last.number
+	release := make(chan struct{})
+	s.votes.background = func(func() error) error { <-release; return errors.New("the power has failed") }
+	if err := s.failStop.SetUint64([]byte(keyTerm), 4); err != nil || s.votes.last.number != before {
+		t.Error("a term alone was written:", err)
+	}
+	vote(t, s, 4, "n3")
+	want := ballot{4, 4, "n3"}
+	if s.votes.last.number != before+1 {
+		t.Errorf("%d writes", s.votes.last.number-before)
+	}
+	failed := t.TempDir() // what the disk has when the answer leaves
+	if err := os.CopyFS(failed, os.DirFS(dir)); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := tryVotes(failed, s.me.Record()); err != nil || got != want {
+		t.Errorf("%+v, %v", got, err)
+	}
+	if stored, sound, _ := readBolt(filepath.Join(failed, datadir.StoreFile), s.votes.file.mark); !sound || stored.ballot == want {
+		t.Errorf("raft.db has it already, so that this tests nothing: %+v", stored)
+	}
+	s.votes.change(func(b *ballot) { b.term = 5 })
+	if err := s.failStop.StoreLogs([]*raft.Log{{Index: 1, Term: 5}}); err != nil || s.votes.last.term != 5 {
+		t.Error("an entry was stored before its term:", err, s.votes.last)
+	}
+	close(release)
+	s.close(t)
+}
+
+// A node votes for n2 in term 1. In term 2 it votes for n3, and loses power between the two calls
+// of that vote. n2 lacks entries that were acknowledged since. Its old vote must not count in term
+// 2.
+func TestVoteOfAnEarlierTermIsErased(t *testing.T) {
+	dir := t.TempDir()
+	s := mustStorage(t, dir)
+	o := testRaft()
+	conf := o.config()
+	_, own := raft.NewInmemTransport("n1")
+	candidate, of2 := raft.NewInmemTransport("n2")
+	configuration := raft.Configuration{Servers: []raft.Server{
+		{ID: "n1", Address: "n1"}, {ID: "n2", Address: "n2"}, {ID: "n3", Address: "n3"},
+	}}
+	if err := raft.BootstrapCluster(conf, s.failStop, s.failStop, s.snaps, own, configuration); err != nil {
+		t.Fatal(err)
+	}
+	entries := testLogs(2, 5)
+	if err := s.failStop.StoreLogs(entries); err != nil {
+		t.Fatal(err)
+	}
+	for _, write := range []func() error{
+		func() error { return s.failStop.SetUint64([]byte(keyVoteTerm), 1) },
+		func() error { return s.failStop.Set([]byte(keyVoteFor), []byte(candidate)) },
+		func() error { return s.failStop.SetUint64([]byte(keyTerm), 2) },
+		func() error { return s.failStop.SetUint64([]byte(keyVoteTerm), 2) },
+	} {
+		if err := write(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.close(t)
+
+	s = mustStorage(t, dir)
+	r, err := raft.NewRaft(conf, noopFSM{}, s.failStop, s.failStop, s.snaps, own)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() {
+		if err := r.Shutdown().Error(); err != nil {
+			t.Error(err)
+		}
+	}()
+	of2.Connect("n1", own)
+	ask := func(lastIndex uint64) bool {
+		t.Helper()
+		request := raft.RequestVoteRequest{
+			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("n2"), Addr: []byte(candidate)},
+			Term:      2, LastLogIndex: lastIndex, LastLogTerm: 1,
+		}
+		var response raft.RequestVoteResponse
+		if err := of2.RequestVote("n1", "n1", &request, &response); err != nil {
+			t.Fatal(err)
+		}
+		if response.Term != 2 {
+			t.Fatal("the node is in term", response.Term)
+		}
+		return response.Granted
+	}
+	if ask(3) {
+		t.Fatal("voted for a node that lacks entries 4 and 5")
+	}
+	if !ask(5) {
+		t.Fatal("did not vote, though it has no vote in this term")
+	}
+	if vote, err := s.failStop.Get([]byte(keyVoteFor)); err != nil || string(vote) != string(candidate) {
+		t.Fatalf("voted for %q: %v", vote, err)
+	}
+}

@@ -1,0 +1,185 @@
+package peers
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/lockd-io/lockd/cluster/internal/clustertest"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/transport"
+)
+
+// The rules one by one, with what the acceptor knows of b.
+func TestCheckMove(t *testing.T) {
+	known := newMemberList()
+	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
+	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
+	old := clustertest.Address(t)
+	at := member.Place{Ref: b.place().Ref, Move: 4, Address: old}
+	known.set(at)
+	announce := func(s MoveState) Report {
+		said := b.SelfReport()
+		said.MoveState = s
+		return said
+	}
+	for _, s := range []MoveState{{}, {Move: 3}, {Move: 4}} {
+		if verdict := a.Check(t.Context(), announce(s)); verdict.Final() != (s.Move < 4) || !strings.Contains(verdict.Reason, "--moved") {
+			t.Errorf("%+v: %+v", s, verdict)
+		}
+	}
+	// M2: another process answers at the announced address.
+	said := announce(MoveState{Moved: true})
+	said.Boot.Hi++
+	if verdict := a.Check(t.Context(), said); verdict.Code != refusedCopied {
+		t.Errorf("%+v", verdict)
+	}
+	cut := ""
+	a.CloseStreams = func(of member.Ref, _ fsm.Nonce) { cut += of.ID }
+	for _, s := range []MoveState{{Moved: true}, {Move: 5}} {
+		if verdict := a.Check(t.Context(), announce(s)); verdict != (Refusal{}) || cut != "b" {
+			t.Errorf("%+v: %+v, cut %q", s, verdict, cut)
+		}
+		if got, _ := a.Locate("b"); got != (member.Place{Ref: at.Ref, Move: 5, Address: b.Address}) {
+			t.Errorf("looked for at %+v", got)
+		}
+		// M4: the process at the old address is refused now.
+		left := announce(MoveState{Move: 4})
+		left.Address = old
+		if verdict := a.Check(t.Context(), left); verdict.Code != refusedMoved {
+			t.Errorf("%+v", verdict)
+		}
+		delete(a.moves, "b")
+		cut = ""
+	}
+	// As soon as the membership has another address, that one is used.
+	if verdict := a.Check(t.Context(), announce(MoveState{Moved: true})); verdict != (Refusal{}) {
+		t.Fatalf("%+v", verdict)
+	}
+	at = member.Place{Ref: at.Ref, Move: 6, Address: clustertest.Address(t)}
+	known.set(at)
+	if got, _ := a.Locate("b"); got != at {
+		t.Errorf("looked for at %+v", got)
+	}
+}
+
+// The name of b leads to another process, which runs on a copy of its disk. The first one may still run: its streams are closed.
+func TestNameOfAnotherProcess(t *testing.T) {
+	known := newMemberList()
+	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
+	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
+	known.set(b.place())
+	var kept []fsm.Nonce
+	a.CloseStreams = func(of member.Ref, except fsm.Nonce) {
+		if of == b.place().Ref {
+			kept = append(kept, except)
+		}
+	}
+	check := func() {
+		t.Helper()
+		if verdict := a.Check(t.Context(), b.SelfReport()); verdict != (Refusal{}) {
+			t.Fatalf("%+v", verdict)
+		}
+	}
+	check()
+	check()
+	first := fsm.Nonce(b.Boot)
+	b.Boot.Hi++
+	check()
+	if want := []fsm.Nonce{first, fsm.Nonce(b.Boot)}; !slices.Equal(kept, want) {
+		t.Errorf("only streams with %v are left, one after the other, not with %v", kept, want)
+	}
+}
+
+// After a restart, b's name leads to another member for a moment, or to the node that checks it. b is refused until the name is right, and does not stop.
+func TestNameOfAnotherMember(t *testing.T) {
+	known := newMemberList()
+	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
+	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
+	c := startPeer(t, t.TempDir(), "c", member.ClusterID{1}, known)
+	for _, wrong := range []string{c.Address, a.Address} {
+		said := b.SelfReport()
+		said.Address = wrong
+		known.set(member.Place{Ref: b.place().Ref, Address: wrong})
+		if verdict := a.Check(t.Context(), said); verdict == (Refusal{}) || verdict.Final() {
+			t.Errorf("at %s: %+v", wrong, verdict)
+		}
+	}
+	known.set(b.place())
+	if verdict := a.Check(t.Context(), b.SelfReport()); verdict != (Refusal{}) {
+		t.Errorf("the name is right: %+v", verdict)
+	}
+}
+
+// A stream to one member never counts as a stream to another.
+func TestStreamIsToAMember(t *testing.T) {
+	known := newMemberList()
+	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
+	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
+	_, err := a.DialAt(t.Context(), transport.KindRaft, member.Place{Ref: member.Ref{ID: "c"}, Address: b.Address})
+	clustertest.WantError(t, err, "answered at "+b.Address+", where node c/")
+	c, err := a.DialAt(t.Context(), transport.KindRaft, b.place())
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Close()
+}
+
+// A copy of a moved member's directory runs at a third address, without confirmation. The moves in
+// its log led to the address of the original, not to its own. Nodes that have not heard of those
+// moves must not accept them as a confirmation.
+func TestCopyOfAMovedMember(t *testing.T) {
+	known := newMemberList()
+	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
+	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
+	a.knows(member.Place{Ref: b.place().Ref, Address: clustertest.Address(t)})
+	b.knows(member.Place{Ref: b.place().Ref, Move: 1, Address: clustertest.Address(t)})
+	clustertest.WantError(t, b.open(t, a), "--moved")
+	clustertest.WantError(t, <-b.failed, "refused for good")
+}
+
+// b has moved with a correct confirmation and was accepted. It moves back before its new address
+// was committed, because there is no leader. The confirmation at the old address counts, too.
+func TestMoveTakenBack(t *testing.T) {
+	known := newMemberList()
+	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
+	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
+	known.set(b.place())
+	a.moves["b"] = move{from: b.Address, to: member.Place{Ref: b.place().Ref, Move: 1, Address: clustertest.Address(t)}}
+	b.Moved = true
+	if err := b.open(t, a); err != nil {
+		t.Errorf("b, where the membership has it, with confirmation: %v", err)
+	}
+}
+
+// a was the leader, and has "b is at X by its 1st move" in its own log only. Another leader has
+// committed "b is at Y by its 1st move". b, at Y, contacts a before a has caught up. It is refused
+// then, but not for good.
+func TestUncommittedMoveStopsNobody(t *testing.T) {
+	known := newMemberList()
+	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
+	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
+	a.knows(member.Place{Ref: b.place().Ref, Move: 1, Address: clustertest.Address(t)})
+	b.knows(member.Place{Ref: b.place().Ref, Move: 1, Address: b.Address})
+	_ = b.open(t, a)
+	select {
+	case err := <-b.failed:
+		t.Errorf("a member that is where the cluster has it is stopped for good: %v", err)
+	default:
+	}
+}
+
+// Each refusal that only an operator can end stops the node, and no other does.
+func TestFinalRefusals(t *testing.T) {
+	for code, final := range map[refusalCode]bool{
+		RefusedRemoved: true, RefusedReplaced: true, refusedMoved: true, refusedCopied: true,
+		RefusedNow: false, RefusedDoubt: false, RefusedNotLeader: false, RefusedStep: false, RefusedTaken: false, RefusedContacts: false,
+	} {
+		stopped := false
+		p := New(Options{Fail: func(error) { stopped = true }})
+		if err := p.HandleRefusal("a", Refusal{Code: code}); err == nil || stopped != final {
+			t.Errorf("%q: %v, stopped %t", code, err, stopped)
+		}
+	}
+}

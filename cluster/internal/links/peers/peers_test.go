@@ -1,0 +1,365 @@
+package peers
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/lockd-io/lockd/cluster/internal/clustertest"
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport"
+)
+
+// A testPeer is a node that only opens and accepts streams.
+type testPeer struct {
+	*Peers
+	dir     string
+	port    *transport.Port
+	streams chan *transport.Conn // accepted raft streams
+	failed  chan error
+	errs    chan error // errors of Accept
+	log     *bytes.Buffer
+	stop    func()
+}
+
+// A memberList is what all peers of a test know of the members.
+type memberList struct {
+	mu      sync.Mutex
+	members map[string]member.Place
+}
+
+func (r *memberList) set(at member.Place) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.members[at.ID] = at
+}
+
+func (r *memberList) get(id string) (member.Place, bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	at, ok := r.members[id]
+	return at, ok
+}
+
+func newMemberList() *memberList { return &memberList{members: map[string]member.Place{}} }
+
+// place returns where the peer is.
+func (p *testPeer) place() member.Place {
+	return member.Place{Ref: p.Identity.Record().Ref, Address: p.Address}
+}
+
+// knows makes a peer know of another member than the others do.
+func (p *testPeer) knows(at member.Place) {
+	p.Member = func(id string) (member.Place, bool) { return at, id == at.ID }
+}
+
+// startPeer starts a peer of a cluster ({} for none) with the data directory dir.
+func startPeer(t *testing.T, dir, id string, cluster member.ClusterID, known *memberList) *testPeer {
+	t.Helper()
+	me, err := datadir.Open(dir, id)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { me.Close() })
+	next := me.Record()
+	next.Cluster = cluster
+	if err := me.Save(next); err != nil {
+		t.Fatal(err)
+	}
+	port, err := transport.Listen("127.0.0.1:0", transport.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := &testPeer{dir: dir, port: port, streams: make(chan *transport.Conn, 9), failed: make(chan error, 9), errs: make(chan error, 9), log: new(bytes.Buffer)}
+	p.Peers = New(Options{
+		Identity: me, Address: port.Addr().String(), Key: []byte("0123456789abcdef"), Member: known.get,
+		Fail: func(err error) { p.failed <- err }, Logger: slog.New(slog.NewTextHandler(p.log, nil)),
+	})
+	ctx, cancel := context.WithCancel(t.Context())
+	listener := port.NodeListener()
+	var parts sync.WaitGroup
+	parts.Go(func() {
+		for {
+			nc, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			parts.Go(func() {
+				c, err := p.Accept(ctx, nc)
+				switch {
+				case err != nil:
+					p.errs <- err
+				case c.Kind == transport.KindControl:
+					_ = Answer(ctx, c, func(Request) Reply { return Reply{From: p.SelfReport()} })
+				default:
+					p.streams <- c
+				}
+			})
+		}
+	})
+	var once sync.Once
+	p.stop = func() {
+		once.Do(func() {
+			cancel()
+			port.Close()
+			parts.Wait()
+			close(p.streams)
+		})
+	}
+	t.Cleanup(func() {
+		p.stop()
+		for c := range p.streams {
+			c.Close()
+		}
+	})
+	return p
+}
+
+func (p *testPeer) open(t *testing.T, to *testPeer) error {
+	t.Helper()
+	c, err := p.Dial(t.Context(), transport.KindRaft, to.Address)
+	if err == nil {
+		c.Close()
+	}
+	return err
+}
+
+func TestPeersOfOneCluster(t *testing.T) {
+	known := newMemberList()
+	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
+	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
+	if err := a.open(t, b); err != nil { // neither is in the member list yet
+		t.Fatal(err)
+	}
+	for _, p := range []*testPeer{a, b} {
+		known.set(p.place())
+	}
+	if err := errors.Join(a.open(t, b), b.open(t, a)); err != nil {
+		t.Fatal(err)
+	}
+	if c := <-b.streams; c.Peer.ID != "a" || c.Kind != transport.KindRaft {
+		t.Fatal(c.Peer, c.Kind)
+	} else {
+		c.Close()
+	}
+
+	// The members have b at another address: a does not talk to it.
+	moved := b.place()
+	moved.Address = "127.0.0.1:1"
+	known.set(moved)
+	clustertest.WantError(t, a.open(t, b), "but is a member at 127.0.0.1:1")
+}
+
+// A node that is not in the configuration of another one is heard, since that one may lack entries. But nobody takes its data directory for
+// the one that the configuration has under its name.
+func TestReplacedPeer(t *testing.T) {
+	known := newMemberList()
+	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
+	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
+	other := b.place()
+	other.Instance.Hi++
+	known.set(other)
+	if err := b.open(t, a); err != nil {
+		t.Error(err)
+	}
+	_, err := a.DialAt(t.Context(), transport.KindRaft, other)
+	clustertest.WantError(t, err, fmt.Sprintf("node %s answered at %s, where node %s was expected", b.place().Ref, b.Address, other.Ref))
+	if len(a.failed)+len(b.failed) > 0 {
+		t.Error("a peer was refused for good")
+	}
+}
+
+func TestPeersOfNoCluster(t *testing.T) {
+	known := newMemberList()
+	inside := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
+	empty := startPeer(t, t.TempDir(), "b", member.ClusterID{}, known)
+	clustertest.WantError(t, inside.open(t, empty), "it is not a member of a cluster yet")
+	clustertest.WantError(t, empty.open(t, inside), "it is a member of cluster 01000000000000000000000000000000, you are of none")
+	c, err := empty.Dial(t.Context(), transport.KindControl, inside.Address)
+	if err != nil {
+		t.Fatal("control streams are for all:", err)
+	}
+	c.Close()
+}
+
+// An acceptor that cannot call back refuses the peer, but may accept it later.
+func TestPeersCallBack(t *testing.T) {
+	known := newMemberList()
+	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
+	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
+	right := b.Address
+	b.Address = "127.0.0.1:1"
+	clustertest.WantError(t, b.open(t, a), "cannot reach 127.0.0.1:1")
+	b.Address = "nowhere"
+	clustertest.WantError(t, b.open(t, a), "does not call back")
+	if len(b.failed) > 0 {
+		t.Fatal("that is not final:", <-b.failed)
+	}
+	b.Address = right
+	if err := b.open(t, a); err != nil {
+		t.Fatal(err)
+	}
+	// It announces the acceptor's address, or that of a third node. A name that leads there may be right in a moment.
+	b.Address = a.Address
+	clustertest.WantError(t, b.open(t, a), "finds another node at "+a.Address)
+	c := startPeer(t, t.TempDir(), "c", member.ClusterID{1}, known)
+	c.Address = right
+	clustertest.WantError(t, c.open(t, a), "finds another node at "+right)
+	if len(b.failed)+len(c.failed) > 0 {
+		t.Error("that is not final")
+	}
+}
+
+// A restarted node is a new process, and is called back again.
+func TestPeersRestart(t *testing.T) {
+	known := newMemberList()
+	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
+	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
+	if err := b.open(t, a); err != nil {
+		t.Fatal(err)
+	}
+	before := b.Boot
+	b.Boot = member.Instance(backend.NewNonce())
+	if err := b.open(t, a); err != nil {
+		t.Fatal(err)
+	}
+	// A copy of its directory announces the number of the old process and the same address.
+	dir := filepath.Join(t.TempDir(), "copy")
+	clustertest.CopyDir(t, b.dir, dir)
+	clone := startPeer(t, dir, "b", member.ClusterID{1}, known)
+	clone.Boot, clone.Address = before, b.Address
+	clustertest.WantError(t, clone.open(t, a), "finds another process")
+}
+
+func TestPeersWithAnotherKey(t *testing.T) {
+	known := newMemberList()
+	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
+	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
+	b.key = transport.NewKey([]byte("fedcba9876543210"))
+	for range 3 {
+		if err := b.open(t, a); !errors.Is(err, transport.ErrKey) {
+			t.Fatal(err)
+		}
+		if err := <-a.errs; !errors.Is(err, transport.ErrKey) {
+			t.Fatal(err)
+		}
+	}
+	if n := strings.Count(a.log.String(), "refused a peer"); n != 1 {
+		t.Fatalf("logged %d times:\n%s", n, a.log)
+	}
+}
+
+func TestNotes(t *testing.T) {
+	var buf bytes.Buffer
+	said := Report{Boot: member.Instance{Hi: 3, Lo: 4}, Address: "127.0.0.1:1", Level: 2, MoveState: MoveState{5, true, false, 0}}
+	if err := writeNote(&buf, said); err != nil {
+		t.Fatal(err)
+	}
+	buf.WriteString("what follows")
+	var got Report
+	if err := readNote(&buf, &got); err != nil || !reflect.DeepEqual(got, said) {
+		t.Fatal(got, err)
+	}
+	if buf.String() != "what follows" {
+		t.Fatalf("read too far: %q is left", buf.String())
+	}
+	if err := writeNote(io.Discard, strings.Repeat("x", noteSizeMax)); !errors.Is(err, errBadMessage) {
+		t.Fatal(err)
+	}
+	if err := writeNote(io.Discard, func() {}); err == nil {
+		t.Fatal("wrote a function")
+	}
+	for name, bytes := range map[string]string{"nothing": "", "half a size": "\x01", "half a note": "\x05\x00{", "too long": "\xff\xff", "no JSON": "\x01\x00{"} {
+		if err := readNote(strings.NewReader(bytes), &got); err == nil {
+			t.Errorf("%s: read", name)
+		}
+	}
+}
+
+// A peer sends nothing after the handshake, or nonsense.
+func TestPeersThatDoNotAnnounce(t *testing.T) {
+	known := newMemberList()
+	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
+	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
+	for _, nonsense := range []string{"", "\x02\x00[]", "\xff\xff"} {
+		c, err := transport.Dial(t.Context(), a.Address, transport.KindForward, b.Identity.Transport(), b.key, nil, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := io.WriteString(c, nonsense); err != nil {
+			t.Fatal(err)
+		}
+		c.Conn.(*net.TCPConn).CloseWrite()
+		clustertest.WantError(t, <-a.errs, "forward stream from node b")
+		c.Close()
+	}
+	// An acceptor closes the connection instead of answering.
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		nc, err := l.Accept()
+		if err != nil {
+			return
+		}
+		if c, err := transport.Accept(t.Context(), nc, b.Identity.Transport, b.key, nil); err == nil {
+			c.Close()
+		}
+	}()
+	_, err = a.Dial(t.Context(), transport.KindRaft, l.Addr().String())
+	clustertest.WantError(t, err, "announce to node b")
+	<-done
+}
+
+// An announcement counts only for the data directory of the handshake. A peer cannot pass for
+// another node by announcing that node's instance and address.
+func TestAnnouncementIsOfTheHandshake(t *testing.T) {
+	known := newMemberList()
+	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
+	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
+	for _, c := range []struct {
+		what     string
+		instance fsm.Nonce
+		taken    bool
+	}{
+		{"itself", b.Identity.Transport().Instance, true}, {"another of its name", fsm.Nonce{Hi: 1, Lo: 2}, false},
+	} {
+		me := b.Identity.Transport()
+		me.Instance = c.instance
+		conn, err := transport.Dial(t.Context(), a.Address, transport.KindRaft, me, a.key, nil, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		said := b.SelfReport()
+		var verdict Refusal
+		if err := errors.Join(writeNote(conn, said), readNote(conn, &verdict)); err != nil {
+			t.Fatal(err)
+		}
+		taken := verdict == (Refusal{})
+		if taken != c.taken {
+			t.Errorf("%s, with the announcement of b: %+v", c.what, verdict)
+		}
+		conn.Close()
+		if taken {
+			(<-a.streams).Close()
+		} else {
+			<-a.errs
+		}
+	}
+}

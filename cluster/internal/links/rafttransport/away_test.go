@@ -1,0 +1,121 @@
+package rafttransport
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/transport"
+)
+
+// After a member was away, raft composes its next attempt to replicate as soon as the member answers heartbeats, however long that took.
+func TestMemberComesBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		two := newTransports(t, "a", "b")
+		a, b := two[0], two[1]
+		go func() {
+			for {
+				select {
+				case rpc := <-b.Consumer():
+					rpc.Respond(&raft.AppendEntriesResponse{Term: 7, Success: true}, nil)
+				case <-t.Context().Done():
+					return
+				}
+			}
+		}()
+		dial := a.layer.Options.Dial
+		gone := errors.New("connection refused")
+		unreachable := func(context.Context, member.Place) (*transport.Conn, error) { return nil, gone }
+		a.layer.Options.Dial = unreachable
+		var removed, deposed atomic.Bool
+		locate := a.layer.Locate
+		a.layer.Locate = func(id raft.ServerID) (member.Place, bool) {
+			at, known := locate(id)
+			return at, known && !removed.Load()
+		}
+		a.layer.Leads = func(term uint64) bool { return !deposed.Load() && term == 7 }
+
+		entries := heartbeatOf("a", 7)
+		entries.PrevLogEntry = 1
+		send := func(q *raft.AppendEntriesRequest) error {
+			return a.AppendEntries(placeOf("b").Server(), b.LocalAddr(), q, new(raft.AppendEntriesResponse))
+		}
+		attempt := func() <-chan error {
+			ended := make(chan error, 1)
+			go func() { ended <- send(entries) }()
+			return ended
+		}
+		isOver := func(attempt <-chan error) bool {
+			time.Sleep(time.Second)
+			synctest.Wait()
+			return len(attempt) > 0
+		}
+		if err := send(entries); !errors.Is(err, gone) {
+			t.Fatalf("the first attempt: %v", err)
+		}
+		second := attempt()
+		time.Sleep(time.Hour)
+		synctest.Wait()
+		if err := send(heartbeatOf("a", 7)); !errors.Is(err, gone) || len(second) > 0 {
+			t.Fatalf("a heartbeat: %v, and %d attempts have failed", err, len(second))
+		}
+		a.layer.Options.Dial = dial
+		if err := send(heartbeatOf("a", 7)); err != nil {
+			t.Fatal(err)
+		}
+		if err := <-second; !errors.Is(err, errBack) {
+			t.Errorf("after a heartbeat was answered: %v, want a new attempt", err)
+		}
+		if err := send(entries); err != nil {
+			t.Errorf("the new attempt: %v", err)
+		}
+
+		// Attempts do not wait for a member that is to take over, until raft accepts entries again.
+		var last atomic.Uint64
+		a.layer.LastIndex = last.Load
+		a.layer.Options.Dial = unreachable
+		a.CloseStreams(placeOf("b").Ref, fsm.Nonce{})
+		if err := send(entries); err == nil {
+			t.Fatal("an answer on a closed stream")
+		}
+		waits := attempt()
+		synctest.Wait()
+		ended := a.Hurry(placeOf("b").Server())
+		if err := <-waits; !errors.Is(err, errBack) {
+			t.Fatal(err)
+		}
+		for _, then := range []func(){func() {}, ended, func() { last.Add(1) }} {
+			if waits = attempt(); !isOver(waits) {
+				t.Fatal("an attempt waits for the successor")
+			}
+			then()
+		}
+		if err := send(entries); !errors.Is(err, gone) {
+			t.Fatal(err)
+		}
+		if waits = attempt(); isOver(waits) {
+			t.Error("the transfer has ended, and an attempt does not wait")
+		}
+		a.layer.note(placeOf("b").Server(), (*contact).release)
+		<-waits
+
+		// Who no longer leads stops waiting, and so does a leader whose member was removed.
+		for _, end := range []*atomic.Bool{&removed, &deposed} {
+			a.layer.failed(placeOf("b").Server())
+			ended := attempt()
+			synctest.Wait()
+			end.Store(true)
+			if err := <-ended; err == nil || errors.Is(err, gone) {
+				t.Errorf("removed %v, deposed %v: sent: %v", removed.Load(), deposed.Load(), err)
+			}
+			end.Store(false)
+		}
+	})
+}

@@ -1,0 +1,864 @@
+package bootstrap
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/cluster/internal/clustertest"
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/cluster/internal/disk/storage"
+	"github.com/lockd-io/lockd/cluster/internal/links/peers"
+	"github.com/lockd-io/lockd/cluster/internal/links/rafttransport"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/transport"
+)
+
+const testHeartbeat = 150 * time.Millisecond
+
+// A testNode has the parts of a node that a Driver needs: identity, storage, port, peers and raft,
+// on loopback and in a temporary directory.
+type testNode struct {
+	cfg       nodeConfig
+	me        *datadir.Identity
+	storage   *storage.Storage
+	port      *transport.Port
+	peers     *peers.Peers
+	transport *rafttransport.Transport
+	raft      atomic.Pointer[raft.Raft]
+	driver    *Driver
+	level     atomic.Uint32 // to which it has raised the cluster
+	failed    chan error    // errors of peers, storage and driver
+	formed    chan error    // result of driver.Run
+
+	cancel context.CancelFunc
+	parts  sync.WaitGroup
+	once   sync.Once
+}
+
+// nodeTweaks change a test's node before it starts.
+type nodeTweaks struct {
+	step      func(n *testNode, name string) error // called before each step of Identity.Save
+	addMember func(n *testNode, at member.Place) error
+	member    func(id string) bool // true for nodes that look like members because of an uncommitted entry
+	bootstrap func(n *testNode) error
+	hints     func() []string
+	knows     fsm.Level // the highest feature level of its build; 0 is the latest
+}
+
+// A nodeConfig is the configuration of a testNode.
+type nodeConfig struct {
+	ID, DataDir, Listen, Advertise string
+	Join                           []string
+	BootstrapExpect                int
+	BootstrapAlone                 bool
+	ClusterKey                     []byte
+}
+
+// testConfigs returns the configurations of n nodes that expect each other and join the first.
+func testConfigs(t *testing.T, n int) []nodeConfig {
+	t.Helper()
+	clustertest.Parallel(t)
+	root := t.TempDir()
+	var all []nodeConfig
+	for i := range n {
+		id := fmt.Sprintf("n%d", i+1)
+		c := nodeConfig{
+			ID: id, DataDir: filepath.Join(root, id), Listen: clustertest.Address(t), BootstrapExpect: n,
+			ClusterKey: []byte("0123456789abcdef"),
+		}
+		if i > 0 {
+			c.Join = []string{all[0].Listen}
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+func startNode(t *testing.T, cfg nodeConfig, tweaks nodeTweaks) *testNode {
+	t.Helper()
+	n := &testNode{cfg: cfg, failed: make(chan error, 16), formed: make(chan error, 1)}
+	logger := slog.New(slog.DiscardHandler)
+	if os.Getenv("LOCKD_TEST_LOG") != "" {
+		logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", cfg.ID)
+	}
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	fail := func(err error) { n.failed <- err }
+	var err error
+	n.me, err = datadir.Open(cfg.DataDir, cfg.ID)
+	must(err)
+	if tweaks.step != nil {
+		n.me.Step = func(name string) error { return tweaks.step(n, name) }
+	}
+	n.storage, err = storage.Open(cfg.DataDir, storage.Options{WriteTimeout: clustertest.Timeout, Fail: fail, Logger: logger})
+	must(err)
+	clustertest.Until(t, func() bool { // an outgoing connection may use the port
+		n.port, err = transport.Listen(cfg.Listen, transport.Options{})
+		return err == nil
+	}, func() string { return err.Error() })
+	address := cmp.Or(cfg.Advertise, n.port.Addr().String())
+	n.peers = peers.New(peers.Options{Identity: n.me, Address: address, Key: cfg.ClusterKey, Member: n.member, Knows: tweaks.knows, Fail: fail, Logger: logger})
+	n.transport = rafttransport.New(rafttransport.Options{
+		Self: member.Place{Ref: n.me.Record().Ref, Address: address}, Logger: logger,
+		Locate: func(id raft.ServerID) (member.Place, bool) { return n.peers.Locate(member.ParseRef(string(id)).ID) },
+		Configuration: func() raft.Configuration {
+			if r := n.raft.Load(); r != nil {
+				return r.GetConfiguration().Configuration()
+			}
+			return raft.Configuration{}
+		},
+		Dial: func(ctx context.Context, to member.Place) (*transport.Conn, error) {
+			return n.peers.DialAt(ctx, transport.KindRaft, to)
+		},
+		HasEntry:       func(uint64, uint64) bool { return false },
+		SnapshotIndex:  func() uint64 { return 0 },
+		LastIndex:      func() uint64 { return 0 },
+		StoredByOthers: func(uint64, uint64) {}, SetElectionTimeout: func(time.Duration) {},
+		CommitIndex: func() uint64 { return 0 },
+		Leads:       func(uint64) bool { return true },
+		Leader:      func() (uint64, raft.ServerID, raft.ServerAddress) { return 0, "", "" },
+		DiskLow:     never, DiskFull: never, DiskStalled: never, Misplaced: never,
+		Lost:             func(raft.ServerID) {},
+		Timeout:          clustertest.Timeout,
+		HeartbeatTimeout: testHeartbeat,
+	})
+	r, err := n.storage.StartRaft(storage.RaftOptions{Self: n.me.Record().Server(), HeartbeatTimeout: testHeartbeat, TrailingLogs: 1024, Logger: logger}, noState{}, n.transport)
+	must(err)
+	n.raft.Store(r)
+	n.driver = New(Options{ID: cfg.ID, Seeds: cfg.Join, Expect: cfg.BootstrapExpect, Alone: cfg.BootstrapAlone, Identity: n.me, Peers: n.peers, Hints: tweaks.hints, Logger: logger, Hooks: Hooks{
+		Bootstrap: func() error {
+			if tweaks.bootstrap != nil {
+				if err := tweaks.bootstrap(n); err != nil {
+					return err
+				}
+			}
+			return n.bootstrap()
+		},
+		Begin: func(_ context.Context, founding datadir.Record) error {
+			n.level.Store(uint32(founding.FoundingLevel()))
+			return nil
+		},
+		AskLeader: func(ctx context.Context, q peers.Request) peers.Refusal {
+			at, leader := n.raft.Load().LeaderWithID()
+			if leader == n.me.Record().Server() {
+				return n.found(tweaks, q)
+			}
+			q.From = n.peers.SelfReport()
+			r, err := n.peers.Ask(ctx, member.ParsePlace(at).Address, q)
+			if err != nil {
+				return peers.Refusal{Code: peers.RefusedDoubt, Reason: err.Error()}
+			}
+			return r.Refusal
+		},
+		Answer: func(_ context.Context, _ member.Ref, q peers.Request) (peers.Refusal, *peers.Statement) {
+			if q.Kind == peers.RequestChange {
+				return n.found(tweaks, q), nil
+			}
+			return peers.Refusal{}, new(peers.Statement)
+		},
+		Member: func(who member.Ref) bool {
+			at, known := n.member(who.ID)
+			return known && at.Ref == who || tweaks.member != nil && tweaks.member(who.ID)
+		},
+		Votes: func(who member.Ref) bool {
+			return slices.ContainsFunc(n.members(), func(m member.Member) bool { return m.Voter && m.Ref == who })
+		},
+	}})
+	ctx, cancel := context.WithCancel(context.Background())
+	n.cancel = cancel
+	listener := n.port.NodeListener()
+	n.parts.Go(func() {
+		for {
+			nc, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			n.parts.Go(func() {
+				c, err := n.peers.Accept(ctx, nc)
+				switch {
+				case err != nil:
+				case c.Kind == transport.KindRaft:
+					n.transport.Offer(c)
+				default:
+					n.driver.Serve(ctx, c)
+				}
+			})
+		}
+	})
+	n.parts.Go(func() {
+		err := n.driver.Run(ctx)
+		if err != nil && ctx.Err() == nil {
+			n.failed <- err
+		}
+		n.formed <- err
+	})
+	t.Cleanup(n.stop)
+	return n
+}
+
+// stop stops the node without telling the others.
+func (n *testNode) stop() {
+	n.once.Do(func() {
+		n.cancel()
+		n.transport.Close()
+		n.port.Close()
+		n.parts.Wait()
+		n.raft.Load().Shutdown().Error()
+		n.storage.Close()
+		n.me.Close()
+	})
+}
+
+func (n *testNode) members() []member.Member {
+	r := n.raft.Load()
+	if r == nil {
+		return nil
+	}
+	return member.Members(r.GetConfiguration().Configuration())
+}
+
+func (n *testNode) member(id string) (member.Place, bool) {
+	for _, m := range n.members() {
+		if m.ID == id {
+			return m.Place, true
+		}
+	}
+	return member.Place{}, false
+}
+
+func (n *testNode) bootstrap() error {
+	at := member.Place{Ref: n.me.Record().Ref, Address: n.peers.Address}
+	err := n.raft.Load().BootstrapCluster(raft.Configuration{Servers: []raft.Server{{ID: at.Server(), Address: at.Raft()}}}).Error()
+	if errors.Is(err, raft.ErrCantBootstrap) {
+		return nil
+	}
+	return err
+}
+
+func (n *testNode) addMember(at member.Place) error {
+	return n.raft.Load().AddVoter(at.Server(), at.Raft(), 0, time.Second).Error()
+}
+
+// found takes a step by which a founding node becomes a voter.
+func (n *testNode) found(tweaks nodeTweaks, q peers.Request) peers.Refusal {
+	at := member.Place{Ref: member.Ref{ID: q.Step.ID, Instance: q.Step.Instance}, Address: q.Step.Address}
+	var err error
+	if tweaks.addMember != nil {
+		err = tweaks.addMember(n, at)
+	}
+	if err == nil {
+		err = n.addMember(at)
+	}
+	if err != nil {
+		return peers.Refusal{Code: peers.RefusedNow, Reason: err.Error()}
+	}
+	return peers.Refusal{}
+}
+
+// noState is a state machine without a state.
+type noState struct{}
+
+func (noState) Apply(*raft.Log) any                  { return nil }
+func (noState) Snapshot() (raft.FSMSnapshot, error)  { return nil, errors.New("no snapshots here") }
+func (noState) Restore(snapshot io.ReadCloser) error { return snapshot.Close() }
+
+// wantFormed waits until all nodes are voters of one cluster.
+func wantFormed(t *testing.T, nodes ...*testNode) {
+	t.Helper()
+	for _, n := range nodes {
+		select {
+		case err := <-n.formed:
+			if err != nil {
+				t.Fatalf("%s: %v", n.cfg.ID, err)
+			}
+		case err := <-n.failed:
+			t.Fatalf("%s failed: %v", n.cfg.ID, err)
+		case <-time.After(clustertest.Timeout):
+			t.Fatalf("%s: %s", n.cfg.ID, n.driver.Status())
+		}
+		if status := n.driver.Status(); status != "" {
+			t.Errorf("%s: still %q", n.cfg.ID, status)
+		}
+		if n.me.ClusterID() != nodes[0].me.ClusterID() {
+			t.Fatalf("%s is in cluster %s, %s in %s", n.cfg.ID, n.me.ClusterID(), nodes[0].cfg.ID, nodes[0].me.ClusterID())
+		}
+		if len(n.me.Record().ToAdd) != 0 {
+			t.Errorf("%s still owes %v", n.cfg.ID, n.me.Record().ToAdd)
+		}
+	}
+	clustertest.Until(t, func() bool {
+		for _, n := range nodes {
+			for _, m := range nodes {
+				got, known := n.member(m.cfg.ID)
+				if !known || got.Ref != m.me.Record().Ref || got.Address != m.peers.Address {
+					return false
+				}
+			}
+		}
+		return true
+	}, func() string { return "the members' addresses and instances did not reach all" })
+}
+
+func untilStatus(t *testing.T, n *testNode, text string) {
+	t.Helper()
+	clustertest.Until(t, func() bool { return strings.Contains(n.driver.Status(), text) },
+		func() string { return fmt.Sprintf("%s: status %q, want %q", n.cfg.ID, n.driver.Status(), text) })
+}
+
+// A cluster begins at the highest feature level that all founding nodes know.
+func TestFoundingLevel(t *testing.T) {
+	for _, older := range []fsm.Level{fsm.LevelFirst, fsm.LevelLatest} {
+		configs := testConfigs(t, 2)
+		nodes := []*testNode{startNode(t, configs[0], nodeTweaks{}), startNode(t, configs[1], nodeTweaks{knows: older})}
+		wantFormed(t, nodes...)
+		if level := fsm.Level(nodes[0].level.Load() + nodes[1].level.Load()); level != older { // one of them has founded it
+			t.Errorf("with a node that knows %d: level %d", older, level)
+		}
+	}
+}
+
+// Two nodes without Join form a cluster if one learns of the other by gossip.
+func TestDriverUsesGossip(t *testing.T) {
+	configs := testConfigs(t, 2)
+	configs[1].Join = nil
+	startNode(t, configs[0], nodeTweaks{})
+	wantFormed(t, startNode(t, configs[1], nodeTweaks{hints: func() []string { return []string{configs[0].Listen} }}))
+}
+
+func TestDriverFormsOneNode(t *testing.T) {
+	cfg := testConfigs(t, 1)[0]
+	n := startNode(t, cfg, nodeTweaks{})
+	wantFormed(t, n)
+	id := n.me.ClusterID()
+	n.stop()
+	n = startNode(t, cfg, nodeTweaks{})
+	wantFormed(t, n)
+	if n.me.ClusterID() != id {
+		t.Fatal("another cluster after a restart")
+	}
+}
+
+func TestDriverFormsThreeNodes(t *testing.T) {
+	configs := testConfigs(t, 3)
+	// Each node knows only one other, by its gossip port.
+	host, port, _ := net.SplitHostPort(configs[1].Listen)
+	var number int
+	fmt.Sscan(port, &number)
+	configs[2].Join = []string{net.JoinHostPort(host, fmt.Sprint(number+1))}
+	var nodes []*testNode
+	for _, cfg := range configs {
+		nodes = append(nodes, startNode(t, cfg, nodeTweaks{}))
+	}
+	wantFormed(t, nodes...)
+
+	for i, n := range nodes { // all restart, one by one
+		n.stop()
+		nodes[i] = startNode(t, configs[i], nodeTweaks{})
+	}
+	wantFormed(t, nodes...)
+}
+
+// A fourth node is not added, and says why.
+func TestDriverLeavesExtraNodesOut(t *testing.T) {
+	configs := testConfigs(t, 3)
+	var nodes []*testNode
+	for _, cfg := range configs {
+		nodes = append(nodes, startNode(t, cfg, nodeTweaks{}))
+	}
+	wantFormed(t, nodes...)
+	extra := configs[2]
+	extra.ID, extra.DataDir, extra.Listen = "n0", filepath.Join(t.TempDir(), "n0"), clustertest.Address(t)
+	n := startNode(t, extra, nodeTweaks{})
+	untilStatus(t, n, "waits to be added to it")
+	extra.ID, extra.DataDir, extra.Listen, extra.BootstrapExpect = "n9", filepath.Join(t.TempDir(), "n9"), clustertest.Address(t), 0
+	n = startNode(t, extra, nodeTweaks{})
+	untilStatus(t, n, "waits to be added to it")
+	if n.me.Record().InUse() {
+		t.Fatal("it promised although it cannot save")
+	}
+}
+
+// A node crashes at any step of writing its identity, and starts again. In each case one cluster is
+// formed.
+func TestDriverCrashesAtEveryStep(t *testing.T) {
+	type point struct {
+		node, save int
+		step       string
+	}
+	steps := []string{"create", "write", "sync", "rename", "sync directory", "done"}
+	if testing.Short() {
+		steps = []string{"rename", "done"} // the last step with the old content, and the first with the new one
+	}
+	var points []point
+	// The founder promises, founds, has added itself, the last one, and all; another node promises and is admitted.
+	for node, saves := range [][]int{{0, 1, 2, 4, 5}, {0, 1}} {
+		for _, save := range saves {
+			for _, step := range steps {
+				points = append(points, point{node, save, step})
+			}
+		}
+	}
+	for _, p := range points {
+		t.Run(fmt.Sprintf("n%d save %d %s", p.node+1, p.save+1, p.step), func(t *testing.T) {
+			configs := testConfigs(t, 3)
+			var nodes []*testNode
+			crashed := make(chan struct{})
+			for i, cfg := range configs {
+				var tweaks nodeTweaks
+				if i == p.node {
+					tweaks.step = crashAt(p.save, p.step, crashed)
+				}
+				nodes = append(nodes, startNode(t, cfg, tweaks))
+			}
+			<-crashed
+			n := nodes[p.node]
+			n.stop()
+			nodes[p.node] = startNode(t, configs[p.node], nodeTweaks{})
+			wantFormed(t, nodes...)
+		})
+	}
+}
+
+// crashAt makes the given save fail at a step. "done" means the first step of the next save, if
+// there is one.
+func crashAt(save int, step string, crashed chan struct{}) func(*testNode, string) error {
+	count := -1
+	var once sync.Once
+	return func(_ *testNode, name string) error {
+		if name == "create" {
+			count++
+		}
+		if count == save && name == step || count > save && step == "done" {
+			once.Do(func() { close(crashed) })
+			return errors.New("crash")
+		}
+		if step == "done" && count == save && name == "sync directory" {
+			once.Do(func() { close(crashed) })
+		}
+		return nil
+	}
+}
+
+// The founding node crashes before it bootstraps, and before each node that it adds.
+func TestFounderCrashes(t *testing.T) {
+	for _, at := range []string{"bootstrap", "n1", "n2", "n3"} {
+		t.Run(at, func(t *testing.T) {
+			configs := testConfigs(t, 3)
+			crashed := make(chan struct{})
+			var once sync.Once
+			crash := func(where string) error {
+				if where != at {
+					return nil
+				}
+				once.Do(func() { close(crashed) })
+				return errors.New("crash")
+			}
+			nodes := []*testNode{startNode(t, configs[0], nodeTweaks{
+				bootstrap: func(*testNode) error { return crash("bootstrap") },
+				addMember: func(_ *testNode, at member.Place) error { return crash(at.ID) },
+			})}
+			for _, cfg := range configs[1:] {
+				nodes = append(nodes, startNode(t, cfg, nodeTweaks{}))
+			}
+			select {
+			case <-crashed:
+			case <-nodes[0].formed: // another node was elected on a busy machine, and has added the third
+			}
+			nodes[0].stop()
+			nodes[0] = startNode(t, configs[0], nodeTweaks{})
+			wantFormed(t, nodes...)
+		})
+	}
+}
+
+// The founding node's log has an uncommitted entry that makes the third node a voter. The next
+// leader's log does not have it. The founding node must add that node again.
+func TestFounderWaitsForCommittedMembers(t *testing.T) {
+	configs := testConfigs(t, 3)
+	var lost atomic.Bool
+	addMember := func(_ *testNode, at member.Place) error {
+		if at.ID != "n3" || lost.Swap(true) {
+			return nil
+		}
+		return errors.New("leadership lost while committing log")
+	}
+	nodes := []*testNode{
+		startNode(t, configs[0], nodeTweaks{addMember: addMember, member: func(id string) bool { return id == "n3" && lost.Load() }}),
+		startNode(t, configs[1], nodeTweaks{addMember: addMember}), // which may lead by then
+		startNode(t, configs[2], nodeTweaks{}),
+	}
+	wantFormed(t, nodes...)
+	if all := nodes[0].members(); len(all) != 3 || !all[2].Voter || !lost.Load() {
+		t.Errorf("the members are %+v", all)
+	}
+}
+
+// A node's disk is wiped between its promise and the moment when the founding node adds it. The
+// empty disk is not admitted, and the node says what to do: once it was added as a new node, the
+// founding node is content.
+func TestWipedFoundingNodeIsNotAdmitted(t *testing.T) {
+	configs := testConfigs(t, 3)
+	crashed := make(chan struct{})
+	var once sync.Once
+	founder := startNode(t, configs[0], nodeTweaks{addMember: func(_ *testNode, at member.Place) error {
+		once.Do(func() { close(crashed) })
+		return errors.New("crash")
+	}})
+	second, third := startNode(t, configs[1], nodeTweaks{}), startNode(t, configs[2], nodeTweaks{})
+	<-crashed
+	founder.stop()
+	third.stop()
+	if err := os.RemoveAll(configs[2].DataDir); err != nil {
+		t.Fatal(err)
+	}
+	configs[2].Join = nil // only the founding node tells it of the cluster
+	founder, third = startNode(t, configs[0], nodeTweaks{}), startNode(t, configs[2], nodeTweaks{})
+	untilStatus(t, founder, "has another data directory than the node that promised")
+	if third.me.ClusterID().Known() {
+		t.Error("admitted in the place of another disk")
+	}
+	if !second.me.ClusterID().Known() {
+		t.Error("the second was kept out by the third")
+	}
+	who := member.Place{Ref: third.me.Record().Ref, Address: third.peers.Address}
+	if r, err := founder.peers.Ask(t.Context(), who.Address, peers.Request{Kind: peers.RequestAdmit, From: founder.peers.SelfReport(), Member: who.Ref}); err != nil || r.Refusal != (peers.Refusal{}) {
+		t.Fatal(r.Refusal, err)
+	}
+	clustertest.Until(t, func() bool { return founder.addMember(who) == nil || second.addMember(who) == nil },
+		func() string { return "nobody adds the new disk" })
+	wantFormed(t, founder, second, third)
+}
+
+// While the founding node is the only voter, a new disk in the place of another founder is no part of a majority before it has a vote.
+func TestReplacedFounderNeedsAVote(t *testing.T) {
+	configs := testConfigs(t, 3)
+	begun := make(chan struct{}, 99)
+	founder := startNode(t, configs[0], nodeTweaks{addMember: func(_ *testNode, at member.Place) error {
+		if at.ID == "n1" {
+			return nil
+		}
+		begun <- struct{}{}
+		return errors.New("not yet")
+	}})
+	startNode(t, configs[1], nodeTweaks{})
+	startNode(t, configs[2], nodeTweaks{})
+	<-begun
+	lost := founder.me.Record().ToAdd[2]
+	disk := member.Place{Ref: member.Ref{ID: lost.ID, Instance: member.Instance{Hi: 1, Lo: 1}}, Address: lost.Address}
+	if err := founder.raft.Load().AddNonvoter(disk.Server(), disk.Raft(), 0, time.Second).Error(); err != nil {
+		t.Fatal(err)
+	}
+	if err := founder.driver.AddFounder(t.Context(), lost); err == nil || !strings.Contains(err.Error(), "no vote yet") {
+		t.Error(err)
+	}
+}
+
+// A founding node that has lost the leadership to the second node asks that one to add the third.
+func TestFounderThatDoesNotLead(t *testing.T) {
+	configs := testConfigs(t, 3)
+	var nodes []*testNode
+	var asked atomic.Int32
+	nodes = append(nodes, startNode(t, configs[0], nodeTweaks{addMember: func(n *testNode, at member.Place) error {
+		if at.ID != "n3" {
+			return nil
+		}
+		if err := n.raft.Load().LeadershipTransfer().Error(); err != nil {
+			t.Log(err)
+		}
+		return raft.ErrNotLeader
+	}}))
+	nodes = append(nodes, startNode(t, configs[1], nodeTweaks{addMember: func(*testNode, member.Place) error {
+		asked.Add(1)
+		return nil
+	}}))
+	nodes = append(nodes, startNode(t, configs[2], nodeTweaks{}))
+	wantFormed(t, nodes...)
+	if asked.Load() == 0 {
+		t.Fatal("the leader was not asked")
+	}
+}
+
+func wantFailure(t *testing.T, n *testNode, text string) {
+	t.Helper()
+	select {
+	case err := <-n.failed:
+		clustertest.WantError(t, err, text)
+	case <-time.After(clustertest.Timeout):
+		t.Fatalf("%s did not fail: %s", n.cfg.ID, n.driver.Status())
+	}
+}
+
+func formThree(t *testing.T) ([]nodeConfig, []*testNode) {
+	t.Helper()
+	configs := testConfigs(t, 3)
+	var nodes []*testNode
+	for _, cfg := range configs {
+		nodes = append(nodes, startNode(t, cfg, nodeTweaks{}))
+	}
+	wantFormed(t, nodes...)
+	return configs, nodes
+}
+
+func TestWipedDiskIsRefused(t *testing.T) {
+	configs, nodes := formThree(t)
+	nodes[2].stop()
+	if err := os.RemoveAll(configs[2].DataDir); err != nil {
+		t.Fatal(err)
+	}
+	n := startNode(t, configs[2], nodeTweaks{})
+	untilStatus(t, n, "with another data directory: if its disk was lost or emptied, this node can take its place: lockd members replace n3 n3 ")
+	if n.me.ClusterID().Known() {
+		t.Fatal("was admitted")
+	}
+}
+
+func TestRestoredDiskIsRefused(t *testing.T) {
+	configs := testConfigs(t, 3)
+	backup := filepath.Join(t.TempDir(), "backup")
+	nodes := []*testNode{startNode(t, configs[2], nodeTweaks{})}
+	nodes[0].stop()
+	clustertest.CopyDir(t, configs[2].DataDir, backup)
+	nodes = nil
+	for _, cfg := range configs {
+		nodes = append(nodes, startNode(t, cfg, nodeTweaks{}))
+	}
+	wantFormed(t, nodes...)
+	nodes[2].stop()
+	configs[2].DataDir = backup
+	n := startNode(t, configs[2], nodeTweaks{})
+	wantFailure(t, n, "was restored from before")
+}
+
+func TestCopiedDirectoryIsRefused(t *testing.T) {
+	configs, nodes := formThree(t)
+	nodes[2].stop()
+	clone := configs[2]
+	clone.DataDir = filepath.Join(t.TempDir(), "clone")
+	clustertest.CopyDir(t, configs[2].DataDir, clone.DataDir)
+	nodes[2] = startNode(t, configs[2], nodeTweaks{})
+
+	t.Run("at another address", func(t *testing.T) {
+		clone := clone
+		clone.Listen = clustertest.Address(t)
+		wantFailure(t, startNode(t, clone, nodeTweaks{}), "knows the member n3 at "+configs[2].Listen)
+	})
+	t.Run("with its configuration", func(t *testing.T) {
+		clone := clone
+		clone.Listen, clone.Advertise = clustertest.Address(t), configs[2].Listen
+		wantFailure(t, startNode(t, clone, nodeTweaks{}), "finds another process at "+configs[2].Listen)
+	})
+	t.Run("the original stays", func(t *testing.T) {
+		wantFormed(t, nodes[2])
+		if err := nodes[0].raft.Load().VerifyLeader().Error(); err != nil && !errors.Is(err, raft.ErrNotLeader) {
+			t.Fatal(err)
+		}
+		if len(nodes[2].failed) != 0 {
+			t.Fatal(<-nodes[2].failed)
+		}
+	})
+}
+
+func TestStatusSaysWhatIsWrong(t *testing.T) {
+	t.Run("another key", func(t *testing.T) {
+		configs := testConfigs(t, 2)
+		configs[1].ClusterKey = []byte("fedcba9876543210")
+		startNode(t, configs[0], nodeTweaks{})
+		untilStatus(t, startNode(t, configs[1], nodeTweaks{}), "another cluster key")
+	})
+	t.Run("nobody there", func(t *testing.T) {
+		configs := testConfigs(t, 2)
+		untilStatus(t, startNode(t, configs[1], nodeTweaks{}), "found 1 of 2 empty nodes to form a cluster (no answer from "+configs[0].Listen+": connect: connection refused)")
+	})
+	t.Run("another expectation", func(t *testing.T) {
+		configs := testConfigs(t, 2)
+		configs[1].BootstrapExpect = 3
+		startNode(t, configs[0], nodeTweaks{})
+		untilStatus(t, startNode(t, configs[1], nodeTweaks{}), "expects 3 nodes, but")
+	})
+	t.Run("the same id", func(t *testing.T) {
+		configs := testConfigs(t, 2)
+		configs[1].ID = configs[0].ID
+		n := startNode(t, configs[0], nodeTweaks{})
+		untilStatus(t, startNode(t, configs[1], nodeTweaks{}), "has the id n1 too")
+		untilStatus(t, n, "has the id n1 too")
+	})
+	t.Run("two others with the same id", func(t *testing.T) {
+		configs := testConfigs(t, 3)
+		configs[2].ID = configs[1].ID
+		n := startNode(t, configs[0], nodeTweaks{})
+		startNode(t, configs[1], nodeTweaks{})
+		startNode(t, configs[2], nodeTweaks{})
+		untilStatus(t, n, "two nodes have the id n2")
+	})
+	t.Run("does not form", func(t *testing.T) {
+		configs := testConfigs(t, 2)
+		configs[1].BootstrapExpect = 0
+		startNode(t, configs[0], nodeTweaks{})
+		untilStatus(t, startNode(t, configs[1], nodeTweaks{}), "to form one, set bootstrap-expect")
+	})
+	t.Run("waits to be added", func(t *testing.T) {
+		configs := testConfigs(t, 2)
+		founder := startNode(t, configs[0], nodeTweaks{addMember: func(*testNode, member.Place) error { return errors.New("not today") }})
+		other := startNode(t, configs[1], nodeTweaks{})
+		untilStatus(t, founder, "is adding node n1: not today")
+		untilStatus(t, other, "was admitted to cluster "+founder.me.ClusterID().String()+" and waits until that is committed")
+	})
+}
+
+// A driver refuses requests from nodes that are not entitled to them.
+func TestDriverRefusesStrangers(t *testing.T) {
+	configs := testConfigs(t, 2)
+	configs[0].BootstrapExpect, configs[1].BootstrapExpect, configs[1].Join = 1, 1, nil
+	a := startNode(t, configs[0], nodeTweaks{})
+	wantFormed(t, a)
+	stranger, err := datadir.Open(filepath.Join(t.TempDir(), "x"), "x")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stranger.Close()
+	p := peers.New(peers.Options{Identity: stranger, Address: "127.0.0.1:1", Key: configs[0].ClusterKey, Member: func(string) (member.Place, bool) { return member.Place{}, false }})
+	for _, tc := range []struct {
+		q    peers.Request
+		want string
+	}{
+		{peers.Request{Kind: "dance"}, "does not know the request"},
+		{peers.Request{Kind: peers.RequestPromise}, "is a member of a cluster already"},
+		{peers.Request{Kind: peers.RequestAdmit}, "was not asked by a member"},
+		{peers.Request{Kind: peers.RequestChange, Step: &planner.Step{Do: planner.Found, ID: "x", Instance: member.Instance{Hi: 1, Lo: 1}, Address: "127.0.0.1:1"}}, "for nodes of its cluster"},
+		{peers.Request{Kind: peers.RequestChange, Step: &planner.Step{Do: planner.Remove, ID: "n1"}}, "for nodes of its cluster"},
+		{peers.Request{Kind: peers.RequestMember}, "for nodes of its cluster"},
+		{peers.Request{Kind: peers.RequestRemoved}, "for nodes of its cluster"},
+		{peers.Request{Kind: peers.RequestCompare, Said: new(peers.Statement)}, "only with that of members"},
+		{peers.Request{Kind: peers.RequestDigest, Said: new(peers.Statement)}, "only with that of members"},
+	} {
+		tc.q.From = p.SelfReport()
+		r, err := p.Ask(t.Context(), a.peers.Address, tc.q)
+		if err != nil || !strings.Contains(r.Refusal.Reason, tc.want) {
+			t.Errorf("%s: %+v %v, want %q", tc.q.Kind, r.Refusal, err, tc.want)
+		}
+	}
+
+	// A member of the same cluster does not say what to change.
+	admitted := stranger.Record()
+	admitted.Cluster = a.me.ClusterID()
+	if err := stranger.Save(admitted); err != nil {
+		t.Fatal(err)
+	}
+	r, err := p.Ask(t.Context(), a.peers.Address, peers.Request{Kind: peers.RequestChange, From: p.SelfReport()})
+	if err != nil || !strings.Contains(r.Refusal.Reason, "was not told what to do") {
+		t.Error(r.Refusal, err)
+	}
+
+	// Nor does it count when states are compared, as long as it is no member: it is of the cluster, and no voter.
+	r, err = p.Ask(t.Context(), a.peers.Address, peers.Request{Kind: peers.RequestCompare, From: p.SelfReport(), Said: new(peers.Statement)})
+	if err != nil || !strings.Contains(r.Refusal.Reason, "only with that of members") {
+		t.Error(r.Refusal, err)
+	}
+
+	// A copy of a member's disk is not where it says that it is. It changes no members.
+	for _, q := range []peers.Request{
+		{Kind: peers.RequestChange, Step: &planner.Step{Do: planner.Found, ID: "y", Instance: stranger.Record().Instance, Address: "127.0.0.1:2"}},
+		{Kind: peers.RequestChange, Step: &planner.Step{Do: planner.Remove, ID: "n0"}},
+	} {
+		q.From = p.SelfReport()
+		r, err := p.Ask(t.Context(), a.peers.Address, q)
+		if err != nil || !strings.Contains(r.Refusal.Reason, "which this one says is its address") || r.Refusal.Final() {
+			t.Errorf("%s: %+v %v", q.Kind, r.Refusal, err)
+		}
+	}
+
+	// A report is invalid, or belongs to another node than the handshake.
+	for name, change := range map[string]func(*peers.Report){
+		"id":      func(r *peers.Report) { r.ID = "y" },
+		"disk":    func(r *peers.Report) { r.Instance.Lo++ },
+		"address": func(r *peers.Report) { r.Address = "nowhere" },
+		"known":   func(r *peers.Report) { r.Known = []string{"nowhere"} },
+		"long":    func(r *peers.Report) { r.Known = slices.Repeat([]string{"127.0.0.1:1"}, peers.KnownMax+1) },
+	} {
+		from := p.SelfReport()
+		change(&from)
+		if _, err := p.Ask(t.Context(), a.peers.Address, peers.Request{Kind: peers.RequestProbe, From: from}); err == nil {
+			t.Errorf("%s: answered", name)
+		}
+	}
+
+	// The peer is in another cluster with the same key.
+	b := startNode(t, configs[1], nodeTweaks{})
+	wantFormed(t, b)
+	if _, err := a.peers.Dial(t.Context(), transport.KindControl, b.peers.Address); !strings.Contains(fmt.Sprint(err), "another cluster") {
+		t.Error(err)
+	}
+}
+
+// A node of no cluster is asked to change members, by one that is in none either, and by one that is. There is nothing that they have in common.
+func TestEmptyNodeChangesNoMembers(t *testing.T) {
+	empty := startNode(t, testConfigs(t, 2)[0], nodeTweaks{})
+	stranger, err := datadir.Open(filepath.Join(t.TempDir(), "x"), "x")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stranger.Close()
+	p := peers.New(peers.Options{Identity: stranger, Address: "127.0.0.1:1", Key: empty.cfg.ClusterKey, Member: func(string) (member.Place, bool) { return member.Place{}, false }})
+	for _, of := range []member.ClusterID{{}, {1}} {
+		next := stranger.Record()
+		next.Cluster = of
+		if err := stranger.Save(next); err != nil {
+			t.Fatal(err)
+		}
+		for _, q := range []peers.Request{
+			{Kind: peers.RequestChange, Step: &planner.Step{Do: planner.Found, ID: "x", Instance: next.Instance, Address: "127.0.0.1:1"}},
+			{Kind: peers.RequestChange, Step: &planner.Step{Do: planner.Remove, ID: "n1"}},
+			{Kind: peers.RequestMember},
+			{Kind: peers.RequestRemoved},
+			{Kind: peers.RequestChange, Step: &planner.Step{Do: planner.Move, ID: "x", Instance: next.Instance, Address: "127.0.0.1:1"}},
+			{Kind: peers.RequestCompare, Said: new(peers.Statement)},
+			{Kind: peers.RequestDigest, Said: new(peers.Statement)},
+		} {
+			q.From = p.SelfReport()
+			if r, err := p.Ask(t.Context(), empty.peers.Address, q); err != nil || r.Refusal == (peers.Refusal{}) {
+				t.Errorf("%s, of cluster %q: %+v, %v", q.Kind, of, r.Refusal, err)
+			}
+		}
+	}
+}
+
+// A node that cannot save a promise does not give it, and stops.
+func TestDriverStopsWhenItCannotSave(t *testing.T) {
+	configs := testConfigs(t, 2)
+	full := errors.New("no space left on device")
+	broken := func(*testNode, string) error { return full }
+	founder := startNode(t, configs[0], nodeTweaks{step: broken})
+	startNode(t, configs[1], nodeTweaks{})
+	wantFailure(t, founder, full.Error())
+
+	configs = testConfigs(t, 2)
+	startNode(t, configs[0], nodeTweaks{})
+	promiser := startNode(t, configs[1], nodeTweaks{step: broken})
+	wantFailure(t, promiser, full.Error())
+	if promiser.me.Record().InUse() {
+		t.Fatal("told what it could not save")
+	}
+}
+
+func never() bool { return false }

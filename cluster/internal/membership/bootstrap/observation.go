@@ -1,0 +1,151 @@
+package bootstrap
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/links/peers"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+)
+
+type observationKey struct {
+	member.Ref
+	address string
+}
+
+type observation struct {
+	peers.Report
+	at time.Duration
+}
+
+// report returns what this node tells others about itself.
+func (f *formation) report(now time.Duration) peers.Report {
+	r := peers.Report{
+		Ref: f.self.Ref, Boot: f.boot, Address: f.address, Expect: f.expect, Level: f.level, AwaitBackup: f.awaitBackup,
+		Promised: f.self.Promised, Cluster: f.self.Cluster,
+	}
+	for _, p := range f.self.ToAdd {
+		r.Chosen = append(r.Chosen, p.ID)
+	}
+	for _, s := range f.recent(now) {
+		if len(r.Known) < peers.KnownMax {
+			r.Known = append(r.Known, s.Address)
+		}
+	}
+	return r
+}
+
+// observe records what another node has reported about itself.
+func (f *formation) observe(now time.Duration, r peers.Report) {
+	if r.Boot == f.boot {
+		return // the report is this process's own
+	}
+	if r.Ref == f.self.Promised && r.Promised != (member.Ref{}) && r.Promised != r.Ref {
+		// It will never found a cluster (F3). A report without any promise proves nothing: it may
+		// be older than the proposal.
+		f.abdicated = r.Ref
+	}
+	if !r.Empty() || r.Expect == 0 || r.ID == f.self.ID {
+		delete(f.knownFounders, r.ID)
+	} else if _, ok := f.knownFounders[r.ID]; ok || len(f.knownFounders) < seenMax {
+		f.knownFounders[r.ID] = r.Address
+	}
+	key := observationKey{r.Ref, r.Address}
+	if _, ok := f.seen[key]; ok || len(f.seen) < seenMax {
+		f.seen[key] = observation{Report: r, at: now}
+	}
+	f.addHints(now, r.Known)
+	for key, s := range f.seen {
+		if now-s.at > stuckAfter {
+			delete(f.seen, key)
+		}
+	}
+}
+
+// heardOfID records whether a node says that this one's id is taken. It holds until another member says otherwise, or that node has lost its disk, too.
+func (f *formation) heardOfID(from peers.Report, taken bool) {
+	switch {
+	case taken && !from.Empty():
+		f.takenBy = from.ID
+	case !from.Empty() || from.ID == f.takenBy:
+		f.takenBy = ""
+	}
+}
+
+// addHints records addresses that others have reported, and forgets those that were not reported
+// lately.
+func (f *formation) addHints(now time.Duration, addresses []string) {
+	for address, at := range f.hints {
+		if now-at > stuckAfter {
+			delete(f.hints, address)
+		}
+	}
+	for _, address := range addresses {
+		if _, ok := f.hints[address]; ok || len(f.hints) < hintsMax {
+			f.hints[address] = now
+		}
+	}
+}
+
+// addresses returns the addresses to probe: those of Join, of nodes heard from, and of hints.
+func (f *formation) addresses() []string {
+	all := slices.Clone(f.join)
+	for key := range f.seen {
+		all = append(all, key.address)
+	}
+	for address := range f.hints {
+		all = append(all, address)
+	}
+	slices.Sort(all)
+	all = slices.Compact(all)
+	return slices.DeleteFunc(all, func(a string) bool { return a == f.address })
+}
+
+// heard returns all that were heard from lately, by id. Several may have one id, or this node's, since one of them is a copy or misconfigured.
+func (f *formation) heard(now time.Duration) []observation {
+	list := slices.SortedFunc(maps.Values(f.seen), func(a, b observation) int { return strings.Compare(a.ID, b.ID) })
+	return slices.DeleteFunc(list, func(s observation) bool { return now-s.at > recentFor })
+}
+
+// recent returns the nodes that were heard from lately, by id. It leaves out ids that several nodes have.
+func (f *formation) recent(now time.Duration) (alone []observation) {
+	all := f.heard(now)
+	for i, s := range all {
+		if s.ID != f.self.ID && (i == 0 || all[i-1].ID != s.ID) && (i+1 == len(all) || all[i+1].ID != s.ID) {
+			alone = append(alone, s)
+		}
+	}
+	return alone
+}
+
+// sameID returns other nodes that have a node's id.
+func (f *formation) sameID(now time.Duration, id string) []observation {
+	return slices.DeleteFunc(f.heard(now), func(s observation) bool { return s.ID != id })
+}
+
+// cluster returns a node that is in a cluster, if one was heard from lately.
+func (f *formation) cluster(now time.Duration) (observation, bool) {
+	for _, s := range f.recent(now) {
+		if !s.Empty() {
+			return s, true
+		}
+	}
+	return observation{}, false
+}
+
+// peers returns the empty nodes that expect the same number of nodes as this one.
+func (f *formation) peers(now time.Duration) []observation {
+	return slices.DeleteFunc(f.recent(now), func(s observation) bool { return !s.Empty() || s.Expect != f.expect })
+}
+
+// last returns the latest report of a node; the zero one if there was none for a while.
+func (f *formation) last(r member.Ref) (latest observation) {
+	for key, s := range f.seen {
+		if key.Ref == r && s.at >= latest.at {
+			latest = s
+		}
+	}
+	return latest
+}

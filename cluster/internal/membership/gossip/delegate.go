@@ -1,0 +1,100 @@
+package gossip
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/hashicorp/memberlist"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/fsm"
+)
+
+// delegate has the callbacks for memberlist. They must not block.
+type delegate struct{ g *Gossip }
+
+func (d delegate) NodeMeta(int) []byte { return d.g.self.encode() }
+
+// NotifyMsg implements memberlist.Delegate. lockd sends no messages of its own.
+func (delegate) NotifyMsg([]byte) {}
+
+func (delegate) GetBroadcasts(int, int) [][]byte { return nil }
+
+func (delegate) LocalState(bool) []byte { return nil }
+
+func (delegate) MergeRemoteState([]byte, bool) {}
+
+// NotifyAlive implements memberlist.AliveDelegate. An error keeps a node out of the list.
+// memberlist holds its lock during the call.
+func (d delegate) NotifyAlive(n *memberlist.Node) error {
+	meta, err := decodeMeta(n.Meta)
+	if err != nil {
+		return fmt.Errorf("meta of %q: %w", n.Name, err)
+	}
+	if meta.address != n.Name {
+		return fmt.Errorf("meta of %q is of %q", n.Name, meta.address)
+	}
+	d.g.mu.Lock()
+	defer d.g.mu.Unlock()
+	if _, known := d.g.nodes[n.Name]; !known && len(d.g.nodes) >= gossipMembersMax {
+		return fmt.Errorf("too many nodes (%d)", gossipMembersMax)
+	}
+	return nil
+}
+
+func (d delegate) NotifyJoin(n *memberlist.Node) { d.NotifyUpdate(n) }
+
+func (d delegate) NotifyUpdate(n *memberlist.Node) {
+	meta, err := decodeMeta(n.Meta)
+	if err != nil {
+		return // impossible: NotifyAlive has refused it
+	}
+	d.g.mu.Lock()
+	defer d.g.mu.Unlock()
+	if _, known := d.g.nodes[n.Name]; known || len(d.g.nodes) < gossipMembersMax {
+		d.g.nodes[n.Name] = meta
+	}
+}
+
+// NotifyLeave implements memberlist.EventDelegate. The node is dead or has left.
+func (d delegate) NotifyLeave(n *memberlist.Node) {
+	d.g.mu.Lock()
+	defer d.g.mu.Unlock()
+	delete(d.g.nodes, n.Name)
+}
+
+// A nodeMeta is what gossip tells about a node. Anybody with the cluster key can claim it, so it is
+// only used to find nodes to ask. Its encoding, in at most the 512 bytes that memberlist allows, is:
+//
+//	fsm.FormatVersion u8, length of the id u8, id, advertised address
+type nodeMeta struct {
+	id      string
+	address string // advertised address; also the node's name in memberlist
+}
+
+func (g nodeMeta) encode() []byte {
+	b := make([]byte, 0, 2+len(g.id)+len(g.address))
+	b = append(b, fsm.FormatVersion, byte(len(g.id))) // at most transport.MemberSizeMax
+	b = append(b, g.id...)
+	return append(b, g.address...)
+}
+
+// decodeMeta decodes what encode has written, and rejects everything else.
+func decodeMeta(b []byte) (g nodeMeta, err error) {
+	switch {
+	case len(b) < 2:
+		return g, errors.New("too short")
+	case b[0] != fsm.FormatVersion:
+		return g, fmt.Errorf("%w: run the same build on all nodes", fsm.CheckFormat(uint64(b[0])))
+	case len(b) < 2+int(b[1]):
+		return g, errors.New("too short for its id")
+	}
+	g.id, g.address = string(b[2:2+int(b[1])]), string(b[2+int(b[1]):])
+	if err := member.ValidID(g.id); err != nil {
+		return nodeMeta{}, fmt.Errorf("id: %w", err)
+	}
+	if err := member.ValidAddress(g.address, member.Dialable); err != nil {
+		return nodeMeta{}, fmt.Errorf("address %q: %w", g.address, err)
+	}
+	return g, nil
+}

@@ -1,0 +1,264 @@
+// Package gossip spreads the addresses of nodes, with HashiCorp's memberlist.
+//
+// Invariant: its information is only a hint. Anybody with the cluster key can claim anything, so
+// nobody becomes a member by gossip, and nobody's identity is proved by it.
+package gossip
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"log/slog"
+	mathrand "math/rand/v2"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+
+	"github.com/lockd-io/lockd/cluster/internal/links/hashilog"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/internal/wait"
+)
+
+// Addresses from gossip are used like those of Join: the node there is asked for its identity over
+// a stream that proves it. A cluster works as well if gossip is silent or wrong.
+//
+// A node takes part as long as it lives, member or not. So a node is found even if its own Join has
+// only dead addresses: members keep trying the addresses of their own Join, and tell the nodes
+// there whom they know.
+
+const (
+	// aloneInterval is how often a node without contacts tries all addresses that it knows.
+	aloneInterval = time.Second
+	// missingInterval is how often a node with contacts tries the addresses of those that are
+	// missing.
+	missingInterval = 10 * time.Second
+	// gossipMembersMax bounds how many nodes are remembered. It is far above the size of any
+	// cluster.
+	gossipMembersMax = 256
+	// With gossipProbeInterval and gossipProbeTimeout a dead node is noticed within seconds. That
+	// is soon enough, since no decision depends on it. When the node is closed, a probe ends within
+	// the interval.
+	gossipProbeInterval = 500 * time.Millisecond
+	gossipProbeTimeout  = 200 * time.Millisecond
+	// gossipLeaveTimeout is how long a node that stops waits until another one has heard of it.
+	gossipLeaveTimeout = time.Second
+)
+
+// A Gossip is this node's part in the gossip.
+type Gossip struct {
+	Options
+	self      nodeMeta
+	transport *gossipTransport
+	key       []byte // derived from the cluster key; used for gossip only
+	log       *libraryLog
+
+	list atomic.Pointer[memberlist.Memberlist] // nil until Run has created it
+	left atomic.Bool
+
+	mu    sync.Mutex // guards the field below
+	nodes map[string]nodeMeta
+}
+
+type Options struct {
+	ID, Address string          // this node's id and advertised address
+	ClusterKey  []byte          // may be empty on loopback only
+	Join        []string        // addresses of nodes or of their gossip
+	Known       func() []string // returns the members' addresses, as raft knows them
+	Logger      *slog.Logger
+}
+
+// New opens the sockets, on the port above the one that is bound.
+func New(bound net.Addr, o Options) (*Gossip, error) {
+	key := gossipKey(o.ClusterKey)
+	filter, err := newFilter(key)
+	if err != nil {
+		return nil, fmt.Errorf("cluster: gossip: %w", err)
+	}
+	address, ok := member.PortAbove(bound.String())
+	if !ok {
+		return nil, fmt.Errorf("cluster: gossip needs the port above %s: listen on a lower one, or go without gossip", bound)
+	}
+	g := &Gossip{
+		Options: o, self: nodeMeta{o.ID, o.Address}, key: key,
+		log: &libraryLog{o.Logger, hashilog.NewRepeats()}, nodes: make(map[string]nodeMeta),
+	}
+	if g.transport, err = listenGossip(address, filter, g.log.refused); err != nil {
+		return nil, err
+	}
+	return g, nil
+}
+
+// Run takes part in the gossip until ctx ends.
+func (g *Gossip) Run(ctx context.Context) {
+	defer g.Close()
+	list := g.create(ctx)
+	if list == nil {
+		return
+	}
+	for ctx.Err() == nil {
+		g.joinMissing(ctx, list)
+		every := missingInterval
+		if len(g.Members()) < 2 {
+			every = aloneInterval
+		}
+		wait.For(ctx, nil, every+mathrand.N(every/4))
+	}
+}
+
+// create starts memberlist, as soon as this node knows its own address. It returns nil if ctx ends first, or if memberlist fails to start.
+func (g *Gossip) create(ctx context.Context) *memberlist.Memberlist {
+	above, _ := member.PortAbove(g.self.address)
+	host, port, _ := net.SplitHostPort(above)
+	number, _ := strconv.Atoi(port)
+	own := g.ownAddress(ctx, host)
+	if own == nil {
+		return nil
+	}
+	g.transport.start(own, number)
+	list, err := memberlist.Create(g.config(number))
+	if err != nil {
+		g.log.logOnce(slog.LevelError, "no gossip", err)
+		return nil
+	}
+	g.list.Store(list)
+	return list
+}
+
+func (g *Gossip) config(port int) *memberlist.Config {
+	c := memberlist.DefaultLANConfig()
+	c.Name, c.Label, c.SecretKey = g.self.address, gossipLabel, g.key
+	c.Transport, c.ProtocolVersion = g.transport, memberlist.ProtocolVersionMax
+	c.BindPort, c.AdvertisePort = port, port
+	c.TCPTimeout, c.ProbeInterval, c.ProbeTimeout = gossipTimeout, gossipProbeInterval, gossipProbeTimeout
+	c.AwarenessMaxMultiplier = 1
+	c.EnableCompression = false // see filter.go
+	c.MsgpackUseNewTimeFormat = true
+	c.Delegate, c.Events, c.Alive = delegate{g}, delegate{g}, delegate{g}
+	c.Logger = log.New(g.log, "", 0)
+	return c
+}
+
+// joinMissing tries the addresses of nodes that gossip does not know.
+func (g *Gossip) joinMissing(ctx context.Context, list *memberlist.Memberlist) {
+	var missing []string
+	present := g.Members()
+	for _, address := range slices.Concat(g.Join, g.Known()) {
+		beneath, _ := member.PortBelow(address)
+		if !slices.ContainsFunc(present, func(m nodeMeta) bool { return m.address == address || m.address == beneath }) {
+			missing = append(missing, address)
+		}
+	}
+	slices.Sort(missing)
+	for _, address := range slices.Compact(missing) {
+		above, _ := member.PortAbove(address)
+		for _, try := range []string{above, address} { // address may be a node's or that of its gossip
+			if g.joinAt(ctx, list, try) {
+				break
+			}
+			if ctx.Err() != nil || g.left.Load() {
+				return
+			}
+		}
+	}
+}
+
+// joinAt contacts all addresses of a DNS name. It returns true if any of them answered.
+func (g *Gossip) joinAt(ctx context.Context, list *memberlist.Memberlist, name string) (joined bool) {
+	for _, address := range member.Resolve(ctx, name) {
+		if ctx.Err() != nil || g.left.Load() {
+			return joined
+		}
+		if _, err := netip.ParseAddrPort(address); err == nil { // else it could not be resolved
+			n, _ := list.Join([]string{address})
+			joined = joined || n > 0
+		}
+	}
+	return joined
+}
+
+// Members returns the live nodes, this one included, by address.
+func (g *Gossip) Members() []nodeMeta {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	var all []nodeMeta
+	for _, m := range g.nodes {
+		all = append(all, m)
+	}
+	slices.SortFunc(all, func(a, b nodeMeta) int { return strings.Compare(a.address, b.address) })
+	return all
+}
+
+// Addresses returns the addresses of the other live nodes.
+func (g *Gossip) Addresses() []string {
+	var all []string
+	for _, m := range g.Members() {
+		if m.address != g.self.address {
+			all = append(all, m.address)
+		}
+	}
+	return all
+}
+
+// Leave tells the others that this node stops. It waits for gossipLeaveTimeout at most. Afterwards
+// the node still receives gossip, but no longer takes part.
+func (g *Gossip) Leave() error {
+	list := g.list.Load()
+	if list == nil || g.left.Swap(true) {
+		return nil
+	}
+	return list.Leave(gossipLeaveTimeout)
+}
+
+// Close stops the gossip. It may be called again.
+func (g *Gossip) Close() error {
+	g.left.Store(true)
+	if list := g.list.Load(); list != nil {
+		_ = list.Shutdown()
+	}
+	return g.transport.Shutdown()
+}
+
+// libraryLog receives the log lines of memberlist. They are logged for debugging only, since no
+// decision depends on them. The exception is a peer with another key, which is logged as a warning,
+// once a minute.
+type libraryLog struct {
+	to      *slog.Logger
+	repeats *hashilog.Repeats
+}
+
+// Write implements io.Writer: one line, with its level in brackets.
+func (l *libraryLog) Write(line []byte) (int, error) {
+	level, text := hashilog.LevelTrace, strings.TrimSpace(string(line))
+	if rest, found := strings.CutPrefix(text, "["); found {
+		name, message, _ := strings.Cut(rest, "] ")
+		if name == "ERR" || name == "WARN" {
+			level = slog.LevelDebug
+		}
+		text = strings.TrimPrefix(message, "memberlist: ")
+	}
+	l.to.Log(context.Background(), level, "gossip", "said", text)
+	return len(line), nil
+}
+
+// refused logs what the filter has refused.
+func (l *libraryLog) refused(from net.Addr, why error) {
+	host, _, _ := net.SplitHostPort(from.String())
+	if !errors.Is(why, errNoLabel) && l.repeats.Due(host+"\x00"+why.Error()) {
+		l.to.Warn("gossip refused", "from", host, "why", why)
+	}
+}
+
+// logOnce logs an error, unless it was logged within the last minute.
+func (l *libraryLog) logOnce(level slog.Level, what string, err error) {
+	if l.repeats.Due(what + "\x00" + err.Error()) {
+		l.to.Log(context.Background(), level, what, "error", err)
+	}
+}

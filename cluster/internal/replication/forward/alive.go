@@ -1,0 +1,105 @@
+package forward
+
+import (
+	"errors"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/fsm"
+)
+
+// The leader knows which nodes are alive, and how far they have applied the log: those that have
+// pinged it within one heartbeat timeout. Each pong lists them, so every node knows them too.
+
+// forgetAfter is how many heartbeat timeouts a node may be silent before it is forgotten.
+const forgetAfter = 1000
+
+// A contact is the last time another node was heard from.
+type contact struct {
+	at      time.Duration
+	applied fsm.Index
+	write   time.Duration // how long a write to its log takes; 0 is not known
+}
+
+// noteContact notes that a node is alive.
+func (f *Server) noteContact(who member.Ref) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	c := f.contacts[who]
+	c.at = f.Now()
+	f.contacts[who] = c
+}
+
+// writeTimeMax bounds what a node says about its writes, in microseconds.
+const writeTimeMax = uint64(time.Hour / time.Microsecond)
+
+// notePing notes the last applied entry of a node, and how long its writes take.
+func (f *Server) notePing(who member.Ref, applied fsm.Index, write time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.contacts[who] = contact{f.Now(), applied, write}
+}
+
+// Applied returns the last applied entry of each node that was heard from within one heartbeat
+// timeout, by id.
+func (f *Server) Applied() map[string]fsm.Index {
+	all := make(map[string]fsm.Index)
+	f.eachAlive(func(id string, c contact) { all[id] = c.applied })
+	return all
+}
+
+// WriteTimes returns how long the writes of these nodes to their logs take; 0 is not known.
+func (f *Server) WriteTimes() map[string]time.Duration {
+	all := make(map[string]time.Duration)
+	f.eachAlive(func(id string, c contact) { all[id] = c.write })
+	return all
+}
+
+func (f *Server) eachAlive(do func(id string, c contact)) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	now := f.Now()
+	for who, s := range f.contacts {
+		if now-s.at > forgetAfter*f.HeartbeatTimeout {
+			delete(f.contacts, who)
+		} else if now-s.at <= f.HeartbeatTimeout && f.IsMember(who.String()) {
+			do(who.ID, s)
+		}
+	}
+}
+
+// Alive returns the ids of the nodes that were heard from within one heartbeat timeout.
+func (f *Server) Alive() []string { return slices.Sorted(maps.Keys(f.Applied())) }
+
+var errPong = errors.New("a pong does not decode")
+
+// appendPong encodes the body of a pong: the sender's term and machine time, or zeros if it does not lead, and the ids of the nodes that are alive.
+func appendPong(dst []byte, term fsm.Term, now fsm.Instant, ids []string) []byte {
+	dst = appendNumbers(dst, uint64(term), uint64(now))
+	for _, id := range ids {
+		dst = append(dst, byte(len(id))) // at most transport.MemberSizeMax
+		dst = append(dst, id...)
+	}
+	return dst
+}
+
+// decodePong decodes the body of a pong.
+func decodePong(body []byte) (term fsm.Term, now fsm.Instant, ids []string, err error) {
+	var of, at uint64
+	body, ok := takeNumbers(body, &of, &at)
+	if !ok || at > math.MaxInt64 {
+		return 0, 0, nil, errPong
+	}
+	for len(body) > 0 {
+		n := int(body[0])
+		if n == 0 || n > len(body)-1 || len(ids) >= member.Max {
+			return 0, 0, nil, errPong
+		}
+		ids = append(ids, string(body[1:1+n]))
+		body = body[1+n:]
+	}
+	return fsm.Term(of), fsm.Instant(at), ids, nil
+}

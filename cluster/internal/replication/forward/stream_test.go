@@ -1,0 +1,272 @@
+package forward
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"math"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/clustertest"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/transport"
+)
+
+// A frame is small enough to be decoded by the other end, however small its items are.
+func TestFramesRespectTheirLimits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		here, there := net.Pipe()
+		s := newStream(&transport.Conn{Conn: here}, clustertest.Clock())
+		n := fsm.CommandsMax + 100
+		for i := range n {
+			c := clustertest.Renewal(1, fsm.Seq(i+1))
+			s.Put(c.Op, c.Session, fsm.AppendCommand(nil, c))
+		}
+		s.sendFrame(framePing, appendNumbers(nil, 7, 20_000))
+		s.sendFrame(framePing, appendNumbers(nil, 7, 20_000))
+		r := transport.NewFrameReader(there)
+		next := fsm.Seq(1)
+		for next <= fsm.Seq(n) {
+			kind, body, err := r.Read()
+			if err != nil || kind != frameCommands {
+				t.Fatalf("kind %d, %v", kind, err)
+			}
+			commands, _, err := fsm.DecodeCommands(body, nil, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for i := range commands {
+				if commands[i].Seq != next {
+					t.Fatalf("seq %d, want %d", commands[i].Seq, next)
+				}
+				next++
+			}
+		}
+		for range 2 {
+			if kind, _, err := r.Read(); err != nil || kind != framePing {
+				t.Errorf("kind %d, %v", kind, err)
+			}
+		}
+		s.close()
+		if s.Put(fsm.OpRenew, 1, nil) {
+			t.Error("a closed stream took a command")
+		}
+		if _, _, err := r.Read(); !errors.Is(err, io.EOF) {
+			t.Error(err)
+		}
+	})
+}
+
+// If a node does not read, its stream is closed, so that it does not use up memory.
+func TestStreamToAStalledReader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		here, there := net.Pipe()
+		defer there.Close()
+		s := newStream(&transport.Conn{Conn: here}, clustertest.Clock())
+		raw := make([]byte, 64<<10)
+		for i := 0; s.Put(fsm.OpRelease, 1, raw); i++ {
+			if i > 3*streamBytesMax/len(raw) {
+				t.Fatal("takes without end")
+			}
+		}
+		<-s.done
+	})
+}
+
+// serving starts a Server with one stream from another node.
+func serving(t *testing.T, propose func(*Stream, []fsm.Encoded) bool) (f *Server, send *transport.FrameWriter, receive *transport.FrameReader, end func() error) {
+	f = NewServer(ServerOptions{
+		Self: "self", Now: clustertest.Clock(), HeartbeatTimeout: time.Second, IsMember: func(string) bool { return true }, Propose: propose,
+		Level: func() fsm.Level { return 1 }, Time: func() (fsm.Term, fsm.Instant) { return 3, 7 },
+		Read: func() Committed { return Committed{Index: 9, Term: 3, Now: 7} },
+	})
+	here, there := net.Pipe()
+	over := make(chan error, 1)
+	go func() {
+		over <- f.Serve(t.Context(), &transport.Conn{Conn: here, Peer: transport.Identity{ID: "peer"}})
+	}()
+	return f, transport.NewFrameWriter(there), transport.NewFrameReader(there), func() error {
+		there.Close()
+		return <-over
+	}
+}
+
+// A node is removed while its stream is open.
+func TestOnlyMembersAreServed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, send, receive, end := serving(t, func(*Stream, []fsm.Encoded) bool { return true })
+		var removed atomic.Bool
+		f.IsMember = func(who string) bool { return !removed.Load() && who == (member.Ref{ID: "peer"}).String() }
+		send.Write(framePing, appendNumbers(nil, 7, 20_000))
+		if _, _, err := receive.Read(); err != nil || f.Applied()["peer"] != 7 || f.WriteTimes()["peer"] != 20*time.Millisecond || len(f.Alive()) != 1 {
+			t.Errorf("a member: %v, %v", f.Applied(), err)
+		}
+		removed.Store(true)
+		if len(f.Applied())+len(f.Alive()) > 0 {
+			t.Error("it counts as alive")
+		}
+		send.Write(framePing, appendNumbers(nil, 7, 20_000))
+		if kind, _, err := receive.Read(); err == nil {
+			t.Errorf("answered with %d", kind)
+		}
+		if err := end(); err == nil || !strings.Contains(err.Error(), "is no member") {
+			t.Errorf("its stream ends with %v", err)
+		}
+	})
+}
+
+func TestServerRefusesWithoutLeadership(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, send, receive, end := serving(t, func(*Stream, []fsm.Encoded) bool { return false })
+		send.Write(frameCommands, fsm.AppendCommand(nil, clustertest.Release(1, 1)))
+		if kind, _, err := receive.Read(); err != nil || kind != frameRefused {
+			t.Errorf("kind %d, %v", kind, err)
+		}
+		send.Write(framePing, appendNumbers(nil, 7, 20_000))
+		kind, body, err := receive.Read()
+		term, at, alive, bad := decodePong(body)
+		if err != nil || kind != framePong || bad != nil || term != 3 || at != 7 || len(alive) != 2 || alive[0] != "peer" || alive[1] != "self" {
+			t.Errorf("kind %d, %q, %v", kind, alive, err)
+		}
+		if got := f.Applied(); len(got) != 1 || got["peer"] != 7 {
+			t.Errorf("who has applied what: %v", got)
+		}
+		send.Write(framePing, appendNumbers(nil, 3, 0)) // it has come back with an empty disk
+		if _, _, err := receive.Read(); err != nil || f.Applied()["peer"] != 3 {
+			t.Errorf("who has applied what after a loss: %v, %v", f.Applied(), err)
+		}
+		f.RefuseAll()
+		if kind, _, err := receive.Read(); err != nil || kind != frameRefused {
+			t.Errorf("kind %d, %v", kind, err)
+		}
+		time.Sleep(2 * time.Second)
+		if got := f.Applied(); len(got) != 0 {
+			t.Errorf("%v after two heartbeat timeouts of silence", got)
+		}
+		if got := f.Alive(); len(got) != 0 {
+			t.Errorf("%q alive after two heartbeat timeouts of silence", got)
+		}
+		time.Sleep(forgetAfter * time.Second)
+		if f.Alive(); len(f.contacts) != 0 {
+			t.Error("remembered for ever")
+		}
+		end()
+		over, stop := context.WithCancel(t.Context())
+		stop()
+		if err := f.Serve(over, &transport.Conn{Conn: func() net.Conn { c, _ := net.Pipe(); return c }()}); err == nil {
+			t.Error("serves after the close")
+		}
+	})
+}
+
+func TestServerClosesInvalidStreams(t *testing.T) {
+	for name, frame := range map[string]struct {
+		kind transport.FrameType
+		body []byte
+	}{
+		"commands that do not decode": {frameCommands, []byte{1, 2, 3}},
+		"a frame of a leader":         {frameOutcomes, nil},
+		"an unknown frame":            {99, nil},
+		"a ping without an index":     {framePing, nil},
+		"a ping with more":            {framePing, []byte{1, 2, 3}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				_, send, receive, end := serving(t, func(*Stream, []fsm.Encoded) bool { return false })
+				send.Write(frame.kind, frame.body)
+				if _, _, err := receive.Read(); !errors.Is(err, io.EOF) {
+					t.Error(err)
+				}
+				if err := end(); err == nil {
+					t.Error("ended without a reason")
+				}
+			})
+		})
+	}
+}
+
+// A node that does not lead refuses a frame as a whole, malformed commands included: the leader may
+// know a command that this node does not, and may have executed it.
+func TestOnlyTheLeaderAnswersMalformedCommands(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, send, receive, end := serving(t, func(*Stream, []fsm.Encoded) bool { return false })
+		malformed := &fsm.Command{Op: fsm.OpExtend, Session: 1, Incarnation: 1, Seq: 1}
+		send.Write(frameCommands, fsm.AppendCommand(nil, malformed))
+		if kind, _, err := receive.Read(); err != nil || kind != frameRefused {
+			t.Errorf("kind %d, %v", kind, err)
+		}
+		_ = end()
+	})
+}
+
+// The leader answers malformed commands itself, and proposes the others.
+func TestServerChecksWhatItProposes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var proposed []fsm.Encoded
+		leads := true
+		_, send, receive, end := serving(t, func(_ *Stream, commands []fsm.Encoded) bool {
+			proposed = append(proposed, commands...)
+			return leads
+		})
+		bad := &fsm.Command{Op: fsm.OpExtend, Session: 1, Incarnation: 1, Seq: 1}
+		send.Write(frameCommands, fsm.AppendCommand(fsm.AppendCommand(nil, bad), clustertest.Release(1, 2)))
+		kind, body, err := receive.Read()
+		if err != nil || kind != frameOutcomes {
+			t.Fatalf("kind %d, %v", kind, err)
+		}
+		var o fsm.Outcome
+		if rest, at, err := takeOutcome(body, &o); err != nil || len(rest) != 0 || at != (tag{sum: fsm.Sum(fsm.AppendCommand(nil, bad))}) || o.Key != bad.Key() || o.Result.Status != fsm.StatusInvalid {
+			t.Errorf("%+v, %v", o, err)
+		}
+		synctest.Wait() // the answer is sent before the other commands arrive
+		if len(proposed) != 1 || !bytes.Equal(proposed[0].Raw, fsm.AppendCommand(nil, clustertest.Release(1, 2))) {
+			t.Errorf("proposed %+v, want one command", proposed)
+		}
+		leads = false
+		send.Write(frameCommands, fsm.AppendCommand(nil, clustertest.Release(1, 3)))
+		if kind, _, err := receive.Read(); err != nil || kind != frameRefused {
+			t.Errorf("kind %d, %v", kind, err)
+		}
+		end()
+	})
+}
+
+// A node of a newer version forwards a command that this leader does not know. If it were proposed
+// and committed, every node of this version would stop at that entry, and again after each restart.
+// So the stream is closed, and no command of that frame is proposed.
+func TestANewerCommandIsNotProposed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, send, receive, end := serving(t, func(_ *Stream, commands []fsm.Encoded) bool {
+			t.Errorf("proposed %+v", commands)
+			return true
+		})
+		newer := fsm.Command{Op: math.MaxUint8, Session: 1, Incarnation: 1, Seq: 1, Mark: 1}
+		send.Write(frameCommands, fsm.AppendCommand(fsm.AppendCommand(nil, clustertest.Release(1, 2)), &newer))
+		if kind, _, err := receive.Read(); !errors.Is(err, io.EOF) {
+			t.Errorf("answered with a frame of kind %d, %v", kind, err)
+		}
+		if err := end(); !errors.Is(err, fsm.ErrCorrupt) {
+			t.Errorf("the stream ended with %v", err)
+		}
+	})
+}
+
+func TestPongDecodes(t *testing.T) {
+	for _, bad := range [][]byte{nil, {0x80}, {1}, {1, 0x80}, {1, 1, 0}, {1, 1, 2, 'a'}, {1, 1, 1, 'a', 9}, make([]byte, 300), binary.AppendUvarint([]byte{1}, 1<<63)} {
+		if _, _, got, err := decodePong(bad); err == nil {
+			t.Errorf("%v is %q", bad, got)
+		}
+	}
+	term, at, got, err := decodePong(appendPong(nil, 300, 1<<40, []string{"a", "node-2"}))
+	if err != nil || term != 300 || at != 1<<40 || len(got) != 2 || got[1] != "node-2" {
+		t.Errorf("%q, %v", got, err)
+	}
+}

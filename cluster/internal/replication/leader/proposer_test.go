@@ -1,0 +1,574 @@
+package leader
+
+import (
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/cluster/internal/clustertest"
+	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
+	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
+	"github.com/lockd-io/lockd/fsm"
+)
+
+// A testProposer is a Proposer with a real Machine, and a raft that commits every entry unless gate
+// returns an error.
+type testProposer struct {
+	*Proposer
+	t       *testing.T
+	machine *watchedMachine
+	failure error
+	writing atomic.Bool // a write to the log is in progress
+	heard   Reading
+	awaited []fsm.Index // what OnAwaited was called with
+
+	mu      sync.Mutex
+	before  chan struct{} // closed when the last proposal is over; raft keeps their order
+	index   uint64
+	term    uint64
+	gate    func() error // called before each commit; an error is raft's
+	entries []fsm.Entry  // committed
+	over    chan error
+}
+
+// noCallers are the Callers of a machine for which nobody waits.
+type noCallers struct{}
+
+func (noCallers) Applied(fsm.Index, []fsm.Outcome, func(int) uint32, func() *fsm.View) error {
+	return nil
+}
+func (noCallers) Restored(fsm.Index, func(fsm.Key) (fsm.Outcome, fsm.Found)) {}
+func (noCallers) Answer(error)                                               {}
+
+// A watchedMachine records whether the proposer has called SetProposing.
+type watchedMachine struct {
+	*machine.Machine
+	proposing atomic.Bool
+}
+
+func (a *watchedMachine) SetProposing(on bool) {
+	a.proposing.Store(on)
+	a.Machine.SetProposing(on)
+}
+
+func newTestProposer(t *testing.T, now func() time.Duration) *testProposer {
+	r := &testProposer{t: t, term: 3, over: make(chan error, 1), gate: func() error { return nil }}
+	fail := func(err error) { r.failure = err }
+	r.machine = &watchedMachine{Machine: machine.New(machine.Options{
+		Callers: noCallers{}, Subs: machine.NewSubscriptions(), SnapshotBytes: 1 << 30, Fail: fail, Failed: func() bool { return false },
+		Journal: func(fsm.Check) {}, Logger: slog.New(slog.DiscardHandler),
+	})}
+	r.Proposer = NewProposer(Options{
+		Machine: r.machine, Propose: r.propose, Writing: r.writing.Load, Now: now, HeartbeatTimeout: 700 * time.Millisecond,
+		Fail: fail, OnAwaited: func(at fsm.Index, term fsm.Term) { r.awaited = append(r.awaited, at+1000*fsm.Index(term)) }, Heard: func() Reading { return r.heard }, Forming: formed, OnFull: func() {}, Logger: slog.New(slog.DiscardHandler),
+	})
+	return r
+}
+
+func (r *testProposer) propose(entry []byte) func() (Committed, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	before, over := r.before, make(chan struct{})
+	r.before = over
+	return func() (Committed, error) {
+		defer close(over)
+		if before != nil {
+			<-before
+		}
+		return r.commitEntry(entry)
+	}
+}
+
+func (r *testProposer) commitEntry(b []byte) (Committed, error) {
+	r.mu.Lock()
+	gate := r.gate
+	r.mu.Unlock()
+	if err := gate(); err != nil {
+		return Committed{}, err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var e fsm.Entry
+	if err := fsm.DecodeEntry(b, &e); err != nil {
+		return Committed{}, err
+	}
+	r.entries = append(r.entries, e)
+	r.index++
+	switch out := r.machine.Apply(&raft.Log{Index: r.index, Term: r.term, Data: b}).(type) {
+	case *machine.Applied:
+		f := out.Facts
+		return Committed{
+			Outcomes: out.Outcomes, At: f.Applied, Term: f.Term, Before: out.Before, Now: f.Now, Chain: f.Chain, Due: f.Due, HasDue: f.HasDue, Awaited: f.Awaited,
+			Costs: out.Costs,
+		}, nil
+	case error:
+		return Committed{}, out
+	}
+	return Committed{}, errors.New("nothing came of it")
+}
+
+func (r *testProposer) start() { go func() { r.over <- r.run() }() }
+
+func (r *testProposer) end() error {
+	r.stop()
+	return <-r.over
+}
+
+func (r *testProposer) setGate(gate func() error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.gate = gate
+}
+
+func (r *testProposer) committed() []fsm.Entry {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.entries
+}
+
+// openSessions opens n sessions and waits until that is applied.
+func (r *testProposer) openSessions(n int, ttl fsm.Duration) {
+	r.t.Helper()
+	for i := range n {
+		r.Inbox.putCommand(&fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: uint64(i)}, TTL: ttl})
+	}
+	synctest.Wait()
+}
+
+func (r *testProposer) sessionExists(id fsm.SessionID) bool {
+	return r.machine.TTL(id) != 0
+}
+
+func TestTakeoverComesBeforeStamps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTestProposer(t, clustertest.Clock())
+		r.Inbox.putCommand(clustertest.Release(1, 1))
+		r.start()
+		synctest.Wait()
+		if err := r.end(); !errors.Is(err, errDeposed) {
+			t.Error(err)
+		}
+		got := r.committed()
+		if len(got) != 2 || got[0].Commands[0].Op != fsm.OpTakeover || got[0].Term != 0 || got[0].Now != 0 {
+			t.Fatalf("entries %+v; want a takeover without a stamp first", got)
+		}
+		if got[1].Term != 3 || got[1].Commands[0].Op != fsm.OpRelease || got[1].Check.Index != 1 {
+			t.Errorf("then %+v; want the release, of term 3, with the chain at 1", got[1])
+		}
+	})
+}
+
+func TestEntriesAreBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTestProposer(t, clustertest.Clock())
+		name := strings.Repeat("n", fsm.NameSizeMax)
+		n := 2 * fsm.EntrySizeMax / fsm.NameSizeMax
+		for i := range n {
+			r.Inbox.putCommand(&fsm.Command{
+				Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: fsm.Seq(i + 1),
+				Wants: []fsm.Want{{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+			})
+		}
+		for i := range fsm.CommandsMax + 1 {
+			r.Inbox.putCommand(clustertest.Renewal(1, fsm.Seq(i)))
+		}
+		r.start()
+		synctest.Wait()
+		r.end()
+		seen := 0
+		for _, e := range r.committed()[1:] {
+			size := 0
+			for i := range e.Commands {
+				size += len(fsm.AppendCommand(nil, &e.Commands[i]))
+			}
+			if size > fsm.EntrySizeMax || len(e.Commands) > fsm.CommandsMax {
+				t.Errorf("an entry of %d bytes, %d commands", size, len(e.Commands))
+			}
+			seen += len(e.Commands)
+		}
+		if want := n + fsm.CommandsMax + 1; seen != want {
+			t.Errorf("%d commands committed, want %d", seen, want)
+		}
+	})
+}
+
+// T2: a renewal that waits to be batched is stamped when it leaves, not when it arrived, so its
+// session has its whole TTL from then.
+func TestStampIsReadLast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTestProposer(t, clustertest.Clock())
+		r.start()
+		r.openSessions(1, 10*fsm.Second)
+		origin := r.machine.Facts().Now
+		begun := time.Now()
+		time.Sleep(time.Second + clockInterval/2) // so that the ticker does not advance the clock when the entry leaves
+		sent := time.Since(begun)
+		r.Inbox.putCommand(clustertest.Renewal(1, 1))
+		time.Sleep(batchDelayMax)
+		synctest.Wait()
+		r.end()
+		if at := time.Duration(r.machine.Facts().Now.Sub(origin)); at < sent+batchDelayMax {
+			t.Errorf("renewed at %v, though the entry left at %v", at, sent+batchDelayMax)
+		}
+	})
+}
+
+// T3: the commands of an entry that is stamped in one term and committed in another are applied,
+// but the entry does not advance machine time.
+func TestEntryOfAnOlderTermDoesNotAdvanceTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTestProposer(t, clustertest.Clock())
+		r.start()
+		r.openSessions(1, 10*fsm.Second)
+		hold := make(chan struct{})
+		r.setGate(func() error { <-hold; return nil })
+		time.Sleep(3 * time.Hour / 100)
+		r.Inbox.putCommand(&fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 9}, TTL: fsm.Second})
+		synctest.Wait() // it is stamped, but raft does not have it yet
+		r.mu.Lock()
+		r.term = 5 // after another leader, this node leads again
+		r.mu.Unlock()
+		before := r.machine.Facts().Now
+		close(hold)
+		synctest.Wait()
+		if now := r.machine.Facts().Now; now != before {
+			t.Errorf("time moved by %v", time.Duration(now.Sub(before)))
+		}
+		if !r.sessionExists(1) || !r.sessionExists(2) {
+			t.Error("the command did not run, or somebody died of it")
+		}
+		r.end()
+	})
+}
+
+// T4: the log stalls for 6 s, and the renewals of sessions with a TTL of 5 s queue up behind it.
+// All sessions survive, because the stall is not counted.
+func TestSessionsSurviveAStalledLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTestProposer(t, clustertest.Clock())
+		r.start()
+		r.openSessions(100, 5*fsm.Second)
+		before := r.machine.Facts().Now
+		hold := make(chan struct{})
+		r.setGate(func() error { <-hold; return nil })
+		r.Inbox.putCommand(clustertest.Release(1, 1))
+		synctest.Wait()
+		time.Sleep(6 * time.Second)
+		for i := range 50 {
+			r.Inbox.putCommand(clustertest.Renewal(fsm.SessionID(i+1), 1))
+		}
+		close(hold)
+		time.Sleep(time.Second)
+		synctest.Wait()
+		for i := range 100 {
+			if !r.sessionExists(fsm.SessionID(i + 1)) {
+				t.Fatalf("session %d died of the stall", i+1)
+			}
+		}
+		if passed := time.Duration(r.machine.Facts().Now.Sub(before)); passed > 2*time.Second {
+			t.Errorf("%v counted of a stall of 6 s", passed)
+		}
+		if r.uncounted() < 5*time.Second {
+			t.Errorf("only %v uncounted", r.uncounted())
+		}
+		r.end()
+	})
+}
+
+// T5: the process is stopped for 9 s. The proposer does not count that time, even if it runs before
+// the ticker.
+func TestSessionsSurviveAStoppedLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var stopped time.Duration
+		born := time.Now()
+		r := newTestProposer(t, func() time.Duration { return time.Since(born) + stopped })
+		r.start()
+		r.openSessions(10, fsm.Second)
+		r.clockMu.Lock() // nobody advances the clock meanwhile
+		stopped = 9 * time.Second
+		r.clockMu.Unlock()
+		r.Inbox.putCommand(clustertest.Release(1, 1))
+		synctest.Wait()
+		for i := range 10 {
+			if !r.sessionExists(fsm.SessionID(i + 1)) {
+				t.Fatalf("session %d died of the pause", i+1)
+			}
+		}
+		r.end()
+	})
+}
+
+// Deadlines are met without any commands, by empty entries at least 20 ms apart.
+func TestProposerExpiresWhatIsDue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTestProposer(t, clustertest.Clock())
+		r.start()
+		for i := range 40 {
+			r.Inbox.putCommand(&fsm.Command{
+				Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: uint64(i)}, TTL: fsm.Second + fsm.Duration(i)*fsm.Millisecond,
+			})
+		}
+		synctest.Wait()
+		before := len(r.committed())
+		time.Sleep(900 * time.Millisecond)
+		synctest.Wait()
+		if n := len(r.committed()); n != before {
+			t.Errorf("%d entries while nothing was due", n-before)
+		}
+		time.Sleep(200 * time.Millisecond)
+		synctest.Wait()
+		for i := range 40 {
+			if r.sessionExists(fsm.SessionID(i + 1)) {
+				t.Fatalf("session %d outlived its TTL", i+1)
+			}
+		}
+		if n := len(r.committed()) - before; n == 0 || n > 4 {
+			t.Errorf("%d entries for 40 deadlines within 40 ms, want 2 to 4", n)
+		}
+		r.end()
+	})
+}
+
+func TestDeposedProposerProposesNothing(t *testing.T) {
+	for _, lost := range []error{raft.ErrLeadershipLost, raft.ErrNotLeader, raft.ErrRaftShutdown, errors.New("disk")} {
+		t.Run(lost.Error(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newTestProposer(t, clustertest.Clock())
+				r.start()
+				synctest.Wait()
+				calls := 0
+				r.setGate(func() error { calls++; return lost })
+				r.Inbox.putCommand(clustertest.Release(1, 1))
+				if err := <-r.over; !errors.Is(err, lost) {
+					t.Errorf("ended with %v", err)
+				}
+				if calls != 1 || r.machine.proposing.Load() {
+					t.Errorf("%d proposals, proposing %v", calls, r.machine.proposing.Load())
+				}
+			})
+		})
+	}
+}
+
+// A failed transfer of the leadership refuses entries for a while.
+func TestRefusedEntryGetsANewStamp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTestProposer(t, clustertest.Clock())
+		r.start()
+		r.openSessions(1, 10*fsm.Second)
+		before := r.machine.Facts().Now
+		left := 5
+		r.setGate(func() error {
+			if left--; left >= 0 {
+				return ErrRefused
+			}
+			return nil
+		})
+		r.Inbox.putCommand(clustertest.Release(1, 1))
+		time.Sleep(time.Second)
+		synctest.Wait()
+		if passed := time.Duration(r.machine.Facts().Now.Sub(before)); passed < 5*retryAfter {
+			t.Errorf("stamped %v after the last entry; it left after 5 refusals", passed)
+		}
+		r.end()
+	})
+}
+
+func TestProposerFailsIfRefusedForEver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTestProposer(t, clustertest.Clock())
+		r.setGate(func() error { return ErrRefused })
+		r.start()
+		if err := <-r.over; !errors.Is(err, ErrRefused) {
+			t.Error(err)
+		}
+		if !errors.Is(r.failure, failure.ErrStuck) {
+			t.Errorf("failed with %v", r.failure)
+		}
+	})
+}
+
+// The first write of a new leader has several slow fsyncs, and raft takes no other entry meanwhile.
+func TestRefusedDuringAWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTestProposer(t, clustertest.Clock())
+		r.writing.Store(true)
+		r.setGate(func() error {
+			if r.writing.Load() {
+				return ErrRefused
+			}
+			return nil
+		})
+		r.start()
+		time.Sleep(2 * refusedMax * r.HeartbeatTimeout)
+		r.writing.Store(false)
+		time.Sleep(2 * retryAfter)
+		synctest.Wait()
+		if n := len(r.committed()); n != 1 || r.failure != nil {
+			t.Errorf("%d entries, and the node has failed: %v", n, r.failure)
+		}
+		r.end()
+	})
+}
+
+func TestProposerStopsWhileRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTestProposer(t, clustertest.Clock())
+		r.setGate(func() error { return ErrRefused })
+		r.start()
+		time.Sleep(100 * time.Millisecond)
+		if err := r.end(); !errors.Is(err, errDeposed) {
+			t.Error(err)
+		}
+		again := newTestProposer(t, clustertest.Clock())
+		again.stop()
+		if err := again.run(); !errors.Is(err, errDeposed) || len(again.committed()) != 0 {
+			t.Errorf("a proposer that was over before it began: %v", err)
+		}
+	})
+}
+
+// Answers go to the stream of their command. Events go to the stream from which their session last
+// sent a command.
+func TestOutcomesReachTheirNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTestProposer(t, clustertest.Clock())
+		r.start()
+		r.openSessions(2, 10*fsm.Second)
+		a, b := new(remoteNode), new(remoteNode)
+		acquire := func(id fsm.SessionID, seq fsm.Seq) fsm.Command {
+			return fsm.Command{
+				Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Wait: fsm.Forever,
+				Wants: []fsm.Want{{Name: "n", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+			}
+		}
+		r.Inbox.PutAll(a, encoded(acquire(1, 1)))
+		r.Inbox.PutAll(b, encoded(acquire(2, 1)))
+		synctest.Wait()
+		first := a.received()
+		if len(first) != 1 || first[0].Result.Status != fsm.StatusOK {
+			t.Fatalf("a got %+v", first)
+		}
+		if got := b.received(); len(got) != 1 || got[0].Result.Status != fsm.StatusQueued {
+			t.Fatalf("b got %+v", got)
+		}
+		release := fsm.Command{Op: fsm.OpRelease, Session: 1, Incarnation: 1, Seq: 2, Grant: first[0].Result.Grant}
+		r.Inbox.PutAll(a, encoded(release))
+		synctest.Wait()
+		if got := a.received(); len(got) != 2 || got[1].Key != release.Key() {
+			t.Errorf("a got %+v", got)
+		}
+		if got := b.received(); len(got) != 2 || got[1].Kind != fsm.OutcomeGranted || got[1].Event != 1 {
+			t.Errorf("b got %+v; want its grant", got)
+		}
+		// Session 2 moves to a, and b's node is gone.
+		b.disconnect()
+		r.Inbox.PutAll(a, encoded(*clustertest.Renewal(2, 1)))
+		time.Sleep(batchDelayMax)
+		synctest.Wait()
+		if got := a.received(); len(got) != 4 || got[3].Event != 1 {
+			t.Errorf("a got %+v; want the renewal's answer and the event again", got)
+		}
+		// Session 1 moves to the leader's own node. Both end by themselves, and nothing about them is kept.
+		r.Inbox.putCommand(clustertest.Renewal(1, 1))
+		time.Sleep(11 * time.Second)
+		synctest.Wait()
+		if got := a.received(); len(got) != 5 || got[4].Kind != fsm.OutcomeEnded || got[4].Key.Session != 2 {
+			t.Errorf("a got %+v; want the end of session 2", got)
+		}
+		r.end()
+		if len(r.sessionOrigins) != 0 {
+			t.Errorf("%d sessions remembered", len(r.sessionOrigins))
+		}
+	})
+}
+
+// A remoteNode records the outcomes that are returned to it.
+type remoteNode struct {
+	mu     sync.Mutex
+	queued []fsm.Outcome
+	all    []fsm.Outcome
+	gone   bool
+}
+
+func (f *remoteNode) Return(o *fsm.Outcome, _ uint32, _ fsm.Index) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.queued = append(f.queued, *o)
+	return !f.gone
+}
+
+func (f *remoteNode) Flush() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.all, f.queued = append(f.all, f.queued...), nil
+}
+
+func (f *remoteNode) received() []fsm.Outcome {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Clone(f.all)
+}
+
+func (f *remoteNode) disconnect() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.gone = true
+}
+
+// The node from which a read comes answers it when it applies the entry, and is told at once that it is committed. For a read of this
+// node, nobody is told.
+func TestReadOfAnotherNodeIsAwaited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTestProposer(t, clustertest.Clock())
+		r.start()
+		synctest.Wait()
+		read := fsm.Command{Op: fsm.OpRead, Nonce: fsm.Nonce{Hi: 1}}
+		r.Inbox.putCommand(&read)
+		synctest.Wait()
+		r.Inbox.PutAll(new(remoteNode), encoded(read))
+		synctest.Wait()
+		r.end()
+		if n := len(r.committed()); n != 3 || !slices.Equal(r.awaited, []fsm.Index{3003}) {
+			t.Errorf("%d entries; awaited %v", n, r.awaited)
+		}
+	})
+}
+
+// raft refuses an entry without ending the leadership: the leader proposes it again, and no command
+// is sent twice.
+func TestRefusedByRaft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTestProposer(t, clustertest.Clock())
+		r.start()
+		r.openSessions(1, 10*fsm.Second)
+		left := 3
+		r.setGate(func() error {
+			if left--; left >= 0 {
+				return ErrRefused
+			}
+			return nil
+		})
+		before := len(r.committed())
+		s := new(remoteNode)
+		r.Inbox.PutAll(s, encoded(fsm.Command{Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: 1,
+			Wants: []fsm.Want{{Name: "n", Kind: fsm.KindLock, Mode: fsm.Exclusive}}}))
+		time.Sleep(4 * retryAfter)
+		synctest.Wait()
+		if got := s.received(); len(got) != 1 || got[0].Result.Status != fsm.StatusOK {
+			t.Errorf("got %+v", got)
+		}
+		if n := len(r.committed()) - before; n != 1 {
+			t.Errorf("%d entries", n)
+		}
+		r.end()
+	})
+}

@@ -1,0 +1,99 @@
+package machine
+
+import (
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"slices"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
+	"github.com/lockd-io/lockd/fsm"
+)
+
+// An Applied is what Apply returns to the proposer of an entry.
+type Applied struct {
+	Outcomes []fsm.Outcome
+	Facts    Facts
+	Before   fsm.Term // of the last entry before that was more than a takeover; 0 if that came with a snapshot
+
+	Costs []int // see fsm.State.Costs
+}
+
+// Apply implements raft.FSM. After a failure it applies nothing more: later answers would come from
+// a state that never existed. While this node is in doubt, it applies entries and answers nobody.
+func (m *Machine) Apply(log *raft.Log) any {
+	m.turn.Lock()
+	defer m.turn.Unlock()
+	if m.Failed() {
+		return ErrFailed
+	}
+	outcomes, facts, err := m.applyEntry(log)
+	if err != nil {
+		m.Fail(err)
+		m.Callers.Answer(err)
+		return err
+	}
+	before := m.term
+	if c := m.entry.Commands; len(c) != 1 || c[0].Op != fsm.OpTakeover { // who only took over has renewed nothing
+		m.term = fsm.Term(log.Term)
+	}
+	m.Journal(facts.Chain)
+	if d := m.Doubt(); d != nil {
+		return d.Why
+	}
+	if err := m.Callers.Applied(fsm.Index(log.Index), outcomes, m.entry.Sum, m.View); err != nil {
+		err = m.doubtAnswer(fsm.Index(log.Index), err)
+		m.Callers.Answer(err)
+		return err
+	}
+	m.Subs.deliver(outcomes, fromApply)
+	m.Callers.Answer(nil)
+	m.addLogBytes(len(log.Data))
+	if m.proposing.Load() {
+		return &Applied{Outcomes: slices.Clone(outcomes), Facts: facts, Before: before, Costs: slices.Clone(m.state.Costs())}
+	}
+	return nil
+}
+
+// applyEntry applies an entry to the state. The outcomes are valid until the next call.
+func (m *Machine) applyEntry(log *raft.Log) (_ []fsm.Outcome, _ Facts, err error) {
+	if err := fsm.DecodeEntry(log.Data, &m.entry); err != nil {
+		return nil, Facts{}, unreadable(fmt.Sprintf("entry %d", log.Index), err)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	defer func() {
+		// A panic in package fsm is a bug, and leaves the state half changed. This node must stop,
+		// but the process that embeds it need not.
+		if p := recover(); p != nil {
+			err = fmt.Errorf("%w: applying entry %d panicked: %v\n%s", failure.ErrCorrupt, log.Index, p, debug.Stack())
+		}
+	}()
+	m.verifyLocked(fsm.Index(log.Index), m.entry.Check)
+	first := m.state.Keyspace().First()
+	outcomes := m.state.Apply(fsm.Index(log.Index), fsm.Term(log.Term), &m.entry)
+	if m.Doubt() == nil {
+		m.Changes.Add(m.state.Applied(), m.state.Changes())
+	}
+	if keys := m.state.Keyspace(); (len(keys.Changes()) > 0 || keys.First() != first) && m.Doubt() == nil {
+		m.keysChanged.wake()
+	}
+	m.freezeLocked(m.facts.Now)
+	m.publishLocked()
+	m.counts.count(len(log.Data), m.entry.Commands, outcomes)
+	m.counts.Unchecked += m.state.Unchecked()
+	m.counts.StepsMax = max(m.counts.StepsMax, m.state.Steps())
+	m.installs = 0
+	return outcomes, m.facts, nil
+}
+
+// unreadable returns the reason for which a node stops that cannot decode an entry or a snapshot. Those of another build are not
+// corrupt.
+func unreadable(what string, err error) error {
+	if errors.Is(err, fsm.ErrLevel) || errors.Is(err, fsm.ErrFormat) {
+		return fmt.Errorf("%s: %w", what, err)
+	}
+	return fmt.Errorf("%w: %s: %w", failure.ErrCorrupt, what, err)
+}

@@ -1,0 +1,299 @@
+package machine
+
+import (
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
+	"github.com/lockd-io/lockd/fsm"
+)
+
+// A node whose outcomes differ from the leader's goes on applying entries, and answers nobody.
+func TestMachineComparesTheChain(t *testing.T) {
+	m := newTestMachine(t)
+	m.run(fsm.Check{}, openCommand(1))
+	right := m.Facts().Chain
+	m.run(right, openCommand(2))
+	m.run(right, openCommand(3)) // an older entry is checked too
+	m.run(fsm.Check{Index: 1 << 30, Hash: 1})
+	if d := m.Doubt(); d != nil {
+		t.Fatal(d.Why)
+	}
+	m.SetProposing(true)
+	answered := len(m.answered)
+	right.Hash++
+	if _, refused := m.run(right, openCommand(4)).(error); !refused || m.Doubt() == nil || m.failure != nil {
+		t.Errorf("refused %v, doubt %v, failure %v", refused, m.Doubt(), m.failure)
+	}
+	m.run(fsm.Check{}, openCommand(5))
+	if len(m.answered) != answered || m.Facts().Applied != 6 {
+		t.Errorf("answered %v, applied %d", m.answered[answered:], m.Facts().Applied)
+	}
+	if _, err := m.Snapshot(); err == nil {
+		t.Error("takes a snapshot")
+	}
+}
+
+// If a caller got another answer from the leader than this node computes, that is a doubt, too. Callers who wait for the
+// entry do not know what became of their commands.
+func TestAnotherAnswerFromTheLeader(t *testing.T) {
+	m := newTestMachine(t)
+	m.appliedErr = errors.New("the leader answered something else")
+	m.run(fsm.Check{}, openCommand(1))
+	if d := m.Doubt(); d == nil || !errors.Is(d.Why, m.appliedErr) || m.failure != nil {
+		t.Fatalf("doubt %v, failure %v", d, m.failure)
+	}
+	if len(m.answered) != 1 || !errors.Is(m.answered[0], m.appliedErr) {
+		t.Errorf("answered %v", m.answered)
+	}
+}
+
+// A jury are machines that ask each other without a network.
+type jury struct {
+	t     *testing.T
+	nodes map[string]*testMachine
+	down  map[string]bool
+}
+
+func newJury(t *testing.T, ids ...string) *jury {
+	j := &jury{t, make(map[string]*testMachine), make(map[string]bool)}
+	for _, id := range ids {
+		j.nodes[id] = newTestMachine(t)
+	}
+	return j
+}
+
+// run has all nodes apply an entry, but those in wrong another one.
+func (j *jury) run(check fsm.Check, n uint64, wrong ...string) {
+	for id, m := range j.nodes {
+		command := openCommand(n)
+		if slices.Contains(wrong, id) {
+			command.TTL++
+			command.Nonce.Hi++
+		}
+		m.run(check, command)
+	}
+}
+
+// round has every node that is in doubt ask once.
+func (j *jury) round() {
+	ids := slices.Sorted(maps.Keys(j.nodes))
+	for _, self := range ids {
+		m := j.nodes[self]
+		if m.Doubt() == nil || m.failure != nil || j.down[self] {
+			continue
+		}
+		var questions sync.WaitGroup
+		m.decide(m.ask(context.Background(), Voters{
+			Self: self, IDs: func() []string { return ids },
+			Ask: func(_ context.Context, voter string, own fsm.Check) (Statement, error) {
+				if j.down[voter] || j.nodes[voter].failure != nil {
+					return Statement{}, errors.New("down")
+				}
+				return j.nodes[voter].Compare(self, own), nil
+			},
+		}, &questions))
+		questions.Wait()
+	}
+}
+
+// want checks which nodes have stopped and which are in doubt.
+func (j *jury) want(what string, stopped, doubt []string) {
+	j.t.Helper()
+	for id, m := range j.nodes {
+		if got := errors.Is(m.failure, failure.ErrDiverged); got != slices.Contains(stopped, id) {
+			j.t.Errorf("%s: %s: failure %v", what, id, m.failure)
+		}
+		if got := m.failure == nil && m.Doubt() != nil; got != slices.Contains(doubt, id) {
+			j.t.Errorf("%s: %s: doubt %+v", what, id, m.Doubt())
+		}
+	}
+}
+
+func TestMajorityDecides(t *testing.T) {
+	j := newJury(t, "a", "b", "c")
+	j.run(fsm.Check{}, 1, "a")
+	j.run(j.nodes["a"].Facts().Chain, 2) // a leads
+	j.want("after a wrong check", nil, []string{"b", "c"})
+	j.down["a"], j.down["c"] = true, true
+	j.round()
+	j.want("alone", nil, []string{"b", "c"})
+	j.down["a"] = false
+	j.round()
+	j.round()
+	j.want("one against one", nil, []string{"a", "b", "c"})
+	j.down["c"] = false
+	j.round()
+	j.want("with a majority", []string{"a"}, nil)
+	for _, id := range []string{"b", "c"} {
+		m := j.nodes[id]
+		if m.restored != 1 || m.answered[len(m.answered)-1] != nil {
+			t.Errorf("%s: %d times answered from the state, %v", id, m.restored, m.answered)
+		}
+		select {
+		case <-m.SnapshotDue:
+		default:
+			t.Errorf("%s wants no snapshot", id)
+		}
+	}
+}
+
+// With an even number of voters, half of them are no majority, neither for nor against a node.
+func TestVerdict(t *testing.T) {
+	names := func(n int) []string { return make([]string, n) }
+	for _, c := range []struct {
+		voters, agree, contrary int
+		witnessed               bool
+		want                    verdict
+	}{
+		{4, 2, 2, true, undecided}, {4, 1, 3, true, wrong}, {4, 3, 1, true, right}, {4, 3, 1, false, undecided}, {4, 4, 0, false, unfounded},
+		{2, 1, 1, true, undecided}, {2, 2, 0, true, right}, {3, 1, 1, true, undecided}, {3, 1, 2, false, wrong}, {1, 1, 0, true, unfounded},
+	} {
+		counted := count{voters: c.voters, agree: names(c.agree), contrary: names(c.contrary), witnessed: c.witnessed}
+		if got := counted.verdict(); got != c.want {
+			t.Errorf("%+v: %d", c, got)
+		}
+	}
+}
+
+// A node reads entries 1 and 2 from its log at the start, and gets entry 3 from a leader. The last two have hashes that are not its own. Whoever
+// agrees with it about the first disputed entry has not said anything about the second. And of the first it has only read.
+func TestSecondDoubt(t *testing.T) {
+	m := newTestMachine(t)
+	m.SetLogged(2)
+	m.run(fsm.Check{}, openCommand(1))
+	m.run(fsm.Check{Index: 1, Hash: 7}, openCommand(2))
+	if d := m.Doubt(); d == nil || d.witness {
+		t.Fatalf("it was there when its log was committed: %+v", d)
+	}
+	m.run(fsm.Check{Index: 2, Hash: 7}, openCommand(3))
+	if d := m.Doubt(); d.witness {
+		t.Errorf("it was there at one of the entries, and counts for both: %+v", d)
+	}
+	if m.settle(1) {
+		t.Error("an agreement about the first entry has settled both doubts")
+	}
+	if !m.settle(2) {
+		t.Error("an agreement about both entries has not settled the doubts")
+	}
+}
+
+// A node that is behind, and has not applied the disputed entry yet, supports nobody.
+func TestNodeThatIsBehindDoesNotDecide(t *testing.T) {
+	j := newJury(t, "a", "b", "c")
+	j.run(fsm.Check{}, 1)
+	behind := j.nodes["c"]
+	delete(j.nodes, "c")
+	j.run(fsm.Check{}, 2, "a")
+	j.run(j.nodes["a"].Facts().Chain, 3)
+	j.nodes["c"] = behind
+	j.round()
+	j.want("before", nil, []string{"a", "b"})
+	if j.nodes["a"].settle(1) {
+		t.Error("a majority that agrees about an earlier entry has settled the doubt")
+	}
+	for n := range uint64(2) {
+		behind.run(fsm.Check{}, openCommand(n+2))
+	}
+	j.round()
+	j.want("after", []string{"a"}, nil)
+}
+
+// All nodes were started with a version that applies the log otherwise. They agree, but not with what clients were told, so
+// they do not answer.
+func TestAgreementAgainstTheLog(t *testing.T) {
+	j := newJury(t, "a", "b", "c")
+	for _, m := range j.nodes {
+		m.SetLogged(10)
+	}
+	j.run(fsm.Check{}, 1)
+	j.run(fsm.Check{Index: 1, Hash: 7}, 2)
+	j.round()
+	j.want("all agree", nil, []string{"a", "b", "c"})
+	// Another node has applied the log as it was committed.
+	delete(j.nodes, "c")
+	j.nodes["c"] = newTestMachine(t)
+	j.nodes["c"].run(fsm.Check{}, openCommand(1))
+	j.nodes["c"].run(fsm.Check{}, openCommand(2))
+	j.round()
+	j.want("with a witness", nil, nil)
+}
+
+// A wrong leader was stopped, and the next one has put right hashes into the log. Then nodes can read the log again, even
+// if all of them were restarted.
+func TestLogWithAWrongCheck(t *testing.T) {
+	j := newJury(t, "a", "b", "c")
+	for _, m := range j.nodes {
+		m.SetLogged(10)
+	}
+	j.run(fsm.Check{}, 1)
+	j.run(fsm.Check{Index: 1, Hash: 7}, 2)
+	j.run(j.nodes["b"].Facts().Chain, 3)
+	j.round()
+	j.want("after a right check", nil, nil)
+}
+
+// One voter alone that contradicts its own log has nobody to ask.
+func TestSingleVoterInDoubt(t *testing.T) {
+	j := newJury(t, "a")
+	j.run(fsm.Check{}, 1)
+	j.run(fsm.Check{Index: 1, Hash: 7}, 2)
+	j.round()
+	j.want("alone", nil, []string{"a"})
+}
+
+// A snapshot that is installed during a doubt may put the state right. The others must agree with it before this node
+// answers.
+func TestSnapshotDuringADoubt(t *testing.T) {
+	j := newJury(t, "a", "b", "c")
+	j.run(fsm.Check{}, 1, "a")
+	j.run(j.nodes["b"].Facts().Chain, 2)
+	j.want("before", nil, []string{"a"})
+	var sink discard
+	frozen, err := j.nodes["b"].Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := frozen.Persist(&sink); err != nil {
+		t.Fatal(err)
+	}
+	if err := j.nodes["a"].Restore(io.NopCloser(&sink.Buffer)); err != nil {
+		t.Fatal(err)
+	}
+	if j.nodes["a"].restored > 0 {
+		t.Error("answers from a state that nobody has confirmed")
+	}
+	j.want("installed", nil, []string{"a"})
+	j.round()
+	j.want("confirmed", nil, nil)
+}
+
+// A node that has installed the snapshot of a wrong leader is as wrong.
+func TestSnapshotOfAWrongLeader(t *testing.T) {
+	j := newJury(t, "a", "b", "c", "d", "e")
+	j.run(fsm.Check{}, 1, "a")
+	frozen, err := j.nodes["a"].Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var sink discard
+	if err := frozen.Persist(&sink); err != nil {
+		t.Fatal(err)
+	}
+	j.nodes["b"] = newTestMachine(t)
+	if err := j.nodes["b"].Restore(io.NopCloser(&sink.Buffer)); err != nil {
+		t.Fatal(err)
+	}
+	j.nodes["b"].index = 1
+	j.run(j.nodes["a"].Facts().Chain, 2)
+	j.want("after a wrong check", nil, []string{"c", "d", "e"})
+	for range 2 {
+		j.round()
+	}
+	j.want("after the verdict", []string{"a", "b"}, nil)
+}

@@ -1,0 +1,267 @@
+package machine
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
+	"github.com/lockd-io/lockd/fsm"
+)
+
+// A testMachine is a Machine that stops after a failure like a node, together with its Callers.
+type testMachine struct {
+	*Machine
+	t       *testing.T
+	failure error
+	index   uint64
+
+	outcomes   []fsm.Outcome // of the last entry
+	appliedErr error         // returned by Applied for the next entry
+	answered   []error       // arguments of Answer
+	restored   int           // calls of Restored
+}
+
+func newTestMachine(t *testing.T) *testMachine {
+	m := &testMachine{t: t}
+	m.Machine = New(Options{
+		Callers: m, Subs: NewSubscriptions(), SnapshotBytes: 1 << 30,
+		Fail: func(err error) { m.failure = err }, Failed: func() bool { return m.failure != nil },
+		Journal: func(fsm.Check) {}, Logger: slog.New(slog.DiscardHandler),
+	})
+	return m
+}
+
+func (m *testMachine) Applied(_ fsm.Index, outcomes []fsm.Outcome, _ func(int) uint32, _ func() *fsm.View) error {
+	m.outcomes = slices.Clone(outcomes)
+	return m.appliedErr
+}
+
+func (m *testMachine) Restored(fsm.Index, func(fsm.Key) (fsm.Outcome, fsm.Found)) { m.restored++ }
+
+func (m *testMachine) Answer(failed error) { m.answered = append(m.answered, failed) }
+
+func (m *testMachine) run(check fsm.Check, commands ...fsm.Command) any {
+	body := fsm.AppendEntryHeader(nil)
+	for i := range commands {
+		body = fsm.AppendCommand(body, &commands[i])
+	}
+	m.index++
+	return m.Apply(&raft.Log{Index: m.index, Term: 1, Data: fsm.SealEntry(body, 1, fsm.Instant(m.index), check, len(commands))})
+}
+
+func openCommand(n uint64) fsm.Command {
+	return fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 7, Lo: n}, TTL: 10 * fsm.Second}
+}
+
+func TestMachineAnswersCallers(t *testing.T) {
+	m := newTestMachine(t)
+	if out := m.run(fsm.Check{}, openCommand(1)); out != nil {
+		t.Errorf("outcomes %v, though this node does not propose", out)
+	}
+	if len(m.outcomes) != 1 || m.outcomes[0].Result.Session != 1 || len(m.answered) != 1 || m.answered[0] != nil {
+		t.Errorf("got %+v, answered %v", m.outcomes, m.answered)
+	}
+	m.SetProposing(true)
+	out, ok := m.run(fsm.Check{}, openCommand(2), openCommand(3)).(*Applied)
+	if !ok || len(out.Outcomes) != 2 || out.Facts.Applied != 2 || !out.Facts.HasDue {
+		t.Errorf("%+v", out)
+	}
+	kept := out.Outcomes[1]
+	m.run(fsm.Check{}, openCommand(4), openCommand(5))
+	if out.Outcomes[1] != kept {
+		t.Error("outcomes changed with the next entry")
+	}
+}
+
+// A node that cannot apply an entry fails, and reports that to all callers who wait for the entry.
+func TestFailedMachineAnswersUnknown(t *testing.T) {
+	m := newTestMachine(t)
+	m.run(fsm.Check{}, openCommand(1))
+	m.index++
+	m.Apply(&raft.Log{Index: m.index, Term: 1, Data: []byte("not an entry")})
+	if !errors.Is(m.failure, failure.ErrCorrupt) {
+		t.Fatalf("failed with %v", m.failure)
+	}
+	if len(m.answered) != 2 || !errors.Is(m.answered[1], failure.ErrCorrupt) {
+		t.Errorf("answered %v", m.answered)
+	}
+	before := m.Facts()
+	m.run(fsm.Check{}, openCommand(4))
+	if m.Facts() != before {
+		t.Error("went on after it failed")
+	}
+}
+
+// discard is a raft.SnapshotSink in memory.
+type discard struct {
+	bytes.Buffer
+	err      error
+	canceled bool
+}
+
+func (d *discard) Write(b []byte) (int, error) {
+	if d.err != nil {
+		return 0, d.err
+	}
+	return d.Buffer.Write(b)
+}
+func (d *discard) ID() string    { return "test" }
+func (d *discard) Cancel() error { d.canceled = true; return nil }
+func (d *discard) Close() error  { return nil }
+
+func TestMachineSnapshots(t *testing.T) {
+	m := newTestMachine(t)
+	m.SnapshotBytes = 300
+	for i := range 10 {
+		m.run(fsm.Check{}, openCommand(uint64(i)))
+	}
+	select {
+	case <-m.SnapshotDue:
+	default:
+		t.Error("no snapshot asked for")
+	}
+	frozen, err := m.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := m.Facts()
+	m.run(fsm.Check{}, openCommand(99)) // after the state was frozen
+	var sink discard
+	if err := frozen.Persist(&sink); err != nil {
+		t.Fatal(err)
+	}
+	frozen.Release()
+	other := newTestMachine(t)
+	if err := other.Restore(io.NopCloser(&sink.Buffer)); err != nil {
+		t.Fatal(err)
+	}
+	if got := other.Facts(); got != want {
+		t.Errorf("restored %+v, want %+v", got, want)
+	}
+	full := discard{err: errors.New("no space left on device")}
+	if err := frozen.Persist(&full); err == nil || !full.canceled {
+		t.Errorf("%v, canceled %v", err, full.canceled)
+	}
+}
+
+// The journal contains every state of a node, including one from a snapshot.
+func TestMachineKeepsAJournal(t *testing.T) {
+	var journal, others []fsm.Check
+	m, other := newTestMachine(t), newTestMachine(t)
+	m.Journal = func(c fsm.Check) { journal = append(journal, c) }
+	other.Journal = func(c fsm.Check) { others = append(others, c) }
+	for i := range 3 {
+		m.run(fsm.Check{}, openCommand(uint64(i)))
+		if got, want := journal[i:], []fsm.Check{m.Facts().Chain}; !slices.Equal(got, want) {
+			t.Errorf("after entry %d: %v, want %v", i+1, got, want)
+		}
+	}
+	var sink discard
+	if frozen, err := m.Snapshot(); err != nil {
+		t.Fatal(err)
+	} else if err := frozen.Persist(&sink); err != nil {
+		t.Fatal(err)
+	}
+	if err := other.Restore(io.NopCloser(&sink.Buffer)); err != nil {
+		t.Fatal(err)
+	}
+	if want := journal[2:]; !slices.Equal(others, want) {
+		t.Errorf("after the snapshot: %v, want %v", others, want)
+	}
+}
+
+func TestMachineRefusesADamagedSnapshot(t *testing.T) {
+	m := newTestMachine(t)
+	if err := m.Restore(io.NopCloser(bytes.NewReader([]byte("not a snapshot")))); !errors.Is(err, failure.ErrCorrupt) || !errors.Is(m.failure, failure.ErrCorrupt) {
+		t.Errorf("%v, failed with %v", err, m.failure)
+	}
+}
+
+// raft#697: a follower installs one snapshot after the other and never gets an entry.
+func TestMachineNoticesEndlessInstalls(t *testing.T) {
+	var b discard
+	if err := (fsmSnapshot{fsm.New().View(), new(Machine)}).Persist(&b); err != nil {
+		t.Fatal(err)
+	}
+	m := newTestMachine(t)
+	for i := range installsMax {
+		if err := m.Restore(io.NopCloser(bytes.NewReader(b.Bytes()))); err != nil {
+			t.Fatalf("install %d: %v", i, err)
+		}
+	}
+	m.run(fsm.Check{}, openCommand(1))
+	for range installsMax {
+		if err := m.Restore(io.NopCloser(bytes.NewReader(b.Bytes()))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := m.Restore(io.NopCloser(bytes.NewReader(b.Bytes()))); !errors.Is(err, failure.ErrStuck) || !errors.Is(m.failure, failure.ErrStuck) {
+		t.Errorf("%v", err)
+	} else if strings.Contains(err.Error(), "too slow") {
+		t.Errorf("a restore of nothing is not slow: %v", err)
+	}
+	m.lastRestore = time.Minute
+	if err := m.stuck(); !errors.Is(err, failure.ErrStuck) || !strings.Contains(err.Error(), "1m0s to restore: this machine or its disk is too slow") {
+		t.Errorf("%v", err)
+	}
+}
+
+func TestMachineKnowsTTLs(t *testing.T) {
+	m := newTestMachine(t)
+	m.run(fsm.Check{}, openCommand(1))
+	if got := m.TTL(1); got != 10*time.Second {
+		t.Errorf("a session with a TTL of 10 s has %v", got)
+	}
+	if got := m.TTL(2); got != 0 {
+		t.Errorf("no session has %v", got)
+	}
+}
+
+// A later view has the time that it was asked for, unless an entry would end something until then.
+func TestViewAt(t *testing.T) {
+	m := newTestMachine(t)
+	m.run(fsm.Check{}, openCommand(1))
+	due := m.Facts().Due
+	if v := m.ViewAt(due - 1); v == nil || v.Now() != due-1 || v.Applied() != 1 {
+		t.Errorf("%+v", v)
+	}
+	if v := m.ViewAt(0); v.Now() != m.Facts().Now {
+		t.Errorf("it is of %v", v.Now())
+	}
+	if m.ViewAt(due) != nil {
+		t.Error("it shows a session that has expired")
+	}
+}
+
+// A leader that is deposed after its takeover has changed nothing: the next one may go on from what the leader before it has told.
+func TestTermBeforeATakeover(t *testing.T) {
+	m := newTestMachine(t)
+	m.SetProposing(true)
+	apply := func(term uint64, c fsm.Command) fsm.Term {
+		m.index++
+		body := fsm.AppendCommand(fsm.AppendEntryHeader(nil), &c)
+		out, ok := m.Apply(&raft.Log{Index: m.index, Term: term, Data: fsm.SealEntry(body, 0, 0, fsm.Check{}, 1)}).(*Applied)
+		if !ok {
+			t.Fatal("not applied")
+		}
+		return out.Before
+	}
+	takeover := func(n uint64) fsm.Command { return fsm.Command{Op: fsm.OpTakeover, Nonce: fsm.Nonce{Hi: 8, Lo: n}} }
+	apply(1, openCommand(1))
+	for term := uint64(2); term < 4; term++ {
+		if before := apply(term, takeover(term)); before != 1 {
+			t.Errorf("the takeover of term %d comes after term %d", term, before)
+		}
+	}
+	if apply(3, openCommand(2)); apply(4, takeover(4)) != 3 {
+		t.Error("what the leader of term 3 has done does not count")
+	}
+}
