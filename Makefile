@@ -100,7 +100,7 @@ jepsen/all    = $(call tests,jepsen,./jepsen -run='Test(Suite|Pauses|Local)/$(WO
 jepsen/clock  = $(call tests,jepsen,./jepsen -run=TestWallClock -clock) ## clients while this machine's clock is stepped forward and back (root); it is corrected at the end
 jepsen/others = $(call program,jepsen/compare,-out=../../docs/comparison.md) ## which faults break Redis, Redlock, etcd and lockd: writes docs/comparison.md (20 minutes)
 
-faults/all    = $(GO) run ./jepsen/faults $(flags) ## mutation tests: each known fault in the source has to make its tests fail: ONLY
+faults/all    = $(GO) run ./jepsen/faults planted $(flags) ## each fault that is marked in the source must make its tests fail: ONLY, PARALLEL
 faults/jepsen = $(call tests,planted,./jepsen -run='TestPlanted(Local)?$$') ## mutation tests of the suite in jepsen: PLANTED (all) faults in lockd, each to be detected TRIES (3) times (root)
 
 bench/all    = $(GO) test -run='^$$' -bench=. -benchmem ./... $(flags) ## every benchmark once, with allocations
@@ -121,7 +121,7 @@ jobs := $(filter test-with/% jepsen/% faults/% bench/% deps/%,$(.VARIABLES))
 $(jobs):
 	$($@)
 test-with jepsen faults bench deps: %: %/$(or $(WITH),all)
-test-with/etcd test-with/bench bench/etcd faults/all deps/clients: deps/etcd
+test-with/etcd test-with/bench bench/etcd deps/clients: deps/etcd
 test-with/bench bench/before bench/redis bench/etcd bench/secure: bin/lockd
 .DEFAULT:
 	$(error $(if $(filter $(@D)/%,$(jobs)),make $(@D): WITH is one of $(patsubst $(@D)/%,%,$(sort $(filter $(@D)/%,$(jobs)))),There is no target $@: make lists them))

@@ -43,6 +43,9 @@ func TestRaftTakesNoEntry(t *testing.T) {
 // elected, and a lock changes hands. Then the first leader is asked who holds the lock, and
 // continues. By all that it knows, it is still the leader, and the last messages from its followers
 // confirm that. It must show the change, or nothing.
+//
+//fault:stale-read
+//fault:read-without-quorum
 func TestDeposedLeaderServesNoStaleRead(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	p, q := w.open(w.leader(), time.Minute), w.open(w.leader(), time.Minute)

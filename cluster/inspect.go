@@ -82,6 +82,7 @@ func (n *Node) Look(f func(fsm.BriefView)) error {
 // readState returns the state after everything that was acknowledged before the call. If stale, it
 // returns what this node has applied, without asking anybody.
 func (n *Node) readState(ctx context.Context, stale bool) (*fsm.View, error) {
+	//fault:stale-read true
 	if stale {
 		n.awaitOwnReplies(ctx)
 		if err := n.mayTell(); err != nil {
@@ -181,6 +182,7 @@ func (n *Node) confirmTerm(ctx context.Context, p *leader.Proposer, proposed int
 		asking, done := context.WithTimeout(ctx, n.cfg.HeartbeatTimeout)
 		confirmed := n.raftTransport.Confirm(asking, uint64(p.Reading().Term))
 		done()
+		//fault:read-without-quorum true
 		if confirmed {
 			return true
 		}

@@ -11,6 +11,7 @@ func (s *State) abandon(ss *session, target Seq) Result {
 		if s.isUnconfirmed(w) {
 			r.Status = StatusUnconfirmed
 		}
+		//fault:abandoned-waiter-stays skip
 		s.withdraw(w, StatusAbandoned)
 		s.wakeQueues(w)
 	} else if g := s.acquired(ss, target); g != nil {
@@ -24,6 +25,7 @@ func (s *State) abandon(ss *session, target Seq) Result {
 		changed.result = burnt
 		ss.events[e.id-ss.events[0].id] = &changed
 	}
+	//fault:acquire-after-abandon false
 	if !ss.isSettled(target) {
 		s.keep(ss, answer{seq: target, hash: hashBurnt, result: burnt})
 	}

@@ -191,6 +191,7 @@ func (s *State) reenters(l *lock, h *holder, mode Mode) bool {
 // overtakes reports whether a request would overtake a waiter in the lock's queue.
 func (s *State) overtakes(l *lock, r *request) bool {
 	first := s.firstInLine(l)
+	//fault:queue-jumping false
 	return first != nil && first.before(r)
 }
 

@@ -25,6 +25,7 @@ func (s *State) Apply(at Index, term Term, e *Entry) []Outcome {
 	s.searched = searched{by: s.searched.by}
 	clear(s.searched.by)
 	clear(s.sought)
+	//fault:time-goes-back true
 	if e.Term == term && e.Now > s.now {
 		s.now = e.Now
 	}
@@ -140,6 +141,7 @@ func (s *State) sequenced(c *Command, slot int, malformed Result) {
 
 // execute runs a command. ss is its sender, if it is numbered by its session's seq.
 func (s *State) execute(ss *session, c *Command, hash uint64) Result {
+	//fault:late-command-executes false
 	if c.Expires != 0 && s.now > c.Expires {
 		return Result{Status: StatusLate}
 	}

@@ -236,6 +236,7 @@ func (s *State) endGrant(g *grant, why Status) (left uint32) {
 		case other == nil:
 			l.leave(row.permits, row.limit)
 			s.updateReentries(l, row.holder())
+			//fault:lost-wakeup skip
 			s.wakeQueue(l.name)
 			if l.shown {
 				s.removePlaceholder(row.name, row.holder(), 0)

@@ -62,10 +62,13 @@ func (l *lock) fits(mode Mode, permits, limit Permits) bool {
 			return false
 		}
 		limit = min(limit, l.limit)
+		//fault:excess-permits true
 		return uint64(l.taken)+uint64(permits) <= uint64(limit)
 	case mode == Shared:
+		//fault:reader-joins-writer true
 		return l.mode != Exclusive
 	default:
+		//fault:second-holder true
 		return l.holds == 0
 	}
 }

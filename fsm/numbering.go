@@ -28,6 +28,7 @@ func (s *State) newToken(of SessionID) Token {
 	n := s.numbering
 	switch {
 	case n == nil:
+		//fault:repeated-token skip
 		s.lastToken++ // I3: tokens never repeat and always increase
 		return makeToken(s.epoch, s.lastToken)
 	case of == n.others:

@@ -60,6 +60,7 @@ func (p *places) ShowHeld(name string) {
 
 // needsPlaceholder tells whether a lock's queue is shown, and its holder has no key of its own there.
 func (l *lock) needsPlaceholder(h *holder) bool {
+	//fault:holder-hidden-from-etcd false
 	return l.shown && (h.kind != holderKey || h.owner == l.name) // a key can be the name itself
 }
 

@@ -87,6 +87,7 @@ func (s *State) sender(c *Command) (*session, Result) {
 	switch {
 	case ss == nil || c.Session == ReservedSession:
 		return nil, Result{Status: StatusSessionGone}
+	//fault:old-incarnation-accepted false
 	case c.Op != OpResume && c.Incarnation != ss.incarnation:
 		return nil, Result{Status: ss.fenced()}
 	case (c.Op == OpAttach || c.Op == OpResume) && c.Secret != ss.secret:

@@ -69,7 +69,9 @@ func (v *View) WriteTo(w io.Writer) (int64, error) {
 	writeAll(sw, recordSession, from(v.sessions, &session{id: ReservedSession + 1}), codeSession)
 	writeAll(sw, recordEnded, v.ended.Ascend, codeEnded)
 	writeAll(sw, recordLock, v.locks.Ascend, codeLock)
+	//fault:snapshot-drops-grants skip
 	writeAll(sw, recordGrant, v.grants.Ascend, codeGrant)
+	//fault:snapshot-drops-waiters skip
 	writeAll(sw, recordWaiter, v.parked.Ascend, codeWaiter)
 	writeAll(sw, recordPostponed, v.backlog.Ascend, codePostponed)
 	writeAll(sw, recordMemory, v.memoriesByEnd.Ascend, codeMemory)

@@ -29,10 +29,27 @@ func ParseWith(
 }
 
 // TestStories runs each storybook.
+//
+//fault:second-holder
+//fault:reader-joins-writer
+//fault:excess-permits
+//fault:repeated-token
+//fault:queue-jumping
+//fault:retry-executes-again
+//fault:time-goes-back
+//fault:late-command-executes
+//fault:lost-wakeup
+//fault:abandoned-waiter-stays
+//fault:old-incarnation-accepted
+//fault:any-value-releases
+//fault:set-nx-steals
 func TestStories(t *testing.T) { runStories(t, false) }
 
 // TestStoriesAcrossRestore runs each storybook again. It encodes and decodes every entry, and
 // restores the machine from its snapshot after each. The output must be the same.
+//
+//fault:snapshot-drops-waiters
+//fault:snapshot-drops-grants
 func TestStoriesAcrossRestore(t *testing.T) { runStories(t, true) }
 
 func runStories(t *testing.T, restoring bool) {

@@ -170,6 +170,7 @@ func (s *State) known(ss *session, seq Seq) (answer, bool) {
 	if w := s.waiter(ss.id, seq); w != nil { // the window only has its first answer
 		return answer{seq, w.hash, s.queuedAgain(w)}, true
 	}
+	//fault:retry-executes-again false
 	if a := ss.window.get(seq); a != nil && seq >= ss.mark {
 		return *a, true
 	}

@@ -238,12 +238,14 @@ func (s *State) checkWrite(w *Write) Result {
 		if w.Kind == WriteNothing {
 			g = s.firstHold(w.Name)
 		}
+		//fault:any-value-releases false
 		if g == nil || g.token != w.Token || w.Timed && g.until != w.Until {
 			return Result{Status: StatusBusy}
 		}
 		return Result{}
 	}
 	switch l := s.lock(w.Name); {
+	//fault:set-nx-steals false
 	case l != nil && (l.holds > 0 || s.overtakes(l, &request{turn: turnLast})):
 		return Result{Status: StatusBusy}
 	case w.Kind == WriteNothing:

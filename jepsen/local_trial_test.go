@@ -38,10 +38,10 @@ var smallLogs = []overlay.Change{
 	{File: "lockapi/local/tail.go", Old: "tailSize = 256 << 10", New: "tailSize = 8 << 10"},
 }
 
-// buildLocalClients builds the program of the clients, with small logs and with further changes.
-func buildLocalClients(t *testing.T, binary string, more ...overlay.Change) {
+// buildLocalClients builds the program of the clients, with small logs and with the edits of a planted fault.
+func buildLocalClients(t *testing.T, binary string, fault ...overlay.Edit) {
 	t.Helper()
-	description, err := overlay.Write("..", t.TempDir(), append(more, smallLogs...)...)
+	description, err := overlay.Mutant(fault).Write("..", t.TempDir(), smallLogs...)
 	if err != nil {
 		t.Fatal(err)
 	}

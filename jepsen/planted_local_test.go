@@ -11,11 +11,11 @@ import (
 )
 
 // isLocal reports whether the fault is in the backend that needs no server.
-func (p *plantedFault) isLocal() bool { return strings.HasPrefix(p.File, "lockapi/local/") }
+func (p *plantedFault) isLocal() bool { return strings.HasPrefix(p.mutant[0].File, "lockapi/local/") }
 
 // TestPlantedLocal is TestPlanted for lockapi/local.
 func TestPlantedLocal(t *testing.T) {
-	all := selected(t, localPlanted())
+	all := selected(t, true)
 	if len(all) == 0 {
 		return
 	}
@@ -29,7 +29,7 @@ func TestPlantedLocal(t *testing.T) {
 	fmt.Println("| broken | in | command | caught after | how it shows |\n|---|---|---|---|---|")
 	for _, p := range all {
 		t.Run(p.name, func(t *testing.T) {
-			buildLocalClients(t, binary, p.Change)
+			buildLocalClients(t, binary, p.mutant...)
 			p.catch(t, func(seed int) (func(time.Duration) string, func()) {
 				seed *= 100
 				return func(round time.Duration) string {

@@ -4,7 +4,6 @@ package jepsen_test
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -66,13 +65,12 @@ func (p *plantedFault) durations() []time.Duration {
 // time, and wants real clients to detect each, and to find nothing without them. It
 // prints a table.
 func TestPlanted(t *testing.T) {
-	all := selected(t, plantedFaults())
+	all := selected(t, false)
 	if len(all) == 0 {
 		return
 	}
-	scratch := t.TempDir()
-	unchanged := filepath.Join(scratch, "unchanged")
-	buildLockd(t, unchanged, "")
+	build := planter(t, all)
+	unchanged := build(t, overlay.None)
 	checked := make(map[string]bool)
 	for _, p := range all {
 		if what := p.command(); !checked[what] {
@@ -80,63 +78,51 @@ func TestPlanted(t *testing.T) {
 			t.Run("nothing/"+what, func(t *testing.T) { checkBaseline(t, p, unchanged) })
 		}
 	}
-	build := planter(t, all)
 	fmt.Println("| broken | in | command | caught after | how it shows |\n|---|---|---|---|---|")
 	for i, p := range all {
 		t.Run(p.name, func(t *testing.T) { checkCaught(t, p, unchanged, build(t, i)) })
 	}
 }
 
-// planter builds lockd once with all these faults (see overlay.Schemata). It returns a function
-// that writes the program with one of them, and returns its path.
+// planter builds lockd once with all these faults. It returns a function that writes a copy with one
+// of them active, or none, and returns its path.
 func planter(t *testing.T, all []plantedFault) func(t *testing.T, fault int) string {
 	t.Helper()
-	changes := make([]overlay.Change, len(all))
+	mutants := make([]overlay.Mutant, len(all))
 	for i, p := range all {
-		changes[i] = p.Change
+		mutants[i] = p.mutant
 	}
-	schemata, err := overlay.NewSchemata("..", changes)
+	root, err := filepath.Abs("..")
 	must(t, err)
-	must(t, errors.Join(schemata.Errors...))
-	description, err := schemata.Write(t.TempDir())
+	schemata, err := overlay.NewSchemata(root, t.TempDir(), mutants)
 	must(t, err)
 	combined := filepath.Join(t.TempDir(), "combined")
-	buildLockd(t, combined, description)
-	program, err := os.ReadFile(combined)
-	must(t, err)
+	must(t, schemata.Build(t.Context(), "build", "-o", combined, "./cmd/lockd"))
 	return func(t *testing.T, fault int) string {
-		binary := filepath.Join(t.TempDir(), "planted")
-		if !schemata.Alone(fault) {
-			must(t, os.WriteFile(binary, overlay.Select(program, fault), 0o700))
-			return binary
+		if why := schemata.Invalid[fault]; why != "" {
+			t.Fatalf("the fault does not compile: %s", why)
 		}
-		description, err := overlay.Write("..", t.TempDir(), changes[fault])
-		must(t, err)
-		buildLockd(t, binary, description)
+		binary := filepath.Join(t.TempDir(), "lockd")
+		if fault != overlay.None && schemata.Alone(fault) {
+			must(t, schemata.BuildAlone(t.Context(), fault, "build", "-o", binary, "./cmd/lockd"))
+		} else {
+			must(t, overlay.Select(combined, binary, fault))
+		}
 		return binary
 	}
 }
 
-// selected returns those faults that -planted selects. It fails the test if there are none in any table.
-func selected(t *testing.T, from []plantedFault) []plantedFault {
+// selected returns the faults that -planted selects, either in lockapi/local or elsewhere.
+func selected(t *testing.T, local bool) []plantedFault {
 	t.Helper()
 	pattern, err := regexp.Compile(*plantedPattern)
-	if err != nil {
-		t.Fatal(err)
+	must(t, err)
+	all, _ := plantedFaults(t)
+	all = slices.DeleteFunc(all, func(p plantedFault) bool { return !pattern.MatchString(p.name) })
+	if len(all) == 0 {
+		t.Fatalf("no fault matches %q", *plantedPattern)
 	}
-	others := func(p plantedFault) bool { return !pattern.MatchString(p.name) }
-	if len(slices.DeleteFunc(slices.Concat(plantedFaults(), localPlanted()), others)) == 0 {
-		t.Fatalf("no fault is called %q", *plantedPattern)
-	}
-	return slices.DeleteFunc(from, others)
-}
-
-// buildLockd builds lockd with an overlay.
-func buildLockd(t *testing.T, binary, description string) {
-	t.Helper()
-	if out, err := exec.Command("go", "build", "-overlay", description, "-o", binary, "../cmd/lockd").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	return slices.DeleteFunc(all, func(p plantedFault) bool { return p.isLocal() != local })
 }
 
 // checkBaseline wants the clients to find nothing without a fault.
@@ -186,7 +172,7 @@ func (p *plantedFault) catch(t *testing.T, start func(seed int) (run func(time.D
 		}
 	}
 	mean := sum / time.Duration(*tries)
-	fmt.Printf("| %s | `%s` | %s | %v | %s |\n", p.name, p.File, p.command(), mean.Round(time.Second), strings.Join(how, "; "))
+	fmt.Printf("| %s | `%s` | %s | %v | %s |\n", p.name, p.mutant[0].File, p.command(), mean.Round(time.Second), strings.Join(how, "; "))
 }
 
 // An experiment is clients on a cluster that may have a planted fault.

@@ -73,6 +73,7 @@ func (s *session) withdraw(ctx context.Context, a *acquiring, why error) error {
 func (s *session) forget(a *acquiring) {
 	a.abandoned, a.withdrawn = true, make(chan struct{})
 	a.jobs++
+	//fault:canceled-acquire-stays skip
 	s.spawn(func() { s.abandon(a) })
 }
 

@@ -15,6 +15,8 @@ import (
 )
 
 // A context ends while the acquire waits in the queue.
+//
+//fault:canceled-acquire-stays
 func TestCancelledWaitLeavesNoPlace(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		other, _ := w.client(lockapi.Options{})

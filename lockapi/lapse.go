@@ -11,6 +11,7 @@ import (
 // leader), and then nobody else would release them. A lapsed grant never becomes valid
 // again. mu is held.
 func (s *session) lapse(now time.Duration) {
+	//fault:local-lease-never-expires false
 	if s.held > 0 && now >= s.belief.sessionUntil() {
 		cause := fmt.Errorf("%w: the session was not renewed in time", ErrLost)
 		s.warnLost(cause)

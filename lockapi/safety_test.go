@@ -175,6 +175,8 @@ func TestLapsedGrantIsReleasedFirstAndNeverRevived(t *testing.T) {
 // A process that was stopped learns it from the clock when it looks, not from
 // a timer: the first look must tell, and an answer that comes in with it does
 // not save the grant.
+//
+//fault:local-lease-never-expires
 func TestValidLooksAtTheClock(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		var ahead atomic.Int64 // the machine slept for so long; the engine's goroutines look as well

@@ -146,6 +146,7 @@ func checkPeer(me Identity, kind Kind, peer Identity, admit func(Kind, Identity)
 // cluster may connect to any other; the caller decides what they may do then.
 func sameCluster(a, b Identity) error {
 	none := [16]byte{}
+	//fault:clusters-merge false
 	if a.Cluster != b.Cluster && a.Cluster != none && b.Cluster != none {
 		return fmt.Errorf("%w: %x and %x", ErrCluster, a.Cluster, b.Cluster)
 	}

@@ -181,6 +181,8 @@ func TestWrongKey(t *testing.T) {
 }
 
 // The dialler gets the reason of a refusal.
+//
+//fault:clusters-merge
 func TestRefused(t *testing.T) {
 	other := nodeA
 	other.Cluster = cluster2
@@ -622,6 +624,8 @@ func (s *scriptedConn) Write(b []byte) (int, error) { return len(b), nil }
 
 // A dialler does not use a stream to a node of another cluster, even if the acceptor has admitted
 // it: the acceptor may run an older or faulty release that does not compare clusters.
+//
+//fault:clusters-merge
 func TestAdmittedByAnotherCluster(t *testing.T) {
 	other := nodeB
 	other.Cluster = cluster2

@@ -36,6 +36,7 @@ func (l *Log) flushWritten() error {
 	if l.failed != nil || !l.unflushed {
 		return l.failed
 	}
+	//fault:ack-before-fsync skip
 	if err := flush(l.tail.file); err != nil {
 		return l.fail(err)
 	}
@@ -142,6 +143,7 @@ func (l *Log) write(data []byte, durable bool) error {
 	if _, err := l.tail.file.WriteAt(data, l.offset); err != nil {
 		return err
 	}
+	//fault:ack-before-fsync false
 	if durable {
 		if err := flush(l.tail.file); err != nil {
 			return err

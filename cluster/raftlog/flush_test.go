@@ -24,6 +24,8 @@ func unflushable(t *testing.T, name string) *os.File {
 }
 
 // If a flush fails, the append is not acknowledged.
+//
+//fault:ack-before-fsync
 func TestAppendIsFlushed(t *testing.T) {
 	l := mustOpen(t, testDir(t))
 	mustStore(t, l, testEntries(1, 1, 1)...)
@@ -39,6 +41,8 @@ func TestAppendIsFlushed(t *testing.T) {
 }
 
 // What is appended without a flush is flushed by Flush, or else before the next write.
+//
+//fault:ack-before-fsync
 func TestLaterFlush(t *testing.T) {
 	for what, next := range map[string]func(l *Log) error{
 		"Flush":          (*Log).Flush,

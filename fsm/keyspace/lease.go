@@ -109,6 +109,7 @@ func (s *State) renew(all []Renewal, now int64) Response {
 		if l := s.leaseOf(one.By, one.Lease); l != nil {
 			if end := after(now, l.TTL); end != l.End { // it may be renewed already: see fsm.State.renewLeases
 				later := *l
+				//fault:keepalive-ignored skip
 				later.End = end
 				s.leases.ReplaceOrInsert(&later)
 			}

@@ -28,6 +28,11 @@ var (
 // their own clocks, that they hold locks which exclude each other. When the network is repaired
 // and everything is released, nothing may be held and nobody may wait. When all processes have
 // closed, there may be no session.
+//
+//fault:second-holder
+//fault:repeated-token
+//fault:retry-executes-again
+//fault:acquire-after-abandon
 func TestSimulation(t *testing.T) {
 	if *seedFlag != 0 {
 		*firstFlag, *seedsFlag = *seedFlag, 1

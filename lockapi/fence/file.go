@@ -70,6 +70,7 @@ func lockedAccess(tokenPath string, token lockapi.Token, access func() error) er
 	if err != nil {
 		return err
 	}
+	//fault:stale-token-accepted skip
 	if err := checkOrder(token, seen); err != nil {
 		return err
 	}

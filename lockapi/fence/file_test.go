@@ -47,6 +47,8 @@ func write(path, first string) int {
 }
 
 // A lower token than one that has read or written the file is refused, and changes nothing.
+//
+//fault:stale-token-accepted
 func TestFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "report")
 	content := ""

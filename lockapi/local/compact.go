@@ -86,6 +86,7 @@ func (r *replica) install(next *logFile, path string) (err error) {
 	if next.start <= r.log.start || r.at-next.start > (next.end()-next.start)/2 {
 		return errOldState
 	}
+	//fault:compaction-drops-tail skip
 	if err := r.control.flush(r.log); err != nil {
 		return err
 	}

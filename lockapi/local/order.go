@@ -25,6 +25,7 @@ func (w writer) ticket() uint32 { return (w.generation()*ticketSlots | (w.slot()
 func (c *control) ownerDead(ticket uint32) bool {
 	slot := ticket%ticketSlots - 1
 	now := writerOf(slot, c.slots[slot].generation.Load())
+	//fault:order-lock-stolen true
 	return now.ticket() != ticket || now != c.me && !c.alive(slot)
 }
 

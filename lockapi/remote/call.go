@@ -170,6 +170,7 @@ func (b *Backend) await(ctx context.Context, a *call) (fsm.Result, error) {
 	b.recycle(a)
 	kind := backend.ErrUnavailable
 	switch {
+	//fault:unknown-reported-as-failure false
 	case mayHaveEffect:
 		kind = backend.ErrUnknown
 	case overload != nil:

@@ -1,6 +1,5 @@
-// Package overlay plants faults: it changes one source file for one build, by an
-// overlay of the go command. The source tree is not changed, so that no release can
-// have a planted fault.
+// Package overlay builds programs from modified source, with the -overlay flag of the go command.
+// The source tree is not changed, so no release can contain a planted fault.
 package overlay
 
 import (
@@ -30,7 +29,15 @@ func (c Change) apply(text []byte) ([]byte, error) {
 // command's -overlay. Several changes may be of one file. It returns an error if an old
 // text is not in its file exactly once, or if nothing changes.
 func Write(root, dir string, changes ...Change) (description string, err error) {
-	texts := make(map[string]string)
+	return Mutant(nil).Write(root, dir, changes...)
+}
+
+// Write is like the function Write, but applies the mutant first.
+func (m Mutant) Write(root, dir string, changes ...Change) (description string, err error) {
+	texts, err := m.apply(root)
+	if err != nil {
+		return "", err
+	}
 	for _, c := range changes {
 		text, known := []byte(texts[c.File]), texts[c.File] != ""
 		if !known {
@@ -44,6 +51,23 @@ func Write(root, dir string, changes ...Change) (description string, err error) 
 		texts[c.File] = string(text)
 	}
 	return write(root, dir, texts)
+}
+
+// apply returns the files that m edits, by path.
+func (m Mutant) apply(root string) (map[string]string, error) {
+	edits := make(map[string][]Edit)
+	for _, e := range m {
+		edits[e.File] = append(edits[e.File], e)
+	}
+	texts := make(map[string]string)
+	for name := range edits {
+		f, err := readSource(root, name)
+		if err != nil {
+			return nil, err
+		}
+		texts[name] = f.edited(0, len(f.text), edits[name])
+	}
+	return texts, nil
 }
 
 // write writes texts, by their path from the root, and the description.

@@ -2,207 +2,212 @@ package overlay
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"go/ast"
-	"go/parser"
-	"go/token"
+	"maps"
 	"os"
+	"os/exec"
 	"path"
-	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
 	"strings"
+	"syscall"
 )
 
-// Schemata is source with many changes, of which a program that is built from it makes
-// one or none ("mutant schemata": Untch, Offutt and Harrold, 1993). So one build serves
-// all changes. A function has a copy, a mutant, for each change of its body, and begins
-// with a switch that calls the mutant that Select has selected.
+// An Edit replaces the bytes from Start to End of a file.
+type Edit struct {
+	File       string // slash-separated, relative to the module root
+	Start, End int
+	New        string
+}
+
+// A Mutant is a set of edits that are applied together.
+type Mutant []Edit
+
+// Schemata builds one program that contains many mutants ("mutant schemata": Untch, Offutt and
+// Harrold, 1993). A function has a copy for each mutant of its body, and starts with a switch that
+// calls the copy of the selected mutant. Without a selection, the program behaves like the original.
 type Schemata struct {
-	// Errors has for each change why it can't be made: its old text is not in the file exactly
-	// once, or the result does not compile.
-	Errors []error
-	root   string
-	files  map[string]*source // by Change.File
+	// Invalid has the compiler error of each mutant that Build has left out, by index.
+	Invalid map[int]string
+
+	root, dir string
+	mutants   []Mutant
+	files     map[string]*source
 }
 
-// A source is a file, and the mutants of its functions.
-type source struct {
-	name    string
-	text    string
-	parsed  *ast.File
-	mutants []mutant
-	single  map[int]string // by change: the file with a change that is in no function's body
-}
-
-// A mutant is a copy of a function with one change.
-type mutant struct {
-	change int
-	of     *ast.FuncDecl
-	text   string
-}
-
-// NewSchemata combines changes of the module at root. They are type-checked, but not compiled.
-func NewSchemata(root string, changes []Change) (*Schemata, error) {
-	s := &Schemata{Errors: make([]error, len(changes)), root: root, files: make(map[string]*source)}
-	for i, c := range changes {
-		s.Errors[i] = s.add(i, c)
-	}
-	return s, s.check()
-}
-
-// Alone reports whether a change needs a build of its own, by the function Write: it is in no
-// function's body.
-func (s *Schemata) Alone(change int) bool {
-	for _, f := range s.files {
-		if f.single[change] != "" {
-			return true
+// NewSchemata combines mutants of the module at root, which must be an absolute path. It keeps
+// temporary files in dir.
+func NewSchemata(root, dir string, mutants []Mutant) (*Schemata, error) {
+	s := &Schemata{Invalid: map[int]string{}, root: root, dir: dir, mutants: mutants, files: map[string]*source{}}
+	for _, e := range slices.Concat(mutants...) {
+		if s.files[e.File] == nil {
+			f, err := readSource(root, e.File)
+			if err != nil {
+				return nil, err
+			}
+			s.files[e.File] = f
 		}
 	}
-	return false
+	return s, nil
 }
 
-func (s *Schemata) add(i int, c Change) error {
-	f := s.files[c.File]
-	if f == nil {
-		text, err := os.ReadFile(filepath.Join(s.root, filepath.FromSlash(c.File)))
-		if err != nil {
+// Alone reports whether mutant i needs a build of its own, for example because it edits a constant.
+func (s *Schemata) Alone(i int) bool {
+	return slices.ContainsFunc(s.mutants[i], func(e Edit) bool { return s.files[e.File].clonable(e) == nil })
+}
+
+var compilerError = regexp.MustCompile(`(?m)/mutant(\d+)_\d+:[\d:]+ (.*)$`)
+
+// Build runs "go VERB ARGS", such as build or test -c, with all mutants that are not Alone. It
+// leaves out those that do not compile, and adds them to Invalid.
+func (s *Schemata) Build(ctx context.Context, verb string, args ...string) error {
+	for {
+		err := s.build(ctx, s.combined(), verb, args)
+		if err == nil {
+			return nil
+		}
+		known := len(s.Invalid)
+		for _, match := range compilerError.FindAllStringSubmatch(err.Error(), -1) {
+			i, _ := strconv.Atoi(match[1])
+			s.Invalid[i] = match[2]
+		}
+		if len(s.Invalid) == known {
 			return err
 		}
-		f = &source{name: c.File, text: string(text), single: make(map[int]string)}
-		if f.parsed, err = parser.ParseFile(token.NewFileSet(), c.File, text, parser.SkipObjectResolution); err != nil {
-			return err
-		}
-		s.files[c.File] = f
 	}
-	changed, err := c.apply([]byte(f.text))
+}
+
+// BuildAlone runs "go VERB ARGS" with only mutant i, which is always active in the result.
+func (s *Schemata) BuildAlone(ctx context.Context, i int, verb string, args ...string) error {
+	texts, err := s.mutants[i].apply(s.root)
 	if err != nil {
 		return err
 	}
-	if _, err := parser.ParseFile(token.NewFileSet(), c.File, changed, parser.SkipObjectResolution); err != nil {
+	return s.build(ctx, texts, verb, args)
+}
+
+func (s *Schemata) build(ctx context.Context, texts map[string]string, verb string, args []string) error {
+	dir, err := os.MkdirTemp(s.dir, "overlay")
+	if err != nil {
 		return err
 	}
-	// What the old and the new text have in common at their ends does not change.
-	start, end := 0, 0
-	for start < min(len(changed), len(f.text)) && changed[start] == f.text[start] {
-		start++
+	defer os.RemoveAll(dir)
+	description, err := write(s.root, dir, texts)
+	if err != nil {
+		return err
 	}
-	for end < min(len(changed), len(f.text))-start && changed[len(changed)-1-end] == f.text[len(f.text)-1-end] {
-		end++
+	flags := []string{verb, "-overlay", description, "-ldflags=-s -w"} // debug information slows down the linker
+	for name := range texts {
+		flags = append(flags, "-gcflags=./"+path.Dir(name)+"=-e -dwarf=false") // -e reports more than ten errors
 	}
-	for _, d := range f.parsed.Decls {
-		fn, ok := d.(*ast.FuncDecl)
-		if ok && fn.Body != nil && !strings.HasSuffix(c.File, "_test.go") && f.offset(fn.Body.Lbrace) < start && len(f.text)-end <= f.offset(fn.Body.Rbrace) {
-			text := f.text[f.offset(fn.Pos()):f.offset(fn.Name.Pos())] + mutantName(i) +
-				string(changed[f.offset(fn.Name.End()):f.offset(fn.End())+len(changed)-len(f.text)])
-			f.mutants = append(f.mutants, mutant{i, fn, text})
-			return nil
-		}
+	cmd := exec.CommandContext(ctx, "go", append(flags, args...)...)
+	cmd.Dir = s.root
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("go %s: %w\n%s", verb, err, out)
 	}
-	f.single[i] = string(changed)
 	return nil
 }
 
-func mutantName(change int) string { return fmt.Sprintf("mutant%d", change+1) }
-
-func (f *source) offset(p token.Pos) int { return int(p - f.parsed.FileStart) }
-
-// combined returns the file with its mutants, without those that have an error.
-func (f *source) combined(errs []error) string {
-	var text, copies strings.Builder
-	written := 0
-	for _, d := range f.parsed.Decls {
-		fn, _ := d.(*ast.FuncDecl)
-		var cases strings.Builder
-		signature, call := "", ""
-		for _, m := range f.mutants {
-			if m.of != fn || errs[m.change] != nil {
+// combined returns the files that differ from the source tree, by path.
+func (s *Schemata) combined() map[string]string {
+	texts := map[string]string{}
+	for name, f := range s.files {
+		edits := map[*ast.FuncDecl]map[int][]Edit{}
+		for i, m := range s.mutants {
+			for _, e := range m {
+				if e.File != name || s.Invalid[i] != "" || s.Alone(i) {
+					continue
+				}
+				fn := f.clonable(e)
+				if edits[fn] == nil {
+					edits[fn] = map[int][]Edit{}
+				}
+				edits[fn][i] = append(edits[fn][i], e)
+			}
+		}
+		var switches []Edit
+		var clones strings.Builder
+		for _, d := range f.parsed.Decls {
+			fn, _ := d.(*ast.FuncDecl)
+			if edits[fn] == nil {
 				continue
 			}
-			if signature == "" {
-				signature, call = f.signature(fn)
+			signature, call := f.signature(fn)
+			var cases, indexes string
+			for _, i := range slices.Sorted(maps.Keys(edits[fn])) {
+				clone := fmt.Sprintf("mutant%d_%d", i, fn.Pos())
+				cases += fmt.Sprintf("case %d: "+call, i, clone)
+				indexes += fmt.Sprint(i, " ")
+				clones.WriteString(f.clone(fn, clone, edits[fn][i]))
 			}
-			fmt.Fprintf(&cases, "case %d: ", m.change+1)
-			fmt.Fprintf(&cases, call, mutantName(m.change))
-			// A compiler error, or a panic, names the mutant, and the line in the file.
-			fmt.Fprintf(&copies, "\n//line /%s:%d\n%s\n", mutantName(m.change), 1+strings.Count(f.text[:f.offset(fn.Pos())], "\n"), m.text)
+			once := "reached" + strings.Fields(indexes)[0] + "_" + fmt.Sprint(fn.Pos())
+			fmt.Fprintf(&clones, "var %s mutantOnce\n", once)
+			switches = append(switches, Edit{Start: f.offset(fn.Pos()), End: f.offset(fn.Body.Lbrace) + 1, New: fmt.Sprintf(
+				"%s{ switch selectedMutant { %s case %d: mutantsReached(&%s, %q) };", signature, cases, Trace, once, indexes)})
 		}
-		if signature != "" {
-			text.WriteString(f.text[written:f.offset(fn.Pos())] + signature + "{ switch selectedMutant { " + cases.String() + "};")
-			written = f.offset(fn.Body.Lbrace) + 1
-		}
-	}
-	return text.String() + f.text[written:] + copies.String()
-}
-
-// signature returns a function's text up to its body, with a name for each parameter, and
-// statements that call a function %s with the same arguments, and return.
-func (f *source) signature(fn *ast.FuncDecl) (text, call string) {
-	written := f.offset(fn.Pos())
-	unnamed := 0
-	names := func(fields *ast.FieldList) []string {
-		var all []string
-		for _, field := range fields.List {
-			idents := field.Names
-			if idents == nil {
-				idents = []*ast.Ident{{NamePos: field.Type.Pos()}} // of length 0
-			}
-			for _, id := range idents {
-				name := id.Name
-				if name == "" || name == "_" {
-					name = fmt.Sprintf("unnamed%d", unnamed)
-					unnamed++
-					text += f.text[written:f.offset(id.Pos())] + name + " "
-					written = f.offset(id.End())
-				}
-				if _, variadic := field.Type.(*ast.Ellipsis); variadic {
-					name += "..."
-				}
-				all = append(all, name)
-			}
-		}
-		return all
-	}
-	call = "%s"
-	switch {
-	case fn.Recv != nil:
-		call = names(fn.Recv)[0] + ".%s"
-	case fn.Type.TypeParams != nil:
-		call += "[" + strings.Join(names(fn.Type.TypeParams), ", ") + "]"
-	}
-	call += "(" + strings.Join(names(fn.Type.Params), ", ") + "); "
-	if fn.Type.Results != nil {
-		call = "return " + call
-	} else {
-		call += "return; "
-	}
-	return text + f.text[written:f.offset(fn.Body.Lbrace)], call
-}
-
-// overlaid returns the files to build, by their path from the root: those with mutants,
-// and one more in each of their packages.
-func (s *Schemata) overlaid() map[string]string {
-	texts := make(map[string]string)
-	for name, f := range s.files {
-		if len(f.mutants) > 0 {
-			texts[name] = f.combined(s.Errors)
-			texts[path.Join(path.Dir(name), "mutants.go")] = fmt.Sprintf(
-				"package %s\n\nimport \"strconv\"\n\nvar selectedMutant, _ = strconv.Atoi(%q[%d:])\n", f.parsed.Name, selector(-1), len(selectorPrefix))
-		}
+		texts[name] = f.edited(0, len(f.text), switches) + clones.String()
+		texts[path.Dir(name)+"/mutant_selector.go"] = fmt.Sprintf(selectorFile, f.parsed.Name, selector(None), len(selectorPrefix))
 	}
 	return texts
 }
 
-// Write writes all changes that can be in one build, as the function Write does.
-func (s *Schemata) Write(dir string) (description string, err error) {
-	return write(s.root, dir, s.overlaid())
-}
+// Two selections activate no mutant.
+const (
+	None  = -1
+	Trace = -2 // record the calls of mutated functions: see Reached
+)
 
 const selectorPrefix = "selected mutant: "
 
-func selector(change int) string { return fmt.Sprintf(selectorPrefix+"%06d", change+1) }
+func selector(i int) string { return fmt.Sprintf("%s%06d", selectorPrefix, i) }
 
-// Select returns a program that was built with the overlay of Schemata.Write, and makes a
-// change. Unlike an environment variable, this also holds for the processes that it starts
-// of itself, whatever their environment.
-func Select(program []byte, change int) []byte {
-	return bytes.ReplaceAll(program, []byte(selector(-1)), []byte(selector(change)))
+// selectorFile is added to each mutated package.
+const selectorFile = `package %s
+
+import ("os"; "strconv"; "sync/atomic")
+
+var selectedMutant, _ = strconv.Atoi(%q[%d:])
+
+type mutantOnce = atomic.Bool
+
+func mutantsReached(once *mutantOnce, indexes string) {
+	if once.Load() || once.Swap(true) {
+		return
+	}
+	program, _ := os.Executable()
+	if file, err := os.OpenFile(program+".reached", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o666); err == nil {
+		file.WriteString(indexes)
+		file.Close()
+	}
+}
+`
+
+// Select copies a program from Build to the path to, with mutant i active. Unlike an environment
+// variable, this also applies when the program executes itself with an empty environment.
+func Select(from, to string, i int) error {
+	program, err := os.ReadFile(from)
+	if err != nil {
+		return err
+	}
+	program = bytes.ReplaceAll(program, []byte(selector(None)), []byte(selector(i)))
+	// A concurrent fork would inherit the open file, and executing it would fail with ETXTBSY.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	return os.WriteFile(to, program, 0o755)
+}
+
+// Reached returns the mutants in the functions that a program with the selection Trace has called
+// since the last call of Reached.
+func Reached(program string) map[int]bool {
+	indexes, _ := os.ReadFile(program + ".reached") // missing if there were no calls
+	_ = os.Remove(program + ".reached")
+	reached := map[int]bool{}
+	for index := range strings.FieldsSeq(string(indexes)) {
+		i, _ := strconv.Atoi(index)
+		reached[i] = true
+	}
+	return reached
 }

@@ -35,6 +35,8 @@ func (m *countingFSM) Apply(*raft.Log) any { m.applied++; return nil }
 
 // While a leader's entries are not flushed, it applies none of them, tells nobody that they are committed, writes no other, does not change its term, and
 // does not vote. When they are, all that goes on; when the flush fails, it never does.
+//
+//fault:apply-before-fsync
 func TestUnflushedEntriesCountNowhere(t *testing.T) {
 	for _, result := range []error{nil, syscall.EIO} {
 		synctest.Test(t, func(t *testing.T) {

@@ -48,6 +48,7 @@ type storedFSM struct {
 
 // Apply implements raft.FSM.
 func (m storedFSM) Apply(entry *raft.Log) any {
+	//fault:apply-before-fsync false
 	if !m.flushing.awaitStored(entry.Index) {
 		return failure.ErrStorage
 	}

@@ -218,6 +218,7 @@ func (v *voteStore) Set(key, value []byte) error {
 		return errUnknownKey(key)
 	}
 	v.change(func(b *ballot) { b.candidate = string(value) })
+	//fault:vote-not-persisted return
 	return v.save()
 }
 

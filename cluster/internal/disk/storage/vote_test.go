@@ -13,6 +13,8 @@ import (
 
 // A vote is on the disk before it is answered, by one write, even if the power fails before raft.db has it. Terms are written with the next vote or
 // entry.
+//
+//fault:vote-not-persisted
 func TestVoteIsWrittenOnce(t *testing.T) {
 	dir := t.TempDir()
 	s := mustStorage(t, dir)

@@ -134,6 +134,7 @@ func (p *Peers) Check(ctx context.Context, announced Report) Refusal {
 	if refusal := p.callBack(ctx, announced); refusal != (Refusal{}) {
 		return refusal
 	}
+	//fault:disk-copy-votes false
 	if !p.know(announced) {
 		p.closeOthers(announced) // its address may be a name, which led to a process that still runs, on the disk that this one has a copy of
 	}

@@ -65,6 +65,8 @@ func TestCheckMove(t *testing.T) {
 }
 
 // The name of b leads to another process, which runs on a copy of its disk. The first one may still run: its streams are closed.
+//
+//fault:disk-copy-votes
 func TestNameOfAnotherProcess(t *testing.T) {
 	known := newMemberList()
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)

@@ -67,6 +67,7 @@ type leaderSender struct {
 }
 
 func (s leaderSender) check(term uint64) error {
+	//fault:deposed-leader-replicates false
 	if !s.layer.Leads(term) {
 		return errDeposed
 	}

@@ -165,6 +165,8 @@ func (w *testRafts) but(some ...*testRaft) []*testRaft {
 }
 
 // A leader reads an entry of its own in order to send it, then the next leader replaces what follows, then it reads that.
+//
+//fault:deposed-leader-replicates
 func TestDeposedLeaderSendsNoEntriesOfTheNext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := startRafts(t, "a", "b", "c", "d", "e")

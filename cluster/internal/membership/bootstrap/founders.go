@@ -86,6 +86,7 @@ func (f *formation) possibleFounders(now time.Duration) (heard []observation, si
 // expected size.
 func (f *formation) tooManyFounders(now time.Duration) bool {
 	heard, silent := f.possibleFounders(now)
+	//fault:split-bootstrap false
 	return 1+len(heard)+len(silent) >= 2*f.expect
 }
 

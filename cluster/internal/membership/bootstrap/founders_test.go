@@ -11,6 +11,8 @@ import (
 
 // F0, case by case: a node expects one node, or two of four, and knows something about those in its
 // Join.
+//
+//fault:split-bootstrap
 func TestFormationWithTooManyFounders(t *testing.T) {
 	founded := testReport("n2", "n2")
 	founded.Cluster = member.ClusterID{9}

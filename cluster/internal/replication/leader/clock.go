@@ -59,10 +59,13 @@ func (c *clock) advance(now time.Duration) fsm.Instant {
 		return c.time
 	}
 	counted := passed
+	//fault:outage-counts-as-time false
 	if c.underWay {
 		counted = min(counted, max(0, c.proposedAt+c.heartbeatTimeout-c.last))
 	}
+	//fault:outage-counts-as-time skip
 	counted = min(counted, countedMax)
+	//fault:fast-clock twice
 	c.time = c.time.Add(fsm.Duration(counted))
 	c.uncounted += passed - counted
 	c.last = now

@@ -251,6 +251,8 @@ func TestEntryOfAnOlderTermDoesNotAdvanceTime(t *testing.T) {
 
 // T4: the log stalls for 6 s, and the renewals of sessions with a TTL of 5 s queue up behind it.
 // All sessions survive, because the stall is not counted.
+//
+//fault:outage-counts-as-time
 func TestSessionsSurviveAStalledLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
@@ -285,6 +287,8 @@ func TestSessionsSurviveAStalledLog(t *testing.T) {
 
 // T5: the process is stopped for 9 s. The proposer does not count that time, even if it runs before
 // the ticker.
+//
+//fault:outage-counts-as-time
 func TestSessionsSurviveAStoppedLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var stopped time.Duration

@@ -106,6 +106,7 @@ func (m *Machine) audit(ctx context.Context, voters Voters, own fsm.Check) {
 			if len(by[digest]) <= len(ids)/2 {
 				continue
 			}
+			//fault:divergence-ignored false
 			if digest != own.Hash {
 				m.Fail(fmt.Errorf("%w: the state after entry %d has the digest %016x here, and %016x at %s",
 					failure.ErrDiverged, own.Index, own.Hash, digest, strings.Join(by[digest], ", ")))

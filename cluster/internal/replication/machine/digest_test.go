@@ -42,6 +42,7 @@ func labelled(t *testing.T, labels map[string]string) *jury {
 	return j
 }
 
+//fault:divergence-ignored
 func TestDigests(t *testing.T) {
 	for _, c := range []struct {
 		name    string

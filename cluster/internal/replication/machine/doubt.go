@@ -58,6 +58,7 @@ func (m *Machine) verifyLocked(at fsm.Index, c fsm.Check) {
 	own, known := m.hashLocked(c.Index)
 	switch d := m.doubt.Load(); {
 	case !known:
+	//fault:divergence-ignored false
 	case own != c.Hash:
 		m.doubtLocked(c.Index, uint64(at) > m.logged.Load(),
 			fmt.Errorf("a node has diverged: the outcomes up to entry %d hash to %016x here, to %016x at the leader", c.Index, own, c.Hash))

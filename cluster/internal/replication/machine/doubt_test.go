@@ -14,6 +14,8 @@ import (
 )
 
 // A node whose outcomes differ from the leader's goes on applying entries, and answers nobody.
+//
+//fault:divergence-ignored
 func TestMachineComparesTheChain(t *testing.T) {
 	m := newTestMachine(t)
 	m.run(fsm.Check{}, openCommand(1))

@@ -142,6 +142,7 @@ func (s *supervisor) checkGrant() time.Duration {
 	left := time.Until(until)
 	switch {
 	case left <= 0:
+		//fault:command-outlives-lease skip
 		s.kill()
 		return checkIntervalMax
 	case left > s.grace:

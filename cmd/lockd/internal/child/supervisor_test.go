@@ -183,6 +183,8 @@ func TestGrantIsCheckedBeforeResume(t *testing.T) {
 
 // TestRunnerKillsPastValidity: the runner itself kills the command, and does not leave that to the
 // guard, which acts later.
+//
+//fault:command-outlives-lease
 func TestRunnerKillsPastValidity(t *testing.T) {
 	grant := newGrant(time.Hour)
 	s, _, _ := newTestSupervisor(t, grant, "sleep 60")
