@@ -55,7 +55,7 @@ func TestGrantReachesItsNode(t *testing.T) {
 	events := waiter.attach(w.follower(), ctx, 1)
 	held := w.do(w.leader(), holder.acquire("n", 0))
 	acquire := waiter.acquire("n", fsm.Forever)
-	if r := w.do(w.follower(), acquire); r.Status != fsm.StatusQueued || r.Place != 1 {
+	if r := w.do(w.follower(), acquire); r.Status != fsm.StatusQueued || r.Position != 1 {
 		t.Fatalf("%+v", r)
 	}
 	w.do(w.leader(), holder.release(held.Grant))

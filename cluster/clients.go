@@ -40,7 +40,7 @@ func (n *Node) Clients(ctx context.Context, q admin.ClientQuery) (all admin.Clie
 	all.Sessions, all.More = view.Clients(q.ClientFilter, q.After, limit, clientVisits)
 	all.Identities = view.Identities(q.AfterIdentity, limit)
 	if q.Identity != "" && q.Label == "" {
-		view.LooseHolds(q.Identity, func(h fsm.LooseHold) bool {
+		view.SessionlessHolds(q.Identity, func(h fsm.SessionlessHold) bool {
 			all.HoldNames = append(all.HoldNames, h.Name)
 			return len(all.HoldNames) < looseNamesMax
 		})
@@ -82,14 +82,14 @@ func (n *Node) EndIdentity(ctx context.Context, identity string) (int, error) {
 	}
 	all := ending{slots: make(chan struct{}, endsAtOnce)}
 	err = n.asOperator(ctx, func(a *lockapi.Agent) error {
-		view.LooseWaits(identity, func(w fsm.LooseWait) bool { // first, or they would get what ends next
+		view.SessionlessWaits(identity, func(w fsm.SessionlessWait) bool { // first, or they would get what ends next
 			return all.end(func() (fsm.Status, error) {
 				r, err := a.EndWait(ctx, w)
 				return r.Status, err
 			})
 		})
 		all.running.Wait()
-		view.Sessions(0, math.MaxInt, func(one fsm.SessionGlance) {
+		view.Sessions(0, math.MaxInt, func(one fsm.SessionSummary) {
 			if one.Identity == identity && ctx.Err() == nil {
 				all.end(func() (fsm.Status, error) {
 					r, err := a.EndSession(ctx, one.ID)
@@ -101,14 +101,14 @@ func (n *Node) EndIdentity(ctx context.Context, identity string) (int, error) {
 		if view, err = n.readState(ctx, false); err != nil { // its waits may have got a lock meanwhile
 			return errors.Join(all.failed, err)
 		}
-		view.LooseHolds(identity, func(h fsm.LooseHold) bool {
+		view.SessionlessHolds(identity, func(h fsm.SessionlessHold) bool {
 			return all.end(func() (fsm.Status, error) {
 				r, err := a.Force(ctx, h.Name, fsm.ReservedSession, h.Token, 0)
 				return r.Status, err
 			})
 		})
 		all.running.Wait()
-		for _, r := range view.Keyspace().Of(identity) { // not before: the holds above have keys of their own
+		for _, r := range view.Keyspace().RemovalsFor(identity) { // not before: the holds above have keys of their own
 			if !all.end(func() (fsm.Status, error) {
 				a, err := a.Keyspace(ctx, "", &r, 0)
 				if err != nil || a.Code != keyspace.OK || r.Kind == keyspace.Transact && !a.Succeeded {

@@ -29,7 +29,7 @@ func TestClients(t *testing.T) {
 	}
 	defer agent.Close(ctx)
 	for _, identity := range []string{"mallory", "alice"} {
-		r, err := agent.Acquire(ctx, lockapi.AgentRequest{For: lockapi.Beneficiary{Identity: identity}, Wants: []fsm.Want{backend.Exclusive("http " + identity)}, MaxHold: time.Hour})
+		r, err := agent.Acquire(ctx, lockapi.AgentRequest{For: lockapi.Beneficiary{Identity: identity}, Wants: []fsm.LockSpec{backend.Exclusive("http " + identity)}, MaxHold: time.Hour})
 		if err != nil || r.Status != fsm.StatusOK {
 			t.Fatal(r.Status, err)
 		}
@@ -79,7 +79,7 @@ func TestClients(t *testing.T) {
 	for _, identity := range []string{"mallory", "alice"} {
 		go func() {
 			r, _ := agent.Acquire(ctx, lockapi.AgentRequest{
-				For: lockapi.Beneficiary{Identity: identity}, Wants: []fsm.Want{backend.Exclusive("redis alice")}, MaxHold: time.Hour, Wait: time.Hour,
+				For: lockapi.Beneficiary{Identity: identity}, Wants: []fsm.LockSpec{backend.Exclusive("redis alice")}, MaxHold: time.Hour, Wait: time.Hour,
 			})
 			waits <- r
 		}()

@@ -453,7 +453,7 @@ func (p *testSession) next(c fsm.Command) fsm.Command {
 
 func (p *testSession) acquire(name string, wait fsm.Duration) fsm.Command {
 	return p.next(fsm.Command{Op: fsm.OpAcquire, Wait: wait, Owner: fmt.Sprintf("~1.%d", p.seq),
-		Wants: []fsm.Want{{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}}})
+		Specs: []fsm.LockSpec{{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}}})
 }
 
 func (p *testSession) release(g fsm.GrantID) fsm.Command {

@@ -50,7 +50,7 @@ func TestLook(t *testing.T) {
 		w.until("the lock to be held for a while", func() bool {
 			var held fsm.Duration
 			if err := c.Look(func(v fsm.BriefView) {
-				for _, h := range v.Glance("a", 1).Holders {
+				for _, h := range v.Summary("a", 1).Holders {
 					held = h.Held
 				}
 			}); err != nil {

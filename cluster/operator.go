@@ -165,7 +165,7 @@ func recovery(cluster string, old *fsm.State, o admin.Restore) (commands []fsm.C
 	done = admin.Restored{Epoch: o.Epoch, Keys: keys}
 	if !o.ClientsStopped {
 		// Sessions may have been opened after the backup. Their TTL is usually the default.
-		done.Quiet = max(time.Duration(old.LongestBelief()), backend.DefaultTTL, o.LongestTTL)
+		done.Quiet = max(time.Duration(old.LongestLease()), backend.DefaultTTL, o.LongestTTL)
 	}
 	requests = append(requests, old.StoredValues()...)
 	content := sha256.New()

@@ -162,8 +162,8 @@ func TestSentAgainWhenTheInboxIsFull(t *testing.T) {
 	inbox := leader.leadership.Current().Proposer.Inbox
 	w.occupy(leader)
 	crowd := fsm.Command{Op: fsm.OpAcquire, Session: 1 << 40, Incarnation: 1} // the session does not exist
-	for i := range fsm.WantsMax {
-		crowd.Wants = append(crowd.Wants, fsm.Want{Name: fmt.Sprintf("%0*d", fsm.NameSizeMax, i), Kind: fsm.KindLock, Mode: fsm.Exclusive})
+	for i := range fsm.SpecsMax {
+		crowd.Specs = append(crowd.Specs, fsm.LockSpec{Name: fmt.Sprintf("%0*d", fsm.NameSizeMax, i), Kind: fsm.KindLock, Mode: fsm.Exclusive})
 	}
 	for _, c := range []fsm.Command{crowd, {Op: fsm.OpRelease, Session: 1 << 40, Incarnation: 1, Grant: 1}} { // until there is no byte left
 		for c.Seq++; inbox.Put(c.Op, c.Session, fsm.AppendCommand(nil, &c)); c.Seq++ {

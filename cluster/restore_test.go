@@ -115,7 +115,7 @@ func TestRestoreRefusesLastingLocks(t *testing.T) {
 	old := newTestCluster(t, 1, nil)
 	p := old.open(old.leader(), lockapi.DefaultTTL)
 	lasting := p.putKey("job")
-	lasting.Writes[0].Life = 0
+	lasting.Writes[0].TTL = 0
 	old.do(old.leader(), lasting)
 	file := old.save(old.leader())
 	w := newTestCluster(t, 1, nil)

@@ -106,7 +106,7 @@ func (n *Node) begin(ctx context.Context, founding datadir.Record) error {
 func (n *Node) guard(ctx context.Context) error {
 	c := fsm.Command{Op: fsm.OpGuard, Nonce: backend.NewNonce()}
 	for _, prefix := range n.cfg.Guard {
-		c.Wants = append(c.Wants, fsm.Want{Name: prefix})
+		c.Specs = append(c.Specs, fsm.LockSpec{Name: prefix})
 	}
 	r, err := n.do(ctx, c)
 	if err == nil {

@@ -15,7 +15,7 @@ import (
 
 // putKey is a command of level 2.
 func (p *testSession) putKey(name string) fsm.Command {
-	return p.next(fsm.Command{Op: fsm.OpWrite, Writes: []fsm.Write{{Name: name, Kind: fsm.WritePut, Value: "v", Life: fsm.Hour}}})
+	return p.next(fsm.Command{Op: fsm.OpWrite, Writes: []fsm.Write{{Name: name, Kind: fsm.WritePut, Value: "v", TTL: fsm.Hour}}})
 }
 
 // newOlderCluster starts a cluster of nodes that say that they only know level 1.

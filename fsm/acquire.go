@@ -49,7 +49,7 @@ func (s *State) acquire(ss *session, c *Command, hash uint64) Result {
 		return refusal
 	}
 	if c.Behalf != BehalfSelf {
-		if again, found := s.grantedBefore(to, c.Nonce, c.Proof, c.Wants, c.Need); found {
+		if again, found := s.grantedBefore(to, c.Nonce, c.Proof, c.Specs, c.Need); found {
 			return again
 		}
 		if s.remembered(keyOf{to.id, c.Nonce}) != nil {
@@ -60,8 +60,8 @@ func (s *State) acquire(ss *session, c *Command, hash uint64) Result {
 	if refusal := s.checkAcquireLimits(to, by, c); refusal.Status != 0 {
 		return refusal
 	}
-	if place := s.refused(c.Wants, c.Behalf == BehalfSelf && c.MinHold == 0 && c.Converts == 0); place > 0 {
-		return Result{Status: StatusGuarded, Place: place}
+	if place := s.refused(c.Specs, c.Behalf == BehalfSelf && c.MinHold == 0 && c.Converts == 0); place > 0 {
+		return Result{Status: StatusGuarded, Position: place}
 	}
 	r := request{
 		holder: holder{session: to.id, owner: c.Owner}, identity: by, turn: turnLast,
@@ -72,13 +72,13 @@ func (s *State) acquire(ss *session, c *Command, hash uint64) Result {
 			return refusal
 		}
 	}
-	s.steps += 2*len(c.Wants) + len(c.Within)
+	s.steps += 2*len(c.Specs) + len(c.Within)
 	blocked, free := 0, uint32(0)
-	for i := range c.Wants {
-		admitted, refusal := s.checkWant(&r, &c.Wants[i])
+	for i := range c.Specs {
+		admitted, refusal := s.checkWant(&r, &c.Specs[i])
 		switch {
 		case refusal.Status != 0:
-			refusal.Place = uint32(i + 1)
+			refusal.Position = uint32(i + 1)
 			return refusal
 		case admitted:
 			free++
@@ -90,32 +90,32 @@ func (s *State) acquire(ss *session, c *Command, hash uint64) Result {
 		blocked = 0
 	}
 	switch {
-	case blocked == 0 && !s.needsKey(&r, &c.Wants[0]):
-		wants, which := s.choose(&r, c.Wants)
+	case blocked == 0 && !s.needsKey(&r, &c.Specs[0]):
+		wants, which := s.choose(&r, c.Specs)
 		given := s.grantAll(wants, &r, nil, 0)
 		given.Value = which
 		s.answerCopies(to, c.Nonce)
 		return given
 	case blocked > 0 && c.Wait == 0:
 		s.refuseKey(keyOf{to.id, c.Nonce}, StatusBusy)
-		return Result{Status: StatusBusy, Place: uint32(blocked)}
+		return Result{Status: StatusBusy, Position: uint32(blocked)}
 	}
 	if refusal := s.checkWaitLimits(ss, &r, c); refusal.Status != 0 {
 		return refusal
 	}
-	if place := s.longestQueue(c.Wants) + 1; c.MaxWaiters > 0 && place > c.MaxWaiters && !s.isCopy(keyOf{to.id, c.Nonce}) {
+	if place := s.longestQueue(c.Specs) + 1; c.MaxWaiters > 0 && place > c.MaxWaiters && !s.isCopy(keyOf{to.id, c.Nonce}) {
 		s.refuseKey(keyOf{to.id, c.Nonce}, StatusBusy)
-		return Result{Status: StatusBusy, Place: uint32(max(blocked, 1)), Value: uint64(place)}
+		return Result{Status: StatusBusy, Position: uint32(max(blocked, 1)), Value: uint64(place)}
 	}
 	if circle, closes := s.deadlock(&r, c, blocked > 0); closes {
 		s.refuseKey(keyOf{to.id, c.Nonce}, StatusDeadlock)
-		return Result{Status: StatusDeadlock, Place: uint32(blocked), Body: EncodeLinks(circle)}
+		return Result{Status: StatusDeadlock, Position: uint32(blocked), Body: EncodeLinks(circle)}
 	}
-	return s.park(r, c.Wants, c.Wait, hash)
+	return s.park(r, c.Specs, c.Wait, hash)
 }
 
 // checkWant tells whether a request can be granted one of its names now. refusal is why it never can.
-func (s *State) checkWant(r *request, w *Want) (admitted bool, refusal Result) {
+func (s *State) checkWant(r *request, w *LockSpec) (admitted bool, refusal Result) {
 	l := s.lock(w.Name)
 	if l == nil {
 		return true, Result{}
@@ -165,7 +165,7 @@ func (r *request) needed(of int) int {
 }
 
 // choose returns the names that a request gets which can be granted, and has a bit for each of them if it does not need all.
-func (s *State) choose(r *request, wants []Want) (chosen []Want, which uint64) {
+func (s *State) choose(r *request, wants []LockSpec) (chosen []LockSpec, which uint64) {
 	if r.need == 0 {
 		return wants, 0
 	}

@@ -53,7 +53,7 @@ func (s *State) runAll(all []Command) {
 			return
 		}
 		s.costs = append(s.costs, 0)
-		if s.recovery.quiet > s.now && !all[i].Op.DuringQuiet() {
+		if s.recovery.quiet > s.now && !all[i].Op.AllowedInGracePeriod() {
 			continue
 		}
 		s.pos = i
@@ -79,7 +79,7 @@ func (s *State) Costs() []int { return s.costs }
 // run answers one command. The answer comes before its consequences (hand-overs, losses).
 func (s *State) run(c *Command) {
 	slot, key := len(s.out), c.Key()
-	s.out = append(s.out, Outcome{Kind: OutcomeAnswer, Key: key, Pos: s.pos})
+	s.out = append(s.out, Outcome{Kind: OutcomeResponse, Key: key, Pos: s.pos})
 	refusal := c.Validate(s.level)
 	switch {
 	case key.Class == ClassSeq && c.Seq.isValid():
@@ -132,7 +132,7 @@ func (s *State) sequenced(c *Command, slot int, malformed Result) {
 	if ss.window.charged() > charged && ss.incarnation < IncarnationMax {
 		// A refusal would need a place, too. The session's locks stay until its TTL has passed, because its client
 		// still relies on them.
-		if _, ok := s.quotas.Check(ss.identity, quota.Answers, 0); !ok {
+		if _, ok := s.quotas.Check(ss.identity, quota.Responses, 0); !ok {
 			ss.resumes = nil
 			s.fence(ss)
 		}

@@ -42,7 +42,7 @@ func (s *State) entitled(of SessionID, g GrantID, proof uint64) []*grant {
 // grantedBefore finds the grant of an earlier acquire with this key. An HTTP client that gets
 // no answer repeats its request, perhaps through another node, whose session does not know
 // the first one.
-func (s *State) grantedBefore(to *session, key Nonce, proof uint64, wants []Want, need uint32) (Result, bool) {
+func (s *State) grantedBefore(to *session, key Nonce, proof uint64, wants []LockSpec, need uint32) (Result, bool) {
 	id, found := s.keys[keyOf{to.id, key}]
 	if !found {
 		return Result{}, false
@@ -98,7 +98,7 @@ func (s *State) endKey(g *grant) {
 	}
 }
 
-func rowNamed(rows []*grant, w *Want) *grant {
+func rowNamed(rows []*grant, w *LockSpec) *grant {
 	for _, row := range rows {
 		if row.name == w.Name && row.mode == w.Mode && row.permits == w.Permits {
 			return row

@@ -13,7 +13,7 @@ type workload struct {
 	index Index
 	e     Entry
 	seq   []Seq // the last one of each session
-	wants [][]Want
+	wants [][]LockSpec
 }
 
 // newWorkload makes a state with that many sessions and held names.
@@ -28,7 +28,7 @@ func newWorkload(b testing.TB, sessions, names int) *workload {
 	}
 	w.apply()
 	for i := range 1024 {
-		w.wants = append(w.wants, []Want{{Name: fmt.Sprintf("idle/%d", i), Kind: KindLock, Mode: Exclusive}})
+		w.wants = append(w.wants, []LockSpec{{Name: fmt.Sprintf("idle/%d", i), Kind: KindLock, Mode: Exclusive}})
 	}
 	if w.s.locks.Len() != names {
 		b.Fatalf("%d names, not %d", w.s.locks.Len(), names)
@@ -57,7 +57,7 @@ func (w *workload) next(session int) Command {
 
 func (w *workload) acquire(session int, name string) {
 	c := w.next(session)
-	c.Op, c.Wait, c.Wants = OpAcquire, Forever, []Want{{Name: name, Kind: KindLock, Mode: Exclusive}}
+	c.Op, c.Wait, c.Specs = OpAcquire, Forever, []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}}
 	w.add(c)
 }
 
@@ -78,7 +78,7 @@ func BenchmarkApply(b *testing.B) {
 			for n := 0; n < b.N; n += 2 * batch {
 				for i := range batch {
 					c := w.next(i)
-					c.Op, c.Wait, c.Wants = OpAcquire, Forever, w.wants[i]
+					c.Op, c.Wait, c.Specs = OpAcquire, Forever, w.wants[i]
 					w.e.Commands = append(w.e.Commands, c)
 				}
 				for i, o := range w.apply() {
@@ -100,7 +100,7 @@ func BenchmarkApply(b *testing.B) {
 func BenchmarkHandOver(b *testing.B) {
 	const sessions = 16
 	w := newWorkload(b, sessions, 0)
-	want := []Want{{Name: "x", Kind: KindLock, Mode: Exclusive}}
+	want := []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}}
 	holder, grant := 0, GrantID(1)
 	for i := range sessions {
 		w.acquire(i, "x")
@@ -112,7 +112,7 @@ func BenchmarkHandOver(b *testing.B) {
 	for range b.N {
 		release, again := w.next(holder), w.next(holder)
 		release.Op, release.Grant, release.Seen = OpRelease, grant, seen[holder]
-		again.Op, again.Wait, again.Wants = OpAcquire, Forever, want
+		again.Op, again.Wait, again.Specs = OpAcquire, Forever, want
 		w.e.Commands = append(w.e.Commands, release, again)
 		for _, o := range w.apply() {
 			if o.Kind == OutcomeGranted {
@@ -157,7 +157,7 @@ func BenchmarkView(b *testing.B) {
 				v := w.s.View()
 				for i := range 256 {
 					c := w.next(i * 39)
-					c.Op, c.Wants = OpAcquire, w.wants[i]
+					c.Op, c.Specs = OpAcquire, w.wants[i]
 					w.e.Commands = append(w.e.Commands, c)
 				}
 				b.StartTimer()
@@ -204,7 +204,7 @@ func BenchmarkEntry(b *testing.B) {
 	w := newWorkload(b, 1, 0)
 	for i := range 256 {
 		c := w.next(0)
-		c.Op, c.Wait, c.Wants = OpAcquire, Forever, w.wants[i]
+		c.Op, c.Wait, c.Specs = OpAcquire, Forever, w.wants[i]
 		w.e.Commands = append(w.e.Commands, c)
 	}
 	var encoded []byte
@@ -266,7 +266,7 @@ func BenchmarkDeadlock(b *testing.B) {
 				seq++
 				return apply(s, Command{
 					Op: OpAcquire, Session: 1, Incarnation: 1, Seq: seq, Mark: seq, Owner: owner, Wait: Forever, Detect: detect,
-					Wants: []Want{{Name: name, Kind: KindLock, Mode: Exclusive}},
+					Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}},
 				})
 			}
 			apply(s, Command{Op: OpOpen, Nonce: Nonce{Lo: 1}, Secret: Secret{1}, TTL: Hour})

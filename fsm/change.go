@@ -36,7 +36,7 @@ type Change struct {
 	Index   Index // of the entry
 	At      Instant
 	Kind    ChangeKind
-	Why     Status // ChangeEnded, ChangeLeft
+	Reason  Status // ChangeEnded, ChangeLeft
 	Name    string
 	Session SessionID // whose it is; ReservedSession is nobody's
 	Label   string    // of the session
@@ -73,7 +73,7 @@ func (s *State) labelOf(id SessionID) string {
 func (s *State) noteGrant(kind ChangeKind, g *grant, why Status) {
 	if s.watched {
 		s.changes = append(s.changes, Change{
-			Index: s.applied, At: s.now, Kind: kind, Why: why, Name: g.name, Session: g.session, Label: s.labelOf(g.session), Owner: g.holder().shown(), ByValue: g.kind == holderValue,
+			Index: s.applied, At: s.now, Kind: kind, Reason: why, Name: g.name, Session: g.session, Label: s.labelOf(g.session), Owner: g.holder().shown(), ByValue: g.kind == holderValue,
 			Mode: g.mode, Permits: g.permits, Grant: g.id, Token: g.token, Until: g.until,
 			Turn: g.turn(),
 		})
@@ -112,7 +112,7 @@ func (s *State) noteWait(kind ChangeKind, w *waiter, why Status) {
 	for i := range w.wants {
 		want := &w.wants[i]
 		s.changes = append(s.changes, Change{
-			Index: s.applied, At: s.now, Kind: kind, Why: why, Name: want.Name, Session: w.session, Label: label, Owner: w.shown(),
+			Index: s.applied, At: s.now, Kind: kind, Reason: why, Name: want.Name, Session: w.session, Label: label, Owner: w.shown(),
 			Mode: want.Mode, Permits: want.Permits, Turn: w.turn, Within: innermost(w.within),
 		})
 	}

@@ -29,12 +29,12 @@ func (f *follower) apply(changes []Change) error {
 		case c.Kind == ChangeGranted && !held, c.Kind == ChangeExtended && held:
 			c.Kind, c.Index, c.At = ChangeGranted, 0, 0
 			f.held[grant] = c
-		case c.Kind == ChangeEnded && held && c.Why != 0:
+		case c.Kind == ChangeEnded && held && c.Reason != 0:
 			delete(f.held, grant)
 		case c.Kind == ChangeQueued && !waits:
 			c.Index, c.At = 0, 0
 			f.waiting[wait] = c
-		case c.Kind == ChangeLeft && waits && c.Why != 0:
+		case c.Kind == ChangeLeft && waits && c.Reason != 0:
 			delete(f.waiting, wait)
 		default:
 			return fmt.Errorf("%+v contradicts earlier changes", c)
@@ -49,7 +49,7 @@ func (f *follower) compare(s *State) error {
 	s.grants.Ascend(func(g *grant) bool {
 		owner := g.holder().shown()
 		want.held[fmt.Sprintf("%d %q", g.id, g.name)] = Change{
-			Kind: ChangeGranted, Why: StatusOK, Name: g.name, Session: g.session, Owner: owner, ByValue: g.kind == holderValue,
+			Kind: ChangeGranted, Reason: StatusOK, Name: g.name, Session: g.session, Owner: owner, ByValue: g.kind == holderValue,
 			Mode: g.mode, Permits: g.permits, Grant: g.id, Token: g.token, Until: g.until, Turn: g.turn(),
 		}
 		return true
@@ -57,7 +57,7 @@ func (f *follower) compare(s *State) error {
 	s.queues.Ascend(func(e *queueEntry) bool {
 		w := e.waiter
 		want.waiting[fmt.Sprintf("%d %q", w.turn, e.want.Name)] = Change{
-			Kind: ChangeQueued, Why: StatusOK, Name: e.want.Name, Session: w.session, Owner: w.owner,
+			Kind: ChangeQueued, Reason: StatusOK, Name: e.want.Name, Session: w.session, Owner: w.owner,
 			Mode: e.want.Mode, Permits: e.want.Permits, Turn: w.turn,
 		}
 		return true
@@ -73,7 +73,7 @@ func TestChangesNeedWatch(t *testing.T) {
 	s := New()
 	e := Entry{Commands: []Command{
 		{Op: OpOpen, Nonce: Nonce{Lo: 1}, TTL: Hour},
-		{Op: OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Mark: 1, Wants: []Want{{Name: "x", Kind: KindLock, Mode: Exclusive}}},
+		{Op: OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Mark: 1, Specs: []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}}},
 	}}
 	if s.Apply(1, 1, &e); len(s.Changes()) != 0 {
 		t.Error(s.Changes())
@@ -81,7 +81,7 @@ func TestChangesNeedWatch(t *testing.T) {
 	s.Watch(true)
 	e.Commands = []Command{{Op: OpRelease, Session: 1, Incarnation: 1, Seq: 2, Mark: 1, Grant: 1}}
 	s.Apply(2, 1, &e)
-	if all := s.Changes(); len(all) != 1 || all[0].Kind != ChangeEnded || all[0].Why != StatusOK || all[0].Index != 2 || all[0].Name != "x" {
+	if all := s.Changes(); len(all) != 1 || all[0].Kind != ChangeEnded || all[0].Reason != StatusOK || all[0].Index != 2 || all[0].Name != "x" {
 		t.Error(all)
 	}
 }
@@ -91,7 +91,7 @@ func TestChangesHaveLabels(t *testing.T) {
 	s := New()
 	s.Watch(true)
 	acquire := func(session SessionID) Command {
-		return Command{Op: OpAcquire, Session: session, Incarnation: 1, Seq: 1, Mark: 1, Wait: Forever, Wants: []Want{{Name: "x", Kind: KindLock, Mode: Exclusive}}}
+		return Command{Op: OpAcquire, Session: session, Incarnation: 1, Seq: 1, Mark: 1, Wait: Forever, Specs: []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}}}
 	}
 	var got []string
 	for i, commands := range [][]Command{
@@ -117,7 +117,7 @@ func TestChangesWithinAGrant(t *testing.T) {
 	secret := Secret{1}
 	acquire := func(session SessionID, seq Seq, name string, within ...GrantRef) Command {
 		return Command{
-			Op: OpAcquire, Session: session, Incarnation: 1, Seq: seq, Mark: 1, Wait: Forever, Within: within, Wants: []Want{{Name: name, Kind: KindLock, Mode: Exclusive}},
+			Op: OpAcquire, Session: session, Incarnation: 1, Seq: seq, Mark: 1, Wait: Forever, Within: within, Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}},
 		}
 	}
 	outer := GrantRef{Session: 1, Grant: 1, Proof: secret.Proof()}

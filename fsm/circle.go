@@ -114,7 +114,7 @@ func (f *forecast) blockerOf(w *waiter, free *forecast) (link Link, next *waiter
 			}
 			return f.s.foresight > 0
 		})
-		if w != f.asked && f.asked.converts != 0 && slices.ContainsFunc(f.asked.wants, func(o Want) bool { return o.Name == want.Name }) {
+		if w != f.asked && f.asked.converts != 0 && slices.ContainsFunc(f.asked.wants, func(o LockSpec) bool { return o.Name == want.Name }) {
 			consider(f.asked, f.asked.holder, Exclusive, true, f.asked.since) // it would be before all others
 		}
 		f.s.walkQueue(&f.s.probe.ahead, want.Name, func(e *queueEntry) bool {

@@ -106,7 +106,7 @@ func (n *network) step() {
 	c := n.clients[pick(n.t, "client", len(n.clients))]
 	switch pick(n.t, "step", 13) {
 	case 12:
-		if seq := c.pickAcquire(func(a *clientAcquire) bool { return a.held() && a.command.Wants[0].Kind == KindLock }); seq != 0 {
+		if seq := c.pickAcquire(func(a *clientAcquire) bool { return a.held() && a.command.Specs[0].Kind == KindLock }); seq != 0 {
 			c.convert(c.acquires[seq])
 		}
 	case 0, 1:
@@ -211,7 +211,7 @@ func (a *clientAcquire) held() bool { return a.grant != 0 && !a.done && a.abando
 
 // downgrades tells whether it is a downgrade, which cannot be undone.
 func (a *clientAcquire) downgrades() bool {
-	return a.converts != nil && a.command.Wants[0].Mode == Shared
+	return a.converts != nil && a.command.Specs[0].Mode == Shared
 }
 
 // holder is the session that the grant belongs to.
@@ -241,9 +241,9 @@ func (c *client) acquire() {
 		Op: OpAcquire, Wait: choose(c.network.t, "wait", Forever, Forever, 0),
 		Owner: choose(c.network.t, "owner", "", "o"),
 	}
-	m.Wants = append(m.Wants, c.want(choose(c.network.t, "name", "a", "b", "p")))
+	m.Specs = append(m.Specs, c.want(choose(c.network.t, "name", "a", "b", "p")))
 	if rare(c.network.t, "other", 2) {
-		m.Wants = append(m.Wants, c.want("other"))
+		m.Specs = append(m.Specs, c.want("other"))
 	}
 	switch to := SessionID(pick(c.network.t, "behalf", 8)); {
 	case to == 0:
@@ -258,12 +258,12 @@ func (c *client) acquire() {
 // convert sends a request that is to take the place of a grant.
 func (c *client) convert(of *clientAcquire) {
 	m := Command{
-		Op: OpAcquire, Wait: choose(c.network.t, "wait", Forever, Forever, 0), Converts: of.grant, Wants: slices.Clone(of.command.Wants),
+		Op: OpAcquire, Wait: choose(c.network.t, "wait", Forever, Forever, 0), Converts: of.grant, Specs: slices.Clone(of.command.Specs),
 		Behalf: of.command.Behalf, For: of.command.For,
 	}
 	mode := choose(c.network.t, "mode", Exclusive, Exclusive, Shared)
-	for i := range m.Wants {
-		m.Wants[i].Mode = mode
+	for i := range m.Specs {
+		m.Specs[i].Mode = mode
 	}
 	seq := c.send(m)
 	of.changing = true
@@ -271,11 +271,11 @@ func (c *client) convert(of *clientAcquire) {
 }
 
 // want returns a random want for a name; p is a semaphore.
-func (c *client) want(name string) Want {
+func (c *client) want(name string) LockSpec {
 	if name == "p" {
-		return Want{name, KindSemaphore, Counted, choose[Permits](c.network.t, "permits", 1, 2), 3}
+		return LockSpec{name, KindSemaphore, Counted, choose[Permits](c.network.t, "permits", 1, 2), 3}
 	}
-	return Want{name, KindLock, choose(c.network.t, "mode", Exclusive, Shared), 0, 0}
+	return LockSpec{name, KindLock, choose(c.network.t, "mode", Exclusive, Shared), 0, 0}
 }
 
 func (c *client) release(seq Seq) {
@@ -287,7 +287,7 @@ func (c *client) release(seq Seq) {
 func (c *client) releaseGrant(a *clientAcquire, g GrantID) {
 	m := Command{Op: OpRelease, Grant: g, Void: a.abandon != 0, Behalf: a.command.Behalf, For: a.command.For}
 	if m.Behalf != BehalfSelf {
-		m.Wants = a.command.Wants[:1]
+		m.Specs = a.command.Specs[:1]
 	}
 	c.send(m)
 }
@@ -330,7 +330,7 @@ func (c *client) receive(o *Outcome) {
 		c.acquireEnded(o.Key.Seq, &o.Result)
 		return
 	}
-	if o.Kind != OutcomeAnswer {
+	if o.Kind != OutcomeResponse {
 		c.network.t.Fatalf("s%d: %+v", c.session, o)
 	}
 	m, open := c.unanswered[o.Key.Seq]

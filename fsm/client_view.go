@@ -10,7 +10,7 @@ import (
 
 // A ClientView is one session in a list.
 type ClientView struct {
-	SessionGlance
+	SessionSummary
 	Age Duration
 	// HoldNames and WaitNames are the first names that it holds and waits for.
 	HoldNames, WaitNames []string
@@ -27,9 +27,9 @@ const clientNamesMax = 3
 
 // Clients returns at most limit sessions after one, and the last session that it has checked, out of at most visits; 0 if there are no more.
 func (v *View) Clients(f ClientFilter, after SessionID, limit, visits int) (page []ClientView, last SessionID) {
-	last = v.Sessions(after, visits, func(g SessionGlance) {
+	last = v.Sessions(after, visits, func(g SessionSummary) {
 		if len(page) < limit && (f.Identity == "" || f.Identity == g.Identity) && strings.Contains(g.Label, f.Label) {
-			page = append(page, ClientView{SessionGlance: g})
+			page = append(page, ClientView{SessionSummary: g})
 		}
 	})
 	if len(page) == limit {
@@ -72,31 +72,31 @@ func (v *View) Identities(after string, limit int) (page []IdentityView) {
 	return page
 }
 
-// A LooseHold is a hold of a client without a session.
-type LooseHold struct {
+// A SessionlessHold is a hold of a client without a session.
+type SessionlessHold struct {
 	Name  string
 	Token Token
 }
 
-// LooseHolds calls visit with what an identity holds without a session, until that returns false.
-func (v *View) LooseHolds(name string, visit func(LooseHold) bool) {
+// SessionlessHolds calls visit with what an identity holds without a session, until that returns false.
+func (v *View) SessionlessHolds(name string, visit func(SessionlessHold) bool) {
 	for g := range from(v.grants, &grant{session: ReservedSession}) {
-		if g.session != ReservedSession || g.identity.Title() == name && !visit(LooseHold{g.name, g.token}) {
+		if g.session != ReservedSession || g.identity.Title() == name && !visit(SessionlessHold{g.name, g.token}) {
 			return
 		}
 	}
 }
 
-// A LooseWait is a wait of a client without a session, by the acquire that a node has sent for it.
-type LooseWait struct {
+// A SessionlessWait is a wait of a client without a session, by the acquire that a node has sent for it.
+type SessionlessWait struct {
 	Session SessionID // of the node
 	Seq     Seq
 }
 
-// LooseWaits visits the waits that an identity has without a session, until visit returns false.
-func (v *View) LooseWaits(name string, visit func(LooseWait) bool) {
+// SessionlessWaits visits the waits that an identity has without a session, until visit returns false.
+func (v *View) SessionlessWaits(name string, visit func(SessionlessWait) bool) {
 	for w := range from(v.parked, &waiter{}) {
-		if w.session == ReservedSession && !w.isPlace() && w.identity.Title() == name && !visit(LooseWait{w.sender, w.seq}) {
+		if w.session == ReservedSession && !w.isPlace() && w.identity.Title() == name && !visit(SessionlessWait{w.sender, w.seq}) {
 			return
 		}
 	}

@@ -37,7 +37,7 @@ func DecodeCommands(src []byte, dst []Command, ends []int) ([]Command, []int, er
 			dst = append(dst, Command{})
 		}
 		c := &dst[len(dst)-1]
-		*c = Command{Wants: c.Wants[:0], Writes: c.Writes[:0]}
+		*c = Command{Specs: c.Specs[:0], Writes: c.Writes[:0]}
 		c.code(&x)
 		switch {
 		case x.bad:
@@ -126,8 +126,8 @@ func (c *Command) isDetailed() bool {
 }
 
 func (c *Command) codeAcquire(x *coder[string], detailed bool) {
-	for i := range length(x, &c.Wants, WantsMax) {
-		codeWant(x, &c.Wants[i])
+	for i := range length(x, &c.Specs, SpecsMax) {
+		codeWant(x, &c.Specs[i])
 	}
 	x.text(&c.Owner, OwnerSizeMax)
 	signed(x, &c.Wait)
@@ -201,12 +201,12 @@ func (c *Command) codeBehalf(x *coder[string]) {
 
 // codeNames codes wants of which only the names are used.
 func (c *Command) codeNames(x *coder[string]) {
-	for i := range length(x, &c.Wants, WantsMax) {
-		x.text(&c.Wants[i].Name, NameSizeMax)
+	for i := range length(x, &c.Specs, SpecsMax) {
+		x.text(&c.Specs[i].Name, NameSizeMax)
 	}
 }
 
-func codeWant[T string | []byte](x *coder[T], w *Want) {
+func codeWant[T string | []byte](x *coder[T], w *LockSpec) {
 	number(x, &w.Kind)
 	number(x, &w.Mode)
 	number(x, &w.Permits)

@@ -217,7 +217,7 @@ func TestOutcomesRoundTrip(t *testing.T) {
 
 // TestOutcomeHasOneForm: other encodings of the same outcome are refused.
 func TestOutcomeHasOneForm(t *testing.T) {
-	o := Outcome{Kind: OutcomeAnswer, Key: Key{Class: ClassSeq, Session: 1, Incarnation: 1, Seq: 1}, Result: Result{Status: StatusOK}}
+	o := Outcome{Kind: OutcomeResponse, Key: Key{Class: ClassSeq, Session: 1, Incarnation: 1, Seq: 1}, Result: Result{Status: StatusOK}}
 	good := AppendOutcome(nil, &o)
 	var decoded Outcome
 	if _, err := DecodeOutcome(good, &decoded); err != nil || decoded != o {

@@ -33,8 +33,8 @@ const (
 	behalfEnd
 )
 
-// A Want is one name of an acquire, with its mode.
-type Want struct {
+// A LockSpec is one name of an acquire, with its mode.
+type LockSpec struct {
 	Name    string
 	Kind    Kind
 	Mode    Mode
@@ -99,9 +99,9 @@ type Command struct {
 	// whatever session the command names. What a session has belongs to the identity of its OpOpen.
 	Identity string
 
-	// Wants are the names of an OpAcquire, all different. An OpRelease or OpExtend on behalf of
+	// Specs are the names of an OpAcquire, all different. An OpRelease or OpExtend on behalf of
 	// another has one, of which only Name is used: the grant must have it.
-	Wants []Want
+	Specs []LockSpec
 	Owner string // OpAcquire
 	// Converts is for OpAcquire: a grant of the same names, whose place the new one takes. See convert.go.
 	Converts GrantID

@@ -25,19 +25,19 @@ func (s *State) convertible(r *request, c *Command) Result {
 	if len(rows) == 0 || rows[0].kind != holderClient {
 		return Result{Status: StatusNotHeld}
 	}
-	if len(rows) != len(c.Wants) {
+	if len(rows) != len(c.Specs) {
 		return Result{Status: StatusInvalid}
 	}
-	for i := range c.Wants {
-		w := &c.Wants[i]
+	for i := range c.Specs {
+		w := &c.Specs[i]
 		at := slices.IndexFunc(rows, func(g *grant) bool { return g.name == w.Name })
 		switch {
 		case at < 0:
-			return Result{Status: StatusInvalid, Place: uint32(i + 1)}
+			return Result{Status: StatusInvalid, Position: uint32(i + 1)}
 		case rows[at].mode == Counted:
-			return Result{Status: StatusKindConflict, Place: uint32(i + 1)}
+			return Result{Status: StatusKindConflict, Position: uint32(i + 1)}
 		case rows[at].mode != w.Mode && rows[at].depth() > 1: // the others would have another mode than they asked for
-			return Result{Status: StatusModeConflict, Place: uint32(i + 1)}
+			return Result{Status: StatusModeConflict, Position: uint32(i + 1)}
 		}
 	}
 	r.owner, r.converts = rows[0].owner, c.Converts
@@ -51,7 +51,7 @@ func (s *State) converts(l *lock, g *grant, to Mode) bool {
 }
 
 // opposed returns the circle that an upgrade would close with another one which waits; nil if none does.
-func (s *State) opposed(r *request, wants []Want) (links []Link) {
+func (s *State) opposed(r *request, wants []LockSpec) (links []Link) {
 	for i := range wants {
 		w := &wants[i]
 		s.walkQueue(&s.probe.outer, w.Name, func(e *queueEntry) bool {
@@ -72,7 +72,7 @@ func (s *State) opposed(r *request, wants []Want) (links []Link) {
 }
 
 // convert gives a grant another number, and the modes of wants.
-func (s *State) convert(r *request, wants []Want) Result {
+func (s *State) convert(r *request, wants []LockSpec) Result {
 	s.lastGrant++
 	now := former{id: s.lastGrant}
 	if r.sender == r.session {
@@ -80,7 +80,7 @@ func (s *State) convert(r *request, wants []Want) Result {
 	}
 	s.exchange(r.session, r.converts, func(g *grant) former {
 		f := now
-		w := wants[slices.IndexFunc(wants, func(w Want) bool { return w.Name == g.name })]
+		w := wants[slices.IndexFunc(wants, func(w LockSpec) bool { return w.Name == g.name })]
 		if f.mode, f.token = w.Mode, g.token; g.mode == Shared && w.Mode == Exclusive {
 			f.token = s.newToken(g.session) // greater than those of the other readers
 		}
@@ -130,7 +130,7 @@ func (s *State) renounce(ss *session, c *Command) {
 	if c.Behalf == BehalfSelf || refusal.Status != 0 {
 		return
 	}
-	l := s.lock(c.Wants[0].Name)
+	l := s.lock(c.Specs[0].Name)
 	if l == nil || l.holders.one == nil {
 		return
 	}

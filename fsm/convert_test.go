@@ -31,7 +31,7 @@ func (r *rig) do(all ...Command) Result {
 		}
 	}
 	out := r.s.Apply(r.s.Applied()+1, 1, &Entry{Term: 1, Commands: all})
-	answer := out[slices.IndexFunc(out, func(o Outcome) bool { return o.Kind == OutcomeAnswer })].Result
+	answer := out[slices.IndexFunc(out, func(o Outcome) bool { return o.Kind == OutcomeResponse })].Result
 	if err := r.s.Check(); err != nil {
 		r.t.Fatalf("%v after %v", err, all[0].Op)
 	}
@@ -40,23 +40,23 @@ func (r *rig) do(all ...Command) Result {
 }
 
 func acquireOf(id SessionID, mode Mode, converts GrantID) Command {
-	return Command{Op: OpAcquire, Session: id, Wants: []Want{{Name: "x", Kind: KindLock, Mode: mode}}, Converts: converts, Wait: Forever}
+	return Command{Op: OpAcquire, Session: id, Specs: []LockSpec{{Name: "x", Kind: KindLock, Mode: mode}}, Converts: converts, Wait: Forever}
 }
 
 // TestPermitsAreNotConverted: whoever holds a semaphore is neither a reader nor a writer.
 func TestPermitsAreNotConverted(t *testing.T) {
 	r := newRig(t, 1)
 	c := acquireOf(1, Counted, 0)
-	c.Wants[0] = Want{"x", KindSemaphore, Counted, 1, 3}
+	c.Specs[0] = LockSpec{"x", KindSemaphore, Counted, 1, 3}
 	r.do(c)
-	if got := r.do(acquireOf(1, Exclusive, 1)); got.Status != StatusKindConflict || got.Place != 1 {
+	if got := r.do(acquireOf(1, Exclusive, 1)); got.Status != StatusKindConflict || got.Position != 1 {
 		t.Errorf("%+v", got)
 	}
 }
 
 // TestConversionEndsKey: the request with the key of a grant is over when another grant takes its place, and stays so if that is undone.
 func TestConversionEndsKey(t *testing.T) {
-	for _, key := range []Nonce{{Lo: 1}, Nonce{Lo: 1}.Kept()} {
+	for _, key := range []Nonce{{Lo: 1}, Nonce{Lo: 1}.Remembered()} {
 		r := newRig(t, 3)
 		request := func(from SessionID, mode Mode, converts GrantID, key Nonce) Command {
 			c := acquireOf(from, mode, converts)
@@ -135,7 +135,7 @@ func TestReleaseDuringConversion(t *testing.T) {
 	}
 	r.do(request(acquireOf(1, Shared, 0)))
 	r.do(request(acquireOf(1, Exclusive, 1)))
-	if got := r.do(request(Command{Op: OpRelease, Session: 1, Grant: 1, Wants: []Want{{Name: "x"}}})); got.Status != StatusNotHeld {
+	if got := r.do(request(Command{Op: OpRelease, Session: 1, Grant: 1, Specs: []LockSpec{{Name: "x"}}})); got.Status != StatusNotHeld {
 		t.Errorf("%+v", got)
 	}
 	r.do(Command{Op: OpAbandon, Session: 1, Target: 2})

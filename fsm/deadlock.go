@@ -60,18 +60,18 @@ func nestedLess(a, b nestedWait) bool {
 // deadlock tells whether a request would close a circle if it waited, unless it does not want to know. circle is nil if it takes too long to say which.
 func (s *State) deadlock(r *request, c *Command, blocked bool) (circle []Link, closes bool) {
 	if r.converts != 0 {
-		if circle = s.opposed(r, c.Wants); circle != nil {
+		if circle = s.opposed(r, c.Specs); circle != nil {
 			return circle, true
 		}
 	}
 	if c.Detect && blocked {
-		return s.closes(*r, c.Wants)
+		return s.closes(*r, c.Specs)
 	}
 	return nil, false
 }
 
 // closes tells whether a request would close a circle if it waited, and which; not if that takes too long to find out.
-func (s *State) closes(r request, wants []Want) (circle []Link, closes bool) {
+func (s *State) closes(r request, wants []LockSpec) (circle []Link, closes bool) {
 	defer func() {
 		if s.foresight <= 0 && !closes {
 			s.unchecked++
@@ -137,12 +137,12 @@ func (s *State) countSearch() {
 func (s *State) Unchecked() uint64 { return s.unchecked }
 
 // mayClose tells whether a request could be in a circle: somebody wants what its holder has, or will have before. Mostly nobody does, which is cheap to see.
-func (s *State) mayClose(r *request, wants []Want) bool {
+func (s *State) mayClose(r *request, wants []LockSpec) bool {
 	may, seen := false, 0
 	s.waitsOf(&r.holder, func(*waiter) bool { may = true; return false })
 	check := func(g *grant) {
 		s.foresight--
-		may = may || s.lock(g.name).waiting > 0 || slices.ContainsFunc(wants, func(w Want) bool { return w.Name == g.name })
+		may = may || s.lock(g.name).waiting > 0 || slices.ContainsFunc(wants, func(w LockSpec) bool { return w.Name == g.name })
 	}
 	for g := range from(s.grants, &grant{session: r.session}) {
 		if seen++; may || g.session != r.session || seen > ownGrantsMax {

@@ -51,12 +51,12 @@ func (p *lockers) acquire() Command {
 	}
 	names := p.r.Perm(3 + p.r.IntN(4))[:1+p.r.IntN(8)/3]
 	for _, n := range names {
-		w := Want{Name: string(rune('a' + n)), Kind: KindLock, Mode: Exclusive + Mode(p.r.IntN(2))}
+		w := LockSpec{Name: string(rune('a' + n)), Kind: KindLock, Mode: Exclusive + Mode(p.r.IntN(2))}
 		if n == 3 || n == 5 {
 			w.Kind, w.Mode, w.Limit = KindSemaphore, Counted, Permits(n-p.r.IntN(2))
 			w.Permits = 1 + Permits(p.r.IntN(int(w.Limit)))
 		}
-		c.Wants = append(c.Wants, w)
+		c.Specs = append(c.Specs, w)
 	}
 	if p.choosy {
 		c.Need = uint32(p.r.IntN(len(names) + 1))
@@ -91,7 +91,7 @@ func (p *lockers) acquire() Command {
 
 // convert makes c an upgrade or a downgrade of a grant, if it only has locks. An owner does nothing else meanwhile.
 func (p *lockers) convert(c *Command, g *grant) bool {
-	c.Converts, c.Need, c.Wants, c.Owner, c.Detect = g.id, 0, nil, g.owner, true // two upgrades are refused at any rate
+	c.Converts, c.Need, c.Specs, c.Owner, c.Detect = g.id, 0, nil, g.owner, true // two upgrades are refused at any rate
 	mode := Exclusive + Mode(p.r.IntN(4)/3)
 	by := g.holder()
 	p.s.waitsOf(&by, func(*waiter) bool { c.Converts = 0; return false })
@@ -99,7 +99,7 @@ func (p *lockers) convert(c *Command, g *grant) bool {
 		if row.mode == Counted {
 			c.Converts = 0
 		}
-		c.Wants = append(c.Wants, Want{Name: row.name, Kind: KindLock, Mode: mode})
+		c.Specs = append(c.Specs, LockSpec{Name: row.name, Kind: KindLock, Mode: mode})
 	}
 	return c.Converts != 0
 }
@@ -161,7 +161,7 @@ func (p *lockers) dependsOnOrder(c *Command) bool {
 	waits := false
 	p.s.waitsOf(&by, func(*waiter) bool { waits = true; return false })
 	return waits || slices.ContainsFunc(p.grants(), func(g *grant) bool {
-		return g.holder() == by && slices.ContainsFunc(c.Wants, func(w Want) bool { return w.Name == g.name })
+		return g.holder() == by && slices.ContainsFunc(c.Specs, func(w LockSpec) bool { return w.Name == g.name })
 	})
 }
 
@@ -196,7 +196,7 @@ func TestDeadlocksAreFound(t *testing.T) {
 				apply(p.s, p.numbered(1, Command{Op: OpAbandon, Target: all[0].seq}))
 			}
 			c := p.acquire()
-			p.log = append(p.log, fmt.Sprintf("#%d of %v wants %v within %v", c.Seq, holderOf(&c), c.Wants, c.Within))
+			p.log = append(p.log, fmt.Sprintf("#%d of %v wants %v within %v", c.Seq, holderOf(&c), c.Specs, c.Within))
 			deadlock := c.Detect && !p.ends(c, false)
 			deadlock = deadlock && (p.ends(c, true) || p.dependsOnOrder(&c) && apply(restored(t, p.s), c).Status == StatusDeadlock)
 			r := apply(p.s, c)
@@ -251,7 +251,7 @@ func TestNoFalseAlarmOfTheChoosy(t *testing.T) {
 // checkLinks checks that a circle is one: it begins with the request, and each blocker is the next that waits, or keeps a lock until that has ended.
 func checkLinks(t *testing.T, c *Command, body string) {
 	links, ok := DecodeLinks(body)
-	if !ok || links[0].Waiter.Session != holderOf(c).session || !slices.ContainsFunc(c.Wants, func(w Want) bool { return w.Name == links[0].Name }) {
+	if !ok || links[0].Waiter.Session != holderOf(c).session || !slices.ContainsFunc(c.Specs, func(w LockSpec) bool { return w.Name == links[0].Name }) {
 		t.Fatalf("%v: %v", c, links)
 	}
 	last := links[len(links)-1].Blocker
@@ -269,7 +269,7 @@ func TestSearchIsLimited(t *testing.T) {
 		seq++
 		return apply(s, Command{
 			Op: OpAcquire, Session: 1, Incarnation: 1, Seq: seq, Mark: seq, Owner: owner, Wait: Forever, Detect: true,
-			Wants: []Want{{Name: name, Kind: KindLock, Mode: Exclusive}},
+			Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}},
 		})
 	}
 	apply(s, Command{Op: OpOpen, Nonce: Nonce{Lo: 1}, Secret: Secret{1}, TTL: Hour})

@@ -26,7 +26,7 @@ func (s *State) endSession(ss *session, why Status) {
 	delete(s.opens, ss.nonce)
 	s.quotas.Add(ss.identity, quota.Sessions, -1)
 	s.quotas.Add(ss.identity, quota.Grants, -len(ss.events))
-	s.quotas.Add(ss.identity, quota.Answers, -ss.window.charged())
+	s.quotas.Add(ss.identity, quota.Responses, -ss.window.charged())
 	s.timers.remove(ss.timer)
 	s.out = append(s.out, Outcome{
 		Kind: OutcomeEnded, Pos: -1,

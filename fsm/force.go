@@ -19,7 +19,7 @@ func (s *State) force(c *Command) Result {
 		s.refuseKey(key, StatusForced)
 		return Result{Status: StatusOK, Value: 1}
 	}
-	if len(c.Wants) == 0 {
+	if len(c.Specs) == 0 {
 		ss := s.session(c.For)
 		if ss == nil {
 			return Result{Status: StatusNotHeld} // the other status would be about the sender
@@ -28,7 +28,7 @@ func (s *State) force(c *Command) Result {
 		s.endSession(ss, StatusSessionGone)
 		return result
 	}
-	name := c.Wants[0].Name
+	name := c.Specs[0].Name
 	var ended []*grant
 	if l := s.lock(name); l != nil {
 		l.holders.each(nil, func(g *grant) bool {
@@ -45,7 +45,7 @@ func (s *State) force(c *Command) Result {
 	}
 	result := Result{Status: StatusOK, Value: uint64(len(ended))}
 	if len(ended) == forcedMax {
-		result.Place, result.Rest = 1, Tokens(cmp.Or(c.LastToken, s.LastToken()).append(nil))
+		result.Position, result.Rest = 1, Tokens(cmp.Or(c.LastToken, s.LastToken()).append(nil))
 	}
 	for _, was := range ended {
 		result.Token = max(result.Token, was.token)

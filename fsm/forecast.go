@@ -116,7 +116,7 @@ func (k *kept) add(mode Mode, permits, limit Permits) {
 	}
 }
 
-func (k *kept) admits(w *Want) bool {
+func (k *kept) admits(w *LockSpec) bool {
 	if w.Kind == KindSemaphore {
 		return k.permits == 0 || k.permits+uint64(w.Permits) <= uint64(min(k.limit, w.Limit))
 	}
@@ -151,13 +151,13 @@ func (f *forecast) look(name string) {
 
 // passAsked is pass for the asked one, which is in no queue yet.
 func (f *forecast) passAsked(name string, k *kept) (open bool) {
-	i := slices.IndexFunc(f.asked.wants, func(w Want) bool { return w.Name == name })
+	i := slices.IndexFunc(f.asked.wants, func(w LockSpec) bool { return w.Name == name })
 	return i < 0 || f.s.foresight > 0 && f.pass(f.asked, &f.asked.wants[i], k)
 }
 
 // converted is the grant that the first in the queue of a name is to convert, and to what; 0 if there is none.
 func (f *forecast) converted(name string) (id GrantID, to Mode) {
-	i := slices.IndexFunc(f.asked.wants, func(w Want) bool { return w.Name == name })
+	i := slices.IndexFunc(f.asked.wants, func(w LockSpec) bool { return w.Name == name })
 	if f.asked.converts != 0 && i >= 0 {
 		return f.asked.converts, f.asked.wants[i].Mode
 	}
@@ -166,12 +166,12 @@ func (f *forecast) converted(name string) (id GrantID, to Mode) {
 }
 
 // pass tells whether those behind a waiter have their turn, too.
-func (f *forecast) pass(w *waiter, want *Want, k *kept) bool {
+func (f *forecast) pass(w *waiter, want *LockSpec, k *kept) bool {
 	if f.s.isEnding(w) {
 		return true
 	}
 	p := f.prospect(w)
-	i := slices.IndexFunc(w.wants, func(o Want) bool { return o.Name == want.Name })
+	i := slices.IndexFunc(w.wants, func(o LockSpec) bool { return o.Name == want.Name })
 	if p.enters&(1<<i) != 0 {
 		return true // its holder has the name, and blocks it or not
 	}
@@ -210,7 +210,7 @@ func (f *forecast) isOnlyWait(w *waiter) bool {
 }
 
 // reenter lets in the holder's other requests for a lock that it will have.
-func (f *forecast) reenter(w *waiter, has *Want) {
+func (f *forecast) reenter(w *waiter, has *LockSpec) {
 	enter := func(other *waiter) {
 		for i := range other.wants {
 			if o := &other.wants[i]; other != w && o.Name == has.Name && o.Mode == has.Mode {

@@ -10,7 +10,7 @@ func TestForesightIsForAnEntry(t *testing.T) {
 	p := newLockers(t, 0)
 	const waiting = 200
 	acquire := func(id SessionID, owner, name string) Command {
-		return p.numbered(id, Command{Op: OpAcquire, Owner: owner, Wait: Forever, Detect: true, Wants: []Want{{Name: name, Kind: KindLock, Mode: Exclusive}}})
+		return p.numbered(id, Command{Op: OpAcquire, Owner: owner, Wait: Forever, Detect: true, Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}}})
 	}
 	apply(p.s, acquire(1, "o", "a"))
 	apply(p.s, acquire(2, "o", "b"))
@@ -39,7 +39,7 @@ func TestDeadlockIsToldWithoutItsCircle(t *testing.T) {
 	for readers := 2000; readers < 5000; readers += 100 {
 		p := newLockers(t, 0)
 		acquire := func(id SessionID, owner, name string, mode Mode) Status {
-			c := Command{Op: OpAcquire, Owner: owner, Wait: Forever, Detect: true, Wants: []Want{{Name: name, Kind: KindLock, Mode: mode}}}
+			c := Command{Op: OpAcquire, Owner: owner, Wait: Forever, Detect: true, Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: mode}}}
 			return apply(p.s, p.numbered(id, c)).Status
 		}
 		acquire(1, "me", "mine", Exclusive)
@@ -62,14 +62,14 @@ func TestDeadlockIsToldWithoutItsCircle(t *testing.T) {
 func TestForesightCountsNamesWithin(t *testing.T) {
 	p := newLockers(t, 0)
 	c := Command{Op: OpAcquire, Owner: "o"}
-	for i := range WantsMax {
-		c.Wants = append(c.Wants, Want{Name: fmt.Sprint(i), Kind: KindLock, Mode: Exclusive})
+	for i := range SpecsMax {
+		c.Specs = append(c.Specs, LockSpec{Name: fmt.Sprint(i), Kind: KindLock, Mode: Exclusive})
 	}
 	outer := apply(p.s, p.numbered(1, c))
-	c.Wants, c.Wait, c.Detect = []Want{{Name: "a", Kind: KindLock, Mode: Exclusive}}, Forever, true
+	c.Specs, c.Wait, c.Detect = []LockSpec{{Name: "a", Kind: KindLock, Mode: Exclusive}}, Forever, true
 	apply(p.s, p.numbered(2, c))
 	c.Within = []GrantRef{{Session: 1, Grant: outer.Grant, Proof: Secret{1}.Proof()}}
-	if r := apply(p.s, p.numbered(3, c)); r.Status != StatusQueued || p.s.foresight > foresightMax-WantsMax {
+	if r := apply(p.s, p.numbered(3, c)); r.Status != StatusQueued || p.s.foresight > foresightMax-SpecsMax {
 		t.Errorf("%v, and %d were looked at", r.Status, foresightMax-p.s.foresight)
 	}
 }
@@ -80,7 +80,7 @@ func TestNestedWaitsHaveALimit(t *testing.T) {
 	owners := 0
 	acquire := func(id SessionID, within []GrantRef) {
 		owners++
-		c := Command{Op: OpAcquire, Owner: fmt.Sprint(owners), Wait: Forever, Within: within, Wants: []Want{{Name: "a", Kind: KindLock, Mode: Exclusive}}}
+		c := Command{Op: OpAcquire, Owner: fmt.Sprint(owners), Wait: Forever, Within: within, Specs: []LockSpec{{Name: "a", Kind: KindLock, Mode: Exclusive}}}
 		apply(p.s, p.numbered(id, c))
 	}
 	acquire(1, nil)

@@ -81,16 +81,16 @@ func (h *harness) randomMirror(e *Entry) {
 	if rare(t, "guard", 20) || len(h.model.guarded) == 0 && rare(t, "guard again", 3) {
 		c := Command{Op: OpGuard, Nonce: Nonce{Hi: 10}}
 		for _, prefix := range choose(t, "prefixes", []string{"a"}, []string{"ab", "b"}, []string{"b"}, nil) {
-			c.Wants = append(c.Wants, Want{Name: prefix})
+			c.Specs = append(c.Specs, LockSpec{Name: prefix})
 		}
 		e.Commands = append(e.Commands, c)
 	}
 	for range pick(t, "confirmations", 4) {
 		c := Command{Op: OpConfirm, Nonce: Nonce{Hi: 11}, Turn: 1 + WaiterID(pick(t, "turn", int(h.model.lastWaiter)+2))}
-		c.Wants = []Want{{Name: choose(t, "name", "a", "b", "ab")}}
-		if queue := h.model.queue(c.Wants[0].Name); len(queue) > 0 && !rare(t, "other turn", 4) {
+		c.Specs = []LockSpec{{Name: choose(t, "name", "a", "b", "ab")}}
+		if queue := h.model.queue(c.Specs[0].Name); len(queue) > 0 && !rare(t, "other turn", 4) {
 			c.Turn = queue[pick(t, "place", min(2, len(queue)))].turn
-		} else if held := h.model.holders(c.Wants[0].Name); len(held) > 0 && !rare(t, "other turn", 4) {
+		} else if held := h.model.holders(c.Specs[0].Name); len(held) > 0 && !rare(t, "other turn", 4) {
 			c.Turn = max(1, held[0].guard.turn)
 		}
 		c.Since = max(0, h.model.now+Instant(choose(t, "since", 0, 0, 0, -Second, -4*Second, 1)))
@@ -250,7 +250,7 @@ func (h *harness) randomOp(s *sender, c *Command) {
 // randomAcquire chooses the fields of an acquire.
 func (h *harness) randomAcquire(c *Command) {
 	t := h.t
-	c.Wants = h.randomWants()
+	c.Specs = h.randomWants()
 	c.Owner = choose(t, "owner", "", "", "o")
 	c.Wait = choose(t, "wait", Forever, Forever, Forever, 4*Second, 4*Second, Second, 1, 0)
 	c.MaxHold = choose(t, "max", 0, 0, 0, 4*Second, Second, 1)
@@ -258,7 +258,7 @@ func (h *harness) randomAcquire(c *Command) {
 		c.MinHold = choose(t, "min", Second, Second, 4*Second, 10*Second)
 	}
 	if h.s.Level() >= 3 && rare(t, "enough", 6) {
-		c.Need = 1 + uint32(pick(t, "need", len(c.Wants)))
+		c.Need = 1 + uint32(pick(t, "need", len(c.Specs)))
 	}
 	if n := len(h.model.grants); n > 0 && h.s.Level() >= 3 && rare(t, "convert", 4) {
 		h.randomConversion(c)
@@ -277,19 +277,19 @@ func (h *harness) randomConversion(c *Command) {
 		all = h.model.grants
 	}
 	g := all[pick(t, "which", len(all))]
-	c.Converts, c.MaxHold, c.MinHold, c.Need, c.Wants = g.id, 0, 0, 0, nil
+	c.Converts, c.MaxHold, c.MinHold, c.Need, c.Specs = g.id, 0, 0, 0, nil
 	permits := rare(t, "permits, too", 8)
 	for _, n := range g.names {
 		if n.Kind == KindLock || permits {
-			c.Wants = append(c.Wants, Want{Name: n.Name, Kind: KindLock, Mode: Exclusive})
+			c.Specs = append(c.Specs, LockSpec{Name: n.Name, Kind: KindLock, Mode: Exclusive})
 		}
 	}
-	if len(c.Wants) == 0 || rare(t, "more names", 20) {
-		c.Wants = append(c.Wants, Want{Name: "other", Kind: KindLock, Mode: Exclusive})
+	if len(c.Specs) == 0 || rare(t, "more names", 20) {
+		c.Specs = append(c.Specs, LockSpec{Name: "other", Kind: KindLock, Mode: Exclusive})
 	}
 	if rare(t, "downgrade", 3) {
-		for i := range c.Wants {
-			c.Wants[i].Mode = Shared
+		for i := range c.Specs {
+			c.Specs[i].Mode = Shared
 		}
 	}
 }
@@ -299,11 +299,11 @@ func (h *harness) randomForeign(c *Command) {
 	t := h.t
 	h.randomExpiry(c)
 	if rare(t, "force", 8) {
-		c.Op, c.Wants = OpForce, []Want{{Name: choose(t, "name", "a", "b", "ab", "p")}}
+		c.Op, c.Specs = OpForce, []LockSpec{{Name: choose(t, "name", "a", "b", "ab", "p")}}
 		if rare(t, "one session", 3) {
 			c.For = SessionID(pick(t, "whose", int(h.s.lastSession)+2))
 		}
-		if g := h.s.firstHold(c.Wants[0].Name); g != nil && rare(t, "one token", 2) {
+		if g := h.s.firstHold(c.Specs[0].Name); g != nil && rare(t, "one token", 2) {
 			c.Token = g.token + Token(choose(t, "of another hold", 0, 0, 1))
 		}
 		return
@@ -340,9 +340,9 @@ func (h *harness) randomWrite(name string) Write {
 		w.Identity = choose(t, "writer", "", "", "a", "b")
 	}
 	if w.Kind == WritePut || w.Kind == WriteEnd {
-		w.Life = choose(t, "life", 4*Second, 4*Second, Second, 1, 0)
+		w.TTL = choose(t, "life", 4*Second, 4*Second, Second, 1, 0)
 		if w.Token != 0 && rare(t, "same life", 3) {
-			w.Life = SameLife
+			w.TTL = KeepTTL
 		}
 	}
 	if w.Kind == WriteMessage {
@@ -353,7 +353,7 @@ func (h *harness) randomWrite(name string) Write {
 
 // chainedWrite changes what another Write leaves.
 func (h *harness) chainedWrite(before *Write) Write {
-	w := Write{Name: before.Name, Kind: WritePut, Chained: true, Value: choose(h.t, "next value", "o", "v"), Life: choose(h.t, "next life", 4*Second, 0, 1)}
+	w := Write{Name: before.Name, Kind: WritePut, Chained: true, Value: choose(h.t, "next value", "o", "v"), TTL: choose(h.t, "next life", 4*Second, 0, 1)}
 	if before.Kind != WriteDelete {
 		w.Kind = choose(h.t, "next", WritePut, WriteDelete, WriteDelete, WriteEnd)
 	}
@@ -361,7 +361,7 @@ func (h *harness) chainedWrite(before *Write) Write {
 		w.Value, w.Identity = "", ""
 	}
 	if w.Kind == WriteDelete {
-		w.Life = 0
+		w.TTL = 0
 	}
 	return w
 }
@@ -374,19 +374,19 @@ func (h *harness) randomExpiry(c *Command) {
 }
 
 // randomWants chooses names. There are few, so that many conflict.
-func (h *harness) randomWants() (all []Want) {
+func (h *harness) randomWants() (all []LockSpec) {
 	t := h.t
 	for range choose(t, "names", 1, 1, 1, 1, 2, 2, 3, 4) {
 		want := choose(t, "name",
-			Want{"a", KindLock, Exclusive, 0, 0}, Want{"a", KindLock, Shared, 0, 0},
-			Want{"b", KindLock, Shared, 0, 0}, Want{"ab", KindLock, Exclusive, 0, 0},
-			Want{"p", KindSemaphore, Counted, 1, 3}, Want{"p", KindSemaphore, Counted, 2, 3},
-			Want{"b", KindLock, Exclusive, 0, 0}, Want{"q", KindSemaphore, Counted, 1, 1},
-			Want{"p", KindSemaphore, Counted, 3, 3}, Want{"ab", KindLock, Shared, 0, 0})
+			LockSpec{"a", KindLock, Exclusive, 0, 0}, LockSpec{"a", KindLock, Shared, 0, 0},
+			LockSpec{"b", KindLock, Shared, 0, 0}, LockSpec{"ab", KindLock, Exclusive, 0, 0},
+			LockSpec{"p", KindSemaphore, Counted, 1, 3}, LockSpec{"p", KindSemaphore, Counted, 2, 3},
+			LockSpec{"b", KindLock, Exclusive, 0, 0}, LockSpec{"q", KindSemaphore, Counted, 1, 1},
+			LockSpec{"p", KindSemaphore, Counted, 3, 3}, LockSpec{"ab", KindLock, Shared, 0, 0})
 		if rare(t, "conflict", 30) {
-			want = Want{want.Name, KindSemaphore, Counted, 2, choose[Permits](t, "declared", 2, 3, 1)}
+			want = LockSpec{want.Name, KindSemaphore, Counted, 2, choose[Permits](t, "declared", 2, 3, 1)}
 		}
-		twice := slices.ContainsFunc(all, func(other Want) bool { return other.Name == want.Name })
+		twice := slices.ContainsFunc(all, func(other LockSpec) bool { return other.Name == want.Name })
 		if !twice || rare(t, "twice", 30) {
 			all = append(all, want)
 		}
@@ -427,13 +427,13 @@ func (h *harness) randomGrant(s *sender, c *Command) {
 			c.Grant = g.former.id
 		}
 		if h.randomBehalf(c) {
-			c.Wants = []Want{{Name: g.names[pick(t, "name", len(g.names))].Name}}
+			c.Specs = []LockSpec{{Name: g.names[pick(t, "name", len(g.names))].Name}}
 			if rare(t, "other name", 10) {
-				c.Wants[0].Name = "b"
+				c.Specs[0].Name = "b"
 			}
 		}
 		if g.session == 0 && !rare(t, "wrong session", 5) {
-			c.Behalf, c.For, c.Secret, c.Wants = BehalfNobody, 0, Secret{}, []Want{{Name: g.names[0].Name}}
+			c.Behalf, c.For, c.Secret, c.Specs = BehalfNobody, 0, Secret{}, []LockSpec{{Name: g.names[0].Name}}
 			if c.Proof = g.proof; rare(t, "wrong proof", 8) {
 				c.Proof++
 			}

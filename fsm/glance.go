@@ -24,9 +24,9 @@ const (
 	briefWaits = 64
 )
 
-// Glance is View.Lock without Why and Stored, and with at most listed holders, and as many waiters. Holds and Waits are
+// Summary is View.Lock without Why and Stored, and with at most listed holders, and as many waiters. Holds and Waits are
 // the numbers of all. The Count and Expires of a holder follow from its first grants.
-func (b BriefView) Glance(name string, listed int) LockView {
+func (b BriefView) Summary(name string, listed int) LockView {
 	return b.of.show(name, listed, briefGrants)
 }
 
@@ -56,8 +56,8 @@ func (b BriefView) Names(after string, limit int, visit func(name string, grants
 	return ""
 }
 
-// A SessionGlance is what a session has, and when it ends.
-type SessionGlance struct {
+// A SessionSummary is what a session has, and when it ends.
+type SessionSummary struct {
 	ID           SessionID
 	Label        string
 	Identity     string // that it belongs to: see Command.Identity
@@ -67,17 +67,17 @@ type SessionGlance struct {
 }
 
 // Sessions is View.Sessions.
-func (b BriefView) Sessions(after SessionID, limit int, visit func(SessionGlance)) (last SessionID) {
+func (b BriefView) Sessions(after SessionID, limit int, visit func(SessionSummary)) (last SessionID) {
 	return b.of.Sessions(after, limit, visit)
 }
 
 // Sessions calls visit with the first limit sessions after one. It returns the last of these; 0 if there are no more.
-func (v *View) Sessions(after SessionID, limit int, visit func(SessionGlance)) (last SessionID) {
+func (v *View) Sessions(after SessionID, limit int, visit func(SessionSummary)) (last SessionID) {
 	for ss := range from(v.sessions, &session{id: after + 1}) {
 		if limit == 0 {
 			return last
 		}
-		visit(SessionGlance{ID: ss.id, Label: ss.label, Identity: ss.identity.Title(), Holds: ss.grants, Waits: ss.waiting, TTL: ss.ttl, Left: ss.deadline.Sub(v.now)})
+		visit(SessionSummary{ID: ss.id, Label: ss.label, Identity: ss.identity.Title(), Holds: ss.grants, Waits: ss.waiting, TTL: ss.ttl, Left: ss.deadline.Sub(v.now)})
 		last = ss.id
 		limit--
 	}
@@ -89,7 +89,7 @@ func (v *View) Sessions(after SessionID, limit int, visit func(SessionGlance)) (
 func (b BriefView) Queues(after string, limit int, visit func(name string, waits Duration)) (last string) {
 	for ; limit > 0; limit-- {
 		found := ""
-		for e := range from(b.of.queues, &queueEntry{waiter: &waiter{}, want: &Want{Name: after + "\x00"}}) { // the next possible name
+		for e := range from(b.of.queues, &queueEntry{waiter: &waiter{}, want: &LockSpec{Name: after + "\x00"}}) { // the next possible name
 			found = e.want.Name
 			visit(found, b.of.now.Sub(e.waiter.since))
 			break

@@ -10,7 +10,7 @@ import (
 func TestGlance(t *testing.T) {
 	s := exampleState(t)
 	v := s.PeekAt(Instant(Hour))
-	if x := v.Glance("x", 1); len(x.Holders) != 1 || len(x.Waiters) != 1 || x.Holds != 1 || x.Waits != 4 || x.Waiters[0].Waiting != Hour-2*Second {
+	if x := v.Summary("x", 1); len(x.Holders) != 1 || len(x.Waiters) != 1 || x.Holds != 1 || x.Waits != 4 || x.Waiters[0].Waiting != Hour-2*Second {
 		t.Errorf("%+v", x)
 	}
 	locks, _ := s.peekAt(v.Now()).Locks("", "", 100)
@@ -38,9 +38,9 @@ func TestGlance(t *testing.T) {
 		}
 		next := SessionID(1)
 		for after, more := SessionID(0), true; more; more = after != 0 {
-			after = v.Sessions(after, limit, func(got SessionGlance) {
+			after = v.Sessions(after, limit, func(got SessionSummary) {
 				ss := s.session(next)
-				if want := (SessionGlance{next, ss.label, ss.identity.Title(), ss.grants, ss.waiting, ss.ttl, ss.deadline.Sub(Instant(Hour))}); got != want {
+				if want := (SessionSummary{next, ss.label, ss.identity.Title(), ss.grants, ss.waiting, ss.ttl, ss.deadline.Sub(Instant(Hour))}); got != want {
 					t.Errorf("%d at a time: %+v, want %+v", limit, got, want)
 				}
 				next++
@@ -65,7 +65,7 @@ func TestBriefViewIsBounded(t *testing.T) {
 		seq++
 		c := Command{
 			Op: OpAcquire, Session: session, Incarnation: 1, Seq: seq, Mark: seq, Owner: owner, Behalf: behalf, Wait: Forever,
-			Wants: []Want{{Name: name, Kind: KindLock, Mode: mode}},
+			Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: mode}},
 		}
 		if behalf == BehalfNobody {
 			c.MaxHold = Hour
@@ -89,7 +89,7 @@ func TestBriefViewIsBounded(t *testing.T) {
 		t.Fatalf("%+v", all)
 	}
 	v := s.PeekAt(0)
-	if x := v.Glance("x", 2); len(x.Holders) != 2 || x.Holders[0].Count > 20 || x.Holders[1].Owner != "b" || x.Holds != 2 {
+	if x := v.Summary("x", 2); len(x.Holders) != 2 || x.Holders[0].Count > 20 || x.Holders[1].Owner != "b" || x.Holds != 2 {
 		t.Errorf("of a hold with %d grants, many were visited, or the next hold is missing: %+v", many, x)
 	}
 	if ss := v.Session(1, 3); len(ss.Grants) != 3 || len(ss.Waits) != 0 {

@@ -101,7 +101,7 @@ func (g *grant) join(first *grant) {
 
 // grantAll grants all the wants. They must be available. key is that of a guarded name, or nil. token is that
 // of a single name, if it was drawn already, or 0.
-func (s *State) grantAll(wants []Want, r *request, key *guard, token Token) Result {
+func (s *State) grantAll(wants []LockSpec, r *request, key *guard, token Token) Result {
 	if r.converts != 0 {
 		return s.convert(r, wants)
 	}
@@ -146,7 +146,7 @@ func (s *State) grantAll(wants []Want, r *request, key *guard, token Token) Resu
 
 // addHold adds a grant of one name: to the owner's existing hold, with its token, or to a new
 // hold with a new token.
-func (s *State) addHold(w *Want, r *request, token Token) *grant {
+func (s *State) addHold(w *LockSpec, r *request, token Token) *grant {
 	l := s.useLock(w)
 	before := s.ownHold(l, &r.holder)
 	g := s.spareGrants.take()
@@ -342,7 +342,7 @@ func (s *State) grantOfCommand(ss *session, c *Command) (*grant, Result) {
 		return nil, Result{Status: StatusNotHeld}
 	}
 	for _, row := range rows {
-		if c.Behalf == BehalfSelf || row.name == c.Wants[0].Name && row.kind == holderClient {
+		if c.Behalf == BehalfSelf || row.name == c.Specs[0].Name && row.kind == holderClient {
 			return rows[0], Result{}
 		}
 	}

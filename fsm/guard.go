@@ -76,17 +76,17 @@ func (s *State) guards(name string) bool {
 
 // refused is the number of the first guarded name of a request, from 1, if the request cannot have
 // one; else 0. There is one key for each name, and one request for each key.
-func (s *State) refused(wants []Want, self bool) uint32 {
+func (s *State) refused(wants []LockSpec, self bool) uint32 {
 	if len(s.guarded) == 0 {
 		return 0
 	}
 	plain := self && len(wants) == 1 && wants[0].Mode == Exclusive
-	return uint32(slices.IndexFunc(wants, func(w Want) bool { return !plain && s.guards(w.Name) }) + 1)
+	return uint32(slices.IndexFunc(wants, func(w LockSpec) bool { return !plain && s.guards(w.Name) }) + 1)
 }
 
 // needsKey tells whether a request can only be granted by OpConfirm. The owner of a guarded name
 // can re-enter it at once.
-func (s *State) needsKey(r *request, w *Want) bool {
+func (s *State) needsKey(r *request, w *LockSpec) bool {
 	if !s.guards(w.Name) {
 		return false
 	}
@@ -96,7 +96,7 @@ func (s *State) needsKey(r *request, w *Want) bool {
 
 // joinGuard returns the guard of a new grant, whose end it corrects: that of its key, which is nil if the hold
 // is re-entered; nil if the name is not guarded.
-func (s *State) joinGuard(wants []Want, of *request, key *guard, r *Result) *guard {
+func (s *State) joinGuard(wants []LockSpec, of *request, key *guard, r *Result) *guard {
 	if key == nil && len(s.guarded) > 0 && len(wants) == 1 {
 		if l := s.lock(wants[0].Name); l != nil {
 			if g := s.ownHold(l, &of.holder); g != nil {
@@ -117,7 +117,7 @@ func (s *State) joinGuard(wants []Want, of *request, key *guard, r *Result) *gua
 // StatusNotHeld if it does neither, so that its key can be deleted; StatusTimeout if the news is too
 // old, and nothing was done.
 func (s *State) confirm(c *Command) Result {
-	name, until := c.Wants[0].Name, c.Since.Add(c.MaxHold)
+	name, until := c.Specs[0].Name, c.Since.Add(c.MaxHold)
 	holds, w := s.turnOf(name, c.Turn)
 	switch {
 	case c.Since > s.now:
@@ -191,7 +191,7 @@ func (s *State) turnOf(name string, turn WaiterID) (holds []*grant, w *waiter) {
 		}
 		return true
 	})
-	if e, found := s.queues.Get(&queueEntry{waiter: &waiter{request: request{turn: turn}}, want: &Want{Name: name}}); found {
+	if e, found := s.queues.Get(&queueEntry{waiter: &waiter{request: request{turn: turn}}, want: &LockSpec{Name: name}}); found {
 		w = e.waiter
 	}
 	return holds, w
@@ -208,14 +208,14 @@ func (s *State) refuseWaiter(w *waiter, why Status) {
 // not guarded. Waits that cannot have a guarded name end; others go on. A client of etcd that waits could not be told so: it
 // takes itself for the holder as soon as the keys before its own are gone. Then the status is StatusBusy, and nothing is changed.
 func (s *State) setGuarded(c *Command) Result {
-	for i := range c.Wants {
-		if s.placeWaits(c.Wants[i].Name) {
+	for i := range c.Specs {
+		if s.placeWaits(c.Specs[i].Name) {
 			return Result{Status: StatusBusy}
 		}
 	}
 	s.guarded = nil
-	for i := range c.Wants {
-		s.guarded = append(s.guarded, strings.Clone(c.Wants[i].Name))
+	for i := range c.Specs {
+		s.guarded = append(s.guarded, strings.Clone(c.Specs[i].Name))
 	}
 	s.steps += s.grants.Len() + s.parked.Len()
 	var free []*grant

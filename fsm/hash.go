@@ -29,8 +29,8 @@ func mixString(h uint64, s string) uint64 {
 // hash is that of the command's content; it is never hashBurnt.
 func (c *Command) hash() uint64 {
 	h := mix(1, uint64(c.Op))
-	for i := range c.Wants {
-		w := &c.Wants[i]
+	for i := range c.Specs {
+		w := &c.Specs[i]
 		h = mixString(h, w.Name)
 		h = mix(h, uint64(w.Kind)<<8|uint64(w.Mode))
 		h = mix(h, uint64(w.Permits)<<32|uint64(w.Limit))
@@ -93,7 +93,7 @@ func (c *Command) hash() uint64 {
 
 func (w *Write) hash(h uint64) uint64 {
 	h = mixString(mixString(mix(h, uint64(w.Kind)), w.Name), w.Value)
-	h = mix(mix(mix(h, uint64(w.Token)), uint64(w.Until)), uint64(w.Life))
+	h = mix(mix(mix(h, uint64(w.Token)), uint64(w.Until)), uint64(w.TTL))
 	if w.Timed {
 		h = mix(h, 1)
 	}
@@ -131,7 +131,7 @@ func (r *Result) hash(h uint64) uint64 {
 	if has&hasSession != 0 {
 		h = mix(h, uint64(r.Session))
 		h = mix(h, r.Value)
-		h = mix(h, uint64(r.Place))
+		h = mix(h, uint64(r.Position))
 	}
 	if has&hasRare != 0 {
 		h = mix(h, uint64(r.Term))

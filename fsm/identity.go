@@ -88,7 +88,7 @@ func (c *checker) accounts() {
 	for ss := range from(c.s.sessions, &session{id: ReservedSession + 1}) {
 		count(ss.identity, quota.Sessions, 1)
 		count(ss.identity, quota.Grants, len(ss.events))
-		count(ss.identity, quota.Answers, ss.window.charged())
+		count(ss.identity, quota.Responses, ss.window.charged())
 	}
 	for g := range c.s.grants.Ascend {
 		count(g.identity, quota.Grants, 1)

@@ -109,7 +109,7 @@ func (c *checker) depth(g *grant, counted uint32) bool {
 func (c *checker) held(counted *lock, g, last *grant) bool {
 	l := counted
 	again := last != nil && l.kind == KindLock && sameHold(last, g)
-	want := Want{Name: g.name, Kind: l.kind, Mode: g.mode, Permits: g.permits, Limit: g.limit}
+	want := LockSpec{Name: g.name, Kind: l.kind, Mode: g.mode, Permits: g.permits, Limit: g.limit}
 	switch {
 	case want.validate().Status != 0 || g.name != l.name:
 		return c.broken("I1: grant %d of %q in mode %d", g.id, l.name, g.mode)

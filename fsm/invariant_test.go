@@ -55,7 +55,7 @@ func firstGrant(s *State, name string) *grant {
 
 // addSecondHold adds a hold of x by s2 to that of s1, with correct counters.
 func addSecondHold(s *State, mode Mode) {
-	s.grantAll([]Want{{Name: "x", Kind: KindLock, Mode: mode}}, &request{holder: holder{session: 2}, sender: 2, seq: 9}, nil, 0)
+	s.grantAll([]LockSpec{{Name: "x", Kind: KindLock, Mode: mode}}, &request{holder: holder{session: 2}, sender: 2, seq: 9}, nil, 0)
 }
 
 // TestCheck violates each invariant. Check must report the right one.

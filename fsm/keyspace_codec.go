@@ -46,7 +46,7 @@ func codeRequest(x *coder[string], r *keyspace.Request) {
 	case keyspace.Grant:
 		signed(x, &r.Lease)
 		signed(x, &r.TTL)
-	case keyspace.Revoke, keyspace.Look:
+	case keyspace.Revoke, keyspace.TimeToLive:
 		signed(x, &r.Lease)
 	case keyspace.Renew:
 		for i := range length(x, &r.Renewals, keyspace.RenewalsMax) {

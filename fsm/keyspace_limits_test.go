@@ -78,7 +78,7 @@ func TestLeaseIsNoName(t *testing.T) {
 	lock.Txn.If = []keyspace.Compare{{Interval: keyspace.Interval{Key: name}, Field: keyspace.FieldCreated}}
 	out = s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []Command{
 		keyspaceCommand(21, lock),
-		{Op: OpAcquire, Session: 4, Incarnation: 1, Seq: 22, Mark: 20, Wants: []Want{{Name: name, Kind: KindLock, Mode: Exclusive}}},
+		{Op: OpAcquire, Session: 4, Incarnation: 1, Seq: 22, Mark: 20, Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}}},
 	}})
 	if got := out[1].Result.Status; got != StatusBusy {
 		t.Fatalf("a client of etcd has %q by lease %d, and another acquired it: %v", name, a.Leases[0].ID, got)
@@ -121,7 +121,7 @@ func TestHistoryIsInOrder(t *testing.T) {
 func TestLongQueuesHideNoOtherKeys(t *testing.T) {
 	c := newCosts()
 	for i := range keyspace.ShownMax + 1 {
-		c.do(Command{Op: OpAcquire, Session: 2, Owner: fmt.Sprint(i), Wants: []Want{{Name: "config", Kind: KindLock, Mode: Shared}}})
+		c.do(Command{Op: OpAcquire, Session: 2, Owner: fmt.Sprint(i), Specs: []LockSpec{{Name: "config", Kind: KindLock, Mode: Shared}}})
 	}
 	c.do(c.keyspace(&keyspace.Request{Kind: keyspace.Grant, Lease: 7, TTL: 60}))
 	code := func(r *keyspace.Request) keyspace.Code {

@@ -26,16 +26,16 @@ const (
 	LabelSizeMax = 128
 	// IdentitySizeMax: an identity has a name in a policy, or is an address, or the DNS name in a certificate.
 	IdentitySizeMax = 256
-	// WantsMax: names of one acquire.
-	WantsMax = 64
+	// SpecsMax: names of one acquire.
+	SpecsMax = 64
 	// WindowSize: answers kept for one session, and so commands that it can have in flight.
 	WindowSize = 1024
 	// ReentryMax: grants of one hold; more are probably a leak in the program.
 	ReentryMax = 1024
 	// SessionHoldsMax: grants of one session. A single command may have to look through all of them (see sought.go).
 	SessionHoldsMax = 1 << 16
-	// LifeMax: a key without an end lives as long.
-	LifeMax Duration = 1 << 62
+	// KeyTTLMax: a key without an end lives as long.
+	KeyTTLMax Duration = 1 << 62
 	// ReservationsMax: reservations of keys. Each write compares its keys with them. More would
 	// only matter if nodes competed for more keys at a time.
 	ReservationsMax = 16
@@ -62,8 +62,8 @@ const (
 	// EventsMax: unacknowledged events of one session. Each grant causes at most one, each
 	// wait two (granted, then lost).
 	EventsMax = SessionHoldsMax + 2*SessionWaitersMax
-	// EventsRepeated: events that one renewal repeats, which must fit into a message.
-	EventsRepeated = 256
+	// EventsResentMax: events that one renewal repeats, which must fit into a message.
+	EventsResentMax = 256
 	// ResumesKept: resumes of one session whose copies are recognized. A copy that arrives
 	// after eight later resumes would have been delayed for minutes.
 	ResumesKept = 8
@@ -79,7 +79,7 @@ const (
 	// whyMax: holders of a lock of which View.Why looks whether they wait. There may be a million
 	// readers, and entries wait meanwhile.
 	whyMax = 100
-	// forcedMax: grants that one OpForce ends. Each can have WantsMax names.
+	// forcedMax: grants that one OpForce ends. Each can have SpecsMax names.
 	forcedMax = 100
 	// LimitsMax: different limits of one semaphore at the same time, during an upgrade of its
 	// users. Clients that want another one wait.
@@ -126,7 +126,7 @@ const (
 	LimitName
 	LimitOwner
 	LimitLabel
-	LimitWants
+	LimitSpecs
 	LimitReentry
 	LimitSessions
 	LimitSessionHolds
@@ -154,7 +154,7 @@ var limitNames = [limitEnd]string{
 	LimitName:           "name: 1..512 bytes of UTF-8, no NUL",
 	LimitOwner:          "owner: at most 128 bytes of UTF-8, no NUL",
 	LimitLabel:          "label: at most 128 bytes of UTF-8, no NUL",
-	LimitWants:          "names of one acquire: 1..64, no name twice",
+	LimitSpecs:          "names of one acquire: 1..64, no name twice",
 	LimitReentry:        "grants of one hold: 1024",
 	LimitSessions:       "sessions: 1048576",
 	LimitSessionHolds:   "grants of one session: 65536",

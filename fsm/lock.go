@@ -116,7 +116,7 @@ func (l *lock) countLimit(limit Permits, more int) {
 }
 
 // conflict returns the status if a want does not match the name's kind or, before level 3, its limit.
-func (l *lock) conflict(w *Want, level Level) Result {
+func (l *lock) conflict(w *LockSpec, level Level) Result {
 	switch {
 	case l.isIdle():
 		return Result{}
@@ -133,7 +133,7 @@ func (l *lock) conflict(w *Want, level Level) Result {
 func (l *lock) isIdle() bool { return l.holds == 0 && l.waiting == 0 }
 
 // useLock returns the lock of a name, to be changed, and creates it if the name is idle.
-func (s *State) useLock(w *Want) *lock {
+func (s *State) useLock(w *LockSpec) *lock {
 	if l := s.lock(w.Name); l != nil {
 		if l = s.ownLock(l); l.isIdle() && l.kind != w.Kind {
 			l.kind, l.limit, l.shown = w.Kind, w.Limit, false

@@ -6,8 +6,8 @@ type Found uint8
 const (
 	// NotFound: not executed, as far as the state knows; send it again.
 	NotFound Found = iota
-	// Answered: the outcome is the answer.
-	Answered
+	// Completed: the outcome is the answer.
+	Completed
 	// Parked: an acquire that waits; its outcome comes as an event.
 	Parked
 )
@@ -23,7 +23,7 @@ func (s *State) Lookup(k Key) (Outcome, Found) {
 	if k.Class != ClassSeq || k.Session == ReservedSession {
 		return Outcome{}, NotFound
 	}
-	o := Outcome{Kind: OutcomeAnswer, Key: k, Pos: -1}
+	o := Outcome{Kind: OutcomeResponse, Key: k, Pos: -1}
 	ss := s.session(k.Session)
 	switch {
 	case k.Session > s.lastSession:
@@ -32,12 +32,12 @@ func (s *State) Lookup(k Key) (Outcome, Found) {
 		return o, NotFound
 	case ss == nil:
 		o.Result = Result{Status: StatusSessionGone, At: s.now, Index: s.applied}
-		return o, Answered
+		return o, Completed
 	case ss.incarnation < k.Incarnation:
 		return o, NotFound // it was resumed after this state
 	case ss.incarnation > k.Incarnation:
 		o.Result = Result{Status: ss.fenced(), At: s.now, Index: s.applied}
-		return o, Answered
+		return o, Completed
 	}
 	a, found := s.known(ss, k.Seq)
 	switch o.Result = a.result; {
@@ -46,7 +46,7 @@ func (s *State) Lookup(k Key) (Outcome, Found) {
 	case a.result.Status == StatusQueued:
 		return o, Parked
 	default:
-		return o, Answered
+		return o, Completed
 	}
 }
 

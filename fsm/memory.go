@@ -9,11 +9,11 @@ import "cmp"
 // keptBit marks the nonces of clients.
 const keptBit = 1 << 63
 
-// Kept returns the nonce for a client's own number of its request, which is remembered after the request.
-func (n Nonce) Kept() Nonce { return Nonce{Hi: n.Hi | keptBit, Lo: n.Lo} }
+// Remembered returns the nonce for a client's own number of its request, which is remembered after the request.
+func (n Nonce) Remembered() Nonce { return Nonce{Hi: n.Hi | keptBit, Lo: n.Lo} }
 
-// Passing returns the nonce for a number that nobody uses later.
-func (n Nonce) Passing() Nonce { return Nonce{Hi: n.Hi &^ keptBit, Lo: n.Lo} }
+// Transient returns the nonce for a number that nobody uses later.
+func (n Nonce) Transient() Nonce { return Nonce{Hi: n.Hi &^ keptBit, Lo: n.Lo} }
 
 func (n Nonce) isKept() bool { return n.Hi&keptBit != 0 }
 

@@ -6,7 +6,7 @@ import "testing"
 // would keep every other command waiting.
 func TestManyMemories(t *testing.T) {
 	s := New()
-	of := func(i uint64) keyOf { return keyOf{ReservedSession, Nonce{Lo: i}.Kept()} }
+	of := func(i uint64) keyOf { return keyOf{ReservedSession, Nonce{Lo: i}.Remembered()} }
 	const requests = 299_000
 	for i := range uint64(requests) {
 		s.now = Instant(i) * Instant(Millisecond)

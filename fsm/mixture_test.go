@@ -147,7 +147,7 @@ func (m *mixture) nativeCommand(n *native) Command {
 		return m.conversion(n)
 	case 0, 1, 2:
 		c := n.command(OpAcquire)
-		c.Wants, c.Owner = m.h.randomWants(), choose(t, "owner", "", "o")
+		c.Specs, c.Owner = m.h.randomWants(), choose(t, "owner", "", "o")
 		c.Wait, c.MaxHold = choose(t, "wait", Forever, Forever, 4*Second, 0), choose(t, "max", 0, 0, Second)
 		if c.Detect = rare(t, "detect", 2); c.Detect {
 			for _, g := range m.s.grantsOf(n.id) {
@@ -157,7 +157,7 @@ func (m *mixture) nativeCommand(n *native) Command {
 		}
 		if rare(t, "for nobody", 5) {
 			c.Behalf, c.MaxHold = BehalfNobody, 4*Second
-			c.Nonce = choose(t, "key", Nonce{}, Nonce{Lo: 1}, Nonce{Lo: 2}.Kept(), Nonce{Lo: 3}.Kept())
+			c.Nonce = choose(t, "key", Nonce{}, Nonce{Lo: 1}, Nonce{Lo: 2}.Remembered(), Nonce{Lo: 3}.Remembered())
 		}
 		return c
 	case 3, 4, 5, 6:
@@ -166,7 +166,7 @@ func (m *mixture) nativeCommand(n *native) Command {
 			c.Grant = all[pick(t, "grant", len(all))].id
 		} else if all := m.s.grantsOf(ReservedSession); len(all) > 0 { // perhaps that of a key, which must stay
 			g := all[pick(t, "grant", len(all))]
-			c.Grant, c.Behalf, c.Wants = g.id, BehalfNobody, []Want{{Name: g.name}}
+			c.Grant, c.Behalf, c.Specs = g.id, BehalfNobody, []LockSpec{{Name: g.name}}
 		}
 		return c
 	case 7:
@@ -201,11 +201,11 @@ func (m *mixture) conversion(n *native) Command {
 	c := n.command(OpAcquire)
 	c.Converts, c.Wait = g.id, choose(t, "wait", Forever, 4*Second, 0)
 	if g.session == ReservedSession {
-		c.Behalf, c.Nonce = BehalfNobody, choose(t, "key", Nonce{}, Nonce{Lo: 1}, Nonce{Lo: 2}.Kept(), Nonce{Lo: 3}.Kept())
+		c.Behalf, c.Nonce = BehalfNobody, choose(t, "key", Nonce{}, Nonce{Lo: 1}, Nonce{Lo: 2}.Remembered(), Nonce{Lo: 3}.Remembered())
 	}
 	mode := choose(t, "mode", Exclusive, Exclusive, Shared)
 	for _, row := range m.s.namesOf(g.session, g.id) {
-		c.Wants = append(c.Wants, Want{Name: row.name, Kind: KindLock, Mode: mode})
+		c.Specs = append(c.Specs, LockSpec{Name: row.name, Kind: KindLock, Mode: mode})
 	}
 	return c
 }
@@ -216,7 +216,7 @@ func (m *mixture) mirror() {
 	if rare(m.t, "guard", 4) {
 		c := Command{Op: OpGuard, Nonce: Nonce{Lo: m.nonces}}
 		if rare(m.t, "something", 2) {
-			c.Wants = []Want{{Name: "a"}}
+			c.Specs = []LockSpec{{Name: "a"}}
 		}
 		m.e.Commands = append(m.e.Commands, c)
 		return
@@ -225,7 +225,7 @@ func (m *mixture) mirror() {
 	m.s.walkQueue(new(queueProbe), "a", func(e *queueEntry) bool { first = e.waiter; return false })
 	if first != nil && m.s.Now() > 0 {
 		m.e.Commands = append(m.e.Commands, Command{
-			Op: OpConfirm, Nonce: Nonce{Lo: m.nonces}, Wants: []Want{{Name: "a"}}, Turn: first.turn, Since: m.s.Now(), MaxHold: 4 * Second,
+			Op: OpConfirm, Nonce: Nonce{Lo: m.nonces}, Specs: []LockSpec{{Name: "a"}}, Turn: first.turn, Since: m.s.Now(), MaxHold: 4 * Second,
 		})
 	}
 }
@@ -292,7 +292,7 @@ func (m *mixture) receive(o *Outcome) {
 		}
 	}
 	then := m.answers[o.Pos]
-	if o.Kind != OutcomeAnswer || then == nil {
+	if o.Kind != OutcomeResponse || then == nil {
 		return
 	}
 	a, err := DecodeKeyspaceResponse(o.Result.Body)

@@ -18,17 +18,17 @@ func (m *model) convertible(w *modelWaiter) Result {
 	for i, want := range w.wants {
 		switch n := g.named(want.Name); {
 		case n == nil:
-			return Result{Status: StatusInvalid, Place: uint32(i + 1)}
+			return Result{Status: StatusInvalid, Position: uint32(i + 1)}
 		case n.Kind == KindSemaphore:
-			return Result{Status: StatusKindConflict, Place: uint32(i + 1)}
+			return Result{Status: StatusKindConflict, Position: uint32(i + 1)}
 		case n.Mode != want.Mode && len(m.hold(want.Name, g.session, g.owner)) > 1:
-			return Result{Status: StatusModeConflict, Place: uint32(i + 1)}
+			return Result{Status: StatusModeConflict, Position: uint32(i + 1)}
 		}
 	}
 	return Result{}
 }
 
-func (m *model) canConvert(w *modelWaiter, want *Want) bool {
+func (m *model) canConvert(w *modelWaiter, want *LockSpec) bool {
 	own := m.hold(want.Name, w.session, w.owner)
 	return own[0].named(want.Name).Mode == want.Mode || len(own) == 1 && (want.Mode == Shared || len(m.holders(want.Name)) == 1)
 }
@@ -36,7 +36,7 @@ func (m *model) canConvert(w *modelWaiter, want *Want) bool {
 // opposed tells whether another conversion waits for one of the names.
 func (m *model) opposed(w *modelWaiter) bool {
 	return w.converts != 0 && slices.ContainsFunc(m.waiters, func(o *modelWaiter) bool {
-		return o.converts != 0 && o.converts != w.converts && slices.ContainsFunc(w.wants, func(want Want) bool { return o.want(want.Name) != nil })
+		return o.converts != 0 && o.converts != w.converts && slices.ContainsFunc(w.wants, func(want LockSpec) bool { return o.want(want.Name) != nil })
 	})
 }
 
@@ -100,7 +100,7 @@ func (m *model) void(g *modelGrant) {
 
 // renounce leaves nothing of an upgrade if that is undone, since the client has released what was before.
 func (m *model) renounce(c *Command, to SessionID) {
-	all := m.holders(c.Wants[0].Name)
+	all := m.holders(c.Specs[0].Name)
 	if len(all) != 1 || all[0].session != to || all[0].former == nil || all[0].former.id != c.Grant || all[0].proof != c.Proof {
 		return
 	}

@@ -7,7 +7,7 @@ import (
 
 // force takes a name from all who hold it, from one session, or from the hold with a token.
 func (m *model) force(c *Command) Result {
-	name := c.Wants[0].Name
+	name := c.Specs[0].Name
 	held := slices.DeleteFunc(m.holders(name), func(g *modelGrant) bool {
 		return c.For != 0 && g.session != c.For || c.Token != 0 && g.named(name).token != c.Token
 	})

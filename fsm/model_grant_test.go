@@ -49,7 +49,7 @@ func (m *model) queue(name string) []*modelWaiter {
 	return append(converters, others...)
 }
 
-func (w *modelWaiter) want(name string) *Want {
+func (w *modelWaiter) want(name string) *LockSpec {
 	for i := range w.wants {
 		if w.wants[i].Name == name {
 			return &w.wants[i]
@@ -60,9 +60,9 @@ func (w *modelWaiter) want(name string) *Want {
 
 // declaration has the kind with which a name is in use. It is nil if nobody holds
 // the name or waits for it.
-func (m *model) declaration(name string) *Want {
+func (m *model) declaration(name string) *LockSpec {
 	for _, g := range m.holders(name) {
-		return &g.named(name).Want
+		return &g.named(name).LockSpec
 	}
 	for _, w := range m.queue(name) {
 		return w.want(name)
@@ -72,9 +72,9 @@ func (m *model) declaration(name string) *Want {
 
 // compatible tells whether w can be held together with what is held: shared with shared, exclusive
 // with nothing, permits up to the smallest limit.
-func (m *model) compatible(w *Want) bool { return compatibleWith(w, m.holders(w.Name)) }
+func (m *model) compatible(w *LockSpec) bool { return compatibleWith(w, m.holders(w.Name)) }
 
-func compatibleWith(w *Want, holders []*modelGrant) bool {
+func compatibleWith(w *LockSpec, holders []*modelGrant) bool {
 	taken, limit, limits := w.Permits, w.Limit, map[Permits]bool{w.Limit: true}
 	for _, g := range holders {
 		n := g.named(w.Name)
@@ -87,7 +87,7 @@ func compatibleWith(w *Want, holders []*modelGrant) bool {
 }
 
 // canReenter tells whether the owner holds the name in the wanted mode, and gets another grant.
-func (m *model) canReenter(id SessionID, owner string, w *Want) bool {
+func (m *model) canReenter(id SessionID, owner string, w *LockSpec) bool {
 	own := m.hold(w.Name, id, owner)
 	return len(own) > 0 && own[0].named(w.Name).Mode == w.Mode && len(own) < ReentryMax
 }
@@ -95,7 +95,7 @@ func (m *model) canReenter(id SessionID, owner string, w *Want) bool {
 // canGrant tells whether one name can be granted to an owner with this turn: either as a
 // re-entry, or if w is compatible and nobody waits before it. Earlier waiters do not count if
 // they can re-enter the name, since they only wait for another one.
-func (m *model) canGrant(id SessionID, owner string, w *Want, turn WaiterID) bool {
+func (m *model) canGrant(id SessionID, owner string, w *LockSpec, turn WaiterID) bool {
 	if len(m.hold(w.Name, id, owner)) > 0 {
 		return m.canReenter(id, owner, w)
 	}
@@ -131,16 +131,16 @@ func (w *modelWaiter) needs() int {
 
 func (m *model) acquire(ss *modelSession, to SessionID, c *Command, content string) Result {
 	if c.Behalf != BehalfSelf {
-		if r, found := m.grantedBefore(to, c.Nonce, c.Proof, c.Wants, c.Need); found {
+		if r, found := m.grantedBefore(to, c.Nonce, c.Proof, c.Specs, c.Need); found {
 			return r
 		}
 	}
-	if place := m.refusedPlace(c.Wants, c.Behalf == BehalfSelf && c.MinHold == 0 && c.Converts == 0); place > 0 {
-		return Result{Status: StatusGuarded, Place: place}
+	if place := m.refusedPlace(c.Specs, c.Behalf == BehalfSelf && c.MinHold == 0 && c.Converts == 0); place > 0 {
+		return Result{Status: StatusGuarded, Position: place}
 	}
 	w := &modelWaiter{
 		sender: ss.id, seq: c.Seq, content: content, session: to, owner: c.Owner, key: c.Nonce, proof: c.Proof, turn: m.lastWaiter + 1,
-		wants: slices.Clone(c.Wants), need: c.Need, converts: c.Converts, maxHold: c.MaxHold, minHold: c.MinHold, since: m.now,
+		wants: slices.Clone(c.Specs), need: c.Need, converts: c.Converts, maxHold: c.MaxHold, minHold: c.MinHold, since: m.now,
 	}
 	if r := m.never(w); r.Status != 0 {
 		return r
@@ -153,9 +153,9 @@ func (m *model) acquire(ss *modelSession, to SessionID, c *Command, content stri
 	}
 	switch {
 	case blocked > 0 && c.Wait == 0:
-		return Result{Status: StatusBusy, Place: uint32(blocked)}
+		return Result{Status: StatusBusy, Position: uint32(blocked)}
 	case blocked > 0 && m.opposed(w):
-		return Result{Status: StatusDeadlock, Place: uint32(blocked)}
+		return Result{Status: StatusDeadlock, Position: uint32(blocked)}
 	}
 	if blocked == 0 && !m.awaitsKey(w) {
 		r := m.grantAll(w)
@@ -169,7 +169,7 @@ func (m *model) acquire(ss *modelSession, to SessionID, c *Command, content stri
 		w.deadline, w.try = m.now+Instant(GuardWait), true
 	}
 	m.waiters = append(m.waiters, w)
-	return Result{Status: StatusQueued, Place: m.place(w)}
+	return Result{Status: StatusQueued, Position: m.place(w)}
 }
 
 // never is why an acquire can never be granted, if so.
@@ -179,7 +179,7 @@ func (m *model) never(w *modelWaiter) Result {
 	}
 	for i := range w.wants {
 		if r := m.conflict(w.session, w.owner, &w.wants[i]); r.Status != 0 {
-			r.Place = uint32(i + 1)
+			r.Position = uint32(i + 1)
 			return r
 		}
 	}
@@ -187,7 +187,7 @@ func (m *model) never(w *modelWaiter) Result {
 }
 
 // conflict refuses a want whose kind or mode contradicts how the name is used.
-func (m *model) conflict(to SessionID, owner string, w *Want) Result {
+func (m *model) conflict(to SessionID, owner string, w *LockSpec) Result {
 	is, own := m.declaration(w.Name), m.hold(w.Name, to, owner)
 	switch {
 	case is == nil:
@@ -203,7 +203,7 @@ func (m *model) conflict(to SessionID, owner string, w *Want) Result {
 }
 
 // grantedBefore finds the grant of an earlier acquire with this key.
-func (m *model) grantedBefore(to SessionID, key Nonce, proof uint64, wants []Want, need uint32) (Result, bool) {
+func (m *model) grantedBefore(to SessionID, key Nonce, proof uint64, wants []LockSpec, need uint32) (Result, bool) {
 	for _, g := range m.grants {
 		if g.session != to || g.key != key || key == (Nonce{}) || g.byValue() {
 			continue
@@ -254,7 +254,7 @@ func (m *model) grantAll(w *modelWaiter) Result {
 	}
 	for _, i := range places {
 		want := w.wants[i]
-		n := grantedName{Want: want, least: m.now + Instant(w.minHold)}
+		n := grantedName{LockSpec: want, least: m.now + Instant(w.minHold)}
 		own := m.hold(want.Name, w.session, w.owner)
 		if len(own) > 0 {
 			n.token = own[0].named(want.Name).token
@@ -318,7 +318,7 @@ func (m *model) endWithMinHold(g *modelGrant) {
 		} else if until := max(n.least, n.left); until > m.now {
 			m.lastGrant++
 			m.lastToken++
-			kept := &modelGrant{id: m.lastGrant, kept: true, owner: fmt.Sprint("min hold of grant ", g.id), own: until, names: []grantedName{{Want: n.Want, token: m.lastToken}}}
+			kept := &modelGrant{id: m.lastGrant, kept: true, owner: fmt.Sprint("min hold of grant ", g.id), own: until, names: []grantedName{{LockSpec: n.LockSpec, token: m.lastToken}}}
 			kept.setEnd()
 			m.grants = append(m.grants, kept)
 		} else {
@@ -362,7 +362,7 @@ type modelWakeup struct {
 	owner   string
 }
 
-func (m *model) wakeQueues(wants []Want) {
+func (m *model) wakeQueues(wants []LockSpec) {
 	for _, w := range wants {
 		m.wakeups = append(m.wakeups, modelWakeup{name: w.Name})
 	}

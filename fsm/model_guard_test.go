@@ -24,7 +24,7 @@ func (m *model) guards(name string) bool {
 
 // refusedPlace is the number of the first guarded name that is not asked for in the only way that a
 // guarded name can be; 0 if there is none.
-func (m *model) refusedPlace(wants []Want, self bool) uint32 {
+func (m *model) refusedPlace(wants []LockSpec, self bool) uint32 {
 	for i, w := range wants {
 		if m.guards(w.Name) && (!self || len(wants) > 1 || w.Kind != KindLock || w.Mode != Exclusive) {
 			return uint32(i + 1)
@@ -35,7 +35,7 @@ func (m *model) refusedPlace(wants []Want, self bool) uint32 {
 
 // awaitsKey tells whether one of the names is guarded, and not held by the owner already.
 func (m *model) awaitsKey(w *modelWaiter) bool {
-	return slices.ContainsFunc(w.wants, func(want Want) bool {
+	return slices.ContainsFunc(w.wants, func(want LockSpec) bool {
 		return m.guards(want.Name) && len(m.hold(want.Name, w.session, w.owner)) == 0
 	})
 }
@@ -50,7 +50,7 @@ func (g *modelGrant) setEnd() {
 // setGuarded replaces the prefixes of guarded names.
 func (m *model) setGuarded(c *Command) {
 	m.guarded = nil
-	for _, w := range c.Wants {
+	for _, w := range c.Specs {
 		m.guarded = append(m.guarded, w.Name)
 	}
 	for _, g := range m.grants {
@@ -85,7 +85,7 @@ func (m *model) refuse(w *modelWaiter, why Status) {
 
 // confirm handles the news about the key of a turn.
 func (m *model) confirm(c *Command) Status {
-	name, until := c.Wants[0].Name, c.Since+Instant(c.MaxHold)
+	name, until := c.Specs[0].Name, c.Since+Instant(c.MaxHold)
 	if c.Since > m.now {
 		return StatusInvalid
 	}
@@ -123,7 +123,7 @@ func (m *model) nobodyMayHold(w *modelWaiter) bool {
 }
 
 func (m *model) confirmWaiter(w *modelWaiter, c *Command, until Instant) Status {
-	name := c.Wants[0].Name
+	name := c.Specs[0].Name
 	switch {
 	case c.Since <= w.since || c.MaxHold > 0 && until <= m.now:
 		return StatusTimeout

@@ -19,13 +19,13 @@ func (m *model) store(c *Command) Result {
 	refusal := Result{Status: StatusNotHeld}
 	for _, ref := range c.Within {
 		g := m.grant(ref.Grant)
-		if g == nil || g.session != ref.Session || g.kept || g.byValue() || g.named(c.Wants[0].Name) == nil {
+		if g == nil || g.session != ref.Session || g.kept || g.byValue() || g.named(c.Specs[0].Name) == nil {
 			continue
 		}
 		if g.session != ReservedSession && m.sessions[g.session].secret.Proof() != ref.Proof || g.session == ReservedSession && ref.Proof != g.proof {
 			continue
 		}
-		n := g.named(c.Wants[0].Name)
+		n := g.named(c.Specs[0].Name)
 		switch {
 		case n.Kind == KindSemaphore:
 			refusal = Result{Status: StatusKindConflict}
@@ -60,7 +60,7 @@ func printValuesOf(b *strings.Builder, v *View) {
 func (h *harness) randomStore(s *sender, c *Command) {
 	t := h.t
 	c.Op, c.Body = OpStore, choose(t, "value", "v", "w", "longer", "")
-	c.Wants = []Want{{Name: choose(t, "name", "a", "b", "ab", "p")}}
+	c.Specs = []LockSpec{{Name: choose(t, "name", "a", "b", "ab", "p")}}
 	h.randomExpiry(c)
 	for range choose(t, "refs", 1, 1, 2, 0) {
 		ref := GrantRef{Session: s.session, Grant: GrantID(pick(t, "number", 30)), Proof: s.secret().Proof()}
@@ -71,7 +71,7 @@ func (h *harness) randomStore(s *sender, c *Command) {
 			if ref = (GrantRef{Session: g.session, Grant: g.id, Proof: g.proof}); g.session != ReservedSession {
 				ref.Proof = h.model.sessions[g.session].secret.Proof()
 			}
-			c.Wants[0].Name = g.names[0].Name
+			c.Specs[0].Name = g.names[0].Name
 		}
 		if rare(t, "wrong proof", 8) {
 			ref.Proof++

@@ -67,7 +67,7 @@ type modelGrant struct {
 
 // A grantedName is one name of a grant.
 type grantedName struct {
-	Want
+	LockSpec
 	token Token
 	least Instant // the end of its MinHold
 	left  Instant // the latest end of one of an earlier grant of the hold
@@ -83,7 +83,7 @@ type modelWaiter struct {
 	owner    string
 	key      Nonce
 	proof    uint64
-	wants    []Want
+	wants    []LockSpec
 	need     uint32
 	converts GrantID
 	maxHold  Duration
@@ -203,7 +203,7 @@ func (m *model) addOutcome(k OutcomeKind, key Key, pos int, r Result) {
 }
 
 func (m *model) applyCommand(c *Command, pos int) {
-	answer := func(r Result) { m.addOutcome(OutcomeAnswer, c.Key(), pos, r) }
+	answer := func(r Result) { m.addOutcome(OutcomeResponse, c.Key(), pos, r) }
 	switch c.Op {
 	case OpOpen:
 		answer(m.open(c))
@@ -259,7 +259,7 @@ func (m *model) applyNumbered(ss *modelSession, c *Command, answer func(Result))
 	case answered:
 		answer(earlier.result)
 	case w != nil:
-		answer(Result{Status: StatusQueued, Place: m.place(w)})
+		answer(Result{Status: StatusQueued, Position: m.place(w)})
 	case event != nil:
 		answer(event.Result)
 	case ss.isSettled(c.Seq):
@@ -282,18 +282,18 @@ func (m *model) applyNumbered(ss *modelSession, c *Command, answer func(Result))
 // contentOf is what a command asks for. A seq that is used for another content ends the session.
 func contentOf(c *Command) string {
 	if c.Op == OpForce {
-		return fmt.Sprint(c.Op, c.Wants, c.For, c.Token)
+		return fmt.Sprint(c.Op, c.Specs, c.For, c.Token)
 	}
 	if c.Op == OpWrite {
 		return fmt.Sprint(c.Op, c.Writes, c.Expires)
 	}
 	if c.Op == OpStore {
-		return fmt.Sprint(c.Op, c.Wants, c.Body, c.Expires)
+		return fmt.Sprint(c.Op, c.Specs, c.Body, c.Expires)
 	}
 	if c.Behalf == BehalfSelf {
-		return fmt.Sprint(c.Op, c.Wants, c.Need, c.Converts, c.Owner, c.Wait, c.MaxHold, c.MinHold, c.Void, c.Grant, c.Target)
+		return fmt.Sprint(c.Op, c.Specs, c.Need, c.Converts, c.Owner, c.Wait, c.MaxHold, c.MinHold, c.Void, c.Grant, c.Target)
 	}
-	return fmt.Sprint(c.Op, c.Wants, c.Need, c.Converts, c.Owner, c.Wait, c.MaxHold, c.MinHold, c.Void, c.Grant, c.Target, c.Behalf, c.For, c.Nonce, c.Proof, c.Expires)
+	return fmt.Sprint(c.Op, c.Specs, c.Need, c.Converts, c.Owner, c.Wait, c.MaxHold, c.MinHold, c.Void, c.Grant, c.Target, c.Behalf, c.For, c.Nonce, c.Proof, c.Expires)
 }
 
 // malformed refuses invalid commands, as far as the tests generate them.
@@ -311,12 +311,12 @@ func malformed(c *Command) Result {
 	case c.Op != OpAcquire:
 		return Result{}
 	}
-	for i, w := range c.Wants {
+	for i, w := range c.Specs {
 		if w.Permits > w.Limit {
-			return Result{Status: StatusInvalid, Limit: LimitPermits, Place: uint32(i + 1)}
+			return Result{Status: StatusInvalid, Limit: LimitPermits, Position: uint32(i + 1)}
 		}
-		if slices.ContainsFunc(c.Wants[:i], func(other Want) bool { return other.Name == w.Name }) {
-			return Result{Status: StatusInvalid, Limit: LimitWants, Place: uint32(i + 1)}
+		if slices.ContainsFunc(c.Specs[:i], func(other LockSpec) bool { return other.Name == w.Name }) {
+			return Result{Status: StatusInvalid, Limit: LimitSpecs, Position: uint32(i + 1)}
 		}
 	}
 	return Result{}
@@ -344,7 +344,7 @@ func (m *model) execute(ss *modelSession, c *Command, content string) Result {
 		return m.acquire(ss, to, c, content)
 	}
 	g := m.grant(c.Grant)
-	if g == nil || g.session != to || g.proof != c.Proof || c.Behalf != BehalfSelf && (g.named(c.Wants[0].Name) == nil || g.byValue() || g.kept) {
+	if g == nil || g.session != to || g.proof != c.Proof || c.Behalf != BehalfSelf && (g.named(c.Specs[0].Name) == nil || g.byValue() || g.kept) {
 		if c.Op == OpRelease && c.Behalf != BehalfSelf {
 			m.renounce(c, to)
 		}

@@ -117,13 +117,13 @@ func sessionOf(v *View, id SessionID, limit int) string {
 		for _, g := range page.Grants {
 			var names []grantedName
 			for _, h := range g.Names {
-				names = append(names, grantedName{Want: h.Want, token: h.Token})
+				names = append(names, grantedName{LockSpec: h.LockSpec, token: h.Token})
 			}
 			fmt.Fprintf(&b, "g%d #%d/%s %d %d: %v\n", g.Grant, g.Seq, g.Owner, g.Until, g.Since, names)
 			grant = g.Grant
 		}
 		for _, w := range page.Waits {
-			fmt.Fprintf(&b, "#%d/%s %d %d: %v\n", w.Seq, w.Owner, w.MaxHold, w.Deadline, w.Wants)
+			fmt.Fprintf(&b, "#%d/%s %d %d: %v\n", w.Seq, w.Owner, w.MaxHold, w.Deadline, w.Specs)
 			wait = w.Seq
 		}
 		if !more {

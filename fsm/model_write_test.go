@@ -62,33 +62,33 @@ func (m *model) firstHolder(name string) *modelGrant {
 // write writes all keys, if each is as the client has seen it.
 func (m *model) write(c *Command) Result {
 	for i, w := range c.Writes {
-		want := Want{Name: w.Name, Kind: KindLock, Mode: Exclusive}
+		want := LockSpec{Name: w.Name, Kind: KindLock, Mode: Exclusive}
 		switch key := m.before(&w); {
 		case w.Kind == WriteMessage, w.Chained && w.Kind != WritePut:
 		case w.Chained && len(m.queue(w.Name)) > 0: // they come first if the key was deleted meanwhile
-			return Result{Status: StatusBusy, Place: uint32(i + 1)}
+			return Result{Status: StatusBusy, Position: uint32(i + 1)}
 		case w.Chained && m.guards(w.Name):
-			return Result{Status: StatusGuarded, Place: uint32(i + 1)}
+			return Result{Status: StatusGuarded, Position: uint32(i + 1)}
 		case w.Chained:
 		case w.Kind == WriteNothing && w.Token != 0:
 			first := m.firstHolder(w.Name)
 			if first == nil || first.named(w.Name).token != w.Token || w.Timed && first.until != w.Until {
-				return Result{Status: StatusBusy, Place: uint32(i + 1)}
+				return Result{Status: StatusBusy, Position: uint32(i + 1)}
 			}
 		case w.Token != 0:
 			if key == nil || key.names[0].token != w.Token || w.Timed && key.until != w.Until {
-				return Result{Status: StatusBusy, Place: uint32(i + 1)}
+				return Result{Status: StatusBusy, Position: uint32(i + 1)}
 			}
 		case !m.canGrant(0, ofValue(""), &want, m.lastWaiter+1), len(m.holders(w.Name)) > 0:
-			return Result{Status: StatusBusy, Place: uint32(i + 1)}
-		case w.Kind == WritePut && m.refusedPlace([]Want{want}, false) > 0:
-			return Result{Status: StatusGuarded, Place: uint32(i + 1)}
+			return Result{Status: StatusBusy, Position: uint32(i + 1)}
+		case w.Kind == WritePut && m.refusedPlace([]LockSpec{want}, false) > 0:
+			return Result{Status: StatusGuarded, Position: uint32(i + 1)}
 		}
 	}
 	var put []grantedName
 	for _, w := range c.Writes {
-		key, life := m.before(&w), w.Life
-		if key != nil && life == SameLife {
+		key, life := m.before(&w), w.TTL
+		if key != nil && life == KeepTTL {
 			life = 0
 			if key.until != 0 {
 				life = max(Duration(key.until-m.now), 1)
@@ -107,9 +107,9 @@ func (m *model) write(c *Command) Result {
 			if key != nil {
 				m.endGrant(key)
 			}
-			want := []Want{{Name: w.Name, Kind: KindLock, Mode: Exclusive}}
+			want := []LockSpec{{Name: w.Name, Kind: KindLock, Mode: Exclusive}}
 			r := m.grantAll(&modelWaiter{sender: c.Session, owner: ofValue(w.Value), wants: want, maxHold: life})
-			put = append(put, grantedName{Want: want[0], token: r.Token})
+			put = append(put, grantedName{LockSpec: want[0], token: r.Token})
 		}
 	}
 	r := Result{Status: StatusOK}

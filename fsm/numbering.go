@@ -52,8 +52,8 @@ func (s *State) Lose(id SessionID, grant GrantID) {
 // Admits tells whether an acquire would be granted at once if its session sent it now, unless a limit is exceeded.
 func (s *State) Admits(c *Command) bool {
 	r := request{holder: holder{session: c.Session, owner: c.Owner}, turn: turnLast}
-	for i := range c.Wants {
-		if admitted, refusal := s.checkWant(&r, &c.Wants[i]); !admitted || refusal.Status != 0 {
+	for i := range c.Specs {
+		if admitted, refusal := s.checkWant(&r, &c.Specs[i]); !admitted || refusal.Status != 0 {
 			return false
 		}
 	}

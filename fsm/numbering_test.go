@@ -26,17 +26,17 @@ func TestNumbering(t *testing.T) {
 		t.Errorf("sessions %v", sessions)
 	}
 	s.UseTokens([]Token{40, 60}, 70)
-	wants := func(names ...string) (all []Want) {
+	wants := func(names ...string) (all []LockSpec) {
 		for _, name := range names {
-			all = append(all, Want{Name: name, Kind: KindLock, Mode: Exclusive})
+			all = append(all, LockSpec{Name: name, Kind: KindLock, Mode: Exclusive})
 		}
 		return all
 	}
-	acquire := Command{Op: OpAcquire, Session: 70, Incarnation: 1, Seq: 1, Wants: wants("strange")}
+	acquire := Command{Op: OpAcquire, Session: 70, Incarnation: 1, Seq: 1, Specs: wants("strange")}
 	if r := apply(acquire); r.Token != 0 {
 		t.Errorf("a stranger has token %d", r.Token)
 	}
-	acquire.Session, acquire.Wants = 900, wants("a", "b", "c")
+	acquire.Session, acquire.Specs = 900, wants("a", "b", "c")
 	if !s.Admits(&acquire) {
 		t.Error("free names are not admitted")
 	}
@@ -44,8 +44,8 @@ func TestNumbering(t *testing.T) {
 	if tokens := append([]Token{r.Token}, r.Rest.All()...); !slices.Equal(tokens, []Token{40, 60, 61}) {
 		t.Errorf("tokens %v", tokens)
 	}
-	for _, other := range [][]Want{wants("d", "strange"), {{Name: "a", Kind: KindSemaphore, Mode: Counted, Permits: 1, Limit: 1}}} {
-		if acquire.Wants = other; s.Admits(&acquire) {
+	for _, other := range [][]LockSpec{wants("d", "strange"), {{Name: "a", Kind: KindSemaphore, Mode: Counted, Permits: 1, Limit: 1}}} {
+		if acquire.Specs = other; s.Admits(&acquire) {
 			t.Errorf("%+v is admitted", other)
 		}
 	}

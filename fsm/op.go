@@ -40,7 +40,7 @@ const (
 	// of the last Resume, with the same nonce, gets the same answer; a repeat of an earlier
 	// one is fenced.
 	OpResume
-	// OpGuard replaces the list of prefixes, the names of Command.Wants: names that begin with one
+	// OpGuard replaces the list of prefixes, the names of Command.Specs: names that begin with one
 	// are guarded. A guarded name is held only while its key in another lock service is this
 	// machine's, so an acquire waits until OpConfirm grants it. The status is StatusBusy, and nothing was done, if a client
 	// of etcd waits for such a name.
@@ -118,11 +118,11 @@ func (o Op) about() aboutOp {
 
 func (o Op) is(t traits) bool { return o.about().traits&t != 0 }
 
-// OfClients tells whether clients may send an op.
-func (o Op) OfClients() bool { return o.is(ofClients) }
+// ClientMaySend tells whether clients may send an op.
+func (o Op) ClientMaySend() bool { return o.is(ofClients) }
 
-// DuringQuiet tells whether an op is executed before Quiet.
-func (o Op) DuringQuiet() bool { return o.is(duringQuiet) }
+// AllowedInGracePeriod tells whether an op is executed before Quiet.
+func (o Op) AllowedInGracePeriod() bool { return o.is(duringQuiet) }
 
 func (o Op) String() string {
 	if name := o.about().name; name != "" {

@@ -46,7 +46,7 @@ func (r *Result) has() (has uint64) {
 	if r.Grant != 0 || r.Token != 0 || r.Until != 0 || r.Count != 0 {
 		has |= hasGrant
 	}
-	if r.Session != 0 || r.Value != 0 || r.Place != 0 {
+	if r.Session != 0 || r.Value != 0 || r.Position != 0 {
 		has |= hasSession
 	}
 	if r.Limit != 0 || r.Term != 0 || r.Incarnation != 0 || r.Since != 0 || r.Rest != "" || r.Body != "" {
@@ -72,7 +72,7 @@ func (r *Result) code(x *coder[[]byte]) {
 	if has&hasSession != 0 {
 		number(x, &r.Session)
 		number(x, &r.Value)
-		number(x, &r.Place)
+		number(x, &r.Position)
 	}
 	if has&hasRare != 0 {
 		number(x, &r.Limit)

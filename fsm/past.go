@@ -16,8 +16,8 @@ func (s *State) Past(epoch Epoch) Past {
 	}
 }
 
-// LongestBelief is how long a client can believe, after its last contact, that it holds something of this state; but see Lasting.
-func (s *State) LongestBelief() (longest Duration) {
+// LongestLease is how long a client can believe, after its last contact, that it holds something of this state; but see Lasting.
+func (s *State) LongestLease() (longest Duration) {
 	if s.recovery.quiet < instantMax { // clients of the cluster before this one
 		longest = s.spanTo(s.recovery.quiet)
 	}

@@ -12,11 +12,11 @@ func TestPastHolds(t *testing.T) {
 	s := New()
 	acquire := func(name, value string, hold Duration) Command {
 		return Command{
-			Op: OpWrite, Session: 1, Incarnation: 1, Seq: Seq(name[0]), Writes: []Write{{Name: name, Kind: WritePut, Value: value, Life: hold}},
+			Op: OpWrite, Session: 1, Incarnation: 1, Seq: Seq(name[0]), Writes: []Write{{Name: name, Kind: WritePut, Value: value, TTL: hold}},
 		}
 	}
 	s.Apply(1, 1, &Entry{Term: 1, Commands: []Command{{Op: OpOpen, Nonce: Nonce{Hi: 1}, TTL: 10 * Second}, acquire("a", "first", 60*Second), acquire("b", "second", 20*Second)}})
-	if longest := s.LongestBelief(); longest != 60*Second {
+	if longest := s.LongestLease(); longest != 60*Second {
 		t.Errorf("the longest belief is %v", longest)
 	}
 	if list, all := s.Lasting(60*Second, 10); all != 0 || list != nil {
@@ -27,7 +27,7 @@ func TestPastHolds(t *testing.T) {
 		t.Errorf("%v of %d", list, all)
 	}
 	s.Apply(3, 1, &Entry{Term: 1, Now: Instant(55 * Second)})
-	if longest := s.LongestBelief(); longest != 60*Second {
+	if longest := s.LongestLease(); longest != 60*Second {
 		t.Errorf("its client may have extended the lock that ends in 5 s, but the longest belief is %v", longest)
 	}
 }
@@ -53,7 +53,7 @@ func TestPastSessions(t *testing.T) {
 	s := New()
 	open := func(n uint64, ttl Duration) Command { return Command{Op: OpOpen, Nonce: Nonce{Hi: n}, TTL: ttl} }
 	s.Apply(1, 1, &Entry{Term: 1, Commands: []Command{open(1, 10*Second), open(2, 40*Second), open(3, 20*Second)}})
-	if longest := s.LongestBelief(); longest != 40*Second {
+	if longest := s.LongestLease(); longest != 40*Second {
 		t.Errorf("the longest belief is %v", longest)
 	}
 }
@@ -63,7 +63,7 @@ func TestPastNumbers(t *testing.T) {
 	open := func(n uint64) Command { return Command{Op: OpOpen, Nonce: Nonce{Hi: n}, TTL: 10 * Second} }
 	acquire := func(id SessionID) Command {
 		return Command{
-			Op: OpAcquire, Session: id, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o", Wait: Forever, Wants: []Want{{Name: "x", Kind: KindLock, Mode: Exclusive}},
+			Op: OpAcquire, Session: id, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o", Wait: Forever, Specs: []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}},
 		}
 	}
 	old := New()
@@ -125,13 +125,13 @@ func TestOverdueHoldInASnapshot(t *testing.T) {
 	}
 	all := []Command{{Op: OpOpen, Nonce: Nonce{Hi: 1}, TTL: Hour}}
 	for n := range SweepMax + 1 {
-		all = append(all, write(n, Write{Kind: WritePut, Value: "o", Life: Second + Duration(n)}))
+		all = append(all, write(n, Write{Kind: WritePut, Value: "o", TTL: Second + Duration(n)}))
 	}
 	s.Apply(1, 1, &Entry{Term: 1, Now: 1, Commands: all})
-	late := write(SweepMax, Write{Kind: WritePut, Value: "o", Token: s.LastToken(), Life: SameLife})
+	late := write(SweepMax, Write{Kind: WritePut, Value: "o", Token: s.LastToken(), TTL: KeepTTL})
 	late.Seq, late.Mark = SweepMax+2, SweepMax+2
 	s.Apply(2, 1, &Entry{Term: 1, Now: Instant(60 * Second), Commands: []Command{late}})
-	if !slices.ContainsFunc(s.out, func(o Outcome) bool { return o.Kind == OutcomeAnswer && o.Result.Status == StatusOK }) {
+	if !slices.ContainsFunc(s.out, func(o Outcome) bool { return o.Kind == OutcomeResponse && o.Result.Status == StatusOK }) {
 		t.Fatalf("it was not extended: %+v", s.out)
 	}
 	var file bytes.Buffer

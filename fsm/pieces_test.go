@@ -83,7 +83,7 @@ func (p *pieces) applyOnce(term Term, e *Entry) {
 	for _, o := range out {
 		if id := o.Key.Session; o.Kind == OutcomeEnded {
 			p.ended[id] = true
-		} else if o.Kind != OutcomeAnswer && p.ended[id] {
+		} else if o.Kind != OutcomeResponse && p.ended[id] {
 			p.t.Fatalf("session %d has ended, and gets %+v", id, o)
 		}
 	}
@@ -94,7 +94,7 @@ func TestEndedInPieces(t *testing.T) {
 	r := newRig(t, 3)
 	r.s.may = stepLimits{backlog: 1, command: 15, waits: 1, commands: 100}
 	acquire := func(id SessionID, name string, wait Duration) Command {
-		return Command{Op: OpAcquire, Session: id, Owner: "o" + name, Wait: wait, Detect: true, Wants: []Want{{Name: name, Kind: KindLock, Mode: Exclusive}}}
+		return Command{Op: OpAcquire, Session: id, Owner: "o" + name, Wait: wait, Detect: true, Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}}}
 	}
 	for _, name := range []string{"a", "b", "c"} {
 		r.do(acquire(2, name, 0))
@@ -137,8 +137,8 @@ func TestEndedInPieces(t *testing.T) {
 func TestBacklogIsNoCommandsCost(t *testing.T) {
 	c := newCosts()
 	c.s.may = stepLimits{backlog: 200, command: 15, waits: 1, commands: 100}
-	for _, w := range names(WantsMax, Exclusive) {
-		c.do(Command{Op: OpAcquire, Session: 2, Wants: []Want{w}})
+	for _, w := range names(SpecsMax, Exclusive) {
+		c.do(Command{Op: OpAcquire, Session: 2, Specs: []LockSpec{w}})
 		look := get(keyspace.Interval{Key: w.Name + "/", End: w.Name + "0"}, keyspace.Range{})
 		c.do(c.keyspace(&keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{look}}}))
 	}
@@ -160,7 +160,7 @@ func TestBacklogIsNoCommandsCost(t *testing.T) {
 func TestIdleSemaphoreIsFree(t *testing.T) {
 	c := newCosts()
 	c.s.may = stepLimits{commands: 1000}
-	c.do(Command{Op: OpAcquire, Session: 2, Wants: []Want{{Name: "a", Kind: KindSemaphore, Mode: Counted, Permits: 1, Limit: 1}}})
+	c.do(Command{Op: OpAcquire, Session: 2, Specs: []LockSpec{{Name: "a", Kind: KindSemaphore, Mode: Counted, Permits: 1, Limit: 1}}})
 	c.do(c.keyspace(&keyspace.Request{Kind: keyspace.Grant, Lease: 1, TTL: 60}))
 	put := keyspace.Op{Kind: keyspace.Put, Interval: keyspace.Interval{Key: "a/1"}, Lease: 1}
 	all := []Command{

@@ -72,7 +72,7 @@ func (p *places) Check(name string) (lockable bool, refusal keyspace.Code) {
 
 func (p *places) Enter(name, key string, created keyspace.Revision, another bool) {
 	s := (*State)(p)
-	s.placed[0] = Want{Name: name, Kind: KindLock, Mode: Exclusive}
+	s.placed[0] = LockSpec{Name: name, Kind: KindLock, Mode: Exclusive}
 	r := request{holder: holder{ReservedSession, holderKey, key}, identity: s.asking, turn: turnLast}
 	if free, _ := s.checkWant(&r, &s.placed[0]); !free {
 		r.seq = Seq(s.lastWaiter + 1)

@@ -90,7 +90,7 @@ func (s *State) movePlaceholder(name string, of holder, turn WaiterID, to holder
 
 // keepPlaceholders is called before w is granted: its keys now stand for its holds. Where its owner holds
 // the name already, that has a key, and w's is deleted with the wait; so is that of a name which is not among the granted ones.
-func (s *State) keepPlaceholders(w *waiter, granted []Want) {
+func (s *State) keepPlaceholders(w *waiter, granted []LockSpec) {
 	for i := range granted {
 		if name := granted[i].Name; !s.placeholders.Has(&placeholder{name: name, holder: w.holder}) {
 			s.movePlaceholder(name, w.holder, w.turn, w.holder)

@@ -22,7 +22,7 @@ func TestPlaceholderKeepsNoEntry(t *testing.T) {
 	}
 	apply(Command{Op: OpOpen, Nonce: Nonce{Lo: 1}, Secret: Secret{1}, TTL: Hour})
 	put := func(seq Seq, value string, token Token) {
-		apply(Command{Op: OpWrite, Session: 1, Incarnation: 1, Seq: seq, Mark: seq, Writes: []Write{{Name: "x", Token: token, Kind: WritePut, Value: value, Life: Hour}}})
+		apply(Command{Op: OpWrite, Session: 1, Incarnation: 1, Seq: seq, Mark: seq, Writes: []Write{{Name: "x", Token: token, Kind: WritePut, Value: value, TTL: Hour}}})
 	}
 	put(1, "first", 0)
 	look := keyspace.Op{Kind: keyspace.Get, Interval: keyspace.Interval{Key: "x/", End: "x0"}}

@@ -157,7 +157,7 @@ func behalf(session, sender SessionID) string {
 
 func printOutcome(b *strings.Builder, s *State, commands []Command, o *Outcome) {
 	switch o.Kind {
-	case OutcomeAnswer:
+	case OutcomeResponse:
 		fmt.Fprintf(b, "%s: ", commandLabel(&commands[o.Pos]))
 	case OutcomeGranted:
 		fmt.Fprintf(b, "=> s%d event %d: #%d ", o.Key.Session, o.Event, o.Key.Seq)
@@ -204,7 +204,7 @@ func printResult(b *strings.Builder, r *Result, applied Index) {
 		{r.Until != 0, "until", instant(r.Until)},
 		{r.Since != 0, "since", instant(r.Since)},
 		{r.Count != 0, "count", strconv.Itoa(int(r.Count))},
-		{r.Place != 0, "place", strconv.Itoa(int(r.Place))},
+		{r.Position != 0, "place", strconv.Itoa(int(r.Position))},
 		{r.Value != 0, "value", strconv.FormatUint(r.Value, 10)},
 		{r.Limit != 0, "of", r.Limit.String()},
 	} {
@@ -227,7 +227,7 @@ func printResult(b *strings.Builder, r *Result, applied Index) {
 // printCounts prints how many outcomes of each kind have each status.
 func printCounts(b *strings.Builder, out []Outcome) {
 	names := [...]string{"none", "answers", "events", "losses", "ends"}
-	for kind := OutcomeAnswer; kind <= OutcomeEnded; kind++ {
+	for kind := OutcomeResponse; kind <= OutcomeEnded; kind++ {
 		var counts [statusEnd]int
 		for i := range out {
 			if out[i].Kind == kind {
@@ -260,7 +260,7 @@ func printLock(b *strings.Builder, l LockView) {
 		fmt.Fprintf(b, "  %d. s%d %q%s%s mode %d waiting %s\n",
 			w.Position, w.Session, w.Label, owner(w.Owner), permits(w.Permits), w.Mode, time.Duration(w.Waiting))
 	}
-	for _, link := range l.Why {
+	for _, link := range l.WaitChain {
 		fmt.Fprintf(b, "  %v\n", link)
 	}
 	if l.Stored != (Stored{}) {
@@ -348,20 +348,20 @@ func printSessionView(b *strings.Builder, v *SessionView, more, found bool) {
 	for _, g := range v.Grants {
 		fmt.Fprintf(b, "  g%d of #%d%s%s:", g.Grant, g.Seq, owner(g.Owner), until(g.Until))
 		for i := range g.Names {
-			fmt.Fprintf(b, " %s %s", want(&g.Names[i].Want), token(g.Names[i].Token))
+			fmt.Fprintf(b, " %s %s", want(&g.Names[i].LockSpec), token(g.Names[i].Token))
 		}
 		b.WriteByte('\n')
 	}
 	for _, w := range v.Waits {
 		fmt.Fprintf(b, "  #%d%s%s waits %s for", w.Seq, owner(w.Owner), until(w.Deadline), time.Duration(w.Waiting))
-		for i := range w.Wants {
-			b.WriteString(" " + want(&w.Wants[i]))
+		for i := range w.Specs {
+			b.WriteString(" " + want(&w.Specs[i]))
 		}
 		b.WriteByte('\n')
 	}
 }
 
-func want(w *Want) string {
+func want(w *LockSpec) string {
 	if w.Kind == KindSemaphore {
 		return fmt.Sprintf("%s(%d of %d)", w.Name, w.Permits, w.Limit)
 	}

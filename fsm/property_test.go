@@ -181,7 +181,7 @@ func (h *harness) replicate(e *Entry, out []Outcome) {
 // checkQueries compares what the machine answers outside Apply with the model.
 func (h *harness) checkQueries() {
 	s := h.senders[pick(h.t, "asked", len(h.senders))]
-	all, ok := h.s.Undelivered(s.session, EventsRepeated)
+	all, ok := h.s.Undelivered(s.session, EventsResentMax)
 	ss := h.model.sessions[s.session]
 	if ok != (ss != nil) {
 		h.t.Fatalf("session %d: undelivered %v", s.session, ok)
@@ -220,16 +220,16 @@ func (h *harness) checkLookup(ss *modelSession, seq Seq) {
 	switch {
 	case rare(h.t, "incarnation", 5):
 		if k.Incarnation--; k.Incarnation > 0 {
-			want, status = Answered, StatusFenced
+			want, status = Completed, StatusFenced
 		} else {
 			k.Incarnation = ss.incarnation + 1
 		}
 	case answered:
-		want, status = Answered, answer.result.Status
+		want, status = Completed, answer.result.Status
 	case h.model.waiter(ss.id, seq) != nil:
 		want, status = Parked, StatusQueued
 	case event != nil:
-		want, status = Answered, event.Result.Status
+		want, status = Completed, event.Result.Status
 	}
 	if o, found := h.s.Lookup(k); found != want || o.Result.Status != status {
 		h.t.Fatalf("lookup of %+v: %v %v, not %v %v", k, found, o.Result.Status, want, status)

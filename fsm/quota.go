@@ -32,14 +32,14 @@ func (s *State) checkAcquireLimits(to *session, by *identity, c *Command) Result
 	}
 	// Each grant may become an event, and unacknowledged events are kept: so both share a
 	// limit.
-	if n := int(to.grants) + len(to.events) + len(c.Wants); n > SessionHoldsMax && to.id != ReservedSession {
+	if n := int(to.grants) + len(to.events) + len(c.Specs); n > SessionHoldsMax && to.id != ReservedSession {
 		return Result{Status: StatusLimit, Limit: LimitSessionHolds, Value: uint64(n)}
 	}
-	return s.checkQuota(by, quota.Grants, len(c.Wants))
+	return s.checkQuota(by, quota.Grants, len(c.Specs))
 }
 
 // longestQueue is how many wait for that of the names for which most do.
-func (s *State) longestQueue(wants []Want) (longest uint32) {
+func (s *State) longestQueue(wants []LockSpec) (longest uint32) {
 	for i := range wants {
 		if l := s.lock(wants[i].Name); l != nil {
 			longest = max(longest, l.waiting)
@@ -52,13 +52,13 @@ func (s *State) checkWaitLimits(ss *session, r *request, c *Command) Result {
 	if k := (keyOf{r.session, r.key}); r.key != (Nonce{}) && len(s.copiesOf(k)) >= OwnerWaitersMax { // they all end at once
 		return Result{Status: StatusLimit, Limit: LimitNameWaiters, Value: OwnerWaitersMax + 1}
 	}
-	for i := range c.Wants {
-		l := s.lock(c.Wants[i].Name)
+	for i := range c.Specs {
+		l := s.lock(c.Specs[i].Name)
 		if l == nil || l.waiting < OwnerWaitersMax {
 			continue
 		}
 		if !s.mayQueue(l, r.identity) {
-			return Result{Status: StatusLimit, Limit: LimitNameWaiters, Value: uint64(l.waiting + 1), Place: uint32(i + 1)}
+			return Result{Status: StatusLimit, Limit: LimitNameWaiters, Value: uint64(l.waiting + 1), Position: uint32(i + 1)}
 		}
 		if l.kind != KindLock {
 			continue
@@ -67,16 +67,16 @@ func (s *State) checkWaitLimits(ss *session, r *request, c *Command) Result {
 		s.ownersQueue(r.holder, l.name, 0, func(*queueEntry) bool { own++; return own < OwnerWaitersMax })
 		s.steps += own
 		if own == OwnerWaitersMax {
-			return Result{Status: StatusLimit, Limit: LimitNameWaiters, Value: uint64(own + 1), Place: uint32(i + 1)}
+			return Result{Status: StatusLimit, Limit: LimitNameWaiters, Value: uint64(own + 1), Position: uint32(i + 1)}
 		}
 	}
-	if n := int(ss.waiting) + len(ss.events) + len(c.Wants); n > SessionWaitersMax {
+	if n := int(ss.waiting) + len(ss.events) + len(c.Specs); n > SessionWaitersMax {
 		return Result{Status: StatusLimit, Limit: LimitSessionWaiters, Value: uint64(n)}
 	}
 	if refusal := s.checkQuota(ss.identity, quota.Grants, 1); refusal.Status != 0 { // the end of the wait becomes an event
 		return refusal
 	}
-	return s.checkQuota(r.identity, quota.Waiters, len(c.Wants))
+	return s.checkQuota(r.identity, quota.Waiters, len(c.Specs))
 }
 
 // mayQueue reports whether there is room for an identity in the queue of a lock. Once half of that

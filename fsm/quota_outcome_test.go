@@ -19,18 +19,18 @@ func TestKeptEventsCount(t *testing.T) {
 			c.Incarnation, c.Seq, c.Mark = 1, seqs[c.Session], seqs[c.Session]
 		}
 		out := s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Now: s.now.Add(10 * Millisecond), Commands: []Command{c}})
-		return out[slices.IndexFunc(out, func(o Outcome) bool { return o.Kind == OutcomeAnswer })].Result
+		return out[slices.IndexFunc(out, func(o Outcome) bool { return o.Kind == OutcomeResponse })].Result
 	}
 	for i, by := range []string{"a", "a", "b"} {
 		apply(Command{Op: OpOpen, Nonce: Nonce{Lo: uint64(i + 1)}, TTL: Hour, Identity: by})
 	}
-	want := []Want{{Name: "x", Kind: KindLock, Mode: Exclusive}}
-	held := apply(Command{Op: OpAcquire, Session: 3, Wants: want})
+	want := []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}}
+	held := apply(Command{Op: OpAcquire, Session: 3, Specs: want})
 	others := quota.GrantsMax - quota.GrantsMax/20
 	s.quotas.Add(nil, quota.Grants, others)
 
 	wait := func(id SessionID, seen EventID) Status {
-		return apply(Command{Op: OpAcquire, Session: id, Seen: seen, Owner: "o", Wait: Millisecond, Wants: want}).Status
+		return apply(Command{Op: OpAcquire, Session: id, Seen: seen, Owner: "o", Wait: Millisecond, Specs: want}).Status
 	}
 	events, last := 0, StatusQueued
 	for ; last == StatusQueued && events < 10_000; events++ {
@@ -42,13 +42,13 @@ func TestKeptEventsCount(t *testing.T) {
 	if got := wait(2, 0); got != StatusLimit {
 		t.Errorf("another session of the identity: %v", got)
 	}
-	if got := apply(Command{Op: OpAcquire, Session: 2, Wants: []Want{{Name: "y", Kind: KindLock, Mode: Exclusive}}}).Status; got != StatusLimit {
+	if got := apply(Command{Op: OpAcquire, Session: 2, Specs: []LockSpec{{Name: "y", Kind: KindLock, Mode: Exclusive}}}).Status; got != StatusLimit {
 		t.Errorf("a free lock, whose loss would be an event, too: %v", got)
 	}
 	if got := apply(Command{Op: OpRelease, Session: 3, Grant: held.Grant}).Status; got != StatusOK {
 		t.Errorf("a release: %v", got)
 	}
-	apply(Command{Op: OpAcquire, Session: 3, Wants: want})
+	apply(Command{Op: OpAcquire, Session: 3, Specs: want})
 	if got := wait(1, EventID(events)); got != StatusQueued {
 		t.Errorf("after the events were acknowledged: %v", got)
 	}
@@ -69,7 +69,7 @@ func TestKeptDeadlocksAreSmall(t *testing.T) {
 	p := newLockers(t, 0)
 	long := strings.Repeat("n", NameSizeMax-1)
 	acquire := func(id SessionID, name string) Command {
-		return p.numbered(id, Command{Op: OpAcquire, Wait: Forever, Detect: true, Wants: []Want{{Name: long + name, Kind: KindLock, Mode: Exclusive}}})
+		return p.numbered(id, Command{Op: OpAcquire, Wait: Forever, Detect: true, Specs: []LockSpec{{Name: long + name, Kind: KindLock, Mode: Exclusive}}})
 	}
 	apply(p.s, acquire(1, "a"))
 	apply(p.s, acquire(2, "b"))
@@ -92,7 +92,7 @@ func TestKeptAnswersCount(t *testing.T) {
 	s := New()
 	apply := func(c Command) Status {
 		out := s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Now: s.now.Add(Millisecond), Commands: []Command{c}})
-		return out[slices.IndexFunc(out, func(o Outcome) bool { return o.Kind == OutcomeAnswer })].Result.Status
+		return out[slices.IndexFunc(out, func(o Outcome) bool { return o.Kind == OutcomeResponse })].Result.Status
 	}
 	send := func(id SessionID, c Command) Status {
 		c.Session, c.Incarnation = id, 1
@@ -102,7 +102,7 @@ func TestKeptAnswersCount(t *testing.T) {
 		return send(id, Command{Op: OpRelease, Seq: seq, Mark: 1, Grant: 1 << 40})
 	}
 	acquire := func(id SessionID, seq Seq, name SessionID) Status {
-		return send(id, Command{Op: OpAcquire, Seq: seq, Mark: 1, Wants: []Want{{Name: name.String(), Kind: KindLock, Mode: Exclusive}}})
+		return send(id, Command{Op: OpAcquire, Seq: seq, Mark: 1, Specs: []LockSpec{{Name: name.String(), Kind: KindLock, Mode: Exclusive}}})
 	}
 	open := func(id SessionID, by string) {
 		if got := apply(Command{Op: OpOpen, Nonce: Nonce{Lo: uint64(id)}, TTL: Hour, Identity: by}); got != StatusOK {
@@ -113,7 +113,7 @@ func TestKeptAnswersCount(t *testing.T) {
 	open(1, "b")
 	greedy := SessionID(2)
 	for ; ; greedy++ {
-		if open(greedy, "a"); greedy > 2*quota.AnswersMax/WindowSize {
+		if open(greedy, "a"); greedy > 2*quota.ResponsesMax/WindowSize {
 			t.Fatalf("an identity may have %d sessions with %d places each", greedy, WindowSize)
 		}
 		release(greedy, 1+WindowSize/2)
@@ -133,7 +133,7 @@ func TestKeptAnswersCount(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	places := func() int { return s.quotas.Used(s.quotas.Identify("a"), quota.Answers) }
+	places := func() int { return s.quotas.Used(s.quotas.Identify("a"), quota.Responses) }
 	before := places()
 	send(greedy-1, Command{Op: OpRenew, Seq: 1, Mark: 2 + WindowSize/2})
 	if after := places(); after != before-(WindowSize-answersFree) {

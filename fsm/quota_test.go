@@ -44,10 +44,10 @@ func TestQuotas(t *testing.T) {
 			return Command{Op: OpWrite, Identity: by, Writes: []Write{{Name: name, Kind: WritePut, Value: "v"}}}
 		}},
 		"locks without a session": {quota.Grants, quota.GrantsMax, func(by, name string) Command {
-			return Command{Op: OpAcquire, Identity: by, Behalf: BehalfNobody, MaxHold: Hour, Wants: []Want{{Name: name, Kind: KindLock, Mode: Exclusive}}}
+			return Command{Op: OpAcquire, Identity: by, Behalf: BehalfNobody, MaxHold: Hour, Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}}}
 		}},
 		"waiters without a session": {quota.Waiters, quota.WaitersMax, func(by, name string) Command {
-			return Command{Op: OpAcquire, Identity: by, Behalf: BehalfNobody, MaxHold: Hour, Wait: Hour, Owner: name, Wants: []Want{{Name: "held", Kind: KindLock, Mode: Exclusive}}}
+			return Command{Op: OpAcquire, Identity: by, Behalf: BehalfNobody, MaxHold: Hour, Wait: Hour, Owner: name, Specs: []LockSpec{{Name: "held", Kind: KindLock, Mode: Exclusive}}}
 		}},
 		"etcd keys": {quota.Pairs, quota.PairsMax, func(by, name string) Command {
 			return Command{Op: OpKeyspace, Identity: by, Body: string(AppendKeyspaceRequest(nil, thenRequest(put(name+"/x", "v", 0))))}
@@ -79,7 +79,7 @@ func TestQuotas(t *testing.T) {
 				return fmt.Sprintf("%v %s %s", r.Status, r.Limit, r.Body)
 			}
 			do(Command{Op: OpOpen, Nonce: Nonce{Lo: 1}, TTL: Hour}) // a node
-			do(Command{Op: OpAcquire, Behalf: BehalfNobody, MaxHold: Hour, Wants: []Want{{Name: "held", Kind: KindLock, Mode: Exclusive}}})
+			do(Command{Op: OpAcquire, Behalf: BehalfNobody, MaxHold: Hour, Specs: []LockSpec{{Name: "held", Kind: KindLock, Mode: Exclusive}}})
 			for i := range 50 { // as many as they can have
 				by := s.quotas.Identify(fmt.Sprint("greedy", i))
 				s.quotas.Add(by, c.resource, quota.Share(s.quotas.Total(c.resource), c.limit))

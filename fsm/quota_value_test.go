@@ -60,7 +60,7 @@ func rewriteRedisKey(d *valueDriver, by, name, value string) bool {
 	}
 	return d.do(Command{Op: OpWrite, Identity: "another", Writes: []Write{
 		{Name: name, Kind: WritePut, Value: "x" + value[1:], Token: token, Identity: by},
-		{Name: name, Kind: WriteEnd, Life: Hour, Chained: true},
+		{Name: name, Kind: WriteEnd, TTL: Hour, Chained: true},
 		{Name: name, Kind: WritePut, Value: value, Identity: by, Chained: true},
 		{Name: "other/" + name, Kind: WriteMessage, Value: "changed"},
 	}}).Status == StatusOK
@@ -77,10 +77,10 @@ func writeEtcdKey(d *valueDriver, by, name, value string) bool {
 }
 
 func writeLockValue(d *valueDriver, by, name, value string) bool {
-	c := Command{Op: OpAcquire, Identity: by, Behalf: BehalfNobody, Proof: 7, MaxHold: Hour, Wants: []Want{{Name: name, Kind: KindLock, Mode: Exclusive}}}
+	c := Command{Op: OpAcquire, Identity: by, Behalf: BehalfNobody, Proof: 7, MaxHold: Hour, Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}}}
 	held := d.do(c)
-	stored := d.do(Command{Op: OpStore, Identity: by, Wants: []Want{{Name: name}}, Body: value, Within: []GrantRef{{Session: ReservedSession, Grant: held.Grant, Proof: 7}}})
-	c = Command{Op: OpRelease, Identity: by, Behalf: BehalfNobody, Proof: 7, Grant: held.Grant, Wants: []Want{{Name: name}}}
+	stored := d.do(Command{Op: OpStore, Identity: by, Specs: []LockSpec{{Name: name}}, Body: value, Within: []GrantRef{{Session: ReservedSession, Grant: held.Grant, Proof: 7}}})
+	c = Command{Op: OpRelease, Identity: by, Behalf: BehalfNobody, Proof: 7, Grant: held.Grant, Specs: []LockSpec{{Name: name}}}
 	if r := d.do(c); r.Status != StatusOK {
 		d.Fatalf("release: %v", r.Status)
 	}

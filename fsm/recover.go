@@ -65,9 +65,9 @@ type recovery struct {
 	clusters []string // Past.Clusters; never changed in place
 }
 
-// Quiet tells until when nothing may be granted, because clients of a lost cluster may still hold their locks; 0 if there is no
+// GracePeriodEnd tells until when nothing may be granted, because clients of a lost cluster may still hold their locks; 0 if there is no
 // reason to wait, and the greatest Instant while a recovery is not complete.
-func (s *State) Quiet() Instant { return s.recovery.quiet }
+func (s *State) GracePeriodEnd() Instant { return s.recovery.quiet }
 
 // Unrestored tells whether the cluster waits for a backup, or has only a part of it.
 func (v *View) Unrestored() bool { return v.recovery.quiet == instantMax }

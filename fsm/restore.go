@@ -174,7 +174,7 @@ func (s *State) loadSession(ss *session) bool {
 	s.putSession(ss)
 	s.quotas.Add(ss.identity, quota.Sessions, 1)
 	s.quotas.Add(ss.identity, quota.Grants, len(ss.events))
-	s.quotas.Add(ss.identity, quota.Answers, ss.window.charged())
+	s.quotas.Add(ss.identity, quota.Responses, ss.window.charged())
 	s.opens[ss.nonce] = ss.id
 	ss.timer = s.timers.add(ss.noted, timerSession, uint64(ss.id), ss.id)
 	return true

@@ -113,23 +113,23 @@ type Result struct {
 	Session SessionID // OpOpen, OpResume; of OpAttach and OpRenew as well
 	Term    Term      // OpTakeover
 	Grant   GrantID   // OpAcquire, OpExtend; a loss
-	// Token is that of the first name that was granted: of OpAcquire in the order of Command.Wants,
+	// Token is that of the first name that was granted: of OpAcquire in the order of Command.Specs,
 	// of OpExtend, OpRelease and a loss in the order of names. Of an OpRelease by a value it is
 	// that of the last grant that has ended.
 	Token Token
-	Rest  Tokens  // OpAcquire: of the further names, in the order of Command.Wants; OpForce: see State.force
+	Rest  Tokens  // OpAcquire: of the further names, in the order of Command.Specs; OpForce: see State.force
 	Until Instant // when MaxHold ends the grant; 0 is never
 	// Since is 0 unless the name is guarded. Then the grant is only valid until Until - Since after
 	// the machine time Since, by real time: it ends also while machine time stands still.
 	Since Instant
 	Count uint32 // grants of the first name's hold, this one included
-	// Place is, for StatusQueued, the position in the longest of the queues, from 1. If an
+	// Position is, for StatusQueued, the position in the longest of the queues, from 1. If an
 	// acquire is refused because of one of its names, it is the number of that name, from
 	// 1.
-	Place uint32
+	Position uint32
 
 	Limit LimitID // StatusLimit, StatusInvalid
-	// Value has a bit for each granted name of Command.Wants if OpAcquire did not need all, the
+	// Value has a bit for each granted name of Command.Specs if OpAcquire did not need all, the
 	// lowest for the first; the requested value for StatusLimit; the place that an acquire would
 	// have had in the queue for StatusBusy, if that was beyond Command.MaxWaiters; the semaphore's
 	// limit for StatusLimitConflict; the session's last event for OpRenew and OpAttach; the next
@@ -143,11 +143,11 @@ type Result struct {
 type OutcomeKind uint8
 
 const (
-	_              OutcomeKind = iota
-	OutcomeAnswer              // answers a command of this entry
-	OutcomeGranted             // the end of a parked acquire, with any Status
-	OutcomeLoss                // a grant was lost
-	OutcomeEnded               // the session has ended
+	_               OutcomeKind = iota
+	OutcomeResponse             // answers a command of this entry
+	OutcomeGranted              // the end of a parked acquire, with any Status
+	OutcomeLoss                 // a grant was lost
+	OutcomeEnded                // the session has ended
 )
 
 // An Outcome is the answer to a command, or an event for a session.
@@ -156,7 +156,7 @@ type Outcome struct {
 	// Key is that of the command, for OutcomeGranted that of the acquire. Losses and ends
 	// only have its Session and Incarnation.
 	Key Key
-	// Pos is the index of the answered command in its entry; -1 unless Kind is OutcomeAnswer.
+	// Pos is the index of the answered command in its entry; -1 unless Kind is OutcomeResponse.
 	Pos int
 	// Event is the number of an event, which the state keeps until it is acknowledged; else 0.
 	Event  EventID

@@ -162,7 +162,7 @@ func (s *State) renew(c *Command) Result {
 	if ss.window.charged() > 0 && ss.lastSeq+1-ss.mark <= answersFree { // what a burst needed
 		s.forget(ss)
 	}
-	for _, e := range ss.events[:min(len(ss.events), EventsRepeated)] {
+	for _, e := range ss.events[:min(len(ss.events), EventsResentMax)] {
 		s.out = append(s.out, ss.outcome(e))
 	}
 	return Result{Status: StatusOK, Session: ss.id, Value: uint64(ss.lastEvent)}

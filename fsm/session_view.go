@@ -27,7 +27,7 @@ type GrantView struct {
 // A HeldView is one name of a grant. They are sorted by name, not in the order of the
 // acquire's wants.
 type HeldView struct {
-	Want
+	LockSpec
 	Token Token
 }
 
@@ -35,7 +35,7 @@ type HeldView struct {
 type WaitView struct {
 	Seq      Seq
 	Owner    string
-	Wants    []Want
+	Specs    []LockSpec
 	Need     uint32  // see Command.Need
 	Converts GrantID // see Command.Converts
 	MaxHold  Duration
@@ -112,7 +112,7 @@ func (v *View) waitsOf(id SessionID, after Seq, limit, visits int) (page []WaitV
 			return page, true
 		}
 		page = append(page, WaitView{
-			Seq: w.seq, Owner: w.owner, Wants: w.wants, Need: w.need, Converts: w.converts, MaxHold: w.maxHold, MinHold: w.minHold,
+			Seq: w.seq, Owner: w.owner, Specs: w.wants, Need: w.need, Converts: w.converts, MaxHold: w.maxHold, MinHold: w.minHold,
 			Waiting: v.now.Sub(w.since), Deadline: w.deadline,
 		})
 	}
@@ -128,7 +128,7 @@ func (v *View) Proves(id SessionID, secret Secret) bool {
 func (v *View) heldView(g *grant) HeldView {
 	l, _ := v.locks.Get(&lock{name: g.name})
 	return HeldView{
-		Want:  Want{Name: g.name, Kind: l.kind, Mode: g.mode, Permits: g.permits, Limit: g.limit},
-		Token: g.token,
+		LockSpec: LockSpec{Name: g.name, Kind: l.kind, Mode: g.mode, Permits: g.permits, Limit: g.limit},
+		Token:    g.token,
 	}
 }

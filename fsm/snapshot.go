@@ -16,10 +16,10 @@ import (
 const (
 	snapshotMagic = "lockdsnp" // FormatVersion follows
 	// recordSizeMax: the largest record is a session with a full window, of answers to requests to
-	// the keyspace. Each is encoded in less than twice AnswerSizeMax. The events need less than 64
+	// the keyspace. Each is encoded in less than twice ResponseSizeMax. The events need less than 64
 	// MiB, even if others have sent all WaitersMax waits on its behalf, and all were granted and
 	// lost.
-	recordSizeMax = WindowSize*2*keyspace.AnswerSizeMax + 64<<20
+	recordSizeMax = WindowSize*2*keyspace.ResponseSizeMax + 64<<20
 	// recordPart is how much of a record a reader allocates before it has read what was before.
 	recordPart = 1 << 20
 )
@@ -136,7 +136,7 @@ func codeContent(x *coder[[]byte], c *content) {
 		number(x, &c.recent[i].Index)
 		fixed(x, &c.recent[i].Hash)
 	}
-	texts(x, &c.guarded, WantsMax, NameSizeMax)
+	texts(x, &c.guarded, SpecsMax, NameSizeMax)
 	c.recovery.code(x)
 	codeReservations(x, &c.reservations)
 }
@@ -254,7 +254,7 @@ func codeWaiter(x *coder[[]byte], w *waiter) {
 	if w.session == ReservedSession {
 		fixed(x, &w.proof)
 	}
-	for i := range length(x, &w.wants, WantsMax) {
+	for i := range length(x, &w.wants, SpecsMax) {
 		codeWant(x, &w.wants[i])
 	}
 	x.flag(&w.try)
@@ -303,7 +303,7 @@ func codeLease(x *coder[[]byte], l *keyspace.Lease) {
 	signed(x, &l.TTL)
 	signed(x, &l.End)
 	signed(x, &l.Noted)
-	number(x, &l.Of)
+	number(x, &l.Creator)
 }
 
 func codeKeyEvent(x *coder[[]byte], e *keyspace.Event) {

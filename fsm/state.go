@@ -58,7 +58,7 @@ type State struct {
 	asking    *identity        // that a write or a request to the keyspace is counted for
 	asked     keyspace.Request // of runKeyspace
 	encoded   []byte           // its answer
-	placed    [1]Want          // of places.Enter
+	placed    [1]LockSpec      // of places.Enter
 	peeked    View             // the result of Peek
 }
 
@@ -110,7 +110,7 @@ type probes struct {
 type queueProbe struct {
 	entry  queueEntry
 	waiter waiter
-	want   Want
+	want   LockSpec
 }
 
 const (

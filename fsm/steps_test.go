@@ -52,16 +52,16 @@ func (c *costs) number(next *Command) {
 
 func (c *costs) apply(all ...Command) Result {
 	for _, o := range c.s.Apply(c.s.Applied()+1, 1, &Entry{Term: 1, Now: c.s.now, Commands: all}) {
-		if o.Kind == OutcomeAnswer {
+		if o.Kind == OutcomeResponse {
 			return o.Result
 		}
 	}
 	return Result{}
 }
 
-func names(n int, mode Mode) (all []Want) {
+func names(n int, mode Mode) (all []LockSpec) {
 	for i := range n {
-		all = append(all, Want{Name: fmt.Sprintf("n%03d", i), Kind: KindLock, Mode: mode})
+		all = append(all, LockSpec{Name: fmt.Sprintf("n%03d", i), Kind: KindLock, Mode: mode})
 	}
 	return all
 }
@@ -89,55 +89,55 @@ var costly = []struct {
 	prepare func(c *costs) Command
 }{
 	{OpRelease, "release of 64 names that were re-entered 1,000 times, for all of which their owner waits", func(c *costs) Command {
-		c.do(Command{Op: OpAcquire, Session: 2, Owner: "other", Wants: names(64, Exclusive)[63:]})
-		first := c.do(Command{Op: OpAcquire, Session: 1, Owner: "me", Wants: names(63, Exclusive)}).Grant
+		c.do(Command{Op: OpAcquire, Session: 2, Owner: "other", Specs: names(64, Exclusive)[63:]})
+		first := c.do(Command{Op: OpAcquire, Session: 1, Owner: "me", Specs: names(63, Exclusive)}).Grant
 		for range ReentryMax - 1 {
-			c.do(Command{Op: OpAcquire, Session: 1, Owner: "me", Wants: names(63, Exclusive)})
+			c.do(Command{Op: OpAcquire, Session: 1, Owner: "me", Specs: names(63, Exclusive)})
 		}
 		for range OwnerWaitersMax {
-			c.do(Command{Op: OpAcquire, Session: 1, Owner: "me", Wants: names(64, Exclusive), Wait: Forever})
+			c.do(Command{Op: OpAcquire, Session: 1, Owner: "me", Specs: names(64, Exclusive), Wait: Forever})
 		}
 		return Command{Op: OpRelease, Session: 1, Grant: first}
 	}},
 	{OpRelease, "release for which 60,000 readers wait", func(c *costs) Command {
-		g := c.do(Command{Op: OpAcquire, Session: 1, Wants: names(1, Exclusive)}).Grant
+		g := c.do(Command{Op: OpAcquire, Session: 1, Specs: names(1, Exclusive)}).Grant
 		for i := range 60_000 {
-			c.do(Command{Op: OpAcquire, Session: 2, Owner: fmt.Sprint(i), Wants: names(1, Shared), Wait: Forever})
+			c.do(Command{Op: OpAcquire, Session: 2, Owner: fmt.Sprint(i), Specs: names(1, Shared), Wait: Forever})
 		}
 		return Command{Op: OpRelease, Session: 1, Grant: g}
 	}},
 	{OpClose, "close of a session with 60,000 locks", func(c *costs) Command {
 		for i := range 60_000 {
-			c.do(Command{Op: OpAcquire, Session: 1, Wants: []Want{{Name: fmt.Sprint(i), Kind: KindLock, Mode: Exclusive}}})
+			c.do(Command{Op: OpAcquire, Session: 1, Specs: []LockSpec{{Name: fmt.Sprint(i), Kind: KindLock, Mode: Exclusive}}})
 		}
 		return Command{Op: OpClose, Session: 1}
 	}},
 	{OpClose, "close of a session with 60,000 waits", func(c *costs) Command {
-		c.do(Command{Op: OpAcquire, Session: 2, Wants: names(64, Exclusive)})
+		c.do(Command{Op: OpAcquire, Session: 2, Specs: names(64, Exclusive)})
 		for i := range 60_000 / 64 {
-			c.do(Command{Op: OpAcquire, Session: 1, Owner: fmt.Sprint(i), Wants: names(64, Exclusive), Wait: Forever})
+			c.do(Command{Op: OpAcquire, Session: 1, Owner: fmt.Sprint(i), Specs: names(64, Exclusive), Wait: Forever})
 		}
 		return Command{Op: OpClose, Session: 1}
 	}},
 	{OpAcquire, "acquire of 64 names behind 900 waiters for each, with a search for deadlocks", func(c *costs) Command {
-		c.do(Command{Op: OpAcquire, Session: 2, Owner: "o", Wants: names(64, Exclusive)})
-		c.do(Command{Op: OpAcquire, Session: 1, Owner: "me", Wants: []Want{{Name: "mine", Kind: KindLock, Mode: Exclusive}}})
+		c.do(Command{Op: OpAcquire, Session: 2, Owner: "o", Specs: names(64, Exclusive)})
+		c.do(Command{Op: OpAcquire, Session: 1, Owner: "me", Specs: []LockSpec{{Name: "mine", Kind: KindLock, Mode: Exclusive}}})
 		for i := range 900 {
-			c.do(Command{Op: OpAcquire, Session: 2, Owner: fmt.Sprint(i), Wants: append(names(63, Exclusive), Want{Name: "mine", Kind: KindLock, Mode: Exclusive}), Wait: Forever})
+			c.do(Command{Op: OpAcquire, Session: 2, Owner: fmt.Sprint(i), Specs: append(names(63, Exclusive), LockSpec{Name: "mine", Kind: KindLock, Mode: Exclusive}), Wait: Forever})
 		}
-		return Command{Op: OpAcquire, Session: 1, Owner: "me", Wants: names(64, Exclusive), Wait: Forever, Detect: true}
+		return Command{Op: OpAcquire, Session: 1, Owner: "me", Specs: names(64, Exclusive), Wait: Forever, Detect: true}
 	}},
 	{OpAbandon, "abandon of an acquire that a session with 60,000 grants has forgotten", func(c *costs) Command {
 		for i := range 60_000 {
-			c.do(Command{Op: OpAcquire, Session: 1, Wants: []Want{{Name: fmt.Sprint(i), Kind: KindLock, Mode: Exclusive}}})
+			c.do(Command{Op: OpAcquire, Session: 1, Specs: []LockSpec{{Name: fmt.Sprint(i), Kind: KindLock, Mode: Exclusive}}})
 		}
 		return Command{Op: OpAbandon, Session: 1, Target: 59_999}
 	}},
 	{OpForce, "forced release of 60,000 readers", func(c *costs) Command {
 		for i := range 60_000 {
-			c.do(Command{Op: OpAcquire, Session: 1, Owner: fmt.Sprint(i), Wants: names(1, Shared)})
+			c.do(Command{Op: OpAcquire, Session: 1, Owner: fmt.Sprint(i), Specs: names(1, Shared)})
 		}
-		return Command{Op: OpForce, Session: 2, Wants: names(1, Exclusive)}
+		return Command{Op: OpForce, Session: 2, Specs: names(1, Exclusive)}
 	}},
 	{OpWrite, "write of 1,024 keys", func(c *costs) Command {
 		w := Command{Op: OpWrite, Session: 1}
@@ -165,7 +165,7 @@ var costly = []struct {
 	}},
 	{OpKeyspace, "first question about a queue of as many as possible", func(c *costs) Command {
 		for i := range keyspace.ShownMax {
-			c.do(Command{Op: OpAcquire, Session: 2, Owner: fmt.Sprint(i), Wants: names(1, Exclusive), Wait: Forever})
+			c.do(Command{Op: OpAcquire, Session: 2, Owner: fmt.Sprint(i), Specs: names(1, Exclusive), Wait: Forever})
 		}
 		return c.keyspace(thenRequest(keyspace.Op{Kind: keyspace.Get, Interval: keyspace.Interval{Key: "n000/", End: "n0000"}, Range: keyspace.Range{CountOnly: true}}))
 	}},
@@ -191,10 +191,10 @@ var costly = []struct {
 		return Command{Op: OpResume, Session: 1, Secret: Secret{1}, Nonce: Nonce{Lo: 1}, Seq: 1}
 	}},
 	{OpAcquire, "copy of an acquire of 64 names, with 900 waiters before it for each", func(c *costs) Command {
-		c.do(Command{Op: OpAcquire, Session: 2, Owner: "o", Wants: names(64, Exclusive)})
+		c.do(Command{Op: OpAcquire, Session: 2, Owner: "o", Specs: names(64, Exclusive)})
 		var last Command
 		for i := range 900 {
-			last = Command{Op: OpAcquire, Session: 1, Owner: fmt.Sprint(i), Wants: names(64, Exclusive), Wait: Forever}
+			last = Command{Op: OpAcquire, Session: 1, Owner: fmt.Sprint(i), Specs: names(64, Exclusive), Wait: Forever}
 			c.number(&last)
 			c.apply(last)
 		}
@@ -202,26 +202,26 @@ var costly = []struct {
 	}},
 	{OpAcquire, "acquire of 64 names that are free, by owners who share them", func(c *costs) Command {
 		c.vary = func(n int, next *Command) { next.Owner = fmt.Sprint(n) }
-		return Command{Op: OpAcquire, Session: 1, Wants: names(64, Shared)}
+		return Command{Op: OpAcquire, Session: 1, Specs: names(64, Shared)}
 	}},
 	{OpRelease, "release for which as many copies of one request wait as possible", func(c *costs) Command {
-		g := c.do(Command{Op: OpAcquire, Session: 3, Wants: names(64, Exclusive)}).Grant
+		g := c.do(Command{Op: OpAcquire, Session: 3, Specs: names(64, Exclusive)}).Grant
 		for i := range 2 * OwnerWaitersMax {
 			c.do(Command{
-				Op: OpAcquire, Session: 2, Owner: fmt.Sprint(i), Wants: names(64, Exclusive), Wait: Forever,
-				Behalf: BehalfAnother, For: 1, Secret: Secret{1}, Nonce: Nonce{Lo: 7}.Kept(),
+				Op: OpAcquire, Session: 2, Owner: fmt.Sprint(i), Specs: names(64, Exclusive), Wait: Forever,
+				Behalf: BehalfAnother, For: 1, Secret: Secret{1}, Nonce: Nonce{Lo: 7}.Remembered(),
 			})
 		}
 		return Command{Op: OpRelease, Session: 3, Grant: g}
 	}},
 	{OpExtend, "extension of 64 names", func(c *costs) Command {
-		g := c.do(Command{Op: OpAcquire, Session: 1, Wants: names(64, Exclusive), MaxHold: 60 * Second}).Grant
+		g := c.do(Command{Op: OpAcquire, Session: 1, Specs: names(64, Exclusive), MaxHold: 60 * Second}).Grant
 		c.vary = func(n int, next *Command) { next.MaxHold = Hour + Duration(n) }
 		return Command{Op: OpExtend, Session: 1, Grant: g, MaxHold: Hour}
 	}},
 	{OpStore, "value of a lock, within 64 grants of 64 names", func(c *costs) Command {
-		g := c.do(Command{Op: OpAcquire, Session: 1, Wants: names(64, Exclusive)}).Grant
-		store := Command{Op: OpStore, Session: 1, Wants: []Want{{Name: "n063"}}, Body: "v"}
+		g := c.do(Command{Op: OpAcquire, Session: 1, Specs: names(64, Exclusive)}).Grant
+		store := Command{Op: OpStore, Session: 1, Specs: []LockSpec{{Name: "n063"}}, Body: "v"}
 		for range WithinMax - 1 {
 			store.Within = append(store.Within, GrantRef{Session: 1, Grant: g, Proof: Secret{1}.Proof()})
 		}
@@ -242,17 +242,17 @@ var costly = []struct {
 	}},
 	{OpGuard, "guard of a prefix with 30,000 locks and 30,000 waiters", func(c *costs) Command {
 		for i := range 30_000 {
-			one := []Want{{Name: fmt.Sprint(i), Kind: KindLock, Mode: Exclusive}}
-			c.do(Command{Op: OpAcquire, Session: 1, Wants: one}, Command{Op: OpAcquire, Session: 2, Wants: one, Wait: Forever})
+			one := []LockSpec{{Name: fmt.Sprint(i), Kind: KindLock, Mode: Exclusive}}
+			c.do(Command{Op: OpAcquire, Session: 1, Specs: one}, Command{Op: OpAcquire, Session: 2, Specs: one, Wait: Forever})
 		}
-		return Command{Op: OpGuard, Nonce: Nonce{Lo: 1}, Wants: []Want{{Name: "1"}, {Name: "2"}, {Name: "3"}}}
+		return Command{Op: OpGuard, Nonce: Nonce{Lo: 1}, Specs: []LockSpec{{Name: "1"}, {Name: "2"}, {Name: "3"}}}
 	}},
 	{OpConfirm, "key of a lock that was re-entered 1,000 times", func(c *costs) Command {
-		c.do(Command{Op: OpGuard, Nonce: Nonce{Lo: 1}, Wants: []Want{{Name: "n"}}})
-		enter := Command{Op: OpAcquire, Session: 1, Owner: "me", Wants: names(1, Exclusive), Wait: Forever}
+		c.do(Command{Op: OpGuard, Nonce: Nonce{Lo: 1}, Specs: []LockSpec{{Name: "n"}}})
+		enter := Command{Op: OpAcquire, Session: 1, Owner: "me", Specs: names(1, Exclusive), Wait: Forever}
 		c.do(enter)
 		c.s.Apply(c.s.Applied()+1, 1, &Entry{Term: 1, Now: Instant(Second)})
-		confirm := Command{Op: OpConfirm, Nonce: Nonce{Lo: 1}, Wants: names(1, Exclusive), Turn: c.s.lastWaiter, Since: Instant(Second), MaxHold: 20 * Second}
+		confirm := Command{Op: OpConfirm, Nonce: Nonce{Lo: 1}, Specs: names(1, Exclusive), Turn: c.s.lastWaiter, Since: Instant(Second), MaxHold: 20 * Second}
 		c.do(confirm)
 		for range ReentryMax - 1 {
 			c.do(enter)
@@ -308,9 +308,9 @@ var costly = []struct {
 
 // events has session 1 get events that it does not acknowledge.
 func (c *costs) events(n int) {
-	g := c.do(Command{Op: OpAcquire, Session: 2, Wants: names(1, Exclusive)}).Grant
+	g := c.do(Command{Op: OpAcquire, Session: 2, Specs: names(1, Exclusive)}).Grant
 	for i := range n {
-		c.do(Command{Op: OpAcquire, Session: 1, Owner: fmt.Sprint(i), Wants: names(1, Shared), Wait: Forever})
+		c.do(Command{Op: OpAcquire, Session: 1, Owner: fmt.Sprint(i), Specs: names(1, Shared), Wait: Forever})
 	}
 	c.do(Command{Op: OpRelease, Session: 2, Grant: g})
 }
@@ -423,7 +423,7 @@ func TestReadsDoNotCount(t *testing.T) {
 		c.s.space.IsFirst(keyspace.Revision(c.s.LastToken()), keyspace.Interval{Key: "k/", End: "k0"})
 		c.s.space.IsFirst(0, keyspace.Interval{Key: "k/", End: "k0"})
 	}
-	first, second := c.keyspace(thenRequest(put("x", "", 0))), Command{Op: OpAcquire, Session: 1, Wants: names(1, Exclusive)}
+	first, second := c.keyspace(thenRequest(put("x", "", 0))), Command{Op: OpAcquire, Session: 1, Specs: names(1, Exclusive)}
 	c.number(&first)
 	c.number(&second)
 	e := &Entry{Term: 1, Commands: []Command{first, second}}
@@ -440,7 +440,7 @@ func TestOldAcquiresCount(t *testing.T) {
 	var all []Command
 	for id := SessionID(1); id <= 3; id++ {
 		for i := range 60_000 {
-			c.do(Command{Op: OpAcquire, Session: id, Owner: fmt.Sprint(i), Wants: names(1, Shared)})
+			c.do(Command{Op: OpAcquire, Session: id, Owner: fmt.Sprint(i), Specs: names(1, Shared)})
 		}
 		all = append(all, Command{Op: OpAbandon, Session: id, Target: 59_999})
 	}

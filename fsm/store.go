@@ -42,7 +42,7 @@ func (v *stored) size() int {
 
 func (c *Command) validateStore() Result {
 	switch {
-	case len(c.Wants) != 1 || !ValidName(c.Wants[0].Name):
+	case len(c.Specs) != 1 || !ValidName(c.Specs[0].Name):
 		return invalid(LimitName)
 	case len(c.Body) > StoredSizeMax:
 		return invalid(LimitStored)
@@ -111,7 +111,7 @@ func (s *State) storing(c *Command) (*grant, Result) {
 			continue
 		}
 		rows := s.entitled(ref.Session, ref.Grant, ref.Proof)
-		at := slices.IndexFunc(rows, func(g *grant) bool { return g.name == c.Wants[0].Name })
+		at := slices.IndexFunc(rows, func(g *grant) bool { return g.name == c.Specs[0].Name })
 		if at < 0 {
 			continue
 		}

@@ -15,10 +15,10 @@ func storedIn(n int, value string) *State {
 	for i := range n {
 		name := "job/" + strconv.Itoa(i)
 		command := func(op Op) Command {
-			return Command{Op: op, Session: 1, Incarnation: 1, Seq: Seq(len(e.Commands)), Mark: Seq(len(e.Commands)), Wants: []Want{{Name: name}}}
+			return Command{Op: op, Session: 1, Incarnation: 1, Seq: Seq(len(e.Commands)), Mark: Seq(len(e.Commands)), Specs: []LockSpec{{Name: name}}}
 		}
 		acquire := command(OpAcquire)
-		acquire.Wants = []Want{{Name: name, Kind: KindLock, Mode: Exclusive}}
+		acquire.Specs = []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}}
 		e.Commands = append(e.Commands, acquire)
 		store := command(OpStore)
 		store.Body, store.Within = value, []GrantRef{{Session: 1, Grant: GrantID(i + 1), Proof: Secret{1}.Proof()}}
@@ -71,7 +71,7 @@ func TestStoredLimit(t *testing.T) {
 	store := func(value string) Status {
 		seq++
 		c := Command{
-			Op: OpStore, Session: 1, Incarnation: 1, Seq: seq, Wants: []Want{{Name: "job/0"}}, Body: value,
+			Op: OpStore, Session: 1, Incarnation: 1, Seq: seq, Specs: []LockSpec{{Name: "job/0"}}, Body: value,
 			Within: []GrantRef{{Session: 1, Grant: 1, Proof: Secret{1}.Proof()}},
 		}
 		return s.Apply(Index(seq), 1, &Entry{Term: 1, Commands: []Command{c}})[0].Result.Status

@@ -108,7 +108,7 @@ func (r *storyRunner) run(t testing.TB, d *datadriven.TestData) string {
 	case "lookup":
 		r.lookup(t, d, &b)
 	case "undelivered":
-		all, ok := r.s.Undelivered(SessionID(parseNumber(t, d.CmdArgs[0].Key, "s")), EventsRepeated)
+		all, ok := r.s.Undelivered(SessionID(parseNumber(t, d.CmdArgs[0].Key, "s")), EventsResentMax)
 		if !ok {
 			b.WriteString("no such session\n")
 		}
@@ -233,8 +233,8 @@ func encodeEntry(e *Entry) []byte {
 func dropEmptyWants(e *Entry) {
 	e.raw, e.ends = nil, nil
 	for i := range e.Commands {
-		if len(e.Commands[i].Wants) == 0 {
-			e.Commands[i].Wants = nil
+		if len(e.Commands[i].Specs) == 0 {
+			e.Commands[i].Specs = nil
 		}
 	}
 }
@@ -279,7 +279,7 @@ func (r *storyRunner) session(t testing.TB, d *datadriven.TestData, b *strings.B
 func (r *storyRunner) lookup(t testing.TB, d *datadriven.TestData, b *strings.Builder) {
 	c := parseCommand(t, d.CmdArgs[0].Key+" close "+strings.ReplaceAll(d.Input, "\n", " "))
 	o, found := r.s.Lookup(c.Key())
-	fmt.Fprint(b, map[Found]string{NotFound: "not found", Answered: "answered: ", Parked: "parked: "}[found])
+	fmt.Fprint(b, map[Found]string{NotFound: "not found", Completed: "answered: ", Parked: "parked: "}[found])
 	if found != NotFound {
 		printResult(b, &o.Result, r.s.Applied())
 	}

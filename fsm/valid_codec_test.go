@@ -19,7 +19,7 @@ func TestValidCommandsCanBeRead(t *testing.T) {
 	for range KeyspaceSizeMax/keyspace.ValueSizeMax + 1 {
 		large.Txn.Then = append(large.Txn.Then, keyspace.Op{Kind: keyspace.Put, Interval: keyspace.Interval{Key: "x"}, Value: strings.Repeat("x", keyspace.ValueSizeMax)})
 	}
-	bodies := []string{"", "x", string(AppendKeyspaceRequest(nil, &keyspace.Request{Kind: keyspace.Look, Lease: 1})), string(AppendKeyspaceRequest(nil, &large)), storedIn(1, "v").StoredValues()[0]}
+	bodies := []string{"", "x", string(AppendKeyspaceRequest(nil, &keyspace.Request{Kind: keyspace.TimeToLive, Lease: 1})), string(AppendKeyspaceRequest(nil, &large)), storedIn(1, "v").StoredValues()[0]}
 	var accepted [opEnd]int
 	for range 300_000 {
 		span := func() Duration {
@@ -34,14 +34,14 @@ func TestValidCommandsCanBeRead(t *testing.T) {
 			Since: Instant(pick(0, 1, -1)), Past: &Past{Epoch: Epoch(pick(0, 1, int64(epochMax), int64(epochMax)+1)), Clusters: texts[:r.IntN(3)]},
 		}
 		for i := range r.IntN(3) {
-			c.Wants = append(c.Wants, Want{
+			c.Specs = append(c.Specs, LockSpec{
 				Name: texts[r.IntN(len(texts))], Kind: Kind(1 + i%2*r.IntN(3)), Mode: Mode(1 + r.IntN(4)), Permits: Permits(pick(0, 0, 1, -1)), Limit: Permits(pick(0, 0, 1, -1)),
 			})
 		}
 		for range r.IntN(3) {
 			c.Writes = append(c.Writes, Write{
 				Name: texts[r.IntN(len(texts))], Token: Token(pick(0, 0, 1, -1)), Until: Instant(pick(0, 1, -1)), Timed: r.IntN(2) == 0, Kind: WriteKind(r.IntN(int(writeEnd) + 1)),
-				Value: texts[r.IntN(len(texts))], Life: span(), Chained: r.IntN(4) == 0,
+				Value: texts[r.IntN(len(texts))], TTL: span(), Chained: r.IntN(4) == 0,
 			})
 		}
 		if c.Validate(LevelLatest).Status != 0 {

@@ -63,9 +63,9 @@ func (c *Command) Validate(level Level) Result {
 		return c.validateGuard()
 	case OpForce:
 		switch {
-		case len(c.Wants) == 0 && (c.For == ReservedSession || c.For == c.Session || c.Token != 0 || c.LastToken != 0), len(c.Wants) > 0 && c.Target != 0:
+		case len(c.Specs) == 0 && (c.For == ReservedSession || c.For == c.Session || c.Token != 0 || c.LastToken != 0), len(c.Specs) > 0 && c.Target != 0:
 			return Result{Status: StatusInvalid}
-		case len(c.Wants) > 1 || len(c.Wants) == 1 && !ValidName(c.Wants[0].Name):
+		case len(c.Specs) > 1 || len(c.Specs) == 1 && !ValidName(c.Specs[0].Name):
 			return invalid(LimitName)
 		}
 	case OpRecover:
@@ -104,8 +104,8 @@ func (c *Command) validateOpen() Result {
 
 func (c *Command) validateAcquire() Result {
 	switch {
-	case len(c.Wants) == 0 || len(c.Wants) > WantsMax || int64(c.Need) > int64(len(c.Wants)):
-		return invalid(LimitWants)
+	case len(c.Specs) == 0 || len(c.Specs) > SpecsMax || int64(c.Need) > int64(len(c.Specs)):
+		return invalid(LimitSpecs)
 	case !ValidText(c.Owner, OwnerSizeMax):
 		return invalid(LimitOwner)
 	case c.Wait < Forever || c.Wait > WaitMax:
@@ -116,28 +116,28 @@ func (c *Command) validateAcquire() Result {
 		return invalid(LimitWithin)
 	case c.MinHold < 0 || c.MinHold > MaxHoldMax || c.MaxHold > 0 && c.MinHold > c.MaxHold:
 		return invalid(LimitMinHold)
-	case c.Converts != 0 && (c.MaxHold != 0 || c.MinHold != 0 || c.Need != 0 || slices.ContainsFunc(c.Wants, func(w Want) bool { return w.Kind != KindLock || w.Mode != c.Wants[0].Mode })):
+	case c.Converts != 0 && (c.MaxHold != 0 || c.MinHold != 0 || c.Need != 0 || slices.ContainsFunc(c.Specs, func(w LockSpec) bool { return w.Kind != KindLock || w.Mode != c.Specs[0].Mode })):
 		return Result{Status: StatusInvalid} // they stay as they are; and it is an upgrade or a downgrade
 	}
 	return c.validateWants()
 }
 
 func (c *Command) validateWants() Result {
-	for i := range c.Wants {
-		if r := c.Wants[i].validate(); r.Status != 0 {
-			r.Place = uint32(i + 1)
+	for i := range c.Specs {
+		if r := c.Specs[i].validate(); r.Status != 0 {
+			r.Position = uint32(i + 1)
 			return r
 		}
 		for k := range i {
-			if c.Wants[k].Name == c.Wants[i].Name {
-				return Result{Status: StatusInvalid, Limit: LimitWants, Place: uint32(i + 1)}
+			if c.Specs[k].Name == c.Specs[i].Name {
+				return Result{Status: StatusInvalid, Limit: LimitSpecs, Position: uint32(i + 1)}
 			}
 		}
 	}
 	return Result{}
 }
 
-func (w *Want) validate() Result {
+func (w *LockSpec) validate() Result {
 	lock := w.Kind == KindLock && (w.Mode == Exclusive || w.Mode == Shared)
 	semaphore := w.Kind == KindSemaphore && w.Mode == Counted
 	switch {
@@ -165,7 +165,7 @@ func (c *Command) validateBehalf() Result {
 	case c.Behalf >= behalfEnd || !acquire && !named,
 		(c.Behalf == BehalfAnother) != (c.For != ReservedSession), c.For == c.Session:
 		return Result{Status: StatusInvalid}
-	case named && (len(c.Wants) != 1 || !ValidName(c.Wants[0].Name)):
+	case named && (len(c.Specs) != 1 || !ValidName(c.Specs[0].Name)):
 		return invalid(LimitName)
 	case acquire && c.Behalf == BehalfNobody && c.MaxHold == 0 && c.Converts == 0:
 		return invalid(LimitMaxHold)
@@ -175,8 +175,8 @@ func (c *Command) validateBehalf() Result {
 
 func (c *Command) validateGuard() Result {
 	switch {
-	case len(c.Wants) > WantsMax, c.Op == OpConfirm && len(c.Wants) != 1:
-		return invalid(LimitWants)
+	case len(c.Specs) > SpecsMax, c.Op == OpConfirm && len(c.Specs) != 1:
+		return invalid(LimitSpecs)
 	case c.Op == OpConfirm && (c.Turn == 0 || c.Since < 0):
 		return Result{Status: StatusInvalid}
 	case c.MaxHold < 0 || c.MaxHold > GuardHoldMax:
@@ -187,9 +187,9 @@ func (c *Command) validateGuard() Result {
 
 // validateNames checks wants of which only the names are used.
 func (c *Command) validateNames() Result {
-	for i := range c.Wants {
-		if !ValidName(c.Wants[i].Name) {
-			return Result{Status: StatusInvalid, Limit: LimitName, Place: uint32(i + 1)}
+	for i := range c.Specs {
+		if !ValidName(c.Specs[i].Name) {
+			return Result{Status: StatusInvalid, Limit: LimitName, Position: uint32(i + 1)}
 		}
 	}
 	return Result{}

@@ -66,7 +66,7 @@ func (v *View) Keyspace() *keyspace.View {
 	} else {
 		keys = *keyspace.New().View(keyspace.Revision(v.LastToken()), int64(v.now))
 	}
-	keys.Quiet = v.recovery.quiet > v.now
+	keys.Recovering = v.recovery.quiet > v.now
 	keys.Hides = func(name string) bool {
 		l, used := v.locks.Get(&lock{name: name})
 		return used && l.kind == KindLock && !l.shown
@@ -80,7 +80,7 @@ func (v *View) Guarded() []string { return v.guarded }
 // Lock returns one name; Kind is 0 and the lists are empty if it is idle.
 func (v *View) Lock(name string) LockView {
 	l := v.show(name, ListedMax, math.MaxInt)
-	l.Why, l.Stored = v.Why(name), v.storedOf(name)
+	l.WaitChain, l.Stored = v.WaitChain(name), v.storedOf(name)
 	return l
 }
 
@@ -225,8 +225,8 @@ type LockView struct {
 	Waiters []WaiterView
 
 	// Only of one name that was asked for.
-	Why    []Link // what keeps it from becoming free, if a holder waits for something else
-	Stored Stored // its value, also while it is free
+	WaitChain []Link // what keeps it from becoming free, if a holder waits for something else
+	Stored    Stored // its value, also while it is free
 }
 
 // HolderView is one hold of a name. Session is 0 if it belongs to no session.
@@ -251,13 +251,13 @@ type HolderView struct {
 }
 
 // Ends tells whether the hold ends by itself if nobody renews it.
-func (h *HolderView) Ends() bool { return h.Expires < LifeMax }
+func (h *HolderView) Ends() bool { return h.Expires < KeyTTLMax }
 
 // labelLeft names who has what is left of a MinHold. The session that had the lock, and its label, may be gone.
 const labelLeft = "an ended job"
 
-// IsLeft tells whether the hold is what is left of a MinHold: its client has released the name, or died.
-func (h *HolderView) IsLeft() bool { return h.Session == ReservedSession && h.Label == labelLeft }
+// IsMinHold tells whether the hold is what is left of a MinHold: its client has released the name, or died.
+func (h *HolderView) IsMinHold() bool { return h.Session == ReservedSession && h.Label == labelLeft }
 
 // WaiterView is one place in a name's queue.
 type WaiterView struct {

@@ -31,7 +31,7 @@ func TestViewBesideApply(t *testing.T) {
 				c.Op, c.Grant, c.MaxHold = OpExtend, s.lastGrant-GrantID(i), Hour
 			default:
 				c.Op, c.Wait, c.MaxHold = OpAcquire, 5*Second, Duration(i%7)*Second
-				c.Wants = []Want{{Name: fmt.Sprint("n", i*round%50), Kind: KindLock, Mode: Exclusive}}
+				c.Specs = []LockSpec{{Name: fmt.Sprint("n", i*round%50), Kind: KindLock, Mode: Exclusive}}
 			}
 			work.Commands = append(work.Commands, c)
 		}
@@ -80,19 +80,19 @@ func TestViewProves(t *testing.T) {
 // TestApplyKeepsNothing: Apply keeps no reference to its commands, so the caller may reuse them.
 func TestApplyKeepsNothing(t *testing.T) {
 	s, other := New(), New()
-	scratch := []Want{{}}
+	scratch := []LockSpec{{}}
 	apply := func(at Index, c Command, name string) {
 		if c.Op == OpAcquire {
-			c.Wants = []Want{{Name: name, Kind: KindLock, Mode: Exclusive}}
+			c.Specs = []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}}
 		}
 		other.Apply(at, 1, &Entry{Commands: []Command{c}})
 		if c.Op == OpAcquire {
-			scratch[0] = c.Wants[0]
-			c.Wants = scratch
+			scratch[0] = c.Specs[0]
+			c.Specs = scratch
 		}
 		e := Entry{Commands: []Command{c}}
 		s.Apply(at, 1, &e)
-		e.Commands[0], scratch[0] = Command{}, Want{Name: "overwritten"}
+		e.Commands[0], scratch[0] = Command{}, LockSpec{Name: "overwritten"}
 	}
 	apply(1, Command{Op: OpOpen, TTL: Hour}, "")
 	apply(2, Command{Op: OpAcquire, Session: 1, Incarnation: 1, Seq: 1}, "a")
@@ -199,7 +199,7 @@ func TestHashCoversOutcome(t *testing.T) {
 // TestCommandHashCoversContent: the hash of a command covers what it asks for and on whose behalf,
 // since a repeat must be equal in that. It does not cover the sender or what is acknowledged.
 func TestCommandHashCoversContent(t *testing.T) {
-	c := Command{Behalf: BehalfAnother, Wants: []Want{{}}, Writes: []Write{{}}, Within: []GrantRef{{}}, Past: &Past{Clusters: []string{""}}}
+	c := Command{Behalf: BehalfAnother, Specs: []LockSpec{{}}, Writes: []Write{{}}, Within: []GrantRef{{}}, Past: &Past{Clusters: []string{""}}}
 	covered, before := 0, c.hash()
 	changeEachField("", reflect.ValueOf(&c).Elem(), func(field string) {
 		now := c.hash()
@@ -227,7 +227,7 @@ func TestCommandHashIsNeverReserved(t *testing.T) {
 	seen := map[uint64]bool{}
 	for _, name := range texts {
 		for _, owner := range texts {
-			c := Command{Op: OpAcquire, Owner: owner, Wants: []Want{{Name: name}}}
+			c := Command{Op: OpAcquire, Owner: owner, Specs: []LockSpec{{Name: name}}}
 			if h := c.hash(); h == hashBurnt || seen[h] {
 				t.Errorf("%q by %q has the hash %x", name, owner, h)
 			} else {
@@ -259,7 +259,7 @@ func TestDeadlineAtGreatestInstant(t *testing.T) {
 	s := New()
 	s.Apply(1, 1, &Entry{Term: 1, Now: math.MaxInt64 - 1, Commands: []Command{
 		{Op: OpOpen, TTL: TTLMax},
-		{Op: OpAcquire, Session: 1, Incarnation: 1, Seq: 1, MaxHold: Hour, Wants: []Want{{Name: "x", Kind: KindLock, Mode: Exclusive}}},
+		{Op: OpAcquire, Session: 1, Incarnation: 1, Seq: 1, MaxHold: Hour, Specs: []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}}},
 	}})
 	if at, ok := s.NextDeadline(); !ok || at != math.MaxInt64 || s.Check() != nil {
 		t.Errorf("due at %d, %v", at, s.Check())
@@ -305,16 +305,16 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// TestEventsRepeated: a renewal repeats at most EventsRepeated events. The others are repeated when
+// TestEventsRepeated: a renewal repeats at most EventsResentMax events. The others are repeated when
 // the first ones are acknowledged.
 func TestEventsRepeated(t *testing.T) {
 	s := New()
 	e := Entry{Term: 1, Commands: []Command{{Op: OpOpen, TTL: Hour}}}
-	const losses = EventsRepeated + 44
+	const losses = EventsResentMax + 44
 	for i := range Seq(losses) {
 		e.Commands = append(e.Commands, Command{
 			Op: OpAcquire, Session: 1, Incarnation: 1, Seq: i + 1, Mark: i + 1, MaxHold: Second,
-			Wants: []Want{{Name: "x", Kind: KindLock, Mode: Exclusive}},
+			Specs: []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}},
 		})
 	}
 	s.Apply(1, 1, &e)
@@ -323,16 +323,16 @@ func TestEventsRepeated(t *testing.T) {
 		out := s.Apply(at, 1, &Entry{Term: 1, Commands: []Command{
 			{Op: OpRenew, Session: 1, Incarnation: 1, Seq: 1, Seen: seen},
 		}})
-		all, _ := s.Undelivered(1, EventsRepeated)
+		all, _ := s.Undelivered(1, EventsResentMax)
 		if len(out) != 1+len(all) {
 			t.Errorf("repeats %d, undelivered %d", len(out)-1, len(all))
 		}
 		return out[1].Event, out[len(out)-1].Event
 	}
-	if first, last := repeated(3, 0); first != 1 || last != EventsRepeated {
+	if first, last := repeated(3, 0); first != 1 || last != EventsResentMax {
 		t.Errorf("events %d to %d", first, last)
 	}
-	if first, last := repeated(4, EventsRepeated); first != EventsRepeated+1 || last != losses {
+	if first, last := repeated(4, EventsResentMax); first != EventsResentMax+1 || last != losses {
 		t.Errorf("events %d to %d", first, last)
 	}
 }
@@ -342,7 +342,7 @@ func TestEventsRepeated(t *testing.T) {
 func TestEventsAreRepeatedOnce(t *testing.T) {
 	c := newCosts()
 	for i := range 100 {
-		c.do(Command{Op: OpAcquire, Session: 2, Mark: 1, MaxHold: Second, Wants: names(1, Exclusive)})
+		c.do(Command{Op: OpAcquire, Session: 2, Mark: 1, MaxHold: Second, Specs: names(1, Exclusive)})
 		c.s.now += Instant(2 * Second)
 		c.apply()
 		if events, _ := c.s.Undelivered(2, 1000); len(events) != i+1 {

@@ -11,7 +11,7 @@ import (
 type waiter struct {
 	request
 	hash     uint64 // of the command, to recognize a repeat
-	wants    []Want
+	wants    []LockSpec
 	entries  []queueEntry // derived: one for each of wants
 	since    Instant
 	deadline Instant // when the wait times out; 0 is never
@@ -23,7 +23,7 @@ type waiter struct {
 // A queueEntry is a waiter's place in the queue of one name.
 type queueEntry struct {
 	waiter *waiter
-	want   *Want
+	want   *LockSpec
 }
 
 func parkedLess(a, b *waiter) bool {
@@ -42,7 +42,7 @@ func queueLess(a, b *queueEntry) bool {
 
 // firstOf is where the queue of a name begins.
 func firstOf(name string) *queueEntry {
-	return &queueEntry{waiter: &waiter{request: request{converts: 1}}, want: &Want{Name: name}}
+	return &queueEntry{waiter: &waiter{request: request{converts: 1}}, want: &LockSpec{Name: name}}
 }
 
 // onBehalf tells whether w waits on behalf of another session, which may end before, or of nobody.
@@ -59,7 +59,7 @@ func (w *waiter) mayHaveKey() bool { return w.ofSession() && w.minHold == 0 && w
 
 // park queues an acquire behind all others of its names. One that does not want to wait only waits
 // for the key of a guarded name.
-func (s *State) park(r request, wants []Want, wait Duration, hash uint64) Result {
+func (s *State) park(r request, wants []LockSpec, wait Duration, hash uint64) Result {
 	s.lastWaiter++
 	r.owner, r.turn = r.keptOwner(), s.lastWaiter
 	if s.nested.Len()+len(r.within) > WaitersMax {
@@ -82,7 +82,7 @@ func (s *State) park(r request, wants []Want, wait Duration, hash uint64) Result
 			s.addPlaceholder(l, w.holder, w.turn, 0)
 		}
 	}
-	return Result{Status: StatusQueued, Place: place}
+	return Result{Status: StatusQueued, Position: place}
 }
 
 // enqueue adds w to its tables and returns its position in the longest queue.
@@ -186,7 +186,7 @@ func (s *State) walkQueue(p *queueProbe, name string, visit func(*queueEntry) bo
 
 // queuedAgain answers a repeat of an acquire that still waits.
 func (s *State) queuedAgain(w *waiter) Result {
-	return Result{Status: StatusQueued, At: s.now, Index: s.applied, Place: s.placeOf(w)}
+	return Result{Status: StatusQueued, At: s.now, Index: s.applied, Position: s.placeOf(w)}
 }
 
 // placeOf is the position of w in the longest of its queues, from 1, or somewhat more if that would take too

@@ -6,7 +6,7 @@ import "testing"
 // is acknowledged. Otherwise a session that acknowledges nothing would grow without a bound.
 func TestEventsCountAsWaits(t *testing.T) {
 	s := New()
-	c := &Command{Op: OpAcquire, Wants: []Want{{Name: "x", Kind: KindLock, Mode: Exclusive}}, Wait: Forever}
+	c := &Command{Op: OpAcquire, Specs: []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}}, Wait: Forever}
 	for _, row := range []struct{ waiting, events, status int }{
 		{SessionWaitersMax - 1, 0, 0},
 		{0, SessionWaitersMax - 1, 0},

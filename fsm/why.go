@@ -2,9 +2,9 @@ package fsm
 
 import "slices"
 
-// Why says what keeps a lock from becoming free: what a holder of it waits for, who has that, what he waits for, and so on, up to somebody who waits
+// WaitChain says what keeps a lock from becoming free: what a holder of it waits for, who has that, what he waits for, and so on, up to somebody who waits
 // for nothing. It is empty if no holder waits.
-func (v *View) Why(name string) (links []Link) {
+func (v *View) WaitChain(name string) (links []Link) {
 	l, ok := v.locks.Get(&lock{name: name})
 	if !ok {
 		return nil
@@ -30,7 +30,7 @@ func (v *View) Why(name string) (links []Link) {
 // waitOf is a waiter that keeps a grant from being released; nil if there is none.
 func (c *content) waitOf(g *grant) (blocked *waiter) {
 	h := g.holder()
-	first := queueEntry{waiter: &waiter{request: request{holder: h}}, want: &Want{}}
+	first := queueEntry{waiter: &waiter{request: request{holder: h}}, want: &LockSpec{}}
 	c.ownerQueues.AscendGreaterOrEqual(&first, func(e *queueEntry) bool {
 		if e.waiter.holder == h {
 			blocked = e.waiter

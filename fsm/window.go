@@ -110,14 +110,14 @@ func (s *State) keep(ss *session, a answer) {
 	charged := ss.window.charged()
 	ss.window.put(a, ss.mark)
 	added := ss.window.charged() - charged
-	s.quotas.Add(ss.identity, quota.Answers, added)
+	s.quotas.Add(ss.identity, quota.Responses, added)
 	s.steps += added
 }
 
 // forget replaces the window by one for the answers that are still needed.
 func (s *State) forget(ss *session) {
 	kept := ss.window.kept(ss.mark)
-	s.quotas.Add(ss.identity, quota.Answers, -ss.window.charged())
+	s.quotas.Add(ss.identity, quota.Responses, -ss.window.charged())
 	ss.window = window{}
 	for _, a := range kept {
 		s.keep(ss, a)

@@ -12,11 +12,11 @@ import (
 // ended.
 func TestSlotsAreUsedAgain(t *testing.T) {
 	c := newCosts()
-	holds := c.do(Command{Op: OpAcquire, Session: 2, Wants: []Want{{Name: "held", Kind: KindLock, Mode: Exclusive}}}).Grant
+	holds := c.do(Command{Op: OpAcquire, Session: 2, Specs: []LockSpec{{Name: "held", Kind: KindLock, Mode: Exclusive}}}).Grant
 	numbered := func(seq Seq, name string) Command {
 		return Command{
 			Op: OpAcquire, Session: 1, Incarnation: 1, Seq: seq, Mark: 1, Seen: 1 << 62, Wait: Forever,
-			Wants: []Want{{Name: name, Kind: KindLock, Mode: Exclusive}},
+			Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}},
 		}
 	}
 	first := numbered(1, "first")
@@ -53,16 +53,16 @@ func TestSlotsAreUsedAgain(t *testing.T) {
 // up, and would not know what it holds.
 func TestWaitsTakeTheirSlot(t *testing.T) {
 	c := newCosts()
-	c.do(Command{Op: OpAcquire, Session: 2, Wants: []Want{{Name: "held", Kind: KindLock, Mode: Exclusive}}})
+	c.do(Command{Op: OpAcquire, Session: 2, Specs: []LockSpec{{Name: "held", Kind: KindLock, Mode: Exclusive}}})
 	numbered := func(seq Seq, name string) Command {
 		return Command{
 			Op: OpAcquire, Session: 1, Incarnation: 1, Seq: seq, Mark: 1, Wait: Forever,
-			Wants: []Want{{Name: name, Kind: KindLock, Mode: Exclusive}},
+			Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}},
 		}
 	}
 	later := numbered(2+WindowSize, "held")
 	for range 2 {
-		if r := c.apply(later); r.Status != StatusQueued || r.Place != 1 {
+		if r := c.apply(later); r.Status != StatusQueued || r.Position != 1 {
 			t.Fatalf("%+v", r)
 		}
 	}
@@ -93,7 +93,7 @@ func TestGrowingWindowsCostSteps(t *testing.T) {
 		grow = append(grow, release(id, 1+WindowSize/2))
 	}
 	c.apply(grow...)
-	if places := c.s.quotas.Total(quota.Answers); places > placesMax {
+	if places := c.s.quotas.Total(quota.Responses); places > placesMax {
 		t.Errorf("an entry of %d steps ran %d commands, which allocated %d places for answers",
 			c.s.Steps(), c.s.Ran(), places)
 	}

@@ -20,9 +20,9 @@ type Write struct {
 	Timed bool
 	Kind  WriteKind
 	Value string // WritePut: any bytes; WriteMessage: what is said
-	// Life is for how long the key lives from now on, for WritePut and WriteEnd: 0 is forever, and
-	// SameLife leaves its end.
-	Life Duration
+	// TTL is for how long the key lives from now on, for WritePut and WriteEnd: 0 is forever, and
+	// KeepTTL leaves its end.
+	TTL Duration
 	// Chained: an earlier Write of the same command has changed the key, and this one changes the
 	// result. It has no condition of its own (no Token, not Timed), because nothing can happen in
 	// between. So a node can commit several clients' scripts in one command.
@@ -44,8 +44,8 @@ const (
 	writeEnd
 )
 
-// SameLife leaves the end of a key as it is.
-const SameLife Duration = -1
+// KeepTTL leaves the end of a key as it is.
+const KeepTTL Duration = -1
 
 // writeOverhead is the size of what a Write has beside its texts, at most.
 const writeOverhead = 40
@@ -75,7 +75,7 @@ func codeWrite(x *coder[string], w *Write) {
 		x.text(&w.Value, ValueSizeMax)
 	}
 	if w.Kind == WritePut || w.Kind == WriteEnd {
-		signed(x, &w.Life)
+		signed(x, &w.TTL)
 	}
 	if w.Kind == WritePut {
 		x.text(&w.Identity, IdentitySizeMax)
@@ -99,21 +99,21 @@ func (c *Command) validateWrites() Result {
 		before, repeated := names[w.Name]
 		switch {
 		case w.Kind >= writeEnd, w.Until < 0, w.Chained && !w.follows(before), !w.Chained && w.needsKey() && w.Token == 0:
-			return Result{Status: StatusInvalid, Place: at}
+			return Result{Status: StatusInvalid, Position: at}
 		case len(w.Identity) > IdentitySizeMax:
-			return Result{Status: StatusInvalid, Place: at}
+			return Result{Status: StatusInvalid, Position: at}
 		case len(w.Value) > ValueSizeMax:
-			return Result{Status: StatusInvalid, Limit: LimitValue, Place: at}
-		case w.Life < SameLife || w.Life > LifeMax:
-			return Result{Status: StatusInvalid, Limit: LimitMaxHold, Place: at}
+			return Result{Status: StatusInvalid, Limit: LimitValue, Position: at}
+		case w.TTL < KeepTTL || w.TTL > KeyTTLMax:
+			return Result{Status: StatusInvalid, Limit: LimitMaxHold, Position: at}
 		case w.Kind == WriteMessage && len(w.Name) > ChannelSizeMax: // nobody could read it in the log
-			return Result{Status: StatusInvalid, Limit: LimitName, Place: at}
+			return Result{Status: StatusInvalid, Limit: LimitName, Position: at}
 		case w.Kind == WriteMessage:
 			continue
 		case !ValidName(w.Name):
-			return Result{Status: StatusInvalid, Limit: LimitName, Place: at}
+			return Result{Status: StatusInvalid, Limit: LimitName, Position: at}
 		case repeated && !w.Chained:
-			return Result{Status: StatusInvalid, Limit: LimitWants, Place: at}
+			return Result{Status: StatusInvalid, Limit: LimitSpecs, Position: at}
 		}
 		if names != nil {
 			names[w.Name] = w.Kind
@@ -124,7 +124,7 @@ func (c *Command) validateWrites() Result {
 
 // needsKey reports whether the Write changes a key that must exist.
 func (w *Write) needsKey() bool {
-	return w.Kind == WriteDelete || w.Kind == WriteEnd || w.Life == SameLife
+	return w.Kind == WriteDelete || w.Kind == WriteEnd || w.TTL == KeepTTL
 }
 
 // follows reports whether a chained Write can follow one of this kind for the same key.
@@ -154,7 +154,7 @@ func (s *State) write(c *Command) Result {
 			if c.Reserve && refusal.Status == StatusBusy {
 				s.reserve(c.Session, c.Writes[i].Name)
 			}
-			refusal.Place = uint32(i + 1)
+			refusal.Position = uint32(i + 1)
 			return refusal
 		}
 	}
@@ -279,8 +279,8 @@ func (s *State) writeKey(w *Write) Token {
 		return 0
 	}
 	g := s.holdBefore(w)
-	life := w.Life
-	if g != nil && life == SameLife {
+	life := w.TTL
+	if g != nil && life == KeepTTL {
 		if life = 0; g.until != 0 {
 			life = max(g.until.Sub(s.now), 1) // it may be overdue: an entry ends only so many
 		}
@@ -295,7 +295,7 @@ func (s *State) writeKey(w *Write) Token {
 		if g != nil {
 			s.endValue(g, next)
 		}
-		return s.grantAll([]Want{{Name: w.Name, Kind: KindLock, Mode: Exclusive}}, &request{holder: next, identity: s.asking, maxHold: life}, nil, 0).Token
+		return s.grantAll([]LockSpec{{Name: w.Name, Kind: KindLock, Mode: Exclusive}}, &request{holder: next, identity: s.asking, maxHold: life}, nil, 0).Token
 	}
 	return 0
 }

@@ -58,7 +58,7 @@ func (s *State) checkWriteQuotas(c *Command) (kept []bool, refusal Result) {
 			switch {
 			case refusal.Status == 0:
 			case before.keys == 0 || len(after.value) > len(before.value):
-				refusal.Place = uint32(i + 1)
+				refusal.Position = uint32(i + 1)
 				return nil, refusal
 			default:
 				if kept == nil {

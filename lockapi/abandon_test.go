@@ -142,7 +142,7 @@ func TestAbandonOvertakesItsAcquire(t *testing.T) {
 		w.release(w.acquire(c.Mutex("warm")))
 		var late atomic.Pointer[pass]
 		l.behave(func(ctx context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
-			if c.Op == fsm.OpAcquire && c.Wants[0].Name == "x" {
+			if c.Op == fsm.OpAcquire && c.Specs[0].Name == "x" {
 				late.Store(&pass)
 				return hang(ctx)
 			}

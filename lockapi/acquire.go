@@ -15,7 +15,7 @@ import (
 // session.mu guards its fields except cmd and pending.
 type acquiring struct {
 	cmd  fsm.Command
-	want [1]fsm.Want // cmd.Wants, if there is only one
+	want [1]fsm.LockSpec // cmd.Wants, if there is only one
 	sent time.Duration
 	// within are the grants under which the application acquires.
 	within []fsm.GrantRef
@@ -48,14 +48,14 @@ func (a *acquiring) jobDone() {
 
 func newAcquiring(ctx context.Context, q *request, wait bool) *acquiring {
 	a := &acquiring{cmd: fsm.Command{
-		Op: fsm.OpAcquire, Wants: q.wants, Owner: q.owner, MaxHold: fsm.Duration(q.maxHold), MinHold: fsm.Duration(q.minHold),
+		Op: fsm.OpAcquire, Specs: q.wants, Owner: q.owner, MaxHold: fsm.Duration(q.maxHold), MinHold: fsm.Duration(q.minHold),
 		Wait: waitOf(ctx, wait),
 	}, pending: q.pending}
 	a.nest(ctx, q.client, q.owner != "")
 	a.cmd.MaxWaiters, a.cmd.Need = uint32(q.waiters), uint32(q.need)
 	if q.wants == nil {
 		a.want[0] = q.want
-		a.cmd.Wants = a.want[:]
+		a.cmd.Specs = a.want[:]
 	}
 	return a
 }
@@ -265,7 +265,7 @@ func (s *session) outcome(ctx context.Context, a *acquiring) (*Grant, error) {
 
 // refused is the error of an acquire that ended without a grant.
 func refused(a *acquiring) error {
-	err := backend.Refusal(a.cmd.Wants, *a.result)
+	err := backend.Refusal(a.cmd.Specs, *a.result)
 	if a.result.Status == fsm.StatusTimeout || a.result.Status == fsm.StatusUnconfirmed && a.cmd.Wait != 0 {
 		return fmt.Errorf("%w: %w", err, context.DeadlineExceeded)
 	}

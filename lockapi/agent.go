@@ -50,7 +50,7 @@ type Beneficiary struct {
 // An AgentRequest says what an Agent acquires.
 type AgentRequest struct {
 	For     Beneficiary
-	Wants   []fsm.Want
+	Wants   []fsm.LockSpec
 	Owner   string        // "" is a unique one
 	Wait    time.Duration // 0 does not wait; less than 0 waits until ctx ends
 	MaxHold time.Duration // 0 is no limit, which only a session may have
@@ -104,7 +104,7 @@ func (a *Agent) Acquire(ctx context.Context, r AgentRequest) (fsm.Result, error)
 	if r.Key != (fsm.Nonce{}) {
 		return a.join(ctx, r)
 	}
-	r.Key = backend.NewNonce().Passing() // so that it can be repeated with another session
+	r.Key = backend.NewNonce().Transient() // so that it can be repeated with another session
 	return a.acquire(ctx, &r, false)
 }
 
@@ -137,7 +137,7 @@ func (a *Agent) acquire(ctx context.Context, q *AgentRequest, keyed bool) (fsm.R
 	}
 }
 
-func wrapAcquireError(wants []fsm.Want, err error) error {
+func wrapAcquireError(wants []fsm.LockSpec, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -146,7 +146,7 @@ func wrapAcquireError(wants []fsm.Want, err error) error {
 
 func (q *AgentRequest) command(wait fsm.Duration) fsm.Command {
 	c := fsm.Command{
-		Op: fsm.OpAcquire, Wants: q.Wants, Owner: q.Owner, Wait: wait, MaxHold: fsm.Duration(q.MaxHold),
+		Op: fsm.OpAcquire, Specs: q.Wants, Owner: q.Owner, Wait: wait, MaxHold: fsm.Duration(q.MaxHold),
 		MinHold: fsm.Duration(q.MinHold), Nonce: q.Key, Expires: q.Expires,
 		Within: q.Within, Detect: (q.Within != nil || q.Converts != 0) && wait != 0, MaxWaiters: q.MaxWaiters, Converts: q.Converts,
 	}
@@ -212,7 +212,7 @@ func unknownIfClosed(err error) error {
 // StatusNotHeld if the grant had ended before. If ctx ends first, the error is ctx's and
 // either ErrUnknown, and the agent continues, or ErrUnavailable, and nothing was done.
 func (a *Agent) Release(ctx context.Context, to Beneficiary, name string, g fsm.GrantID) (fsm.Result, error) {
-	c := fsm.Command{Op: fsm.OpRelease, Grant: g, Wants: []fsm.Want{{Name: name}}}
+	c := fsm.Command{Op: fsm.OpRelease, Grant: g, Specs: []fsm.LockSpec{{Name: name}}}
 	to.of(&c)
 	r, err := a.do(ctx, c, urgent)
 	return r, wrapError("release", name, err)
@@ -221,7 +221,7 @@ func (a *Agent) Release(ctx context.Context, to Beneficiary, name string, g fsm.
 // Extend moves the end of a grant's MaxHold to d from now, but never to an earlier time. name
 // must be one of its names. Status and errors are as for Release.
 func (a *Agent) Extend(ctx context.Context, to Beneficiary, name string, g fsm.GrantID, d time.Duration) (fsm.Result, error) {
-	c := fsm.Command{Op: fsm.OpExtend, Grant: g, Wants: []fsm.Want{{Name: name}}, MaxHold: fsm.Duration(d)}
+	c := fsm.Command{Op: fsm.OpExtend, Grant: g, Specs: []fsm.LockSpec{{Name: name}}, MaxHold: fsm.Duration(d)}
 	to.of(&c)
 	r, err := a.do(ctx, c, ordinary)
 	return r, wrapError("extend", name, err)

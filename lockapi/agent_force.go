@@ -15,7 +15,7 @@ func (a *Agent) EndSession(ctx context.Context, id fsm.SessionID) (fsm.Result, e
 
 // EndWait ends the wait of an acquire that a session has sent, on an operator's order. The status is
 // StatusNotHeld if it no longer waits.
-func (a *Agent) EndWait(ctx context.Context, w fsm.LooseWait) (fsm.Result, error) {
+func (a *Agent) EndWait(ctx context.Context, w fsm.SessionlessWait) (fsm.Result, error) {
 	r, err := a.do(ctx, fsm.Command{Op: fsm.OpForce, For: w.Session, Target: w.Seq}, urgent)
 	return r, wrapError("end wait of session", w.Session.String(), err)
 }
@@ -27,7 +27,7 @@ func (a *Agent) EndWait(ctx context.Context, w fsm.LooseWait) (fsm.Result, error
 // It takes effect at most once, and not after the machine time expires, unless that is 0 (StatusLate): the next holder is not meant. If
 // it cannot be told whether it did, the error is ErrUnknown: look who holds the name before you repeat it.
 func (a *Agent) Force(ctx context.Context, name string, of fsm.SessionID, token fsm.Token, expires fsm.Instant) (fsm.Result, error) {
-	c := fsm.Command{Op: fsm.OpForce, Wants: []fsm.Want{{Name: name}}, For: of, Token: token, Expires: expires}
+	c := fsm.Command{Op: fsm.OpForce, Specs: []fsm.LockSpec{{Name: name}}, For: of, Token: token, Expires: expires}
 	var all fsm.Result
 	for {
 		r, err := a.do(ctx, c, urgent)
@@ -36,7 +36,7 @@ func (a *Agent) Force(ctx context.Context, name string, of fsm.SessionID, token 
 		}
 		r.Value += all.Value
 		r.Token = max(r.Token, all.Token)
-		if all = r; err != nil || r.Status != fsm.StatusOK || r.Place == 0 { // one command ends only some hundred grants
+		if all = r; err != nil || r.Status != fsm.StatusOK || r.Position == 0 { // one command ends only some hundred grants
 			return all, wrapError("force release of", name, err)
 		}
 		c.LastToken, c.Expires = r.Rest.All()[0], 0 // it cannot end the next hold, however late it is

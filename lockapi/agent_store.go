@@ -10,7 +10,7 @@ import (
 // expires, unless that is 0 (StatusLate): so an earlier value does not come back. The status is StatusNotHeld if the grant has ended. If it cannot be told
 // whether it took effect, the error is ErrUnknown.
 func (a *Agent) Store(ctx context.Context, to Beneficiary, name string, g fsm.GrantID, value string, expires fsm.Instant) (fsm.Result, error) {
-	c := fsm.Command{Op: fsm.OpStore, Wants: []fsm.Want{{Name: name}}, Body: value, Within: []fsm.GrantRef{to.Ref(g)}, Expires: expires, Identity: to.Identity}
+	c := fsm.Command{Op: fsm.OpStore, Specs: []fsm.LockSpec{{Name: name}}, Body: value, Within: []fsm.GrantRef{to.Ref(g)}, Expires: expires, Identity: to.Identity}
 	r, err := a.do(ctx, c, ordinary)
 	return r, wrapError("store the value of", name, err)
 }

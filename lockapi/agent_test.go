@@ -41,7 +41,7 @@ func (w *world) beneficiary(n byte) lockapi.Beneficiary {
 
 // request is for one name, exclusively.
 func request(to lockapi.Beneficiary, name string, wait time.Duration) lockapi.AgentRequest {
-	r := lockapi.AgentRequest{For: to, Wants: []fsm.Want{backend.Exclusive(name)}, Wait: wait}
+	r := lockapi.AgentRequest{For: to, Wants: []fsm.LockSpec{backend.Exclusive(name)}, Wait: wait}
 	if to.Session == 0 {
 		r.MaxHold = time.Hour
 	}
@@ -342,7 +342,7 @@ func lostAnswer(op fsm.Op) doing {
 func (w *world) grantID(name string) fsm.GrantID {
 	for _, l := range w.lines {
 		for _, s := range l.executed(fsm.OpAcquire) {
-			if s.Wants[0].Name == name && s.result.Grant != 0 {
+			if s.Specs[0].Name == name && s.result.Grant != 0 {
 				return s.result.Grant
 			}
 		}
@@ -370,7 +370,7 @@ func TestAgentKeys(t *testing.T) {
 			t.Errorf("a request with a key waits %d times", len(v.Waiters))
 		}
 		other := r
-		other.Wants = []fsm.Want{backend.Shared("x")}
+		other.Wants = []fsm.LockSpec{backend.Shared("x")}
 		w.gets(one, other, fsm.StatusInvalid)
 		if _, err := one.Release(w.ctx, nobody, "x", held.Grant); err != nil {
 			t.Fatal(err)

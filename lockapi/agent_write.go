@@ -42,7 +42,7 @@ func isRepeatable(c *fsm.Command) bool {
 	switch c.Op {
 	case fsm.OpKeyspace:
 		r, _ := fsm.DecodeKeyspaceRequest(c.Body)
-		return r.Repeatable()
+		return r.Idempotent()
 	case fsm.OpForce, fsm.OpStore:
 		return false // by then, somebody else may hold the lock, or have stored another value
 	}

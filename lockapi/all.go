@@ -21,9 +21,9 @@ type All struct{ q request }
 
 // All returns the All of these wants: see Exclusive, Shared and Permits. There must be 1 to
 // 64 different names. Nothing is sent, and nothing is checked, before the first acquire.
-func (c *Client) All(wants ...fsm.Want) *All {
+func (c *Client) All(wants ...fsm.LockSpec) *All {
 	// wants must not be nil, not even without names: nil is a request for one name.
-	return &All{request{client: c, wants: append(make([]fsm.Want, 0, len(wants)), wants...)}}
+	return &All{request{client: c, wants: append(make([]fsm.LockSpec, 0, len(wants)), wants...)}}
 }
 
 // WithOwner returns a copy of a that acquires for the given owner: see Mutex.WithOwner. It

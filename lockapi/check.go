@@ -53,12 +53,12 @@ func (q *request) checkMinHold() error {
 	return nil
 }
 
-func checkWants(wants []fsm.Want) error {
+func checkWants(wants []fsm.LockSpec) error {
 	switch n := len(wants); {
 	case n == 0:
-		return fmt.Errorf("%w: no names (%s)", ErrInvalid, fsm.LimitWants)
-	case n > fsm.WantsMax:
-		return fmt.Errorf("%w: %d names (%s)", ErrInvalid, n, fsm.LimitWants)
+		return fmt.Errorf("%w: no names (%s)", ErrInvalid, fsm.LimitSpecs)
+	case n > fsm.SpecsMax:
+		return fmt.Errorf("%w: %d names (%s)", ErrInvalid, n, fsm.LimitSpecs)
 	}
 	for i := range wants {
 		if err := checkWant(&wants[i]); err != nil {
@@ -66,14 +66,14 @@ func checkWants(wants []fsm.Want) error {
 		}
 		for k := range i {
 			if wants[k].Name == wants[i].Name {
-				return fmt.Errorf("%w: names %d and %d are both %q (%s)", ErrInvalid, k+1, i+1, wants[i].Name, fsm.LimitWants)
+				return fmt.Errorf("%w: names %d and %d are both %q (%s)", ErrInvalid, k+1, i+1, wants[i].Name, fsm.LimitSpecs)
 			}
 		}
 	}
 	return nil
 }
 
-func checkWant(w *fsm.Want) error {
+func checkWant(w *fsm.LockSpec) error {
 	if err := checkName(w.Name); err != nil {
 		return err
 	}

@@ -50,7 +50,7 @@ func (g *Grant) conversion(to fsm.Mode) (*acquiring, error) {
 			return nil, fmt.Errorf("%w: %q has permits, which are neither shared nor exclusive", ErrInvalid, held.Name)
 		}
 		held.Mode = to
-		a.cmd.Wants = append(a.cmd.Wants, held.Want)
+		a.cmd.Specs = append(a.cmd.Specs, held.LockSpec)
 	}
 	return a, nil
 }

@@ -212,7 +212,7 @@ func TestUpgradeWithKeyOfAnother(t *testing.T) {
 		var reads [2]fsm.Result
 		for i := range reads {
 			q := request(nobody, "x", 0)
-			q.Wants = []fsm.Want{backend.Shared("x")}
+			q.Wants = []fsm.LockSpec{backend.Shared("x")}
 			reads[i] = w.gets(a, q, fsm.StatusOK)
 		}
 		upgrade := request(nobody, "x", time.Hour)

@@ -19,7 +19,7 @@ func (d *drop) command() fsm.Command {
 	if d.part != nil && d.part.cmd.Behalf != fsm.BehalfSelf {
 		of := &d.part.cmd
 		c.Behalf, c.For, c.Secret, c.Proof = of.Behalf, of.For, of.Secret, of.Proof
-		c.Identity, c.Wants = of.Identity, of.Wants[:1]
+		c.Identity, c.Specs = of.Identity, of.Specs[:1]
 	}
 	return c
 }

@@ -54,14 +54,14 @@ func (a *All) DryRun(ctx context.Context) (Prospect, error) {
 }
 
 // reenters tells whether the request's owner has the lock already.
-func (q *request) reenters(l *fsm.LockView, w *fsm.Want) bool {
+func (q *request) reenters(l *fsm.LockView, w *fsm.LockSpec) bool {
 	return q.owner != "" && l.Kind == fsm.KindLock && slices.ContainsFunc(l.Holders, func(h fsm.HolderView) bool {
 		return h.Owner == q.owner && h.Session == q.client.Session() && h.Mode == w.Mode
 	})
 }
 
 // admits tells whether the holders of a lock leave room for another.
-func admits(l *fsm.LockView, w *fsm.Want) bool {
+func admits(l *fsm.LockView, w *fsm.LockSpec) bool {
 	taken := uint64(int(l.Holds) - len(l.Holders)) // at least one permit for each that is not listed
 	for i := range l.Holders {
 		if h := &l.Holders[i]; w.Mode == fsm.Exclusive || h.Mode == fsm.Exclusive {

@@ -70,11 +70,11 @@ func TestBeliefOfTheSameTime(t *testing.T) {
 // Two requests with one key are one if everything in them is the same but the wait. Whoever knows the key and the number of a session,
 // but not its secret, does not get the answer.
 func TestSameRequest(t *testing.T) {
-	one := AgentRequest{For: Beneficiary{Session: 7, Secret: fsm.Secret{1}}, Wants: []fsm.Want{Exclusive("x")}, Owner: "o", MaxHold: time.Minute}
+	one := AgentRequest{For: Beneficiary{Session: 7, Secret: fsm.Secret{1}}, Wants: []fsm.LockSpec{Exclusive("x")}, Owner: "o", MaxHold: time.Minute}
 	for what, change := range map[string]func(*AgentRequest){
 		"session": func(r *AgentRequest) { r.For.Session++ },
 		"secret":  func(r *AgentRequest) { r.For.Secret[0]++ },
-		"lock":    func(r *AgentRequest) { r.Wants = []fsm.Want{Shared("x")} },
+		"lock":    func(r *AgentRequest) { r.Wants = []fsm.LockSpec{Shared("x")} },
 		"owner":   func(r *AgentRequest) { r.Owner = "" },
 		"time":    func(r *AgentRequest) { r.MaxHold++ },
 	} {

@@ -29,7 +29,7 @@ type Grant struct {
 
 	session *session
 	id      fsm.GrantID
-	want    fsm.Want       // of the first name
+	want    fsm.LockSpec   // of the first name
 	rest    []fsm.HeldView // further names
 	owner   string
 	within  []fsm.GrantRef // the grants within which it was acquired
@@ -51,10 +51,10 @@ type Grant struct {
 }
 
 func newGrant(s *session, c *fsm.Command, r fsm.Result) *Grant {
-	wants := c.Wants
+	wants := c.Specs
 	if c.Need > 0 {
-		wants = slices.DeleteFunc(slices.Clone(wants), func(w fsm.Want) bool {
-			place := slices.IndexFunc(c.Wants, func(o fsm.Want) bool { return o.Name == w.Name })
+		wants = slices.DeleteFunc(slices.Clone(wants), func(w fsm.LockSpec) bool {
+			place := slices.IndexFunc(c.Specs, func(o fsm.LockSpec) bool { return o.Name == w.Name })
 			return r.Value&(1<<place) == 0
 		})
 	}
@@ -67,7 +67,7 @@ func newGrant(s *session, c *fsm.Command, r fsm.Result) *Grant {
 		tokens := r.Rest.All()
 		g.rest = make([]fsm.HeldView, len(wants)-1)
 		for i := range g.rest {
-			g.rest[i].Want = wants[i+1]
+			g.rest[i].LockSpec = wants[i+1]
 			if i < len(tokens) {
 				g.rest[i].Token = tokens[i]
 			}
@@ -80,7 +80,7 @@ func newGrant(s *session, c *fsm.Command, r fsm.Result) *Grant {
 // acquire, or sorted by name if the grant was resumed. It does not change when the grant
 // ends.
 func (g *Grant) Held() []fsm.HeldView {
-	return append([]fsm.HeldView{{Want: g.want, Token: g.Token}}, g.rest...)
+	return append([]fsm.HeldView{{LockSpec: g.want, Token: g.Token}}, g.rest...)
 }
 
 // TokenOf is the fencing token of one of the grant's names; 0, which is no token, if the

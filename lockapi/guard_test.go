@@ -31,7 +31,7 @@ func (w *world) guard(names ...string) *mirror {
 	m := &mirror{w: w, names: names}
 	c := fsm.Command{Op: fsm.OpGuard, Nonce: backend.NewNonce()}
 	for _, name := range names {
-		c.Wants = append(c.Wants, fsm.Want{Name: name})
+		c.Specs = append(c.Specs, fsm.LockSpec{Name: name})
 	}
 	m.do(c)
 	ctx, stop := context.WithCancel(w.ctx)
@@ -79,7 +79,7 @@ func (m *mirror) confirm(name string, turn fsm.WaiterID, hold time.Duration) fsm
 	since := m.do(fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()}).At
 	return m.do(fsm.Command{
 		Op: fsm.OpConfirm, Nonce: backend.NewNonce(), Turn: turn, Since: since,
-		MaxHold: fsm.Duration(hold), Wants: []fsm.Want{{Name: name}},
+		MaxHold: fsm.Duration(hold), Specs: []fsm.LockSpec{{Name: name}},
 	}).Status
 }
 

@@ -285,7 +285,7 @@ func TestAllConflict(t *testing.T) {
 func TestBadRequests(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.client(lockapi.Options{})
-		many := make([]fsm.Want, fsm.WantsMax+1)
+		many := make([]fsm.LockSpec, fsm.SpecsMax+1)
 		for i := range many {
 			many[i] = backend.Exclusive(fmt.Sprint(i))
 		}
@@ -319,7 +319,7 @@ func TestBadRequests(t *testing.T) {
 		if n := len(l.sent()); n != 0 {
 			t.Errorf("%d commands were sent", n)
 		}
-		w.release(w.take(c.All(many[:fsm.WantsMax]...).Acquire)) // as many as there may be
+		w.release(w.take(c.All(many[:fsm.SpecsMax]...).Acquire)) // as many as there may be
 	})
 }
 
@@ -366,18 +366,18 @@ func TestCloseEndsEveryMode(t *testing.T) {
 
 // Each status with which the machine refuses an acquire has an error kind.
 func TestRefusalKinds(t *testing.T) {
-	wants := []fsm.Want{backend.Exclusive("a"), backend.Permits("s", 1, 2)}
+	wants := []fsm.LockSpec{backend.Exclusive("a"), backend.Permits("s", 1, 2)}
 	for _, c := range []struct {
 		r    fsm.Result
 		kind error
 		text string
 	}{
-		{fsm.Result{Status: fsm.StatusBusy, Place: 2}, lockapi.ErrNotAcquired, `"s": `},
-		{fsm.Result{Status: fsm.StatusLimit, Limit: fsm.LimitNameWaiters, Value: 9, Place: 1}, lockapi.ErrLimit, `"a": `},
-		{fsm.Result{Status: fsm.StatusKindConflict, Place: 2}, lockapi.ErrConflict, `"s" is a lock now`},
+		{fsm.Result{Status: fsm.StatusBusy, Position: 2}, lockapi.ErrNotAcquired, `"s": `},
+		{fsm.Result{Status: fsm.StatusLimit, Limit: fsm.LimitNameWaiters, Value: 9, Position: 1}, lockapi.ErrLimit, `"a": `},
+		{fsm.Result{Status: fsm.StatusKindConflict, Position: 2}, lockapi.ErrConflict, `"s" is a lock now`},
 		{fsm.Result{Status: fsm.StatusKindConflict}, lockapi.ErrConflict, ""},
-		{fsm.Result{Status: fsm.StatusLimitConflict, Place: 2, Value: 7}, lockapi.ErrConflict, "a limit of 7"},
-		{fsm.Result{Status: fsm.StatusLimitConflict, Place: 9, Value: 7}, lockapi.ErrConflict, "a limit of 7"},
+		{fsm.Result{Status: fsm.StatusLimitConflict, Position: 2, Value: 7}, lockapi.ErrConflict, "a limit of 7"},
+		{fsm.Result{Status: fsm.StatusLimitConflict, Position: 9, Value: 7}, lockapi.ErrConflict, "a limit of 7"},
 		{fsm.Result{Status: fsm.StatusNobody}, lockapi.ErrDenied, ""},
 		{fsm.Result{Status: fsm.StatusTimeout}, lockapi.ErrNotAcquired, ""},
 	} {
@@ -385,7 +385,7 @@ func TestRefusalKinds(t *testing.T) {
 			t.Errorf("%+v: %v", c.r, err)
 		}
 	}
-	if err := backend.Refusal(wants, fsm.Result{Status: fsm.StatusQueued, Place: 2}); err != nil {
+	if err := backend.Refusal(wants, fsm.Result{Status: fsm.StatusQueued, Position: 2}); err != nil {
 		t.Error(err)
 	}
 }

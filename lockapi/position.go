@@ -85,5 +85,5 @@ func (s *session) placeOf(ctx context.Context, a *acquiring) (place int, err err
 	case r.Status != fsm.StatusQueued:
 		return 0, nil
 	}
-	return int(r.Place), nil
+	return int(r.Position), nil
 }

@@ -15,8 +15,8 @@ import (
 // not change.
 type request struct {
 	client  *Client
-	want    fsm.Want   // if it is for one name
-	wants   []fsm.Want // if it is for several
+	want    fsm.LockSpec   // if it is for one name
+	wants   []fsm.LockSpec // if it is for several
 	owner   string
 	maxHold time.Duration
 	minHold time.Duration
@@ -57,7 +57,7 @@ func (q *request) wrapError(err error) error {
 }
 
 // quotedNames has the first names, for messages.
-func quotedNames(wants []fsm.Want) string {
+func quotedNames(wants []fsm.LockSpec) string {
 	const named = 3
 	var names []string
 	for i := range wants[:min(len(wants), named)] {

@@ -126,7 +126,7 @@ func TestAbandonedNumberStays(t *testing.T) {
 		open := make(chan struct{})
 		l.behave(func(ctx context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
 			switch {
-			case c.Op == fsm.OpAcquire && c.Wants[0].Name == "x":
+			case c.Op == fsm.OpAcquire && c.Specs[0].Name == "x":
 				_, _ = pass()
 				return hang(ctx)
 			case c.Op == fsm.OpAbandon:
@@ -160,7 +160,7 @@ func TestUnwantedGrantIsReleased(t *testing.T) {
 		c, l := w.client(lockapi.Options{})
 		w.release(w.acquire(c.Mutex("warm")))
 		r, err := w.machine.Do(w.ctx, fsm.Command{
-			Op: fsm.OpAcquire, Session: c.Session(), Incarnation: 1, Seq: 900, Mark: 1, Owner: "o", Wants: []fsm.Want{backend.Exclusive("x")},
+			Op: fsm.OpAcquire, Session: c.Session(), Incarnation: 1, Seq: 900, Mark: 1, Owner: "o", Specs: []fsm.LockSpec{backend.Exclusive("x")},
 		})
 		if err != nil || r.Status != fsm.StatusOK {
 			t.Fatalf("%+v, %v", r, err)

@@ -99,7 +99,7 @@ func (s *session) store(ctx context.Context, name, value string, within []fsm.Gr
 	if err != nil {
 		return r, false, err
 	}
-	c := fsm.Command{Op: fsm.OpStore, Wants: []fsm.Want{{Name: name}}, Body: value, Within: within}
+	c := fsm.Command{Op: fsm.OpStore, Specs: []fsm.LockSpec{{Name: name}}, Body: value, Within: within}
 	return s.command(ctx, &c, ordinary, over)
 }
 

@@ -84,7 +84,7 @@ func (s *session) adopt(left *fsm.SessionView) (grants []*Grant, waits []*Waitin
 			depth[at] = 1
 		}
 		g := &Grant{
-			Name: first.Name, Token: first.Token, owner: v.Owner, want: first.Want, rest: v.Names[1:],
+			Name: first.Name, Token: first.Token, owner: v.Owner, want: first.LockSpec, rest: v.Names[1:],
 			session: s, id: v.Grant, until: v.Until, since: v.Since, count: depth[at], place: -1,
 		}
 		g.ends, _ = s.belief.untilOf(v.Since, v.Until)
@@ -97,7 +97,7 @@ func (s *session) adopt(left *fsm.SessionView) (grants []*Grant, waits []*Waitin
 			continue
 		}
 		a := &acquiring{resumed: true, parked: true, cmd: fsm.Command{
-			Op: fsm.OpAcquire, Session: s.id, Seq: v.Seq, Wants: v.Wants, Owner: v.Owner, MaxHold: v.MaxHold, MinHold: v.MinHold,
+			Op: fsm.OpAcquire, Session: s.id, Seq: v.Seq, Specs: v.Specs, Owner: v.Owner, MaxHold: v.MaxHold, MinHold: v.MinHold,
 			Need: v.Need, Converts: v.Converts,
 		}}
 		s.acquires[v.Seq] = a

@@ -21,7 +21,9 @@ type Waiting struct {
 }
 
 // Wants are the names, in the order of the original acquire.
-func (w *Waiting) Wants() []fsm.Want { return append([]fsm.Want(nil), w.acquiring.cmd.Wants...) }
+func (w *Waiting) Wants() []fsm.LockSpec {
+	return append([]fsm.LockSpec(nil), w.acquiring.cmd.Specs...)
+}
 
 // Owner is the explicit owner of the acquire, if any: see Grant.Owner.
 func (w *Waiting) Owner() string { return backend.GivenOwner(w.acquiring.cmd.Owner) }
@@ -87,5 +89,5 @@ func (w *Waiting) wrapError(did string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("lockapi: %s %s: %w", did, quotedNames(w.acquiring.cmd.Wants), err)
+	return fmt.Errorf("lockapi: %s %s: %w", did, quotedNames(w.acquiring.cmd.Specs), err)
 }

@@ -25,7 +25,7 @@ func sample(t testing.TB) *fsm.State {
 	entry := &fsm.Entry{Term: 1, Now: 1, Commands: []fsm.Command{
 		{Op: fsm.OpLevel, Nonce: fsm.Nonce{Lo: 1}, Level: fsm.LevelLatest},
 		{Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: 2}, Secret: fsm.Secret{1}, TTL: fsm.Hour},
-		{Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Mark: 1, Wants: []fsm.Want{{Name: "x", Kind: fsm.KindLock, Mode: fsm.Exclusive}}},
+		{Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Mark: 1, Specs: []fsm.LockSpec{{Name: "x", Kind: fsm.KindLock, Mode: fsm.Exclusive}}},
 		{Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: 2, Mark: 1, Body: string(fsm.AppendKeyspaceRequest(nil, &keyspace.Request{Kind: keyspace.Grant, Lease: 7, TTL: 60}))},
 		{Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: 3, Mark: 1, Body: put("config/a", 0)},
 		{Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: 4, Mark: 1, Body: put("config/b", 7)},

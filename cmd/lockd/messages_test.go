@@ -97,7 +97,7 @@ func TestNodeIsNoEtcd(t *testing.T) {
 // an error before anything is acquired.
 func TestLargestEnvironment(t *testing.T) {
 	names := func(of string) (names []string) {
-		for i := range fsm.WantsMax {
+		for i := range fsm.SpecsMax {
 			names = append(names, strconv.Itoa(i)+strings.Repeat(of, fsm.NameSizeMax-2))
 		}
 		return names

@@ -204,7 +204,7 @@ func (x *execution) checkSizes() Response {
 	if excess, ok := x.checkQuotas(); !ok {
 		return Response{Code: Full, Name: excess.String()}
 	}
-	if writes && answer > AnswerSizeMax && x.answerSize() > AnswerSizeMax {
+	if writes && answer > ResponseSizeMax && x.answerSize() > ResponseSizeMax {
 		return Response{Code: TooLarge}
 	}
 	return Response{}
@@ -218,7 +218,7 @@ func (x *execution) answerMax(o *Op) int {
 	case o.End == "" || o.Kind == Get && o.Range.Limit == 1:
 		return KeySizeMax + ValueSizeMax + pairOverhead
 	default:
-		return AnswerSizeMax + 1
+		return ResponseSizeMax + 1
 	}
 }
 

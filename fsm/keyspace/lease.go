@@ -9,12 +9,12 @@ import (
 // A Lease ends after its TTL unless it is renewed, and its keys with it. It does not change: a renewal
 // replaces it.
 type Lease struct {
-	ID    LeaseID
-	TTL   int64 // seconds
-	End   int64 // machine time
-	Of    Identity
-	Owner *quota.Identity // for its quota
-	Noted int64           // the time in State.due, which is not later
+	ID      LeaseID
+	TTL     int64 // seconds
+	End     int64 // machine time
+	Creator Identity
+	Owner   *quota.Identity // for its quota
+	Noted   int64           // the time in State.due, which is not later
 }
 
 // leaseMark makes the ids that the keyspace chooses as long as etcd's. A key whose last part is the id of its lease is a place in a
@@ -68,7 +68,7 @@ func (d *data) lease(id LeaseID) *Lease {
 // lease. Its id is no secret, since it is in keys.
 func (d *data) leaseOf(by Identity, id LeaseID) *Lease {
 	l := d.lease(id)
-	if l == nil || by != 0 && l.Of != by {
+	if l == nil || by != 0 && l.Creator != by {
 		return nil
 	}
 	return l
@@ -82,7 +82,7 @@ func (s *State) grant(r *Request, now int64, locks Locks) Response {
 	if excess, ok := s.quotas.Check(s.Asking, quota.Leases, 1); !ok {
 		return Response{Code: Full, Name: excess.String()}
 	}
-	l := &Lease{ID: r.Lease, TTL: min(max(r.TTL, TTLMin), TTLMax), Of: r.By, Owner: s.Asking}
+	l := &Lease{ID: r.Lease, TTL: min(max(r.TTL, TTLMin), TTLMax), Creator: r.By, Owner: s.Asking}
 	for l.ID == 0 {
 		if id := LeaseID(locks.Next()) ^ leaseMark; s.lease(id) == nil {
 			l.ID = id

@@ -20,8 +20,8 @@ const (
 	ShownMax = 1 << 12
 	// RequestSizeMax: size of the keys and values of one request. Entries of the log have less than twice as much.
 	RequestSizeMax = 128 << 10
-	// AnswerSizeMax: size of the keys and values in one answer, which is kept until it is acknowledged.
-	AnswerSizeMax = 64 << 10
+	// ResponseSizeMax: size of the keys and values in one answer, which is kept until it is acknowledged.
+	ResponseSizeMax = 64 << 10
 	// ReadSizeMax: size of the keys and values in the answer of one View.Read. It is enough to read everything.
 	ReadSizeMax = quota.PairBytesMax + quota.PairsMax*pairOverhead
 	// VisitsMax: keys and events that a transaction in the log may visit. All clients wait for it.
@@ -62,7 +62,7 @@ const (
 	Semaphore
 	// Guarded: Response.Name is also locked in another lock service, and only sessions can have it.
 	Guarded
-	// TooLarge: the answer would be larger than AnswerSizeMax, or take more than VisitsMax.
+	// TooLarge: the answer would be larger than ResponseSizeMax, or take more than VisitsMax.
 	TooLarge
 	// Full: Response.Name is a limit that would be exceeded.
 	Full

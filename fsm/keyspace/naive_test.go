@@ -113,7 +113,7 @@ func (n *naive) do(r *Request) Response {
 			}
 			answer.Leases = append(answer.Leases, view)
 		}
-	case Look:
+	case TimeToLive:
 		l, known := n.leases[r.Lease]
 		answer.Leases = []LeaseView{{ID: r.Lease}}
 		if known {

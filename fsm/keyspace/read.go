@@ -8,7 +8,7 @@ package keyspace
 const pauseSteps = 1000
 
 // Reads reports whether the request is a transaction that only reads. View.Read answers it.
-func (r *Request) Reads() bool { return r.Kind == Transact && r.Repeatable() }
+func (r *Request) Reads() bool { return r.Kind == Transact && r.Idempotent() }
 
 // Read answers a transaction that only reads. It calls pause after every thousand keys, and ends
 // with the error of that.

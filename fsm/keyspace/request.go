@@ -75,12 +75,12 @@ type Kind uint8
 
 // The kinds of requests.
 const (
-	_        Kind = iota
-	Transact      // reads and writes
-	Grant         // makes a lease
-	Revoke        // ends a lease, and deletes its keys
-	Renew         // gives leases their full TTL again
-	Look          // tells how long a lease lives
+	_          Kind = iota
+	Transact        // reads and writes
+	Grant           // makes a lease
+	Revoke          // ends a lease, and deletes its keys
+	Renew           // gives leases their full TTL again
+	TimeToLive      // tells how long a lease lives
 )
 
 // A Txn runs Then if all comparisons hold, otherwise Else.
@@ -248,9 +248,9 @@ func (r *Request) Keeps() bool {
 	return r.Kind == Renew || r.Kind == Revoke || slices.ContainsFunc(r.Txn.Then, deletes)
 }
 
-// Repeatable tells whether the request may be executed twice. A second delete, for example, could delete what
+// Idempotent tells whether the request may be executed twice. A second delete, for example, could delete what
 // another client has made after the first.
-func (r *Request) Repeatable() bool {
+func (r *Request) Idempotent() bool {
 	writes := func(o Op) bool { return o.Kind != Get }
 	switch r.Kind {
 	case Transact:

@@ -131,7 +131,7 @@ func (s *State) Do(r *Request, now int64, locks Locks) Response {
 		answer = s.revoke(r.By, r.Lease, locks)
 	case Renew:
 		answer = s.renew(r.Renewals, now)
-	case Look:
+	case TimeToLive:
 		answer.Leases = []LeaseView{s.look(r.Lease, now)}
 	}
 	if answer.Revision == 0 {

@@ -50,7 +50,7 @@ func (s *State) transact(asked *Request, locks Locks) Response {
 		return refusal
 	}
 	r.Results = x.runAll()
-	if x.at == 0 && r.Size() > AnswerSizeMax { // one that changes something was measured before
+	if x.at == 0 && r.Size() > ResponseSizeMax { // one that changes something was measured before
 		return Response{Code: TooLarge}
 	}
 	r.Revision = x.at

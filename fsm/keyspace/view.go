@@ -10,8 +10,8 @@ type View struct {
 
 	// Hides reports whether a lock is held or awaited by clients that have no keys below its name yet: see HiddenQueue. nil: none is.
 	Hides func(name string) bool
-	// Quiet: nothing is granted yet after a restore from a backup, and clients may still hold what the keyspace does not show.
-	Quiet bool
+	// Recovering: nothing is granted yet after a restore from a backup, and clients may still hold what the keyspace does not show.
+	Recovering bool
 }
 
 // View returns a view of the present state.
@@ -52,8 +52,8 @@ func (v *View) Leases() []LeaseID {
 	return all
 }
 
-// Of returns requests that end the leases and keys of an identity. A key is only deleted as it is now.
-func (v *View) Of(identity string) (all []Request) {
+// RemovalsFor returns requests that end the leases and keys of an identity. A key is only deleted as it is now.
+func (v *View) RemovalsFor(identity string) (all []Request) {
 	for l := range v.leases.Ascend {
 		if l.Owner.Title() == identity {
 			all = append(all, Request{Kind: Revoke, Lease: l.ID})

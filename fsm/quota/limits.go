@@ -21,9 +21,9 @@ const (
 	PairBytesMax = 64 << 20
 	// LeasesMax: leases of etcd clients. Some leave one for each failed attempt, until its TTL has passed.
 	LeasesMax = 1 << 20
-	// AnswersMax: places for answers that clients may need again, besides the few that belong to
+	// ResponsesMax: places for answers that clients may need again, besides the few that belong to
 	// each session. They have at least 160 bytes each.
-	AnswersMax = 1 << 22
+	ResponsesMax = 1 << 22
 
 	// reservePart of each resource is for nodes and operators: an operator who ends what a client has used up needs a
 	// session, and so does each node.
@@ -42,7 +42,7 @@ var limits = [resources]struct {
 	Pairs:       {"etcd clients' keys", PairsMax},
 	PairBytes:   {"bytes of etcd clients' keys and values", PairBytesMax},
 	Leases:      {"etcd clients' leases", LeasesMax},
-	Answers:     {"answers kept for clients", AnswersMax},
+	Responses:   {"answers kept for clients", ResponsesMax},
 }
 
 // Name is what there is a limit of.

@@ -35,7 +35,7 @@ const (
 	Pairs
 	PairBytes
 	Leases
-	Answers
+	Responses
 	resources
 )
 

@@ -117,20 +117,20 @@ func (p *process) randomAcquire() fsm.Command {
 	}
 	first, names := sim.rng.IntN(4), pick(sim, 1, 1, 1, 2, 2, 3)
 	for i := range names {
-		c.Wants = append(c.Wants, sim.randomWant([]string{"a", "b", "c", "pool"}[(first+i)%4]))
+		c.Specs = append(c.Specs, sim.randomWant([]string{"a", "b", "c", "pool"}[(first+i)%4]))
 	}
 	return c
 }
 
 const poolLimit = 4
 
-func (sim *simulation) randomWant(name string) fsm.Want {
+func (sim *simulation) randomWant(name string) fsm.LockSpec {
 	if name == "pool" {
-		return fsm.Want{
+		return fsm.LockSpec{
 			Name: name, Kind: fsm.KindSemaphore, Mode: fsm.Counted, Permits: pick[fsm.Permits](sim, 1, 1, 2, 4), Limit: poolLimit,
 		}
 	}
-	return fsm.Want{Name: name, Kind: fsm.KindLock, Mode: pick(sim, fsm.Exclusive, fsm.Exclusive, fsm.Shared)}
+	return fsm.LockSpec{Name: name, Kind: fsm.KindLock, Mode: pick(sim, fsm.Exclusive, fsm.Exclusive, fsm.Shared)}
 }
 
 // release stops believing in the grant, and then releases it.
@@ -144,7 +144,7 @@ func (p *process) releaseGrant(a *acquire, g fsm.GrantID) {
 		Op: fsm.OpRelease, Grant: g, Behalf: a.command.Behalf, For: a.command.For, Secret: a.command.Secret,
 	}
 	if c.Behalf != fsm.BehalfSelf {
-		c.Wants = a.command.Wants[:1]
+		c.Specs = a.command.Specs[:1]
 	}
 	p.send(c)
 }

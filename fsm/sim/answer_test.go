@@ -56,12 +56,12 @@ func (p *process) adopt(page *fsm.SessionView) {
 		p.knownGrants[g.Grant] = true
 		a := &acquire{grant: g.Grant, until: g.Until, command: fsm.Command{Seq: g.Seq, Owner: g.Owner}}
 		for _, h := range g.Names {
-			a.command.Wants = append(a.command.Wants, h.Want)
+			a.command.Specs = append(a.command.Specs, h.LockSpec)
 		}
 		p.acquires = append(p.acquires, a)
 	}
 	for _, wait := range page.Waits {
-		p.acquires = append(p.acquires, &acquire{command: fsm.Command{Seq: wait.Seq, Owner: wait.Owner, Wants: wait.Wants}})
+		p.acquires = append(p.acquires, &acquire{command: fsm.Command{Seq: wait.Seq, Owner: wait.Owner, Specs: wait.Specs}})
 	}
 }
 

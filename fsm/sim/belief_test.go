@@ -53,7 +53,7 @@ func (p *process) releaseExpired() {
 
 // A believedHold is one name that a process or an HTTP client believes it holds.
 type believedHold struct {
-	want    fsm.Want
+	want    fsm.LockSpec
 	grant   fsm.GrantID
 	session fsm.SessionID
 	owner   string
@@ -73,7 +73,7 @@ func (sim *simulation) believedHolds() []believedHold {
 			if !p.believes(a) {
 				continue
 			}
-			for _, want := range a.command.Wants {
+			for _, want := range a.command.Specs {
 				all = append(all, believedHold{want, a.grant, p.session, a.command.Owner, p.id})
 			}
 		}
@@ -85,7 +85,7 @@ func (sim *simulation) believedHolds() []believedHold {
 	}
 	for _, b := range sim.programs {
 		if b.believes() {
-			all = append(all, believedHold{fsm.Want{Name: b.name, Kind: fsm.KindLock, Mode: fsm.Exclusive}, fsm.GrantID(b.token), fsm.ReservedSession, b.value, -1 - b.id})
+			all = append(all, believedHold{fsm.LockSpec{Name: b.name, Kind: fsm.KindLock, Mode: fsm.Exclusive}, fsm.GrantID(b.token), fsm.ReservedSession, b.value, -1 - b.id})
 		}
 	}
 	return all

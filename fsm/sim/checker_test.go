@@ -69,7 +69,7 @@ func (h *historyChecker) checkEntry(s *fsm.State, r *logEntry, e *fsm.Entry, out
 		h.sim.logf("   entry %d: %v %d.%d#%d at %d: %v g%d t%d %v", r.index, o.Kind, o.Key.Session, o.Key.Incarnation,
 			o.Key.Seq, o.Pos, o.Result.Status, o.Result.Grant, o.Result.Token&(1<<48-1), o.Event)
 		switch o.Kind {
-		case fsm.OutcomeAnswer:
+		case fsm.OutcomeResponse:
 			answered++
 			h.checkAnswer(s, &e.Commands[o.Pos], o)
 		case fsm.OutcomeGranted:
@@ -144,7 +144,7 @@ func (h *historyChecker) checkNumbered(c *fsm.Command, r *fsm.Result) {
 		}
 	case r.Status == fsm.StatusQueued:
 		acquire := *c
-		acquire.Wants = slices.Clone(c.Wants)
+		acquire.Specs = slices.Clone(c.Specs)
 		h.queued[n] = acquire
 	default:
 		h.answers[n] = *r
@@ -210,7 +210,7 @@ func (h *historyChecker) checkWaitEnd(n commandID, r *fsm.Result) {
 
 // refuse notes that the client of an acquire was told that somebody else has the lock.
 func (h *historyChecker) refuse(c *fsm.Command) {
-	if c.Nonce == c.Nonce.Kept() {
+	if c.Nonce == c.Nonce.Remembered() {
 		h.refused[c.Nonce] = true
 	}
 }
@@ -227,7 +227,7 @@ func (h *historyChecker) checkGrant(n commandID, c *fsm.Command, r *fsm.Result) 
 		h.sim.fail("%v has the grants %d and %d", n, g, r.Grant)
 	}
 	h.acquireOf[r.Grant], h.grantOf[n], h.keys[r.Grant] = n, r.Grant, c.Nonce
-	if c.Nonce == c.Nonce.Kept() {
+	if c.Nonce == c.Nonce.Remembered() {
 		if h.refused[c.Nonce] {
 			h.sim.fail("%v has grant %d, but the key %v was refused", n, r.Grant, c.Nonce)
 		}
@@ -245,15 +245,15 @@ func (h *historyChecker) checkGrant(n commandID, c *fsm.Command, r *fsm.Result) 
 		h.sim.fail("%v acquires for session %d with a wrong secret", n, holder)
 	}
 	tokens := append([]fsm.Token{r.Token}, r.Rest.All()...)
-	if len(tokens) != len(c.Wants) {
-		h.sim.fail("%d tokens for %d names", len(tokens), len(c.Wants))
+	if len(tokens) != len(c.Specs) {
+		h.sim.fail("%d tokens for %d names", len(tokens), len(c.Specs))
 	}
 	for i, t := range tokens {
-		hold := holdText(c.Wants[i].Name, holder, c.Owner)
+		hold := holdText(c.Specs[i].Name, holder, c.Owner)
 		switch known := h.holdOf[t]; {
 		case known == "" && t > h.lastToken:
 			h.lastToken, h.holdOf[t] = t, hold
-		case known != hold || c.Wants[i].Kind == fsm.KindSemaphore:
+		case known != hold || c.Specs[i].Kind == fsm.KindSemaphore:
 			h.sim.fail("token %d belongs to %s and %q; the last token was %d", t, hold, known, h.lastToken)
 		}
 	}

@@ -15,7 +15,7 @@ type httpClient struct {
 	clock   clock
 	owner   string
 	key     fsm.Nonce // zero without a request
-	want    fsm.Want
+	want    fsm.LockSpec
 	maxHold fsm.Duration
 	grant   fsm.GrantID
 	until   time.Duration // in local time
@@ -54,7 +54,7 @@ func (c *httpClient) acquire() {
 	}
 	key, sent := c.key, c.clock.read(c.sim.now)
 	a := p.acquire(fsm.Command{
-		Op: fsm.OpAcquire, Behalf: fsm.BehalfNobody, Nonce: key, Owner: c.owner, Wants: []fsm.Want{c.want},
+		Op: fsm.OpAcquire, Behalf: fsm.BehalfNobody, Nonce: key, Owner: c.owner, Specs: []fsm.LockSpec{c.want},
 		Wait: fsm.Duration(pick(c.sim, 0, fsm.Second, 3*fsm.Second)), MaxHold: c.maxHold,
 	})
 	// The copy identifies the request: it has its key and, in until, when it was first sent.
@@ -98,7 +98,7 @@ func (c *httpClient) release() {
 	}
 	if p := c.sim.pickProcess(); p != nil {
 		p.send(fsm.Command{
-			Op: fsm.OpRelease, Grant: c.grant, Behalf: fsm.BehalfNobody, Wants: []fsm.Want{{Name: c.want.Name}},
+			Op: fsm.OpRelease, Grant: c.grant, Behalf: fsm.BehalfNobody, Specs: []fsm.LockSpec{{Name: c.want.Name}},
 		})
 	}
 	c.grant, c.key = 0, fsm.Nonce{}

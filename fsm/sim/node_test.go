@@ -127,7 +127,7 @@ func (n *node) install(from *node) {
 	var left []request
 	for _, a := range n.pending {
 		o, found := n.state.Lookup(a.key)
-		if found != fsm.Answered || a.op == fsm.OpAcquire {
+		if found != fsm.Completed || a.op == fsm.OpAcquire {
 			left = append(left, a)
 			continue
 		}
@@ -170,7 +170,7 @@ func (n *node) apply() {
 // repeated after a renewal.
 func (n *node) deliver(o fsm.Outcome) {
 	sim := n.sim
-	if o.Kind != fsm.OutcomeAnswer {
+	if o.Kind != fsm.OutcomeResponse {
 		for _, p := range sim.processes {
 			if p.session == o.Key.Session && (sim.quiescing || sim.chance(3)) {
 				sim.send(func() { p.receive(o) })

@@ -117,7 +117,7 @@ func (p *process) send(c fsm.Command) *outgoing {
 	p.next++
 	o := &outgoing{command: c, firstSent: p.localTime()}
 	p.unanswered = append(p.unanswered, o)
-	p.sim.logf("p%d s%d.%d#%d %s %v wait %d max %d g%d #%d", p.id, c.Session, c.Incarnation, c.Seq, c.Op, c.Wants,
+	p.sim.logf("p%d s%d.%d#%d %s %v wait %d max %d g%d #%d", p.id, c.Session, c.Incarnation, c.Seq, c.Op, c.Specs,
 		c.Wait, c.MaxHold, c.Grant, c.Target)
 	p.transmit(o)
 	return o

@@ -69,14 +69,14 @@ func (b *program) life() fsm.Duration { return fsm.Duration(b.sim.between(time.S
 
 func (b *program) put() {
 	life := b.life()
-	b.write(fsm.Write{Kind: fsm.WritePut, Value: b.value, Life: life}, func(sent time.Duration, r *fsm.Result) {
+	b.write(fsm.Write{Kind: fsm.WritePut, Value: b.value, TTL: life}, func(sent time.Duration, r *fsm.Result) {
 		b.token, b.until = r.Token, sent+slow(fsm.Instant(life))-marginMin
 	})
 }
 
 func (b *program) extend() {
 	life, token := b.life(), b.token
-	b.write(fsm.Write{Kind: fsm.WriteEnd, Token: b.token, Life: life}, func(sent time.Duration, r *fsm.Result) {
+	b.write(fsm.Write{Kind: fsm.WriteEnd, Token: b.token, TTL: life}, func(sent time.Duration, r *fsm.Result) {
 		if b.believes() && b.token == token {
 			b.until = sent + slow(fsm.Instant(life)) - marginMin
 		}

@@ -25,7 +25,7 @@ func request(t testing.TB, words []string) string {
 	case "revoke":
 		r.Kind, r.Lease = keyspace.Revoke, lease(t, rest[0])
 	case "look":
-		r.Kind, r.Lease = keyspace.Look, lease(t, rest[0])
+		r.Kind, r.Lease = keyspace.TimeToLive, lease(t, rest[0])
 	case "renew":
 		r.Kind = keyspace.Renew
 		for _, id := range rest {

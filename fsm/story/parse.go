@@ -115,10 +115,10 @@ func parseWrites(t testing.TB, c *fsm.Command, words []string) {
 		case "delete":
 			w.Kind = fsm.WriteDelete
 		case "end":
-			w.Kind, w.Life = fsm.WriteEnd, parseDuration(t, value)
+			w.Kind, w.TTL = fsm.WriteEnd, parseDuration(t, value)
 		case "life":
-			if w.Life = fsm.SameLife; value != "same" {
-				w.Life = parseDuration(t, value)
+			if w.TTL = fsm.KeepTTL; value != "same" {
+				w.TTL = parseDuration(t, value)
 			}
 		default:
 			t.Fatalf("no option %q of a key", key)
@@ -143,21 +143,21 @@ func parseSubject(t testing.TB, c *fsm.Command, subject string) {
 			c.Past.Clusters = strings.Split(lost, ",")
 		}
 	case fsm.OpForce, fsm.OpStore:
-		c.Wants = []fsm.Want{{Name: parseText(t, subject)}}
+		c.Specs = []fsm.LockSpec{{Name: parseText(t, subject)}}
 	case fsm.OpGuard:
 		if subject == "nothing" {
 			return
 		}
 		for prefix := range strings.SplitSeq(subject, ",") {
-			c.Wants = append(c.Wants, fsm.Want{Name: parseText(t, prefix)})
+			c.Specs = append(c.Specs, fsm.LockSpec{Name: parseText(t, prefix)})
 		}
 	case fsm.OpConfirm:
-		c.Wants = []fsm.Want{{Name: parseText(t, subject)}}
+		c.Specs = []fsm.LockSpec{{Name: parseText(t, subject)}}
 	case fsm.OpRenew:
 		c.Seq = fsm.Seq(Number(t, subject, ""))
 	case fsm.OpAcquire:
 		for name := range strings.SplitSeq(subject, ",") {
-			c.Wants = append(c.Wants, fsm.Want{Name: parseText(t, name), Kind: fsm.KindLock, Mode: fsm.Exclusive})
+			c.Specs = append(c.Specs, fsm.LockSpec{Name: parseText(t, name), Kind: fsm.KindLock, Mode: fsm.Exclusive})
 		}
 	case fsm.OpRelease, fsm.OpExtend:
 		c.Grant = fsm.GrantID(Number(t, subject, "g"))
@@ -204,9 +204,9 @@ func parseOption(t testing.TB, c *fsm.Command, key, value string) {
 	case "since":
 		c.Since = fsm.Instant(parseDuration(t, value))
 	case "kind":
-		c.Wants[0].Kind = fsm.Kind(Number(t, value, ""))
+		c.Specs[0].Kind = fsm.Kind(Number(t, value, ""))
 	case "mode":
-		setEach(c, value, func(w *fsm.Want, v string) {
+		setEach(c, value, func(w *fsm.LockSpec, v string) {
 			if v == "shared" {
 				w.Mode = fsm.Shared
 			} else if v != "exclusive" {
@@ -214,13 +214,13 @@ func parseOption(t testing.TB, c *fsm.Command, key, value string) {
 			}
 		})
 	case "permits":
-		setEach(c, value, func(w *fsm.Want, v string) {
+		setEach(c, value, func(w *fsm.LockSpec, v string) {
 			if w.Permits = fsm.Permits(Number(t, v, "")); w.Permits > 0 {
 				w.Kind, w.Mode = fsm.KindSemaphore, fsm.Counted
 			}
 		})
 	case "limit":
-		setEach(c, value, func(w *fsm.Want, v string) { w.Limit = fsm.Permits(Number(t, v, "")) })
+		setEach(c, value, func(w *fsm.LockSpec, v string) { w.Limit = fsm.Permits(Number(t, v, "")) })
 	case "for":
 		if c.Behalf = fsm.BehalfNobody; value != "nobody" {
 			c.Behalf, c.For = fsm.BehalfAnother, fsm.SessionID(Number(t, value, "s"))
@@ -228,13 +228,13 @@ func parseOption(t testing.TB, c *fsm.Command, key, value string) {
 	case "key":
 		c.Nonce = nonce(value)
 	case "name":
-		c.Wants = []fsm.Want{{Name: parseText(t, value)}}
+		c.Specs = []fsm.LockSpec{{Name: parseText(t, value)}}
 	case "and":
 		if value == "nothing" {
-			c.Wants = nil
+			c.Specs = nil
 			return
 		}
-		c.Wants = append(c.Wants, fsm.Want{Name: value, Kind: fsm.KindLock, Mode: fsm.Exclusive})
+		c.Specs = append(c.Specs, fsm.LockSpec{Name: value, Kind: fsm.KindLock, Mode: fsm.Exclusive})
 	default:
 		t.Fatalf("no option %q", key)
 	}
@@ -260,7 +260,7 @@ func parseRareOption(t testing.TB, c *fsm.Command, key, value string) {
 	case "expires":
 		c.Expires = fsm.Instant(parseDuration(t, value))
 	case "kept":
-		c.Nonce = nonce(value).Kept()
+		c.Nonce = nonce(value).Remembered()
 	case "waiters":
 		c.MaxWaiters = uint32(Number(t, value, ""))
 	case "converts":
@@ -284,9 +284,9 @@ func parseRareOption(t testing.TB, c *fsm.Command, key, value string) {
 }
 
 // setEach calls set for each name of an acquire, with its value from a list.
-func setEach(c *fsm.Command, values string, set func(*fsm.Want, string)) {
+func setEach(c *fsm.Command, values string, set func(*fsm.LockSpec, string)) {
 	for i, v := range strings.Split(values, ",") {
-		set(&c.Wants[i], v)
+		set(&c.Specs[i], v)
 	}
 }
 

@@ -84,7 +84,7 @@ func (a *client) numbered(c fsm.Command) fsm.Command {
 }
 
 func (a *client) acquireCommand(name string, wait fsm.Duration) fsm.Command {
-	return a.numbered(fsm.Command{Op: fsm.OpAcquire, Wait: wait, Owner: "o", Wants: []fsm.Want{backend.Exclusive(name)}})
+	return a.numbered(fsm.Command{Op: fsm.OpAcquire, Wait: wait, Owner: "o", Specs: []fsm.LockSpec{backend.Exclusive(name)}})
 }
 
 func acquireOp(name string, wait fsm.Duration) history.Op {

@@ -26,8 +26,8 @@ import (
 
 // Requests by gRPC: well-formed commands that are refused, and malformed ones.
 func badGRPC(c *cluster) []refusal {
-	acquire := func(wants ...fsm.Want) func(*testing.T) (string, string) {
-		return c.raw(fsm.Command{Op: fsm.OpAcquire, Owner: "o", Wants: wants})
+	acquire := func(wants ...fsm.LockSpec) func(*testing.T) (string, string) {
+		return c.raw(fsm.Command{Op: fsm.OpAcquire, Owner: "o", Specs: wants})
 	}
 	const inspect = "/lockd.v1.Lockd/Inspect"
 	return []refusal{
@@ -93,7 +93,7 @@ func answered(t *testing.T, b *remote.Backend, command fsm.Command) (string, str
 	}
 	why := backend.ErrorOf(r)
 	if command.Op == fsm.OpAcquire {
-		why = backend.Refusal(command.Wants, r)
+		why = backend.Refusal(command.Specs, r)
 	}
 	return r.Status.String(), fmt.Sprint(why)
 }

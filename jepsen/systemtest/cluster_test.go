@@ -192,8 +192,8 @@ func awaitReady(t *testing.T, node *process) {
 }
 
 // longNames returns as many names as an acquire may have, each as long as it may be.
-func longNames(prefix string) (names []fsm.Want) {
-	for i := range fsm.WantsMax {
+func longNames(prefix string) (names []fsm.LockSpec) {
+	for i := range fsm.SpecsMax {
 		name := fmt.Sprint(prefix, i)
 		names = append(names, backend.Exclusive(name+strings.Repeat(".", fsm.NameSizeMax-len(name))))
 	}

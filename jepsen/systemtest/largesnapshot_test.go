@@ -82,7 +82,7 @@ func installWhileANodeIsDown(t *testing.T) bool {
 // holdMany acquires names of so many bytes in all, and holds them.
 func holdMany(t *testing.T, c *cluster, bytes int) {
 	t.Helper()
-	const perAcquire, perSession = fsm.WantsMax * fsm.NameSizeMax, fsm.SessionHoldsMax / 2 / fsm.WantsMax
+	const perAcquire, perSession = fsm.SpecsMax * fsm.NameSizeMax, fsm.SessionHoldsMax / 2 / fsm.SpecsMax
 	acquires := bytes / perAcquire
 	var clients sync.WaitGroup
 	defer clients.Wait()

@@ -63,7 +63,7 @@ func (w *simulation) apply(c fsm.Command) fsm.Result {
 	entry := fsm.Entry{Term: 1, Now: fsm.Instant(w.tick()), Commands: []fsm.Command{c}}
 	var answer fsm.Result
 	for _, o := range w.state.Apply(w.index, 1, &entry) {
-		if o.Kind == fsm.OutcomeAnswer {
+		if o.Kind == fsm.OutcomeResponse {
 			answer = o.Result
 			continue
 		}
@@ -110,7 +110,7 @@ func (c *client) onEvent(o fsm.Outcome) {
 	}
 }
 
-var machineWants = [][]fsm.Want{
+var machineWants = [][]fsm.LockSpec{
 	{{Name: "a", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
 	{{Name: "a", Kind: fsm.KindLock, Mode: fsm.Shared}},
 	{{Name: "b", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
@@ -129,7 +129,7 @@ func (c *client) call() {
 	switch n := rng.IntN(10); {
 	case n < 4 || len(c.grants) == 0 && n < 7:
 		wants := machineWants[rng.IntN(len(machineWants))]
-		c.op.Kind, c.command.Op, c.command.Wants = history.Acquire, fsm.OpAcquire, wants
+		c.op.Kind, c.command.Op, c.command.Specs = history.Acquire, fsm.OpAcquire, wants
 		c.op.Owner = []string{"o", "p"}[rng.IntN(2)]
 		c.command.Owner = c.op.Owner
 		if rng.IntN(3) > 0 {
@@ -148,7 +148,7 @@ func (c *client) call() {
 		name := c.got.Wants[0].Name
 		c.op.Kind, c.op.Grant, c.op.Wants, c.op.Tokens = history.Store, c.got.Grant, c.got.Wants[:1], c.got.Tokens[:1]
 		c.op.Value = []string{"", fmt.Sprintf("%d#%d", c.session, c.seq)}[rng.IntN(2)]
-		c.command.Op, c.command.Wants, c.command.Body = fsm.OpStore, []fsm.Want{{Name: name}}, c.op.Value
+		c.command.Op, c.command.Specs, c.command.Body = fsm.OpStore, []fsm.LockSpec{{Name: name}}, c.op.Value
 		c.command.Within = []fsm.GrantRef{{Session: c.session, Grant: fsm.GrantID(c.got.Grant), Proof: fsm.Secret{1}.Proof()}}
 	case n < 8:
 		c.op.Kind, c.op.Name, numbered = history.Inspect, []string{"a", "b", "s"}[rng.IntN(3)], false

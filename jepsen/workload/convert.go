@@ -11,7 +11,7 @@ import (
 var modes = map[fsm.Mode]history.Mode{fsm.Exclusive: history.Exclusive, fsm.Shared: history.Shared, fsm.Counted: history.Permits}
 
 // Wants converts the names of an acquire.
-func Wants(wants []fsm.Want) (all []history.Want) {
+func Wants(wants []fsm.LockSpec) (all []history.Want) {
 	for _, w := range wants {
 		all = append(all, history.Want{Name: w.Name, Mode: modes[w.Mode], Permits: uint32(w.Permits), Limit: uint32(w.Limit)})
 	}

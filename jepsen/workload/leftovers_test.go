@@ -26,7 +26,7 @@ func TestAwaitNoHolders(t *testing.T) {
 				t.Fatal(r, err)
 			}
 			r, err = b.Do(t.Context(), fsm.Command{Op: fsm.OpAcquire, Session: r.Session, Incarnation: 1, Seq: 1, Mark: 1,
-				Owner: "o", Wants: []fsm.Want{backend.Exclusive("left/b/17")}})
+				Owner: "o", Specs: []fsm.LockSpec{backend.Exclusive("left/b/17")}})
 			if err != nil || r.Status != fsm.StatusOK {
 				t.Fatal(r, err)
 			}

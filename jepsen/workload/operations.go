@@ -63,7 +63,7 @@ func sleep(ctx context.Context, d time.Duration) {
 }
 
 // randomWants picks one or two names to acquire.
-func (s *session) randomWants() (wants []fsm.Want) {
+func (s *session) randomWants() (wants []fsm.LockSpec) {
 	l, rng := s.client.load, s.client.rng
 	round := ""
 	if l.RenameEvery > 0 {
@@ -91,7 +91,7 @@ func (s *session) randomWants() (wants []fsm.Want) {
 func (s *session) acquire(ctx context.Context) (alive bool) {
 	c := s.client
 	wants := s.randomWants()
-	cmd := s.numbered(fsm.Command{Op: fsm.OpAcquire, Wants: wants, Owner: fmt.Sprintf("o%d", c.rng.IntN(2))})
+	cmd := s.numbered(fsm.Command{Op: fsm.OpAcquire, Specs: wants, Owner: fmt.Sprintf("o%d", c.rng.IntN(2))})
 	op := history.Op{Kind: history.Acquire, Session: uint64(s.id), Owner: cmd.Owner, Wants: Wants(wants)}
 	if c.rng.IntN(2) == 0 {
 		cmd.Wait = fsm.Duration(c.load.Wait)
@@ -166,7 +166,7 @@ func (s *session) store(ctx context.Context) (alive bool) {
 	}
 	op := c.call(history.Op{Kind: history.Store, Session: uint64(s.id), Grant: uint64(h.grant), Wants: h.wants[at : at+1], Tokens: h.tokens[at : at+1], Value: value})
 	r, err := c.sendUntilAnswered(ctx, s, s.numbered(fsm.Command{
-		Op: fsm.OpStore, Wants: []fsm.Want{{Name: h.wants[at].Name}}, Body: value,
+		Op: fsm.OpStore, Specs: []fsm.LockSpec{{Name: h.wants[at].Name}}, Body: value,
 		Within: []fsm.GrantRef{(&lockapi.Beneficiary{Session: s.id, Secret: s.secret}).Ref(h.grant)},
 	}))
 	return c.record(op, r, err) && r.Status != fsm.StatusSessionGone

@@ -18,7 +18,7 @@ type Hold struct {
 	Name string
 	By   Person
 	Why  string // "" is no reason, or the one of before
-	// Life is for how long, from now on. 0 is until it is freed. fsm.SameLife leaves the end as it is, if the person has the lock, and else is 0.
+	// Life is for how long, from now on. 0 is until it is freed. fsm.KeepTTL leaves the end as it is, if the person has the lock, and else is 0.
 	Life fsm.Duration
 	Wait time.Duration // for others that hold the lock or have waited longer; 0 does not wait
 }

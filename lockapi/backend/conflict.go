@@ -9,10 +9,10 @@ import (
 // A ConflictError says how a name is used now, which conflicts with an acquire. It is an
 // ErrConflict: nothing was changed.
 type ConflictError struct {
-	Want  fsm.Want    // what was requested; zero if that is unknown
-	Kind  fsm.Kind    // the kind of the name
-	Mode  fsm.Mode    // how the owner holds it, if that is the conflict
-	Limit fsm.Permits // the semaphore's limit, if that is the conflict
+	Want  fsm.LockSpec // what was requested; zero if that is unknown
+	Kind  fsm.Kind     // the kind of the name
+	Mode  fsm.Mode     // how the owner holds it, if that is the conflict
+	Limit fsm.Permits  // the semaphore's limit, if that is the conflict
 }
 
 // Error implements error.
@@ -40,10 +40,10 @@ func (e *ConflictError) Is(target error) bool { return target == ErrConflict }
 
 // Refusal is ErrorOf for the answer to an acquire of these wants. It also says which of
 // them was refused, and has the details of a conflict.
-func Refusal(wants []fsm.Want, r fsm.Result) error {
+func Refusal(wants []fsm.LockSpec, r fsm.Result) error {
 	err := ErrorOf(r)
-	place := max(int(r.Place), 1) // it may be 0 for a single want
-	if err == nil || r.Place == 0 && len(wants) != 1 || place > len(wants) {
+	place := max(int(r.Position), 1) // it may be 0 for a single want
+	if err == nil || r.Position == 0 && len(wants) != 1 || place > len(wants) {
 		return err
 	}
 	w := wants[place-1]

@@ -62,7 +62,7 @@ func (q Query) Of(v *fsm.View) (View, error) {
 
 // OfBrief answers a Brief query of one name.
 func (q Query) OfBrief(v fsm.BriefView) View {
-	return View{Index: v.Applied(), At: v.Now(), Locks: []fsm.LockView{v.Glance(q.Name, 1)}}
+	return View{Index: v.Applied(), At: v.Now(), Locks: []fsm.LockView{v.Summary(q.Name, 1)}}
 }
 
 // Page returns those names that the query asks for, sorted, for backends whose names are not in a

@@ -134,7 +134,7 @@ func TestMutexOfEtcd(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer session.Close()
-	for _, want := range []fsm.Want{backend.Exclusive("x"), backend.Shared("x"), backend.Permits("x", 1, 2)} {
+	for _, want := range []fsm.LockSpec{backend.Exclusive("x"), backend.Shared("x"), backend.Permits("x", 1, 2)} {
 		g, err := u.All(want).Acquire(ctx)
 		if err != nil {
 			t.Fatal(err)

@@ -53,7 +53,7 @@ func (b *Backend) follow(a *acquire) {
 			w := b.waits[c.Turn]
 			left = append(left, c.Turn)
 			b.unqueue(w, c.Name)
-			if c.Why == fsm.StatusOK {
+			if c.Reason == fsm.StatusOK {
 				next, names = w, 0
 				continue
 			}
@@ -62,7 +62,7 @@ func (b *Backend) follow(a *acquire) {
 		case fsm.ChangeGranted:
 			b.accept(next)
 			b.enter(next, &c)
-			if names++; names == len(next.command.Wants) {
+			if names++; names == len(next.command.Specs) {
 				next, names = a, 0
 			}
 		case fsm.ChangeEnded:
@@ -135,7 +135,7 @@ func (b *Backend) leave(c *fsm.Change) {
 
 // reenters tells whether the owner holds all that a command wants, so that nobody else need know about it.
 func (b *Backend) reenters(c *fsm.Command) bool {
-	return !slices.ContainsFunc(c.Wants, func(w fsm.Want) bool {
+	return !slices.ContainsFunc(c.Specs, func(w fsm.LockSpec) bool {
 		return w.Kind != fsm.KindLock || b.holds[holdOf{session: c.Session, owner: c.Owner, name: w.Name}] == nil
 	})
 }

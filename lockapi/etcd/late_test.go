@@ -147,7 +147,7 @@ func TestPlaceOfAWaiterIsDeleted(t *testing.T) {
 	b := s.open(t)
 	own := openSession(t, b)
 	r, err := b.Do(t.Context(), fsm.Command{
-		Op: fsm.OpAcquire, Session: own.id, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o", Wants: []fsm.Want{backend.Exclusive("x")}, Wait: fsm.Forever,
+		Op: fsm.OpAcquire, Session: own.id, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o", Specs: []fsm.LockSpec{backend.Exclusive("x")}, Wait: fsm.Forever,
 	})
 	if err != nil || r.Status != fsm.StatusQueued {
 		t.Fatalf("%+v, %v", r, err)

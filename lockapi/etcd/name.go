@@ -29,7 +29,7 @@ type otherPlace struct {
 	key     string
 	created int64
 	seen    int64 // the revision at which it was there
-	want    fsm.Want
+	want    fsm.LockSpec
 	seq     fsm.Seq // of the acquire of that session
 }
 
@@ -134,8 +134,8 @@ func (b *Backend) addOther(n *name, q *queueAt, kv *mvccpb.KeyValue) error {
 		owner = sha256.Sum256(kv.Key)
 	}
 	s := &otherPlace{key: string(kv.Key), created: kv.CreateRevision, seen: q.revision}
-	want, r := enterAs(c.want(q.name), ours, func(w fsm.Want) fsm.Result {
-		c := b.machine.Number(fsm.Command{Op: fsm.OpAcquire, Wants: []fsm.Want{w}, Owner: fmt.Sprintf("%x", owner), Wait: fsm.Forever})
+	want, r := enterAs(c.want(q.name), ours, func(w fsm.LockSpec) fsm.Result {
+		c := b.machine.Number(fsm.Command{Op: fsm.OpAcquire, Specs: []fsm.LockSpec{w}, Owner: fmt.Sprintf("%x", owner), Wait: fsm.Forever})
 		s.seq = c.Seq
 		return b.apply(nil, c)
 	})

@@ -25,7 +25,7 @@ func (b *Backend) grantsAfter(c *fsm.Command) (sum int) {
 		}
 	}
 	if a != nil {
-		for _, w := range a.command.Wants {
+		for _, w := range a.command.Specs {
 			sum += b.nameOf(w.Name).nextGrants()
 		}
 	}

@@ -43,17 +43,17 @@ func (o *observer) add(name string, kv *mvccpb.KeyValue) {
 		token = fsm.Token(kv.ModRevision)
 	}
 	o.state.UseTokens([]fsm.Token{token}, 0)
-	enterAs(c.want(name), ours, func(w fsm.Want) fsm.Result {
+	enterAs(c.want(name), ours, func(w fsm.LockSpec) fsm.Result {
 		o.sessions[id]++
 		return o.apply(fsm.Command{
-			Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: o.sessions[id], Mark: o.sessions[id], Owner: c.Owner, Wants: []fsm.Want{w}, Wait: fsm.Forever,
+			Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: o.sessions[id], Mark: o.sessions[id], Owner: c.Owner, Specs: []fsm.LockSpec{w}, Wait: fsm.Forever,
 		})
 	})
 }
 
 // enterAs has somebody acquire a name for a place. Those who do not write what they want (not ours) also exclude the holders of a
 // semaphore: they want all its permits.
-func enterAs(w fsm.Want, ours bool, acquire func(fsm.Want) fsm.Result) (fsm.Want, fsm.Result) {
+func enterAs(w fsm.LockSpec, ours bool, acquire func(fsm.LockSpec) fsm.Result) (fsm.LockSpec, fsm.Result) {
 	r := acquire(w)
 	if !ours && r.Status == fsm.StatusKindConflict {
 		w.Kind, w.Mode, w.Permits, w.Limit = fsm.KindSemaphore, fsm.Counted, 1, 1

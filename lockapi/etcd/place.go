@@ -45,8 +45,8 @@ type content struct {
 }
 
 // want is what the place is for.
-func (c *content) want(name string) fsm.Want {
-	w := fsm.Want{Name: name, Kind: fsm.KindLock, Mode: c.Mode, Permits: c.Permits, Limit: c.Limit}
+func (c *content) want(name string) fsm.LockSpec {
+	w := fsm.LockSpec{Name: name, Kind: fsm.KindLock, Mode: c.Mode, Permits: c.Permits, Limit: c.Limit}
 	if c.Mode == fsm.Counted {
 		w.Kind = fsm.KindSemaphore
 	}
@@ -55,12 +55,12 @@ func (c *content) want(name string) fsm.Want {
 
 // placesOf makes a place for each name that an acquire wants. b.mu is held.
 func (b *Backend) placesOf(s *session, c *fsm.Command) []*place {
-	all, number := make([]*place, len(c.Wants)), b.unique()
-	for i, w := range c.Wants {
+	all, number := make([]*place, len(c.Specs)), b.unique()
+	for i, w := range c.Specs {
 		all[i] = &place{
 			name: w.Name, key: fmt.Sprintf("%s%s/%x.%x", b.prefix, w.Name, uint64(s.id), number), session: s,
 			content: content{
-				Process: b.process, Seq: c.Seq, Number: i, Names: len(c.Wants), Owner: c.Owner, Label: s.label, Mode: w.Mode, Permits: w.Permits, Limit: w.Limit, MaxHold: c.MaxHold,
+				Process: b.process, Seq: c.Seq, Number: i, Names: len(c.Specs), Owner: c.Owner, Label: s.label, Mode: w.Mode, Permits: w.Permits, Limit: w.Limit, MaxHold: c.MaxHold,
 			},
 		}
 	}

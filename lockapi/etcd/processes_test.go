@@ -38,7 +38,7 @@ func (s *servers) keys() (all []string) {
 func TestProcesses(t *testing.T) {
 	s := startServers(t, 3)
 	x, y := backend.Exclusive("x"), backend.Exclusive("y")
-	orders := [][]fsm.Want{{x, y}, {y, x}, {x}}
+	orders := [][]fsm.LockSpec{{x, y}, {y, x}, {x}}
 	count, last, ctx := 0, fsm.Token(0), testContext(t)
 	var all sync.WaitGroup
 	for i := range 3 {
@@ -275,7 +275,7 @@ func TestIdleNamesAreForgotten(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	waiting := waits(t, u.Mutex("theirs"))
-	for _, want := range []fsm.Want{backend.Exclusive("x"), backend.Shared("y"), backend.Permits("z", 1, 2)} {
+	for _, want := range []fsm.LockSpec{backend.Exclusive("x"), backend.Shared("y"), backend.Permits("z", 1, 2)} {
 		g, err := u.All(want).Acquire(ctx)
 		if err != nil {
 			t.Fatal(err)

@@ -129,7 +129,7 @@ func (b *Backend) placesUnder(s *session) ([]*acquire, error) {
 	for _, a := range all {
 		slices.SortFunc(a.places, func(p, q *place) int { return cmp.Compare(p.content.Number, q.content.Number) })
 		for _, p := range a.places {
-			a.command.Wants = append(a.command.Wants, p.content.want(p.name))
+			a.command.Specs = append(a.command.Specs, p.content.want(p.name))
 		}
 		found = append(found, a)
 	}

@@ -13,7 +13,7 @@ type turn struct {
 // enqueue takes a turn for the names of a command. b.mu is held.
 func (b *Backend) enqueue(c *fsm.Command) *turn {
 	t := &turn{over: make(chan struct{})}
-	for _, w := range c.Wants {
+	for _, w := range c.Specs {
 		n := b.nameOf(w.Name)
 		if t.names = append(t.names, w.Name); n.turn != nil {
 			t.ahead = append(t.ahead, n.turn)

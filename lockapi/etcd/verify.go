@@ -57,7 +57,7 @@ func (b *Backend) miss(p *place) {
 	}
 	for grant, a := range b.grants {
 		if a.session == p.session && a.command.Owner == p.content.Owner &&
-			slices.ContainsFunc(a.command.Wants, func(w fsm.Want) bool { return w.Name == p.name }) &&
+			slices.ContainsFunc(a.command.Specs, func(w fsm.LockSpec) bool { return w.Name == p.name }) &&
 			(p.content.Mode != fsm.Counted || slices.Contains(a.places, p)) {
 			b.machine.State.Lose(p.session.id, grant)
 		}

@@ -51,7 +51,7 @@ func (b *Backend) watch(of string, n *name) {
 // firstOf is the first who waits for a name that its owner does not hold. Nobody behind it can be granted before. b.mu is held.
 func (b *Backend) firstOf(n *name) *acquire {
 	for _, a := range n.waits {
-		if !b.reenters(&fsm.Command{Session: a.session.id, Owner: a.command.Owner, Wants: []fsm.Want{a.placeOf(n.of).content.want(n.of)}}) {
+		if !b.reenters(&fsm.Command{Session: a.session.id, Owner: a.command.Owner, Specs: []fsm.LockSpec{a.placeOf(n.of).content.want(n.of)}}) {
 			return a
 		}
 	}

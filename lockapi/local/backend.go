@@ -79,7 +79,7 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if refusal := c.Validate(b.level); refusal.Status != 0 {
 		return refusal, nil // nobody could read it in the log
 	}
-	if c.Op.Level() > fsm.LevelFirst && !c.Op.OfClients() { // it is for nodes
+	if c.Op.Level() > fsm.LevelFirst && !c.Op.ClientMaySend() { // it is for nodes
 		return fsm.Result{Status: fsm.StatusLevel}, nil
 	}
 	if c.HasSecret() {

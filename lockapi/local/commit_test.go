@@ -23,7 +23,7 @@ func TestManyTriesAfterADeath(t *testing.T) {
 	}
 	batch := make([]*call, batchMax)
 	for i := range batch {
-		batch[i] = newCall(&fsm.Command{Op: fsm.OpAcquire, Wants: []fsm.Want{backend.Exclusive("x")}})
+		batch[i] = newCall(&fsm.Command{Op: fsm.OpAcquire, Specs: []fsm.LockSpec{backend.Exclusive("x")}})
 	}
 	b.control.lock()
 	b.mu.Lock()
@@ -59,7 +59,7 @@ func TestExpensiveCommands(t *testing.T) {
 	releases := make([]fsm.Command, batchMax)
 	for i := range releases {
 		name, id := fmt.Sprint("x", i), newSession(t, b, uint64(2*i+1))
-		held := ask(t, b, fsm.Command{Op: fsm.OpAcquire, Session: id, Seq: 1, Wants: []fsm.Want{backend.Exclusive(name)}})
+		held := ask(t, b, fsm.Command{Op: fsm.OpAcquire, Session: id, Seq: 1, Specs: []fsm.LockSpec{backend.Exclusive(name)}})
 		waitOften(t, b, newSession(t, b, uint64(2*i+2)), backend.Shared(name), readers)
 		releases[i] = fsm.Command{Op: fsm.OpRelease, Session: id, Incarnation: 1, Seq: 2, Mark: 1, Grant: held.Grant}
 	}

@@ -24,9 +24,9 @@ func cycle(tb testing.TB, b *local.Backend, n int, nonce uint64) (last fsm.Token
 		return r
 	}
 	id := do(fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: nonce}, TTL: fsm.Hour}).Session
-	wants := []fsm.Want{backend.Exclusive("cycle")}
+	wants := []fsm.LockSpec{backend.Exclusive("cycle")}
 	for seq := fsm.Seq(1); n > 0; n-- {
-		r := do(fsm.Command{Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: seq, Wants: wants})
+		r := do(fsm.Command{Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: seq, Specs: wants})
 		do(fsm.Command{Op: fsm.OpRelease, Session: id, Incarnation: 1, Seq: seq + 1, Mark: seq + 1, Grant: r.Grant})
 		seq, last = seq+2, r.Token
 	}

@@ -24,7 +24,7 @@ type call struct {
 	// What must be known of the command. A copy of the whole one would take as long as encoding it.
 	op            fsm.Op
 	session       fsm.SessionID
-	wants         []fsm.Want
+	wants         []fsm.LockSpec
 	wait, maxHold fsm.Duration
 }
 
@@ -33,7 +33,7 @@ var calls = sync.Pool{New: func() any { return &call{done: make(chan struct{}, 1
 // newCall returns a call that can be put back into the pool when nobody will answer it any more.
 func newCall(c *fsm.Command) *call {
 	a := calls.Get().(*call)
-	a.op, a.session, a.wants, a.wait, a.maxHold = c.Op, c.Session, c.Wants, c.Wait, c.MaxHold
+	a.op, a.session, a.wants, a.wait, a.maxHold = c.Op, c.Session, c.Specs, c.Wait, c.MaxHold
 	a.result, a.err = fsm.Result{}, nil
 	a.body = fsm.AppendCommand(a.body[:0], c)
 	return a

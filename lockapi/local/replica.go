@@ -148,7 +148,7 @@ func (r *replica) apply(by writer, body []byte, size uint64) error {
 	r.at += size
 	for i := range outcomes {
 		o := &outcomes[i]
-		if o.Kind != fsm.OutcomeAnswer || o.Result.Status != fsm.StatusOK {
+		if o.Kind != fsm.OutcomeResponse || o.Result.Status != fsm.StatusOK {
 			continue
 		}
 		switch c := &r.entry.Commands[o.Pos]; c.Op {

@@ -68,7 +68,7 @@ func TestLosersAreWokenFirst(t *testing.T) {
 		by, loser *Backend
 		command   fsm.Command
 	}{
-		{second, first, fsm.Command{Op: fsm.OpForce, Wants: []fsm.Want{{Name: "x"}}}},
+		{second, first, fsm.Command{Op: fsm.OpForce, Specs: []fsm.LockSpec{{Name: "x"}}}},
 		{first, second, resume},
 	} {
 		if _, err := c.by.Do(t.Context(), fsm.Command{Op: fsm.OpRead}); err != nil {

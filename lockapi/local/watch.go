@@ -26,7 +26,7 @@ func (b *Backend) deliver(by writer, outcomes []fsm.Outcome) {
 	for i := range outcomes {
 		o := &outcomes[i]
 		switch {
-		case o.Kind != fsm.OutcomeAnswer:
+		case o.Kind != fsm.OutcomeResponse:
 			b.readers.Deliver(o)
 			if home := b.replica.homes[o.Key.Session]; by == b.control.me && home != by {
 				b.woken[home.slot()] = struct{}{}

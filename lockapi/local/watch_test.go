@@ -52,10 +52,10 @@ func TestSleepsWhileOthersWork(t *testing.T) {
 
 // TestManyMissedEvents: who has skipped records gets all events, however many.
 func TestManyMissedEvents(t *testing.T) {
-	const waits = fsm.EventsRepeated + 44
+	const waits = fsm.EventsResentMax + 44
 	b := mustOpen(t, t.TempDir())
 	holder, waiter := newSession(t, b, 1), newSession(t, b, 2)
-	ask(t, b, fsm.Command{Op: fsm.OpAcquire, Session: holder, Seq: 1, Wants: []fsm.Want{backend.Exclusive("x")}})
+	ask(t, b, fsm.Command{Op: fsm.OpAcquire, Session: holder, Seq: 1, Specs: []fsm.LockSpec{backend.Exclusive("x")}})
 	waitOften(t, b, waiter, backend.Shared("x"), waits)
 	ask(t, b, fsm.Command{Op: fsm.OpClose, Session: holder, Seq: 2})
 	events, err := b.Attach(t.Context(), backend.Attachment{Session: waiter, Incarnation: 1, Renewal: 1})
@@ -83,7 +83,7 @@ func TestGrantThatWasSkipped(t *testing.T) {
 	paused, other := mustOpen(t, dir), mustOpen(t, dir)
 	holder, waiter := newSession(t, other, 1), newSession(t, paused, 2)
 	x := backend.Exclusive("x")
-	ask(t, other, fsm.Command{Op: fsm.OpAcquire, Session: holder, Seq: 1, Wants: []fsm.Want{x}})
+	ask(t, other, fsm.Command{Op: fsm.OpAcquire, Session: holder, Seq: 1, Specs: []fsm.LockSpec{x}})
 	waitOften(t, paused, waiter, x, 1)
 	attachment := backend.Attachment{Session: waiter, Incarnation: 1, Renewal: 1}
 	events, err := paused.Attach(t.Context(), attachment)

@@ -51,7 +51,7 @@ func (m *Manager) TryAcquireAll(ctx context.Context, names ...string) (*Hold, er
 type step struct {
 	service *service
 	locks   []*lock
-	wants   []fsm.Want
+	wants   []fsm.LockSpec
 }
 
 func namesOf(locks []*lock) []string {
@@ -118,8 +118,8 @@ func (m *Manager) plan(names []string) ([]*step, error) {
 		return nil, wrong
 	}
 	for _, s := range steps {
-		if len(s.wants) > fsm.WantsMax {
-			return nil, fmt.Errorf("%w: %d locks of one service (%s)", lockapi.ErrInvalid, len(s.wants), fsm.LimitWants)
+		if len(s.wants) > fsm.SpecsMax {
+			return nil, fmt.Errorf("%w: %d locks of one service (%s)", lockapi.ErrInvalid, len(s.wants), fsm.LimitSpecs)
 		}
 	}
 	slices.SortFunc(steps, func(a, b *step) int { return strings.Compare(a.service.Name, b.service.Name) })
@@ -136,7 +136,7 @@ func addLock(steps []*step, l *lock, wrong *NamesError) []*step {
 	}
 	s := steps[i]
 	for _, other := range s.locks {
-		if slices.ContainsFunc(other.wants, func(w fsm.Want) bool { return wanted(l.wants, w.Name) }) {
+		if slices.ContainsFunc(other.wants, func(w fsm.LockSpec) bool { return wanted(l.wants, w.Name) }) {
 			wrong.Same = addOnce(addOnce(wrong.Same, other.name), l.name)
 		}
 	}
@@ -145,8 +145,8 @@ func addLock(steps []*step, l *lock, wrong *NamesError) []*step {
 	return steps
 }
 
-func wanted(wants []fsm.Want, name string) bool {
-	return slices.ContainsFunc(wants, func(w fsm.Want) bool { return w.Name == name })
+func wanted(wants []fsm.LockSpec, name string) bool {
+	return slices.ContainsFunc(wants, func(w fsm.LockSpec) bool { return w.Name == name })
 }
 
 func addOnce(names []string, name string) []string {

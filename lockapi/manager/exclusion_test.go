@@ -21,7 +21,7 @@ const room = 1 << 20
 // A use is a registered lock, and how much of its room it takes.
 type use struct {
 	service int // index of the machine
-	want    fsm.Want
+	want    fsm.LockSpec
 	takes   int64
 	of      int64 // the room
 	lock    *atomic.Int64

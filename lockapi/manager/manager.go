@@ -44,7 +44,7 @@ type service struct {
 type lock struct {
 	name    string
 	service *service
-	wants   []fsm.Want
+	wants   []fsm.LockSpec
 	counts  LockStats
 }
 
@@ -65,14 +65,14 @@ func New() *Manager {
 // Nothing is sent. On error nothing has changed. The error is lockapi.ErrInvalid if the name is
 // empty or taken, the wants are missing or invalid, or the Service conflicts with an earlier
 // one: a service has one client, and if there are several, each has a name.
-func (m *Manager) Register(name string, s Service, wants ...fsm.Want) error {
-	if err := m.register(name, s, append([]fsm.Want(nil), wants...)); err != nil {
+func (m *Manager) Register(name string, s Service, wants ...fsm.LockSpec) error {
+	if err := m.register(name, s, append([]fsm.LockSpec(nil), wants...)); err != nil {
 		return fmt.Errorf("manager: register %q: %w", name, err)
 	}
 	return nil
 }
 
-func (m *Manager) register(name string, s Service, wants []fsm.Want) error {
+func (m *Manager) register(name string, s Service, wants []fsm.LockSpec) error {
 	if !fsm.ValidName(name) {
 		return fmt.Errorf("%w: the name must have 1 to %d bytes of UTF-8, without NUL", lockapi.ErrInvalid, fsm.NameSizeMax)
 	}
@@ -97,11 +97,11 @@ func (m *Manager) register(name string, s Service, wants []fsm.Want) error {
 }
 
 // checkWants checks wants as the lock machine does.
-func checkWants(wants []fsm.Want) error {
+func checkWants(wants []fsm.LockSpec) error {
 	if len(wants) == 0 {
 		return fmt.Errorf("%w: no wants: say what the name means, for example lockapi.Exclusive(name)", lockapi.ErrInvalid)
 	}
-	c := fsm.Command{Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Wants: wants}
+	c := fsm.Command{Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Specs: wants}
 	if r := c.Validate(fsm.LevelFirst); r.Status != 0 {
 		return backend.Refusal(wants, r)
 	}

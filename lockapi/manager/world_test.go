@@ -94,7 +94,7 @@ func timed(t *testing.T) context.Context {
 	return ctx
 }
 
-func register(t *testing.T, m *manager.Manager, name string, s manager.Service, wants ...fsm.Want) {
+func register(t *testing.T, m *manager.Manager, name string, s manager.Service, wants ...fsm.LockSpec) {
 	t.Helper()
 	if err := m.Register(name, s, wants...); err != nil {
 		t.Fatal(err)

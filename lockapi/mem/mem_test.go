@@ -153,7 +153,7 @@ func TestSlowReader(t *testing.T) {
 			}
 			_, err = b.Do(t.Context(), fsm.Command{
 				Op: fsm.OpAcquire, Session: r.Session, Incarnation: 1, Seq: 1, Mark: 1, MaxHold: 1,
-				Wants: []fsm.Want{{Name: end, Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+				Specs: []fsm.LockSpec{{Name: end, Kind: fsm.KindLock, Mode: fsm.Exclusive}},
 			})
 			if err != nil {
 				t.Fatal(err)

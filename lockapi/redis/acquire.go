@@ -17,8 +17,8 @@ type acquire struct {
 	session *session
 	seq     fsm.Seq
 	owner   string
-	wants   []fsm.Want
-	gate    []fsm.Want // what it wants from the machine, in place of wants
+	wants   []fsm.LockSpec
+	gate    []fsm.LockSpec // what it wants from the machine, in place of wants
 	minHold time.Duration
 	waits   bool // if it is refused
 	queues  bool // in Redis, while it waits
@@ -50,7 +50,7 @@ type acquire struct {
 func (a *acquire) stamp() {
 	a.held = a.held[:0]
 	for _, h := range a.entered {
-		a.held = append(a.held, fsm.HeldView{Want: h.want, Token: h.token})
+		a.held = append(a.held, fsm.HeldView{LockSpec: h.want, Token: h.token})
 	}
 	a.count = uint32(a.entered[0].count)
 }
@@ -58,23 +58,23 @@ func (a *acquire) stamp() {
 // refuse notes why a cannot be granted now, because of one of its names.
 func (a *acquire) refuse(want int, why fsm.Result) {
 	a.refusal = why
-	a.refusal.Place = uint32(want + 1)
+	a.refusal.Position = uint32(want + 1)
 }
 
 // gateOf is the name in the machine that stands for the wants of one command.
-func gateOf(c *fsm.Command) []fsm.Want {
+func gateOf(c *fsm.Command) []fsm.LockSpec {
 	content := binary.LittleEndian.AppendUint64(nil, uint64(c.Session))
 	content = binary.LittleEndian.AppendUint64(content, uint64(c.Seq))
-	for _, w := range c.Wants {
+	for _, w := range c.Specs {
 		content = fmt.Appendf(content, "%q %d %d %d %d,", w.Name, w.Kind, w.Mode, w.Permits, w.Limit)
 	}
-	return []fsm.Want{{Name: fmt.Sprintf("%x", sha256.Sum256(content)), Kind: fsm.KindLock, Mode: fsm.Exclusive}}
+	return []fsm.LockSpec{{Name: fmt.Sprintf("%x", sha256.Sum256(content)), Kind: fsm.KindLock, Mode: fsm.Exclusive}}
 }
 
 // acquire does an OpAcquire, which is valid. The request to Redis goes on if ctx ends.
 func (b *Backend) acquire(ctx context.Context, c fsm.Command, minHold time.Duration) (fsm.Result, error) {
 	inner := c
-	inner.Wants = gateOf(&c)
+	inner.Specs = gateOf(&c)
 	if err := b.lockFresh(ctx, 0); err != nil {
 		return fsm.Result{}, b.failure(err)
 	}
@@ -82,7 +82,7 @@ func (b *Backend) acquire(ctx context.Context, c fsm.Command, minHold time.Durat
 	first := false
 	if s := b.sessions[c.Session]; s != nil {
 		if a = s.acquires[c.Seq]; a == nil {
-			first, a = true, b.newAcquire(s, &c, inner.Wants, minHold)
+			first, a = true, b.newAcquire(s, &c, inner.Specs, minHold)
 			b.machine.Go(func() { b.decide(a, inner) })
 		}
 	}
@@ -104,9 +104,9 @@ func (b *Backend) acquire(ctx context.Context, c fsm.Command, minHold time.Durat
 	return answer, err
 }
 
-func (b *Backend) newAcquire(s *session, c *fsm.Command, gate []fsm.Want, minHold time.Duration) *acquire {
+func (b *Backend) newAcquire(s *session, c *fsm.Command, gate []fsm.LockSpec, minHold time.Duration) *acquire {
 	a := &acquire{
-		session: s, seq: c.Seq, owner: c.Owner, wants: slices.Clone(c.Wants), gate: gate, minHold: minHold, waits: c.Wait != 0, queues: b.queues(c),
+		session: s, seq: c.Seq, owner: c.Owner, wants: slices.Clone(c.Specs), gate: gate, minHold: minHold, waits: c.Wait != 0, queues: b.queues(c),
 		decided: make(chan struct{}), over: make(chan struct{}), wake: make(chan struct{}, 1), last: c.Seq,
 	}
 	s.acquires[c.Seq], b.gates[gate[0].Name] = a, a

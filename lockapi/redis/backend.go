@@ -112,14 +112,14 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 // supports tells whether the servers can do a valid command.
 func (b *Backend) supports(c *fsm.Command) bool {
 	has := b.Capabilities()
-	for i := range c.Wants {
+	for i := range c.Specs {
 		if c.Op != fsm.OpAcquire {
 			break
 		}
-		if c.Wants[i].Kind == fsm.KindSemaphore && !has.Semaphores {
+		if c.Specs[i].Kind == fsm.KindSemaphore && !has.Semaphores {
 			return false
 		}
-		if !has.Atomic && slotOf(b.masters[0].prefix+c.Wants[i].Name) != slotOf(b.masters[0].prefix+c.Wants[0].Name) {
+		if !has.Atomic && slotOf(b.masters[0].prefix+c.Specs[i].Name) != slotOf(b.masters[0].prefix+c.Specs[0].Name) {
 			return false
 		}
 	}

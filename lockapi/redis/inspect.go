@@ -110,7 +110,7 @@ func (b *Backend) view(of string, parts []part) fsm.LockView {
 		l.Holders = append(l.Holders, v)
 	}
 	for i, a := range n.waits {
-		w := a.wants[slices.IndexFunc(a.wants, func(w fsm.Want) bool { return w.Name == of })]
+		w := a.wants[slices.IndexFunc(a.wants, func(w fsm.LockSpec) bool { return w.Name == of })]
 		l.Kind, l.Limit = w.Kind, w.Limit
 		l.Waiters = append(l.Waiters, fsm.WaiterView{
 			Session: a.session.id, Label: a.session.label, Owner: a.owner, Mode: w.Mode, Permits: w.Permits, Position: uint32(i + 1),

@@ -15,7 +15,7 @@ import (
 // A part is what somebody holds of a name, as Redis shows it.
 type part struct {
 	id    string // the value of the key, if that is not lockd's
-	want  fsm.Want
+	want  fsm.LockSpec
 	token fsm.Token // 0 if the key is not lockd's
 	life  time.Duration
 }
@@ -72,7 +72,7 @@ func (s *server) look(ctx context.Context, names []string) (map[string][]part, e
 		case shared:
 			all[name] = partsOf(name, limit, fields, clock.Val())
 		case values[i].Err() != redis.Nil: // a key of another type is a lock, too, without a value to show
-			p := part{id: values[i].Val(), life: life, want: fsm.Want{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}}
+			p := part{id: values[i].Val(), life: life, want: fsm.LockSpec{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}}
 			if at := strings.LastIndexByte(p.id, ':') + 1; strings.HasPrefix(p.id, mark) {
 				_, _ = fmt.Sscan(p.id[at:], &p.token)
 				p.id = p.id[:at]
@@ -95,7 +95,7 @@ func errorOf(commands []redis.Cmder) error {
 
 // partsOf reads the hash of a name that several can hold.
 func partsOf(name, limit string, fields map[string]string, now time.Time) []part {
-	want := fsm.Want{Name: name, Kind: fsm.KindLock, Mode: fsm.Shared}
+	want := fsm.LockSpec{Name: name, Kind: fsm.KindLock, Mode: fsm.Shared}
 	if limit != "0" {
 		want.Kind, want.Mode = fsm.KindSemaphore, fsm.Counted
 		_, _ = fmt.Sscan(limit, &want.Limit)

@@ -11,7 +11,7 @@ func (b *Backend) order(c fsm.Command) fsm.Result { return b.apply(b.machine.Num
 
 // shut closes the gate of a, so that the machine does not grant it, and tells whether it could.
 func (b *Backend) shut(a *acquire) bool {
-	a.shut = b.order(fsm.Command{Op: fsm.OpAcquire, Wants: a.gate}).Grant
+	a.shut = b.order(fsm.Command{Op: fsm.OpAcquire, Specs: a.gate}).Grant
 	return a.shut != 0
 }
 
@@ -65,12 +65,12 @@ func (b *Backend) follow(a *acquire, change *fsm.Change) (left bool) {
 		b.queue(a)
 	case fsm.ChangeLeft:
 		b.unqueue(a)
-		if change.Why != fsm.StatusOK {
+		if change.Reason != fsm.StatusOK {
 			b.finish(a)
 			return true
 		}
 	case fsm.ChangeEnded:
-		if change.Why != fsm.StatusAbandoned { // else its client never had it
+		if change.Reason != fsm.StatusAbandoned { // else its client never had it
 			a.keep()
 		}
 		b.leave(a)

@@ -31,7 +31,7 @@ func (m masters) majority() int { return len(m)/2 + 1 }
 //
 // If several servers refuse an id, it must not be used again: one of them may get its release late, long after the others, and
 // would delete the key of a later acquire.
-func (m masters) acquire(ctx context.Context, id string, wants []fsm.Want, life time.Duration, who string) (t taking, err error) {
+func (m masters) acquire(ctx context.Context, id string, wants []fsm.LockSpec, life time.Duration, who string) (t taking, err error) {
 	if len(m) == 1 {
 		return m.take(ctx, id, wants, life, 0, who)
 	}
@@ -55,7 +55,7 @@ func (m masters) acquire(ctx context.Context, id string, wants []fsm.Want, life 
 }
 
 // take asks all servers once. The tokens are the greatest that one has given.
-func (m masters) take(ctx context.Context, id string, wants []fsm.Want, life time.Duration, first fsm.Token, who string) (result taking, err error) {
+func (m masters) take(ctx context.Context, id string, wants []fsm.LockSpec, life time.Duration, first fsm.Token, who string) (result taking, err error) {
 	answers, err := ask(ctx, m, func(ctx context.Context, s *server) (taking, error) {
 		return s.acquire(ctx, id, wants, life, first, who)
 	})
@@ -109,7 +109,7 @@ func (m masters) restore(ctx context.Context, answers map[*server][]*hold, holds
 	_, _ = ask(ctx, m, func(ctx context.Context, s *server) (any, error) {
 		for _, h := range answers[s] {
 			if holds[h] > 0 {
-				if _, err := s.acquire(ctx, h.id, []fsm.Want{h.want}, life, h.token, ""); err != nil {
+				if _, err := s.acquire(ctx, h.id, []fsm.LockSpec{h.want}, life, h.token, ""); err != nil {
 					return nil, err
 				}
 			}

@@ -12,7 +12,7 @@ import (
 
 // A hold is what an owner in this process has of a name in Redis. Of a semaphore, each acquire has its own.
 type hold struct {
-	want    fsm.Want
+	want    fsm.LockSpec
 	id      string // in Redis
 	session *session
 	owner   string
@@ -38,7 +38,7 @@ type name struct {
 
 // A refused want was not free when Redis was last asked for it.
 type refused struct {
-	want fsm.Want
+	want fsm.LockSpec
 	at   time.Duration // before Redis was asked
 }
 
@@ -61,7 +61,7 @@ func (b *Backend) tidy(of string) {
 
 // admits says what this process knows about a want of a: that the owner holds the name already, or that it cannot
 // get it now. If both are zero, Redis knows.
-func (n *name) admits(a *acquire, w *fsm.Want, began time.Duration) (own *hold, refusal fsm.Result) {
+func (n *name) admits(a *acquire, w *fsm.LockSpec, began time.Duration) (own *hold, refusal fsm.Result) {
 	others := false
 	for _, h := range n.holds {
 		switch {
@@ -120,7 +120,7 @@ func (b *Backend) take(a *acquire) error {
 
 // enter enters the names that the owner of a holds. If others are missing, it reserves them for a request. It
 // changes nothing if a must wait for another request, or is refused. b.mu is held.
-func (b *Backend) enter(a *acquire, began time.Duration) (missing []fsm.Want, busy <-chan struct{}) {
+func (b *Backend) enter(a *acquire, began time.Duration) (missing []fsm.LockSpec, busy <-chan struct{}) {
 	if b.sessions[a.session.id] == nil {
 		return nil, nil // the machine will say why
 	}
@@ -162,7 +162,7 @@ func (b *Backend) enter(a *acquire, began time.Duration) (missing []fsm.Want, bu
 
 // request asks Redis for some names, unless it has handed over the only one. It returns the id, and a time before the keys
 // were set. Each try has an id of its own.
-func (b *Backend) request(a *acquire, missing []fsm.Want) (id string, sent time.Duration, taken taking, err error) {
+func (b *Backend) request(a *acquire, missing []fsm.LockSpec) (id string, sent time.Duration, taken taking, err error) {
 	for try := 1; ; try++ {
 		b.mu.Lock()
 		p := b.identify(a)
@@ -187,7 +187,7 @@ func (b *Backend) request(a *acquire, missing []fsm.Want) (id string, sent time.
 }
 
 // ask gets the names that are missing, which are reserved.
-func (b *Backend) ask(a *acquire, missing []fsm.Want) error {
+func (b *Backend) ask(a *acquire, missing []fsm.LockSpec) error {
 	id, sent, taken, err := b.request(a, missing)
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -196,7 +196,7 @@ func (b *Backend) ask(a *acquire, missing []fsm.Want) error {
 		b.names[missing[i].Name].asking = nil
 	}
 	if refusal := taken.refusal; refusal.Status != 0 {
-		want := missing[refusal.Place-1]
+		want := missing[refusal.Position-1]
 		b.names[want.Name].refused = refused{want, sent}
 		for i := range a.wants {
 			if a.wants[i].Name == want.Name {

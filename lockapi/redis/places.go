@@ -24,7 +24,7 @@ func (p *place) mine() bool { return p.id != "" && p.handed > p.last }
 // queues tells whether an acquire can have a place: Redis can only set the key of a name that is wanted alone, and by nobody
 // else at the same time.
 func (b *Backend) queues(c *fsm.Command) bool {
-	return c.Wait != 0 && len(b.masters) == 1 && len(c.Wants) == 1 && limitOf(&c.Wants[0]) < 0
+	return c.Wait != 0 && len(b.masters) == 1 && len(c.Specs) == 1 && limitOf(&c.Specs[0]) < 0
 }
 
 // identify returns the place of a, or a new id, which may get one. From now on it can be handed the name. b.mu is held.
@@ -100,7 +100,7 @@ func (b *Backend) accept(message string) {
 	id := value[:at]
 	a := b.places[id]
 	if a == nil {
-		b.giveBack([]*hold{{want: fsm.Want{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}, id: id}})
+		b.giveBack([]*hold{{want: fsm.LockSpec{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}, id: id}})
 		b.flush()
 		return
 	}

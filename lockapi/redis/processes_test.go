@@ -22,7 +22,7 @@ func TestProcesses(t *testing.T) {
 
 func excludeEachOther(t *testing.T, url string) {
 	x, y := backend.Exclusive("x"), backend.Exclusive("y")
-	orders := [][]fsm.Want{{x, y}, {y, x}, {x}}
+	orders := [][]fsm.LockSpec{{x, y}, {y, x}, {x}}
 	count, last, ctx := 0, fsm.Token(0), testContext(t)
 	var all sync.WaitGroup
 	for i := range 3 {

@@ -36,7 +36,7 @@ func TestSlowRenewal(t *testing.T) {
 			return []any{}
 		})
 		s := newSession(1, &fsm.Command{TTL: 4 * fsm.Second})
-		s.add(&hold{want: fsm.Want{Name: "x"}, renewed: -time.Minute})
+		s.add(&hold{want: fsm.LockSpec{Name: "x"}, renewed: -time.Minute})
 		b := newUnconnected(t, slow, s)
 		if err := b.lockFresh(t.Context(), 1); err != nil {
 			t.Fatal(err)
@@ -54,11 +54,11 @@ func TestKeySetDuringARenewal(t *testing.T) {
 		var b *Backend
 		renewals, old := 0, time.Duration(0)
 		s := newSession(1, &fsm.Command{TTL: 4 * fsm.Second})
-		s.add(&hold{want: fsm.Want{Name: "x"}, renewed: old})
+		s.add(&hold{want: fsm.LockSpec{Name: "x"}, renewed: old})
 		b = newUnconnected(t, newScripted(t, func(*redis.Script, []any, []any) any {
 			if renewals++; renewals == 1 {
 				b.mu.Lock()
-				s.add(&hold{want: fsm.Want{Name: "y"}, renewed: old})
+				s.add(&hold{want: fsm.LockSpec{Name: "y"}, renewed: old})
 				b.mu.Unlock()
 			}
 			return []any{}
@@ -134,8 +134,8 @@ func TestAllIsLostAtOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	for seq := fsm.Seq(1); seq < 3*fsm.SweepMax; seq++ {
-		wants := []fsm.Want{backend.Exclusive(fmt.Sprint(seq))}
-		if r, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpAcquire, Session: own.Session, Incarnation: 1, Seq: seq, Mark: seq, Wants: wants}); err != nil || r.Status != fsm.StatusOK {
+		wants := []fsm.LockSpec{backend.Exclusive(fmt.Sprint(seq))}
+		if r, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpAcquire, Session: own.Session, Incarnation: 1, Seq: seq, Mark: seq, Specs: wants}); err != nil || r.Status != fsm.StatusOK {
 			t.Fatal(r, err)
 		}
 	}

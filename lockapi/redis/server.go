@@ -57,7 +57,7 @@ func newServer(client redis.UniversalClient, prefix, label string, spread bool) 
 }
 
 // limitOf says how a name is wanted, for the scripts: alone, by readers, or as a semaphore with a limit.
-func limitOf(w *fsm.Want) int64 {
+func limitOf(w *fsm.LockSpec) int64 {
 	switch {
 	case w.Kind == fsm.KindSemaphore:
 		return int64(w.Limit)
@@ -80,12 +80,12 @@ var refusals = map[any]fsm.Status{"busy": fsm.StatusBusy, "kind": fsm.StatusKind
 // acquire takes all that is wanted for the life, or nothing. It may be repeated with the same id. The names get the
 // tokens from first on, or, if that is 0, greater ones than all before. If a name is busy, who enters its queue:
 // the id, others or nobody ("").
-func (s *server) acquire(ctx context.Context, id string, wants []fsm.Want, life time.Duration, first fsm.Token, who string) (taking, error) {
+func (s *server) acquire(ctx context.Context, id string, wants []fsm.LockSpec, life time.Duration, first fsm.Token, who string) (taking, error) {
 	c := call{arguments: []any{id, life.Milliseconds(), uint64(first), who, placeLife.Milliseconds()}}
 	for i := range wants {
 		w := &wants[i]
 		if w.Name == counterKey || s.spread && strings.HasPrefix(w.Name, counterKey+"{") || strings.HasPrefix(w.Name, queueKey) {
-			return taking{refusal: fsm.Result{Status: fsm.StatusBusy, Place: uint32(i + 1)}}, nil
+			return taking{refusal: fsm.Result{Status: fsm.StatusBusy, Position: uint32(i + 1)}}, nil
 		}
 		c.keys, c.arguments = append(c.keys, s.prefix+w.Name), append(c.arguments, limitOf(w), uint32(max(1, w.Permits)))
 	}
@@ -100,7 +100,7 @@ func (s *server) acquire(ctx context.Context, id string, wants []fsm.Want, life 
 	}
 	if place := reply[0].(int64); place > 0 {
 		last, err := strconv.ParseUint(fmt.Sprint(reply[3]), 10, 64)
-		why := fsm.Result{Status: refusals[reply[1]], Place: uint32(place), Value: uint64(reply[2].(int64))}
+		why := fsm.Result{Status: refusals[reply[1]], Position: uint32(place), Value: uint64(reply[2].(int64))}
 		return taking{refusal: why, last: fsm.Token(last)}, err
 	}
 	var t taking

@@ -74,7 +74,7 @@ func TestSharingProcesses(t *testing.T) {
 // If a process dies, others get its part of what it shared, by the clock of the server; the parts of the living stay.
 func TestDeadSharer(t *testing.T) {
 	s, ctx := startServer(t), testContext(t)
-	wants := []fsm.Want{backend.Shared("rw"), backend.Permits("pool", 2, 3)}
+	wants := []fsm.LockSpec{backend.Shared("rw"), backend.Permits("pool", 2, 3)}
 	b := open(t, s.url())
 	dead, err := lockapi.New(b, lockapi.Options{TTL: 10 * time.Second})
 	if err != nil {
@@ -104,7 +104,7 @@ func TestDeadSharer(t *testing.T) {
 	if _, err := other.Semaphore("pool", 3).Acquire(ctx, 2); err != nil {
 		t.Error(err)
 	}
-	for _, busy := range []fsm.Want{backend.Exclusive("rw"), backend.Permits("pool", 1, 3)} {
+	for _, busy := range []fsm.LockSpec{backend.Exclusive("rw"), backend.Permits("pool", 1, 3)} {
 		if _, err := other.All(busy).TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
 			t.Errorf("%+v, while others hold it: %v", busy, err)
 		}
@@ -124,7 +124,7 @@ func TestConflictsOfProcesses(t *testing.T) {
 	if _, err := u.All(lockapi.Exclusive("lock"), lockapi.Shared("rw"), lockapi.Permits("pool", 1, 3)).Acquire(ctx); err != nil {
 		t.Fatal(err)
 	}
-	for _, w := range []fsm.Want{
+	for _, w := range []fsm.LockSpec{
 		backend.Permits("lock", 1, 2), backend.Permits("rw", 1, 2), backend.Exclusive("pool"), backend.Shared("pool"), backend.Permits("pool", 1, 4),
 	} {
 		if _, err := other.All(w).Acquire(ctx); !errors.Is(err, lockapi.ErrConflict) { // which does not wait

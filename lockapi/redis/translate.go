@@ -21,7 +21,7 @@ func (b *Backend) translate(o *fsm.Outcome) {
 	if a == nil {
 		return
 	}
-	if o.Kind == fsm.OutcomeAnswer {
+	if o.Kind == fsm.OutcomeResponse {
 		a.last = max(a.last, o.Key.Seq)
 	} else {
 		a.event = max(a.event, o.Event)
@@ -67,7 +67,7 @@ func (b *Backend) show(v *fsm.SessionView) {
 	s := b.sessions[v.Session]
 	for i := range v.Waits {
 		if a := s.acquires[v.Waits[i].Seq]; a != nil {
-			v.Waits[i].Wants = a.wants
+			v.Waits[i].Specs = a.wants
 		}
 	}
 }

@@ -51,10 +51,10 @@ func BenchmarkCycle(b *testing.B) {
 						b.Error(err)
 						return
 					}
-					wants := []fsm.Want{{Name: fmt.Sprint(i), Kind: fsm.KindLock, Mode: fsm.Exclusive}}
+					wants := []fsm.LockSpec{{Name: fmt.Sprint(i), Kind: fsm.KindLock, Mode: fsm.Exclusive}}
 					c := fsm.Command{Session: r.Session, Incarnation: 1}
 					for next.Add(1) <= int64(b.N) {
-						c.Op, c.Wants, c.Grant = fsm.OpAcquire, wants, 0
+						c.Op, c.Specs, c.Grant = fsm.OpAcquire, wants, 0
 						c.Seq++
 						c.Mark = c.Seq
 						r, err := backend.Do(ctx, c)
@@ -62,7 +62,7 @@ func BenchmarkCycle(b *testing.B) {
 							b.Errorf("%+v, %v", r, err)
 							return
 						}
-						c.Op, c.Wants, c.Grant = fsm.OpRelease, nil, r.Grant
+						c.Op, c.Specs, c.Grant = fsm.OpRelease, nil, r.Grant
 						c.Seq++
 						c.Mark = c.Seq
 						if _, err := backend.Do(ctx, c); err != nil {

@@ -77,14 +77,14 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 // checkCommand refuses commands for which a node would end the stream.
 func checkCommand(c *fsm.Command) error {
 	switch {
-	case !c.Op.OfClients():
+	case !c.Op.ClientMaySend():
 		return fmt.Errorf("%w: clients do not send op %d", backend.ErrUnsupported, c.Op)
 	case c.Behalf != fsm.BehalfSelf:
 		return fmt.Errorf("%w: a client cannot act on behalf of others over this protocol", backend.ErrUnsupported)
 	}
 	size := 256 + len(c.Label) + len(c.Owner)
-	for i := range c.Wants {
-		size += 32 + len(c.Wants[i].Name)
+	for i := range c.Specs {
+		size += 32 + len(c.Specs[i].Name)
 	}
 	if size > wire.CommandSizeMax {
 		return fmt.Errorf("%w: a command of %d bytes, at most %d", backend.ErrInvalid, size, wire.CommandSizeMax)

@@ -66,7 +66,7 @@ func TestRecycledCallIsEmpty(t *testing.T) {
 // A repeated command may have later acknowledgements. Any other difference makes it another
 // command.
 func TestSameCommand(t *testing.T) {
-	c := fsm.Command{Op: fsm.OpAcquire, Session: 7, Incarnation: 1, Seq: 3, Wait: fsm.Hour, Wants: []fsm.Want{{Name: "x", Kind: fsm.KindLock, Mode: fsm.Exclusive}}}
+	c := fsm.Command{Op: fsm.OpAcquire, Session: 7, Incarnation: 1, Seq: 3, Wait: fsm.Hour, Specs: []fsm.LockSpec{{Name: "x", Kind: fsm.KindLock, Mode: fsm.Exclusive}}}
 	later := c
 	later.Mark, later.Seen = 2, 5
 	if !sameCommand(&c, &later) {
@@ -75,9 +75,9 @@ func TestSameCommand(t *testing.T) {
 	for name, change := range map[string]func(*fsm.Command){
 		"wait":  func(c *fsm.Command) { c.Wait = 0 },
 		"owner": func(c *fsm.Command) { c.Owner = "somebody else" },
-		"name":  func(c *fsm.Command) { c.Wants = []fsm.Want{{Name: "y", Kind: fsm.KindLock, Mode: fsm.Exclusive}} },
-		"mode":  func(c *fsm.Command) { c.Wants = []fsm.Want{{Name: "x", Kind: fsm.KindLock, Mode: fsm.Shared}} },
-		"op":    func(c *fsm.Command) { c.Op, c.Wants = fsm.OpRelease, nil },
+		"name":  func(c *fsm.Command) { c.Specs = []fsm.LockSpec{{Name: "y", Kind: fsm.KindLock, Mode: fsm.Exclusive}} },
+		"mode":  func(c *fsm.Command) { c.Specs = []fsm.LockSpec{{Name: "x", Kind: fsm.KindLock, Mode: fsm.Shared}} },
+		"op":    func(c *fsm.Command) { c.Op, c.Specs = fsm.OpRelease, nil },
 	} {
 		other := c
 		if change(&other); sameCommand(&c, &other) {
@@ -96,12 +96,12 @@ func TestAttachAfterRefusal(t *testing.T) {
 	if err != nil || a.sentOn != l || len(l.attaches) != 0 {
 		t.Fatalf("%+v, %v", a, err)
 	}
-	refusal := wire.Outcome{Refusal: lockdv1.Refusal_REFUSAL_NOT_ATTACHED, Outcome: fsm.Outcome{Kind: fsm.OutcomeAnswer, Key: c.Key()}}
+	refusal := wire.Outcome{Refusal: lockdv1.Refusal_REFUSAL_NOT_ATTACHED, Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: c.Key()}}
 	if b.receive(l, []wire.Outcome{refusal}, nil); a.sentOn != nil || len(l.attaches) != 1 {
 		t.Fatalf("refused: sent %t, %d attaches", a.sentOn != nil, len(l.attaches))
 	}
 	for key := range l.attaches {
-		attached := wire.Outcome{Outcome: fsm.Outcome{Kind: fsm.OutcomeAnswer, Key: key, Result: fsm.Result{Status: fsm.StatusOK}}}
+		attached := wire.Outcome{Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: key, Result: fsm.Result{Status: fsm.StatusOK}}}
 		if b.receive(l, []wire.Outcome{attached}, nil); a.sentOn != l {
 			t.Error("the session is attached, but the command is not sent")
 		}
@@ -119,7 +119,7 @@ func TestUnsupportedAfterUnknown(t *testing.T) {
 			t.Fatalf("%+v, %v", a, err)
 		}
 		a.unknown = unknown
-		refusal := wire.Outcome{Refusal: lockdv1.Refusal_REFUSAL_NOT_ATTACHED, Outcome: fsm.Outcome{Kind: fsm.OutcomeAnswer, Key: c.Key()}}
+		refusal := wire.Outcome{Refusal: lockdv1.Refusal_REFUSAL_NOT_ATTACHED, Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: c.Key()}}
 		woken := b.receive(l, []wire.Outcome{refusal}, nil)
 		if len(woken) != 1 || !is(a.err, lockapi.ErrUnsupported) || errors.Is(a.err, lockapi.ErrUnknown) != unknown {
 			t.Errorf("after unknown %t: %v", unknown, a.err)
@@ -157,7 +157,7 @@ func TestRetryForSecondCaller(t *testing.T) {
 	}
 	refusal := wire.Outcome{
 		Refusal: lockdv1.Refusal_REFUSAL_OVERLOADED, Overload: &lockapi.OverloadError{RetryAfter: 100 * time.Millisecond},
-		Outcome: fsm.Outcome{Kind: fsm.OutcomeAnswer, Key: c.Key()},
+		Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: c.Key()},
 	}
 	b.receive(l, []wire.Outcome{refusal}, nil)
 	second, err := b.startCall(&c, nil)

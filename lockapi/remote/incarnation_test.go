@@ -92,7 +92,7 @@ func TestAttachIsFencedByTheResume(t *testing.T) {
 			r := newReader(&b.work)
 			b.confirmSession(at, 7, 2, &fsm.Command{Op: fsm.OpAttach, Session: 7, Incarnation: 2, Secret: secret}, r)
 			for key := range l.attaches {
-				b.receive(l, []wire.Outcome{{Outcome: fsm.Outcome{Kind: fsm.OutcomeAnswer, Key: key, Result: fsm.Result{Status: fsm.StatusFenced}}}}, nil)
+				b.receive(l, []wire.Outcome{{Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: key, Result: fsm.Result{Status: fsm.StatusFenced}}}}, nil)
 				break
 			}
 			if s := b.sessions[7]; s == nil || s.ended || r.stopped || len(s.readers) != 1 {

@@ -63,7 +63,7 @@ func TestOpensWaitForOverdueCommands(t *testing.T) {
 	if _, err := b.waitToOpen(ctx); !is(err, lockapi.ErrUnavailable, context.DeadlineExceeded) || errors.Is(err, lockapi.ErrUnknown) {
 		t.Fatalf("open while a command is overdue: %v", err)
 	}
-	answer := fsm.Outcome{Kind: fsm.OutcomeAnswer, Key: first.Key(), Result: fsm.Result{Status: fsm.StatusOK, Session: 7}}
+	answer := fsm.Outcome{Kind: fsm.OutcomeResponse, Key: first.Key(), Result: fsm.Result{Status: fsm.StatusOK, Session: 7}}
 	b.receive(l, []wire.Outcome{{Outcome: answer}}, nil)
 	done, err := b.waitToOpen(t.Context())
 	if err != nil {

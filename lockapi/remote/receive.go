@@ -16,7 +16,7 @@ func (b *Backend) receive(l *link, outcomes []wire.Outcome, woken []*call) []*ca
 	defer b.mu.Unlock()
 	for i := range outcomes {
 		o := &outcomes[i]
-		if o.Kind != fsm.OutcomeAnswer {
+		if o.Kind != fsm.OutcomeResponse {
 			b.handleEvent(&o.Outcome)
 			continue
 		}

@@ -399,7 +399,7 @@ func TestInvalidCommands(t *testing.T) {
 		}
 	}
 	long := string(make([]byte, 70_000))
-	for _, c := range []fsm.Command{{Op: fsm.OpAcquire, Owner: long}, {Op: fsm.OpOpen, Label: long}, {Op: fsm.OpAcquire, Wants: []fsm.Want{{Name: long}}}} {
+	for _, c := range []fsm.Command{{Op: fsm.OpAcquire, Owner: long}, {Op: fsm.OpOpen, Label: long}, {Op: fsm.OpAcquire, Specs: []fsm.LockSpec{{Name: long}}}} {
 		if _, err := b.Do(ctx, c); !is(err, lockapi.ErrInvalid) {
 			t.Error(err)
 		}

@@ -302,7 +302,7 @@ func TestSecretBecomesKnown(t *testing.T) {
 	b.confirmSession(l, 7, 1, &fsm.Command{Op: fsm.OpAttach, Session: 7, Incarnation: 1, Secret: fsm.Secret{1}}, nil)
 	b.mu.Unlock()
 	for key := range l.attaches {
-		woken := b.receive(l, []wire.Outcome{{Outcome: fsm.Outcome{Kind: fsm.OutcomeAnswer, Key: key, Result: fsm.Result{Status: fsm.StatusBadSecret}}}}, nil)
+		woken := b.receive(l, []wire.Outcome{{Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: key, Result: fsm.Result{Status: fsm.StatusBadSecret}}}}, nil)
 		if len(woken) != 0 || a.done || a.sentOn != l {
 			t.Errorf("%+v", a)
 		}
@@ -313,7 +313,7 @@ func TestSecretBecomesKnown(t *testing.T) {
 	b.reattach(a.session, b.link)
 	b.mu.Unlock()
 	answer := func(by *link, refusal lockdv1.Refusal, s fsm.Status) []*call {
-		return b.receive(by, []wire.Outcome{{Refusal: refusal, Outcome: fsm.Outcome{Kind: fsm.OutcomeAnswer, Key: c.Key(), Result: fsm.Result{Status: s}}}}, nil)
+		return b.receive(by, []wire.Outcome{{Refusal: refusal, Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: c.Key(), Result: fsm.Result{Status: s}}}}, nil)
 	}
 	a.sentOn = b.link
 	if woken := answer(l, lockdv1.Refusal_REFUSAL_UNKNOWN, 0); len(woken) != 0 || a.sentOn != b.link {

@@ -97,9 +97,9 @@ func TestWatchIsRefused(t *testing.T) {
 	}
 	u := w.user(w.machine, 1)
 	for seq := fsm.Seq(1); seq <= 2*feed.Size; seq += 2 {
-		c := fsm.Command{Op: fsm.OpAcquire, Session: u.id, Incarnation: 1, Seq: seq, Mark: seq, Wants: []fsm.Want{backend.Exclusive("mine/x")}}
+		c := fsm.Command{Op: fsm.OpAcquire, Session: u.id, Incarnation: 1, Seq: seq, Mark: seq, Specs: []fsm.LockSpec{backend.Exclusive("mine/x")}}
 		r := u.do(c)
-		c.Op, c.Seq, c.Wants, c.Grant = fsm.OpRelease, seq+1, nil, r.Grant
+		c.Op, c.Seq, c.Specs, c.Grant = fsm.OpRelease, seq+1, nil, r.Grant
 		if r := u.do(c); r.Status != fsm.StatusOK {
 			t.Fatalf("%+v", r)
 		}

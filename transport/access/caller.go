@@ -204,16 +204,16 @@ func (c *Caller) CheckRange(action, from, to string) error {
 func (c *Caller) CheckCommand(command *fsm.Command) error {
 	action := command.Op.String()
 	need, identity := c.guard.needs[action], c.decide().identity
-	may := need != nil && need.Scope == Named && len(command.Wants) > 0
-	for i := 0; may && i < len(command.Wants); i++ {
-		may = identity.May(need.Rights, command.Wants[i].Name)
+	may := need != nil && need.Scope == Named && len(command.Specs) > 0
+	for i := 0; may && i < len(command.Specs); i++ {
+		may = identity.May(need.Rights, command.Specs[i].Name)
 	}
 	if may {
 		return nil
 	}
-	names := make([]string, len(command.Wants)) // not before: most commands are allowed
-	for i := range command.Wants {
-		names[i] = command.Wants[i].Name
+	names := make([]string, len(command.Specs)) // not before: most commands are allowed
+	for i := range command.Specs {
+		names[i] = command.Specs[i].Name
 	}
 	return c.Check(action, names...)
 }

@@ -15,7 +15,7 @@ func (c *Caller) Shown(r fsm.Result) fsm.Result {
 // ShownLocks does the same for locks, whose names the client may read.
 func (c *Caller) ShownLocks(all []fsm.LockView) {
 	for i := range all {
-		c.hide(all[i].Why)
+		c.hide(all[i].WaitChain)
 	}
 }
 

@@ -163,7 +163,7 @@ func BenchmarkCheckCommand(b *testing.B) {
 		fmt.Fprintf(&rules, "      - {prefix: service-%d/, rights: [acquire, read]}\n", i)
 	}
 	who := openGuard(b, "identities:\n  - name: a\n    tokens: ["+HashToken("t")+"]\n    rules:\n"+rules.String()).Caller("", nil, nil).With("t")
-	c := fsm.Command{Op: fsm.OpAcquire, Wants: []fsm.Want{{Name: "service-19/x"}}}
+	c := fsm.Command{Op: fsm.OpAcquire, Specs: []fsm.LockSpec{{Name: "service-19/x"}}}
 	b.ReportAllocs()
 	for b.Loop() {
 		if err := who.CheckCommand(&c); err != nil {

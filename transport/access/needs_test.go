@@ -78,7 +78,7 @@ func TestNeeds(t *testing.T) {
 		seen[n.Action] = true
 	}
 	for op := range fsm.Op(255) {
-		if op.OfClients() && !seen[op.String()] {
+		if op.ClientMaySend() && !seen[op.String()] {
 			t.Errorf("%v is missing", op)
 		}
 	}

@@ -150,7 +150,7 @@ func TestCallers(t *testing.T) {
 		{"a token counts more than a certificate", some.Caller("", nil, app).With("ops"), "ops", `ops needs the right to acquire "app/x"`},
 		{"so does a wrong one", some.Caller("", nil, app).With("x"), "", "does not know this token"},
 	} {
-		command := fsm.Command{Op: fsm.OpAcquire, Wants: []fsm.Want{{Name: "app/y"}, {Name: "app/x"}}}
+		command := fsm.Command{Op: fsm.OpAcquire, Specs: []fsm.LockSpec{{Name: "app/y"}, {Name: "app/x"}}}
 		for _, err := range []error{c.who.Check("POST /v1/locks/{name}/acquire", "app/x"), c.who.CheckCommand(&command)} {
 			if c.who.Identity() != c.identity || (err == nil) != (c.acquires == "") ||
 				err != nil && !strings.Contains(strings.ReplaceAll(err.Error(), "app/y", "app/x"), c.acquires) {
@@ -160,7 +160,7 @@ func TestCallers(t *testing.T) {
 	}
 	// An acquire of several names needs the right to each of them.
 	for _, names := range [][2]string{{"app/x", "other"}, {"other", "app/x"}} {
-		command := fsm.Command{Op: fsm.OpAcquire, Wants: []fsm.Want{{Name: names[0]}, {Name: names[1]}}}
+		command := fsm.Command{Op: fsm.OpAcquire, Specs: []fsm.LockSpec{{Name: names[0]}, {Name: names[1]}}}
 		if err := some.Caller("", nil, app).CheckCommand(&command); err == nil || !strings.Contains(err.Error(), `"other"`) {
 			t.Errorf("%q together: %v", names, err)
 		}

@@ -67,7 +67,7 @@ func (m *machine) apply(c fsm.Command) fsm.Result {
 	out := m.state.Apply(m.state.Applied()+1, 1, &fsm.Entry{Term: 1, Now: now(), Commands: []fsm.Command{c}})
 	m.changes.Add(m.state.Applied(), m.state.Changes())
 	for i := range out {
-		if out[i].Kind == fsm.OutcomeAnswer {
+		if out[i].Kind == fsm.OutcomeResponse {
 			if s := out[i].Result.Status; s != fsm.StatusOK && s != fsm.StatusQueued {
 				m.t.Fatalf("%v: %v", c.Op, s)
 			}
@@ -94,9 +94,9 @@ func (m *machine) acquireWithin(id fsm.SessionID, owner string, outer fsm.GrantR
 	c := fsm.Command{Op: fsm.OpAcquire, Session: id, Owner: owner, Wait: fsm.Forever}
 	for _, name := range names {
 		if shared, reads := strings.CutPrefix(name, "r:"); reads {
-			c.Wants = append(c.Wants, backend.Shared(shared))
+			c.Specs = append(c.Specs, backend.Shared(shared))
 		} else {
-			c.Wants = append(c.Wants, backend.Exclusive(name))
+			c.Specs = append(c.Specs, backend.Exclusive(name))
 		}
 	}
 	if outer.Grant != 0 {
@@ -203,7 +203,7 @@ func TestOrdersOfAConvertedGrant(t *testing.T) {
 		one, two := m.open("one", fsm.Hour), m.open("two", fsm.Hour)
 		outer := m.acquire(one, "~1", "a")
 		reads := m.acquireWithin(one, "~2", fsm.GrantRef{Session: one, Grant: outer}, "r:b")
-		writes := m.apply(fsm.Command{Op: fsm.OpAcquire, Session: one, Owner: "~2", Converts: reads, Wants: []fsm.Want{backend.Exclusive("b")}}).Grant
+		writes := m.apply(fsm.Command{Op: fsm.OpAcquire, Session: one, Owner: "~2", Converts: reads, Specs: []fsm.LockSpec{backend.Exclusive("b")}}).Grant
 		last := m.acquireWithin(one, "~3", fsm.GrantRef{Session: one, Grant: writes}, "c")
 		m.release(one, outer, writes, last)
 		m.inTurn(two, "o", "d", "r:e")

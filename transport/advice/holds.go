@@ -51,7 +51,7 @@ func (h *holds) add(c *fsm.Change) (before []held) {
 	case fsm.ChangeQueued:
 		return h.before(c, by, ref)
 	case fsm.ChangeLeft:
-		if c.Why == fsm.StatusOK {
+		if c.Reason == fsm.StatusOK {
 			h.answered, h.ended = answer{c.Index, by, ""}, nil
 		}
 	case fsm.ChangeEnded:

@@ -25,7 +25,7 @@ type lateness struct {
 }
 
 // add notes a session, at the look that takes place.
-func (r *renewals) add(now fsm.Instant, ss *fsm.SessionGlance) {
+func (r *renewals) add(now fsm.Instant, ss *fsm.SessionSummary) {
 	l := r.late[ss.ID]
 	if l != nil {
 		l.seen = r.look
@@ -49,7 +49,7 @@ func (r *renewals) lookAt(node *Node) error {
 	r.look++
 	for after, more := fsm.SessionID(0), true; more; more = after != 0 {
 		if err := node.Look(func(v fsm.BriefView) {
-			after = v.Sessions(after, lookAtOnce, func(ss fsm.SessionGlance) { r.add(v.Now(), &ss) })
+			after = v.Sessions(after, lookAtOnce, func(ss fsm.SessionSummary) { r.add(v.Now(), &ss) })
 		}); err != nil {
 			return err
 		}

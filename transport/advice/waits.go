@@ -68,7 +68,7 @@ func (q *queues) look(node *Node) error {
 	}
 	for i := range long {
 		if err := node.Look(func(v fsm.BriefView) {
-			if l := v.Glance(long[i].name, 1); len(l.Waiters) > 0 {
+			if l := v.Summary(long[i].name, 1); len(l.Waiters) > 0 {
 				long[i].waiter = l.Waiters[0]
 				if len(l.Holders) > 0 {
 					long[i].holder = &l.Holders[0]

@@ -108,7 +108,7 @@ func (s *Server) one(ctx context.Context, op keyspace.Op) (*keyspace.Response, e
 func (s *Server) do(ctx context.Context, r *keyspace.Request) (*keyspace.Response, error) {
 	who, expires := s.caller(ctx), fsm.Instant(0)
 	restrict(who, r)
-	if !r.Repeatable() {
+	if !r.Idempotent() {
 		expires = s.service.Expiry(ctx)
 	}
 	a, err := s.run(ctx, s.service.Guard.CallerOf(ctx).IdentityOrAddress(), r, expires)
@@ -139,7 +139,7 @@ func (s *Server) propose(ctx context.Context, identity string, r *keyspace.Reque
 	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	a, err := s.service.Agent.Keyspace(limited, identity, r, expires)
-	if err != nil && ctx.Err() == nil && (r.Kind == keyspace.Grant || !r.Repeatable()) {
+	if err != nil && ctx.Err() == nil && (r.Kind == keyspace.Grant || !r.Idempotent()) {
 		return nil, errorOf(err) // etcd does not say Unavailable either: some clients would repeat it
 	}
 	if err != nil {

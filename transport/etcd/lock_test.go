@@ -125,7 +125,7 @@ func TestLockIsOneQueue(t *testing.T) {
 	first := n.lock(t, "a", 1).held()
 	native := make(chan fsm.Result, 1)
 	go func() {
-		r, err := n.service.Agent.Acquire(t.Context(), lockapi.AgentRequest{Wants: []fsm.Want{backend.Exclusive("a")}, Wait: time.Minute, MaxHold: time.Minute})
+		r, err := n.service.Agent.Acquire(t.Context(), lockapi.AgentRequest{Wants: []fsm.LockSpec{backend.Exclusive("a")}, Wait: time.Minute, MaxHold: time.Minute})
 		if err != nil {
 			t.Error(err)
 		}

@@ -56,7 +56,7 @@ func (s *Server) read(ctx context.Context, t *keyspace.Txn, stale bool) (*keyspa
 			return nil, err
 		}
 		hidden := view.HiddenQueue(t)
-		if !stale && (hidden != keyspace.Interval{} || view.Quiet) {
+		if !stale && (hidden != keyspace.Interval{} || view.Recovering) {
 			if err := s.showQueue(ctx, hidden); err != nil {
 				return nil, err
 			}

@@ -197,7 +197,7 @@ func TestRequestsExpire(t *testing.T) {
 		{keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Else: one(keyspace.Delete)}}, 4711},
 		{keyspace.Request{Kind: keyspace.Revoke, Lease: 1}, 4711},
 		{keyspace.Request{Kind: keyspace.Grant, Lease: 1, TTL: 9}, 4711},
-		{keyspace.Request{Kind: keyspace.Look, Lease: 1}, 0},
+		{keyspace.Request{Kind: keyspace.TimeToLive, Lease: 1}, 0},
 	} {
 		b.expires = nil
 		_, _ = s.do(t.Context(), &c.request)

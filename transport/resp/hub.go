@@ -189,7 +189,7 @@ func (h *hub) pass(ctx context.Context, all []fsm.Change) {
 			next = &all[i+1]
 		}
 		h.tellKeyspace(change, next)
-		if change.Kind == fsm.ChangeEnded && len(h.channels)+len(h.patterns.all) > 0 && (change.Why != fsm.StatusOK || !change.ByValue) { // else its client says so
+		if change.Kind == fsm.ChangeEnded && len(h.channels)+len(h.patterns.all) > 0 && (change.Reason != fsm.StatusOK || !change.ByValue) { // else its client says so
 			for channel, text := range releases(change.Name, change.Owner) {
 				h.publish(channel, text, change.Name)
 			}

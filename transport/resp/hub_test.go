@@ -45,8 +45,8 @@ func TestReleaseChannels(t *testing.T) {
 		c.ask("SUBSCRIBE '" + channel + "'")
 	}
 	f.tell(fsm.Change{Kind: fsm.ChangeGranted, Name: "a"}, fsm.Change{Kind: fsm.ChangeEnded, Name: "a"})
-	f.tell(fsm.Change{Kind: fsm.ChangeEnded, Name: "said by its client", Why: fsm.StatusOK, ByValue: true})
-	f.tell(fsm.Change{Kind: fsm.ChangeEnded, Name: "rw", Why: fsm.StatusOK}) // of a client of HTTP without a session
+	f.tell(fsm.Change{Kind: fsm.ChangeEnded, Name: "said by its client", Reason: fsm.StatusOK, ByValue: true})
+	f.tell(fsm.Change{Kind: fsm.ChangeEnded, Name: "rw", Reason: fsm.StatusOK}) // of a client of HTTP without a session
 	f.tell(fsm.Change{Kind: fsm.ChangeEnded, Name: "jobs:1"})
 	f.tell(fsm.Change{Kind: fsm.ChangeEnded, Name: "@simple-redis-mutex:lock-" + "x", Owner: "me"})
 	for _, want := range []string{

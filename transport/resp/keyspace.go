@@ -41,7 +41,7 @@ func keyEvents(change, next *fsm.Change) []string {
 	switch {
 	case replaced && change.ByValue && next.ByValue:
 		return nil
-	case change.Why == fsm.StatusOK || change.Why == fsm.StatusForced:
+	case change.Reason == fsm.StatusOK || change.Reason == fsm.StatusForced:
 		return []string{"del"}
 	}
 	return []string{"expired"}

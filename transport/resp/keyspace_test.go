@@ -23,7 +23,7 @@ func TestKeyspaceEvents(t *testing.T) {
 	key := fsm.Change{Index: 1, Name: "k", ByValue: true, Kind: fsm.ChangeGranted, Owner: "v"}
 	with := func(c fsm.Change, change func(*fsm.Change)) fsm.Change { change(&c); return c }
 	ended := func(why fsm.Status) fsm.Change {
-		return with(key, func(c *fsm.Change) { c.Kind, c.Why = fsm.ChangeEnded, why })
+		return with(key, func(c *fsm.Change) { c.Kind, c.Reason = fsm.ChangeEnded, why })
 	}
 	for _, step := range []struct {
 		what    string
@@ -38,8 +38,8 @@ func TestKeyspaceEvents(t *testing.T) {
 		{"the end of its time", []fsm.Change{ended(fsm.StatusMaxHold)}, []string{"expired"}},
 		{"HSET", []fsm.Change{with(key, func(c *fsm.Change) { c.Owner = `hash "a" "1"` })}, []string{"hset"}},
 		{"an acquire by a client of lockd", []fsm.Change{{Index: 2, Name: "k", Kind: fsm.ChangeGranted, Session: 1}}, []string{"set"}},
-		{"its release", []fsm.Change{{Index: 3, Name: "k", Kind: fsm.ChangeEnded, Session: 1, Why: fsm.StatusOK}}, []string{"del"}},
-		{"the end of its session", []fsm.Change{{Index: 3, Name: "k", Kind: fsm.ChangeEnded, Session: 1, Why: fsm.StatusSessionGone}}, []string{"expired"}},
+		{"its release", []fsm.Change{{Index: 3, Name: "k", Kind: fsm.ChangeEnded, Session: 1, Reason: fsm.StatusOK}}, []string{"del"}},
+		{"the end of its session", []fsm.Change{{Index: 3, Name: "k", Kind: fsm.ChangeEnded, Session: 1, Reason: fsm.StatusSessionGone}}, []string{"expired"}},
 		{"missed changes", nil, []string{"del"}},
 	} {
 		f.tell(step.changes...)
@@ -68,7 +68,7 @@ func TestKeyspacePatterns(t *testing.T) {
 	for _, pattern := range []string{"__keyspace@*__:job:1", "__keyspace*:1", "__keyspace@0__:job:*", "__keyspace@2__:*", "__key*", "__keyevent@?__:set", "*", "__keyspace@0__:job:[12]"} {
 		c.ask("PSUBSCRIBE " + pattern)
 	}
-	f.tell(fsm.Change{Name: "job:1", Kind: fsm.ChangeGranted}, fsm.Change{Name: "redis/2/job:2", Kind: fsm.ChangeEnded, Why: fsm.StatusOK})
+	f.tell(fsm.Change{Name: "job:1", Kind: fsm.ChangeGranted}, fsm.Change{Name: "redis/2/job:2", Kind: fsm.ChangeEnded, Reason: fsm.StatusOK})
 	got := make(map[string]int)
 	for range 9 {
 		got[c.answer()]++

@@ -68,15 +68,15 @@ func (r *round) write(m *entry, k *roundKey, c *data.Change) {
 		if by := m.identity(); by != r.identity {
 			w.Identity = by
 		}
-		w.Kind, w.Value, w.Life = fsm.WritePut, c.Value, lifeOf(c.Lives)
+		w.Kind, w.Value, w.TTL = fsm.WritePut, c.Value, lifeOf(c.Lives)
 		from.fresh = !k.Held || k.Value != c.Value
 	case data.Deletes:
 		w.Kind = fsm.WriteDelete
 	case data.Ends:
-		w.Kind, w.Life = fsm.WriteEnd, lifeOf(c.Lives)
+		w.Kind, w.TTL = fsm.WriteEnd, lifeOf(c.Lives)
 	}
 	if c.Effect == data.Puts && !c.NewEnd && k.Held {
-		w.Life = fsm.SameLife
+		w.TTL = fsm.KeepTTL
 	}
 	switch {
 	case k.write == 0:

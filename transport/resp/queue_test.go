@@ -191,7 +191,7 @@ func (b *limiting) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if c.Op == fsm.OpWrite {
 		if i := slices.IndexFunc(c.Writes, func(w fsm.Write) bool { return w.Name == "own" && w.Kind == fsm.WritePut }); i >= 0 {
 			b.written.Add(1)
-			return fsm.Result{Status: fsm.StatusLimit, Limit: fsm.LimitGrants, Place: uint32(i + 1)}, nil
+			return fsm.Result{Status: fsm.StatusLimit, Limit: fsm.LimitGrants, Position: uint32(i + 1)}, nil
 		}
 	}
 	return b.gated.Do(ctx, c)

@@ -233,7 +233,7 @@ func mayReserve(members []*entry) bool {
 
 // separate has the members that are the reason for a refusal run alone.
 func (r *round) separate(refusal fsm.Result, members []*entry) {
-	if at := int(refusal.Place) - 1; at >= 0 && at < len(r.origins) && r.origins[at].entry != nil {
+	if at := int(refusal.Position) - 1; at >= 0 && at < len(r.origins) && r.origins[at].entry != nil {
 		reason := r.origins[at]
 		for _, o := range r.origins { // the same quota can refuse them all
 			if o.entry != nil && o.made == reason.made && o.entry.identity() == reason.entry.identity() {
@@ -331,8 +331,8 @@ func (r *round) committed(result fsm.Result, members []*entry) {
 				from.entry.taken = from.entry.lock[:0]
 			}
 			until := fsm.Instant(0)
-			if w.Life > 0 {
-				until = result.At.Add(w.Life)
+			if w.TTL > 0 {
+				until = result.At.Add(w.TTL)
 			}
 			from.entry.taken = append(from.entry.taken, taken{w.Name, w.Value, token, until})
 		}

@@ -197,7 +197,7 @@ func keyIn(v *backend.View) (k seenKey) {
 
 // lifeOf is for how long a key lives. Who wants it for centuries has it for ever.
 func lifeOf(d time.Duration) fsm.Duration {
-	if fsm.Duration(d) > fsm.LifeMax {
+	if fsm.Duration(d) > fsm.KeyTTLMax {
 		return 0
 	}
 	return fsm.Duration(d)

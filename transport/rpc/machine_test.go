@@ -49,7 +49,7 @@ func (m *machine) run(c fsm.Command) (fsm.Result, error) {
 	m.index++
 	var answer fsm.Result
 	for _, o := range m.state.Apply(m.index, 1, &fsm.Entry{Term: 1, Now: fsm.Instant(time.Since(m.start)), Commands: []fsm.Command{c}}) {
-		if o.Kind == fsm.OutcomeAnswer {
+		if o.Kind == fsm.OutcomeResponse {
 			answer = o.Result
 			continue
 		}

@@ -139,7 +139,7 @@ func (c *client) do(command fsm.Command) wire.Outcome {
 	c.t.Helper()
 	c.send(command)
 	o := c.next()
-	if o.Kind != fsm.OutcomeAnswer || o.Key != command.Key() {
+	if o.Kind != fsm.OutcomeResponse || o.Key != command.Key() {
 		c.t.Fatalf("expected the answer to %v, got %+v", command.Key(), o)
 	}
 	return o
@@ -158,7 +158,7 @@ func (c *client) open(n byte) fsm.SessionID {
 
 func acquire(id fsm.SessionID, seq fsm.Seq, name string) fsm.Command {
 	return fsm.Command{Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: 1, Wait: fsm.Forever,
-		Wants: []fsm.Want{{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}}}
+		Specs: []fsm.LockSpec{{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}}}
 }
 
 func attach(id fsm.SessionID, nonce uint64, secret fsm.Secret) fsm.Command {
@@ -185,7 +185,7 @@ func TestLockCycle(t *testing.T) {
 		}
 		second := acquire(s2, 1, "x")
 		second.MaxHold = fsm.Hour
-		if o := two.do(second); o.Result.Status != fsm.StatusQueued || o.Result.Place != 1 {
+		if o := two.do(second); o.Result.Status != fsm.StatusQueued || o.Result.Position != 1 {
 			t.Fatalf("second acquire: %+v", o)
 		}
 		released := one.do(fsm.Command{Op: fsm.OpRelease, Session: s1, Incarnation: 1, Seq: 2, Mark: 1, Grant: held.Grant})
@@ -204,7 +204,7 @@ func TestLockCycle(t *testing.T) {
 		answers, repeated := 0, 0
 		for answers == 0 || repeated == 0 {
 			switch o := two.next(); {
-			case o.Kind == fsm.OutcomeAnswer && o.Key.Class == fsm.ClassRenewal && o.Key.Seq == 1:
+			case o.Kind == fsm.OutcomeResponse && o.Key.Class == fsm.ClassRenewal && o.Key.Seq == 1:
 				answers++
 			case o.Kind == fsm.OutcomeGranted && o.Event == 1:
 				repeated++
@@ -215,7 +215,7 @@ func TestLockCycle(t *testing.T) {
 		two.send(fsm.Command{Op: fsm.OpClose, Session: s2, Incarnation: 1, Seq: 3, Mark: 1, Seen: 1})
 		kinds := []fsm.OutcomeKind{two.next().Kind, two.next().Kind}
 		slices.Sort(kinds)
-		if !slices.Equal(kinds, []fsm.OutcomeKind{fsm.OutcomeAnswer, fsm.OutcomeEnded}) {
+		if !slices.Equal(kinds, []fsm.OutcomeKind{fsm.OutcomeResponse, fsm.OutcomeEnded}) {
 			t.Errorf("a close gave %v", kinds)
 		}
 		if o := two.do(acquire(s2, 4, "x")); o.Refusal != lockdv1.Refusal_REFUSAL_NOT_ATTACHED {
@@ -418,7 +418,7 @@ func TestBackpressure(t *testing.T) {
 		m.release()
 		answered := map[fsm.Seq]bool{}
 		for len(answered) < commands {
-			if o := c.next(); o.Kind == fsm.OutcomeAnswer {
+			if o := c.next(); o.Kind == fsm.OutcomeResponse {
 				answered[o.Key.Seq] = true
 			}
 		}

@@ -137,7 +137,7 @@ func (conn *Conn) accept(c *fsm.Command) (addsSession, ok bool) {
 // be sent.
 func (conn *Conn) check(c *fsm.Command) (fsm.Result, error) {
 	switch {
-	case !c.Op.OfClients():
+	case !c.Op.ClientMaySend():
 		// These include commands that only nodes may send.
 		return fsm.Result{Status: fsm.StatusLevel}, nil
 	case c.Op == fsm.OpOpen && c.Secret == fsm.Secret{}:

@@ -43,7 +43,7 @@ func (s *Service) Hold(ctx context.Context, who *access.Caller, h admin.Hold) (h
 		if lock, err = s.lock(ctx, who, h.Name); err != nil {
 			break
 		}
-		next, write, claimed := by, fsm.Write{Name: h.Name, Kind: fsm.WritePut, Life: h.Life}, fsm.Result{}
+		next, write, claimed := by, fsm.Write{Name: h.Name, Kind: fsm.WritePut, TTL: h.Life}, fsm.Result{}
 		if has, token := byHand(&lock); token != 0 && has.SamePerson(&by) && who.Owns(lock.Holders[0].Identity) {
 			if write.Token, next = token, has; h.Why != "" && h.Why != has.Info {
 				next.Info, next.Before = h.Why, has.Before+time.Duration(lock.Holders[0].Held)
@@ -53,7 +53,7 @@ func (s *Service) Hold(ctx context.Context, who *access.Caller, h admin.Hold) (h
 				break
 			}
 			expires = 0 // the claim ends soon enough
-			if write.Token, next.Info, write.Life = claimed.Token, h.Why, max(0, h.Life); write.Token == 0 {
+			if write.Token, next.Info, write.TTL = claimed.Token, h.Why, max(0, h.Life); write.Token == 0 {
 				lock, err = s.lock(ctx, who, h.Name)
 				return false, lock, err
 			}
@@ -76,7 +76,7 @@ func (s *Service) Hold(ctx context.Context, who *access.Caller, h admin.Hold) (h
 
 // claim gets a lock for a moment, in the queue, where others see who waits. The token is 0 if somebody else has it.
 func (s *Service) claim(ctx context.Context, to lockapi.Beneficiary, name, who string, wait time.Duration) (fsm.Result, error) {
-	wants := []fsm.Want{backend.Exclusive(name)}
+	wants := []fsm.LockSpec{backend.Exclusive(name)}
 	owner := fmt.Sprintf("%s, by hand ~%x", who, uint32(backend.NewNonce().Lo)) // the same owner would get it twice
 	r, err := s.Agent.Acquire(ctx, lockapi.AgentRequest{
 		For: to, Wants: wants, Owner: owner, Wait: wait, MaxHold: claimTime, Expires: s.Expiry(ctx),

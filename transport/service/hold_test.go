@@ -113,12 +113,12 @@ func TestHold(t *testing.T) {
 		time.Sleep(time.Hour)
 		p.want(p.hold("ben", "", 0, 0), "anna for 1h0m0s: freeze, since 1h0m0s")
 		p.want(p.free("ben", false), "false anna")
-		p.want(p.hold("anna", "release", fsm.SameLife, 0), "anna for 1h0m0s: release, since 1h0m0s")
+		p.want(p.hold("anna", "release", fsm.KeepTTL, 0), "anna for 1h0m0s: release, since 1h0m0s")
 		p.want(p.hold("anna", "", fsm.Duration(3*time.Hour), 0), "anna for 3h0m0s: release, since 1h0m0s")
 		p.want(p.hold("anna", "", 0, 0), "anna: release, since 1h0m0s")
 		time.Sleep(1000 * time.Hour)
 		p.want(p.free("anna", false), "true anna: release")
-		p.want(p.hold("ben", "", fsm.SameLife, 0), "ben: , since 0s")
+		p.want(p.hold("ben", "", fsm.KeepTTL, 0), "ben: , since 0s")
 		p.want(p.free("anna", true), "true ben")
 		p.want(p.free("anna", true), "false nobody")
 		p.want(p.hold("", "", 0, 0), "must have a name")
@@ -260,7 +260,7 @@ func TestHoldIsRefused(t *testing.T) {
 // A name that is locked in a Redis server, too, needs a process that renews the key there.
 func TestHoldOfAGuardedName(t *testing.T) {
 	p := newPeople(t, nil)
-	guard := fsm.Command{Op: fsm.OpGuard, Nonce: backend.NewNonce(), Wants: []fsm.Want{{Name: "x"}}}
+	guard := fsm.Command{Op: fsm.OpGuard, Nonce: backend.NewNonce(), Specs: []fsm.LockSpec{{Name: "x"}}}
 	if r, err := p.backend.Do(t.Context(), guard); err != nil || r.Status != fsm.StatusOK {
 		t.Fatalf("%v, %v", r.Status, err)
 	}
@@ -292,9 +292,9 @@ func TestHoldShowsNoOtherNames(t *testing.T) {
 		}
 		first.Mutex("secret").AcquireAsync(has.Context())
 		synctest.Wait()
-		_, lock, err := p.Hold(t.Context(), p.as("ben"), admin.Hold{Name: "x", By: admin.Person{User: "ben"}, Life: fsm.SameLife})
-		if err != nil || len(lock.Why) == 0 || strings.Contains(fmt.Sprint(lock.Why), "secret") {
-			t.Errorf("%+v, %v", lock.Why, err)
+		_, lock, err := p.Hold(t.Context(), p.as("ben"), admin.Hold{Name: "x", By: admin.Person{User: "ben"}, Life: fsm.KeepTTL})
+		if err != nil || len(lock.WaitChain) == 0 || strings.Contains(fmt.Sprint(lock.WaitChain), "secret") {
+			t.Errorf("%+v, %v", lock.WaitChain, err)
 		}
 	})
 }

@@ -45,7 +45,7 @@ func TestSessionBelongsToAnIdentity(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpAcquire, Session: opened.Session, Incarnation: 1, Seq: 1, Wants: []fsm.Want{backend.Exclusive("x")}}); err != nil {
+	if _, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpAcquire, Session: opened.Session, Incarnation: 1, Seq: 1, Specs: []fsm.LockSpec{backend.Exclusive("x")}}); err != nil {
 		t.Fatal(err)
 	}
 	if v, err := s.Inspect(t.Context(), backend.Query{Name: "x"}); err != nil || v.Locks[0].Holders[0].Identity != "owner" {

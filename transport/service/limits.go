@@ -7,7 +7,7 @@ import (
 
 // earlyEventsMax is how many events may arrive before the answer to their attach. The machine
 // repeats no more at once.
-const earlyEventsMax = fsm.EventsRepeated
+const earlyEventsMax = fsm.EventsResentMax
 
 // attachesMax is how many attaches of one session a connection can have in flight. Each of them makes
 // the state machine repeat the session's events. A client needs one, and sometimes a second one after it.

@@ -121,7 +121,7 @@ func openCommand(n uint64) *fsm.Command {
 }
 
 func acquireCommand(id fsm.SessionID, seq fsm.Seq) *fsm.Command {
-	return &fsm.Command{Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: 1, Wants: []fsm.Want{backend.Exclusive(fmt.Sprint("n", seq))}}
+	return &fsm.Command{Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: 1, Specs: []fsm.LockSpec{backend.Exclusive(fmt.Sprint("n", seq))}}
 }
 
 func attachCommand(id fsm.SessionID, n fsm.Seq) *fsm.Command {
@@ -323,7 +323,7 @@ func TestCommandsHaveTheirSender(t *testing.T) {
 		conn.Submit(&fsm.Command{Op: op, Session: id, Incarnation: 1, Seq: fsm.Seq(i + 1), Identity: "another"})
 	}
 	for op := fsm.OpOpen; op <= fsm.OpStore; op++ {
-		if op.OfClients() && b.identities[op] != "10.0.0.7" {
+		if op.ClientMaySend() && b.identities[op] != "10.0.0.7" {
 			t.Errorf("%v of %q", op, b.identities[op])
 		}
 	}

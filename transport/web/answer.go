@@ -143,7 +143,7 @@ func answer(w http.ResponseWriter, document any) error {
 
 // outcome returns nil if a command was executed with success, else the error for the client. It distinguishes commands
 // that were not executed from those whose outcome is unknown. wants are those of an acquire, else nil.
-func outcome(wants []fsm.Want, result fsm.Result, err error) error {
+func outcome(wants []fsm.LockSpec, result fsm.Result, err error) error {
 	switch {
 	case errors.Is(err, backend.ErrUnknown): // first, because the error may also contain the refusal of a repetition
 		return refuse(http.StatusGatewayTimeout,

@@ -144,5 +144,5 @@ func nonceOfKey(r *http.Request, use ...string) (fsm.Nonce, error) {
 		fmt.Fprintf(h, "%d:%s", len(part), part)
 	}
 	sum := h.Sum(nil)
-	return fsm.Nonce{Hi: binary.LittleEndian.Uint64(sum), Lo: binary.LittleEndian.Uint64(sum[8:])}.Kept(), nil
+	return fsm.Nonce{Hi: binary.LittleEndian.Uint64(sum), Lo: binary.LittleEndian.Uint64(sum[8:])}.Remembered(), nil
 }

@@ -119,15 +119,15 @@ type acquireRequest struct {
 }
 
 // want returns what the request asks for, or an error for people.
-func (q *acquireRequest) want(name string) (fsm.Want, error) {
+func (q *acquireRequest) want(name string) (fsm.LockSpec, error) {
 	if q.Mode == "" && q.Permits > 0 {
 		q.Mode = "permits"
 	}
 	switch {
 	case !fsm.ValidName(name):
-		return fsm.Want{}, invalid(fsm.LimitName.String())
+		return fsm.LockSpec{}, invalid(fsm.LimitName.String())
 	case q.Mode != "permits" && (q.Permits > 0 || q.Limit > 0):
-		return fsm.Want{}, invalid("permits and limit are for semaphores: mode must be permits")
+		return fsm.LockSpec{}, invalid("permits and limit are for semaphores: mode must be permits")
 	}
 	switch q.Mode {
 	case "", "exclusive":
@@ -137,11 +137,11 @@ func (q *acquireRequest) want(name string) (fsm.Want, error) {
 		return backend.Shared(name), nil
 	case "permits":
 		if q.Permits < 1 || q.Permits > q.Limit {
-			return fsm.Want{}, invalid(fsm.LimitPermits.String())
+			return fsm.LockSpec{}, invalid(fsm.LimitPermits.String())
 		}
 		return backend.Permits(name, int(q.Permits), int(q.Limit)), nil
 	}
-	return fsm.Want{}, invalid("mode must be exclusive, shared or permits")
+	return fsm.LockSpec{}, invalid("mode must be exclusive, shared or permits")
 }
 
 // ask returns the request for the agent, or an error for people.
@@ -155,7 +155,7 @@ func (q *acquireRequest) ask(to lockapi.Beneficiary, name string) (lockapi.Agent
 		converts, convertsErr = parseHandle(q.Converts, "converts", &to)
 	}
 	ask := lockapi.AgentRequest{
-		For: to, Wants: []fsm.Want{want}, Wait: wait, MaxHold: hold, MinHold: least, Within: backend.ParseChain(q.Within), MaxWaiters: q.MaxWaiters,
+		For: to, Wants: []fsm.LockSpec{want}, Wait: wait, MaxHold: hold, MinHold: least, Within: backend.ParseChain(q.Within), MaxWaiters: q.MaxWaiters,
 		Converts: converts,
 	}
 	switch err := cmp.Or(err, waitErr, holdErr, leastErr, convertsErr); {

@@ -41,7 +41,7 @@ const (
 	// keySizeMax is the maximum size of an Idempotency-Key. A UUID has 36 bytes.
 	keySizeMax = 255
 	// lossesMax is how many losses one renewal reports. The machine repeats no more at once.
-	lossesMax = fsm.EventsRepeated
+	lossesMax = fsm.EventsResentMax
 	// lossTimeout is how long a renewal waits for the events of losses that the machine has
 	// announced.
 	lossTimeout = time.Second

@@ -41,7 +41,7 @@ func (s *Server) lockState(w http.ResponseWriter, r *http.Request, name string) 
 	for expires := s.service.Expiry(r.Context()); ; {
 		result, err := s.service.Agent.Write(r.Context(), access.From(r.Context()).IdentityOrAddress(), []fsm.Write{write}, expires)
 		if err != nil || result.Status != fsm.StatusBusy {
-			return outcome([]fsm.Want{backend.Exclusive(write.Name)}, result, err)
+			return outcome([]fsm.LockSpec{backend.Exclusive(write.Name)}, result, err)
 		}
 		k, err := s.stateKey(r, write.Name)
 		switch {
@@ -95,7 +95,7 @@ func (s *Server) unlockState(w http.ResponseWriter, r *http.Request, name string
 		}
 		result, err := s.service.Agent.Write(r.Context(), access.From(r.Context()).IdentityOrAddress(), []fsm.Write{{Name: name, Token: k.token, Kind: fsm.WriteDelete}}, expires)
 		if err != nil || result.Status != fsm.StatusBusy {
-			return outcome([]fsm.Want{backend.Exclusive(name)}, result, err)
+			return outcome([]fsm.LockSpec{backend.Exclusive(name)}, result, err)
 		}
 	}
 }

@@ -31,8 +31,8 @@ func AppendCommand(dst []byte, c *fsm.Command) []byte {
 		dst = appendNumber(dst, 9, uint64(c.TTL))
 		dst = appendText(dst, 10, c.Label)
 	case fsm.OpAcquire, fsm.OpStore:
-		for i := range c.Wants {
-			dst = appendWant(dst, &c.Wants[i])
+		for i := range c.Specs {
+			dst = appendWant(dst, &c.Specs[i])
 		}
 		dst = appendText(dst, 12, c.Owner)
 		dst = appendNumber(dst, 13, uint64(c.Wait))
@@ -65,7 +65,7 @@ func appendNesting(dst []byte, c *fsm.Command) []byte {
 	return dst
 }
 
-func appendWant(dst []byte, w *fsm.Want) []byte {
+func appendWant(dst []byte, w *fsm.LockSpec) []byte {
 	dst, start := beginField(dst, 11<<3|byte(protowire.BytesType))
 	dst = appendText(dst, 1, w.Name)
 	dst = appendNumber(dst, 2, uint64(w.Kind))
@@ -88,7 +88,7 @@ func (f *CommandFrame) decode(data []byte) error {
 	f.Commands = f.Commands[:0]
 	// The wants of all commands share an allocation. It is as large as the last one, but not much
 	// larger than the frame, so that small frames cannot use up memory.
-	wants := make([]fsm.Want, 0, min(f.wants, len(data)/8))
+	wants := make([]fsm.LockSpec, 0, min(f.wants, len(data)/8))
 	r := reader[string]{b: string(data)}
 	for {
 		num, kind, ok := r.next()
@@ -122,13 +122,13 @@ func (f *CommandFrame) decode(data []byte) error {
 
 // decodeCommand decodes a command into c. It appends the command's wants to wants, and returns
 // that.
-func decodeCommand(r *reader[string], c *fsm.Command, wants []fsm.Want) []fsm.Want {
+func decodeCommand(r *reader[string], c *fsm.Command, wants []fsm.LockSpec) []fsm.LockSpec {
 	first := len(wants)
 	for {
 		num, kind, ok := r.next()
 		switch {
 		case !ok:
-			c.Wants = wants[first:len(wants):len(wants)]
+			c.Specs = wants[first:len(wants):len(wants)]
 			return wants
 		case kind == protowire.VarintType:
 			decodeCommandNumber(r, c, num)
@@ -145,10 +145,10 @@ func decodeCommand(r *reader[string], c *fsm.Command, wants []fsm.Want) []fsm.Wa
 		case num == 10:
 			c.Label = r.bytes()
 		case num == 11:
-			// Keep at most one more than WantsMax, which is enough for the machine to refuse the
+			// Keep at most one more than SpecsMax, which is enough for the machine to refuse the
 			// command. Otherwise a frame of empty wants would need a hundred times its size in
 			// memory.
-			if w := decodeWant(r); len(wants)-first <= fsm.WantsMax {
+			if w := decodeWant(r); len(wants)-first <= fsm.SpecsMax {
 				wants = append(wants, w)
 			}
 		case num == 12:
@@ -228,7 +228,7 @@ func decodeGrantRef(from *reader[string]) (ref fsm.GrantRef) {
 	}
 }
 
-func decodeWant(from *reader[string]) (w fsm.Want) {
+func decodeWant(from *reader[string]) (w fsm.LockSpec) {
 	r := reader[string]{b: from.bytes()}
 	for {
 		num, kind, ok := r.next()

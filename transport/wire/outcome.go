@@ -54,7 +54,7 @@ func appendOutcome(dst []byte, o *Outcome) []byte {
 	dst = appendNumber(dst, 15, uint64(r.Token))
 	dst = appendNumber(dst, 16, uint64(r.Until))
 	dst = appendNumber(dst, 17, uint64(r.Count))
-	dst = appendNumber(dst, 18, uint64(r.Place))
+	dst = appendNumber(dst, 18, uint64(r.Position))
 	dst = appendNumber(dst, 19, uint64(r.Limit))
 	dst = appendNumber(dst, 20, r.Value)
 	dst = appendText(dst, 21, string(r.Rest)) // already encoded like a packed list of numbers
@@ -171,7 +171,7 @@ func decodeTokens(from *reader[[]byte]) fsm.Tokens {
 	var list []byte
 	for n := 0; len(r.b) > 0; n++ {
 		list = binary.AppendUvarint(list, r.uvarint())
-		if r.failed || n >= fsm.WantsMax-1 {
+		if r.failed || n >= fsm.SpecsMax-1 {
 			from.fail()
 			return ""
 		}
@@ -221,7 +221,7 @@ func decodeResult(r *reader[[]byte], v *fsm.Result, num protowire.Number) {
 	case 17:
 		v.Count = r.uint32()
 	case 18:
-		v.Place = r.uint32()
+		v.Position = r.uint32()
 	case 19:
 		v.Limit = fsm.LimitID(r.enum())
 	case 20:

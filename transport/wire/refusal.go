@@ -16,7 +16,7 @@ import (
 
 // OutcomeOf converts the backend's result of a command with key k to an outcome.
 func OutcomeOf(k fsm.Key, r fsm.Result, err error) Outcome {
-	o := Outcome{Outcome: fsm.Outcome{Kind: fsm.OutcomeAnswer, Key: k, Pos: -1, Result: r}}
+	o := Outcome{Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: k, Pos: -1, Result: r}}
 	if err == nil {
 		return o // before the variables below are allocated
 	}
@@ -49,7 +49,7 @@ func OutcomeOf(k fsm.Key, r fsm.Result, err error) Outcome {
 
 // Refused returns the outcome of a command that the node has refused without asking the machine.
 func Refused(k fsm.Key, why lockdv1.Refusal) Outcome {
-	return Outcome{Outcome: fsm.Outcome{Kind: fsm.OutcomeAnswer, Key: k, Pos: -1}, Refusal: why}
+	return Outcome{Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: k, Pos: -1}, Refusal: why}
 }
 
 func overloadMessage(overload *backend.OverloadError) *lockdv1.Overload {

@@ -38,7 +38,7 @@ func sessionGrant(g *fsm.GrantView) *lockdv1.SessionGrant {
 	m := &lockdv1.SessionGrant{Grant: uint64(g.Grant), Seq: uint64(g.Seq), Owner: g.Owner, UntilNanos: int64(g.Until), SinceNanos: int64(g.Since)}
 	for i := range g.Names {
 		h := &g.Names[i]
-		m.Names = append(m.Names, &lockdv1.Held{Want: wantMessage(&h.Want), Token: uint64(h.Token)})
+		m.Names = append(m.Names, &lockdv1.Held{Want: wantMessage(&h.LockSpec), Token: uint64(h.Token)})
 	}
 	return m
 }
@@ -48,13 +48,13 @@ func sessionWait(w *fsm.WaitView) *lockdv1.SessionWait {
 		Seq: uint64(w.Seq), Owner: w.Owner, MaxHoldNanos: int64(w.MaxHold), MinHoldNanos: int64(w.MinHold), WaitingNanos: int64(w.Waiting),
 		DeadlineNanos: int64(w.Deadline), Need: w.Need, Converts: uint64(w.Converts),
 	}
-	for i := range w.Wants {
-		m.Wants = append(m.Wants, wantMessage(&w.Wants[i]))
+	for i := range w.Specs {
+		m.Wants = append(m.Wants, wantMessage(&w.Specs[i]))
 	}
 	return m
 }
 
-func wantMessage(w *fsm.Want) *lockdv1.Want {
+func wantMessage(w *fsm.LockSpec) *lockdv1.Want {
 	return &lockdv1.Want{
 		Name: w.Name, Kind: lockdv1.Kind(w.Kind), Mode: lockdv1.Mode(w.Mode), Permits: uint32(w.Permits), Limit: uint32(w.Limit),
 	}
@@ -72,7 +72,7 @@ func sessionOf(m *lockdv1.Session) *fsm.SessionView {
 			Since: fsm.Instant(g.GetSinceNanos()),
 		}
 		for _, h := range g.GetNames() {
-			grant.Names = append(grant.Names, fsm.HeldView{Want: wantOf(h.GetWant()), Token: fsm.Token(h.GetToken())})
+			grant.Names = append(grant.Names, fsm.HeldView{LockSpec: wantOf(h.GetWant()), Token: fsm.Token(h.GetToken())})
 		}
 		v.Grants = append(v.Grants, grant)
 	}
@@ -83,15 +83,15 @@ func sessionOf(m *lockdv1.Session) *fsm.SessionView {
 			Need: w.GetNeed(), Converts: fsm.GrantID(w.GetConverts()),
 		}
 		for _, want := range w.GetWants() {
-			wait.Wants = append(wait.Wants, wantOf(want))
+			wait.Specs = append(wait.Specs, wantOf(want))
 		}
 		v.Waits = append(v.Waits, wait)
 	}
 	return v
 }
 
-func wantOf(m *lockdv1.Want) fsm.Want {
-	return fsm.Want{
+func wantOf(m *lockdv1.Want) fsm.LockSpec {
+	return fsm.LockSpec{
 		Name: m.GetName(), Kind: fsm.Kind(m.GetKind()), Mode: fsm.Mode(m.GetMode()),
 		Permits: fsm.Permits(m.GetPermits()), Limit: fsm.Permits(m.GetLimit()),
 	}

@@ -73,7 +73,7 @@ func LockMessage(l *fsm.LockView) *lockdv1.Lock {
 			Permits: uint32(w.Permits), Position: w.Position, WaitingNanos: int64(w.Waiting),
 		})
 	}
-	for _, link := range l.Why {
+	for _, link := range l.WaitChain {
 		m.Why = append(m.Why, linkMessage(link))
 	}
 	if v := &l.Stored; v.Value != "" {
@@ -114,7 +114,7 @@ func LockOf(m *lockdv1.Lock) fsm.LockView {
 		})
 	}
 	for _, link := range m.GetWhy() {
-		l.Why = append(l.Why, linkOf(link))
+		l.WaitChain = append(l.WaitChain, linkOf(link))
 	}
 	if v := m.GetStored(); v != nil {
 		l.Stored = fsm.Stored{Value: string(v.GetValue()), Token: fsm.Token(v.GetToken()), Age: fsm.Duration(v.GetAgeNanos())}

@@ -36,7 +36,7 @@ func drawCommand(t *rapid.T) fsm.Command {
 		c.Label = rapid.StringN(0, -1, 200).Draw(t, "label")
 	case fsm.OpAcquire:
 		for range rapid.IntRange(0, 3).Draw(t, "wants") {
-			c.Wants = append(c.Wants, fsm.Want{
+			c.Specs = append(c.Specs, fsm.LockSpec{
 				Name: rapid.StringN(0, -1, 512).Draw(t, "name"), Kind: fsm.Kind(rapid.Byte().Draw(t, "kind")),
 				Mode: fsm.Mode(rapid.Byte().Draw(t, "mode")), Permits: fsm.Permits(rapid.Uint32().Draw(t, "permits")),
 				Limit: fsm.Permits(rapid.Uint32().Draw(t, "limit")),
@@ -49,7 +49,7 @@ func drawCommand(t *rapid.T) fsm.Command {
 			c.Within = append(c.Within, fsm.GrantRef{Session: fsm.SessionID(rapid.Uint64().Draw(t, "of")), Grant: fsm.GrantID(rapid.Uint64().Draw(t, "ref")), Proof: rapid.Uint64Min(1).Draw(t, "proof")})
 		}
 	case fsm.OpStore:
-		c.Wants = []fsm.Want{{Name: rapid.StringN(0, -1, 512).Draw(t, "name")}}
+		c.Specs = []fsm.LockSpec{{Name: rapid.StringN(0, -1, 512).Draw(t, "name")}}
 		c.Body = string(rapid.SliceOfN(rapid.Byte(), 0, fsm.StoredSizeMax).Draw(t, "value"))
 		c.Within = []fsm.GrantRef{{Grant: fsm.GrantID(rapid.Uint64().Draw(t, "ref")), Proof: rapid.Uint64().Draw(t, "proof")}}
 	}
@@ -74,7 +74,7 @@ func commandMessage(c *fsm.Command) *lockdv1.Command {
 	for _, ref := range c.Within {
 		m.Within = append(m.Within, &lockdv1.GrantRef{Session: uint64(ref.Session), Grant: uint64(ref.Grant), Proof: ref.Proof})
 	}
-	for _, w := range c.Wants {
+	for _, w := range c.Specs {
 		m.Wants = append(m.Wants, &lockdv1.Want{Name: w.Name, Kind: lockdv1.Kind(w.Kind), Mode: lockdv1.Mode(w.Mode),
 			Permits: uint32(w.Permits), Limit: uint32(w.Limit)})
 	}
@@ -109,8 +109,8 @@ func TestCommandsAgreeWithGeneratedCode(t *testing.T) {
 				t.Fatal(err)
 			}
 			for i := range f.Commands {
-				if len(f.Commands[i].Wants) == 0 {
-					f.Commands[i].Wants = nil
+				if len(f.Commands[i].Specs) == 0 {
+					f.Commands[i].Specs = nil
 				}
 			}
 			if len(want) > 0 && !cmp.Equal(f.Commands, want) {
@@ -123,7 +123,7 @@ func TestCommandsAgreeWithGeneratedCode(t *testing.T) {
 func drawOutcome(t *rapid.T) Outcome {
 	u32, u64, i64 := rapid.Uint32(), rapid.Uint64(), rapid.Int64()
 	var rest []byte
-	for range rapid.IntRange(0, fsm.WantsMax-1).Draw(t, "rest") {
+	for range rapid.IntRange(0, fsm.SpecsMax-1).Draw(t, "rest") {
 		rest = binary.AppendUvarint(rest, u64.Draw(t, "token"))
 	}
 	o := drawPlainOutcome(t, u32, u64, i64)
@@ -156,7 +156,7 @@ func drawPlainOutcome(t *rapid.T, u32 *rapid.Generator[uint32], u64 *rapid.Gener
 				Token: fsm.Token(u64.Draw(t, "token")), Until: fsm.Instant(i64.Draw(t, "until")), Count: u32.Draw(t, "count"),
 				Since:       fsm.Instant(i64.Draw(t, "since")),
 				Incarnation: fsm.Incarnation(u32.Draw(t, "resumed")),
-				Place:       u32.Draw(t, "place"), Limit: fsm.LimitID(rapid.Byte().Draw(t, "limit")), Value: u64.Draw(t, "value"),
+				Position:    u32.Draw(t, "place"), Limit: fsm.LimitID(rapid.Byte().Draw(t, "limit")), Value: u64.Draw(t, "value"),
 			},
 		},
 	}
@@ -168,7 +168,7 @@ func outcomeMessage(o *Outcome) *lockdv1.Outcome {
 		Kind: lockdv1.OutcomeKind(o.Kind), Class: lockdv1.Class(o.Key.Class), Event: uint64(o.Event), Refusal: o.Refusal,
 		Status: lockdv1.Status(r.Status), AtNanos: int64(r.At), Index: uint64(r.Index), Order: r.Order,
 		OpenedSession: uint64(r.Session), Grant: uint64(r.Grant), Token: uint64(r.Token), UntilNanos: int64(r.Until), SinceNanos: int64(r.Since),
-		Count: r.Count, Place: r.Place, Limit: lockdv1.Limit(r.Limit), Value: r.Value, Reason: o.Reason + r.Body,
+		Count: r.Count, Place: r.Position, Limit: lockdv1.Limit(r.Limit), Value: r.Value, Reason: o.Reason + r.Body,
 		ResumedIncarnation: uint32(r.Incarnation),
 	}
 	for _, token := range r.Rest.All() {
@@ -266,7 +266,7 @@ func TestEnumerationsAgree(t *testing.T) {
 	limits := map[lockdv1.Limit]fsm.LimitID{
 		lockdv1.Limit_LIMIT_RESERVED_HOLDS: fsm.LimitKeyBytes,
 		lockdv1.Limit_LIMIT_NAME:           fsm.LimitName, lockdv1.Limit_LIMIT_OWNER: fsm.LimitOwner, lockdv1.Limit_LIMIT_LABEL: fsm.LimitLabel,
-		lockdv1.Limit_LIMIT_WANTS: fsm.LimitWants, lockdv1.Limit_LIMIT_REENTRY: fsm.LimitReentry, lockdv1.Limit_LIMIT_SESSIONS: fsm.LimitSessions,
+		lockdv1.Limit_LIMIT_WANTS: fsm.LimitSpecs, lockdv1.Limit_LIMIT_REENTRY: fsm.LimitReentry, lockdv1.Limit_LIMIT_SESSIONS: fsm.LimitSessions,
 		lockdv1.Limit_LIMIT_SESSION_HOLDS: fsm.LimitSessionHolds, lockdv1.Limit_LIMIT_SESSION_WAITERS: fsm.LimitSessionWaiters,
 		lockdv1.Limit_LIMIT_NAME_WAITERS: fsm.LimitNameWaiters, lockdv1.Limit_LIMIT_WAITERS: fsm.LimitWaiters,
 		lockdv1.Limit_LIMIT_GRANTS: fsm.LimitGrants, lockdv1.Limit_LIMIT_TTL: fsm.LimitTTL, lockdv1.Limit_LIMIT_WAIT: fsm.LimitWait,
@@ -294,7 +294,7 @@ func TestEnumerationsAgree(t *testing.T) {
 		}
 	}
 	if int(lockdv1.Kind_KIND_LOCK) != int(fsm.KindLock) || int(lockdv1.Kind_KIND_SEMAPHORE) != int(fsm.KindSemaphore) ||
-		int(lockdv1.OutcomeKind_OUTCOME_KIND_ANSWER) != int(fsm.OutcomeAnswer) || int(lockdv1.OutcomeKind_OUTCOME_KIND_GRANTED) != int(fsm.OutcomeGranted) ||
+		int(lockdv1.OutcomeKind_OUTCOME_KIND_ANSWER) != int(fsm.OutcomeResponse) || int(lockdv1.OutcomeKind_OUTCOME_KIND_GRANTED) != int(fsm.OutcomeGranted) ||
 		int(lockdv1.OutcomeKind_OUTCOME_KIND_LOSS) != int(fsm.OutcomeLoss) || int(lockdv1.OutcomeKind_OUTCOME_KIND_ENDED) != int(fsm.OutcomeEnded) ||
 		int(lockdv1.Class_CLASS_SEQ) != int(fsm.ClassSeq) || int(lockdv1.Class_CLASS_RENEWAL) != int(fsm.ClassRenewal) ||
 		int(lockdv1.Class_CLASS_NONCE) != int(fsm.ClassNonce) {
@@ -303,7 +303,7 @@ func TestEnumerationsAgree(t *testing.T) {
 }
 
 func FuzzFrames(f *testing.F) {
-	c := fsm.Command{Op: fsm.OpAcquire, Session: 7, Incarnation: 1, Seq: 3, Wants: []fsm.Want{{Name: "x", Kind: fsm.KindLock, Mode: fsm.Exclusive}}}
+	c := fsm.Command{Op: fsm.OpAcquire, Session: 7, Incarnation: 1, Seq: 3, Specs: []fsm.LockSpec{{Name: "x", Kind: fsm.KindLock, Mode: fsm.Exclusive}}}
 	f.Add(AppendCommand(nil, &c))
 	f.Add(AppendCommand(nil, &fsm.Command{Op: fsm.OpOpen, Label: "a", Secret: fsm.Secret{1}}))
 	f.Add(appendOutcome(appendHello(nil, &lockdv1.Hello{Node: "n"}), &Outcome{Refusal: 1}))
@@ -356,7 +356,7 @@ func TestMalformedFrames(t *testing.T) {
 			t.Errorf("%s: decoded as %+v", name, f.Commands)
 		}
 	}
-	tokens := append([]byte{0xaa, 1, fsm.WantsMax}, make([]byte, fsm.WantsMax)...) // one more than allowed
+	tokens := append([]byte{0xaa, 1, fsm.SpecsMax}, make([]byte, fsm.SpecsMax)...) // one more than allowed
 	for name, data := range map[string][]byte{
 		"tokens": append([]byte{tagOutcomes, byte(len(tokens))}, tokens...), "overload": {tagOutcomes, 4, 0xba, 1, 1, 0xff},
 		"cut off": {tagOutcomes, 5, 1}, "hello": {tagHello, 1, 0xff}, "inside": {tagOutcomes, 2, 6<<3 | 2, 9}, "tag": {0xff},
@@ -396,7 +396,7 @@ func TestUnknownFields(t *testing.T) {
 // Frames are in order and not too large, and their buffers are reused.
 func TestPacker(t *testing.T) {
 	p := NewPacker()
-	c := fsm.Command{Op: fsm.OpAcquire, Session: 1, Wants: []fsm.Want{{Name: string(bytes.Repeat([]byte("n"), 500))}}}
+	c := fsm.Command{Op: fsm.OpAcquire, Session: 1, Specs: []fsm.LockSpec{{Name: string(bytes.Repeat([]byte("n"), 500))}}}
 	const commands = 1000
 	for i := range commands {
 		c.Seq = fsm.Seq(i + 1)
@@ -448,15 +448,15 @@ func TestCodecOfMessages(t *testing.T) {
 	}
 }
 
-// Of many empty wants only one more than WantsMax is decoded.
+// Of many empty wants only one more than SpecsMax is decoded.
 func TestWantsAreLimited(t *testing.T) {
-	c := fsm.Command{Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Wants: make([]fsm.Want, 10*fsm.WantsMax)}
+	c := fsm.Command{Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Specs: make([]fsm.LockSpec, 10*fsm.SpecsMax)}
 	frame := reader[string]{b: string(AppendCommand(nil, &c))}
 	frame.next()
 	in := reader[string]{b: frame.bytes()}
 	var got fsm.Command
 	wants := decodeCommand(&in, &got, nil)
-	if in.failed || len(wants) != fsm.WantsMax+1 {
-		t.Errorf("%d wants of %d, bad %v", len(wants), len(c.Wants), in.failed)
+	if in.failed || len(wants) != fsm.SpecsMax+1 {
+		t.Errorf("%d wants of %d, bad %v", len(wants), len(c.Specs), in.failed)
 	}
 }

@@ -37,7 +37,7 @@ func commands(ctx context.Context, c *client) error {
 				Grant: fsm.GrantID(c.IntN(1000)), Target: pick(c, seqs...),
 			}
 			if command.Op == fsm.OpAcquire {
-				command.Wants = []fsm.Want{lockapi.Exclusive(c.key())}
+				command.Specs = []fsm.LockSpec{lockapi.Exclusive(c.key())}
 				command.Wait = pick(c, 0, fsm.Second, fsm.Forever)
 			}
 			all.Go(func() {

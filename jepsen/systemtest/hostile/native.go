@@ -33,7 +33,7 @@ func native(ctx context.Context, c *client) error {
 		for range c.count(60) {
 			names[c.key()] = true
 		}
-		var all []fsm.Want
+		var all []fsm.LockSpec
 		for name := range names {
 			all = append(all, lockapi.Exclusive(name))
 		}

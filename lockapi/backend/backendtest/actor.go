@@ -98,9 +98,9 @@ func (r *replay) commandHere(c *fsm.Command) fsm.Command {
 			here.Seq, here.Mark, here.Target = a.seqHere(c.Seq), a.seqHere(c.Mark), a.seqHere(c.Target)
 		}
 	}
-	here.Wants = slices.Clone(c.Wants)
-	for i := range here.Wants {
-		here.Wants[i].Name = r.nameHere(here.Wants[i].Name)
+	here.Specs = slices.Clone(c.Specs)
+	for i := range here.Specs {
+		here.Specs[i].Name = r.nameHere(here.Specs[i].Name)
 	}
 	here.Within = slices.Clone(c.Within)
 	for i, ref := range here.Within {

@@ -62,11 +62,11 @@ func refuses(t *testing.T, b backend.Backend, needs need) {
 	for _, kind := range []struct {
 		needed need
 		here   bool
-		wants  []fsm.Want
+		wants  []fsm.LockSpec
 	}{
-		{shared, has.Shared, []fsm.Want{lockapi.Shared(n)}},
-		{semaphores, has.Semaphores, []fsm.Want{lockapi.Permits(n, 1, 2)}},
-		{atomically, has.Atomic, []fsm.Want{lockapi.Exclusive(n), lockapi.Exclusive(n + "/b")}},
+		{shared, has.Shared, []fsm.LockSpec{lockapi.Shared(n)}},
+		{semaphores, has.Semaphores, []fsm.LockSpec{lockapi.Permits(n, 1, 2)}},
+		{atomically, has.Atomic, []fsm.LockSpec{lockapi.Exclusive(n), lockapi.Exclusive(n + "/b")}},
 	} {
 		if needs&kind.needed != 0 && !kind.here {
 			u.refused(u.All(kind.wants...), lockapi.ErrUnsupported)

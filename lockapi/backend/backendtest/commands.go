@@ -79,7 +79,7 @@ func seqReused(t *testing.T, b backend.Backend) {
 	held := name("reused")
 	c := s.acquire(held, 0, 0)
 	s.want(s.do(c), fsm.StatusOK)
-	c.Wants = []fsm.Want{{Name: name("other"), Kind: fsm.KindLock, Mode: fsm.Exclusive}}
+	c.Specs = []fsm.LockSpec{{Name: name("other"), Kind: fsm.KindLock, Mode: fsm.Exclusive}}
 	s.want(s.do(c), fsm.StatusSeqReused)
 	s.want(s.do(s.renew()), fsm.StatusSessionGone)
 	if v := s.inspect(held); v.Kind != 0 {
@@ -92,7 +92,7 @@ func refusals(t *testing.T, b backend.Backend) {
 	n := name("refusals")
 	g := s.hold(n)
 	c := s.acquire(n, 0, 0)
-	c.Wants = []fsm.Want{{Name: "", Kind: fsm.KindLock, Mode: fsm.Exclusive}}
+	c.Specs = []fsm.LockSpec{{Name: "", Kind: fsm.KindLock, Mode: fsm.Exclusive}}
 	s.want(s.do(c), fsm.StatusInvalid)
 	other.want(other.do(other.acquire(n, 0, 0)), fsm.StatusBusy)
 	other.want(other.do(other.release(g.Grant)), fsm.StatusNotHeld)

@@ -144,11 +144,11 @@ func inspectSession(t *testing.T, b backend.Backend) {
 			t.Errorf("grant %d is %d, want %d", i, g.Grant, grants[i])
 		}
 	}
-	want := fsm.HeldView{Want: lockapi.Permits(prefix+"/p", 2, 3), Token: both.Token}
+	want := fsm.HeldView{LockSpec: lockapi.Permits(prefix+"/p", 2, 3), Token: both.Token}
 	if last := shown.Grants[3]; last.Owner != "two" || len(last.Names) != 2 || last.Names[1] != want {
 		t.Errorf("%+v, want %+v", last, want)
 	}
-	if w := shown.Waits[0]; w.Seq != wait.Seq || w.Owner != "o" || w.MaxHold != fsm.Hour || w.Deadline == 0 || w.Wants[0] != wait.Wants[0] {
+	if w := shown.Waits[0]; w.Seq != wait.Seq || w.Owner != "o" || w.MaxHold != fsm.Hour || w.Deadline == 0 || w.Specs[0] != wait.Specs[0] {
 		t.Errorf("%+v", w)
 	}
 	if page := s.page(backend.Query{}); page.Label != "backendtest" || page.TTL < fsm.Hour || page.Incarnation != 1 || page.Session != s.id || page.Expires <= 0 {

@@ -49,7 +49,7 @@ func withinLimit[T any](t *testing.T, b backend.Backend, limit fsm.LimitID, edit
 
 func limitOfNames(t *testing.T, b backend.Backend) {
 	prefix := name("limit")
-	withinLimit(t, b, fsm.LimitName, func(c *fsm.Command, n string) { c.Wants[0].Name = n },
+	withinLimit(t, b, fsm.LimitName, func(c *fsm.Command, n string) { c.Specs[0].Name = n },
 		[]string{prefix + strings.Repeat("x", fsm.NameSizeMax-len(prefix))},
 		[]string{"", strings.Repeat("x", fsm.NameSizeMax+1), "a\x00b", "\xff"})
 }
@@ -73,7 +73,7 @@ func limitOfMaxHold(t *testing.T, b backend.Backend) {
 func limitOfPermits(t *testing.T, b backend.Backend) {
 	type part struct{ of, all fsm.Permits }
 	withinLimit(t, b, fsm.LimitPermits, func(c *fsm.Command, p part) {
-		c.Wants = []fsm.Want{{Name: c.Wants[0].Name, Kind: fsm.KindSemaphore, Mode: fsm.Counted, Permits: p.of, Limit: p.all}}
+		c.Specs = []fsm.LockSpec{{Name: c.Specs[0].Name, Kind: fsm.KindSemaphore, Mode: fsm.Counted, Permits: p.of, Limit: p.all}}
 	}, []part{{1, 1}, {1<<32 - 1, 1<<32 - 1}, {1, 1<<32 - 1}}, []part{{0, 1}, {2, 1}, {0, 0}, {1, 0}})
 }
 

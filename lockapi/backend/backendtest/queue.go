@@ -40,8 +40,8 @@ func queue(t *testing.T, b backend.Backend) {
 		s := openSession(t, b, fsm.Hour)
 		waiting, events = append(waiting, s), append(events, s.attach(s.ctx))
 		c := s.acquire(n, fsm.Forever, 0)
-		if r := s.want(s.do(c), fsm.StatusQueued); r.Place != uint32(i+1) {
-			t.Fatalf("place %d, want %d", r.Place, i+1)
+		if r := s.want(s.do(c), fsm.StatusQueued); r.Position != uint32(i+1) {
+			t.Fatalf("place %d, want %d", r.Position, i+1)
 		}
 		seqs = append(seqs, c.Seq)
 	}
@@ -218,13 +218,13 @@ func presentPlace(t *testing.T, b backend.Backend) {
 	s := openSession(t, b, fsm.Hour)
 	c := s.acquire(n, fsm.Forever, 0)
 	for range 2 {
-		if r := s.want(s.do(c), fsm.StatusQueued); r.Place != 2 {
-			t.Errorf("place %d, want 2", r.Place)
+		if r := s.want(s.do(c), fsm.StatusQueued); r.Position != 2 {
+			t.Errorf("place %d, want 2", r.Position)
 		}
 	}
 	first.want(first.do(first.abandon(ahead.Seq)), fsm.StatusOK)
-	if r := s.want(s.do(c), fsm.StatusQueued); r.Place != 1 {
-		t.Errorf("place %d, want 1", r.Place)
+	if r := s.want(s.do(c), fsm.StatusQueued); r.Position != 1 {
+		t.Errorf("place %d, want 1", r.Position)
 	}
 	free()
 	s.want(s.do(c), fsm.StatusOK)

@@ -33,7 +33,7 @@ func sharedMode(t *testing.T, b backend.Backend) {
 	writer := other.acquire(n, fsm.Forever, 0)
 	other.want(other.do(writer), fsm.StatusQueued)
 	busy := s.want(s.do(s.acquireAs("c", 0, lockapi.Shared(n))), fsm.StatusBusy)
-	if busy.Place != 1 {
+	if busy.Position != 1 {
 		t.Errorf("a reader behind a writer: %+v", busy)
 	}
 	again := s.want(s.do(s.acquireAs("a", 0, lockapi.Shared(n))), fsm.StatusOK)

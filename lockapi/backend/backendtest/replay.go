@@ -64,15 +64,15 @@ func (m numbers[N]) match(book, n N) bool {
 
 // entry replays an entry. outcomes are those of the machine.
 func (r *replay) entry(e *fsm.Entry, outcomes []fsm.Outcome) {
-	first := slices.IndexFunc(outcomes, func(o fsm.Outcome) bool { return o.Kind == fsm.OutcomeAnswer })
+	first := slices.IndexFunc(outcomes, func(o fsm.Outcome) bool { return o.Kind == fsm.OutcomeResponse })
 	if first < 0 {
 		first = len(outcomes)
 	}
 	r.lapse(outcomes[:first]) // time passes before the commands
 	for _, o := range outcomes[first:] {
-		if o.Kind != fsm.OutcomeAnswer {
+		if o.Kind != fsm.OutcomeResponse {
 			r.hear(&o)
-		} else if c := &e.Commands[o.Pos]; c.Op.OfClients() { // the others change nothing for clients
+		} else if c := &e.Commands[o.Pos]; c.Op.ClientMaySend() { // the others change nothing for clients
 			r.send(c, o.Result)
 		}
 	}
@@ -155,7 +155,7 @@ func (r *replay) sameResult(c *fsm.Command, want, got fsm.Result) bool {
 		want.Value = uint64(a.seqHere(fsm.Seq(want.Value)))
 	}
 	rest, restHere := want.Rest.All(), got.Rest.All()
-	same := want.Status == got.Status && want.Incarnation == got.Incarnation && want.Count == got.Count && want.Place == got.Place &&
+	same := want.Status == got.Status && want.Incarnation == got.Incarnation && want.Count == got.Count && want.Position == got.Position &&
 		want.Limit == got.Limit && want.Value == got.Value && (want.Until == 0) == (got.Until == 0) && len(rest) == len(restHere) &&
 		r.sessions.match(want.Session, got.Session) && r.grants.match(want.Grant, got.Grant) && r.tokens.match(want.Token, got.Token)
 	for i := range rest {

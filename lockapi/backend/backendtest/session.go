@@ -110,8 +110,8 @@ func (s *session) acquire(name string, wait, maxHold fsm.Duration) fsm.Command {
 	return c
 }
 
-func (s *session) acquireAs(owner string, wait fsm.Duration, wants ...fsm.Want) fsm.Command {
-	return s.numbered(fsm.Command{Op: fsm.OpAcquire, Wants: wants, Owner: owner, Wait: wait})
+func (s *session) acquireAs(owner string, wait fsm.Duration, wants ...fsm.LockSpec) fsm.Command {
+	return s.numbered(fsm.Command{Op: fsm.OpAcquire, Specs: wants, Owner: owner, Wait: wait})
 }
 
 func (s *session) release(g fsm.GrantID) fsm.Command {

@@ -26,11 +26,11 @@ func severalClauses() []clause {
 func severalNames(t *testing.T, b backend.Backend) {
 	s, other := openSession(t, b, fsm.Hour), openSession(t, b, fsm.Hour)
 	prefix := name("several")
-	wants := []fsm.Want{
+	wants := []fsm.LockSpec{
 		lockapi.Exclusive(prefix + "/b"), lockapi.Shared(prefix + "/c"), lockapi.Permits(prefix+"/a", 1, 2), lockapi.Exclusive(prefix + "/d"),
 	}
 	held := other.hold(prefix + "/d")
-	if busy := s.want(s.do(s.acquireAs("o", 0, wants...)), fsm.StatusBusy); busy.Place != 4 {
+	if busy := s.want(s.do(s.acquireAs("o", 0, wants...)), fsm.StatusBusy); busy.Position != 4 {
 		t.Errorf("%+v", busy)
 	}
 	events := s.attach(s.ctx)
@@ -62,15 +62,15 @@ func severalNames(t *testing.T, b backend.Backend) {
 	if len(r.Rest.All()) != len(wants)-1 {
 		t.Errorf("%+v", r)
 	}
-	many := make([]fsm.Want, fsm.WantsMax+1)
+	many := make([]fsm.LockSpec, fsm.SpecsMax+1)
 	for i := range many {
 		many[i] = lockapi.Exclusive(prefix + string(rune('A'+i)))
 	}
-	if r := s.want(s.do(s.acquireAs("o", 0, many...)), fsm.StatusInvalid); r.Limit != fsm.LimitWants {
+	if r := s.want(s.do(s.acquireAs("o", 0, many...)), fsm.StatusInvalid); r.Limit != fsm.LimitSpecs {
 		t.Errorf("too many names: %+v", r)
 	}
-	s.want(s.do(s.acquireAs("o", 0, many[:fsm.WantsMax]...)), fsm.StatusOK)
-	if r := s.want(s.do(s.acquireAs("o", 0, many[0], many[1], many[0])), fsm.StatusInvalid); r.Limit != fsm.LimitWants {
+	s.want(s.do(s.acquireAs("o", 0, many[:fsm.SpecsMax]...)), fsm.StatusOK)
+	if r := s.want(s.do(s.acquireAs("o", 0, many[0], many[1], many[0])), fsm.StatusInvalid); r.Limit != fsm.LimitSpecs {
 		t.Errorf("a name twice: %+v", r)
 	}
 }
@@ -80,7 +80,7 @@ func conflicts(t *testing.T, b backend.Backend) {
 	lock, pool := name("lock"), name("pool")
 	s.want(s.do(s.acquireAs("o", 0, lockapi.Shared(lock))), fsm.StatusOK)
 	s.want(s.do(s.acquireAs("o", 0, lockapi.Permits(pool, 1, 8))), fsm.StatusOK)
-	if r := s.want(s.do(s.acquireAs("p", 0, lockapi.Shared(lock), lockapi.Exclusive(pool))), fsm.StatusKindConflict); r.Place != 2 {
+	if r := s.want(s.do(s.acquireAs("p", 0, lockapi.Shared(lock), lockapi.Exclusive(pool))), fsm.StatusKindConflict); r.Position != 2 {
 		t.Errorf("%+v", r)
 	}
 	s.want(s.do(s.acquireAs("o", 0, lockapi.Exclusive(lock))), fsm.StatusModeConflict)
@@ -145,7 +145,7 @@ func ownerHoldsOneName(t *testing.T, b backend.Backend) {
 
 func releasesAllNames(t *testing.T, b backend.Backend) {
 	u, other := newUser(t, b), newUser(t, b)
-	var wants []fsm.Want
+	var wants []fsm.LockSpec
 	for range 10 {
 		wants = append(wants, lockapi.Exclusive(name("released")))
 	}

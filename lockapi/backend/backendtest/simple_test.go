@@ -23,7 +23,7 @@ func (b simple) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	switch valid := c.Validate(fsm.LevelLatest).Status == 0; {
 	case valid && c.Op == fsm.OpOpen:
 		c.TTL = fsm.TTLMax
-	case valid && c.Op == fsm.OpAcquire && (len(c.Wants) > 1 || c.Wants[0].Mode != fsm.Exclusive || c.MaxWaiters > 0):
+	case valid && c.Op == fsm.OpAcquire && (len(c.Specs) > 1 || c.Specs[0].Mode != fsm.Exclusive || c.MaxWaiters > 0):
 		return fsm.Result{Status: fsm.StatusLevel}, nil
 	}
 	r, err := b.Backend.Do(ctx, c)

@@ -31,7 +31,7 @@ func TestWhatIsReplayed(t *testing.T) {
 					return d.Expected
 				}
 				for i := range e.Commands {
-					if e.Commands[i].Op.OfClients() {
+					if e.Commands[i].Op.ClientMaySend() {
 						sent++
 					} else {
 						ofNodes++

@@ -40,7 +40,7 @@ func (c *chunk) add(x *fsm.Change) {
 	r := &c.records[c.size]
 	r.index, r.at, r.name, r.owner = x.Index, x.At, x.Name, x.Owner
 	r.grant, r.token, r.until, r.permits = x.Grant, x.Token, x.Until, x.Permits
-	r.kind, r.why, r.mode, r.byValue = x.Kind, x.Why, x.Mode, x.ByValue
+	r.kind, r.why, r.mode, r.byValue = x.Kind, x.Reason, x.Mode, x.ByValue
 	if x.Session != 0 || x.Label != "" || x.Turn != 0 || x.Within != (fsm.GrantRef{}) {
 		if c.details == nil {
 			c.details = new([chunkSize]detail)
@@ -56,7 +56,7 @@ func (c *chunk) change(i uint64) fsm.Change {
 	r := &c.records[i]
 	x := fsm.Change{
 		Index: r.index, At: r.at, Name: r.name, Owner: r.owner, Grant: r.grant, Token: r.token,
-		Until: r.until, Permits: r.permits, Kind: r.kind, Why: r.why, Mode: r.mode,
+		Until: r.until, Permits: r.permits, Kind: r.kind, Reason: r.why, Mode: r.mode,
 		ByValue: r.byValue,
 	}
 	if c.details != nil {

@@ -73,9 +73,9 @@ func (m *Machine) Apply(command ...fsm.Command) (answer fsm.Outcome, events []fs
 	m.events = m.events[:0]
 	for i := range outcomes {
 		switch o := &outcomes[i]; {
-		case o.Kind == fsm.OutcomeAnswer && o.Pos < len(command):
+		case o.Kind == fsm.OutcomeResponse && o.Pos < len(command):
 			answer = *o
-		case o.Kind == fsm.OutcomeAnswer: // to the renewal
+		case o.Kind == fsm.OutcomeResponse: // to the renewal
 			m.own.seen = fsm.EventID(o.Result.Value)
 		case o.Key.Session != m.own.id:
 			m.events = append(m.events, *o)

@@ -94,7 +94,7 @@ func openBackend(ctx context.Context, dir string) (lock, error) {
 	if err != nil {
 		return lock{}, err
 	}
-	wants := []fsm.Want{backend.Exclusive("x")}
+	wants := []fsm.LockSpec{backend.Exclusive("x")}
 	seq, held := fsm.Seq(0), fsm.GrantID(0)
 	next := func(c fsm.Command) (fsm.Result, error) {
 		seq++
@@ -103,7 +103,7 @@ func openBackend(ctx context.Context, dir string) (lock, error) {
 	}
 	return lock{
 		acquire: func() error {
-			r, err := next(fsm.Command{Op: fsm.OpAcquire, Wants: wants, Owner: "o"})
+			r, err := next(fsm.Command{Op: fsm.OpAcquire, Specs: wants, Owner: "o"})
 			held = r.Grant
 			return err
 		},

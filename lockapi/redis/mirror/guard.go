@@ -194,6 +194,6 @@ func (g *guard) refuse(ctx context.Context, t *task, since fsm.Instant, told *sy
 // another client has it.
 func (g *guard) tell(ctx context.Context, name string, turn fsm.WaiterID, since fsm.Instant, hold time.Duration) (fsm.Result, error) {
 	return g.node.Do(ctx, fsm.Command{
-		Op: fsm.OpConfirm, Nonce: backend.NewNonce(), Wants: []fsm.Want{{Name: name}}, Turn: turn, Since: since, MaxHold: fsm.Duration(hold),
+		Op: fsm.OpConfirm, Nonce: backend.NewNonce(), Specs: []fsm.LockSpec{{Name: name}}, Turn: turn, Since: since, MaxHold: fsm.Duration(hold),
 	})
 }

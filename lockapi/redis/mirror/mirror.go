@@ -186,7 +186,7 @@ func (m *Mirror) prepare(ctx context.Context) (cluster string, complete bool, er
 func (m *Mirror) guardNames(ctx context.Context) (fsm.Result, error) {
 	c := fsm.Command{Op: fsm.OpGuard, Nonce: backend.NewNonce()}
 	for _, prefix := range m.options.Guard {
-		c.Wants = append(c.Wants, fsm.Want{Name: prefix})
+		c.Specs = append(c.Specs, fsm.LockSpec{Name: prefix})
 	}
 	return m.node.Do(ctx, c)
 }

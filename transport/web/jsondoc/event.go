@@ -31,8 +31,8 @@ func NewEvent(e *fsm.Change) Event {
 	if by, ok := admin.NoteOf(&fsm.HolderView{Session: e.Session, Owner: e.Owner}); ok {
 		d.Owner = by.Holder()
 	}
-	if e.Why != 0 && e.Why != fsm.StatusOK {
-		d.Why = e.Why.String()
+	if e.Reason != 0 && e.Reason != fsm.StatusOK {
+		d.Why = e.Reason.String()
 	}
 	return d
 }

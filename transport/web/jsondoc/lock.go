@@ -95,7 +95,7 @@ func NewLock(v fsm.LockView) Lock {
 			Position: w.Position, WaitingMS: millis(w.Waiting),
 		})
 	}
-	for _, link := range backend.GivenOwners(v.Why) {
+	for _, link := range backend.GivenOwners(v.WaitChain) {
 		d.Blocked = append(d.Blocked, link.String())
 	}
 	if v.Stored.Value != "" {

@@ -75,7 +75,7 @@ func (m *machine) apply(commands ...fsm.Command) fsm.Result {
 		f.changes = append(f.changes, m.state.Changes()...)
 	}
 	for _, o := range slices.Backward(outcomes) {
-		if o.Kind == fsm.OutcomeAnswer {
+		if o.Kind == fsm.OutcomeResponse {
 			return o.Result
 		}
 	}
@@ -98,7 +98,7 @@ func (m *machine) numbered(id fsm.SessionID, c fsm.Command) fsm.Command {
 // acquire asks for a name, and waits for it if need be.
 func (m *machine) acquire(id fsm.SessionID, name string) fsm.Result {
 	m.t.Helper()
-	return m.apply(m.numbered(id, fsm.Command{Op: fsm.OpAcquire, Wait: fsm.Forever, Wants: []fsm.Want{{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}}}))
+	return m.apply(m.numbered(id, fsm.Command{Op: fsm.OpAcquire, Wait: fsm.Forever, Specs: []fsm.LockSpec{{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}}}))
 }
 
 func (m *machine) release(id fsm.SessionID, grant fsm.GrantID) {

@@ -97,7 +97,7 @@ func (s *summary) loads(all bool, may func(string) bool) []Session {
 			}
 		}
 		for i := range row.Waits {
-			for _, want := range row.Waits[i].Wants {
+			for _, want := range row.Waits[i].Specs {
 				d.Waits = append(d.Waits, want.Name)
 			}
 		}
@@ -129,7 +129,7 @@ func (row *lockRow) document(listed int) Lock {
 		if n, ok := admin.NoteOf(&row.Holders[i]); ok {
 			held, label, owner = held+fsm.Duration(n.Before), n.Holder(), n.Why()
 		}
-		if row.Holders[i].IsLeft() {
+		if row.Holders[i].IsMinHold() {
 			owner = "" // a number that says nothing to people
 		}
 		l.Holders[i] = Holder{Who: Who{h.Session, label, cut(owner), h.Mode, h.Permits, millis(row.at - fsm.Instant(held)), nil}, Token: h.Token}

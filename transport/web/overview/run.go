@@ -130,7 +130,7 @@ func (w *work) seed(ctx context.Context) {
 	for after, more := fsm.SessionID(0), true; more && ctx.Err() == nil; more = after != 0 {
 		sessions = sessions[:0]
 		if w.board.node.Look(func(v fsm.BriefView) {
-			after = v.Sessions(after, seedAtOnce, func(ss fsm.SessionGlance) {
+			after = v.Sessions(after, seedAtOnce, func(ss fsm.SessionSummary) {
 				sessions = append(sessions, load{ss.ID, int(ss.Holds), int(ss.Waits), v.Applied()})
 			})
 		}) != nil {

@@ -112,7 +112,7 @@ func (w *work) readLocks(s *summary, names []string) {
 				if slices.Contains(s.chosen, name) {
 					listed = detailMax
 				}
-				s.locks[name] = &lockRow{LockView: v.Glance(name, listed), at: v.Now(), index: v.Applied()}
+				s.locks[name] = &lockRow{LockView: v.Summary(name, listed), at: v.Now(), index: v.Applied()}
 			}
 		})
 	}
@@ -172,7 +172,7 @@ func readSession(v fsm.BriefView, id fsm.SessionID) *sessionRow {
 	if id == fsm.ReservedSession {
 		return row
 	}
-	v.Sessions(id-1, 1, func(ss fsm.SessionGlance) {
+	v.Sessions(id-1, 1, func(ss fsm.SessionSummary) {
 		if ss.ID == id {
 			row.holds, row.waits = int(ss.Holds), int(ss.Waits)
 		}
@@ -186,7 +186,7 @@ func (row *sessionRow) lasts(v fsm.BriefView) bool {
 	if len(row.Waits) > 0 && row.Waits[0].Waiting >= momentMax {
 		return true
 	}
-	return len(row.Grants) > 0 && slices.ContainsFunc(v.Glance(row.Grants[0].Names[0].Name, glanceMax).Holders, func(h fsm.HolderView) bool {
+	return len(row.Grants) > 0 && slices.ContainsFunc(v.Summary(row.Grants[0].Names[0].Name, glanceMax).Holders, func(h fsm.HolderView) bool {
 		return h.Session == row.id && h.Held >= momentMax
 	})
 }
@@ -195,7 +195,7 @@ func (row *sessionRow) lasts(v fsm.BriefView) bool {
 func (s *summary) chained() (names []string) {
 	for _, row := range s.sessions {
 		for i := range row.Waits {
-			for _, want := range row.Waits[i].Wants {
+			for _, want := range row.Waits[i].Specs {
 				if row.holds > 0 && len(names) < chainsMax {
 					names = append(names, want.Name)
 				}

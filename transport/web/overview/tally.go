@@ -81,7 +81,7 @@ func (t *tally) add(c *fsm.Change) {
 		t.grants++
 		n.grants++
 	}
-	if c.Kind != fsm.ChangeLeft || c.Why != fsm.StatusOK { // then the grant says it
+	if c.Kind != fsm.ChangeLeft || c.Reason != fsm.StatusOK { // then the grant says it
 		n.note(c)
 	}
 }
@@ -102,7 +102,7 @@ func (n *nameCount) note(c *fsm.Change) {
 	if by, ok := admin.NoteOf(&fsm.HolderView{Session: c.Session, Owner: owner}); ok {
 		owner = by.Holder()
 	}
-	n.recent = append(n.recent, event{c.At, c.Kind, c.Why, c.Session, c.Token, c.Label, cut(owner)})
+	n.recent = append(n.recent, event{c.At, c.Kind, c.Reason, c.Session, c.Token, c.Label, cut(owner)})
 }
 
 // fade ends a second.

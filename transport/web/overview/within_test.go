@@ -16,10 +16,10 @@ func TestPageHasWhatIsNested(t *testing.T) {
 		outer, inner, other := m.open("outer"), m.open("inner"), m.open("other")
 		grant := m.acquire(outer, "a")
 		m.acquire(other, "b")
-		want := []fsm.Want{{Name: "b", Kind: fsm.KindLock, Mode: fsm.Exclusive}}
-		m.apply(m.numbered(inner, fsm.Command{Op: fsm.OpAcquire, Wait: fsm.Forever, Wants: want, Within: []fsm.GrantRef{{Session: outer, Grant: grant.Grant}}}))
-		brief := []fsm.Want{{Name: "c", Kind: fsm.KindLock, Mode: fsm.Exclusive}}
-		m.release(other, m.apply(m.numbered(other, fsm.Command{Op: fsm.OpAcquire, Wants: brief, MinHold: fsm.Hour})).Grant)
+		want := []fsm.LockSpec{{Name: "b", Kind: fsm.KindLock, Mode: fsm.Exclusive}}
+		m.apply(m.numbered(inner, fsm.Command{Op: fsm.OpAcquire, Wait: fsm.Forever, Specs: want, Within: []fsm.GrantRef{{Session: outer, Grant: grant.Grant}}}))
+		brief := []fsm.LockSpec{{Name: "c", Kind: fsm.KindLock, Mode: fsm.Exclusive}}
+		m.release(other, m.apply(m.numbered(other, fsm.Command{Op: fsm.OpAcquire, Specs: brief, MinHold: fsm.Hour})).Grant)
 		v := watch(t, b, who, "")
 		defer v.Close()
 		p := next(t, v)

@@ -50,7 +50,7 @@ func (p *PendingCommands) fromLeader(outcomes []fsm.Outcome, tags []tag, to *ans
 	for i := range outcomes {
 		o := &outcomes[i]
 		w := p.byKey[o.Key]
-		if o.Kind != fsm.OutcomeAnswer || w == nil || w.answered || w.sum != tags[i].sum {
+		if o.Kind != fsm.OutcomeResponse || w == nil || w.answered || w.sum != tags[i].sum {
 			continue
 		}
 		if at := tags[i].at; at > 0 && at <= max(w.after, p.applied) {
@@ -94,7 +94,7 @@ func (p *PendingCommands) Applied(at fsm.Index, outcomes []fsm.Outcome, sum func
 	for i := range outcomes {
 		o := &outcomes[i]
 		w := p.byKey[o.Key]
-		if o.Kind != fsm.OutcomeAnswer || w == nil || w.sum != sum(o.Pos) {
+		if o.Kind != fsm.OutcomeResponse || w == nil || w.sum != sum(o.Pos) {
 			continue
 		}
 		if w.answered {

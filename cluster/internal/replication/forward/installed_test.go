@@ -15,7 +15,7 @@ func history(t *testing.T, commands ...*fsm.Command) (*fsm.State, []fsm.Result) 
 	var said []fsm.Result
 	for i, c := range commands {
 		for _, o := range s.Apply(fsm.Index(i+1), 1, &fsm.Entry{Term: 1, Commands: []fsm.Command{*c}}) {
-			if o.Kind == fsm.OutcomeAnswer {
+			if o.Kind == fsm.OutcomeResponse {
 				said = append(said, o.Result)
 			}
 		}
@@ -29,7 +29,7 @@ func history(t *testing.T, commands ...*fsm.Command) (*fsm.State, []fsm.Result) 
 func TestInstalledSnapshotSendsAgain(t *testing.T) {
 	acquire := func(id fsm.SessionID, seq fsm.Seq, name string) *fsm.Command {
 		return &fsm.Command{Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: 1, Wait: fsm.Forever,
-			Wants: []fsm.Want{{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}}}
+			Specs: []fsm.LockSpec{{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}}}
 	}
 	open := func(lo uint64) *fsm.Command {
 		return &fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: lo}, TTL: 10 * fsm.Second}

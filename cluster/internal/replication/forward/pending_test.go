@@ -38,7 +38,7 @@ func (s *recordingSender) Put(_ fsm.Op, _ fsm.SessionID, raw []byte) bool {
 }
 
 func answerTo(c *fsm.Command, r fsm.Result) fsm.Outcome {
-	return fsm.Outcome{Kind: fsm.OutcomeAnswer, Key: c.Key(), Result: r}
+	return fsm.Outcome{Kind: fsm.OutcomeResponse, Key: c.Key(), Result: r}
 }
 
 // A testPending is a PendingCommands with its own clock.
@@ -132,7 +132,7 @@ func TestRepeatIsNotAnsweredByAnEarlierCopy(t *testing.T) {
 	}{
 		{
 			"another has left the queue", fsm.Command{Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: 1},
-			fsm.Result{Status: fsm.StatusQueued, Index: 7, Order: 1, Place: 2}, fsm.Result{Status: fsm.StatusQueued, Index: 9, Order: 1, Place: 1},
+			fsm.Result{Status: fsm.StatusQueued, Index: 7, Order: 1, Position: 2}, fsm.Result{Status: fsm.StatusQueued, Index: 9, Order: 1, Position: 1},
 		},
 		{
 			"the session has ended", fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: 1}, TTL: fsm.Second},
@@ -203,9 +203,9 @@ func TestResultsOfDifferentEntriesAreNotCompared(t *testing.T) {
 // names the entry of the first answer, but is not quite equal to it.
 func TestCopiesAreNoDivergence(t *testing.T) {
 	c := clustertest.Release(1, 1)
-	first := fsm.Result{Status: fsm.StatusQueued, Index: 25, Order: 1, Place: 2}
+	first := fsm.Result{Status: fsm.StatusQueued, Index: 25, Order: 1, Position: 2}
 	repeat := first
-	repeat.Order, repeat.Place = 0, 1
+	repeat.Order, repeat.Position = 0, 1
 	for name, leader := range map[string]struct {
 		at  fsm.Index
 		pos int
@@ -227,7 +227,7 @@ func TestCopiesAreNoDivergence(t *testing.T) {
 // that waits would be told its earlier place.
 func TestLeaderAnswersWhatIsApplied(t *testing.T) {
 	b, c := newTestPending(t), clustertest.Release(1, 1)
-	first, then := fsm.Result{Status: fsm.StatusQueued, Index: 7, Order: 1, Place: 2}, fsm.Result{Status: fsm.StatusQueued, Index: 9, Order: 1, Place: 1}
+	first, then := fsm.Result{Status: fsm.StatusQueued, Index: 7, Order: 1, Position: 2}, fsm.Result{Status: fsm.StatusQueued, Index: 9, Order: 1, Position: 1}
 	l, _ := b.ask(c)
 	if err := b.apply(c, first); err != nil {
 		t.Fatal(err)
@@ -299,7 +299,7 @@ func TestOneNumberTwoCommands(t *testing.T) {
 func TestRepeatAtAHigherLevel(t *testing.T) {
 	b := newTestPending(t)
 	acquire := func(detect bool) *fsm.Command {
-		return &fsm.Command{Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: 5, Wait: fsm.Forever, Detect: detect, Wants: []fsm.Want{backend.Exclusive("a")}}
+		return &fsm.Command{Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: 5, Wait: fsm.Forever, Detect: detect, Specs: []fsm.LockSpec{backend.Exclusive("a")}}
 	}
 	first, _ := b.ask(acquire(false))
 	again, _ := b.ask(acquire(true))
@@ -455,7 +455,7 @@ func TestAnswersFromSnapshot(t *testing.T) {
 	ok := fsm.Result{Status: fsm.StatusOK, Index: 4}
 	b.Restored(9, func(k fsm.Key) (fsm.Outcome, fsm.Found) {
 		if k == known.Key() {
-			return answerTo(known, ok), fsm.Answered
+			return answerTo(known, ok), fsm.Completed
 		}
 		return fsm.Outcome{}, fsm.NotFound
 	})

@@ -125,7 +125,7 @@ func (f *Server) handleCommands(s *Stream, in *incoming) {
 			continue
 		}
 		if refusal.Status != 0 {
-			s.Return(&fsm.Outcome{Kind: fsm.OutcomeAnswer, Key: c.Key(), Result: refusal}, fsm.Sum(raw), 0)
+			s.Return(&fsm.Outcome{Kind: fsm.OutcomeResponse, Key: c.Key(), Result: refusal}, fsm.Sum(raw), 0)
 			s.Flush()
 			continue
 		}

@@ -17,7 +17,7 @@ type clientNode struct {
 }
 
 func (n *clientNode) Return(o *fsm.Outcome, _ uint32, at fsm.Index) bool {
-	if o.Kind == fsm.OutcomeAnswer {
+	if o.Kind == fsm.OutcomeResponse {
 		n.react(o, at)
 	}
 	return true
@@ -52,7 +52,7 @@ func TestClientsWithManySessionsDoNotDelayRenewals(t *testing.T) {
 		ask := func(id fsm.SessionID) *fsm.Command {
 			return &fsm.Command{
 				Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: 1, Mark: 1, Wait: fsm.Forever, Identity: "busy",
-				Wants: []fsm.Want{{Name: "n", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+				Specs: []fsm.LockSpec{{Name: "n", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
 			}
 		}
 		var took []fsm.Index // entries until each renewal was answered
@@ -100,7 +100,7 @@ func TestOverfullEntriesDoNotDelayOthers(t *testing.T) {
 			ask := func(id fsm.SessionID) *fsm.Command {
 				return &fsm.Command{
 					Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: 1, Mark: 1, Wait: fsm.Forever,
-					Identity: "busy", Wants: []fsm.Want{{Name: "n", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+					Identity: "busy", Specs: []fsm.LockSpec{{Name: "n", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
 				}
 			}
 			for i := range fsm.SessionID(sessions) {

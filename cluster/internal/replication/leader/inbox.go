@@ -97,7 +97,7 @@ func (b *inbox) Put(op fsm.Op, session fsm.SessionID, raw []byte) bool {
 func (b *inbox) PutAll(from origin, commands []fsm.Encoded) bool {
 	accepted := commands
 	if b.Forming() {
-		accepted = slices.DeleteFunc(slices.Clone(commands), func(c fsm.Encoded) bool { return !c.Op.DuringQuiet() })
+		accepted = slices.DeleteFunc(slices.Clone(commands), func(c fsm.Encoded) bool { return !c.Op.AllowedInGracePeriod() })
 	}
 	if len(accepted) == 0 {
 		return len(commands) == 0

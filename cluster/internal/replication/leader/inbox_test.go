@@ -158,6 +158,6 @@ func TestInboxAfterARefusal(t *testing.T) {
 func acquireOf(seq fsm.Seq) fsm.Command {
 	return fsm.Command{
 		Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: seq, Mark: 1,
-		Wants: []fsm.Want{{Name: "x", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+		Specs: []fsm.LockSpec{{Name: "x", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
 	}
 }

@@ -28,7 +28,7 @@ func (p *Proposer) returnOutcomes(at fsm.Index, outcomes []fsm.Outcome, items []
 			last.Flush()
 		}
 		last = to
-		if !to.Return(o, sum, at) && o.Kind != fsm.OutcomeAnswer {
+		if !to.Return(o, sum, at) && o.Kind != fsm.OutcomeResponse {
 			delete(p.sessionOrigins, o.Key.Session)
 		}
 	}
@@ -38,7 +38,7 @@ func (p *Proposer) returnOutcomes(at fsm.Index, outcomes []fsm.Outcome, items []
 }
 
 func (p *Proposer) destination(o *fsm.Outcome, items []item) (to origin, sum uint32) {
-	if o.Kind == fsm.OutcomeAnswer {
+	if o.Kind == fsm.OutcomeResponse {
 		return items[o.Pos].origin, items[o.Pos].sum
 	}
 	to = p.sessionOrigins[o.Key.Session]

@@ -174,7 +174,7 @@ func TestEntriesAreBounded(t *testing.T) {
 		for i := range n {
 			r.Inbox.putCommand(&fsm.Command{
 				Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: fsm.Seq(i + 1),
-				Wants: []fsm.Want{{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+				Specs: []fsm.LockSpec{{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}},
 			})
 		}
 		for i := range fsm.CommandsMax + 1 {
@@ -451,7 +451,7 @@ func TestOutcomesReachTheirNode(t *testing.T) {
 		acquire := func(id fsm.SessionID, seq fsm.Seq) fsm.Command {
 			return fsm.Command{
 				Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Wait: fsm.Forever,
-				Wants: []fsm.Want{{Name: "n", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+				Specs: []fsm.LockSpec{{Name: "n", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
 			}
 		}
 		r.Inbox.PutAll(a, encoded(acquire(1, 1)))
@@ -564,7 +564,7 @@ func TestRefusedByRaft(t *testing.T) {
 		before := len(r.committed())
 		s := new(remoteNode)
 		r.Inbox.PutAll(s, encoded(fsm.Command{Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: 1,
-			Wants: []fsm.Want{{Name: "n", Kind: fsm.KindLock, Mode: fsm.Exclusive}}}))
+			Specs: []fsm.LockSpec{{Name: "n", Kind: fsm.KindLock, Mode: fsm.Exclusive}}}))
 		time.Sleep(4 * retryAfter)
 		synctest.Wait()
 		if got := s.received(); len(got) != 1 || got[0].Result.Status != fsm.StatusOK {

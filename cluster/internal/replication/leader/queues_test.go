@@ -40,14 +40,14 @@ func TestCostlyCommandsDoNotDelayOthers(t *testing.T) {
 		for i := range cheap {
 			r.Inbox.putCommand(&fsm.Command{
 				Op: fsm.OpAcquire, Session: 2, Incarnation: 1, Seq: fsm.Seq(i + 1), Mark: 1,
-				Wants: []fsm.Want{{Name: "n" + strconv.Itoa(i), Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+				Specs: []fsm.LockSpec{{Name: "n" + strconv.Itoa(i), Kind: fsm.KindLock, Mode: fsm.Exclusive}},
 			})
 		}
 		synctest.Wait()
 		held, entries := []uint32{}, 0
 		r.setGate(func() error {
 			r.machine.Look(0, func(v fsm.BriefView) {
-				v.Sessions(1, 1, func(g fsm.SessionGlance) { held = append(held, g.Holds) })
+				v.Sessions(1, 1, func(g fsm.SessionSummary) { held = append(held, g.Holds) })
 			})
 			entries++
 			return nil
@@ -90,7 +90,7 @@ func TestHighLoadIsWrittenOnce(t *testing.T) {
 		for i := range sessions * each {
 			r.Inbox.putCommand(&fsm.Command{
 				Op: fsm.OpAcquire, Session: fsm.SessionID(i%sessions + 1), Incarnation: 1, Seq: fsm.Seq(i/sessions + 1), Mark: 1,
-				Wants: []fsm.Want{{Name: strconv.Itoa(i), Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+				Specs: []fsm.LockSpec{{Name: strconv.Itoa(i), Kind: fsm.KindLock, Mode: fsm.Exclusive}},
 			})
 		}
 		close(blocked)

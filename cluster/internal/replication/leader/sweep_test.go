@@ -60,7 +60,7 @@ func TestManyDeadlinesOneByOne(t *testing.T) {
 		ask := func(id fsm.SessionID, seq fsm.Seq, wait fsm.Duration) {
 			r.Inbox.putCommand(&fsm.Command{
 				Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: 1, Wait: wait, Owner: strconv.Itoa(int(seq)),
-				Wants: []fsm.Want{{Name: "n", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+				Specs: []fsm.LockSpec{{Name: "n", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
 			})
 		}
 		ask(1, 1, 0)

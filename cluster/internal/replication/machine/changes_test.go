@@ -18,7 +18,7 @@ func (m *testMachine) acquireAndRelease(n int) {
 	for range n {
 		c := fsm.Command{Session: 1, Incarnation: 1, Seq: fsm.Seq(2 * m.index), Mark: fsm.Seq(2 * m.index)}
 		take, leave := c, c
-		take.Op, take.Wants = fsm.OpAcquire, []fsm.Want{backend.Exclusive(fmt.Sprint("n", m.index+1))}
+		take.Op, take.Specs = fsm.OpAcquire, []fsm.LockSpec{backend.Exclusive(fmt.Sprint("n", m.index+1))}
 		leave.Op, leave.Seq, leave.Target = fsm.OpAbandon, c.Seq+1, c.Seq
 		m.run(fsm.Check{}, take, leave)
 	}
@@ -90,7 +90,7 @@ func BenchmarkChanges(b *testing.B) {
 			for n := 0; n < b.N; n += batch {
 				for i := range commands {
 					commands[i] = next()
-					commands[i].Op, commands[i].Wants = fsm.OpAcquire, []fsm.Want{backend.Exclusive(names[i])}
+					commands[i].Op, commands[i].Specs = fsm.OpAcquire, []fsm.LockSpec{backend.Exclusive(names[i])}
 				}
 				m.run(fsm.Check{}, commands...)
 				for i := range commands {

@@ -40,7 +40,7 @@ func (t *Counts) count(bytes int, commands []fsm.Command, outcomes []fsm.Outcome
 	for i := range outcomes {
 		o := &outcomes[i]
 		switch o.Kind {
-		case fsm.OutcomeAnswer:
+		case fsm.OutcomeResponse:
 			t.Answers[min(int(o.Result.Status), StatusesCounted-1)]++
 		case fsm.OutcomeGranted:
 			if o.Result.Status == fsm.StatusTimeout {

@@ -149,7 +149,7 @@ func (m *Machine) publishLocked() {
 	m.facts.AwaitsBackup = m.state.AwaitsBackup()
 	m.level.Store(uint32(m.facts.Level))
 	m.index.Store(uint64(m.facts.Applied))
-	m.quiet.Store(m.state.Quiet() > m.facts.Now)
+	m.quiet.Store(m.state.GracePeriodEnd() > m.facts.Now)
 }
 
 // Level is the feature level. It does not wait for an entry that is being applied.
@@ -271,6 +271,6 @@ func (m *Machine) lookup(k fsm.Key) (fsm.Outcome, fsm.Found) {
 func (m *Machine) undelivered(id fsm.SessionID) (events []fsm.Outcome, ended bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	events, _ = m.state.Undelivered(id, fsm.EventsRepeated)
+	events, _ = m.state.Undelivered(id, fsm.EventsResentMax)
 	return events, m.state.Ended(id)
 }

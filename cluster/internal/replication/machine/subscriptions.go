@@ -153,7 +153,7 @@ func (s *Subscriptions) deliver(outcomes []fsm.Outcome, from source) {
 	}
 	for i := range outcomes {
 		o := &outcomes[i]
-		if o.Kind != fsm.OutcomeAnswer {
+		if o.Kind != fsm.OutcomeResponse {
 			s.deliverLocked(o, from)
 		} else if sub := s.attaching[o.Key]; sub != nil {
 			delete(s.attaching, o.Key)

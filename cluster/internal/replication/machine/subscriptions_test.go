@@ -38,7 +38,7 @@ func listen(s *Subscriptions, seen fsm.EventID) listener {
 
 var (
 	attachKey    = fsm.Key{Class: fsm.ClassNonce, Session: 5, Seq: 6}
-	attachAnswer = []fsm.Outcome{{Kind: fsm.OutcomeAnswer, Key: attachKey, Result: fsm.Result{Status: fsm.StatusOK}}}
+	attachAnswer = []fsm.Outcome{{Kind: fsm.OutcomeResponse, Key: attachKey, Result: fsm.Result{Status: fsm.StatusOK}}}
 )
 
 // Missed events come first, in order. This node may apply an entry from before the attach after the
@@ -100,7 +100,7 @@ func TestSlowReaderGetsEveryEvent(t *testing.T) {
 	s.deliver(events[eventsBuffered:], fromApply) // repeated by a renewal
 	s.deliver(events[eventsBuffered:], fromLeader)
 	other := fsm.Outcome{Kind: fsm.OutcomeLoss, Event: 99, Key: fsm.Key{Session: 1, Incarnation: 2}}
-	s.deliver([]fsm.Outcome{other, {Kind: fsm.OutcomeAnswer, Key: fsm.Key{Session: 1, Incarnation: 1}}}, fromApply)
+	s.deliver([]fsm.Outcome{other, {Kind: fsm.OutcomeResponse, Key: fsm.Key{Session: 1, Incarnation: 1}}}, fromApply)
 	ended := fsm.Outcome{Kind: fsm.OutcomeEnded, Key: fsm.Key{Session: 1, Incarnation: 1}}
 	s.deliver([]fsm.Outcome{ended, ended}, fromLeader)
 	for i := eventsBuffered; i < n; i++ {
@@ -173,7 +173,7 @@ func addListener(t *testing.T, s *Subscriptions, id fsm.SessionID, n fsm.Incarna
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.deliver([]fsm.Outcome{{Kind: fsm.OutcomeAnswer, Key: key, Result: fsm.Result{Status: fsm.StatusOK}}}, fromApply)
+	s.deliver([]fsm.Outcome{{Kind: fsm.OutcomeResponse, Key: key, Result: fsm.Result{Status: fsm.StatusOK}}}, fromApply)
 	return sub
 }
 

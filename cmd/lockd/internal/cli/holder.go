@@ -43,7 +43,7 @@ func HolderInList(h *fsm.HolderView, now time.Time) string {
 // untilAndWhy is empty for a session, which ends when it is no longer renewed.
 func untilAndWhy(h *fsm.HolderView, now time.Time, whyMax int) (text string) {
 	n, ok := admin.NoteOf(h)
-	if !ok && !h.IsLeft() {
+	if !ok && !h.IsMinHold() {
 		return ""
 	}
 	if h.Ends() {

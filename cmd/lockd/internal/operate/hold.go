@@ -110,7 +110,7 @@ the queue, like everybody else.` + asHelp,
 			if !utf8.ValidString(h.Why + f.as) {
 				return cli.Usagef("--why and --as must be UTF-8")
 			}
-			if h.Life = fsm.SameLife; command.Flags().Changed("for") {
+			if h.Life = fsm.KeepTTL; command.Flags().Changed("for") {
 				h.Life = fsm.Duration(life)
 			}
 			h.Name, h.By = args[0], f.person()

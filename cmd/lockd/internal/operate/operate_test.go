@@ -53,7 +53,7 @@ func TestShowOwnersAndWaiting(t *testing.T) {
 		t.Errorf("%v\n%s", err, &out)
 	}
 	out.Reset()
-	lock.Holders = []fsm.HolderView{{Mode: fsm.Exclusive, Expires: fsm.LifeMax}} // of a client of Redis
+	lock.Holders = []fsm.HolderView{{Mode: fsm.Exclusive, Expires: fsm.KeyTTLMax}} // of a client of Redis
 	if err := show(&out, lock); err != nil || !strings.Contains(out.String(), " -\n") {
 		t.Errorf("%v\n%s", err, &out)
 	}

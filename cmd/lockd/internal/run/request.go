@@ -38,8 +38,8 @@ func (r *lockRequest) check(permits, limit bool) error {
 		return cli.Usagef("--permits %d is more than the semaphore has (--limit %d): they could never be held", r.permits, r.limit)
 	case int(r.need) > len(r.names):
 		return cli.Usagef("--need %d: there are only %d names", r.need, len(r.names))
-	case len(r.names) > fsm.WantsMax:
-		return cli.Usagef("%d names: %s", len(r.names), fsm.LimitWants)
+	case len(r.names) > fsm.SpecsMax:
+		return cli.Usagef("%d names: %s", len(r.names), fsm.LimitSpecs)
 	}
 	for i, name := range r.names {
 		switch {
@@ -53,8 +53,8 @@ func (r *lockRequest) check(permits, limit bool) error {
 }
 
 // wants are the names with their mode, for lockapi.
-func (r *lockRequest) wants() []fsm.Want {
-	var wants []fsm.Want
+func (r *lockRequest) wants() []fsm.LockSpec {
+	var wants []fsm.LockSpec
 	for _, name := range r.names {
 		switch {
 		case r.permits > 0:

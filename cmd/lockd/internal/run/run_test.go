@@ -77,7 +77,7 @@ func TestServiceStopsAnswering(t *testing.T) {
 
 // Contradictory flags are errors: --permits and --limit never mean a lock.
 func TestLockRequestCheck(t *testing.T) {
-	many := strings.Split(strings.Repeat("n", fsm.WantsMax+1), "")
+	many := strings.Split(strings.Repeat("n", fsm.SpecsMax+1), "")
 	for _, test := range []struct {
 		request        lockRequest
 		permits, limit bool // given
@@ -88,7 +88,7 @@ func TestLockRequestCheck(t *testing.T) {
 		{lockRequest{names: []string{"a"}, limit: 2}, false, true, "needs --permits"},
 		{lockRequest{names: []string{"a"}, limit: 2}, true, true, "at least 1"},
 		{lockRequest{names: []string{"a"}, permits: 3, limit: 2}, true, true, "could never be held"},
-		{lockRequest{names: many}, false, false, fsm.LimitWants.String()},
+		{lockRequest{names: many}, false, false, fsm.LimitSpecs.String()},
 		{lockRequest{names: []string{"a", "b", "a"}}, false, false, "twice"},
 		{lockRequest{names: []string{"a", ""}}, false, false, fsm.LimitName.String()},
 	} {

@@ -38,7 +38,7 @@ func (p *toy) Serve(l net.Listener) error {
 			line, _ := bufio.NewReader(nc).ReadString('\n')
 			name := strings.TrimSpace(strings.TrimPrefix(line, "TOY "))
 			r, err := p.service.Agent.Acquire(context.Background(), lockapi.AgentRequest{
-				Wants: []fsm.Want{backend.Exclusive(name)}, MaxHold: time.Minute,
+				Wants: []fsm.LockSpec{backend.Exclusive(name)}, MaxHold: time.Minute,
 			})
 			fmt.Fprintln(nc, r.Status, err)
 		})
