@@ -82,7 +82,7 @@ test-with/etcd               = $(call tests,system,./lockapi/etcd) ## lockapi/et
 test-with/sql                = $(call modules,lockapi/fence/sqlitetest examples/payment,-race) ## lockapi/fence and examples/payment with SQLite, in modules of their own
 test-with/monitoring         = $(call modules,packaging/monitoring,) ## that Prometheus can read the alerts and the dashboard, and nodes have the metrics
 test-with/kubernetes         = $(call modules,packaging/kubernetes,) ## that Kubernetes knows each field of the manifests, and a node their arguments
-test-with/image              = $(call modules,packaging/image,-v) ## the container image, built from the source and run by crun with a read-only root and little memory (root; make deps WITH=image)
+test-with/image              = $(call modules,tools/image,-v) ## the container image, built from the source and run by crun with a read-only root and little memory (root; make deps WITH=image)
 test-with/local              = $(call tests,,./lockapi/local -run=Each -thorough) ## locks of one machine: processes count to 100,000, and die at each step of each command (two minutes)
 test-with/snapshot           = $(call tests,system,./jepsen/systemtest -run=TestSnapshotWhileANodeIsDown -state=200) ## a snapshot of 200 MB is installed while a node is down (root): about a minute
 test-with/hostile            = $(call tests,system,./jepsen/systemtest -run=TestHostileClients) ## 16 clients that lock and count, while another one sends the most expensive requests of every protocol (root): LASTS (20s)
@@ -104,7 +104,7 @@ faults/all    = $(GO) run ./jepsen/faults planted $(flags) ## each fault that is
 faults/jepsen = $(call tests,planted,./jepsen -run='TestPlanted(Local)?$$') ## mutation tests of the suite in jepsen: PLANTED (all) faults in lockd, each to be detected TRIES (3) times (root)
 
 bench/all    = $(GO) test -run='^$$' -bench=. -benchmem ./... $(flags) ## every benchmark once, with allocations
-bench/before = $(GO) run ./jepsen/speed $(flags) ## an earlier commit (BEFORE, or that of .ci/baseline) and this tree in turn; fails if a ratio is below 0.7: ROUNDS, TIME, ONLY, JSON=1, HELP=1
+bench/before = $(GO) run ./jepsen/harness/speed $(flags) ## an earlier commit (BEFORE, or that of .ci/baseline) and this tree in turn; fails if a ratio is below 0.7: ROUNDS, TIME, ONLY, JSON=1, HELP=1
 bench/local  = $(call program,lockapi/local/compare) ## local:// beside flock, a robust mutex and SQLite: medians of five rounds (5 minutes): HELP=1 lists its variables
 bench/redis  = $(call program,lockapi/redis/compare,-lockd=$(CURDIR)/bin/lockd) ## the Redis protocol beside redis-server, lockapi/redis beside other libraries: HELP=1
 bench/etcd   = $(call program,lockapi/etcd/compare,-lockd=$(CURDIR)/bin/lockd) ## lockd beside etcd, with etcd's own client (5 minutes): HELP=1

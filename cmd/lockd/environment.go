@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/run"
+	"github.com/lockd-io/lockd/internal/cli"
 )
 
 // fromEnvironment sets the flags that are not on the command line from LOCKD_*, and then

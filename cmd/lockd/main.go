@@ -26,17 +26,17 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/advise"
-	"github.com/lockd-io/lockd/cmd/lockd/internal/bench"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
-	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/doctor"
-	"github.com/lockd-io/lockd/cmd/lockd/internal/jepsen"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/operate"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/run"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/serve"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/top"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/watch"
+	"github.com/lockd-io/lockd/internal/cli"
 	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/jepsen/harness/benchcmd"
+	"github.com/lockd-io/lockd/jepsen/harness/jepsencmd"
 	"github.com/lockd-io/lockd/transport/resp/script/worker"
 )
 
@@ -59,7 +59,7 @@ func execute(args []string, stdout, stderr io.Writer) int {
 	root.SetOut(stdout)
 	root.SetErr(said)
 	command, err := root.ExecuteContextC(context.Background())
-	return cli.End(command.CommandPath(), err, said)
+	return cli.End(command.CommandPath(), err, said, child.ExitBySignal)
 }
 
 func newRoot() *cobra.Command {
@@ -81,7 +81,7 @@ A flag on the command line takes precedence.`,
 		SilenceUsage:      true,
 		PersistentPreRunE: fromEnvironment,
 	}
-	root.AddCommand(serve.Command(), serve.Dev(), run.Command(), top.Command(), watch.Command(), advise.Command(), bench.Command(), jepsen.Command(), doctor.Command(), newVersion(), newManual())
+	root.AddCommand(serve.Command(), serve.Dev(), run.Command(), top.Command(), watch.Command(), advise.Command(), benchcmd.Command(), jepsencmd.Command(), doctor.Command(), newVersion(), newManual())
 	root.AddCommand(operate.Commands()...)
 	root.SetFlagErrorFunc(cli.FlagError)
 	walk(root, cli.CheckArguments)

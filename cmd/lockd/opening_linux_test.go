@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/internal/cli"
 )
 
 // Another process stands still while it opens the directory of the locks. run ends with --wait, and by a signal.

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/internal/cli"
 )
 
 // TestProbe: with the settings of a node, --probe says whether that is ready, also by TLS, and at the address on which it

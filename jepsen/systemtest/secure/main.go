@@ -22,7 +22,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/measure"
+	"github.com/lockd-io/lockd/jepsen/harness"
 )
 
 func main() {
@@ -38,7 +38,7 @@ func main() {
 type cluster struct {
 	name         string
 	serve, bench []string // further flags
-	nodes        *measure.Servers
+	nodes        *harness.Servers
 	cycles       []float64 // a second, by round
 }
 
@@ -74,7 +74,7 @@ func run(ctx context.Context) (err error) {
 	w := tabwriter.NewWriter(os.Stdout, 0, 0, 3, ' ', 0)
 	fmt.Fprintf(w, "%s CLIENTS\tCYCLES/S\tOF PLAIN TEXT\n", *clients)
 	for _, c := range all {
-		fmt.Fprintf(w, "%s\t%.0f\t%.2f\n", c.name, measure.Median(c.cycles), measure.Ratio(c.cycles, all[0].cycles))
+		fmt.Fprintf(w, "%s\t%.0f\t%.2f\n", c.name, harness.Median(c.cycles), harness.Ratio(c.cycles, all[0].cycles))
 	}
 	return w.Flush()
 }
@@ -125,7 +125,7 @@ func clusters(lockd, dir string) ([]*cluster, error) {
 
 // start starts the nodes. The first measurement waits until they serve.
 func (c *cluster) start(lockd, dir string) (err error) {
-	c.nodes, err = measure.Lockd(lockd, dir, func(id string) (flags []string) {
+	c.nodes, err = harness.Lockd(lockd, dir, func(id string) (flags []string) {
 		for _, flag := range c.serve {
 			flags = append(flags, strings.Replace(flag, string(filepath.Separator)+"ID"+string(filepath.Separator), string(filepath.Separator)+id+string(filepath.Separator), 1))
 		}

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/measure"
+	"github.com/lockd-io/lockd/jepsen/harness"
 )
 
 const (
@@ -59,7 +59,7 @@ func (c *contest) measure(ctx context.Context, l library, addresses []string, du
 // run has all clients lock and unlock.
 func (c *contest) run(ctx context.Context, clients []client, duration time.Duration) (float64, error) {
 	var holders atomic.Int64
-	return measure.Cycles(len(clients), duration, func(i int, cycles *measure.Counter) error {
+	return harness.Cycles(len(clients), duration, func(i int, cycles *harness.Counter) error {
 		for cycles.Continue() {
 			unlock, err := clients[i].lock(ctx)
 			if err != nil {

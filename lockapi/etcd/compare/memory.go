@@ -8,7 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/lockd-io/lockd/jepsen/measure"
+	"github.com/lockd-io/lockd/jepsen/harness"
 )
 
 const (
@@ -54,7 +54,7 @@ func memory(ctx context.Context, p *plan, w io.Writer) error {
 				both[i] = append(both[i], bytes)
 			}
 		}
-		fmt.Fprintf(w, "%s\t%.0f\t%.0f\t%.2f\n", l.name, measure.Median(both[0]), measure.Median(both[1]), measure.Ratio(both[0], both[1]))
+		fmt.Fprintf(w, "%s\t%.0f\t%.0f\t%.2f\n", l.name, harness.Median(both[0]), harness.Median(both[1]), harness.Ratio(both[0], both[1]))
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"github.com/lockd-io/lockd/jepsen/measure"
+	"github.com/lockd-io/lockd/jepsen/harness"
 )
 
 // nodes is how many each cluster has.
@@ -41,12 +41,12 @@ func etcdNode(i int, dir string, addresses, others []string) []string {
 }
 
 // start starts a cluster, and waits until each node has answered a client.
-func (s *service) start(ctx context.Context, dir string) (*measure.Servers, error) {
+func (s *service) start(ctx context.Context, dir string) (*harness.Servers, error) {
 	dir, err := os.MkdirTemp(dir, filepath.Base(s.program)+"-")
 	if err != nil {
 		return nil, err
 	}
-	all, err := measure.FreeAddresses(2 * nodes)
+	all, err := harness.FreeAddresses(2 * nodes)
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +54,7 @@ func (s *service) start(ctx context.Context, dir string) (*measure.Servers, erro
 	for i := range nodes {
 		commands = append(commands, exec.Command(s.program, s.arguments(i, filepath.Join(dir, fmt.Sprint(i)), all[:nodes], all[nodes:])...))
 	}
-	c, err := measure.Launch(all[:nodes], commands...)
+	c, err := harness.Launch(all[:nodes], commands...)
 	if err != nil {
 		return nil, err
 	}

@@ -5,14 +5,14 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/lockd-io/lockd/jepsen/measure"
+	"github.com/lockd-io/lockd/jepsen/harness"
 )
 
 // A side is what is compared with another.
 type side struct {
 	name    string // a column of the table
 	library library
-	*measure.Servers
+	*harness.Servers
 }
 
 // services compares lockd with etcd, for those who use etcd's library.
@@ -61,7 +61,7 @@ func speed(ctx context.Context, p *plan, w io.Writer, title string, sides []side
 	}
 	fmt.Fprintf(w, "%s\t%s: locks/s\t%s: locks/s\t%[2]s: times as many\n", title, sides[0].name, sides[1].name)
 	for i, c := range contests {
-		fmt.Fprintf(w, "%s\t%.0f\t%.0f\t%.2f\n", c.name, measure.Median(rates[i][0]), measure.Median(rates[i][1]), measure.Ratio(rates[i][0], rates[i][1]))
+		fmt.Fprintf(w, "%s\t%.0f\t%.0f\t%.2f\n", c.name, harness.Median(rates[i][0]), harness.Median(rates[i][1]), harness.Ratio(rates[i][0], rates[i][1]))
 	}
 	return nil
 }

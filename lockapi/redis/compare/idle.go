@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/measure"
+	"github.com/lockd-io/lockd/jepsen/harness"
 )
 
 // idles measures once what idle connections of Redis clients cost a node. Each has held a lock.
@@ -20,7 +20,7 @@ func idles(ctx context.Context, s *servers, _ time.Duration) (table, error) {
 		return table{}, err
 	}
 	for i := range s.idle {
-		r, err := measure.DialRedis(ctx, leader, "")
+		r, err := harness.DialRedis(ctx, leader, "")
 		if err != nil {
 			return table{}, err
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/lockd-io/lockd/jepsen/measure"
+	"github.com/lockd-io/lockd/jepsen/harness"
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/redis" // redis://
 )
@@ -99,7 +99,7 @@ func libraries(_ context.Context, s *servers, duration time.Duration) (table, er
 			for _, l := range all {
 				rates, trips := split(scores[u.name+l.name])
 				mine, _ := split(scores[u.name+all[0].name])
-				fmt.Fprintf(w, "%s\t%s\t%.0f\t%.2f\t%.1f\n", u.name, l.name, measure.Median(rates), measure.Ratio(mine, rates), measure.Median(trips))
+				fmt.Fprintf(w, "%s\t%s\t%.0f\t%.2f\t%.1f\n", u.name, l.name, harness.Median(rates), harness.Ratio(mine, rates), harness.Median(trips))
 			}
 		}
 	}

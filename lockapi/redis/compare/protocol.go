@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/measure"
+	"github.com/lockd-io/lockd/jepsen/harness"
 )
 
 // protocols compares a cluster of three nodes with one redis-server: both answer when a lock is on disk.
@@ -25,7 +25,7 @@ func protocols(ctx context.Context, s *servers, duration time.Duration) (table, 
 		for _, n := range connections {
 			all := rates[n]
 			for i, address := range at {
-				rate, err := measure.RedisCycles(ctx, address, n, duration)
+				rate, err := harness.RedisCycles(ctx, address, n, duration)
 				if err != nil {
 					return err
 				}
@@ -39,7 +39,7 @@ func protocols(ctx context.Context, s *servers, duration time.Duration) (table, 
 		fmt.Fprintln(w, "connections\tlockd, three nodes: locks/s\tredis-server, appendfsync always: locks/s\tlockd: times as many")
 		for _, n := range connections {
 			all := rates[n]
-			fmt.Fprintf(w, "%d\t%.0f\t%.0f\t%.2f\n", n, measure.Median(all[0]), measure.Median(all[1]), measure.Ratio(all[0], all[1]))
+			fmt.Fprintf(w, "%d\t%.0f\t%.0f\t%.2f\n", n, harness.Median(all[0]), harness.Median(all[1]), harness.Ratio(all[0], all[1]))
 		}
 	}
 	return table{round, print}, nil

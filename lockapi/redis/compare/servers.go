@@ -7,7 +7,7 @@ import (
 	"os/exec"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/measure"
+	"github.com/lockd-io/lockd/jepsen/harness"
 )
 
 // servers are the processes of a table.
@@ -15,12 +15,12 @@ type servers struct {
 	dir     string
 	lockd   string // the program
 	idle    int    // connections, for idles
-	running []*measure.Servers
+	running []*harness.Servers
 }
 
 // redis starts a redis-server and returns its address.
 func (s *servers) redis(options ...string) (string, error) {
-	all, err := measure.FreeAddresses(1)
+	all, err := harness.FreeAddresses(1)
 	if err != nil {
 		return "", err
 	}
@@ -30,13 +30,13 @@ func (s *servers) redis(options ...string) (string, error) {
 		return "", err
 	}
 	command := exec.Command("redis-server", append([]string{"--bind", host, "--port", port, "--dir", dir, "--save", ""}, options...)...)
-	running, err := measure.Launch(all, command)
+	running, err := harness.Launch(all, command)
 	if err != nil {
 		return "", err
 	}
 	s.running = append(s.running, running)
 	for end := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
-		r, err := measure.DialRedis(context.Background(), all[0], "")
+		r, err := harness.DialRedis(context.Background(), all[0], "")
 		if err == nil {
 			err = r.Want("PONG", "PING")
 			r.Close()
@@ -48,12 +48,12 @@ func (s *servers) redis(options ...string) (string, error) {
 }
 
 // cluster starts three nodes of lockd and returns them, and the address of the one that leads.
-func (s *servers) cluster(ctx context.Context) (*measure.Servers, string, error) {
+func (s *servers) cluster(ctx context.Context) (*harness.Servers, string, error) {
 	dir, err := os.MkdirTemp(s.dir, "lockd-")
 	if err != nil {
 		return nil, "", err
 	}
-	nodes, err := measure.Lockd(s.lockd, dir, nil)
+	nodes, err := harness.Lockd(s.lockd, dir, nil)
 	if err != nil {
 		return nil, "", err
 	}

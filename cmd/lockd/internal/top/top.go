@@ -21,7 +21,7 @@ import (
 	"github.com/gdamore/tcell/v2"
 	"github.com/spf13/cobra"
 
-	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/internal/cli"
 )
 
 // patience is how long no node may answer before the first one has. One that is being restarted listens again sooner.

@@ -1,0 +1,101 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/transport/access"
+)
+
+// Two services for one lock would let two holders in. So what is on the command line replaces
+// both variables, and two answers to the question where the locks are is an error.
+func TestWhichService(t *testing.T) {
+	for _, c := range []struct {
+		args, endpoints, backend string
+		want                     string // "" is an error
+	}{
+		{want: "lockd://" + EndpointDefault},
+		{endpoints: "a:1,b:1", want: "lockd://a:1,b:1"},
+		{backend: "local:///a", want: "local:///a"},
+		{endpoints: "a:1", backend: "local:///a"},
+		{args: "--endpoints=b:1", endpoints: "a:1", backend: "local:///a", want: "lockd://b:1"},
+		{args: "--backend=local:///b", endpoints: "a:1", backend: "local:///a", want: "local:///b"},
+		{args: "--backend=local:///b --endpoints=b:1"},
+		{args: "--endpoints=b"},
+	} {
+		t.Setenv("LOCKD_ENDPOINTS", c.endpoints)
+		t.Setenv("LOCKD_BACKEND", c.backend)
+		var f Service
+		command := new(cobra.Command)
+		f.AddFlags(command)
+		if err := command.ParseFlags(strings.Fields(c.args)); err != nil {
+			t.Fatal(err)
+		}
+		if err := SetFromVariables(command.Flags()); err != nil {
+			t.Fatal(err)
+		}
+		err := f.Check()
+		if (err == nil) != (c.want != "") || err == nil && f.String() != c.want || err != nil && ExitCode(err) != ExitUsage {
+			t.Errorf("%+v: %s, %v", c, &f, err)
+		}
+	}
+}
+
+// Messages have no passwords.
+func TestServiceWithoutPassword(t *testing.T) {
+	for url, want := range map[string]string{
+		"other://user:secret@host:1/0?a=b@c": "other://host:1/0?a=b@c",
+		"local:///run/a@b":                   "local:///run/a@b",
+		"lockd://a:1,b:1?spread=1":           "lockd://a:1,b:1?spread=1",
+	} {
+		if got := (&Service{backend: url}).String(); got != want {
+			t.Errorf("%s: %s", url, got)
+		}
+	}
+}
+
+// An error can have texts of a node, or of other users. None of them controls the terminal.
+func TestPrintedErrors(t *testing.T) {
+	var out strings.Builder
+	said := logqueue.NewWriter(&out)
+	End("lockd ls", Error(ExitFailure, errors.New("a\x1b[2J\r\u009b1m\nb")), said, nil)
+	said.Flush()
+	if got, want := out.String(), "lockd: a\ufffd[2J\ufffd\ufffd1m\nb\n"; got != want {
+		t.Errorf("%q, not %q", got, want)
+	}
+}
+
+// A node that refuses a client runs, and says itself which limit the client has reached, and what to do.
+func TestOverloadedNode(t *testing.T) {
+	refused := backend.Overloaded("connections of 10.0.0.1: close some", 5)
+	err := WithExitCode(&remote.UnreachedError{Endpoints: []remote.EndpointError{{Endpoint: "a:1", Err: refused}}})
+	if text := err.Error(); ExitCode(err) != ExitUnavailable || strings.Contains(text, "running") ||
+		!strings.Contains(text, "a:1 ("+refused.Error()+")") {
+		t.Error(err)
+	}
+}
+
+// A client that the cluster does not know learns which flags say who it is. One that is known does not need them.
+func TestAdviceForUnknownClient(t *testing.T) {
+	for _, d := range []*access.Denied{{}, {Identity: "app"}} {
+		err := WithExitCode(fmt.Errorf("inspect: %w", d))
+		if ExitCode(err) != exitForbidden || strings.Contains(err.Error(), "--token-file FILE") != d.Unknown() {
+			t.Error(err)
+		}
+	}
+}
+
+// Without a leader, the advice is to ask a node that answers.
+func TestAdviceWithoutLeader(t *testing.T) {
+	err := unreachedError(&remote.UnreachedError{Endpoints: []remote.EndpointError{{Endpoint: "a:1", Err: errors.New("connection refused")}, {Endpoint: "b:2"}}})
+	if !strings.HasSuffix(err.Error(), "run lockd status --endpoints b:2") {
+		t.Error(err)
+	}
+}

@@ -1,0 +1,99 @@
+package jepsencmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/verdict"
+	"github.com/lockd-io/lockd/jepsen/workload"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// ownWork is the time between reading and writing the resource, if that is in this process.
+const ownWork = 100 * time.Microsecond
+
+// engine runs the applications, and checks when they believed to hold the lock.
+func (f *jepsenFlags) engine(ctx context.Context, stderr io.Writer) (_ jepsenResult, err error) {
+	record := history.NewRecorder()
+	e := workload.Engine{
+		Seed: f.load.Seed, Clients: f.load.Clients, FirstClient: f.first, Time: f.load.Time, TTL: f.load.TTL, Name: f.prefix + "resource",
+		Resource: new(workload.Resource), Clock: record.Now, Work: ownWork,
+		Open: func(int) (backend.Backend, error) { return f.Open(ctx) },
+	}
+	if f.resource != "" {
+		shared, err := workload.DialResource(f.resource)
+		if err != nil {
+			return jepsenResult{}, cli.Usagef("--resource %s: %w", f.resource, err)
+		}
+		defer shared.Close()
+		e.Resource, e.Clock, e.Work = shared, history.MachineClock, workload.RemoteWork
+	}
+	if f.out != "" {
+		file, err := f.create("beliefs.jsonl")
+		if err != nil {
+			return jepsenResult{}, fmt.Errorf("--out: %w", err)
+		}
+		defer func() { err = errors.Join(err, file.Close()) }()
+		var mu sync.Mutex // one line at a time
+		e.OnBelief = func(b history.Belief) error {
+			mu.Lock()
+			defer mu.Unlock()
+			return history.WriteBelief(file, b)
+		}
+	}
+	stop := f.progress(record, stderr)
+	beliefs, wrong := e.Run(ctx)
+	stop()
+	tally, err := e.Resource.Tally()
+	if err != nil {
+		return jepsenResult{}, fmt.Errorf("the resource: %w", err)
+	}
+	r := f.engineResult(beliefs, tally, wrong)
+	r.Began = record.Began()
+	if len(beliefs) > 0 {
+		last := slices.MaxFunc(beliefs, func(a, b history.Belief) int { return cmp.Compare(a.To, b.To) })
+		r.Idle = time.Duration(e.Clock() - last.To).Seconds()
+	}
+	return r, nil
+}
+
+func (f *jepsenFlags) engineResult(beliefs []history.Belief, tally workload.Tally, wrong error) jepsenResult {
+	r := jepsenResult{
+		Verdict: verdict.Pass.String(), Seed: f.load.Seed, Operations: len(beliefs), Groups: 1, Findings: []string{},
+		Outcomes: map[string]int{"held": len(beliefs), "write ok": tally.Taken, "write overtaken": tally.Refused, "writes of the twin lost": tally.TwinLost()},
+	}
+	for _, finding := range verdict.MutualExclusion(beliefs) {
+		r.Findings = append(r.Findings, finding.String())
+	}
+	if lost := tally.Lost(); lost > 0 {
+		r.Findings = append(r.Findings, fmt.Sprintf("the fenced resource lost %d of %d writes", lost, tally.Taken))
+	}
+	if wrong != nil {
+		r.Findings = append(r.Findings, wrong.Error())
+	}
+	switch {
+	case len(r.Findings) > 0:
+		r.Verdict = verdict.Violated.String()
+	case len(beliefs) == 0:
+		r.Verdict, r.Findings = verdict.Undecided.String(), []string{"nobody ever held the lock"}
+	}
+	return r
+}
+
+// create makes a file in --out.
+func (f *jepsenFlags) create(name string) (*os.File, error) {
+	if err := os.MkdirAll(f.out, 0o700); err != nil {
+		return nil, err
+	}
+	return os.OpenFile(filepath.Join(f.out, name), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+}

@@ -1,0 +1,205 @@
+// Package jepsencmd has "lockd jepsen", which tests whether a running cluster keeps its guarantees.
+//
+// Its flags choose a load of package workload; package verdict decides about the history that this leaves.
+package jepsencmd
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	mathrand "math/rand/v2"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/verdict"
+	"github.com/lockd-io/lockd/jepsen/workload"
+)
+
+// backendCount is how often jepsen opens the service of --backend: clients send some commands
+// through two of these backends.
+const backendCount = 3
+
+type jepsenFlags struct {
+	cli.Service
+	load       workload.Load
+	workload   string
+	prefix     string
+	out        string
+	searchTime time.Duration
+	asJSON     bool
+	resource   string // of the workload engine; "" is one of its own
+	first      int
+}
+
+func Command() *cobra.Command {
+	var f jepsenFlags
+	command := &cobra.Command{
+		Use:   "jepsen",
+		Short: "Test whether a running cluster keeps its guarantees",
+		Long: `jepsen tests a running cluster. Its clients contend for few names, do not release what
+they hold, disappear, send commands twice through two nodes, and let their sessions
+expire. It records every call and every answer in a history, and checks that the history
+is linearizable: that there is an order of the calls in which a lock service as in
+docs/guarantees.md gives these answers. It also compares each answer with the log
+position that the service reports for it. --workload engine is different: applications
+with the Go client take turns at a resource; no two may believe to hold the lock at the
+same time, and no write may be lost.
+
+jepsen injects no faults itself: kill or disconnect nodes while it runs. With --endpoints,
+some clients stay with one node; with --backend, it also tests services that have none.
+Its names begin with --prefix; locks that it leaves end with their sessions, within twice
+--ttl.
+
+It exits with 0 if there is such an order, with 1 if there is none or none was found in
+time. With --out it saves the history, as JSON lines and as EDN for Jepsen's own
+checkers, and a picture of the part that has no order. Ctrl-C ends the test early and
+checks the history so far.`,
+		Example: `  lockd jepsen
+  lockd jepsen --endpoints 10.0.0.1:7600,10.0.0.2:7600 --workload rwlock --time 5m --out /tmp/history
+  lockd jepsen --json | jq .verdict`,
+		RunE: func(command *cobra.Command, _ []string) error {
+			return cli.WithExitCode(f.run(command.Context(), command.OutOrStdout(), command.ErrOrStderr()))
+		},
+	}
+	flags := command.Flags()
+	flags.SortFlags = false
+	flags.StringVar(&f.workload, "workload", "mixed", "kind of calls: "+strings.Join(workload.Workloads(), ", "))
+	flags.DurationVar(&f.load.Time, "time", 30*time.Second, "how long the clients run")
+	flags.IntVar(&f.load.Clients, "clients", 8, "number of concurrent clients")
+	flags.DurationVar(&f.load.TTL, "ttl", time.Second, "TTL of sessions, each between half and twice this; short, so that many expire")
+	flags.DurationVar(&f.load.Wait, "wait", 200*time.Millisecond, "how long acquires wait")
+	flags.DurationVar(&f.load.Timeout, "patience", 3*time.Second, "how long clients wait for an answer")
+	flags.Uint64Var(&f.load.Seed, "seed", 0, "random seed of what clients do (default: a random one)")
+	flags.StringVar(&f.prefix, "prefix", "", "prefix of the lock names (default: jepsen/ and a random word)")
+	f.judging(flags)
+	flags.StringVar(&f.resource, "resource", "", "with --workload engine, use the resource at `ADDRESS`, which several processes can share (see lockd jepsen resource)")
+	flags.IntVar(&f.first, "first-client", 1, "number of the first client; processes that share a resource need different numbers")
+	f.AddFlags(command)
+	command.AddCommand(newJudge(), newJepsenResource())
+	return command
+}
+
+// judging adds the flags of all commands that check a history.
+func (f *jepsenFlags) judging(flags *pflag.FlagSet) {
+	flags.StringVar(&f.out, "out", "", "write the history to `DIR`, and a picture of the part that has no order")
+	flags.DurationVar(&f.searchTime, "search-time", 2*time.Minute, "how long to search for an order of each group of names")
+	flags.BoolVar(&f.asJSON, "json", false, "one JSON object")
+}
+
+func (f *jepsenFlags) check() error {
+	if f.prefix == "" {
+		f.prefix = "jepsen/" + strings.ToLower(rand.Text()[:8]) + "/"
+	}
+	if f.load.Names = workload.Names(f.workload, f.prefix); f.load.Names == nil && f.workload != workload.EngineName {
+		return cli.Usagef("--workload %s: must be one of %s", f.workload, strings.Join(workload.Workloads(), ", "))
+	}
+	switch {
+	case f.load.Clients < 1 || f.load.Clients > 1000:
+		return cli.Usagef("--clients %d: must be 1 to 1000", f.load.Clients)
+	case f.resource != "" && f.workload != workload.EngineName:
+		return cli.Usagef("--resource needs --workload %s", workload.EngineName)
+	case f.first < 1:
+		return cli.Usagef("--first-client %d: must be at least 1", f.first)
+	case f.load.Time <= 0 || f.load.Wait <= 0 || f.load.Timeout <= 0 || f.searchTime <= 0:
+		return cli.Usagef("--time, --wait, --patience and --search-time must each be longer than 0")
+	}
+	if err := cli.CheckTTL(f.load.TTL); err != nil {
+		return err
+	}
+	if f.load.Seed == 0 {
+		f.load.Seed = mathrand.Uint64N(1<<53) + 1 // as JSON has numbers
+	}
+	return nil
+}
+
+func (f *jepsenFlags) run(ctx context.Context, stdout, stderr io.Writer) error {
+	if err := f.check(); err != nil {
+		return err
+	}
+	if f.out != "" { // check it before there is a history to save
+		if err := os.MkdirAll(f.out, 0o700); err != nil {
+			return cli.Usagef("--out: %w", err)
+		}
+	}
+	if err := f.CheckReachable(ctx); err != nil {
+		return err
+	}
+	ctx, came := cli.Interruptible(ctx)
+	result, err := f.judged(ctx, stderr)
+	if err != nil {
+		return err
+	}
+	if err := printJepsen(stdout, result, f.asJSON); err != nil {
+		return err
+	}
+	if sig := came(); sig != nil && result.Verdict == verdict.Pass.String() {
+		return cli.SignalError(sig, false)
+	}
+	if result.Verdict != verdict.Pass.String() {
+		return cli.Error(cli.ExitFailure, errors.New("the cluster did not pass: "+result.Verdict))
+	}
+	return nil
+}
+
+// judged runs the clients, or the applications, and checks their history.
+func (f *jepsenFlags) judged(ctx context.Context, stderr io.Writer) (jepsenResult, error) {
+	if f.workload == workload.EngineName {
+		return f.engine(ctx, stderr)
+	}
+	close, err := f.openBackends(ctx)
+	if err != nil {
+		return jepsenResult{}, err
+	}
+	defer close()
+	// The calls for one name in two TTLs are few enough to find an order.
+	f.load.RenameEvery = 2 * f.load.TTL
+	record := history.NewRecorder()
+	stop := f.progress(record, stderr)
+	told := f.load.Run(ctx, record)
+	if told == nil {
+		told = f.load.AwaitNoHolders(ctx)
+	}
+	stop()
+	h := record.History()
+	result, judged := f.judge(h, told)
+	result.Began = record.Began()
+	if err := f.keep(h, judged); err != nil {
+		return result, fmt.Errorf("--out: %w", err)
+	}
+	return result, nil
+}
+
+// openBackends opens one backend that may use all endpoints, and one for each endpoint. With
+// --backend, it opens that backendCount times.
+func (f *jepsenFlags) openBackends(ctx context.Context) (close func(), err error) {
+	close = func() {
+		for _, b := range f.load.Backends {
+			b.Close()
+		}
+	}
+	ways := [][]string{nil} // all endpoints
+	for _, endpoint := range f.Endpoints() {
+		ways = append(ways, []string{endpoint})
+	}
+	if f.Endpoints() == nil {
+		ways = make([][]string, backendCount)
+	}
+	for _, endpoints := range ways {
+		b, err := f.Open(ctx, endpoints...)
+		if err != nil {
+			close()
+			return nil, err
+		}
+		f.load.Backends = append(f.load.Backends, b)
+	}
+	f.load.Pinned = min(len(ways)-1, f.load.Clients/2)
+	return close, nil
+}

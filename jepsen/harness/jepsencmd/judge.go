@@ -1,0 +1,151 @@
+package jepsencmd
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/verdict"
+)
+
+type judgeFlags struct {
+	jepsenFlags
+	lock history.Lock // for a history in EDN
+}
+
+func newJudge() *cobra.Command {
+	var f judgeFlags
+	command := &cobra.Command{
+		Use:   "judge FILE",
+		Short: "Check a recorded history, of any lock service",
+		Long: `judge checks whether a recorded history is linearizable. It needs no running service.
+
+FILE can be EDN, as Jepsen records it: maps with :process, :type and :f (:acquire,
+:release), and with :client and :fence if there are any. Any other FILE has one JSON
+operation per line, as jepsen --out saves it:
+
+  {"client":1,"kind":"acquire","session":7,"wants":[{"name":"x","mode":"exclusive"}],
+   "call":10,"return":25,"status":"ok"}
+
+(on one line; times are nanoseconds of one clock). Leave out what the service does not
+report: tokens, numbers of grants, positions, TTLs. See jepsen/README.md for all fields.
+"-" is standard input.
+
+It exits with 0 if the history is linearizable, with 1 if it is not, if that was not
+found out in time, or if FILE is not a history.`,
+		Example: `  lockd jepsen --out /tmp/history; lockd jepsen judge /tmp/history/history.jsonl
+  lockd jepsen judge store/latest/history.edn --reentrant
+  lockd jepsen judge --permits 2 --out /tmp/picture semaphore.edn`,
+		RunE: func(command *cobra.Command, args []string) error {
+			return cli.WithExitCode(f.run(args[0], command.InOrStdin(), command.OutOrStdout()))
+		},
+	}
+	flags := command.Flags()
+	flags.SortFlags = false
+	flags.BoolVar(&f.lock.Reentrant, "reentrant", false, "EDN: the holder of the lock may acquire it again")
+	flags.Uint32Var(&f.lock.Limit, "permits", 0, "EDN: the lock is a semaphore with this many permits, and each acquire takes one")
+	flags.BoolVar(&f.lock.Keyed, "keyed", false, "EDN: values are [name value], and each name is a lock")
+	f.judging(flags)
+	return command
+}
+
+func (f *judgeFlags) run(path string, stdin io.Reader, stdout io.Writer) error {
+	if f.searchTime <= 0 {
+		return cli.Usagef("--search-time must be longer than 0")
+	}
+	if err := f.checkOverwrite(path); err != nil {
+		return err
+	}
+	h, err := f.read(path, stdin)
+	if err != nil {
+		return cli.Error(cli.ExitFailure, fmt.Errorf("%s: %w", path, err))
+	}
+	result, judged := f.judge(h, nil)
+	if err := f.keep(h, judged); err != nil {
+		return fmt.Errorf("--out: %w", err)
+	}
+	if err := printJepsen(stdout, result, f.asJSON); err != nil {
+		return err
+	}
+	if result.Verdict != verdict.Pass.String() {
+		return cli.Error(cli.ExitFailure, f.verdictError(len(h), judged))
+	}
+	return nil
+}
+
+// checkOverwrite returns an error if saving the history in --out would overwrite FILE.
+func (f *judgeFlags) checkOverwrite(path string) error {
+	if f.out == "" || path == "-" {
+		return nil
+	}
+	given, err := os.Stat(path)
+	if err != nil {
+		return nil // reading it gives the error
+	}
+	for _, name := range []string{"history.jsonl", "history.edn", "history.html"} {
+		if there, err := os.Stat(filepath.Join(f.out, name)); err == nil && os.SameFile(given, there) {
+			return cli.Usagef("--out %s: would overwrite %s; give another directory", f.out, path)
+		}
+	}
+	return nil
+}
+
+func (f *judgeFlags) verdictError(operations int, judged verdict.Linear) error {
+	switch {
+	case operations == 0:
+		return errors.New("the history is empty")
+	case judged.Verdict == verdict.Undecided:
+		return errors.New("not decided in time: raise --search-time, or use each name only for some seconds when you record")
+	case f.out == "":
+		return errors.New("the history is not linearizable; --out DIR saves a picture of it")
+	case judged.Drawn():
+		return fmt.Errorf("the history is not linearizable: see %s", filepath.Join(f.out, "history.html"))
+	default:
+		return errors.New("the history is not linearizable")
+	}
+}
+
+func (f *judgeFlags) read(path string, stdin io.Reader) (history.History, error) {
+	r := stdin
+	if path != "-" {
+		file, err := os.Open(path)
+		if err != nil {
+			return nil, err
+		}
+		defer file.Close()
+		r = file
+	}
+	in := bufio.NewReader(r)
+	start := firstBytes(in)
+	switch {
+	case strings.HasPrefix(start, `[{"`):
+		return nil, errors.New("this is a JSON array: put one operation on each line, for example with jq -c '.[]'")
+	case strings.HasSuffix(path, ".edn") || isEDN(start):
+		return history.FromEDN(in, f.lock)
+	case f.lock != (history.Lock{}):
+		return nil, errors.New("--reentrant, --permits and --keyed are only for a history in EDN: in JSON each operation has these details")
+	default:
+		return history.Load(in)
+	}
+}
+
+// firstBytes are the first bytes of a file, without white space. In EDN, commas are white
+// space, too.
+func firstBytes(in *bufio.Reader) string {
+	start, _ := in.Peek(64)
+	return strings.Join(strings.FieldsFunc(string(start), func(r rune) bool { return strings.ContainsRune(" \t\r\n,", r) }), "")
+}
+
+// isEDN tells whether a file is EDN, not JSON lines: it starts with a vector, a map with a
+// keyword, or a comment.
+func isEDN(start string) bool {
+	return strings.HasPrefix(start, "[") || strings.HasPrefix(start, ";") || strings.HasPrefix(start, "{:")
+}

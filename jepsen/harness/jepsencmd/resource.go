@@ -1,0 +1,61 @@
+package jepsencmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/jepsen/workload"
+)
+
+func newJepsenResource() *cobra.Command {
+	return &cobra.Command{
+		Use:   "resource ADDRESS",
+		Short: "Serve a resource for several jepsen --workload engine",
+		Long: `resource serves a resource that several processes use: "lockd jepsen --workload engine
+--resource ADDRESS". So you can pause or kill one of them while it holds the lock. They
+need the same --prefix, and each its own --first-client.
+
+The resource checks fencing tokens; a second one, its twin, does not. When it is
+interrupted it prints how many updates each has lost, and exits with 1 if the one that
+checks tokens has lost any.`,
+		Example: `  lockd jepsen resource /tmp/resource &
+  lockd jepsen --workload engine --resource /tmp/resource --prefix try/ --first-client 1 --ttl 2s &
+  lockd jepsen --workload engine --resource /tmp/resource --prefix try/ --first-client 101 --ttl 2s &
+  kill -STOP %2; sleep 5; kill -CONT %2`,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(command *cobra.Command, args []string) error {
+			return cli.WithExitCode(shareResource(command.Context(), args[0], command.OutOrStdout()))
+		},
+	}
+}
+
+// shareResource serves a resource until it is interrupted.
+func shareResource(ctx context.Context, address string, stdout io.Writer) error {
+	l, err := workload.Listen(address)
+	if err != nil {
+		return cli.Usagef("resource: %w", err)
+	}
+	defer l.Close()
+	ctx, _ = cli.Interruptible(ctx)
+	resource := new(workload.Resource)
+	failure := make(chan error, 1)
+	go func() { failure <- resource.Serve(l) }()
+	select {
+	case err := <-failure:
+		return err
+	case <-ctx.Done():
+	}
+	tally, err := resource.Tally()
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(stdout, tally)
+	if lost := tally.Lost(); lost > 0 {
+		return cli.Error(cli.ExitFailure, fmt.Errorf("the fenced resource lost %d of %d writes", lost, tally.Taken))
+	}
+	return nil
+}

@@ -1,0 +1,146 @@
+// Command recording makes docs/recording.svg, the picture of the README, from what really happens: two commands want one lock, the leader of the
+// cluster is killed meanwhile, and the lock stays.
+//
+//	go run ./tools/recording bin/lockd >docs/recording.svg
+package main
+
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"log"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+)
+
+// report is the command that must not run twice at a time.
+const report = "#!/bin/sh\necho \"report with token $LOCKD_TOKEN\"\nsleep 5\necho \"report is done\"\n"
+
+// A studio has a cluster, and writes down what its terminals show.
+type studio struct {
+	dir   string
+	env   []string
+	nodes map[string]*exec.Cmd
+	began time.Time
+
+	mu    sync.Mutex
+	lines []line
+}
+
+// A line has appeared in a terminal.
+type line struct {
+	terminal int
+	at       time.Duration
+	text     string
+	typed    bool
+}
+
+func main() {
+	if len(os.Args) != 2 {
+		log.Fatal("usage: recording PATH-OF-LOCKD >FILE.svg")
+	}
+	program, err := filepath.Abs(os.Args[1])
+	check(err)
+	dir, err := os.MkdirTemp("", "recording")
+	check(err)
+	defer os.RemoveAll(dir)
+	s := &studio{dir: dir, nodes: make(map[string]*exec.Cmd)}
+	defer s.close()
+	s.open(program)
+	s.play()
+	check(draw(os.Stdout, s.lines))
+}
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+// open starts three nodes, and waits for a leader.
+func (s *studio) open(program string) {
+	check(os.Symlink(program, filepath.Join(s.dir, "lockd")))
+	check(os.WriteFile(filepath.Join(s.dir, "report.sh"), []byte(report), 0o755))
+	var addresses []string
+	for i := range 3 {
+		addresses = append(addresses, fmt.Sprintf("127.0.0.1:%d", 7660+10*i))
+	}
+	all := strings.Join(addresses, ",")
+	for i, address := range addresses {
+		id := fmt.Sprint("n", i+1)
+		node := exec.Command(program, "serve", "--node-id", id, "--data-dir", filepath.Join(s.dir, id), "--listen", address, "--join", all, "--bootstrap-expect", "3")
+		check(node.Start())
+		s.nodes[id] = node
+	}
+	s.env = append(os.Environ(), "LOCKD_ENDPOINTS="+all, "PATH="+s.dir+":"+os.Getenv("PATH"))
+	for s.leader() == "" {
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
+func (s *studio) close() {
+	for _, node := range s.nodes {
+		_ = node.Process.Kill()
+		_ = node.Wait()
+	}
+}
+
+func (s *studio) leader() string {
+	var status struct{ Leader string }
+	out, err := s.shell("lockd status --json").Output()
+	if err == nil {
+		err = json.Unmarshal(out, &status)
+	}
+	if err != nil {
+		return ""
+	}
+	return status.Leader
+}
+
+func (s *studio) shell(command string) *exec.Cmd {
+	c := exec.Command("sh", "-c", command)
+	c.Dir, c.Env = s.dir, s.env
+	return c
+}
+
+// play is the story.
+func (s *studio) play() {
+	leader := s.leader()
+	s.env = append(s.env, fmt.Sprint("LEADER=", s.nodes[leader].Process.Pid))
+	s.began = time.Now()
+	var reports sync.WaitGroup
+	for terminal := range 2 {
+		reports.Go(func() { s.run(terminal, "lockd run nightly -- ./report.sh") })
+		time.Sleep(time.Second)
+	}
+	for _, command := range []string{"lockd show nightly", "kill -9 $LEADER   # " + leader + " leads the cluster", "lockd show nightly"} {
+		s.run(2, command)
+		time.Sleep(1200 * time.Millisecond)
+	}
+	reports.Wait()
+}
+
+// run executes a command in a terminal.
+func (s *studio) run(terminal int, command string) {
+	s.note(line{terminal: terminal, text: "$ " + command, typed: true})
+	c := s.shell(command)
+	out, err := c.StdoutPipe()
+	check(err)
+	c.Stderr = c.Stdout
+	check(c.Start())
+	for lines := bufio.NewScanner(out); lines.Scan(); {
+		s.note(line{terminal: terminal, text: lines.Text()})
+	}
+	check(c.Wait())
+}
+
+func (s *studio) note(l line) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	l.at = time.Since(s.began)
+	s.lines = append(s.lines, l)
+}
