@@ -34,6 +34,7 @@ test: ## every test
 	@echo "Each package is told of when it ends."
 	@$(GO) mod download
 	@$(GO) test -vet=off -p 4 -parallel 8 -json -v=false ./fsm/... ./cmd/... ./cluster/... ./lockapi/... ./transport/... ./jepsen/... ./... | .ci/tested
+	@$(GO) test -vet=off -tags nextlevel -run 'Level|Finalize|Raise' -json -v=false ./fsm ./cluster ./cluster/internal/membership/bootstrap ./cluster/internal/disk/datadir | .ci/tested
 
 # Of storage, one test cannot run with the race detector.
 test-rest: ## the tests that test-race leaves out, so that the two together run each test once

@@ -23,7 +23,7 @@ func (n *Node) Health(ctx context.Context) []admin.NodeHealth {
 			if m.ID != n.cfg.ID {
 				var err error
 				if said, err = n.askState(ctx, m.ID, peers.RequestHealth, fsm.Check{}); err != nil || said.Health == nil {
-					return // it is down, or of an earlier build
+					return // it is down
 				}
 			}
 			h := said.Health

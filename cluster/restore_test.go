@@ -114,7 +114,7 @@ func TestRestoreWithoutABackup(t *testing.T) {
 func TestRestoreRefusesLastingLocks(t *testing.T) {
 	old := newTestCluster(t, 1, nil)
 	p := old.open(old.leader(), lockapi.DefaultTTL)
-	lasting := p.putKey("job")
+	lasting := p.next(fsm.Command{Op: fsm.OpWrite, Writes: []fsm.Write{{Name: "job", Kind: fsm.WritePut, Value: "v", TTL: fsm.Hour}}})
 	lasting.Writes[0].TTL = 0
 	old.do(old.leader(), lasting)
 	file := old.save(old.leader())

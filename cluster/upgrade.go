@@ -127,11 +127,9 @@ func (n *Node) autoFinalize(ctx context.Context) {
 	}
 }
 
-// mayBeBehind tells whether c needs a higher feature level than this node has applied. The cluster may have it already. What c can do without is left out instead.
+// mayBeBehind tells whether c needs a higher feature level than this node has applied. The cluster may have it already.
 func (n *Node) mayBeBehind(c *fsm.Command) bool {
-	level := n.machine.Level()
-	c.Fit(level)
-	return c.Needs() > level
+	return c.Needs() > n.machine.Level()
 }
 
 // learnLevel applies everything that was acknowledged before the call. Then this node knows the level that c needs, or nobody has it.

@@ -13,13 +13,18 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// putKey is a command of level 2.
-func (p *testSession) putKey(name string) fsm.Command {
-	return p.next(fsm.Command{Op: fsm.OpWrite, Writes: []fsm.Write{{Name: name, Kind: fsm.WritePut, Value: "v", TTL: fsm.Hour}}})
+// acquireAtLatest returns a command that requires LevelLatest.
+func (p *testSession) acquireAtLatest() fsm.Command {
+	c := p.acquire(fsm.NextLevelName, 0)
+	c.Specs[0].Mode = fsm.Shared
+	return c
 }
 
-// newOlderCluster starts a cluster of nodes that say that they only know level 1.
+// newOlderCluster starts a cluster whose nodes announce only level 1.
 func newOlderCluster(t *testing.T, n int, tune func(*Config)) *testCluster {
+	if fsm.LevelLatest == fsm.LevelFirst {
+		t.Skip("needs a second feature level: make test runs it with -tags nextlevel")
+	}
 	return newTestClusterWith(t, n, tune, func(w *testCluster) { w.knows = fsm.LevelFirst })
 }
 
@@ -50,7 +55,7 @@ func (w *testCluster) finalize(at *testNode, dryRun bool) (u admin.Upgrade, err 
 func TestNewClusterHasLatestLevel(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	a := w.leader()
-	if r := w.do(a, w.open(a, time.Minute).putKey("x")); r.Status != fsm.StatusOK {
+	if r := w.do(a, w.open(a, time.Minute).acquireAtLatest()); r.Status != fsm.StatusOK {
 		t.Errorf("%+v", r)
 	}
 	if u, err := w.finalize(a, false); err != nil || u.Level != fsm.LevelLatest {
@@ -68,7 +73,7 @@ func TestFinalize(t *testing.T) {
 		if u, err := w.finalize(at, false); !errors.Is(err, backend.ErrRefused) || !strings.Contains(err.Error(), why) || u.Level != fsm.LevelFirst {
 			t.Errorf("%+v, %v, want %q", u, err, why)
 		}
-		r := w.do(at, w.open(at, time.Minute).putKey("x"))
+		r := w.do(at, w.open(at, time.Minute).acquireAtLatest())
 		if err := backend.ErrorOf(r); r.Status != fsm.StatusLevel || !strings.Contains(err.Error(), "lockd upgrade finalize") {
 			t.Errorf("%+v, %v", r, err)
 		}
@@ -87,7 +92,7 @@ func TestFinalize(t *testing.T) {
 		t.Fatalf("%+v, %v", u, err)
 	}
 	for _, at := range w.all() {
-		if r := w.do(at, w.open(at, time.Minute).putKey("of "+at.id)); r.Status != fsm.StatusOK {
+		if r := w.do(at, w.open(at, time.Minute).acquireAtLatest()); r.Status != fsm.StatusOK {
 			t.Errorf("at %s: %+v", at.id, r)
 		}
 	}
@@ -99,23 +104,23 @@ func TestFinalize(t *testing.T) {
 
 // With AutoFinalize nobody has to give the command.
 func TestAutoFinalize(t *testing.T) {
-	w := newTestClusterWith(t, 2, func(c *Config) { c.AutoFinalize = true }, func(w *testCluster) { w.knows = fsm.LevelFirst })
+	w := newOlderCluster(t, 2, func(c *Config) { c.AutoFinalize = true })
 	w.upgradeNodes(w.all()...)
 	w.until("the level to be raised", func() bool { return w.nodes["a"].machine.Level() == fsm.LevelLatest })
 }
 
 // A follower that has not applied the raise yet does not refuse a command that needs it. Its client would take that for final.
-func TestLaggingNodeDoesNotRefuse(t *testing.T) {
+func TestNodeAtStaleLevelDoesNotReject(t *testing.T) {
 	w := newOlderCluster(t, 3, longHeartbeat) // if the one that is behind led, nothing would be committed
 	w.upgradeNodes(w.all()...)
 	leader, behind := w.leaderAndFollower()
 	one, two := w.open(leader, time.Minute), w.open(leader, time.Minute)
 	behind.stateMachine.mu.Lock()
 	_, err := w.finalize(leader, false)
-	submitted := w.submit(behind, one.putKey("x"))
+	submitted := w.submit(behind, one.acquireAtLatest())
 	done := make(chan fsm.Result, 1)
 	go func() {
-		r, _ := behind.Do(t.Context(), two.putKey("y"))
+		r, _ := behind.Do(t.Context(), two.acquireAtLatest())
 		done <- r
 	}()
 	level := behind.machine.Level()

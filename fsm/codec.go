@@ -51,7 +51,8 @@ func DecodeCommands(src []byte, dst []Command, ends []int) ([]Command, []int, er
 }
 
 func (c *Command) code(x *coder[string]) {
-	detailed := c.codeOp(x)
+	number(x, &c.Op)
+	x.check(c.Op > 0 && c.Op < opEnd)
 	x.text(&c.Identity, IdentitySizeMax)
 	if c.Op.is(bySession) {
 		number(x, &c.Session)
@@ -74,7 +75,7 @@ func (c *Command) code(x *coder[string]) {
 		x.secret(&c.Secret)
 		x.nonce(&c.Nonce)
 	case OpAcquire:
-		c.codeAcquire(x, detailed)
+		c.codeAcquire(x)
 	case OpRelease:
 		number(x, &c.Grant)
 		x.flag(&c.Void)
@@ -116,16 +117,7 @@ func (c *Command) code(x *coder[string]) {
 	}
 }
 
-// opDetailed is how an OpAcquire is written that has what few have. No Command has this op. What is
-// known of others is true of it.
-const opDetailed Op = 0x7f
-
-// isDetailed tells whether an acquire has what few have, and is written with it.
-func (c *Command) isDetailed() bool {
-	return c.Op == OpAcquire && (c.Detect || len(c.Within) > 0 || c.MaxWaiters > 0 || c.Need > 0 || c.Converts > 0)
-}
-
-func (c *Command) codeAcquire(x *coder[string], detailed bool) {
+func (c *Command) codeAcquire(x *coder[string]) {
 	for i := range length(x, &c.Specs, SpecsMax) {
 		codeWant(x, &c.Specs[i])
 	}
@@ -134,34 +126,11 @@ func (c *Command) codeAcquire(x *coder[string], detailed bool) {
 	number(x, &c.MaxHold)
 	number(x, &c.MinHold)
 	c.codeBehalf(x)
-	if detailed {
-		c.codeDetails(x)
-	}
-}
-
-func (c *Command) codeOp(x *coder[string]) (detailed bool) {
-	op := c.Op
-	if c.isDetailed() {
-		op = opDetailed
-	}
-	number(x, &op)
-	x.check(op > 0 && op < opEnd || op == opDetailed)
-	if detailed = op == opDetailed; detailed {
-		op = OpAcquire
-	}
-	if x.reads {
-		c.Op = op
-	}
-	return detailed
-}
-
-func (c *Command) codeDetails(x *coder[string]) {
 	number(x, &c.MaxWaiters)
 	number(x, &c.Need)
 	number(x, &c.Converts)
 	x.flag(&c.Detect)
 	c.codeWithin(x)
-	x.check(c.isDetailed())
 }
 
 func (c *Command) codeWithin(x *coder[string]) {

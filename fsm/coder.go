@@ -18,7 +18,6 @@ type coder[T string | []byte] struct {
 	out   []byte
 	reads bool
 	bad   bool
-	level Level // of the state, if this is its snapshot
 
 	// The identities of a snapshot: see codeIdentity.
 	positions  map[*identity]uint64 // to write

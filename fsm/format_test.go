@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -10,9 +11,9 @@ import (
 // TestOtherFormats: an entry and a snapshot of another build are rejected by their version, whatever follows it, and
 // never as damaged.
 func TestOtherFormats(t *testing.T) {
-	for version, build := range map[byte]string{FormatVersion - 1: "earlier pre-release build", FormatVersion + 1: "later build"} {
+	for _, version := range []byte{FormatVersion - 1, FormatVersion + 1} {
 		check := func(what string, err error) {
-			if !errors.Is(err, ErrFormat) || errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), build) {
+			if !errors.Is(err, ErrFormat) || errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), fmt.Sprintf("format version %d,", version)) {
 				t.Errorf("%s of format version %d: %v", what, version, err)
 			}
 		}

@@ -204,11 +204,8 @@ func (s *sender) assignSeq(t *rapid.T, c *Command) {
 func (h *harness) randomOp(s *sender, c *Command) {
 	t := h.t
 	ops := 90
-	switch h.s.Level() {
-	case 1:
+	if h.s.Level() == LevelBasic {
 		ops = 64
-	case 2:
-		ops = 80
 	}
 	switch kind := pick(t, "op", ops); {
 	case kind >= 80:
@@ -254,13 +251,13 @@ func (h *harness) randomAcquire(c *Command) {
 	c.Owner = choose(t, "owner", "", "", "o")
 	c.Wait = choose(t, "wait", Forever, Forever, Forever, 4*Second, 4*Second, Second, 1, 0)
 	c.MaxHold = choose(t, "max", 0, 0, 0, 4*Second, Second, 1)
-	if h.s.Level() >= 2 && rare(t, "has a min", 4) {
+	if h.s.Level() > LevelBasic && rare(t, "has a min", 4) {
 		c.MinHold = choose(t, "min", Second, Second, 4*Second, 10*Second)
 	}
-	if h.s.Level() >= 3 && rare(t, "enough", 6) {
+	if h.s.Level() > LevelBasic && rare(t, "enough", 6) {
 		c.Need = 1 + uint32(pick(t, "need", len(c.Specs)))
 	}
-	if n := len(h.model.grants); n > 0 && h.s.Level() >= 3 && rare(t, "convert", 4) {
+	if n := len(h.model.grants); n > 0 && h.s.Level() > LevelBasic && rare(t, "convert", 4) {
 		h.randomConversion(c)
 	}
 	if h.randomBehalf(c) {

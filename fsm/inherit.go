@@ -7,8 +7,6 @@ import "strings"
 
 const storedMark = "\x00"
 
-func hasStored(body string) bool { return strings.HasPrefix(body, storedMark) }
-
 // StoredValues returns the values of all locks, for the Body of so many OpRecover commands.
 func (s *State) StoredValues() (bodies []string) {
 	x := coder[string]{}
@@ -30,7 +28,7 @@ func (s *State) StoredValues() (bodies []string) {
 
 // decodeStored decodes a part of StoredValues.
 func decodeStored(body string) (all []*stored, ok bool) {
-	if !hasStored(body) {
+	if !strings.HasPrefix(body, storedMark) {
 		return nil, false
 	}
 	x := coder[string]{in: strings.Clone(body[len(storedMark):]), reads: true} // they stay, and body is a part of an entry

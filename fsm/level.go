@@ -5,61 +5,57 @@ import (
 	"fmt"
 )
 
-// Feature levels. During the upgrade of a cluster, nodes of two builds apply the same log, and must
-// come to the same state and the same outcomes. So whatever a build does differently from the one
-// before it, for the same bytes, it only does from a new level on: new commands, new answers to old
-// ones, corrected errors. OpLevel raises the level of a state, when every node knows the new one.
-//
-//	1  sessions, locks, semaphores, acquires on behalf of others
-//	2  keys of Redis clients, guarded names, the keyspace, forced releases, recovery from a backup, MinHold
-//	3  deadlocks, limits of waiters, conversions, acquires that need some of their names, semaphores with different limits, values of locks
+// Feature levels. During a rolling upgrade, two builds apply the same log and must produce the same
+// state and outcomes. Any change in how a build handles the same bytes (a new command, a new
+// result, a bug fix) therefore takes effect only at a new level. OpLevel raises the level of a
+// state once every node supports it.
 const (
-	// LevelFirst is the level of the first build, and of a state before its first OpLevel.
+	// LevelBasic is the subset of LevelFirst that a backend on an external store can support:
+	// sessions, locks, semaphores with a single limit, and acquires on behalf of others. Such a
+	// backend runs its state at this level so that everything else is rejected. A cluster never
+	// does.
+	LevelBasic Level = 0
+	// LevelFirst is the level of the first release, and of a cluster before its first OpLevel.
 	LevelFirst Level = 1
-	// LevelLatest is the highest level that this build knows.
-	LevelLatest Level = 3
+	// LevelLatest is the highest level that this build supports.
+	LevelLatest Level = 1 + simulatedLevels
 )
 
+// NextLevelName is a lock that requires LevelLatest in a build with the tag nextlevel. Upgrade
+// tests use it in place of a feature of the next release. In other builds it is an ordinary name.
+const NextLevelName = "next-level"
+
 // ErrLevel is wrapped by the errors of decoders and Restore if the data was written at a feature
-// level that this build does not know. It is not damaged: a later build can read it.
-var ErrLevel = errors.New("a later build of lockd is needed")
+// level that this build does not support. The data is not corrupt: a newer build can read it.
+var ErrLevel = errors.New("a newer build of lockd is required")
 
 func errLevel(l Level) error {
-	return fmt.Errorf("written at feature level %d, this build knows %d: install the version of lockd that the other nodes run: %w",
-		l, LevelLatest, ErrLevel)
+	return fmt.Errorf("written at feature level %d, this build supports %d: "+
+		"install the version of lockd that the other nodes run: %w", l, LevelLatest, ErrLevel)
 }
 
-// Level is the first feature level with this op. OpLevel is valid at each: whoever proposes it makes
-// sure that all nodes know the new one.
+// Level returns the lowest feature level that supports the op. OpLevel is valid at every level: its
+// proposer must check that all nodes support the new one.
 func (o Op) Level() Level {
-	switch {
-	case o <= OpResume || o == OpLevel:
-		return LevelFirst
-	case o == OpStore:
-		return 3
+	if o <= OpResume || o == OpLevel {
+		return LevelBasic
 	}
-	return 2
+	return LevelFirst
 }
 
-// Needs is the first feature level with the command.
+// Needs returns the lowest feature level that supports the command.
 func (c *Command) Needs() Level {
 	switch {
-	case c.isDetailed(), c.Op == OpRecover && hasStored(c.Body):
-		return 3
-	case c.MinHold != 0:
-		return max(c.Op.Level(), 2)
+	case simulatedLevels > 0 && c.Op == OpAcquire && len(c.Specs) > 0 && c.Specs[0].Name == NextLevelName:
+		return LevelLatest
+	case c.MinHold != 0,
+		c.Op == OpAcquire && (c.Detect || len(c.Within) > 0 || c.MaxWaiters > 0 || c.Need > 0 || c.Converts > 0):
+		return LevelFirst
 	}
 	return c.Op.Level()
 }
 
-// Fit leaves out what the level does not have, and clients can do without.
-func (c *Command) Fit(level Level) {
-	if level < 3 {
-		c.Detect, c.Within = false, nil
-	}
-}
-
-// raise is OpLevel. It never lowers the level, so that a late copy does no harm.
+// raise executes OpLevel. It never lowers the level, so a delayed duplicate is harmless.
 func (s *State) raise(c *Command) Result {
 	s.level = max(s.level, c.Level)
 	return Result{Status: StatusOK, Value: uint64(s.level)}

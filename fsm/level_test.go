@@ -13,7 +13,7 @@ import (
 // TestRaise: a state only takes the commands of its level. OpLevel raises the level for the entries
 // after it, and for the commands after it in its own; it never lowers it.
 func TestRaise(t *testing.T) {
-	s := NewAt(LevelFirst)
+	s := NewAt(LevelBasic)
 	open := Command{Op: OpOpen, Nonce: Nonce{Lo: 1}, TTL: Second}
 	write := Command{Op: OpWrite, Session: 1, Incarnation: 1, Seq: 1, Mark: 1, Writes: []Write{{Name: "a", Kind: WritePut}}}
 	next := write
@@ -24,30 +24,31 @@ func TestRaise(t *testing.T) {
 		status  Status
 		level   Level
 	}{
-		{open, StatusOK, 1},
-		{write, StatusLevel, 1},
-		{Command{Op: OpLevel, Nonce: Nonce{Lo: 3}, Level: 2}, StatusOK, 2},
-		{write, StatusLevel, 2}, // a repeat gets the first answer
-		{next, StatusOK, 2},
-		{Command{Op: OpLevel, Nonce: Nonce{Lo: 4}, Level: 1}, StatusOK, 2},
+		{open, StatusOK, LevelBasic},
+		{write, StatusLevel, LevelBasic},
+		{Command{Op: OpLevel, Nonce: Nonce{Lo: 3}, Level: LevelFirst}, StatusOK, LevelFirst},
+		{write, StatusLevel, LevelFirst}, // a repeat gets the first answer
+		{next, StatusOK, LevelFirst},
+		{Command{Op: OpLevel, Nonce: Nonce{Lo: 4}, Level: LevelLatest}, StatusOK, LevelLatest},
+		{Command{Op: OpLevel, Nonce: Nonce{Lo: 5}, Level: LevelFirst}, StatusOK, LevelLatest},
 	} {
 		out := s.Apply(Index(i+1), 1, &Entry{Commands: []Command{step.command}})
 		if out[0].Result.Status != step.status || s.Level() != step.level {
 			t.Errorf("step %d: %v at level %d", i, out[0].Result.Status, s.Level())
 		}
 	}
-	if before.Level() != LevelFirst || restored(t, s).Level() != 2 {
+	if before.Level() != LevelBasic || restored(t, s).Level() != LevelLatest {
 		t.Errorf("level %d in the earlier view, %d after a restore", before.Level(), restored(t, s).Level())
 	}
 }
 
-// TestLevelOfOps: the ops of the first build are valid at level 1, and no others but OpLevel.
+// TestLevelOfOps: only the session and lock ops, and OpLevel, are valid at LevelBasic.
 func TestLevelOfOps(t *testing.T) {
 	for op := OpOpen; op < opEnd; op++ {
 		c := Command{Op: op}
-		atFirst := c.Validate(LevelFirst).Status != StatusLevel
-		if want := op <= OpResume; atFirst != want && op != OpLevel {
-			t.Errorf("%v at level 1: %v", op, atFirst)
+		basic := c.Validate(LevelBasic).Status != StatusLevel
+		if want := op <= OpResume; basic != want && op != OpLevel {
+			t.Errorf("%v at LevelBasic: %v", op, basic)
 		}
 	}
 	c := Command{Op: OpLevel, Level: LevelLatest}
@@ -60,11 +61,31 @@ func TestLevelOfOps(t *testing.T) {
 	}
 }
 
+// A backend on an external store relies on LevelBasic to reject these options: its state would
+// otherwise grant what other processes cannot see.
+func TestBasicLevelRejectsOptions(t *testing.T) {
+	for name, set := range map[string]func(*Command){
+		"MinHold":    func(c *Command) { c.MinHold = Second },
+		"Detect":     func(c *Command) { c.Detect = true },
+		"Within":     func(c *Command) { c.Within = []GrantRef{{Session: 1, Grant: 1}} },
+		"MaxWaiters": func(c *Command) { c.MaxWaiters = 1 },
+		"Need":       func(c *Command) { c.Need = 1 },
+		"Converts":   func(c *Command) { c.Converts = 1 },
+	} {
+		c := Command{Op: OpAcquire, Session: 1, Incarnation: 1, Seq: 1}
+		c.Specs = []LockSpec{{Name: "a", Kind: KindLock, Mode: Exclusive}}
+		set(&c)
+		if basic, first := c.Validate(LevelBasic), c.Validate(LevelFirst); basic != (Result{Status: StatusLevel}) || first.Status != 0 {
+			t.Errorf("%s: %+v at LevelBasic, %+v at LevelFirst", name, basic, first)
+		}
+	}
+}
+
 // TestLaterLevel: an entry that raises the level above what this build knows, and a snapshot of such a
 // level, are not taken for damaged. The error says what to do.
 func TestLaterLevel(t *testing.T) {
 	check := func(what string, err error) {
-		if !errors.Is(err, ErrLevel) || errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), fmt.Sprintf("feature level %d, this build knows %d: install", LevelLatest+1, LevelLatest)) {
+		if !errors.Is(err, ErrLevel) || errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), fmt.Sprintf("feature level %d, this build supports %d: install", LevelLatest+1, LevelLatest)) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
@@ -80,7 +101,7 @@ func TestLaterLevel(t *testing.T) {
 // model predicts.
 func TestRaiseInUse(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		h := newHarnessAt(t, 2)
+		h := newHarnessAt(t, LevelBasic)
 		for range 1 + pick(t, "entries before", 30) {
 			h.step()
 		}

@@ -115,14 +115,14 @@ func (l *lock) countLimit(limit Permits, more int) {
 	}
 }
 
-// conflict returns the status if a want does not match the name's kind or, before level 3, its limit.
+// conflict returns the status if a want does not match the name's kind or, at LevelBasic, its limit.
 func (l *lock) conflict(w *LockSpec, level Level) Result {
 	switch {
 	case l.isIdle():
 		return Result{}
 	case l.kind != w.Kind:
 		return Result{Status: StatusKindConflict}
-	case l.limit != w.Limit && level < 3:
+	case l.limit != w.Limit && level == LevelBasic:
 		return Result{Status: StatusLimitConflict, Value: uint64(l.limit)}
 	}
 	return Result{}

@@ -194,7 +194,7 @@ func (m *model) conflict(to SessionID, owner string, w *LockSpec) Result {
 		return Result{}
 	case is.Kind != w.Kind:
 		return Result{Status: StatusKindConflict}
-	case m.level < 3 && is.Limit != w.Limit:
+	case m.level == LevelBasic && is.Limit != w.Limit:
 		return Result{Status: StatusLimitConflict, Value: uint64(is.Limit)}
 	case len(own) > 0 && own[0].named(w.Name).Mode != w.Mode:
 		return Result{Status: StatusModeConflict}

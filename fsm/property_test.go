@@ -64,7 +64,7 @@ func newHarness(t *rapid.T) *harness { return newHarnessAt(t, LevelLatest) }
 // newHarnessAt is newHarness for a feature level: there are only commands that it has.
 func newHarnessAt(t *rapid.T, level Level) *harness {
 	h := &harness{t: t, s: NewAt(level), replica: NewAt(level), model: newModel(level), term: 1, holds: map[Token]string{}, follower: newFollower()}
-	h.guarding = level > LevelFirst && rare(t, "guarding", 2)
+	h.guarding = level > LevelBasic && rare(t, "guarding", 2)
 	h.s.Watch(true) // but not the replica: watching must not change the state
 	for i := range 1 + pick(t, "senders", 5) {
 		h.senders = append(h.senders, &sender{nonce: Nonce{Lo: uint64(i + 1)}, incarnation: 1, next: 1, mark: 1})

@@ -71,7 +71,7 @@ func Restore(from io.Reader) (*State, error) {
 		if err != nil {
 			return nil, err
 		}
-		x := &coder[[]byte]{in: body, reads: true, level: s.level, identities: known}
+		x := &coder[[]byte]{in: body, reads: true, identities: known}
 		if kind == recordEnd {
 			if err := sr.finish(x); err != nil {
 				return nil, err
@@ -116,7 +116,7 @@ func (s *State) load(kind byte, x *coder[[]byte]) bool {
 	switch kind {
 	case recordHeader:
 		codeContent(x, &s.content)
-		return s.level > 0 && s.epoch <= epochMax && s.lastToken < 1<<tokenCounterBits
+		return s.epoch <= epochMax && s.lastToken < 1<<tokenCounterBits
 	case recordSession:
 		return s.loadSession(read(x, codeSession))
 	case recordAccount:
@@ -194,9 +194,6 @@ func (s *State) loadGrant(g *grant) bool {
 		s.keys[g.keyOf()] = g.id
 	}
 	g.name = l.name // share the string
-	if s.level < 3 {
-		g.limit = l.limit
-	}
 	by := g.holder()
 	if again := s.ownHold(l, &by); again == nil {
 		l.take(g.mode, g.permits, g.limit)

@@ -58,7 +58,6 @@ type snapshotWriter struct {
 // WriteTo writes the canonical snapshot of the view.
 func (v *View) WriteTo(w io.Writer) (int64, error) {
 	sw := &snapshotWriter{w: w}
-	sw.level = v.level
 	sw.out = append(append(sw.out, snapshotMagic...), FormatVersion)
 	write(sw, recordHeader, &v.content, codeContent)
 	sw.positions = make(map[*identity]uint64, v.accounts.Len())
@@ -225,14 +224,12 @@ func codeGrant(x *coder[[]byte], g *grant) {
 		number(x, &t.guard.until)
 		number(x, &t.guard.own)
 	}
-	if x.level >= 3 {
-		number(x, &g.limit)
-		if optional(x, &t.former) {
-			number(x, &t.former.id)
-			number(x, &t.former.seq)
-			number(x, &t.former.mode)
-			number(x, &t.former.token)
-		}
+	number(x, &g.limit)
+	if optional(x, &t.former) {
+		number(x, &t.former.id)
+		number(x, &t.former.seq)
+		number(x, &t.former.mode)
+		number(x, &t.former.token)
 	}
 	if x.reads {
 		g.terms = t.keep()
@@ -259,11 +256,9 @@ func codeWaiter(x *coder[[]byte], w *waiter) {
 	}
 	x.flag(&w.try)
 	x.flag(&w.denied)
-	if x.level >= 3 {
-		number(x, &w.need)
-		number(x, &w.converts)
-		codeRefs(x, &w.within)
-	}
+	number(x, &w.need)
+	number(x, &w.converts)
+	codeRefs(x, &w.within)
 }
 
 func codeHolder(x *coder[[]byte], session *SessionID, kind *holderKind, owner *string) {

@@ -40,8 +40,8 @@ func TestValuesAreRecovered(t *testing.T) {
 	var e Entry
 	for i, body := range append(bodies, "") {
 		c := Command{Op: OpRecover, Nonce: Nonce{Hi: 1, Lo: uint64(i)}, Past: &past, Body: body, MaxHold: Forever}
-		if r := c.Validate(LevelLatest); r.Status != 0 || c.Needs() != 3 && body != "" {
-			t.Fatalf("part %d: %+v, level %d", i, r, c.Needs())
+		if r := c.Validate(LevelLatest); r.Status != 0 {
+			t.Fatalf("part %d: %+v", i, r)
 		}
 		e.Commands = append(e.Commands, c)
 	}

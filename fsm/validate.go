@@ -32,6 +32,9 @@ func (c *Command) Validate(level Level) Result {
 		return Result{Status: StatusLevel}
 	}
 	if needed := c.Needs(); needed > level {
+		if level == LevelBasic {
+			return Result{Status: StatusLevel} // no upgrade would help
+		}
 		return Result{Status: StatusLevel, Value: uint64(needed)}
 	}
 	if c.Op.is(bySession) && (c.Session == 0 || c.Incarnation == 0) {

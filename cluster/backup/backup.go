@@ -66,7 +66,7 @@ func Read(from io.Reader) (o Origin, state *fsm.State, err error) {
 		return o, nil, fmt.Errorf("this is no backup of lockd (%w)", fsm.ErrCorrupt)
 	}
 	if err := fsm.CheckFormat(format); err != nil {
-		return o, nil, fmt.Errorf("backup: %w: restore it with the build that saved it, or upgrade without a backup (docs/operating.md, Upgrade)", err)
+		return o, nil, fmt.Errorf("backup: %w: restore it with the build that saved it", err)
 	}
 	content, exact := strings.CutPrefix(strings.TrimSuffix(text, "\n"), fmt.Sprintf("%s %d %08x ", magic, fsm.FormatVersion, sum))
 	if !exact || crc32.Checksum([]byte(content), castagnoli) != sum || json.Unmarshal([]byte(content), &o) != nil {

@@ -64,11 +64,11 @@ func TestRead(t *testing.T) {
 			t.Errorf("cut after %d of %d bytes: %v", i, len(file), err)
 		}
 	}
-	for version, build := range map[string]string{"1": "earlier", "99": "later"} {
+	for _, version := range []string{"1", "99"} {
 		other := bytes.Replace(file, fmt.Appendf(nil, "lockd-backup %d ", fsm.FormatVersion), []byte("lockd-backup "+version+" "), 1)
 		_, _, err := Read(bytes.NewReader(other))
-		if !errors.Is(err, fsm.ErrFormat) || errors.Is(err, fsm.ErrCorrupt) || !strings.Contains(err.Error(), build) {
-			t.Errorf("an %s format: %v", build, err)
+		if !errors.Is(err, fsm.ErrFormat) || errors.Is(err, fsm.ErrCorrupt) || !strings.Contains(err.Error(), "format version "+version+",") {
+			t.Errorf("format version %s: %v", version, err)
 		}
 	}
 }

@@ -116,7 +116,7 @@ func loseAndRestore(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, 
 	if out, err := r.Lockd(ctx, "snapshot", "save", backup, "--endpoints", r.Endpoints()).CombinedOutput(); err != nil {
 		return nil, "", fmt.Errorf("snapshot save: %w: %s", err, out)
 	}
-	if err := r.foundAgain(ctx); err != nil {
+	if err := r.foundAgain(); err != nil {
 		return nil, "", err
 	}
 	if rng.IntN(2) == 0 { // an operator, and not a script
@@ -133,8 +133,7 @@ func loseAndRestore(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, 
 }
 
 // foundAgain kills all nodes, and has them found another cluster, without disks.
-func (r *Rig) foundAgain(ctx context.Context) error {
-	help, _ := r.Lockd(ctx, "serve", "--help").Output()
+func (r *Rig) foundAgain() error {
 	for _, n := range r.Nodes {
 		n.kill()
 	}
@@ -146,9 +145,7 @@ func (r *Rig) foundAgain(ctx context.Context) error {
 			return err
 		}
 		n.joins = false
-		if strings.Contains(string(help), "--await-backup") { // earlier builds have no such flag
-			n.setExtraFlags("--await-backup")
-		}
+		n.setExtraFlags("--await-backup")
 	}
 	return r.Start()
 }

@@ -75,11 +75,10 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 		return fsm.Result{}, err
 	}
 	defer b.queue.leave()
-	c.Fit(b.level)
 	if refusal := c.Validate(b.level); refusal.Status != 0 {
 		return refusal, nil // nobody could read it in the log
 	}
-	if c.Op.Level() > fsm.LevelFirst && !c.Op.ClientMaySend() { // it is for nodes
+	if c.Op.Level() > fsm.LevelBasic && !c.Op.ClientMaySend() { // it is for nodes
 		return fsm.Result{Status: fsm.StatusLevel}, nil
 	}
 	if c.HasSecret() {
@@ -200,10 +199,9 @@ func (b *Backend) checkDeleted() {
 
 // Capabilities implements backend.Backend.
 func (b *Backend) Capabilities() backend.Capabilities {
-	latest := b.level >= (&fsm.Command{Op: fsm.OpAcquire, Detect: true}).Needs()
 	return backend.Capabilities{
 		Backend: "local", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, MinHold: true, Survives: backend.SurvivesProcess,
-		Deadlocks: latest, Conversions: latest, Choice: latest, Resizing: latest, Values: latest,
+		Deadlocks: true, Conversions: true, Choice: true, Resizing: true, Values: true,
 		Caveat: b.caveat,
 	}
 }

@@ -126,18 +126,3 @@ func TestCompactorWakesLate(t *testing.T) {
 		}
 	}
 }
-
-// While a process of an older build uses a directory, which has its level, there is no search for deadlocks.
-func TestCapabilitiesAreThoseOfTheLevel(t *testing.T) {
-	b, err := Open(t.Context(), t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer b.Close()
-	if !b.Capabilities().Deadlocks {
-		t.Error("a new directory has no deadlocks")
-	}
-	if b.level = 2; b.Capabilities().Deadlocks {
-		t.Error("an old directory promises them")
-	}
-}

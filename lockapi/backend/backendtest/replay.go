@@ -30,7 +30,7 @@ type replay struct {
 func newReplay(t *testing.T, b backend.Backend) *replay {
 	level := fsm.LevelLatest
 	if !b.Capabilities().Resizing {
-		level = fsm.LevelFirst // which refuses another limit
+		level = fsm.LevelBasic // which refuses another limit
 	}
 	return &replay{
 		session: &session{t: t, b: patient{b}, ctx: testContext(t)}, machine: fsm.NewAt(level),

@@ -51,8 +51,8 @@ func whyEnds(e *fsm.Entry) string {
 // withoutClients are the books from which no client can send anything.
 var withoutClients = []string{"awaits_backup", "etcd_absent", "etcd_lease", "etcd_mutex", "etcd_refusals", "etcd_rights", "etcd_single", "force", "guard", "recover", "sweep_limit"}
 
-// ofLevel3 are the books with what a backend has at feature level 3, or not at all.
-var ofLevel3 = []string{"any_of", "convert", "deadlock", "max_waiters", "resize"}
+// advancedBooks lists the storybooks whose features a backend supports all together or not at all.
+var advancedBooks = []string{"any_of", "convert", "deadlock", "max_waiters", "resize"}
 
 func storyClauses() []clause {
 	books := story.Books()
@@ -62,7 +62,7 @@ func storyClauses() []clause {
 	var all []clause
 	for _, name := range slices.Sorted(maps.Keys(books)) {
 		needs := fair | fencing | shared | semaphores | atomically
-		if slices.Contains(ofLevel3, name) {
+		if slices.Contains(advancedBooks, name) {
 			needs |= detects | converts | chooses
 		}
 		if name == "store" {

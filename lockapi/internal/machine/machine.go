@@ -42,7 +42,7 @@ type own struct {
 
 // Level is the feature level of the state. The stores can do no more, so that the state must refuse all else: it would grant a lock that other
 // processes know nothing of.
-const Level = fsm.LevelFirst
+const Level = fsm.LevelBasic
 
 // New returns a machine. mu is that of its user. now is its clock, which may go back by a millisecond: the state goes on from the latest time. due is called with
 // the mutex when an empty entry would end something; it has one applied soon.

@@ -258,16 +258,10 @@ func checkVersion(identity []byte) error {
 		Version uint64 `json:"version"`
 	}
 	_ = json.Unmarshal(identity, &found) // without a version, it is 0
-	err := fsm.CheckFormat(found.Version)
-	switch {
-	case err == nil:
-		return nil
-	case found.Version < fsm.FormatVersion:
-		return fmt.Errorf("%w: nothing was changed, and the earlier build still works with it. To upgrade, save what matters with "+
-			"that build, stop all nodes, and start this build on all of them with empty data directories (docs/operating.md, Upgrade)", err)
-	default:
+	if err := fsm.CheckFormat(found.Version); err != nil {
 		return fmt.Errorf("%w: nothing was changed: install the build that the node ran before", err)
 	}
+	return nil
 }
 
 // OpenToRead reads the identity in the directory of a node that does not run, and changes nothing there. No node starts in it before the lock is closed.

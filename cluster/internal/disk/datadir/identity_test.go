@@ -178,7 +178,7 @@ func TestIdentityRefusesDamage(t *testing.T) {
 		"version": {func(string) string {
 			data, _ := encodeIdentity(Record{Version: fsm.FormatVersion + 1, Ref: member.Ref{ID: "n1"}})
 			return string(data)
-		}, "from a later build"},
+		}, "written by another build"},
 		"no id": {func(string) string {
 			data, _ := encodeIdentity(Record{Version: fsm.FormatVersion})
 			return string(data)
@@ -260,8 +260,8 @@ func TestRecordFoundingLevel(t *testing.T) {
 		want  fsm.Level
 	}{
 		{nil, fsm.LevelFirst},
-		{[]fsm.Level{2, 2, 2}, 2},
-		{[]fsm.Level{2, 1, 2}, 1},
+		{[]fsm.Level{fsm.LevelLatest, fsm.LevelLatest, fsm.LevelLatest}, fsm.LevelLatest},
+		{[]fsm.Level{fsm.LevelLatest, fsm.LevelFirst, fsm.LevelLatest}, fsm.LevelFirst},
 		{[]fsm.Level{fsm.LevelLatest + 1}, fsm.LevelLatest},
 	} {
 		var r Record

@@ -149,7 +149,7 @@ func (p *PendingCommands) add(c *fsm.Command, view **fsm.View, answer func(fsm.R
 	if w != nil && w.answered {
 		after = w.at
 	} else if w != nil {
-		if w.sum != sum && w.sum != sumAtFirst(*c) {
+		if w.sum != sum {
 			return Ticket{}, nil, errKeyReused
 		}
 		// A second caller, or the same one again because it doubts that the command arrived:
@@ -173,12 +173,6 @@ func (p *PendingCommands) add(c *fsm.Command, view **fsm.View, answer func(fsm.R
 	p.byKey[key] = w
 	p.link(w)
 	return Ticket{w, w.callers, true}, to, nil
-}
-
-// sumAtFirst is the sum of a command that was sent when the feature level was lower, and has been raised since then: see fsm.Command.Fit.
-func sumAtFirst(c fsm.Command) uint32 {
-	c.Fit(fsm.LevelFirst)
-	return fsm.Sum(fsm.AppendCommand(nil, &c))
 }
 
 func (p *PendingCommands) link(w *pending) {

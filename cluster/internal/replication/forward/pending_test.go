@@ -8,7 +8,6 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A receivedAnswer is an answer that a caller got.
@@ -293,20 +292,6 @@ func TestOneNumberTwoCommands(t *testing.T) {
 	if len(l.all) != 0 {
 		t.Error("refused and answered")
 	}
-}
-
-// While the feature level was raised, what the old one did not have was left out of a command. Its repeat has it.
-func TestRepeatAtAHigherLevel(t *testing.T) {
-	b := newTestPending(t)
-	acquire := func(detect bool) *fsm.Command {
-		return &fsm.Command{Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: 5, Wait: fsm.Forever, Detect: detect, Specs: []fsm.LockSpec{backend.Exclusive("a")}}
-	}
-	first, _ := b.ask(acquire(false))
-	again, _ := b.ask(acquire(true))
-	queued := fsm.Result{Status: fsm.StatusQueued, Index: 2}
-	b.leader(acquire(false), queued)
-	b.want(first, queued)
-	b.want(again, queued)
 }
 
 func TestWithdrawnCommandIsNotSentAgain(t *testing.T) {

@@ -31,7 +31,7 @@ type ward struct {
 
 func newWard() *ward {
 	w := &ward{began: time.Now().Add(-time.Hour), delay: time.Millisecond, silent: map[string]bool{}, rate: map[string]float64{}, applied: map[string]int{}, says: map[string]func(*admin.Status){}, at: map[string]string{}}
-	w.Status = admin.Status{ClusterID: "c", Leader: "n1", Level: fsm.LevelLatest}
+	w.Status = admin.Status{ClusterID: "c", Leader: "n1", Level: 2}
 	for _, id := range []string{"n1", "n2", "n3"} {
 		w.Nodes = append(w.Nodes, admin.NodeStatus{ID: id, Address: id + ":7600", Voter: true, Alive: true})
 	}
@@ -52,7 +52,7 @@ func (w *ward) statusOf(id string) admin.Status {
 		applied = 1000
 	}
 	s.Node, s.AppliedIndex = id, fsm.Index(lived.Seconds()*float64(applied))
-	s.Condition = admin.Condition{Build: "v1", Latest: fsm.LevelLatest, Clock: time.Duration(float64(lived) * rate), Descriptors: 20000, DescriptorsWanted: 16960}
+	s.Condition = admin.Condition{Build: "v1", Latest: 2, Clock: time.Duration(float64(lived) * rate), Descriptors: 20000, DescriptorsWanted: 16960}
 	if say := w.says[id]; say != nil {
 		say(&s)
 	}
@@ -145,7 +145,7 @@ func TestChecks(t *testing.T) {
 		{"an older build", func(w *ward) {
 			w.says["n3"] = of(func(c *admin.Condition) { *c = admin.Condition{Clock: c.Clock, Latest: 1} })
 		}, "version : n3 with an older one (feature level 1)"},
-		{"an upgrade", func(w *ward) { w.Level = 1 }, fmt.Sprintf("version : still at feature level 1 of %d", fsm.LevelLatest)},
+		{"an upgrade", func(w *ward) { w.Level = 1 }, "version : still at feature level 1 of 2"},
 		{"no cluster yet", func(w *ward) {
 			w.Status = admin.Status{}
 			w.says["n1"] = func(s *admin.Status) { s.Waiting = "found 2 of 3 nodes: start the others" }

@@ -1,0 +1,5 @@
+//go:build !nextlevel
+
+package fsm
+
+const simulatedLevels = 0 // see level_next.go
