@@ -12,29 +12,38 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
-// condition is what this node knows of itself. It is cheap: nodes are asked often.
+// condition returns this node's report on itself. It is called often and must stay cheap.
 func (n *Node) condition() admin.Condition {
 	c := admin.Condition{
-		Build: build(), Latest: cmp.Or(n.hooks.knows, fsm.LevelLatest), Clock: n.now(), Disk: diskProblem(n.storage.Space()),
+		Build: build(), Latest: cmp.Or(n.hooks.knows, fsm.LevelLatest), Clock: n.now(),
 		WriteTime: n.writeTime(), Stalled: n.storage.Stalled(),
+		Disk: diskProblem(n.storage.Space()), Size: sizeProblem(n.machine.Fullest()),
+		Files: fileProblem("certificate", n.port.Credentials().Failure()),
 	}
 	c.Certificate, _ = n.port.Credentials().Expiring(time.Now())
-	c.Files = admin.InvalidFile("certificate", n.port.Credentials().Failure())
-	c.Size = sizeProblem(n.machine.Fullest())
 	c.Descriptors, c.DescriptorsWanted = n.port.Descriptors()
+	if n.cfg.Policy != nil {
+		hash, err := n.cfg.Policy()
+		c.Policy, c.Files = hash, cmp.Or(fileProblem("policy", err), c.Files)
+	}
 	return c
 }
 
-// sizeProblem says which limit is near; "" if none is.
+func fileProblem(kind string, err error) string {
+	if err == nil {
+		return ""
+	}
+	return fmt.Sprintf("invalid %s file; the previous version remains in use: %v", kind, err)
+}
+
 func sizeProblem(percent int, limit string) string {
 	if percent < 80 {
 		return ""
 	}
-	what, most, _ := strings.Cut(limit, ": ")
-	return fmt.Sprintf("%d %% are used of the limit for %s (%s), beyond which clients are refused: look in lockd top who has so many", percent, what, most)
+	return fmt.Sprintf("%d%% of a limit is in use (%s); requests that exceed it are rejected", percent, limit)
 }
 
-// build is the version of lockd in this program, which may have been built from another module.
+// build returns the version of the lockd module, which is not the main module in an embedded node.
 var build = sync.OnceValue(func() string {
 	const module = "github.com/lockd-io/lockd"
 	info, ok := debug.ReadBuildInfo()

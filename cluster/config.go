@@ -109,6 +109,10 @@ type Config struct {
 	// (Metrics.LogDropped). Close waits for the last lines, for a second at most.
 	Logger *slog.Logger
 
+	// Policy, if not nil, returns the hash of the active access policy and the error of its last
+	// reload. The node only reports them, in Status and Health.
+	Policy func() (hash string, reloadErr error)
+
 	// HeartbeatTimeout is how long a follower waits for the leader before it starts an
 	// election, how long an election may take, and how long a leader continues without
 	// contact to a majority. 0 is 700 ms; 20 ms to 1 min. It must be the same on all nodes.

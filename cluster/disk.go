@@ -67,9 +67,9 @@ func (n *Node) diskChanged(now storage.Space) {
 func diskProblem(s storage.Space) string {
 	switch {
 	case s.Full:
-		return "the disk is full: make room; until then this node stores nothing, and the others go on without it"
+		return "the disk is full; this node stores nothing until space is freed"
 	case s.Low:
-		return fmt.Sprintf("the disk is nearly full (%d MiB free): make room; until then another node leads if it can", s.Free>>20)
+		return fmt.Sprintf("the disk is nearly full (%d MiB free); this node avoids leadership until space is freed", s.Free>>20)
 	default:
 		return ""
 	}

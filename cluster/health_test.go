@@ -26,9 +26,9 @@ func TestHealth(t *testing.T) {
 	for _, c := range []*testNode{leader, follower} {
 		answers := 0
 		for _, h := range c.Health(context.Background()) {
-			if h.Answers {
+			if h.Responded {
 				answers++
-				if h.Term == 0 || h.DiskSize == 0 || h.Behind > 0 {
+				if h.Term == 0 || h.DiskSize == 0 || h.Applied == 0 || h.Condition.Build == "" || h.Behind > 0 {
 					t.Errorf("%s says %+v", c.id, h)
 				}
 			} else if h != (admin.NodeHealth{ID: h.ID}) {

@@ -168,7 +168,7 @@ func (n *Node) Status(context.Context) (admin.Status, error) {
 	} else if why == "" && backup != nil {
 		s.Waiting = backup.Error()
 	} else {
-		s.Waiting = cmp.Or(why, s.Condition.Disk, s.Condition.Certificate)
+		s.Waiting = cmp.Or(why, s.Condition.Disk, s.Condition.Certificate, s.Condition.Files)
 	}
 	if id := n.identity.ClusterID(); id.Known() {
 		s.ClusterID = id.String()

@@ -25,7 +25,6 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 	"github.com/spf13/cobra"
 
-	"github.com/lockd-io/lockd/cmd/lockd/internal/advise"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/doctor"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/operate"
@@ -81,7 +80,7 @@ A flag on the command line takes precedence.`,
 		SilenceUsage:      true,
 		PersistentPreRunE: fromEnvironment,
 	}
-	root.AddCommand(serve.Command(), serve.Dev(), run.Command(), top.Command(), watch.Command(), advise.Command(), benchcmd.Command(), jepsencmd.Command(), doctor.Command(), newVersion(), newManual())
+	root.AddCommand(serve.Command(), serve.Dev(), run.Command(), top.Command(), watch.Command(), doctor.Advise(), benchcmd.Command(), jepsencmd.Command(), doctor.Command(), newVersion(), newManual())
 	root.AddCommand(operate.Commands()...)
 	root.SetFlagErrorFunc(cli.FlagError)
 	walk(root, cli.CheckArguments)

@@ -41,7 +41,6 @@ var layers = []layer{
 
 	// The program, and within it the commands, which do not know each other, over what they have in common.
 	{50, "cmd/lockd", []string{"github.com/redis/go-redis/v9/logging", "github.com/spf13/cobra", "github.com/spf13/pflag", "go.yaml.in/yaml/v3"}},
-	{45, "cmd/lockd/internal/advise", []string{"github.com/spf13/cobra"}},
 	{45, "jepsen/harness/benchcmd", []string{"github.com/spf13/cobra"}},
 	{45, "cmd/lockd/internal/doctor", []string{"github.com/spf13/cobra"}},
 	{45, "jepsen/harness/jepsencmd", []string{"github.com/spf13/cobra", "github.com/spf13/pflag"}},
@@ -118,6 +117,7 @@ var layers = []layer{
 	{25, "transport/service", nil},
 	// What a node finds out about how its locks are used.
 	{24, "transport/advice", nil},
+	{25, "transport/findings", nil},
 	{22, "transport/access", []string{"go.yaml.in/yaml/v3", "google.golang.org/grpc"}},
 	{23, "transport/access/accesstest", nil},
 	// What clients use of a node.

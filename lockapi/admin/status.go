@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
@@ -31,32 +30,24 @@ type Status struct {
 	Condition Condition `json:"condition,omitzero"`
 }
 
-// Condition is what the node that answers knows of itself. lockd doctor compares that of all nodes.
+// Condition is a node's report on itself, and the input of package transport/findings. Disk,
+// Certificate, Size and Files each describe a problem, and are empty if there is none.
 type Condition struct {
-	Build       string        `json:"build"`                 // the version of lockd; "" in one that does not say so yet
-	Latest      fsm.Level     `json:"latest"`                // the highest feature level that it knows
-	Clock       time.Duration `json:"clock_ns"`              // since some moment, by the clock that counts the time of locks
-	Disk        string        `json:"disk,omitempty"`        // what the disk of the data directory lacks: what to do
-	WriteTime   time.Duration `json:"write_time_ns"`         // of a write to the log at present, fsync included; 0 if there were too few recently
-	Stalled     bool          `json:"-"`                     // a write takes so long that clients should use another node
-	Certificate string        `json:"certificate,omitempty"` // it ends soon, or has ended: what to do
-	Size        string        `json:"size,omitempty"`        // a limit of the cluster's locks is near: what to do
-	// Descriptors is how many files the process may have open, and Wanted how many it needs to
-	// serve as many clients as it could. 0 is no limit.
+	Build     string        `json:"build"`         // the lockd version
+	Latest    fsm.Level     `json:"latest"`        // the highest feature level that the build supports
+	Clock     time.Duration `json:"clock_ns"`      // a reading of the monotonic clock that times leases
+	WriteTime time.Duration `json:"write_time_ns"` // recent log write latency, including fsync; 0 if unknown
+	Stalled   bool          `json:"-"`             // a write is so slow that clients should use another node
+	// Descriptors is the process's open file limit, or 0 if there is none. DescriptorsWanted is the
+	// limit needed to serve the maximum number of clients.
 	Descriptors       int    `json:"descriptors"`
 	DescriptorsWanted int    `json:"descriptors_wanted"`
-	Policy            string `json:"policy,omitempty"` // a hash of the policy in force; "" without one
-	// Files says which changed file is invalid, and where the mistake is. Its earlier content stays in force.
-	Files string `json:"files,omitempty"`
-}
+	Policy            string `json:"policy,omitempty"` // hash of the active access policy, if any
 
-// InvalidFile returns what Condition.Files says of the error of a policy or of certificates; "" without one.
-func InvalidFile(what string, err error) string {
-	if err == nil {
-		return ""
-	}
-	return fmt.Sprintf("its %s on disk is invalid, so that the earlier one stays in force until the node is restarted, "+
-		"which will fail: correct %v", what, err)
+	Disk        string `json:"disk,omitempty"`        // the data disk is full or nearly full
+	Certificate string `json:"certificate,omitempty"` // the certificate expires soon, or has expired
+	Size        string `json:"size,omitempty"`        // the state is near one of its limits
+	Files       string `json:"files,omitempty"`       // a policy or certificate file could not be reloaded
 }
 
 // NodeStatus is one member of the cluster.
@@ -67,13 +58,16 @@ type NodeStatus struct {
 	Alive   bool   `json:"alive"` // the leader has heard from it within an election timeout
 }
 
-// NodeHealth is how a member does, as it says itself.
+// NodeHealth is one member's response to a health poll by another.
 type NodeHealth struct {
-	ID       string   `json:"id"`
-	Answers  bool     `json:"answers"` // if not, the rest is not known
-	Term     fsm.Term `json:"term"`
-	Behind   uint64   `json:"behind"`    // entries of the log that others have applied, and this node has not
-	DiskFree int64    `json:"disk_free"` // bytes, on the disk of the data directory
-	DiskSize int64    `json:"disk_size"` // 0 if that is not known
-	DiskLow  bool     `json:"disk_low"`  // full or nearly so: the node does not lead
+	ID        string    `json:"id"`
+	Responded bool      `json:"-"` // if false, only ID is set
+	Term      fsm.Term  `json:"term"`
+	Applied   fsm.Index `json:"applied"`
+	Behind    uint64    `json:"-"`                 // log entries that other nodes have applied and this one has not
+	DiskFree  int64     `json:"disk_free"`         // bytes free on the data disk
+	DiskSize  int64     `json:"disk_size"`         // bytes; 0 if unknown
+	DiskLow   bool      `json:"disk_low"`          // full or nearly full, so the node avoids leadership
+	Waiting   string    `json:"waiting,omitempty"` // as in Status
+	Condition Condition `json:"condition"`
 }

@@ -237,7 +237,7 @@ func TestLongCircle(t *testing.T) {
 			t.Errorf("who may not read c: %q", got)
 		}
 		text := a.Advice(all).Orders[1].Text
-		if want := `one (o) had "a" when it asked for "b"; two (o) had "b" when it asked for "c"; three (o) had "c" when it asked for "a". If`; !strings.HasPrefix(text, want) {
+		if want := `one (o) held "a" when it requested "b"; two (o) held "b" when it requested "c"; three (o) held "c" when it requested "a". If`; !strings.HasPrefix(text, want) {
 			t.Errorf("%s\nnot %s", text, want)
 		}
 		time.Sleep(time.Duration(orderAge))

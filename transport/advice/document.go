@@ -20,12 +20,23 @@ type Advice struct {
 	Renewals []Renewal `json:"renewals"` // only for who may read all names
 }
 
+// An Explanation describes an item of advice in words.
+type Explanation struct {
+	Text    string `json:"text"` // the problem and the remedy
+	Problem string `json:"-"`
+	Remedy  string `json:"-"`
+}
+
+func explain(problem, remedy string) Explanation {
+	return Explanation{problem + ": " + remedy + ".", problem, remedy}
+}
+
 // A Circle is a deadlock that has not happened yet: locks that are taken in different orders. Each
 // order begins with the lock with which the one before ends.
 type Circle struct {
 	Locks  []string `json:"locks"`
 	Orders []Order  `json:"orders"`
-	Text   string   `json:"text"`
+	Explanation
 }
 
 // An Order is that somebody had one lock when he asked for another one.
@@ -47,7 +58,7 @@ type Wait struct {
 	Holder    string `json:"holder"` // "" if nobody holds it: the waiter needs other locks, too
 	HeldMS    int64  `json:"held_ms"`
 	Granted   uint64 `json:"granted"` // to others, since the wait began
-	Text      string `json:"text"`
+	Explanation
 }
 
 // A Renewal is a session that was renewed late more than once.
@@ -57,7 +68,7 @@ type Renewal struct {
 	TTLMS   int64         `json:"ttl_ms"`
 	LeftMS  int64         `json:"left_ms"` // of the TTL, when it was least
 	Times   int           `json:"times"`
-	Text    string        `json:"text"`
+	Explanation
 }
 
 // Counts are how much there is of each kind.
@@ -69,9 +80,12 @@ type Counts struct {
 
 // Counts counts what was found.
 func (a *Advisor) Counts() Counts {
-	all := a.advice(func(string) bool { return true }, true)
+	all := a.All()
 	return Counts{len(all.Orders), len(all.Waits), len(all.Renewals)}
 }
+
+// All returns all current advice, regardless of access rights.
+func (a *Advisor) All() Advice { return a.advice(func(string) bool { return true }, true) }
 
 // Advice is what was found, as far as the caller may read the names.
 func (a *Advisor) Advice(who *access.Caller) Advice {
@@ -114,9 +128,10 @@ func circleDocument(circle []*order, now fsm.Instant) Circle {
 			AgoMS: millis(now.Sub(one.last)), Times: one.times,
 		}
 		d.Locks, d.Orders = append(d.Locks, o.First), append(d.Orders, o)
-		says = append(says, fmt.Sprintf("%s had %q when it asked for %q", fsm.Party{Session: o.Session, Label: o.Label, Owner: o.Owner}, o.First, o.Second))
+		says = append(says, fmt.Sprintf("%s held %q when it requested %q", fsm.Party{Session: o.Session, Label: o.Label, Owner: o.Owner}, o.First, o.Second))
 	}
-	d.Text = strings.Join(says, "; ") + ". If they do so at the same time, it is a deadlock: take these locks in the same order everywhere, or at once."
+	d.Explanation = explain(strings.Join(says, "; ")+". If that happens concurrently, it is a deadlock",
+		"acquire these locks in the same order everywhere, or in one request")
 	return d
 }
 
@@ -128,22 +143,27 @@ func (w *longWait) document() Wait {
 		d.Holder = cmp.Or(by.Holder(), fsm.Party{Session: w.holder.Session, Label: w.holder.Label, Owner: backend.GivenOwner(w.holder.Owner)}.String())
 		d.HeldMS = millis(w.holder.Held)
 	}
-	d.Text = fmt.Sprintf("%s has waited for %q for %s", d.Waiter, w.name, duration(w.waits))
+	waited := fmt.Sprintf("%s has waited for %q for %s", d.Waiter, w.name, duration(w.waits))
 	switch {
 	case w.granted > 1:
-		d.Text += fmt.Sprintf(", and %d others got it first: hold it for a shorter time, or share the work among several locks.", w.granted)
+		d.Explanation = explain(fmt.Sprintf("%s, behind %d other clients", waited, w.granted),
+			"hold the lock for less time, or spread the work over several locks")
 	case w.holder != nil:
-		d.Text += fmt.Sprintf(", and %s has held it for %s: does it still work? (In an election that is as it should be.)", d.Holder, duration(w.holder.Held))
+		d.Explanation = explain(fmt.Sprintf("%s, and %s has held it for %s", waited, d.Holder, duration(w.holder.Held)),
+			"unless this is a leader election, check that the holder is making progress")
 	default:
-		d.Text += ", which is free: it needs other locks at the same time. Meanwhile it keeps others out."
+		d.Explanation = explain(waited+"; the lock is free, but the request needs other locks too",
+			"check who holds those: the request blocks later waiters meanwhile")
 	}
 	return d
 }
 
 func (l *lateness) document(id fsm.SessionID) Renewal {
 	d := Renewal{Session: id, Label: l.label, TTLMS: millis(l.ttl), LeftMS: millis(l.least), Times: l.times}
-	d.Text = fmt.Sprintf("%s was renewed late %d times: once it had %s left of %s. If it is later, it loses its locks: look for pauses of the process or the network, or give it a longer TTL.",
-		fsm.Party{Session: id, Label: l.label}, l.times, duration(l.least), duration(l.ttl))
+	d.Explanation = explain(
+		fmt.Sprintf("%s was renewed late %d times, once with only %s of %s left, and risks losing its locks",
+			fsm.Party{Session: id, Label: l.label}, l.times, duration(l.least), duration(l.ttl)),
+		"look for process or network pauses, or use a longer TTL")
 	return d
 }
 

@@ -96,13 +96,12 @@ func (c *Credentials) Expiring(now time.Time) (text string, step int) {
 			step++
 		}
 	}
-	const remedy = "issue new ones, and replace the files, which are read again"
 	switch {
 	case step == 0:
 		return "", 0
 	case left <= 0:
-		return fmt.Sprintf("the certificate, or one that vouches for it, has expired, at %s: clients and nodes refuse this one; %s", stamp(until), remedy), step
+		return fmt.Sprintf("the certificate, or one that vouches for it, has expired, at %s: clients and nodes refuse this one", stamp(until)), step
 	default:
-		return fmt.Sprintf("the certificate, or one that vouches for it, expires at %s: %s", stamp(until), remedy), step
+		return fmt.Sprintf("the certificate, or one that vouches for it, expires at %s", stamp(until)), step
 	}
 }

@@ -17,7 +17,6 @@
 package service
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -177,11 +176,7 @@ func (s *Service) Status(ctx context.Context) (admin.Status, error) {
 	if s.status == nil {
 		return admin.Status{}, fmt.Errorf("%w: this backend is no cluster", backend.ErrUnsupported)
 	}
-	now, err := s.status(ctx)
-	now.Condition.Policy = s.Guard.PolicyHash()
-	now.Condition.Files = cmp.Or(admin.InvalidFile("policy", s.Guard.Failure()), now.Condition.Files)
-	now.Waiting = cmp.Or(now.Waiting, now.Condition.Files)
-	return now, err
+	return s.status(ctx)
 }
 
 // Operator returns the backend as an Operator. It returns ErrUnsupported if the backend is not a cluster.

@@ -61,6 +61,14 @@ func (s *Server) showOverview(w http.ResponseWriter, r *http.Request, _ string) 
 	}
 }
 
+// showFindings runs the checks on a fresh poll of the cluster.
+func (s *Server) showFindings(w http.ResponseWriter, r *http.Request, _ string) error {
+	if s.survey == nil {
+		return noRoute(r.Method, r.URL.Path)
+	}
+	return answer(w, s.survey(0, readTimeout).Report(access.From(r.Context())))
+}
+
 // showAdvice answers with what the node has found out, as far as the client may read the names.
 func (s *Server) showAdvice(w http.ResponseWriter, r *http.Request, _ string) error {
 	if s.advisor == nil {

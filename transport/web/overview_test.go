@@ -21,6 +21,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/advice"
+	"github.com/lockd-io/lockd/transport/findings"
 	"github.com/lockd-io/lockd/transport/web/overview"
 )
 
@@ -64,7 +65,7 @@ func (n *operated) options() Options {
 			f(n.state.Peek().Brief())
 			return nil
 		},
-		Status: n.fakeNode.Status, Health: func(context.Context) []admin.NodeHealth { return nil },
+		Status: n.fakeNode.Status, Survey: func(_, _ time.Duration) *findings.Survey { return new(findings.Survey) },
 	}}
 }
 
@@ -240,6 +241,9 @@ func TestAdvice(t *testing.T) {
 		t.Fatal(err)
 	}
 	if w := get(s.Handler(), "/v1/advice"); w.Code != http.StatusOK || strings.TrimSpace(w.Body.String()) != `{"orders":[],"waits":[],"renewals":[]}` {
+		t.Errorf("%d %s", w.Code, w.Body)
+	}
+	if w := get(s.Handler(), "/v1/findings"); w.Code != http.StatusOK || strings.TrimSpace(w.Body.String()) != `{"node":"","findings":[]}` {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
 	if w := get(serverFor(t, &fakeNode{}, Options{}).Handler(), "/v1/advice"); w.Code != http.StatusNotFound {

@@ -8,9 +8,11 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/lockd-io/lockd/internal/logqueue"
 	"github.com/lockd-io/lockd/transport/advice"
+	"github.com/lockd-io/lockd/transport/findings"
 	"github.com/lockd-io/lockd/transport/service"
 	"github.com/lockd-io/lockd/transport/web/overview"
 )
@@ -23,7 +25,7 @@ type Options struct {
 	Hosts []string
 	// Metrics serves GET /metrics. If it is nil, the path does not exist.
 	Metrics http.Handler
-	// Overview is what GET /v1/overview and the dashboard show. If it has no functions, these paths do not exist.
+	// Overview is what GET /v1/overview, GET /v1/findings and the dashboard show. If it has no functions, these paths do not exist.
 	Overview overview.Node
 	// Advice is what GET /v1/advice has. It still belongs to the caller. If it is nil, the path does not exist.
 	Advice *advice.Advisor
@@ -51,8 +53,9 @@ type Server struct {
 	hosts   map[string]bool // in lower case; not changed after New
 
 	metrics http.Handler
-	board   *overview.Board // nil without an overview
-	advisor *advice.Advisor // nil without advice
+	board   *overview.Board                                      // nil without an overview
+	survey  func(ageMax, waitMax time.Duration) *findings.Survey // nil without an overview
+	advisor *advice.Advisor                                      // nil without advice
 	guest   Guest
 	http    http.Server
 }
@@ -66,7 +69,7 @@ func New(svc *service.Service, o Options) (*Server, error) {
 		service: svc, logger: logqueue.New(o.Logger), routes: routes(), hosts: map[string]bool{}, metrics: o.Metrics, guest: o.Guest, advisor: o.Advice,
 	}
 	if o.Overview.Look != nil {
-		s.board = overview.New(o.Overview, svc.Panics)
+		s.board, s.survey = overview.New(o.Overview, svc.Panics), o.Overview.Survey
 	}
 	for _, host := range o.Hosts {
 		s.hosts[strings.ToLower(host)] = true

@@ -11,6 +11,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/contain"
+	"github.com/lockd-io/lockd/transport/findings"
 )
 
 // A Node is what summaries are of: methods of a cluster.Node.
@@ -19,7 +20,8 @@ type Node struct {
 	Follow func(after fsm.Index) (Changes, error)
 	Look   func(func(fsm.BriefView)) error
 	Status func(context.Context) (admin.Status, error)
-	Health func(context.Context) []admin.NodeHealth
+	// Survey is findings.Monitor.Survey.
+	Survey func(ageMax, waitMax time.Duration) *findings.Survey
 }
 
 // Changes are what happens to locks, in the order of the log. Next appends the next ones to dst,

@@ -1,7 +1,7 @@
 // Package overview makes one summary of a node for all who look at it, about once a second: the nodes, the locks with most traffic and with the longest
 // queues, who waits for whom, and the sessions that hold most.
 //
-//	board := overview.New(overview.Node{Follow: ..., Look: node.Look, Status: node.Status, Health: node.Health}, panics)
+//	board := overview.New(overview.Node{Follow: ..., Look: node.Look, Status: node.Status, Survey: monitor.Survey}, panics)
 //	viewer, err := board.Watch(caller, "")
 //	defer viewer.Close()
 //	for {

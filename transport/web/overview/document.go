@@ -1,6 +1,9 @@
 package overview
 
-import "github.com/lockd-io/lockd/fsm"
+import (
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/transport/findings"
+)
 
 // A Page is what one viewer gets: the JSON of GET /v1/overview. Times are milliseconds of machine time, so that a page differs from the one before only if
 // something has happened. Numbers that may exceed 2^53 are decimal strings. The lists are never null.
@@ -15,6 +18,8 @@ type Page struct {
 	Sessions []Session `json:"sessions"` // those that hold and wait for most
 	Chosen   *Detail   `json:"chosen"`   // the lock of ?lock=, or null
 	May      Rights    `json:"may"`
+
+	Findings []findings.Finding `json:"findings"` // the first ones of GET /v1/findings
 }
 
 // Cluster is what the node that answers knows of its cluster.

@@ -11,8 +11,10 @@ const (
 	interval = time.Second
 	// pollInterval is how often changes are read meanwhile. A node keeps 65,536, which is enough for 600,000 a second.
 	pollInterval = 100 * time.Millisecond
-	// healthInterval is how often the other nodes are asked how they do. Each question needs a connection.
-	healthInterval = 5 * time.Second
+	// surveyInterval is how often the other nodes are polled. A survey older than surveyAgeMax is
+	// left over from an earlier viewer, and is not shown.
+	surveyInterval = 5 * time.Second
+	surveyAgeMax   = 3 * surveyInterval
 
 	// lingerTime is how long the work goes on without a viewer, so that what was counted is still
 	// there if a page is loaded again, or chooses another lock.

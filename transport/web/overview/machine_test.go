@@ -14,6 +14,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/access/accesstest"
+	"github.com/lockd-io/lockd/transport/contain"
+	"github.com/lockd-io/lockd/transport/findings"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -34,15 +36,16 @@ func newMachine(t testing.TB) *machine {
 }
 
 func (m *machine) node() Node {
-	return Node{
-		Follow: m.follow, Look: m.look,
+	polled := findings.Node{
 		Status: func(context.Context) (admin.Status, error) {
 			return admin.Status{Node: "a", Leader: "b", Term: 7, Nodes: []admin.NodeStatus{{ID: "a", Alive: true}, {ID: "b", Alive: true}, {ID: "c"}}}, nil
 		},
 		Health: func(context.Context) []admin.NodeHealth {
-			return []admin.NodeHealth{{ID: "a", Answers: true, Term: 7, DiskFree: 3 << 30, DiskSize: 9 << 30}, {ID: "b", Answers: true, Term: 7, Behind: 4}, {ID: "c"}}
+			return []admin.NodeHealth{{ID: "a", Responded: true, Term: 7, DiskFree: 3 << 30, DiskSize: 9 << 30}, {ID: "b", Responded: true, Term: 7, Behind: 4}, {ID: "c"}}
 		},
 	}
+	monitor := findings.NewMonitor(polled, nil, contain.New(nil))
+	return Node{Follow: m.follow, Look: m.look, Status: polled.Status, Survey: monitor.Survey}
 }
 
 func (m *machine) look(f func(fsm.BriefView)) error {

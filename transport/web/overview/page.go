@@ -9,6 +9,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
+	"github.com/lockd-io/lockd/transport/findings"
 	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
@@ -31,6 +32,8 @@ func (s *summary) page(v *Viewer) *Page {
 		Nodes:   s.members(),
 		May:     Rights{Who: v.caller.Identity(), Transfer: v.caller.MayDo(Transfer, ""), All: v.seesAll()},
 	}
+	p.Findings = findings.Visible(s.findings, v.caller)
+	p.Findings = p.Findings[:min(len(p.Findings), rowsMax)]
 	may := func(name string) bool { return p.May.All || v.caller.May(access.Read, name) }
 	p.Locks, p.Sessions = s.lists(may), s.loads(p.May.All, may)
 	if row := s.locks[v.chosen]; v.chosen != "" && row != nil && may(v.chosen) {
@@ -44,14 +47,11 @@ func (s *summary) page(v *Viewer) *Page {
 func (s *summary) members() []Member {
 	all := make([]Member, 0, len(s.status.Nodes))
 	for _, n := range s.status.Nodes {
-		m := Member{ID: n.ID, Address: n.Address, Voter: n.Voter, Alive: n.Alive}
-		for _, h := range s.health {
-			if h.ID == n.ID && h.Answers {
-				m.Known, m.Term, m.Behind, m.DiskLow = true, h.Term, h.Behind, h.DiskLow
-				m.DiskFree, m.DiskSize = h.DiskFree&^diskStep, h.DiskSize
-			}
-		}
-		all = append(all, m)
+		h := s.survey.Health(n.ID)
+		all = append(all, Member{
+			ID: n.ID, Address: n.Address, Voter: n.Voter, Alive: n.Alive, Known: h.Responded, Term: h.Term,
+			Behind: h.Behind, DiskFree: h.DiskFree &^ diskStep, DiskSize: h.DiskSize, DiskLow: h.DiskLow,
+		})
 	}
 	return all
 }

@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -16,12 +14,6 @@ import (
 // a second: it fetches them from time to time.
 func (b *Board) run(ctx context.Context) {
 	w := newWork(b)
-	var health sync.WaitGroup
-	defer health.Wait()
-	health.Go(func() {
-		defer b.panics.Contain("HTTP", nil)
-		w.askHealth(ctx)
-	})
 	defer func() {
 		if w.changes != nil {
 			w.changes.Close()
@@ -56,9 +48,6 @@ type work struct {
 	tally   *tally
 	changes Changes // nil if the node gives none
 	buffer  []fsm.Change
-
-	mu     sync.Mutex // guards the field below
-	health []admin.NodeHealth
 }
 
 func newWork(b *Board) *work {
@@ -142,24 +131,4 @@ func (w *work) seed(ctx context.Context) {
 			}
 		}
 	}
-}
-
-// askHealth asks the nodes how they do, again and again, until ctx ends.
-func (w *work) askHealth(ctx context.Context) {
-	for ctx.Err() == nil {
-		health := w.board.node.Health(ctx)
-		w.mu.Lock()
-		w.health = health
-		w.mu.Unlock()
-		select {
-		case <-time.After(healthInterval):
-		case <-ctx.Done():
-		}
-	}
-}
-
-func (w *work) lastHealth() []admin.NodeHealth {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.health
 }

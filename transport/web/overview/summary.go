@@ -4,10 +4,12 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport/access"
+	"github.com/lockd-io/lockd/transport/findings"
 )
 
 // A summary is what all viewers of a second are shown a part of. It does not change.
@@ -15,7 +17,8 @@ type summary struct {
 	at       fsm.Instant
 	seconds  int // for which changes were counted, at most ten or so
 	status   admin.Status
-	health   []admin.NodeHealth
+	survey   *findings.Survey
+	findings []findings.Finding
 	problem  string // why the state is not shown, or ""
 	totals   Totals
 	locks    map[string]*lockRow
@@ -50,8 +53,12 @@ func (s *summary) knows(v *Viewer) bool {
 // summarize reads what the viewers are shown.
 func (w *work) summarize(ctx context.Context) *summary {
 	viewers, t := w.board.watching(), w.tally
-	s := &summary{seconds: int(t.seconds + 0.5), health: w.lastHealth(), locks: make(map[string]*lockRow), viewers: viewers, all: slices.ContainsFunc(viewers, (*Viewer).seesAll)}
+	s := &summary{seconds: int(t.seconds + 0.5), locks: make(map[string]*lockRow), viewers: viewers, all: slices.ContainsFunc(viewers, (*Viewer).seesAll)}
 	s.status, _ = w.board.node.Status(ctx) // without it, no node is shown
+	if s.survey = w.board.node.Survey(surveyInterval, 0); time.Since(s.survey.Time) > surveyAgeMax {
+		s.survey = new(findings.Survey)
+	}
+	s.findings = s.survey.Findings()
 	for _, v := range viewers {
 		if v.chosen != "" {
 			s.chosen = append(s.chosen, v.chosen)

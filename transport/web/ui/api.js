@@ -1,4 +1,4 @@
-// Requests to this node. A token is only in this tab, and only sent as a header.
+// Requests to this node. The token is stored per tab, and is sent only in a header.
 
 const KEY = 'lockd token';
 
@@ -8,7 +8,7 @@ export const token = {
   forget: () => sessionStorage.removeItem(KEY),
 };
 
-/** A Refused is an answer that is none: status is that of HTTP. */
+/** A Refused is an error response, with its HTTP status. */
 export class Refused extends Error {
   constructor(status, message) {
     super(message);
@@ -16,17 +16,17 @@ export class Refused extends Error {
   }
 }
 
-/** request returns the response if it is good. Paths are relative to the page. */
+/** request returns the response if it is successful. Paths are relative to the page. */
 export async function request(path, { headers = {}, ...options } = {}) {
   const held = sessionStorage.getItem(KEY);
   if (held !== null) headers.Authorization = `Bearer ${held}`;
   const response = await fetch(path, { ...options, headers, cache: 'no-store', redirect: 'error' });
   if (response.ok) return response;
   const body = await response.json().catch(() => ({}));
-  throw new Refused(response.status, body.error || `the node answers ${response.status}`);
+  throw new Refused(response.status, body.error || `HTTP status ${response.status}`);
 }
 
-/** change sends a request that changes something, and returns its answer. */
+/** change sends a POST request and returns the decoded response. */
 export async function change(path, body) {
   const response = await request(path, {
     method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body),

@@ -1,7 +1,7 @@
-// The dashboard: one stream of pages (overview/document.go has what is in them), and a part of the document for each section.
-import { AdviceList } from './advice.js';
+// The dashboard reads one stream of pages (see overview/document.go) and passes each to every section.
 import { setTime } from './clock.js';
 import { attribute, el, find, text } from './dom.js';
+import { FindingList } from './findings.js';
 import { number, rate } from './format.js';
 import { token } from './api.js';
 import { LockView } from './lock.js';
@@ -12,34 +12,34 @@ import { SessionList } from './sessions.js';
 import { Stream } from './stream.js';
 import { Waits } from './waits.js';
 
-const sections = [totals(), new NodeList(), new LockList(), new LockView(), new Waits(), new AdviceList(), new SessionList()];
+const sections = [totals(), new NodeList(), new LockList(), new LockView(), new Waits(), new FindingList(), new SessionList()];
 
 const stream = new Stream({
   page(page) {
     setTime(page.now_ms);
     text(find('#leader'), headline(page));
-    const problem = page.problem || page.cluster.waiting || '';
+    const problem = page.problem || page.findings.find((f) => f.severity === 'critical')?.problem || '';
     text(find('#problem'), problem);
     find('#problem').hidden = problem === '';
     find('#logout').hidden = !token.given();
     for (const section of sections) section.show({ ...page, wanted: chosen() });
   },
   state(name, reason = '') {
-    const words = { live: 'Live', lost: 'No connection: trying again', paused: 'Paused', refused: 'Not logged in' };
+    const words = { live: 'Live', lost: 'No connection: retrying', paused: 'Paused', refused: 'Not logged in' };
     text(find('#connection'), words[name]);
     attribute(document.body, 'data-state', name);
-    if (name === 'refused') askToken(reason, look);
+    if (name === 'refused') askToken(reason, connect);
   },
 });
 
-/** look reads the stream, with details of the lock in the address of the page. */
-function look() {
+/** connect opens the stream, with details of the lock that the URL names. */
+function connect() {
   const name = chosen();
   document.title = name ? `${name} – lockd` : 'lockd';
   stream.open(name ? `v1/overview?lock=${encodeURIComponent(name)}` : 'v1/overview');
 }
 
-/** chosen is the name of a lock in the part of the address that is not sent. */
+/** chosen returns the lock name in the URL's fragment. */
 function chosen() {
   try {
     return decodeURIComponent(location.hash.replace(/^#lock=/, '').replace(/^#.*/, ''));
@@ -50,7 +50,7 @@ function chosen() {
 
 function headline({ cluster, nodes }) {
   const alive = nodes.filter((node) => node.alive).length;
-  const leads = cluster.leader ? `${cluster.leader} leads` : 'No leader: no lock is granted';
+  const leads = cluster.leader ? `Leader ${cluster.leader}` : 'No leader: no locks are granted';
   return `${leads}, ${alive} of ${nodes.length} nodes alive`;
 }
 
@@ -68,7 +68,7 @@ function totals() {
   };
 }
 
-addEventListener('hashchange', look);
+addEventListener('hashchange', connect);
 find('#find').addEventListener('submit', (event) => {
   event.preventDefault();
   location.hash = `lock=${encodeURIComponent(find('#name').value)}`;
@@ -77,4 +77,4 @@ find('#logout').addEventListener('click', () => {
   token.forget();
   location.reload();
 });
-look();
+connect();

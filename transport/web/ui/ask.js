@@ -1,7 +1,7 @@
-// A question before a change, with the answer of the node if it refuses.
+// The confirmation dialog.
 import { find, text } from './dom.js';
 
-/** ask shows what is about to happen. act is called on yes, and may throw: then the question stays, with the reason. */
+/** ask calls act if the user confirms. If act throws, the dialog stays open and shows the error. */
 export function ask({ title, explanation, yes, act }) {
   const dialog = find('#ask');
   const [button, error] = [find('.yes', dialog), find('.error', dialog)];
@@ -22,5 +22,5 @@ export function ask({ title, explanation, yes, act }) {
       button.disabled = false;
     }
   };
-  dialog.showModal(); // the browser gives the focus back when it closes
+  dialog.showModal(); // the browser restores the focus on close
 }

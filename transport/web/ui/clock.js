@@ -1,24 +1,24 @@
-// Machine time, by which the cluster counts: a page has the time at which it was made, and from there this clock goes on.
+// Machine time. Each page carries a timestamp, from which this clock runs until the next page.
 import { attribute, text } from './dom.js';
 import { duration } from './format.js';
 
-let told = 0;
-let toldAt = 0;
+let pageTime = 0;
+let receivedAt = 0;
 
 export function setTime(ms) {
-  told = ms;
-  toldAt = performance.now();
+  pageTime = ms;
+  receivedAt = performance.now();
 }
 
-const now = () => told + performance.now() - toldAt;
+const now = () => pageTime + performance.now() - receivedAt;
 
-/** since has a node show for how long something has lasted, from now on. */
+/** since makes a node show a running duration, or a dash if ms is null. */
 export function since(node, ms) {
   attribute(node, 'data-since', ms);
-  if (ms !== null) text(node, duration(now() - ms));
+  text(node, ms === null ? '–' : duration(now() - ms));
 }
 
-/** until is a moment of machine time by the clock of the reader, with the day if that is another. */
+/** until formats a machine time as local time, with the date unless it is today. */
 export function until(ms) {
   const then = new Date(Date.now() + ms - now());
   const day = then.toDateString() === new Date().toDateString() ? {} : { day: 'numeric', month: 'short' };

@@ -1,13 +1,13 @@
-// Elements are made here, and nowhere from markup: names and labels come from anybody.
+// DOM helpers. Never build elements from markup: names and labels are untrusted input.
 
 const SVG = 'http://www.w3.org/2000/svg';
 
-/** el makes an element with properties (class, and attributes) and children, which are nodes or text. */
+/** el creates an element. Function-valued properties become event listeners. */
 export function el(tag, properties = {}, ...children) {
   return fill(document.createElement(tag), properties, children);
 }
 
-/** svg makes an element of a drawing. */
+/** svg is like el, for SVG elements. */
 export function svg(tag, attributes = {}, ...children) {
   return fill(document.createElementNS(SVG, tag), attributes, children);
 }
@@ -24,12 +24,12 @@ function fill(node, attributes, children) {
   return node;
 }
 
-/** text changes the text of a node only if it is another one, so that a selection stays. */
+/** text sets a node's text only if it differs, which preserves the selection. */
 export function text(node, value) {
   if (node.textContent !== String(value)) node.textContent = value;
 }
 
-/** attribute does the same for an attribute; null removes it. */
+/** attribute sets an attribute only if it differs. null removes it. */
 export function attribute(node, name, value) {
   if (value === null) node.removeAttribute(name);
   else if (node.getAttribute(name) !== String(value)) node.setAttribute(name, value);

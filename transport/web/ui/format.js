@@ -1,10 +1,10 @@
-// Numbers, times and names as people read them.
+// Human-readable numbers, durations and names.
 
 const count = new Intl.NumberFormat('en');
 
 export const number = (n) => count.format(n);
 
-/** rate has no decimals, so that rates stand beneath each other. */
+/** rate has no decimals, so that rates line up. */
 export const rate = (n) => (n > 0 && n < 1 ? '<1' : number(Math.round(n)));
 
 /** duration rounds down to one unit: 59 s, 3 min, 5 h, 2 d. */
@@ -16,7 +16,7 @@ export function duration(ms) {
   return `${number(Math.floor(s / 86400))} d`;
 }
 
-/** size is a number of bytes with two or three digits. */
+/** size formats a byte count with two or three digits. */
 export function size(bytes) {
   const units = ['B', 'kB', 'MB', 'GB', 'TB', 'PB'];
   let i = 0;
@@ -24,11 +24,16 @@ export function size(bytes) {
   return `${bytes < 10 ? bytes.toFixed(1) : Math.round(bytes)} ${units[i]}`;
 }
 
-/** who names a holder or a waiter: its label, or what else is known. */
+/** who names a holder or waiter by its label and owner, or else by its session. */
 export function who(w) {
   if (w.label && w.owner) return `${w.label} (${w.owner})`;
   return w.label || w.owner || (w.session === '0' ? 'a client without a session' : `session ${w.session}`);
 }
 
-/** plural has a number with its noun. */
+/** firstOf returns the first of count names, and says how many more there are. */
+export function firstOf(names, count = names.length) {
+  return (names[0] ?? '–') + (count > 1 ? ` and ${number(count - 1)} more` : '');
+}
+
+/** plural formats a count with its noun. */
 export const plural = (n, noun, more = `${noun}s`) => `${number(n)} ${n === 1 ? noun : more}`;

@@ -1,21 +1,48 @@
-// One lock: who holds it, who waits, and what happened lately.
+// One lock in detail: its holders, its queue and its recent events.
 import { change } from './api.js';
 import { ask } from './ask.js';
-import { since, until } from './clock.js';
-import { el, find, text } from './dom.js';
+import { until } from './clock.js';
+import { find, text } from './dom.js';
 import { number, plural, rate, who } from './format.js';
-import { CALM, Rows } from './rows.js';
+import { REORDER_DELAY, Rows } from './rows.js';
+
+const holderColumns = [
+  { title: 'Client', header: true, value: who, note: describeHold },
+  { title: 'For', class: 'number', since: (h) => h.since_ms },
+  {
+    title: 'Actions',
+    action: {
+      label: 'Release…',
+      class: 'danger',
+      describe: (h) => `Force-release the lock held by ${who(h)}`,
+      allowed: (h) => h.lock.may_release,
+      run: askToRelease,
+    },
+  },
+];
+
+const waiterColumns = [
+  { title: 'Position', class: 'number position', value: (w) => number(w.position) },
+  { title: 'Client', header: true, value: who, note: mode },
+  { title: 'For', class: 'number', since: (w) => w.since_ms },
+];
+
+const eventColumns = [
+  { title: 'Ago', class: 'number', since: (e) => e.at_ms },
+  { title: 'Event', value: describeEvent },
+  { title: 'Client', value: who },
+];
 
 export class LockView {
   #section = find('#lock');
   #name = '';
-  #told = 0; // when the history was shown
+  #recentShown = 0; // when the recent events were last updated
 
   constructor() {
     const [holders, queue, recent] = this.#section.querySelectorAll('table');
-    this.holders = new Rows(holders, makeHolder, 'Nobody holds it.');
-    this.queue = new Rows(queue, makeWaiter, 'Nobody waits for it.');
-    this.recent = new Rows(recent, makeEvent, 'Nothing since the first look.');
+    this.holders = new Rows(holders, holderColumns, 'No holders.');
+    this.queue = new Rows(queue, waiterColumns, 'No waiters.');
+    this.recent = new Rows(recent, eventColumns, 'No events since this page was opened.');
     find('.close', this.#section).addEventListener('click', () => {
       location.hash = '';
       find('#locks-title').focus({ preventScroll: true });
@@ -30,56 +57,43 @@ export class LockView {
     }
     const lock = chosen || { name: wanted, holders: [], waiters: [], recent: [] };
     text(find('h2', this.#section), lock.name);
-    text(find('.facts', this.#section), chosen ? facts(lock) : 'You may not see it.');
+    text(find('.facts', this.#section), chosen ? facts(lock) : 'You are not allowed to read this lock.');
     for (const part of this.#section.querySelectorAll('h3, h3 ~ *')) part.classList.toggle('off', !chosen);
     if (this.#name !== lock.name) {
       for (const rows of [this.holders, this.queue, this.recent]) rows.reorder();
     }
     this.holders.show(lock.holders.map((h) => ({ key: `${h.session} ${h.owner} ${h.token}`, lock, ...h })));
-    this.queue.show(lock.waiters.map((w, i) => ({ key: `${w.session} ${w.owner} ${w.since_ms}`, place: i + 1, ...w })));
+    this.queue.show(lock.waiters.map((w, i) => ({ key: `${w.session} ${w.owner} ${w.since_ms}`, position: i + 1, ...w })));
     this.#showRecent(lock);
     if (this.#name !== lock.name) {
       this.#name = lock.name;
-      find('h2', this.#section).focus(); // and into view
+      find('h2', this.#section).focus(); // also scrolls it into view
     }
   }
 
-  /** showRecent leaves the history alone while somebody reads it, and for a while: a busy lock has a new one each second. */
+  /** showRecent throttles updates, because a busy lock's history changes completely every second. */
   #showRecent({ name, recent }) {
     const now = performance.now();
-    if (this.#name === name && (this.recent.held || now - this.#told < CALM / 2)) return;
-    this.#told = now;
+    if (this.#name === name && (this.recent.held || now - this.#recentShown < REORDER_DELAY / 2)) return;
+    this.#recentShown = now;
     this.recent.show(recent.map((e) => ({ key: `${e.at_ms} ${e.what} ${e.session} ${e.owner} ${e.token}`, ...e })));
   }
 }
 
 function facts(lock) {
   const kind = lock.kind === 'semaphore' ? `Semaphore of ${plural(lock.limit, 'permit')}` : { lock: 'Lock', '': 'Free' }[lock.kind];
-  const shown = lock.waiters.length < lock.waiter_count ? `, of which the first ${number(lock.waiters.length)} are here` : '';
+  const shown = lock.waiters.length < lock.waiter_count ? ` (first ${number(lock.waiters.length)} shown)` : '';
   return `${kind}, ${plural(lock.holder_count, 'holder')}, ${number(lock.waiter_count)} waiting${shown}, ${rate(lock.grants_per_s)} grants/s`;
 }
 
-/** mode says how somebody holds or wants a lock, unless it is the usual way. */
+/** mode describes the mode of a holder or waiter, unless it is exclusive. */
 function mode(w) {
   return { shared: 'shared', permits: plural(w.permits, 'permit') }[w.mode] || '';
 }
 
-function makeHolder() {
-  const [name, how, age] = [el('span'), el('small'), el('td', { class: 'number' })];
-  let hold;
-  const release = el('button', { class: 'danger', click: () => askToRelease(hold) }, 'Release…');
-  return {
-    row: el('tr', {}, el('th', { scope: 'row' }, name, how), age, el('td', { class: 'act' }, release)),
-    show(h) {
-      hold = h;
-      text(name, who(h));
-      const ends = h.session === '0' && h.ends_ms !== null && until(h.ends_ms); // a session is renewed
-      text(how, [ends, mode(h), `token ${h.token}`].filter(Boolean).join(', '));
-      since(age, h.since_ms);
-      release.hidden = !h.lock.may_release;
-      release.setAttribute('aria-label', `Release the hold of ${who(h)} by force`);
-    },
-  };
+function describeHold(h) {
+  const ends = h.session === '0' && h.ends_ms !== null && until(h.ends_ms); // sessions are renewed instead
+  return [ends, mode(h), `token ${h.token}`].filter(Boolean).join(', ');
 }
 
 function askToRelease({ lock, session, token, ...holder }) {
@@ -87,44 +101,23 @@ function askToRelease({ lock, session, token, ...holder }) {
   const whose = all ? `all ${number(lock.holder_count)} holds` : `the hold of ${who({ session, ...holder })}`;
   ask({
     title: `Release ${lock.name} by force?`,
-    explanation: `This ends ${whose}, and the next in the queue gets the lock. Who held it is told, but may still be writing: `
-      + 'only a resource that checks tokens refuses that.',
+    explanation: `This ends ${whose}, and the next waiter gets the lock. The holder is notified, but may still be writing: `
+      + 'only a resource that checks fencing tokens rejects those writes.',
     yes: 'Release',
     act: async () => {
-      const what = session === '0' ? { token } : { session, token }; // the next holder is not meant
+      const what = session === '0' ? { token } : { session, token }; // never release a later holder
       const done = await change(`v1/locks/${encodeURIComponent(lock.name)}/force-release`, what);
-      if (done.grants === 0) throw new Error('That hold has ended already: nothing was done.');
+      if (done.grants === 0) throw new Error('That hold has already ended. Nothing was released.');
     },
   });
 }
 
-function makeWaiter() {
-  const [place, name, how, age] = [el('td', { class: 'number' }), el('span'), el('small'), el('td', { class: 'number' })];
-  return {
-    row: el('tr', {}, place, el('th', { scope: 'row' }, name, ' ', how), age),
-    show(w) {
-      text(place, w.place);
-      text(name, who(w));
-      text(how, mode(w));
-      since(age, w.since_ms);
-    },
-  };
-}
-
 const reasons = {
-  ok: 'released', max_hold: 'its time was over', forced: 'released by force', session_gone: 'the session ended', timeout: 'did not wait longer',
-  abandoned: 'gave up', fenced: 'another process took over',
+  ok: 'released', max_hold: 'expired', forced: 'released by force', session_gone: 'session ended', timeout: 'timed out',
+  abandoned: 'canceled', fenced: 'taken over by another process',
 };
 
-function makeEvent() {
-  const [age, what, name] = [el('td', { class: 'number' }), el('td'), el('td')];
-  return {
-    row: el('tr', {}, age, what, name),
-    show(e) {
-      since(age, e.at_ms);
-      const why = reasons[e.why] || e.why;
-      text(what, { granted: `got it, token ${e.token}`, ended: why || 'released', extended: 'extended', queued: 'began to wait', left: why }[e.what] || e.what);
-      text(name, who(e));
-    },
-  };
+function describeEvent(e) {
+  const why = reasons[e.why] || e.why;
+  return { granted: `granted, token ${e.token}`, ended: why || 'released', left: why }[e.what] || e.what;
 }

@@ -1,10 +1,17 @@
-// The locks with most traffic, or with the longest queues.
-import { since } from './clock.js';
-import { el, find, text } from './dom.js';
-import { number, rate, who } from './format.js';
-import { CALM, Rows } from './rows.js';
+// The locks with the most traffic, or with the longest queues.
+import { el, find } from './dom.js';
+import { firstOf, number, rate, who } from './format.js';
+import { REORDER_DELAY, Rows } from './rows.js';
 
 const ROWS = 50;
+
+const columns = [
+  { title: 'Lock', header: true, value: (l) => lockLinks([l.name]) },
+  { title: 'Held by', class: 'wide', value: (l) => firstOf(l.holders.map(who), l.holder_count) },
+  { title: 'For', class: 'number', since: (l) => l.holders[0]?.since_ms ?? null },
+  { title: 'Queue', class: 'number', value: (l) => number(l.waiter_count) },
+  { title: 'Grants/s', class: 'number', value: (l) => rate(l.grants_per_s) },
+];
 
 const orders = {
   traffic: (a, b) => b.grants_per_s - a.grants_per_s || b.waiter_count - a.waiter_count,
@@ -12,7 +19,7 @@ const orders = {
 };
 
 export class LockList {
-  #rows = new Rows(find('#locks table'), makeRow, 'Nobody holds a lock.', CALM);
+  #rows = new Rows(find('#locks table'), columns, 'No locks are held.', REORDER_DELAY);
   #locks = [];
   #order = 'traffic';
 
@@ -30,30 +37,13 @@ export class LockList {
   }
 
   #render() {
-    const sorted = [...this.#locks].sort(orders[this.#order]); // it is stable: equal ones stay sorted by name
+    const sorted = [...this.#locks].sort(orders[this.#order]); // stable, so ties stay sorted by name
     this.#rows.show(sorted.slice(0, ROWS).map((lock) => ({ key: lock.name, ...lock })));
   }
 }
 
-/** lockLink leads to the details of a lock. */
-export function lockLink(name) {
-  return el('a', { href: `#lock=${encodeURIComponent(name)}` }, name);
-}
-
-function makeRow() {
-  const [held, age, queue, grants] = [el('td', { class: 'wide' }), el('td', { class: 'number' }), el('td', { class: 'number' }), el('td', { class: 'number' })];
-  const name = el('th', { scope: 'row' });
-  return {
-    row: el('tr', {}, name, held, age, queue, grants),
-    show(lock) {
-      if (!name.firstChild) name.append(lockLink(lock.name));
-      const [first] = lock.holders;
-      const others = lock.holder_count - 1;
-      text(held, first ? who(first) + (others > 0 ? ` and ${number(others)} more` : '') : '–');
-      since(age, first ? first.since_ms : null);
-      if (!first) text(age, '–');
-      text(queue, number(lock.waiter_count));
-      text(grants, rate(lock.grants_per_s));
-    },
-  };
+/** lockLinks returns comma-separated links to locks, and says how many of count are not listed. */
+export function lockLinks(names, count = 0) {
+  const links = names.flatMap((name) => [', ', el('a', { href: `#lock=${encodeURIComponent(name)}` }, name)]).slice(1);
+  return count > names.length ? [...links, ` and ${number(count - names.length)} more`] : links;
 }

@@ -1,8 +1,8 @@
-// The question for a token, when the node does not know who looks.
+// The login dialog, shown when the node requires a token.
 import { token } from './api.js';
 import { find, text } from './dom.js';
 
-/** askToken shows why, and calls then when there is a token. */
+/** askToken shows the reason, and calls then once the user has entered a token. */
 export function askToken(why, then) {
   const dialog = find('#login');
   const field = find('#token');

@@ -1,57 +1,57 @@
-// The nodes, and who leads.
+// The cluster's nodes.
 import { change } from './api.js';
 import { ask } from './ask.js';
-import { el, find, text } from './dom.js';
+import { find } from './dom.js';
 import { number, size } from './format.js';
 import { Rows } from './rows.js';
 
+const columns = [
+  { title: 'Node', header: true, value: (n) => n.id, note: (n) => (n.connected ? `${n.address}, this node` : n.address) },
+  { title: 'Role', value: roleOf, bad: (n) => !n.alive },
+  { title: 'Term', class: 'number wide', value: (n) => (n.known ? number(n.term) : '–') },
+  {
+    title: 'Behind',
+    class: 'number',
+    tooltip: 'Log entries that other nodes have applied and this one has not',
+    value: (n) => (n.known ? number(n.behind) : '–'),
+  },
+  { title: 'Disk free', class: 'number', value: diskOf, bad: (n) => n.disk_low },
+  {
+    title: 'Actions',
+    action: {
+      label: 'Make leader',
+      describe: (n) => `Make leader: ${n.id}`,
+      allowed: (n) => n.mayTransfer && !n.leads && n.voter && n.alive,
+      run: (n) => askToLead(n.id),
+    },
+  },
+];
+
 export class NodeList {
-  #rows = new Rows(find('#nodes table'), makeRow, 'This node is not in a cluster yet.');
+  #rows = new Rows(find('#nodes table'), columns, 'This node is not in a cluster yet.');
 
   show({ nodes, cluster, may }) {
     this.#rows.show(nodes.map((node) => ({
-      key: node.id, ...node, leads: node.id === cluster.leader, answers: node.id === cluster.node, mayTransfer: may.transfer,
+      key: node.id, ...node, leads: node.id === cluster.leader, connected: node.id === cluster.node, mayTransfer: may.transfer,
     })));
   }
 }
 
-function makeRow() {
-  const [name, address, role, term, behind, disk] = [el('span'), el('small'), el('td'), el('td', { class: 'number wide' }), el('td', { class: 'number' }), el('td', { class: 'number' })];
-  let id = '';
-  const lead = el('button', { click: () => askToLead(id) }, 'Make leader');
-  return {
-    row: el('tr', {}, el('th', { scope: 'row' }, name, ' ', address), role, term, behind, disk, el('td', { class: 'act' }, lead)),
-    show(node) {
-      id = node.id;
-      text(name, node.id);
-      text(address, node.answers ? `${node.address}, this one` : node.address);
-      text(role, roleOf(node));
-      role.className = node.alive ? '' : 'bad';
-      text(term, node.known ? number(node.term) : '–');
-      text(behind, node.known ? number(node.behind) : '–');
-      text(disk, diskOf(node));
-      disk.className = node.disk_low ? 'number bad' : 'number';
-      lead.hidden = !node.mayTransfer || node.leads || !node.voter || !node.alive;
-      lead.setAttribute('aria-label', `Make leader: ${node.id}`);
-    },
-  };
-}
-
 function roleOf(node) {
-  if (!node.alive) return 'Not alive';
+  if (!node.alive) return 'Down';
   if (node.leads) return 'Leader';
-  return node.voter ? 'Voter' : 'No vote';
+  return node.voter ? 'Voter' : 'Non-voter';
 }
 
 function diskOf(node) {
   if (!node.known || !node.disk_size) return '–';
-  return `${size(node.disk_free)}${node.disk_low ? ', too little' : ''}`;
+  return `${size(node.disk_free)}${node.disk_low ? ', low' : ''}`;
 }
 
 function askToLead(id) {
   ask({
     title: `Make ${id} the leader?`,
-    explanation: 'Locks stay held. Requests wait for a moment, until the new leader has taken over.',
+    explanation: 'Locks stay held. Requests pause briefly while the new leader takes over.',
     yes: 'Make leader',
     act: () => change('v1/leader', { node: id }),
   });

@@ -1,37 +1,87 @@
-// Tables that change under the eyes of a reader. A row stays the same element, with its focus and selection. Rows only change places while nobody points at the
-// table or has the focus in it, and in long lists not all the time. Until then, what is over is marked.
-import { el, text } from './dom.js';
+// Live tables. A row keeps its element, and with it the focus and the selection. Rows are not moved
+// or removed while the pointer or the focus is in the table; obsolete rows are marked instead.
+//
+// To add a column, add an object to the table's list of columns:
+//   title    the heading
+//   value    item => the content: a string, or a list of strings and elements
+//   since    instead of value: item => a machine time (or null), shown as a running duration
+//   action   instead of value: {label, class, describe(item), allowed(item), run(item)}, a button
+//   note     item => small print below the content
+//   bad      item => whether to highlight the cell
+//   class    number (right-aligned), wide (hidden on phones), or word (never wrapped)
+//   header   whether the cell is the row's header
+//   tooltip  explains the heading
+// The items come from the page that overview/document.go defines.
+import { since } from './clock.js';
+import { attribute, el, text } from './dom.js';
 
-/** CALM is how long a list keeps its order. */
-export const CALM = 5000;
+/** REORDER_DELAY is how long a busy list keeps its order, in milliseconds. */
+export const REORDER_DELAY = 5000;
+// A collapsed table shows this many rows.
 const SHORT = 12;
-// While rows keep their places, new ones come at the end, up to this number.
+// While the order is frozen, new rows are appended, up to this total.
 const MOST = 200;
 
+const classOf = (column) => (column.action ? 'act' : column.class);
+
+function makeHeading(column) {
+  const title = column.action ? el('span', { class: 'unseen' }, column.title) : column.title;
+  return el('th', { scope: 'col', class: classOf(column), title: column.tooltip }, title);
+}
+
+/** makeCell returns {cell, show(item)}. */
+function makeCell(column) {
+  const { action, header } = column;
+  let current;
+  const content = action ? el('button', { class: action.class, click: () => action.run(current) }, action.label) : el('span');
+  const note = column.note ? [el('small')] : [];
+  const cell = el(header ? 'th' : 'td', { scope: header ? 'row' : undefined, class: classOf(column) }, content, ...note);
+  const show = (item) => {
+    current = item;
+    if (action) {
+      content.hidden = !action.allowed(item);
+      attribute(content, 'aria-label', action.describe(item));
+    } else if (column.since) {
+      since(content, column.since(item));
+    } else {
+      const next = el('span', {}, ...[column.value(item)].flat());
+      if (!next.isEqualNode(content)) content.replaceChildren(...next.childNodes); // links keep the focus
+    }
+    if (column.note) text(note[0], column.note(item));
+    if (column.bad) cell.classList.toggle('bad', column.bad(item));
+  };
+  return { cell, show };
+}
+
+function makeRow(columns) {
+  const cells = columns.map(makeCell);
+  return { row: el('tr', {}, ...cells.map((c) => c.cell)), show: (item) => cells.forEach((c) => c.show(item)) };
+}
+
 export class Rows {
-  #body;
-  #make;
+  #body = el('tbody');
+  #columns;
   #rows = new Map(); // by key: {row, show}
-  #ordered = -Infinity; // when
-  #all = false; // show more than SHORT
+  #ordered = -Infinity; // when the rows were last sorted
+  #all = false; // whether the table is expanded
   #more;
   #empty;
   #interval;
 
-  /** make() returns a new {row, show(item)}. What there is to say if the table is empty is empty. */
-  constructor(table, make, empty, interval = 0) {
+  /** empty is shown instead of an empty table. interval is the minimum time between reorderings. */
+  constructor(table, columns, empty, interval = 0) {
     this.#interval = interval;
-    this.#body = table.tBodies[0];
-    this.#make = make;
+    this.#columns = columns;
     this.#empty = el('p', { class: 'hint' }, empty);
     this.#more = el('button', { class: 'more', hidden: true, click: () => { this.#all = !this.#all; this.#cut(); } });
+    table.append(el('thead', {}, el('tr', {}, ...columns.map(makeHeading))), this.#body);
     table.after(this.#empty, this.#more);
   }
 
-  /** reorder lets the next items take their places at once. */
+  /** reorder makes the next call of show sort the rows immediately. */
   reorder() { this.#ordered = -Infinity; }
 
-  /** show has one row for each item. Items with the same key are told apart by their order. */
+  /** show displays one row per item. Items with the same key are distinguished by their order. */
   show(items) {
     const keys = new Set();
     for (const item of items) {
@@ -49,14 +99,14 @@ export class Rows {
       let known = this.#rows.get(item.key);
       if (!known && this.#rows.size >= MOST) continue;
       if (!known) {
-        known = this.#make();
+        known = makeRow(this.#columns);
         this.#rows.set(item.key, known);
         this.#body.append(known.row);
       }
       known.show(item);
       if (free) {
-        const place = before ? before.nextSibling : this.#body.firstChild;
-        if (place !== known.row) this.#body.insertBefore(known.row, place);
+        const position = before ? before.nextSibling : this.#body.firstChild;
+        if (position !== known.row) this.#body.insertBefore(known.row, position);
         before = known.row;
       }
     }
@@ -66,7 +116,7 @@ export class Rows {
     this.#cut();
   }
 
-  /** held tells whether somebody points at the table, or has the focus in it. */
+  /** held reports whether the pointer or the focus is in the table. */
   get held() {
     return this.#body.contains(document.activeElement) || (matchMedia('(hover: hover)').matches && this.#body.matches(':hover'));
   }
@@ -75,7 +125,7 @@ export class Rows {
     return this.#ordered === -Infinity || (!this.held && performance.now() - this.#ordered >= this.#interval);
   }
 
-  /** cut hides what is beyond the first rows, until somebody wants to see it. */
+  /** cut hides all but the first rows of a collapsed table. */
   #cut() {
     const rows = this.#body.rows;
     for (let i = 0; i < rows.length; i++) rows[i].hidden = !this.#all && i >= SHORT;

@@ -1,26 +1,32 @@
-// Who waits for whom: the longest queues, and the chains between them, as a graph and as a table.
-import { el, find, text } from './dom.js';
-import { number, plural, who } from './format.js';
+// The wait-for graph of the longest queues, drawn and as a table.
+import { el, find } from './dom.js';
+import { firstOf, plural, who } from './format.js';
 import { draw } from './graph.js';
-import { lockLink } from './locks.js';
-import { CALM, Rows } from './rows.js';
+import { lockLinks } from './locks.js';
+import { REORDER_DELAY, Rows } from './rows.js';
 
 const QUEUES = 12;
-// Short queues that only last for a moment would come and go all the time.
+// Short, brief queues are omitted: they would flicker.
 const [MOMENT, SHORT] = [1000, 2];
 
+const columns = [
+  { title: 'Waiter', header: true, value: (edge) => edge.waiter },
+  { title: 'Lock', value: (edge) => lockLinks([edge.lock]) },
+  { title: 'Held by', value: (edge) => firstOf(edge.holders.map((h) => h.name)) },
+];
+
 export class Waits {
-  #place = find('#waits .graph');
-  #rows = new Rows(find('#waits table'), makeRow, '', CALM);
+  #graph = find('#waits .graph');
+  #rows = new Rows(find('#waits table'), columns, '', REORDER_DELAY);
   #drawn = { what: '', at: -Infinity };
 
   show(page) {
     const queues = queuesOf(page);
     const what = JSON.stringify(queues);
-    const busy = this.#place.matches(':hover') || performance.now() - this.#drawn.at < CALM;
+    const busy = this.#graph.matches(':hover') || performance.now() - this.#drawn.at < REORDER_DELAY;
     if (what !== this.#drawn.what && (!busy || this.#drawn.what === '')) {
       this.#drawn = { what, at: performance.now() };
-      this.#place.replaceChildren(...(queues.length ? draw(queues) : [el('p', { class: 'hint' }, 'Nobody waits.')]));
+      this.#graph.replaceChildren(...(queues.length ? draw(queues) : [el('p', { class: 'hint' }, 'No client is waiting.')]));
     }
     find('#waits details').hidden = queues.length === 0;
     this.#rows.show(queues.flatMap(({ lock, holders, chained, others }) => [
@@ -31,15 +37,15 @@ export class Waits {
 }
 
 /**
- * queuesOf returns {lock, holders, chained, others} of the longest queues: chained are those who wait and hold something for which others wait. A lockd run in the
- * command of another one waits for that one, too.
+ * queuesOf returns {lock, holders, chained, others} for the longest queues. chained are the waiters
+ * that block other waiters. A nested lockd run also waits on behalf of the outer one.
  */
 function queuesOf({ locks, sessions, now_ms: now }) {
   const waited = locks.filter(({ waiter_count: n, waiters }) => n > SHORT || (n > 0 && now - waiters[0].since_ms >= MOMENT));
   const holding = new Map(waited.flatMap((lock) => lock.holders.map((h) => [keyOf(h), who(h)])));
   const queues = waited.map((lock) => {
     const [chained, known] = [new Map(), new Set()];
-    const far = sessions.filter((s) => s.waits.includes(lock.name)); // they may stand beyond the waiters that the page has
+    const far = sessions.filter((s) => s.waits.includes(lock.name)); // the page lists only the first waiters
     for (const w of [...lock.waiters, ...far]) {
       for (const key of [keyOf(w), ...(w.within ?? [])]) {
         if (!holding.has(key)) continue;
@@ -59,16 +65,3 @@ function queuesOf({ locks, sessions, now_ms: now }) {
 }
 
 const keyOf = ({ session, owner, label }) => (session === '0' ? `${owner} ${label}` : session);
-
-function makeRow() {
-  const [waiter, lock, holder] = [el('th', { scope: 'row' }), el('td'), el('td')];
-  return {
-    row: el('tr', {}, waiter, lock, holder),
-    show(edge) {
-      text(waiter, edge.waiter);
-      if (!lock.firstChild) lock.append(lockLink(edge.lock));
-      const [first, ...more] = edge.holders;
-      text(holder, first ? first.name + (more.length ? ` and ${number(more.length)} more` : '') : 'nobody');
-    },
-  };
-}

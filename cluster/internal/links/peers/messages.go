@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -46,19 +47,11 @@ type Request struct {
 }
 
 // A Statement is a node's hash of all outcomes up to an entry, or the digest of its state after it.
-// Witness is as in package machine. For RequestLeaderGone it has only the index of the last entry, for RequestHealth that of the last one applied, and Health.
+// Witness is as in package machine. For RequestLeaderGone it has only the index of the last entry, for RequestHealth only Health.
 type Statement struct {
 	fsm.Check
-	Witness bool    `json:"witness,omitempty"`
-	Health  *Health `json:"health,omitempty"`
-}
-
-// Health is what a node says of itself for people.
-type Health struct {
-	Term     fsm.Term `json:"term"`
-	DiskFree int64    `json:"disk_free"`
-	DiskSize int64    `json:"disk_size"` // 0 if that is not known
-	DiskLow  bool     `json:"disk_low"`
+	Witness bool              `json:"witness,omitempty"`
+	Health  *admin.NodeHealth `json:"health,omitempty"`
 }
 
 // A Reply is the answer to a Request.

@@ -1,7 +1,5 @@
-// Package doctor has "lockd doctor", which asks all nodes of a cluster how they are, and says what to mend.
-//
-// ask.go asks each node twice, since lags and clocks show only in how things change. checks.go is a table: one row for one check, the most dangerous first. To add one,
-// let nodes report what it needs in admin.Condition, write the row, and produce the finding in a test.
+// Package doctor implements lockd doctor and lockd advise, which print a node's findings. The
+// checks are in package findings.
 package doctor
 
 import (
@@ -9,100 +7,120 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"time"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockd-io/lockd/cmd/lockd/internal/nodes"
 	"github.com/lockd-io/lockd/internal/cli"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/transport/findings"
 )
 
-// A Finding is something to mend.
-type Finding struct {
-	Check   string `json:"check"`
-	Node    string `json:"node,omitempty"` // "" if it is about the whole cluster
-	Problem string `json:"problem"`
-	Remedy  string `json:"remedy"`
-}
-
-// A report is what --json prints.
+// A report is the output of lockd doctor --json.
 type report struct {
-	Well     bool      `json:"well"`
-	Nodes    int       `json:"nodes"`    // that have answered
-	Findings []Finding `json:"findings"` // the most dangerous first
+	Well     bool               `json:"well"`
+	Nodes    int                `json:"nodes"`    // how many responded
+	Findings []findings.Finding `json:"findings"` // most severe first; never null
+	leader   string
 }
 
-// Command returns "lockd doctor".
+// Command returns lockd doctor.
 func Command() *cobra.Command {
-	var s cli.Service
+	var service cli.Service
 	var asJSON bool
 	command := &cobra.Command{
 		Use:   "doctor",
-		Short: "Find out what is wrong with the cluster, and how to mend it",
-		Long: `doctor asks every node of the cluster how it is, and compares what they say. It takes a few
-seconds, changes nothing, and prints what to mend, the most dangerous first:
+		Short: "Diagnose the cluster and suggest fixes",
+		Long: `doctor checks the cluster and prints each problem with its remedy, most severe
+first. It takes a few seconds and changes nothing. The checks are:
 
-` + checksHelp() + `
-Run it where clients run: it needs to reach all nodes, as they do.
+` + checksHelp(false) + `
+Run it where your clients run: it also tests that every node is reachable.
 
-It exits with 0 if all is well, with 65 if there is something to mend, and with 69 if no node
-answers.`,
+The exit code is 0 if the cluster is healthy, 65 if there are problems, and 69
+if no node responds.`,
 		Example: `  lockd doctor
   lockd doctor --json | jq -r '.findings[] | .node + ": " + .problem'
-  lockd doctor > /dev/null || mail -s "lockd needs care" ops@example.com < /dev/null   # from cron`,
+  lockd doctor > /dev/null || mail -s "lockd needs attention" ops@example.com < /dev/null`,
 		RunE: func(command *cobra.Command, _ []string) error {
-			var found *cluster
-			err := s.Read(command.Context(), func(ctx context.Context, b backend.Backend) (err error) {
-				asked, ok := b.(nodes)
-				if !ok {
-					return cli.Usagef("%s has no nodes: only a cluster has (lockd://HOST:PORT,...)", &s)
-				}
-				found, err = ask(ctx, asked, lookInterval)
+			web, err := service.Web()
+			if err != nil {
+				return err
+			}
+			defer web.Close()
+			var r *report
+			err = service.Read(command.Context(), func(ctx context.Context, b backend.Backend) (err error) {
+				r, err = diagnose(ctx, b.(cluster), fetchFrom(command.Context(), web)) // Web rejects other backends
 				return err
 			})
 			if err != nil {
 				return err
 			}
-			return print(command.OutOrStdout(), found, asJSON)
+			return r.print(command.OutOrStdout(), asJSON)
 		},
 	}
-	s.AddFlags(command)
-	command.Flags().BoolVar(&asJSON, "json", false, "one JSON object")
+	service.AddFlags(command)
+	command.Flags().BoolVar(&asJSON, "json", false, "print a JSON object")
 	return command
 }
 
-func print(out io.Writer, c *cluster, asJSON bool) error {
-	r := report{Findings: examine(c)}
-	r.Well = len(r.Findings) == 0
-	for _, n := range c.nodes {
-		if n.err == nil {
-			r.Nodes++
-		}
+func fetchFrom(ctx context.Context, web *remote.Web) fetcher {
+	return func(preferred ...string) ([]findings.Finding, error) {
+		r, _, err := nodes.Fetch[findings.Report](ctx, web, "/v1/findings", "findings", preferred...)
+		return r.Findings, err
 	}
-	switch {
-	case asJSON:
-		e := json.NewEncoder(out)
-		e.SetIndent("", "  ")
-		if err := e.Encode(r); err != nil {
-			return err
-		}
-	case r.Well:
-		fmt.Fprintf(out, "All is well with %d nodes; %s leads.\n", r.Nodes, cli.Printable(c.Leader))
-	}
-	if r.Well {
-		return nil
-	}
-	for i, f := range r.Findings {
-		if asJSON {
-			break
-		}
-		if f.Node != "" {
-			f.Problem = f.Node + ": " + f.Problem
-		}
-		fmt.Fprintf(out, "%d. %s\n   %s\n", i+1, cli.Printable(f.Problem), cli.Printable(f.Remedy))
-	}
-	return cli.Error(cli.ExitUnwell, nil)
 }
 
-// lookInterval is the time between two looks at each node. A clock that is a hundredth wrong shows in it, and so does a node that is behind.
-const lookInterval = 2 * time.Second
+// checksHelp lists either the checks that give advice, or all the others.
+func checksHelp(advice bool) string {
+	var text strings.Builder
+	for _, c := range findings.Checks() {
+		if (c.Severity == findings.Advice) == advice {
+			fmt.Fprintf(&text, "  %-12s %s\n", c.Name, c.About)
+		}
+	}
+	return text.String()
+}
+
+// filter returns either the findings that are advice, or all the others.
+func filter(all []findings.Finding, advice bool) []findings.Finding {
+	kept := []findings.Finding{}
+	for _, f := range all {
+		if (f.Severity == findings.Advice) == advice {
+			kept = append(kept, f)
+		}
+	}
+	return kept
+}
+
+func (r *report) print(out io.Writer, asJSON bool) (err error) {
+	if asJSON {
+		err = printJSON(out, r)
+	} else {
+		err = printList(out, r.Findings, fmt.Sprintf("All is well with %d nodes; the leader is %s.", r.Nodes, r.leader))
+	}
+	if err == nil && !r.Well {
+		return cli.Error(cli.ExitUnwell, nil)
+	}
+	return err
+}
+
+func printList(out io.Writer, all []findings.Finding, ifEmpty string) error {
+	var text strings.Builder
+	for i, f := range all {
+		fmt.Fprintf(&text, "%d. %s\n   %s\n", i+1, cli.Printable(f.Summary()), cli.Printable(f.Remedy))
+	}
+	if len(all) == 0 {
+		fmt.Fprintln(&text, cli.Printable(ifEmpty))
+	}
+	_, err := io.WriteString(out, text.String())
+	return err
+}
+
+func printJSON(out io.Writer, v any) error {
+	e := json.NewEncoder(out)
+	e.SetIndent("", "  ")
+	return e.Encode(v)
+}

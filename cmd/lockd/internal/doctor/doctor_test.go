@@ -14,14 +14,16 @@ import (
 	"github.com/lockd-io/lockd/internal/cli"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/transport/contain"
+	"github.com/lockd-io/lockd/transport/findings"
 )
 
 // A ward has three nodes, n1 to n3, of which n1 leads. They are well until a test does something to them. The system test TestDoctor does it to real ones.
 type ward struct {
 	admin.Status
 	began   time.Time
-	delay   time.Duration // of each answer
-	silent  map[string]bool
+	delay   time.Duration                  // of each answer
+	silent  map[string]bool                // to the doctor
 	refuses string                         // does not let the doctor in
 	rate    map[string]float64             // of clocks; 0 is 1
 	applied map[string]int                 // entries in a second; 0 is 1000
@@ -81,6 +83,31 @@ func (a asked) StatusAt(ctx context.Context, address string) (admin.Status, erro
 	return s, ctx.Err()
 }
 
+// Health polls the members as n1 does. A firewall between the doctor and a node does not affect it.
+func (a asked) Health(context.Context) (all []admin.NodeHealth) {
+	for _, n := range a.Nodes {
+		h := admin.NodeHealth{ID: n.ID}
+		if s := a.statusOf(n.ID); n.Alive {
+			h = admin.NodeHealth{ID: n.ID, Responded: true, Applied: s.AppliedIndex, Waiting: s.Waiting, Condition: s.Condition}
+		}
+		all = append(all, h)
+	}
+	return all
+}
+
+// diagnose runs the doctor against a real monitor on n1.
+func (w *ward) diagnose(t *testing.T) *report {
+	c := asked{w}
+	monitor := findings.NewMonitor(findings.Node{Status: c.Status, Health: c.Health}, nil, contain.New(nil))
+	r, err := diagnose(t.Context(), c, func(...string) ([]findings.Finding, error) {
+		return monitor.Survey(0, time.Minute).Findings(), nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
 // Each check finds what it is for, and nothing else. Nodes that are well have no findings.
 func TestChecks(t *testing.T) {
 	of := func(c func(*admin.Condition)) func(*admin.Status) { return func(s *admin.Status) { c(&s.Condition) } }
@@ -101,7 +128,7 @@ func TestChecks(t *testing.T) {
 		{"a slow disk", func(w *ward) {
 			w.says["n1"] = of(func(c *admin.Condition) { c.WriteTime = 2 * time.Millisecond })
 			w.says["n2"] = of(func(c *admin.Condition) { c.WriteTime = 150 * time.Millisecond })
-		}, "slow-disk n2: a write to the log takes 150ms, and 2ms on the fastest node"},
+		}, "slow-disk n2: a log write takes 150ms, compared with 2ms on the fastest node"},
 		{"slow disks", func(w *ward) {
 			for i, id := range []string{"n1", "n2", "n3"} {
 				w.says[id] = of(func(c *admin.Condition) { c.WriteTime = time.Duration(i+1) * 150 * time.Millisecond })
@@ -115,36 +142,36 @@ func TestChecks(t *testing.T) {
 		}, "certificate n3: it expires"},
 		{"a policy became invalid", func(w *ward) {
 			w.says["n2"] = func(s *admin.Status) {
-				s.Condition.Files = admin.InvalidFile("policy", errors.New("p.yaml: line 3: unknown key"))
+				s.Condition.Files = "invalid policy file: p.yaml: line 3: unknown key"
 				s.Waiting = s.Condition.Files
 			}
-		}, "invalid-file n2: its policy on disk is invalid"},
-		{"one node is down", func(w *ward) { w.die("n3") }, "down : no answer from n3, and if one more"},
+		}, "invalid-file n2: invalid policy file: p.yaml: line 3: unknown key"},
+		{"one node is down", func(w *ward) { w.die("n3") }, "down : no response from n3; if one more"},
 		{"a spare is down", func(w *ward) {
 			w.Nodes[2].Voter = false
 			w.Nodes = append(w.Nodes, admin.NodeStatus{ID: "n4", Address: "n4:7600", Voter: true, Alive: true})
 			w.die("n3")
-		}, "down : no answer from n3"},
+		}, "down : no response from n3"},
 		{"two nodes", func(w *ward) { w.Nodes = w.Nodes[:2] }, "reserve : two voters"},
 		{"one node", func(w *ward) { w.Nodes = w.Nodes[:1] }, ""},
-		{"a firewall", func(w *ward) { w.silent["n2"] = true }, "address : n2 runs, but does not answer at n2:7600: connection refused"},
-		{"a wrong address", func(w *ward) { w.at["n2"] = "n3" }, "address : the node n3 answers"},
+		{"a firewall", func(w *ward) { w.silent["n2"] = true }, "address n2: running, but unreachable at n2:7600: connection refused"},
+		{"a wrong address", func(w *ward) { w.at["n2"] = "n3" }, "address n2: leads to node n3"},
 		{"too many sessions", func(w *ward) {
 			for _, id := range []string{"n1", "n2", "n3"} {
 				w.says[id] = of(func(c *admin.Condition) { c.Size = "90 % of a limit are used: look" })
 			}
 		}, "size : 90 % of a limit"},
-		{"another policy", func(w *ward) { w.says["n2"] = of(func(c *admin.Condition) { c.Policy = "abc" }) }, "policy : n1, n3 without one; n2 with abc"},
-		{"a policy that does not know the doctor", func(w *ward) { w.refuses = "n3" }, "policy : n3 refuses this client"},
-		{"a slow node", func(w *ward) { w.applied["n2"] = 900 }, "lag n2: it is behind"},
-		{"a fast clock", func(w *ward) { w.rate["n2"] = 1.2 }, "clock n2: 20 % faster"},
-		{"a slow clock", func(w *ward) { w.rate["n3"] = 0.9 }, "clock n3: 10 % slower"},
+		{"another policy", func(w *ward) { w.says["n2"] = of(func(c *admin.Condition) { c.Policy = "abc" }) }, "policy : n1, n3 with none; n2 with abc"},
+		{"a policy that does not know the doctor", func(w *ward) { w.refuses = "n3" }, "policy n3: denies this client"},
+		{"a slow node", func(w *ward) { w.applied["n2"] = 900 }, "lag n2: lags behind"},
+		{"a fast clock", func(w *ward) { w.rate["n2"] = 1.2 }, "clock n2: 20% faster"},
+		{"a slow clock", func(w *ward) { w.rate["n3"] = 0.9 }, "clock n3: 10% slower"},
 		{"a clock as good as any", func(w *ward) { w.rate["n3"] = 1.0005 }, ""},
-		{"few files", func(w *ward) { w.says["n1"] = of(func(c *admin.Condition) { c.Descriptors = 1024 }) }, "files n1: it may open 1024 files"},
+		{"few files", func(w *ward) { w.says["n1"] = of(func(c *admin.Condition) { c.Descriptors = 1024 }) }, "files n1: open file limit is 1024"},
 		{"no limit of files", func(w *ward) { w.says["n1"] = of(func(c *admin.Condition) { c.Descriptors = 0 }) }, ""},
 		{"an older build", func(w *ward) {
-			w.says["n3"] = of(func(c *admin.Condition) { *c = admin.Condition{Clock: c.Clock, Latest: 1} })
-		}, "version : n3 with an older one (feature level 1)"},
+			w.says["n3"] = of(func(c *admin.Condition) { *c = admin.Condition{Build: "v0", Clock: c.Clock} })
+		}, "version : n3 with v0 (feature level 0)"},
 		{"an upgrade", func(w *ward) { w.Level = 1 }, "version : still at feature level 1 of 2"},
 		{"no cluster yet", func(w *ward) {
 			w.Status = admin.Status{}
@@ -154,15 +181,12 @@ func TestChecks(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWard()
 			c.happens(w)
-			all, err := ask(t.Context(), asked{w}, lookInterval)
-			if err != nil {
-				t.Fatal(err)
-			}
+			r := w.diagnose(t)
 			var out strings.Builder
-			if err := print(&out, all, false); (err == nil) != (c.findings == "") || err != nil && cli.ExitCode(err) != cli.ExitUnwell {
+			if err := r.print(&out, false); (err == nil) != (c.findings == "") || err != nil && cli.ExitCode(err) != cli.ExitUnwell {
 				t.Errorf("%s: %v\n%s", c.what, err, &out)
 			}
-			findings := examine(all)
+			findings := r.Findings
 			if c.findings == "" {
 				return
 			}
@@ -173,9 +197,9 @@ func TestChecks(t *testing.T) {
 			}
 		})
 	}
-	for _, row := range checks() {
-		if !found[row.name] {
-			t.Errorf("no test produces what the check %q finds", row.name)
+	for _, row := range findings.Checks() {
+		if !found[row.Name] && row.Severity != findings.Advice {
+			t.Errorf("no test produces what the check %q finds", row.Name)
 		}
 	}
 }
@@ -187,19 +211,16 @@ func TestOrderOfFindings(t *testing.T) {
 		w.rate["n1"] = 2
 		w.says["n2"] = func(s *admin.Status) { s.Condition.Disk = "full: make room" }
 		w.die("n3")
-		all, err := ask(t.Context(), asked{w}, lookInterval)
-		if err != nil {
-			t.Fatal(err)
-		}
+		r := w.diagnose(t)
 		var order []string
-		for _, f := range examine(all) {
+		for _, f := range r.Findings {
 			order = append(order, f.Check)
 		}
 		if got := fmt.Sprint(order); got != "[disk down clock]" {
 			t.Error(got)
 		}
 		var out strings.Builder
-		if err := print(&out, all, true); cli.ExitCode(err) != cli.ExitUnwell || !strings.Contains(out.String(), `"well": false`) {
+		if err := r.print(&out, true); cli.ExitCode(err) != cli.ExitUnwell || !strings.Contains(out.String(), `"well": false`) {
 			t.Errorf("%v\n%s", err, &out)
 		}
 	})

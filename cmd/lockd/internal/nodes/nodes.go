@@ -11,6 +11,7 @@ import (
 	"io"
 	"mime"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -53,7 +54,7 @@ func Read(ctx context.Context, web *remote.Web, endpoint, path string, tell func
 	defer cancel(nil)
 	silence := time.AfterFunc(silenceMax, func() { cancel(errSilent) })
 	defer silence.Stop()
-	body, err := Get(ctx, web, endpoint, path, typeEvents)
+	body, err := get(ctx, web, endpoint, path, typeEvents)
 	if err != nil {
 		return err
 	}
@@ -80,27 +81,39 @@ func Read(ctx context.Context, web *remote.Web, endpoint, path string, tell func
 	return errEnded
 }
 
-// Once returns the first document of a path that a node answers with, and that is one by parse. It is JSON.
-func Once(ctx context.Context, web *remote.Web, path string, parse func([]byte) error) (document []byte, err error) {
+// Fetch returns the JSON document at path from the first node that responds, both decoded and raw.
+// It tries the preferred addresses before the endpoints of web. See Decode for field.
+func Fetch[T any](ctx context.Context, web *remote.Web, path, field string, preferred ...string) (T, []byte, error) {
 	var failed []remote.EndpointError
-	for _, endpoint := range web.Endpoints() {
-		body, err := Get(ctx, web, endpoint, path, "application/json")
+	var decoded T
+	for _, endpoint := range slices.Concat(preferred, web.Endpoints()) {
+		var raw []byte
+		body, err := get(ctx, web, endpoint, path, "application/json")
 		if err == nil {
-			document, err = io.ReadAll(io.LimitReader(body, SizeMax))
+			raw, err = io.ReadAll(io.LimitReader(body, SizeMax))
 			_ = body.Close()
 		}
 		if err == nil {
-			if err = parse(document); err == nil {
-				return document, nil
+			if decoded, err = Decode[T](raw, field); err == nil {
+				return decoded, raw, nil
 			}
 		}
 		failed = append(failed, remote.EndpointError{Endpoint: endpoint, Err: err})
 	}
-	return nil, AllFailed(failed)
+	return decoded, nil, AllFailed(failed)
 }
 
-// Get asks one node for a document of a form.
-func Get(ctx context.Context, web *remote.Web, endpoint, path, form string) (io.ReadCloser, error) {
+// Decode parses a JSON object. It returns ErrForeign unless the object has the given field, which
+// distinguishes it from another program's JSON.
+func Decode[T any](raw []byte, field string) (decoded T, err error) {
+	var fields map[string]*json.RawMessage
+	if json.Unmarshal(raw, &fields) != nil || fields[field] == nil || json.Unmarshal(raw, &decoded) != nil {
+		err = ErrForeign
+	}
+	return decoded, err
+}
+
+func get(ctx context.Context, web *remote.Web, endpoint, path, form string) (io.ReadCloser, error) {
 	answer, err := web.Get(ctx, endpoint, path, http.Header{"Accept": {form}})
 	if err != nil {
 		return nil, err

@@ -229,13 +229,7 @@ func (f *sessionFlags) list(ctx context.Context, w *remote.Web) (all web.Clients
 	const limit = 1000
 	for after, afterIdentity := "", ""; ; {
 		query := url.Values{"limit": {fmt.Sprint(limit)}, "after": {after}, "after_identity": {afterIdentity}, "client": {f.client}, "identity": {f.identity}}
-		var page web.Clients
-		_, err := nodes.Once(ctx, w, "/v1/sessions?"+query.Encode(), func(text []byte) error {
-			if page = (web.Clients{}); json.Unmarshal(text, &page) != nil || page.Sessions == nil {
-				return nodes.ErrForeign
-			}
-			return nil
-		})
+		page, _, err := nodes.Fetch[web.Clients](ctx, w, "/v1/sessions?"+query.Encode(), "sessions")
 		if err != nil {
 			return all, err
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/redis/mirror"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/advice"
+	"github.com/lockd-io/lockd/transport/findings"
 	"github.com/lockd-io/lockd/transport/resp/script"
 )
 
@@ -29,6 +30,8 @@ type counts struct {
 	Scripts script.Counts
 	Watches int       `gauge:"lockd_etcd_watches" help:"Watches of clients of etcd at this node."`
 	Until   time.Time `gauge:"lockd_certificate_expiry_timestamp_seconds" help:"When the certificate of this node expires, or one that vouches for it."` // zero without TLS
+
+	Findings []findings.Count `gauge:"lockd_findings,check severity" help:"Current findings of each check, as this node sees the cluster."`
 }
 
 // metricsHandler answers GET /metrics: a server's counters, and those of the Go runtime and
@@ -71,15 +74,12 @@ func seriesOf(t reflect.Type, at []int, descs map[string]*prometheus.Desc) (all 
 		}
 		name, label, _ := strings.Cut(tag, ",")
 		label, value, one := strings.Cut(label, "=")
-		var labels []string
-		if s.label = label; label != "" {
-			labels = []string{label}
-		}
+		s.label = label
 		if one {
 			s.value = []string{value}
 		}
 		if descs[name] == nil {
-			descs[name] = prometheus.NewDesc(name, f.Tag.Get("help"), labels, nil)
+			descs[name] = prometheus.NewDesc(name, f.Tag.Get("help"), strings.Fields(label), nil)
 		}
 		s.desc = descs[name]
 		all = append(all, s)
@@ -107,6 +107,10 @@ func (c nodeCollector) Collect(to chan<- prometheus.Metric) {
 				if n := number(v.Index(i)); n > 0 {
 					to <- prometheus.MustNewConstMetric(s.desc, s.kind, n, elements[s.label](i))
 				}
+			}
+		case reflect.Slice:
+			for _, n := range v.Interface().([]findings.Count) {
+				to <- prometheus.MustNewConstMetric(s.desc, s.kind, float64(n.Value), n.Check, string(n.Severity))
 			}
 		default:
 			if h, is := v.Interface().(cluster.Histogram); is {

@@ -16,6 +16,7 @@ import (
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/advice"
 	"github.com/lockd-io/lockd/transport/etcd"
+	"github.com/lockd-io/lockd/transport/findings"
 	"github.com/lockd-io/lockd/transport/resp"
 	"github.com/lockd-io/lockd/transport/resp/script"
 	"github.com/lockd-io/lockd/transport/rpc"
@@ -46,6 +47,7 @@ type server struct {
 	gateway   *etcd.Gateway
 	redis     *resp.Server
 	advisor   *advice.Advisor
+	monitor   *findings.Monitor
 	mirror    atomic.Pointer[mirror.Mirror] // nil without --mirror
 	log       *slog.Logger
 }
@@ -56,6 +58,9 @@ type server struct {
 func startServer(port *transport.Port, c cluster.Config, guard *access.Guard, password func(user, password string) bool) (*server, error) {
 	s := &server{port: port, log: c.Logger}
 	c.Port = port
+	if guard != nil {
+		c.Policy = func() (string, error) { return guard.PolicyHash(), guard.Failure() }
+	}
 	var err error
 	if s.node, err = cluster.Open(c); err != nil {
 		return nil, errors.Join(err, port.Close())
@@ -68,10 +73,11 @@ func startServer(port *transport.Port, c cluster.Config, guard *access.Guard, pa
 		return nil, errors.Join(err, s.close())
 	}
 	s.advisor = advice.New(advice.Node{Follow: s.node.Follow, Look: s.node.Look})
+	s.monitor = findings.NewMonitor(findings.Node{Status: s.node.Status, Health: s.node.Health}, s.advisor, port.Panics())
 	http, err := web.New(s.service, web.Options{
 		Logger: s.log, Metrics: metricsHandler(s.counts), Hosts: hosts(c), Guest: s.gateway, Advice: s.advisor,
 		Overview: overview.Node{
-			Follow: func(after fsm.Index) (overview.Changes, error) { return s.node.Follow(after) }, Look: s.node.Look, Status: s.node.Status, Health: s.node.Health,
+			Follow: func(after fsm.Index) (overview.Changes, error) { return s.node.Follow(after) }, Look: s.node.Look, Status: s.node.Status, Survey: s.monitor.Survey,
 		},
 	})
 	if err != nil {
@@ -89,6 +95,8 @@ func startServer(port *transport.Port, c cluster.Config, guard *access.Guard, pa
 
 func (s *server) counts() counts {
 	c := counts{Metrics: s.node.Metrics(), Port: s.port.Stats(), Watches: s.etcd.Watches(), Advice: s.advisor.Counts(), Scripts: s.redis.Scripts()}
+	// An unresponsive member must not delay a scrape, which then gets the previous poll.
+	c.Findings = findings.Counts(s.monitor.Survey(5*time.Second, 250*time.Millisecond).Findings())
 	if m := s.mirror.Load(); m != nil {
 		c.Mirror = m.Metrics()
 	}

@@ -5,10 +5,14 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/transport/findings"
 )
 
 // nodesFrom is the height from which on there is room for the nodes.
 const nodesFrom = 16
+
+// findingsMax is how many findings are shown in full.
+const findingsMax = 2
 
 // draw returns what the terminal shows. The last line has the keys.
 func (m *model) draw(at time.Time) []line {
@@ -53,8 +57,15 @@ func (m *model) troubles(at time.Time) []line {
 	if m.page.Problem != "" {
 		say(m.page.Problem)
 	}
-	if m.page.Cluster.Waiting != "" {
-		say(m.page.Cluster.Node + ": " + m.page.Cluster.Waiting)
+	shown := 0
+	for _, f := range m.page.Findings {
+		if f.Severity != findings.Advice && shown < findingsMax {
+			say(f.Summary())
+			shown++
+		}
+	}
+	if more := len(m.page.Findings) - shown; more > 0 {
+		all = append(all, wrap(span{plural(more, "other finding") + ": see lockd doctor and lockd advise", plain}, m.width, 1)...)
 	}
 	return all
 }

@@ -2,7 +2,6 @@ package top
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/url"
@@ -43,22 +42,12 @@ func (s source) follow(ctx context.Context, lock string, tell func(news)) {
 	})
 }
 
-// once returns the first document that a node answers with.
-func (s source) once(ctx context.Context) (document []byte, err error) {
-	return nodes.Once(ctx, s.web, path, func(text []byte) error {
-		_, err := parse(text)
-		return err
-	})
+// once returns a single page, both decoded and raw.
+func (s source) once(ctx context.Context) (*overview.Page, []byte, error) {
+	return nodes.Fetch[*overview.Page](ctx, s.web, path, "cluster")
 }
 
-// parse reads a page. Another program's JSON has no node that answers.
-func parse(text []byte) (*overview.Page, error) {
-	page := new(overview.Page)
-	if err := json.Unmarshal(text, page); err != nil || page.Cluster.Node == "" {
-		return nil, nodes.ErrForeign
-	}
-	return page, nil
-}
+func parse(raw []byte) (*overview.Page, error) { return nodes.Decode[*overview.Page](raw, "cluster") }
 
 // reasons says of each endpoint why it does not answer.
 func reasons(err error) string {

@@ -100,7 +100,7 @@ func TestForeignAnswers(t *testing.T) {
 		"a busy node":         {answers(503, "application/json", `{"error":"too many","code":"overloaded"}`), "too many"},
 	} {
 		endpoint, _ := serve(t, c.answer)
-		_, err := open(t, endpoint).once(t.Context())
+		_, _, err := open(t, endpoint).once(t.Context())
 		if err == nil || !strings.Contains(reasons(err), c.want) || errors.Is(err, lockapi.ErrForbidden) != (name == "a node that refuses") {
 			t.Errorf("%s: %v", name, err)
 		}

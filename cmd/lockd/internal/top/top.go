@@ -64,7 +64,7 @@ needs no color: NO_COLOR is respected. It exits with 69 if no node answers.`,
 
 // printOnce prints one summary.
 func printOnce(ctx context.Context, from source, out io.Writer, asJSON bool) error {
-	document, err := from.once(ctx)
+	page, document, err := from.once(ctx)
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,6 @@ func printOnce(ctx context.Context, from source, out io.Writer, asJSON bool) err
 		err = json.Indent(&text, bytes.TrimSpace(document), "", "  ")
 		text.WriteByte('\n')
 	} else {
-		page, _ := parse(document) // once has done so
 		var m model
 		m.hear(news{page: page}, time.Now())
 		for _, l := range m.summary(m.told) {

@@ -92,7 +92,7 @@ func TestDashboard(t *testing.T) {
 		before := ask[string](b, `document.querySelector('#leader').textContent`)
 		b.click(`#nodes tr:not([hidden]) button:not([hidden])`)
 		b.click(`#ask .yes`)
-		b.until("another leader", fmt.Sprintf(`!document.querySelector('#ask').open && / leads/.test(document.querySelector('#leader').textContent)
+		b.until("another leader", fmt.Sprintf(`!document.querySelector('#ask').open && /^Leader /.test(document.querySelector('#leader').textContent)
 			&& document.querySelector('#leader').textContent !== %q`, before))
 		quiet(t)
 	})
@@ -122,8 +122,8 @@ func TestDashboard(t *testing.T) {
 			}
 			_, _ = inner.Release(context.Background()), outer.Release(context.Background())
 		}
-		b.until("the order", `document.querySelector('#advice').checkVisibility() && document.querySelector('#advice tbody').innerText.includes('it is a deadlock')`)
-		if n := ask[int](b, `document.querySelectorAll('#advice a').length`); n != 2 {
+		b.until("the order", `document.querySelector('#findings').checkVisibility() && document.querySelector('#findings tbody').innerText.includes('it is a deadlock')`)
+		if n := ask[int](b, `document.querySelectorAll('#findings a').length`); n != 2 {
 			t.Errorf("%d links to locks", n)
 		}
 		quiet(t)

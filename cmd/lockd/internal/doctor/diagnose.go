@@ -1,0 +1,84 @@
+package doctor
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/transport/findings"
+)
+
+const (
+	// probeTimeout is how long a node has to return its status.
+	probeTimeout = 2 * time.Second
+	// probeInterval separates the two samples. It is long enough to reveal lag and a 1% clock drift.
+	probeInterval = 2 * time.Second
+)
+
+// A cluster is a backend whose nodes can be queried individually.
+type cluster interface {
+	// Status queries the node that the backend is connected to, which is the leader if there is one.
+	Status(context.Context) (admin.Status, error)
+	StatusAt(ctx context.Context, address string) (admin.Status, error)
+}
+
+// A fetcher returns the findings of the first node that responds. It tries the preferred addresses
+// before the configured endpoints.
+type fetcher func(preferred ...string) ([]findings.Finding, error)
+
+// diagnose probes every member, and merges the results with one node's findings. It needs neither
+// a leader nor a quorum, and fails only if no node responds.
+func diagnose(ctx context.Context, c cluster, fetch fetcher) (*report, error) {
+	status, err := c.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	probes := make([]findings.Probe, len(status.Nodes))
+	var probing sync.WaitGroup
+	for i, member := range status.Nodes {
+		probing.Go(func() {
+			p := &probes[i]
+			p.NodeStatus = member
+			if p.First, p.Err = sample(ctx, c, p.Address); p.Err != nil {
+				return
+			}
+			if p.ID == status.Node { // a node detects lag by comparing two polls: trigger the first
+				probing.Go(func() { _, _ = fetch(p.Address) })
+			}
+			wait.For(ctx, nil, probeInterval)
+			p.Second, p.Err = sample(ctx, c, p.Address)
+		})
+	}
+	probing.Wait()
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	var reachable []string
+	for _, p := range probes {
+		switch {
+		case p.Err != nil:
+		case p.ID == status.Node:
+			reachable = slices.Insert(reachable, 0, p.Address)
+		default:
+			reachable = append(reachable, p.Address)
+		}
+	}
+	fromNode, err := fetch(reachable...)
+	if err != nil {
+		return nil, err
+	}
+	all := filter(findings.AddProbes(fromNode, probes), false)
+	return &report{Well: len(all) == 0, Nodes: max(1, len(reachable)), Findings: all, leader: status.Leader}, nil
+}
+
+func sample(ctx context.Context, c cluster, address string) (s findings.Sample, err error) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	s.Sent = time.Now()
+	s.Status, err = c.StatusAt(ctx, address)
+	s.Received = time.Now()
+	return s, err
+}
