@@ -12,12 +12,12 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// protocolName is that of this package in the audit log.
+// protocolName identifies this protocol in the audit log.
 const protocolName = "Redis"
 
-// The actions of access.Needs.
+// Actions listed in access.Needs.
 const (
-	actionSpeak   = "any other command"
+	actionOther   = "any other command"
 	actionScript  = "run a script"
 	actionRead    = "read a key"
 	actionLock    = "write a key that is free or one's own"
@@ -25,18 +25,20 @@ const (
 	actionRemove  = "delete a key of another, or set its end"
 )
 
-// identify sets who the client is, and whether it may send other commands than those to say so.
+// identify sets the client's identity and decides whether it may send commands other than
+// authentication.
 func (c *conn) identify(who *access.Caller) {
 	c.who.Store(who)
-	c.countFor(c.server.service.Usage.Of(who.IdentityOrAddress()))
+	c.chargeTo(c.server.service.Usage.Of(who.IdentityOrAddress()))
 	c.refused = service.Admit(who, usage.Urgent)
 	c.trust(who.Known())
 }
 
-// identity is whom the call is counted for.
+// identity returns the identity that the call is charged to.
 func (x *call) identity() string { return x.who.IdentityOrAddress() }
 
-// login answers if a password is wrong. With a policy, it is the token of an identity, and the user does not matter.
+// login authenticates the client, or replies with an error and returns false. With a policy, the
+// password is an identity's token and the user is ignored.
 func (x *call) login(user, password string) bool {
 	c := x.conn
 	who, check := c.who.Load(), c.server.authenticate
@@ -48,7 +50,7 @@ func (x *call) login(user, password string) bool {
 	case check != nil:
 		known, who = check(user, password), who.Proven()
 	default:
-		known = user == "default" // as a Redis server without a password
+		known = user == "default" // like a Redis server without a password
 	}
 	if !known {
 		x.fail("WRONGPASS invalid username-password pair or user is disabled.")
@@ -58,7 +60,8 @@ func (x *call) login(user, password string) bool {
 	return true
 }
 
-// allowed answers if the client may not do an action with the call's names.
+// allowed reports whether the client may perform action on the call's names, and replies with an
+// error if not.
 func (x *call) allowed(action string) bool {
 	err := x.who.Check(action, x.names...)
 	if err != nil {
@@ -70,8 +73,8 @@ func (x *call) allowed(action string) bool {
 // A keyAction is an action on one key.
 type keyAction struct{ action, name string }
 
-// checkKey returns an error if the client lacks the right to an action on a key. A command can run
-// several times, but each of its refusals is in the audit log once.
+// checkKey returns an error if the client may not perform action on a key. A command can run
+// several times, but each denial is audited only once.
 func (x *call) checkKey(action, name string) error {
 	if err := x.denied[keyAction{action, name}]; err != nil {
 		return err
@@ -86,13 +89,14 @@ func (x *call) checkKey(action, name string) error {
 	return err
 }
 
-// A client may do with a key what it has a right to, and with its own what its owner may. Its own is one
-// whose value it knows, and that was written by the same identity: every client with a right to a key may
-// read it, so the value alone proves nothing. (A value with several elements can be of several clients, with
-// different identities, such as readers of one lock. There the value has to do.)
+// A client may use a key as the policy allows, and has an owner's rights on its own keys. A key is
+// its own if the client knows the value and the same identity wrote it. The value alone proves
+// nothing, because any client with a right to the key can read it. The exception is a value with
+// several elements, which can belong to several identities (the readers of one lock, for example):
+// there, knowing an element must suffice.
 
-// mayRead returns an error reply if the client may not see a key. It may always see its own, and delete it:
-// it can lose its right to a name while it holds a lock.
+// mayRead returns an error reply if the client may not read a key. A client can always read and
+// delete its own keys, because it can lose its right to a name while it holds the lock.
 func (x *call) mayRead(k *seenKey) error {
 	if k.identity != "" && x.who.Owns(k.identity) {
 		return nil
@@ -103,42 +107,44 @@ func (x *call) mayRead(k *seenKey) error {
 	return nil
 }
 
-// says reports whether the client has sent any of the names in a key's value: as a word of its command or, if
-// there is only one, within a script. A value can have thousands, and all of them are searched while others wait
-// for the key.
-func (a *attempt) says(names []string) bool {
-	if len(names) == 1 && len(a.words) < fewWords {
-		return slices.Contains(a.words, names[0]) || a.mentions(names[0])
+// sentAny reports whether the client sent any of the names in a key's value as an argument or, if
+// there is only one name, inside a script. A value can contain thousands of names, and other
+// clients wait for the key during the search.
+func (a *attempt) sentAny(names []string) bool {
+	if len(names) == 1 && len(a.args) < fewArgs {
+		return slices.Contains(a.args, names[0]) || a.mentions(names[0])
 	}
 	if a.sent == nil {
-		a.sent = make(map[string]struct{}, len(a.words))
-		for _, word := range a.words {
-			a.sent[word] = struct{}{}
+		a.sent = make(map[string]struct{}, len(a.args))
+		for _, arg := range a.args {
+			a.sent[arg] = struct{}{}
 		}
 	}
 	sent := slices.ContainsFunc(names, func(name string) bool { _, sent := a.sent[name]; return sent })
 	return sent || len(names) == 1 && a.mentions(names[0])
 }
 
-// fewWords are searched faster than put into a map.
-const fewWords = 64
+// Below fewArgs arguments, a linear search is faster than building a map.
+const fewArgs = 64
 
-// mentions reports whether a script of the client contains a text.
+// mentions reports whether one of the client's scripts contains text.
 func (a *attempt) mentions(text string) bool {
-	return text != "" && slices.ContainsFunc(a.said, func(script string) bool { return strings.Contains(script, text) })
+	return text != "" && slices.ContainsFunc(a.sources, func(script string) bool { return strings.Contains(script, text) })
 }
 
-// owns reports whether the client has shown that a key is its own. That of a person who holds the lock by hand is not.
+// owns reports whether the client has proven that it owns a key. It never owns a manually held
+// lock.
 func (a *attempt) owns(k *seenKey) bool {
 	n, _ := admin.NoteOf(&fsm.HolderView{Owner: k.Value})
 	if n.Operation == admin.NoteByHand {
 		return false
 	}
 	names, oneHolder := data.HoldersOf(k.Value)
-	return (!oneHolder || a.who.Owns(k.identity)) && a.says(names)
+	return (!oneHolder || a.who.Owns(k.identity)) && a.sentAny(names)
 }
 
-// mayWrite answers if the client may not make of the keys what it has.
+// mayWrite reports whether the client may make the attempt's changes, and replies with an error if
+// not.
 func (a *attempt) mayWrite() bool {
 	if !a.who.HasPolicy() {
 		return true
@@ -175,18 +181,19 @@ func (a *attempt) mayWrite() bool {
 	return true
 }
 
-// fence is LOCKD.FENCE key value: the token of the hold, as a string, because numbers above 2^53 lose digits in JavaScript; null if the value does not
-// hold the lock. Redis has no tokens, so clients of it need a command of its own for them.
+// fence implements LOCKD.FENCE key value, since Redis has no fencing tokens. It replies with the
+// token, or with null if the value does not hold the lock. The token is a string because JavaScript
+// loses precision above 2^53.
 func fence(x *call) ([]string, step) {
-	return x.words[1:2], func(a *attempt) (any, error) {
-		if err := a.tx.Touch(x.words[1]); err != nil {
+	return x.args[1:2], func(a *attempt) (any, error) {
+		if err := a.tx.Touch(x.args[1]); err != nil {
 			return nil, err
 		}
-		k := a.seen(a.tx.Prefix + x.words[1])
+		k := a.seen(a.tx.Prefix + x.args[1])
 		if k.token == unsettled {
 			return nil, errUnsettled
 		}
-		if k.Foreign || !k.Held || !k.Has(func(text string) bool { return text == x.words[2] }) {
+		if k.Foreign || !k.Held || !k.Has(func(text string) bool { return text == x.args[2] }) {
 			return nil, nil
 		}
 		return k.token.String(), nil

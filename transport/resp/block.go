@@ -7,17 +7,17 @@ import (
 	"time"
 )
 
-// takeFirst is BLPOP and BRPOP: the first item of the first list that has any.
+// takeFirst implements BLPOP and BRPOP: it pops from the first non-empty list.
 func takeFirst(pop string) func(*call) ([]string, step) {
 	return func(x *call) ([]string, step) {
-		keys := x.words[1 : len(x.words)-1]
+		keys := x.args[1 : len(x.args)-1]
 		x.undo = func(reply any) step {
 			return func(a *attempt) (any, error) {
 				taken := reply.([]any)
 				return a.run(pop[:1]+"push", taken[0].(string), taken[1].(string))
 			}
 		}
-		return x.patient(keys, func(a *attempt) (any, error) {
+		return x.checkTimeout(keys, func(a *attempt) (any, error) {
 			for _, key := range keys {
 				if item, err := a.run(pop, key); item != nil || err != nil {
 					if text, is := item.(string); is && err == nil {
@@ -31,40 +31,42 @@ func takeFirst(pop string) func(*call) ([]string, step) {
 	}
 }
 
-// withoutTimeout is BRPOPLPUSH and BLMOVE.
+// withoutTimeout implements BRPOPLPUSH and BLMOVE with their non-blocking counterparts.
 func withoutTimeout(name string) func(*call) ([]string, step) {
 	return func(x *call) ([]string, step) {
-		words := append([]string{name}, x.words[1:len(x.words)-1]...)
+		args := append([]string{name}, x.args[1:len(x.args)-1]...)
 		x.undo = func(reply any) step {
 			return func(a *attempt) (any, error) {
 				item, push := reply.(string), "rpush"
-				if len(words) > 3 && strings.EqualFold(words[3], "left") {
+				if len(args) > 3 && strings.EqualFold(args[3], "left") {
 					push = "lpush"
 				}
-				if n, err := a.run("lrem", words[2], "1", item); err != nil || n != int64(1) { // another client has taken it
+				if n, err := a.run("lrem", args[2], "1", item); err != nil || n != int64(1) { // another client popped it
 					return n, err
 				}
-				return a.run(push, words[1], item)
+				return a.run(push, args[1], item)
 			}
 		}
-		return x.patient(words[1:3], func(a *attempt) (any, error) { return a.run(words...) })
+		return x.checkTimeout(args[1:3], func(a *attempt) (any, error) { return a.run(args...) })
 	}
 }
 
-// patient answers if the last word is no time.
-func (x *call) patient(keys []string, do step) ([]string, step) {
-	if seconds, err := strconv.ParseFloat(x.words[len(x.words)-1], 64); err != nil || !(seconds >= 0) || math.IsInf(seconds, 0) {
+// checkTimeout returns keys and do, or replies with an error if the last argument is not a valid
+// timeout.
+func (x *call) checkTimeout(keys []string, do step) ([]string, step) {
+	if seconds, err := strconv.ParseFloat(x.args[len(x.args)-1], 64); err != nil || !(seconds >= 0) || math.IsInf(seconds, 0) {
 		x.fail("ERR timeout is not a float or out of range")
 		return nil, nil
 	}
 	return keys, do
 }
 
-// await does the call's step again after each change of its keys, until the reply is not null, or
-// the time in the last word is up. The client waits, so that no copy of the command can come late.
+// await reruns the step after each change to its keys, until the reply is not null or the timeout
+// in the last argument expires. The client is blocked meanwhile, so there can be no delayed
+// duplicate of the command.
 func (x *call) await(do step) (reply any, ok bool) {
 	defer x.conn.park(false)
-	seconds, _ := strconv.ParseFloat(x.words[len(x.words)-1], 64)
+	seconds, _ := strconv.ParseFloat(x.args[len(x.args)-1], 64)
 	var up <-chan time.Time
 	if seconds > 0 {
 		timer := time.NewTimer(time.Duration(min(seconds, math.MaxInt32) * float64(time.Second)))
@@ -84,7 +86,7 @@ func (x *call) await(do step) (reply any, ok bool) {
 		case <-up:
 			forget()
 			return nil, true
-		case <-x.conn.server.ctx.Done(): // its client goes to another node
+		case <-x.conn.server.ctx.Done(): // the client will reconnect to another node
 			forget()
 			x.quiet = true
 			return nil, false
@@ -98,7 +100,7 @@ func (x *call) await(do step) (reply any, ok bool) {
 	}
 }
 
-// park notes that a command waits for a change of its keys. See expect.
+// park records whether a command is blocked on its keys. See expect.
 func (c *conn) park(parked bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

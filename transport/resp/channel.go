@@ -7,25 +7,26 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/data"
 )
 
-// Lock clients that do not poll expect a message when a lock is released, on a channel of their own convention. The client that releases publishes it.
-// With Redis nobody does when a lock expires, or has an end by force; here the nodes do, and when a client of lockd itself releases the name.
+// Lock clients that do not poll expect a release message, each on its own conventional channel, and
+// the releasing client publishes it. Redis sends none when a lock expires or is forcibly released.
+// A node does, and also when a native lockd client releases the lock.
 
 const (
 	mutexReleases = "@simple-redis-mutex:locks-releases"
 	releaseSuffix = "-release" // ioredfour and redfour: NAMESPACE-release, for locks NAMESPACE:...
 )
 
-// redissonChannels are the beginnings of Redisson's channels, and what it says there: 0 wakes one of those that wait in a client, 1 all of them.
-// Several readers can get a lock at once.
+// redissonChannels maps Redisson's channel prefixes to their messages: 0 wakes one waiter in a
+// client, and 1 wakes all, since several readers can acquire a lock together.
 var redissonChannels = map[string]string{"redisson_lock__channel:": "0", "redisson_rwlock:": "1"}
 
-// redissonMessage is what is said on a channel of Redisson; "" on any other.
+// redissonMessage returns the release message for a Redisson channel, or "" for any other channel.
 func redissonMessage(channel string) string {
 	prefix, _, _ := strings.Cut(channel, ":")
 	return redissonChannels[prefix+":"]
 }
 
-// releases are the messages about the end of a hold, by channel.
+// releases returns the messages that announce the end of a hold, by channel.
 func releases(name, value string) map[string]string {
 	key := keyOf(name)
 	all := make(map[string]string)
@@ -44,7 +45,7 @@ func releases(name, value string) map[string]string {
 	return all
 }
 
-// redissonChannel is the channel of a key; one with braces already has its place in a Redis cluster.
+// redissonChannel returns a key's channel. A key with braces already has a Redis Cluster hash tag.
 func redissonChannel(prefix, key string) string {
 	if strings.Contains(key, "{") {
 		return prefix + key
@@ -52,13 +53,13 @@ func redissonChannel(prefix, key string) string {
 	return prefix + "{" + key + "}"
 }
 
-// keyOf is the key that a name has in its database.
+// keyOf returns a lock name's key within its database.
 func keyOf(name string) string {
 	_, key := databaseOf(name)
 	return key
 }
 
-// databaseOf returns the number of the database that a name belongs to, and its key there.
+// databaseOf splits a lock name into its database number and key.
 func databaseOf(name string) (database, key string) {
 	if rest, found := strings.CutPrefix(name, data.DatabasePrefix); found {
 		if database, key, found := strings.Cut(rest, "/"); found {
@@ -68,7 +69,7 @@ func databaseOf(name string) (database, key string) {
 	return "0", name
 }
 
-// leave ends the interest of a connection in all news.
+// leave cancels all of the connection's subscriptions and key tracking.
 func (c *conn) leave() {
 	for channel := range c.channels {
 		c.server.hub.unsubscribe(c, channel, false)

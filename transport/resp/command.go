@@ -12,20 +12,22 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// A command is one command of the protocol, other than those of package data.
+// A command describes a Redis command.
 type command struct {
-	words int // how many it has, with its name; at least -words if negative
-	// run answers at once, in the order of the connection.
+	arity int // including the name; if negative, at least -arity
+	// run replies synchronously, in connection order.
 	run func(*call)
-	// plan is for commands with keys: it returns them, and what is done with them. If that is nil, it has answered.
+	// plan is set for commands with keys. It returns the keys and the step to run on them, or a nil
+	// step if it has already replied.
 	plan func(*call) (keys []string, do step)
-	// waits: if the reply is null, the command waits until it is another one, or its time is up.
+	// waits marks a blocking command, which reruns until its reply is not null or it times out.
 	waits bool
-	// keys are the positions of the first and the last one, and the step between them, as in data.Command.
+	// keys holds the first and last key position and the stride, as in data.Command.
 	keys [3]int
-	// early: between MULTI and EXEC it runs when it arrives, and EXEC has its reply. It is about no key.
+	// early marks a keyless command that runs on arrival between MULTI and EXEC. EXEC returns its
+	// reply.
 	early bool
-	// beforeAuth: clients may send it before they have authenticated.
+	// beforeAuth marks a command that is allowed before authentication.
 	beforeAuth bool
 }
 
@@ -34,74 +36,74 @@ type step func(*attempt) (reply any, err error)
 
 // A call is one execution of a command.
 type call struct {
-	conn     *conn
-	who      *access.Caller // its client when it arrived: a later command can change that
-	place    *answer        // by itself: it is needed until earlier commands are answered, the rest of a call is not
-	database int
-	words    []string        // the command's
-	said     []string        // the texts of its scripts
-	text     [1]string       // memory of the first one
-	names    []string        // of locks: the keys in their database
-	expires  fsm.Instant     // after this machine time the command has no effect
-	ctx      context.Context // until it ends the command waits for a leader
+	conn        *conn
+	who         *access.Caller // the client at arrival; a later command can change conn.who
+	slot        *replySlot     // separate, since it outlives the call until earlier replies are sent
+	database    int
+	args        []string        // the command name and its arguments
+	sources     []string        // the source of its scripts
+	firstSource [1]string       // backing array for the first script
+	names       []string        // lock names: the keys with their database prefix
+	expires     fsm.Instant     // the command has no effect after this machine time
+	ctx         context.Context // bounds the wait for a leader
 	reply
-	at              fsm.Index // of the entry of the log that the answer comes from
-	looked, changed bool      // it has read, or changed, its keys
-	quiet           bool      // no reply: the outcome is not known, and the connection ends
+	at               fsm.Index // the log entry that the reply reflects
+	didRead, changed bool      // it has read, or changed, its keys
+	quiet            bool      // the outcome is unknown: close the connection without a reply
 
 	// For commands with keys:
 	do      step
 	waits   bool // see command
-	ordered bool // it runs after all earlier commands of the connection, and before all later ones: see stage
+	ordered bool // runs after all earlier and before all later commands; see stage
 	stage   *stage
-	undo    func(reply any) step // puts back what the reply takes from a list; nil if it takes nothing
+	undo    func(reply any) step // pushes a popped item back; nil if the command pops nothing
 	taker
-	looks, tracks bool            // it only reads; the connection tracks keys
-	runs          *usage.Gate     // that it has entered; nil once it has left
-	entry         *entry          // in the queues of the keys, if it has entered them when it arrived
-	queued        bool            // the same, as long as later ones can rely on that; guarded by conn.mu
-	before        []chan struct{} // closed when earlier ones for the same keys have ended
-	over          chan struct{}   // closed when this one has ended, or nil; guarded by conn.mu
+	readOnly, tracks bool            // the command only reads; the connection tracks keys
+	runs             *usage.Gate     // the gate it has entered; nil after leaving
+	entry            *entry          // its entry in the key queues, if it was enqueued on arrival
+	queued           bool            // later commands can rely on that entry; guarded by conn.mu
+	before           []chan struct{} // closed when earlier commands on the same keys finish
+	done             chan struct{}   // nil, or closed when this call finishes; guarded by conn.mu
 
-	denied map[keyAction]error // refusals that are already in the audit log
+	denied map[keyAction]error // denials already in the audit log
 }
 
-// servedCommands are the known commands, by their names in lower case.
+// servedCommands returns the supported commands by lowercase name.
 func servedCommands() map[string]command {
 	all := map[string]command{
-		"eval": {words: -3, plan: eval}, "evalsha": {words: -3, plan: evalsha}, "exec": {words: 1, plan: exec}, "lockd.fence": {words: 3, plan: fence, keys: [3]int{1, 1, 1}},
-		"blpop": {words: -3, plan: takeFirst("lpop"), waits: true, keys: [3]int{1, -2, 1}}, "brpop": {words: -3, plan: takeFirst("rpop"), waits: true, keys: [3]int{1, -2, 1}},
-		"brpoplpush": {words: 4, plan: withoutTimeout("rpoplpush"), waits: true, keys: [3]int{1, 2, 1}}, "blmove": {words: 6, plan: withoutTimeout("lmove"), waits: true, keys: [3]int{1, 2, 1}},
-		"watch": {words: -2, plan: watch, keys: [3]int{1, -1, 1}}, "script": {words: -2, run: scriptCommand, early: true},
-		"ping": {words: -1, run: ping, early: true}, "echo": {words: 2, run: echo, early: true}, "quit": {words: -1, run: quit, beforeAuth: true},
-		"hello": {words: -1, run: hello, beforeAuth: true}, "auth": {words: -2, run: auth, beforeAuth: true},
-		"select": {words: 2, run: selectDatabase}, "client": {words: -2, run: client}, "info": {words: -1, run: info},
-		"command": {words: -1, run: commands}, "config": {words: -2, run: config},
-		"cluster": {words: -2, run: cluster}, "sentinel": {words: -2, run: sentinel}, "role": {words: 1, run: role}, "wait": {words: 3, run: await},
-		"subscribe": {words: -2, run: subscribe}, "unsubscribe": {words: -1, run: unsubscribe}, "psubscribe": {words: -2, run: psubscribe}, "punsubscribe": {words: -1, run: punsubscribe}, "reset": {words: 1, run: reset, beforeAuth: true},
-		"readonly": {words: 1, run: ok}, "readwrite": {words: 1, run: ok},
+		"eval": {arity: -3, plan: eval}, "evalsha": {arity: -3, plan: evalsha}, "exec": {arity: 1, plan: exec}, "lockd.fence": {arity: 3, plan: fence, keys: [3]int{1, 1, 1}},
+		"blpop": {arity: -3, plan: takeFirst("lpop"), waits: true, keys: [3]int{1, -2, 1}}, "brpop": {arity: -3, plan: takeFirst("rpop"), waits: true, keys: [3]int{1, -2, 1}},
+		"brpoplpush": {arity: 4, plan: withoutTimeout("rpoplpush"), waits: true, keys: [3]int{1, 2, 1}}, "blmove": {arity: 6, plan: withoutTimeout("lmove"), waits: true, keys: [3]int{1, 2, 1}},
+		"watch": {arity: -2, plan: watch, keys: [3]int{1, -1, 1}}, "script": {arity: -2, run: scriptCommand, early: true},
+		"ping": {arity: -1, run: ping, early: true}, "echo": {arity: 2, run: echo, early: true}, "quit": {arity: -1, run: quit, beforeAuth: true},
+		"hello": {arity: -1, run: hello, beforeAuth: true}, "auth": {arity: -2, run: auth, beforeAuth: true},
+		"select": {arity: 2, run: selectDatabase}, "client": {arity: -2, run: client}, "info": {arity: -1, run: info},
+		"command": {arity: -1, run: commands}, "config": {arity: -2, run: config},
+		"cluster": {arity: -2, run: cluster}, "sentinel": {arity: -2, run: sentinel}, "role": {arity: 1, run: role}, "wait": {arity: 3, run: await},
+		"subscribe": {arity: -2, run: subscribe}, "unsubscribe": {arity: -1, run: unsubscribe}, "psubscribe": {arity: -2, run: psubscribe}, "punsubscribe": {arity: -1, run: punsubscribe}, "reset": {arity: 1, run: reset, beforeAuth: true},
+		"readonly": {arity: 1, run: ok}, "readwrite": {arity: 1, run: ok},
 	}
 	for _, name := range data.Names() {
 		c, _ := data.Find([]string{name})
-		all[name] = command{words: c.Words, keys: [3]int{c.First, c.Last, c.Step}, plan: func(x *call) ([]string, step) { return c.Keys(x.words), x.runAlone }}
+		all[name] = command{arity: c.Words, keys: [3]int{c.First, c.Last, c.Step}, plan: func(x *call) ([]string, step) { return c.Keys(x.args), x.runAlone }}
 	}
 	return all
 }
 
 // runAlone runs the call's own command.
-func (x *call) runAlone(a *attempt) (any, error) { return a.run(x.words...) }
+func (x *call) runAlone(a *attempt) (any, error) { return a.run(x.args...) }
 
-// dispatch answers a command, or starts it. It is called by the goroutine that reads.
-func (c *conn) dispatch(words []string) {
+// dispatch replies to a command or starts it. It runs on the reader goroutine.
+func (c *conn) dispatch(args []string) {
 	expires := c.expiry()
 	x := &call{
-		conn: c, who: c.who.Load(), database: c.database, words: words, reply: reply{version: c.version}, expires: expires,
-		place: &answer{size: sizeOf(words)},
+		conn: c, who: c.who.Load(), database: c.database, args: args, reply: reply{version: c.version}, expires: expires,
+		slot: &replySlot{size: sizeOf(args)},
 	}
-	c.expect(x.place)
-	name := strings.ToLower(words[0])
+	c.expect(x.slot)
+	name := strings.ToLower(args[0])
 	k, known := c.server.commands[name]
-	if c.trusted && c.refused == nil && !k.beforeAuth { // otherwise it may be how the client gets an identity of its own
+	if c.trusted && c.refused == nil && !k.beforeAuth { // otherwise the command might authenticate the client
 		x.runs = &c.account.Running
 		c.unread.waited += x.runs.Enter()
 	}
@@ -112,21 +114,21 @@ func (c *conn) dispatch(words []string) {
 			x.leave()
 		}
 	}()
-	x.ctx = c.server.patience()
+	x.ctx = c.server.commandContext()
 	switch {
-	case c.refused != nil && !(known && k.beforeAuth): // it may still log in as an identity with a quota of its own
+	case c.refused != nil && !(known && k.beforeAuth): // it can still log in as an identity with its own quota
 		c.quit = true
 		x.fail("ERR max number of clients reached: " + c.refused.Error())
 	case !c.trusted && !(known && k.beforeAuth):
 		x.fail("NOAUTH Authentication required.")
-	case c.misled:
-		x.fail("LOCKD this is a node of lockd, not a Redis server: use a URL that begins with lockd://")
+	case c.lockdClient:
+		x.fail("LOCKD this is a lockd node, not a Redis server: use a lockd:// URL")
 	case c.inTransaction(x, name, k):
 	case !known:
-		x.fail(fmt.Sprintf("ERR unknown command '%.64s': lockd serves what lock clients need. docs/redis.md lists the commands", words[0]))
-	case k.words > 0 && len(words) != k.words, len(words) < -k.words:
+		x.fail(fmt.Sprintf("ERR unknown command '%.64s': lockd supports only lock commands; see docs/redis.md", args[0]))
+	case k.arity > 0 && len(args) != k.arity, len(args) < -k.arity:
 		x.fail(fmt.Sprintf("ERR wrong number of arguments for '%s' command", name))
-	case !k.beforeAuth && !x.allowed(actionSpeak):
+	case !k.beforeAuth && !x.allowed(actionOther):
 	case k.plan == nil:
 		k.run(x)
 	default:
@@ -137,7 +139,7 @@ func (c *conn) dispatch(words []string) {
 		}
 	}
 	x.leave()
-	c.send(x.place, x.bytes)
+	c.send(x.slot, x.bytes)
 }
 
 // leave lets the next command of the client's identity run.
@@ -148,16 +150,16 @@ func (x *call) leave() {
 	}
 }
 
-// sizeOf is about how much memory a command needs until it is answered.
-func sizeOf(words []string) int {
+// sizeOf estimates the memory that a command uses until it has a reply.
+func sizeOf(args []string) int {
 	size := callOverhead
-	for _, word := range words {
-		size += len(word) + wordOverhead
+	for _, arg := range args {
+		size += len(arg) + argOverhead
 	}
 	return size
 }
 
-// start runs a command with keys in its own goroutine, unless the client may not use them.
+// start runs a command with keys in its own goroutine, if the client may use the keys.
 func (x *call) start(keys []string) {
 	if x.names = keys; x.database != 0 {
 		x.names = make([]string, len(keys))
@@ -165,9 +167,9 @@ func (x *call) start(keys []string) {
 			x.names[i] = x.prefix() + key
 		}
 	}
-	if x.looks = data.Looks(x.words[0]); x.looks && !x.allowed(actionRead) {
+	if x.readOnly = data.Looks(x.args[0]); x.readOnly && !x.allowed(actionRead) {
 		x.leave()
-		x.conn.send(x.place, x.bytes)
+		x.conn.send(x.slot, x.bytes)
 		return
 	}
 	x.tracks = x.conn.tracking
@@ -175,19 +177,19 @@ func (x *call) start(keys []string) {
 	x.conn.server.workers.Go(x.run)
 }
 
-// run executes a command with keys, after earlier ones for the same keys, and answers it.
+// run executes a command with keys after earlier commands on the same keys, and sends its reply.
 func (x *call) run() {
 	c := x.conn
 	defer c.server.service.Panics.Contain(protocolName, c.abort)
 	defer c.end(x)
-	defer x.leave() // after a panic
+	defer x.leave() // in case of a panic
 	for _, earlier := range x.before {
-		x.leave() // it may be one that waits for a command of the same identity
+		x.leave() // the earlier call might be waiting for this identity's gate
 		<-earlier
 	}
-	if len(x.before) > 0 { // else another goroutine may run it already
+	if len(x.before) > 0 { // otherwise another goroutine might already be running it
 		if !x.resume() {
-			c.send(x.place, nil)
+			c.send(x.slot, nil)
 			return
 		}
 		x.runs = &c.server.service.Usage.Of(x.identity()).Running
@@ -196,7 +198,7 @@ func (x *call) run() {
 	if x.tracks {
 		c.server.hub.begin(c, x.names)
 	}
-	reply, ok := x.transact(x.looks, x.do)
+	reply, ok := x.transact(x.readOnly, x.do)
 	x.leave()
 	if ok && reply == nil && x.waits {
 		reply, ok = x.await(x.do)
@@ -209,19 +211,19 @@ func (x *call) run() {
 	if x.quiet {
 		x.bytes = nil
 	}
-	c.send(x.place, x.bytes)
+	c.send(x.slot, x.bytes)
 	if x.waits {
 		c.resumeNext(!x.quiet && !c.isBroken())
 	}
-	c.takeBack()
+	c.reclaim()
 	if x.tracks {
-		c.server.hub.end(c, x.names, x.at, x.looked, x.changed)
+		c.server.hub.end(c, x.names, x.at, x.didRead, x.changed)
 	}
 }
 
-// renew gives the call as much time as a new one has.
+// renew resets the call's expiry and deadline as if it had just arrived.
 func (x *call) renew() {
-	x.expires, x.ctx = x.conn.server.service.Expiry(x.conn.ctx), x.conn.server.patience()
+	x.expires, x.ctx = x.conn.server.service.Expiry(x.conn.ctx), x.conn.server.commandContext()
 }
 
 func (x *call) prefix() string { return data.PrefixOf(x.database) }

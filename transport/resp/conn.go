@@ -18,62 +18,62 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// A conn is the connection of one client. Its goroutine reads commands. Those for the lock machine run
-// in goroutines of their own, so that the commands of a client that sends many over one connection,
-// as those of JavaScript do, get into one entry of the log. Replies are sent in the order of the
-// commands. order.go has what runs after what.
+// A conn is one client connection. Its goroutine reads commands. Commands for the state machine run
+// in their own goroutines, so that a pipeline (typical of JavaScript clients) is batched into one
+// log entry. Replies are sent in command order; order.go defines the execution order.
 type conn struct {
 	server  *Server
 	net     net.Conn
 	id      int64
-	ctx     context.Context // ends with the connection
+	ctx     context.Context // canceled when the connection closes
 	cancel  context.CancelFunc
-	who     atomic.Pointer[access.Caller] // set by the goroutine that reads
+	who     atomic.Pointer[access.Caller] // set by the reader goroutine
 	scripts script.Client
 
-	// Only used by the goroutine that reads.
+	// Used only by the reader goroutine.
 	reader      reader
-	version     int // of the protocol
+	version     int // protocol version
 	database    int
 	name        string
-	trusted     bool            // has shown who it is, or need not; see trust
-	channels    map[string]bool // subscribed to
-	patterns    map[string]bool // of channels
-	subscribed  int             // what both need of kept
+	trusted     bool            // authenticated, or need not be; see trust
+	channels    map[string]bool // subscribed channels
+	patterns    map[string]bool // subscribed patterns
+	subscribed  int             // their share of kept
 	tracking    bool
-	misled      bool // it is lockd's own client for Redis servers
+	lockdClient bool // the client is lockd's own Redis backend
 	quit        bool
-	refused     error // no more connections of the client's identity
+	refused     error // set if the identity has too many connections
 	transaction transaction
 	unread      backlog
 
-	attention attention
-	running   sync.WaitGroup // commands in their own goroutines
+	readWindow readWindow
+	running    sync.WaitGroup // commands running in their own goroutines
 
 	mu       sync.Mutex       // guards the fields below; never held across I/O
-	replies  []*answer        // of commands, in their order
-	size     int              // of these commands, or of their replies if that is known, and of unsent
-	sending  int              // size of what is being written
-	room     *sync.Cond       // signalled when replies have left
-	unsent   []byte           // messages that answer no command
-	spare    []byte           // memory of the last write
-	writing  bool             // a goroutine writes what is ready
-	broken   bool             // nothing more is sent
-	kept     int              // size of what it has between its commands
-	account  *usage.Account   // of the client's identity
-	counted  int              // how much of size, sending and kept is in it
-	last     map[string]*call // for each key of a running command, the latest one
-	stage    *stage           // of the latest command
-	waiting  int              // commands that can wait for a change of their keys
-	parked   bool             // one of them does: see await
-	finished bool             // the client has sent QUIT and closed its sending side: see drain
-	resumed  context.Context  // for those behind the last command that waited for a change, since its end: see call.ctx
-	// abandoned: the client disconnected while a command waited for a change. Later ones do not run.
+	replies  []*replySlot     // in command order
+	size     int              // bytes in replies and unsent
+	sending  int              // bytes being written
+	room     *sync.Cond       // signaled when replies have been sent
+	unsent   []byte           // out-of-band messages
+	spare    []byte           // reusable write buffer
+	writing  bool             // a goroutine is writing
+	broken   bool             // nothing more will be sent
+	kept     int              // bytes retained between commands
+	account  *usage.Account   // the account of the client's identity
+	counted  int              // the part of size, sending and kept charged to account
+	last     map[string]*call // the latest running command for each key
+	stage    *stage           // the latest command's stage
+	waiting  int              // number of blocking commands
+	parked   bool             // one of them is blocked; see await
+	finished bool             // the client sent QUIT and half-closed; see drain
+	resumed  context.Context  // call.ctx for commands behind a blocking one, started when that finished
+	// abandoned is set if the client disconnected during a blocking command. Later commands do not
+	// run.
 	abandoned bool
-	queued    int          // commands that have entered the queues of their keys when they arrived
-	aside     []*call      // commands that have left these queues although later ones were there: see stepAside
+	queued    int          // commands that were enqueued on arrival
+	aside     []*call      // commands that left the key queues with later ones behind them; see stepAside
 	asides    atomic.Int64 // len(aside)
-	pushes    int          // version of the protocol for push
+	pushes    int          // protocol version for push
 }
 
 func newConn(s *Server, nc net.Conn, id int64) *conn {
@@ -81,25 +81,25 @@ func newConn(s *Server, nc net.Conn, id int64) *conn {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.room = sync.NewCond(&c.mu)
 	c.reader.from = bufio.NewReaderSize(nc, bufferSize)
-	c.greet()
+	c.identifyPeer()
 	return c
 }
 
-// greet sets who the client is before it says anything.
-func (c *conn) greet() {
+// identifyPeer sets the client's initial identity, before any command.
+func (c *conn) identifyPeer() {
 	c.identify(c.server.service.Guard.Caller(protocolName, c.net.RemoteAddr(), c.net))
 	if c.server.authenticate != nil && !c.who.Load().HasPolicy() {
 		c.trust(false)
 	}
 }
 
-// trust sets whether the client may send all commands, and large ones.
+// trust sets whether the client may send any command, including large ones.
 func (c *conn) trust(trusted bool) {
 	c.trusted = trusted
 	if trusted {
-		c.reader.words, c.reader.size = wordsMax, commandSizeMax
+		c.reader.args, c.reader.size = argsMax, commandSizeMax
 	} else {
-		c.reader.words, c.reader.size = beforeAuthWordsMax, beforeAuthSizeMax
+		c.reader.args, c.reader.size = beforeAuthArgsMax, beforeAuthSizeMax
 	}
 }
 
@@ -109,32 +109,32 @@ func (c *conn) abort() {
 	_ = c.net.Close()
 }
 
-// serve serves the connection until it ends.
+// serve serves the connection until it closes.
 func (c *conn) serve() {
 	c.read()
 	var draining sync.WaitGroup
 	if c.quit {
 		draining.Go(c.drain)
 	}
-	c.takeBack()
+	c.reclaim()
 	c.running.Wait()
 	c.leave()
 	c.mu.Lock()
-	for c.writing { // a message, or the last answers
+	for c.writing { // a message, or the last replies
 		c.room.Wait()
 	}
 	c.mu.Unlock()
 	c.cancel()
 	_ = c.net.Close()
 	draining.Wait()
-	c.takeBack()
+	c.reclaim()
 	c.running.Wait()
-	c.countFor(nil)
+	c.chargeTo(nil)
 }
 
-// drain discards what the client sends after QUIT, until the connection ends: an earlier command can still wait for a
-// change, and must not take anything for a client that has disconnected. If none does, a client that has closed only
-// its sending side gets all replies, as from Redis.
+// drain discards input after QUIT in order to detect a disconnect: an earlier command can still be
+// blocked, and must not pop an item for a client that has left. If none is blocked, a client that
+// only half-closed the connection gets all its replies, as with Redis.
 func (c *conn) drain() {
 	defer c.server.service.Panics.Contain(protocolName, c.abort)
 	_, err := io.Copy(io.Discard, c.reader.from)
@@ -147,56 +147,56 @@ func (c *conn) drain() {
 	}
 }
 
-// read reads commands until the client sends no more.
+// read reads and dispatches commands until the input ends.
 func (c *conn) read() {
 	defer c.server.service.Panics.Contain(protocolName, c.abort)
 	for !c.quit {
-		words, err := c.reader.next()
+		args, err := c.reader.next()
 		if err != nil {
 			if wrong := protocolError(""); errors.As(err, &wrong) {
 				r := reply{version: c.version}
 				r.fail("ERR " + wrong.Error())
-				place := new(answer)
-				c.expect(place)
-				c.send(place, r.bytes)
+				slot := new(replySlot)
+				c.expect(slot)
+				c.send(slot, r.bytes)
 			}
-			if !errors.Is(err, os.ErrDeadlineExceeded) { // that is Shutdown, which has what is running answered
+			if !errors.Is(err, os.ErrDeadlineExceeded) { // a deadline means Shutdown, which lets running commands reply
 				c.cancel()
 			}
 			break
 		}
-		c.attention.until.Store(time.Now().Add(backlogMin).UnixMilli())
-		c.dispatch(words)
-		c.attention.from.Store(c.unread.until.UnixMilli())
-		c.attention.until.Store(math.MaxInt64)
+		c.readWindow.until.Store(time.Now().Add(backlogMin).UnixMilli())
+		c.dispatch(args)
+		c.readWindow.from.Store(c.unread.until.UnixMilli())
+		c.readWindow.until.Store(math.MaxInt64)
 	}
 }
 
-// An attention is the time in which a node would notice that the client has disconnected: from when it has read what
-// had come before, until it may have stopped reading. Both are in milliseconds since 1970.
-type attention struct{ from, until atomic.Int64 }
+// A readWindow is the interval in which the node would notice a disconnect: from when it has read
+// all earlier input until it might have stopped reading. Both bounds are Unix milliseconds.
+type readWindow struct{ from, until atomic.Int64 }
 
-func (a *attention) has(now time.Time) bool {
+func (a *readWindow) has(now time.Time) bool {
 	return a.from.Load() <= now.UnixMilli() && now.UnixMilli() < a.until.Load()
 }
 
-// A backlog is what may have waited in the socket while nobody read, because too much was
-// unanswered. Its commands are as old as the one at which the reading stopped: a client may have
-// given them up, and have a lock again that they would end.
+// A backlog is the input that might have waited in the socket while backpressure stopped the
+// reader. Its commands count as being as old as the one at which reading stopped: the client might
+// have given up on them and reacquired a lock that they would release.
 type backlog struct {
-	waited  time.Duration // for room for the present command
-	expires fsm.Instant   // of the command at which the reading stopped
-	until   time.Time     // by then all of it is read
+	waited  time.Duration // how long the current command waited for room
+	expires fsm.Instant   // expiry of the command at which reading stopped
+	until   time.Time     // when the whole backlog will have been read
 }
 
 const (
-	// backlogMin is for how long nobody reads before that matters.
+	// backlogMin is the shortest pause in reading that counts as a backlog.
 	backlogMin = 200 * time.Millisecond
-	// backlogTime is how long it takes at most to read a backlog.
+	// backlogTime is the longest it takes to read a backlog.
 	backlogTime = time.Second
 )
 
-// expiry is the machine time after which a command must not be executed that was read just now.
+// expiry returns the machine time after which a command that was just read must not execute.
 func (c *conn) expiry() fsm.Instant {
 	expires := c.server.service.Expiry(c.ctx)
 	if !c.unread.until.IsZero() && time.Now().Before(c.unread.until) {
@@ -205,9 +205,9 @@ func (c *conn) expiry() fsm.Instant {
 	return expires
 }
 
-// add is called when a command with this expiry has room.
+// add is called once there is room for a command with the given expiry.
 func (b *backlog) add(expires fsm.Instant) {
-	if now := time.Now(); b.waited > backlogMin && now.After(b.until) { // else the next one would be as old as this, as long as the load lasts
+	if now := time.Now(); b.waited > backlogMin && now.After(b.until) { // never extend a backlog, or it would last as long as the load
 		b.expires, b.until = expires, now.Add(backlogTime)
 	}
 	b.waited = 0

@@ -1,40 +1,40 @@
-// Package resp serves the Redis protocol, so that unmodified lock clients of Redis work with a
-// cluster of lockd nodes.
+// Package resp serves the Redis protocol, so that unmodified Redis lock clients work with a lockd
+// cluster.
 //
 //	s := resp.New(service, resp.Options{})
 //	go s.Serve(port.Listener(transport.RESP))
 //	defer s.Shutdown(ctx)
 //
-// A key is an exclusive lock, and its value says who holds it: any client that knows the value may extend
-// and release it, over any connection to any node. Clients of Redis and of lockd exclude each
-// other, if they use the same name.
+// A key is an exclusive lock, and its value identifies the holder: any client that knows the value
+// can extend and release the lock, over any connection to any node. Redis clients and lockd clients
+// that use the same name exclude each other.
 //
-// A node does not need to know what a command or a script means. It runs it on the keys as it has
-// them, with package data, and with package script if it is Lua. What has become of the keys is one
-// command of the lock machine (fsm.Write), which has effect only if the keys are as they were read;
-// else all begins anew, with the latest keys.
+// A node does not need to understand the intent of a command or script. It runs it optimistically
+// on its local copy of the keys, using package data, and package script for Lua. The resulting
+// changes become one state machine command (fsm.Write), which takes effect only if the keys are
+// unchanged. Otherwise the node retries with the latest keys.
 //
-// # One command
+// # Life of a command
 //
-//	reader.go    reads its words
-//	command.go   finds out what it is, and which keys it has
-//	order.go     has it wait for earlier ones of the same connection that it could depend on
-//	queue.go     has it wait for earlier ones that use the same keys, at this node
-//	round.go     runs it, with those that come directly after it, and has the state machine write; while there is no leader, it waits
-//	merge.go     makes one command of their writes
+//	reader.go    parses its arguments
+//	command.go   looks up the command and its keys
+//	order.go     orders it after commands of the same connection that it might depend on
+//	queue.go     orders it after this node's earlier commands on the same keys
+//	round.go     runs it in a batch with its successors and commits the writes
+//	merge.go     merges the batch's writes into one command
 //	transact.go  reads the keys
-//	access.go    what a client may see, and do
-//	conn.go      sends the answer, in the order of the commands
-//	taken.go     gives back what was taken for a client that does not get the reply
-//	unread.go    limits the replies that the client has not read
+//	access.go    checks what the client may read and write
+//	slot.go      sends the reply, in command order
+//	taken.go     undoes acquisitions whose reply cannot be delivered
+//	unread.go    limits unread replies
 //
-// hub.go tells connections what happens to locks: those that have subscribed to the channels of
-// lock clients (channel.go) or to keyspace events (keyspace.go), and those that track keys
-// (track.go).
+// hub.go notifies connections of lock changes, through lock clients' channels (channel.go),
+// keyspace events (keyspace.go) and key tracking (track.go).
 //
-// # What clients must not be told
+// # Replies to avoid
 //
-// If the outcome of a command cannot be known, the connection ends without an answer: null means
-// "somebody else has it" to most clients, but "you have it" to some. A refusal does not begin with
-// ERR, because the PHP extension takes that for "somebody else has it", too.
+// If the outcome of a command is unknown, the node closes the connection without a reply: most
+// clients read null as "another client holds the lock", but some read it as "acquired". A rejection
+// never starts with ERR, because the PHP extension also reads that as "another client holds the
+// lock".
 package resp

@@ -12,7 +12,7 @@ func eval(x *call) ([]string, step) {
 	if !x.allowed(actionScript) {
 		return nil, nil
 	}
-	s, err := x.conn.server.scripts.Add(x.identity(), x.words[1])
+	s, err := x.conn.server.scripts.Add(x.identity(), x.args[1])
 	if err != nil {
 		x.fail("ERR Error compiling script: " + err.Error())
 		return nil, nil
@@ -24,7 +24,7 @@ func evalsha(x *call) ([]string, step) {
 	if !x.allowed(actionScript) {
 		return nil, nil
 	}
-	s, known := x.conn.server.scripts.Find(x.identity(), x.words[1])
+	s, known := x.conn.server.scripts.Find(x.identity(), x.args[1])
 	if !known {
 		x.fail("NOSCRIPT No matching script. Please use EVAL.")
 		return nil, nil
@@ -32,9 +32,9 @@ func evalsha(x *call) ([]string, step) {
 	return x.script(s)
 }
 
-// script finds the keys and arguments of a script.
+// script parses a script's keys and arguments.
 func (x *call) script(s *script.Script) ([]string, step) {
-	n, err := strconv.Atoi(x.words[2])
+	n, err := strconv.Atoi(x.args[2])
 	switch {
 	case err != nil:
 		x.fail("ERR value is not an integer or out of range")
@@ -42,14 +42,14 @@ func (x *call) script(s *script.Script) ([]string, step) {
 	case n < 0:
 		x.fail("ERR Number of keys can't be negative")
 		return nil, nil
-	case n > len(x.words)-3:
+	case n > len(x.args)-3:
 		x.fail("ERR Number of keys can't be greater than number of args")
 		return nil, nil
 	}
 	c := x.scriptCall(s)
-	c.Keys, c.Arguments = x.words[3:3+n], x.words[3+n:]
-	x.text[0] = s.Text
-	x.said = x.text[:]
+	c.Keys, c.Arguments = x.args[3:3+n], x.args[3+n:]
+	x.firstSource[0] = s.Text
+	x.sources = x.firstSource[:]
 	return c.Keys, func(a *attempt) (any, error) { return a.runScript(c) }
 }
 
@@ -57,13 +57,13 @@ func (x *call) scriptCall(s *script.Script) *script.Call {
 	return &script.Call{Client: &x.conn.scripts, Identity: x.identity(), Known: x.who.Identity() != "", Script: s}
 }
 
-// runScript runs a script on the keys of an attempt, outside this process.
+// runScript runs a script on the attempt's keys in a worker process.
 func (a *attempt) runScript(c *script.Call) (reply any, err error) {
 	if c.WaitsForTurn() {
-		a.leave() // it waits for other scripts
+		a.leave() // it will wait for other scripts
 	}
 	c.Queued, c.Latest, c.Earlier = a.queued, a.round.latest, a.took()
-	if a.alone { // a worker has its own turns
+	if a.alone { // workers have their own scheduling
 		a.conn.server.costly.Leave()
 		defer func() {
 			if late := a.conn.server.costly.Enter(a.ctx, a.identity()); late != nil {
@@ -73,25 +73,25 @@ func (a *attempt) runScript(c *script.Call) (reply any, err error) {
 	}
 	defer func() { a.scripts += c.Took }()
 	reply, err = a.conn.server.scripts.Run(a.ctx, c, &a.tx, a.peek)
-	if full := a.counts(max(c.Size, replySize(reply))); full != nil { // an error can be as large
+	if full := a.charge(max(c.Size, replySize(reply))); full != nil { // an error can be just as large
 		return nil, full
 	}
 	return reply, err
 }
 
-// scriptCommand is SCRIPT LOAD, EXISTS and FLUSH.
+// scriptCommand implements SCRIPT LOAD, EXISTS and FLUSH.
 func scriptCommand(x *call) {
 	if !x.allowed(actionScript) {
 		return
 	}
 	scripts := x.conn.server.scripts
-	switch strings.ToLower(x.words[1]) {
+	switch strings.ToLower(x.args[1]) {
 	case "load":
-		if len(x.words) != 3 {
+		if len(x.args) != 3 {
 			x.fail("ERR wrong number of arguments for 'script|load' command")
 			return
 		}
-		s, err := scripts.Add(x.identity(), x.words[2])
+		s, err := scripts.Add(x.identity(), x.args[2])
 		if err != nil {
 			x.fail("ERR Error compiling script: " + err.Error())
 			return
@@ -102,15 +102,15 @@ func scriptCommand(x *call) {
 		}
 		x.bulk(s.Sum)
 	case "exists":
-		x.array(len(x.words) - 2)
-		for _, sum := range x.words[2:] {
+		x.array(len(x.args) - 2)
+		for _, sum := range x.args[2:] {
 			_, known := scripts.Find(x.identity(), sum)
-			x.truth(known)
+			x.boolean(known)
 		}
 	case "flush":
 		scripts.Clear(x.identity())
 		x.status("OK")
 	default:
-		x.fail(fmt.Sprintf("ERR unknown subcommand '%.64s'. docs/redis.md lists the commands", x.words[1]))
+		x.fail(fmt.Sprintf("ERR unknown subcommand '%.64s'. docs/redis.md lists the commands", x.args[1]))
 	}
 }

@@ -49,7 +49,7 @@ func TestSubscriptionsOfOneIdentity(t *testing.T) {
 				}
 			}
 			acquire := fsm.Change{Kind: fsm.ChangeGranted, Name: "victim", Until: 5}
-			s.hub.pass(t.Context(), []fsm.Change{acquire})
+			s.hub.deliver(t.Context(), []fsm.Change{acquire})
 			if got, want := s.hub.steps, c.limit*c.messages; got != want {
 				t.Errorf("an acquire takes %d steps, not %d", got, want)
 			}
@@ -93,7 +93,7 @@ func TestWakeLeavesOtherKeys(t *testing.T) {
 	h := newHub(newFeed().follow, contain.New(nil))
 	defer h.close()
 	changed, forget := h.wait([]string{"a", "b", "c"})
-	h.pass(t.Context(), []fsm.Change{{Kind: fsm.ChangeGranted, Name: "a"}})
+	h.deliver(t.Context(), []fsm.Change{{Kind: fsm.ChangeGranted, Name: "a"}})
 	<-changed
 	if len(h.awaited["b"])+len(h.awaited["c"]) != 2 {
 		t.Error("a change of one key has visited the command's other keys")

@@ -12,33 +12,33 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/data"
 )
 
-// Changes are what happens to locks, in the order of the log. Next appends the next ones to dst, and
-// waits if there are none. After an error other than ctx's, some were missed, or the node has stopped.
+// Changes is a stream of lock changes in log order. Next appends the next changes to dst, blocking
+// until there are some. An error other than ctx's means that changes were missed or the node has
+// stopped.
 type Changes interface {
 	Next(ctx context.Context, dst []fsm.Change) ([]fsm.Change, error)
 	Close()
 }
 
-// changesAtOnce is how many changes are read at once.
-const changesAtOnce = 256
+// changeBatchSize is the number of changes read per call to Next.
+const changeBatchSize = 256
 
-// A hub tells connections what happens to locks: those that have subscribed to a channel on which a
-// lock client expects the release of its locks, and those that track keys. It reads the changes only
-// while there are any.
+// A hub delivers lock changes to connections that subscribe to channels, track keys or block on
+// them. It reads changes only while there are such connections.
 type hub struct {
 	follow func() (Changes, error)
-	panics *contain.Panics // the changes are those of all clients
+	panics *contain.Panics // the hub handles every client's changes
 
-	mu            sync.Mutex                  // guards the fields below; a connection's mutex is taken after it
+	mu            sync.Mutex                  // guards the fields below; taken before conn.mu
 	channels      map[string]*audience        // by name
-	patterns      topics                      // of other channels than those of keyspace events
-	keyspace      topics                      // of keyspace events
-	eventChannels int                         // how many of channels are those of keyspace events
-	tracked       map[string]map[*conn]*track // by the name of a lock
+	patterns      topics                      // except for keyspace events
+	keyspace      topics                      // patterns for keyspace events
+	eventChannels int                         // number of keyspace event channels in channels
+	tracked       map[string]map[*conn]*track // by lock name
 	trackers      map[*conn]*tracker
-	steps         int                             // see pause
-	awaited       map[string]map[*waiter]struct{} // by the name of a key
-	stop          context.CancelFunc              // of the goroutine that reads; nil if there is none
+	steps         int                             // see yield
+	awaited       map[string]map[*waiter]struct{} // by lock name
+	stop          context.CancelFunc              // stops the reader goroutine; nil if none is running
 	closed        bool
 	reading       sync.WaitGroup
 }
@@ -52,7 +52,7 @@ func newHub(follow func() (Changes, error), panics *contain.Panics) *hub {
 	}
 }
 
-// topicsOf are those that a pattern is among.
+// topicsOf returns the set that a pattern belongs to.
 func (h *hub) topicsOf(pattern string) *topics {
 	if strings.HasPrefix(pattern, keyChannels) {
 		return &h.keyspace
@@ -60,8 +60,8 @@ func (h *hub) topicsOf(pattern string) *topics {
 	return &h.patterns
 }
 
-// subscribe returns once no later release is missed. On an error, which says what quota the
-// identity has used up, nothing has changed.
+// subscribe adds a subscription; no release after it returns is missed. An error names the quota
+// that the identity has exhausted, and leaves the hub unchanged.
 func (h *hub) subscribe(c *conn, identity, name string, pattern bool) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -110,14 +110,14 @@ func (h *hub) unsubscribe(c *conn, name string, pattern bool) {
 	h.update()
 }
 
-// update starts or stops the reading of changes.
+// update starts or stops reading changes as needed.
 func (h *hub) update() {
 	wanted := len(h.channels)+len(h.patterns.all)+len(h.keyspace.all)+len(h.trackers)+len(h.awaited) > 0
 	switch {
 	case wanted && h.stop == nil && !h.closed && h.follow != nil:
 		changes, err := h.follow()
 		if err != nil {
-			return // the node stops
+			return // the node is stopping
 		}
 		ctx, stop := context.WithCancel(context.Background())
 		h.stop = stop
@@ -138,13 +138,13 @@ func (h *hub) close() {
 	h.reading.Wait()
 }
 
-// read passes on changes until ctx ends.
+// read delivers changes until ctx is done.
 func (h *hub) read(ctx context.Context, changes Changes) {
-	buffer := make([]fsm.Change, 0, changesAtOnce)
+	buffer := make([]fsm.Change, 0, changeBatchSize)
 	for {
 		all, err := changes.Next(ctx, buffer)
 		if err == nil && ctx.Err() == nil {
-			h.pass(ctx, all)
+			h.deliver(ctx, all)
 			continue
 		}
 		changes.Close()
@@ -152,14 +152,14 @@ func (h *hub) read(ctx context.Context, changes Changes) {
 			return
 		}
 		if changes, err = h.follow(); err != nil {
-			return // the node stops
+			return // the node is stopping
 		}
 		h.missed()
 	}
 }
 
-// pass passes on changes, unless the interest in them ends.
-func (h *hub) pass(ctx context.Context, all []fsm.Change) {
+// deliver delivers a batch of changes, stopping early if ctx is done.
+func (h *hub) deliver(ctx context.Context, all []fsm.Change) {
 	defer h.panics.Contain(protocolName, h.missed)
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -177,19 +177,19 @@ func (h *hub) pass(ctx context.Context, all []fsm.Change) {
 		}
 		for w := range h.awaited[change.Name] {
 			h.wake(w)
-			h.pause()
+			h.yield()
 		}
 		for c, t := range h.tracked[change.Name] {
 			t.changed = max(t.changed, change.Index)
-			h.tell(change.Name, c, t)
-			h.pause()
+			h.notify(change.Name, c, t)
+			h.yield()
 		}
 		next := (*fsm.Change)(nil)
 		if i+1 < len(all) {
 			next = &all[i+1]
 		}
-		h.tellKeyspace(change, next)
-		if change.Kind == fsm.ChangeEnded && len(h.channels)+len(h.patterns.all) > 0 && (change.Reason != fsm.StatusOK || !change.ByValue) { // else its client says so
+		h.notifyKeyspace(change, next)
+		if change.Kind == fsm.ChangeEnded && len(h.channels)+len(h.patterns.all) > 0 && (change.Reason != fsm.StatusOK || !change.ByValue) { // otherwise the client publishes it
 			for channel, text := range releases(change.Name, change.Owner) {
 				h.publish(channel, text, change.Name)
 			}
@@ -197,36 +197,38 @@ func (h *hub) pass(ctx context.Context, all []fsm.Change) {
 	}
 }
 
-// pushAbout sends a message about a lock if the client may read that; about none in particular if name is "".
+// pushAbout pushes a message about a lock if the client may read the lock. An empty name skips the
+// check.
 func (c *conn) pushAbout(name string, values ...any) {
 	if name == "" || c.who.Load().May(access.Read, name) {
 		c.push(values...)
 	}
 }
 
-// publish sends a message about a lock to those who may read it; about none in particular if name is "". mu is
-// held, but not all the time.
+// publish sends a message about a lock to the subscribers that may read the lock, or to all if name
+// is empty. mu must be held, and is released temporarily.
 func (h *hub) publish(channel, text, name string) {
 	h.publishTo(h.match(&h.patterns, channel), channel, text, name)
 }
 
-// publishTo is publish to the subscribers of the channel itself, and to those of the given patterns.
+// publishTo is like publish, but takes the matching patterns as an argument.
 func (h *hub) publishTo(topics []*topic, channel, text, name string) {
 	if a := h.channels[channel]; a != nil {
 		for c := range a.subscribers {
 			c.pushAbout(name, "message", channel, text)
-			h.pause()
+			h.yield()
 		}
 	}
 	for _, t := range topics {
 		for c := range t.subscribers {
 			c.pushAbout(name, "pmessage", t.text, channel, text)
-			h.pause()
+			h.yield()
 		}
 	}
 }
 
-// match returns those topics that stand for a channel. Meanwhile mu is not held: clients choose the patterns.
+// match returns the topics that match a channel. It releases mu while matching, because clients
+// control the patterns.
 func (h *hub) match(among *topics, channel string) []*topic {
 	candidates := among.candidates(channel)
 	if len(candidates) == 0 {
@@ -237,42 +239,42 @@ func (h *hub) match(among *topics, channel string) []*topic {
 	return slices.DeleteFunc(candidates, func(t *topic) bool { return !t.pattern.matches(channel) })
 }
 
-// pause lets others have mu from time to time. It is called for each step of work that grows with what clients have
-// set up. What was read before can have changed then.
-func (h *hub) pause() {
+// yield periodically releases mu. Call it for each step of any work whose size clients control.
+// State read before the call might be stale afterwards.
+func (h *hub) yield() {
 	if h.steps++; h.steps%stepsMax == 0 {
 		h.mu.Unlock()
 		h.mu.Lock()
 	}
 }
 
-// say sends a message about no lock.
-func (h *hub) say(channel, text string) {
+// announce publishes a message that concerns no lock.
+func (h *hub) announce(channel, text string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.publish(channel, text, "")
 }
 
-// missed is called after changes were missed: every lock may have been released.
+// missed handles a gap in the changes, during which any lock might have been released.
 func (h *hub) missed() {
 	defer h.panics.Contain(protocolName, nil)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for name := range h.tracked {
-		h.doubt(name)
-		h.pause()
+		h.invalidate(name)
+		h.yield()
 	}
 	for _, all := range h.awaited {
 		for w := range all {
 			h.wake(w)
-			h.pause()
+			h.yield()
 		}
 	}
-	h.doubtKeyspace()
+	h.invalidateKeyspace()
 	for channel := range h.channels {
-		if text := redissonMessage(channel); text != "" { // the others name the lock, and have a timer
+		if text := redissonMessage(channel); text != "" { // other clients need the lock's name, and use timers
 			h.publishTo(nil, channel, text, "")
 		}
-		h.pause()
+		h.yield()
 	}
 }

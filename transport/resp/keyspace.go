@@ -6,20 +6,19 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// Some lock clients wait for keyspace events: a message on __keyspace@0__:KEY, which says what has
-// happened, and one on __keyevent@0__:WHAT, which has the key. A Redis server sends them after
-// CONFIG SET notify-keyspace-events. A node always does, to those that subscribe to them by name or
-// by a pattern that begins with __key, whatever protocol has changed the key: one client cannot
-// switch them off for another.
+// Some lock clients wait for keyspace events: a message on __keyspace@0__:KEY that names the event,
+// and one on __keyevent@0__:EVENT that names the key. Redis sends them only after CONFIG SET
+// notify-keyspace-events. A node always sends them, whichever protocol changed the key, so one
+// client cannot disable them for another. Clients subscribe by name or with a pattern that starts
+// with __key.
 //
-// The messages say what has become of the key, not which command it was: "set" is also that of
-// INCR.
+// An event describes the effect on the key, not the command: INCR also produces "set".
 
-// keyChannels begins the channels of keyspace events.
+// keyChannels is the prefix of keyspace event channels.
 const keyChannels = "__key"
 
-// keyEvents are what has become of a key, as Redis names it. next is the change after it, or nil: a
-// new value ends the old one.
+// keyEvents returns the Redis event names for a change. next is the following change, or nil; it
+// matters because overwriting a value first ends the old hold.
 func keyEvents(change, next *fsm.Change) []string {
 	switch change.Kind {
 	case fsm.ChangeGranted:
@@ -47,7 +46,7 @@ func keyEvents(change, next *fsm.Change) []string {
 	return []string{"expired"}
 }
 
-// eventOf is the event of a key that has got this value, in printable form.
+// eventOf returns the event for storing value, which is in printable form.
 func eventOf(value string) string {
 	kind, _, _ := strings.Cut(value, ` "`)
 	switch kind {
@@ -63,8 +62,8 @@ func eventOf(value string) string {
 	return "set"
 }
 
-// tellKeyspace sends the keyspace events of a change. mu is held.
-func (h *hub) tellKeyspace(change, next *fsm.Change) {
+// notifyKeyspace publishes a change's keyspace events. mu must be held.
+func (h *hub) notifyKeyspace(change, next *fsm.Change) {
 	if h.eventChannels+len(h.keyspace.all) == 0 {
 		return
 	}
@@ -78,21 +77,22 @@ func (h *hub) tellKeyspace(change, next *fsm.Change) {
 	}
 }
 
-// doubtKeyspace tells those that wait for one key that it may have been deleted: changes were missed. mu is held.
-func (h *hub) doubtKeyspace() {
+// invalidateKeyspace sends "del" to the subscribers of individual keys after changes were missed.
+// mu must be held.
+func (h *hub) invalidateKeyspace() {
 	for channel := range h.channels {
 		if strings.HasPrefix(channel, "__keyspace@") {
 			h.publishTo(h.match(&h.keyspace, channel), channel, "del", "")
 		}
-		h.pause()
+		h.yield()
 	}
 	for text, t := range h.keyspace.all {
 		if end := literalOf(text); end != "" && t.pattern.matches("__keyspace@0__"+end) {
 			for c := range t.subscribers {
 				c.push("pmessage", text, "__keyspace@0__"+end, "del")
-				h.pause()
+				h.yield()
 			}
 		}
-		h.pause()
+		h.yield()
 	}
 }

@@ -95,7 +95,7 @@ func TestKeyspacePatterns(t *testing.T) {
 	waitFor(t, "the patterns to be forgotten", func() bool {
 		s.hub.mu.Lock()
 		defer s.hub.mu.Unlock()
-		return len(s.hub.keyspace.byEnd) == 4
+		return len(s.hub.keyspace.bySuffix) == 4
 	})
 }
 
@@ -116,7 +116,7 @@ func TestGreedyPatterns(t *testing.T) {
 				t.Errorf("client %d gets no pattern that ends with %s", client, end)
 			}
 		}
-		if n := len(k.byEnd[endOf(end)]); n > similarPatternsMax {
+		if n := len(k.bySuffix[suffixOf(end)]); n > similarPatternsMax {
 			t.Errorf("%d patterns end with %s", n, end)
 		}
 	}
@@ -135,7 +135,7 @@ func TestPlainPatterns(t *testing.T) {
 	waitFor(t, "the patterns to be forgotten", func() bool {
 		s.hub.mu.Lock()
 		defer s.hub.mu.Unlock()
-		return len(s.hub.patterns.byEnd)+len(s.hub.patterns.all) == 0
+		return len(s.hub.patterns.bySuffix)+len(s.hub.patterns.all) == 0
 	})
 }
 

@@ -9,13 +9,12 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/data"
 )
 
-// list returns the names of the keys that begin with a prefix. They are the latest, whatever else
-// the attempt reads: a client that resets all locks would never come back for one that it has
-// missed. A key that is made afterwards, while the transaction is not committed yet, is as one that
-// is made after it.
+// list returns the names of the keys with a prefix. It always reads the latest state, because a
+// client that resets all locks would never come back for one that it missed. A key created between
+// the listing and the commit is ordered after the transaction.
 func (a *attempt) list(prefix string) ([]string, error) {
 	if a.lists++; a.lists > listsMax {
-		return nil, data.Error(fmt.Sprintf("LOCKD one command may use KEYS %d times", listsMax))
+		return nil, data.Error(fmt.Sprintf("LOCKD one command can call KEYS at most %d times", listsMax))
 	}
 	if prefix != "" && !fsm.ValidName(prefix) {
 		return nil, errNoName

@@ -10,8 +10,9 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/data"
 )
 
-// write has the state machine write keys. While the cluster has no leader, or is overloaded, it waits: most clients would lose a lock to an error, or to a
-// closed connection. again: the keys were not as expected at the last time.
+// write commits writes to the state machine. It waits while the cluster has no leader or is
+// overloaded, because most clients would lose a lock on an error or a closed connection. again
+// means that the previous attempt hit a conflict.
 func (s *Server) write(ctx context.Context, identity string, writes []fsm.Write, expires fsm.Instant, again bool) (fsm.Result, error) {
 	write := s.service.Agent.Write
 	if again {
@@ -26,7 +27,7 @@ func (s *Server) write(ctx context.Context, identity string, writes []fsm.Write,
 	}
 }
 
-// refused answers with the error of a command that the state machine has rejected for good.
+// refused replies with the error for a command that the state machine has definitively rejected.
 func (x *call) refused(r fsm.Result) {
 	if r.Status == fsm.StatusLate {
 		x.fail("TRYAGAIN " + backend.ErrorOf(r).Error())
@@ -35,8 +36,8 @@ func (x *call) refused(r fsm.Result) {
 	x.fail("LOCKD refused: " + backend.ErrorOf(r).Error())
 }
 
-// look reads a lock: as this node knows it, or the latest.
-func (x *call) look(name string, latest bool) (backend.View, error) {
+// readLock reads a lock from the local state, or from the latest state if latest is set.
+func (x *call) readLock(name string, latest bool) (backend.View, error) {
 	return x.inspect(backend.Query{Name: name, Stale: !latest, Optimistic: true, Brief: true})
 }
 
@@ -49,12 +50,13 @@ func (x *call) inspect(q backend.Query) (backend.View, error) {
 	}
 }
 
-// unanswered answers that a key could not be read, or why the command ended otherwise, if anybody still listens.
-func (x *call) unanswered(err error) {
-	said := data.Error("TRYAGAIN " + err.Error())
-	if !errors.As(err, &said) && errors.Is(err, errTooMany) {
-		said = data.Error("LOCKD " + err.Error())
+// failWith replies with the error that ended the command, unless the client has disconnected or the
+// node is stopping.
+func (x *call) failWith(err error) {
+	reply := data.Error("TRYAGAIN " + err.Error())
+	if !errors.As(err, &reply) && errors.Is(err, errTooMany) {
+		reply = data.Error("LOCKD " + err.Error())
 	}
 	x.quiet = errors.Is(err, backend.ErrClosed) || x.conn.ctx.Err() != nil
-	x.fail(string(said))
+	x.fail(string(reply))
 }

@@ -16,17 +16,18 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/data"
 )
 
-// A client that is given several addresses asks the first that answers for the others: either as a sentinel, which knows the master of a name, or as a
-// node of a Redis cluster. Both are told that the leader is the master and the other nodes are its replicas, and have all keys. Every node takes every
-// command, so it does no harm if that is old.
+// A client with several addresses discovers the other nodes through the first one that responds,
+// using either the Sentinel or the Redis Cluster protocol. Both present the leader as the master
+// and the other nodes as its replicas, in a single shard. Every node accepts every command, so
+// stale information is harmless.
 
-// A member is a node as clients of Redis see it.
+// A member is a node as Redis clients see it.
 type member struct {
-	id     string // in the form that Redis' have
+	id     string // in Redis's node ID format
 	host   string
 	port   int
 	master bool
-	own    bool // the node that answers
+	own    bool // this node
 }
 
 func (m *member) role() string {
@@ -36,7 +37,7 @@ func (m *member) role() string {
 	return "slave"
 }
 
-// members are the nodes, the master first. There are none if the server does not belong to a cluster.
+// members returns the nodes, master first, or nil if the server is not part of a cluster.
 func (s *Server) members() []member {
 	status, err := s.service.Status(s.work)
 	if err != nil {
@@ -45,18 +46,19 @@ func (s *Server) members() []member {
 	return membersOf(&status)
 }
 
-// livingMembers are the members, with a master that lives: the leader if it answers this node, or else this node. Clients ask when they have lost a node,
-// often some milliseconds before the others notice that. node-redis, sent back to the dead one, would wait there until it is started again.
-func (x *call) livingMembers() []member {
+// liveMembers is like members, but names this node as the master if the leader does not respond.
+// Clients ask right after they lose a node, often milliseconds before the cluster notices. If it
+// were sent back to the dead node, node-redis would wait there until that node restarts.
+func (x *call) liveMembers() []member {
 	s := x.conn.server
-	ctx, cancel := context.WithTimeout(x.ctx, leaderAnswers)
+	ctx, cancel := context.WithTimeout(x.ctx, leaderProbeTimeout)
 	defer cancel()
 	_, silent := s.service.Inspect(ctx, backend.Query{Name: "leader"})
 	status, err := s.service.Status(ctx)
 	if err != nil {
 		return nil
 	}
-	if silent != nil && s.service.Ready() == nil { // else this node is just starting, and may not serve before the leader has told it all
+	if silent != nil && s.service.Ready() == nil { // a starting node must not serve before it has caught up
 		status.Leader = ""
 	}
 	return membersOf(&status)
@@ -65,7 +67,7 @@ func (x *call) livingMembers() []member {
 func membersOf(status *admin.Status) []member {
 	leader := status.Leader
 	if !slices.ContainsFunc(status.Nodes, func(n admin.NodeStatus) bool { return n.ID == leader }) {
-		leader = status.Node // it keeps commands until there is a leader
+		leader = status.Node // it holds commands until there is a leader
 	}
 	var all []member
 	for _, n := range status.Nodes {
@@ -82,18 +84,18 @@ func membersOf(status *admin.Status) []member {
 		}
 	}
 	if len(all) > 0 {
-		all[0].master = true // this node may be no member any more
+		all[0].master = true // this node might no longer be a member
 	}
 	return all
 }
 
-// slotsMax is how many parts a Redis cluster's keys have.
+// slotsMax is the number of hash slots in Redis Cluster.
 const slotsMax = 16384
 
-// cluster is CLUSTER SLOTS, SHARDS, NODES, INFO and MYID.
+// cluster implements CLUSTER SLOTS, SHARDS, NODES, INFO and MYID.
 func cluster(x *call) {
-	all := x.livingMembers()
-	sub := strings.ToLower(x.words[1])
+	all := x.liveMembers()
+	sub := strings.ToLower(x.args[1])
 	switch {
 	case len(all) == 0:
 		x.fail("ERR This instance has cluster support disabled")
@@ -124,13 +126,13 @@ func cluster(x *call) {
 		x.bulk(fmt.Sprintf("cluster_enabled:1\r\ncluster_state:ok\r\ncluster_slots_assigned:%d\r\ncluster_slots_ok:%[1]d\r\ncluster_known_nodes:%d\r\ncluster_size:1\r\n", slotsMax, len(all)))
 	case sub == "myid":
 		at := slices.IndexFunc(all, func(m member) bool { return m.own })
-		x.bulk(all[max(at, 0)].id) // a removed node speaks for the others
+		x.bulk(all[max(at, 0)].id) // a removed node reports the master's ID
 	default:
-		x.fail(fmt.Sprintf("ERR unknown subcommand '%.64s'. docs/redis.md lists the commands", x.words[1]))
+		x.fail(fmt.Sprintf("ERR unknown subcommand '%.64s'. docs/redis.md lists the commands", x.args[1]))
 	}
 }
 
-// shardOf is the answer of CLUSTER SHARDS.
+// shardOf returns the shard for CLUSTER SHARDS.
 func shardOf(all []member) data.Map {
 	var nodes []any
 	for _, m := range all {
@@ -143,9 +145,9 @@ func shardOf(all []member) data.Map {
 	return data.Map{"slots", []any{0, slotsMax - 1}, "nodes", nodes}
 }
 
-// commands is COMMAND. Clients of a Redis cluster look there for the positions of the keys.
+// commands implements COMMAND, from which Redis Cluster clients learn key positions.
 func commands(x *call) {
-	if len(x.words) > 1 {
+	if len(x.args) > 1 {
 		x.array(0)
 		return
 	}
@@ -157,6 +159,6 @@ func commands(x *call) {
 		if strings.HasPrefix(name, "eval") {
 			flags = append(flags, data.Status("movablekeys"))
 		}
-		x.list(name, k.words, flags, k.keys[0], k.keys[1], k.keys[2])
+		x.list(name, k.arity, flags, k.keys[0], k.keys[1], k.keys[2])
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/data"
 )
 
-// manyKeys: so many are found faster by their names.
+// manyKeys is the number of keys at which a round indexes them by name.
 const manyKeys = 8
 
 func (r *round) find(name string) *roundKey {
@@ -33,17 +33,18 @@ func (r *round) keep(k *roundKey) {
 	}
 }
 
-// add adds what a member has made of the keys, and what must still be true of the others.
+// add merges a member's changes into the round, along with preconditions on the keys that it only
+// read.
 func (r *round) add(m *entry) {
 	a := m.attempt
 	for i := range a.changes {
 		c, k := &a.changes[i], r.find(a.changes[i].Name)
 		if k.Foreign && k.token == 0 {
-			r.doubts = true
-			continue // nobody holds it, but others wait: that is over soon
+			r.needsLatest = true
+			continue // the lock has waiters but no holder, which is transient
 		}
 		timed := (c.Timed || a.keys[i].watched) && k.Held && !k.Foreign && !k.ends
-		r.doubts = r.doubts || c.Timed && !k.ends
+		r.needsLatest = r.needsLatest || c.Timed && !k.ends
 		r.write(m, k, c)
 		if first := &r.writes[k.write-1]; timed {
 			first.Timed, first.Until = true, k.until
@@ -59,21 +60,21 @@ func (r *round) add(m *entry) {
 	}
 }
 
-// write adds a change of a key to the writes. The first write of each key says how that must be.
+// write appends a key's change to the writes. The first write to each key carries its precondition.
 func (r *round) write(m *entry, k *roundKey, c *data.Change) {
 	w := fsm.Write{Name: k.name, Token: k.token}
-	from := origin{entry: m, made: !k.Held}
+	from := origin{entry: m, created: !k.Held}
 	switch c.Effect {
 	case data.Puts:
 		if by := m.identity(); by != r.identity {
 			w.Identity = by
 		}
-		w.Kind, w.Value, w.TTL = fsm.WritePut, c.Value, lifeOf(c.Lives)
+		w.Kind, w.Value, w.TTL = fsm.WritePut, c.Value, ttlOf(c.Lives)
 		from.fresh = !k.Held || k.Value != c.Value
 	case data.Deletes:
 		w.Kind = fsm.WriteDelete
 	case data.Ends:
-		w.Kind, w.TTL = fsm.WriteEnd, lifeOf(c.Lives)
+		w.Kind, w.TTL = fsm.WriteEnd, ttlOf(c.Lives)
 	}
 	if c.Effect == data.Puts && !c.NewEnd && k.Held {
 		w.TTL = fsm.KeepTTL
@@ -99,7 +100,7 @@ func (r *round) append(w fsm.Write, from origin) {
 	r.size += len(w.Name) + len(w.Value) + writeOverhead
 }
 
-// change sets what a member has made of the key.
+// change applies a member's change to the key.
 func (k *roundKey) change(m *entry, c *data.Change) {
 	k.changed, k.token = m, unsettled
 	if c.NewEnd || c.Effect != data.Puts || !k.Held {

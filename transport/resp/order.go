@@ -7,23 +7,22 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// Commands of a connection for the same key take effect in their order. Those for different keys
-// run at the same time, so that a pipeline needs few entries of the log. A command whose keys are
-// not known could depend on any earlier one, and one that waits for a change can wait forever: what
-// comes after it must not run before, because its client could not get the reply. Both begin a
-// stage.
+// A connection's commands on the same key take effect in order. Commands on different keys run
+// concurrently, so that a pipeline needs few log entries. Two kinds of command act as barriers and
+// start a stage: one with unknown keys, which might depend on any earlier command, and a blocking
+// one, which can wait forever and would hold up the replies to any later commands that ran.
 
-// A stage is a command that runs alone, and those after it until the next one of this kind. All of
-// them wait for the first one, which has waited for all of the stage before.
+// A stage is a barrier command and the commands up to the next barrier. They all wait for the
+// barrier, which waits for the whole previous stage.
 type stage struct {
-	first   *call         // nil once it has ended
-	running int           // commands that have not ended
-	over    chan struct{} // closed when all have ended; nil if no command waits for that
+	first   *call         // nil once it has finished
+	running int           // number of unfinished commands
+	done    chan struct{} // closed when all have finished; nil if no command waits for that
 }
 
-// begin notes that a command runs. It must have its effect after the earlier ones that it could
-// depend on. So it enters the queues of its keys now, if they have done so, too; otherwise they
-// have to end first.
+// begin registers a command, which must take effect after the earlier commands that it might depend
+// on. It enters its key queues now if those commands have too; otherwise it waits for them to
+// finish.
 func (c *conn) begin(x *call) {
 	c.running.Add(1)
 	c.mu.Lock()
@@ -33,8 +32,8 @@ func (c *conn) begin(x *call) {
 	}
 	if x.ordered = x.ordered || x.waits || len(x.names) == 0; x.ordered {
 		if c.stage.running > 0 {
-			c.stage.over = make(chan struct{})
-			x.before = append(x.before, c.stage.over)
+			c.stage.done = make(chan struct{})
+			x.before = append(x.before, c.stage.done)
 		}
 		c.stage = &stage{first: x}
 	} else if first := c.stage.first; first != nil {
@@ -45,7 +44,7 @@ func (c *conn) begin(x *call) {
 	if len(x.before) == 0 && c.entersNow(x) {
 		x.queued = true
 		c.queued++
-		x.entry = newEntry(x, x.looks, x.do)
+		x.entry = newEntry(x, x.readOnly, x.do)
 		c.server.queue.add(x.entry, x.names)
 	}
 	for _, name := range x.names {
@@ -56,17 +55,16 @@ func (c *conn) begin(x *call) {
 	}
 }
 
-// tooLate is the expiry of a command that must not write: no machine time is before it.
+// tooLate is the expiry of a command that must not write. No machine time precedes it.
 const tooLate = fsm.Instant(1)
 
-// resume is called when a command has waited for earlier ones of its connection. It returns false
-// if the command must not run.
+// resume is called after a command has waited for earlier commands of its connection. It reports
+// whether the command can run.
 //
-// The command is as new as one that arrives now if its client has not disconnected: the node would
-// know that, because it reads the end of a connection as soon as it reads a new command. So a
-// renewal behind a slow script has its effect. But if the network has failed, the node cannot know
-// that the client uses another one by now. So nothing is written for a command that is older than
-// commandMax (S28).
+// If the client is still connected, the command counts as newly arrived, so a renewal behind a slow
+// script still takes effect. The node would know of a disconnect, because it reads EOF as promptly
+// as a new command. After a network failure, however, it cannot know that the client has moved to
+// another connection. A command older than commandMax therefore writes nothing (S28).
 func (x *call) resume() bool {
 	c := x.conn
 	c.mu.Lock()
@@ -75,17 +73,17 @@ func (x *call) resume() bool {
 	switch {
 	case c.abandoned:
 		return false
-	case late && !x.waits: // a command that waits takes nothing for a client that has disconnected
+	case late && !x.waits: // a blocking command never pops for a disconnected client
 		x.expires = tooLate
-	case x.expires == tooLate: // the node has read it after a pause, so it can be of any age
-	case x.expires != 0 && !c.isBroken() && !c.finished && !c.isFull() && c.attention.has(time.Now()):
+	case x.expires == tooLate: // it was read after a pause, so its age is unknown
+	case x.expires != 0 && !c.isBroken() && !c.finished && !c.isFull() && c.readWindow.has(time.Now()):
 		renewed := c.server.service.Expiry(c.ctx)
 		if !x.waits {
 			renewed = min(renewed, x.expires.Add(postponeMax))
 		}
 		x.expires = max(x.expires, renewed)
 	}
-	if c.resumed != nil && (late || x.looks || x.waits) {
+	if c.resumed != nil && (late || x.readOnly || x.waits) {
 		until, _ := x.ctx.Deadline()
 		if later, _ := c.resumed.Deadline(); later.After(until) {
 			x.ctx = c.resumed
@@ -94,25 +92,25 @@ func (x *call) resume() bool {
 	return true
 }
 
-// resumeNext is called when a command has ended that waited for a change, perhaps for hours. All
-// later ones have waited for it. If the client has disconnected, none of them runs.
+// resumeNext is called when a blocking command finishes, possibly after hours. All later commands
+// have waited for it, and none of them runs if the client has disconnected.
 func (c *conn) resumeNext(connected bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.resumed, c.abandoned = c.server.patience(), !connected
+	c.resumed, c.abandoned = c.server.commandContext(), !connected
 }
 
-// end returns a channel that is closed when the call has ended. conn.mu is held.
+// end returns a channel that is closed when the call finishes. conn.mu must be held.
 func (x *call) end() chan struct{} {
-	if x.over == nil {
-		x.over = make(chan struct{})
+	if x.done == nil {
+		x.done = make(chan struct{})
 	}
-	return x.over
+	return x.done
 }
 
-// entersNow reports whether a command can enter the queues of its keys before earlier ones of the
-// connection have ended. A single command that reads one key needs no queue, and one that waits for
-// a change must not keep others from making it. mu is held.
+// entersNow reports whether a command can enter its key queues before the connection's earlier
+// commands finish. A lone single-key read needs no queue, and a blocking command must not hold up
+// the write that it waits for. mu must be held.
 func (c *conn) entersNow(x *call) bool {
 	first := true
 	for _, name := range x.names {
@@ -125,13 +123,13 @@ func (c *conn) entersNow(x *call) bool {
 	return len(x.names) > 0 && !x.waits && !x.tracks && c.scripts.KeepsPlace() && c.queued < queuedMax && (!first || !x.readsOne()) && len(x.queueNames()) == len(x.names)
 }
 
-// mayRequeue reports whether a command can leave the queues of its keys and enter them again: no
-// later one of the connection is there.
+// mayRequeue reports whether a command can leave its key queues and reenter them, which requires
+// that no later command of the connection is queued there.
 func (c *conn) mayRequeue(x *call) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !x.queued {
-		return true // later ones wait for its end
+		return true // later commands wait for it to finish
 	}
 	for _, name := range x.names {
 		if c.last[name] != x {
@@ -143,9 +141,9 @@ func (c *conn) mayRequeue(x *call) bool {
 	return true
 }
 
-// stepAside has a command leave the queues of its keys. Later ones that are there must do the same when it is
-// their turn, because they have to take effect after it. Those that have not come yet wait for its end. It
-// returns false if the command has left because it must wait for another one.
+// stepAside records that a command leaves its key queues. Later commands must take effect after it:
+// those already queued leave too when they reach the front, and new ones wait for it to finish.
+// stepAside returns false if the command itself leaves only to wait for an earlier one.
 func (c *conn) stepAside(x *call) (first bool) {
 	first = c.behind(x) == nil
 	c.mu.Lock()
@@ -159,15 +157,15 @@ func (c *conn) stepAside(x *call) (first bool) {
 	return first
 }
 
-// behind returns a channel that is closed when an earlier command for one of the same keys has ended, if that
-// one has left the queues in which x relies on it. Otherwise it is nil.
+// behind checks whether an earlier command on one of x's keys has left the queues that ordered x
+// after it. If so, it returns a channel that is closed when that command finishes; otherwise nil.
 func (c *conn) behind(x *call) <-chan struct{} {
 	if c.asides.Load() == 0 {
 		return nil
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, earlier := range c.aside { // in the order of the queues
+	for _, earlier := range c.aside { // in queue order
 		if earlier == x {
 			return nil
 		}
@@ -198,11 +196,11 @@ func (c *conn) end(x *call) {
 	if x.stage.first == x {
 		x.stage.first = nil
 	}
-	if x.stage.running--; x.stage.running == 0 && x.stage.over != nil {
-		close(x.stage.over)
+	if x.stage.running--; x.stage.running == 0 && x.stage.done != nil {
+		close(x.stage.done)
 	}
-	if x.over != nil {
-		close(x.over)
+	if x.done != nil {
+		close(x.done)
 	}
 	c.mu.Unlock()
 	c.running.Done()

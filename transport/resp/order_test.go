@@ -227,7 +227,7 @@ func TestQuitWhileWaiting(t *testing.T) {
 // A node does not notice that a client has disconnected while it does not read, and until it has read what came meanwhile.
 func TestAttention(t *testing.T) {
 	start := time.Now()
-	var a attention
+	var a readWindow
 	a.until.Store(start.Add(backlogMin).UnixMilli()) // as read does around each command
 	if !a.has(start) || a.has(start.Add(backlogMin)) {
 		t.Error("while a command is accepted")
@@ -246,7 +246,7 @@ func TestResumedCommandExpires(t *testing.T) {
 		s, _ := serveBackend(t, &clockBackend{mem.New(), at(resumed + 2500)}, Options{})
 		here, _ := net.Pipe()
 		c := newConn(s, here, 1)
-		c.attention.until.Store(math.MaxInt64)
+		c.readWindow.until.Store(math.MaxInt64)
 		x := &call{conn: c, ctx: t.Context(), expires: at(2500)}
 		if x.resume(); x.expires != at(want) {
 			t.Errorf("resumed after %d ms: expires at %d, not %d", resumed, x.expires, at(want))

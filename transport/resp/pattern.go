@@ -2,23 +2,24 @@ package resp
 
 import "strings"
 
-// A pattern is a glob of Redis: * stands for anything, ? for one byte, [a-z] and [^a-z] for one of these bytes or
-// of the others, and \ before one of these signs for the sign itself. It has the parts between the stars.
+// A pattern is a Redis glob, split at its stars. * matches anything, ? one byte, [a-z] and [^a-z] a
+// byte in or outside the set, and \ escapes the next character.
 //
-// The first part must begin a text, and the last one end it. Each of the others is taken where it is found first.
+// The first part must match at the start of a string and the last at the end. Every other part
+// takes its leftmost match.
 type pattern []part
 
-// A part of a pattern stands for a fixed number of bytes.
+// A part of a pattern matches a fixed number of bytes.
 type part struct {
 	text    string
-	size    int // how many bytes it stands for
-	literal int // so many of the first ones are those of the text: its part before the first special sign
+	size    int // number of bytes it matches
+	literal int // length of the prefix before the first metacharacter
 }
 
-func patternOf(text string) (p pattern) {
+func parsePattern(text string) (p pattern) {
 	begin, size := 0, 0
 	end := func(at int) {
-		if size > 0 || at == len(text) || len(p) == 0 { // otherwise it is between two stars that are one
+		if size > 0 || at == len(text) || len(p) == 0 { // otherwise it lies between two adjacent stars
 			own := text[begin:at]
 			literal := strings.IndexAny(own, `?[\`)
 			if literal < 0 {
@@ -42,10 +43,10 @@ func patternOf(text string) (p pattern) {
 	return p
 }
 
-// places is how many places a pattern takes among those with the same end. One place is a microsecond at most, for
-// the longest name of a channel. A part with special signs between two stars may be compared at each position of
-// the name, sign by sign from the first special one on.
-func (p pattern) places() int {
+// cost returns the pattern's share of similarPatternsMax. One unit is at most a microsecond for the
+// longest channel name. A part with metacharacters between two stars might be compared at every
+// position in the name, byte by byte from its first metacharacter.
+func (p pattern) cost() int {
 	most := 1
 	for i := 1; i < len(p)-1; i++ {
 		if rest := len(p[i].text) - p[i].literal; rest > 0 {
@@ -55,7 +56,7 @@ func (p pattern) places() int {
 	return most
 }
 
-// matches reports whether the pattern stands for all of a text.
+// matches reports whether the pattern matches all of text.
 func (p pattern) matches(text string) bool {
 	first, last := &p[0], &p[len(p)-1]
 	if len(p) == 1 {
@@ -75,7 +76,7 @@ func (p pattern) matches(text string) bool {
 	return true
 }
 
-// begins reports whether a text that is long enough begins with the part.
+// begins reports whether text, which must be long enough, starts with the part.
 func (p *part) begins(text string) bool {
 	if !strings.HasPrefix(text, p.text[:p.literal]) {
 		return false
@@ -90,7 +91,7 @@ func (p *part) begins(text string) bool {
 	return true
 }
 
-// find returns where a text has the part for the first time, or -1.
+// find returns the index of the part's first match in text, or -1.
 func (p *part) find(text string) int {
 	for at := 0; ; at++ {
 		next := strings.Index(text[at:], p.text[:p.literal])
@@ -103,7 +104,7 @@ func (p *part) find(text string) int {
 	}
 }
 
-// matchesByte reports whether the beginning of a pattern, which has this size, stands for a byte.
+// matchesByte returns the length of the pattern's first element and whether it matches c.
 func matchesByte(pattern string, c byte) (size int, ok bool) {
 	switch {
 	case pattern == "":

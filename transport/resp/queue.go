@@ -5,63 +5,62 @@ import (
 	"sync"
 )
 
-// Commands and scripts that use the same key take turns at this node, in the order of their
-// arrival. Otherwise all of them would run at the same time, one would commit, and the others would
-// have to run again, in no particular order.
+// A node runs commands and scripts on the same key in arrival order. Otherwise they would all run
+// concurrently, one would commit, and the rest would retry in no particular order.
 //
-// The first entry in the queues of all its keys leads a round: it runs its own command, and those
-// that come directly after it, each on the keys as the one before leaves them. One command of the
-// state machine has the writes of all (round.go). An entry enters all its queues in one step, so
-// the oldest one waits for nobody, and there is no deadlock.
+// An entry at the front of all its key queues leads a round: it runs its own command and those
+// directly behind it, each on the result of the previous one. One state machine command carries all
+// their writes (round.go). An entry enters all its queues atomically, so the oldest entry never
+// waits and deadlock is impossible.
 
-// A queue has the entries of all keys of a node.
+// A queue holds a node's entries for all keys.
 type queue struct {
-	mu   sync.Mutex        // guards the field below, and ahead and next of all entries
-	last map[string]*entry // for each key in use, the latest entry
+	mu   sync.Mutex        // guards last, and ahead and next in every entry
+	last map[string]*entry // the latest entry for each key in use
 }
 
-// An entry is one command in the queues of its keys.
+// An entry is one command in its key queues.
 type entry struct {
 	*call
 	do     step
 	latest bool     // it reads the latest keys
-	keys   []string // in whose queues it is
-	alone  bool     // it shares its next round with no other, because they were rejected together
-	apart  bool     // it takes no turns, because it would keep others waiting
+	keys   []string // the queues that it is in
+	alone  bool     // it runs its next round alone, because its batch was rejected
+	apart  bool     // it bypasses the queues, because it would hold up other entries
 
-	ahead  []*entry // those that it waits for, or whose round it has joined
-	next   []*entry // those that wait for it
-	leader *entry   // of its round; nil before that
+	ahead  []*entry // entries that it waits for, or whose round it has joined
+	next   []*entry // entries that wait for it
+	leader *entry   // its round's leader, or nil
 
 	turn chan turn // nil if it did not have to wait
 
-	// Set by the entry that leads its round:
-	attempt *attempt
-	tries   int  // how often others have changed its keys meanwhile
-	over    bool // it has its outcome
+	// Set by the round's leader:
+	attempt  *attempt
+	tries    int  // number of conflicts so far
+	finished bool // it has an outcome
 	outcome
 
-	// Memory for the common case: an entry that leads a round of its own.
+	// Preallocated for the common case of a round with one member.
 	self  [1]*entry
 	round round
 }
 
-// A turn ends the wait of an entry.
+// A turn wakes a waiting entry.
 type turn struct {
-	// members are those of the round that the entry now leads, with itself as the first one. If
-	// there are none, another entry has run it.
+	// members is the round that the entry now leads, starting with the entry itself. It is empty if
+	// another entry has run the command.
 	members []*entry
 }
 
-// An outcome is what became of an entry in its round.
+// An outcome is an entry's result in its round.
 type outcome struct {
 	result any
 	ok     bool
-	again  bool    // it has used keys without being in their queues, and must start over
-	taken  []taken // locks that it has acquired
+	again  bool    // it must reenter the queues and rerun
+	taken  []taken // locks that it acquired
 }
 
-// queueNames are the keys for which a call takes turns with others.
+// queueNames returns the keys that the call queues for.
 func (x *call) queueNames() []string {
 	if !x.who.HasPolicy() {
 		return x.names
@@ -69,18 +68,18 @@ func (x *call) queueNames() []string {
 	return slices.DeleteFunc(slices.Clone(x.names), func(name string) bool { return !x.mayDelay(name) })
 }
 
-// mayDelay reports whether the call may keep other clients from a key while it runs. Only a client that may write
-// the key can do that.
+// mayDelay reports whether the call may block other clients' access to a key while it runs. That
+// requires write access to the key.
 func (x *call) mayDelay(name string) bool {
 	return !x.who.HasPolicy() || x.who.MayDo(actionLock, name) || x.who.MayDo(actionRemove, name)
 }
 
-// readsOne reports whether a call only reads one key: it need not wait for those that write it.
-func (x *call) readsOne() bool { return x.looks && len(x.names) == 1 }
+// readsOne reports whether the call is a single-key read, which need not wait for writers.
+func (x *call) readsOne() bool { return x.readOnly && len(x.names) == 1 }
 
 func newEntry(x *call, latest bool, do step) *entry { return &entry{call: x, do: do, latest: latest} }
 
-// add puts e behind all earlier entries with one of its keys.
+// add enqueues e behind all earlier entries that share a key with it.
 func (q *queue) add(e *entry, keys []string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -97,8 +96,8 @@ func (q *queue) add(e *entry, keys []string) {
 	}
 }
 
-// await returns the members of the round that e must lead, once it is its turn; or none if another
-// entry has led the round of e.
+// await blocks until it is e's turn and returns the members of the round that e must lead, or nil
+// if another entry has run e.
 func (e *entry) await() []*entry {
 	if e.turn == nil {
 		e.self[0] = e
@@ -107,7 +106,7 @@ func (e *entry) await() []*entry {
 	return (<-e.turn).members
 }
 
-// join adds the entries to a round that wait only for its members.
+// join extends a round with the entries that wait only for its members.
 func (q *queue) join(members []*entry) []*entry {
 	if members[0].alone || len(members[0].keys) == 0 {
 		return members
@@ -129,10 +128,10 @@ func (q *queue) join(members []*entry) []*entry {
 	return members
 }
 
-// handOver has the first of the members lead the others, of which none has its outcome. Their former leader can
-// lead another round before the new one has continued, and that round must not include what waits for these
-// members.
-func (q *queue) handOver(members []*entry) {
+// handOff makes the first of the unfinished members their leader. The former leader can start
+// another round before the new one resumes, and that round must not include entries that wait for
+// these members.
+func (q *queue) handOff(members []*entry) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, m := range members {
@@ -141,7 +140,7 @@ func (q *queue) handOver(members []*entry) {
 	members[0].turn <- turn{members: members}
 }
 
-// leave removes an entry that has its outcome, and lets those lead that have waited only for it.
+// leave removes a finished entry and wakes the entries that were waiting only for it.
 func (q *queue) leave(e *entry) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -39,7 +39,7 @@ func incrementing(keys ...string) step {
 
 // enter has a command of a connection enter the queues of its keys. The test runs its goroutine.
 func (c *conn) enter(keys []string, do step) *entry {
-	x := &call{conn: c, who: c.who.Load(), words: []string{"eval"}, names: keys, ctx: c.server.patience(), place: new(answer)}
+	x := &call{conn: c, who: c.who.Load(), words: []string{"eval"}, names: keys, ctx: c.server.commandContext(), slot: new(replySlot)}
 	e := newEntry(x, true, do)
 	c.server.queue.add(e, keys)
 	return e
@@ -62,7 +62,7 @@ func TestHandedOverMembers(t *testing.T) {
 			t.Fatal("the scripts have not started over")
 		}
 		b.busy.Store(false)
-		first.over, second.over = false, false
+		first.finished, second.finished = false, false
 		s.queue.add(first, first.keys)
 		s.queue.add(second, second.keys)
 		if members := s.queue.join(first.await()); !slices.Equal(members, []*entry{first}) {
@@ -74,7 +74,7 @@ func TestHandedOverMembers(t *testing.T) {
 			s.lead(rest)
 		}
 		for i, e := range []*entry{first, second, third} {
-			if !e.over || !e.ok {
+			if !e.finished || !e.ok {
 				t.Errorf("command %d has no outcome", i)
 			}
 		}

@@ -9,50 +9,50 @@ import (
 	"strings"
 )
 
-// A protocolError is answered, and then the connection is closed: what follows cannot be
-// understood.
+// A protocolError is sent to the client before the connection is closed, since the remaining input
+// cannot be parsed.
 type protocolError string
 
 func (e protocolError) Error() string { return "Protocol error: " + string(e) }
 
-// errForbidden: the connection sends HTTP. It is closed without an answer: a web page can make a
-// browser send any text to a local port, and lines of it would be commands.
-var errForbidden = errors.New("resp: HTTP on a connection of the Redis protocol")
+// errForbidden closes a connection that sends HTTP, without a reply. A web page can make a browser
+// send arbitrary text to a local port, and its lines would run as commands.
+var errForbidden = errors.New("resp: HTTP request on a Redis connection")
 
 // A reader reads commands.
 type reader struct {
-	from  *bufio.Reader
-	words int // limits of a command
-	size  int
+	from *bufio.Reader
+	args int // limits per command
+	size int
 }
 
-// next returns the words of the next command, at least one. The error is a protocolError, or that
-// of the connection.
+// next returns the next command's arguments, starting with its name. An error is a protocolError or
+// comes from the connection.
 func (r *reader) next() ([]string, error) {
 	for {
 		first, err := r.from.Peek(1)
 		if err != nil {
 			return nil, err
 		}
-		var words []string
+		var args []string
 		if first[0] == '*' {
-			words, err = r.array()
+			args, err = r.array()
 		} else {
-			words, err = r.inline()
+			args, err = r.inline()
 		}
-		if err != nil || len(words) > 0 {
-			return words, err
+		if err != nil || len(args) > 0 {
+			return args, err
 		}
 	}
 }
 
-// array reads a command as an array of bulk strings. Most fit into what is on the stack.
+// array reads a command encoded as an array of bulk strings. Most fit in stack buffers.
 func (r *reader) array() ([]string, error) {
 	n, err := r.length('*', "invalid multibulk length")
 	if err != nil || n <= 0 {
 		return nil, err
 	}
-	if n > r.words {
+	if n > r.args {
 		return nil, protocolError("invalid multibulk length")
 	}
 	text, ends := make([]byte, 0, 512), make([]int, 0, 16)
@@ -75,14 +75,15 @@ func (r *reader) array() ([]string, error) {
 		}
 	}
 	all, start := string(text), 0
-	words := make([]string, n)
+	args := make([]string, n)
 	for i, end := range ends {
-		words[i], start = all[start:end], end
+		args[i], start = all[start:end], end
 	}
-	return words, nil
+	return args, nil
 }
 
-// bulk appends the next n bytes to text. Memory is only used for bytes that have arrived, whatever lengths are announced.
+// bulk appends the next n bytes to text. It allocates only for bytes that have arrived, regardless
+// of the announced length.
 func (r *reader) bulk(text []byte, n int) ([]byte, error) {
 	for n > 0 {
 		if _, err := r.from.Peek(1); err != nil {
@@ -100,7 +101,7 @@ func (r *reader) bulk(text []byte, n int) ([]byte, error) {
 	return text, nil
 }
 
-// length reads a line with a length.
+// length reads a length line.
 func (r *reader) length(kind byte, wrong protocolError) (int, error) {
 	line, err := r.line()
 	if err != nil {
@@ -116,7 +117,8 @@ func (r *reader) length(kind byte, wrong protocolError) (int, error) {
 	return n, nil
 }
 
-// line reads a line, which must fit into the buffer, without its end. It is valid until the next one is read.
+// line returns the next line without its terminator. The line must fit in the buffer, and is valid
+// until the next read.
 func (r *reader) line() ([]byte, error) {
 	line, err := r.from.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {
@@ -128,32 +130,31 @@ func (r *reader) line() ([]byte, error) {
 	return bytes.TrimSuffix(line[:len(line)-1], []byte("\r")), nil
 }
 
-// inline reads a command that a person has typed: words between spaces, quoted if necessary.
+// inline reads an inline command: space-separated arguments, quoted if necessary.
 func (r *reader) inline() ([]string, error) {
 	line, err := r.line()
 	if err != nil {
 		return nil, err
 	}
-	words, ok := split(string(line))
+	args, ok := split(string(line))
 	if !ok {
 		return nil, protocolError("unbalanced quotes in request")
 	}
-	if len(words) > 0 && (strings.EqualFold(words[0], "post") || strings.EqualFold(words[0], "host:") ||
-		strings.HasPrefix(words[len(words)-1], "HTTP/")) { // a page may choose any method for its own host: DEL /lock HTTP/1.1
+	if len(args) > 0 && (strings.EqualFold(args[0], "post") || strings.EqualFold(args[0], "host:") ||
+		strings.HasPrefix(args[len(args)-1], "HTTP/")) { // a same-origin page can use any method: DEL /lock HTTP/1.1
 		return nil, errForbidden
 	}
-	return words, nil
+	return args, nil
 }
 
-// split splits a line into words. Text in double quotes has the escapes of Go, that in single
-// quotes none.
-func split(line string) (words []string, ok bool) {
+// split splits a line into arguments. Double quotes use Go escapes; single quotes use none.
+func split(line string) (args []string, ok bool) {
 	for {
 		line = strings.TrimLeft(line, " \t")
 		if line == "" {
-			return words, true
+			return args, true
 		}
-		word, rest := line, ""
+		arg, rest := line, ""
 		switch line[0] {
 		case '"':
 			quoted, err := strconv.QuotedPrefix(line)
@@ -161,7 +162,7 @@ func split(line string) (words []string, ok bool) {
 				return nil, false
 			}
 			rest = line[len(quoted):]
-			if word, err = strconv.Unquote(quoted); err != nil {
+			if arg, err = strconv.Unquote(quoted); err != nil {
 				return nil, false
 			}
 		case '\'':
@@ -169,15 +170,15 @@ func split(line string) (words []string, ok bool) {
 			if end < 0 {
 				return nil, false
 			}
-			word, rest = line[1:1+end], line[2+end:]
+			arg, rest = line[1:1+end], line[2+end:]
 		default:
 			if end := strings.IndexAny(line, " \t"); end >= 0 {
-				word, rest = line[:end], line[end:]
+				arg, rest = line[:end], line[end:]
 			}
 		}
 		if rest != "" && rest[0] != ' ' && rest[0] != '\t' {
 			return nil, false
 		}
-		words, line = append(words, word), rest
+		args, line = append(args, arg), rest
 	}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 func readerOf(text string) reader {
-	return reader{from: bufio.NewReaderSize(strings.NewReader(text), bufferSize), words: wordsMax, size: commandSizeMax}
+	return reader{from: bufio.NewReaderSize(strings.NewReader(text), bufferSize), words: argsMax, size: commandSizeMax}
 }
 
 // encode writes a command as clients do.
@@ -88,7 +88,7 @@ func FuzzReader(f *testing.F) {
 			for _, word := range words {
 				size += len(word)
 			}
-			if len(words) == 0 || len(words) > wordsMax || size > commandSizeMax {
+			if len(words) == 0 || len(words) > argsMax || size > commandSizeMax {
 				t.Fatalf("%d words of %d bytes", len(words), size)
 			}
 			again := readerOf(encode(words))

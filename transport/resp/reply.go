@@ -7,8 +7,7 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/data"
 )
 
-// A reply is the encoded answer to a command, or a message. The fields of the protocol's versions 2
-// and 3 differ in null and in maps.
+// A reply is an encoded reply or message. RESP2 and RESP3 encode nulls and maps differently.
 type reply struct {
 	bytes   []byte
 	version int // 2 or 3
@@ -20,19 +19,20 @@ func (r *reply) line(kind byte, text string) {
 
 func (r *reply) status(text string) { r.line('+', oneLine.Replace(text)) }
 
-// oneLine: a script can make a status or an error of any text. What came after the end of a line would be the answer to the next command.
+// oneLine strips line breaks. A script can return any string as a status or error, and a second
+// line would be read as the next command's reply.
 var oneLine = strings.NewReplacer("\r", " ", "\n", " ")
 
-// fail answers with an error. Its first word matters: the PHP extension takes every error that begins
-// with ERR, WRONGTYPE or NOSCRIPT for "somebody else has the lock".
+// fail replies with an error. The first word matters: the PHP extension reads ERR, WRONGTYPE and
+// NOSCRIPT as "another client holds the lock".
 func (r *reply) fail(text string) {
 	r.line('-', oneLine.Replace(text))
 }
 
 func (r *reply) integer(n int64) { r.line(':', strconv.FormatInt(n, 10)) }
 
-// truth is 1 or 0.
-func (r *reply) truth(yes bool) {
+// boolean encodes 1 or 0.
+func (r *reply) boolean(yes bool) {
 	if yes {
 		r.integer(1)
 	} else {
@@ -53,11 +53,11 @@ func (r *reply) null() {
 	}
 }
 
-// array begins an array; n values follow.
+// array starts an array of n values.
 func (r *reply) array(n int) { r.line('*', strconv.Itoa(n)) }
 
-// dictionary begins a map; n keys with a value each follow.
-func (r *reply) dictionary(n int) {
+// mapHeader starts a map of n key-value pairs.
+func (r *reply) mapHeader(n int) {
 	if r.version == 3 {
 		r.line('%', strconv.Itoa(n))
 	} else {
@@ -65,7 +65,7 @@ func (r *reply) dictionary(n int) {
 	}
 }
 
-// message is one that answers nothing. The values are as in list.
+// message encodes an out-of-band message. The values are as in list.
 func (r *reply) message(values ...any) {
 	kind := byte('*')
 	if r.version == 3 {
@@ -75,7 +75,7 @@ func (r *reply) message(values ...any) {
 	r.values(values)
 }
 
-// list answers with an array of texts, numbers, nil, and slices of such values.
+// list encodes an array of strings, integers, nils and slices of such values.
 func (r *reply) list(values ...any) {
 	r.array(len(values))
 	r.values(values)
@@ -87,10 +87,10 @@ func (r *reply) values(values []any) {
 	}
 }
 
-// encoded is a reply that was made before.
+// encoded is an already encoded reply.
 type encoded []byte
 
-// value answers with what a command of package data has returned.
+// value encodes the result of a command in package data.
 func (r *reply) value(v any) {
 	switch v := v.(type) {
 	case string:
@@ -106,7 +106,7 @@ func (r *reply) value(v any) {
 	case data.Error:
 		r.fail(string(v))
 	case data.Map:
-		r.dictionary(len(v) / 2)
+		r.mapHeader(len(v) / 2)
 		r.values(v)
 	case []any:
 		r.list(v...)

@@ -13,76 +13,77 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/script"
 )
 
-// A round is one run of its members' commands, in their order. Each sees the keys as those before
-// it leave them, though nothing is committed yet. One command of the state machine then has the
-// writes of all. It has effect only if all keys are as the round has read them, and no member gets
-// its reply before that. Otherwise all run again.
+// A round runs a batch of commands, its members, in order. Each sees the uncommitted changes of its
+// predecessors. One state machine command then carries all their writes, and takes effect only if
+// every key is still as the round read it. No member replies before that, and on a conflict all of
+// them rerun.
 //
-// So a reply is as new as its command: a member has joined before the round has read a key, or
-// before its writes were sent.
+// A reply is therefore never older than its command: a member joins either before the round reads a
+// key or before the writes are sent.
 type round struct {
-	identity string // of the first member
-	latest   bool   // it reads the keys as they are after everything that was acknowledged before
+	identity string // the first member's
+	latest   bool   // reads are linearizable
 	keys     []*roundKey
-	byName   map[string]*roundKey // the same, if there are many
+	byName   map[string]*roundKey // index of keys, if there are many
 
-	firstKey  roundKey // memory of the first one, and of the lists
+	firstKey  roundKey // preallocated for a single key
 	keyRoom   [1]*roundKey
 	firstFrom [2]origin
 
-	writes  []fsm.Write
-	origins []origin // of the writes
-	size    int      // of the writes, in bytes
-	changes bool
-	doubts  bool          // a reply depends on what only the latest keys tell
-	took    time.Duration // CPU time of all members
-	asked   bool          // since the last member has joined, this node has had the latest keys
-	now     fsm.Instant   // the machine time of that
-	at      fsm.Index     // of the state that was read last
-	moved   bool          // not all was read from the same state
+	writes      []fsm.Write
+	origins     []origin // one per write
+	size        int      // total bytes in writes
+	changes     bool
+	needsLatest bool          // a reply is valid only if the keys are the latest
+	took        time.Duration // CPU time of all members
+	synced      bool          // the node has read the latest state since the last member joined
+	now         fsm.Instant   // the machine time of that read
+	at          fsm.Index     // index of the state read last
+	moved       bool          // the reads span more than one state
 }
 
-// A roundKey is a key as the members so far leave it.
+// A roundKey is a key with the members' changes so far applied.
 type roundKey struct {
 	seenKey
-	write   int    // the position of its first write in round.writes, from 1; 0: it has none
-	changed *entry // the last member that has changed it
-	ends    bool   // a member has set when it ends
-	// awaited: clients of lockd itself wait for the lock. They get it when the key is deleted, so
-	// what comes after a change is not known.
+	write   int    // 1-based index of its first write in round.writes, or 0
+	changed *entry // the last member that changed it
+	ends    bool   // a member has set its expiry
+	// awaited is set if native lockd clients wait for the lock. Deleting the key grants it to them,
+	// so its state after a change is unknown.
 	awaited bool
 }
 
-// An origin says where a write comes from.
+// An origin records where a write came from.
 type origin struct {
-	entry *entry
-	fresh bool // it gives the key a new token
-	made  bool // there was no such key before
+	entry   *entry
+	fresh   bool // the write gives the key a new token
+	created bool // the key did not exist before
 }
 
-// errUnsettled ends the run of a member that must know the outcome of those before it. It is no
-// data.Error, which a script could catch.
-var errUnsettled = errors.New("this depends on commands that are not committed yet")
+// errUnsettled aborts a member that needs its predecessors' outcome. It is not a data.Error, which
+// a script could catch.
+var errUnsettled = errors.New("result depends on uncommitted commands")
 
-// lead runs the members' commands until the first of them has its outcome, and lets the next one lead the rest.
+// lead runs rounds until the first member has an outcome, and then hands the remaining members off
+// to the next one.
 func (s *Server) lead(members []*entry) {
 	first := members[0]
-	defer s.service.Panics.Contain(protocolName, func() { // the others in these queues must not wait forever
+	defer s.service.Panics.Contain(protocolName, func() { // other entries in these queues must not wait forever
 		for _, m := range members {
-			m.over, m.ok, m.quiet = true, false, true
+			m.finished, m.ok, m.quiet = true, false, true
 		}
 		s.dismiss(members)
 	})
-	for !first.over {
+	for !first.finished {
 		r := &first.round
 		*r = round{latest: first.latest, identity: first.identity()}
 		r.keys, r.origins = r.keyRoom[:0], r.firstFrom[:0]
 		members = s.queue.join(members)
-		n := 0 // so many of them r has run
+		n := 0 // number of members that r has run
 		for n < len(members) && (n == 0 || r.admits(first, members[n])) && r.run(members[n]) {
-			if n++; n == len(members) && r.changes { // or those who come now would get what was read before
+			if n++; n == len(members) && r.changes { // in a read-only round, new members would see stale reads
 				if members = s.queue.join(members); len(members) > n {
-					r.asked = false
+					r.synced = false
 				}
 			}
 		}
@@ -94,18 +95,18 @@ func (s *Server) lead(members []*entry) {
 		members = s.dismiss(members)
 	}
 	if len(members) > 0 {
-		s.queue.handOver(members)
+		s.queue.handOff(members)
 	}
 }
 
-// admits reports whether a member can run in the same round as the first one, which waits for it.
+// admits reports whether m can run in the same round as the first member, which has to wait for it.
 func (r *round) admits(first, m *entry) bool { return !first.alone && !m.alone && r.took < roundTime }
 
-// dismiss has the members leave the queue that have their outcome, and returns the others.
+// dismiss dequeues the finished members and returns the rest.
 func (s *Server) dismiss(members []*entry) (rest []*entry) {
 	for i, m := range members {
 		switch {
-		case !m.over:
+		case !m.finished:
 			rest = append(rest, m)
 			continue
 		case len(m.keys) > 0:
@@ -118,7 +119,7 @@ func (s *Server) dismiss(members []*entry) (rest []*entry) {
 	return rest
 }
 
-// run runs a member's command. It returns false if that must wait for the next round.
+// run runs a member's command. It returns false if the member must wait for the next round.
 func (r *round) run(m *entry) bool {
 	if r.size > roundSizeMax || len(r.writes) > fsm.WritesMax/2 || m.conn.behind(m.call) != nil {
 		return false
@@ -137,32 +138,33 @@ func (r *round) run(m *entry) bool {
 
 func (r *round) attempt(m *entry, workMax int) (a *attempt, reply any, err error) {
 	m.bytes, m.quiet, m.outcome = nil, false, outcome{}
-	if m.place.reserved > 0 { // by an earlier run
-		_ = m.conn.reserve(m.place, 0)
+	if m.slot.reserved > 0 { // by an earlier attempt
+		_ = m.conn.reserve(m.slot, 0)
 	}
 	a = &attempt{call: m.call, round: r, queued: len(m.keys) > 0, alone: workMax == 0}
 	a.tx = data.Tx{Read: a.read, List: a.list, Clock: time.Now, Prefix: m.prefix(), WorkMax: workMax}
 	reply, err = a.contained(m.do)
-	if err == nil && m.who.HasPolicy() { // mayWrite searches the scripts for the values of the keys
-		err = a.tx.Spend(len(a.keys) * sizeOf(a.said) / 8)
+	if err == nil && m.who.HasPolicy() { // mayWrite searches the scripts for the keys' values
+		err = a.tx.Spend(len(a.keys) * sizeOf(a.sources) / 8)
 	}
 	return a, reply, err
 }
 
-// conclude takes the reply of a member, and its writes. It returns false if the member must wait for the next round.
+// conclude records a member's reply and writes. It returns false if the member must wait for the
+// next round.
 func (r *round) conclude(m *entry, a *attempt, reply any, err error) bool {
 	if errors.Is(err, errUnsettled) || errors.Is(err, script.ErrQueued) || a.queued && errors.Is(err, data.ErrCostly) {
 		return false
 	}
-	m.attempt, m.looked, a.changes = a, a.tx.Looked, a.tx.Changes()
+	m.attempt, m.didRead, a.changes = a, a.tx.Looked, a.tx.Changes()
 	switch {
 	case err != nil:
-		r.doubts = r.doubts || errors.As(err, new(data.Error))
-		m.unanswered(err)
-	case m.undo != nil && m.conn.isBroken(): // it would take an item from a list for a client that has disconnected
+		r.needsLatest = r.needsLatest || errors.As(err, new(data.Error))
+		m.failWith(err)
+	case m.undo != nil && m.conn.isBroken(): // do not pop an item for a disconnected client
 		m.quiet = true
 	case !a.mayWrite():
-		r.doubts = true
+		r.needsLatest = true
 	default:
 		m.result, m.ok = reply, true
 		r.add(m)
@@ -170,36 +172,37 @@ func (r *round) conclude(m *entry, a *attempt, reply any, err error) bool {
 	return true
 }
 
-// stepAside has a script that takes too long run again without a place in the queues of its keys, and a later
-// command of its connection enter them again after that.
+// stepAside reruns a slow script outside its key queues. Later commands of its connection reenter
+// the queues after it.
 func (e *entry) stepAside() {
-	e.over, e.again = true, true
+	e.finished, e.again = true, true
 	e.apart = e.conn.stepAside(e.call)
 }
 
-// errPanicked ends the connection whose command panics.
-var errPanicked = fmt.Errorf("%w: a bug of lockd", backend.ErrClosed)
+// errPanicked closes the connection whose command panicked.
+var errPanicked = fmt.Errorf("%w: internal error", backend.ErrClosed)
 
-// contained runs a member's command, perhaps in the goroutine of another connection, which continues if it panics.
+// contained runs a member's command and contains a panic, since the goroutine might belong to
+// another connection.
 func (a *attempt) contained(do step) (reply any, err error) {
 	defer a.conn.server.service.Panics.Contain(protocolName, func() { err = errPanicked })
 	return do(a)
 }
 
-// settle commits what the members have written, and sets their outcomes, except for those that must run again.
+// settle commits the members' writes and sets the outcomes of those that need not rerun.
 func (s *Server) settle(r *round, members []*entry) {
-	if !r.latest && (!r.changes || r.doubts) { // it may be otherwise by now
+	if !r.latest && (!r.changes || r.needsLatest) { // the reads might be stale
 		members[0].latest = true
 		return
 	}
-	reserved := members[0].tries > 1                               // perhaps: a write ends that
-	if len(r.writes) == 0 || !r.changes && !r.moved && !reserved { // all that was read is true at one time
+	reserved := members[0].tries > 1                               // the keys might be reserved, which only a write ends
+	if len(r.writes) == 0 || !r.changes && !r.moved && !reserved { // the reads form a consistent snapshot
 		for _, m := range members {
-			m.over = true
+			m.finished = true
 		}
 		return
 	}
-	result, err := s.write(members[0].ctx, r.identity, r.writes, expiryOf(members), members[0].tries > 0 && mayReserve(members))
+	result, err := s.write(members[0].ctx, r.identity, r.writes, earliestExpiry(members), members[0].tries > 0 && mayReserve(members))
 	switch {
 	case err != nil:
 		withdraw(members, func(m *entry) bool { return m.unwritten(err) })
@@ -210,59 +213,59 @@ func (s *Server) settle(r *round, members []*entry) {
 			m.latest = true
 			m.tries++
 		}
-		withdraw(members, (*entry).overtaken)
-		if n := members[0].tries; n > 1 && !members[0].over {
+		withdraw(members, (*entry).conflicted)
+		if n := members[0].tries; n > 1 && !members[0].finished {
 			wait.For(members[0].ctx, nil, wait.Backoff(n-2, time.Millisecond, busyPauseMax))
 		}
 	case len(members) == 1:
-		members[0].over = true
+		members[0].finished = true
 		members[0].void()
 		members[0].refused(result)
-	default: // some of them are the reason
+	default: // some members caused the rejection
 		r.separate(result, members)
 	}
 }
 
-// mayReserve reports whether the next write of the members' keys may be reserved for this node, which delays the
-// clients of other nodes.
+// mayReserve reports whether the next write to the members' keys may be reserved for this node,
+// which delays other nodes' clients.
 func mayReserve(members []*entry) bool {
 	return !slices.ContainsFunc(members, func(m *entry) bool {
 		return slices.ContainsFunc(m.attempt.keys, func(k seenKey) bool { return !m.mayDelay(k.name) })
 	})
 }
 
-// separate has the members that are the reason for a refusal run alone.
+// separate makes the members that caused a rejection run alone.
 func (r *round) separate(refusal fsm.Result, members []*entry) {
 	if at := int(refusal.Position) - 1; at >= 0 && at < len(r.origins) && r.origins[at].entry != nil {
 		reason := r.origins[at]
-		for _, o := range r.origins { // the same quota can refuse them all
-			if o.entry != nil && o.made == reason.made && o.entry.identity() == reason.entry.identity() {
+		for _, o := range r.origins { // the same quota can reject them all
+			if o.entry != nil && o.created == reason.created && o.entry.identity() == reason.entry.identity() {
 				o.entry.alone = true
 			}
 		}
 		return
 	}
-	late := max(expiryOf(members), refusal.At)
+	late := max(earliestExpiry(members), refusal.At)
 	for _, m := range members {
 		m.alone = refusal.Status != fsm.StatusLate || m.expires != 0 && m.expires <= late
 	}
 }
 
-// withdraw ends members whose writes have had no effect, until one of them runs again. Those behind that one
-// must run again, too: in the queues of their keys, nobody can leave before those ahead.
+// withdraw finishes members whose writes had no effect, up to the first one that reruns. Those
+// behind it must rerun too, because entries leave the key queues in order.
 func withdraw(members []*entry, over func(*entry) bool) {
 	for _, m := range members {
-		if m.over = over(m); !m.over {
+		if m.finished = over(m); !m.finished {
 			return
 		}
 	}
 }
 
-// void drops what a run has made, if it had no effect.
+// void discards the result of an attempt that had no effect.
 func (e *entry) void() { e.result, e.ok, e.bytes = nil, false, nil }
 
-// expiryOf is when the first of the members' commands expires.
-func expiryOf(members []*entry) (first fsm.Instant) {
+// earliestExpiry returns the earliest expiry among the members.
+func earliestExpiry(members []*entry) (first fsm.Instant) {
 	for _, m := range members {
 		if m.expires != 0 && (first == 0 || m.expires < first) {
 			first = m.expires
@@ -271,14 +274,15 @@ func expiryOf(members []*entry) (first fsm.Instant) {
 	return first
 }
 
-// overtaken is called when others have changed the keys. It returns false if the entry runs again in the next round.
-func (e *entry) overtaken() (over bool) {
+// conflicted is called when other clients changed the keys first. It returns false if the entry
+// reruns in the next round.
+func (e *entry) conflicted() (over bool) {
 	if e.ctx.Err() != nil {
 		e.void()
-		e.fail("TRYAGAIN others write the same keys all the time")
+		e.fail("TRYAGAIN too much contention on these keys")
 		return true
 	}
-	if e.apart || len(e.keys) == 0 && len(e.names) == 1 { // that only reads its key
+	if e.apart || len(e.keys) == 0 && len(e.names) == 1 { // a single-key read
 		return false
 	}
 	more := slices.Clip(e.keys)
@@ -294,8 +298,8 @@ func (e *entry) overtaken() (over bool) {
 	return true
 }
 
-// unwritten is called when it is not known whether the entry's writes are committed, or when they
-// are certainly not. It returns false if there is time to try again.
+// unwritten is called when the entry's writes failed or their outcome is unknown. It returns false
+// if there is time to retry.
 func (e *entry) unwritten(err error) (over bool) {
 	switch {
 	case errors.Is(err, backend.ErrUnknown), errors.Is(err, backend.ErrClosed):
@@ -306,16 +310,16 @@ func (e *entry) unwritten(err error) (over bool) {
 		e.fail("TRYAGAIN " + err.Error())
 		return true
 	}
-	e.conn.server.logger.Warn("a Redis client's connection ends, because the outcome of its command is unknown", "error", err)
+	e.conn.server.logger.Warn("closing Redis connection: command outcome is unknown", "error", err)
 	e.void()
 	e.quiet = true
 	return true
 }
 
-// committed sets what the members must know of the command that has their writes.
+// committed records the result of the committed command in its members.
 func (r *round) committed(result fsm.Result, members []*entry) {
 	for _, m := range members {
-		m.over, m.at, m.changed = true, result.Index, true
+		m.finished, m.at, m.changed = true, result.Index, true
 		if m.tracks && slices.ContainsFunc(m.attempt.keys, func(k seenKey) bool { return r.find(k.name).changedAfter(m, members) }) {
 			m.at-- // it has not seen the latest change
 		}
@@ -326,7 +330,7 @@ func (r *round) committed(result fsm.Result, members []*entry) {
 		if !from.fresh {
 			continue
 		}
-		if from.made && r.find(w.Name).changed == from.entry && !data.IsList(w.Value) {
+		if from.created && r.find(w.Name).changed == from.entry && !data.IsList(w.Value) {
 			if from.entry.taken == nil {
 				from.entry.taken = from.entry.lock[:0]
 			}
@@ -342,7 +346,7 @@ func (r *round) committed(result fsm.Result, members []*entry) {
 	}
 }
 
-// changedAfter reports whether a later member than m has changed the key.
+// changedAfter reports whether a member after m changed the key.
 func (k *roundKey) changedAfter(m *entry, members []*entry) bool {
 	return k != nil && k.changed != nil && slices.Index(members, k.changed) > slices.Index(members, m)
 }

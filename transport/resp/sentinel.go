@@ -8,15 +8,15 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/data"
 )
 
-// switchMaster is the channel on which sentinels say that a name has another master.
+// switchMaster is the channel on which sentinels announce a new master.
 const switchMaster = "+switch-master"
 
-// masterName is the name of the cluster for sentinels: the one in the documentation of Redis.
+// masterName is the cluster's Sentinel name, taken from the Redis documentation.
 const masterName = "mymaster"
 
-// sentinel is SENTINEL: every node is a sentinel of one master, the leader.
+// sentinel implements SENTINEL. Every node is a sentinel for one master, the leader.
 func sentinel(x *call) {
-	all, sub := x.livingMembers(), strings.ToLower(x.words[1])
+	all, sub := x.liveMembers(), strings.ToLower(x.args[1])
 	if len(all) == 0 {
 		x.fail("ERR this server does not belong to a cluster")
 		return
@@ -25,11 +25,11 @@ func sentinel(x *call) {
 		x.value([]any{stateOf(&all[0], len(all))})
 		return
 	}
-	if len(x.words) != 3 {
+	if len(x.args) != 3 {
 		x.fail(fmt.Sprintf("ERR wrong number of arguments for 'sentinel|%.32s' command", sub))
 		return
 	}
-	if x.words[2] != masterName {
+	if x.args[2] != masterName {
 		x.fail("ERR No such master with that name: it is " + masterName)
 		return
 	}
@@ -47,12 +47,12 @@ func sentinel(x *call) {
 	case "ckquorum":
 		x.status(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", len(all)))
 	default:
-		x.fail(fmt.Sprintf("ERR unknown subcommand '%.64s'. docs/redis.md lists the commands", x.words[1]))
+		x.fail(fmt.Sprintf("ERR unknown subcommand '%.64s'. docs/redis.md lists the commands", x.args[1]))
 	}
 }
 
-// stateOf is what a sentinel says of a node. Clients leave out those with flags of a fault, or that
-// are not linked to their master.
+// stateOf returns a node's Sentinel state. Clients skip nodes that have failure flags or no link to
+// their master.
 func stateOf(m *member, of int) data.Map {
 	name := masterName
 	if !m.master {
@@ -64,8 +64,8 @@ func stateOf(m *member, of int) data.Map {
 	}
 }
 
-// tellLeaders tells those that have subscribed to switchMaster of new leaders, from now on until the server stops.
-func (s *Server) tellLeaders() {
+// announceLeaders publishes leader changes on switchMaster until the server stops.
+func (s *Server) announceLeaders() {
 	changed, last := s.service.LeaderChanges(), s.members()
 	if changed == nil {
 		return
@@ -83,7 +83,7 @@ func (s *Server) tellLeaders() {
 				continue
 			}
 			if len(last) > 0 && all[0] != last[0] {
-				s.hub.say(switchMaster, fmt.Sprintf("%s %s %d %s %d", masterName, last[0].host, last[0].port, all[0].host, all[0].port))
+				s.hub.announce(switchMaster, fmt.Sprintf("%s %s %d %s %d", masterName, last[0].host, last[0].port, all[0].host, all[0].port))
 			}
 			last = all
 		}

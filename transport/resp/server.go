@@ -16,18 +16,19 @@ import (
 	"github.com/lockd-io/lockd/transport/service"
 )
 
-// Options of a Server. The zero value is valid.
+// Options configures a Server. The zero value is valid.
 type Options struct {
-	// Authenticate checks AUTH and HELLO ... AUTH if the service has no policy. The user is "default" if the
-	// client gives none. nil lets everybody in, but no other user, as a Redis server without a password does.
+	// Authenticate checks AUTH and HELLO ... AUTH if the service has no policy. The user is
+	// "default" if the client names none. If Authenticate is nil, any client is accepted as the
+	// default user, as by a Redis server without a password.
 	Authenticate func(user, password string) bool
-	// Follow returns the changes from now on. If it is nil, nobody is told of released locks, and
-	// clients that wait for that wait for their timers.
+	// Follow returns a stream of future changes. If it is nil, clients are not notified of releases
+	// and fall back on their timers.
 	Follow func() (Changes, error)
-	// StartWorker starts a process for scripts. With script.Self, the main function of the program
-	// must begin with worker.Main. If it is nil, scripts fail.
+	// StartWorker starts a script worker process. With script.Self, the program's main function
+	// must call worker.Main first. If StartWorker is nil, scripts fail.
 	StartWorker func() (*script.Process, error)
-	// Logger receives errors of the server. nil logs nothing.
+	// Logger receives server errors. If it is nil, nothing is logged.
 	Logger *slog.Logger
 }
 
@@ -40,13 +41,13 @@ type Server struct {
 	commands     map[string]command
 	hub          *hub
 	queue        queue
-	leaders      sync.Once // starts tellLeaders
+	leaders      sync.Once // starts announceLeaders
 	lastID       atomic.Int64
-	ctx, work    context.Context // end when Shutdown begins, and when it has waited long enough
+	ctx, work    context.Context // canceled when Shutdown starts, and when it times out
 	stop, abort  context.CancelFunc
-	latest       atomic.Pointer[patience]
+	latest       atomic.Pointer[sharedDeadline]
 	workers      wait.Workers // run commands with keys
-	costly       wait.Slot    // of commands that exceed workMax
+	costly       wait.Slot    // serializes commands that exceed workMax
 
 	mu      sync.Mutex // guards the fields below
 	closed  bool
@@ -54,7 +55,7 @@ type Server struct {
 	serving sync.WaitGroup // connections
 }
 
-// New returns a server. The service still belongs to the caller.
+// New returns a server. The caller retains ownership of the service.
 func New(svc *service.Service, o Options) *Server {
 	s := &Server{
 		service: svc, authenticate: o.Authenticate, logger: logqueue.New(o.Logger),
@@ -67,28 +68,28 @@ func New(svc *service.Service, o Options) *Server {
 	return s
 }
 
-// A patience is how long commands wait that have arrived at about the same time: a context with a
-// deadline for each would cost more than what most of them do.
-type patience struct {
+// A sharedDeadline is one context for all commands that arrive at about the same time. A context
+// per command would cost more than most commands do.
+type sharedDeadline struct {
 	context.Context
-	cancel context.CancelFunc // never called: it ends by itself
-	over   time.Time          // for new commands
+	cancel      context.CancelFunc // never called: the deadline releases it
+	usableUntil time.Time          // later commands need a new one
 }
 
-// patience returns a context that ends after commandMax, or a little earlier.
-func (s *Server) patience() context.Context {
+// commandContext returns a context that expires after commandMax or slightly earlier.
+func (s *Server) commandContext() context.Context {
 	now := time.Now()
 	p := s.latest.Load()
-	if p == nil || now.After(p.over) {
-		p = &patience{over: now.Add(patienceShared)}
+	if p == nil || now.After(p.usableUntil) {
+		p = &sharedDeadline{usableUntil: now.Add(deadlineWindow)}
 		p.Context, p.cancel = context.WithDeadline(s.work, now.Add(commandMax))
 		s.latest.Store(p)
 	}
 	return p.Context
 }
 
-// Serve serves the connections of l until Shutdown, and then returns nil. It may be called for
-// several listeners.
+// Serve accepts connections on l until Shutdown, and then returns nil. It can be called for several
+// listeners.
 func (s *Server) Serve(l net.Listener) error {
 	stop := context.AfterFunc(s.ctx, func() { _ = l.Close() })
 	defer stop()
@@ -118,12 +119,12 @@ func (s *Server) Serve(l net.Listener) error {
 	}
 }
 
-// Scripts returns the counters of scripts, and of the processes that run them.
+// Scripts returns the counters for scripts and their worker processes.
 func (s *Server) Scripts() script.Counts { return s.scripts.Counts() }
 
-// Shutdown stops accepting connections, answers the commands that have arrived, and closes all
-// connections, when ctx ends at the latest. Close the service first: that ends commands that wait
-// for a leader. The server cannot be used again.
+// Shutdown stops accepting connections, replies to the commands already received, and closes all
+// connections, forcibly once ctx is done. Close the service first to abort commands that wait for a
+// leader. The server cannot be reused.
 func (s *Server) Shutdown(ctx context.Context) error {
 	defer s.scripts.Close()
 	s.stop()

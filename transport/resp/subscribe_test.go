@@ -78,12 +78,12 @@ func TestMatches(t *testing.T) {
 		"switch-master":  {no: []string{switchMaster}},
 	} {
 		for _, text := range texts.yes {
-			if !patternOf(pattern).matches(text) {
+			if !parsePattern(pattern).matches(text) {
 				t.Errorf("%q does not match %q", pattern, text)
 			}
 		}
 		for _, text := range texts.no {
-			if patternOf(pattern).matches(text) {
+			if parsePattern(pattern).matches(text) {
 				t.Errorf("%q matches %q", pattern, text)
 			}
 		}

@@ -7,10 +7,10 @@ import (
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
-// An audience is the connections that have subscribed to one channel or pattern.
+// An audience is the set of connections subscribed to one channel or pattern.
 type audience struct {
-	subscribers map[*conn]string // with the identity that the subscription is counted for
-	identities  map[string]int   // how many subscriptions each has
+	subscribers map[*conn]string // the identity that each subscription is charged to
+	identities  map[string]int   // subscriptions per identity
 }
 
 func newAudience() *audience {
@@ -49,29 +49,31 @@ func tooManySubscriptions(to, identity string, limit int, advice string) error {
 
 const shareSubscription = "share one subscription among the waiters of a process"
 
-// A topic is a pattern to which connections have subscribed.
+// A topic is a pattern with subscribers.
 type topic struct {
 	*audience
 	text    string
 	pattern pattern
 }
 
-// topics are the patterns of channels, or those of keyspace events. A channel is only compared with the patterns
-// that can stand for it: clients that wait for locks of their own use PSUBSCRIBE __keyspace*:KEY.
+// topics is a set of patterns, either for ordinary channels or for keyspace events. It is indexed
+// by suffix, so that a channel is compared only with patterns that can match it: clients that wait
+// for distinct locks use PSUBSCRIBE __keyspace*:KEY.
 type topics struct {
-	all   map[string]*topic            // by pattern
-	byEnd map[string]map[string]*topic // the same, by the end of the pattern first, see endOf; those without one are at ""
+	all      map[string]*topic            // by pattern
+	bySuffix map[string]map[string]*topic // by suffixOf(pattern), which can be empty, and then by pattern
 }
 
 func newTopics() topics {
-	return topics{all: make(map[string]*topic), byEnd: make(map[string]map[string]*topic)}
+	return topics{all: make(map[string]*topic), bySuffix: make(map[string]map[string]*topic)}
 }
 
-// endOf returns the end of a pattern by which it is found: the part of literalOf with the last endColonsMax colons.
-func endOf(pattern string) string {
+// suffixOf returns the suffix under which a pattern is indexed: literalOf(pattern), trimmed to its
+// last suffixColonsMax colons.
+func suffixOf(pattern string) string {
 	literal := literalOf(pattern)
 	from := len(literal)
-	for range endColonsMax {
+	for range suffixColonsMax {
 		i := strings.LastIndexByte(literal[:from], ':')
 		if i < 0 {
 			break
@@ -81,8 +83,8 @@ func endOf(pattern string) string {
 	return literal[from:]
 }
 
-// literalOf returns the end of a pattern, from the first colon after its last special character on. The
-// channel must end so, too.
+// literalOf returns the pattern from the first colon after its last metacharacter. A matching
+// channel has the same suffix.
 func literalOf(pattern string) string {
 	literal := pattern[strings.LastIndexAny(pattern, `*?[]\`)+1:]
 	if i := strings.IndexByte(literal, ':'); i >= 0 {
@@ -91,43 +93,43 @@ func literalOf(pattern string) string {
 	return ""
 }
 
-// add subscribes a connection to a pattern, unless its identity has too many patterns that are
-// compared with the same channels, or too many subscriptions to them. There are at most
-// similarPatternsMax such patterns for all, so that no client can make other clients' changes
-// expensive. A pattern that is there already counts for the identity of each subscriber.
+// add subscribes a connection to a pattern, unless its identity has too many patterns with the same
+// suffix, or too many subscriptions to them. All identities share similarPatternsMax, so that no
+// client can make other clients' changes expensive. An existing pattern is charged to every
+// subscriber's identity.
 func (s *topics) add(c *conn, identity, text string) error {
-	t, end := s.all[text], endOf(text)
+	t, end := s.all[text], suffixOf(text)
 	if t != nil && t.has(c) {
 		return nil
 	}
 	own, others, subscriptions := 0, 0, 0
-	for _, similar := range s.byEnd[end] {
+	for _, similar := range s.bySuffix[end] {
 		if n := similar.identities[identity]; n > 0 {
-			own += similar.pattern.places()
+			own += similar.pattern.cost()
 			subscriptions += n
 		} else {
-			others += similar.pattern.places()
+			others += similar.pattern.cost()
 		}
 	}
 	switch {
 	case end == "" && subscriptions >= broadSubscriptionsMax:
-		return tooManySubscriptions("patterns without a literal end", identity,
+		return tooManySubscriptions("patterns without a literal suffix", identity,
 			broadSubscriptionsMax, "end this one with :KEY, or subscribe to a channel")
 	case subscriptions >= similarSubscriptionsMax:
-		return tooManySubscriptions("patterns with the same end", identity,
+		return tooManySubscriptions("patterns with the same suffix", identity,
 			similarSubscriptionsMax, shareSubscription)
 	}
 	if t == nil {
-		t = &topic{audience: newAudience(), text: text, pattern: patternOf(text)}
-		if own+t.pattern.places() > quota.Share(others, similarPatternsMax) {
-			return fmt.Errorf("%s has its whole quota of patterns with the same end at this node: "+
-				"end this one with :KEY, have no special signs between two *, "+
+		t = &topic{audience: newAudience(), text: text, pattern: parsePattern(text)}
+		if own+t.pattern.cost() > quota.Share(others, similarPatternsMax) {
+			return fmt.Errorf("%s has its whole quota of patterns with the same suffix at this node: "+
+				"end this one with :KEY, avoid metacharacters between two *, "+
 				"or subscribe to a channel", identity)
 		}
-		if s.byEnd[end] == nil {
-			s.byEnd[end] = make(map[string]*topic)
+		if s.bySuffix[end] == nil {
+			s.bySuffix[end] = make(map[string]*topic)
 		}
-		s.all[text], s.byEnd[end][text] = t, t
+		s.all[text], s.bySuffix[end][text] = t, t
 	}
 	t.join(c, identity)
 	return nil
@@ -143,21 +145,21 @@ func (s *topics) remove(c *conn, text string) {
 		return
 	}
 	delete(s.all, text)
-	end := endOf(text)
-	if delete(s.byEnd[end], text); len(s.byEnd[end]) == 0 {
-		delete(s.byEnd, end)
+	end := suffixOf(text)
+	if delete(s.bySuffix[end], text); len(s.bySuffix[end]) == 0 {
+		delete(s.bySuffix, end)
 	}
 }
 
-// candidates are the topics that may stand for a channel: a few at each end that it has.
+// candidates returns the topics that might match a channel: a few for each of its suffixes.
 func (s *topics) candidates(channel string) (all []*topic) {
 	end := ""
 	for colons := 0; ; colons++ {
-		for _, t := range s.byEnd[end] {
+		for _, t := range s.bySuffix[end] {
 			all = append(all, t)
 		}
 		i := strings.LastIndexByte(channel[:len(channel)-len(end)], ':')
-		if i < 0 || colons == endColonsMax {
+		if i < 0 || colons == suffixColonsMax {
 			return all
 		}
 		end = channel[i:]

@@ -65,7 +65,7 @@ func TestSharedPatterns(t *testing.T) {
 func TestHubLetsOthersIn(t *testing.T) {
 	h := newHub(nil, contain.New(nil))
 	h.patterns.add(nil, "client", "a*")
-	for name, work := range map[string]func(){"match": func() { h.match(&h.patterns, "abc") }, "pause": h.pause} {
+	for name, work := range map[string]func(){"match": func() { h.match(&h.patterns, "abc") }, "pause": h.yield} {
 		entered := make(chan struct{})
 		h.mu.Lock()
 		go func() {
@@ -117,5 +117,5 @@ func TestHubLetsOthersIn(t *testing.T) {
 	for range many {
 		h.wait([]string{"k"})
 	}
-	steps("a change", many, many, func() { h.pass(t.Context(), []fsm.Change{{Kind: fsm.ChangeGranted, Name: "k"}}) })
+	steps("a change", many, many, func() { h.deliver(t.Context(), []fsm.Change{{Kind: fsm.ChangeGranted, Name: "k"}}) })
 }

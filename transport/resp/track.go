@@ -6,33 +6,34 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A track is the interest of a connection in a lock. It ends with the first message, as in Redis.
+// A track records that a connection tracks a lock. As in Redis, it ends with the first
+// invalidation.
 type track struct {
-	running int       // commands of the connection for this name
-	done    fsm.Index // of the entry of the last of them
-	changed fsm.Index // of the last change meanwhile
-	looked  bool      // the connection has read the lock since the last message
+	running int       // the connection's running commands on this name
+	done    fsm.Index // log index of the last of them
+	changed fsm.Index // log index of the last change meanwhile
+	didRead bool      // the connection has read the lock since the last invalidation
 }
 
 // A tracker is a connection that tracks keys.
 type tracker struct {
 	noloop bool
-	names  map[string]struct{} // of hub.tracked
+	names  map[string]struct{} // its keys in hub.tracked
 }
 
-// lastIndex is later than that of any entry: the lock may have changed since.
+// lastIndex is higher than any log index, and so forces an invalidation.
 const lastIndex = fsm.Index(1<<64 - 1)
 
-// track is CLIENT TRACKING on|off. Only with OPTOUT are the keys of all commands tracked. (OPTIN is for
-// the reads after CLIENT CACHING, which is not served.)
-func (x *call) track(words []string) {
-	on := strings.EqualFold(words[0], "on")
-	if !on && !strings.EqualFold(words[0], "off") {
+// track implements CLIENT TRACKING on|off. OPTIN tracks nothing, because it applies only to reads
+// after CLIENT CACHING, which is not supported.
+func (x *call) track(args []string) {
+	on := strings.EqualFold(args[0], "on")
+	if !on && !strings.EqualFold(args[0], "off") {
 		x.fail("ERR syntax error")
 		return
 	}
 	noloop := false
-	for _, option := range words[1:] {
+	for _, option := range args[1:] {
 		switch strings.ToLower(option) {
 		case "optin":
 			on = false
@@ -40,7 +41,7 @@ func (x *call) track(words []string) {
 		case "noloop":
 			noloop = true
 		default:
-			x.fail("LOCKD CLIENT TRACKING is served with OPTIN, OPTOUT and NOLOOP only")
+			x.fail("LOCKD CLIENT TRACKING supports only OPTIN, OPTOUT and NOLOOP")
 			return
 		}
 	}
@@ -55,7 +56,8 @@ func (x *call) track(words []string) {
 	x.status("OK")
 }
 
-// track begins or ends the tracking of keys by a connection. With noloop it is not told of its own changes.
+// track turns a connection's key tracking on or off. With noloop, the connection is not notified of
+// its own changes.
 func (h *hub) track(c *conn, on, noloop bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -69,13 +71,13 @@ func (h *hub) track(c *conn, on, noloop bool) {
 		delete(h.trackers, c)
 		for name := range t.names {
 			h.untrack(name, c)
-			h.pause()
+			h.yield()
 		}
 	}
 	h.update()
 }
 
-// untrack ends the interest of a connection in a lock.
+// untrack stops a connection's tracking of a lock.
 func (h *hub) untrack(name string, c *conn) {
 	by := h.tracked[name]
 	if delete(by, c); len(by) == 0 {
@@ -86,17 +88,17 @@ func (h *hub) untrack(name string, c *conn) {
 	}
 }
 
-// begin notes that a tracking connection uses names; end, that it has got the answer, from this
-// entry of the log, and whether it has read them. What it has changed itself is only news for a
-// connection without NOLOOP that had read the name: rueidislock waits for that, or with NOLOOP
-// would extend a lock again because it was extended, without end.
+// begin records that a tracking connection is using names. end records the log index of the reply,
+// and whether the command read them. A connection is notified of its own change only if it had read
+// the name and did not set NOLOOP. rueidislock waits for that notification; with NOLOOP, it would
+// respond to each extension with another one, forever.
 func (h *hub) begin(c *conn, names []string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.makeRoom(len(names))
 	tracker := h.trackers[c]
 	if tracker == nil {
-		return // it has ended that while the command waited for others
+		return // tracking was turned off while the command waited
 	}
 	for _, name := range names {
 		by := h.tracked[name]
@@ -112,7 +114,7 @@ func (h *hub) begin(c *conn, names []string) {
 	}
 }
 
-func (h *hub) end(c *conn, names []string, at fsm.Index, looked, changed bool) {
+func (h *hub) end(c *conn, names []string, at fsm.Index, didRead, changed bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	noloop := h.trackers[c] != nil && h.trackers[c].noloop
@@ -123,15 +125,15 @@ func (h *hub) end(c *conn, names []string, at fsm.Index, looked, changed bool) {
 		}
 		t.running--
 		known := at
-		if t.looked = t.looked || looked; t.looked && changed && !noloop {
+		if t.didRead = t.didRead || didRead; t.didRead && changed && !noloop {
 			known--
 		}
 		t.done = max(t.done, known)
-		h.tell(name, c, t)
+		h.notify(name, c, t)
 	}
 }
 
-// makeRoom tells the connections that track some locks that these may have changed, if too many are tracked.
+// makeRoom invalidates some tracked locks if there are too many.
 func (h *hub) makeRoom(more int) {
 	tries := more
 	for name := range h.tracked {
@@ -139,21 +141,22 @@ func (h *hub) makeRoom(more int) {
 			return
 		}
 		tries--
-		h.doubt(name)
+		h.invalidate(name)
 	}
 }
 
-// doubt tells whoever tracks a lock that it may have changed.
-func (h *hub) doubt(name string) {
+// invalidate notifies every connection that tracks a lock that it might have changed.
+func (h *hub) invalidate(name string) {
 	for c, t := range h.tracked[name] {
 		t.changed = lastIndex
-		h.tell(name, c, t)
-		h.pause()
+		h.notify(name, c, t)
+		h.yield()
 	}
 }
 
-// tell sends a connection the news of a lock, if there are any and it is not in the middle of a command.
-func (h *hub) tell(name string, c *conn, t *track) {
+// notify sends an invalidation if the lock has changed and the connection has no running command on
+// it.
+func (h *hub) notify(name string, c *conn, t *track) {
 	if t.running > 0 || t.changed <= t.done {
 		return
 	}

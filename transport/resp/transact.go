@@ -10,46 +10,46 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/data"
 )
 
-// A node runs a client's command, or script, on the keys as it knows them, which may be old. What
-// that makes of them is part of one command of the state machine, which has effect only if the keys
-// are still the same; otherwise it runs again, on the latest ones. So it does not matter what the
-// client has written in its script, and there is one way for all.
+// A node runs a command or script on its local, possibly stale, copy of the keys. The changes
+// become part of one state machine command, which takes effect only if the keys are unchanged;
+// otherwise the command reruns on the latest keys. This one mechanism covers all commands and
+// scripts, whatever they do.
 
-// A seenKey is a key as this node has read it.
+// A seenKey is a key as this node read it.
 type seenKey struct {
 	data.Key
 	name     string
-	token    fsm.Token   // 0: there is none
-	until    fsm.Instant // 0: it has no end
-	watched  bool        // its end must still be the same, too
-	identity string      // that has written it; "" if that is not known
+	token    fsm.Token   // 0 if there is none
+	until    fsm.Instant // 0 if it never expires
+	watched  bool        // its expiry must also be unchanged
+	identity string      // the writer, or "" if unknown
 }
 
-// unsettled is the token, and the end, of a key that an earlier command of the same round has
-// changed: only the commit tells what they are.
+// unsettled stands in for the token and expiry of a key that an earlier command in the round has
+// changed. Only the commit determines them.
 const unsettled = 1<<63 - 1
 
-// An attempt is one run on the keys.
+// An attempt is one optimistic run of a command.
 type attempt struct {
 	*call
-	tx      data.Tx
-	round   *round
-	queued  bool                // others may wait for its keys
-	alone   bool                // it has its turn among the costly commands
-	keys    []seenKey           // that tx has read
-	keyRoom [1]seenKey          // memory of the first one
-	changes []data.Change       // what tx has made of them, in the same order
-	asked   int                 // how many keys it has read from the state machine
-	lists   int                 // how often it has listed keys
-	sent    map[string]struct{} // the words of the call, if some value has several names
-	scripts time.Duration       // that workers have taken for its scripts
-	made    int                 // size of its replies, and of all that workers have sent for its scripts
+	tx         data.Tx
+	round      *round
+	queued     bool                // other commands might be waiting for its keys
+	alone      bool                // it holds Server.costly
+	keys       []seenKey           // the keys that tx has read
+	keyRoom    [1]seenKey          // backing array for the first key
+	changes    []data.Change       // tx's changes to keys, in the same order
+	reads      int                 // number of keys read from the state machine
+	lists      int                 // number of key listings
+	sent       map[string]struct{} // the call's arguments, if a value contains several names
+	scripts    time.Duration       // worker time spent on its scripts
+	replyBytes int                 // bytes in its replies and in its workers' messages
 }
 
-// transact runs f, and returns its reply when its effects are in the log. f may be called more than
-// once, and by the goroutine of another call. latest is for what mostly changes nothing: then there
-// is no use in trying with old keys. If ok is false, x has answered, or nobody knows the outcome,
-// and the connection ends.
+// transact runs f and returns its reply once its effects are committed. f can be called more than
+// once, and from another call's goroutine. Set latest for commands that rarely write, for which an
+// attempt on stale keys is pointless. If ok is false, x already holds an error reply, or the
+// outcome is unknown and the connection will close.
 func (x *call) transact(latest bool, f step) (reply any, ok bool) {
 	q, e := &x.conn.server.queue, x.entry
 	if x.entry = nil; e == nil {
@@ -67,7 +67,7 @@ func (x *call) transact(latest bool, f step) (reply any, ok bool) {
 		if !e.again {
 			break
 		}
-		if e.over = false; e.apart {
+		if e.finished = false; e.apart {
 			e.keys = nil
 		}
 		for earlier := x.conn.behind(x); earlier != nil; earlier = x.conn.behind(x) {
@@ -83,7 +83,7 @@ func (x *call) transact(latest bool, f step) (reply any, ok bool) {
 
 var errNoName = data.Error(fmt.Sprintf("LOCKD this key cannot be a lock: %s", fsm.LimitName))
 
-// errTooMany is no data.Error: a script could catch that, and go on.
+// errTooMany is not a data.Error, which a script could catch and ignore.
 var errTooMany = fmt.Errorf("one command may use %d keys", fsm.WritesMax)
 
 // read reads a key for the transaction.
@@ -102,7 +102,7 @@ func (a *attempt) read(name string) (data.Key, error) {
 	return k.Key, nil
 }
 
-// peek returns a key that the transaction may need: then read returns the same.
+// peek returns a key that the transaction might need. A later read returns the same.
 func (a *attempt) peek(name string) (data.Key, error) {
 	k, err := a.find(name)
 	if err != nil {
@@ -111,17 +111,17 @@ func (a *attempt) peek(name string) (data.Key, error) {
 	return k.Key, nil
 }
 
-// find returns a key as the members of the round so far leave it.
+// find returns a key with the round's changes so far applied.
 func (a *attempt) find(name string) (*seenKey, error) {
 	if !fsm.ValidName(name) {
 		return nil, errNoName
 	}
 	k := a.round.find(name)
 	if k == nil {
-		if a.asked++; a.asked > fsm.WritesMax {
+		if a.reads++; a.reads > fsm.WritesMax {
 			return nil, errTooMany
 		}
-		v, err := a.round.look(a.call, name)
+		v, err := a.round.readKey(a.call, name)
 		if err != nil {
 			return nil, err
 		}
@@ -145,28 +145,28 @@ func (a *attempt) find(name string) (*seenKey, error) {
 	return &k.seenKey, nil
 }
 
-// look reads a key for the round. Once this node has had the latest keys, what it knows is as new: others wait
-// while it asks the leader.
-func (r *round) look(x *call, name string) (backend.View, error) {
-	ask := r.latest && !r.asked
-	v, err := x.look(name, ask)
+// readKey reads a key for the round. After one linearizable read, the local state is recent enough,
+// which saves further round trips to the leader while other commands wait.
+func (r *round) readKey(x *call, name string) (backend.View, error) {
+	ask := r.latest && !r.synced
+	v, err := x.readLock(name, ask)
 	if err != nil {
 		return v, err
 	}
 	if ask {
-		r.asked, r.now = true, v.At
+		r.synced, r.now = true, v.At
 	}
 	r.readAt(v.Index)
 	return v, nil
 }
 
-// readAt notes of which state the round has read something.
+// readAt records the index of a state that the round has read.
 func (r *round) readAt(index fsm.Index) {
 	r.moved = r.moved || r.at != 0 && index != r.at
 	r.at = index
 }
 
-// took is about how much CPU time the attempt has used.
+// took estimates the attempt's CPU time.
 func (a *attempt) took() time.Duration { return a.scripts + time.Duration(a.tx.Work)*workTime }
 
 // seen returns a key that the transaction has read.
@@ -174,7 +174,8 @@ func (a *attempt) seen(name string) *seenKey {
 	return &a.keys[slices.IndexFunc(a.keys, func(k seenKey) bool { return k.name == name })]
 }
 
-// keyIn is what a client of Redis sees of a name. Whoever else holds it is a key, too, that cannot be changed.
+// keyIn returns a lock as a Redis client sees it. A lock held through another protocol appears as a
+// read-only key.
 func keyIn(v *backend.View) (k seenKey) {
 	l := &v.Locks[0]
 	k.name = l.Name
@@ -195,8 +196,8 @@ func keyIn(v *backend.View) (k seenKey) {
 	return k
 }
 
-// lifeOf is for how long a key lives. Who wants it for centuries has it for ever.
-func lifeOf(d time.Duration) fsm.Duration {
+// ttlOf converts d to a key's TTL. A TTL of centuries means no expiry.
+func ttlOf(d time.Duration) fsm.Duration {
 	if fsm.Duration(d) > fsm.KeyTTLMax {
 		return 0
 	}

@@ -9,28 +9,28 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/data"
 )
 
-// A transaction is what a connection has said since WATCH and MULTI. Only its reading goroutine uses it.
+// A transaction is a connection's WATCH and MULTI state. Only the reader goroutine uses it.
 type transaction struct {
-	watched map[string]*seenKey // names, as they were when WATCH ran; without their values: a new value has a new token
+	watched map[string]*seenKey // keys as WATCH saw them, without values: a new value has a new token
 	begun   bool
-	broken  bool // a command was refused
-	ordered bool // a command has no declared keys: see call.ordered
+	broken  bool // a command was rejected
+	ordered bool // a command has no declared keys; see call.ordered
 	keys    []string
 	steps   []step
-	words   []string // of its commands
-	said    []string // the texts of its scripts
-	size    int      // of both, and of the replies that it has already
-	kept    int      // what it needs of conn.kept
+	args    []string // all its commands' arguments
+	sources []string // the source of its scripts
+	size    int      // bytes in both, and in early replies
+	kept    int      // its share of conn.kept
 }
 
-// end forgets the transaction.
+// end discards the transaction.
 func (t *transaction) end(c *conn) {
 	c.forget(&t.kept, t.kept)
 	*t = transaction{}
 }
 
-// inTransaction answers what belongs to a transaction: MULTI, what follows it, and its end. It
-// returns false for anything else.
+// inTransaction handles MULTI, the commands queued after it, DISCARD and UNWATCH. It returns false
+// for anything else.
 func (c *conn) inTransaction(x *call, name string, k command) bool {
 	t := &c.transaction
 	switch {
@@ -49,30 +49,30 @@ func (c *conn) inTransaction(x *call, name string, k command) bool {
 		x.fail(fmt.Sprintf("ERR %s without MULTI", strings.ToUpper(name)))
 	case !t.begun || name == "exec":
 		return false
-	case k.plan == nil && !k.early, name == "watch", len(t.steps) == wordsMax, len(t.keys) > transactionKeysMax, t.size > commandSizeMax:
-		x.fail(fmt.Sprintf("LOCKD '%.64s' is not served between MULTI and EXEC, or the transaction is too large", x.words[0]))
+	case k.plan == nil && !k.early, name == "watch", len(t.steps) == argsMax, len(t.keys) > transactionKeysMax, t.size > commandSizeMax:
+		x.fail(fmt.Sprintf("LOCKD '%.64s' is not supported between MULTI and EXEC, or the transaction is too large", x.args[0]))
 		t.broken = true
-	case k.words > 0 && len(x.words) != k.words, len(x.words) < -k.words:
+	case k.arity > 0 && len(x.args) != k.arity, len(x.args) < -k.arity:
 		x.fail(fmt.Sprintf("ERR wrong number of arguments for '%s' command", name))
 		t.broken = true
-	case !x.allowed(actionSpeak), !x.keeps(&t.kept, sizeOf(x.words)):
+	case !x.allowed(actionOther), !x.retain(&t.kept, sizeOf(x.args)):
 		t.broken = true
 	case k.early:
 		k.run(x)
-		said := encoded(x.bytes)
+		reply := encoded(x.bytes)
 		x.bytes = nil
-		t.steps, t.size = append(t.steps, func(*attempt) (any, error) { return said, nil }), t.size+len(said)
+		t.steps, t.size = append(t.steps, func(*attempt) (any, error) { return reply, nil }), t.size+len(reply)
 		x.status("QUEUED")
 	default:
 		keys, do := k.plan(x)
 		if t.broken = t.broken || do == nil; do != nil {
 			t.ordered = t.ordered || len(keys) == 0
-			t.keys, t.steps, t.words = append(t.keys, keys...), append(t.steps, do), append(t.words, x.words...)
-			for _, text := range append(x.said, x.words...) {
+			t.keys, t.steps, t.args = append(t.keys, keys...), append(t.steps, do), append(t.args, x.args...)
+			for _, text := range append(x.sources, x.args...) {
 				t.size += len(text)
 			}
-			if len(x.said) > 0 && !slices.Contains(t.said, x.said[0]) {
-				t.said = append(t.said, x.said...)
+			if len(x.sources) > 0 && !slices.Contains(t.sources, x.sources[0]) {
+				t.sources = append(t.sources, x.sources...)
 			}
 			x.status("QUEUED")
 		}
@@ -80,14 +80,14 @@ func (c *conn) inTransaction(x *call, name string, k command) bool {
 	return true
 }
 
-// watch is WATCH key... It reads the keys after all earlier commands of the connection.
+// watch implements WATCH key... It reads the keys after all earlier commands of the connection.
 func watch(x *call) ([]string, step) {
 	t := &x.conn.transaction
 	if t.watched == nil {
 		t.watched = make(map[string]*seenKey)
 	}
 	var keys []*seenKey
-	for _, key := range x.words[1:] {
+	for _, key := range x.args[1:] {
 		name := x.prefix() + key
 		if len(t.watched) >= fsm.WritesMax/2 || !fsm.ValidName(name) {
 			x.fail("LOCKD this key cannot be watched")
@@ -95,23 +95,23 @@ func watch(x *call) ([]string, step) {
 		}
 		k := t.watched[name]
 		if k == nil {
-			if !x.keeps(&t.kept, keyOverhead+len(name)) {
+			if !x.retain(&t.kept, keyOverhead+len(name)) {
 				return nil, nil
 			}
-			k = &seenKey{name: name, token: unsettled} // no key is like that: EXEC has no effect if WATCH fails
+			k = &seenKey{name: name, token: unsettled} // matches no key, so EXEC has no effect if WATCH fails
 			t.watched[name] = k
 		}
 		keys = append(keys, k)
 	}
 	return nil, func(a *attempt) (any, error) {
 		if !a.round.latest {
-			return nil, nil // it runs again
+			return nil, nil // it will rerun
 		}
 		for _, k := range keys {
 			if k.token != unsettled { // an earlier WATCH has read it
 				continue
 			}
-			v, err := a.look(k.name, true)
+			v, err := a.readLock(k.name, true)
 			if err != nil {
 				return nil, err
 			}
@@ -122,22 +122,23 @@ func watch(x *call) ([]string, step) {
 	}
 }
 
-// exec is EXEC. All commands take effect together, unless a watched key has changed: then the reply is null.
+// exec implements EXEC. The commands take effect atomically, or the reply is null if a watched key
+// has changed.
 func exec(x *call) ([]string, step) {
 	c := x.conn
-	c.keepFor(x.place, &c.transaction.kept)
+	c.transferCharge(x.slot, &c.transaction.kept)
 	t := c.transaction
 	c.transaction = transaction{}
 	if t.broken {
 		x.fail("EXECABORT Transaction discarded because of previous errors.")
 		return nil, nil
 	}
-	x.words, x.said = append(x.words, t.words...), t.said
-	x.ordered = t.ordered || len(t.watched) > 0 // its keys are not only those of its commands
+	x.args, x.sources = append(x.args, t.args...), t.sources
+	x.ordered = t.ordered || len(t.watched) > 0 // it also depends on the watched keys
 	return t.keys, func(a *attempt) (any, error) {
 		prefix := a.tx.Prefix
 		a.tx.Prefix = ""
-		for name, was := range t.watched { // all WATCH commands have ended
+		for name, was := range t.watched { // all WATCH commands have finished
 			if err := a.tx.Touch(name); err != nil {
 				return nil, err
 			}

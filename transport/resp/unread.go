@@ -7,12 +7,12 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// Replies that a client does not read stay in the node's memory. So a reply counts from the moment it exists, before
-// anything is committed, until it is written. If it exceeds replySizeMax, or the quota of the client's identity, the
-// command fails and has no effect.
+// Unread replies stay in the node's memory. A reply is therefore charged from the moment it exists,
+// before anything is committed, until it is written. If it exceeds replySizeMax or the identity's
+// quota, the command fails and has no effect.
 
-// countFor sets the account that the connection's replies are counted in; nil when the connection ends.
-func (c *conn) countFor(account *usage.Account) {
+// chargeTo sets the account for the connection's replies. Pass nil when the connection closes.
+func (c *conn) chargeTo(account *usage.Account) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.account == account {
@@ -26,7 +26,7 @@ func (c *conn) countFor(account *usage.Account) {
 	}
 }
 
-// count adds to the size of what the client has not read. mu is held.
+// count adds to the connection's unread bytes. mu must be held.
 func (c *conn) count(more int) {
 	c.size += more
 	if counted := (c.size + c.sending + c.kept) / unreadStep * unreadStep; counted != c.counted && c.account != nil {
@@ -35,9 +35,10 @@ func (c *conn) count(more int) {
 	}
 }
 
-// keeps adds to the size of what the connection has between its commands: subscriptions, watched keys, and a
-// transaction, which are its parts. It answers if the identity has used up its quota.
-func (x *call) keeps(part *int, more int) bool {
+// retain charges for state that the connection keeps between commands. part is the counter for its
+// subscriptions or its transaction. If the identity's quota is exhausted, retain replies with an
+// error and returns false.
+func (x *call) retain(part *int, more int) bool {
 	c := x.conn
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -53,7 +54,7 @@ func (x *call) keeps(part *int, more int) bool {
 	return true
 }
 
-// forget gives back some of a part.
+// forget undoes retain.
 func (c *conn) forget(part *int, size int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -62,54 +63,55 @@ func (c *conn) forget(part *int, size int) {
 	c.count(0)
 }
 
-// keepFor has a part count for the command that needs it now, until that is answered.
-func (c *conn) keepFor(place *answer, part *int) {
+// transferCharge moves a part's charge to the command that now needs it, until its reply is sent.
+func (c *conn) transferCharge(slot *replySlot, part *int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	place.size += *part
+	slot.size += *part
 	c.kept -= *part
 	c.count(*part)
 	*part = 0
 }
 
-// isFull reports whether the client must read replies before the node accepts more commands. mu is held.
+// isFull reports whether the client must read replies before the node accepts more commands. mu
+// must be held.
 func (c *conn) isFull() bool {
 	return len(c.replies) >= pipelineMax || c.size > unsentMax ||
 		c.size >= unreadStep && c.account.Check(usage.UnreadBytes, usage.Ordinary) != nil
 }
 
-var errTooLarge = data.Error(fmt.Sprintf("LOCKD the reply would have more than %d bytes: ask for fewer keys at a time", replySizeMax))
+var errTooLarge = data.Error(fmt.Sprintf("LOCKD the reply would exceed %d bytes: ask for fewer keys at a time", replySizeMax))
 
-// run runs a command of package data. Its reply counts from now on.
-func (a *attempt) run(words ...string) (reply any, err error) {
-	if reply, err = a.tx.Run(words...); err == nil {
-		err = a.counts(replySize(reply))
+// run runs a command from package data and charges for its reply.
+func (a *attempt) run(args ...string) (reply any, err error) {
+	if reply, err = a.tx.Run(args...); err == nil {
+		err = a.charge(replySize(reply))
 	}
 	return reply, err
 }
 
-// counts adds to the size of the attempt's replies. After an error the attempt must end.
-func (a *attempt) counts(size int) error {
-	a.made += size
+// charge adds to the size of the attempt's replies. After an error, the attempt must abort.
+func (a *attempt) charge(size int) error {
+	a.replyBytes += size
 	switch {
-	case a.made > replySizeMax:
+	case a.replyBytes > replySizeMax:
 		return errTooLarge
-	case a.made <= smallReply:
+	case a.replyBytes <= smallReply:
 		return nil
 	}
-	return a.conn.reserve(a.place, a.made)
+	return a.conn.reserve(a.slot, a.replyBytes)
 }
 
-// reserve sets the size that the reply to a command counts with. On an error, which is an *usage.Excess, nothing has
-// changed. Only the next reply of a connection may use the whole quota: the later ones wait for it.
-func (c *conn) reserve(place *answer, size int) error {
+// reserve sets the size reserved for a command's reply. On error (a *usage.Excess), nothing
+// changes. Only a connection's next reply can use the whole quota, because later ones wait for it.
+func (c *conn) reserve(slot *replySlot, size int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	more := size - place.reserved
+	more := size - slot.reserved
 	c.count(more)
 	if more > 0 && c.counted > 0 {
 		rank := usage.Ordinary
-		if len(c.replies) > 0 && c.replies[0] == place {
+		if len(c.replies) > 0 && c.replies[0] == slot {
 			rank = usage.Urgent
 		}
 		if err := c.account.Check(usage.UnreadBytes, rank); err != nil {
@@ -117,12 +119,12 @@ func (c *conn) reserve(place *answer, size int) error {
 			return err
 		}
 	}
-	place.size += more
-	place.reserved = size
+	slot.size += more
+	slot.reserved = size
 	return nil
 }
 
-// replySize is about the size of an encoded reply.
+// replySize estimates the encoded size of a reply.
 func replySize(v any) int {
 	size := replyOverhead
 	switch v := v.(type) {

@@ -73,7 +73,7 @@ func TestUnreadReplies(t *testing.T) {
 func TestReplyTooLarge(t *testing.T) {
 	c := dial(t, startServer(t, Options{}))
 	c.ask(`EVAL "return redis.call('set', KEYS[1], string.rep('v', 32000))" 1 k`)
-	if got := c.ask("MGET" + strings.Repeat(" k", 100)); !strings.HasPrefix(got, "-LOCKD the reply would have more than") {
+	if got := c.ask("MGET" + strings.Repeat(" k", 100)); !strings.HasPrefix(got, "-LOCKD the reply would exceed") {
 		t.Errorf("%.100s", got)
 	}
 	c.ask("MULTI")
@@ -81,7 +81,7 @@ func TestReplyTooLarge(t *testing.T) {
 	for range 40 {
 		c.ask("GET k")
 	}
-	if got := c.ask("EXEC"); !strings.HasPrefix(got, "-LOCKD the reply would have more than") {
+	if got := c.ask("EXEC"); !strings.HasPrefix(got, "-LOCKD the reply would exceed") {
 		t.Errorf("%.100s", got)
 	}
 	if got := c.ask("EXISTS changed"); got != ":0" {
@@ -101,7 +101,7 @@ func TestItemsTooLarge(t *testing.T) {
 		for i := range lists {
 			c.ask(fmt.Sprintf("BLPOP l%d 0", i))
 		}
-		if got := c.ask("EXEC"); !strings.HasPrefix(got, "-LOCKD the reply would have more than") {
+		if got := c.ask("EXEC"); !strings.HasPrefix(got, "-LOCKD the reply would exceed") {
 			t.Errorf("a reply of %d bytes: %.50s", len(got), got)
 		}
 		if got := c.ask("LLEN l0"); got != ":1" {
@@ -186,7 +186,7 @@ func TestLargeTransactionEndsEarly(t *testing.T) {
 				for range 50 {
 					c.ask(fmt.Sprintf(`EVAL "%s" 0`, script))
 				}
-				if got := c.ask("EXEC"); !strings.HasPrefix(got, "-LOCKD the reply would have more than") {
+				if got := c.ask("EXEC"); !strings.HasPrefix(got, "-LOCKD the reply would exceed") {
 					t.Errorf("%.100s", got)
 				}
 				if n := s.scripts.Counts().Scripts; n == 0 || n > 2*(replySizeMax/100_000+1) { // it runs again with the latest keys

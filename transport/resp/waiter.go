@@ -2,16 +2,17 @@ package resp
 
 import "time"
 
-// blindWait is how often a key is looked at that somebody waits for, while nobody tells what changes.
-const blindWait = 100 * time.Millisecond
+// pollInterval is how often a blocking command polls its keys when there is no change stream.
+const pollInterval = 100 * time.Millisecond
 
-// A waiter waits until one of its keys has changed. Then the channel is closed.
+// A waiter's channel is closed when one of its keys changes.
 type waiter struct {
 	changed chan struct{}
-	over    bool
+	woken   bool
 }
 
-// wait returns a channel that is closed when one of the names has changed, or perhaps before. Call forget.
+// wait returns a channel that is closed when one of the names changes, or spuriously. The caller
+// must call forget.
 func (h *hub) wait(names []string) (changed <-chan struct{}, forget func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -23,8 +24,8 @@ func (h *hub) wait(names []string) (changed <-chan struct{}, forget func()) {
 		h.awaited[name][w] = struct{}{}
 	}
 	h.update()
-	if h.stop == nil { // nobody tells what changes
-		time.AfterFunc(blindWait, func() {
+	if h.stop == nil { // there is no change stream
+		time.AfterFunc(pollInterval, func() {
 			h.mu.Lock()
 			defer h.mu.Unlock()
 			h.wake(w)
@@ -38,18 +39,18 @@ func (h *hub) wait(names []string) (changed <-chan struct{}, forget func()) {
 			if delete(h.awaited[name], w); len(h.awaited[name]) == 0 {
 				delete(h.awaited, name)
 			}
-			h.pause()
+			h.yield()
 		}
 		h.update()
 	}
 }
 
-// wake ends a wait in one step. The waiter stays in awaited until its own goroutine calls forget:
-// it can have a thousand keys, and other clients' messages would wait for their removal.
+// wake wakes a waiter in constant time. The waiter stays in awaited until its own goroutine calls
+// forget: it can have a thousand keys, and removing them would delay other clients' messages.
 func (h *hub) wake(w *waiter) {
-	if w.over {
+	if w.woken {
 		return
 	}
-	w.over = true
+	w.woken = true
 	close(w.changed)
 }

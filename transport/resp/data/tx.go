@@ -239,7 +239,7 @@ func (tx *Tx) now() time.Time {
 func (tx *Tx) Run(words ...string) (reply any, err error) {
 	c, ok := Find(words)
 	if !ok {
-		return nil, Error(fmt.Sprintf("ERR unknown command '%.64s': lockd serves what lock clients need. docs/redis.md lists the commands", words[0]))
+		return nil, Error(fmt.Sprintf("ERR unknown command '%.64s': lockd supports only lock commands; see docs/redis.md", words[0]))
 	}
 	if !c.Takes(len(words)) {
 		return Error(fmt.Sprintf("ERR wrong number of arguments for '%s' command", c.Name)), nil

@@ -5,26 +5,26 @@ import (
 	"time"
 )
 
-// An answer is the place of a reply in the order of commands.
-type answer struct {
-	size     int // that counts in conn.size: of the command, and of the reply as soon as there is one
-	reserved int // the part of size that is for a reply which is not encoded yet
+// A replySlot holds a reply's position in command order.
+type replySlot struct {
+	size     int // counted in conn.size: the command's size, then the reply's
+	reserved int // the part of size reserved for a reply that is not encoded yet
 	bytes    []byte
 	ready    bool
-	taker    *call // that has taken something for the client; nil if there is none
-	// subscribes: no message is sent before this reply, which is that to a SUBSCRIBE. Many clients
-	// would take it for the reply to another command.
+	taker    *call // the call, if it acquired or popped something for the client
+	// subscribes marks the reply to a SUBSCRIBE. No message is pushed before it, because many
+	// clients would mistake the message for the reply to another command.
 	subscribes bool
 }
 
-// expect adds a reply to the order. It waits while too many, or too large ones, are missing or not
-// read. But if the first of them is that of a command which can wait forever, it ends the
-// connection: otherwise nobody would notice that the client has disconnected.
-func (c *conn) expect(a *answer) {
+// expect appends a slot to the reply order. It blocks while too many replies, or too many bytes,
+// are pending or unread. If the oldest one belongs to a command that can block forever, expect
+// closes the connection instead; otherwise the node would never notice a disconnect.
+func (c *conn) expect(a *replySlot) {
 	c.mu.Lock()
 	for c.isFull() && !c.broken {
 		if c.parked {
-			c.breakOff()
+			c.terminate()
 			break
 		}
 		began := time.Now()
@@ -36,9 +36,9 @@ func (c *conn) expect(a *answer) {
 	c.mu.Unlock()
 }
 
-// send sends an answer when all earlier ones are sent. An empty one, of a command whose outcome
-// nobody knows, ends the connection.
-func (c *conn) send(a *answer, bytes []byte) {
+// send writes a reply once all earlier ones have been written. An empty reply means that the
+// command's outcome is unknown, and closes the connection.
+func (c *conn) send(a *replySlot, bytes []byte) {
 	c.mu.Lock()
 	size := len(bytes)
 	if a.taker != nil {
@@ -49,7 +49,7 @@ func (c *conn) send(a *answer, bytes []byte) {
 	c.flush()
 }
 
-// push sends a message that answers no command. It does not wait.
+// push sends an out-of-band message. It does not block.
 func (c *conn) push(values ...any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -60,7 +60,7 @@ func (c *conn) push(values ...any) {
 	r.message(values...)
 	c.count(len(r.bytes) - len(c.unsent))
 	if c.unsent = r.bytes; len(c.unsent) > unsentMax || len(c.unsent) > unreadStep && c.isFull() {
-		c.breakOff()
+		c.terminate()
 	}
 	if !c.writing {
 		c.writing = true
@@ -72,8 +72,8 @@ func (c *conn) push(values ...any) {
 	}
 }
 
-// flush writes what is ready, unless another goroutine does so already: that one then finds it. mu
-// is held, and released.
+// flush writes the ready replies, or leaves them to the goroutine that is already writing. It is
+// called with mu held and releases it.
 func (c *conn) flush() {
 	if c.writing {
 		c.mu.Unlock()
@@ -83,13 +83,13 @@ func (c *conn) flush() {
 	c.flushReady()
 }
 
-// flushReady writes what is ready, until there is nothing more. writing is set, mu is held, and
-// released.
+// flushReady writes until nothing more is ready. It is called with writing set and mu held, and
+// releases mu.
 func (c *conn) flushReady() {
 	defer c.mu.Unlock()
 	for !c.broken {
 		out := c.spare[:0]
-		if len(c.unsent) > 0 && !slices.ContainsFunc(c.replies, func(a *answer) bool { return a.subscribes }) {
+		if len(c.unsent) > 0 && !slices.ContainsFunc(c.replies, func(a *replySlot) bool { return a.subscribes }) {
 			out, c.unsent = append(out, c.unsent...), nil
 		}
 		out = c.takeReady(out)
@@ -106,20 +106,21 @@ func (c *conn) flushReady() {
 			c.spare = out
 		}
 		if err != nil {
-			c.breakOff()
+			c.terminate()
 		}
 	}
 	c.writing = false
 	c.room.Broadcast()
 }
 
-// takeReady appends the replies that are next to messages, up to batchSizeMax, or returns a large one.
+// takeReady appends the next ready replies to out, up to batchSizeMax. It returns a larger reply on
+// its own.
 func (c *conn) takeReady(out []byte) []byte {
 	n, size := 0, len(out)
 	for ; n < len(c.replies) && c.replies[n].ready; n++ {
-		if len(c.replies[n].bytes) == 0 || c.replies[n].taker != nil && c.ctx.Err() != nil { // see takeBack
+		if len(c.replies[n].bytes) == 0 || c.replies[n].taker != nil && c.ctx.Err() != nil { // see reclaim
 			if len(out) == 0 {
-				c.breakOff()
+				c.terminate()
 			}
 			break
 		}
@@ -144,13 +145,13 @@ func (c *conn) takeReady(out []byte) []byte {
 	return out
 }
 
-// breakOff ends the connection; later replies are dropped. mu is held.
-func (c *conn) breakOff() {
+// terminate shuts the connection down and drops later replies. mu must be held.
+func (c *conn) terminate() {
 	c.broken, c.unsent = true, nil
 	c.room.Broadcast()
 	c.cancel()
-	_ = c.net.SetDeadline(time.Unix(1, 0)) // also of a write that the client does not read
+	_ = c.net.SetDeadline(time.Unix(1, 0)) // also interrupts a blocked write
 }
 
-// isBroken reports whether the client has disconnected, or gets no more replies.
+// isBroken reports whether the client has disconnected or will get no more replies.
 func (c *conn) isBroken() bool { return c.ctx.Err() != nil }
