@@ -85,7 +85,7 @@ func servedCommands() map[string]command {
 	}
 	for _, name := range data.Names() {
 		c, _ := data.Find([]string{name})
-		all[name] = command{arity: c.Words, keys: [3]int{c.First, c.Last, c.Step}, plan: func(x *call) ([]string, step) { return c.Keys(x.args), x.runAlone }}
+		all[name] = command{arity: c.Arity, keys: [3]int{c.First, c.Last, c.Step}, plan: func(x *call) ([]string, step) { return c.Keys(x.args), x.runAlone }}
 	}
 	return all
 }
@@ -167,7 +167,7 @@ func (x *call) start(keys []string) {
 			x.names[i] = x.prefix() + key
 		}
 	}
-	if x.readOnly = data.Looks(x.args[0]); x.readOnly && !x.allowed(actionRead) {
+	if x.readOnly = data.IsReadOnly(x.args[0]); x.readOnly && !x.allowed(actionRead) {
 		x.leave()
 		x.conn.send(x.slot, x.bytes)
 		return

@@ -12,7 +12,7 @@ import (
 func TestNoWorker(t *testing.T) {
 	c := dial(t, startServer(t, Options{StartWorker: func() (*script.Process, error) { return nil, errors.New("no more processes") }}))
 	for _, line := range []string{"EVAL \"return 1\" 0", "SCRIPT LOAD \"return 1\""} {
-		if got := c.ask(line); !strings.HasPrefix(got, "-LOCKD scripts cannot run at this node: no more processes") {
+		if got := c.ask(line); !strings.HasPrefix(got, "-LOCKD scripts cannot run on this node: no more processes") {
 			t.Errorf("%s: %s", line, got)
 		}
 	}

@@ -69,14 +69,14 @@ func (r *round) write(m *entry, k *roundKey, c *data.Change) {
 		if by := m.identity(); by != r.identity {
 			w.Identity = by
 		}
-		w.Kind, w.Value, w.TTL = fsm.WritePut, c.Value, ttlOf(c.Lives)
+		w.Kind, w.Value, w.TTL = fsm.WritePut, c.Value, ttlOf(c.TTL)
 		from.fresh = !k.Held || k.Value != c.Value
 	case data.Deletes:
 		w.Kind = fsm.WriteDelete
 	case data.Ends:
-		w.Kind, w.TTL = fsm.WriteEnd, ttlOf(c.Lives)
+		w.Kind, w.TTL = fsm.WriteEnd, ttlOf(c.TTL)
 	}
-	if c.Effect == data.Puts && !c.NewEnd && k.Held {
+	if c.Effect == data.Puts && !c.NewExpiry && k.Held {
 		w.TTL = fsm.KeepTTL
 	}
 	switch {
@@ -103,8 +103,8 @@ func (r *round) append(w fsm.Write, from origin) {
 // change applies a member's change to the key.
 func (k *roundKey) change(m *entry, c *data.Change) {
 	k.changed, k.token = m, unsettled
-	if c.NewEnd || c.Effect != data.Puts || !k.Held {
-		k.Left, k.until, k.ends = c.Lives, unsettled, true
+	if c.NewExpiry || c.Effect != data.Puts || !k.Held {
+		k.Left, k.until, k.ends = c.TTL, unsettled, true
 	}
 	switch c.Effect {
 	case data.Puts:

@@ -39,7 +39,7 @@ func incrementing(keys ...string) step {
 
 // enter has a command of a connection enter the queues of its keys. The test runs its goroutine.
 func (c *conn) enter(keys []string, do step) *entry {
-	x := &call{conn: c, who: c.who.Load(), words: []string{"eval"}, names: keys, ctx: c.server.commandContext(), slot: new(replySlot)}
+	x := &call{conn: c, who: c.who.Load(), args: []string{"eval"}, names: keys, ctx: c.server.commandContext(), slot: new(replySlot)}
 	e := newEntry(x, true, do)
 	c.server.queue.add(e, keys)
 	return e

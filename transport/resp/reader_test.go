@@ -11,7 +11,7 @@ import (
 )
 
 func readerOf(text string) reader {
-	return reader{from: bufio.NewReaderSize(strings.NewReader(text), bufferSize), words: argsMax, size: commandSizeMax}
+	return reader{from: bufio.NewReaderSize(strings.NewReader(text), bufferSize), args: argsMax, size: commandSizeMax}
 }
 
 // encode writes a command as clients do.

@@ -156,7 +156,7 @@ func (r *round) conclude(m *entry, a *attempt, reply any, err error) bool {
 	if errors.Is(err, errUnsettled) || errors.Is(err, script.ErrQueued) || a.queued && errors.Is(err, data.ErrCostly) {
 		return false
 	}
-	m.attempt, m.didRead, a.changes = a, a.tx.Looked, a.tx.Changes()
+	m.attempt, m.didRead, a.changes = a, a.tx.DidRead, a.tx.Changes()
 	switch {
 	case err != nil:
 		r.needsLatest = r.needsLatest || errors.As(err, new(data.Error))

@@ -84,7 +84,7 @@ func (x *call) transact(latest bool, f step) (reply any, ok bool) {
 var errNoName = data.Error(fmt.Sprintf("LOCKD this key cannot be a lock: %s", fsm.LimitName))
 
 // errTooMany is not a data.Error, which a script could catch and ignore.
-var errTooMany = fmt.Errorf("one command may use %d keys", fsm.WritesMax)
+var errTooMany = fmt.Errorf("one command can use at most %d keys", fsm.WritesMax)
 
 // read reads a key for the transaction.
 func (a *attempt) read(name string) (data.Key, error) {

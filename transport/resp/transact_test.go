@@ -45,13 +45,13 @@ func TestStaleKeys(t *testing.T) {
 // A script cannot have a node read keys for as long as it likes.
 func TestTooManyKeys(t *testing.T) {
 	c := dial(t, startServer(t, Options{}))
-	if got := c.ask("EVAL \"for i = 1, 1100 do redis.pcall('exists', i) end return 1\" 0"); !strings.HasPrefix(got, "-LOCKD one command may use 1024 keys") {
+	if got := c.ask("EVAL \"for i = 1, 1100 do redis.pcall('exists', i) end return 1\" 0"); !strings.HasPrefix(got, "-LOCKD one command can use at most 1024 keys") {
 		t.Error(got)
 	}
 	if got := c.ask("EVAL \"for i = 1, 1000 do redis.call('exists', i) end return 1\" 0"); got != ":1" {
 		t.Error(got)
 	}
-	if got := c.ask("EVAL \"for i = 1, 17 do redis.call('keys', '*') end return 1\" 0"); !strings.HasPrefix(got, "-LOCKD one command may use KEYS 16 times") {
+	if got := c.ask("EVAL \"for i = 1, 17 do redis.call('keys', '*') end return 1\" 0"); !strings.HasPrefix(got, "-LOCKD one command can call KEYS 16 times") {
 		t.Error(got)
 	}
 	for _, begins := range []string{"a", "b"} {

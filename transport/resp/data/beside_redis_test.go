@@ -40,7 +40,7 @@ func TestBesideRedis(t *testing.T) {
 		}
 		c, _ := data.Find([]string{name})
 		command := []string{name}
-		size := c.Words
+		size := c.Arity
 		if size < 0 {
 			size = -size + r.IntN(4)
 		}
@@ -64,7 +64,7 @@ func TestBesideRedis(t *testing.T) {
 		for i := range command {
 			args[i] = command[i]
 		}
-		want, got := datatest.Answer(client.Do(context.Background(), args...)), datatest.Plain(w.Run(t, command...))
+		want, got := datatest.Result(client.Do(context.Background(), args...)), datatest.Plain(w.Run(t, command...))
 		if all, is := got.([]any); is && name == "smembers" { // in any order
 			got, want = sortedWords(all), sortedWords(want.([]any))
 		}

@@ -5,40 +5,40 @@ import (
 	"time"
 )
 
-// An Effect is what a transaction does with a key that it has read.
+// An Effect is what a transaction does to a key that it has read.
 type Effect uint8
 
 const (
-	Keeps   Effect = iota // nothing
-	Puts                  // it has a new value, and perhaps a new end
-	Deletes               // there is no such key any more
-	Ends                  // only its end is new
+	Keeps   Effect = iota // unchanged
+	Puts                  // new value, and possibly a new expiry
+	Deletes               // deleted
+	Ends                  // new expiry only
 )
 
-// A Change is a key that a transaction has read, and what became of it.
+// A Change is a key that a transaction has read, and the effect on it.
 type Change struct {
 	Name   string
 	Was    Key
 	Effect Effect
-	Value  string // Puts
-	// Lives says how long the key lives from now on, if its end is new: 0 is for ever.
-	Lives  time.Duration
-	NewEnd bool // Puts: else it keeps the old one
-	Timed  bool // a command has asked how long the key lives
+	Value  string // for Puts
+	// TTL is the key's new time to live, if its expiry changed. 0 means no expiry.
+	TTL       time.Duration
+	NewExpiry bool // for Puts; otherwise the key keeps its expiry
+	Timed     bool // a command has read the key's TTL
 }
 
-// Changes are the keys that were read, in that order, and what became of them.
+// Changes returns a Change for each key, in the order in which the keys were read.
 func (tx *Tx) Changes() []Change {
 	all := make([]Change, 0, len(tx.keys))
 	for _, k := range tx.keys {
-		c := Change{Name: k.name, Was: k.was, Lives: k.lives, NewEnd: k.newEnd, Timed: k.timed}
+		c := Change{Name: k.name, Was: k.was, TTL: k.ttl, NewExpiry: k.newExpiry, Timed: k.timed}
 		switch {
 		case k.value == nil && k.was.Held:
 			c.Effect = Deletes
 		case k.value == nil:
 		case k.changed:
 			c.Effect, c.Value = Puts, encode(k.value)
-		case k.newEnd:
+		case k.newExpiry:
 			c.Effect = Ends
 		}
 		all = append(all, c)
@@ -46,7 +46,7 @@ func (tx *Tx) Changes() []Change {
 	return all
 }
 
-// Current returns a key as the commands so far have left it; ok is false if none has read it.
+// Current returns a key with the changes so far applied. ok is false if no command has read it.
 func (tx *Tx) Current(name string) (now Key, ok bool) {
 	k := tx.find(name)
 	if k == nil {
@@ -59,17 +59,18 @@ func (tx *Tx) Current(name string) (now Key, ok bool) {
 			now.Value = encode(k.value)
 		}
 	}
-	if k.newEnd {
-		now.Left = k.lives
+	if k.newExpiry {
+		now.Left = k.ttl
 	}
 	return now, true
 }
 
-// ErrChange is for a change that no command makes.
-var ErrChange = errors.New("this change of a key is impossible")
+// ErrChange is returned for a change that no command could have made.
+var ErrChange = errors.New("impossible key change")
 
-// Adopt makes the change of another transaction a part of this one. The other has read the key as Current or Read of this one returns it. The change need not come from
-// a command: it is an error, and has no effect, if none could make it.
+// Adopt merges another transaction's change into tx. That transaction must have seen the key as
+// tx.Current or tx.Read returns it. The change is untrusted: if no command could have made it,
+// Adopt returns an error and has no effect.
 func (tx *Tx) Adopt(c *Change) (err error) {
 	defer func() {
 		if thrown := caught(recover()); thrown != nil {
@@ -77,18 +78,18 @@ func (tx *Tx) Adopt(c *Change) (err error) {
 		}
 	}()
 	k := tx.named(c.Name)
-	k.timed = k.timed || c.Timed && !k.newEnd
+	k.timed = k.timed || c.Timed && !k.newExpiry
 	held := k.value != nil
 	switch {
 	case c.Effect == Keeps:
 		return nil
-	case c.Effect > Ends, c.Lives < 0, c.Effect != Puts && !held, c.Effect == Puts && !held && !c.NewEnd:
+	case c.Effect > Ends, c.TTL < 0, c.Effect != Puts && !held, c.Effect == Puts && !held && !c.NewExpiry:
 		return ErrChange
 	}
 	k.mayChange()
 	switch c.Effect {
 	case Deletes:
-		k.value, k.changed, k.newEnd, k.lives = nil, true, true, 0
+		k.value, k.changed, k.newExpiry, k.ttl = nil, true, true, 0
 		return nil
 	case Puts:
 		v, err := decode(c.Value)
@@ -97,8 +98,8 @@ func (tx *Tx) Adopt(c *Change) (err error) {
 		}
 		k.value, k.changed = v, true
 	}
-	if c.NewEnd || c.Effect == Ends {
-		k.newEnd, k.lives = true, c.Lives
+	if c.NewExpiry || c.Effect == Ends {
+		k.newExpiry, k.ttl = true, c.TTL
 	}
 	return nil
 }

@@ -5,14 +5,14 @@ import (
 	"strings"
 )
 
-// nodeChannels are the prefixes of the channels on which only nodes publish. A client of these channels acts on
-// what it is told there: it connects to the leader that a sentinel names, or considers a lock free.
+// nodeChannels lists the prefixes of channels on which only nodes may publish. Subscribers act on
+// these messages: they connect to the leader that a sentinel names, or consider a lock free.
 //
-// A Redis server lets clients publish on the last three. No lock client does.
+// Redis lets clients publish on the last three, but no lock client does.
 var nodeChannels = []string{
-	"+", "-", "__sentinel__:", // events of sentinels
+	"+", "-", "__sentinel__:", // sentinel events
 	"__keyspace@", "__keyevent@",
-	"__redis__:", // invalidated keys
+	"__redis__:", // key invalidations
 }
 
 // IsNodeChannel reports whether only nodes publish on a channel.
@@ -27,8 +27,8 @@ func IsNodeChannel(channel string) bool {
 
 func publish(tx *Tx, a []string) any {
 	if IsNodeChannel(a[0]) {
-		return Error(fmt.Sprintf("LOCKD only nodes publish on the channel '%.64s': use another one", a[0]))
+		return Error(fmt.Sprintf("LOCKD only nodes can publish on channel '%.64s': use another one", a[0]))
 	}
 	tx.Messages = append(tx.Messages, Message{a[0], a[1]})
-	return count(0) // nobody knows who listens at other nodes
+	return count(0) // subscribers on other nodes cannot be counted
 }

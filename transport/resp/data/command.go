@@ -6,39 +6,40 @@ import (
 	"strings"
 )
 
-// A Command is one of Redis' commands for keys.
+// A Command is a Redis command that operates on keys.
 type Command struct {
 	Name string
-	// Words is how many it has, with its name; at least -Words if negative.
-	Words int
-	// The positions of its first and last key; -1 is the last word. Step is from one to the next.
-	// All are 0 if they are elsewhere.
+	// Arity is the number of arguments including the name. If it is negative, the command takes at
+	// least -Arity.
+	Arity int
+	// First and Last are the positions of the first and last key, where -1 is the last argument,
+	// and Step is the stride. All are 0 if the keys have no fixed positions.
 	First, Last, Step int
-	run               func(tx *Tx, words []string) any
+	run               func(tx *Tx, args []string) any
 }
 
-// Takes tells whether the command can have so many words.
-func (c *Command) Takes(n int) bool { return n == c.Words || c.Words < 0 && n >= -c.Words }
+// AcceptsArgs reports whether the command accepts n arguments, including its name.
+func (c *Command) AcceptsArgs(n int) bool { return n == c.Arity || c.Arity < 0 && n >= -c.Arity }
 
-// Keys are those in the words of a command, which it takes.
-func (c *Command) Keys(words []string) []string {
+// Keys returns the keys among args, whose length must satisfy AcceptsArgs.
+func (c *Command) Keys(args []string) []string {
 	var all []string
 	last := c.Last
 	if last < 0 {
-		last += len(words)
+		last += len(args)
 	}
 	if c.Step == 1 {
-		return words[c.First : last+1]
+		return args[c.First : last+1]
 	}
 	for i := c.First; i > 0 && i <= last; i += c.Step {
-		all = append(all, words[i])
+		all = append(all, args[i])
 	}
 	return all
 }
 
-// Find returns the command that the first word names.
-func Find(words []string) (*Command, bool) {
-	c, found := commands[strings.ToLower(words[0])]
+// Find returns the command named by args[0].
+func Find(args []string) (*Command, bool) {
+	c, found := commands[strings.ToLower(args[0])]
 	return c, found
 }
 
@@ -98,11 +99,10 @@ func clock(tx *Tx, _ []string) any {
 	return []any{decimal(micros / 1e6), decimal(micros % 1e6)}
 }
 
-// Names are those of all commands.
+// Names returns the names of all commands, sorted.
 func Names() []string { return slices.Sorted(maps.Keys(commands)) }
 
-// looking are the commands that only read.
-var looking = func() map[string]bool {
+var readOnly = func() map[string]bool {
 	all := make(map[string]bool)
 	for _, name := range strings.Fields(`keys get mget strlen getrange exists touch type ttl pttl expiretime pexpiretime hget hmget hgetall hkeys hvals hexists hlen
 		llen lrange lindex smembers sismember scard zscore zcard zcount zrank zrevrank zrange zrevrange zrangebyscore zrevrangebyscore`) {
@@ -111,5 +111,5 @@ var looking = func() map[string]bool {
 	return all
 }()
 
-// Looks tells whether a command only reads.
-func Looks(name string) bool { return looking[strings.ToLower(name)] }
+// IsReadOnly reports whether the named command only reads.
+func IsReadOnly(name string) bool { return readOnly[strings.ToLower(name)] }

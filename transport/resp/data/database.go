@@ -2,13 +2,15 @@ package data
 
 import "strconv"
 
-// DatabasesMax is the number of databases, as in a Redis server with its default configuration.
+// DatabasesMax is the number of databases, as in Redis's default configuration.
 const DatabasesMax = 16
 
-// DatabasePrefix begins the names of the keys of databases other than 0. Their number follows.
+// DatabasePrefix, followed by the database number, starts the lock names of keys outside database
+// 0.
 const DatabasePrefix = "redis/"
 
-// PrefixOf begins the names of the keys of a database. Those of database 0 are their own names, so that Redis clients and others exclude each other.
+// PrefixOf returns the lock name prefix for a database. It is empty for database 0, so that Redis
+// clients and other clients exclude each other.
 func PrefixOf(database int) string {
 	if database == 0 {
 		return ""
@@ -16,7 +18,7 @@ func PrefixOf(database int) string {
 	return DatabasePrefix + strconv.Itoa(database) + "/"
 }
 
-// Select has the next commands use another database, as SELECT does in a script.
+// Select switches the database for subsequent commands, like SELECT in a script.
 func (tx *Tx) Select(database string) any {
 	n, err := strconv.Atoi(database)
 	if err != nil || n < 0 || n >= DatabasesMax {

@@ -7,8 +7,8 @@ func hget(tx *Tx, a []string) any {
 	return orNull(h.get(a[1]))
 }
 
-// fields sets those in pairs, and returns how many are new.
-func fields(tx *Tx, a []string, command string) int {
+// setFields sets the field-value pairs and returns the number of new fields.
+func setFields(tx *Tx, a []string, command string) int {
 	if len(a)%2 != 1 {
 		fail(Error("ERR wrong number of arguments for '" + command + "' command"))
 	}
@@ -23,10 +23,10 @@ func fields(tx *Tx, a []string, command string) int {
 	return n
 }
 
-func hset(tx *Tx, a []string) any { return count(fields(tx, a, "hset")) }
+func hset(tx *Tx, a []string) any { return count(setFields(tx, a, "hset")) }
 
 func hmset(tx *Tx, a []string) any {
-	fields(tx, a, "hmset")
+	setFields(tx, a, "hmset")
 	return ok
 }
 
@@ -86,7 +86,7 @@ func hdel(tx *Tx, a []string) any {
 
 func hexists(tx *Tx, a []string) any {
 	h, _ := get[hash](tx, a[0])
-	return truth(h.find(a[1]) >= 0)
+	return boolean(h.find(a[1]) >= 0)
 }
 
 func hlen(tx *Tx, a []string) any {

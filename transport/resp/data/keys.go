@@ -44,15 +44,15 @@ func rename(tx *Tx, a []string) any {
 	v, left := from.value, from.left()
 	tx.drop(a[0])
 	tx.put(a[1], v)
-	tx.lasts(a[1], left)
+	tx.setTTL(a[1], left)
 	return ok
 }
 
-// keys is KEYS. It tells which keys there were before the transaction.
+// keys implements KEYS. It does not see the transaction's own changes.
 func keys(tx *Tx, a []string) any {
 	begins, some := strings.CutSuffix(a[0], "*")
-	if !some || strings.ContainsAny(begins, `*?[\`) { // for another pattern, all names would have to be looked at
-		fail(Error("LOCKD KEYS takes the beginning of the names, with an asterisk after it"))
+	if !some || strings.ContainsAny(begins, `*?[\`) { // other patterns would need a full scan
+		fail(Error("LOCKD KEYS supports only patterns of the form PREFIX*"))
 	}
 	names, err := tx.List(tx.Prefix + begins)
 	if err != nil {
@@ -65,7 +65,8 @@ func keys(tx *Tx, a []string) any {
 	return all
 }
 
-// leftMillis is for how many milliseconds a key lives: -1 is for ever, -2 if there is none.
+// leftMillis returns a key's TTL in milliseconds, -1 if it has no expiry, or -2 if it does not
+// exist.
 func (tx *Tx) leftMillis(name string) int64 {
 	k := tx.key(name)
 	if k.value == nil {
@@ -109,21 +110,22 @@ func persist(tx *Tx, a []string) any {
 	if k.value == nil || k.left() == 0 {
 		return count(0)
 	}
-	tx.lasts(a[0], 0)
+	tx.setTTL(a[0], 0)
 	return count(1)
 }
 
-// expire is EXPIRE, PEXPIRE, EXPIREAT and PEXPIREAT. In Redis a time that has passed deletes the key: that would release a lock in the name of renewing it.
+// expire implements EXPIRE, PEXPIRE, EXPIREAT and PEXPIREAT. Unlike Redis, it rejects a time in the
+// past, which would turn a renewal into a release.
 func expire(unit string) func(*Tx, []string) any {
 	name := map[string]string{"ex": "expire", "px": "pexpire", "exat": "expireat", "pxat": "pexpireat"}[unit]
 	return func(tx *Tx, a []string) any {
-		lives := tx.span(a[1], unit, name)
+		ttl := tx.span(a[1], unit, name)
 		refuses := make([]func(left time.Duration) bool, 0, 1)
-		if slices.ContainsFunc(a[2:], is("nx")) && slices.ContainsFunc(a[2:], func(word string) bool { return !strings.EqualFold(word, "nx") }) {
+		if slices.ContainsFunc(a[2:], is("nx")) && slices.ContainsFunc(a[2:], func(arg string) bool { return !strings.EqualFold(arg, "nx") }) {
 			fail(Error("ERR NX and XX, GT or LT options at the same time are not compatible"))
 		}
 		for _, option := range a[2:] {
-			refuses = append(refuses, refusal(option, lives))
+			refuses = append(refuses, refusal(option, ttl))
 		}
 		k := tx.key(a[0])
 		if k.value == nil {
@@ -134,25 +136,26 @@ func expire(unit string) func(*Tx, []string) any {
 				return count(0)
 			}
 		}
-		if lives <= 0 {
-			fail(Error("ERR invalid expire time in '" + name + "' command: a lock is released by DEL"))
+		if ttl <= 0 {
+			fail(Error("ERR invalid expire time in '" + name + "' command: use DEL to release a lock"))
 		}
-		tx.lasts(a[0], lives)
+		tx.setTTL(a[0], ttl)
 		return count(1)
 	}
 }
 
-// refusal tells for which time that is left an option of EXPIRE refuses a new one.
-func refusal(option string, lives time.Duration) func(left time.Duration) bool {
+// refusal returns a function that reports whether an EXPIRE option rejects the new TTL, given the
+// current one.
+func refusal(option string, ttl time.Duration) func(left time.Duration) bool {
 	switch strings.ToLower(option) {
 	case "nx":
 		return func(left time.Duration) bool { return left != 0 }
 	case "xx":
 		return func(left time.Duration) bool { return left == 0 }
 	case "gt":
-		return func(left time.Duration) bool { return left == 0 || lives <= left }
+		return func(left time.Duration) bool { return left == 0 || ttl <= left }
 	case "lt":
-		return func(left time.Duration) bool { return left != 0 && lives >= left }
+		return func(left time.Duration) bool { return left != 0 && ttl >= left }
 	}
 	fail(Error("ERR Unsupported option " + option))
 	return nil

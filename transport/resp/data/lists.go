@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// push is LPUSH, RPUSH, and with there only if the list exists.
-func push(left, there bool) func(*Tx, []string) any {
+// push implements LPUSH and RPUSH or, with mustExist, LPUSHX and RPUSHX.
+func push(left, mustExist bool) func(*Tx, []string) any {
 	return func(tx *Tx, a []string) any {
 		l, held := get[list](tx, a[0])
-		if there && !held {
+		if mustExist && !held {
 			return count(0)
 		}
 		for _, item := range a[1:] {
@@ -70,10 +70,10 @@ func llen(tx *Tx, a []string) any {
 }
 
 func lrange(tx *Tx, a []string) any {
-	p := placesOf(a[1], a[2])
+	p := parseRange(a[1], a[2])
 	l, _ := get[list](tx, a[0])
 	from, to := p.of(len(l))
-	return words(l[from:to])
+	return stringArray(l[from:to])
 }
 
 func lindex(tx *Tx, a []string) any {
@@ -81,7 +81,7 @@ func lindex(tx *Tx, a []string) any {
 	if !held {
 		return nil
 	}
-	i := place(integer(a[1]), len(l))
+	i := resolveIndex(integer(a[1]), len(l))
 	if i < 0 || i >= len(l) {
 		return nil
 	}
@@ -115,7 +115,7 @@ func lrem(tx *Tx, a []string) any {
 }
 
 func ltrim(tx *Tx, a []string) any {
-	p := placesOf(a[1], a[2])
+	p := parseRange(a[1], a[2])
 	l, held := get[list](tx, a[0])
 	from, to := p.of(len(l))
 	if held {
@@ -129,7 +129,7 @@ func lset(tx *Tx, a []string) any {
 	if !held {
 		fail(Error("ERR no such key"))
 	}
-	i := place(integer(a[1]), len(l))
+	i := resolveIndex(integer(a[1]), len(l))
 	if i < 0 || i >= len(l) {
 		fail(Error("ERR index out of range"))
 	}
@@ -141,11 +141,11 @@ func lset(tx *Tx, a []string) any {
 func rpoplpush(tx *Tx, a []string) any { return lmove(tx, []string{a[0], a[1], "right", "left"}) }
 
 func lmove(tx *Tx, a []string) any {
-	side := func(word string) bool {
-		if !strings.EqualFold(word, "left") && !strings.EqualFold(word, "right") {
+	side := func(arg string) bool {
+		if !strings.EqualFold(arg, "left") && !strings.EqualFold(arg, "right") {
 			fail(errSyntax)
 		}
-		return strings.EqualFold(word, "left")
+		return strings.EqualFold(arg, "left")
 	}
 	from, to := side(a[2]), side(a[3])
 	l, held := get[list](tx, a[0])
@@ -154,12 +154,12 @@ func lmove(tx *Tx, a []string) any {
 	}
 	get[list](tx, a[1])
 	item, rest := l.take(from)
-	if a[0] == a[1] { // the list is turned, and keeps its end even if it has one item
+	if a[0] == a[1] { // a rotation keeps the expiry, even with a single item
 		tx.put(a[0], list(slices.Clone(rest)).with(item, to))
 		return item
 	}
 	tx.put(a[0], slices.Clone(rest))
-	there, _ := get[list](tx, a[1])
-	tx.put(a[1], there.with(item, to))
+	dest, _ := get[list](tx, a[1])
+	tx.put(a[1], dest.with(item, to))
 	return item
 }

@@ -9,13 +9,13 @@ import (
 
 func decimal(n int64) string { return strconv.FormatInt(n, 10) }
 
-// parse is a whole number; 0 for any other text.
+// parse returns text as an integer, or 0 if it is not one.
 func parse(text string) int64 {
 	n, _ := strconv.ParseInt(text, 10, 64)
 	return n
 }
 
-// integer is a whole number as Redis reads one: no other spelling of it counts.
+// integer parses an integer as Redis does, accepting only the canonical form.
 func integer(text string) int64 {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || decimal(n) != text {
@@ -32,7 +32,7 @@ func float(text string) float64 {
 	return f
 }
 
-// add is a + b, which must not overflow.
+// add returns a + b, and fails the command on overflow.
 func add(a, b int64) int64 {
 	if b > 0 && a > math.MaxInt64-b || b < 0 && a < math.MinInt64-b {
 		fail(Error("ERR increment or decrement would overflow"))
@@ -40,7 +40,8 @@ func add(a, b int64) int64 {
 	return a + b
 }
 
-// span is what a time means from now on, given in one of the units of SET. It is 0 or less if it has passed.
+// span converts a time in one of SET's units to a duration from now, which is not positive if the
+// time has passed.
 func (tx *Tx) span(text, unit, command string) time.Duration {
 	n, most := integer(text), int64(math.MaxInt64/int64(time.Millisecond))
 	invalid := Error("ERR invalid expire time in '" + command + "' command")
@@ -56,18 +57,18 @@ func (tx *Tx) span(text, unit, command string) time.Duration {
 	return time.Duration(max(-most, min(n, most))) * time.Millisecond
 }
 
-// A span of places is from first to last. Negative ones count from the end.
-type places struct{ first, last int64 }
+// An indexRange is an inclusive range of indexes. Negative indexes count from the end.
+type indexRange struct{ first, last int64 }
 
-func placesOf(first, last string) places { return places{integer(first), integer(last)} }
+func parseRange(first, last string) indexRange { return indexRange{integer(first), integer(last)} }
 
-// of returns the places of n items: from is the first, and to comes after the last.
-func (p places) of(n int) (from, to int) {
-	from = min(max(place(p.first, n), 0), n)
-	return from, max(from, min(place(p.last, n)+1, n))
+// of returns the half-open range that p selects among n items.
+func (p indexRange) of(n int) (from, to int) {
+	from = min(max(resolveIndex(p.first, n), 0), n)
+	return from, max(from, min(resolveIndex(p.last, n)+1, n))
 }
 
-func place(i int64, n int) int {
+func resolveIndex(i int64, n int) int {
 	if i < 0 {
 		i += int64(n)
 	}

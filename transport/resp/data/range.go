@@ -5,18 +5,18 @@ import (
 	"strings"
 )
 
-// zrange is ZRANGE key from to [BYSCORE] [REV] [LIMIT offset count] [WITHSCORES].
+// zrange implements ZRANGE key from to [BYSCORE] [REV] [LIMIT offset count] [WITHSCORES].
 func zrange(tx *Tx, a []string) any {
-	words := slices.Clone(a)
-	take := func(option string) bool { // a second one is an error
-		at := slices.IndexFunc(words[3:], is(option))
+	args := slices.Clone(a)
+	take := func(option string) bool { // a duplicate option is an error
+		at := slices.IndexFunc(args[3:], is(option))
 		if at >= 0 {
-			words = slices.Delete(words, 3+at, 4+at)
+			args = slices.Delete(args, 3+at, 4+at)
 		}
 		return at >= 0
 	}
 	byScore, reverse := take("byscore"), take("rev")
-	return selection(tx, words, byScore, reverse)
+	return selection(tx, args, byScore, reverse)
 }
 
 func zrevrange(tx *Tx, a []string) any { return selection(tx, a, false, true) }
@@ -25,11 +25,12 @@ func zrangebyscore(reverse bool) func(*Tx, []string) any {
 	return func(tx *Tx, a []string) any { return selection(tx, a, true, reverse) }
 }
 
-func is(word string) func(string) bool {
-	return func(other string) bool { return strings.EqualFold(word, other) }
+func is(arg string) func(string) bool {
+	return func(other string) bool { return strings.EqualFold(arg, other) }
 }
 
-// selection lists the members of a range: of places, or of scores. If it is reversed, so are the limits of scores.
+// selection lists the members in a range of ranks or scores. With reverse, the score bounds are
+// swapped too.
 func selection(tx *Tx, a []string, byScore, reverse bool) any {
 	offset, most, withScores := int64(0), int64(-1), false
 	for i := 3; i < len(a); i++ {
@@ -47,14 +48,14 @@ func selection(tx *Tx, a []string, byScore, reverse bool) any {
 		fail(errSyntax)
 	}
 	var in func(float64) bool
-	var p places
+	var p indexRange
 	switch {
 	case byScore && reverse:
 		in = scores(a[2], a[1])
 	case byScore:
 		in = scores(a[1], a[2])
 	default:
-		p = placesOf(a[1], a[2])
+		p = parseRange(a[1], a[2])
 	}
 	z, _ := get[sorted](tx, a[0])
 	z = slices.Clone(z)
@@ -66,14 +67,14 @@ func selection(tx *Tx, a []string, byScore, reverse bool) any {
 	}
 	if !byScore {
 		from, to := p.of(len(z))
-		return shown(z[from:to], withScores)
+		return memberArray(z[from:to], withScores)
 	}
 	if offset < 0 || offset >= int64(len(z)) {
-		return shown(nil, withScores)
+		return memberArray(nil, withScores)
 	}
 	z = z[offset:]
 	if most >= 0 {
 		z = z[:min(most, int64(len(z)))]
 	}
-	return shown(z, withScores)
+	return memberArray(z, withScores)
 }

@@ -1,20 +1,20 @@
 package data
 
-// Status is a reply such as OK. Clients tell it from a string.
+// Status is a simple string reply such as OK, which clients distinguish from a bulk string.
 type Status string
 
-// Error is an error reply. Its first word says what kind it is.
+// Error is an error reply. Its first word is the error code.
 type Error string
 
 func (e Error) Error() string { return string(e) }
 
-// Map is a reply with names: a map in version 3 of the protocol, and the flat list of its entries before that.
+// Map is a reply of alternating keys and values: a map in RESP3, and a flat array in RESP2.
 type Map []any
 
 const ok = Status("OK")
 
-// truth is 1 or 0.
-func truth(yes bool) any {
+// boolean returns the reply 1 or 0.
+func boolean(yes bool) any {
 	if yes {
 		return int64(1)
 	}
@@ -23,19 +23,19 @@ func truth(yes bool) any {
 
 func count(n int) any { return int64(n) }
 
-// words is a list of strings.
-func words(all []string) []any {
+// stringArray returns an array reply of strings.
+func stringArray(all []string) []any {
 	reply := make([]any, len(all))
-	for i, word := range all {
-		reply[i] = word
+	for i, arg := range all {
+		reply[i] = arg
 	}
 	return reply
 }
 
-// orNull is the string, or null.
-func orNull(word string, there bool) any {
-	if !there {
+// orNull returns s if it exists, and null otherwise.
+func orNull(s string, exists bool) any {
+	if !exists {
 		return nil
 	}
-	return word
+	return s
 }

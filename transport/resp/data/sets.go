@@ -28,12 +28,12 @@ func srem(tx *Tx, a []string) any {
 
 func smembers(tx *Tx, a []string) any {
 	s, _ := get[set](tx, a[0])
-	return words(s)
+	return stringArray(s)
 }
 
 func sismember(tx *Tx, a []string) any {
 	s, _ := get[set](tx, a[0])
-	return truth(slices.Contains(s, a[1]))
+	return boolean(slices.Contains(s, a[1]))
 }
 
 func scard(tx *Tx, a []string) any {

@@ -34,7 +34,7 @@ func zadd(tx *Tx, a []string) any {
 	}
 	z, _ := get[sorted](tx, a[0])
 	added, changed := 0, 0
-	var last any // of INCR
+	var last any // the reply for INCR
 	for i, to := range scores {
 		name := rest[2*i+1]
 		at := z.find(name)
@@ -96,7 +96,7 @@ func zremrangebyscore(tx *Tx, a []string) any {
 }
 
 func zremrangebyrank(tx *Tx, a []string) any {
-	p := placesOf(a[1], a[2])
+	p := parseRange(a[1], a[2])
 	z, _ := get[sorted](tx, a[0])
 	from, to := p.of(len(z))
 	return cut(tx, a[0], func(i int, _ member) bool { return i >= from && i < to })
@@ -115,7 +115,7 @@ func zcard(tx *Tx, a []string) any {
 	return count(len(z))
 }
 
-// scores tells which are between two limits, which ( excludes.
+// scores returns a predicate for the score range. A bound that starts with ( is exclusive.
 func scores(least, most string) func(float64) bool {
 	limit := func(text string) (float64, bool) {
 		rest, without := strings.CutPrefix(text, "(")
@@ -175,12 +175,12 @@ func zpop(greatest bool) func(*Tx, []string) any {
 		}
 		taken = taken[:max(0, min(n, int64(len(z))))]
 		cut(tx, a[0], func(_ int, m member) bool { return taken.find(m.name) >= 0 })
-		return shown(taken, true)
+		return memberArray(taken, true)
 	}
 }
 
-// shown lists members, with their scores if they are asked for.
-func shown(z sorted, withScores bool) any {
+// memberArray returns an array reply of members, optionally with their scores.
+func memberArray(z sorted, withScores bool) any {
 	all := make([]any, 0, 2*len(z))
 	for _, m := range z {
 		if all = append(all, m.name); withScores {

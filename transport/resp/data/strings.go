@@ -13,15 +13,15 @@ func getString(tx *Tx, a []string) any {
 	return orNull(string(v), held)
 }
 
-// A setting is what the options of SET ask for.
-type setting struct {
+// setOptions holds the options of SET.
+type setOptions struct {
 	nx, xx, get, keep bool
 	compare           string // ifeq or ifne
 	with              string
-	lives             time.Duration // 0 is for ever
+	ttl               time.Duration // 0 means no expiry
 }
 
-func (tx *Tx) setting(options []string) (s setting) {
+func (tx *Tx) parseSetOptions(options []string) (s setOptions) {
 	timed := false
 	for i := 0; i < len(options); i++ {
 		option := strings.ToLower(options[i])
@@ -40,7 +40,7 @@ func (tx *Tx) setting(options []string) (s setting) {
 		case isUnit(option) && !timed && !s.keep && i+1 < len(options):
 			i++
 			timed = true
-			s.lives = tx.life(options[i], option, "set")
+			s.ttl = tx.parseTTL(options[i], option, "set")
 		default:
 			fail(errSyntax)
 		}
@@ -48,24 +48,25 @@ func (tx *Tx) setting(options []string) (s setting) {
 	return s
 }
 
-func isUnit(word string) bool {
-	return slices.Contains([]string{"ex", "px", "exat", "pxat"}, strings.ToLower(word))
+func isUnit(arg string) bool {
+	return slices.Contains([]string{"ex", "px", "exat", "pxat"}, strings.ToLower(arg))
 }
 
-// life is how long a key lives from now on. That it would have ended is an error.
-func (tx *Tx) life(text, unit, command string) time.Duration {
+// parseTTL returns a key's TTL, which is negative for a time in the past. It fails the command if
+// text is not positive.
+func (tx *Tx) parseTTL(text, unit, command string) time.Duration {
 	d := tx.span(text, unit, command)
 	if integer(text) <= 0 {
 		fail(Error(fmt.Sprintf("ERR invalid expire time in '%s' command", command)))
 	}
-	if d == 0 { // it ends just now; 0 would be for ever
+	if d == 0 { // it expires right now, and 0 would mean no expiry
 		d = -time.Millisecond
 	}
 	return d
 }
 
 func setString(tx *Tx, a []string) any {
-	s, k := tx.setting(a[2:]), tx.key(a[0])
+	s, k := tx.parseSetOptions(a[2:]), tx.key(a[0])
 	old, is := k.value.(text)
 	if k.value != nil && !is && (s.get || s.compare != "") {
 		fail(errWrongType)
@@ -84,22 +85,22 @@ func setString(tx *Tx, a []string) any {
 	}
 	tx.put(a[0], text(a[1]))
 	switch {
-	case s.lives < 0: // it has passed already
+	case s.ttl < 0: // already expired
 		tx.drop(a[0])
 	case !s.keep:
-		tx.lasts(a[0], s.lives)
+		tx.setTTL(a[0], s.ttl)
 	}
 	return reply
 }
 
-func setnx(tx *Tx, a []string) any { return truth(setString(tx, []string{a[0], a[1], "nx"}) != nil) }
+func setnx(tx *Tx, a []string) any { return boolean(setString(tx, []string{a[0], a[1], "nx"}) != nil) }
 
-// setFor is SETEX and PSETEX.
+// setFor implements SETEX and PSETEX.
 func setFor(unit string) func(*Tx, []string) any {
 	return func(tx *Tx, a []string) any {
-		lives := tx.life(a[1], unit, map[string]string{"ex": "setex", "px": "psetex"}[unit])
+		ttl := tx.parseTTL(a[1], unit, map[string]string{"ex": "setex", "px": "psetex"}[unit])
 		tx.put(a[0], text(a[2]))
-		tx.lasts(a[0], lives)
+		tx.setTTL(a[0], ttl)
 		return ok
 	}
 }
@@ -113,20 +114,20 @@ func getdel(tx *Tx, a []string) any {
 }
 
 func getex(tx *Tx, a []string) any {
-	lives := time.Duration(0)
+	ttl := time.Duration(0)
 	switch {
 	case len(a) == 1, len(a) == 2 && strings.EqualFold(a[1], "persist"):
 	case len(a) == 3 && isUnit(a[1]):
-		lives = tx.life(a[2], strings.ToLower(a[1]), "getex")
+		ttl = tx.parseTTL(a[2], strings.ToLower(a[1]), "getex")
 	default:
 		fail(errSyntax)
 	}
 	v, held := get[text](tx, a[0])
 	switch {
-	case held && lives < 0: // it has passed already
+	case held && ttl < 0: // already expired
 		tx.drop(a[0])
 	case held && len(a) > 1:
-		tx.lasts(a[0], lives)
+		tx.setTTL(a[0], ttl)
 	}
 	return orNull(string(v), held)
 }
@@ -146,7 +147,7 @@ func mset(tx *Tx, a []string) any {
 	}
 	for pair := range slices.Chunk(a, 2) {
 		tx.put(pair[0], text(pair[1]))
-		tx.lasts(pair[0], 0)
+		tx.setTTL(pair[0], 0)
 	}
 	return ok
 }
@@ -177,7 +178,7 @@ func appendText(tx *Tx, a []string) any {
 }
 
 func getrange(tx *Tx, a []string) any {
-	p := placesOf(a[1], a[2])
+	p := parseRange(a[1], a[2])
 	v, _ := get[text](tx, a[0])
 	from, to := p.of(len(v))
 	return string(v[from:to])
@@ -216,7 +217,7 @@ func incrbyfloat(tx *Tx, a []string) any {
 	return sum
 }
 
-// delex is DELEX key [IFEQ value | IFNE value], of Redis 8.4.
+// delex implements DELEX key [IFEQ value | IFNE value], from Redis 8.4.
 func delex(tx *Tx, a []string) any {
 	if len(a) == 1 {
 		return del(tx, a)
@@ -226,8 +227,8 @@ func delex(tx *Tx, a []string) any {
 		fail(errSyntax)
 	}
 	v, held := get[text](tx, a[0])
-	return truth(held && (string(v) == a[2]) == (how == "ifeq") && tx.drop(a[0]))
+	return boolean(held && (string(v) == a[2]) == (how == "ifeq") && tx.drop(a[0]))
 }
 
-// delifeq is DELIFEQ key value, of Valkey 9.
+// delifeq implements DELIFEQ key value, from Valkey 9.
 func delifeq(tx *Tx, a []string) any { return delex(tx, []string{a[0], "ifeq", a[1]}) }

@@ -8,59 +8,61 @@ import (
 	"time"
 )
 
-// A Key is what is known of a key.
+// A Key is the state of a key.
 type Key struct {
-	Held  bool   // false: there is no such key
-	Value string // encoded, see Shown
-	// Foreign: the name is locked by somebody who is no client of Redis. The key seems to have a value, which cannot be changed.
+	Held  bool   // the key exists
+	Value string // encoded; see encode
+	// Foreign is set if the lock is held through another protocol. The key then has a synthetic,
+	// read-only value.
 	Foreign bool
-	Left    time.Duration // how long it lives; 0 is for ever
+	Left    time.Duration // remaining TTL; 0 means no expiry
 }
 
-// A Tx is a transaction: commands read keys through it, and leave there what they have changed. Nothing outside sees that before it is committed.
+// A Tx is a transaction. Commands read keys through it and buffer their changes in it until the
+// caller commits them.
 type Tx struct {
 	// Read returns a key. It is called once for each key that a command needs.
 	Read func(name string) (Key, error)
-	// List returns the names of all keys that begin with a prefix.
+	// List returns the names of all keys with a prefix.
 	List func(prefix string) ([]string, error)
-	// Clock is the time of day, which commands use for a span that a client has given by its end, and that TIME answers with.
+	// Clock returns the wall-clock time, for TIME and for converting absolute expiry times.
 	Clock func() time.Time
 
-	// Prefix begins the names of the keys, which are those of a database.
+	// Prefix is prepended to keys to select a database; see PrefixOf.
 	Prefix   string
-	Messages []Message // published
-	Looked   bool      // a command has read keys, and done nothing else
-	// Work is about how many bytes the commands have read, and how many words they have compared. The command that
-	// would exceed WorkMax ends with ErrCostly before it does so. 0 is no limit.
+	Messages []Message // published messages
+	DidRead  bool      // a read-only command has read keys
+	// Work approximates the bytes read and the elements compared so far. A command that would
+	// exceed WorkMax fails with ErrCostly before it does the work. A WorkMax of 0 means no limit.
 	Work, WorkMax int
 
-	words int // of the present command
+	argc int // the current command's argument count
 
-	keys   []*key          // as they were first read
-	byName map[string]*key // the same, if there are many
-	first  key             // memory of the first one, and of the list
+	keys   []*key          // in the order first read
+	byName map[string]*key // index of keys, if there are many
+	first  key             // preallocated for a single key
 	room   [1]*key
 	clocks bool
 }
 
-// manyKeys: so many are found faster by their names.
+// manyKeys is the number of keys at which a transaction indexes them by name.
 const manyKeys = 8
 
-// A Message is published to those who have subscribed to its channel.
+// A Message is published to a channel's subscribers.
 type Message struct{ Channel, Text string }
 
 // key is a key in a transaction.
 type key struct {
-	name    string
-	was     Key
-	value   value // nil: there is no such key
-	changed bool  // the value
-	newEnd  bool
-	lives   time.Duration
-	timed   bool
+	name      string
+	was       Key
+	value     value // nil if the key does not exist
+	changed   bool  // the value has changed
+	newExpiry bool
+	ttl       time.Duration
+	timed     bool
 }
 
-// failure carries an error reply, or one of Read, out of a command: see Run.
+// failure is the panic value that carries an error reply or a Read error out of a command; see Run.
 type failure struct{ err error }
 
 var (
@@ -69,16 +71,16 @@ var (
 	errNegative  = Error("ERR value is out of range, must be positive")
 	errFloat     = Error("ERR value is not a valid float")
 	errSyntax    = Error("ERR syntax error")
-	errLarge     = Error("LOCKD a value may have 32 KiB, with all that a hash or a list has")
-	errForeign   = Error("LOCKD a client of lockd itself holds this lock, or waits for it: only that can release it")
+	errLarge     = Error("LOCKD a value is limited to 32 KiB, including all elements of a hash or list")
+	errForeign   = Error("LOCKD a native lockd client holds or waits for this lock: only that client can release it")
 )
 
-// ErrCostly is the error of a transaction that exceeds WorkMax.
-var ErrCostly = errors.New("the command takes too long")
+// ErrCostly is returned when a transaction exceeds WorkMax.
+var ErrCostly = errors.New("command is too expensive")
 
 func fail(err error) { panic(failure{err}) }
 
-// caught returns the error of fail from what recover has returned.
+// caught extracts fail's error from the result of recover, and re-panics on anything else.
 func caught(thrown any) error {
 	f, ok := thrown.(failure)
 	if thrown != nil && !ok {
@@ -87,10 +89,10 @@ func caught(thrown any) error {
 	return f.err
 }
 
-// key returns a key, and reads it if that was not done yet.
+// key returns a key, reading it on first use.
 func (tx *Tx) key(name string) *key { return tx.named(tx.Prefix + name) }
 
-// named is key with the name of a lock.
+// named is like key, but takes a lock name.
 func (tx *Tx) named(name string) *key {
 	if k := tx.find(name); k != nil {
 		tx.compares(k.value)
@@ -116,10 +118,10 @@ func (tx *Tx) named(name string) *key {
 	return k
 }
 
-// compares counts that the present command can compare each of its words with each element of a value.
+// compares charges for comparing each of the current command's arguments with each element of v.
 func (tx *Tx) compares(v value) {
 	if _, single := v.(text); !single && v != nil {
-		tx.spend(tx.words * sizeOf(v))
+		tx.spend(tx.argc * sizeOf(v))
 	}
 }
 
@@ -165,7 +167,7 @@ func (tx *Tx) add(k *key) {
 	}
 }
 
-// get returns the value of a key that has a certain type, or its zero value.
+// get returns a key's value as type V, or the zero value if the key does not exist.
 func get[V value](tx *Tx, name string) (v V, held bool) {
 	k := tx.key(name)
 	if k.value == nil {
@@ -178,7 +180,7 @@ func get[V value](tx *Tx, name string) (v V, held bool) {
 	return v, true
 }
 
-// put gives a key a value; an empty one deletes it.
+// put sets a key's value. An empty collection deletes the key.
 func (tx *Tx) put(name string, v value) {
 	k := tx.key(name)
 	k.mayChange()
@@ -186,11 +188,11 @@ func (tx *Tx) put(name string, v value) {
 		tx.drop(name)
 		return
 	}
-	if bytesOf(v) > bytesMax { // a script could let it grow until the memory is full
+	if bytesOf(v) > bytesMax { // a script could otherwise exhaust memory
 		fail(errLarge)
 	}
-	if k.value == nil { // a new key has no end
-		k.newEnd, k.lives = true, 0
+	if k.value == nil { // a new key has no expiry
+		k.newExpiry, k.ttl = true, 0
 	}
 	tx.compares(v)
 	k.value, k.changed = v, true
@@ -202,28 +204,28 @@ func (k *key) mayChange() {
 	}
 }
 
-// drop deletes a key, and tells whether there was one.
+// drop deletes a key and reports whether it existed.
 func (tx *Tx) drop(name string) bool {
 	k := tx.key(name)
 	if k.value == nil {
 		return false
 	}
 	k.mayChange()
-	k.value, k.changed, k.newEnd, k.lives = nil, true, true, 0
+	k.value, k.changed, k.newExpiry, k.ttl = nil, true, true, 0
 	return true
 }
 
-// lasts says how long a key lives from now on; 0 is for ever.
-func (tx *Tx) lasts(name string, d time.Duration) {
+// setTTL sets a key's TTL; 0 means no expiry.
+func (tx *Tx) setTTL(name string, d time.Duration) {
 	k := tx.key(name)
 	k.mayChange()
-	k.newEnd, k.lives = true, d
+	k.newExpiry, k.ttl = true, d
 }
 
-// left is how long a key lives; 0 is for ever.
+// left returns a key's remaining TTL; 0 means no expiry.
 func (k *key) left() time.Duration {
-	if k.newEnd {
-		return k.lives
+	if k.newExpiry {
+		return k.ttl
 	}
 	k.timed = true
 	return k.was.Left
@@ -234,33 +236,34 @@ func (tx *Tx) now() time.Time {
 	return tx.Clock()
 }
 
-// Run executes a command for a transaction. The reply is one of nil, int64, float64, string, bool, Status, Error, []any and Map. The error is
-// that of Read, or one that a Redis server would not have. Then the transaction must not be committed: it would be a part of what the client wants.
-func (tx *Tx) Run(words ...string) (reply any, err error) {
-	c, ok := Find(words)
+// Run executes a command in the transaction. The reply is nil, int64, float64, string, bool,
+// Status, Error, []any or Map. An error either comes from Read or is one that Redis would not
+// return. After an error, the transaction is incomplete and must not be committed.
+func (tx *Tx) Run(args ...string) (reply any, err error) {
+	c, ok := Find(args)
 	if !ok {
-		return nil, Error(fmt.Sprintf("ERR unknown command '%.64s': lockd supports only lock commands; see docs/redis.md", words[0]))
+		return nil, Error(fmt.Sprintf("ERR unknown command '%.64s': lockd supports only lock commands; see docs/redis.md", args[0]))
 	}
-	if !c.Takes(len(words)) {
+	if !c.AcceptsArgs(len(args)) {
 		return Error(fmt.Sprintf("ERR wrong number of arguments for '%s' command", c.Name)), nil
 	}
-	tx.words = len(words)
+	tx.argc = len(args)
 	defer func() {
-		tx.words = 0
+		tx.argc = 0
 		thrown := caught(recover())
 		switch {
 		case thrown == nil:
-		case errors.As(thrown, new(Error)) && thrown != errForeign && thrown != errLarge: // the latter may have been noticed after the change
+		case errors.As(thrown, new(Error)) && thrown != errForeign && thrown != errLarge: // errLarge can follow a partial change
 			reply = thrown
 		default:
 			reply, err = nil, thrown
 		}
 	}()
-	tx.Looked = tx.Looked || Looks(c.Name) && c.First > 0
-	return c.run(tx, words[1:]), nil
+	tx.DidRead = tx.DidRead || IsReadOnly(c.Name) && c.First > 0
+	return c.run(tx, args[1:]), nil
 }
 
-// Touch reads a key, so that it must still be the same when the transaction is committed.
+// Touch reads a key, so that the transaction commits only if the key is unchanged.
 func (tx *Tx) Touch(name string) error {
 	reply, err := tx.Run("exists", name)
 	if refusal, is := reply.(Error); is {
@@ -269,15 +272,15 @@ func (tx *Tx) Touch(name string) error {
 	return err
 }
 
-// Has tells whether any text in a key's value is known.
+// Has reports whether known returns true for any holder name in the key's value.
 func (k *Key) Has(known func(string) bool) bool {
 	names, _ := HoldersOf(k.Value)
 	return slices.ContainsFunc(names, known)
 }
 
-// HoldersOf returns the texts of a value that may say whose the key is, and whether it is a lock with one holder:
-// a string or, as Redisson has it, a hash with one field, or one whose mode is to write. The latter has another
-// field if its holder reads, too.
+// HoldersOf returns the strings in a value that might identify a holder, and whether the value is a
+// single-holder lock: a string or, for Redisson, a hash with one field or in write mode. A
+// write-mode hash has an extra field if its holder also reads.
 func HoldersOf(encoded string) (names []string, one bool) {
 	v, err := decode(encoded)
 	if err != nil {
@@ -309,14 +312,14 @@ func HoldersOf(encoded string) (names []string, one bool) {
 	return names, false
 }
 
-// A lock of Redisson for readers and writers is a hash with a field for its mode, and one for each holder.
+// A Redisson read-write lock is a hash with one field for the mode and one per holder.
 const (
 	modeField = "mode"
 	readMode  = "read"
 	writeMode = "write"
 )
 
-// Joins reports whether a value only adds readers to those of a lock.
+// Joins reports whether after only adds readers to the read lock before.
 func Joins(before, after string) bool {
 	v, _ := decode(before)
 	h, _ := v.(hash)

@@ -1,5 +1,6 @@
-// Package data has the keys of a Redis server, as far as lock clients use them, and the commands for them. A key is one text, whatever type it has; a Tx
-// reads keys from a function that the caller gives, and gathers what commands make of them.
+// Package data implements the Redis data types and commands that lock clients use. Every value is
+// stored as one string, whatever its type. A Tx reads keys through a function supplied by the
+// caller and collects the commands' changes.
 package data
 
 import (
@@ -10,8 +11,8 @@ import (
 	"strings"
 )
 
-// A value is what a key has: a string, or one of the types below. Their order is that in which Redis lists small ones. A key without any field,
-// item or member is deleted.
+// A value is one of the types below. Elements are ordered as Redis lists them in small collections.
+// A key whose collection becomes empty is deleted.
 type value interface{ kind() string }
 
 type (
@@ -19,7 +20,7 @@ type (
 	hash []field
 	list []string
 	set  []string
-	// sorted is a sorted set, by score and then by member.
+	// sorted is a sorted set, ordered by score and then by name.
 	sorted []member
 )
 
@@ -50,10 +51,10 @@ func sizeOf(v value) int {
 	return 1
 }
 
-// bytesMax is how many bytes a value may have. It is that of the lock machine.
+// bytesMax is the state machine's limit on the size of a value.
 const bytesMax = 32 << 10
 
-// bytesOf is at most the size of an encoded value.
+// bytesOf returns a lower bound on a value's encoded size.
 func bytesOf(v value) int {
 	n := 0
 	switch v := v.(type) {
@@ -75,91 +76,93 @@ func bytesOf(v value) int {
 	return n
 }
 
-func bytesOfAll(words []string) int {
+func bytesOfAll(elems []string) int {
 	n := 0
-	for _, word := range words {
-		n += len(word) + len(` ""`)
+	for _, elem := range elems {
+		n += len(elem) + len(` ""`)
 	}
 	return n
 }
 
-// mark begins the text of a value that is not a string, or begins like one. What follows can be read: lists of locks show it.
+// mark starts the encoding of a non-string value, or of a string that itself starts with mark. The
+// rest is human-readable, because lock listings show it.
 const mark = "\x00"
 
-// encode returns a value as the lock machine has it: a string as it is, and the others as a kind and its words in quotes.
+// encode returns a value as the state machine stores it: a string unchanged, and any other type as
+// its kind followed by its quoted elements.
 func encode(v value) string {
-	var words []string
+	var elems []string
 	switch v := v.(type) {
 	case text:
 		if !strings.HasPrefix(string(v), mark) {
 			return string(v)
 		}
-		words = []string{string(v)}
+		elems = []string{string(v)}
 	case hash:
 		for _, f := range v {
-			words = append(words, f.name, f.value)
+			elems = append(elems, f.name, f.value)
 		}
 	case list:
-		words = v
+		elems = v
 	case set:
-		words = v
+		elems = v
 	case sorted:
 		for _, m := range v {
-			words = append(words, m.name, score(m.score))
+			elems = append(elems, m.name, score(m.score))
 		}
 	}
 	b := []byte(mark + v.kind())
-	for _, word := range words {
-		b = strconv.AppendQuote(append(b, ' '), word)
+	for _, elem := range elems {
+		b = strconv.AppendQuote(append(b, ' '), elem)
 	}
 	return string(b)
 }
 
-// IsList tells whether an encoded value is a list.
+// IsList reports whether an encoded value is a list.
 func IsList(encoded string) bool { return strings.HasPrefix(encoded, mark+list.kind(nil)+" ") }
 
-// decode is the opposite of encode.
+// decode is the inverse of encode.
 func decode(encoded string) (value, error) {
 	rest, marked := strings.CutPrefix(encoded, mark)
 	if !marked {
 		return text(encoded), nil
 	}
 	kind, rest, _ := strings.Cut(rest, " ")
-	var words []string
+	var elems []string
 	for rest != "" {
 		quoted, err := strconv.QuotedPrefix(rest)
 		if err != nil {
-			return nil, fmt.Errorf("a damaged value: %w", err)
+			return nil, fmt.Errorf("corrupt value: %w", err)
 		}
-		word, err := strconv.Unquote(quoted)
+		elem, err := strconv.Unquote(quoted)
 		if err != nil {
-			return nil, fmt.Errorf("a damaged value: %w", err)
+			return nil, fmt.Errorf("corrupt value: %w", err)
 		}
-		words, rest = append(words, word), strings.TrimPrefix(rest[len(quoted):], " ")
+		elems, rest = append(elems, elem), strings.TrimPrefix(rest[len(quoted):], " ")
 	}
 	switch kind {
 	case "string":
-		if len(words) == 1 {
-			return text(words[0]), nil
+		if len(elems) == 1 {
+			return text(elems[0]), nil
 		}
 	case "list":
-		return list(words), nil
+		return list(elems), nil
 	case "set":
-		return set(words), nil
+		return set(elems), nil
 	case "hash", "zset":
-		if len(words)%2 != 0 {
+		if len(elems)%2 != 0 {
 			break
 		}
 		var h hash
 		var z sorted
-		for pair := range slices.Chunk(words, 2) {
+		for pair := range slices.Chunk(elems, 2) {
 			if kind == "hash" {
 				h = append(h, field{pair[0], pair[1]})
 				continue
 			}
 			score, err := strconv.ParseFloat(pair[1], 64)
 			if err != nil {
-				return nil, fmt.Errorf("a damaged value: %w", err)
+				return nil, fmt.Errorf("corrupt value: %w", err)
 			}
 			z = append(z, member{pair[0], score})
 		}
@@ -168,10 +171,10 @@ func decode(encoded string) (value, error) {
 		}
 		return z, nil
 	}
-	return nil, fmt.Errorf("a damaged value of the kind %q", kind)
+	return nil, fmt.Errorf("corrupt value of kind %q", kind)
 }
 
-// score is a number as Redis writes it.
+// score formats a number as Redis does.
 func score(f float64) string {
 	if f == float64(int64(f)) && f > -1e17 && f < 1e17 {
 		return strconv.FormatInt(int64(f), 10)
@@ -190,7 +193,7 @@ func (h hash) get(name string) (string, bool) {
 	return "", false
 }
 
-// put sets a field, and tells whether it is new.
+// put sets a field and reports whether it is new.
 func (h *hash) put(name, value string) bool {
 	if i := h.find(name); i >= 0 {
 		(*h)[i].value = value

@@ -6,29 +6,29 @@ import (
 	"time"
 )
 
-// An account has the time that scripts of an identity have taken while others had to wait. Part of it comes
-// back all the time.
+// An account tracks the time that an identity's scripts have made other clients wait. Its budgets
+// refill continuously.
 type account struct {
-	apartUntil atomic.Int64 // Unix time in nanoseconds: its scripts share no worker with those of other identities
-	placeless  atomic.Int64 // until then they keep no other client from a key
-	longUntil  atomic.Int64 // those that run alone begin in the second lane
+	isolatedUntil atomic.Int64 // Unix nanoseconds; until then it shares no worker with other identities
+	unqueuedUntil atomic.Int64 // until then its scripts bypass the key queues
+	longUntil     atomic.Int64 // until then its solo scripts start in the long lane
 
 	mu     sync.Mutex // guards the fields below
 	all    budget
-	long   budget // of scripts that take more than shortMax
-	queued budget // of scripts that take more than shortMax while others wait for their keys
-	alone  budget // of scripts that run alone, which counts for neither all nor long
+	long   budget // for scripts longer than shortMax
+	queued budget // for scripts longer than shortMax that block a key queue
+	alone  budget // for solo scripts, which count toward neither all nor long
 
-	warned time.Time // when the log last reported a stopped script
+	warned time.Time // when a stopped script was last logged
 }
 
-// A budget is a time that may be spent per minute.
+// A budget is a leaky bucket of time per minute.
 type budget struct {
 	spent time.Duration
 	at    time.Time
 }
 
-// spend returns for how long the budget is exhausted. That is a minute at most.
+// spend charges took and returns how long the budget stays exhausted, at most a minute.
 func (b *budget) spend(now time.Time, took, perMinute time.Duration) time.Duration {
 	share := time.Minute / perMinute
 	b.spent = min(max(b.spent-now.Sub(b.at)/share, 0)+took, 2*perMinute)
@@ -36,7 +36,8 @@ func (b *budget) spend(now time.Time, took, perMinute time.Duration) time.Durati
 	return (b.spent - perMinute) * share
 }
 
-// charge is called when a script has run. Those before it in the same transaction count for shortMax, too.
+// charge charges for a script that has run. Earlier scripts in the same transaction also count
+// toward shortMax.
 func (a *account) charge(c *Call, took time.Duration, alone bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -45,23 +46,23 @@ func (a *account) charge(c *Call, took time.Duration, alone bool) {
 		shared = 0
 		extend(&a.longUntil, now, a.alone.spend(now, took, aloneMax))
 	}
-	extend(&a.apartUntil, now, a.all.spend(now, shared, sharedMax))
+	extend(&a.isolatedUntil, now, a.all.spend(now, shared, sharedMax))
 	if c.Earlier+took <= shortMax {
 		return
 	}
-	extend(&a.apartUntil, now, a.long.spend(now, shared, longMax))
+	extend(&a.isolatedUntil, now, a.long.spend(now, shared, longMax))
 	if c.Queued {
-		extend(&a.placeless, now, a.queued.spend(now, took, longMax))
+		extend(&a.unqueuedUntil, now, a.queued.spend(now, took, longMax))
 	}
 }
 
-// chargeEnd is called when a worker has ended, for whatever reason, while it ran a script of the identity next
-// to those of others. It costs the identity little if that was not due to the script.
-func (a *account) chargeEnd() {
+// chargeExit charges for a shared worker that exited, for any reason, while running the identity's
+// script. The charge is small because the script might not be at fault.
+func (a *account) chargeExit() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	now := time.Now()
-	extend(&a.apartUntil, now, a.long.spend(now, endCost, longMax))
+	extend(&a.isolatedUntil, now, a.long.spend(now, exitCost, longMax))
 }
 
 // mayWarn reports whether a stopped script may be logged now, and if so, counts it as logged.
@@ -101,7 +102,7 @@ func (r *Runner) accountOf(identity string) *account {
 		r.swept = now
 		for name, a := range r.accounts {
 			a.mu.Lock()
-			if now.Sub(a.all.at) > 2*time.Minute && !isBefore(&a.apartUntil) {
+			if now.Sub(a.all.at) > 2*time.Minute && !isBefore(&a.isolatedUntil) {
 				delete(r.accounts, name)
 			}
 			a.mu.Unlock()
@@ -112,17 +113,18 @@ func (r *Runner) accountOf(identity string) *account {
 	return a
 }
 
-// A Client is a connection that sends scripts. The zero value is valid.
+// A Client holds the state of a connection that sends scripts. The zero value is valid.
 type Client struct {
-	slowUntil atomic.Int64            // Unix time in nanoseconds
-	account   atomic.Pointer[account] // of its identity, after its first script
+	slowUntil atomic.Int64            // Unix nanoseconds
+	account   atomic.Pointer[account] // its identity's account, set by its first script
 }
 
-// IsSlow reports whether a script of the client has exceeded a limit in the last minutes.
+// IsSlow reports whether one of the client's scripts has recently exceeded a limit.
 func (c *Client) IsSlow() bool { return isBefore(&c.slowUntil) }
 
-// KeepsPlace reports whether others wait for the client's scripts if they use the same keys.
-func (c *Client) KeepsPlace() bool {
+// MayQueue reports whether the client's scripts may enter key queues, where other commands wait for
+// them.
+func (c *Client) MayQueue() bool {
 	a := c.account.Load()
-	return !c.IsSlow() && (a == nil || !isBefore(&a.placeless))
+	return !c.IsSlow() && (a == nil || !isBefore(&a.unqueuedUntil))
 }

@@ -2,11 +2,11 @@ package script
 
 import "sync/atomic"
 
-// Counts are the counters of a Runner. The tags name their metrics.
+// Counts holds a Runner's counters. The tags name their metrics.
 type Counts struct {
-	Scripts  int64 `counter:"lockd_scripts_total" help:"Redis clients' Lua scripts that this node has had run."`
-	Started  int64 `counter:"lockd_script_workers_started_total" help:"Processes that were started to run scripts."`
-	TooLong  int64 `counter:"lockd_script_workers_ended_total,reason=time" help:"Processes for scripts that have ended, by reason."`
+	Scripts  int64 `counter:"lockd_scripts_total" help:"Lua scripts that this node has run for Redis clients."`
+	Started  int64 `counter:"lockd_script_workers_started_total" help:"Script worker processes started."`
+	TooLong  int64 `counter:"lockd_script_workers_ended_total,reason=time" help:"Script worker processes that have exited, by reason."`
 	TooLarge int64 `counter:"lockd_script_workers_ended_total,reason=memory"`
 	Hangs    int64 `counter:"lockd_script_workers_ended_total,reason=hang"`
 	Invalid  int64 `counter:"lockd_script_workers_ended_total,reason=invalid"`

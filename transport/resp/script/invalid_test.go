@@ -22,7 +22,7 @@ func TestInvalidResults(t *testing.T) {
 	change := func(at int, c data.Change) frame.Message {
 		return &frame.Result{Reply: "done", Changes: []frame.Change{{At: at, Change: c}}}
 	}
-	put := data.Change{Effect: data.Puts, Value: "v", NewEnd: true}
+	put := data.Change{Effect: data.Puts, Value: "v", NewExpiry: true}
 	for name, m := range map[string]frame.Message{
 		"a key that it was not sent":   change(2, put),
 		"a lock of another client":     change(1, put),
@@ -30,14 +30,14 @@ func TestInvalidResults(t *testing.T) {
 		"twice":                        &frame.Result{Changes: []frame.Change{{Change: put}, {Change: put}}},
 		"deletes what is not there":    change(0, data.Change{Effect: data.Deletes}),
 		"a new key that keeps its end": change(0, data.Change{Effect: data.Puts, Value: "v"}),
-		"a negative time":              change(0, data.Change{Effect: data.Puts, Value: "v", NewEnd: true, Lives: -time.Second}),
-		"a value that is too long":     change(0, data.Change{Effect: data.Puts, Value: strings.Repeat("x", 40<<10), NewEnd: true}),
-		"a value that is damaged":      change(0, data.Change{Effect: data.Puts, Value: "\x00list \"", NewEnd: true}),
+		"a negative time":              change(0, data.Change{Effect: data.Puts, Value: "v", NewExpiry: true, TTL: -time.Second}),
+		"a value that is too long":     change(0, data.Change{Effect: data.Puts, Value: strings.Repeat("x", 40<<10), NewExpiry: true}),
+		"a value that is damaged":      change(0, data.Change{Effect: data.Puts, Value: "\x00list \"", NewExpiry: true}),
 		"a large message":              &frame.Result{Reply: strings.Repeat("x", frame.SizeMax)},
 		"another message":              new(frame.Ready),
 		"needs keys all the time":      &frame.Result{Outcome: frame.NeedsKey, Text: "mine"},
-		"cannot be answered":           &frame.Result{Outcome: frame.NeedsAnswers},
-		"a question among others":      &frame.Question{Name: "mine"},
+		"cannot be answered":           &frame.Result{Outcome: frame.NeedsInteractive},
+		"a question among others":      &frame.Request{Name: "mine"},
 		"no message":                   nil,
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -8,22 +8,22 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// A lane runs the scripts that must run alone, one at a time, in a worker of its own. Identities take turns,
-// however many connections they have. So do the slow clients of an identity and its others, and all slow
-// clients of a lane leave most of the time to the rest of the machine.
+// A lane runs solo scripts one at a time in a dedicated worker. Identities take turns, however many
+// connections they have. An identity's slow clients count as a separate identity, and all slow
+// clients together are throttled to a fraction of the time.
 //
-// A node has two. The first is for scripts that take briefMax at most. So a script waits there for one such
-// time per identity that has any, and never for a long one. Scripts that need longer run again in the second
-// lane, where those of identities whose accounts are used up begin.
+// A node has two lanes. The brief lane runs scripts for at most briefMax, so a script waits there
+// for at most briefMax per competing identity. Longer scripts rerun in the long lane, where scripts
+// of identities with exhausted accounts also start.
 type lane struct {
-	slot  string // of the worker
+	slot  string // the worker's slot
 	turns wait.Slot
 }
 
-// slowPrefix begins the names by which the slow clients of an identity take turns.
+// slowPrefix marks the name under which an identity's slow clients are scheduled.
 const slowPrefix = "\x00"
 
-// laneOf returns the lane for a script that must run alone.
+// laneOf returns the lane for a solo script.
 func (r *Runner) laneOf(c *Call, slow bool) *lane {
 	if c.long || slow || isBefore(&c.Client.account.Load().longUntil) {
 		return &r.long
@@ -31,7 +31,7 @@ func (r *Runner) laneOf(c *Call, slow bool) *lane {
 	return &r.brief
 }
 
-// enter waits for the turn of a script. After it, leave must be called.
+// enter waits for a script's turn. On success, the caller must call leave.
 func (l *lane) enter(ctx context.Context, identity string, slow bool) error {
 	if slow {
 		identity = slowPrefix + identity
@@ -39,8 +39,8 @@ func (l *lane) enter(ctx context.Context, identity string, slow bool) error {
 	return l.turns.Enter(ctx, identity)
 }
 
-// leave ends the turn of a script that took some time. After that of a slow client, no other one of these begins
-// for a while.
+// leave ends a script's turn. After a slow client's script, all slow clients are paused in
+// proportion to took.
 func (l *lane) leave(slow bool, took time.Duration) {
 	if slow {
 		l.turns.Restrict(func(identity string) bool { return !strings.HasPrefix(identity, slowPrefix) })

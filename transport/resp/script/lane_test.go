@@ -32,13 +32,13 @@ func asking(in io.Reader, out io.Writer) {
 			return
 		}
 		result := new(frame.Result)
-		if !s.Answers {
-			result.Outcome = frame.NeedsAnswers
+		if !s.Interactive {
+			result.Outcome = frame.NeedsInteractive
 		}
 		for i := 0; i < len(s.Arguments) && result.Outcome == frame.Ran; i++ {
 			time.Sleep(questionTime)
-			send(id, &frame.Question{List: true})
-			if _, m, _ = frame.Read(from); m == nil || m.(*frame.Answer).Ends {
+			send(id, &frame.Request{List: true})
+			if _, m, _ = frame.Read(from); m == nil || m.(*frame.Response).Abort {
 				result.Outcome = frame.Failed
 			}
 		}
@@ -131,7 +131,7 @@ func TestEndsAreCharged(t *testing.T) {
 					mu.Unlock()
 					clear(seen)
 				}
-				if s.Arguments[0] == "hostile" && !s.Answers {
+				if s.Arguments[0] == "hostile" && !s.Interactive {
 					return
 				}
 				_, _ = out.Write(frame.Append(nil, id, new(frame.Result)))

@@ -9,31 +9,32 @@ import (
 	"sync"
 )
 
-// A Script is the text of one. Nobody has checked that it is Lua.
+// A Script is the source of a script, which is not necessarily valid Lua.
 type Script struct {
 	Text string
-	Sum  string // the SHA-1 sum of the text, in hexadecimal
+	Sum  string // SHA-1 of Text, in hexadecimal
 }
 
-// A Library has the scripts that clients have sent, by the sum of their text. If there are too many, it forgets the
-// oldest of the identity that has most: clients send the text again, but not all do so in time.
+// A Library caches clients' scripts by SHA-1. When it is full, it evicts the oldest script of the
+// identity that uses the most space. Clients resend an evicted script, but not all of them do so in
+// time.
 type Library struct {
 	mu    sync.Mutex // guards the fields below
-	bySum map[string]*kept
-	order []*kept        // the oldest first
-	sizes map[string]int // of the scripts of each identity
-	size  int            // of all
+	bySum map[string]*cached
+	order []*cached      // oldest first
+	sizes map[string]int // bytes per identity
+	size  int            // total bytes
 }
 
-// A kept script is that of the identity that has sent it, or of "" if others use it, too.
-type kept struct {
+// A cached script is charged to the identity that sent it, or to "" once several identities use it.
+type cached struct {
 	Script
 	identity string
 }
 
-func (k *kept) size() int { return len(k.Text) + keptOverhead }
+func (k *cached) size() int { return len(k.Text) + cacheOverhead }
 
-// Find finds a script by its sum, for an identity.
+// Find looks up a script by its SHA-1 on behalf of an identity.
 func (l *Library) Find(identity, sum string) (*Script, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -43,8 +44,8 @@ func (l *Library) Find(identity, sum string) (*Script, bool) {
 	return nil, false
 }
 
-// use returns a script for an identity.
-func (l *Library) use(k *kept, identity string) *Script {
+// use records that an identity uses a script, and returns the script.
+func (l *Library) use(k *cached, identity string) *Script {
 	if k.identity != identity && k.identity != "" {
 		l.count(k, -1)
 		k.identity = ""
@@ -53,10 +54,11 @@ func (l *Library) use(k *kept, identity string) *Script {
 	return &k.Script
 }
 
-// Add returns the script with this text, and keeps it. It is an error if the text is too long.
+// Add caches and returns the script with the given text. It returns an error if the text is too
+// long.
 func (l *Library) Add(identity, text string) (*Script, error) {
 	if len(text) > textMax {
-		return nil, fmt.Errorf("the script has %d bytes, at most %d", len(text), textMax)
+		return nil, fmt.Errorf("script is %d bytes; the limit is %d", len(text), textMax)
 	}
 	hash := sha1.Sum([]byte(text))
 	sum := hex.EncodeToString(hash[:])
@@ -66,31 +68,31 @@ func (l *Library) Add(identity, text string) (*Script, error) {
 		return l.use(k, identity), nil
 	}
 	if l.bySum == nil {
-		l.bySum, l.sizes = make(map[string]*kept), make(map[string]int)
+		l.bySum, l.sizes = make(map[string]*cached), make(map[string]int)
 	}
-	k := &kept{Script{Text: text, Sum: sum}, identity}
+	k := &cached{Script{Text: text, Sum: sum}, identity}
 	l.bySum[sum], l.order = k, append(l.order, k)
-	for l.count(k, 1); l.size > keptSizeMax; {
+	for l.count(k, 1); l.size > cacheSizeMax; {
 		most := k.identity
 		for identity, size := range l.sizes {
 			if size > l.sizes[most] {
 				most = identity
 			}
 		}
-		l.forget(l.order[slices.IndexFunc(l.order, func(k *kept) bool { return k.identity == most })])
+		l.forget(l.order[slices.IndexFunc(l.order, func(k *cached) bool { return k.identity == most })])
 	}
 	return &k.Script, nil
 }
 
-// count adds a script to the sizes, or removes it if times is -1.
-func (l *Library) count(k *kept, times int) {
+// count adds a script to the sizes, or subtracts it if times is -1.
+func (l *Library) count(k *cached, times int) {
 	l.size += times * k.size()
 	if l.sizes[k.identity] += times * k.size(); l.sizes[k.identity] == 0 {
 		delete(l.sizes, k.identity)
 	}
 }
 
-// Remove forgets a script that could not be compiled.
+// Remove evicts a script that failed to compile.
 func (l *Library) Remove(s *Script) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -99,14 +101,14 @@ func (l *Library) Remove(s *Script) {
 	}
 }
 
-func (l *Library) forget(k *kept) {
+func (l *Library) forget(k *cached) {
 	l.count(k, -1)
 	delete(l.bySum, k.Sum)
 	at := slices.Index(l.order, k)
 	l.order = slices.Delete(l.order, at, at+1)
 }
 
-// Clear forgets the scripts that only this identity has used.
+// Clear evicts the scripts that only this identity has used.
 func (l *Library) Clear(identity string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

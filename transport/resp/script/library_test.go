@@ -21,10 +21,10 @@ func TestLibraryKeepsScriptsOfOthers(t *testing.T) {
 		t.Error("ben cannot use a script of anna")
 	}
 	first := add("mallory", "return 3")
-	for i := range 2 * keptSizeMax / textMax {
+	for i := range 2 * cacheSizeMax / textMax {
 		add("mallory", fmt.Sprint(i, strings.Repeat(" ", textMax-10)))
 	}
-	if _, found := l.Find("mallory", first); found || l.size > keptSizeMax {
+	if _, found := l.Find("mallory", first); found || l.size > cacheSizeMax {
 		t.Errorf("%d bytes are kept", l.size)
 	}
 	l.Clear("mallory")

@@ -5,26 +5,27 @@ import (
 	"time"
 )
 
-// A Process is a worker as its node sees it. Tests have others than Self starts.
+// A Process is a node's handle on a worker. Self starts a real one; tests supply their own.
 type Process struct {
-	In  io.WriteCloser // closing it ends the worker when it has no script
+	In  io.WriteCloser // closing it makes an idle worker exit
 	Out io.ReadCloser
-	// Kill ends the worker immediately. It may be called more than once.
+	// Kill terminates the worker immediately. It can be called more than once.
 	Kill func()
-	// Wait returns when the worker has ended, and says how. It is called once, after Out has ended.
+	// Wait blocks until the worker exits. It is called once, after Out reaches EOF.
 	Wait func() Exit
-	// Usage is what the worker has taken so far. A value is 0 if this system does not tell it.
+	// Usage returns the worker's resource usage so far. A field is 0 if the platform does not
+	// report it.
 	Usage func() Usage
 }
 
-// A Usage is what a worker takes of its machine.
+// Usage is a worker's resource usage.
 type Usage struct {
 	CPU    time.Duration
-	Memory int64 // resident, in bytes
+	Memory int64 // resident set size in bytes
 }
 
-// An Exit says how a worker has ended.
+// An Exit describes how a worker exited.
 type Exit struct {
-	Crashed bool   // by itself; else by a signal
-	Reason  string // the first line of what it has said, or its exit status
+	Crashed bool   // it exited with an error, rather than from a signal
+	Reason  string // the first line of its stderr, or its exit status
 }

@@ -13,55 +13,57 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/script/frame"
 )
 
-// Options of a Runner.
+// Options configures a Runner.
 type Options struct {
-	// Start starts a worker: Self, unless it is a test. If it is nil, scripts fail.
+	// Start starts a worker. It is Self except in tests. If it is nil, scripts fail.
 	Start func() (*Process, error)
-	// Logger receives the reasons for which workers have ended, or could not be started. nil logs nothing.
+	// Logger receives the reasons why workers exited or failed to start. If it is nil, nothing is
+	// logged.
 	Logger *slog.Logger
-	// Panics contains those in code that takes what a worker sends. nil is one of its own.
+	// Panics contains panics in the code that handles worker output. If it is nil, the Runner
+	// creates its own.
 	Panics *contain.Panics
 }
 
-// A Runner runs scripts in worker processes. It starts the first one for the first script.
+// A Runner runs scripts in worker processes, which it starts on demand.
 type Runner struct {
 	Library // the scripts that clients have sent
 	start   func() (*Process, error)
 	logger  *slog.Logger
 	panics  *contain.Panics
-	brief   lane // of scripts that run alone
-	long    lane // of those that take longer than briefMax, or whose identity has used up its account
+	brief   lane // for solo scripts
+	long    lane // for those that exceed briefMax or their identity's budget
 	counts  counters
 	closing chan struct{}
 	warned  sync.Once
-	running sync.WaitGroup // goroutines of workers
+	running sync.WaitGroup // the workers' goroutines
 
 	mu       sync.Mutex // guards the fields below
 	slots    map[string]*slot
-	accounts map[string]*account // of identities
-	swept    time.Time           // when accounts without a use were removed
-	spare    *worker             // takes the place of the next one that ends
-	starts   bool                // a spare one is being started
+	accounts map[string]*account // by identity
+	swept    time.Time           // when idle accounts were last removed
+	spare    *worker             // replaces the next worker that exits
+	starts   bool                // a spare is starting
 	closed   bool
 }
 
-// Slots that belong to no identity. No name of one begins with \x00.
+// Slots that belong to no identity. No identity's name starts with \x00.
 const (
 	sharedSlot = ""
 	briefSlot  = "\x00brief"
 	longSlot   = "\x00long"
-	slowSlot   = "\x00slow" // of identities that would share a worker with others, but whose scripts took too much time or memory
+	slowSlot   = "\x00slow" // shared by identities whose scripts used too much time or memory
 )
 
-// A slot has a worker, or will have one.
+// A slot holds a worker that is running or starting.
 type slot struct {
-	ready  chan struct{} // closed when the rest is set
+	ready  chan struct{} // closed once the other fields are set
 	worker *worker
-	err    error // why there is none
+	err    error // why the worker failed to start
 	until  time.Time
 }
 
-// NewRunner returns a runner. Close it.
+// NewRunner returns a runner, which the caller must close.
 func NewRunner(o Options) *Runner {
 	r := &Runner{
 		start: o.Start, logger: o.Logger, panics: o.Panics, closing: make(chan struct{}), slots: make(map[string]*slot),
@@ -77,16 +79,16 @@ func NewRunner(o Options) *Runner {
 }
 
 var (
-	errNoWorkers = errors.New("this program runs no scripts: it has no option Start for them")
-	errClosed    = errors.New("the node stops")
-	// ErrQueued: the script would keep others from its keys for too long, and had no effect.
-	ErrQueued = errors.New("scripts of this client take too long, and this one would keep other clients from its keys")
-	errOld    = data.Error("TRYAGAIN a script that runs alone needs the latest keys") // no client gets it: see Call.Latest
-	errWait   = data.Error("TRYAGAIN the script did not get its turn in time")
+	errNoWorkers = errors.New("scripts are disabled: Options.Start is not set")
+	errClosed    = errors.New("node is stopping")
+	// ErrQueued means that the script would block its key queues for too long. It had no effect.
+	ErrQueued = errors.New("script would block other clients for too long")
+	errStale  = data.Error("TRYAGAIN a solo script needs the latest keys") // never reaches a client; see Call.Latest
+	errWait   = data.Error("TRYAGAIN timed out waiting to run the script")
 )
 
-// execute has a worker run a script. It starts over if the worker ends, unless that is due to the script. The
-// error is a data.Error, ErrQueued, or one of x.peek.
+// execute runs a script in a worker. It retries if the worker exits, unless the script is at fault.
+// An error is a data.Error or ErrQueued, or comes from x.peek.
 func (r *Runner) execute(ctx context.Context, c *Call, x *exchange) (*frame.Result, *worker, error) {
 	r.counts.scripts.Add(1)
 	account := r.accountOf(c.Identity)
@@ -94,13 +96,13 @@ func (r *Runner) execute(ctx context.Context, c *Call, x *exchange) (*frame.Resu
 	c.Took = 0
 	for ends := 0; ; {
 		slow := c.Client.IsSlow()
-		if c.Queued && (c.Earlier+c.Took > shareMax || !c.Client.KeepsPlace()) {
+		if c.Queued && (c.Earlier+c.Took > shareMax || !c.Client.MayQueue()) {
 			return nil, nil, ErrQueued
 		}
 		alone := (*lane)(nil)
 		if c.alone || slow {
 			if alone = r.laneOf(c, slow); !c.Latest && x.tx != nil {
-				return nil, nil, errOld
+				return nil, nil, errStale
 			}
 		}
 		w, err := r.workerFor(ctx, c, alone, slow)
@@ -120,7 +122,7 @@ func (r *Runner) execute(ctx context.Context, c *Call, x *exchange) (*frame.Resu
 			c.long = true
 		case result != nil && result.Outcome == frame.UnknownText:
 			w.forget(c.Script.Sum)
-		case result != nil && result.Outcome == frame.NeedsAnswers && alone == nil:
+		case result != nil && result.Outcome == frame.NeedsInteractive && alone == nil:
 			c.alone = true
 		case result != nil && result.Outcome == frame.NeedsKey && alone == nil:
 			enough, err := x.learn(result.Text)
@@ -129,21 +131,21 @@ func (r *Runner) execute(ctx context.Context, c *Call, x *exchange) (*frame.Resu
 			}
 			c.alone = enough || c.Took > shareMax
 		case result != nil:
-			if x.took > askingMax || c.suspect == tooLarge && result.Took > shortMax {
+			if x.took > interactiveMax || c.suspect == tooLarge && result.Took > shortMax {
 				r.markSlow(c)
 			}
-			if x.took > askingMax {
+			if x.took > interactiveMax {
 				r.warnStopped(c, tooLong)
 			}
 			return result, w, nil
 		case !j.fate.suspected:
 		case !w.alone:
 			c.alone, c.suspect = true, j.fate.cause
-			if c.suspect == tooLong { // the memory may be that of an earlier script
+			if c.suspect == tooLong { // excess memory might be an earlier script's
 				r.markSlow(c)
 			}
 		default:
-			if ends++; j.fate.cause != none && j.fate.cause != hangs || j.exit.Crashed || ends == endsMax {
+			if ends++; j.fate.cause != none && j.fate.cause != hangs || j.exit.Crashed || ends == exitsMax {
 				r.markSlow(c)
 				r.warnStopped(c, j.fate.cause)
 				return nil, nil, reasonOf(j)
@@ -155,8 +157,8 @@ func (r *Runner) execute(ctx context.Context, c *Call, x *exchange) (*frame.Resu
 	}
 }
 
-// runOn has a worker run the script, and then ends its turn if it runs alone: even if the answer to a question panics.
-// Then the worker would wait for that forever, so it is stopped.
+// runOn runs the script in w and then releases the lane, if any, even if serving a request panics.
+// In that case it also stops the worker, which would otherwise wait forever.
 func (x *exchange) runOn(w *worker, s *Script, alone *lane, slow bool) (result *frame.Result, j *job, took time.Duration) {
 	began := time.Now()
 	defer func() {
@@ -167,42 +169,42 @@ func (x *exchange) runOn(w *worker, s *Script, alone *lane, slow bool) (result *
 			alone.leave(slow, took)
 		}
 	}()
-	result, j = w.run(s, &x.script, x.answer)
+	result, j = w.run(s, &x.script, x.respond)
 	return result, j, 0
 }
 
-// sharedTime is what a script has taken of a worker that others use, too, where it took some time until its end.
+// sharedTime returns the time that a script used in a shared worker, given its elapsed time.
 func (a *account) sharedTime(took time.Duration, result *frame.Result, j *job) time.Duration {
 	switch {
 	case result != nil:
-		return min(max(result.Took, 0), took) // without the scripts before it
+		return min(max(result.Took, 0), took) // excludes the scripts ahead of it
 	case j.fate.suspected:
-		a.chargeEnd()
+		a.chargeExit()
 		return min(shareMax, took)
 	}
 	return 0
 }
 
-// reasonOf is the reply to a script that has ended its worker.
+// reasonOf returns the error reply for a script that killed its worker.
 func reasonOf(j *job) data.Error {
 	switch j.fate.cause {
 	case tooLong:
-		return data.Error(fmt.Sprintf("LOCKD the script was stopped, and had no effect: it takes more than %d ms of CPU time, or %v", timeMax.Milliseconds(), timeMax*wallFactor))
+		return data.Error(fmt.Sprintf("LOCKD the script was stopped and had no effect: it used more than %d ms of CPU time, or %v", timeMax.Milliseconds(), timeMax*wallFactor))
 	case tooLarge:
-		return data.Error(fmt.Sprintf("LOCKD the script was stopped, and had no effect: it takes more than %d MiB of memory", memoryMax>>20))
+		return data.Error(fmt.Sprintf("LOCKD the script was stopped and had no effect: it used more than %d MiB of memory", memoryMax>>20))
 	case hangs:
-		return data.Error("TRYAGAIN the script was stopped, and had no effect: the node is too busy to finish it")
+		return data.Error("TRYAGAIN the script was stopped and had no effect: the node is too busy to finish it")
 	}
-	return data.Error("LOCKD the script has ended its interpreter, and had no effect: " + j.exit.Reason)
+	return data.Error("LOCKD the script crashed its interpreter and had no effect: " + j.exit.Reason)
 }
 
-// markSlow is called when a script has exceeded a limit. From now on, its connection runs scripts alone. Each
-// new connection of the same identity could stop a worker again, so that is no longer the one of other
-// identities.
+// markSlow is called when a script has exceeded a limit. Its connection now runs scripts solo. Its
+// identity also stops sharing a worker with well-behaved identities, because every new connection
+// could kill that worker again.
 func (r *Runner) markSlow(c *Call) {
 	now := time.Now()
 	extend(&c.Client.slowUntil, now, slowTime)
-	extend(&r.accountOf(c.Identity).apartUntil, now, slowTime)
+	extend(&r.accountOf(c.Identity).isolatedUntil, now, slowTime)
 }
 
 // warnStopped logs whose script was stopped for time or memory. It omits the text and the
@@ -215,15 +217,15 @@ func (r *Runner) warnStopped(c *Call, why cause) {
 	}
 }
 
-// sharedBy is the slot that an identity shares with others.
+// sharedBy returns the shared slot that an identity uses.
 func sharedBy(a *account) string {
-	if isBefore(&a.apartUntil) {
+	if isBefore(&a.isolatedUntil) {
 		return slowSlot
 	}
 	return sharedSlot
 }
 
-// workerFor returns the worker for a script, which has its turn if it runs alone.
+// workerFor returns the worker for a script, after entering the lane if the script runs solo.
 func (r *Runner) workerFor(ctx context.Context, c *Call, alone *lane, slow bool) (*worker, error) {
 	if alone == nil {
 		shared := sharedBy(c.Client.account.Load())

@@ -137,9 +137,9 @@ func TestLimits(t *testing.T) {
 		})
 	}
 	for text, want := range map[string]string{ // on a busy machine, the node may be too busy first
-		"while true do end": "the script was stopped, and had no effect",
-		"pcall(function() while true do end end) return 1":                          "the script was stopped, and had no effect",
-		"local t = {} while true do t[#t + 1] = string.rep('x', 1000000) .. #t end": "the script was stopped, and had no effect", // on a busy machine, its time may end first
+		"while true do end": "the script was stopped and had no effect",
+		"pcall(function() while true do end end) return 1":                          "the script was stopped and had no effect",
+		"local t = {} while true do t[#t + 1] = string.rep('x', 1000000) .. #t end": "the script was stopped and had no effect", // on a busy machine, its time may end first
 	} {
 		c := newClient(r)
 		got := c.eval(context.Background(), "redis.call('set', KEYS[1], 'v') "+text, []string{"k"})

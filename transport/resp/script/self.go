@@ -10,13 +10,13 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/script/frame"
 )
 
-// environment has the worker use one CPU, collect garbage rarely, and say little when it crashes.
+// environment makes the worker use one CPU, collect garbage rarely, and crash tersely.
 var environment = []string{"GOMAXPROCS=1", "GOGC=800", "GOMEMLIMIT=64MiB", "GOTRACEBACK=none"}
 
-// Self starts this program again, as a worker. Its main function must begin with worker.Main.
+// Self re-executes this program as a worker. The main function must call worker.Main first.
 func Self() (*Process, error) {
-	if os.Args[0] == frame.WorkerName { // it would start itself again and again
-		return nil, errors.New("the main function of this program does not begin with worker.Main()")
+	if os.Args[0] == frame.WorkerName { // it would re-execute itself endlessly
+		return nil, errors.New("this program's main function does not call worker.Main() first")
 	}
 	path, err := ownPath()
 	if err != nil {
@@ -33,9 +33,9 @@ func Self() (*Process, error) {
 		return nil, err
 	}
 	defer fromWorker.Close()
-	said := new(firstLine)
+	stderr := new(firstLine)
 	command := &exec.Cmd{
-		Path: path, Args: []string{frame.WorkerName}, Env: environment, Dir: os.TempDir(), Stdin: toWorker, Stdout: fromWorker, Stderr: said, SysProcAttr: attributes(),
+		Path: path, Args: []string{frame.WorkerName}, Env: environment, Dir: os.TempDir(), Stdin: toWorker, Stdout: fromWorker, Stderr: stderr, SysProcAttr: attributes(),
 	}
 	exited := make(chan error, 1)
 	if err := launch(command, exited); err != nil {
@@ -47,16 +47,16 @@ func Self() (*Process, error) {
 		Wait: func() Exit {
 			err := <-exited
 			_ = out.Close()
-			return exitOf(command.ProcessState, err, said)
+			return exitOf(command.ProcessState, err, stderr)
 		},
 		Usage: func() Usage { return usageOf(command.Process.Pid) },
 	}, nil
 }
 
-func exitOf(state *os.ProcessState, err error, said *firstLine) Exit {
-	e := Exit{Reason: said.String()}
+func exitOf(state *os.ProcessState, err error, stderr *firstLine) Exit {
+	e := Exit{Reason: stderr.String()}
 	if state != nil {
-		e.Crashed = state.Exited() && !state.Success() // by a signal otherwise
+		e.Crashed = state.Exited() && !state.Success() // otherwise a signal killed it
 	}
 	if e.Reason == "" && err != nil {
 		e.Reason = err.Error()
@@ -64,13 +64,13 @@ func exitOf(state *os.ProcessState, err error, said *firstLine) Exit {
 	return e
 }
 
-// firstLine keeps the beginning of what is written to it.
+// firstLine is an io.Writer that keeps only the start of its first line.
 type firstLine struct {
 	mu   sync.Mutex
 	text string // guarded by mu
 }
 
-// lineMax is how much of a line is kept.
+// lineMax is the approximate number of bytes that firstLine keeps.
 const lineMax = 200
 
 // Write implements io.Writer.

@@ -13,24 +13,26 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// niceness, in addition to that of the node, leaves most of a busy machine to the rest of the node: two
-// endless loops next to 16 clients take 30 % of the CPU time, not 46.
+// niceness is added to the node's own, so that the node gets most of a busy host: with 16 clients,
+// two infinite loops take 30% of the CPU time instead of 46%.
 const niceness = 5
 
-// ownPath is that of the file which this process runs, even if an upgrade has replaced it.
+// ownPath returns a path to the running executable that works even if an upgrade has replaced the
+// file.
 func ownPath() (string, error) { return "/proc/self/exe", nil }
 
-// attributes: a worker gets no signals of the node's terminal, and ends with the node.
+// attributes shields a worker from the node's terminal signals and kills it when the node exits.
 func attributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }
 
-// launch starts a command, and sends its end to exited. The kernel ends the worker with the thread that has started it. So that thread waits for the worker, and has its priority,
-// which the worker inherits.
+// launch starts a command and sends the result of Wait to exited. Pdeathsig fires when the starting
+// thread exits, so that thread waits for the worker. It also sets the priority that the worker
+// inherits.
 func launch(command *exec.Cmd, exited chan<- error) error {
 	started := make(chan error)
 	go func() {
-		runtime.LockOSThread()                           // and never unlock it: the thread ends with this goroutine
+		runtime.LockOSThread()                           // never unlocked, so the thread exits with this goroutine
 		own, _ := unix.Getpriority(unix.PRIO_PROCESS, 0) // 20 minus the niceness
 		nice := min(20-own+niceness, 19)
 		_ = unix.Setpriority(unix.PRIO_PROCESS, 0, nice)
@@ -44,7 +46,7 @@ func launch(command *exec.Cmd, exited chan<- error) error {
 	return <-started
 }
 
-// usageOf is 0 if the process has ended.
+// usageOf returns a process's usage, or zero if it has exited.
 func usageOf(pid int) (u Usage) {
 	var cpu unix.Timespec
 	const clockOfProcess = 2 // CPUCLOCK_SCHED

@@ -12,7 +12,7 @@ func ownPath() (string, error) { return os.Executable() }
 
 func attributes() *syscall.SysProcAttr { return nil }
 
-// launch starts a command, and sends its end to exited.
+// launch starts a command and sends the result of Wait to exited.
 func launch(command *exec.Cmd, exited chan<- error) error {
 	err := command.Start()
 	if err == nil {
@@ -21,5 +21,5 @@ func launch(command *exec.Cmd, exited chan<- error) error {
 	return err
 }
 
-// usageOf is not known here: a script is limited by the time that it takes.
+// usageOf returns zero on this platform, where only elapsed time limits a script.
 func usageOf(int) Usage { return Usage{} }

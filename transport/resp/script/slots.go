@@ -12,8 +12,8 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/script/frame"
 )
 
-// worker returns the worker of a slot, and starts it if there is none. If there are too many, it returns that
-// of the slot shared.
+// worker returns a slot's worker, starting it if necessary. If there are too many slots, it falls
+// back on the shared one.
 func (r *Runner) worker(ctx context.Context, name, shared string) (*worker, error) {
 	r.mu.Lock()
 	s := r.slots[name]
@@ -21,7 +21,7 @@ func (r *Runner) worker(ctx context.Context, name, shared string) (*worker, erro
 		name = shared
 		s = r.slots[name]
 	}
-	if s == nil || s.isOver() {
+	if s == nil || s.needsWorker() {
 		s = &slot{ready: make(chan struct{})}
 		r.slots[name] = s
 		if r.closed || r.start == nil {
@@ -41,33 +41,33 @@ func (r *Runner) worker(ctx context.Context, name, shared string) (*worker, erro
 		return nil, errWait
 	}
 	if s.err != nil {
-		return nil, data.Error("LOCKD scripts cannot run at this node: " + s.err.Error())
+		return nil, data.Error("LOCKD scripts cannot run on this node: " + s.err.Error())
 	}
 	return s.worker, nil
 }
 
-// isOver reports whether a slot needs another worker.
-func (s *slot) isOver() bool {
+// needsWorker reports whether the slot needs a new worker.
+func (s *slot) needsWorker() bool {
 	select {
 	case <-s.ready:
-		return s.worker == nil && time.Now().After(s.until) || s.worker != nil && !s.worker.takesScripts()
+		return s.worker == nil && time.Now().After(s.until) || s.worker != nil && !s.worker.acceptsScripts()
 	default:
 		return false
 	}
 }
 
-// fill gives a slot its worker, and watches that until it ends.
+// fill starts a slot's worker and watches it until it exits.
 func (r *Runner) fill(name string, s *slot) {
 	r.mu.Lock()
 	w := r.spare
 	r.spare = nil
 	r.mu.Unlock()
-	if w == nil || !w.takesScripts() {
+	if w == nil || !w.acceptsScripts() {
 		w, s.err = r.startWorker()
 	}
 	if s.err != nil {
 		s.until = time.Now().Add(restartPause)
-		r.logger.Error("scripts of Redis clients cannot run", "error", s.err)
+		r.logger.Error("cannot run Redis scripts", "error", s.err)
 		close(s.ready)
 		return
 	}
@@ -75,7 +75,7 @@ func (r *Runner) fill(name string, s *slot) {
 	s.worker = w
 	r.mu.Lock()
 	close(s.ready)
-	if r.closed { // Close did not know this worker
+	if r.closed { // Close missed this worker
 		go w.stop(retired)
 	}
 	r.mu.Unlock()
@@ -85,7 +85,7 @@ func (r *Runner) fill(name string, s *slot) {
 	r.remove(name, s)
 }
 
-// remove forgets a worker that has ended. If nobody needs one, the spare one ends, too.
+// remove forgets a worker that has exited. If the last worker retired, it also stops the spare.
 func (r *Runner) remove(name string, s *slot) {
 	s.worker.mu.Lock()
 	why := s.worker.stopped
@@ -102,11 +102,11 @@ func (r *Runner) remove(name string, s *slot) {
 	}
 }
 
-// prepare starts a spare worker, unless there is one.
+// prepare starts a spare worker if there is none.
 func (r *Runner) prepare() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.starts || r.closed || r.spare != nil && r.spare.takesScripts() {
+	if r.starts || r.closed || r.spare != nil && r.spare.acceptsScripts() {
 		return
 	}
 	r.starts = true
@@ -116,7 +116,7 @@ func (r *Runner) prepare() {
 		defer r.mu.Unlock()
 		r.starts = false
 		switch {
-		case err != nil: // the next one that is needed says so
+		case err != nil: // fill reports it when a worker is next needed
 		case r.closed:
 			w.stop(retired)
 		default:
@@ -125,7 +125,7 @@ func (r *Runner) prepare() {
 	})
 }
 
-// startWorker starts a worker, and waits until it is ready.
+// startWorker starts a worker and waits until it is ready.
 func (r *Runner) startWorker() (*worker, error) {
 	for n := 1; ; n++ {
 		p, err := r.start()
@@ -134,7 +134,7 @@ func (r *Runner) startWorker() (*worker, error) {
 		}
 		r.counts.started.Add(1)
 		from := bufio.NewReaderSize(p.Out, pipeBuffer)
-		if err = r.greet(from); err == nil {
+		if err = r.awaitReady(from); err == nil {
 			w := newWorker(p, false)
 			w.spawn = func(f func()) {
 				r.running.Go(func() {
@@ -144,10 +144,10 @@ func (r *Runner) startWorker() (*worker, error) {
 			}
 			r.running.Go(func() {
 				defer r.panics.Contain("Redis scripts", nil)
-				defer func() { // even after a panic, and once: a process can be waited for only once
+				defer func() { // even after a panic, and exactly once, as Wait requires
 					exit := Exit{Reason: "unknown"}
 					defer func() { w.end(exit) }()
-					w.Kill() // it may have closed only its output
+					w.Kill() // it might have closed only its output
 					exit = w.Wait()
 				}()
 				w.receive(from)
@@ -157,14 +157,14 @@ func (r *Runner) startWorker() (*worker, error) {
 		p.Kill()
 		exit := p.Wait()
 		_ = p.In.Close()
-		if n == startsMax || exit.Crashed || !errors.Is(err, io.EOF) { // otherwise somebody has killed it
-			return nil, fmt.Errorf("a worker process has not started: %w (%s). Does the main function of this program begin with worker.Main()?", err, exit.Reason)
+		if n == startsMax || exit.Crashed || !errors.Is(err, io.EOF) { // otherwise another process killed it
+			return nil, fmt.Errorf("worker failed to start: %w (%s); check that main calls worker.Main() first", err, exit.Reason)
 		}
 	}
 }
 
-// greet waits until a worker is ready.
-func (r *Runner) greet(from *bufio.Reader) error {
+// awaitReady waits for a worker's Ready message.
+func (r *Runner) awaitReady(from *bufio.Reader) error {
 	ready := make(chan error, 1)
 	go func() {
 		_, m, err := frame.Read(from)
@@ -172,7 +172,7 @@ func (r *Runner) greet(from *bufio.Reader) error {
 			err = frame.ErrInvalid
 		} else if err == nil && hello.Warning != "" {
 			r.warned.Do(func() {
-				r.logger.Warn("Lua scripts of Redis clients run with less protection", "reason", hello.Warning)
+				r.logger.Warn("Redis scripts run with an incomplete sandbox", "reason", hello.Warning)
 			})
 		}
 		ready <- err
@@ -183,13 +183,13 @@ func (r *Runner) greet(from *bufio.Reader) error {
 	case err := <-ready:
 		return err
 	case <-timer.C:
-		return errors.New("it does not respond")
+		return errors.New("no response")
 	case <-r.closing:
 		return errClosed
 	}
 }
 
-// Close ends all workers. Scripts that run fail.
+// Close stops all workers. Running scripts fail.
 func (r *Runner) Close() {
 	r.mu.Lock()
 	if r.closed {

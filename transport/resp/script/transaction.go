@@ -10,38 +10,37 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/script/frame"
 )
 
-// A Call is a script, with what a client has sent for it.
+// A Call is one invocation of a script by a client.
 type Call struct {
 	Client   *Client
-	Identity string // whose client it is
-	Known    bool   // the identity has a worker of its own
+	Identity string // the client's identity
+	Known    bool   // the identity gets a dedicated worker
 	Script   *Script
 	Keys     []string
-	Queued   bool // others wait for its keys until it ends
-	Latest   bool // the keys are not older than the script: otherwise it may have to run again
-	// Arguments are ARGV.
+	Queued   bool // other commands wait for its keys until it finishes
+	Latest   bool // the keys were read after the call arrived; otherwise it might rerun
+	// Arguments is ARGV.
 	Arguments []string
-	// Earlier is what other scripts of the same transaction have taken: the limits for places in queues are
-	// for all of them.
+	// Earlier is the time used by earlier scripts in the same transaction. The limits on blocking
+	// key queues apply to the total.
 	Earlier time.Duration
-	// Took is set by Run: the time that others may have waited for the script.
+	// Took is set by Run to the time that other commands might have waited for the script.
 	Took time.Duration
-	// Size is set by Run: the memory of the reply, or the error, and of what the script has changed.
+	// Size is set by Run to the memory used by the reply or error and by the script's changes.
 	Size int
 
-	// What earlier runs have shown:
-	alone   bool  // it must run alone
+	// Learned from earlier runs:
+	alone   bool  // it must run solo
 	long    bool  // it takes longer than briefMax
-	suspect cause // why the node has stopped a shared worker that was running it
+	suspect cause // why the node stopped a shared worker that was running it
 }
 
-// WaitsForTurn reports whether the script waits until others have run.
+// WaitsForTurn reports whether the script must wait for its turn in a lane.
 func (c *Call) WaitsForTurn() bool { return c.alone || c.Client.IsSlow() }
 
-// Run runs a script as a part of a transaction. peek returns a key, for which the transaction's
-// Read then returns the same, without making it a part of the transaction. The reply is as
-// data.Tx.Run returns it. After an error the transaction must not be committed: it could be half of
-// what the client wants.
+// Run runs a script as part of a transaction. peek returns a key without adding it to the
+// transaction, and a later tx.Read must return the same. The reply is as for data.Tx.Run. After an
+// error, the transaction is incomplete and must not be committed.
 func (r *Runner) Run(ctx context.Context, c *Call, tx *data.Tx, peek func(name string) (data.Key, error)) (reply any, err error) {
 	x := &exchange{ctx: ctx, tx: tx, peek: peek, queued: c.Queued, script: frame.Script{Sum: c.Script.Sum, Prefix: tx.Prefix, Keys: c.Keys, Arguments: c.Arguments}}
 	if err := x.gather(); err != nil {
@@ -62,20 +61,20 @@ func (r *Runner) Run(ctx context.Context, c *Call, tx *data.Tx, peek func(name s
 		r.Remove(c.Script)
 		return data.Error("ERR Error compiling script: " + result.Text), nil
 	}
-	if err = errOutcome; result.Outcome == frame.Ran { // unlike one that needs a key though it may ask
+	if err = errOutcome; result.Outcome == frame.Ran { // a script that can make requests never yields NeedsKey
 		err = x.adopt(result)
 	}
 	if err != nil {
 		if !errors.Is(err, errChanges) && !errors.Is(err, errOutcome) && !errors.Is(err, data.ErrChange) && !errors.As(err, new(data.Error)) {
-			return nil, err // of the transaction, which has used other keys before
+			return nil, err // the transaction's error, caused by keys it used earlier
 		}
 		w.stop(invalid)
-		return nil, data.Error("LOCKD the process that runs scripts has sent an invalid result, and was stopped: " + err.Error())
+		return nil, data.Error("LOCKD the script worker sent an invalid result and was stopped: " + err.Error())
 	}
 	return result.Reply, nil
 }
 
-// Check has a worker compile a script. The error is a data.Error.
+// Check compiles a script in a worker. Any error is a data.Error.
 func (r *Runner) Check(ctx context.Context, c *Call) error {
 	result, _, err := r.execute(ctx, c, &exchange{ctx: ctx, script: frame.Script{Sum: c.Script.Sum, CompileOnly: true}})
 	if err == nil && result.Outcome == frame.NotCompiled {
@@ -85,21 +84,21 @@ func (r *Runner) Check(ctx context.Context, c *Call) error {
 	return err
 }
 
-// An exchange is what a node and a worker say about one script.
+// An exchange is the conversation between a node and a worker about one script.
 type exchange struct {
 	tx     *data.Tx
 	peek   func(name string) (data.Key, error)
 	script frame.Script
-	names  []string // of the keys that the worker has: those of script.Known, and those that it has asked for
-	failed error    // of a question, other than a data.Error: it ends the script
-	size   int      // of the values in script.Known
+	names  []string // keys that the worker has: script.Known, then the requested ones
+	failed error    // a request's error, other than a data.Error; it aborts the script
+	size   int      // total size of the values in script.Known
 	queued bool     // see Call
-	brief  bool     // it may take briefMax
+	brief  bool     // briefMax applies
 
 	ctx       context.Context
-	questions int
-	took      time.Duration // between the questions
-	answered  time.Time     // the last one
+	requests  int
+	took      time.Duration // time spent between requests
+	responded time.Time     // when the last response was sent
 	began     time.Time
 }
 
@@ -116,7 +115,7 @@ func (x *exchange) gather() error {
 	return nil
 }
 
-// send adds a key to those that are sent with the script.
+// send adds a key to the ones sent with the script.
 func (x *exchange) send(name string) error {
 	k, err := x.read(name)
 	if err != nil {
@@ -127,8 +126,8 @@ func (x *exchange) send(name string) error {
 	return nil
 }
 
-// learn adds a key that the script has needed. If it needs many, that is enough: it must run alone, and ask
-// for them.
+// learn adds a key that the script turned out to need. enough means that the script needs too many,
+// and must run solo and request them.
 func (x *exchange) learn(name string) (enough bool, err error) {
 	if x.tx == nil || len(name) > frame.NameMax {
 		return false, data.Error("LOCKD " + frame.ErrInvalid.Error())
@@ -140,18 +139,18 @@ func (x *exchange) learn(name string) (enough bool, err error) {
 	return false, x.send(name)
 }
 
-// restart forgets what another worker has asked.
+// restart discards the requests of a previous run.
 func (x *exchange) restart(alone, brief bool) {
-	x.names, x.failed, x.questions, x.took = x.names[:len(x.script.Known)], nil, 0, 0
-	x.script.Answers, x.brief, x.began = alone, brief, time.Now()
+	x.names, x.failed, x.requests, x.took = x.names[:len(x.script.Known)], nil, 0, 0
+	x.script.Interactive, x.brief, x.began = alone, brief, time.Now()
 }
 
-// mayAsk returns an error if the script must end. Each question restarts the time that its worker's watch
-// gives it, and a script that does nothing but ask, and catches each error, would never end. Even the time of
-// the answers keeps others from the script's keys.
+// mayAsk returns an error if the script must abort. Each request resets the worker's watchdog, so a
+// script that only makes requests and catches every error would never stop. Even the node's
+// response time blocks the script's key queues.
 func (x *exchange) mayAsk() error {
-	if x.questions++; x.questions > 1 {
-		x.took += time.Since(x.answered)
+	if x.requests++; x.requests > 1 {
+		x.took += time.Since(x.responded)
 	}
 	switch {
 	case x.brief && x.took > briefMax:
@@ -160,15 +159,16 @@ func (x *exchange) mayAsk() error {
 		return errWait
 	case x.queued && time.Since(x.began) > shareWait:
 		return ErrQueued
-	case x.questions > questionsMax || len(x.names) == questionsMax:
-		return data.Error(fmt.Sprintf("LOCKD the script was stopped, and had no effect: it has asked for keys, or lists of them, more than %d times", questionsMax))
-	case x.took > askingMax:
-		return data.Error(fmt.Sprintf("LOCKD the script was stopped, and had no effect: it takes more than %v", askingMax))
+	case x.requests > requestsMax || len(x.names) == requestsMax:
+		return data.Error(fmt.Sprintf("LOCKD the script was stopped and had no effect: it requested keys or key listings more than %d times", requestsMax))
+	case x.took > interactiveMax:
+		return data.Error(fmt.Sprintf("LOCKD the script was stopped and had no effect: it used more than %v", interactiveMax))
 	}
 	return nil
 }
 
-// read returns a key as the transaction has left it, or an error that is no reply.
+// read returns a key with the transaction's changes applied. An error reply is returned as a
+// Refusal, not as an error.
 func (x *exchange) read(name string) (frame.Known, error) {
 	k, ok := x.tx.Current(name)
 	if !ok {
@@ -184,15 +184,15 @@ func (x *exchange) read(name string) (frame.Known, error) {
 	return frame.Known{Key: k}, nil
 }
 
-// answer answers a question of the worker.
-func (x *exchange) answer(q *frame.Question) *frame.Answer {
-	a := new(frame.Answer)
-	defer func() { x.answered = time.Now() }()
+// respond serves a worker's request.
+func (x *exchange) respond(q *frame.Request) *frame.Response {
+	a := new(frame.Response)
+	defer func() { x.responded = time.Now() }()
 	x.failed = x.mayAsk()
 	switch {
 	case x.failed != nil:
 	case x.tx == nil:
-		x.failed = frame.ErrInvalid // nothing runs
+		x.failed = frame.ErrInvalid // it should only be compiling
 	case q.List:
 		refusal := data.Error("")
 		if a.Names, x.failed = x.tx.List(q.Name); errors.As(x.failed, &refusal) {
@@ -203,17 +203,18 @@ func (x *exchange) answer(q *frame.Question) *frame.Answer {
 			x.names = append(x.names, q.Name)
 		}
 	}
-	a.Ends = x.failed != nil
+	a.Abort = x.failed != nil
 	return a
 }
 
 var (
-	errChanges = errors.New("it changes a key that it was not sent, or twice")
-	errOutcome = errors.New("it asks for a key in the wrong way")
-	errBrief   = errors.New("it takes longer than others wait for it")
+	errChanges = errors.New("unknown or duplicate key in changes")
+	errOutcome = errors.New("unexpected outcome")
+	errBrief   = errors.New("too slow for the brief lane")
 )
 
-// adopt makes what the script has done a part of the transaction. It comes from a process that has run untrusted code.
+// adopt merges the script's changes into the transaction. The result is untrusted, because the
+// worker has run untrusted code.
 func (x *exchange) adopt(result *frame.Result) error {
 	adopted := make([]bool, len(x.names))
 	for i := range result.Changes {
@@ -226,7 +227,7 @@ func (x *exchange) adopt(result *frame.Result) error {
 			return err
 		}
 	}
-	x.tx.Looked = x.tx.Looked || result.Looked
+	x.tx.DidRead = x.tx.DidRead || result.DidRead
 	x.tx.Messages = append(x.tx.Messages, result.Messages...)
 	return nil
 }

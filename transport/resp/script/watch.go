@@ -2,18 +2,19 @@ package script
 
 import "time"
 
-// dozeAfter is how long a worker has no script before it is no longer checked regularly.
+// dozeAfter is how long a worker must be idle before the node stops polling it.
 const dozeAfter = time.Second
 
-// A stall is the time in which a worker has a script, and sends nothing.
+// A stall is a period in which a worker has a script but sends nothing.
 type stall struct {
-	received uint64 // as it was when it began
+	received uint64 // worker.received at its start
 	since    time.Time
 	usage    Usage // at the first check
 	measured bool
 }
 
-// watch ends the worker if its script exceeds a limit, and when it has had no script for idleMax. It returns when the worker has ended.
+// watch stops the worker if a script exceeds a limit or the worker is idle for idleMax. It returns
+// once the worker is stopped or has exited.
 func (w *worker) watch() {
 	timer := time.NewTimer(checkInterval)
 	defer timer.Stop()
@@ -37,7 +38,7 @@ func (w *worker) watch() {
 			now = stall{received: received, since: time.Now()}
 		case received != now.received:
 			busy, now = time.Now(), stall{received: received, since: time.Now()}
-			if w.Usage().Memory > memoryMax { // a script that asks all the time can fill it, too
+			if w.Usage().Memory > memoryMax { // a script that keeps making requests can exhaust it too
 				w.stop(tooLarge)
 				return
 			}
@@ -52,7 +53,7 @@ func (w *worker) watch() {
 	}
 }
 
-// progress returns the number of messages received, and whether the worker has a script to run.
+// progress returns the number of messages received and whether the worker has a runnable script.
 func (w *worker) progress() (received uint64, has bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -60,7 +61,7 @@ func (w *worker) progress() (received uint64, has bool) {
 	return w.received, j != nil && !j.asks
 }
 
-// doze waits for a script. It returns false if the worker ends before: after idleMax at the latest.
+// doze waits for a script. It returns false if the worker exits first or is retired after idleMax.
 func (w *worker) doze() bool {
 	w.mu.Lock()
 	if len(w.jobs) > 0 {
@@ -82,7 +83,7 @@ func (w *worker) doze() bool {
 	late := !w.dozing
 	w.broken = !late
 	w.mu.Unlock()
-	if late { // a script has just come
+	if late { // a script has just arrived
 		<-w.wake
 		return true
 	}
@@ -90,7 +91,8 @@ func (w *worker) doze() bool {
 	return false
 }
 
-// check measures a worker that has sent nothing since the last check, and returns the limit that its script exceeds.
+// check measures a worker that has sent nothing since the last check, and returns the limit that
+// its script exceeds, if any.
 func (w *worker) check(s *stall) cause {
 	usage := w.Usage()
 	if !s.measured {
@@ -104,9 +106,9 @@ func (w *worker) check(s *stall) cause {
 	switch {
 	case usage.Memory > memoryMax:
 		return tooLarge
-	case used > limit, took > limit*wallFactor && (usage.CPU == 0 || used > limit/2): // otherwise it waits for a CPU
+	case used > limit, took > limit*wallFactor && (usage.CPU == 0 || used > limit/2): // otherwise it is starved of CPU
 		return tooLong
-	case took > hangMax, !w.alone && took > shareWait && used > shareMax/10: // the latter is no idle worker: its script continues alone
+	case took > hangMax, !w.alone && took > shareWait && used > shareMax/10: // in the latter case the script reruns solo
 		return hangs
 	}
 	return none

@@ -9,51 +9,51 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/script/frame"
 )
 
-// pipeBuffer is how much is read from a worker at once.
+// pipeBuffer is the size of the buffer for reading from a worker.
 const pipeBuffer = 64 << 10
 
-// A worker is a process that runs scripts, one at a time, in the order in which it gets them.
+// A worker is a process that runs scripts one at a time, in arrival order.
 type worker struct {
 	*Process
-	alone bool          // it has one script at a time, which may ask, and is responsible for all that happens
-	ended chan struct{} // closed when the process has ended, and each of its scripts knows it
-	wake  chan struct{} // tells watch, if it dozes, that there is a script
-	spawn func(func())  // runs a function in a goroutine that its node waits for; mu must be held, and broken false
+	alone bool          // it gets one script at a time, which can make requests and takes all blame
+	ended chan struct{} // closed once the process has exited and its jobs are notified
+	wake  chan struct{} // wakes a dozing watch when a script arrives
+	spawn func(func())  // starts a goroutine that Close waits for; requires mu and !broken
 
 	mu       sync.Mutex // guards the fields below; never held across I/O
 	jobs     map[uint64]*job
 	lastID   uint64
 	unsent   []byte
-	spare    []byte // memory of the last write
+	spare    []byte // reusable write buffer
 	writing  bool
-	sent     map[string]struct{} // sums of the scripts whose text it has
-	received uint64              // messages
-	dozing   bool                // watch waits for wake
-	broken   bool                // it takes no more scripts
-	stopped  cause               // why the node has ended it
+	sent     map[string]struct{} // SHA-1 of each script whose text it has
+	received uint64              // number of messages received
+	dozing   bool                // watch is waiting on wake
+	broken   bool                // it accepts no more scripts
+	stopped  cause               // why the node stopped it
 }
 
-// A job is a script that a worker has, and has no result yet.
+// A job is a script that was sent to a worker and has no result yet.
 type job struct {
-	messages chan frame.Message // closed if the worker has ended
-	asks     bool               // it waits for an answer of the node
+	messages chan frame.Message // closed if the worker exits
+	asks     bool               // it is waiting for the node's response
 	fate     fate               // set before messages is closed
 	exit     Exit
 }
 
-// A cause is why a node has ended a worker.
+// A cause is the reason why a node stopped a worker.
 type cause int
 
 const (
-	none     cause = iota // it has not
-	tooLong               // a script takes too much CPU time
-	tooLarge              // a script takes too much memory
-	hangs                 // it does nothing
-	invalid               // it has sent what no worker sends
-	retired               // nobody needs it
+	none     cause = iota // the node did not stop it
+	tooLong               // a script used too much CPU time
+	tooLarge              // a script used too much memory
+	hangs                 // it made no progress
+	invalid               // it violated the protocol
+	retired               // it is no longer needed
 )
 
-// A fate is what becomes of a script whose worker has ended.
+// A fate describes a job whose worker has exited.
 type fate struct {
 	suspected bool // it was running
 	cause     cause
@@ -63,8 +63,9 @@ func newWorker(p *Process, alone bool) *worker {
 	return &worker{Process: p, alone: alone, ended: make(chan struct{}), wake: make(chan struct{}, 1), jobs: make(map[uint64]*job), sent: make(map[string]struct{})}
 }
 
-// run has a script run, and answers its questions. The result is nil if the worker has ended before: then the job has its fate.
-func (w *worker) run(s *Script, m *frame.Script, answer func(*frame.Question) *frame.Answer) (*frame.Result, *job) {
+// run runs a script and serves its requests. If the worker exits first, the result is nil and the
+// job's fate is set.
+func (w *worker) run(s *Script, m *frame.Script, respond func(*frame.Request) *frame.Response) (*frame.Result, *job) {
 	j := &job{messages: make(chan frame.Message, 1)}
 	id, ok := w.begin(j, s, m)
 	if !ok {
@@ -75,20 +76,21 @@ func (w *worker) run(s *Script, m *frame.Script, answer func(*frame.Question) *f
 		switch m := m.(type) {
 		case *frame.Result:
 			return m, j
-		case *frame.Question:
-			if ends { // it must not ask again
+		case *frame.Request:
+			if ends { // no request may follow an abort
 				w.stop(invalid)
 				continue
 			}
-			a := answer(m)
-			ends = a.Ends
-			w.answer(id, j, a)
+			a := respond(m)
+			ends = a.Abort
+			w.respond(id, j, a)
 		}
 	}
 	return nil, j
 }
 
-// begin sends a script, with its text if the worker does not have that. ok is false if the worker takes no more.
+// begin sends a script, including its text if the worker lacks it. ok is false if the worker
+// accepts no more scripts.
 func (w *worker) begin(j *job, s *Script, m *frame.Script) (id uint64, ok bool) {
 	w.mu.Lock()
 	if w.broken {
@@ -115,31 +117,32 @@ func (w *worker) begin(j *job, s *Script, m *frame.Script) (id uint64, ok bool) 
 	return id, true
 }
 
-// takesScripts reports whether the worker has not ended.
-func (w *worker) takesScripts() bool {
+// acceptsScripts reports whether the worker is still usable.
+func (w *worker) acceptsScripts() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return !w.broken
 }
 
-// forget has the next script with this sum sent with its text.
+// forget makes begin resend the text of the script with this SHA-1.
 func (w *worker) forget(sum string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.sent, sum)
 }
 
-func (w *worker) answer(id uint64, j *job, a *frame.Answer) {
+func (w *worker) respond(id uint64, j *job, a *frame.Response) {
 	w.mu.Lock()
 	j.asks = false
 	w.unsent = frame.Append(w.unsent, id, a)
 	w.write()
 }
 
-// write sends what is unsent, unless another goroutine does so: that one then finds it. mu is held, and released.
+// write sends the buffered data, or leaves it to the goroutine that is already writing. It is
+// called with mu held and releases it.
 //
-// It sends only what is there by now. Otherwise one script would send those of others for as long as more of
-// them come, and keep its keys all the time. The rest is left to a goroutine of the worker.
+// It writes only once and leaves the rest to a background goroutine. Otherwise a script could hold
+// its keys indefinitely while it writes a stream of other scripts.
 func (w *worker) write() {
 	if w.writing {
 		w.mu.Unlock()
@@ -147,7 +150,7 @@ func (w *worker) write() {
 	}
 	w.writing = true
 	w.mu.Unlock()
-	runtime.Gosched() // others may add their scripts: each write wakes the worker
+	runtime.Gosched() // batch with other scripts, since each write wakes the worker
 	w.mu.Lock()
 	w.writeOnce()
 	if w.writing = len(w.unsent) > 0 && !w.broken; w.writing {
@@ -165,7 +168,7 @@ func (w *worker) writeRest() {
 	w.mu.Unlock()
 }
 
-// writeOnce sends what is unsent now. mu is held, but released meanwhile.
+// writeOnce sends the buffered data. mu must be held, and is released during the write.
 func (w *worker) writeOnce() {
 	out := w.unsent
 	w.unsent = w.spare[:0]
@@ -175,12 +178,12 @@ func (w *worker) writeOnce() {
 	if w.spare = nil; cap(out) <= pipeBuffer {
 		w.spare = out
 	}
-	if err != nil { // it has ended: receive notices that, too
+	if err != nil { // the worker has exited; receive will notice too
 		w.broken = true
 	}
 }
 
-// receive distributes what the worker sends, until it has ended.
+// receive dispatches the worker's messages until it exits.
 func (w *worker) receive(from *bufio.Reader) {
 	for {
 		id, m, err := frame.Read(from)
@@ -193,7 +196,7 @@ func (w *worker) receive(from *bufio.Reader) {
 	}
 }
 
-// deliver gives a message to its script. It returns false if no worker sends such a one.
+// deliver passes a message to its job. It returns false on a protocol violation.
 func (w *worker) deliver(id uint64, m frame.Message) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -205,19 +208,19 @@ func (w *worker) deliver(id uint64, m frame.Message) bool {
 	switch m.(type) {
 	case *frame.Result:
 		delete(w.jobs, id)
-	case *frame.Question:
-		if !w.alone { // others wait for the worker
+	case *frame.Request:
+		if !w.alone { // other scripts are waiting for the worker
 			return false
 		}
 		j.asks = true
 	default:
 		return false
 	}
-	j.messages <- m // it has room: the script has taken the one before
+	j.messages <- m // never blocks: the job has received the previous message
 	return true
 }
 
-// stop ends the process. The first cause counts.
+// stop kills the process. Only the first cause is recorded.
 func (w *worker) stop(why cause) {
 	w.mu.Lock()
 	if w.stopped == none {
@@ -228,7 +231,7 @@ func (w *worker) stop(why cause) {
 	w.Kill()
 }
 
-// running is the script that the worker executes now: the oldest one. It is nil if there is none.
+// running returns the job that the worker is executing, which is the oldest, or nil.
 func (w *worker) running() (first *job) {
 	var least uint64
 	for id, j := range w.jobs {
@@ -239,7 +242,7 @@ func (w *worker) running() (first *job) {
 	return first
 }
 
-// end tells all scripts that the worker has ended.
+// end notifies all jobs that the worker has exited.
 func (w *worker) end(exit Exit) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

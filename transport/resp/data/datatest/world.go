@@ -1,4 +1,5 @@
-// Package datatest has keys for tests of what runs commands, and what a Redis server answers in the same form.
+// Package datatest provides an in-memory keyspace for testing commands, and normalizes replies for
+// comparison with a Redis server's.
 package datatest
 
 import (
@@ -12,7 +13,7 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/data"
 )
 
-// A World is the keys that transactions have left.
+// A World holds the committed keys.
 type World map[string]data.Key
 
 // Begin returns a transaction on the keys.
@@ -20,7 +21,7 @@ func (w World) Begin() *data.Tx {
 	return &data.Tx{Read: func(name string) (data.Key, error) { return w[name], nil }, Clock: time.Now}
 }
 
-// Commit makes the keys what a transaction has made of them.
+// Commit applies a transaction's changes.
 func (w World) Commit(tx *data.Tx) {
 	for _, c := range tx.Changes() {
 		k := c.Was
@@ -33,18 +34,18 @@ func (w World) Commit(tx *data.Tx) {
 		case data.Puts:
 			k.Held, k.Value = true, c.Value
 		}
-		if c.NewEnd {
-			k.Left = c.Lives
+		if c.NewExpiry {
+			k.Left = c.TTL
 		}
 		w[c.Name] = k
 	}
 }
 
-// Run executes a command. One that fails has no effect.
-func (w World) Run(t testing.TB, words ...string) any {
+// Run executes a command. A failed command has no effect.
+func (w World) Run(t testing.TB, args ...string) any {
 	t.Helper()
 	tx := w.Begin()
-	reply, err := tx.Run(words...)
+	reply, err := tx.Run(args...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,7 +55,7 @@ func (w World) Run(t testing.TB, words ...string) any {
 	return reply
 }
 
-// Plain is a reply as go-redis returns it, and an error its first word.
+// Plain converts a reply to the form that go-redis returns, reducing errors to their first word.
 func Plain(reply any) any {
 	switch v := reply.(type) {
 	case data.Status:
@@ -73,8 +74,8 @@ func Plain(reply any) any {
 	return reply
 }
 
-// Answer is what go-redis has returned, in the form of Plain.
-func Answer(c *redis.Cmd) any {
+// Result converts a go-redis result to the form that Plain returns.
+func Result(c *redis.Cmd) any {
 	reply, err := c.Result()
 	switch {
 	case errors.Is(err, redis.Nil):

@@ -6,20 +6,21 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/data"
 )
 
-// depthMax is how deep a reply may be. Those of scripts are less deep.
+// depthMax limits the nesting of a reply. Scripts have a lower limit.
 const depthMax = 32
 
-// listMax is how many elements a list may have that is not a reply. A command has 1,024 words and keys at most.
+// listMax limits the length of any list other than a reply. A command has at most 1,024 arguments
+// and keys.
 const listMax = 1 << 11
 
-// A coder writes the fields of a message, or reads them in the same order.
+// A coder encodes a message's fields, or decodes them in the same order.
 type coder struct {
 	out     []byte
-	begin   int // of the message in out
+	begin   int // the message's offset in out
 	in      string
 	decodes bool
-	invalid bool // what it reads; then the fields have no meaning
-	owed    int  // elements of lists that are still to be read
+	invalid bool // the input is malformed, and the fields are meaningless
+	owed    int  // list elements still to be decoded
 }
 
 func (c *coder) number(n *uint64) {
@@ -76,8 +77,8 @@ func (c *coder) strings(all *[]string) {
 	each(c, all, listMax, func(s *string, c *coder) { c.string(s) })
 }
 
-// each codes a list of at most limit elements. Each has at least one byte, so that a short message cannot
-// claim long lists, even if they are in each other.
+// each encodes or decodes a list of at most limit elements. Every element takes at least one byte,
+// so a short message cannot claim long lists, even nested ones.
 func each[T any](c *coder, all *[]T, limit uint64, code func(*T, *coder)) {
 	n := uint64(len(*all))
 	c.number(&n)
@@ -97,7 +98,7 @@ func each[T any](c *coder, all *[]T, limit uint64, code func(*T, *coder)) {
 	}
 }
 
-// Kinds of replies.
+// Reply kinds.
 const (
 	isNil = iota
 	isInteger
@@ -112,7 +113,7 @@ func (c *coder) reply(v *any, depth int) {
 		c.readReply(v, depth)
 		return
 	}
-	if len(c.out)-c.begin > SizeMax+sizeBytes { // it is too large already
+	if len(c.out)-c.begin > SizeMax+sizeBytes { // already too large
 		return
 	}
 	write := func(kind byte, s string) {

@@ -8,8 +8,8 @@ import (
 
 func (*Ready) kind() byte    { return 1 }
 func (*Script) kind() byte   { return 2 }
-func (*Question) kind() byte { return 3 }
-func (*Answer) kind() byte   { return 4 }
+func (*Request) kind() byte  { return 3 }
+func (*Response) kind() byte { return 4 }
 func (*Result) kind() byte   { return 5 }
 
 func (m *Ready) fields(c *coder) { c.string(&m.Warning) }
@@ -23,7 +23,7 @@ func (m *Script) fields(c *coder) {
 	c.strings(&m.Arguments)
 	each(c, &m.Known, listMax, (*Known).fields)
 	c.strings(&m.Others)
-	c.bool(&m.Answers)
+	c.bool(&m.Interactive)
 }
 
 func (k *Known) fields(c *coder) {
@@ -34,16 +34,16 @@ func (k *Known) fields(c *coder) {
 	c.string(&k.Refusal)
 }
 
-func (m *Question) fields(c *coder) {
+func (m *Request) fields(c *coder) {
 	c.string(&m.Name)
 	c.invalid = c.invalid || c.decodes && len(m.Name) > NameMax
 	c.bool(&m.List)
 }
 
-func (m *Answer) fields(c *coder) {
+func (m *Response) fields(c *coder) {
 	m.Known.fields(c)
 	c.strings(&m.Names)
-	c.bool(&m.Ends)
+	c.bool(&m.Abort)
 }
 
 func (m *Result) fields(c *coder) {
@@ -54,7 +54,7 @@ func (m *Result) fields(c *coder) {
 	c.invalid = c.invalid || outcome >= uint64(outcomes)
 	c.string(&m.Text)
 	c.reply(&m.Reply, 0)
-	c.bool(&m.Looked)
+	c.bool(&m.DidRead)
 	each(c, &m.Changes, listMax, (*Change).fields)
 	each(c, &m.Messages, listMax, func(m *data.Message, c *coder) { c.string(&m.Channel); c.string(&m.Text) })
 	c.duration(&m.Took)
@@ -67,8 +67,8 @@ func (m *Change) fields(c *coder) {
 	c.invalid = c.invalid || at > SizeMax || effect > uint64(data.Ends)
 	m.At, m.Effect = int(at), data.Effect(effect)
 	c.string(&m.Value)
-	c.duration(&m.Lives)
-	c.bool(&m.NewEnd)
+	c.duration(&m.TTL)
+	c.bool(&m.NewExpiry)
 	c.bool(&m.Timed)
 }
 

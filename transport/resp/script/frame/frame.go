@@ -1,15 +1,16 @@
-// Package frame defines the messages between a node and a process that runs scripts.
+// Package frame defines the messages between a node and a script worker.
 //
-//	node                                        worker
-//	          <- Ready                          once, when it can take scripts
-//	Script    ->                                with the values of its keys
-//	          <- Question                       for a key that was not sent, or a list of keys, if Script.Answers
-//	Answer    ->
-//	          <- Result                         the reply, and what has become of the keys
+//	node                 worker
+//	          <- Ready   once, at startup
+//	Script    ->         with the values of its keys
+//	          <- Request for another key or a key listing, if Script.Interactive
+//	Response  ->
+//	          <- Result  the reply and the changes to the keys
 //
-// A message is its size (4 bytes, little endian), its kind, the ID of the script, and its fields. A
-// node does not trust a worker: what it reads has at most SizeMax bytes, a worker names keys by
-// their position among those that it was sent, and an invalid message is an error, never a panic.
+// A message consists of its size (4 bytes, little-endian), its kind, the script's ID and its
+// fields. A node does not trust its workers: a message is at most SizeMax bytes, a worker refers to
+// keys by their index among the keys it was sent, and an invalid message causes an error, never a
+// panic.
 package frame
 
 import (
@@ -22,18 +23,18 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/data"
 )
 
-// SizeMax is the size of a message. The largest are a script of 64 KiB with arguments of 256, and a
-// list of 1,000 names.
+// SizeMax limits the size of a message. The largest are a 64 KiB script with 256 KiB of arguments,
+// and a list of 1,000 names.
 const SizeMax = 1 << 20
 
-// NameMax is more than the name of a lock has, with its database. The node is not asked for a longer one:
-// that could be more than a message has.
+// NameMax exceeds the length of any lock name, including its database prefix. A worker never
+// requests a longer name, which might not fit in a message.
 const NameMax = 1 << 10
 
-// WorkerName is the first argument of a worker's command line, which has no other.
+// WorkerName is a worker's argv[0]. It has no other arguments.
 const WorkerName = "lockd-script"
 
-// sizeBytes is the size of a size.
+// sizeBytes is the length of the size prefix.
 const sizeBytes = 4
 
 // A Message is one of the types below.
@@ -43,78 +44,78 @@ type Message interface {
 }
 
 type (
-	// Ready says that the worker has started.
-	Ready struct{ Warning string } // what it is not protected from
+	// Ready announces that the worker has started.
+	Ready struct{ Warning string } // describes any missing sandbox protection
 
-	// Script asks to run a script, or only to compile it.
+	// Script asks the worker to run or only compile a script.
 	Script struct {
 		Sum         string // SHA-1, in hexadecimal
-		Text        string // "": the worker has it
+		Text        string // empty if the worker already has it
 		CompileOnly bool
-		Prefix      string   // of the names of the keys, for their database
+		Prefix      string   // the database's lock name prefix
 		Keys        []string // KEYS
 		Arguments   []string // ARGV
-		Known       []Known  // the first keys, and then Others
-		Others      []string // names of keys that an earlier run has needed
-		Answers     bool     // the node answers questions; otherwise the first one ends the run
+		Known       []Known  // a prefix of Keys, followed by Others
+		Others      []string // names of keys that an earlier run needed
+		Interactive bool     // the node serves requests; otherwise the first one aborts the run
 	}
 
 	// Known is a key as the node knows it.
 	Known struct {
 		data.Key
-		Refusal string // the error reply of a command that uses it; "" if the client may read it
+		Refusal string // the error reply for using the key; empty if the client may read it
 	}
 
-	// Question asks for a key, or for the names of all keys that begin with a prefix.
-	Question struct {
+	// Request asks for a key, or for the names of all keys with a prefix.
+	Request struct {
 		Name string
 		List bool
 	}
 
-	// Answer responds to a Question.
-	Answer struct {
+	// Response is the node's response to a Request.
+	Response struct {
 		Known
 		Names []string
-		Ends  bool // the script must end, whatever it catches
+		Abort bool // the script must abort, even if it catches errors
 	}
 
-	// Result ends a script.
+	// Result is a script's final message.
 	Result struct {
 		Outcome  Outcome
-		Text     string // of an error, unless the script has run
-		Reply    any    // as data.Tx.Run returns it
-		Looked   bool   // see data.Tx
+		Text     string // the error message, unless Outcome is Ran
+		Reply    any    // as for data.Tx.Run
+		DidRead  bool   // see data.Tx
 		Changes  []Change
 		Messages []data.Message
 		Took     time.Duration // CPU time
-		Size     int           // set by Read: of the message, which stays in memory as long as one of its strings
+		Size     int           // set by Read: the message's size, which any of its strings retains
 	}
 
-	// Change is what has become of a key.
+	// Change is the effect on a key.
 	Change struct {
-		At          int // the position of the key: first those of Script.Known, then those asked for
+		At          int // the key's index in Script.Known followed by the requested keys
 		data.Change     // without Name and Was
 	}
 )
 
-// An Outcome says how a script has ended.
+// An Outcome describes how a script ended.
 type Outcome byte
 
 const (
-	Ran          Outcome = iota // or was compiled
-	Failed                      // it must have no effect, and the client gets the error
-	NotCompiled                 // the text is not Lua
-	UnknownText                 // the worker needs the text
-	NeedsKey                    // Text is the name of a key that was not sent
-	NeedsAnswers                // it lists keys
+	Ran              Outcome = iota // it ran, or compiled
+	Failed                          // it must have no effect; the client gets the error
+	NotCompiled                     // the text is not valid Lua
+	UnknownText                     // the worker needs the text
+	NeedsKey                        // Text is the name of a key that was not sent
+	NeedsInteractive                // it lists keys
 	outcomes
 )
 
-// ErrInvalid is the error for what no node or worker sends.
-var ErrInvalid = errors.New("an invalid message")
+// ErrInvalid is returned for a malformed message.
+var ErrInvalid = errors.New("invalid message")
 
-// Append appends a message for a script. One with more than SizeMax bytes cannot be sent, and may lack a part
-// of its reply.
+// Append appends a message for the script with the given ID. A message longer than SizeMax must not
+// be sent, and its reply might be truncated.
 func Append(to []byte, id uint64, m Message) []byte {
 	begin := len(to)
 	c := coder{begin: begin, out: binary.AppendUvarint(append(to, 0, 0, 0, 0, m.kind()), id)}
@@ -123,7 +124,7 @@ func Append(to []byte, id uint64, m Message) []byte {
 	return c.out
 }
 
-// Read reads a message. Its strings share memory.
+// Read reads a message. Its strings share one allocation.
 func Read(from *bufio.Reader) (id uint64, m Message, err error) {
 	head, err := from.Peek(sizeBytes)
 	if err != nil {
@@ -133,12 +134,12 @@ func Read(from *bufio.Reader) (id uint64, m Message, err error) {
 	if size == 0 || size > SizeMax {
 		return 0, nil, ErrInvalid
 	}
-	_, _ = from.Discard(sizeBytes) // it has them
+	_, _ = from.Discard(sizeBytes) // cannot fail after Peek
 	var text string
 	if b, err := from.Peek(size); err == nil {
 		text = string(b)
 		_, _ = from.Discard(size)
-	} else { // more than its buffer has
+	} else { // larger than the buffer
 		b := make([]byte, size)
 		if _, err := io.ReadFull(from, b); err != nil {
 			return 0, nil, err
@@ -155,10 +156,10 @@ func decode(text string) (id uint64, m Message, err error) {
 		m = new(Ready)
 	case (*Script)(nil).kind():
 		m = new(Script)
-	case (*Question)(nil).kind():
-		m = new(Question)
-	case (*Answer)(nil).kind():
-		m = new(Answer)
+	case (*Request)(nil).kind():
+		m = new(Request)
+	case (*Response)(nil).kind():
+		m = new(Response)
 	case (*Result)(nil).kind():
 		m = new(Result)
 	default:

@@ -19,13 +19,13 @@ func messages() []Message {
 	known := Known{Key: data.Key{Held: true, Value: "v", Foreign: true, Left: time.Second}, Refusal: "NOPERM"}
 	return []Message{
 		&Ready{Warning: "no filter"},
-		&Script{Sum: "5f", Text: "return 1", CompileOnly: true, Prefix: "redis/2/", Keys: []string{"a", ""}, Arguments: []string{"1"}, Known: []Known{known, {}}, Others: []string{"b"}, Answers: true},
-		&Question{Name: "a", List: true},
-		&Answer{Known: known, Names: []string{"a", "b"}, Ends: true},
+		&Script{Sum: "5f", Text: "return 1", CompileOnly: true, Prefix: "redis/2/", Keys: []string{"a", ""}, Arguments: []string{"1"}, Known: []Known{known, {}}, Others: []string{"b"}, Interactive: true},
+		&Request{Name: "a", List: true},
+		&Response{Known: known, Names: []string{"a", "b"}, Abort: true},
 		&Result{
-			Outcome: Failed, Text: "ERR", Looked: true,
+			Outcome: Failed, Text: "ERR", DidRead: true,
 			Reply:    []any{nil, int64(-1), "s", data.Status("OK"), data.Error("ERR"), []any{}, []any{[]any{int64(1) << 62}}},
-			Changes:  []Change{{At: 1, Change: data.Change{Effect: data.Puts, Value: "v", Lives: time.Minute, NewEnd: true, Timed: true}}},
+			Changes:  []Change{{At: 1, Change: data.Change{Effect: data.Puts, Value: "v", TTL: time.Minute, NewExpiry: true, Timed: true}}},
 			Messages: []data.Message{{Channel: "c", Text: "t"}},
 			Took:     time.Millisecond,
 		},
@@ -99,12 +99,12 @@ func FuzzRead(f *testing.F) {
 
 // A node keeps the names that a worker asks for until the script ends, so it reads no long ones.
 func TestLongNameInQuestion(t *testing.T) {
-	for _, m := range []*Question{{Name: strings.Repeat("x", NameMax+1)}, {Name: strings.Repeat("x", NameMax+1), List: true}} {
+	for _, m := range []*Request{{Name: strings.Repeat("x", NameMax+1)}, {Name: strings.Repeat("x", NameMax+1), List: true}} {
 		if _, _, err := read(Append(nil, 7, m)); !errors.Is(err, ErrInvalid) {
 			t.Errorf("List: %v: %v", m.List, err)
 		}
 	}
-	if _, _, err := read(Append(nil, 7, &Question{Name: strings.Repeat("x", NameMax)})); err != nil {
+	if _, _, err := read(Append(nil, 7, &Request{Name: strings.Repeat("x", NameMax)})); err != nil {
 		t.Error(err)
 	}
 }

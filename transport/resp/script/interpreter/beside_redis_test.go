@@ -28,7 +28,7 @@ func TestWordings(t *testing.T) {
 				client.Set(t.Context(), "k", value, time.Hour)
 				w["k"] = data.Key{Held: true, Value: value, Left: time.Hour}
 			}
-			want := datatest.Answer(client.Eval(t.Context(), text, []string{"k"}, "me", "20000"))
+			want := datatest.Result(client.Eval(t.Context(), text, []string{"k"}, "me", "20000"))
 			got := datatest.Plain(eval(t, w, text, []string{"k"}, []string{"me", "20000"}))
 			if !reflect.DeepEqual(got, want) {
 				t.Errorf("%s\nkey %q: %#v, Redis %#v", text, value, got, want)

@@ -7,12 +7,14 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// boundFunction is the name of a function that converts the bounds of a loop. No script can call it by this name.
+// boundFunction names the function that converts loop bounds. It is not a valid identifier, so
+// scripts cannot call it.
 const boundFunction = "for i = a, b"
 
 var loop = reflect.TypeFor[ast.NumberForStmt]()
 
-// convertBounds has each loop over numbers convert its bounds. They may be strings, as in the Lua of Redis: those in the scripts of Redisson are.
+// convertBounds rewrites numeric for loops to convert their bounds to numbers. Redis's Lua accepts
+// string bounds, and Redisson's scripts rely on that.
 func convertBounds(chunk []ast.Stmt) { visit(reflect.ValueOf(chunk)) }
 
 func visit(v reflect.Value) {
@@ -42,7 +44,7 @@ func visit(v reflect.Value) {
 	}
 }
 
-// calling is the call of a function with the expression that was there before.
+// calling wraps an expression in a function call.
 func calling(function string, at ast.PositionHolder, argument ast.Expr) ast.Expr {
 	name := &ast.IdentExpr{Value: function}
 	call := &ast.FuncCallExpr{Func: name, Args: []ast.Expr{argument}, AdjustRet: true}
@@ -53,7 +55,7 @@ func calling(function string, at ast.PositionHolder, argument ast.Expr) ast.Expr
 	return call
 }
 
-// bound converts a bound to a number, as tonumber does.
+// bound converts a loop bound with tonumber.
 func (r *run) bound(l *lua.LState) int {
 	v := l.Get(1)
 	l.SetTop(0)

@@ -7,13 +7,13 @@ import (
 	"github.com/yuin/gopher-lua/parse"
 )
 
-// A Script is compiled. It does not change.
+// A Script is a compiled script. It is immutable.
 type Script struct {
-	sum   string // the SHA-1 sum of its text, in hexadecimal, for error messages
+	sum   string // SHA-1 of the source in hexadecimal, for error messages
 	proto *lua.FunctionProto
 }
 
-// Compile compiles the text of a script. The error says what is wrong with it.
+// Compile compiles a script.
 func Compile(text, sum string) (*Script, error) {
 	chunk, err := parse.Parse(strings.NewReader(text), "user_script")
 	if err != nil {
@@ -24,6 +24,6 @@ func Compile(text, sum string) (*Script, error) {
 	if err != nil {
 		return nil, err
 	}
-	proto.IsVarArg &^= lua.VarArgNeedsArg // a script has no table of arguments that nobody reads
+	proto.IsVarArg &^= lua.VarArgNeedsArg // skip the unused arg table
 	return &Script{sum: sum, proto: proto}, nil
 }

@@ -9,10 +9,10 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/data"
 )
 
-// depthMax is how deep the reply of a script may be.
+// depthMax limits the nesting of a script's reply.
 const depthMax = 8
 
-// number is a number as a command gets it.
+// number formats a Lua number as a command argument.
 func number(n lua.LNumber) string {
 	if f := float64(n); f == math.Trunc(f) && math.Abs(f) < 1<<63 {
 		return strconv.FormatInt(int64(f), 10)
@@ -20,7 +20,8 @@ func number(n lua.LNumber) string {
 	return strconv.FormatFloat(float64(n), 'g', 17, 64)
 }
 
-// toReply converts what a script returns. As in Redis, numbers lose their fraction, and a list ends before its first nil.
+// toReply converts a script's return value. As in Redis, numbers are truncated to integers, and an
+// array ends at its first nil.
 func toReply(v lua.LValue, depth int) any {
 	switch v := v.(type) {
 	case lua.LString:
@@ -50,7 +51,7 @@ func toReply(v lua.LValue, depth int) any {
 	return nil
 }
 
-// toLua converts a reply for a script.
+// toLua converts a command's reply to a Lua value.
 func (r *run) toLua(reply any) lua.LValue {
 	l := r.lua
 	switch v := reply.(type) {
@@ -76,7 +77,7 @@ func (r *run) toLua(reply any) lua.LValue {
 	return lua.LFalse
 }
 
-// failure is an error as scripts know it.
+// failure returns the Lua table for an error reply.
 func failure(l *lua.LState, text string) *lua.LTable {
 	t := l.CreateTable(0, 1)
 	t.RawSetString("err", lua.LString(text))

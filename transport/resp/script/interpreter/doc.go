@@ -1,11 +1,15 @@
-// Package interpreter runs the Lua scripts of Redis clients, without Redis: redis.call of a script calls a function of the caller.
+// Package interpreter runs Redis Lua scripts without Redis: redis.call invokes a function supplied
+// by the caller.
 //
-// Only the processes of package worker use it. It has no limits of its own for memory and time: a script that exceeds them ends its process.
+// Only worker processes use it. It enforces no memory or time limits; the node kills a worker whose
+// script exceeds them.
 //
 // # Isolation
 //
-// Each run has a new interpreter state, with new tables, functions and metatables, which nothing outside the run refers to. So a script cannot leave anything for the
-// next one, whatever it changes. What runs share never changes: compiled code, and the Go functions of the libraries, which keep their state in that of the run.
+// Each run gets a fresh interpreter state with its own tables, functions and metatables, so a
+// script cannot leave anything behind for the next one. Runs share only immutable data: compiled
+// code, and the libraries' Go functions, which keep their state in the run's.
 //
-// A new state with all libraries takes 90 us. So a run creates a library, and each of its functions, when the script first names it; most use three. That takes 5 us.
+// Creating a state with all libraries takes 90 us, so a run creates each library and function on
+// first use. Most scripts use three, which takes 5 us.
 package interpreter

@@ -33,12 +33,12 @@ func TestGenerated(t *testing.T) {
 			clear(w)
 		}
 		text := (&author{Rand: rand.New(rand.NewPCG(seed, uint64(n)))}).script()
-		want := datatest.Answer(client.Eval(t.Context(), text, keys, arguments[0], arguments[1], arguments[2], arguments[3]))
+		want := datatest.Result(client.Eval(t.Context(), text, keys, arguments[0], arguments[1], arguments[2], arguments[3]))
 		got := datatest.Plain(eval(t, w, text, keys, arguments))
 		for _, key := range keys {
 			look := fmt.Sprintf("local k = '%s' local t = redis.call('type', k).ok if t == 'string' then return {t, redis.call('get', k)} elseif t == 'hash' then return {t, redis.call('hgetall', k)} "+
 				"elseif t == 'list' then return {t, redis.call('lrange', k, 0, -1)} elseif t == 'zset' then return {t, redis.call('zrange', k, 0, -1, 'withscores')} end return {t, redis.call('scard', k)}", key)
-			want, got = []any{want, datatest.Answer(client.Eval(t.Context(), look, nil))}, []any{got, datatest.Plain(eval(t, w, look, nil, nil))}
+			want, got = []any{want, datatest.Result(client.Eval(t.Context(), look, nil))}, []any{got, datatest.Plain(eval(t, w, look, nil, nil))}
 		}
 		if got, want := shown(got), shown(want); got != want {
 			t.Fatalf("seed %d, script %d:\n%s\n%s\nRedis:\n%s", seed, n, text, got, want)

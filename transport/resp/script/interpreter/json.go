@@ -7,7 +7,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// json returns an entry of the library cjson: some lock clients keep an object in the value of a key.
+// json returns an entry of the cjson library. Some lock clients store a JSON object in a key.
 func (r *run) json(name string) lua.LValue {
 	switch name {
 	case "decode":
@@ -36,7 +36,7 @@ func (r *run) json(name string) lua.LValue {
 	return nil
 }
 
-// jsonNull is null in JSON. A table cannot contain nil.
+// jsonNull returns the value for JSON null, since a table cannot hold nil.
 func (r *run) jsonNull() lua.LValue {
 	if r.null == nil {
 		r.null = r.lua.NewUserData()
@@ -91,7 +91,7 @@ func (r *run) toJSON(v lua.LValue, depth int) any {
 		v.ForEach(func(name, each lua.LValue) { all[name.String()] = r.toJSON(each, depth+1) })
 		return all
 	case *lua.LUserData:
-		return nil // null: there is no other
+		return nil // the only userdata is null
 	}
 	r.lua.RaiseError("Cannot serialise %s: type not supported", v.Type().String())
 	return nil

@@ -8,11 +8,13 @@ import (
 
 // An Interpreter runs scripts.
 type Interpreter struct {
-	// natives are the functions and constants of the libraries, by "library.name", or by their name if they are global. Runs get copies.
+	// natives holds the libraries' functions and constants by "library.name", or by name for
+	// globals. Runs get copies.
 	natives map[string]lua.LValue
 }
 
-// offered are the functions that scripts may use: those of Redis that have neither a clock nor a file, and do not make code.
+// offered lists the functions available to scripts: Redis's set, minus any that use a clock or a
+// file, or load code.
 var offered = map[string]string{
 	lua.BaseLibName:   "_VERSION assert error getmetatable ipairs next pairs pcall rawequal rawget select setmetatable tonumber tostring type unpack xpcall",
 	lua.StringLibName: "byte char find format gmatch gsub len lower match rep reverse sub upper",
@@ -22,7 +24,7 @@ var offered = map[string]string{
 
 // New returns an interpreter.
 func New() *Interpreter {
-	l := lua.NewState(lua.Options{SkipOpenLibs: true}) // no script uses it
+	l := lua.NewState(lua.Options{SkipOpenLibs: true}) // never runs a script
 	natives := make(map[string]lua.LValue)
 	for library, open := range map[string]lua.LGFunction{
 		lua.BaseLibName: lua.OpenBase, lua.StringLibName: lua.OpenString, lua.TabLibName: lua.OpenTable, lua.MathLibName: lua.OpenMath,

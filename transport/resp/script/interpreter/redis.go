@@ -9,14 +9,14 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/data"
 )
 
-// redis returns an entry of the library with which scripts call Redis; nil if there is none.
+// redis returns an entry of the redis library, or nil if there is none.
 func (r *run) redis(name string) lua.LValue {
 	var f lua.LGFunction
 	switch name {
 	case "call":
-		f = func(l *lua.LState) int { return r.ask(l, true) }
+		f = func(l *lua.LState) int { return r.redisCall(l, true) }
 	case "pcall":
-		f = func(l *lua.LState) int { return r.ask(l, false) }
+		f = func(l *lua.LState) int { return r.redisCall(l, false) }
 	case "error_reply":
 		f = func(l *lua.LState) int { l.Push(failure(l, l.CheckString(1))); return 1 }
 	case "status_reply":
@@ -45,14 +45,14 @@ func (r *run) redis(name string) lua.LValue {
 	return r.lua.NewFunction(f)
 }
 
-// ask is redis.call and redis.pcall.
-func (r *run) ask(l *lua.LState, throws bool) int {
-	if r.failed != nil { // the script has caught it
+// redisCall implements redis.call and redis.pcall.
+func (r *run) redisCall(l *lua.LState, throws bool) int {
+	if r.failed != nil { // the script caught the earlier error
 		l.RaiseError("%s", r.failed.Error())
 	}
-	words, reply := toWords(l)
+	args, reply := toArgs(l)
 	if reply == nil {
-		if reply, r.failed = r.call(words); r.failed != nil {
+		if reply, r.failed = r.call(args); r.failed != nil {
 			l.RaiseError("%s", r.failed.Error())
 		}
 	}

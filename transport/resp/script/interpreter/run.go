@@ -10,11 +10,12 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/data"
 )
 
-// A Call executes redis.call of a script. An error other than data.Error ends the script, whatever it catches.
-type Call func(words []string) (reply any, err error)
+// A Call executes a script's redis.call. An error other than data.Error aborts the script, even if
+// the script catches it.
+type Call func(args []string) (reply any, err error)
 
-// Run runs a script. The reply is as data.Tx.Run returns it. The error is that of call; then nothing that the script has done may have an effect: it could be
-// half of a lock.
+// Run runs a script. The reply is as for data.Tx.Run. Any error comes from call, and means that the
+// script's changes are incomplete and must be discarded.
 func (i *Interpreter) Run(s *Script, keys, arguments []string, call Call) (reply any, err error) {
 	r := i.begin(s, keys, arguments, call)
 	thrown := r.lua.PCall(0, 1, nil)
@@ -27,10 +28,10 @@ func (i *Interpreter) Run(s *Script, keys, arguments []string, call Call) (reply
 	return toReply(r.lua.Get(-1), 0), nil
 }
 
-// begin returns a run whose next step is to call the script.
+// begin returns a run that is ready to call the script.
 func (i *Interpreter) begin(s *Script, keys, arguments []string, call Call) *run {
 	r := i.newRun(call)
-	globals := r.show("")
+	globals := r.newProxy("")
 	globals.RawSetString("KEYS", r.list(keys))
 	globals.RawSetString("ARGV", r.list(arguments))
 	f := r.lua.NewFunctionFromProto(s.proto)
@@ -39,7 +40,7 @@ func (i *Interpreter) begin(s *Script, keys, arguments []string, call Call) *run
 	return r
 }
 
-// thrown is the reply to an error that the script has not caught.
+// thrown returns the reply for an uncaught error.
 func (s *Script) thrown(err error) data.Error {
 	at := new(lua.ApiError)
 	if !errors.As(err, &at) {
@@ -54,21 +55,22 @@ func (s *Script) thrown(err error) data.Error {
 	return data.Error(fmt.Sprintf("%s script: %s, on @user_script.", strings.TrimSuffix(text, "."), s.sum))
 }
 
-// toWords converts the arguments of redis.call: strings and numbers. The error reply is nil, or says what is wrong.
-func toWords(l *lua.LState) (words []string, wrong any) {
+// toArgs converts the arguments of redis.call, which must be strings or numbers. If they are
+// invalid, it returns an error reply.
+func toArgs(l *lua.LState) (args []string, wrong any) {
 	if l.GetTop() == 0 {
 		return nil, data.Error("ERR Please specify at least one argument for this redis.call()")
 	}
-	words = make([]string, l.GetTop())
-	for i := range words {
+	args = make([]string, l.GetTop())
+	for i := range args {
 		switch v := l.Get(i + 1).(type) {
 		case lua.LString:
-			words[i] = string(v)
+			args[i] = string(v)
 		case lua.LNumber:
-			words[i] = number(v)
+			args[i] = number(v)
 		default:
 			return nil, data.Error("ERR Lua redis lib command arguments must be strings or integers")
 		}
 	}
-	return words, nil
+	return args, nil
 }

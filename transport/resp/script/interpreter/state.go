@@ -7,27 +7,28 @@ import (
 )
 
 const (
-	// callsMax is how deep functions may call each other.
+	// callsMax limits the call depth.
 	callsMax = 200
-	// stackSize is how many values the stack of a script has at first, and stackMax how many it may have: as many as it can unpack.
+	// stackSize is the initial size of a script's value stack. stackMax is its limit, which also
+	// bounds unpack.
 	stackSize, stackStep, stackMax = 128, 1 << 10, 16 << 10
 )
 
-// A run is one execution of a script, with everything that the script can change.
+// A run is one execution of a script, and holds everything that the script can change.
 type run struct {
 	*Interpreter
 	lua    *lua.LState
 	call   Call
-	failed error       // of call: nothing is executed after it
+	failed error       // from call; no command executes after it
 	guard  *lua.LTable // the metatable of the tables below
-	tables []table     // the global names, and the libraries that the script has used
+	tables []table     // the globals, and the libraries that the script has used
 	null   *lua.LUserData
 }
 
-// A table is one whose entries are created when the script first reads them. The script cannot assign to it.
+// A table is a read-only Lua table whose entries are created on first access.
 type table struct {
-	shown   *lua.LTable // what the script has: always empty, but for KEYS and ARGV
-	library string      // "" has the global names
+	proxy   *lua.LTable // what the script sees: empty except for KEYS and ARGV
+	library string      // "" for the globals
 	entries []entry
 }
 
@@ -52,22 +53,22 @@ func (i *Interpreter) newRun(call Call) *run {
 	return r
 }
 
-// show returns a new table whose entries are those of a library.
-func (r *run) show(library string) *lua.LTable {
+// newProxy returns a new table that exposes a library.
+func (r *run) newProxy(library string) *lua.LTable {
 	t := r.lua.CreateTable(0, 0)
 	r.lua.SetMetatable(t, r.guard)
-	r.tables = append(r.tables, table{shown: t, library: library})
+	r.tables = append(r.tables, table{proxy: t, library: library})
 	return t
 }
 
-// read is called when a script reads an entry that a table does not show: by each use of a global name, or of a function of a library.
+// read implements __index, which runs on every use of a global or a library function.
 func (r *run) read(l *lua.LState) int {
-	shown, is := l.Get(1).(*lua.LTable)
-	if !is { // a string, whose methods are those of the library
-		shown = r.entry(0, lua.StringLibName).(*lua.LTable)
+	proxy, is := l.Get(1).(*lua.LTable)
+	if !is { // a string, whose methods come from the string library
+		proxy = r.entry(0, lua.StringLibName).(*lua.LTable)
 	}
 	name, isName := l.Get(2).(lua.LString)
-	at := slices.IndexFunc(r.tables, func(t table) bool { return t.shown == shown })
+	at := slices.IndexFunc(r.tables, func(t table) bool { return t.proxy == proxy })
 	if !isName || at < 0 {
 		l.Push(lua.LNil)
 		return 1
@@ -83,7 +84,7 @@ func (r *run) read(l *lua.LState) int {
 	return 1
 }
 
-// entry returns an entry of a table, which is created the first time; nil if there is none.
+// entry returns a table's entry, creating it on first use, or nil if there is none.
 func (r *run) entry(at int, name string) lua.LValue {
 	t := &r.tables[at]
 	for i := range t.entries {
@@ -102,7 +103,7 @@ func (r *run) entry(at int, name string) lua.LValue {
 	case name == boundFunction:
 		v = r.lua.NewFunction(r.bound)
 	case library && name != "", name == "redis", name == "cjson":
-		v = r.show(name) // it moves r.tables
+		v = r.newProxy(name) // can reallocate r.tables
 	default:
 		v = r.own(r.natives[name])
 	}
@@ -113,10 +114,10 @@ func (r *run) entry(at int, name string) lua.LValue {
 	return v
 }
 
-func (r *run) list(words []string) *lua.LTable {
-	t := r.lua.CreateTable(len(words), 0)
-	for _, word := range words {
-		t.Append(lua.LString(word))
+func (r *run) list(args []string) *lua.LTable {
+	t := r.lua.CreateTable(len(args), 0)
+	for _, arg := range args {
+		t.Append(lua.LString(arg))
 	}
 	return t
 }

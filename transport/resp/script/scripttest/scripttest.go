@@ -1,4 +1,4 @@
-// Package scripttest runs the scripts of tests without another process, for example in the bubble of a test with virtual time.
+// Package scripttest runs script workers in-process, for example inside a synctest bubble.
 package scripttest
 
 import (
@@ -8,12 +8,13 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/script/worker"
 )
 
-// Start starts a worker in this process. It cannot be stopped while it runs a script.
+// Start starts an in-process worker, which cannot be stopped while it runs a script.
 func Start() (*script.Process, error) {
 	return Serve(worker.Serve), nil
 }
 
-// Serve returns a worker that is a function. It reads what the node sends, and returns when that has ended.
+// Serve runs a function as a worker. The function reads the node's messages and must return at the
+// end of its input.
 func Serve(serve func(in io.Reader, out io.Writer)) *script.Process {
 	in, toWorker := io.Pipe()
 	fromWorker, out := io.Pipe()

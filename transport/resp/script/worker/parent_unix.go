@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// awaitEnd returns when the parent process has ended: then this one has another parent.
-func awaitEnd(parent int) {
+// awaitExit blocks until the parent process exits, which reparents this one.
+func awaitExit(parent int) {
 	for os.Getppid() == parent {
 		time.Sleep(time.Second)
 	}

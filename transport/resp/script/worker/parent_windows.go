@@ -2,8 +2,8 @@ package worker
 
 import "os"
 
-// awaitEnd returns when the parent process has ended. On Windows, os.Getppid never changes.
-func awaitEnd(parent int) {
+// awaitExit blocks until the parent process exits. On Windows, os.Getppid never changes.
+func awaitExit(parent int) {
 	if p, err := os.FindProcess(parent); err == nil {
 		_, _ = p.Wait()
 	}

@@ -11,22 +11,22 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/script/interpreter"
 )
 
-// An execution is one script on its keys.
+// An execution is one run of a script.
 type execution struct {
 	*worker
 	id    uint64
-	names []string      // of the keys that the node has sent, in that order
-	known []frame.Known // the same keys
+	names []string      // the keys that the node has sent, in order
+	known []frame.Known // their state
 
-	answers bool          // the node answers questions
-	needs   *frame.Result // what the run has ended for otherwise
+	interactive bool          // the node serves requests
+	needs       *frame.Result // otherwise, the reason why the run aborted
 }
 
-// longMin: a script that takes longer can leave much memory.
+// A script that takes longer than longMin can leave a lot of garbage.
 const longMin = 10 * time.Millisecond
 
-// measured runs a script, and measures its CPU time. A script that took long also returns its memory, so that
-// the next one is not blamed for that.
+// measured runs a script and measures its CPU time. After a long script it frees memory, so that
+// the next script is not blamed for the garbage.
 func (w *worker) measured(id uint64, m *frame.Script) *frame.Result {
 	began := w.clock()
 	result := w.run(id, m)
@@ -37,7 +37,7 @@ func (w *worker) measured(id uint64, m *frame.Script) *frame.Result {
 	return result
 }
 
-// run runs a script, or compiles it.
+// run runs or compiles a script.
 func (w *worker) run(id uint64, m *frame.Script) *frame.Result {
 	s, known := w.scripts[m.Sum]
 	if !known {
@@ -48,25 +48,25 @@ func (w *worker) run(id uint64, m *frame.Script) *frame.Result {
 		if s, err = interpreter.Compile(m.Text, m.Sum); err != nil {
 			return &frame.Result{Outcome: frame.NotCompiled, Text: err.Error()}
 		}
-		if len(w.scripts) == keptMax {
-			clear(w.scripts) // the node sends those again that are still in use
+		if len(w.scripts) == cachedMax {
+			clear(w.scripts) // the node resends the ones still in use
 		}
 		w.scripts[strings.Clone(m.Sum)] = s
 	}
 	if m.CompileOnly {
 		return new(frame.Result)
 	}
-	x := &execution{worker: w, id: id, known: m.Known, names: make([]string, 0, len(m.Known)), answers: m.Answers}
+	x := &execution{worker: w, id: id, known: m.Known, names: make([]string, 0, len(m.Known)), interactive: m.Interactive}
 	for _, key := range m.Keys[:len(m.Known)-len(m.Others)] {
 		x.names = append(x.names, m.Prefix+key)
 	}
 	x.names = append(x.names, m.Others...)
 	tx := data.Tx{Read: x.read, List: x.list, Clock: time.Now, Prefix: m.Prefix}
-	reply, err := w.interpreter.Run(s, m.Keys, m.Arguments, func(words []string) (any, error) {
-		if len(words) == 2 && strings.EqualFold(words[0], "select") {
-			return tx.Select(words[1]), nil
+	reply, err := w.interpreter.Run(s, m.Keys, m.Arguments, func(args []string) (any, error) {
+		if len(args) == 2 && strings.EqualFold(args[0], "select") {
+			return tx.Select(args[1]), nil
 		}
-		return tx.Run(words...)
+		return tx.Run(args...)
 	})
 	switch {
 	case x.needs != nil:
@@ -74,10 +74,11 @@ func (w *worker) run(id uint64, m *frame.Script) *frame.Result {
 	case err != nil:
 		return &frame.Result{Outcome: frame.Failed, Text: err.Error()}
 	}
-	return &frame.Result{Reply: reply, Looked: tx.Looked, Changes: x.changes(&tx), Messages: tx.Messages}
+	return &frame.Result{Reply: reply, DidRead: tx.DidRead, Changes: x.changes(&tx), Messages: tx.Messages}
 }
 
-// position returns the position of a key, or -1. It looks after the last one first: most scripts use their keys in order.
+// position returns a key's index, or -1. It starts searching after last, since most scripts use
+// their keys in order.
 func (x *execution) position(name string, last int) int {
 	for i := range x.names {
 		if at := (last + 1 + i) % len(x.names); x.names[at] == name {
@@ -97,7 +98,7 @@ func (x *execution) changes(tx *data.Tx) []frame.Change {
 	return changes
 }
 
-var errEnded = errors.New("the node has ended the script")
+var errAborted = errors.New("the node aborted the script")
 
 var errNoName = data.Error("LOCKD this key cannot be a lock: its name is too long")
 
@@ -106,14 +107,14 @@ func (x *execution) read(name string) (data.Key, error) {
 		return data.Key{}, errNoName
 	}
 	at := x.position(name, -1)
-	if at < 0 && !x.answers {
+	if at < 0 && !x.interactive {
 		x.needs = &frame.Result{Outcome: frame.NeedsKey, Text: name}
-		return data.Key{}, errEnded
+		return data.Key{}, errAborted
 	}
 	if at < 0 {
-		a := x.ask(x.id, &frame.Question{Name: name})
-		if a.Ends {
-			return data.Key{}, errEnded
+		a := x.ask(x.id, &frame.Request{Name: name})
+		if a.Abort {
+			return data.Key{}, errAborted
 		}
 		at = len(x.names)
 		x.names, x.known = append(x.names, name), append(x.known, a.Known)
@@ -128,14 +129,14 @@ func (x *execution) list(prefix string) ([]string, error) {
 	if len(prefix) > frame.NameMax {
 		return nil, errNoName
 	}
-	if !x.answers {
-		x.needs = &frame.Result{Outcome: frame.NeedsAnswers}
-		return nil, errEnded
+	if !x.interactive {
+		x.needs = &frame.Result{Outcome: frame.NeedsInteractive}
+		return nil, errAborted
 	}
-	a := x.ask(x.id, &frame.Question{Name: prefix, List: true})
+	a := x.ask(x.id, &frame.Request{Name: prefix, List: true})
 	switch {
-	case a.Ends:
-		return nil, errEnded
+	case a.Abort:
+		return nil, errAborted
 	case a.Refusal != "":
 		return nil, data.Error(a.Refusal)
 	}

@@ -13,23 +13,26 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// addressSpaceMax is how much memory a worker may reserve beyond what it has at the start. The node ends it long before, unless a single instruction asks for that much.
+// addressSpaceMax limits the address space that a worker can add after startup. The node kills the
+// worker long before that, unless a single instruction allocates that much.
 const addressSpaceMax = 512 << 20
 
-// enterSandbox takes from this process whatever a script does not need: files, the network, other processes, and more memory. What a script could reach through a fault
-// of the interpreter is then little more than the pipes to the node. The warning says what is not protected.
+// enterSandbox drops everything that a script does not need: files, the network, other processes
+// and excess memory. A script that exploits an interpreter bug can then reach little more than the
+// pipes to the node. The warning describes any missing protection.
 func enterSandbox() (warning string) {
 	closeInherited()
 	if err := limitResources(); err != nil {
-		return "the memory of scripts is not limited: " + err.Error()
+		return "script memory is not limited: " + err.Error()
 	}
 	if err := filterCalls(); err != nil {
-		return "scripts run in a process that may open files and connections: " + err.Error()
+		return "script workers can open files and connections: " + err.Error()
 	}
 	return ""
 }
 
-// closeInherited closes what the program that has started the node has left open for it. The Go runtime needs its own files, which have no names.
+// closeInherited closes file descriptors inherited from whatever started the node. It keeps the Go
+// runtime's anonymous inodes.
 func closeInherited() {
 	open, err := os.ReadDir("/proc/self/fd")
 	if err != nil {
@@ -44,7 +47,7 @@ func closeInherited() {
 	}
 }
 
-// cpuTime is the CPU time of this process.
+// cpuTime returns this process's CPU time.
 func cpuTime() time.Duration {
 	var t unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &t)
@@ -71,23 +74,24 @@ func limitResources() error {
 	return nil
 }
 
-// Positions in struct seccomp_data. Numbers are little endian on all systems that this supports.
+// Offsets in struct seccomp_data. All supported architectures are little-endian.
 const (
 	positionCall     = 0
 	positionArch     = 4
-	positionArgument = 16 // the lower half of the first one
+	positionArgument = 16 // the low half of the first argument
 )
 
-// filterCalls has the kernel refuse all system calls but those that the Go runtime needs for memory, threads, and open files.
+// filterCalls installs a seccomp filter that allows only the system calls that the Go runtime needs
+// for memory, threads and already open files.
 func filterCalls() error {
 	if architecture == 0 {
-		return fmt.Errorf("no filter for system calls on %s", runtime.GOARCH)
+		return fmt.Errorf("no seccomp filter for %s", runtime.GOARCH)
 	}
 	load := func(at uint32) unix.SockFilter {
 		return unix.SockFilter{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: at}
 	}
 	respond := func(how uint32) unix.SockFilter { return unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: how} }
-	// unless skips n instructions if the value is another one.
+	// unless skips n instructions unless the accumulator equals value.
 	unless := func(value uint32, n uint8) unix.SockFilter {
 		return unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: value, Jf: n}
 	}
@@ -95,11 +99,12 @@ func filterCalls() error {
 	filter := []unix.SockFilter{
 		load(positionArch), {Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: architecture, Jt: 1}, refuse,
 		load(positionCall),
-		// A new thread, but no new process. The C library tries clone3 first, whose flags a filter cannot see, and then clone.
+		// Allow new threads but not processes. The C library tries clone3, whose flags a filter
+		// cannot inspect, and falls back on clone.
 		unless(unix.SYS_CLONE3, 1), respond(unix.SECCOMP_RET_ERRNO | uint32(unix.ENOSYS)),
 		unless(unix.SYS_CLONE, 4),
 		load(positionArgument), {Code: unix.BPF_JMP | unix.BPF_JSET | unix.BPF_K, K: unix.CLONE_THREAD, Jf: 1}, allow, refuse,
-		// Signals only within this process: the node has the same user.
+		// Allow signals only within this process, since the node runs as the same user.
 		unless(unix.SYS_TGKILL, 4),
 		load(positionArgument), unless(uint32(os.Getpid()), 1), allow, refuse,
 	}
@@ -124,7 +129,7 @@ func filterCalls() error {
 	return nil
 }
 
-// allowed are the system calls that both the Go runtime and the C library need after the start.
+// allowed lists the system calls that the Go runtime and the C library need after startup.
 var allowed = []uint32{
 	unix.SYS_READ, unix.SYS_WRITE, unix.SYS_CLOSE, unix.SYS_EPOLL_PWAIT, unix.SYS_EPOLL_CTL, unix.SYS_PPOLL,
 	unix.SYS_MMAP, unix.SYS_MUNMAP, unix.SYS_MADVISE, unix.SYS_MPROTECT, unix.SYS_MREMAP, unix.SYS_BRK,

@@ -2,5 +2,5 @@ package worker
 
 import "golang.org/x/sys/unix"
 
-// architecture is that of the numbers of system calls, for the filter.
+// architecture identifies the system call ABI for the seccomp filter.
 const architecture = unix.AUDIT_ARCH_AARCH64

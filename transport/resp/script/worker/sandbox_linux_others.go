@@ -2,5 +2,5 @@
 
 package worker
 
-// architecture: there is no filter for the numbers of system calls here.
+// architecture is 0 because there is no seccomp filter for this platform.
 const architecture = 0

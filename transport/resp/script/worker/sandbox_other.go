@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// enterSandbox has nothing for this system but the end of this process when the node has ended: a script that
-// never ends does not notice. The node still limits the time of scripts.
+// enterSandbox has no sandbox on this platform. It only makes the process exit with the node, even
+// during an infinite loop. The node still enforces time limits.
 func enterSandbox() (warning string) {
 	node := os.Getppid()
 	go func() {
-		awaitEnd(node)
+		awaitExit(node)
 		os.Exit(1)
 	}()
 	return ""
@@ -20,5 +20,5 @@ func enterSandbox() (warning string) {
 
 var started = time.Now()
 
-// cpuTime is the time since the start: the CPU time is not known here.
+// cpuTime returns the elapsed time since startup, because CPU time is unavailable on this platform.
 func cpuTime() time.Duration { return time.Since(started) }

@@ -1,8 +1,8 @@
-// Package worker is the process that runs Lua scripts for a node: see package script. A program that serves the Redis protocol begins its main function with
+// Package worker implements the process that runs Lua scripts for a node; see package script. Nodes
+// re-execute their own program as the worker, so a program that serves the Redis protocol must
+// start its main function with
 //
 //	worker.Main()
-//
-// because nodes start the program itself as a worker.
 package worker
 
 import (
@@ -17,39 +17,42 @@ import (
 )
 
 const (
-	// bufferSize is how much is read at once: hundreds of scripts, if they wait.
+	// bufferSize is the size of the read buffer, which holds hundreds of pending scripts.
 	bufferSize = 64 << 10
-	// flushDelay is how long the result of a script may wait for those of the next ones.
+	// flushDelay is how long a result can be held back to be batched with later ones.
 	flushDelay = time.Millisecond
-	// keptMax is how many compiled scripts are kept.
-	keptMax = 1 << 10
+	// cachedMax limits the cache of compiled scripts.
+	cachedMax = 1 << 10
 )
 
-// Main returns immediately, unless a node has started this process to run scripts: then it does that, and does not return.
+// Main returns immediately unless a node started this process as a worker. In that case it runs
+// scripts and never returns.
 func Main() {
 	if len(os.Args) != 1 || os.Args[0] != frame.WorkerName {
 		return
 	}
 	serve(os.Stdin, os.Stdout, enterSandbox(), cpuTime)
-	os.Exit(0) // the node has ended, or has no use for this process
+	os.Exit(0) // the node has exited or retired this worker
 }
 
-// Serve runs the scripts that a node sends, until it closes the connection. They count as if they took no time.
+// Serve runs the scripts that a node sends until the node closes the connection. It reports their
+// CPU time as zero.
 func Serve(in io.Reader, out io.Writer) {
 	serve(in, out, "", func() time.Duration { return 0 })
 }
 
-// A worker runs one script at a time, from its beginning to its end. So its memory is that of this script.
+// A worker runs one script at a time to completion, so its memory use can be attributed to that
+// script.
 type worker struct {
 	in          *bufio.Reader
 	interpreter *interpreter.Interpreter
-	scripts     map[string]*interpreter.Script // by their sums
+	scripts     map[string]*interpreter.Script // by SHA-1
 	clock       func() time.Duration           // CPU time
 
 	mu     sync.Mutex // guards the fields below
 	out    io.Writer
 	unsent []byte
-	timer  *time.Timer // sends what is unsent while a script takes long
+	timer  *time.Timer // flushes unsent during a long script
 }
 
 func serve(in io.Reader, out io.Writer, warning string, clock func() time.Duration) {
@@ -68,7 +71,7 @@ func serve(in io.Reader, out io.Writer, warning string, clock func() time.Durati
 	}
 }
 
-// read returns the next message of the node. If there is none yet, it first sends what is unsent.
+// read returns the node's next message, flushing first if it would block.
 func (w *worker) read() (id uint64, m frame.Message, err error) {
 	if w.in.Buffered() == 0 {
 		w.flush()
@@ -76,14 +79,14 @@ func (w *worker) read() (id uint64, m frame.Message, err error) {
 	return frame.Read(w.in)
 }
 
-// ask asks the node, which sends nothing but the answer.
-func (w *worker) ask(id uint64, q *frame.Question) *frame.Answer {
+// ask sends a request. The node sends nothing else before the response.
+func (w *worker) ask(id uint64, q *frame.Request) *frame.Response {
 	w.send(id, q)
 	_, m, err := w.read()
-	if a, is := m.(*frame.Answer); err == nil && is {
+	if a, is := m.(*frame.Response); err == nil && is {
 		return a
 	}
-	return &frame.Answer{Ends: true}
+	return &frame.Response{Abort: true}
 }
 
 func (w *worker) send(id uint64, m frame.Message) {
@@ -91,7 +94,7 @@ func (w *worker) send(id uint64, m frame.Message) {
 	defer w.mu.Unlock()
 	begin := len(w.unsent)
 	if w.unsent = frame.Append(w.unsent, id, m); len(w.unsent)-begin > frame.SizeMax {
-		tooLarge := &frame.Result{Outcome: frame.Failed, Text: "LOCKD the script has a reply, or changes, of more than 1 MiB"}
+		tooLarge := &frame.Result{Outcome: frame.Failed, Text: "LOCKD the script's reply and changes exceed 1 MiB"}
 		if result, is := m.(*frame.Result); is {
 			tooLarge.Took = result.Took
 		}
@@ -108,7 +111,7 @@ func (w *worker) send(id uint64, m frame.Message) {
 	}
 }
 
-// flush sends what is unsent.
+// flush writes the buffered messages.
 func (w *worker) flush() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -117,7 +120,7 @@ func (w *worker) flush() {
 
 func (w *worker) flushLocked() {
 	if len(w.unsent) > 0 {
-		_, _ = w.out.Write(w.unsent) // if the node has closed it, the next message cannot be read either
+		_, _ = w.out.Write(w.unsent) // if the node has closed the pipe, the next read fails too
 		w.unsent = w.unsent[:0]
 		w.timer.Stop()
 	}
