@@ -17,7 +17,7 @@ import (
 	"github.com/lockd-io/lockd/transport/access"
 )
 
-// The actions of access.Needs that are also parts of transactions, or that watches need one by one.
+// Actions in access.Needs that are also checked within transactions and streams.
 const (
 	actionRange       = "/etcdserverpb.KV/Range"
 	actionPut         = "/etcdserverpb.KV/Put"
@@ -28,20 +28,21 @@ const (
 	actionKeepAlive   = "/etcdserverpb.Lease/LeaseKeepAlive"
 	actionTimeToLive  = "/etcdserverpb.Lease/LeaseTimeToLive"
 
-	// ofAnother is appended to the action that changes a lock's key, if that is the place of another identity.
-	ofAnother = " of another"
+	// onOthers is appended to an action that changes another identity's key in a lock queue.
+	onOthers = " of another"
 )
 
-// allow is the access.Gate of the server's calls. Watches are checked one by one, when they begin.
+// allow is the server's access.Gate. Watches are checked individually when they start.
 func (s *Server) allow(ctx context.Context, method string, request any) (access.Done, error) {
 	err := check(s.service.Guard.CallerOf(ctx), method, request)
 	if errors.Is(err, backend.ErrUnsupported) {
-		return nil, status.Errorf(codes.Unimplemented, "lockd: %s is not served: there are keys, leases, watches, locks and elections", method[strings.LastIndexByte(method, '/')+1:])
+		return nil, status.Errorf(codes.Unimplemented, "lockd: %s is not supported: only keys, leases, watches, locks and elections are", method[strings.LastIndexByte(method, '/')+1:])
 	}
 	return nil, denied(err)
 }
 
-// check decides by what is in the request. What depends on the state is decided with the command: see restrict.
+// check authorizes a request by its content. Checks that depend on state travel with the command;
+// see restrict.
 func check(who *access.Caller, method string, request any) error {
 	switch r := request.(type) {
 	case *pb.RangeRequest:
@@ -61,14 +62,14 @@ func check(who *access.Caller, method string, request any) error {
 		return who.Check(method, string(r.GetLeader().GetKey()))
 	case *v3lockpb.UnlockRequest:
 		return who.Check(method, string(r.Key))
-	case interface{ GetName() []byte }: // of a lock or an election
+	case interface{ GetName() []byte }: // a lock or election request
 		return who.Check(method, string(r.GetName()))
 	default:
 		return who.Check(method)
 	}
 }
 
-// checkTxn checks all that a transaction may read or write, in both branches.
+// checkTxn checks everything that a transaction might read or write, in both branches.
 func checkTxn(who *access.Caller, method string, r *pb.TxnRequest) error {
 	err := who.Check(method)
 	for i := 0; err == nil && i < len(r.Compare); i++ {
@@ -98,7 +99,7 @@ func checkRange(who *access.Caller, action string, key, end []byte) error {
 	return who.CheckRange(action, string(key), string(end))
 }
 
-// denied is the error for a client that may not do something. With these, etcd's clients log in again if they can.
+// denied converts a denial to etcd's errors, on which etcd clients log in again if they can.
 func denied(err error) error {
 	d, is := errors.AsType[*access.Denied](err)
 	switch {
@@ -113,10 +114,11 @@ func denied(err error) error {
 	}
 }
 
-// Authenticate implements pb.AuthServer. A token is the password of any user. Clients send it with each call then.
+// Authenticate implements pb.AuthServer. The password is a lockd token and the user is ignored.
+// Clients then send the token with every call.
 func (s *Server) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
 	if !s.service.Guard.HasPolicy() {
-		return nil, rpctypes.ErrGRPCAuthNotEnabled // clients go on without a token
+		return nil, rpctypes.ErrGRPCAuthNotEnabled // clients continue without a token
 	}
 	if r.Password == "" || s.service.Guard.CallerOf(ctx).With(r.Password).Check("login") != nil {
 		return nil, rpctypes.ErrGRPCAuthFailed
@@ -129,11 +131,12 @@ func (s *Server) AuthStatus(context.Context, *pb.AuthStatusRequest) (*pb.AuthSta
 	return &pb.AuthStatusResponse{Header: &pb.ResponseHeader{}, Enabled: s.service.Guard.HasPolicy()}, nil
 }
 
-// A request says which keys it is about, but not always whose lock it changes: the key NAME/ID may be a place in the queue
-// of NAME, and the end of a lease deletes whatever is attached to it. A node only knows what was so a moment ago. So the
-// command carries what the client may not do, and the keyspace refuses that in the state in which it takes effect.
+// A request names its keys, but not always the locks that it changes: the key NAME/ID might be an
+// entry in NAME's queue, and revoking a lease deletes whatever is attached to it. A node's view of
+// that can be stale. The command therefore carries the client's restrictions, and the keyspace
+// enforces them when it applies the command.
 
-// caller is the client of a request; nil if there is no policy, so that everybody may do everything.
+// caller returns a request's client, or nil if there is no policy and everything is allowed.
 func (s *Server) caller(ctx context.Context) *access.Caller {
 	if !s.service.Guard.HasPolicy() {
 		return nil
@@ -141,7 +144,7 @@ func (s *Server) caller(ctx context.Context) *access.Caller {
 	return s.service.Guard.CallerOf(ctx)
 }
 
-// restrict writes into a request what a client may not do. nil may do everything.
+// restrict records a client's restrictions in a request. A nil client has none.
 func restrict(who *access.Caller, r *keyspace.Request) {
 	if who == nil {
 		return
@@ -158,8 +161,9 @@ func restrict(who *access.Caller, r *keyspace.Request) {
 	}
 }
 
-// leasesOf is the identity whose leases a client may use: its own, or 0 for all if it may acquire and release all names. Lists show the IDs of all
-// leases, and to revoke one ends the locks that its keys hold.
+// leasesOf returns the identity whose leases a client may use: its own, or 0 for all leases if it
+// may acquire and release every name. Lease IDs are visible in listings, and revoking a lease
+// releases the locks that its keys hold.
 func leasesOf(who *access.Caller) keyspace.Identity {
 	if who == nil || who.May(access.Acquire|access.Release, "") {
 		return 0
@@ -167,9 +171,10 @@ func leasesOf(who *access.Caller) keyspace.Identity {
 	return keyspace.Identity(who.Number())
 }
 
-// barred finds the lock that an operation could change although the client has no right to it: see keyspace.Op. The key
-// NAME/ID can be a place in the queue of NAME. A range can have places of many locks, but at most one of these is barred:
-// all keys of the range begin with the prefix of a rule, which then is NAME/ and the beginning of an ID.
+// barred finds a lock that an operation could change without the client having the right; see
+// keyspace.Op. The key NAME/ID can be an entry in NAME's queue. A range can cover entries of many
+// locks, but at most one of those is barred: the whole range lies under a rule's prefix, which must
+// then be NAME/ followed by the start of an ID.
 func barred(who *access.Caller, o *keyspace.Op) int {
 	action := changeOf(o)
 	if action == "" {
@@ -186,24 +191,24 @@ func barred(who *access.Caller, o *keyspace.Op) int {
 	return 0
 }
 
-// ownOnly finds the locks in which an operation may change only the client's own places: see keyspace.Op. The
-// key can be a lock, or a place in the queue of the lock whose name it begins with. Who may delete a range
-// may release all locks there.
+// ownOnly finds the locks in which an operation may change only the client's own entries; see
+// keyspace.Op. The key can be a lock itself, or an entry in the queue of the lock that prefixes it.
+// A client that may delete a range may release every lock in it.
 func ownOnly(who *access.Caller, o *keyspace.Op) int {
 	action := changeOf(o)
 	if action == "" || o.End != "" {
 		return 0
 	}
-	if !who.MayDo(action+ofAnother, o.Key) {
+	if !who.MayDo(action+onOthers, o.Key) {
 		return len(o.Key)
 	}
-	if slash := strings.LastIndexByte(o.Key, '/'); slash > 0 && !who.MayDo(action+ofAnother, o.Key[:slash]) {
+	if slash := strings.LastIndexByte(o.Key, '/'); slash > 0 && !who.MayDo(action+onOthers, o.Key[:slash]) {
 		return slash
 	}
 	return 0
 }
 
-// changeOf is the action of an operation in access.Needs; "" if it changes nothing.
+// changeOf returns an operation's action in access.Needs, or "" if the operation is read-only.
 func changeOf(o *keyspace.Op) string {
 	switch {
 	case o.Kind == keyspace.Put:
@@ -217,7 +222,7 @@ func changeOf(o *keyspace.Op) string {
 	}
 }
 
-// refuseLock is the error for a request that would have changed a lock which the client may not. It is in the audit log.
+// refuseLock audits and returns the error for a request that would have changed a barred lock.
 func refuseLock(who *access.Caller, r *keyspace.Request, lock string) error {
 	for _, ops := range [][]keyspace.Op{r.Txn.Then, r.Txn.Else} {
 		for i := range ops {
@@ -226,7 +231,7 @@ func refuseLock(who *access.Caller, r *keyspace.Request, lock string) error {
 			case o.Barred > 0 && o.Key[:o.Barred] == lock:
 				action = changeOf(o)
 			case o.Own >= len(lock) && strings.HasPrefix(o.Key, lock):
-				action = changeOf(o) + ofAnother
+				action = changeOf(o) + onOthers
 			default:
 				continue
 			}

@@ -28,7 +28,7 @@ func rangeOp(r *pb.RangeRequest) (keyspace.Op, error) {
 	return op, nil
 }
 
-// enum converts a number of a protobuf enum, which may be any. Unknown ones are invalid here, too.
+// enum converts a protobuf enum, which can hold any number. Unknown values stay invalid.
 func enum[T ~int32](n T) uint8 {
 	if n < 0 || n > math.MaxUint8 {
 		return math.MaxUint8
@@ -104,7 +104,7 @@ func deleteResponse(h *pb.ResponseHeader, r *keyspace.Result) *pb.DeleteRangeRes
 	return &pb.DeleteRangeResponse{Header: h, Deleted: r.Count, PrevKvs: pairsOf(r.Pairs)}
 }
 
-// responseOp is the answer to one operation of a transaction.
+// responseOp returns the response to one operation of a transaction.
 func responseOp(r *keyspace.Result) *pb.ResponseOp {
 	h := &pb.ResponseHeader{Revision: int64(r.Revision)}
 	switch r.Kind {
@@ -117,8 +117,9 @@ func responseOp(r *keyspace.Result) *pb.ResponseOp {
 	}
 }
 
-// sessionKey is in the key of each session of package lockapi/etcd, and a condition of all its acquires. It makes locks of etcd's keys
-// by rules of its own. Here they would not exclude the node's other clients, so that it gets none.
+// sessionKey appears in every session key of package lockapi/etcd, whose acquires all compare that
+// key. That package builds locks from etcd keys by its own rules, which here would not exclude the
+// node's other clients, so its transactions are rejected.
 const sessionKey = "lockd:session:"
 
 func txnOf(r *pb.TxnRequest) (*keyspace.Txn, error) {
@@ -149,14 +150,14 @@ func compareOf(c *pb.Compare) keyspace.Compare {
 	return keyspace.Compare{
 		Interval: keyspace.Interval{Key: string(c.Key), End: string(c.RangeEnd)},
 		Field:    compared(c.Target), Relation: keyspace.Relation(enum(c.Result)), Value: string(c.GetValue()),
-		// Only one of them is set, and what is not is 0.
+		// At most one is set, and the rest are 0.
 		Number: c.GetVersion() + c.GetCreateRevision() + c.GetModRevision() + c.GetLease(),
 	}
 }
 
 func compared(target pb.Compare_CompareTarget) keyspace.Field {
 	if n := enum(target); n < math.MaxUint8 {
-		return keyspace.Field(n) + keyspace.FieldVersion // the first of both
+		return keyspace.Field(n) + keyspace.FieldVersion // the first value in both enums
 	}
 	return math.MaxUint8
 }
@@ -171,7 +172,7 @@ func opsOf(all []*pb.RequestOp) (ops []keyspace.Op, err error) {
 			ops[i], err = putOp(r.RequestPut)
 		case *pb.RequestOp_RequestDeleteRange:
 			ops[i], err = deleteOp(r.RequestDeleteRange)
-		case *pb.RequestOp_RequestTxn: // only to refuse it here: see nested
+		case *pb.RequestOp_RequestTxn: // only validated here; see nested
 			_, err = txnOf(r.RequestTxn)
 		default:
 			err = errNoRequest
@@ -180,7 +181,7 @@ func opsOf(all []*pb.RequestOp) (ops []keyspace.Op, err error) {
 			return nil, err
 		}
 	}
-	if keyspace.DuplicateKey(ops) != "" { // also in the branch that is not taken, as etcd does
+	if keyspace.DuplicateKey(ops) != "" { // even in the branch not taken, as in etcd
 		return nil, rpctypes.ErrGRPCDuplicateKey
 	}
 	return ops, nil

@@ -1,8 +1,9 @@
-// Package etcd serves the API of etcd, version 3, as far as lock clients use it: keys, leases, watches, and
-// the lock and election services, over gRPC and as JSON. Unmodified clients of etcd can lock with lockd, and
-// exclude all other clients of lockd.
+// Package etcd serves the subset of the etcd v3 API that lock clients use: keys, leases, watches,
+// and the lock and election services, over gRPC and JSON. Unmodified etcd clients can take lockd
+// locks, which exclude all other lockd clients.
 //
-// Keys are those of package keyspace, a small store beside the lock machine; its package comment says which
-// keys are locks. This package only translates: requests become commands of the node's own session, so that
-// each takes effect at most once, and watches follow the changes that this node applies.
+// The keys live in package keyspace, a small store alongside the locks in the state machine; its
+// package comment defines which keys are locks. This package only translates. Requests become
+// commands in the node's own session, so each takes effect at most once, and watches follow the
+// changes that this node applies.
 package etcd

@@ -42,7 +42,7 @@ func (s *Server) Proclaim(ctx context.Context, r *epb.ProclaimRequest) (*epb.Pro
 	return &epb.ProclaimResponse{Header: a.Header}, nil
 }
 
-// Resign implements v3electionpb.ElectionServer. It succeeds, too, if somebody else leads.
+// Resign implements v3electionpb.ElectionServer. It succeeds even if another candidate leads.
 func (s *Server) Resign(ctx context.Context, r *epb.ResignRequest) (*epb.ResignResponse, error) {
 	remove := &pb.DeleteRangeRequest{Key: r.GetLeader().GetKey()}
 	a, err := s.asLeader(ctx, r.Leader, &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: remove}})
@@ -52,7 +52,7 @@ func (s *Server) Resign(ctx context.Context, r *epb.ResignRequest) (*epb.ResignR
 	return &epb.ResignResponse{Header: a.Header}, nil
 }
 
-// asLeader does an operation if the leader's key is still the one that his campaign has put.
+// asLeader runs op if the leader's key is still the one that its campaign created.
 func (s *Server) asLeader(ctx context.Context, l *epb.LeaderKey, op *pb.RequestOp) (*pb.TxnResponse, error) {
 	if l == nil {
 		return nil, errNoKey
@@ -77,7 +77,7 @@ func (s *Server) Leader(ctx context.Context, r *epb.LeaderRequest) (*epb.LeaderR
 	return l, nil
 }
 
-// leader reads who leads; Kv is nil if nobody does.
+// leader returns the election's leader. Kv is nil if there is none.
 func (s *Server) leader(ctx context.Context, name string) (*epb.LeaderResponse, error) {
 	below := queueOf(name)
 	a, err := s.Range(ctx, &pb.RangeRequest{
@@ -93,8 +93,8 @@ func (s *Server) leader(ctx context.Context, name string) (*epb.LeaderResponse, 
 	return l, nil
 }
 
-// Observe implements v3electionpb.ElectionServer. If values follow each other quickly, it may leave out all
-// but the last.
+// Observe implements v3electionpb.ElectionServer. It might skip all but the last of several values
+// in quick succession.
 func (s *Server) Observe(r *epb.LeaderRequest, stream grpc.ServerStreamingServer[epb.LeaderResponse]) error {
 	ctx, done, err := s.callers.begin(stream.Context())
 	if err != nil {
@@ -102,14 +102,14 @@ func (s *Server) Observe(r *epb.LeaderRequest, stream grpc.ServerStreamingServer
 	}
 	defer done()
 	below := queueOf(string(r.Name))
-	key, told := "", int64(0) // who was reported last, and the revision of his value
+	key, notified := "", int64(0) // the last leader reported, and its value's revision
 	for {
 		l, err := s.leader(ctx, string(r.Name))
 		if err != nil {
 			return err
 		}
 		now := string(l.Kv.GetKey())
-		if l.Kv != nil && (now != key || l.Kv.ModRevision != told) {
+		if l.Kv != nil && (now != key || l.Kv.ModRevision != notified) {
 			if err := check(s.service.Guard.CallerOf(ctx), actionObserve, r); err != nil { // the policy may have changed
 				return denied(err)
 			}
@@ -117,10 +117,10 @@ func (s *Server) Observe(r *epb.LeaderRequest, stream grpc.ServerStreamingServer
 				return err
 			}
 		}
-		key, told = now, l.Kv.GetModRevision()
-		next := below // that changes
+		key, notified = now, l.Kv.GetModRevision()
+		next := below // the keys to watch
 		if now != "" {
-			next = keyspace.Interval{Key: now} // nobody comes in front of a leader
+			next = keyspace.Interval{Key: now} // no key can get ahead of the leader's
 		}
 		if err := s.awaitChange(ctx, keyspace.Revision(l.Header.Revision)+1, next); err != nil {
 			return err

@@ -13,18 +13,18 @@ import (
 )
 
 var (
-	errLongKey     = status.Errorf(codes.InvalidArgument, "lockd: keys have at most %d bytes", keyspace.KeySizeMax)
-	errLongValue   = status.Errorf(codes.InvalidArgument, "lockd: values have at most %d bytes", keyspace.ValueSizeMax)
-	errCompare     = status.Error(codes.InvalidArgument, "lockd: unknown target or result of a comparison")
-	errAlarm       = status.Error(codes.Unimplemented, "lockd: there are no alarms")
-	errNotEtcd     = status.Error(codes.FailedPrecondition, "lockd: this is a node of lockd, not an etcd server: its URL begins with lockd://")
-	errNestedRange = status.Error(codes.Unimplemented, "lockd: with a transaction in another one, both can only compare single keys")
-	errNoRequest   = status.Error(codes.InvalidArgument, "lockd: an operation of the transaction is of no known kind")
-	errTooLarge    = status.Error(codes.ResourceExhausted, "lockd: too much to read in one transaction: read in several requests, apart from the one that writes")
+	errLongKey     = status.Errorf(codes.InvalidArgument, "lockd: keys are limited to %d bytes", keyspace.KeySizeMax)
+	errLongValue   = status.Errorf(codes.InvalidArgument, "lockd: values are limited to %d bytes", keyspace.ValueSizeMax)
+	errCompare     = status.Error(codes.InvalidArgument, "lockd: unknown comparison target or result")
+	errAlarm       = status.Error(codes.Unimplemented, "lockd: alarms are not supported")
+	errNotEtcd     = status.Error(codes.FailedPrecondition, "lockd: this is a lockd node, not an etcd server: use a lockd:// URL")
+	errNestedRange = status.Error(codes.Unimplemented, "lockd: nested transactions can compare only single keys")
+	errNoRequest   = status.Error(codes.InvalidArgument, "lockd: unknown operation in transaction")
+	errTooLarge    = status.Error(codes.ResourceExhausted, "lockd: transaction reads too much: move the reads to separate requests")
 )
 
-// refusal is the error for a request that the keyspace has refused. Clients compare codes and texts with
-// etcd's.
+// refusal returns the error for a request that the keyspace rejected. Clients compare codes and
+// messages with etcd's.
 func refusal(code keyspace.Code, name string) error {
 	switch code {
 	case keyspace.LeaseNotFound:
@@ -38,13 +38,13 @@ func refusal(code keyspace.Code, name string) error {
 	case keyspace.Compacted:
 		return rpctypes.ErrGRPCCompacted
 	case keyspace.ReadOnly:
-		return status.Errorf(codes.FailedPrecondition, "lockd: %q stands for somebody who holds or waits for a lock by other means: it cannot be changed", name)
+		return status.Errorf(codes.FailedPrecondition, "lockd: %q is a read-only placeholder for a holder or waiter that uses another protocol", name)
 	case keyspace.Ordinary:
-		return status.Errorf(codes.FailedPrecondition, "lockd: %q exists as an ordinary key, so that it is no place in a queue: delete it", name)
+		return status.Errorf(codes.FailedPrecondition, "lockd: %q exists as an ordinary key and cannot join the queue: delete it", name)
 	case keyspace.Semaphore:
-		return status.Errorf(codes.FailedPrecondition, "lockd: %q is a semaphore now", name)
+		return status.Errorf(codes.FailedPrecondition, "lockd: %q is currently a semaphore", name)
 	case keyspace.Guarded:
-		return status.Errorf(codes.FailedPrecondition, "lockd: %q is also locked in Redis, and only lockd's own clients can have it", name)
+		return status.Errorf(codes.FailedPrecondition, "lockd: %q is mirrored to Redis, so only native lockd clients can hold it", name)
 	case keyspace.Duplicate:
 		return rpctypes.ErrGRPCDuplicateKey
 	case keyspace.TooLarge:
@@ -54,7 +54,7 @@ func refusal(code keyspace.Code, name string) error {
 	}
 }
 
-// leaderError is the error of a request about leases: etcd says more clearly why it was not answered.
+// leaderError converts a timeout to "no leader", which is what etcd returns for lease requests.
 func leaderError(err error) error {
 	if errors.Is(err, rpctypes.ErrGRPCTimeout) {
 		return rpctypes.ErrGRPCNoLeader
@@ -62,7 +62,7 @@ func leaderError(err error) error {
 	return err
 }
 
-// errorOf is the error for a request that was not answered.
+// errorOf converts the error of a request that got no response to a gRPC error.
 func errorOf(err error) error {
 	switch {
 	case errors.Is(err, context.Canceled):

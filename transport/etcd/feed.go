@@ -9,35 +9,36 @@ import (
 	"github.com/lockd-io/lockd/transport/contain"
 )
 
-// A feed tells watches that there is something for them in the node's history. It does not carry the changes:
-// whoever has a watch reads them from the history once it can send them. So a client that does not read its
-// messages costs no memory, and gets what it has missed in the same way as what happened before it came.
+// A feed notifies watches of new changes in the node's history. It does not carry the changes: a
+// watch's owner reads them from the history when it can send them. A client that does not read its
+// messages therefore costs no memory, and catches up in the same way as a watch that starts in the
+// past.
 //
 // One goroutine follows the history while there are watches.
 type feed struct {
-	node   Node
-	ended  context.Context // to read without waiting
-	panics *contain.Panics // the changes are those of all clients
+	node     Node
+	canceled context.Context // already canceled, for non-blocking reads
+	panics   *contain.Panics // the feed handles every client's changes
 
-	mu    sync.Mutex         // guards the fields below, and those of watches; not held while waiting
-	at    keyspace.Revision  // later changes are yet to be told
-	idle  idleWatches        // the others are queued, or being read
-	count int                // of all watches
-	stop  context.CancelFunc // of the goroutine; nil if there is none
+	mu    sync.Mutex         // guards the fields below and the watches; not held while waiting
+	at    keyspace.Revision  // watches have been notified up to this revision
+	idle  idleWatches        // all other watches are queued or being read
+	count int                // total number of watches
+	stop  context.CancelFunc // stops the goroutine; nil if none is running
 	err   error              // why there will be no more changes
 }
 
 func newFeed(node Node) *feed {
 	ended, cancel := context.WithCancel(context.Background())
 	cancel()
-	return &feed{node: node, ended: ended, panics: contain.New(nil), idle: newIdleWatches()}
+	return &feed{node: node, canceled: ended, panics: contain.New(nil), idle: newIdleWatches()}
 }
 
-// add begins a watch with the changes from a revision on. It may have been removed before, after it was taken.
+// add starts a watch at revision from. A watch that was taken and then removed can be added again.
 func (f *feed) add(w *watch, from keyspace.Revision) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	w.next, w.gone = from, false
+	w.next, w.removed = from, false
 	if f.count++; f.stop == nil && f.err == nil {
 		f.at = f.node.KeyspaceRevision()
 		ctx, stop := context.WithCancel(context.Background())
@@ -47,7 +48,7 @@ func (f *feed) add(w *watch, from keyspace.Revision) {
 	f.settle(w)
 }
 
-// settle lets a watch wait for a change, unless there may be one already.
+// settle makes a watch idle, or queues it if it might already have changes.
 func (f *feed) settle(w *watch) {
 	if w.next <= f.at || f.err != nil {
 		w.enqueue()
@@ -62,14 +63,14 @@ func (f *feed) remove(w *watch) {
 	if w.idle != nil {
 		f.idle.remove(w)
 	}
-	w.gone = true
+	w.removed = true
 	if f.count--; f.count == 0 && f.stop != nil {
 		f.stop()
 		f.stop = nil
 	}
 }
 
-// follow reads the changes until ctx ends.
+// follow reads changes until ctx is done.
 func (f *feed) follow(ctx context.Context) {
 	f.mu.Lock()
 	from := f.at + 1
@@ -78,18 +79,19 @@ func (f *feed) follow(ctx context.Context) {
 	for {
 		var err error
 		events, err = f.node.KeyspaceEvents(ctx, from, events[:0])
-		if from = f.pass(ctx, events, err); from == 0 {
+		if from = f.deliver(ctx, events, err); from == 0 {
 			return
 		}
 		clear(events)
 	}
 }
 
-// pass tells the watches what was read, and returns the next revision to read, or 0 if that was the last.
-func (f *feed) pass(ctx context.Context, events []*keyspace.Event, err error) (next keyspace.Revision) {
+// deliver notifies the watches of the events read, and returns the next revision to read, or 0 to
+// stop.
+func (f *feed) deliver(ctx context.Context, events []*keyspace.Event, err error) (next keyspace.Revision) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	defer f.panics.Contain(protocol, func() { // no client may end the watches of the others
+	defer f.panics.Contain(protocol, func() { // one client must not end other clients' watches
 		f.missed()
 		next = f.at + 1
 	})
@@ -103,17 +105,17 @@ func (f *feed) pass(ctx context.Context, events []*keyspace.Event, err error) (n
 		f.err, f.stop = err, nil
 		return 0
 	}
-	f.tell(events)
+	f.notify(events)
 	return f.at + 1
 }
 
-// tell wakes the watches of changes. They are no longer idle until their reader has read the history, so a client
-// that has many watches of the same keys delays the others no more often than it reads. That includes watches from a
-// future revision: they are woken like all others, and find nothing.
-func (f *feed) tell(events []*keyspace.Event) {
-	told := f.at
+// notify wakes the watches that the events affect. A woken watch is not idle again until its reader
+// has read the history, so a client with many watches on the same keys delays other clients no more
+// often than it reads. Watches that start at a future revision are woken too, and find nothing.
+func (f *feed) notify(events []*keyspace.Event) {
+	notified := f.at
 	for _, e := range events {
-		if e.Revision <= told {
+		if e.Revision <= notified {
 			continue
 		}
 		f.at = e.Revision
@@ -123,7 +125,7 @@ func (f *feed) tell(events []*keyspace.Event) {
 	}
 }
 
-// wake tells the watches of an interval that there may be changes from a revision on.
+// wake notifies an interval's watches that there might be changes starting at revision from.
 func (f *feed) wake(i *interest, from keyspace.Revision) {
 	f.idle.removeAll(i)
 	for w := range i.watches {
@@ -132,7 +134,7 @@ func (f *feed) wake(i *interest, from keyspace.Revision) {
 	}
 }
 
-// missed tells all watches that there may be something for them.
+// missed wakes all watches after a gap in the history.
 func (f *feed) missed() {
 	for _, i := range f.idle.keys {
 		f.wake(i, f.at+1)
@@ -143,50 +145,51 @@ func (f *feed) missed() {
 	f.at = f.node.KeyspaceRevision()
 }
 
-// advance tells the watches everything until a revision, and returns that: the present one, unless
-// some changes cannot be read now.
+// advance notifies the watches of all changes up to the revision that it returns, which is the
+// current one unless some changes are unreadable.
 func (f *feed) advance() keyspace.Revision {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	now := f.node.KeyspaceRevision()
 	for f.count > 0 && f.err == nil {
-		events, err := f.node.KeyspaceEvents(f.ended, f.at+1, nil)
+		events, err := f.node.KeyspaceEvents(f.canceled, f.at+1, nil)
 		if errors.Is(err, context.Canceled) {
-			break // there are none
+			break // no more events
 		}
 		if err != nil {
-			return f.at // the goroutine will find out
+			return f.at // follow will handle the error
 		}
-		f.tell(events)
+		f.notify(events)
 	}
 	return now
 }
 
-// A watch is the interest in the changes of some keys. Only its reader's goroutine calls the feed with it.
+// A watch follows the changes to an interval of keys. Only its reader's goroutine passes it to the
+// feed.
 type watch struct {
 	keyspace.Interval
-	id     int64 // among those of the reader
+	id     int64 // unique per reader
 	reader *reader
 
-	// All changes before next have been read, or are not among its keys. The feed only changes it while the
-	// watch is idle.
-	next keyspace.Revision
-	idle *interest // nil while the watch is in reader.ready, or taken from there and not read yet
-	gone bool
+	// next is the first revision that has been neither read nor ruled out. The feed changes it only
+	// while the watch is idle.
+	next    keyspace.Revision
+	idle    *interest // nil while the watch is in reader.ready, or taken but not yet read
+	removed bool
 }
 
-// A reader is a goroutine that has watches.
+// A reader is a goroutine that owns watches.
 type reader struct {
-	ready []*watch // there is something to read for them
-	// wake has a message when ready is not empty.
+	ready []*watch // watches with something to read
+	// wake is signaled when ready is not empty.
 	wake chan struct{}
-	// events is reused.
+	// events is a reusable buffer.
 	events []*keyspace.Event
 }
 
 func newReader() *reader { return &reader{wake: make(chan struct{}, 1)} }
 
-// enqueue tells the reader of a watch.
+// enqueue marks a watch as ready and wakes its reader.
 func (w *watch) enqueue() {
 	w.reader.ready = append(w.reader.ready, w)
 	w.reader.signal()
@@ -199,7 +202,7 @@ func (r *reader) signal() {
 	}
 }
 
-// take returns a watch for which there may be something to read, or nil.
+// take returns a watch that might have something to read, or nil.
 func (f *feed) take(r *reader) *watch {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -208,7 +211,7 @@ func (f *feed) take(r *reader) *watch {
 		if r.ready = r.ready[1:]; len(r.ready) > 0 {
 			r.signal()
 		}
-		if !w.gone {
+		if !w.removed {
 			return w
 		}
 	}
@@ -216,13 +219,14 @@ func (f *feed) take(r *reader) *watch {
 	return nil
 }
 
-// read returns the next changes for a watch that was taken, about sizeMax bytes at most, but all of one
-// revision. If there are more, the watch will be ready again. The result is valid until the reader's next one.
+// read returns the next changes for a taken watch: about sizeMax bytes at most, but never a partial
+// revision. If there are more, the watch becomes ready again. The result is valid until the
+// reader's next read.
 func (f *feed) read(w *watch, sizeMax int) ([]*keyspace.Event, error) {
 	f.mu.Lock()
 	from, last := w.next, f.at
 	f.mu.Unlock()
-	events, err := f.node.KeyspaceEvents(f.ended, from, w.reader.events[:0])
+	events, err := f.node.KeyspaceEvents(f.canceled, from, w.reader.events[:0])
 	if err != nil && !errors.Is(err, context.Canceled) {
 		return nil, err
 	}
@@ -245,14 +249,14 @@ func (f *feed) read(w *watch, sizeMax int) ([]*keyspace.Event, error) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	// Changes after last that were told meanwhile are still to be read. The feed will tell the later ones.
+	// If the feed has advanced past last meanwhile, settle queues the watch again.
 	w.next = max(w.next, last+1)
 	f.settle(w)
 	return found, nil
 }
 
-// eventsKept is the size of a buffer that a reader keeps for the next changes. There are many readers.
+// eventsKept limits the buffer that a reader retains between reads, because there are many readers.
 const eventsKept = 64
 
-// eventOverhead is what a change takes in a message besides its key and value.
+// eventOverhead is an event's size in a message, excluding its key and value.
 const eventOverhead = 64

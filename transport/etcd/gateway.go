@@ -34,21 +34,21 @@ import (
 	"github.com/lockd-io/lockd/transport/service"
 )
 
-// A Gateway serves a Server's API as JSON over HTTP/1, as etcd does: a POST of a request's message to its path below
-// /v3/. Numbers of 64 bits are strings in answers, bytes are in base64, and fields with the value 0 are left out. A
-// stream answers {"result":...} in a line each.
+// A Gateway serves a Server's API as JSON over HTTP/1, as etcd does: clients POST a request message
+// to its path under /v3/. In responses, 64-bit numbers are strings, bytes are base64, and zero
+// fields are omitted. A stream returns one {"result":...} per line.
 type Gateway struct {
 	node    Node
 	routes  *runtime.ServeMux
 	conn    *grpc.ClientConn
-	server  *grpc.Server  // has the same services; streams need one
-	serving chan struct{} // closed when the server has ended
+	server  *grpc.Server  // serves the same services; streams need a real server
+	serving chan struct{} // closed when the server has stopped
 }
 
-// pipeSize is the buffer of the connection between gateway and server, in each direction.
+// pipeSize is the buffer size, per direction, of the connection from gateway to server.
 const pipeSize = 64 << 10
 
-// NewGateway returns a gateway to a server, which needs to be closed.
+// NewGateway returns a gateway to s. The caller must close it.
 func NewGateway(s *Server) (*Gateway, error) {
 	pipe := bufconn.Listen(pipeSize)
 	conn, err := grpc.NewClient("passthrough:///node", grpc.WithTransportCredentials(insecure.NewCredentials()),
@@ -80,20 +80,20 @@ func NewGateway(s *Server) (*Gateway, error) {
 	go func() {
 		defer close(g.serving)
 		if err := g.server.Serve(pipe); err != nil {
-			s.logger.Error("etcd: the JSON gateway has ended", "error", err)
+			s.logger.Error("etcd: JSON gateway stopped", "error", err)
 		}
 	}()
 	return g, nil
 }
 
-// Close ends all requests, and returns when they have ended.
+// Close aborts all requests and waits for them to finish.
 func (g *Gateway) Close() {
-	g.server.Stop() // first, so that callers are told to try another node
+	g.server.Stop() // first, so that callers get an error that makes them fail over
 	_ = g.conn.Close()
 	<-g.serving
 }
 
-// marshaler reads and writes as etcd's gateway does.
+// marshaler returns a marshaler configured like etcd's.
 func marshaler() runtime.Marshaler {
 	return &runtime.JSONPb{
 		MarshalOptions:   protojson.MarshalOptions{UseProtoNames: true},
@@ -103,12 +103,12 @@ func marshaler() runtime.Marshaler {
 
 func noHeader(string) (string, bool) { return "", false }
 
-// Has tells whether the gateway serves a path.
+// Has reports whether the gateway serves a path.
 func (*Gateway) Has(path string) bool {
 	return strings.HasPrefix(canonical(path), "/v3/") || path == healthPath || path == versionPath
 }
 
-// Waits tells whether a request to a path may last until something happens.
+// Waits reports whether a request to a path can block indefinitely.
 func (*Gateway) Waits(path string) bool {
 	switch canonical(path) {
 	case "/v3/watch", "/v3/lock/lock", "/v3/election/campaign", "/v3/election/observe":
@@ -118,7 +118,7 @@ func (*Gateway) Waits(path string) bool {
 	}
 }
 
-// canonical is the path of etcd's present version.
+// canonical rewrites a path of an older API version to /v3/.
 func canonical(path string) string {
 	for _, old := range []string{"/v3alpha/", "/v3beta/"} {
 		if rest, is := strings.CutPrefix(path, old); is {
@@ -128,8 +128,8 @@ func canonical(path string) string {
 	return path
 }
 
-// ServeHTTP implements http.Handler. It reads the whole body, whose size the caller limits.
-// access.From must find the client in the context.
+// ServeHTTP implements http.Handler. It reads the whole body, so the caller must limit its size.
+// The request's context must carry the client for access.From.
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.Path {
 	case healthPath:
@@ -155,8 +155,8 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	g.routes.ServeHTTP(w, inner)
 }
 
-// checkStream checks the requests of a stream, of which a body can have several. The generated code would not answer
-// if they were invalid.
+// checkStream validates the requests in a streaming call's body, because the generated code does
+// not respond to invalid ones.
 func checkStream(path string, body []byte) ([]byte, error) {
 	var message proto.Message
 	switch path {
@@ -186,11 +186,11 @@ func checkStream(path string, body []byte) ([]byte, error) {
 
 const (
 	healthPath    = "/health"
-	versionPath   = "/version" // Patroni and etcd3gw ask for it first
+	versionPath   = "/version" // Patroni and etcd3gw request it first
 	healthTimeout = 5 * time.Second
 )
 
-// health answers whether the node can serve: it reads, as etcd does.
+// health reports the node's health by doing a linearizable read, as etcd does.
 func (g *Gateway) health(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), healthTimeout)
 	defer cancel()
@@ -203,19 +203,19 @@ func (g *Gateway) health(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.WriteString(w, `{"health":"true","reason":""}`)
 }
 
-// callerKey is the metadata with the number of a caller. Only the gateway's own server reads it.
+// callerKey is the metadata key for a caller's ID. Only the gateway's own server reads it.
 const callerKey = "lockd-caller"
 
-// httpCallers passes the caller and the request of an HTTP context through the gateway's connection, which all clients
-// share. So a large reply keeps its slot until it is encoded as JSON.
+// httpCallers passes an HTTP context's caller and request through the gateway's connection, which
+// all clients share. A large response thus keeps its slot until it has been encoded as JSON.
 type httpCallers struct {
 	guard   *access.Guard
 	last    atomic.Int64
-	waiting sync.Map // of context.Context, by the text of a number
+	waiting sync.Map // caller ID to context.Context
 }
 
-// metadata is what the gateway's client sends with a request: a number that stands for who has sent
-// that, until it ends.
+// metadata returns the metadata for a request: an ID that stands for the caller until the request
+// ends.
 func (h *httpCallers) metadata(_ context.Context, r *http.Request) metadata.MD {
 	number := strconv.FormatInt(h.last.Add(1), 10)
 	h.waiting.Store(number, r.Context())
@@ -223,8 +223,8 @@ func (h *httpCallers) metadata(_ context.Context, r *http.Request) metadata.MD {
 	return metadata.Pairs(callerKey, number)
 }
 
-// TagRPC implements stats.Handler: it finds the client again on the side of the server. One who has
-// left meanwhile no longer has any rights.
+// TagRPC implements stats.Handler. It restores the caller on the server side. A caller that has
+// disconnected meanwhile has no rights.
 func (h *httpCallers) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context {
 	for _, number := range metadata.ValueFromIncomingContext(ctx, callerKey) {
 		if from, ok := h.waiting.Load(number); ok {

@@ -8,22 +8,22 @@ import (
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
-// idleWatches finds the watches of a key among those that have nothing to read. Clients choose the intervals, and the
-// search must be fast whatever they choose.
+// idleWatches indexes, by key, the watches that have nothing to read. Clients choose the intervals,
+// so lookups must be fast in the worst case.
 type idleWatches struct {
-	keys   map[string]*interest // single keys, as most clients that wait for a lock watch them
+	keys   map[string]*interest // single keys, which most lock waiters watch
 	ranges *interest            // an interval tree, balanced as a treap
 }
 
-// An interest is an interval, with the watches that have exactly this one. It is also a node of the
-// tree, which is in the order of Key and End. nil is an empty tree.
+// An interest is an interval and the watches on exactly that interval. It is also a tree node,
+// ordered by Key and End. nil is the empty tree.
 type interest struct {
 	keyspace.Interval
 	watches map[*watch]struct{}
 
 	left, right *interest
-	priority    uint64 // random, and no lower than those of left and right, which keeps the tree balanced
-	reach       string // the furthest End in this subtree
+	priority    uint64 // random, and at least that of each child; balances the tree
+	reach       string // the highest End in this subtree
 }
 
 func newIdleWatches() idleWatches { return idleWatches{keys: make(map[string]*interest)} }
@@ -37,7 +37,7 @@ func (t *idleWatches) add(w *watch) {
 	w.idle.watches[w] = struct{}{}
 }
 
-// in returns the interest in an interval. It is a new one if there was none.
+// in returns the interest for an interval, creating it if necessary.
 func (t *idleWatches) in(i keyspace.Interval) *interest {
 	if i.End == "" {
 		if t.keys[i.Key] == nil {
@@ -60,7 +60,7 @@ func (t *idleWatches) remove(w *watch) {
 	w.idle = nil
 }
 
-// removeAll removes the watches of an interval.
+// removeAll removes all watches on an interval.
 func (t *idleWatches) removeAll(of *interest) {
 	if of.End == "" {
 		delete(t.keys, of.Key)
@@ -70,7 +70,7 @@ func (t *idleWatches) removeAll(of *interest) {
 	t.ranges = join(before, after)
 }
 
-// of returns the intervals that have a key.
+// of returns the intervals that contain key.
 func (t *idleWatches) of(key string) (found []*interest) {
 	t.ranges.search(key, func(n *interest) {
 		if n.Has(key) {
@@ -83,7 +83,7 @@ func (t *idleWatches) of(key string) (found []*interest) {
 	return found
 }
 
-// search visits each interval that has a key, and O(log n) others on the way to each.
+// search visits every interval that contains key, plus O(log n) others per match.
 func (n *interest) search(key string, visit func(*interest)) {
 	if n == nil || n.reach != keyspace.ToTheEnd && n.reach <= key {
 		return
@@ -95,15 +95,15 @@ func (n *interest) search(key string, visit func(*interest)) {
 	}
 }
 
-// cut takes a tree apart. at is nil if no watch has exactly this interval.
+// cut splits a tree around i. at is nil if no watch has exactly that interval.
 func (n *interest) cut(i keyspace.Interval) (before, at, after *interest) {
 	before, after = n.split(i)
-	i.End += "\x00" // the next one in order
+	i.End += "\x00" // i's successor
 	at, after = after.split(i)
 	return before, at, after
 }
 
-// split returns the intervals before i, and the others.
+// split returns the intervals before i, and the rest.
 func (n *interest) split(i keyspace.Interval) (before, others *interest) {
 	if n == nil {
 		return nil, nil
@@ -118,7 +118,7 @@ func (n *interest) split(i keyspace.Interval) (before, others *interest) {
 	return before, n
 }
 
-// join returns the tree of two, of which all intervals of a are before those of b.
+// join merges two trees. Every interval in a must precede every interval in b.
 func join(a, b *interest) *interest {
 	switch {
 	case a == nil:
@@ -136,7 +136,7 @@ func join(a, b *interest) *interest {
 	}
 }
 
-// update must be called when left or right has changed.
+// update recomputes reach after left or right has changed.
 func (n *interest) update() {
 	n.reach = n.End
 	for _, child := range [...]*interest{n.left, n.right} {

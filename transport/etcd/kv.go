@@ -37,9 +37,9 @@ func (s *Server) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRespon
 	return rangeResponse(s.header(a.Revision), &a.Results[0]), nil
 }
 
-// first answers a client that is told that it may be the first in a queue, and asks for keys before its own. If
-// there is none, this node knows that without the others, which makes handing over a lock faster by a commit.
-// Only the count may be that of a moment ago. It returns nil if the others have to be asked.
+// first is the fast path for a waiter that checks for keys ahead of its own. If there are none, the
+// node can tell from its local state, which saves one commit per lock handoff. Only the count might
+// be stale. first returns nil if a linearizable read is needed.
 func (s *Server) first(op *keyspace.Op) *pb.RangeResponse {
 	r := &op.Range
 	if r.CreatedMax <= 0 || r.Limit != 1 || r.Revision > 0 || r.ModifiedMin != 0 || r.ModifiedMax != 0 {
@@ -98,13 +98,13 @@ func (s *Server) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, er
 	return t, nil
 }
 
-// one runs a transaction of one operation.
+// one runs a single-operation transaction.
 func (s *Server) one(ctx context.Context, op keyspace.Op) (*keyspace.Response, error) {
 	return s.do(ctx, &keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{op}}})
 }
 
-// do runs a request of the client that ctx is from, with its rights; the error is one of gRPC. One that changes something is not executed
-// much later: the client may have given up, and have the same lease for the next lock.
+// do runs a request with the rights of ctx's client, and returns gRPC errors. A write expires if it
+// is delayed, because the client might have given up and reused its lease for the next lock.
 func (s *Server) do(ctx context.Context, r *keyspace.Request) (*keyspace.Response, error) {
 	who, expires := s.caller(ctx), fsm.Instant(0)
 	restrict(who, r)
@@ -123,7 +123,9 @@ func (s *Server) do(ctx context.Context, r *keyspace.Request) (*keyspace.Respons
 	return a, nil
 }
 
-// run runs a request for an identity ("" is this node), with the rights that are written into it, unless the machine time expires is over; 0 is never. The error is one of gRPC if there is no answer.
+// run runs a request for an identity ("" for this node), with the restrictions recorded in the
+// request. The request has no effect after machine time expires, unless that is 0. If there is no
+// response, run returns a gRPC error.
 func (s *Server) run(ctx context.Context, identity string, r *keyspace.Request, expires fsm.Instant) (*keyspace.Response, error) {
 	if !s.currentOrigin().hasLeader && needsLeader(ctx) {
 		return nil, rpctypes.ErrGRPCNoLeader
@@ -140,27 +142,28 @@ func (s *Server) propose(ctx context.Context, identity string, r *keyspace.Reque
 	defer cancel()
 	a, err := s.service.Agent.Keyspace(limited, identity, r, expires)
 	if err != nil && ctx.Err() == nil && (r.Kind == keyspace.Grant || !r.Idempotent()) {
-		return nil, errorOf(err) // etcd does not say Unavailable either: some clients would repeat it
+		return nil, errorOf(err) // not Unavailable, as in etcd: some clients would retry
 	}
 	if err != nil {
-		return nil, unanswered(ctx, err)
+		return nil, timeoutError(ctx, err)
 	}
 	return a, nil
 }
 
-// view returns all keys; the error is one of gRPC.
+// view returns a snapshot of the keyspace, or a gRPC error.
 func (s *Server) view(ctx context.Context, stale bool) (*keyspace.View, error) {
 	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	view, err := s.node.ReadKeyspace(limited, stale)
 	if err != nil {
-		return nil, unanswered(ctx, err)
+		return nil, timeoutError(ctx, err)
 	}
 	return view, nil
 }
 
-// unanswered is the error for a request that was not answered in time, ctx being the client's.
-func unanswered(ctx context.Context, err error) error {
+// timeoutError returns the error for a request that got no response in time. ctx is the client's
+// context.
+func timeoutError(ctx context.Context, err error) error {
 	if ctx.Err() == nil && errors.Is(err, context.DeadlineExceeded) {
 		return rpctypes.ErrGRPCTimeout
 	}

@@ -13,35 +13,36 @@ import (
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
-// leaderlessMax is how long the streams of clients that need a leader live without one: three elections.
+// leaderlessMax is how long a stream that requires a leader survives without one: three elections.
 const leaderlessMax = 3 * time.Second
 
-// A supervision ends a stream if there is no leader and the client has asked for that, so that it can try
-// another node: this one may be cut off from the others.
-type supervision struct {
+// A leaderMonitor ends a stream when there is no leader, if the client asked for that. This node
+// might be partitioned, and the client can then try another one.
+type leaderMonitor struct {
 	server  *Server
-	changes <-chan struct{} // of the leader; nil if the client does not care
+	changes <-chan struct{} // leader changes; nil if the client does not require a leader
 	late    <-chan time.Time
 }
 
-// needsLeader tells whether a client wants to know at once that there is no leader.
+// needsLeader reports whether the client wants to fail fast when there is no leader.
 func needsLeader(ctx context.Context) bool {
 	return slices.Contains(metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataRequireLeaderKey), rpctypes.MetadataHasLeader)
 }
 
-// supervise returns the supervision of a new stream, or an error if its client needs a leader and there is none.
-func (s *Server) supervise(ctx context.Context) (*supervision, error) {
-	v := &supervision{server: s}
+// monitorLeader returns the monitor for a new stream, or an error if the client requires a leader
+// and there is none.
+func (s *Server) monitorLeader(ctx context.Context) (*leaderMonitor, error) {
+	v := &leaderMonitor{server: s}
 	if needsLeader(ctx) {
-		if v.look(); v.late != nil {
+		if v.update(); v.late != nil {
 			return nil, rpctypes.ErrGRPCNoLeader
 		}
 	}
 	return v, nil
 }
 
-// look is called when there was a change. If late has a message later, the stream must end with ErrGRPCNoLeader.
-func (v *supervision) look() {
+// update is called after a leader change. If late fires, the stream must end with ErrGRPCNoLeader.
+func (v *leaderMonitor) update() {
 	now := v.server.currentOrigin()
 	v.changes = now.changes
 	switch {
@@ -52,14 +53,14 @@ func (v *supervision) look() {
 	}
 }
 
-// An origin is what the headers of all answers have in common while the leader is the same.
+// An origin holds the response header fields that stay constant under one leader.
 type origin struct {
 	cluster, member, term uint64
 	hasLeader             bool
 	changes               <-chan struct{} // closed when the leader changes
 }
 
-// header is that of each answer.
+// header returns a response header.
 func (s *Server) header(revision keyspace.Revision) *pb.ResponseHeader {
 	o := s.currentOrigin()
 	return &pb.ResponseHeader{ClusterId: o.cluster, MemberId: o.member, RaftTerm: o.term, Revision: int64(revision)}
@@ -78,13 +79,13 @@ func (s *Server) currentOrigin() *origin {
 	if err != nil {
 		return o
 	}
-	o.cluster, o.member, o.term, o.hasLeader = number(now.ClusterID), number(now.Node), uint64(now.Term), now.Leader != ""
+	o.cluster, o.member, o.term, o.hasLeader = numericID(now.ClusterID), numericID(now.Node), uint64(now.Term), now.Leader != ""
 	s.origin.Store(o)
 	return o
 }
 
-// number stands for an id: etcd's are numbers.
-func number(id string) uint64 {
+// numericID hashes a string ID, since etcd's IDs are numbers.
+func numericID(id string) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(id))
 	return h.Sum64()

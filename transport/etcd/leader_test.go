@@ -70,7 +70,7 @@ func waitsTogether(t *testing.T, n *testNode) {
 	t.Helper()
 	table := n.server.service.Usage
 	const many = 100 // more than the watches of an identity that may begin at a time
-	n.server.patience = time.Hour
+	n.server.startTimeout = time.Hour
 	before := table.Total(usage.Watches)
 	for range many {
 		if err := stream(t, n).Send(create(&pb.WatchCreateRequest{Key: []byte("k")})); err != nil {

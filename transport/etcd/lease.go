@@ -49,7 +49,7 @@ func (s *Server) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveReque
 	}
 	a := &pb.LeaseTimeToLiveResponse{Header: s.header(view.Revision), ID: r.ID, TTL: lease.Left, GrantedTTL: lease.TTL}
 	if lease.TTL == 0 {
-		a.TTL = -1 // it has ended, or never was
+		a.TTL = -1 // expired or never existed
 	}
 	for i := 0; r.Keys && i < len(keys); i++ {
 		a.Keys = append(a.Keys, []byte(keys[i]))
@@ -70,22 +70,22 @@ func (s *Server) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest) (*pb
 	return a, nil
 }
 
-// LeaseKeepAlive implements pb.LeaseServer. A client may renew any number of leases on one stream, and need
-// not wait for an answer before it renews the next one. The answer for a lease that has ended has TTL 0.
+// LeaseKeepAlive implements pb.LeaseServer. A client can pipeline renewals for any number of leases
+// on one stream. The response for an expired lease has a TTL of 0.
 func (s *Server) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 	ctx := stream.Context()
-	leader, err := s.supervise(ctx)
+	leader, err := s.monitorLeader(ctx)
 	if err != nil {
 		return err
 	}
 	parts, ended := make(chan *part), make(chan error, 1)
 	go func() {
-		err := rpctypes.ErrGRPCStopped // if it panics
+		err := rpctypes.ErrGRPCStopped // in case of a panic
 		defer func() { ended <- err }()
 		defer s.service.Panics.Contain(protocol, func() { calls.End(ctx) })
 		err = s.receiveRenewals(stream, parts)
 	}()
-	next, end := parts, ended // nil while current is not answered
+	next, end := parts, ended // nil while current is pending
 	var (
 		current *part
 		done    <-chan struct{}
@@ -95,14 +95,14 @@ func (s *Server) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 		case current = <-next:
 			next, end, done = nil, nil, current.done
 		case <-done:
-			if err := s.answerRenewals(stream, current); err != nil {
+			if err := s.sendRenewals(stream, current); err != nil {
 				return err
 			}
 			next, end, done = parts, ended, nil
 		case err := <-end:
 			return err
 		case <-leader.changes:
-			leader.look()
+			leader.update()
 		case <-leader.late:
 			return rpctypes.ErrGRPCNoLeader
 		case <-ctx.Done():
@@ -111,7 +111,7 @@ func (s *Server) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 	}
 }
 
-// receiveRenewals adds what a client renews to the next renewals, until it has no more.
+// receiveRenewals adds the client's renewals to the next batch until its input ends.
 func (s *Server) receiveRenewals(stream pb.Lease_LeaseKeepAliveServer, to chan<- *part) error {
 	var last *part
 	who := s.caller(stream.Context())
@@ -123,7 +123,7 @@ func (s *Server) receiveRenewals(stream pb.Lease_LeaseKeepAliveServer, to chan<-
 		if err != nil {
 			return err
 		}
-		if who != nil { // its rights may have changed
+		if who != nil { // its rights might have changed
 			if err := denied(who.Check(actionKeepAlive)); err != nil {
 				return err
 			}
@@ -141,13 +141,13 @@ func (s *Server) receiveRenewals(stream pb.Lease_LeaseKeepAliveServer, to chan<-
 	}
 }
 
-func (s *Server) answerRenewals(stream pb.Lease_LeaseKeepAliveServer, p *part) error {
+func (s *Server) sendRenewals(stream pb.Lease_LeaseKeepAliveServer, p *part) error {
 	if p.err != nil {
 		return leaderError(p.err)
 	}
-	h := s.header(p.answer.Revision)
+	h := s.header(p.response.Revision)
 	for _, i := range p.at {
-		l := &p.answer.Leases[i]
+		l := &p.response.Leases[i]
 		if err := stream.Send(&pb.LeaseKeepAliveResponse{Header: h, ID: int64(l.ID), TTL: l.TTL}); err != nil {
 			return err
 		}
@@ -155,46 +155,46 @@ func (s *Server) answerRenewals(stream pb.Lease_LeaseKeepAliveServer, p *part) e
 	return nil
 }
 
-// gatherTime is how long a node gathers the renewals of its clients into one request: a twentieth of the
-// shortest TTL. Otherwise ten thousand leases would be thousands of requests a second.
-const gatherTime = keyspace.TTLMin * time.Second / 20
+// batchInterval is how long a node batches renewals into one request: 1/20 of the minimum TTL.
+// Without batching, 10,000 leases would cause thousands of requests per second.
+const batchInterval = keyspace.TTLMin * time.Second / 20
 
-// renewals gather the ids of leases that clients renew.
+// renewals batches clients' lease renewals.
 type renewals struct {
 	run func(context.Context, *keyspace.Request) (*keyspace.Response, error)
 
 	mu   sync.Mutex
-	next *renewal // not sent yet; nil if there is none
+	next *renewalBatch // the open batch, or nil
 }
 
-// A renewal is one request for many leases.
-type renewal struct {
-	leases []keyspace.Renewal
-	timer  *time.Timer
-	done   chan struct{} // closed when the fields below are set
-	answer *keyspace.Response
-	err    error
+// A renewalBatch is one request that renews many leases.
+type renewalBatch struct {
+	leases   []keyspace.Renewal
+	timer    *time.Timer
+	done     chan struct{} // closed once the fields below are set
+	response *keyspace.Response
+	err      error
 }
 
-// A part is what one stream has in a renewal.
+// A part is one stream's share of a batch.
 type part struct {
-	*renewal
+	*renewalBatch
 	at []int // the indexes of its leases
 }
 
-// add has a lease renewed. last is the previous part of the stream; the result is the same if it has not been
-// sent yet.
+// add adds a renewal to the open batch. last is the stream's previous part, which add extends and
+// returns if its batch is still open.
 func (r *renewals) add(one keyspace.Renewal, last *part) *part {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.next == nil {
-		next := &renewal{done: make(chan struct{})}
-		next.timer = time.AfterFunc(gatherTime, func() { r.send(next) })
+		next := &renewalBatch{done: make(chan struct{})}
+		next.timer = time.AfterFunc(batchInterval, func() { r.send(next) })
 		r.next = next
 	}
 	next := r.next
-	if last == nil || last.renewal != next {
-		last = &part{renewal: next}
+	if last == nil || last.renewalBatch != next {
+		last = &part{renewalBatch: next}
 	}
 	last.at = append(last.at, len(next.leases))
 	if next.leases = append(next.leases, one); len(next.leases) == keyspace.RenewalsMax {
@@ -206,12 +206,12 @@ func (r *renewals) add(one keyspace.Renewal, last *part) *part {
 	return last
 }
 
-func (r *renewals) send(this *renewal) {
+func (r *renewals) send(this *renewalBatch) {
 	r.mu.Lock()
 	if r.next == this {
 		r.next = nil
 	}
 	r.mu.Unlock()
-	this.answer, this.err = r.run(context.Background(), &keyspace.Request{Kind: keyspace.Renew, Renewals: this.leases})
+	this.response, this.err = r.run(context.Background(), &keyspace.Request{Kind: keyspace.Renew, Renewals: this.leases})
 	close(this.done)
 }

@@ -196,14 +196,14 @@ func TestLockAfterItsPlaceWasLost(t *testing.T) {
 		n.lease(t, id+1)
 	}
 	n.lock(t, "a", 1).held()
-	lost := &place{below: queueOf("a"), lease: 2}
+	lost := &queueEntry{below: queueOf("a"), lease: 2}
 	if err := n.enter(t.Context(), lost, ""); err != nil {
 		t.Fatal(err)
 	}
 	n.unlock(t, "a/2")
 	between := n.lock(t, "a", 3)
 	until(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/3"}) })
-	if err := n.enter(t.Context(), &place{below: queueOf("a"), lease: 2}, ""); err != nil {
+	if err := n.enter(t.Context(), &queueEntry{below: queueOf("a"), lease: 2}, ""); err != nil {
 		t.Fatal(err)
 	}
 	n.unlock(t, "a/1")
@@ -253,7 +253,7 @@ func TestLockOfTwoCallsAtItsTurn(t *testing.T) {
 	n.lock(t, "a", 1).held()
 	first := n.lock(t, "a", 2)
 	until(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/2"}) })
-	second := &place{below: queueOf("a"), lease: 2}
+	second := &queueEntry{below: queueOf("a"), lease: 2}
 	if err := n.enter(t.Context(), second, ""); err != nil {
 		t.Fatal(err)
 	}
@@ -264,7 +264,7 @@ func TestLockOfTwoCallsAtItsTurn(t *testing.T) {
 	}
 	n.unlock(t, "a/1")
 	first.held()
-	n.giveUp(second)
+	n.abandon(second)
 	n.expect(t, "a/2")
 }
 

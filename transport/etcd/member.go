@@ -8,11 +8,12 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
-// apiVersion is the version of etcd that clients take a node for. They decide by it what they use: from 3.4 on the paths below /v3/, from 3.7 on
-// perhaps RangeStream, which is not served. etcd's own client of 3.7 can be told to refuse servers before 3.6.
+// apiVersion is the etcd version that a node reports. Clients choose features by it: paths under
+// /v3/ from 3.4, and possibly RangeStream, which is not supported, from 3.7. The official 3.7
+// client can be configured to reject servers older than 3.6.
 const apiVersion = "3.6.0"
 
-// MemberList implements pb.ClusterServer. Clients take the addresses of the nodes from it.
+// MemberList implements pb.ClusterServer. Clients use it to discover the nodes' addresses.
 func (s *Server) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.MemberListResponse, error) {
 	if r.Linearizable {
 		if _, err := s.view(ctx, false); err != nil {
@@ -24,12 +25,12 @@ func (s *Server) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.M
 		return nil, err
 	}
 	a, scheme := &pb.MemberListResponse{Header: s.header(s.node.KeyspaceRevision())}, "http://"
-	if s.service.Guard.CallerOf(ctx).Secure() { // all nodes are as the one that was asked
+	if s.service.Guard.CallerOf(ctx).Secure() { // assume that all nodes are configured like this one
 		scheme = "https://"
 	}
 	for _, n := range now.Nodes {
-		urls := []string{scheme + n.Address} // nodes and clients use the same port
-		a.Members = append(a.Members, &pb.Member{ID: number(n.ID), Name: n.ID, PeerURLs: urls, ClientURLs: urls, IsLearner: !n.Voter})
+		urls := []string{scheme + n.Address} // peers and clients share a port
+		a.Members = append(a.Members, &pb.Member{ID: numericID(n.ID), Name: n.ID, PeerURLs: urls, ClientURLs: urls, IsLearner: !n.Voter})
 	}
 	return a, nil
 }
@@ -47,7 +48,7 @@ func (s *Server) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusRes
 	if now.Leader == "" {
 		a.Errors = []string{"etcdserver: no leader"}
 	} else {
-		a.Leader = number(now.Leader)
+		a.Leader = numericID(now.Leader)
 	}
 	for _, n := range now.Nodes {
 		a.IsLearner = a.IsLearner || n.ID == now.Node && !n.Voter

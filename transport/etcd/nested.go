@@ -9,17 +9,19 @@ import (
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
-// Patroni keeps its leader key by a transaction that has another one in it: if the key is mine, write it with my new lease; otherwise, if there is
-// none, make it. Such a transaction is run as one without others. A view of all keys tells which operations follow from the comparisons, and these are
-// done on condition that no key that was compared has changed since. Otherwise it begins anew. So nothing of it is in the log.
+// Patroni maintains its leader key with a nested transaction: if the key is mine, rewrite it with
+// my new lease; otherwise create it if it is absent. The node flattens such a transaction. It
+// evaluates the comparisons on a snapshot, and runs the resulting operations on the condition that
+// no compared key has changed since, retrying if one has. The log therefore never contains nested
+// transactions.
 
-// nests tells whether a transaction has others in it.
+// nests reports whether a transaction contains other transactions.
 func nests(r *pb.TxnRequest) bool {
 	isTxn := func(op *pb.RequestOp) bool { return op.GetRequestTxn() != nil }
 	return slices.ContainsFunc(r.Success, isTxn) || slices.ContainsFunc(r.Failure, isTxn)
 }
 
-// nested runs a transaction that has others in it.
+// nested runs a nested transaction.
 func (s *Server) nested(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
 	for {
 		view, err := s.view(ctx, false)
@@ -27,7 +29,7 @@ func (s *Server) nested(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse,
 			return nil, err
 		}
 		p := path{view: view}
-		answer := p.follow(r)
+		response := p.follow(r)
 		if p.err != nil {
 			return nil, p.err
 		}
@@ -37,23 +39,24 @@ func (s *Server) nested(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse,
 			return nil, err
 		case done.Succeeded:
 			for i := range done.Responses {
-				*p.answers[i] = done.Responses[i]
+				*p.responses[i] = done.Responses[i]
 			}
-			answer.Header = done.Header
-			return answer, nil
+			response.Header = done.Header
+			return response, nil
 		}
 	}
 }
 
-// A path is what a transaction and those in it do with the keys of a view.
+// A path is the execution path of a nested transaction on a snapshot.
 type path struct {
-	view    *keyspace.View
-	txn     pb.TxnRequest     // does it, if the compared keys are as in the view
-	answers []**pb.ResponseOp // where the answers to its operations belong
-	err     error
+	view      *keyspace.View
+	txn       pb.TxnRequest     // the flat equivalent, conditional on the compared keys
+	responses []**pb.ResponseOp // where the responses to its operations go
+	err       error
 }
 
-// follow adds a transaction, and returns its answer without those to its operations. As in etcd, all comparisons come before all changes.
+// follow adds a transaction to the path and returns its response, with the operations' responses
+// still unset. As in etcd, all comparisons precede all changes.
 func (p *path) follow(r *pb.TxnRequest) *pb.TxnResponse {
 	a := &pb.TxnResponse{Header: &pb.ResponseHeader{}, Succeeded: true}
 	for _, c := range r.Compare {
@@ -78,7 +81,7 @@ func (p *path) follow(r *pb.TxnRequest) *pb.TxnResponse {
 			a.Responses[i] = &pb.ResponseOp{Response: &pb.ResponseOp_ResponseTxn{ResponseTxn: p.follow(inner)}}
 			continue
 		}
-		p.txn.Success, p.answers = append(p.txn.Success, op), append(p.answers, &a.Responses[i])
+		p.txn.Success, p.responses = append(p.txn.Success, op), append(p.responses, &a.Responses[i])
 	}
 	return a
 }

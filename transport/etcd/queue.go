@@ -15,53 +15,54 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// leaseTTL is that of the lease that a caller without one gets, in seconds. Nobody renews it.
+// leaseTTL is the TTL in seconds of the lease granted to a caller that has none. It is never
+// renewed.
 const leaseTTL = 60
 
-// A place is a key that the server has put for a caller, in the queue of a lock or an election.
-type place struct {
-	below   keyspace.Interval // all keys of the queue
+// A queueEntry is a key that the server has put in a lock or election queue for a caller.
+type queueEntry struct {
+	below   keyspace.Interval // the queue's key range
 	key     string
 	lease   keyspace.LeaseID
-	own     bool              // the lease was made for this call, and nobody else knows it
-	shared  bool              // an earlier call had put the key
-	created keyspace.Revision // the order of the queue
-	written keyspace.Revision // by this call; 0 before
-	held    keyspace.Revision // at which it was the first
-	ahead   *keyspace.Pair    // the last that was known to be ahead
+	own     bool              // the lease was granted for this call and is private to it
+	shared  bool              // an earlier call created the key
+	created keyspace.Revision // determines the queue order
+	written keyspace.Revision // this call's write, or 0 before that
+	held    keyspace.Revision // when it reached the front
+	ahead   *keyspace.Pair    // its last known predecessor
 }
 
-// queueOf is all keys of the queue of a name. '0' comes after '/'.
+// queueOf returns the key range of a name's queue. '0' is the byte after '/'.
 func queueOf(name string) keyspace.Interval {
 	return keyspace.Interval{Key: name + "/", End: name + "0"}
 }
 
-// enqueue puts a key for a caller and waits until it is the first of its queue, as etcd's own library does: so all
-// of them are in one queue. If the caller already has a place there with this lease, he gets that one. On an
-// error, also if ctx ends, the place is given up.
-func (s *Server) enqueue(ctx context.Context, name, value string, lease int64) (*place, error) {
+// enqueue puts a key for a caller and waits until it reaches the front of its queue. It follows the
+// recipe of etcd's client library, so both share one queue. If the caller already has an entry with
+// this lease, that entry is reused. On any error, including cancellation, the entry is abandoned.
+func (s *Server) enqueue(ctx context.Context, name, value string, lease int64) (*queueEntry, error) {
 	ctx, done, err := s.callers.begin(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	p := &place{below: queueOf(name), lease: keyspace.LeaseID(lease)}
+	p := &queueEntry{below: queueOf(name), lease: keyspace.LeaseID(lease)}
 	if err = s.enter(ctx, p, value); err == nil {
 		err = s.awaitTurn(ctx, p)
 	}
-	if ctx.Err() != nil { // also if he has just got it: nobody would know
+	if ctx.Err() != nil { // even if the lock was just granted: the caller would never know
 		err = errorOf(context.Cause(ctx))
 	}
 	if err != nil {
-		s.giveUp(p)
+		s.abandon(p)
 		return nil, serviceError(err)
 	}
 	return p, nil
 }
 
-// enter puts the key. It does not stop when the caller goes away, because then nobody would know whether the
-// key is there. If the cluster does not answer, the key may stay until its lease ends.
-func (s *Server) enter(ctx context.Context, p *place, value string) error {
+// enter puts the key. It ignores cancellation, which would leave it unknown whether the key exists.
+// If the cluster does not respond, the key might remain until its lease expires.
+func (s *Server) enter(ctx context.Context, p *queueEntry, value string) error {
 	ctx = context.WithoutCancel(ctx)
 	if p.lease == 0 {
 		a, err := s.do(ctx, &keyspace.Request{Kind: keyspace.Grant, TTL: leaseTTL})
@@ -89,8 +90,8 @@ func (s *Server) enter(ctx context.Context, p *place, value string) error {
 	return nil
 }
 
-// awaitTurn returns when nobody is ahead.
-func (s *Server) awaitTurn(ctx context.Context, p *place) error {
+// awaitTurn blocks until the entry is at the front.
+func (s *Server) awaitTurn(ctx context.Context, p *queueEntry) error {
 	last := keyspace.Range{Limit: 1, Sort: keyspace.FieldCreated, Order: keyspace.Descending, KeysOnly: true, CreatedMax: p.created - 1}
 	for p.held == 0 {
 		a, err := s.do(ctx, &keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{
@@ -102,7 +103,7 @@ func (s *Server) awaitTurn(ctx context.Context, p *place) error {
 		}
 		own, ahead := a.Results[0].Pairs, a.Results[1].Pairs
 		switch {
-		case len(own) == 0 || own[0].Created != p.created: // etcd would go on waiting, for a place that is lost
+		case len(own) == 0 || own[0].Created != p.created: // the entry is lost; etcd would keep waiting
 			return rpctypes.ErrGRPCLeaseNotFound
 		case len(ahead) == 0:
 			p.held = a.Revision
@@ -116,10 +117,11 @@ func (s *Server) awaitTurn(ctx context.Context, p *place) error {
 	return nil
 }
 
-// giveUp deletes what the call has put, so that nobody waits for a caller who has gone. The same caller may have
-// asked several times with one lease, for example again after his connection broke. Then the place belongs to
-// the last call; and if he may have the lock by one of the others, it stays.
-func (s *Server) giveUp(p *place) {
+// abandon deletes what the call has put, so that no waiter is stuck behind a departed caller. A
+// caller can make several calls with one lease, for example by retrying after a broken connection.
+// The entry then belongs to the latest call, and it stays if one of the other calls might have
+// acquired the lock.
+func (s *Server) abandon(p *queueEntry) {
 	if p.written == 0 && !p.own || p.shared && p.ahead == nil {
 		return
 	}
@@ -140,12 +142,12 @@ func (s *Server) giveUp(p *place) {
 		err = refusal(a.Code, p.key)
 	}
 	if err != nil {
-		s.logger.Warn("etcd: the place of a caller who went away stays until its lease ends", "key", p.key, "error", err)
+		s.logger.Warn("etcd: abandoned queue entry remains until its lease expires", "key", p.key, "error", err)
 	}
 }
 
-// awaitChange waits until one of the intervals has changed at or after a revision. It may also return nil if that
-// can no longer be told. The error is that of ctx, or the node has stopped.
+// awaitChange waits until one of the intervals has changed at or after revision from. It also
+// returns nil if the history can no longer tell. It fails if ctx is done or the node has stopped.
 func (s *Server) awaitChange(ctx context.Context, from keyspace.Revision, of ...keyspace.Interval) error {
 	r := newReader()
 	for _, i := range of {
@@ -173,7 +175,8 @@ func (s *Server) awaitChange(ctx context.Context, from keyspace.Revision, of ...
 	}
 }
 
-// serviceError is the error of a lock or election call. There etcd answers a refusal without its code.
+// serviceError converts the error of a lock or election call, for which etcd drops the status code
+// of a rejection.
 func serviceError(err error) error {
 	switch s := status.Convert(err); s.Code() {
 	case codes.NotFound, codes.InvalidArgument:
@@ -183,8 +186,8 @@ func serviceError(err error) error {
 	}
 }
 
-// Lock implements v3lockpb.LockServer. The revision of the answer is greater than the fencing tokens of all
-// earlier holders.
+// Lock implements v3lockpb.LockServer. The response's revision is higher than every earlier
+// holder's fencing token.
 func (s *Server) Lock(ctx context.Context, r *v3lockpb.LockRequest) (*v3lockpb.LockResponse, error) {
 	p, err := s.enqueue(ctx, string(r.Name), "", r.Lease)
 	if err != nil {

@@ -8,26 +8,27 @@ import (
 	"github.com/lockd-io/lockd/transport/service"
 )
 
-// Reads do not go through the log, where all clients would wait for them. A node answers them from a view of the keyspace that has
-// everything acknowledged before. A large read takes its CPU time in pieces, and shares it with the other large reads.
+// Reads bypass the log, where they would delay all clients. A node serves them from a keyspace
+// snapshot that includes everything acknowledged earlier. A large read runs in time slices, which
+// it shares with other large reads.
 
-// largeReads has a slot for each large read that may run at the same time.
+// largeReads is a semaphore that limits concurrent large reads.
 type largeReads chan struct{}
 
-// newLargeReads leaves at least half of the CPUs to everything else, unless there is only one.
+// newLargeReads leaves at least half of the CPUs for other work, unless there is only one.
 func newLargeReads() largeReads { return make(largeReads, max(1, runtime.GOMAXPROCS(0)/2)) }
 
-// A largeRead is a read that may need a slot. The zero value with its slots has none yet.
+// A largeRead is a read that might need a slot. It starts without one.
 type largeRead struct {
 	slots largeReads
 	runs  bool
 }
 
-// largeAnswer is the size of an answer that needs a slot until it is encoded, in bytes: meanwhile a node has
-// several copies.
-const largeAnswer = 256 << 10
+// largeResponse is the size in bytes above which a response holds a slot until it is encoded,
+// because the node has several copies of it meanwhile.
+const largeResponse = 256 << 10
 
-// pause gives the slot to the read that has waited longest, and waits for the next one.
+// pause yields the slot to the longest-waiting read and waits for the next free one.
 func (r *largeRead) pause(ctx context.Context) error {
 	r.end()
 	select {
@@ -39,7 +40,7 @@ func (r *largeRead) pause(ctx context.Context) error {
 	}
 }
 
-// end gives the slot back, if the read has one.
+// end releases the slot, if the read holds one.
 func (r *largeRead) end() {
 	if r.runs {
 		<-r.slots
@@ -47,8 +48,9 @@ func (r *largeRead) end() {
 	}
 }
 
-// read answers a transaction that only reads; the error is one of gRPC. Clients that hold or await a lock without a key of etcd's get
-// one when somebody first asks about its queue: only that needs an entry of the log, once.
+// read runs a read-only transaction, and returns gRPC errors. Holders and waiters from other
+// protocols get placeholder keys when their queue is first read. Only that first read needs a log
+// entry.
 func (s *Server) read(ctx context.Context, t *keyspace.Txn, stale bool) (*keyspace.Response, error) {
 	for {
 		view, err := s.view(ctx, stale)
@@ -64,28 +66,28 @@ func (s *Server) read(ctx context.Context, t *keyspace.Txn, stale bool) (*keyspa
 		}
 		limited, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
-		service.UntilReplied(ctx, func() {}) // an earlier read of the same request keeps its slot no longer
+		service.UntilReplied(ctx, func() {}) // release the slot of this request's earlier read
 		r := largeRead{slots: s.largeReads}
-		answer, err := view.Read(t, func() error { return r.pause(limited) })
-		if err == nil && !r.runs && answer.Size() > largeAnswer {
+		response, err := view.Read(t, func() error { return r.pause(limited) })
+		if err == nil && !r.runs && response.Size() > largeResponse {
 			err = r.pause(limited)
 		}
 		if err != nil {
 			r.end()
-			return nil, unanswered(ctx, err)
+			return nil, timeoutError(ctx, err)
 		}
 		service.UntilReplied(ctx, r.end)
-		return &answer, nil
+		return &response, nil
 	}
 }
 
-// showQueue has the keyspace show the queue that a range is in; the zero value is none. It waits until
-// clients may get locks again after a restore.
+// showQueue makes the keyspace create the placeholder keys for the queue that contains in, if in is
+// not zero. After a restore, it also waits until locks can be granted again.
 func (s *Server) showQueue(ctx context.Context, in keyspace.Interval) error {
 	if in.Key == "" {
 		in.Key = "/"
 	} else {
-		in.End = in.Key + "\x00" // as little as possible is counted
+		in.End = in.Key + "\x00" // count as few keys as possible
 	}
 	ask := keyspace.Op{Kind: keyspace.Get, Interval: in, Range: keyspace.Range{CountOnly: true}}
 	a, err := s.propose(ctx, "", &keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{ask}}}, 0)

@@ -20,28 +20,30 @@ import (
 	"github.com/lockd-io/lockd/transport/service"
 )
 
-// protocol is the name of this package's connections in the log.
+// protocol identifies this protocol in logs.
 const protocol = "etcd"
 
-// A Node has the keyspace; a cluster.Node is one.
+// A Node provides access to the keyspace. *cluster.Node implements it.
 type Node interface {
-	// ReadKeyspace returns all keys, as of everything that was acknowledged before the call; if stale, as
-	// the node knows them, without asking others.
+	// ReadKeyspace returns a snapshot that includes everything acknowledged before the call or, if
+	// stale is set, the node's local state.
 	ReadKeyspace(ctx context.Context, stale bool) (*keyspace.View, error)
-	// KeyspaceRevision returns the latest revision that the node knows, without asking others.
+	// KeyspaceRevision returns the latest revision in the node's local state.
 	KeyspaceRevision() keyspace.Revision
-	// NoneCreatedUntil tells whether no key of an interval was made at or before a revision, and if so, how many
-	// others there are, and the latest revision. It asks no others, so false may only mean that the node is behind, or that there are many keys.
+	// NoneCreatedUntil reports whether no key in i was created at or before revision last. If so,
+	// it also returns the latest revision and the number of keys in i. It reads only local state,
+	// so false can also mean that the node is behind or that there are too many keys.
 	NoneCreatedUntil(last keyspace.Revision, i keyspace.Interval) (now keyspace.Revision, count int64, none bool)
-	// KeyspaceEvents waits until there are changes at or after a revision, and appends them to dst, all or
-	// none of each revision. If ctx has ended already, it does not wait. The error is keyspace.ErrCompacted
-	// if some of them are no longer kept, and backend.ErrClosed after the last one if the node has stopped.
+	// KeyspaceEvents waits for changes at or after revision from, and appends them to dst, never
+	// splitting a revision. It does not wait if ctx is already done. It returns
+	// keyspace.ErrCompacted if some changes are no longer retained, and backend.ErrClosed after the
+	// last change of a stopped node.
 	KeyspaceEvents(ctx context.Context, from keyspace.Revision, dst []*keyspace.Event) ([]*keyspace.Event, error)
 }
 
-// Options of a Server. The zero value is valid.
+// Options configures a Server. The zero value is valid.
 type Options struct {
-	// Logger receives errors of the server. nil logs nothing.
+	// Logger receives server errors. If it is nil, nothing is logged.
 	Logger *slog.Logger
 }
 
@@ -53,33 +55,34 @@ type Server struct {
 	feed    *feed
 	logger  *slog.Logger
 
-	callers    callers
-	renewals   renewals
-	largeReads largeReads
-	origin     atomic.Pointer[origin]
-	patience   time.Duration // presentTimeout, or more in tests
+	callers      callers
+	renewals     renewals
+	largeReads   largeReads
+	origin       atomic.Pointer[origin]
+	startTimeout time.Duration // watchStartTimeout, or longer in tests
 }
 
-// Watches is the number of open watches.
+// Watches returns the number of open watches.
 func (s *Server) Watches() int {
 	s.feed.mu.Lock()
 	defer s.feed.mu.Unlock()
 	return s.feed.count
 }
 
-// New returns a server. The service and the node still belong to the caller.
+// New returns a server. The caller retains ownership of the service and the node.
 func New(svc *service.Service, node Node, o Options) *Server {
-	s := &Server{service: svc, node: node, feed: newFeed(node), logger: logqueue.New(o.Logger), patience: presentTimeout, largeReads: newLargeReads()}
+	s := &Server{service: svc, node: node, feed: newFeed(node), logger: logqueue.New(o.Logger), startTimeout: watchStartTimeout, largeReads: newLargeReads()}
 	s.callers.init()
 	s.feed.panics = svc.Panics
 	s.renewals.run = func(ctx context.Context, r *keyspace.Request) (a *keyspace.Response, err error) {
-		defer svc.Panics.Contain(protocol, func() { err = rpctypes.ErrGRPCStopped }) // it is for many clients
+		defer svc.Panics.Contain(protocol, func() { err = rpctypes.ErrGRPCStopped }) // a batch serves many clients
 		return s.run(ctx, "", r, 0)
 	}
 	return s
 }
 
-// unserved has the methods of etcd that a Server does not have. access.Needs does not have them either, so that allow refuses them.
+// unserved supplies the etcd methods that Server does not implement. They are absent from
+// access.Needs, so allow rejects them.
 type unserved struct {
 	pb.UnimplementedKVServer
 	pb.UnimplementedLeaseServer
@@ -102,9 +105,9 @@ func (s *Server) Register(to grpc.ServiceRegistrar) {
 	}
 }
 
-// callers are those for whom the server waits.
+// callers tracks the calls that are blocked in the server.
 type callers struct {
-	mu      sync.Mutex // guards the end of closing
+	mu      sync.Mutex // orders begin against close
 	closing context.Context
 	close   func()
 	calls   sync.WaitGroup
@@ -112,7 +115,8 @@ type callers struct {
 
 func (c *callers) init() { c.closing, c.close = context.WithCancel(context.Background()) }
 
-// begin returns a context that also ends when the server closes, which waits until done is called.
+// begin registers a call and returns a context that is also canceled by Close. Close waits until
+// done is called.
 func (c *callers) begin(ctx context.Context) (waiting context.Context, done func(), err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -129,8 +133,9 @@ func (c *callers) begin(ctx context.Context) (waiting context.Context, done func
 	}, nil
 }
 
-// Close ends the waits for locks and elections, and returns when their places are given up, or ctx ends. Call it
-// before the service is closed, which is needed for that. Requests that do not wait are served as before.
+// Close aborts pending lock and election calls, and returns once their queue entries are removed or
+// ctx is done. Call it before closing the service, which the removal needs. Non-blocking requests
+// are still served.
 func (s *Server) Close(ctx context.Context) {
 	s.callers.mu.Lock()
 	s.callers.close()

@@ -107,7 +107,7 @@ func TestLargeAnswersTakeTurns(t *testing.T) {
 	t.Parallel()
 	node := startNodes(t, 1)[0]
 	client := dial(t, node)
-	for i := range 2 * largeAnswer / keyspace.ValueSizeMax {
+	for i := range 2 * largeResponse / keyspace.ValueSizeMax {
 		put(t, client, fmt.Sprint("k", i), string(make([]byte, keyspace.ValueSizeMax-1)))
 	}
 	s := node.server

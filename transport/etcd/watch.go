@@ -16,25 +16,26 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// noWatch is the id in messages that are about no watch, or one that could not begin.
+// noWatch is the watch ID in messages that concern no watch, or one that failed to start.
 const noWatch = -1
 
-// A watchStream is a stream of watches. Its goroutine does everything in turn, so that messages are in order,
-// and a client that does not read them is not read from either.
+// A watchStream multiplexes watches. One goroutine does all its work, which keeps messages in order
+// and stops reading from a client that does not read.
 type watchStream struct {
 	*Server
 	pb.Watch_WatchServer
 	who     *access.Caller
-	account *usage.Account // has the watches
+	account *usage.Account // charged for the watches
 	reader  *reader
 	watches map[int64]*clientWatch
 	nextID  int64
-	// leaderless is what a watch has waited for a leader with in vain. Until that changes, the next ones do not wait.
+	// leaderless is the origin under which a watch timed out waiting for a leader. Until it
+	// changes, later watches do not wait.
 	leaderless *origin
 	progress
 }
 
-// A clientWatch is a watch as a client wants it.
+// A clientWatch is a watch with the client's options.
 type clientWatch struct {
 	watch
 	noPut, noDelete, withPrevious, withProgress bool
@@ -42,7 +43,7 @@ type clientWatch struct {
 
 // Watch implements pb.WatchServer.
 func (s *Server) Watch(stream pb.Watch_WatchServer) error {
-	leader, err := s.supervise(stream.Context())
+	leader, err := s.monitorLeader(stream.Context())
 	if err != nil {
 		return err
 	}
@@ -59,13 +60,13 @@ func (s *Server) Watch(stream pb.Watch_WatchServer) error {
 	for err == nil {
 		select {
 		case r := <-requests:
-			err = w.answer(r)
+			err = w.handle(r)
 		case <-w.reader.wake:
 			err = w.deliver()
 		case <-w.due:
 			w.startProgress()
 		case <-leader.changes:
-			leader.look()
+			leader.update()
 		case <-leader.late:
 			err = rpctypes.ErrGRPCNoLeader
 		case <-stream.Context().Done():
@@ -78,7 +79,8 @@ func (s *Server) Watch(stream pb.Watch_WatchServer) error {
 	return err
 }
 
-// receive passes on requests until the client has no more, which does not end the stream, or the stream ends.
+// receive forwards requests until the client half-closes, which leaves the stream open, or the
+// stream ends.
 func (w *watchStream) receive(to chan<- *pb.WatchRequest) {
 	for {
 		r, err := w.Recv()
@@ -99,14 +101,14 @@ func (w *watchStream) close() {
 	}
 }
 
-func (w *watchStream) answer(r *pb.WatchRequest) error {
+func (w *watchStream) handle(r *pb.WatchRequest) error {
 	switch r := r.RequestUnion.(type) {
 	case *pb.WatchRequest_CreateRequest:
 		return w.create(r.CreateRequest)
 	case *pb.WatchRequest_CancelRequest:
 		c := w.watches[r.CancelRequest.WatchId]
 		if c == nil {
-			return nil // etcd does not answer either
+			return nil // etcd does not respond either
 		}
 		w.end(c)
 		return w.Send(&pb.WatchResponse{Header: w.header(w.node.KeyspaceRevision()), WatchId: r.CancelRequest.WatchId, Canceled: true})
@@ -132,7 +134,7 @@ func (w *watchStream) deliver() error {
 		return nil
 	}
 	c := w.watches[ready.id]
-	if why := w.allowed(c); why != nil { // any more: the policy has changed
+	if why := w.allowed(c); why != nil { // the policy has changed
 		w.end(c)
 		return w.Send(&pb.WatchResponse{Header: w.header(w.node.KeyspaceRevision()), WatchId: c.id, Canceled: true, CancelReason: rpctypes.ErrorDesc(why)})
 	}
@@ -149,8 +151,8 @@ func (w *watchStream) deliver() error {
 	return w.Send(r)
 }
 
-// next returns a message with the next changes, perhaps without any. The streams of an identity take turns,
-// since a change may be for all of them.
+// next returns a possibly empty message with the next changes. An identity's streams take turns,
+// since one change can wake all of them.
 func (w *watchStream) next(c *clientWatch, ready *watch) (*pb.WatchResponse, error) {
 	w.account.Delivering.Enter()
 	defer w.account.Delivering.Leave()
@@ -167,10 +169,11 @@ func (w *watchStream) next(c *clientWatch, ready *watch) (*pb.WatchResponse, err
 	return r, nil
 }
 
-// compacted is called when a watch has missed changes, because its client was away for longer than the history
-// is. Somebody who waits for a lock need not notice: if the key is still as it was, nothing has happened to it,
-// and if it is not there, it was deleted. In all other cases the watch ends. So it does if the cluster has taken the place of
-// a lost one since: then all keys of locks are gone, also that of whoever waits, and nobody's turn has come.
+// compacted handles a watch that has fallen behind the history. A single-key watch, as used by a
+// lock waiter, can continue: a key with an old revision is unchanged, and a missing key was
+// deleted. Any other watch is canceled. So is every watch from before a cluster restore, which
+// drops all lock keys, including the waiter's own, so that a deletion does not mean that its turn
+// has come.
 func (w *watchStream) compacted(c *clientWatch) error {
 	view, err := w.view(w.Context(), true)
 	if err != nil {
@@ -204,14 +207,14 @@ func eventOf(e *keyspace.Event, withPrevious bool) *mvccpb.Event {
 	return to
 }
 
-// create begins a watch.
+// create starts a watch.
 func (w *watchStream) create(r *pb.WatchCreateRequest) error {
 	c := &clientWatch{watch: watch{Interval: watched(r), reader: w.reader}, withPrevious: r.PrevKv, withProgress: r.ProgressNotify}
 	for _, filter := range r.Filters {
 		c.noPut = c.noPut || filter == pb.WatchCreateRequest_NOPUT
 		c.noDelete = c.noDelete || filter == pb.WatchCreateRequest_NODELETE
 	}
-	why := w.refuse(r, c)
+	why := w.validate(r, c)
 	if why == nil {
 		why = w.allowed(c)
 	}
@@ -235,7 +238,7 @@ func (w *watchStream) create(r *pb.WatchCreateRequest) error {
 	w.watches[id] = c
 	from, now := keyspace.Revision(r.StartRevision), w.node.KeyspaceRevision()
 	if from == 0 {
-		now = w.present(c.Key)
+		now = w.currentRevision(c.Key)
 		from = now + 1
 	}
 	w.feed.add(&c.watch, from)
@@ -245,12 +248,12 @@ func (w *watchStream) create(r *pb.WatchCreateRequest) error {
 	return w.Send(&pb.WatchResponse{Header: w.header(now), WatchId: id, Created: true})
 }
 
-// allowed returns an error if the client may not see the keys of a watch.
+// allowed returns an error if the client lacks the right to read a watch's keys.
 func (w *watchStream) allowed(c *clientWatch) error {
 	return denied(checkRange(w.who, actionWatch, []byte(c.Key), []byte(c.End)))
 }
 
-// watched is the interval of a request.
+// watched returns a request's key interval.
 func watched(r *pb.WatchCreateRequest) keyspace.Interval {
 	i := keyspace.Interval{Key: string(r.Key), End: string(r.RangeEnd)}
 	if i.Key == "" {
@@ -264,8 +267,8 @@ var (
 	errDuplicateID = errors.New("mvcc: duplicate watch ID provided on the WatchStream")
 )
 
-// refuse tells why a watch cannot begin.
-func (w *watchStream) refuse(r *pb.WatchCreateRequest, c *clientWatch) error {
+// validate returns the reason why a watch cannot start, or nil.
+func (w *watchStream) validate(r *pb.WatchCreateRequest, c *clientWatch) error {
 	switch {
 	case r.StartRevision < 0:
 		return rpctypes.ErrCompacted
@@ -280,14 +283,14 @@ func (w *watchStream) refuse(r *pb.WatchCreateRequest, c *clientWatch) error {
 	}
 }
 
-// present returns the latest revision, by a read of the key through the log. This node may not know yet what
-// others have acknowledged, and the client would be told of changes that he made before. The read also makes
-// the keys of those who hold or wait for a lock by other means. A client that watches from a revision on has
-// read before. Without a leader, it is what this node knows.
+// currentRevision returns the latest revision by a linearizable read of key. The local state might
+// lag, and the client would then be sent changes that it made before the watch. The read also
+// creates placeholder keys for holders and waiters from other protocols; a client that names a
+// start revision has already done such a read. Without a leader, the result is the local revision.
 //
-// The watches of an identity take turns, because each wakes several goroutines. None waits for a leader
-// meanwhile: thousands would wait one after the other.
-func (w *watchStream) present(key string) keyspace.Revision {
+// An identity's watches start one at a time, because each wakes several goroutines. A watch yields
+// its turn while it waits for a leader, or thousands would time out in sequence.
+func (w *watchStream) currentRevision(key string) keyspace.Revision {
 	w.account.Opening.Enter()
 	defer w.account.Opening.Leave()
 	for o := w.currentOrigin(); !o.hasLeader && o.changes != nil; o = w.currentOrigin() {
@@ -299,7 +302,7 @@ func (w *watchStream) present(key string) keyspace.Revision {
 			return w.node.KeyspaceRevision()
 		}
 	}
-	ctx, cancel := context.WithTimeout(w.Context(), w.patience)
+	ctx, cancel := context.WithTimeout(w.Context(), w.startTimeout)
 	defer cancel()
 	a, err := w.one(ctx, keyspace.Op{Kind: keyspace.Get, Interval: keyspace.Interval{Key: key}, Range: keyspace.Range{Limit: 1, KeysOnly: true}})
 	if err != nil {
@@ -308,10 +311,9 @@ func (w *watchStream) present(key string) keyspace.Revision {
 	return a.Revision
 }
 
-// awaitChange reports whether there is another leader, or none, than with o, before a new watch has waited for too
-// long.
+// awaitChange reports whether the leader changes from o's before a new watch times out.
 func (w *watchStream) awaitChange(o *origin) bool {
-	ctx, cancel := context.WithTimeout(w.Context(), w.patience)
+	ctx, cancel := context.WithTimeout(w.Context(), w.startTimeout)
 	defer cancel()
 	select {
 	case <-o.changes:
@@ -321,12 +323,12 @@ func (w *watchStream) awaitChange(o *origin) bool {
 	}
 }
 
-// A progress is a message to a client that it has got all changes up to a revision. It is sent once all that were
-// there at its start are sent.
+// A progress is a pending notification that the client has received all changes up to a revision.
+// It is sent once all changes that existed at its start have been sent.
 type progress struct {
-	due     <-chan time.Time // nil if no watch wants to be told from time to time
-	waiting bool             // one was started
-	asked   bool             // by the client, about all watches
+	due     <-chan time.Time // nil if no watch wants periodic notifications
+	waiting bool             // a notification is pending
+	asked   bool             // the client requested one for all watches
 	at      keyspace.Revision
 }
 

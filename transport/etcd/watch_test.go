@@ -254,7 +254,7 @@ func TestWatchFromNowOn(t *testing.T) {
 	nodes := startNodes(t, 3)
 	clients := []*clientv3.Client{dial(t, nodes[0]), dial(t, nodes[1]), dial(t, nodes[2])}
 	for _, n := range nodes {
-		n.server.patience = time.Minute // on a busy machine, a read may take longer than a client would wait
+		n.server.startTimeout = time.Minute // on a busy machine, a read may take longer than a client would wait
 	}
 	for i := range 30 {
 		key := fmt.Sprint("k", i)

@@ -9,7 +9,7 @@ import (
 
 // Lock clients that do not poll expect a release message, each on its own conventional channel, and
 // the releasing client publishes it. Redis sends none when a lock expires or is forcibly released.
-// A node does, and also when a native lockd client releases the lock.
+// A node does, and likewise when a native lockd client releases the lock.
 
 const (
 	mutexReleases = "@simple-redis-mutex:locks-releases"

@@ -76,7 +76,7 @@ const (
 	// package usage.
 	similarPatternsMax = 64
 	// The next three limit how many of one identity's subscriptions a message visits. The hub takes
-	// a step for each, even if the subscriber may not read the key, and all other messages wait
+	// a step for each, even if the subscriber cannot read the key, and all other messages wait
 	// meanwhile. Tracked keys and blocking commands need no such limit: a connection has at most
 	// one of each per key.
 	//

@@ -51,7 +51,7 @@ func TestTooManyKeys(t *testing.T) {
 	if got := c.ask("EVAL \"for i = 1, 1000 do redis.call('exists', i) end return 1\" 0"); got != ":1" {
 		t.Error(got)
 	}
-	if got := c.ask("EVAL \"for i = 1, 17 do redis.call('keys', '*') end return 1\" 0"); !strings.HasPrefix(got, "-LOCKD one command can call KEYS 16 times") {
+	if got := c.ask("EVAL \"for i = 1, 17 do redis.call('keys', '*') end return 1\" 0"); !strings.HasPrefix(got, "-LOCKD one command can call KEYS at most 16 times") {
 		t.Error(got)
 	}
 	for _, begins := range []string{"a", "b"} {
