@@ -50,9 +50,29 @@ func DecodeCommands(src []byte, dst []Command, ends []int) ([]Command, []int, er
 	return dst, ends, nil
 }
 
-func (c *Command) code(x *coder[string]) {
-	number(x, &c.Op)
-	x.check(c.Op > 0 && c.Op < opEnd)
+// DecodeClientCommand decodes src, which is one command from an untrusted client, into c. It reuses
+// the capacity of c.Specs, and c's strings are substrings of src. The error is ErrCorrupt, or
+// ErrLevel if clients of this build cannot send the command; c.Key() is still valid in that case.
+func DecodeClientCommand(src string, c *Command) error {
+	*c = Command{Specs: c.Specs[:0]}
+	x := coder[string]{in: src, reads: true}
+	if number(&x, &c.Op); c.Op.ClientMaySend() {
+		x.in = src
+		c.code(&x)
+	} else if c.codeSender(&x); !x.bad {
+		return ErrLevel
+	}
+	switch {
+	case x.bad:
+		return ErrCorrupt
+	case x.in != "":
+		return ErrLevel // fields that a later build has added
+	}
+	return nil
+}
+
+// codeSender codes the fields that follow the op in every command, which include its key.
+func (c *Command) codeSender(x *coder[string]) {
 	x.text(&c.Identity, IdentitySizeMax)
 	if c.Op.is(bySession) {
 		number(x, &c.Session)
@@ -63,6 +83,12 @@ func (c *Command) code(x *coder[string]) {
 	} else {
 		x.nonce(&c.Nonce)
 	}
+}
+
+func (c *Command) code(x *coder[string]) {
+	number(x, &c.Op)
+	x.check(c.Op > 0 && c.Op < opEnd)
+	c.codeSender(x)
 	switch c.Op {
 	case OpOpen:
 		x.secret(&c.Secret)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/transport/wire"
 )
 
 // errNumberInUse: a caller uses the number of another command. The machine would end the
@@ -57,8 +56,8 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if err := ctx.Err(); err != nil {
 		return fsm.Result{}, fmt.Errorf("%w: %w", backend.ErrUnavailable, err)
 	}
-	if needsAttach(&c) && (c.Session == 0 || c.Incarnation == 0) {
-		return fsm.Result{Status: fsm.StatusInvalid}, nil // there is no session to attach
+	if r := c.Validate(fsm.LevelLatest); r.Status != 0 {
+		return r, nil // it might have no encoding
 	}
 	if c.Op == fsm.OpOpen {
 		done, err := b.waitToOpen(ctx)
@@ -81,13 +80,6 @@ func checkCommand(c *fsm.Command) error {
 		return fmt.Errorf("%w: clients do not send op %d", backend.ErrUnsupported, c.Op)
 	case c.Behalf != fsm.BehalfSelf:
 		return fmt.Errorf("%w: a client cannot act on behalf of others over this protocol", backend.ErrUnsupported)
-	}
-	size := 256 + len(c.Label) + len(c.Owner)
-	for i := range c.Specs {
-		size += 32 + len(c.Specs[i].Name)
-	}
-	if size > wire.CommandSizeMax {
-		return fmt.Errorf("%w: a command of %d bytes, at most %d", backend.ErrInvalid, size, wire.CommandSizeMax)
 	}
 	return nil
 }
@@ -150,7 +142,7 @@ func (b *Backend) send(a *call) {
 	a.unknown = a.unknown || a.sentOn != nil
 	a.sentOn, a.overload = l, nil
 	a.sentAt = l.now()
-	l.out.Command(&a.command)
+	l.out.Command(fsm.AppendCommand(nil, &a.command))
 }
 
 // await returns a's answer, or an error when ctx ends. a must not be used afterwards.
@@ -256,5 +248,5 @@ func wake(woken []*call) {
 func sameCommand(x, y *fsm.Command) bool {
 	a, b := *x, *y
 	a.Mark, a.Seen, b.Mark, b.Seen = 0, 0, 0, 0
-	return string(wire.AppendCommand(nil, &a)) == string(wire.AppendCommand(nil, &b))
+	return string(fsm.AppendCommand(nil, &a)) == string(fsm.AppendCommand(nil, &b))
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -44,7 +43,7 @@ type link struct {
 	broken   chan struct{}                 // closed when the stream has ended
 
 	// Backend.mu guards the fields below.
-	out      *wire.Packer // what sendLoop sends
+	out      *wire.Packer
 	attaches map[fsm.Key]pendingAttach
 	progress progress
 }
@@ -100,8 +99,7 @@ func (b *Backend) newConn(endpoint, address string, token bearer) (conn *grpc.Cl
 		}),
 		grpc.WithDisableRetry(), // this package sends again itself
 		grpc.WithDisableServiceConfig(),
-		grpc.WithInitialWindowSize(windowSize), grpc.WithInitialConnWindowSize(windowSize),
-		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(wire.Codec())))...)
+		grpc.WithInitialWindowSize(windowSize), grpc.WithInitialConnWindowSize(windowSize))...)
 	return conn, failed, err
 }
 
@@ -122,14 +120,14 @@ func (l *link) handshake() (err error) {
 	if l.stream, err = l.node.Stream(l.ctx); err != nil {
 		return err
 	}
-	var f wire.Frame
-	if err := l.stream.RecvMsg(&f); err != nil {
+	f, err := l.stream.Recv()
+	if err != nil {
 		return err
 	}
-	if f.Hello == nil {
+	if f.GetHello() == nil {
 		return errors.New("the server did not identify itself as a lockd node")
 	}
-	l.hello.Store(f.Hello)
+	l.hello.Store(f.GetHello())
 	return nil
 }
 
@@ -159,48 +157,31 @@ func (b *Backend) useLink(l *link) {
 		}
 	}
 	b.work.Go(func() { b.receiveLoop(l) })
-	b.work.Go(func() { b.sendLoop(l) })
-}
-
-// sendLoop sends what is in l.out, until the link ends.
-func (b *Backend) sendLoop(l *link) {
-	var frames []wire.Packed
-	for {
-		select {
-		case <-l.ctx.Done():
-			return
-		case <-l.out.Wake():
-		}
-		runtime.Gosched() // so that goroutines which are about to send share the frame
-		b.mu.Lock()
-		frames = l.out.Take(frames[:0])
-		b.mu.Unlock()
-		for i := range frames {
-			if err := l.stream.SendMsg(&frames[i]); err != nil {
-				return // receiveLoop gets the cause
-			}
-		}
-	}
+	b.work.Go(func() { l.out.Run(l.ctx, &b.mu, nil, l.stream.SendMsg) }) // if that fails, so does receiveLoop
 }
 
 // receiveLoop handles the frames from the node, until the link ends.
 func (b *Backend) receiveLoop(l *link) {
-	var f wire.Frame
+	var f lockdv1.ServerFrame
+	var outcomes []wire.Outcome
 	var woken []*call
 	for {
 		err := l.stream.RecvMsg(&f)
+		if err == nil {
+			outcomes, err = wire.AppendOutcomes(outcomes[:0], &f)
+		}
 		if err != nil {
 			b.linkLost(l, err)
 			return
 		}
 		l.received.Add(1)
-		if len(f.Outcomes) > 0 {
-			b.checkIdentity(l, f.Outcomes)
-			woken = b.receive(l, f.Outcomes, woken[:0])
+		if len(outcomes) > 0 {
+			b.checkIdentity(l, outcomes)
+			woken = b.receive(l, outcomes, woken[:0])
 			wake(woken)
 		}
-		if f.Hello != nil {
-			l.hello.Store(f.Hello)
+		if f.GetHello() != nil {
+			l.hello.Store(f.GetHello())
 			l.signalChange()
 		}
 	}

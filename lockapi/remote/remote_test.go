@@ -400,8 +400,9 @@ func TestInvalidCommands(t *testing.T) {
 	}
 	long := string(make([]byte, 70_000))
 	for _, c := range []fsm.Command{{Op: fsm.OpAcquire, Owner: long}, {Op: fsm.OpOpen, Label: long}, {Op: fsm.OpAcquire, Specs: []fsm.LockSpec{{Name: long}}}} {
-		if _, err := b.Do(ctx, c); !is(err, lockapi.ErrInvalid) {
-			t.Error(err)
+		c.Session, c.Incarnation, c.Seq, c.TTL = 1, 1, 1, fsm.Hour
+		if r, err := b.Do(ctx, c); err != nil || r.Status != fsm.StatusInvalid || w.nodes[0].commands() > 0 {
+			t.Errorf("%+v, %v", r, err)
 		}
 	}
 	// Commands that the machine refuses do not end the stream either.

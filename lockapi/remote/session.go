@@ -98,7 +98,7 @@ func (b *Backend) reattach(s *session, l *link) {
 		Session: s.id, Incarnation: s.incarnation, Renewal: s.renewal, Secret: s.secret,
 	})
 	l.attaches[c.Key()] = pendingAttach{s, s.incarnation, s.secret}
-	l.out.Command(&c)
+	l.out.Command(fsm.AppendCommand(nil, &c))
 }
 
 // attachCommand returns an attach with a new nonce, by which the backend finds the answer. The

@@ -67,14 +67,17 @@ func TestResume(t *testing.T) {
 		if o := old.do(acquire(id, 2, "y")); o.Result.Status != fsm.StatusFenced {
 			t.Errorf("the previous incarnation: %+v", o)
 		}
-		behalf := acquire(id, 2, "z")
-		behalf.Incarnation, behalf.Behalf, behalf.For, behalf.MaxHold = 2, fsm.BehalfNobody, 0, fsm.Hour
-		if o := c.do(behalf); o.Result.Session != 0 || o.Result.Status != fsm.StatusOK {
-			t.Errorf("%+v", o)
-		}
-		v := m.state.View()
-		if page, _, _ := v.Session(id, 0, 0, 10); len(page.Grants) != 2 {
-			t.Errorf("an acquire was executed on behalf of another: %+v", page)
+		next = acquire(id, 2, "z")
+		next.Incarnation, next.MaxHold = 2, fsm.Hour
+		nobody, another := next, next
+		nobody.Behalf = fsm.BehalfNobody
+		another.Behalf, another.For = fsm.BehalfAnother, id+1
+		own := fsm.Command{Op: fsm.OpRelease, Session: id, Incarnation: 2, Seq: 2, Own: true}
+		for _, command := range []fsm.Command{nobody, another, own} {
+			before := m.reached(command.Op)
+			if o := c.do(command); o.Result.Status != fsm.StatusLevel || m.reached(command.Op) != before {
+				t.Errorf("%+v reached the backend: %+v", command, o)
+			}
 		}
 	})
 }

@@ -57,7 +57,6 @@ func serveOn(t *testing.T, b backend.Backend, o service.Options, listener func(n
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(listener(l)) }()
 	conn, err := grpc.NewClient("passthrough:///node", grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(wire.Codec())),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return l.DialContext(ctx) }))
 	if err != nil {
 		t.Fatal(err)
@@ -101,11 +100,11 @@ func (c *client) send(commands ...fsm.Command) {
 	c.t.Helper()
 	p := wire.NewPacker()
 	for i := range commands {
-		p.Command(&commands[i])
+		p.Command(fsm.AppendCommand(nil, &commands[i]))
 	}
 	frames := p.Take(nil)
 	for i := range frames {
-		if err := c.stream.SendMsg(&frames[i]); err != nil {
+		if err := c.stream.SendMsg(frames[i]); err != nil {
 			c.t.Fatal(err)
 		}
 	}
@@ -113,14 +112,16 @@ func (c *client) send(commands ...fsm.Command) {
 
 func (c *client) receive() {
 	c.t.Helper()
-	var f wire.Frame
-	if err := c.stream.RecvMsg(&f); err != nil {
+	f, err := c.stream.Recv()
+	if err == nil {
+		c.queue, err = wire.AppendOutcomes(c.queue, f)
+	}
+	if err != nil {
 		c.t.Fatal(err)
 	}
-	if f.Hello != nil {
-		c.hello = f.Hello
+	if f.GetHello() != nil {
+		c.hello = f.GetHello()
 	}
-	c.queue = append(c.queue, f.Outcomes...)
 }
 
 // next returns the next outcome of any kind.
@@ -257,7 +258,7 @@ func TestCommandsWithoutSecret(t *testing.T) {
 			t.Errorf("a session that does not exist: %+v", o)
 		}
 		// Commands that are reserved for nodes, and one of a later version.
-		for _, op := range []fsm.Op{fsm.OpRead, fsm.OpTakeover, fsm.OpLevel, 200} {
+		for _, op := range []fsm.Op{fsm.OpRead, fsm.OpTakeover, fsm.OpLevel, fsm.OpWrite, 200} {
 			if o := two.do(fsm.Command{Op: op, Session: id, Incarnation: 1}); o.Result.Status != fsm.StatusLevel || m.reached(op) != 0 {
 				t.Errorf("op %d: %+v", op, o)
 			}
@@ -400,16 +401,16 @@ func TestBackpressure(t *testing.T) {
 			defer close(sent)
 			p := wire.NewPacker()
 			for i := range commands {
-				p.Command(&fsm.Command{Op: fsm.OpRenew, Session: id, Incarnation: 1, Seq: fsm.Seq(i + 1)})
+				p.Command(fsm.AppendCommand(nil, &fsm.Command{Op: fsm.OpRenew, Session: id, Incarnation: 1, Seq: fsm.Seq(i + 1)}))
 			}
 			frames := p.Take(nil)
 			for i := range frames {
-				if err := c.stream.SendMsg(&frames[i]); err != nil {
+				if err := c.stream.SendMsg(frames[i]); err != nil {
 					t.Error(err)
 				}
 			}
 		}()
-		for m.reached(fsm.OpRenew) < InFlightMax-commandsOf(64<<10) {
+		for m.reached(fsm.OpRenew) < InFlightMax {
 			runtime.Gosched() // until the node stops reading
 		}
 		if n := m.reached(fsm.OpRenew); n > InFlightMax {
@@ -441,12 +442,15 @@ func TestBacklogIsBounded(t *testing.T) {
 	st := newStream(s, idleStream{ctx: t.Context()})
 	command := acquire(1, 1, "x")
 	st.mu.Lock()
-	for o := wire.OutcomeOf(command.Key(), fsm.Result{Status: fsm.StatusOK}, nil); st.out.Size() <= backlogSizeMax; {
-		st.out.Outcome(&o)
+	for st.out.Size() <= backlogSizeMax {
+		st.out.Response(command.Key(), &fsm.Result{Status: fsm.StatusOK}, nil)
 	}
 	st.mu.Unlock()
 	admitted := make(chan error, 1)
-	go func() { admitted <- st.waitForCapacity(1) }()
+	go func() {
+		_, err := st.waitForCapacity()
+		admitted <- err
+	}()
 	for waiting := false; !waiting; runtime.Gosched() {
 		st.mu.Lock()
 		waiting = st.capacity != nil
@@ -465,9 +469,6 @@ func TestBacklogIsBounded(t *testing.T) {
 	}
 }
 
-// commandsOf returns how many small commands fit into a frame of size bytes, at most.
-func commandsOf(size int) int { return size / 8 }
-
 // rawCodec sends bytes without encoding them.
 type rawCodec struct{ encoding.CodecV2 }
 
@@ -480,7 +481,7 @@ func TestMalformedStreams(t *testing.T) {
 	m := newMachine()
 	_, conn := serve(t, asyncMachine{m}, service.Options{Logger: slog.New(slog.DiscardHandler)})
 	good := dial(t, conn)
-	for _, data := range [][]byte{{0xff}, make([]byte, wire.FrameSizeMax+1)} {
+	for _, data := range [][]byte{{0xff}, {1<<3 | 2, 2, 1, byte(fsm.OpClose)}, make([]byte, wire.FrameSizeMax+1)} {
 		bad, err := lockdv1.NewLockdClient(conn).Stream(t.Context(), grpc.ForceCodecV2(rawCodec{wire.Codec()}))
 		if err != nil {
 			t.Fatal(err)
@@ -488,11 +489,11 @@ func TestMalformedStreams(t *testing.T) {
 		if err := bad.SendMsg(data); err != nil {
 			t.Fatal(err)
 		}
-		var f wire.Frame
+		var f lockdv1.ServerFrame
 		for err == nil { // the first frame is a hello
 			err = bad.RecvMsg(&f)
 		}
-		if code := status.Code(err); code != codes.Internal && code != codes.ResourceExhausted {
+		if code := status.Code(err); code != codes.Internal && code != codes.InvalidArgument && code != codes.ResourceExhausted {
 			t.Errorf("%d malformed bytes: %v", len(data), err)
 		}
 	}
@@ -656,7 +657,7 @@ func TestShutdownTimeout(t *testing.T) {
 	}
 	late, err := lockdv1.NewLockdClient(conn).Stream(context.Background())
 	if err == nil {
-		err = late.RecvMsg(&wire.Frame{})
+		err = late.RecvMsg(&lockdv1.ServerFrame{})
 	}
 	if status.Code(err) != codes.Unavailable {
 		t.Errorf("new stream during shutdown: %v", err)
@@ -665,7 +666,7 @@ func TestShutdownTimeout(t *testing.T) {
 	if err := <-stopped; !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
-	if err := c.stream.RecvMsg(&wire.Frame{}); err == nil {
+	if err := c.stream.RecvMsg(&lockdv1.ServerFrame{}); err == nil {
 		t.Error("the stream is still open")
 	}
 }
@@ -695,35 +696,6 @@ func TestReflection(t *testing.T) {
 	for _, want := range []string{"lockd.v1.Lockd", "grpc.health.v1.Health"} {
 		if !slices.Contains(names, want) {
 			t.Errorf("%s is not among %v", want, names)
-		}
-	}
-}
-
-// A client that uses only the generated code can open a session.
-func TestGeneratedMessages(t *testing.T) {
-	_, conn := serve(t, newMachine(), service.Options{})
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	stream, err := lockdv1.NewLockdClient(conn).Stream(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	secret := secretOf(1)
-	if err := stream.Send(&lockdv1.ClientFrame{Commands: []*lockdv1.Command{
-		{Op: lockdv1.Op_OP_OPEN, Nonce: &lockdv1.Nonce{Hi: 1, Lo: 2}, Secret: secret[:], TtlNanos: int64(fsm.Hour), Label: "other"},
-	}}); err != nil {
-		t.Fatal(err)
-	}
-	for {
-		f, err := stream.Recv()
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, o := range f.GetOutcomes() {
-			if o.GetStatus() != lockdv1.Status_STATUS_OK || o.GetNonce().GetLo() != 2 || o.GetOpenedSession() == 0 {
-				t.Errorf("%v", o)
-			}
-			return
 		}
 	}
 }

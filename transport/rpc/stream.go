@@ -4,10 +4,11 @@ import (
 	"context"
 	"errors"
 	"io"
-	"runtime"
 	"sync"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/transport/contain/calls"
@@ -26,11 +27,13 @@ type stream struct {
 	cancel context.CancelFunc
 	stop   func() bool // cancels the AfterFunc that ends the stream with the server
 
-	mu       sync.Mutex // guards the fields below; never held during I/O or calls to the service
-	out      *wire.Packer
-	inFlight int           // commands that are not answered yet
-	capacity chan struct{} // closed when the reader should check again whether it may continue; nil if it does not wait
-	closed   bool
+	received uint64 // commands; used only by the reader
+
+	mu        sync.Mutex // guards the fields below; never held during I/O or calls to the service
+	out       *wire.Packer
+	responded uint64        // commands
+	capacity  chan struct{} // closed when the reader should check again whether it may continue; nil if it does not wait
+	closed    bool
 }
 
 func newStream(s *Server, rpc grpc.ServerStream) *stream {
@@ -45,14 +48,21 @@ func newStream(s *Server, rpc grpc.ServerStream) *stream {
 func (s *stream) run() error {
 	s.server.work.Go(func() {
 		defer s.server.service.Panics.Contain("gRPC", s.End)
-		s.write()
+		defer s.cancel()
+		s.out.Run(s.ctx, &s.mu, s.signalCapacity, s.rpc.SendMsg)
 	})
 	defer s.close()
-	var frame wire.CommandFrame
+	var frame lockdv1.ClientFrame
+	var commands wire.CommandReader
 	for {
 		err := s.rpc.RecvMsg(&frame)
 		if errors.Is(err, io.EOF) {
 			return nil
+		}
+		if err == nil {
+			commands.Reset(&frame)
+			frame.Reset()
+			err = s.submit(&commands)
 		}
 		if err != nil {
 			if s.ctx.Err() == nil {
@@ -60,13 +70,29 @@ func (s *stream) run() error {
 			}
 			return err
 		}
-		if err := s.waitForCapacity(len(frame.Commands)); err != nil {
-			return err
+	}
+}
+
+// submit submits the commands in a frame.
+func (s *stream) submit(commands *wire.CommandReader) error {
+	for room := 0; commands.More(); room-- {
+		if room == 0 {
+			var err error
+			if room, err = s.waitForCapacity(); err != nil {
+				return err
+			}
 		}
-		for i := range frame.Commands {
-			s.conn.Submit(&frame.Commands[i])
+		s.received++
+		switch c, err := commands.Next(); {
+		case err == nil:
+			s.conn.Submit(c)
+		case errors.Is(err, fsm.ErrLevel):
+			s.Answer(c.Key(), fsm.Result{Status: fsm.StatusLevel}, nil)
+		default:
+			return status.Error(codes.InvalidArgument, err.Error())
 		}
 	}
+	return nil
 }
 
 func (s *stream) close() {
@@ -78,36 +104,35 @@ func (s *stream) close() {
 	s.closed = true
 }
 
-// waitForCapacity waits until so many more commands may be in flight. While it waits nothing is
-// read, so that flow control slows down the client.
-func (s *stream) waitForCapacity(commands int) error {
+// waitForCapacity waits until more commands may be in flight, and returns how many. The stream is
+// not read in the meantime, so flow control slows the client down.
+func (s *stream) waitForCapacity() (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for s.inFlight > 0 && s.inFlight+commands > InFlightMax || s.out.Size() > backlogSizeMax {
+	for s.received-s.responded >= InFlightMax || s.out.Size() > backlogSizeMax {
 		if err := s.waitLocked(); err != nil {
-			return err
+			return 0, err
 		}
 	}
-	s.inFlight += commands
-	return nil
+	return InFlightMax - int(s.received-s.responded), nil
 }
 
-// Answer implements service.Client.
+// Answer implements service.Receiver.
 func (s *stream) Answer(k fsm.Key, r fsm.Result, err error) {
-	o := wire.OutcomeOf(k, r, err)
-	if err != nil && errors.Is(err, service.ErrNotAttached) {
-		o = wire.Refused(k, lockdv1.Refusal_REFUSAL_NOT_ATTACHED)
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.inFlight--
+	s.responded++
 	s.signalCapacity()
-	if !s.closed {
-		s.out.Outcome(&o)
+	switch {
+	case s.closed:
+	case err != nil && errors.Is(err, service.ErrNotAttached):
+		s.out.Refused(k, &lockdv1.Refused{Refusal: lockdv1.Refusal_REFUSAL_NOT_ATTACHED})
+	default:
+		s.out.Response(k, &r, err)
 	}
 }
 
-// Event implements service.Client.
+// Event implements service.Receiver.
 func (s *stream) Event(o *fsm.Outcome) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -115,12 +140,12 @@ func (s *stream) Event(o *fsm.Outcome) bool {
 		return false
 	}
 	if !s.closed {
-		s.out.Outcome(&wire.Outcome{Outcome: *o})
+		s.out.Outcome(o)
 	}
 	return true
 }
 
-// End implements service.Client.
+// End implements service.Receiver.
 func (s *stream) End() {
 	s.cancel()
 	calls.End(s.rpc.Context())
@@ -155,28 +180,5 @@ func (s *stream) signalCapacity() {
 	if s.capacity != nil {
 		close(s.capacity)
 		s.capacity = nil
-	}
-}
-
-// write sends queued outcomes until the stream ends.
-func (s *stream) write() {
-	var frames []wire.Packed
-	for {
-		select {
-		case <-s.ctx.Done():
-			return
-		case <-s.out.Wake():
-		}
-		runtime.Gosched() // let other goroutines add their outcomes to the frame first
-		s.mu.Lock()
-		frames = s.out.Take(frames[:0])
-		s.signalCapacity()
-		s.mu.Unlock()
-		for i := range frames {
-			if err := s.rpc.SendMsg(&frames[i]); err != nil {
-				s.cancel()
-				return
-			}
-		}
 	}
 }

@@ -137,8 +137,8 @@ func (conn *Conn) accept(c *fsm.Command) (addsSession, ok bool) {
 // be sent.
 func (conn *Conn) check(c *fsm.Command) (fsm.Result, error) {
 	switch {
-	case !c.Op.ClientMaySend():
-		// These include commands that only nodes may send.
+	case !c.Op.ClientMaySend(), c.Behalf != fsm.BehalfSelf, c.Own, c.Expires != 0:
+		// Only nodes may send these. The encoding is the log's, so a client can express them.
 		return fsm.Result{Status: fsm.StatusLevel}, nil
 	case c.Op == fsm.OpOpen && c.Secret == fsm.Secret{}:
 		// Without a secret, anybody who sees the session's number could use it.

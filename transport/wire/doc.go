@@ -1,10 +1,8 @@
-// Package wire encodes and decodes the messages of lockd.v1, the gRPC protocol of clients.
-// lockapi/remote is the client, transport/rpc the server. Clients in other languages start from
-// proto/lockd/v1/lockd.proto.
+// Package wire encodes and decodes the messages of lockd.v1, the gRPC protocol for clients.
+// lockapi/remote is the client and transport/rpc is the server.
 //
-// Commands and outcomes are encoded by hand, because there is one of each for every lock. A
-// [Packer] collects them in frames. The bytes are the same as those of the generated code in
-// lockdv1, which tests compare. All other messages use the generated code.
+// Commands and outcomes use the encoding of package fsm, the same as in the log. A [Packer] batches
+// them into frames. All other messages are plain protobuf: see proto/lockd/v1/lockd.proto.
 //
 // The package opens no connections and does not interpret commands.
 package wire

@@ -5,15 +5,13 @@ const (
 	// FrameSizeMax is the maximum size of a message on a stream, and so of the memory to receive
 	// one.
 	FrameSizeMax = 1 << 20
-	// FrameCommandsMax is the maximum number of commands in a frame. All of them may be in flight
-	// at once.
-	FrameCommandsMax = 8192
-	// CommandSizeMax is the maximum size of an encoded command. 64 names of 512 bytes and an owner
-	// fit. A frame can contain several commands of this size.
-	CommandSizeMax = 64 << 10
 	// packSize is the size at which a frame is complete, so that the receiver can read it while the
 	// next one is written. With one more command it is still smaller than FrameSizeMax.
 	packSize = 64 << 10
+	// spareSizeMax limits the buffer that an idle stream keeps for its next frame.
+	spareSizeMax = 16 << 10
+	// refusedOverhead is roughly the memory that a refusal takes in addition to its encoded size.
+	refusedOverhead = 128
 	// StreamSessionsMax is the maximum number of sessions on one stream. One process can keep fewer alive.
 	StreamSessionsMax = 1 << 18
 	// InspectSizeMax is the maximum size of a decoded page of locks. A page gets no further lock

@@ -14,47 +14,40 @@ import (
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-// OutcomeOf converts the backend's result of a command with key k to an outcome.
-func OutcomeOf(k fsm.Key, r fsm.Result, err error) Outcome {
-	o := Outcome{Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: k, Pos: -1, Result: r}}
-	if err == nil {
-		return o // before the variables below are allocated
-	}
+// convertError converts the backend's error for a command to the equivalent result, or to a refusal
+// if there is none.
+func convertError(err error) (fsm.Result, *lockdv1.Refused) {
 	var limit *backend.LimitError
 	var overload *backend.OverloadError
+	m := &lockdv1.Refused{}
 	switch {
 	case errors.Is(err, backend.ErrUnknown):
-		o.Result, o.Refusal = fsm.Result{}, lockdv1.Refusal_REFUSAL_UNKNOWN
+		m.Refusal = lockdv1.Refusal_REFUSAL_UNKNOWN
 	case errors.As(err, &overload):
-		o.Result, o.Refusal, o.Overload = fsm.Result{}, lockdv1.Refusal_REFUSAL_OVERLOADED, overload
+		m.Refusal, m.Overload = lockdv1.Refusal_REFUSAL_OVERLOADED, overloadMessage(overload)
 	case errors.Is(err, backend.ErrForbidden):
-		o.Result, o.Refusal, o.Reason = fsm.Result{}, lockdv1.Refusal_REFUSAL_FORBIDDEN, strings.ToValidUTF8(err.Error(), "?")
+		m.Refusal, m.Reason = lockdv1.Refusal_REFUSAL_FORBIDDEN, strings.ToValidUTF8(err.Error(), "?")
 	case errors.Is(err, backend.ErrDenied):
-		o.Result = fsm.Result{Status: fsm.StatusBadSecret}
+		return fsm.Result{Status: fsm.StatusBadSecret}, nil
 	case errors.Is(err, backend.ErrSessionGone):
-		o.Result = fsm.Result{Status: fsm.StatusSessionGone}
+		return fsm.Result{Status: fsm.StatusSessionGone}, nil
 	case errors.Is(err, backend.ErrFenced):
-		o.Result = fsm.Result{Status: fsm.StatusFenced}
+		return fsm.Result{Status: fsm.StatusFenced}, nil
 	case errors.As(err, &limit):
-		o.Result = limit.Result()
+		return limit.Result(), nil
 	case errors.Is(err, backend.ErrInvalid):
-		o.Result = fsm.Result{Status: fsm.StatusInvalid}
+		return fsm.Result{Status: fsm.StatusInvalid}, nil
 	case errors.Is(err, backend.ErrUnsupported):
-		o.Result = fsm.Result{Status: fsm.StatusLevel}
-	default: // any error but ErrUnknown means that the command was not executed
-		o.Result, o.Refusal = fsm.Result{}, lockdv1.Refusal_REFUSAL_UNAVAILABLE
+		return fsm.Result{Status: fsm.StatusLevel}, nil
+	default: // any error other than ErrUnknown means that the command was not executed
+		m.Refusal = lockdv1.Refusal_REFUSAL_UNAVAILABLE
 	}
-	return o
-}
-
-// Refused returns the outcome of a command that the node has refused without asking the machine.
-func Refused(k fsm.Key, why lockdv1.Refusal) Outcome {
-	return Outcome{Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: k, Pos: -1}, Refusal: why}
+	return fsm.Result{}, m
 }
 
 func overloadMessage(overload *backend.OverloadError) *lockdv1.Overload {
 	ms := max(0, min(overload.RetryAfter.Milliseconds(), 1<<31-1))
-	return &lockdv1.Overload{What: overload.What, RetryAfterMs: uint32(ms)}
+	return &lockdv1.Overload{What: strings.ToValidUTF8(overload.What, "?"), RetryAfterMs: uint32(ms)}
 }
 
 func overloadOf(m *lockdv1.Overload) *backend.OverloadError {

@@ -27,9 +27,11 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/access/accesstest"
+	"github.com/lockd-io/lockd/transport/wire"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
@@ -158,23 +160,26 @@ func (s *guardedServer) command(t *testing.T, n *access.Need, token, name string
 		t.Fatal(err)
 	}
 	// Without a secret a node refuses an open before it looks at rights.
-	c := &lockdv1.Command{Secret: make([]byte, 32), Op: lockdv1.Op(lockdv1.Op_value["OP_"+strings.ToUpper(n.Action)])}
-	c.Secret[0] = 1
-	if n.Scope == access.Named {
-		c.Wants = []*lockdv1.Want{{Name: "mine/other"}, {Name: name}}
+	c := fsm.Command{Secret: fsm.Secret{1}}
+	for c.Op.String() != n.Action {
+		c.Op++
 	}
-	if err := stream.Send(&lockdv1.ClientFrame{Commands: []*lockdv1.Command{c}}); err != nil {
+	if n.Scope == access.Named {
+		c.Specs = []fsm.LockSpec{{Name: "mine/other"}, {Name: name}}
+	}
+	out := wire.NewPacker()
+	out.Command(fsm.AppendCommand(nil, &c))
+	if err := stream.SendMsg(out.Take(nil)[0]); err != nil {
 		t.Fatal(err)
 	}
 	for {
 		frame, err := stream.Recv()
-		if err != nil {
+		switch {
+		case err != nil:
 			t.Fatalf("%s: %v", n.Action, err)
-		}
-		for _, o := range frame.GetOutcomes() {
-			if o.GetRefusal() == lockdv1.Refusal_REFUSAL_FORBIDDEN {
-				return o.GetReason()
-			}
+		case len(frame.GetRefused()) > 0:
+			return frame.GetRefused()[0].GetReason()
+		case len(frame.GetOutcomes()) > 0:
 			return ""
 		}
 	}

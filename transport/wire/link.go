@@ -1,31 +1,9 @@
 package wire
 
 import (
-	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
-
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
-
-// A circle is sent seldom, so that the generated code is good enough for its links.
-
-func appendCircle(dst []byte, body string) []byte {
-	links, _ := fsm.DecodeLinks(body)
-	for _, l := range links {
-		link, _ := proto.Marshal(linkMessage(l)) // error ignored as in appendHello
-		dst = protowire.AppendBytes(protowire.AppendTag(dst, 26, protowire.BytesType), link)
-	}
-	return dst
-}
-
-func decodeLink(r *reader[[]byte]) fsm.Link {
-	var m lockdv1.Link
-	if proto.Unmarshal(r.bytes(), &m) != nil {
-		r.fail()
-	}
-	return linkOf(&m)
-}
 
 func linkMessage(l fsm.Link) *lockdv1.Link {
 	return &lockdv1.Link{
