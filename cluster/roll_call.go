@@ -125,7 +125,7 @@ func (n *Node) noMajority() string {
 		return ""
 	}
 	slices.Sort(missing)
-	return fmt.Sprintf(`no majority since %s: no answer from %s. Start what is down; if it is lost for good, see "The majority is lost" in docs/operating.md`,
+	return fmt.Sprintf(`no majority since %s: no answer from %s. Start what is down; if it is lost for good, see "Recover from quorum loss" in docs/operating.md`,
 		current.Since.UTC().Format(time.RFC3339), strings.Join(missing, ", "))
 }
 

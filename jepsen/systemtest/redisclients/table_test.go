@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write what the clients print with redis-server to testdata, and the table in docs/redis.md")
+var update = flag.Bool("update", false, "write what the clients print with redis-server to testdata, and the table in docs/redis-clients.md")
 
 // operations are the columns of the table. A step of a client's program belongs to the last
 // one that it matches.
@@ -30,7 +30,7 @@ var operations = []struct {
 }
 
 const (
-	manual     = "../../../docs/redis.md"
+	manual     = "../../../docs/redis-clients.md"
 	tableBegin = "| client |"
 )
 
