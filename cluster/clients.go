@@ -10,9 +10,9 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/agent"
 )
 
 var _ admin.ClientOperator = (*Node)(nil)
@@ -49,19 +49,19 @@ func (n *Node) Clients(ctx context.Context, q admin.ClientQuery) (all admin.Clie
 }
 
 // asOperator calls do with an agent, whose session counts for no client's quota.
-func (n *Node) asOperator(ctx context.Context, do func(*lockapi.Agent) error) error {
-	agent, err := lockapi.NewAgent(n, lockapi.Options{Label: "operator", Logger: n.cfg.Logger})
+func (n *Node) asOperator(ctx context.Context, do func(*agent.Agent) error) error {
+	delegate, err := agent.New(n, agent.Options{Label: "operator", Logger: n.cfg.Logger})
 	if err != nil {
 		return err
 	}
-	err = do(agent)
-	_ = agent.Close(ctx) // if that fails, its session expires
+	err = do(delegate)
+	_ = delegate.Close(ctx) // if that fails, its session expires
 	return err
 }
 
 // EndSession implements admin.ClientOperator.
 func (n *Node) EndSession(ctx context.Context, id fsm.SessionID) (ended bool, err error) {
-	err = n.asOperator(ctx, func(a *lockapi.Agent) error {
+	err = n.asOperator(ctx, func(a *agent.Agent) error {
 		r, err := a.EndSession(ctx, id)
 		if ended = r.Status == fsm.StatusOK; ended || r.Status == fsm.StatusNotHeld {
 			return err
@@ -81,7 +81,7 @@ func (n *Node) EndIdentity(ctx context.Context, identity string) (int, error) {
 		return 0, err
 	}
 	all := ending{slots: make(chan struct{}, endsAtOnce)}
-	err = n.asOperator(ctx, func(a *lockapi.Agent) error {
+	err = n.asOperator(ctx, func(a *agent.Agent) error {
 		view.SessionlessWaits(identity, func(w fsm.SessionlessWait) bool { // first, or they would get what ends next
 			return all.end(func() (fsm.Status, error) {
 				r, err := a.EndWait(ctx, w)

@@ -8,9 +8,9 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/agent"
 )
 
 // TestClients: an operator finds out what each client uses, and ends that of one client alone, however it was made.
@@ -23,26 +23,26 @@ func TestClients(t *testing.T) {
 		return w.do(n, fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Hour, Label: "batch on web-1", Identity: "mallory"}).Session
 	}
 	opened := open()
-	agent, err := lockapi.NewAgent(n, lockapi.Options{Label: "node"})
+	delegate, err := agent.New(n, agent.Options{Label: "node"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer agent.Close(ctx)
+	defer delegate.Close(ctx)
 	for _, identity := range []string{"mallory", "alice"} {
-		r, err := agent.Acquire(ctx, lockapi.AgentRequest{For: lockapi.Beneficiary{Identity: identity}, Wants: []fsm.LockSpec{backend.Exclusive("http " + identity)}, MaxHold: time.Hour})
+		r, err := delegate.Acquire(ctx, agent.Request{For: agent.Beneficiary{Identity: identity}, Specs: []fsm.LockSpec{backend.Exclusive("http " + identity)}, MaxHold: time.Hour})
 		if err != nil || r.Status != fsm.StatusOK {
 			t.Fatal(r.Status, err)
 		}
-		if r, err := agent.Write(ctx, identity, []fsm.Write{{Name: "redis " + identity, Kind: fsm.WritePut, Value: "v"}}, 0); err != nil || r.Status != fsm.StatusOK {
+		if r, err := delegate.Write(ctx, identity, []fsm.Write{{Name: "redis " + identity, Kind: fsm.WritePut, Value: "v"}}, 0); err != nil || r.Status != fsm.StatusOK {
 			t.Fatal(r.Status, err)
 		}
-		lease, err := agent.Keyspace(ctx, identity, &keyspace.Request{Kind: keyspace.Grant, TTL: 60}, 0)
+		lease, err := delegate.Keyspace(ctx, identity, &keyspace.Request{Kind: keyspace.Grant, TTL: 60}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
 		put := keyspace.Op{Kind: keyspace.Put, Interval: keyspace.Interval{Key: "plain " + identity}}
 		locks := keyspace.Op{Kind: keyspace.Put, Interval: keyspace.Interval{Key: "etcd " + identity + "/1"}, Lease: lease.Leases[0].ID}
-		if a, err := agent.Keyspace(ctx, identity, &keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{put, locks}}}, 0); err != nil || a.Code != keyspace.OK {
+		if a, err := delegate.Keyspace(ctx, identity, &keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{put, locks}}}, 0); err != nil || a.Code != keyspace.OK {
 			t.Fatal(a, err)
 		}
 	}
@@ -78,8 +78,8 @@ func TestClients(t *testing.T) {
 	waits := make(chan fsm.Result, 2)
 	for _, identity := range []string{"mallory", "alice"} {
 		go func() {
-			r, _ := agent.Acquire(ctx, lockapi.AgentRequest{
-				For: lockapi.Beneficiary{Identity: identity}, Wants: []fsm.LockSpec{backend.Exclusive("redis alice")}, MaxHold: time.Hour, Wait: time.Hour,
+			r, _ := delegate.Acquire(ctx, agent.Request{
+				For: agent.Beneficiary{Identity: identity}, Specs: []fsm.LockSpec{backend.Exclusive("redis alice")}, MaxHold: time.Hour, Wait: time.Hour,
 			})
 			waits <- r
 		}()

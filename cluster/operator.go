@@ -14,9 +14,9 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/storage"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/agent"
 )
 
 var _ admin.Operator = (*Node)(nil)
@@ -24,7 +24,7 @@ var _ admin.Operator = (*Node)(nil)
 // ForceRelease implements admin.Operator.
 func (n *Node) ForceRelease(ctx context.Context, name string, of fsm.SessionID, token fsm.Token) (admin.Forced, error) {
 	expires, r := n.Expiry(), fsm.Result{}
-	err := n.asOperator(ctx, func(a *lockapi.Agent) (err error) {
+	err := n.asOperator(ctx, func(a *agent.Agent) (err error) {
 		r, err = a.Force(ctx, name, of, token, expires)
 		return err
 	})

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/agent"
 )
 
 // inspect returns the result of a linearizable read of a name.
@@ -119,7 +119,7 @@ func TestLossIsReportedAfterAttach(t *testing.T) {
 		}
 	}
 	w.partition(cutOff)
-	operator, err := lockapi.NewAgent(leader.Node, lockapi.Options{})
+	operator, err := agent.New(leader.Node, agent.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,7 +19,6 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backend"
 	_ "github.com/lockd-io/lockd/lockapi/local"
 	_ "github.com/lockd-io/lockd/lockapi/remote"
 )
@@ -175,14 +174,14 @@ func hold(t *testing.T, client *lockapi.Client, name string) *lockapi.Grant {
 func awaitWaits(t *testing.T, client *lockapi.Client, name string, n uint32) {
 	t.Helper()
 	for deadline := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
-		view, err := client.Inspect(t.Context(), backend.Query{Name: name})
+		view, err := client.Inspect(t.Context(), name)
 		switch {
 		case err != nil:
 			t.Fatal(err)
-		case view.Locks[0].Waits == n:
+		case view.WaiterCount == int(n):
 			return
 		case time.Now().After(deadline):
-			t.Fatalf("%d wait for %s, not %d", view.Locks[0].Waits, name, n)
+			t.Fatalf("%d wait for %s, not %d", view.WaiterCount, name, n)
 		}
 	}
 }

@@ -66,7 +66,7 @@ func TestMachineEndsWaitAtDeadline(t *testing.T) {
 		if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, lockapi.ErrUnknown) {
 			t.Errorf("error %v", err)
 		}
-		if d := time.Since(start); d != 2*time.Second+lockapi.Grace {
+		if d := time.Since(start); d != 2*time.Second+grace {
 			t.Errorf("returned after %v", d)
 		}
 		w.wantNoWaiters("x")
@@ -114,7 +114,7 @@ func TestAbandonContinuesInBackground(t *testing.T) {
 				if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, lockapi.ErrUnknown) {
 					t.Errorf("error %v", err)
 				}
-				if d := time.Since(start); d > time.Second+lockapi.Grace {
+				if d := time.Since(start); d > time.Second+grace {
 					t.Errorf("returned after %v", d)
 				}
 				time.Sleep(time.Second)
@@ -315,7 +315,7 @@ func TestReleaseWhenNobodyAnswers(t *testing.T) {
 		if !errors.Is(err, lockapi.ErrUnknown) || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("release: %v", err)
 		}
-		if d := time.Since(start); d > time.Second+lockapi.Grace {
+		if d := time.Since(start); d > time.Second+grace {
 			t.Errorf("returned after %v", d)
 		}
 		if g.Valid() {

@@ -91,7 +91,7 @@ func TestForceSparesTheNextHolder(t *testing.T) {
 		const readers = 200 // two commands end as many
 		for range readers {
 			r := request(nobody, "x", 0)
-			r.Wants = []fsm.LockSpec{backend.Shared("x")}
+			r.Specs = []fsm.LockSpec{backend.Shared("x")}
 			w.gets(a, r, fsm.StatusOK)
 		}
 		writer := w.asks(w.ctx, a, request(nobody, "x", time.Minute))

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/transport/agent"
 )
 
 // A node serves all Redis, etcd and HTTP clients through one session. The commands of some get no answer: their
@@ -21,7 +21,7 @@ func TestUnansweredCommandsDelayOnlyTheirClient(t *testing.T) {
 		t.Run(fmt.Sprint("arrive=", arrive), func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				a, l := w.agent()
-				w.gets(a, request(lockapi.Beneficiary{Identity: "alice", Proof: 7}, "warm", 0), fsm.StatusOK)
+				w.gets(a, request(agent.Beneficiary{Identity: "alice", Proof: 7}, "warm", 0), fsm.StatusOK)
 				l.behave(func(ctx context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
 					if c.Identity == "" || c.Identity == "alice" {
 						return pass()
@@ -40,12 +40,12 @@ func TestUnansweredCommandsDelayOnlyTheirClient(t *testing.T) {
 				for i := range greedy * fsm.WindowSize {
 					slow.Go(func() {
 						by := fmt.Sprint("mallory", i%greedy)
-						w.gets(a, request(lockapi.Beneficiary{Identity: by, Proof: 7}, fmt.Sprint("slow/", i), 0), fsm.StatusOK)
+						w.gets(a, request(agent.Beneficiary{Identity: by, Proof: 7}, fmt.Sprint("slow/", i), 0), fsm.StatusOK)
 					})
 				}
 				synctest.Wait()
 				for range 2 * fsm.WindowSize {
-					alice := lockapi.Beneficiary{Identity: "alice", Proof: 7}
+					alice := agent.Beneficiary{Identity: "alice", Proof: 7}
 					g, err := a.Acquire(w.timeout(ttl), request(alice, "x", 0))
 					if err == nil {
 						g, err = a.Release(w.timeout(ttl), alice, "x", g.Grant)

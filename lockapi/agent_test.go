@@ -13,13 +13,14 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/agent"
 )
 
 // agent returns an agent, and its line to the machine.
-func (w *world) agent() (*lockapi.Agent, *line) {
+func (w *world) agent() (*agent.Agent, *line) {
 	w.t.Helper()
 	l := &line{Backend: w.machine.Another()}
-	a, err := lockapi.NewAgent(l, lockapi.Options{TTL: ttl, Label: "agent"}.WithNow(w.now))
+	a, err := agent.New(w.clocked(l), agent.Options{TTL: ttl, Label: "agent"})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -28,9 +29,9 @@ func (w *world) agent() (*lockapi.Agent, *line) {
 }
 
 // beneficiary is a session that sends no commands itself.
-func (w *world) beneficiary(n byte) lockapi.Beneficiary {
+func (w *world) beneficiary(n byte) agent.Beneficiary {
 	w.t.Helper()
-	b := lockapi.Beneficiary{Secret: fsm.Secret{n, 1}}
+	b := agent.Beneficiary{Secret: fsm.Secret{n, 1}}
 	r, err := w.machine.Do(w.ctx, fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 77, Lo: uint64(n)}, Secret: b.Secret, TTL: fsm.Hour})
 	if err != nil || r.Status != fsm.StatusOK {
 		w.t.Fatalf("%+v, %v", r, err)
@@ -40,8 +41,8 @@ func (w *world) beneficiary(n byte) lockapi.Beneficiary {
 }
 
 // request is for one name, exclusively.
-func request(to lockapi.Beneficiary, name string, wait time.Duration) lockapi.AgentRequest {
-	r := lockapi.AgentRequest{For: to, Wants: []fsm.LockSpec{backend.Exclusive(name)}, Wait: wait}
+func request(to agent.Beneficiary, name string, wait time.Duration) agent.Request {
+	r := agent.Request{For: to, Specs: []fsm.LockSpec{backend.Exclusive(name)}, Wait: wait}
 	if to.Session == 0 {
 		r.MaxHold = time.Hour
 	}
@@ -54,7 +55,7 @@ type result struct {
 }
 
 // asks is Agent.Acquire in the background.
-func (w *world) asks(ctx context.Context, a *lockapi.Agent, r lockapi.AgentRequest) <-chan result {
+func (w *world) asks(ctx context.Context, a *agent.Agent, r agent.Request) <-chan result {
 	answered := make(chan result, 1)
 	go func() {
 		r, err := a.Acquire(ctx, r)
@@ -65,10 +66,10 @@ func (w *world) asks(ctx context.Context, a *lockapi.Agent, r lockapi.AgentReque
 }
 
 // nobody has no session, and a proof like that of an HTTP client.
-var nobody = lockapi.Beneficiary{Proof: 7}
+var nobody = agent.Beneficiary{Proof: 7}
 
 // gets is Agent.Acquire, which must return the status.
-func (w *world) gets(a *lockapi.Agent, r lockapi.AgentRequest, status fsm.Status) fsm.Result {
+func (w *world) gets(a *agent.Agent, r agent.Request, status fsm.Status) fsm.Result {
 	w.t.Helper()
 	got, err := a.Acquire(w.ctx, r)
 	if err != nil || got.Status != status {
@@ -83,7 +84,7 @@ func TestAgentActsForOthers(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a, _ := w.agent()
 		someone := w.beneficiary(1)
-		for _, to := range []lockapi.Beneficiary{nobody, someone} {
+		for _, to := range []agent.Beneficiary{nobody, someone} {
 			g := w.gets(a, request(to, "x", 0), fsm.StatusOK)
 			if v := w.show("x"); len(v.Holders) != 1 || v.Holders[0].Session != to.Session || v.Holders[0].Token != g.Token {
 				t.Errorf("%+v", v)
@@ -135,7 +136,7 @@ func TestAgentIsRefused(t *testing.T) {
 		if r := w.gets(a, unbounded, fsm.StatusInvalid); r.Limit != fsm.LimitMaxHold {
 			t.Errorf("%+v", r)
 		}
-		if _, err := lockapi.NewAgent(w.machine, lockapi.Options{TTL: 1}); !errors.Is(err, lockapi.ErrInvalid) {
+		if _, err := agent.New(w.machine, agent.Options{TTL: 1}); !errors.Is(err, lockapi.ErrInvalid) {
 			t.Errorf("options: %v", err)
 		}
 	})
@@ -370,7 +371,7 @@ func TestAgentKeys(t *testing.T) {
 			t.Errorf("a request with a key waits %d times", len(v.Waiters))
 		}
 		other := r
-		other.Wants = []fsm.LockSpec{backend.Shared("x")}
+		other.Specs = []fsm.LockSpec{backend.Shared("x")}
 		w.gets(one, other, fsm.StatusInvalid)
 		if _, err := one.Release(w.ctx, nobody, "x", held.Grant); err != nil {
 			t.Fatal(err)
@@ -379,7 +380,7 @@ func TestAgentKeys(t *testing.T) {
 		if got.err != nil || got.Status != fsm.StatusOK {
 			t.Fatalf("%+v, %v", got.Result, got.err)
 		}
-		for _, a := range []*lockapi.Agent{one, two} {
+		for _, a := range []*agent.Agent{one, two} {
 			if r := w.gets(a, r, fsm.StatusOK); r.Grant != got.Grant || r.Token != got.Token {
 				t.Errorf("%+v, want grant %d", r, got.Grant)
 			}

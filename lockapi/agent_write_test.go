@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/transport/agent"
 )
 
 // The answer to a write or to an operator's release is lost, and then the agent's session. It is not executed a second time, and nobody is told that it
@@ -17,7 +18,7 @@ func TestAgentWritesAtMostOnce(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				a, l := w.agent()
 				b, _ := w.agent()
-				put := func(by *lockapi.Agent, value string) fsm.Token {
+				put := func(by *agent.Agent, value string) fsm.Token {
 					r, err := by.Write(w.ctx, "", []fsm.Write{{Name: "x", Kind: fsm.WritePut, Value: value}}, 0)
 					if err != nil || r.Status != fsm.StatusOK {
 						t.Fatalf("%+v, %v", r, err)

@@ -1,69 +1,71 @@
 package lockapi
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// An All is several names that are held together, or not at all. It has no state, so it
-// costs nothing to make and to copy; any number of goroutines may use it.
+// An All is a set of locks that are acquired atomically. Like a Mutex, it is a stateless handle
+// that is safe for concurrent use.
 //
-// It waits in the queues of all its names at once, and holds none until it can hold all.
-// So two acquires of the same names cannot deadlock, whatever their order. While it waits,
-// later acquires of any of its names wait behind it, even if that name is free: limit the
-// time that it waits.
+// An All waits in the queues of all its locks and holds none until it can hold them all, so two
+// acquires of the same locks cannot deadlock, whatever their order. While it waits, later acquires
+// queue behind it even for locks that are free: give it a deadline.
 //
-// Separate acquires can be a deadlock: one that holds a grant and waits for a second, and another that does the
-// reverse. The one that closes the circle gets ErrDeadlock if it says what it holds: see Within.
+// Acquiring locks one after another can deadlock. The acquire that would complete the cycle fails
+// with ErrDeadlock if the service knows what its caller holds: see Within.
 type All struct{ q request }
 
-// All returns the All of these wants: see Exclusive, Shared and Permits. There must be 1 to
-// 64 different names. Nothing is sent, and nothing is checked, before the first acquire.
-func (c *Client) All(wants ...fsm.LockSpec) *All {
-	// wants must not be nil, not even without names: nil is a request for one name.
-	return &All{request{client: c, wants: append(make([]fsm.LockSpec, 0, len(wants)), wants...)}}
+// All returns the set of the given locks, which must have 1 to 64 distinct names. They are
+// validated, and the service contacted, only when the set is used.
+func (c *Client) All(specs ...LockSpec) *All {
+	a := &All{request{engine: c.engine}}
+	a.q.Specs = make([]fsm.LockSpec, len(specs)) // never nil, which would mean a single lock
+	for i, s := range specs {
+		a.q.Specs[i] = s.internal()
+	}
+	return a
 }
 
-// WithOwner returns a copy of a that acquires for the given owner: see Mutex.WithOwner. It
-// does not wait for names that the owner already holds.
-func (a *All) WithOwner(owner string) *All {
-	c := *a
-	c.q.owner = owner
-	return &c
+// Some returns an All that needs only n of the given locks: one of three printers, say. It waits
+// in every queue and takes the first n locks that become available, preferring those listed first.
+// Grant.Held reports which it got.
+//
+// While it waits for more than one lock, it blocks later acquires of free locks, as All does.
+// Without Capabilities.Choice, acquires return ErrUnsupported.
+func (c *Client) Some(n int, specs ...LockSpec) *All {
+	a := c.All(specs...)
+	a.q.Need = cmp.Or(n, -1) // 0 would mean all; -1 is rejected
+	return a
 }
 
-// WithMaxHold returns a copy of a whose grants end after d, with all names: see
-// Mutex.WithMaxHold.
-func (a *All) WithMaxHold(d time.Duration) *All {
-	c := *a
-	c.q.maxHold = d
-	return &c
-}
-
-// WithMaxWaiters returns a copy of a whose acquires do not wait behind more than n - 1 others: see Mutex.WithMaxWaiters.
-func (a *All) WithMaxWaiters(n int) *All {
-	c := *a
-	c.q.waiters = n
-	return &c
-}
-
-// WithMinHold returns a copy of a whose grants are kept for d at least: see Mutex.WithMinHold.
-func (a *All) WithMinHold(d time.Duration) *All {
-	c := *a
-	c.q.minHold = d
-	return &c
-}
-
-// Acquire acquires all the names. There is one grant with a token for each name
-// (Grant.TokenOf), and one Release for all. Otherwise it is as Mutex.Acquire, with the same
-// errors; those about one of the names say which.
+// Acquire acquires the locks: see Mutex.Acquire. It returns a single grant, with a token for each
+// lock (Grant.TokenOf). An error that concerns one of the locks names it.
 func (a *All) Acquire(ctx context.Context) (*Grant, error) { return a.q.acquire(ctx, true) }
 
-// AcquireAsync is Acquire in the background: see Mutex.AcquireAsync.
+// TryAcquire is like Acquire but does not queue: if the locks are not all available, the error is
+// ErrNotAcquired and none is held.
+func (a *All) TryAcquire(ctx context.Context) (*Grant, error) { return a.q.acquire(ctx, false) }
+
+// AcquireAsync runs Acquire in the background: see Mutex.AcquireAsync.
 func (a *All) AcquireAsync(ctx context.Context) *Pending { return a.q.acquireAsync(ctx) }
 
-// TryAcquire is Acquire without waiting in the queue: if one of the names cannot be held,
-// the error is ErrNotAcquired, and none is held.
-func (a *All) TryAcquire(ctx context.Context) (*Grant, error) { return a.q.acquire(ctx, false) }
+// Validate returns the ErrInvalid or ErrUnsupported with which Acquire would reject the request
+// before sending it, or nil.
+func (a *All) Validate() error { return a.q.wrapError(a.q.engine.Validate(&a.q.Request)) }
+
+// WithOwner returns a copy of a that acquires for the given owner: see Mutex.WithOwner. It does
+// not wait for locks that the owner already holds.
+func (a *All) WithOwner(owner string) *All { return &All{a.q.withOwner(owner)} }
+
+// WithMaxHold returns a copy of a whose grants are lost after d: see Mutex.WithMaxHold.
+func (a *All) WithMaxHold(d time.Duration) *All { return &All{a.q.withMaxHold(d)} }
+
+// WithMinHold returns a copy of a whose grants last at least d: see Mutex.WithMinHold.
+func (a *All) WithMinHold(d time.Duration) *All { return &All{a.q.withMinHold(d)} }
+
+// WithMaxWaiters returns a copy of a that limits the queue to n: see Mutex.WithMaxWaiters.
+func (a *All) WithMaxWaiters(n int) *All { return &All{a.q.withMaxWaiters(n)} }

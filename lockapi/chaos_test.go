@@ -11,7 +11,6 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // poolSize is the limit of the semaphores.
@@ -92,10 +91,10 @@ func (c *chaos) client() *lockapi.Client {
 	w := c.w
 	l := &line{Backend: w.machine.Another()}
 	drift := time.Duration(c.n(1001) - 500)
-	client, err := lockapi.New(l, lockapi.Options{TTL: ttl, Label: "chaos"}.WithNow(func() time.Duration {
+	client, err := newClient(lockapi.Options{TTL: ttl, Label: "chaos"}, l, func() time.Duration {
 		now := w.now()
 		return now + now/1_000_000*drift
-	}))
+	})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -172,7 +171,7 @@ func (c *chaos) handle(client *lockapi.Client, maxHold time.Duration) acquiring 
 	case 1:
 		return permitsOf(client.Semaphore(pool, poolSize).WithMaxHold(maxHold), 1+c.n(poolSize))
 	case 2:
-		other := backend.Shared(fmt.Sprintf("other %d", c.n(2)))
+		other := lockapi.Shared(fmt.Sprintf("other %d", c.n(2)))
 		return client.All(lockapi.Exclusive(lock), lockapi.Permits(pool, 1+c.n(poolSize), poolSize), other).WithMaxHold(maxHold).Acquire
 	default:
 		return client.Mutex(lock).WithMaxHold(maxHold).Acquire
@@ -184,7 +183,7 @@ func (c *chaos) work(ctx context.Context, client *lockapi.Client) {
 	maxHold := time.Duration(0)
 	bounded := c.n(3) == 0
 	if bounded {
-		maxHold = lockapi.MarginOf(ttl) + 1 + c.some(ttl)
+		maxHold = marginOf(ttl) + 1 + c.some(ttl)
 	}
 	acquire := c.handle(client, maxHold)
 	ctx, cancel := context.WithTimeout(ctx, c.some(3*ttl))
@@ -202,7 +201,7 @@ func (c *chaos) work(ctx context.Context, client *lockapi.Client) {
 		c.sleep(g.Context(), c.some(ttl))
 	}
 	if c.n(4) == 0 {
-		_ = g.Extend(ctx, lockapi.MarginOf(ttl)+1+c.some(ttl))
+		_ = g.Extend(ctx, marginOf(ttl)+1+c.some(ttl))
 		c.sleep(g.Context(), c.some(ttl))
 	}
 	if !bounded || c.n(5) > 0 {
@@ -239,7 +238,7 @@ func (c *chaos) convert(ctx context.Context, g *lockapi.Grant) *lockapi.Grant {
 
 // A holding is one name of a grant that a client has got.
 type holding struct {
-	fsm.HeldView
+	lockapi.HeldLock
 	grant *lockapi.Grant
 }
 
@@ -255,7 +254,7 @@ func (c *chaos) enter(g, before *lockapi.Grant) {
 			if other.grant == before {
 				continue
 			}
-			if exclusive := other.Mode == fsm.Exclusive || mine.Mode == fsm.Exclusive; exclusive && other.Token >= mine.Token {
+			if exclusive := other.Mode == lockapi.ModeExclusive || mine.Mode == lockapi.ModeExclusive; exclusive && other.Token >= mine.Token {
 				c.t.Errorf("%q: token %d after %d", mine.Name, mine.Token, other.Token)
 			} else if !other.grant.Valid() {
 				continue

@@ -12,6 +12,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/agent"
 )
 
 // lateWithdrawal executes conversions and loses their answers. What withdraws them arrives when the result is called.
@@ -208,11 +209,11 @@ func TestResumeDuringUpgrade(t *testing.T) {
 func TestUpgradeWithKeyOfAnother(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a, _ := w.agent()
-		nobody := lockapi.Beneficiary{}
+		nobody := agent.Beneficiary{}
 		var reads [2]fsm.Result
 		for i := range reads {
 			q := request(nobody, "x", 0)
-			q.Wants = []fsm.LockSpec{backend.Shared("x")}
+			q.Specs = []fsm.LockSpec{backend.Shared("x")}
 			reads[i] = w.gets(a, q, fsm.StatusOK)
 		}
 		upgrade := request(nobody, "x", time.Hour)

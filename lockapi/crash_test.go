@@ -26,7 +26,7 @@ func (w *world) mortal(o lockapi.Options, crash func() bool, after bool) (c *loc
 	w.t.Helper()
 	m := &mortal{Backend: w.machine.Another(), crash: crash, after: after}
 	o.TTL, o.Label = ttl, "mortal"
-	c, err := lockapi.New(m, o.WithNow(w.now))
+	c, err := lockapi.New(w.clocked(m), o)
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -8,66 +8,63 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A Prospect is what an acquire would have met, a moment ago.
-type Prospect struct {
-	// Free: it would have been granted at once.
-	Free bool
-	// Place is the one that it would have had, in the longest of the queues; 0 if it would not have waited.
-	Place int
-	// Lock is the first that it would have waited for, with who holds it, who waits, and what keeps it from becoming free.
-	Lock fsm.LockView
+// A DryRunResult describes what an acquire would have encountered.
+type DryRunResult struct {
+	Free     bool     // the acquire would have been granted immediately
+	Position int      // otherwise, its position in the longest queue, from 1
+	Lock     LockInfo // and the first lock that it would have waited for
 }
 
-// DryRun tells whether Acquire would wait, on whom, and at which place. It acquires nothing, and the answer may be old when it arrives: to get the locks if they
-// are free, use TryAcquire. A guarded name counts as free if no client of lockd has it. The errors are those of Client.Inspect, ErrInvalid and ErrConflict.
-func (a *All) DryRun(ctx context.Context) (Prospect, error) {
-	p, free := Prospect{Free: true}, 0
-	if err := a.q.validate(); err != nil {
-		return Prospect{}, a.q.wrapError(err)
+// DryRun reports whether Acquire would wait, and for what, without acquiring anything. The result
+// can be stale by the time it arrives: to take the locks if they are free, use TryAcquire. A
+// guarded name counts as free if no lockd client holds it. The errors are ErrConflict and those of
+// Client.Inspect.
+func (a *All) DryRun(ctx context.Context) (DryRunResult, error) {
+	q := &a.q
+	if err := a.Validate(); err != nil {
+		return DryRunResult{}, err
 	}
-	for _, w := range a.q.wants {
-		view, err := a.q.client.Inspect(ctx, backend.Query{Name: w.Name})
-		if err != nil {
-			return Prospect{}, err
+	result, free := DryRunResult{Free: true}, 0
+	for _, s := range q.Specs {
+		v, err := inspect(ctx, q.engine, s.Name)
+		switch {
+		case err != nil:
+			return DryRunResult{}, err
+		case v.Kind != 0 && v.Kind != s.Kind:
+			return DryRunResult{}, q.wrapError(&backend.ConflictError{Want: s, Kind: v.Kind})
+		case v.Kind == fsm.KindSemaphore && v.Limit != s.Limit && !q.engine.Capabilities().Resizing:
+			return DryRunResult{}, q.wrapError(&backend.ConflictError{Want: s, Kind: v.Kind, Limit: v.Limit})
 		}
-		for i := range view.Locks {
-			l := &view.Locks[i]
-			switch {
-			case l.Kind != 0 && l.Kind != w.Kind:
-				return Prospect{}, a.q.wrapError(&ConflictError{Want: w, Kind: l.Kind})
-			case l.Kind == fsm.KindSemaphore && l.Limit != w.Limit && !a.q.client.capabilities.Resizing:
-				return Prospect{}, a.q.wrapError(&ConflictError{Want: w, Kind: l.Kind, Limit: l.Limit})
-			case l.Waits == 0 && admits(l, &w), a.q.reenters(l, &w):
-				free++
-				continue
-			}
-			if p.Free {
-				p.Free, p.Lock = false, *l
-			}
-			p.Place = max(p.Place, int(l.Waits)+1)
+		l, spec := publicLock(v), publicSpec(s)
+		if l.WaiterCount == 0 && l.admits(spec) || q.reenters(&l, spec) {
+			free++
+			continue
 		}
+		if result.Free {
+			result.Free, result.Lock = false, l
+		}
+		result.Position = max(result.Position, l.WaiterCount+1)
 	}
-	if a.q.need > 0 && free >= a.q.need {
-		return Prospect{Free: true}, nil
+	if q.Need > 0 && free >= q.Need {
+		return DryRunResult{Free: true}, nil
 	}
-	return p, nil
+	return result, nil
 }
 
-// reenters tells whether the request's owner has the lock already.
-func (q *request) reenters(l *fsm.LockView, w *fsm.LockSpec) bool {
-	return q.owner != "" && l.Kind == fsm.KindLock && slices.ContainsFunc(l.Holders, func(h fsm.HolderView) bool {
-		return h.Owner == q.owner && h.Session == q.client.Session() && h.Mode == w.Mode
+// reenters reports whether the request's owner already holds l in the requested mode.
+func (q *request) reenters(l *LockInfo, s LockSpec) bool {
+	return q.Owner != "" && s.Mode != ModePermits && slices.ContainsFunc(l.Holders, func(h Holder) bool {
+		return h.Owner == q.Owner && h.Session == uint64(q.engine.SessionID()) && h.Mode == s.Mode
 	})
 }
 
-// admits tells whether the holders of a lock leave room for another.
-func admits(l *fsm.LockView, w *fsm.LockSpec) bool {
-	taken := uint64(int(l.Holds) - len(l.Holders)) // at least one permit for each that is not listed
-	for i := range l.Holders {
-		if h := &l.Holders[i]; w.Mode == fsm.Exclusive || h.Mode == fsm.Exclusive {
-			return false
-		}
-		taken += uint64(l.Holders[i].Permits)
+// admits reports whether l's holders leave room for s.
+func (l *LockInfo) admits(s LockSpec) bool {
+	if s.Mode == ModePermits {
+		held := l.permitsHeld()
+		return held == 0 || held+int64(s.Permits) <= int64(min(s.Limit, l.Limit))
 	}
-	return w.Kind != fsm.KindSemaphore || taken == 0 || taken+uint64(w.Permits) <= uint64(min(w.Limit, l.Limit))
+	return !slices.ContainsFunc(l.Holders, func(h Holder) bool {
+		return s.Mode == ModeExclusive || h.Mode == ModeExclusive
+	})
 }

@@ -13,14 +13,14 @@ func TestDryRun(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.client(lockapi.Options{})
 		other, _ := w.client(lockapi.Options{Label: "other"})
-		dry := func(a *lockapi.All) lockapi.Prospect {
+		dry := func(a *lockapi.All) lockapi.DryRunResult {
 			t.Helper()
 			p, err := a.DryRun(w.ctx)
 			if err != nil {
 				t.Fatal(err)
 			}
 			g, err := a.TryAcquire(w.ctx)
-			if p.Free != (err == nil) || (p.Place > 0) == p.Free {
+			if p.Free != (err == nil) || (p.Position > 0) == p.Free {
 				t.Errorf("%+v, then %v", p, err)
 			}
 			if g != nil {
@@ -30,12 +30,12 @@ func TestDryRun(t *testing.T) {
 		}
 		x, r := w.acquire(other.Mutex("x")), w.take(other.RWMutex("r").RAcquire)
 		s := w.take(other.All(lockapi.Permits("s", 2, 3)).Acquire)
-		if p := dry(c.All(lockapi.Exclusive("free"), lockapi.Exclusive("x"))); p.Place != 1 || p.Lock.Name != "x" || p.Lock.Holders[0].Label != "other" {
+		if p := dry(c.All(lockapi.Exclusive("free"), lockapi.Exclusive("x"))); p.Position != 1 || p.Lock.Name != "x" || p.Lock.Holders[0].Label != "other" {
 			t.Errorf("%+v", p)
 		}
 		next := w.begin(other.Mutex("x"))
 		synctest.Wait()
-		if p := dry(c.All(lockapi.Shared("x"))); p.Place != 2 {
+		if p := dry(c.All(lockapi.Shared("x"))); p.Position != 2 {
 			t.Errorf("%+v", p)
 		}
 		dry(c.All(lockapi.Shared("r")))

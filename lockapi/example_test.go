@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backend"
 	_ "github.com/lockd-io/lockd/lockapi/mem" // mem://
 )
 
@@ -139,15 +138,18 @@ func ExampleGrant_Extend() {
 	// <nil>
 }
 
-func ExampleClient_Inspect() {
+func ExampleClient_List() {
 	ctx := context.Background()
 	client := open()
 	defer client.Close(ctx)
 
 	grant, _ := client.Mutex("shelf/a").WithOwner("ann").Acquire(ctx)
 	defer grant.Release(ctx)
-	view, _ := client.Inspect(ctx, backend.Query{Prefix: "shelf/"})
-	for _, l := range view.Locks {
+	for l, err := range client.List(ctx, "shelf/") {
+		if err != nil {
+			fmt.Println(err)
+			return
+		}
 		fmt.Println(l.Name, l.Holders[0].Owner, l.Holders[0].Token == grant.Token)
 	}
 	// Output:

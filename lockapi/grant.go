@@ -2,164 +2,149 @@ package lockapi
 
 import (
 	"context"
-	"errors"
-	"slices"
+	"strconv"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A Token is a fencing token: a number that increases with every new hold, over all names. It fits into a signed 64-bit integer. As text it is decimal, which
-// is how JavaScript must read it, since tokens can exceed 2^53.
-type Token = fsm.Token
+// A Token is a fencing token: a number that increases with every new hold of any lock. It fits in
+// a signed 64-bit integer. It can exceed 2^53, so pass it to JavaScript as a string.
+type Token uint64
 
-// A Grant is one successful acquire. It ends with Release, or is lost: its MaxHold passes,
-// the session ends, an operator releases it, or the client has had no answer for so long
-// that the session may have ended. A grant that has ended never becomes valid again. Any
-// number of goroutines may use it.
+// String returns the token in decimal.
+func (t Token) String() string { return strconv.FormatUint(uint64(t), 10) }
+
+// A Grant is the result of one successful acquire. It is safe for concurrent use.
+//
+// A grant ends with Release, or it is lost: its max hold expires, its session ends, an operator
+// releases it, or the client has gone without a response for so long that the session might have
+// expired. A grant that has ended never becomes valid again, even if the service responds later:
+// the client then releases the lock before it sends anything else.
 type Grant struct {
 	// Name is the name of the lock, or the first of several.
 	Name string
-	// Token is the fencing token of the hold, greater than that of every earlier hold.
-	// Send it with every write to the resource that the lock protects, which must reject a
-	// token that is lower than one it has seen. It is that of the first name; TokenOf has
-	// the others.
+	// Token is the fencing token for Name. Send it with every write to the protected resource,
+	// which must reject tokens lower than the highest that it has seen.
 	Token Token
 
-	session *session
-	id      fsm.GrantID
-	want    fsm.LockSpec   // of the first name
-	rest    []fsm.HeldView // further names
-	owner   string
-	within  []fsm.GrantRef // the grants within which it was acquired
-	count   uint32
-
-	// Guarded by session.mu.
-	confirmed bool          // the application has it
-	unused    bool          // the application never had it
-	until     fsm.Instant   // the end of its MaxHold; 0 is none
-	since     fsm.Instant   // of a guarded name, see fsm.Result; else 0
-	ends      time.Duration // of a guarded name: when it ends, by the client's clock
-	over      chan struct{} // of a guarded name: closed when it has ended
-	place     int           // in session.maxHolds or session.guards; -1 if not there
-	cause     error         // why it has ended; context.Canceled after Release
-	ctx       context.Context
-	cancel    context.CancelCauseFunc // nil until Context is called
-	release   releaseState
-	upgrades  upgradeState
+	state session.Grant
 }
 
-func newGrant(s *session, c *fsm.Command, r fsm.Result) *Grant {
-	wants := c.Specs
-	if c.Need > 0 {
-		wants = slices.DeleteFunc(slices.Clone(wants), func(w fsm.LockSpec) bool {
-			place := slices.IndexFunc(c.Specs, func(o fsm.LockSpec) bool { return o.Name == w.Name })
-			return r.Value&(1<<place) == 0
-		})
-	}
-	g := &Grant{
-		Name: wants[0].Name, Token: r.Token, owner: c.Owner,
-		session: s, id: r.Grant, want: wants[0], until: r.Until, since: r.Since, count: r.Count, place: -1,
-	}
-	g.ends, _ = s.belief.untilOf(r.Since, r.Until)
-	if len(wants) > 1 {
-		tokens := r.Rest.All()
-		g.rest = make([]fsm.HeldView, len(wants)-1)
-		for i := range g.rest {
-			g.rest[i].LockSpec = wants[i+1]
-			if i < len(tokens) {
-				g.rest[i].Token = tokens[i]
-			}
-		}
-	}
-	return g
+// A HeldLock is one lock of a grant.
+type HeldLock struct {
+	LockSpec
+	Token Token
 }
 
-// Held lists the names that the grant holds, each with its fencing token: in the order of the
-// acquire, or sorted by name if the grant was resumed. It does not change when the grant
-// ends.
-func (g *Grant) Held() []fsm.HeldView {
-	return append([]fsm.HeldView{{LockSpec: g.want, Token: g.Token}}, g.rest...)
+// newGrant allocates a grant and the engine's state for it in one piece.
+func newGrant(name string, token fsm.Token) *session.Grant {
+	g := &Grant{Name: name, Token: Token(token)}
+	g.state.Public = g
+	return &g.state
 }
 
-// TokenOf is the fencing token of one of the grant's names; 0, which is no token, if the
-// grant does not have the name.
-func (g *Grant) TokenOf(name string) Token {
-	if name == g.Name {
-		return g.Token
+func publicGrant(g *session.Grant) *Grant {
+	if g == nil {
+		return nil
 	}
-	for i := range g.rest {
-		if g.rest[i].Name == name {
-			return g.rest[i].Token
-		}
-	}
-	return 0
+	return g.Public.(*Grant)
 }
 
-// Owner is the owner given by WithOwner; "" if there was none.
-func (g *Grant) Owner() string { return backend.GivenOwner(g.owner) }
+func publicGrants(all []*session.Grant) []*Grant { return convertAll(all, publicGrant) }
 
-// Context ends when the grant does. Its cause is ErrLost, unless the grant was released
-// (context.Canceled) or its client closed (ErrClosed). Do the work that the lock protects
-// under it. It is not derived from your context: combine the two. An acquire under it is
-// within the grant, and so gets ErrDeadlock if it would wait for ever because of that.
-func (g *Grant) Context() context.Context {
-	s := g.session
-	s.mu.Lock()
-	defer s.unlock()
-	if g.ctx == nil {
-		ctx, cancel := context.WithCancelCause(Within(context.Background(), g.Chain()...))
-		if g.cause != nil {
-			cancel(g.cause)
-		}
-		g.ctx, g.cancel = ctx, cancel
-	}
-	return g.ctx
+// Release ends the grant. The lock is free once every grant of the hold has ended. Whatever Release
+// returns, the grant is no longer valid, and the client retries in the background until the service
+// responds or the session ends. It is safe to call Release late, twice, or with an ended context.
+//
+// The error is nil if this call or an earlier one released the grant. ErrLost means that the grant
+// had already ended, so the next holder might have worked concurrently. If there is no response
+// within 100 ms after ctx ends, the error matches ErrUnknown and ctx's error; another call waits
+// for the same response.
+func (g *Grant) Release(ctx context.Context) error {
+	return wrapError("release", g.Name, g.state.Release(ctx))
 }
 
-// Valid checks the clock and tells whether the lock is certainly still held. Once it is
-// false, it stays false.
-func (g *Grant) Valid() bool {
-	s := g.session
-	s.mu.Lock()
-	defer s.unlock()
-	s.lapse(s.now())
-	return g.cause == nil
+// Context returns a context that is canceled when the grant ends. Do the protected work under it.
+// Its cause is context.Canceled after Release, ErrClosed after Client.Close, and otherwise ErrLost.
+// It does not derive from your context: combine the two. An acquire under it is nested in the
+// grant: see Within.
+func (g *Grant) Context() context.Context { return g.state.Context() }
+
+// Valid checks the clock and reports whether the lock is certainly still held. Once false, it stays
+// false.
+func (g *Grant) Valid() bool { return g.state.Valid() }
+
+// ValidUntil returns when the grant ends without a further renewal, or when its max hold expires,
+// whichever is earlier. It returns the zero time once the grant has ended.
+func (g *Grant) ValidUntil() time.Time { return g.state.ValidUntil() }
+
+// Extend moves the end of the grant's max hold to d from now, but never earlier. It does nothing if
+// the grant has no max hold. d has the same limits as for Mutex.WithMaxHold.
+//
+// On success the grant is valid. The error is ErrLost if the grant was lost, and ErrNotHeld if it
+// was released. If ctx ends first, the error matches ErrUnknown and ctx's error: the grant might or
+// might not have been extended.
+func (g *Grant) Extend(ctx context.Context, d time.Duration) error {
+	return wrapError("extend", g.Name, g.state.Extend(ctx, d))
 }
 
-// ValidUntil is when the grant ends if the session is not renewed before, or when its
-// MaxHold ends, if that is earlier. The client renews while the service answers. It is the
-// zero time once the grant has ended.
-func (g *Grant) ValidUntil() time.Time {
-	s := g.session
-	s.mu.Lock()
-	defer s.unlock()
-	s.lapse(s.now())
-	if g.cause != nil {
-		return time.Time{}
-	}
-	return s.wallTime(s.validUntil(g))
+// Held lists the grant's locks with their tokens: in the order of the acquire, or sorted by name if
+// the grant was resumed. The list stays the same after the grant has ended.
+func (g *Grant) Held() []HeldLock { return convertAll(g.state.Held(), publicHeld) }
+
+// TokenOf returns the fencing token for one of the grant's locks, or 0 for any other name.
+func (g *Grant) TokenOf(name string) Token { return Token(g.state.TokenOf(name)) }
+
+// Owner returns the owner that was set by WithOwner, if any.
+func (g *Grant) Owner() string { return g.state.Owner() }
+
+// Count returns how many grants the owner had for Name when this one was acquired, including this
+// one. It exceeds 1 only for a reentrant acquire.
+func (g *Grant) Count() int { return g.state.Count() }
+
+// Downgrade turns a write lock into a read lock, without letting another writer in between. It
+// returns a new grant with the same tokens, and g ends immediately, as if released.
+//
+// g is released even if Downgrade fails, except with ErrInvalid (g holds permits) or ErrUnsupported
+// (see Capabilities.Conversions). The other errors are those of Mutex.Acquire, ErrNotHeld if g has
+// ended, and ErrConflict if the owner holds one of the locks more than once.
+func (g *Grant) Downgrade(ctx context.Context) (*Grant, error) {
+	next, err := g.state.Downgrade(ctx)
+	return publicGrant(next), wrapError("downgrade", g.Name, err)
 }
 
-// wallTime is a time of the client's clock as a time.Time. It reads that clock last: if this process stands still in between, the result is early.
-func (s *session) wallTime(at time.Duration) time.Time {
-	wall := time.Now()
-	return wall.Add(at - s.now())
+// Upgrade turns a read lock into a write lock once the other readers have released. It waits at the
+// head of the queue, so what was read under g is still current. It returns a new grant with a new
+// token, and g ends as if released.
+//
+// On error g is unaffected, unless it was lost in the meantime. If another reader is already
+// waiting to upgrade, the error is ErrDeadlock and the caller must release g. The other errors are
+// those of Downgrade.
+func (g *Grant) Upgrade(ctx context.Context) (*Grant, error) {
+	next, err := g.state.Upgrade(ctx, true)
+	return publicGrant(next), wrapError("upgrade", g.Name, err)
 }
 
-// Count is the number of grants of the first name's hold, including this one, at the time of
-// the acquire: 1, or more if the owner held it already (WithOwner).
-func (g *Grant) Count() int { return int(g.count) }
+// TryUpgrade is like Upgrade but does not wait: if there are other readers, the error is
+// ErrNotAcquired.
+func (g *Grant) TryUpgrade(ctx context.Context) (*Grant, error) {
+	next, err := g.state.Upgrade(ctx, false)
+	return publicGrant(next), wrapError("upgrade", g.Name, err)
+}
 
-// gone is the error of using a grant that has ended, or nil.
-func (g *Grant) gone() error {
-	s := g.session
-	s.mu.Lock()
-	defer s.unlock()
-	s.lapse(s.now())
-	if errors.Is(g.cause, context.Canceled) {
-		return ErrNotHeld
-	}
-	return g.cause
+// Chain returns a string that identifies the grant, preceded by the grants in which it is nested,
+// separated by spaces. Pass it to Within in another process. It lets that process claim to work
+// under these grants and store their values (Client.Store), and nothing else.
+func (g *Grant) Chain() string { return backend.FormatChain(g.state.Chain()) }
+
+// Within returns a context for work that is nested in the grants of a chain (Grant.Chain): they are
+// held until that work is done. An acquire under the context fails with ErrDeadlock if it would
+// wait forever because of them. Within ignores malformed parts of the chain.
+//
+// Use Within for grants of another process. Grant.Context is already nested in its grant.
+func Within(ctx context.Context, chain string) context.Context {
+	return session.Within(ctx, backend.ParseChain(chain))
 }

@@ -157,7 +157,7 @@ func TestStandstillWhileHeld(t *testing.T) {
 		defer m.stop()
 		c, _ := w.client(lockapi.Options{TTL: long})
 		// It would end between the acquire of other and the end of the test.
-		plain := w.take(c.Mutex("plain").WithMaxHold(lockapi.MarginOf(long) + keyLives + 3*time.Second).Acquire)
+		plain := w.take(c.Mutex("plain").WithMaxHold(marginOf(long) + keyLives + 3*time.Second).Acquire)
 		g := w.acquire(c.Mutex("x")) // at 3 s, when the mirror looks for the first time
 		m.off.Store(true)
 		w.stall(keyLives - 5*time.Second)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -15,7 +14,7 @@ func TestHolders(t *testing.T) {
 		other, _ := w.client(lockapi.Options{Label: "other"})
 		type lock interface {
 			IsLocked(ctx context.Context) (bool, error)
-			Holders(ctx context.Context) ([]fsm.HolderView, error)
+			Holders(ctx context.Context) ([]lockapi.Holder, error)
 		}
 		want := func(name string, m lock, locked bool, holders int) {
 			t.Helper()

@@ -101,7 +101,7 @@ func (l *locker) oldest() *lockerHold {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.held) == 0 {
-		panic(wrapError("unlock", l.request.want.Name, ErrNotHeld))
+		panic(wrapError("unlock", l.request.Spec.Name, ErrNotHeld))
 	}
 	h := l.held[0]
 	l.held = l.held[1:]

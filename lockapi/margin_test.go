@@ -47,7 +47,7 @@ func TestMarginOfAResumedSession(t *testing.T) {
 			began := time.Now()
 			l.cut()
 			<-kept.Context().Done()
-			believes := test.session - test.session/lockapi.DriftShare - lockapi.MarginOf(test.session)
+			believes := test.session - test.session/driftShare - marginOf(test.session)
 			if d := time.Since(began); !near(d, believes) {
 				t.Errorf("session %v, options %v: believed for %v, not %v", test.session, test.options, d, believes)
 			}

@@ -86,7 +86,7 @@ func TestReadersAndWriters(t *testing.T) {
 		w.still(writer)
 		w.release(r2)
 		wrote := <-writer
-		if held := wrote.Held(); len(held) != 1 || held[0].Mode != fsm.Exclusive || held[0].Token != wrote.Token {
+		if held := wrote.Held(); len(held) != 1 || held[0].Mode != lockapi.ModeExclusive || held[0].Token != wrote.Token {
 			t.Errorf("held: %+v", held)
 		}
 		w.still(r3)
@@ -116,7 +116,7 @@ func TestReaderReentry(t *testing.T) {
 		}
 		_, err := mine.Acquire(t.Context())
 		conflict := new(lockapi.ConflictError)
-		if !errors.Is(err, lockapi.ErrConflict) || !errors.As(err, &conflict) || conflict.Mode != fsm.Shared || conflict.Want.Name != "x" {
+		if !errors.Is(err, lockapi.ErrConflict) || !errors.As(err, &conflict) || conflict.Mode != lockapi.ModeShared || conflict.Spec.Name != "x" {
 			t.Errorf("another mode: %v", err)
 		}
 		if want := `the owner holds "x" in shared mode, and requested it in exclusive mode`; !strings.Contains(err.Error(), want) {
@@ -151,7 +151,7 @@ func TestSemaphore(t *testing.T) {
 		w.still(many)
 		w.release(b)
 		g := <-many
-		if held := g.Held(); held[0].Permits != 5 || held[0].Limit != 5 || held[0].Kind != fsm.KindSemaphore {
+		if held := g.Held(); held[0].Permits != 5 || held[0].Limit != 5 || held[0].Mode != lockapi.ModePermits {
 			t.Errorf("held: %+v", held)
 		}
 		w.release(g)
@@ -170,7 +170,7 @@ func TestSemaphoreIsNoLock(t *testing.T) {
 		g := w.take(permitsOf(c.Semaphore("pool", 8), 1))
 		_, err := c.Mutex("pool").TryAcquire(t.Context())
 		conflict := new(lockapi.ConflictError)
-		if !errors.As(err, &conflict) || conflict.Kind != fsm.KindSemaphore || !strings.Contains(err.Error(), "is currently a semaphore, and was requested as a lock") {
+		if !errors.As(err, &conflict) || !conflict.Semaphore || !strings.Contains(err.Error(), "is currently a semaphore, and was requested as a lock") {
 			t.Errorf("a semaphore as a lock: %v", err)
 		}
 		w.release(g)
@@ -201,7 +201,7 @@ func TestAll(t *testing.T) {
 		}
 		last := held.Token
 		for i, name := range []string{"a", "b", "c", "d"} {
-			if h := g.Held()[i]; h.Name != name || h.Token <= last || h.Token != g.TokenOf(name) || h.Token != w.tokenOf(name, one.Session()) {
+			if h := g.Held()[i]; h.Name != name || h.Token <= last || h.Token != g.TokenOf(name) || fsm.Token(h.Token) != w.tokenOf(name, fsm.SessionID(one.Session())) {
 				t.Errorf("%q: %+v, %d, after %d", name, h, g.TokenOf(name), last)
 			}
 			last = g.TokenOf(name)
@@ -273,7 +273,7 @@ func TestAllConflict(t *testing.T) {
 		g := w.take(permitsOf(c.Semaphore("pool", 8), 1))
 		_, err := c.All(lockapi.Exclusive("a"), lockapi.Exclusive("pool")).Acquire(t.Context())
 		conflict := new(lockapi.ConflictError)
-		if !errors.As(err, &conflict) || conflict.Want.Name != "pool" || conflict.Kind != fsm.KindSemaphore {
+		if !errors.As(err, &conflict) || conflict.Spec.Name != "pool" || !conflict.Semaphore {
 			t.Errorf("%+v, %v", conflict, err)
 		}
 		w.release(g)
@@ -285,9 +285,9 @@ func TestAllConflict(t *testing.T) {
 func TestBadRequests(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.client(lockapi.Options{})
-		many := make([]fsm.LockSpec, fsm.SpecsMax+1)
+		many := make([]lockapi.LockSpec, fsm.SpecsMax+1)
 		for i := range many {
-			many[i] = backend.Exclusive(fmt.Sprint(i))
+			many[i] = lockapi.Exclusive(fmt.Sprint(i))
 		}
 		for want, acquire := range map[string]acquiring{
 			"the name is empty":                        c.Mutex("").Acquire,

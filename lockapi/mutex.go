@@ -5,92 +5,75 @@ import (
 	"time"
 )
 
-// A Mutex is a name that one owner can hold at a time. It has no state, so it costs nothing
-// to make and to copy; any number of goroutines may use it.
+// A Mutex is a lock that one owner holds at a time. It is a stateless handle: cheap to create and
+// to copy, and safe for concurrent use.
 //
-// Every acquire is its own owner, so that goroutines that share a Mutex exclude each other.
-// As with sync.Mutex, acquiring it again while holding it is a deadlock. WithOwner makes
-// it re-entrant.
-//
-// A Mutex, an RWMutex and `lockd run` with the same name exclude each other: a Mutex is an
-// RWMutex without readers.
+// Every acquire is a separate owner, so goroutines that share a Mutex exclude each other. As with
+// sync.Mutex, acquiring it again while holding it deadlocks; WithOwner makes it reentrant. A Mutex,
+// an RWMutex and `lockd run` exclude each other if they use the same name.
 type Mutex struct{ q request }
 
-// Mutex returns the exclusive lock called name. Nothing is sent, and name is not checked,
-// before the first acquire.
-func (c *Client) Mutex(name string) *Mutex { return &Mutex{request{client: c, want: Exclusive(name)}} }
+// Mutex returns the exclusive lock with the given name. The name is validated, and the service
+// contacted, only when the lock is used.
+func (c *Client) Mutex(name string) *Mutex { return &Mutex{c.request(Exclusive(name))} }
 
-// WithOwner returns a copy of m that acquires for the given owner. If the owner already
-// holds the lock through this Client, the acquire succeeds at once, with a new grant and
-// the token of the existing hold. An owner is a value that you pass along, for example the
-// id of a request: at most 128 bytes of UTF-8, not starting with "~". "" is no explicit
-// owner.
+// Acquire waits in the lock's FIFO queue until the lock is granted or ctx ends. On success the
+// grant is valid. If the session ends while Acquire waits, it queues again in the next session.
 //
-// An owner is taken to keep what it has while it waits for something else. So an acquire that would wait for ever because of that gets
-// ErrDeadlock.
-func (m *Mutex) WithOwner(owner string) *Mutex {
-	c := *m
-	c.q.owner = owner
-	return &c
-}
-
-// WithMaxHold returns a copy of m whose grants end, and are lost, after d, even if the
-// session is renewed. The time counts from the grant, not from the call. d must be longer
-// than the margin by which a holder stops earlier: the greater of 200 ms and a tenth of
-// the session's TTL (that of the earlier process if the session was resumed). 0 is no
-// limit.
-func (m *Mutex) WithMaxHold(d time.Duration) *Mutex {
-	c := *m
-	c.q.maxHold = d
-	return &c
-}
-
-// WithMinHold returns a copy of m whose lock stays held for d after it was granted, also if it is released before, its session
-// ends or its process dies: then nobody holds it, and nobody gets it. So a job that several machines start by their clocks runs once
-// and not once on each, if d is longer than the clocks may differ. Only an operator can end that earlier. d must not be longer than
-// the MaxHold, if there is one. Without Capabilities.MinHold, Acquire returns ErrUnsupported.
-func (m *Mutex) WithMinHold(d time.Duration) *Mutex {
-	c := *m
-	c.q.minHold = d
-	return &c
-}
-
-// WithMaxWaiters returns a copy of m whose Acquire does not wait if more than n would wait then, this one included: the error is
-// ErrNotAcquired, at once. So callers do not pile up behind a lock that is held for long. 0 is no limit. redis:// and etcd:// have none: ErrUnsupported.
-func (m *Mutex) WithMaxWaiters(n int) *Mutex {
-	c := *m
-	c.q.waiters = n
-	return &c
-}
-
-// Acquire waits in the queue of the name, first come, first served, until the lock is
-// granted or ctx ends. On success the lock is held and the grant is valid.
+// On error the lock is not held. When ctx ends, Acquire returns ctx's error within 100 ms. The
+// error may also match one of these:
 //
-// On error the lock is not held. When ctx ends, Acquire returns within a tenth of a second,
-// with ctx's error. errors.Is may also find one of these:
+//   - ErrNotAcquired: the acquire was queued, and another owner holds the lock.
+//   - ErrUnavailable: the acquire was not sent, or the Redis server that guards the name did not
+//     respond. If a node was overloaded, the error also matches ErrOverloaded.
+//   - ErrUnknown: the service has not yet confirmed that the acquire is withdrawn. The client keeps
+//     trying in the background; if it dies, the acquire ends with the session.
 //
-//   - ErrNotAcquired: somebody else holds the lock, and Acquire was in the queue.
-//   - ErrUnavailable: the acquire was not sent. If that is because of overload, it is
-//     ErrOverloaded, too. Or the Redis server that guards the name has not answered.
-//   - ErrUnknown: the acquire is being withdrawn, which is not confirmed yet. The client
-//     continues in the background; if it dies, the acquire ends with its session.
+// If it matches none, ctx ended before any response, and it is unknown who holds the lock. The
+// queue is as it was before the call, except after ErrUnknown, and after ErrClosed from a closed
+// backend, in which case the acquire ends when the session expires.
 //
-// If there is none of them, ctx ended before the call or before there was an answer: who
-// holds the lock is unknown. Except for ErrUnknown, and ErrClosed if it was the backend that
-// was closed, the queue is as if Acquire had not been called. After a closed backend, the
-// service knows that at the end of the session's TTL.
-//
-// If the session ends while Acquire waits, it queues again with the next session. Other
-// errors are ErrDeadlock, ErrInvalid, ErrLimit, ErrConflict, ErrUnsupported, ErrForbidden, ErrFenced,
-// ErrClosed, and ErrLost if MaxHold had passed before the grant could be used.
+// Other errors are ErrDeadlock, ErrInvalid, ErrLimit, ErrConflict, ErrUnsupported, ErrForbidden,
+// ErrFenced, ErrClosed, and ErrLost if the max hold expired before the grant could be used.
 func (m *Mutex) Acquire(ctx context.Context) (*Grant, error) { return m.q.acquire(ctx, true) }
 
-// AcquireAsync is Acquire in the background. It returns at once, also if the request is
-// malformed: Pending.Result has the grant or the error.
+// TryAcquire is like Acquire but does not queue: if another owner holds the lock or waits for it,
+// the error is ErrNotAcquired. It still waits for the service's response until ctx ends. Without a
+// response the error is never ErrNotAcquired, because the lock might be free.
+func (m *Mutex) TryAcquire(ctx context.Context) (*Grant, error) { return m.q.acquire(ctx, false) }
+
+// AcquireAsync runs Acquire in the background and returns immediately. Pending.Result reports the
+// grant or the error, even for a malformed request.
 func (m *Mutex) AcquireAsync(ctx context.Context) *Pending { return m.q.acquireAsync(ctx) }
 
-// TryAcquire is Acquire without waiting in the queue: if somebody else holds the lock or
-// waits for it, the error is ErrNotAcquired. It still waits for the answer until ctx ends.
-// Without an answer, also of the Redis server that guards the name, the error is not
-// ErrNotAcquired, because the lock may be free.
-func (m *Mutex) TryAcquire(ctx context.Context) (*Grant, error) { return m.q.acquire(ctx, false) }
+// WithOwner returns a copy of m that acquires for the given owner, such as a request ID: at most
+// 128 bytes of UTF-8, not starting with "~". If the owner already holds the lock through this
+// Client, an acquire succeeds immediately, with a new grant and the token of the existing hold.
+// The empty string restores the default.
+//
+// Deadlock detection assumes that an owner keeps its locks while it waits for another.
+func (m *Mutex) WithOwner(owner string) *Mutex { return &Mutex{m.q.withOwner(owner)} }
+
+// WithMaxHold returns a copy of m whose grants are lost d after they were granted, even if the
+// session is renewed. d must exceed the session's safety margin (see Options.TTL; a resumed session
+// keeps its original TTL). 0 means no limit.
+func (m *Mutex) WithMaxHold(d time.Duration) *Mutex { return &Mutex{m.q.withMaxHold(d)} }
+
+// WithMinHold returns a copy of m whose lock stays unavailable for d after it was granted, even if
+// the holder releases it or dies. Only an operator can free it earlier. A job that several hosts
+// start by their own clocks therefore runs once, provided that d exceeds the clock skew. d must not
+// exceed the max hold, if any. Without Capabilities.MinHold, acquires return ErrUnsupported.
+func (m *Mutex) WithMinHold(d time.Duration) *Mutex { return &Mutex{m.q.withMinHold(d)} }
+
+// WithMaxWaiters returns a copy of m whose Acquire fails immediately with ErrNotAcquired if it
+// would make the queue longer than n. This keeps callers from piling up behind a slow holder. 0
+// means no limit. With redis:// and etcd://, acquires return ErrUnsupported.
+func (m *Mutex) WithMaxWaiters(n int) *Mutex { return &Mutex{m.q.withMaxWaiters(n)} }
+
+// Holders lists the lock's holders. The result can be stale by the time it arrives: never use it to
+// decide whether to work without the lock. The errors are those of Client.Inspect.
+func (m *Mutex) Holders(ctx context.Context) ([]Holder, error) { return m.q.holders(ctx) }
+
+// IsLocked reports whether any client, including this one, holds the lock. The result can be stale
+// by the time it arrives: to take the lock if it is free, use TryAcquire.
+func (m *Mutex) IsLocked(ctx context.Context) (bool, error) { return m.q.isHeld(ctx) }

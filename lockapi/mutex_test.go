@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -18,7 +19,7 @@ func TestHoldAndRelease(t *testing.T) {
 		if g.Token == 0 || g.Name != "jobs" || g.Count() != 1 {
 			t.Errorf("grant %+v", g)
 		}
-		if v := w.show("jobs"); len(v.Holders) != 1 || v.Holders[0].Token != g.Token || v.Holders[0].Session != c.Session() {
+		if v := w.show("jobs"); len(v.Holders) != 1 || v.Holders[0].Token != fsm.Token(g.Token) || v.Holders[0].Session != fsm.SessionID(c.Session()) {
 			t.Errorf("holders %+v", v.Holders)
 		}
 		time.Sleep(10 * time.Minute) // renewed all the time
@@ -110,7 +111,7 @@ func TestBadRequestsAreRefusedBeforeTheyAreSent(t *testing.T) {
 			"owner":          m.WithOwner(strings.Repeat("x", 129)),
 			"own owner":      m.WithOwner("~1.1"),
 			"negative hold":  m.WithMaxHold(-1),
-			"hold of margin": m.WithMaxHold(lockapi.MarginOf(ttl)),
+			"hold of margin": m.WithMaxHold(marginOf(ttl)),
 			"hold too long":  m.WithMaxHold(9000 * time.Hour),
 		} {
 			_, err := m.Acquire(t.Context())

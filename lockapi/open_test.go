@@ -80,15 +80,15 @@ func TestDefaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v, err := c.Inspect(t.Context(), backend.Query{Name: "x"})
+	v, err := c.Inspect(t.Context(), "x")
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := v.Locks[0].Holders[0]
+	h := v.Holders[0]
 	if parts := strings.Split(h.Label, "/"); len(parts) != 3 || parts[2] != filepath.Base(os.Args[0]) {
 		t.Errorf("label %q", h.Label)
 	}
-	if h.Expires > fsm.Duration(lockapi.DefaultTTL) || h.Expires < fsm.Duration(lockapi.DefaultTTL/2) {
+	if h.Expires > lockapi.DefaultTTL || h.Expires < lockapi.DefaultTTL/2 {
 		t.Errorf("expires in %v", time.Duration(h.Expires))
 	}
 	if d := time.Until(g.ValidUntil()); d > lockapi.DefaultTTL || d < lockapi.DefaultTTL/2 {
@@ -157,17 +157,17 @@ func TestInspectRetries(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.clients = append(w.clients, c)
-		if _, err := c.Inspect(t.Context(), backend.Query{Name: "x"}); err != nil || failing.fails != 0 {
+		if _, err := c.Inspect(t.Context(), "x"); err != nil || failing.fails != 0 {
 			t.Errorf("%v with %d failures left", err, failing.fails)
 		}
 		failing.fails = 1 << 30
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if _, err := c.Inspect(ctx, backend.Query{Name: "x"}); !errors.Is(err, lockapi.ErrUnavailable) || !errors.Is(err, context.DeadlineExceeded) {
+		if _, err := c.Inspect(ctx, "x"); !errors.Is(err, lockapi.ErrUnavailable) || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("error %v", err)
 		}
 		failing.fails = 0
-		if _, err := c.Inspect(t.Context(), backend.Query{Limit: -1}); !errors.Is(err, lockapi.ErrInvalid) {
+		if _, err := c.Inspect(t.Context(), ""); !errors.Is(err, lockapi.ErrInvalid) {
 			t.Errorf("error %v", err)
 		}
 	})

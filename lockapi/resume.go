@@ -2,114 +2,76 @@ package lockapi
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io/fs"
+	"time"
 
-	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/internal/session"
 )
 
-// Resumed is what a resumed session holds and waits for.
+// Resumed lists what a resumed session holds and waits for.
 type Resumed struct {
-	// Grants are the session's grants, sorted by number, also those whose answers the
-	// earlier process did not get. All are valid when Resume returns. Use or release them.
+	// Grants are the session's grants, oldest first, including those whose responses never reached
+	// the earlier process. All are valid when Resume returns. Use or release them.
 	Grants []*Grant
-	// Waits are the session's waiting acquires, in the order of their numbers.
+	// Waits are the session's queued acquires, in the order in which they were sent.
 	Waits []*Waiting
 }
 
-// Resume resumes the session that an earlier process has saved in Options.SessionFile. So a
-// process that restarts within the TTL after a crash keeps its locks and its places in
-// queues. Call it before the first acquire.
+// Resume takes over the session that an earlier process saved in Options.SessionFile. A process
+// that restarts within the TTL thus keeps its locks, their owners, and its queue positions. Call
+// Resume before the first acquire.
 //
-// The earlier process must be dead. If it is not, or if two processes resume the same file,
-// the last one has the session and the others are fenced: the service refuses their
-// commands, their grants are lost with ErrFenced, and they cannot acquire. They learn that
-// from their next answer, after about a third of the TTL if they only send renewals, or
-// their grants lapse. Until then both processes believe in the same grants, with the same
-// tokens.
+// The earlier process must be dead. Otherwise, or if two processes resume the same file, the last
+// one gets the session and the others are fenced: their grants are lost with ErrFenced, and they
+// cannot acquire. They find out from their next response (after about TTL/3 if they are idle), or
+// when their lease expires. Until then, both processes consider the same grants and tokens valid.
 //
-// Owners are kept (Grant.Owner), so that WithOwner is re-entrant for resumed grants.
+// The errors are:
 //
-// The error is fs.ErrNotExist if there is no file, and ErrSessionGone if its session has
-// ended: then acquire as usual, which saves a new session. It is ErrDenied if the secret in
-// the file is wrong, because the file belongs to another cluster or an earlier one;
-// ErrSessionFile if the file cannot be used; ErrInvalid without Options.SessionFile or after
-// an acquire. After ErrForbidden nothing was lost, and Resume may be called again; so, too, if ctx
-// ends first: then it is ctx's error and ErrUnknown.
+//   - fs.ErrNotExist if there is no file, or ErrSessionGone if its session has ended. Acquire as
+//     usual, which saves a new session.
+//   - ErrDenied if the file belongs to another cluster, or ErrSessionFile if it is unusable.
+//   - ErrInvalid without Options.SessionFile, or after an acquire.
+//   - ErrForbidden, or ErrUnknown with ctx's error. Nothing is lost: call Resume again.
 func (c *Client) Resume(ctx context.Context) (*Resumed, error) {
-	s, done, err := c.startResume(ctx)
+	found, err := c.engine.Resume(ctx)
 	if err != nil {
 		return nil, wrapError("resume", "", err)
 	}
-	found := <-done
-	if found.err == nil {
-		return found.resumed, nil
+	resumed := &Resumed{Grants: publicGrants(found.Grants)}
+	for _, w := range found.Waits {
+		resumed.Waits = append(resumed.Waits, &Waiting{request{c.engine, w.Request()}, w})
 	}
-	return nil, wrapError("resume", "", c.resumeFailed(ctx, s, found.err))
+	return resumed, nil
 }
 
-// errResumeCancelled is the cause of a session's end when its resume was cancelled. Acquires
-// that waited for it use another session.
-var errResumeCancelled = fmt.Errorf("%w: resuming it was cancelled", ErrSessionGone)
-
-// A resumeResult is the result of a resume.
-type resumeResult struct {
-	resumed *Resumed
-	err     error
+// A Waiting is a queued acquire that Resume has taken over. Call either Acquire or Abandon, once.
+// If the lock is granted in the meantime, it stays held until then or until the client is closed.
+type Waiting struct {
+	q      request
+	queued *session.Waiting
 }
 
-// startResume starts to resume. The client's session is then the one in the file.
-func (c *Client) startResume(ctx context.Context) (*session, <-chan resumeResult, error) {
-	path := c.options.SessionFile
-	if path == "" {
-		return nil, nil, fmt.Errorf("%w: Options.SessionFile is not set", ErrInvalid)
-	}
-	r, err := readRecord(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil, fmt.Errorf("there is no session to resume: %w; acquire as usual", err)
-	} else if err != nil {
-		return nil, nil, err
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	switch {
-	case c.closing:
-		return nil, nil, ErrClosed
-	case c.fenced():
-		return nil, nil, ErrFenced
-	case c.current != nil && (c.current.cause() == nil || c.current.number() != 0): // also if it is being fenced now
-		return nil, nil, fmt.Errorf("%w: Resume must be called before the first acquire, and only once", ErrInvalid)
-	case c.resumeNonce == (fsm.Nonce{}):
-		c.resumeNonce = backend.NewNonce()
-	}
-	s := newSession(c)
-	s.id, s.secret = r.session, r.secret
-	c.current = s
-	done := make(chan resumeResult, 1)
-	nonce := c.resumeNonce
-	c.tasks.Go(func() { s.runResumed(ctx, nonce, done) })
-	return s, done, nil
+// Specs returns the requested locks, in the order of the original acquire.
+func (w *Waiting) Specs() []LockSpec { return convertAll(w.q.Specs, publicSpec) }
+
+// Owner returns the explicit owner of the acquire, if any.
+func (w *Waiting) Owner() string { return w.q.Owner }
+
+// MaxHold returns the max hold of the acquire, or 0.
+func (w *Waiting) MaxHold() time.Duration { return w.q.MaxHold }
+
+// MinHold returns the min hold of the acquire, or 0.
+func (w *Waiting) MinHold() time.Duration { return w.q.MinHold }
+
+// Acquire keeps waiting at the same position: see Mutex.Acquire. The deadline of the original
+// acquire still applies; when it passes, the error is ErrNotAcquired.
+func (w *Waiting) Acquire(ctx context.Context) (*Grant, error) {
+	g, err := w.queued.Acquire(ctx)
+	return publicGrant(g), w.q.wrapError(err)
 }
 
-// resumeFailed resets the client after a failed resume, and returns the error for the caller.
-func (c *Client) resumeFailed(ctx context.Context, s *session, err error) error {
-	c.mu.Lock()
-	if c.current == s && !c.fenced() && !c.closing {
-		c.current = nil
-	}
-	c.mu.Unlock()
-	switch {
-	case errors.Is(err, errResumeCancelled):
-		return fmt.Errorf("%w: %w", ErrUnknown, ctx.Err())
-	case errors.Is(err, ErrSessionGone):
-		if failed := c.removeSessionFile(s); failed != nil {
-			return failed
-		}
-		return fmt.Errorf("%w: what it held is lost; acquire as usual", err)
-	case errors.Is(err, ErrDenied):
-		return fmt.Errorf("%w: %s belongs to another cluster; remove it to start a new session", err, c.options.SessionFile)
-	}
-	return err
+// Abandon leaves the queue. On success neither a hold nor a queue position remains. If ctx ends
+// first, the error matches ErrUnknown and ctx's error, and the client continues in the background.
+func (w *Waiting) Abandon(ctx context.Context) error {
+	return wrapError("abandon "+session.QuoteNames(w.q.Specs), "", w.queued.Abandon(ctx))
 }

@@ -88,7 +88,7 @@ func TestResume(t *testing.T) {
 		if g := byName["a"]; g.TokenOf("b") != all.TokenOf("b") || g.TokenOf("a") != all.TokenOf("a") || len(g.Held()) != 2 || g.Held()[0].Permits != 2 || g.Held()[0].Limit != 3 || g.Owner() != "" {
 			t.Errorf("%+v", g.Held())
 		}
-		if len(found.Waits) != 1 || found.Waits[0].Wants()[0] != backend.Exclusive("wanted") || found.Waits[0].Owner() != "" || found.Waits[0].MaxHold() != 0 {
+		if len(found.Waits) != 1 || found.Waits[0].Specs()[0] != lockapi.Exclusive("wanted") || found.Waits[0].Owner() != "" || found.Waits[0].MaxHold() != 0 {
 			t.Fatalf("%+v", found.Waits)
 		}
 
@@ -254,7 +254,7 @@ func TestEventsWhileResuming(t *testing.T) {
 			}
 			time.Sleep(ttl / 2) // an event that was missed has come again
 			for _, name := range []string{"kept", "wanted"} {
-				if g := held[name]; g == nil || !g.Valid() || w.show(name).Holders[0].Token != g.Token {
+				if g := held[name]; g == nil || !g.Valid() || w.show(name).Holders[0].Token != fsm.Token(g.Token) {
 					t.Errorf("step %d: %q: %+v", step, name, held)
 				}
 			}
@@ -286,7 +286,7 @@ func TestResumeReadsSlowly(t *testing.T) {
 		w.take(old.Mutex("x").Acquire)
 		l.cut()
 		slow := &slowly{line: &line{Backend: w.machine.Another()}, by: believes + 200*time.Millisecond}
-		c, err := lockapi.New(slow, lockapi.Options{TTL: ttl, Label: "slow", SessionFile: path}.WithNow(w.now))
+		c, err := lockapi.New(w.clocked(slow), lockapi.Options{TTL: ttl, Label: "slow", SessionFile: path})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -308,7 +308,7 @@ func TestUnknownGrantIsIgnored(t *testing.T) {
 		w.dying(old.Mutex("x").Acquire)
 		l.cut()
 		w.release(held)
-		c, err := lockapi.New(&later{&line{Backend: w.machine.Another()}}, lockapi.Options{TTL: ttl, SessionFile: path}.WithNow(w.now))
+		c, err := lockapi.New(w.clocked(&later{&line{Backend: w.machine.Another()}}), lockapi.Options{TTL: ttl, SessionFile: path})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -317,7 +317,7 @@ func TestUnknownGrantIsIgnored(t *testing.T) {
 			t.Errorf("%+v", found.Grants)
 		}
 		time.Sleep(3 * ttl)
-		if v := w.show("x"); len(v.Holders) != 1 || v.Holders[0].Session != c.Session() {
+		if v := w.show("x"); len(v.Holders) != 1 || v.Holders[0].Session != fsm.SessionID(c.Session()) {
 			t.Errorf("it was given up: %+v", v.Holders)
 		}
 	})
@@ -392,7 +392,7 @@ func TestCrashAtEveryStep(t *testing.T) {
 						}
 					}
 					holders := w.show(name).Holders
-					if have := len(holders); have > 1 || have == 1 && (holders[0].Session != c.Session() || int(holders[0].Count) != mine) || have == 0 && mine > 0 {
+					if have := len(holders); have > 1 || have == 1 && (holders[0].Session != fsm.SessionID(c.Session()) || int(holders[0].Count) != mine) || have == 0 && mine > 0 {
 						t.Errorf("step %d: %+v, and %d grants were resumed", step, holders, mine)
 					}
 				}
@@ -540,7 +540,7 @@ func TestResumedWaits(t *testing.T) {
 		time.Sleep(2 * ttl) // and the session ends
 		l2.heal()
 		time.Sleep(ttl)
-		if v := w.show("x"); len(v.Waiters) != 1 || v.Waiters[0].Session != c.Session() {
+		if v := w.show("x"); len(v.Waiters) != 1 || v.Waiters[0].Session != fsm.SessionID(c.Session()) {
 			t.Errorf("%+v", v.Waiters)
 		}
 		w.release(blocking)

@@ -7,79 +7,60 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// An RWMutex is a name that any number of readers, or one writer, can hold. It has no
-// state, so it costs nothing to make and to copy; any number of goroutines may use it. Its
-// methods match those of sync.RWMutex: Lock is Acquire, RLock is RAcquire, Unlock and
-// RUnlock are Grant.Release.
+// An RWMutex is a lock that any number of readers, or one writer, can hold. Like a Mutex, it is a
+// stateless handle that is safe for concurrent use.
 //
-// A reader that comes while a writer waits is queued behind it, so that readers cannot
-// starve writers. Readers next to each other in the queue get the lock together. As with
-// sync.RWMutex, a reader must not acquire the lock again for reading unless it has an
-// owner: a writer may wait in between, and that would be a deadlock.
+// A reader that arrives while a writer waits queues behind it, so readers cannot starve writers.
+// Adjacent readers in the queue are granted together. As with sync.RWMutex, a reader must not take
+// the read lock again unless it has an explicit owner: a writer queued in between would deadlock it.
 type RWMutex struct{ q request }
 
-// RWMutex returns the read-write lock called name. Nothing is sent, and name is not
-// checked, before the first acquire.
-func (c *Client) RWMutex(name string) *RWMutex {
-	return &RWMutex{request{client: c, want: Exclusive(name)}}
-}
+// RWMutex returns the read-write lock with the given name: see Client.Mutex.
+func (c *Client) RWMutex(name string) *RWMutex { return &RWMutex{c.request(Exclusive(name))} }
 
-// WithOwner returns a copy of m that acquires for the given owner: see Mutex.WithOwner. An
-// owner that reads can acquire again for reading, ahead of waiting writers. If an owner
-// that reads acquires for writing, or the reverse, the error is a *ConflictError: a hold
-// has one mode.
-func (m *RWMutex) WithOwner(owner string) *RWMutex {
-	c := *m
-	c.q.owner = owner
-	return &c
-}
-
-// WithMaxHold returns a copy of m whose grants end after d: see Mutex.WithMaxHold.
-func (m *RWMutex) WithMaxHold(d time.Duration) *RWMutex {
-	c := *m
-	c.q.maxHold = d
-	return &c
-}
-
-// WithMaxWaiters returns a copy of m whose acquires do not wait behind more than n - 1 others: see Mutex.WithMaxWaiters.
-func (m *RWMutex) WithMaxWaiters(n int) *RWMutex {
-	c := *m
-	c.q.waiters = n
-	return &c
-}
-
-// WithMinHold returns a copy of m whose grants are kept for d at least: see Mutex.WithMinHold.
-func (m *RWMutex) WithMinHold(d time.Duration) *RWMutex {
-	c := *m
-	c.q.minHold = d
-	return &c
-}
-
-// Acquire acquires the lock for writing, so that nobody else holds it. Otherwise it is as
-// Mutex.Acquire, with the same errors.
+// Acquire acquires the lock for writing: see Mutex.Acquire.
 func (m *RWMutex) Acquire(ctx context.Context) (*Grant, error) { return m.q.acquire(ctx, true) }
 
-// AcquireAsync is Acquire in the background: see Mutex.AcquireAsync.
-func (m *RWMutex) AcquireAsync(ctx context.Context) *Pending { return m.q.acquireAsync(ctx) }
-
-// TryAcquire is Acquire without waiting in the queue: see Mutex.TryAcquire.
+// TryAcquire is like Acquire but does not queue: see Mutex.TryAcquire.
 func (m *RWMutex) TryAcquire(ctx context.Context) (*Grant, error) { return m.q.acquire(ctx, false) }
 
-// RAcquire acquires the lock for reading, together with other readers. Its errors are those
-// of Mutex.Acquire. Every reader has its own token.
+// AcquireAsync runs Acquire in the background: see Mutex.AcquireAsync.
+func (m *RWMutex) AcquireAsync(ctx context.Context) *Pending { return m.q.acquireAsync(ctx) }
+
+// RAcquire acquires the lock for reading: see Mutex.Acquire. Each reader gets its own token.
 func (m *RWMutex) RAcquire(ctx context.Context) (*Grant, error) { return m.shared().acquire(ctx, true) }
 
-// RAcquireAsync is RAcquire in the background: see Mutex.AcquireAsync.
-func (m *RWMutex) RAcquireAsync(ctx context.Context) *Pending { return m.shared().acquireAsync(ctx) }
-
-// TryRAcquire is RAcquire without waiting in the queue: if there is a writer, or one that
-// waits, the error is ErrNotAcquired.
+// TryRAcquire is like RAcquire but does not queue: if a writer holds the lock or waits for it, the
+// error is ErrNotAcquired.
 func (m *RWMutex) TryRAcquire(ctx context.Context) (*Grant, error) {
 	return m.shared().acquire(ctx, false)
 }
 
+// RAcquireAsync runs RAcquire in the background: see Mutex.AcquireAsync.
+func (m *RWMutex) RAcquireAsync(ctx context.Context) *Pending { return m.shared().acquireAsync(ctx) }
+
 func (m *RWMutex) shared() *request {
 	q := m.q
-	q.want.Mode = fsm.Shared
+	q.Spec.Mode = fsm.Shared
 	return &q
 }
+
+// WithOwner returns a copy of m that acquires for the given owner: see Mutex.WithOwner. An owner
+// that reads can take the read lock again, ahead of waiting writers. Acquiring in the other mode
+// fails with ErrConflict: use Grant.Upgrade or Grant.Downgrade.
+func (m *RWMutex) WithOwner(owner string) *RWMutex { return &RWMutex{m.q.withOwner(owner)} }
+
+// WithMaxHold returns a copy of m whose grants are lost after d: see Mutex.WithMaxHold.
+func (m *RWMutex) WithMaxHold(d time.Duration) *RWMutex { return &RWMutex{m.q.withMaxHold(d)} }
+
+// WithMinHold returns a copy of m whose grants last at least d: see Mutex.WithMinHold.
+func (m *RWMutex) WithMinHold(d time.Duration) *RWMutex { return &RWMutex{m.q.withMinHold(d)} }
+
+// WithMaxWaiters returns a copy of m that limits the queue to n: see Mutex.WithMaxWaiters.
+func (m *RWMutex) WithMaxWaiters(n int) *RWMutex { return &RWMutex{m.q.withMaxWaiters(n)} }
+
+// Holders lists the writer or the readers that hold the lock: see Mutex.Holders.
+func (m *RWMutex) Holders(ctx context.Context) ([]Holder, error) { return m.q.holders(ctx) }
+
+// IsLocked reports whether the lock is held in either mode: see Mutex.IsLocked.
+func (m *RWMutex) IsLocked(ctx context.Context) (bool, error) { return m.q.isHeld(ctx) }

@@ -15,10 +15,10 @@ import (
 
 // believes is how long a client counts on its session after it has sent the
 // command that was acknowledged last, if that was applied at once.
-var believes = ttl - ttl/lockapi.DriftShare - lockapi.MarginOf(ttl)
+var believes = ttl - ttl/driftShare - marginOf(ttl)
 
 // near tells whether a is b, but for what clocks may differ in a minute.
-func near(a, b time.Duration) bool { return max(a-b, b-a) <= time.Minute/lockapi.DriftShare }
+func near(a, b time.Duration) bool { return max(a-b, b-a) <= time.Minute/driftShare }
 
 func hang(ctx context.Context) (fsm.Result, error) {
 	<-ctx.Done()
@@ -153,7 +153,7 @@ func TestLapsedGrantIsReleasedFirstAndNeverRevived(t *testing.T) {
 			return pass()
 		}, nil)
 		w.release(<-acquired)
-		if first := l.executed()[0]; first.Op != fsm.OpRelease || first.result.Token != g.Token {
+		if first := l.executed()[0]; first.Op != fsm.OpRelease || first.result.Token != fsm.Token(g.Token) {
 			t.Errorf("after the contact came back: %+v", first)
 		}
 		if c.Session() != session {
@@ -180,9 +180,9 @@ func TestLapsedGrantIsReleasedFirstAndNeverRevived(t *testing.T) {
 func TestValidLooksAtTheClock(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		var ahead atomic.Int64 // the machine slept for so long; the engine's goroutines look as well
-		c, err := lockapi.New(w.machine.Another(), lockapi.Options{TTL: ttl, Label: "t"}.WithNow(func() time.Duration {
+		c, err := newClient(lockapi.Options{TTL: ttl, Label: "t"}, w.machine.Another(), func() time.Duration {
 			return w.now() + time.Duration(ahead.Load())
-		}))
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -208,9 +208,9 @@ func TestAnswerAfterTheBeliefDoesNotReviveIt(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		l := &line{Backend: w.machine.Another()}
 		var slept atomic.Int64
-		c, err := lockapi.New(l, lockapi.Options{TTL: ttl, Label: "t"}.WithNow(func() time.Duration {
+		c, err := newClient(lockapi.Options{TTL: ttl, Label: "t"}, l, func() time.Duration {
 			return w.now() + time.Duration(slept.Load())
-		}))
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -291,12 +291,12 @@ func TestMaxHoldAfterALongWait(t *testing.T) {
 		}()
 		const maxHold = 8 * time.Second
 		g := w.acquire(c.Mutex("x").WithMaxHold(maxHold))
-		if got, most := g.ValidUntil().Sub(granted), maxHold-lockapi.MarginOf(ttl); got > most || got < most-ttl/2 {
+		if got, most := g.ValidUntil().Sub(granted), maxHold-marginOf(ttl); got > most || got < most-ttl/2 {
 			t.Errorf("valid until %v after the grant, want just under %v", got, most)
 		}
 		ctx := g.Context()
 		<-ctx.Done()
-		if d := time.Since(granted); d > maxHold-lockapi.MarginOf(ttl) {
+		if d := time.Since(granted); d > maxHold-marginOf(ttl) {
 			t.Errorf("the client stopped believing %v after the grant", d)
 		}
 		if !errors.Is(context.Cause(ctx), lockapi.ErrLost) {
@@ -357,7 +357,7 @@ func TestExtend(t *testing.T) {
 		if !g.Valid() {
 			t.Error("the second extension did not count")
 		}
-		if err := g.Extend(t.Context(), lockapi.MarginOf(ttl)); !errors.Is(err, lockapi.ErrInvalid) {
+		if err := g.Extend(t.Context(), marginOf(ttl)); !errors.Is(err, lockapi.ErrInvalid) {
 			t.Errorf("extend by the margin: %v", err)
 		}
 		<-g.Context().Done()
@@ -418,9 +418,9 @@ func TestKeeperLooksAtTheClock(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		l := &line{Backend: w.machine.Another()}
 		var slept atomic.Int64
-		c, err := lockapi.New(l, lockapi.Options{TTL: ttl, Label: "t"}.WithNow(func() time.Duration {
+		c, err := newClient(lockapi.Options{TTL: ttl, Label: "t"}, l, func() time.Duration {
 			return w.now() + time.Duration(slept.Load())
-		}))
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -96,7 +96,7 @@ func TestSessionEnds(t *testing.T) {
 		w.wantIdle("x")
 		l.heal()
 		time.Sleep(ttl)
-		if v := w.show("wanted"); len(v.Waiters) != 1 || v.Waiters[0].Session == first || v.Waiters[0].Session != c.Session() {
+		if v := w.show("wanted"); len(v.Waiters) != 1 || v.Waiters[0].Session == fsm.SessionID(first) || v.Waiters[0].Session != fsm.SessionID(c.Session()) {
 			t.Errorf("waiters %+v", v.Waiters)
 		}
 		if cause := context.Cause(g.Context()); !errors.Is(cause, lockapi.ErrLost) {
@@ -119,10 +119,10 @@ func TestSessionEndsUnderAnUnansweredAcquire(t *testing.T) {
 		first := c.Session()
 		var lost atomic.Bool
 		l.behave(func(_ context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
-			if c.Session == first && c.Op == fsm.OpAcquire && !lost.Swap(true) {
+			if c.Session == fsm.SessionID(first) && c.Op == fsm.OpAcquire && !lost.Swap(true) {
 				_, _ = pass()
 			}
-			if c.Session == first && w.now() < 2*ttl {
+			if c.Session == fsm.SessionID(first) && w.now() < 2*ttl {
 				return fsm.Result{}, errLine
 			}
 			return pass()
@@ -131,7 +131,7 @@ func TestSessionEndsUnderAnUnansweredAcquire(t *testing.T) {
 		if c.Session() == first {
 			t.Error("the session should have ended")
 		}
-		if v := w.show("x"); len(v.Holders) != 1 || v.Holders[0].Token != g.Token {
+		if v := w.show("x"); len(v.Holders) != 1 || v.Holders[0].Token != fsm.Token(g.Token) {
 			t.Errorf("holders %+v", v.Holders)
 		}
 	})
@@ -145,8 +145,8 @@ func TestLossIsHeardOnce(t *testing.T) {
 		g, other := w.acquire(c.Mutex("x")), w.acquire(c.Mutex("y"))
 		loss := fsm.Outcome{
 			Kind: fsm.OutcomeLoss, Pos: -1, Event: 1,
-			Key:    fsm.Key{Class: fsm.ClassSeq, Session: c.Session(), Incarnation: 1},
-			Result: fsm.Result{Status: fsm.StatusForced, Grant: l.grantOf(g), Token: g.Token},
+			Key:    fsm.Key{Class: fsm.ClassSeq, Session: fsm.SessionID(c.Session()), Incarnation: 1},
+			Result: fsm.Result{Status: fsm.StatusForced, Grant: l.grantOf(g), Token: fsm.Token(g.Token)},
 		}
 		var heard atomic.Int32
 		context.AfterFunc(g.Context(), func() { heard.Add(1) })
@@ -191,7 +191,7 @@ func TestLossIsHeardOnce(t *testing.T) {
 // grantOf is the machine's number of a grant.
 func (l *line) grantOf(g *lockapi.Grant) fsm.GrantID {
 	for _, s := range l.executed(fsm.OpAcquire) {
-		if s.result.Token == g.Token {
+		if s.result.Token == fsm.Token(g.Token) {
 			return s.result.Grant
 		}
 	}
@@ -244,7 +244,7 @@ func TestEventsThatFindNoRoom(t *testing.T) {
 		const n = 100
 		other, _ := w.client(lockapi.Options{})
 		narrow := &narrow{Backend: w.machine.Another()}
-		c, err := lockapi.New(narrow, lockapi.Options{TTL: ttl, Label: "t"}.WithNow(w.now))
+		c, err := lockapi.New(w.clocked(narrow), lockapi.Options{TTL: ttl, Label: "t"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -327,7 +327,7 @@ func TestGrantBeforeTheAnswer(t *testing.T) {
 			return r, err
 		}, nil)
 		g := w.acquire(c.Mutex("x"))
-		if v := w.show("x"); len(v.Holders) != 1 || v.Holders[0].Token != g.Token {
+		if v := w.show("x"); len(v.Holders) != 1 || v.Holders[0].Token != fsm.Token(g.Token) {
 			t.Errorf("holders %+v", v.Holders)
 		}
 		w.release(g)
@@ -483,7 +483,7 @@ func TestBackendCloses(t *testing.T) {
 		if g.Valid() {
 			t.Error("valid without a backend")
 		}
-		if _, err := c.Inspect(t.Context(), backend.Query{}); !errors.Is(err, lockapi.ErrClosed) {
+		if _, err := c.Inspect(t.Context(), "x"); !errors.Is(err, lockapi.ErrClosed) {
 			t.Errorf("inspect: %v", err)
 		}
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/agent"
 )
 
 // wantSettled fails if a number of the client's session is not settled although it is no longer
@@ -55,18 +56,18 @@ func TestNeverSentIsSettled(t *testing.T) {
 	})
 	inWorld(t, func(t *testing.T, w *world) {
 		a, l := w.agent()
-		held := w.gets(a, request(lockapi.Beneficiary{}, "x", 0), fsm.StatusOK)
+		held := w.gets(a, request(agent.Beneficiary{}, "x", 0), fsm.StatusOK)
 		l.behave(down, nil)
 		for range 5 {
 			ctx, cancel := context.WithTimeout(w.ctx, 100*time.Millisecond)
-			if _, err := a.Release(ctx, lockapi.Beneficiary{}, "x", held.Grant); !errors.Is(err, lockapi.ErrUnavailable) {
+			if _, err := a.Release(ctx, agent.Beneficiary{}, "x", held.Grant); !errors.Is(err, lockapi.ErrUnavailable) {
 				t.Error(err)
 			}
 			cancel()
 		}
 		l.heal()
 		for range 2 {
-			if _, err := a.Release(w.ctx, lockapi.Beneficiary{}, "x", held.Grant); err != nil {
+			if _, err := a.Release(w.ctx, agent.Beneficiary{}, "x", held.Grant); err != nil {
 				t.Error(err)
 			}
 		}
@@ -122,7 +123,7 @@ func TestNumberThatCameTooLate(t *testing.T) {
 func TestAbandonedNumberStays(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a, l := w.agent()
-		w.gets(a, request(lockapi.Beneficiary{}, "warm", 0), fsm.StatusOK)
+		w.gets(a, request(agent.Beneficiary{}, "warm", 0), fsm.StatusOK)
 		open := make(chan struct{})
 		l.behave(func(ctx context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
 			switch {
@@ -147,7 +148,7 @@ func TestAbandonedNumberStays(t *testing.T) {
 			t.Fatalf("it was to be granted: %+v", v)
 		}
 		for range 3 { // the mark moves as far as it may
-			w.gets(a, request(lockapi.Beneficiary{}, "warm", 0), fsm.StatusBusy)
+			w.gets(a, request(agent.Beneficiary{}, "warm", 0), fsm.StatusBusy)
 		}
 		close(open)
 		w.wantIdle("x")
@@ -160,14 +161,14 @@ func TestUnwantedGrantIsReleased(t *testing.T) {
 		c, l := w.client(lockapi.Options{})
 		w.release(w.acquire(c.Mutex("warm")))
 		r, err := w.machine.Do(w.ctx, fsm.Command{
-			Op: fsm.OpAcquire, Session: c.Session(), Incarnation: 1, Seq: 900, Mark: 1, Owner: "o", Specs: []fsm.LockSpec{backend.Exclusive("x")},
+			Op: fsm.OpAcquire, Session: fsm.SessionID(c.Session()), Incarnation: 1, Seq: 900, Mark: 1, Owner: "o", Specs: []fsm.LockSpec{backend.Exclusive("x")},
 		})
 		if err != nil || r.Status != fsm.StatusOK {
 			t.Fatalf("%+v, %v", r, err)
 		}
 		l.inject(fsm.Outcome{
 			Kind: fsm.OutcomeGranted, Pos: -1, Event: 1, Result: r,
-			Key: fsm.Key{Class: fsm.ClassSeq, Session: c.Session(), Incarnation: 1, Seq: 900},
+			Key: fsm.Key{Class: fsm.ClassSeq, Session: fsm.SessionID(c.Session()), Incarnation: 1, Seq: 900},
 		})
 		w.wantIdle("x")
 	})
@@ -233,7 +234,7 @@ func TestEventOfAnotherIncarnation(t *testing.T) {
 		asked := l.executed(fsm.OpAcquire)[0]
 		l.inject(fsm.Outcome{
 			Kind: fsm.OutcomeGranted, Pos: -1, Event: 1,
-			Key:    fsm.Key{Class: fsm.ClassSeq, Session: c.Session(), Incarnation: 2, Seq: asked.Seq},
+			Key:    fsm.Key{Class: fsm.ClassSeq, Session: fsm.SessionID(c.Session()), Incarnation: 2, Seq: asked.Seq},
 			Result: fsm.Result{Status: fsm.StatusOK, Grant: 77, Token: 1 << 50, Count: 1},
 		})
 		synctest.Wait()

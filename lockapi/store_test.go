@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/transport/agent"
 )
 
 // An earlier value whose outcome is unknown does not come back after a later one: that waits until the first is no longer under way.
@@ -89,7 +90,7 @@ func TestAgentStoresAtMostOnce(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a, l := w.agent()
 		b, _ := w.agent()
-		nobody := lockapi.Beneficiary{}
+		nobody := agent.Beneficiary{}
 		grant := w.gets(a, request(nobody, "x", 0), fsm.StatusOK).Grant
 		l.behave(lostAnswer(fsm.OpStore), func(fsm.Outcome) bool { return false })
 		done := make(chan error, 1)

@@ -107,7 +107,7 @@ func TestWarningEnds(t *testing.T) {
 		g := w.take(c.Mutex("x").Acquire)
 		l.cut()
 		said := w.hears(heard, lockapi.WarnEndangered, 1, 1)
-		if left := said.Until.Sub(said.at); !near(left, (ttl-lockapi.MarginOf(ttl))/3) {
+		if left := said.Until.Sub(said.at); !near(left, (ttl-marginOf(ttl))/3) {
 			t.Errorf("warned %v before the end", left)
 		}
 		ended, cancel := context.WithCancel(w.ctx)
@@ -193,8 +193,5 @@ func TestWarningOptions(t *testing.T) {
 	}
 	if _, err := lockapi.New(&limited{}, lockapi.Options{OnWarning: none, WarnBefore: 4 * time.Second}); err != nil {
 		t.Error(err)
-	}
-	if s := lockapi.WarnLost.String() + lockapi.WarnAverted.String() + lockapi.WarningKind(9).String(); s != "lostavertedWarningKind(9)" {
-		t.Error(s)
 	}
 }

@@ -2,17 +2,46 @@ package lockapi
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"iter"
+	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Watch yields what happens to the locks whose names begin with a prefix, also to those of others, in order, until ctx ends or the loop does. It begins
-// with what comes next; or after an earlier Events.Index, also that of another client.
+// An Event is a change to one lock.
+type Event struct {
+	Index  uint64        // the log entry that caused it
+	At     time.Duration // when it happened, on the service's clock
+	Kind   EventKind
+	Reason string // why a grant or a wait ended; empty for a release, and for a granted wait
+	Name   string
+	Party
+	Permits int
+	Grant   uint64 // identifies the grant across its events
+	Token   Token
+}
+
+// EventKind is the kind of an Event.
+type EventKind string
+
+// The kinds of events.
+const (
+	EventGranted  EventKind = "granted"  // the lock was granted, or reentered
+	EventExtended EventKind = "extended" // a grant's deadline moved
+	EventEnded    EventKind = "ended"    // a grant ended
+	EventQueued   EventKind = "queued"   // an acquire joined the queue
+	EventLeft     EventKind = "left"     // an acquire left the queue
+)
+
+// Events is a batch of events, complete up to an entry of the service's log.
+type Events struct {
+	Index uint64  // a watch that starts after this index has neither gaps nor duplicates
+	All   []Event // in order; empty if nothing happened to the watched locks
+}
+
+// Watch yields, in order, the changes that any client makes to locks whose names start with prefix.
+// It starts after an Events.Index, which may come from another client, or now if after is 0.
 //
 //	for events, err := range client.Watch(ctx, "jobs/", last) {
 //		if err != nil {
@@ -24,45 +53,20 @@ import (
 //		last = events.Index
 //	}
 //
-// The first pair has no event, and says that the watch has begun: what is read with Inspect from then on misses nothing. If a node fails, the watch
-// continues at another one, without a gap or a repeat.
+// The first batch is empty and signals that the watch has started: a List or Inspect from then on
+// misses nothing. If a node fails, the watch continues on another without gaps or duplicates.
 //
-// The last pair has the error that ended the watch. ErrTooLate: the service does not have the next events any more, since it keeps a limited number: read
-// the locks, and watch from now on. ErrUnsupported: the backend lacks Capabilities.Events. ErrForbidden: the client may not read all names with the
-// prefix. ErrClosed, ErrInvalid, or that of ctx.
-func (c *Client) Watch(ctx context.Context, prefix string, after fsm.Index) iter.Seq2[backend.Events, error] {
-	return func(yield func(backend.Events, error) bool) {
-		if err := c.watch(ctx, prefix, after, yield); err != nil {
-			yield(backend.Events{}, wrapError("watch", prefix, err))
-		}
-	}
-}
-
-// watch returns nil if the loop has ended, or the error that ended the watch.
-func (c *Client) watch(ctx context.Context, prefix string, after fsm.Index, yield func(backend.Events, error) bool) error {
-	b, ok := c.backend.(backend.Watcher)
-	switch {
-	case !ok || !c.capabilities.Events:
-		return fmt.Errorf("%w: the backend %q does not tell what happens", ErrUnsupported, c.capabilities.Backend)
-	case !fsm.ValidText(prefix, fsm.NameSizeMax):
-		return fmt.Errorf("%w (%s)", ErrInvalid, fsm.LimitName)
-	}
-	for n := 0; ; n++ {
-		var failed error
-		for events, err := range b.Watch(ctx, prefix, after) {
-			if failed = err; err != nil {
-				break
-			}
-			n, after = 0, events.Index
-			if !yield(events, nil) {
-				return nil
-			}
-		}
-		if !errors.Is(failed, ErrUnavailable) || errors.Is(failed, ErrClosed) || ctx.Err() != nil {
-			return failed
-		}
-		if !wait.For(ctx, nil, backend.PauseAfter(failed, n)) {
-			return context.Cause(ctx)
+// The last pair carries the error that ended the watch. ErrTooLate means that the service has
+// discarded the next events: read the locks again and watch from now on. ErrUnsupported means that
+// the backend lacks Capabilities.Events, and ErrForbidden that the client has no right to read the
+// whole prefix. Other errors are ErrClosed, ErrInvalid and ctx's.
+func (c *Client) Watch(ctx context.Context, prefix string, after uint64) iter.Seq2[Events, error] {
+	return func(yield func(Events, error) bool) {
+		err := c.engine.Watch(ctx, prefix, fsm.Index(after), func(batch backend.Events) bool {
+			return yield(Events{uint64(batch.Index), convertAll(batch.All, publicEvent)}, nil)
+		})
+		if err != nil {
+			yield(Events{}, wrapError("watch", prefix, err))
 		}
 	}
 }

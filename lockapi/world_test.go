@@ -11,9 +11,11 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/transport/agent"
 )
 
 // ttl of the clients in these tests.
@@ -28,7 +30,7 @@ type world struct {
 	stalled atomic.Int64    // for how long machine time stood still
 	ctx     context.Context // ends after a virtual time that nothing here takes
 	clients []*lockapi.Client
-	agents  []*lockapi.Agent
+	agents  []*agent.Agent
 	lines   []*line
 }
 
@@ -76,7 +78,7 @@ func (w *world) client(o lockapi.Options) (*lockapi.Client, *line) {
 	if o.Label == "" {
 		o.Label = "test"
 	}
-	c, err := lockapi.New(l, o.WithNow(w.now))
+	c, err := lockapi.New(w.clocked(l), o)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -337,4 +339,23 @@ func (l *line) hangUp() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.end()
+}
+
+// The documented constants of the client.
+const (
+	grace      = 100 * time.Millisecond // how long a call waits for a response after its context ends
+	driftShare = 1024                   // clock rates may differ by one part in driftShare
+)
+
+// marginOf is the safety margin: how long before a deadline the client stops relying on a lease.
+func marginOf(ttl time.Duration) time.Duration { return max(ttl/10, 200*time.Millisecond) }
+
+// clocked makes clients of b use the world's clock.
+func (w *world) clocked(b backend.Backend) backend.Backend {
+	return session.Clocked{Backend: b, Now: w.now}
+}
+
+// newClient returns a client that uses the clock now.
+func newClient(o lockapi.Options, b backend.Backend, now func() time.Duration) (*lockapi.Client, error) {
+	return lockapi.New(session.Clocked{Backend: b, Now: now}, o)
 }

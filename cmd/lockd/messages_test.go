@@ -17,7 +17,6 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/cli"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backend"
 	_ "github.com/lockd-io/lockd/lockapi/redis"
 )
 
@@ -65,7 +64,7 @@ func TestNodeIsNoRedis(t *testing.T) {
 	}
 	defer client.Close(t.Context())
 	_, acquired := client.Mutex("a").Acquire(t.Context())
-	_, inspected := client.Inspect(t.Context(), backend.Query{Name: "a"})
+	_, inspected := client.Inspect(t.Context(), "a")
 	for _, err := range []error{acquired, inspected} {
 		if !errors.Is(err, lockapi.ErrInvalid) || !strings.Contains(err.Error(), "lockd://") {
 			t.Error(err)

@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // TypedOnly is the annotation of flags that no variable sets, because it is meant for another command.
@@ -21,7 +20,7 @@ const WithinVariable = "LOCKD_WITHIN"
 
 // Within returns a context that is within these grants.
 func Within(ctx context.Context) context.Context {
-	return lockapi.Within(ctx, backend.ParseChain(os.Getenv(WithinVariable))...)
+	return lockapi.Within(ctx, os.Getenv(WithinVariable))
 }
 
 // serviceFlags both say which lock service to use, so only one of them may be given.

@@ -138,6 +138,8 @@ var layers = []layer{
 	{10, "transport/web/jsondoc", nil},
 	{10, "lockapi", nil},
 
+	{9, "internal/session", nil},
+	{10, "transport/agent", nil},
 	{8, "lockapi/backend", nil},
 	{0, "internal/clock", []string{"golang.org/x/sys/unix"}},
 	{0, "internal/durable", nil},

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi"
 )
 
 // A node is one `lockd serve`, through its restarts.
@@ -192,10 +192,10 @@ func awaitReady(t *testing.T, node *process) {
 }
 
 // longNames returns as many names as an acquire may have, each as long as it may be.
-func longNames(prefix string) (names []fsm.LockSpec) {
+func longNames(prefix string) (names []lockapi.LockSpec) {
 	for i := range fsm.SpecsMax {
 		name := fmt.Sprint(prefix, i)
-		names = append(names, backend.Exclusive(name+strings.Repeat(".", fsm.NameSizeMax-len(name))))
+		names = append(names, lockapi.Exclusive(name+strings.Repeat(".", fsm.NameSizeMax-len(name))))
 	}
 	return names
 }

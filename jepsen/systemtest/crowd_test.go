@@ -177,7 +177,7 @@ func (k *crowd) end() {
 	k.done.Wait()
 	sessions := map[fsm.SessionID]bool{}
 	for _, client := range k.clients {
-		sessions[client.Session()] = true
+		sessions[fsm.SessionID(client.Session())] = true
 		if err := client.Close(k.calls); err != nil {
 			k.t.Errorf("close: %v", err)
 		}

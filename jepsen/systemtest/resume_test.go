@@ -76,7 +76,7 @@ func resumeSession(t *testing.T, client *lockapi.Client) {
 	}
 	fmt.Printf("session %d\n", client.Session())
 	for _, w := range resumed.Waits {
-		fmt.Printf("waits for %s\n", w.Wants()[0].Name)
+		fmt.Printf("waits for %s\n", w.Specs()[0].Name)
 		go func() {
 			if g, err := w.Acquire(context.Background()); err == nil {
 				fmt.Printf("granted %s %d\n", g.Name, g.Token)

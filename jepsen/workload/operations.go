@@ -8,8 +8,8 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/history"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/agent"
 )
 
 // run does one random operation after the other, until the session has ended, the
@@ -167,7 +167,7 @@ func (s *session) store(ctx context.Context) (alive bool) {
 	op := c.call(history.Op{Kind: history.Store, Session: uint64(s.id), Grant: uint64(h.grant), Wants: h.wants[at : at+1], Tokens: h.tokens[at : at+1], Value: value})
 	r, err := c.sendUntilAnswered(ctx, s, s.numbered(fsm.Command{
 		Op: fsm.OpStore, Specs: []fsm.LockSpec{{Name: h.wants[at].Name}}, Body: value,
-		Within: []fsm.GrantRef{(&lockapi.Beneficiary{Session: s.id, Secret: s.secret}).Ref(h.grant)},
+		Within: []fsm.GrantRef{(&agent.Beneficiary{Session: s.id, Secret: s.secret}).Ref(h.grant)},
 	}))
 	return c.record(op, r, err) && r.Status != fsm.StatusSessionGone
 }

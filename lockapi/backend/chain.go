@@ -30,3 +30,8 @@ func ParseChain(text string) (chain []fsm.GrantRef) {
 
 // TrimChain are the grants of a chain that the machine can know.
 func TrimChain(chain []fsm.GrantRef) []fsm.GrantRef { return chain[max(0, len(chain)-fsm.WithinMax):] }
+
+// Ref returns a reference to a grant of the session with the given ID and secret.
+func Ref(id fsm.SessionID, secret fsm.Secret, g fsm.GrantID) fsm.GrantRef {
+	return fsm.GrantRef{Session: id, Grant: g, Proof: HashSecret(secret).Proof()}
+}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // DefaultInterval is how often Observe asks the service by default. Each question is a read
@@ -90,21 +89,19 @@ func observe(ctx context.Context, client *lockapi.Client, name string, interval 
 
 // ask asks the service who leads now.
 func ask(ctx context.Context, client *lockapi.Client, name string) (Leader, error) {
-	view, err := client.Inspect(ctx, backend.Query{Name: name})
+	lock, err := client.Inspect(ctx, name)
 	if err != nil {
 		return Leader{}, err
 	}
 	leader := Leader{Since: time.Now()}
-	for _, lock := range view.Locks {
-		for _, h := range lock.Holders {
-			if h.Mode == fsm.Exclusive { // readers of an RWMutex lead nobody
-				leader.Candidate, leader.Token = backend.GivenOwner(h.Owner), h.Token
-				leader.Since = leader.Since.Add(-time.Duration(h.Held))
-			}
+	for _, h := range lock.Holders {
+		if h.Mode == lockapi.ModeExclusive { // a reader of an RWMutex is not a leader
+			leader.Candidate, leader.Token = h.Owner, h.Token
+			leader.Since = leader.Since.Add(-h.Held)
 		}
-		if v := &lock.Stored; v.Token == leader.Token { // else it is that of an earlier leader
-			leader.Value = v.Value
-		}
+	}
+	if lock.Stored.Token == leader.Token { // otherwise an earlier leader stored it
+		leader.Value = lock.Stored.Value
 	}
 	return leader, nil
 }

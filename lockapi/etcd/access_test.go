@@ -52,8 +52,8 @@ func TestUserOfEtcd(t *testing.T) {
 		t.Fatal(err)
 	}
 	waiting := waits(t, other.Mutex("x"))
-	v, err := other.Inspect(ctx, backend.Query{})
-	if err != nil || len(v.Locks) != 3 || v.Locks[0].Name != "x" || len(v.Locks[0].Waiters) != 1 {
+	v, err := list(ctx, other, "")
+	if err != nil || len(v) != 3 || v[0].Name != "x" || len(v[0].Waiters) != 1 {
 		t.Errorf("%+v, %v", v, err)
 	}
 	if err := g.Release(ctx); err != nil {
@@ -63,7 +63,7 @@ func TestUserOfEtcd(t *testing.T) {
 		t.Error(err)
 	}
 	for what, url := range map[string]string{"another prefix": as("locker:p%40ss%2Fword", ""), "a wrong password": as("locker:wrong", "locks/")} {
-		_, err := user(t, url, lockapi.Options{}).Inspect(ctx, backend.Query{Name: "x"})
+		_, err := user(t, url, lockapi.Options{}).Inspect(ctx, "x")
 		if err == nil || errors.Is(err, lockapi.ErrUnavailable) || !strings.Contains(err.Error(), "password") {
 			t.Errorf("%s: %v", what, err)
 		}
@@ -166,4 +166,15 @@ func TestCommand(t *testing.T) {
 	if code, _, log := run("--wait", "1s", "x", "--", "true"); code != 69 || !strings.Contains(log, "connection refused") && !strings.Contains(log, "unavailable") {
 		t.Errorf("without a server: code %d: %s", code, log)
 	}
+}
+
+// list collects the locks whose names start with prefix.
+func list(ctx context.Context, c *lockapi.Client, prefix string) (all []lockapi.LockInfo, err error) {
+	for l, err := range c.List(ctx, prefix) {
+		if err != nil {
+			return all, err
+		}
+		all = append(all, l)
+	}
+	return all, nil
 }

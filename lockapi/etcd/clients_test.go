@@ -13,7 +13,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -85,8 +84,8 @@ func TestEtcdctl(t *testing.T) {
 	if _, err := u.All(lockapi.Shared("x")).TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
 		t.Errorf("a reader, while etcdctl holds the lock: %v", err)
 	}
-	v, err := u.Inspect(ctx, backend.Query{Name: "x"})
-	if err != nil || len(v.Locks[0].Holders) != 1 || v.Locks[0].Holders[0].Token == 0 || v.Locks[0].Holders[0].Expires <= 0 {
+	v, err := u.Inspect(ctx, "x")
+	if err != nil || len(v.Holders) != 1 || v.Holders[0].Token == 0 || v.Holders[0].Expires <= 0 {
 		t.Errorf("shown as %+v, %v", v, err)
 	}
 	second := waits(t, u.Mutex("x"))
@@ -134,7 +133,7 @@ func TestMutexOfEtcd(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer session.Close()
-	for _, want := range []fsm.LockSpec{backend.Exclusive("x"), backend.Shared("x"), backend.Permits("x", 1, 2)} {
+	for _, want := range []lockapi.LockSpec{lockapi.Exclusive("x"), lockapi.Shared("x"), lockapi.Permits("x", 1, 2)} {
 		g, err := u.All(want).Acquire(ctx)
 		if err != nil {
 			t.Fatal(err)
@@ -176,7 +175,12 @@ func TestNestedNames(t *testing.T) {
 			t.Errorf("%s again: %v", name, err)
 		}
 	}
-	v, err := other.Inspect(ctx, backend.Query{Prefix: "a", Limit: 3})
+	b, err := backend.Open(ctx, s.url())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.Close()
+	v, err := b.Inspect(ctx, backend.Query{Prefix: "a", Limit: 3})
 	if err != nil || len(v.Locks) != 3 || !v.More || v.Locks[0].Name != "a" || v.Locks[2].Name != "a/b" || len(v.Locks[2].Holders) != 1 {
 		t.Errorf("%+v, %v", v, err)
 	}

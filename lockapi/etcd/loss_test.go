@@ -151,10 +151,10 @@ func TestLeadersAreKilled(t *testing.T) {
 				if holders.Add(1) != 1 && g.Valid() {
 					t.Error("two hold the lock")
 				}
-				if g.Token <= last {
+				if fsm.Token(g.Token) <= last {
 					t.Errorf("token %d after %d", g.Token, last)
 				}
-				last = g.Token
+				last = fsm.Token(g.Token)
 				cycles.Add(1)
 				holders.Add(-1)
 				if err := g.Release(ctx); err != nil && !errors.Is(err, lockapi.ErrLost) {

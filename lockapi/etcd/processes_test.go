@@ -14,7 +14,6 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/etcd"
 )
 
@@ -37,8 +36,8 @@ func (s *servers) keys() (all []string) {
 // other orders. Nothing is left in etcd.
 func TestProcesses(t *testing.T) {
 	s := startServers(t, 3)
-	x, y := backend.Exclusive("x"), backend.Exclusive("y")
-	orders := [][]fsm.LockSpec{{x, y}, {y, x}, {x}}
+	x, y := lockapi.Exclusive("x"), lockapi.Exclusive("y")
+	orders := [][]lockapi.LockSpec{{x, y}, {y, x}, {x}}
 	count, last, ctx := 0, fsm.Token(0), testContext(t)
 	var all sync.WaitGroup
 	for i := range 3 {
@@ -52,10 +51,10 @@ func TestProcesses(t *testing.T) {
 						return
 					}
 					count++
-					if g.TokenOf("x") <= last {
+					if fsm.Token(g.TokenOf("x")) <= last {
 						t.Errorf("token %d after %d", g.TokenOf("x"), last)
 					}
-					last = g.TokenOf("x")
+					last = fsm.Token(g.TokenOf("x"))
 					if err := g.Release(ctx); err != nil {
 						t.Errorf("release: %v", err)
 					}
@@ -275,7 +274,7 @@ func TestIdleNamesAreForgotten(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	waiting := waits(t, u.Mutex("theirs"))
-	for _, want := range []fsm.LockSpec{backend.Exclusive("x"), backend.Shared("y"), backend.Permits("z", 1, 2)} {
+	for _, want := range []lockapi.LockSpec{lockapi.Exclusive("x"), lockapi.Shared("y"), lockapi.Permits("z", 1, 2)} {
 		g, err := u.All(want).Acquire(ctx)
 		if err != nil {
 			t.Fatal(err)

@@ -143,7 +143,7 @@ func TestPartOfUsedDirectory(t *testing.T) {
 			}
 			if next := <-opened; next != nil {
 				defer next.Close()
-				if r := take(t, next, "x", 1); r.Status != fsm.StatusOK || r.Token <= held.Token {
+				if r := take(t, next, "x", 1); r.Status != fsm.StatusOK || r.Token <= fsm.Token(held.Token) {
 					t.Errorf("%+v after token %d", r, held.Token)
 				}
 			}

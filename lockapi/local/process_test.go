@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // startChild starts a process with a role, and returns its output. It is killed at the end of the test.
@@ -58,8 +57,8 @@ func TestDeadProcessReleasesItsLocks(t *testing.T) {
 	go func() {
 		defer close(killed)
 		for { // until the acquire waits
-			v, err := client.Inspect(t.Context(), backend.Query{Name: "x"})
-			if err != nil || len(v.Locks) == 1 && v.Locks[0].Waits == 1 {
+			v, err := client.Inspect(t.Context(), "x")
+			if err != nil || v.WaiterCount == 1 {
 				break
 			}
 		}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // Acquire waits until the lock is granted or ctx ends. On success it is held; on error it is
@@ -51,7 +50,7 @@ func (m *Manager) TryAcquireAll(ctx context.Context, names ...string) (*Hold, er
 type step struct {
 	service *service
 	locks   []*lock
-	wants   []fsm.LockSpec
+	wants   []lockapi.LockSpec
 }
 
 func namesOf(locks []*lock) []string {
@@ -136,7 +135,7 @@ func addLock(steps []*step, l *lock, wrong *NamesError) []*step {
 	}
 	s := steps[i]
 	for _, other := range s.locks {
-		if slices.ContainsFunc(other.wants, func(w fsm.LockSpec) bool { return wanted(l.wants, w.Name) }) {
+		if slices.ContainsFunc(other.wants, func(w lockapi.LockSpec) bool { return wanted(l.wants, w.Name) }) {
 			wrong.Same = addOnce(addOnce(wrong.Same, other.name), l.name)
 		}
 	}
@@ -145,8 +144,8 @@ func addLock(steps []*step, l *lock, wrong *NamesError) []*step {
 	return steps
 }
 
-func wanted(wants []fsm.LockSpec, name string) bool {
-	return slices.ContainsFunc(wants, func(w fsm.LockSpec) bool { return w.Name == name })
+func wanted(wants []lockapi.LockSpec, name string) bool {
+	return slices.ContainsFunc(wants, func(w lockapi.LockSpec) bool { return w.Name == name })
 }
 
 func addOnce(names []string, name string) []string {
@@ -218,9 +217,9 @@ func (m *Manager) checkOthers(ctx context.Context, h *Hold, next *service) error
 
 // shows tells whether an owner holds a lock of the service.
 func (s *service) shows(ctx context.Context, name, owner string) (bool, error) {
-	view, err := s.Client.Inspect(ctx, backend.Query{Name: name})
+	view, err := s.Client.Inspect(ctx, name)
 	if err != nil {
 		return false, err
 	}
-	return slices.ContainsFunc(view.Locks[0].Holders, func(h fsm.HolderView) bool { return h.Owner == owner }), nil
+	return slices.ContainsFunc(view.Holders, func(h lockapi.Holder) bool { return h.Owner == owner }), nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/manager"
+	"github.com/lockd-io/lockd/transport/agent"
 )
 
 // Locks of all kinds, of one service and of several, are held together.
@@ -39,7 +40,7 @@ func TestAcquireAll(t *testing.T) {
 		{east, "writer", "w", fsm.Exclusive}, {east, "reader", "r", fsm.Shared}, {west, "both", "p", fsm.Counted},
 	} {
 		holders := c.at.show(c.lock).Holders
-		if len(holders) != 1 || holders[0].Mode != c.mode || holders[0].Token != h.Token(c.name) {
+		if len(holders) != 1 || holders[0].Mode != c.mode || holders[0].Token != fsm.Token(h.Token(c.name)) {
 			t.Errorf("%s: %+v, and the token is %d", c.name, holders, h.Token(c.name))
 		}
 	}
@@ -146,7 +147,7 @@ func TestSameServiceTwice(t *testing.T) {
 // does not mean that they are different, and the next acquire finds out.
 func TestSameServiceIsFoundAfterALoss(t *testing.T) {
 	machine, m := newMachine(t), manager.New()
-	operator, err := lockapi.NewAgent(machine, lockapi.Options{})
+	operator, err := agent.New(machine, agent.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

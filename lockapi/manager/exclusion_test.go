@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/manager"
 )
@@ -21,7 +20,7 @@ const room = 1 << 20
 // A use is a registered lock, and how much of its room it takes.
 type use struct {
 	service int // index of the machine
-	want    fsm.LockSpec
+	want    lockapi.LockSpec
 	takes   int64
 	of      int64 // the room
 	lock    *atomic.Int64

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -36,7 +35,7 @@ func (h *Hold) Grant(name string) *lockapi.Grant {
 // Token is the fencing token of the lock with this registered name; 0, which is no token, if h
 // does not have it. If the name stands for several locks, it is that of the first, and
 // Grant(name).TokenOf has the others.
-func (h *Hold) Token(name string) fsm.Token {
+func (h *Hold) Token(name string) lockapi.Token {
 	g, l := h.find(name)
 	if g == nil {
 		return 0

@@ -10,7 +10,6 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A Service is a lock service as a manager uses it.
@@ -44,7 +43,7 @@ type service struct {
 type lock struct {
 	name    string
 	service *service
-	wants   []fsm.LockSpec
+	wants   []lockapi.LockSpec
 	counts  LockStats
 }
 
@@ -65,18 +64,18 @@ func New() *Manager {
 // Nothing is sent. On error nothing has changed. The error is lockapi.ErrInvalid if the name is
 // empty or taken, the wants are missing or invalid, or the Service conflicts with an earlier
 // one: a service has one client, and if there are several, each has a name.
-func (m *Manager) Register(name string, s Service, wants ...fsm.LockSpec) error {
-	if err := m.register(name, s, append([]fsm.LockSpec(nil), wants...)); err != nil {
+func (m *Manager) Register(name string, s Service, wants ...lockapi.LockSpec) error {
+	if err := m.register(name, s, append([]lockapi.LockSpec(nil), wants...)); err != nil {
 		return fmt.Errorf("manager: register %q: %w", name, err)
 	}
 	return nil
 }
 
-func (m *Manager) register(name string, s Service, wants []fsm.LockSpec) error {
+func (m *Manager) register(name string, s Service, wants []lockapi.LockSpec) error {
 	if !fsm.ValidName(name) {
 		return fmt.Errorf("%w: the name must have 1 to %d bytes of UTF-8, without NUL", lockapi.ErrInvalid, fsm.NameSizeMax)
 	}
-	if err := checkWants(wants); err != nil {
+	if err := checkWants(s.Client, wants); err != nil {
 		return err
 	}
 	m.mu.Lock()
@@ -96,23 +95,18 @@ func (m *Manager) register(name string, s Service, wants []fsm.LockSpec) error {
 	return nil
 }
 
-// checkWants checks wants as the lock machine does.
-func checkWants(wants []fsm.LockSpec) error {
-	if len(wants) == 0 {
+func checkWants(c *lockapi.Client, wants []lockapi.LockSpec) error {
+	switch {
+	case len(wants) == 0:
 		return fmt.Errorf("%w: no wants: say what the name means, for example lockapi.Exclusive(name)", lockapi.ErrInvalid)
+	case c == nil:
+		return fmt.Errorf("%w: Service.Client is nil", lockapi.ErrInvalid)
 	}
-	c := fsm.Command{Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Specs: wants}
-	if r := c.Validate(fsm.LevelFirst); r.Status != 0 {
-		return backend.Refusal(wants, r)
-	}
-	return nil
+	return errors.Unwrap(c.All(wants...).Validate()) // without the prefix "acquire"
 }
 
 // checkService checks a service that the manager does not have yet. mu is held.
 func (m *Manager) checkService(s Service) error {
-	if s.Client == nil {
-		return fmt.Errorf("%w: Service.Client is nil", lockapi.ErrInvalid)
-	}
 	for _, other := range m.services {
 		switch {
 		case other.Name == s.Name:

@@ -16,20 +16,20 @@ func TestRegisterRefuses(t *testing.T) {
 	one, two := newMachine(t).service("one"), newMachine(t).service("two")
 	m := manager.New()
 	register(t, m, "a", one, lockapi.Exclusive("x"))
-	x := []fsm.LockSpec{lockapi.Exclusive("x")}
+	x := []lockapi.LockSpec{lockapi.Exclusive("x")}
 	for _, c := range []struct {
 		name    string
 		service manager.Service
-		wants   []fsm.LockSpec
+		wants   []lockapi.LockSpec
 		says    string
 	}{
 		{"a", one, x, "registered already"},
 		{"", one, x, "1 to 512 bytes"},
 		{"\xff", one, x, "UTF-8"},
 		{"b", one, nil, "no wants"},
-		{"b", one, []fsm.LockSpec{lockapi.Exclusive("")}, "name"},
-		{"b", one, []fsm.LockSpec{lockapi.Permits("x", 3, 2)}, "permits"},
-		{"b", one, []fsm.LockSpec{lockapi.Exclusive("x"), lockapi.Shared("x")}, "names"},
+		{"b", one, []lockapi.LockSpec{lockapi.Exclusive("")}, "name"},
+		{"b", one, []lockapi.LockSpec{lockapi.Permits("x", 3, 2)}, "permits"},
+		{"b", one, []lockapi.LockSpec{lockapi.Exclusive("x"), lockapi.Shared("x")}, "names"},
 		{"b", manager.Service{Name: "none"}, x, "Client is nil"},
 		{"b", manager.Service{Name: "one", Client: two.Client}, x, "another client"},
 		{"b", manager.Service{Name: "other", Client: one.Client}, x, `belongs to the service "one"`},

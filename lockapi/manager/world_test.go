@@ -71,7 +71,7 @@ func (m machine) wantIdle() {
 // endSession ends a session, as if it had expired.
 func (m machine) endSession(c *lockapi.Client) {
 	m.t.Helper()
-	r, err := m.Do(context.Background(), fsm.Command{Op: fsm.OpClose, Session: c.Session(), Incarnation: 1, Seq: 1000, Mark: 1})
+	r, err := m.Do(context.Background(), fsm.Command{Op: fsm.OpClose, Session: fsm.SessionID(c.Session()), Incarnation: 1, Seq: 1000, Mark: 1})
 	if err != nil || r.Status != fsm.StatusOK {
 		m.t.Fatalf("%+v, %v", r, err)
 	}
@@ -94,7 +94,7 @@ func timed(t *testing.T) context.Context {
 	return ctx
 }
 
-func register(t *testing.T, m *manager.Manager, name string, s manager.Service, wants ...fsm.LockSpec) {
+func register(t *testing.T, m *manager.Manager, name string, s manager.Service, wants ...lockapi.LockSpec) {
 	t.Helper()
 	if err := m.Register(name, s, wants...); err != nil {
 		t.Fatal(err)

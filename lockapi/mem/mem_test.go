@@ -116,10 +116,10 @@ func TestNamedMachinesStay(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if g.Token <= last {
+		if fsm.Token(g.Token) <= last {
 			t.Errorf("token %d after %d", g.Token, last)
 		}
-		last = g.Token
+		last = fsm.Token(g.Token)
 		if err := c.Close(ctx); err != nil {
 			t.Fatal(err)
 		}

@@ -3,6 +3,7 @@
 package redis_test
 
 import (
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -45,11 +46,11 @@ func TestUserOfRedis(t *testing.T) {
 	if _, err := waiting.Result(); err != nil {
 		t.Error(err)
 	}
-	if _, err := other.Inspect(ctx, backend.Query{}); err != nil {
+	if _, err := list(ctx, other, ""); err != nil {
 		t.Error(err)
 	}
 	for what, url := range map[string]string{"another prefix": as("locker:p%40ss%2Fword", ""), "a wrong password": as("locker:wrong", "locks:")} {
-		if _, err := user(t, url, lockapi.Options{}).Inspect(ctx, backend.Query{Name: "x"}); err == nil || errors.Is(err, lockapi.ErrUnavailable) {
+		if _, err := user(t, url, lockapi.Options{}).Inspect(ctx, "x"); err == nil || errors.Is(err, lockapi.ErrUnavailable) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
@@ -98,4 +99,15 @@ func TestTLS(t *testing.T) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
+}
+
+// list collects the locks whose names start with prefix.
+func list(ctx context.Context, c *lockapi.Client, prefix string) (all []lockapi.LockInfo, err error) {
+	for l, err := range c.List(ctx, prefix) {
+		if err != nil {
+			return all, err
+		}
+		all = append(all, l)
+	}
+	return all, nil
 }

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // startCluster starts a Redis Cluster of three masters, and returns its URL.
@@ -63,8 +62,8 @@ func TestCluster(t *testing.T) {
 	if _, err := u.All(lockapi.Exclusive("a"), lockapi.Exclusive("b")).Acquire(ctx); !errors.Is(err, lockapi.ErrUnsupported) {
 		t.Errorf("names on different servers: %v", err)
 	}
-	if v, err := other.Inspect(ctx, backend.Query{Prefix: "x"}); err != nil || len(v.Locks) != len(held) {
-		t.Errorf("%d locks are listed, %v", len(v.Locks), err)
+	if v, err := list(ctx, other, "x"); err != nil || len(v) != len(held) {
+		t.Errorf("%d locks are listed, %v", len(v), err)
 	}
 	renewed(t, 10*time.Second, append(held, both)...)
 	waiting := other.Mutex("x0").AcquireAsync(ctx)

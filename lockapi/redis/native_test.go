@@ -8,9 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A client that locks by SET NX, and lockd, exclude each other.
@@ -27,8 +25,8 @@ func TestNativeClients(t *testing.T) {
 	if _, err := u.Mutex("x").TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
 		t.Errorf("lockd, while SET NX holds: %v", err)
 	}
-	v, err := u.Inspect(ctx, backend.Query{Name: "x"})
-	if err != nil || len(v.Locks[0].Holders) != 1 || v.Locks[0].Holders[0].Owner != "theirs" || v.Locks[0].Holders[0].Expires < 50*60*fsm.Second {
+	v, err := u.Inspect(ctx, "x")
+	if err != nil || len(v.Holders) != 1 || v.Holders[0].Owner != "theirs" || v.Holders[0].Expires < 50*time.Minute {
 		t.Errorf("shown as %+v, %v", v, err)
 	}
 	waiting := u.Mutex("x").AcquireAsync(ctx)
@@ -55,8 +53,8 @@ func TestKeysOfOtherTypes(t *testing.T) {
 	if _, err := u.Mutex("x").TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
 		t.Errorf("the key is a hash: %v", err)
 	}
-	v, err := u.Inspect(ctx, backend.Query{Name: "x"})
-	if err != nil || len(v.Locks[0].Holders) != 1 {
+	v, err := u.Inspect(ctx, "x")
+	if err != nil || len(v.Holders) != 1 {
 		t.Errorf("shown as %+v, %v", v, err)
 	}
 }
@@ -113,8 +111,8 @@ func TestPrefix(t *testing.T) {
 			t.Errorf("the key %q has no prefix", key)
 		}
 	}
-	v, err := c.Inspect(ctx, backend.Query{})
-	if err != nil || len(v.Locks) != 1 || v.Locks[0].Name != "x" || len(keys) != 2 {
+	v, err := list(ctx, c, "")
+	if err != nil || len(v) != 1 || v[0].Name != "x" || len(keys) != 2 {
 		t.Errorf("%+v, %v; keys %q", v, err, keys)
 	}
 	if err := c.Close(ctx); err != nil {

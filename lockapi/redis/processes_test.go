@@ -9,7 +9,6 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // Processes exclude each other, with tokens that rise from holder to holder, and do not deadlock if they want the
@@ -21,8 +20,8 @@ func TestProcesses(t *testing.T) {
 }
 
 func excludeEachOther(t *testing.T, url string) {
-	x, y := backend.Exclusive("x"), backend.Exclusive("y")
-	orders := [][]fsm.LockSpec{{x, y}, {y, x}, {x}}
+	x, y := lockapi.Exclusive("x"), lockapi.Exclusive("y")
+	orders := [][]lockapi.LockSpec{{x, y}, {y, x}, {x}}
 	count, last, ctx := 0, fsm.Token(0), testContext(t)
 	var all sync.WaitGroup
 	for i := range 3 {
@@ -36,10 +35,10 @@ func excludeEachOther(t *testing.T, url string) {
 						return
 					}
 					count++
-					if g.TokenOf("x") <= last {
+					if fsm.Token(g.TokenOf("x")) <= last {
 						t.Errorf("token %d after %d", g.TokenOf("x"), last)
 					}
-					last = g.TokenOf("x")
+					last = fsm.Token(g.TokenOf("x"))
 					if err := g.Release(ctx); err != nil {
 						t.Errorf("release: %v", err)
 					}

@@ -134,8 +134,8 @@ func TestNativeRedlock(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v, err := u.Inspect(ctx, backend.Query{})
-	if err != nil || len(v.Locks) != 1 || v.Locks[0].Holders[0].Token != g.Token {
+	v, err := list(ctx, u, "")
+	if err != nil || len(v) != 1 || v[0].Holders[0].Token != g.Token {
 		t.Errorf("shown as %+v, %v", v, err)
 	}
 }

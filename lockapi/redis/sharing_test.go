@@ -9,9 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // Readers and writers of several processes exclude each other as they should, and so do the permits of a semaphore.
@@ -32,12 +30,12 @@ func TestSharingProcesses(t *testing.T) {
 		for i := range 5 {
 			all.Go(func() {
 				for range 15 {
-					want, inside, n, atMost := backend.Shared("rw"), &readers, int32(1), int32(100)
+					want, inside, n, atMost := lockapi.Shared("rw"), &readers, int32(1), int32(100)
 					switch i {
 					case 0:
-						want, inside, atMost = backend.Exclusive("rw"), &writers, 1
+						want, inside, atMost = lockapi.Exclusive("rw"), &writers, 1
 					case 1, 2:
-						want, inside, n, atMost = backend.Permits("pool", i, limit), &permits, int32(i), limit
+						want, inside, n, atMost = lockapi.Permits("pool", i, limit), &permits, int32(i), limit
 					}
 					g, err := u.All(want).Acquire(ctx)
 					if err != nil {
@@ -74,7 +72,7 @@ func TestSharingProcesses(t *testing.T) {
 // If a process dies, others get its part of what it shared, by the clock of the server; the parts of the living stay.
 func TestDeadSharer(t *testing.T) {
 	s, ctx := startServer(t), testContext(t)
-	wants := []fsm.LockSpec{backend.Shared("rw"), backend.Permits("pool", 2, 3)}
+	wants := []lockapi.LockSpec{lockapi.Shared("rw"), lockapi.Permits("pool", 2, 3)}
 	b := open(t, s.url())
 	dead, err := lockapi.New(b, lockapi.Options{TTL: 10 * time.Second})
 	if err != nil {
@@ -104,7 +102,7 @@ func TestDeadSharer(t *testing.T) {
 	if _, err := other.Semaphore("pool", 3).Acquire(ctx, 2); err != nil {
 		t.Error(err)
 	}
-	for _, busy := range []fsm.LockSpec{backend.Exclusive("rw"), backend.Permits("pool", 1, 3)} {
+	for _, busy := range []lockapi.LockSpec{lockapi.Exclusive("rw"), lockapi.Permits("pool", 1, 3)} {
 		if _, err := other.All(busy).TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
 			t.Errorf("%+v, while others hold it: %v", busy, err)
 		}
@@ -124,18 +122,18 @@ func TestConflictsOfProcesses(t *testing.T) {
 	if _, err := u.All(lockapi.Exclusive("lock"), lockapi.Shared("rw"), lockapi.Permits("pool", 1, 3)).Acquire(ctx); err != nil {
 		t.Fatal(err)
 	}
-	for _, w := range []fsm.LockSpec{
-		backend.Permits("lock", 1, 2), backend.Permits("rw", 1, 2), backend.Exclusive("pool"), backend.Shared("pool"), backend.Permits("pool", 1, 4),
+	for _, w := range []lockapi.LockSpec{
+		lockapi.Permits("lock", 1, 2), lockapi.Permits("rw", 1, 2), lockapi.Exclusive("pool"), lockapi.Shared("pool"), lockapi.Permits("pool", 1, 4),
 	} {
 		if _, err := other.All(w).Acquire(ctx); !errors.Is(err, lockapi.ErrConflict) { // which does not wait
 			t.Errorf("%+v: %v", w, err)
 		}
 	}
-	v, err := other.Inspect(ctx, backend.Query{})
-	if err != nil || len(v.Locks) != 3 || v.Locks[1].Kind != fsm.KindSemaphore || v.Locks[1].Limit != 3 || v.Locks[2].Holders[0].Mode != fsm.Shared {
+	v, err := list(ctx, other, "")
+	if err != nil || len(v) != 3 || v[1].Holders[0].Mode != lockapi.ModePermits || v[1].Limit != 3 || v[2].Holders[0].Mode != lockapi.ModeShared {
 		t.Errorf("%+v, %v", v, err)
 	}
-	for _, l := range v.Locks {
+	for _, l := range v {
 		if h := l.Holders[0]; h.Label != "a:b" || h.Token == 0 {
 			t.Errorf("%s is shown as held by %+v", l.Name, h)
 		}

@@ -42,10 +42,10 @@ func TestClientsUnderFaults(t *testing.T) {
 					if holders[i]++; holders[i] != 1 {
 						t.Errorf("%d holders", holders[i])
 					}
-					if g.Token <= tokens[i] {
+					if fsm.Token(g.Token) <= tokens[i] {
 						t.Errorf("token %v after %v", g.Token, tokens[i])
 					}
-					tokens[i] = g.Token
+					tokens[i] = fsm.Token(g.Token)
 					holders[i]--
 					done++
 					mu.Unlock()

@@ -46,12 +46,12 @@ func TestWatchSurvivesNodes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if events.Index < last {
+		if fsm.Index(events.Index) < last {
 			t.Errorf("index %d after %d", events.Index, last)
 		}
-		last = events.Index
+		last = fsm.Index(events.Index)
 		for _, e := range events.All {
-			got = append(got, e.Name+" "+e.Kind.String())
+			got = append(got, e.Name+" "+string(e.Kind))
 		}
 		if len(got) == 2*rounds*each {
 			break

@@ -101,8 +101,8 @@ func table() []row {
 		}},
 
 		{"HTTP", 0, Known, []string{"GET /"}},
-		{"HTTP", 0, Anybody, []string{"GET /healthz", "GET /readyz", "GET /health", "GET /version"}},         // two as etcd has them
-		{"HTTP", 0, Anybody, []string{"GET /ui", "GET /ui/{file}"}},                                          // only the program; what it shows comes from the other paths
+		{"HTTP", 0, Anybody, []string{"GET /healthz", "GET /readyz", "GET /health", "GET /version"}},                             // two as etcd has them
+		{"HTTP", 0, Anybody, []string{"GET /ui", "GET /ui/{file}"}},                                                              // only the program; what it shows comes from the other paths
 		{"HTTP", 0, Known, []string{"GET /metrics", "GET /v1/status", "GET /v1/overview", "GET /v1/advice", "GET /v1/findings"}}, // the last three leave out the names that the client may not read
 		{"HTTP", Read, Named, []string{"GET /v1/locks", "GET /v1/locks/{name}", "GET /v1/events"}},
 		{"HTTP", Acquire, Named, []string{"POST /v1/locks/{name}/acquire", "POST /v1/locks/{name}/extend", "POST /v1/locks/{name}/store"}},

@@ -7,16 +7,15 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/agent"
 )
 
 // lease grants a lease with this id.
@@ -125,7 +124,7 @@ func TestLockIsOneQueue(t *testing.T) {
 	first := n.lock(t, "a", 1).held()
 	native := make(chan fsm.Result, 1)
 	go func() {
-		r, err := n.service.Agent.Acquire(t.Context(), lockapi.AgentRequest{Wants: []fsm.LockSpec{backend.Exclusive("a")}, Wait: time.Minute, MaxHold: time.Minute})
+		r, err := n.service.Agent.Acquire(t.Context(), agent.Request{Specs: []fsm.LockSpec{backend.Exclusive("a")}, Wait: time.Minute, MaxHold: time.Minute})
 		if err != nil {
 			t.Error(err)
 		}
@@ -141,7 +140,7 @@ func TestLockIsOneQueue(t *testing.T) {
 		t.Fatal("two have the lock")
 	default:
 	}
-	if _, err := n.service.Agent.Release(t.Context(), lockapi.Beneficiary{}, "a", second.Grant); err != nil {
+	if _, err := n.service.Agent.Release(t.Context(), agent.Beneficiary{}, "a", second.Grant); err != nil {
 		t.Fatal(err)
 	}
 	last := third.held()

@@ -60,7 +60,7 @@ func TestOutcomeOfAChange(t *testing.T) {
 	}{
 		{backend.ErrRefused, codes.FailedPrecondition},
 		{lockapi.ErrConflict, codes.FailedPrecondition},
-		{&lockapi.LimitError{}, codes.FailedPrecondition},
+		{&backend.LimitError{}, codes.FailedPrecondition},
 		{lockapi.ErrUnknown, codes.Aborted},
 		{fmt.Errorf("%w: %w", lockapi.ErrUnknown, backend.ErrRefused), codes.Aborted},
 	} {

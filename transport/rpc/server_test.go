@@ -372,7 +372,7 @@ func TestRefusals(t *testing.T) {
 			{lockapi.ErrDenied, 0, fsm.Result{Status: fsm.StatusBadSecret}},
 			{lockapi.ErrInvalid, 0, fsm.Result{Status: fsm.StatusInvalid}},
 			{lockapi.ErrUnsupported, 0, fsm.Result{Status: fsm.StatusLevel}},
-			{&lockapi.LimitError{Limit: fsm.LimitGrants, Value: 9}, 0, fsm.Result{Status: fsm.StatusLimit, Limit: fsm.LimitGrants, Value: 9}},
+			{&backend.LimitError{Limit: fsm.LimitGrants, Value: 9}, 0, fsm.Result{Status: fsm.StatusLimit, Limit: fsm.LimitGrants, Value: 9}},
 		} {
 			seq++
 			m.mu.Lock()

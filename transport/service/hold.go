@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
+	"github.com/lockd-io/lockd/transport/agent"
 )
 
 const (
@@ -37,7 +37,7 @@ func (s *Service) Hold(ctx context.Context, who *access.Caller, h admin.Hold) (h
 	if err == nil && (!fsm.ValidText(h.Why, noteTextMax) || !fsm.ValidName(h.Name)) {
 		err = fmt.Errorf("%w: a name has 1 to %d bytes, and a reason at most %d", backend.ErrInvalid, fsm.NameSizeMax, noteTextMax)
 	}
-	nobody := lockapi.Beneficiary{Identity: who.IdentityOrAddress(), Proof: backend.NewNonce().Lo}
+	nobody := agent.Beneficiary{Identity: who.IdentityOrAddress(), Proof: backend.NewNonce().Lo}
 	for end := time.Now().Add(h.Wait); err == nil; {
 		expires := s.Expiry(ctx) // of a change: its sender may have given up, and have sent another one
 		if lock, err = s.lock(ctx, who, h.Name); err != nil {
@@ -75,11 +75,11 @@ func (s *Service) Hold(ctx context.Context, who *access.Caller, h admin.Hold) (h
 }
 
 // claim gets a lock for a moment, in the queue, where others see who waits. The token is 0 if somebody else has it.
-func (s *Service) claim(ctx context.Context, to lockapi.Beneficiary, name, who string, wait time.Duration) (fsm.Result, error) {
+func (s *Service) claim(ctx context.Context, to agent.Beneficiary, name, who string, wait time.Duration) (fsm.Result, error) {
 	wants := []fsm.LockSpec{backend.Exclusive(name)}
 	owner := fmt.Sprintf("%s, by hand ~%x", who, uint32(backend.NewNonce().Lo)) // the same owner would get it twice
-	r, err := s.Agent.Acquire(ctx, lockapi.AgentRequest{
-		For: to, Wants: wants, Owner: owner, Wait: wait, MaxHold: claimTime, Expires: s.Expiry(ctx),
+	r, err := s.Agent.Acquire(ctx, agent.Request{
+		For: to, Specs: wants, Owner: owner, Wait: wait, MaxHold: claimTime, Expires: s.Expiry(ctx),
 	})
 	switch {
 	case errors.Is(err, backend.ErrNotAcquired), err == nil && (r.Status == fsm.StatusBusy || r.Status == fsm.StatusTimeout):

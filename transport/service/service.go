@@ -25,10 +25,10 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/wait"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
+	"github.com/lockd-io/lockd/transport/agent"
 	"github.com/lockd-io/lockd/transport/contain"
 	"github.com/lockd-io/lockd/transport/usage"
 )
@@ -54,7 +54,7 @@ type Options struct {
 // use.
 type Service struct {
 	// Agent acquires locks for clients that have no session.
-	Agent *lockapi.Agent
+	Agent *agent.Agent
 	// Guard decides what clients may do. Protocols ask it before they use the other methods, which do not. A Conn
 	// asks it for each command.
 	Guard *access.Guard
@@ -126,11 +126,11 @@ func New(b backend.Backend, o Options) (*Service, error) {
 			label = label[:min(len(label), fsm.LabelSizeMax)]
 		}
 	}
-	agent, err := lockapi.NewAgent(b, lockapi.Options{Label: label, Logger: o.Logger})
+	delegate, err := agent.New(b, agent.Options{Label: label, Logger: o.Logger})
 	if err != nil {
 		return nil, fmt.Errorf("service: %w", err)
 	}
-	s.Agent = agent
+	s.Agent = delegate
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.submit, s.subscribe = s.submitBlocking, s.subscribeBlocking
 	if b, ok := b.(submitter); ok {
@@ -156,7 +156,7 @@ func New(b backend.Backend, o Options) (*Service, error) {
 
 // Close ends the agent: clients that wait through it get an error that says that the outcome is
 // unknown, and clients keep the locks that they hold. Then it waits for the service's goroutines.
-// It returns the errors of lockapi.Agent.Close. Call it before the protocols' Shutdown, which would
+// It returns the errors of agent.Agent.Close. Call it before the protocols' Shutdown, which would
 // otherwise wait for those clients.
 func (s *Service) Close(ctx context.Context) error {
 	err := s.Agent.Close(ctx)

@@ -7,7 +7,7 @@
 //	...
 //	server.Shutdown(ctx)
 //
-// A client over HTTP does not number its commands. The server's lockapi.Agent does, in a session of this node, on behalf of the client's
+// A client over HTTP does not number its commands. The server's agent.Agent does, in a session of this node, on behalf of the client's
 // session or of nobody. A wait belongs to its request and ends when the connection closes.
 //
 // Web pages in a user's browser can do nothing here. Against DNS rebinding, all paths but the probes refuse requests with a foreign host name. No

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
+	"github.com/lockd-io/lockd/transport/agent"
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
@@ -29,7 +29,7 @@ type grantAnswer struct {
 	Within string `json:"within,omitempty"`
 }
 
-func grantOf(name string, to lockapi.Beneficiary, r fsm.Result) grantAnswer {
+func grantOf(name string, to agent.Beneficiary, r fsm.Result) grantAnswer {
 	a := grantAnswer{Name: name, Grant: handleOf(to, r.Grant), Token: r.Token}
 	if to.Session != fsm.ReservedSession {
 		a.Session = &to.Session
@@ -49,7 +49,7 @@ type grantRequest struct {
 }
 
 // grantToChange reads the grant of a request to release it, to extend it, or to store the value of its lock.
-func grantToChange(r *http.Request, name, verb string) (q grantRequest, to lockapi.Beneficiary, g fsm.GrantID, err error) {
+func grantToChange(r *http.Request, name, verb string) (q grantRequest, to agent.Beneficiary, g fsm.GrantID, err error) {
 	if err = decode(r, &q); err == nil {
 		to, err = beneficiary(r, q.Session)
 	}
@@ -145,7 +145,7 @@ func (q *acquireRequest) want(name string) (fsm.LockSpec, error) {
 }
 
 // ask returns the request for the agent, or an error for people.
-func (q *acquireRequest) ask(to lockapi.Beneficiary, name string) (lockapi.AgentRequest, error) {
+func (q *acquireRequest) ask(to agent.Beneficiary, name string) (agent.Request, error) {
 	want, err := q.want(name)
 	wait, waitErr := milliseconds(q.WaitMillis, waitMax, "wait_ms must be 0 to "+strconv.FormatInt(waitMax.Milliseconds(), 10))
 	hold, holdErr := milliseconds(q.MaxHoldMillis, time.Duration(fsm.MaxHoldMax), fsm.LimitMaxHold.String())
@@ -154,8 +154,8 @@ func (q *acquireRequest) ask(to lockapi.Beneficiary, name string) (lockapi.Agent
 	if valid {
 		converts, convertsErr = parseHandle(q.Converts, "converts", &to)
 	}
-	ask := lockapi.AgentRequest{
-		For: to, Wants: []fsm.LockSpec{want}, Wait: wait, MaxHold: hold, MinHold: least, Within: backend.ParseChain(q.Within), MaxWaiters: q.MaxWaiters,
+	ask := agent.Request{
+		For: to, Specs: []fsm.LockSpec{want}, Wait: wait, MaxHold: hold, MinHold: least, Within: backend.ParseChain(q.Within), MaxWaiters: q.MaxWaiters,
 		Converts: converts,
 	}
 	switch err := cmp.Or(err, waitErr, holdErr, leastErr, convertsErr); {
@@ -222,7 +222,7 @@ func (s *Server) acquire(w http.ResponseWriter, r *http.Request, name string) er
 		return &refusal{http.StatusConflict, "ended", "this " + headerKey + " is used up: its lock was released, its time is over, somebody else had it, " +
 			"or the grant that it converts has ended: use a new key for each acquire"}
 	}
-	if err := outcome(ask.Wants, result, err); err != nil {
+	if err := outcome(ask.Specs, result, err); err != nil {
 		return err
 	}
 	a := grantOf(name, ask.For, result)
@@ -235,12 +235,12 @@ func (s *Server) acquire(w http.ResponseWriter, r *http.Request, name string) er
 
 // beneficiary returns on whose behalf the request is: a session or nobody. A secret without a session is an error,
 // because the client expects a lock that ends with its session.
-func beneficiary(r *http.Request, session *string) (lockapi.Beneficiary, error) {
+func beneficiary(r *http.Request, session *string) (agent.Beneficiary, error) {
 	if session == nil && r.Header.Get(headerSecret) != "" {
-		return lockapi.Beneficiary{}, invalid(headerSecret + " needs a session: set the field session, or leave out the header")
+		return agent.Beneficiary{}, invalid(headerSecret + " needs a session: set the field session, or leave out the header")
 	}
 	if session == nil {
-		return lockapi.Beneficiary{Identity: access.From(r.Context()).IdentityOrAddress()}, nil
+		return agent.Beneficiary{Identity: access.From(r.Context()).IdentityOrAddress()}, nil
 	}
 	return sessionWithSecret(r, *session)
 }

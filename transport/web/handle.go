@@ -6,8 +6,8 @@ import (
 	"strconv"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/agent"
 )
 
 // A client names its grant by a handle, the field grant: what acquire has returned. With a session, that is the number of the grant, since the
@@ -16,7 +16,7 @@ import (
 const proofDigits = 20 // of the highest uint64
 
 // handleOf is the handle of a grant.
-func handleOf(to lockapi.Beneficiary, g fsm.GrantID) string {
+func handleOf(to agent.Beneficiary, g fsm.GrantID) string {
 	if to.Session != fsm.ReservedSession {
 		return g.String()
 	}
@@ -24,7 +24,7 @@ func handleOf(to lockapi.Beneficiary, g fsm.GrantID) string {
 }
 
 // parseHandle reads the handle of a grant, and adds the proof to its beneficiary. field is for the error.
-func parseHandle(text, field string, to *lockapi.Beneficiary) (fsm.GrantID, error) {
+func parseHandle(text, field string, to *agent.Beneficiary) (fsm.GrantID, error) {
 	number := text
 	if to.Session == fsm.ReservedSession {
 		at := len(text) - proofDigits

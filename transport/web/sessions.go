@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
+	"github.com/lockd-io/lockd/transport/agent"
 )
 
 // firstIncarnation is the incarnation of all sessions over HTTP, because they are never resumed.
@@ -72,7 +72,7 @@ func (s *Server) openSession(w http.ResponseWriter, r *http.Request, _ string) e
 func randomSeq() fsm.Seq { return fsm.Seq(backend.NewNonce().Lo>>2 | 1) }
 
 // sessionWithSecret returns the session with this id and the secret from the header.
-func sessionWithSecret(r *http.Request, id string) (b lockapi.Beneficiary, err error) {
+func sessionWithSecret(r *http.Request, id string) (b agent.Beneficiary, err error) {
 	number, valid := parseID(id)
 	secret, given, err := secretOf(r)
 	switch {
@@ -84,7 +84,7 @@ func sessionWithSecret(r *http.Request, id string) (b lockapi.Beneficiary, err e
 		return b, &refusal{http.StatusUnauthorized, "secret", "the header " + headerSecret + " with the session's secret is required"}
 	}
 	who := access.From(r.Context())
-	return lockapi.Beneficiary{Session: fsm.SessionID(number), Secret: who.Secret(secret), Identity: who.IdentityOrAddress()}, nil
+	return agent.Beneficiary{Session: fsm.SessionID(number), Secret: who.Secret(secret), Identity: who.IdentityOrAddress()}, nil
 }
 
 type renewRequest struct {
@@ -157,7 +157,7 @@ func collectLosses(id fsm.SessionID, events <-chan fsm.Outcome, seen, last fsm.E
 
 // attach checks the secret and renews the session. The error does not reveal whether the session does not exist
 // or the secret is wrong.
-func (s *Server) attach(ctx context.Context, b lockapi.Beneficiary, seen fsm.EventID) (<-chan fsm.Outcome, error) {
+func (s *Server) attach(ctx context.Context, b agent.Beneficiary, seen fsm.EventID) (<-chan fsm.Outcome, error) {
 	events, err := s.service.Attach(ctx, backend.Attachment{
 		Session: b.Session, Incarnation: firstIncarnation, Renewal: randomSeq(), Seen: seen, Secret: b.Secret, Identity: b.Identity,
 	})

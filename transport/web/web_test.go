@@ -284,7 +284,7 @@ func TestErrors(t *testing.T) {
 		says string
 	}{
 		{fmt.Errorf("inspect: %w", lockapi.ErrInvalid), 400, "invalid"},
-		{&lockapi.LimitError{Limit: fsm.LimitName, Value: 3}, 400, "name"},
+		{&backend.LimitError{Limit: fsm.LimitName, Value: 3}, 400, "name"},
 		{lockapi.ErrUnsupported, 501, "not supported"},
 		{lockapi.ErrUnavailable, 503, "unavailable"},
 		{errors.Join(lockapi.ErrUnknown, context.DeadlineExceeded), 503, "leader"},

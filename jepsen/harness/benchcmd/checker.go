@@ -4,14 +4,13 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
 // A grantChecker checks the grants of one name.
 type grantChecker struct {
 	mu       sync.Mutex // guards the fields below
-	last     fsm.Token
+	last     lockapi.Token
 	previous *lockapi.Grant // whose release has not begun; nil if there is none
 }
 

@@ -7,23 +7,22 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // commands opens a session and sends what no client library would: numbers with large gaps, acknowledgments
 // that never come, repeats, and attaches by the hundred. The session is never closed.
 func commands(ctx context.Context, c *client) error {
-	backend, err := backend.Open(ctx, c.address())
+	b, err := backend.Open(ctx, c.address())
 	if err != nil {
 		return err
 	}
-	defer func() { _ = backend.Close() }()
+	defer func() { _ = b.Close() }()
 	nonce := func() fsm.Nonce { return fsm.Nonce{Hi: c.Uint64() | 1, Lo: c.Uint64()} }
 	secret := fsm.Secret{1}
 	for range 20 {
 		ttl := pick(c, fsm.TTLMin, 10*fsm.Second, fsm.TTLMax)
-		opened, err := backend.Do(ctx, fsm.Command{Op: fsm.OpOpen, Nonce: nonce(), Secret: secret, TTL: ttl})
+		opened, err := b.Do(ctx, fsm.Command{Op: fsm.OpOpen, Nonce: nonce(), Secret: secret, TTL: ttl})
 		if c.sent.Add(1); err != nil || opened.Status != fsm.StatusOK {
 			return err
 		}
@@ -37,13 +36,13 @@ func commands(ctx context.Context, c *client) error {
 				Grant: fsm.GrantID(c.IntN(1000)), Target: pick(c, seqs...),
 			}
 			if command.Op == fsm.OpAcquire {
-				command.Specs = []fsm.LockSpec{lockapi.Exclusive(c.key())}
+				command.Specs = []fsm.LockSpec{backend.Exclusive(c.key())}
 				command.Wait = pick(c, 0, fsm.Second, fsm.Forever)
 			}
 			all.Go(func() {
 				limited, cancel := context.WithTimeout(ctx, time.Second)
 				defer cancel()
-				_, _ = backend.Do(limited, command)
+				_, _ = b.Do(limited, command)
 				c.sent.Add(1)
 			})
 		}

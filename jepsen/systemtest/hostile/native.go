@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/remote" // lockd://
 )
@@ -33,7 +32,7 @@ func native(ctx context.Context, c *client) error {
 		for range c.count(60) {
 			names[c.key()] = true
 		}
-		var all []fsm.LockSpec
+		var all []lockapi.LockSpec
 		for name := range names {
 			all = append(all, lockapi.Exclusive(name))
 		}

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -62,11 +61,11 @@ func refuses(t *testing.T, b backend.Backend, needs need) {
 	for _, kind := range []struct {
 		needed need
 		here   bool
-		wants  []fsm.LockSpec
+		wants  []lockapi.LockSpec
 	}{
-		{shared, has.Shared, []fsm.LockSpec{lockapi.Shared(n)}},
-		{semaphores, has.Semaphores, []fsm.LockSpec{lockapi.Permits(n, 1, 2)}},
-		{atomically, has.Atomic, []fsm.LockSpec{lockapi.Exclusive(n), lockapi.Exclusive(n + "/b")}},
+		{shared, has.Shared, []lockapi.LockSpec{lockapi.Shared(n)}},
+		{semaphores, has.Semaphores, []lockapi.LockSpec{lockapi.Permits(n, 1, 2)}},
+		{atomically, has.Atomic, []lockapi.LockSpec{lockapi.Exclusive(n), lockapi.Exclusive(n + "/b")}},
 	} {
 		if needs&kind.needed != 0 && !kind.here {
 			u.refused(u.All(kind.wants...), lockapi.ErrUnsupported)

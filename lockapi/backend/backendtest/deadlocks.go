@@ -31,7 +31,7 @@ func deadlock(t *testing.T, b backend.Backend) {
 	_, gb, waits := crossed(one, two, n, m)
 	_, err := two.Mutex(n).Acquire(gb.Context())
 	var why *lockapi.DeadlockError
-	if !errors.Is(err, lockapi.ErrDeadlock) || !errors.As(err, &why) || len(why.Circle) != 2 || why.Circle[0].Name != n || why.Circle[1].Name != m {
+	if !errors.Is(err, lockapi.ErrDeadlock) || !errors.As(err, &why) || len(why.Cycle) != 2 || why.Cycle[0].Name != n || why.Cycle[1].Name != m {
 		t.Errorf("%v", err)
 	}
 	two.refused(two.Mutex(n), lockapi.ErrNotAcquired) // it is still held
@@ -43,8 +43,8 @@ func deadlockOfProcesses(t *testing.T, b backend.Backend) {
 	one, two, child := newUser(t, b), newUser(t, b), newUser(t, b)
 	n, m := name("a"), name("b")
 	_, gb, _ := crossed(one, two, n, m)
-	chain := backend.ParseChain(backend.FormatChain(gb.Chain()))
-	if _, err := child.Mutex(n).Acquire(lockapi.Within(child.ctx, chain...)); !errors.Is(err, lockapi.ErrDeadlock) {
+	chain := gb.Chain()
+	if _, err := child.Mutex(n).Acquire(lockapi.Within(child.ctx, chain)); !errors.Is(err, lockapi.ErrDeadlock) {
 		t.Errorf("%v", err)
 	}
 }

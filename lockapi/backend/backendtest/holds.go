@@ -43,7 +43,7 @@ func minHold(t *testing.T, b backend.Backend) {
 	s.want(s.do(s.numbered(fsm.Command{Op: fsm.OpClose})), fsm.StatusOK)
 	for _, n := range []string{released, dead} {
 		u.refused(u.Mutex(n), lockapi.ErrNotAcquired)
-		if v := s.inspect(n); len(v.Holders) != 1 || v.Holders[0].Session != 0 || v.Holders[0].Token <= g.Token {
+		if v := s.inspect(n); len(v.Holders) != 1 || v.Holders[0].Session != 0 || v.Holders[0].Token <= fsm.Token(g.Token) {
 			t.Errorf("%+v", v)
 		}
 	}

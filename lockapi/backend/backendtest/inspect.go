@@ -114,7 +114,7 @@ func inspectSession(t *testing.T, b backend.Backend) {
 	for _, n := range []string{"/a", "/b", "/c"} {
 		grants = append(grants, s.hold(prefix+n).Grant)
 	}
-	both := s.want(s.do(s.acquireAs("two", 0, lockapi.Permits(prefix+"/p", 2, 3), lockapi.Shared(prefix+"/d"))), fsm.StatusOK)
+	both := s.want(s.do(s.acquireAs("two", 0, backend.Permits(prefix+"/p", 2, 3), backend.Shared(prefix+"/d"))), fsm.StatusOK)
 	grants = append(grants, both.Grant)
 	other.hold(prefix + "/e")
 	wait := s.acquire(prefix+"/e", fsm.Hour, fsm.Hour)
@@ -144,7 +144,7 @@ func inspectSession(t *testing.T, b backend.Backend) {
 			t.Errorf("grant %d is %d, want %d", i, g.Grant, grants[i])
 		}
 	}
-	want := fsm.HeldView{LockSpec: lockapi.Permits(prefix+"/p", 2, 3), Token: both.Token}
+	want := fsm.HeldView{LockSpec: backend.Permits(prefix+"/p", 2, 3), Token: both.Token}
 	if last := shown.Grants[3]; last.Owner != "two" || len(last.Names) != 2 || last.Names[1] != want {
 		t.Errorf("%+v, want %+v", last, want)
 	}

@@ -28,13 +28,13 @@ func permits(t *testing.T, b backend.Backend) {
 	s := openSession(t, b, fsm.Hour)
 	events := s.attach(s.ctx)
 	n := name("permits")
-	one := s.want(s.do(s.acquireAs("o", 0, lockapi.Permits(n, 2, 5))), fsm.StatusOK)
-	two := s.want(s.do(s.acquireAs("o", 0, lockapi.Permits(n, 3, 5))), fsm.StatusOK)
+	one := s.want(s.do(s.acquireAs("o", 0, backend.Permits(n, 2, 5))), fsm.StatusOK)
+	two := s.want(s.do(s.acquireAs("o", 0, backend.Permits(n, 3, 5))), fsm.StatusOK)
 	if one.Token == two.Token || two.Count != 1 {
 		t.Errorf("permits were re-entered: %+v", two)
 	}
-	s.want(s.do(s.acquireAs("o", 0, lockapi.Permits(n, 1, 5))), fsm.StatusBusy)
-	waiting := s.acquireAs("o", fsm.Forever, lockapi.Permits(n, 4, 5))
+	s.want(s.do(s.acquireAs("o", 0, backend.Permits(n, 1, 5))), fsm.StatusBusy)
+	waiting := s.acquireAs("o", fsm.Forever, backend.Permits(n, 4, 5))
 	s.want(s.do(waiting), fsm.StatusQueued)
 	s.want(s.do(s.release(one.Grant)), fsm.StatusOK)
 	if v := s.inspect(n); v.Kind != fsm.KindSemaphore || v.Limit != 5 || len(v.Holders) != 1 || v.Holders[0].Permits != 3 || v.Waiters[0].Permits != 4 {

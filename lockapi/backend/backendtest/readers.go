@@ -24,19 +24,19 @@ func readerClauses() []clause {
 func sharedMode(t *testing.T, b backend.Backend) {
 	s, other := openSession(t, b, fsm.Hour), openSession(t, b, fsm.Hour)
 	n := name("shared")
-	one := s.want(s.do(s.acquireAs("a", 0, lockapi.Shared(n))), fsm.StatusOK)
-	two := s.want(s.do(s.acquireAs("b", 0, lockapi.Shared(n))), fsm.StatusOK)
+	one := s.want(s.do(s.acquireAs("a", 0, backend.Shared(n))), fsm.StatusOK)
+	two := s.want(s.do(s.acquireAs("b", 0, backend.Shared(n))), fsm.StatusOK)
 	if one.Token == two.Token {
 		t.Errorf("two readers have the same token: %+v", two)
 	}
 	events := other.attach(other.ctx)
 	writer := other.acquire(n, fsm.Forever, 0)
 	other.want(other.do(writer), fsm.StatusQueued)
-	busy := s.want(s.do(s.acquireAs("c", 0, lockapi.Shared(n))), fsm.StatusBusy)
+	busy := s.want(s.do(s.acquireAs("c", 0, backend.Shared(n))), fsm.StatusBusy)
 	if busy.Position != 1 {
 		t.Errorf("a reader behind a writer: %+v", busy)
 	}
-	again := s.want(s.do(s.acquireAs("a", 0, lockapi.Shared(n))), fsm.StatusOK)
+	again := s.want(s.do(s.acquireAs("a", 0, backend.Shared(n))), fsm.StatusOK)
 	if again.Token != one.Token || again.Count != 2 {
 		t.Errorf("re-entry of a reader: %+v", again)
 	}
@@ -114,15 +114,15 @@ func readerPassesWriter(t *testing.T, b backend.Backend) {
 
 func modesConflict(t *testing.T, b backend.Backend) {
 	u := newUser(t, b)
-	for _, held := range []fsm.Mode{fsm.Shared, fsm.Exclusive} {
+	for _, held := range []lockapi.Mode{lockapi.ModeShared, lockapi.ModeExclusive} {
 		m := u.RWMutex(name("upgrade")).WithOwner("o")
-		locks := map[fsm.Mode]lock{fsm.Shared: reading{m}, fsm.Exclusive: m}
+		locks := map[lockapi.Mode]lock{lockapi.ModeShared: reading{m}, lockapi.ModeExclusive: m}
 		g := u.take(locks[held])
 		delete(locks, held)
 		for _, l := range locks {
 			conflict := new(lockapi.ConflictError)
 			if err := u.refused(l, lockapi.ErrConflict); !errors.As(err, &conflict) || conflict.Mode != held {
-				t.Errorf("while it is held in mode %d: %v", held, err)
+				t.Errorf("while it is held in mode %s: %v", held, err)
 			}
 			u.release(g)
 			u.take(l)

@@ -105,7 +105,7 @@ func (s *session) numbered(c fsm.Command) fsm.Command {
 }
 
 func (s *session) acquire(name string, wait, maxHold fsm.Duration) fsm.Command {
-	c := s.acquireAs("o", wait, lockapi.Exclusive(name))
+	c := s.acquireAs("o", wait, backend.Exclusive(name))
 	c.MaxHold = maxHold
 	return c
 }

@@ -211,11 +211,11 @@ func clientsResume(t *testing.T, b backend.Backend) {
 		failed <- err
 	}()
 	for waiting := 0; waiting == 0; {
-		v, err := other.Inspect(ctx, backend.Query{Name: wanted})
+		v, err := other.Inspect(ctx, wanted)
 		if err != nil {
 			t.Fatal(err)
 		}
-		waiting = len(v.Locks[0].Waiters)
+		waiting = len(v.Waiters)
 	}
 	next := open()
 	found, err := next.Resume(ctx)
@@ -247,7 +247,7 @@ func clientsResume(t *testing.T, b backend.Backend) {
 		t.Errorf("close: %v", err)
 	}
 	for _, n := range []string{held, held + "/b", wanted} {
-		if v, err := other.Inspect(ctx, backend.Query{Name: n}); err != nil || v.Locks[0].Kind != fsm.Kind(0) {
+		if v, err := other.Inspect(ctx, n); err != nil || v.HolderCount+v.WaiterCount != 0 {
 			t.Errorf("%q is still in use: %+v, %v", n, v, err)
 		}
 	}

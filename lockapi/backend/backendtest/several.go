@@ -27,7 +27,7 @@ func severalNames(t *testing.T, b backend.Backend) {
 	s, other := openSession(t, b, fsm.Hour), openSession(t, b, fsm.Hour)
 	prefix := name("several")
 	wants := []fsm.LockSpec{
-		lockapi.Exclusive(prefix + "/b"), lockapi.Shared(prefix + "/c"), lockapi.Permits(prefix+"/a", 1, 2), lockapi.Exclusive(prefix + "/d"),
+		backend.Exclusive(prefix + "/b"), backend.Shared(prefix + "/c"), backend.Permits(prefix+"/a", 1, 2), backend.Exclusive(prefix + "/d"),
 	}
 	held := other.hold(prefix + "/d")
 	if busy := s.want(s.do(s.acquireAs("o", 0, wants...)), fsm.StatusBusy); busy.Position != 4 {
@@ -64,7 +64,7 @@ func severalNames(t *testing.T, b backend.Backend) {
 	}
 	many := make([]fsm.LockSpec, fsm.SpecsMax+1)
 	for i := range many {
-		many[i] = lockapi.Exclusive(prefix + string(rune('A'+i)))
+		many[i] = backend.Exclusive(prefix + string(rune('A'+i)))
 	}
 	if r := s.want(s.do(s.acquireAs("o", 0, many...)), fsm.StatusInvalid); r.Limit != fsm.LimitSpecs {
 		t.Errorf("too many names: %+v", r)
@@ -78,12 +78,12 @@ func severalNames(t *testing.T, b backend.Backend) {
 func conflicts(t *testing.T, b backend.Backend) {
 	s := openSession(t, b, fsm.Hour)
 	lock, pool := name("lock"), name("pool")
-	s.want(s.do(s.acquireAs("o", 0, lockapi.Shared(lock))), fsm.StatusOK)
-	s.want(s.do(s.acquireAs("o", 0, lockapi.Permits(pool, 1, 8))), fsm.StatusOK)
-	if r := s.want(s.do(s.acquireAs("p", 0, lockapi.Shared(lock), lockapi.Exclusive(pool))), fsm.StatusKindConflict); r.Position != 2 {
+	s.want(s.do(s.acquireAs("o", 0, backend.Shared(lock))), fsm.StatusOK)
+	s.want(s.do(s.acquireAs("o", 0, backend.Permits(pool, 1, 8))), fsm.StatusOK)
+	if r := s.want(s.do(s.acquireAs("p", 0, backend.Shared(lock), backend.Exclusive(pool))), fsm.StatusKindConflict); r.Position != 2 {
 		t.Errorf("%+v", r)
 	}
-	s.want(s.do(s.acquireAs("o", 0, lockapi.Exclusive(lock))), fsm.StatusModeConflict)
+	s.want(s.do(s.acquireAs("o", 0, backend.Exclusive(lock))), fsm.StatusModeConflict)
 }
 
 func oneBusyName(t *testing.T, b backend.Backend) {
@@ -99,7 +99,7 @@ func oneConflict(t *testing.T, b backend.Backend) {
 	x, pool := name("x"), name("pool")
 	u.take(some{1, u.Semaphore(pool, 2)})
 	want, conflict := lockapi.Exclusive(pool), new(lockapi.ConflictError)
-	if err := u.refused(u.All(lockapi.Exclusive(x), want), lockapi.ErrConflict); !errors.As(err, &conflict) || conflict.Want != want {
+	if err := u.refused(u.All(lockapi.Exclusive(x), want), lockapi.ErrConflict); !errors.As(err, &conflict) || conflict.Spec != want {
 		t.Errorf("%v; want a conflict of %+v", err, want)
 	}
 	u.take(u.Mutex(x))
@@ -145,7 +145,7 @@ func ownerHoldsOneName(t *testing.T, b backend.Backend) {
 
 func releasesAllNames(t *testing.T, b backend.Backend) {
 	u, other := newUser(t, b), newUser(t, b)
-	var wants []fsm.LockSpec
+	var wants []lockapi.LockSpec
 	for range 10 {
 		wants = append(wants, lockapi.Exclusive(name("released")))
 	}
@@ -167,10 +167,10 @@ func tokenOfEachName(t *testing.T, b backend.Backend) {
 	for range 3 {
 		g := u.take(u.All(lockapi.Exclusive(y), lockapi.Exclusive(x)))
 		least, greatest := min(g.TokenOf(x), g.TokenOf(y)), max(g.TokenOf(x), g.TokenOf(y))
-		if least <= last || least == greatest || g.TokenOf("other") != 0 {
+		if fsm.Token(least) <= last || least == greatest || g.TokenOf("other") != 0 {
 			t.Errorf("tokens %d and %d after %d", g.TokenOf(x), g.TokenOf(y), last)
 		}
-		last = greatest
+		last = fsm.Token(greatest)
 		u.release(g)
 	}
 }

@@ -65,10 +65,10 @@ func goroutinesRise(t *testing.T, b backend.Backend) {
 	n, last := name("rise"), fsm.Token(0)
 	each(t, b, 100, func(u *user, _ int) {
 		u.under(u.Mutex(n), func(g *lockapi.Grant) {
-			if g.Token <= last {
+			if fsm.Token(g.Token) <= last {
 				t.Errorf("token %d after %d", g.Token, last)
 			}
-			last = g.Token
+			last = fsm.Token(g.Token)
 		})
 	})
 }

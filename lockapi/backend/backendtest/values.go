@@ -63,7 +63,7 @@ func valueOfHolder(t *testing.T, b backend.Backend) {
 	g := u.take(u.Mutex(name("held")))
 	for _, refused := range []error{
 		other.Store(other.ctx, g.Name, "v"), // it is not within the grant
-		other.Store(lockapi.Within(other.ctx, fsm.GrantRef{Session: u.Session(), Grant: g.Chain()[0].Grant}), g.Name, "forged"),
+		other.Store(lockapi.Within(other.ctx, fmt.Sprintf("%d:%d:0", u.Session(), backend.ParseChain(g.Chain())[0].Grant)), g.Name, "forged"),
 		u.Store(g.Context(), n, "v"), // another lock
 	} {
 		if !errors.Is(refused, lockapi.ErrNotHeld) {
@@ -79,7 +79,7 @@ func valueWithin(t *testing.T, b backend.Backend) {
 	u, child := newUser(t, b), newUser(t, b)
 	n, m := name("a"), name("b")
 	g := u.take(u.All(lockapi.Exclusive(n), lockapi.Exclusive(m)))
-	within := lockapi.Within(child.ctx, backend.ParseChain(backend.FormatChain(g.Chain()))...)
+	within := lockapi.Within(child.ctx, g.Chain())
 	if err := errors.Join(child.Store(within, m, "of the child"), u.Store(g.Context(), n, "own")); err != nil {
 		t.Fatal(err)
 	}

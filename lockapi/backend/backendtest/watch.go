@@ -22,7 +22,7 @@ func watchClauses() []clause {
 // watched returns the next n events of the names with a prefix, and the index of each pair that has brought some.
 func (u *user) watched(prefix string, after fsm.Index, n int, begun func()) (all []string, indexes []fsm.Index) {
 	u.t.Helper()
-	for events, err := range u.Watch(u.ctx, prefix, after) {
+	for events, err := range u.Watch(u.ctx, prefix, uint64(after)) {
 		if err != nil {
 			u.t.Fatalf("after %q: %v", all, err)
 		}
@@ -32,7 +32,7 @@ func (u *user) watched(prefix string, after fsm.Index, n int, begun func()) (all
 		}
 		for _, e := range events.All {
 			all = append(all, fmt.Sprintf("%s %v %s", e.Name[len(prefix):], e.Kind, e.Label))
-			indexes = append(indexes, events.Index)
+			indexes = append(indexes, fsm.Index(events.Index))
 		}
 		if len(all) >= n {
 			return all, indexes

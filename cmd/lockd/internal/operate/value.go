@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/web/jsondoc"
@@ -60,7 +61,7 @@ nothing was changed.` + readHelp + readLocalHelp,
 				}
 			}
 			return l.Read(command.Context(), func(ctx context.Context, b backend.Backend) error {
-				client, err := lockapi.New(b, lockapi.Options{Label: lockapi.LabelFor("lockd value")})
+				client, err := lockapi.New(b, lockapi.Options{Label: session.LabelFor("lockd value")})
 				if err != nil {
 					return err
 				}
@@ -102,7 +103,7 @@ func printValue(ctx context.Context, client *lockapi.Client, name string, asJSON
 	case err != nil:
 		return err
 	case asJSON:
-		return printJSON(out, jsondoc.NewStored(v))
+		return printJSON(out, jsondoc.NewStored(fsm.Stored{Value: v.Value, Token: fsm.Token(v.Token), Age: fsm.Duration(v.Age)}))
 	case cli.IsTerminal(out) && v.Value != "":
 		_, err = fmt.Fprintln(out, cli.PrintableLines(v.Value))
 	default:

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
@@ -44,11 +45,11 @@ func (f *runFlags) openInTime(ctx context.Context, signals <-chan os.Signal) (ba
 }
 
 // acquire waits for the lock until --wait has passed or a signal comes.
-func (f *runFlags) acquire(ctx context.Context, client *lockapi.Client, signals <-chan os.Signal, stderr io.Writer) (*lockapi.Grant, error) {
+func (f *runFlags) acquire(ctx context.Context, b backend.Backend, client *lockapi.Client, signals <-chan os.Signal, stderr io.Writer) (*lockapi.Grant, error) {
 	start := time.Now()
 	ctx, done := cancelOnSignal(ctx, signals)
-	stop := f.reportWait(ctx, client, stderr)
-	grant, err := f.acquireUntil(ctx, client, start)
+	stop := f.reportWait(ctx, b, stderr)
+	grant, err := f.acquireUntil(ctx, b, client, start)
 	stop()
 	if sig := done(); sig != nil {
 		return nil, cli.SignalError(sig, false)
@@ -57,22 +58,22 @@ func (f *runFlags) acquire(ctx context.Context, client *lockapi.Client, signals 
 }
 
 // reportWait tells a user at a terminal, once, what run is waiting for.
-func (f *runFlags) reportWait(ctx context.Context, client *lockapi.Client, stderr io.Writer) (stop func()) {
+func (f *runFlags) reportWait(ctx context.Context, b backend.Backend, stderr io.Writer) (stop func()) {
 	return cli.Tell(ctx, stderr, func(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(quietMax):
 		}
-		if reason := f.waitReason(ctx, client); ctx.Err() == nil {
+		if reason := f.waitReason(ctx, b); ctx.Err() == nil {
 			fmt.Fprintf(stderr, "lockd: waiting for %s: %s\n", f.request, reason)
 		}
 	})
 }
 
 // waitReason is why run has not got its locks yet.
-func (f *runFlags) waitReason(ctx context.Context, client *lockapi.Client) string {
-	name, by, queued, err := f.heldBy(ctx, client)
+func (f *runFlags) waitReason(ctx context.Context, b backend.Backend) string {
+	name, by, queued, err := f.heldBy(ctx, b)
 	switch {
 	case err != nil:
 		return fmt.Sprintf("no answer yet from %s: %v", f, err)
@@ -87,11 +88,11 @@ func (f *runFlags) waitReason(ctx context.Context, client *lockapi.Client) strin
 }
 
 // heldBy says who has the first of the locks that others have, as cli.Holding does; "" if nobody has one. queued tells whether somebody waits for one.
-func (f *runFlags) heldBy(ctx context.Context, client *lockapi.Client) (name, by string, queued bool, err error) {
+func (f *runFlags) heldBy(ctx context.Context, b backend.Backend) (name, by string, queued bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, tryTimeout)
 	defer cancel()
 	for _, name := range f.request.names {
-		view, err := client.Inspect(ctx, backend.Query{Name: name})
+		view, err := session.Inspect(ctx, b, backend.Query{Name: name})
 		if err != nil {
 			return "", "", false, err
 		}
@@ -105,7 +106,7 @@ func (f *runFlags) heldBy(ctx context.Context, client *lockapi.Client) (name, by
 	return "", "", queued, nil
 }
 
-func (f *runFlags) acquireUntil(ctx context.Context, client *lockapi.Client, start time.Time) (*lockapi.Grant, error) {
+func (f *runFlags) acquireUntil(ctx context.Context, b backend.Backend, client *lockapi.Client, start time.Time) (*lockapi.Grant, error) {
 	if err := f.contact(ctx, client); err != nil {
 		return nil, err
 	}
@@ -123,7 +124,7 @@ func (f *runFlags) acquireUntil(ctx context.Context, client *lockapi.Client, sta
 	defer cancel()
 	grant, err := acquire(ctx)
 	if errors.Is(err, lockapi.ErrNotAcquired) && !f.quiet {
-		if name, by, _, _ := f.heldBy(context.WithoutCancel(ctx), client); by != "" { // it may be free by now
+		if name, by, _, _ := f.heldBy(context.WithoutCancel(ctx), b); by != "" { // it may be free by now
 			return nil, cli.Error(cli.ExitNotAcquired, fmt.Errorf("%q: not acquired: somebody else holds it (--wait %v): %s", name, f.wait.value, by))
 		}
 	}
@@ -143,7 +144,7 @@ func (f *runFlags) contact(ctx context.Context, client *lockapi.Client) error {
 	limit := f.contactLimit()
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	_, err := client.Inspect(ctx, backend.Query{Name: f.request.names[0]})
+	_, err := client.Inspect(ctx, f.request.names[0])
 	if _, unreached := errors.AsType[*remote.UnreachedError](err); errors.Is(err, context.DeadlineExceeded) && !unreached && f.Endpoints() != nil {
 		return cli.Error(cli.ExitUnavailable, fmt.Errorf("%w within %v at %s%s", lockapi.ErrUnavailable, limit, f, f.statusHint()))
 	}

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
@@ -35,12 +37,17 @@ func (f *runFlags) dryRun(ctx context.Context, out io.Writer) error {
 		_, err := fmt.Fprintf(out, "%s: free\n", f.request)
 		return err
 	}
-	by := "others are ahead in the queue"
-	if len(p.Lock.Holders) > 0 {
-		by = "held by " + cli.Holding(&p.Lock.Holders[0], time.Now())
+	// The backend's view has what lockapi leaves out, such as the notes of manual holds.
+	view, err := session.Inspect(ctx, b, backend.Query{Name: p.Lock.Name})
+	if err != nil {
+		return f.acquireError(err, f.contactLimit())
 	}
-	fmt.Fprintf(out, "%q: %s\nplace in the queue: %d\n", p.Lock.Name, by, p.Place)
-	for _, sentence := range jsondoc.NewLock(p.Lock).Blocked {
+	lock, by := view.Locks[0], "others are ahead in the queue"
+	if len(lock.Holders) > 0 {
+		by = "held by " + cli.Holding(&lock.Holders[0], time.Now())
+	}
+	fmt.Fprintf(out, "%q: %s\nplace in the queue: %d\n", p.Lock.Name, by, p.Position)
+	for _, sentence := range jsondoc.NewLock(lock).Blocked {
 		fmt.Fprintln(out, cli.Printable(sentence))
 	}
 	return cli.Error(cli.ExitNotAcquired, nil)

@@ -183,7 +183,7 @@ func (f *runFlags) validate(given func(flag string) bool) error {
 		return f.notExecuted(err)
 	}
 	f.path = path
-	longest := func(string) fsm.Token { return math.MaxUint64 }
+	longest := func(string) lockapi.Token { return math.MaxUint64 }
 	if err := child.Check(path, f.args, environment(f.request.held(longest), strings.Repeat("x", chainSizeMax))); err != nil {
 		return f.notExecuted(err)
 	}

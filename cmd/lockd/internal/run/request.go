@@ -53,8 +53,8 @@ func (r *lockRequest) check(permits, limit bool) error {
 }
 
 // wants are the names with their mode, for lockapi.
-func (r *lockRequest) wants() []fsm.LockSpec {
-	var wants []fsm.LockSpec
+func (r *lockRequest) wants() []lockapi.LockSpec {
+	var wants []lockapi.LockSpec
 	for _, name := range r.names {
 		switch {
 		case r.permits > 0:
@@ -91,14 +91,14 @@ func (r lockRequest) String() string {
 
 // A heldName is one name in LOCKD_GRANTS.
 type heldName struct {
-	Name    string    `json:"name"`
-	Token   fsm.Token `json:"token,string"`
-	Mode    string    `json:"mode"` // exclusive, shared, permits
-	Permits uint32    `json:"permits,omitempty"`
+	Name    string        `json:"name"`
+	Token   lockapi.Token `json:"token,string"`
+	Mode    string        `json:"mode"` // exclusive, shared, permits
+	Permits uint32        `json:"permits,omitempty"`
 }
 
 // held are the names for LOCKD_GRANTS, in the order of the command line.
-func (r *lockRequest) held(tokenOf func(name string) fsm.Token) []heldName {
+func (r *lockRequest) held(tokenOf func(name string) lockapi.Token) []heldName {
 	mode := "exclusive"
 	switch {
 	case r.permits > 0:

@@ -20,8 +20,8 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
 	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // closeTimeoutLost is for closing the client after the lock was lost: most likely there
@@ -44,18 +44,18 @@ func run(ctx context.Context, f *runFlags, stderr io.Writer) error {
 		fmt.Fprintf(stderr, "lockd: warning: %s\n", caveat)
 	}
 	// Who reads lists wants to know what has the lock: that is never lockd.
-	client, err := lockapi.New(b, lockapi.Options{TTL: f.ttl, Label: lockapi.LabelFor(f.args[0]), WaitInDeadlocks: f.onDeadlock.waits})
+	client, err := lockapi.New(b, lockapi.Options{TTL: f.ttl, Label: session.LabelFor(f.args[0]), WaitInDeadlocks: f.onDeadlock.waits})
 	if err != nil {
 		return cli.Usagef("%w", err)
 	}
-	grant, err := f.acquire(ctx, client, signals, stderr)
+	grant, err := f.acquire(ctx, b, client, signals, stderr)
 	if err != nil {
 		closeClient(client, closeTimeoutLost, signals)
 		return err
 	}
 	chain := grant.Chain()
 	result, err := child.Run(grant, child.Command{
-		Path: f.path, Args: f.args, Env: environment(f.request.held(grant.TokenOf), backend.FormatChain(chain)), Mark: backend.FormatChain(chain[len(chain)-1:]),
+		Path: f.path, Args: f.args, Env: environment(f.request.held(grant.TokenOf), chain), Mark: chain[strings.LastIndexByte(chain, ' ')+1:],
 		Files: [3]*os.File{os.Stdin, os.Stdout, os.Stderr}, Grace: f.grace.value, Signals: signals,
 		Warn: func(text string) { fmt.Fprintf(stderr, "lockd: %s: %s\n", f.request, text) },
 	})

@@ -58,7 +58,7 @@ func TestServiceStopsAnswering(t *testing.T) {
 				}
 				f := runFlags{wait: optionalDuration{test.wait, true}, request: lockRequest{names: []string{"a"}}}
 				start := time.Now()
-				_, err = f.acquire(t.Context(), client, nil, io.Discard)
+				_, err = f.acquire(t.Context(), silentBackend{b, test.from}, client, nil, io.Discard)
 				if code := cli.ExitCode(cli.WithExitCode(err)); code != test.code || strings.Contains(err.Error(), "somebody else") {
 					t.Errorf("exit %d, not %d: %v", code, test.code, err)
 				}
@@ -129,7 +129,7 @@ func TestWaitReason(t *testing.T) {
 		t.Fatal(err)
 	}
 	f := runFlags{request: lockRequest{names: []string{"a", "b"}}}
-	if got := f.waitReason(t.Context(), holder); !strings.HasPrefix(got, `"b" is held by somebody since `) {
+	if got := f.waitReason(t.Context(), b); !strings.HasPrefix(got, `"b" is held by somebody since `) {
 		t.Error(got)
 	}
 }

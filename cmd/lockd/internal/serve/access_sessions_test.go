@@ -152,7 +152,7 @@ func TestReferencesOfIdentities(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(lockapi.Within(t.Context(), grant.Chain()...), 5*time.Second)
+	ctx, cancel := context.WithTimeout(lockapi.Within(t.Context(), grant.Chain()), 5*time.Second)
 	defer cancel()
 	if _, err := clients[1].Mutex("mine/x").Acquire(ctx); !errors.Is(err, lockapi.ErrDeadlock) {
 		t.Errorf("%v", err)

@@ -13,9 +13,9 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
+	"github.com/lockd-io/lockd/transport/agent"
 	"github.com/lockd-io/lockd/transport/service"
 )
 
@@ -37,8 +37,8 @@ func (p *toy) Serve(l net.Listener) error {
 			defer nc.Close()
 			line, _ := bufio.NewReader(nc).ReadString('\n')
 			name := strings.TrimSpace(strings.TrimPrefix(line, "TOY "))
-			r, err := p.service.Agent.Acquire(context.Background(), lockapi.AgentRequest{
-				Wants: []fsm.LockSpec{backend.Exclusive(name)}, MaxHold: time.Minute,
+			r, err := p.service.Agent.Acquire(context.Background(), agent.Request{
+				Specs: []fsm.LockSpec{backend.Exclusive(name)}, MaxHold: time.Minute,
 			})
 			fmt.Fprintln(nc, r.Status, err)
 		})

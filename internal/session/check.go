@@ -1,0 +1,141 @@
+package session
+
+import (
+	"fmt"
+	"math"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// Validate checks the request before anything is sent. (The machine checks it, too.)
+func (c *Client) Validate(q *Request) error {
+	if q.Specs == nil {
+		if err := checkSpec(q.Spec); err != nil {
+			return err
+		}
+	} else if err := checkWants(q.Specs); err != nil {
+		return err
+	}
+	switch {
+	case !fsm.ValidText(q.Owner, fsm.OwnerSizeMax):
+		return fmt.Errorf("%w (%s)", backend.ErrInvalid, fsm.LimitOwner)
+	case strings.HasPrefix(q.Owner, backend.OwnerPrefix):
+		return fmt.Errorf("%w: an owner must not begin with %q", backend.ErrInvalid, backend.OwnerPrefix)
+	case q.Need < 0 || q.Need > len(q.Specs):
+		return fmt.Errorf("%w: %d of %d names", backend.ErrInvalid, q.Need, len(q.Specs))
+	case q.MaxWaiters < 0 || int64(q.MaxWaiters) > math.MaxUint32:
+		return fmt.Errorf("%w: at most %d waiters", backend.ErrInvalid, q.MaxWaiters)
+	case q.MaxHold != 0:
+		if err := checkMaxHold(q.MaxHold, c.ttlMin()); err != nil {
+			return err
+		}
+	}
+	if q.Need != 0 && !c.capabilities.Choice {
+		return c.unsupported("acquiring only some of several locks")
+	}
+	return c.checkMinHold(q)
+}
+
+func (c *Client) checkMinHold(q *Request) error {
+	if q.MinHold == 0 {
+		return nil
+	}
+	switch {
+	case q.MinHold < 0 || fsm.Duration(q.MinHold) > fsm.MaxHoldMax || q.MaxHold != 0 && q.MinHold > q.MaxHold:
+		return fmt.Errorf("%w (%s)", backend.ErrInvalid, fsm.LimitMinHold)
+	case !c.capabilities.MinHold:
+		return c.unsupported("a min hold")
+	}
+	return nil
+}
+
+func checkWants(wants []fsm.LockSpec) error {
+	switch n := len(wants); {
+	case n == 0:
+		return fmt.Errorf("%w: no names (%s)", backend.ErrInvalid, fsm.LimitSpecs)
+	case n > fsm.SpecsMax:
+		return fmt.Errorf("%w: %d names (%s)", backend.ErrInvalid, n, fsm.LimitSpecs)
+	}
+	for i := range wants {
+		if err := checkSpec(wants[i]); err != nil {
+			return fmt.Errorf("%w: name %d of %d", err, i+1, len(wants))
+		}
+		for k := range i {
+			if wants[k].Name == wants[i].Name {
+				return fmt.Errorf("%w: names %d and %d are both %q (%s)", backend.ErrInvalid, k+1, i+1, wants[i].Name, fsm.LimitSpecs)
+			}
+		}
+	}
+	return nil
+}
+
+// checkSpec validates a lock specification.
+func checkSpec(w fsm.LockSpec) error {
+	if err := CheckName(w.Name); err != nil {
+		return err
+	}
+	if w.Kind == fsm.KindSemaphore {
+		return CheckPermits(int64(w.Permits), int64(w.Limit))
+	}
+	if w.Mode == 0 {
+		return fmt.Errorf("%w: lock %q has no valid mode", backend.ErrInvalid, w.Name)
+	}
+	return nil
+}
+
+// CheckName validates a lock name.
+func CheckName(name string) error {
+	var why string
+	switch {
+	case fsm.ValidName(name):
+		return nil
+	case name == "":
+		why = "the name is empty"
+	case len(name) > fsm.NameSizeMax:
+		why = fmt.Sprintf("the name has %d bytes", len(name))
+	case !utf8.ValidString(name):
+		why = fmt.Sprintf("the name %q is not UTF-8", name)
+	default:
+		why = fmt.Sprintf("the name %q has a NUL byte", name)
+	}
+	return fmt.Errorf("%w: %s (%s)", backend.ErrInvalid, why, fsm.LimitName)
+}
+
+// CheckPermits checks the number of permits and the limit.
+func CheckPermits(n, limit int64) error {
+	switch {
+	case limit < 1 || limit > backend.PermitsMax:
+		return fmt.Errorf("%w: a semaphore's limit must be 1 to %d, not %d", backend.ErrInvalid, backend.PermitsMax, limit)
+	case n < 1:
+		return fmt.Errorf("%w: %d permits: must be at least 1", backend.ErrInvalid, n)
+	case n > limit:
+		return fmt.Errorf("%w: %d permits are more than the limit of %d", backend.ErrInvalid, n, limit)
+	}
+	return nil
+}
+
+// checkMaxHold checks a MaxHold for a session with this TTL.
+func checkMaxHold(d, ttl time.Duration) error {
+	switch margin := marginOf(ttl); {
+	case d < 0 || fsm.Duration(d) > fsm.MaxHoldMax:
+		return fmt.Errorf("%w (%s)", backend.ErrInvalid, fsm.LimitMaxHold)
+	case d <= margin:
+		return fmt.Errorf("%w: a max hold must be longer than %v, the margin by which a holder stops early; it is %v", backend.ErrInvalid, margin, d)
+	}
+	return nil
+}
+
+// ttlMin is a lower bound of the TTL of the next acquire's session: a resumed one has that
+// of the earlier process.
+func (c *Client) ttlMin() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.current != nil {
+		return 0
+	}
+	return c.config.TTL
+}

@@ -1,0 +1,56 @@
+package session
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// afterAll is greater than the number of any grant or wait.
+const afterAll = math.MaxUint64 - 1
+
+// readContents reads what the session holds and waits for, in pages.
+func (s *Session) readContents(left *fsm.SessionView) error {
+	q := backend.Query{Session: s.id, Secret: s.secret, Limit: backend.PageMax, AfterGrant: afterAll}
+	for _, of := range [...]string{"waits", "grants"} {
+		for more := true; more; {
+			v, err := s.client.Inspect(s.ctx, q)
+			if err != nil {
+				return err
+			}
+			page := v.Session
+			if page == nil {
+				return fmt.Errorf("%w: the backend cannot list what a session holds", backend.ErrUnsupported)
+			}
+			if v.More && len(page.Grants)+len(page.Waits) == 0 {
+				return fmt.Errorf("%w: the backend has returned an empty page", backend.ErrUnsupported)
+			}
+			grants, waits := append(left.Grants, page.Grants...), append(left.Waits, page.Waits...)
+			if of == "waits" {
+				q.AfterWait = lastWait(page, q.AfterWait)
+			} else {
+				waits, q.AfterGrant, s.foundAt = left.Waits, lastGrant(page, q.AfterGrant), v.Index
+			}
+			*left, more = *page, v.More
+			left.Grants, left.Waits = grants, waits
+		}
+		q.AfterGrant, q.AfterWait = 0, afterAll
+	}
+	return nil
+}
+
+func lastWait(page *fsm.SessionView, before fsm.Seq) fsm.Seq {
+	if n := len(page.Waits); n > 0 {
+		return page.Waits[n-1].Seq
+	}
+	return before
+}
+
+func lastGrant(page *fsm.SessionView, before fsm.GrantID) fsm.GrantID {
+	if n := len(page.Grants); n > 0 {
+		return page.Grants[n-1].Grant
+	}
+	return before
+}

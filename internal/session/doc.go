@@ -1,0 +1,23 @@
+// Package session implements the client side of a session: it numbers commands, retries them until
+// they get a response, renews the lease, and decides by the local clock which grants are still
+// valid. Applications use it through lockapi, and nodes through transport/agent.
+//
+// A Client owns a sequence of Sessions: when one ends, the next command opens another. The files
+// follow the life of a command:
+//
+//	request.go   validates an acquire, and repeats it in the next session
+//	issue.go     assigns a sequence number from the window (window.go)
+//	send.go      sends the same command until there is a response
+//	acquire.go   turns a response or an event (event.go) into a Grant
+//	abandon.go   withdraws an acquire whose context has ended
+//	release.go   releases a grant; background_release.go those that no caller has
+//	renew.go     renews the session
+//	lease.go     computes how long the local clock allows relying on a renewal
+//	expire.go    ends grants when that time has passed
+//	resume.go    takes over the session of a crashed process (session_file.go, takeover.go)
+//	delegate.go  sends commands on behalf of clients that have no session engine
+//
+// The engine never calls a backend while it holds a mutex, and never has more commands in flight
+// than the state machine's window. It returns the errors of package backend, without context: its
+// callers add the operation and the name. lockapi documents what each exported call promises.
+package session

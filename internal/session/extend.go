@@ -1,0 +1,80 @@
+package session
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// Extend moves the end of the grant's MaxHold to d from now, but never to an earlier time.
+// It does nothing if the grant has no MaxHold. d has the same limits as in WithMaxHold.
+//
+// On success the grant is valid. The error is ErrLost if the grant was lost, ErrNotHeld if
+// it was released, or ctx's and ErrUnknown if ctx ended first: the grant may have been
+// extended or not.
+func (g *Grant) Extend(ctx context.Context, d time.Duration) error {
+	if err := checkMaxHold(d, g.session.ttl); err != nil {
+		return err
+	}
+	return g.extend(ctx, d)
+}
+
+func (g *Grant) extend(ctx context.Context, d time.Duration) error {
+	s := g.session
+	if err := g.decided(ctx); err != nil {
+		return err
+	}
+	if gone := g.gone(); gone != nil {
+		return gone
+	}
+	c := fsm.Command{Op: fsm.OpExtend, Grant: g.id, MaxHold: fsm.Duration(d)}
+	sent, err := s.issue(ctx, &c, nil, Ordinary)
+	switch {
+	case err != nil && ctx.Err() == nil:
+		return g.gone() // the session is over
+	case err != nil:
+		return err
+	}
+	within, release := backend.Join(ctx, s.ctx)
+	r, err := s.do(within, &c, retryUnavailable)
+	release()
+	switch {
+	case err == nil:
+		return g.extended(&c, sent, r)
+	case neverSent(err):
+		s.settleCommand(&c)
+		return err
+	case ctx.Err() == nil:
+		return g.gone() // the session is over
+	}
+	s.mu.Lock()
+	s.spawn(func() {
+		if r, err := s.complete(&c, sent); err == nil {
+			_ = g.extended(&c, sent, r)
+		}
+	})
+	s.unlock()
+	return fmt.Errorf("%w: %w", backend.ErrUnknown, ctx.Err())
+}
+
+// extended handles the answer. mu is not held.
+func (g *Grant) extended(c *fsm.Command, sent time.Duration, r fsm.Result) error {
+	s := g.session
+	s.finishCommand(c, sent, r)
+	s.mu.Lock()
+	switch {
+	case g.cause != nil:
+	case g.misses(c, r):
+		s.finish(g, fmt.Errorf("%w: the service no longer has the grant", backend.ErrLost))
+	case r.Status == fsm.StatusOK:
+		s.learnEnd(g, r.Until, r.Since)
+	}
+	s.unlock()
+	if gone := g.gone(); gone != nil {
+		return gone
+	}
+	return backend.ErrorOf(r)
+}

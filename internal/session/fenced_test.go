@@ -1,0 +1,43 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"testing"
+
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// nobody is a Backend that answers nothing.
+type nobody struct{ backend.Backend }
+
+func (nobody) Capabilities() backend.Capabilities { return backend.Capabilities{Expiry: true} }
+
+// A client that is fenced at any time during an acquire opens no new session.
+func TestFencedClientOpensNoSession(t *testing.T) {
+	for range 5000 {
+		c, err := NewClient(nobody{}, Config{Logger: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := newSession(c)
+		c.current = s
+		fenced := make(chan struct{})
+		go func() {
+			defer close(fenced)
+			s.end(backend.ErrFenced)
+		}()
+		for err == nil {
+			var got *Session
+			if got, err = c.currentSession(); err == nil && got != s {
+				got.cancel(context.Canceled)
+				t.Fatal("it has begun another")
+			}
+		}
+		<-fenced
+		if !errors.Is(err, backend.ErrFenced) {
+			t.Fatal(err)
+		}
+	}
+}

@@ -1,0 +1,253 @@
+package session
+
+import (
+	"maps"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/lockd-io/lockd/fsm"
+)
+
+// TestBeliefNeverOutlivesTheService simulates random histories of one session: renewals that
+// are slow in either direction, lost answers, a machine whose time stops for a while, and a
+// client whose clock is wrong by as much as is allowed. The client must never believe in a
+// deadline that the machine has reached.
+func TestBeliefNeverOutlivesTheService(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		ttl := time.Duration(rapid.IntRange(500, 60_000).Draw(t, "ttl ms")) * time.Millisecond
+		drift := rapid.IntRange(-500, 500).Draw(t, "drift ppm")
+		local := func(real time.Duration) time.Duration {
+			return real + real/1_000_000*time.Duration(drift)
+		}
+		b := belief{margin: marginOf(ttl)}
+		var real time.Duration
+		var machine fsm.Instant // at real
+		var serviceEnds fsm.Instant
+		step := func(label string, most time.Duration) {
+			d := time.Duration(rapid.Int64Range(0, int64(most)).Draw(t, label))
+			real += d
+			if !rapid.Bool().Draw(t, "stands still") {
+				machine += fsm.Instant(d)
+			}
+		}
+		believed := func() bool { return b.known && local(real) < b.sessionUntil() }
+		for range rapid.IntRange(1, 60).Draw(t, "renewals") {
+			sent := local(real)
+			step("way there", ttl/2)
+			if machine >= serviceEnds && serviceEnds > 0 {
+				return // the session has ended
+			}
+			at := machine
+			serviceEnds = max(serviceEnds, at.Add(fsm.Duration(ttl)))
+			step("way back", ttl/2)
+			if rapid.IntRange(0, 4).Draw(t, "lost") > 0 {
+				b.credit(sent, at)
+				b.renewed(at, ttl)
+			}
+			step("pause", ttl/3)
+			if believed() && machine >= serviceEnds {
+				t.Fatalf("at machine time %d the client still believes in a session that ended at %d", machine, serviceEnds)
+			}
+		}
+		// There are no more renewals: the client's belief must end first.
+		left := serviceEnds.Sub(machine)
+		real += time.Duration(left)
+		machine = serviceEnds
+		if believed() {
+			t.Fatalf("the service ends at %v real, the client believes until %v of its clock, which shows %v", real, b.sessionUntil(), local(real))
+		}
+	})
+}
+
+// TestBeliefEndsBeforeTheKey simulates keys in another lock service, which expire by real time while
+// machine time stands still. The machine time of the moment before the key is written, and how long the
+// key lives, are all that the client learns, after other answers. It must never believe in the key for
+// longer than it lives.
+func TestBeliefEndsBeforeTheKey(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		drift := rapid.IntRange(-500, 500).Draw(t, "drift ppm")
+		local := func(real time.Duration) time.Duration {
+			return real + real/1_000_000*time.Duration(drift)
+		}
+		var b belief
+		var real time.Duration
+		var machine fsm.Instant
+		command := func() {
+			sent := local(real)
+			for _, step := range []string{"way there", "way back"} {
+				d := time.Duration(rapid.Int64Range(0, int64(10*time.Second)).Draw(t, step))
+				if real += d; !rapid.Bool().Draw(t, "stands still") {
+					machine += fsm.Instant(d)
+				}
+				if step == "way there" {
+					b.credit(sent, machine)
+				}
+			}
+		}
+		for range rapid.IntRange(0, 50).Draw(t, "before") {
+			command()
+		}
+		since, lives := machine, time.Duration(rapid.Int64Range(int64(time.Second), int64(fsm.GuardHoldMax)).Draw(t, "lives"))
+		expires := real + lives
+		real += time.Duration(rapid.Int64Range(0, int64(time.Minute)).Draw(t, "no leader")) // nothing is applied
+		for range rapid.IntRange(0, 50).Draw(t, "after") {
+			command()
+		}
+		if until, known := b.untilOf(since, since.Add(fsm.Duration(lives))); known && until > local(expires) {
+			t.Fatalf("the key expires at %v of the client's clock, which believes until %v", local(expires), until)
+		}
+	})
+}
+
+// A pair that is a week old must not count for ever against a slow clock.
+func TestBeliefForgetsOldPairs(t *testing.T) {
+	const ttl = 10 * time.Second
+	b := belief{margin: marginOf(ttl)}
+	// The client's clock loses 100 parts in a million on the machine's.
+	for machine := time.Duration(0); machine < 7*24*time.Hour; machine += ttl / 3 {
+		at := fsm.Instant(machine)
+		b.credit(machine-machine/10_000, at)
+		b.renewed(at, ttl)
+		ends := time.Duration(b.ends)
+		if until := b.sessionUntil(); until > ends-ends/10_000 {
+			t.Fatalf("after %v the client believes for %v longer than the service", machine, until-(ends-ends/10_000))
+		}
+	}
+}
+
+func TestBeliefUsesTheBestPair(t *testing.T) {
+	b := belief{margin: time.Second}
+	const at = fsm.Instant(fsm.Second)
+	b.credit(10*time.Second, at)
+	b.renewed(at, 10*time.Second)
+	want := b.sessionUntil()
+	// The end of a long wait was sent long before it was applied. It says less.
+	b.credit(10*time.Second, fsm.Instant(60*fsm.Second))
+	if got := b.sessionUntil(); got != want {
+		t.Errorf("a bad pair moved the belief from %v to %v", want, got)
+	}
+	// What is due at 61 s is due 1 s after a command that was sent at 70 s and applied at 60 s.
+	b.credit(70*time.Second, fsm.Instant(60*fsm.Second))
+	got := b.until(fsm.Instant(61 * fsm.Second))
+	if got > 70*time.Second || got < 70*time.Second-time.Millisecond {
+		t.Errorf("believes until %v, not just under 70s", got)
+	}
+}
+
+// A delayed answer does not move the belief back: neither the end of the session, nor the
+// offset of the clocks.
+func TestBeliefDoesNotMoveBack(t *testing.T) {
+	b := belief{margin: marginOf(10 * time.Second)}
+	b.credit(5*time.Second, fsm.Instant(5*fsm.Second))
+	b.renewed(fsm.Instant(5*fsm.Second), 10*time.Second)
+	until := b.sessionUntil()
+	b.credit(time.Second, fsm.Instant(fsm.Second))
+	b.renewed(fsm.Instant(fsm.Second), 10*time.Second)
+	if now := b.sessionUntil(); now < until {
+		t.Errorf("believed until %v, and then until %v", until, now)
+	}
+}
+
+func TestMargin(t *testing.T) {
+	for ttl, want := range map[time.Duration]time.Duration{
+		500 * time.Millisecond: 200 * time.Millisecond,
+		2 * time.Second:        200 * time.Millisecond,
+		10 * time.Second:       time.Second,
+	} {
+		if got := marginOf(ttl); got != want {
+			t.Errorf("margin of %v: %v, not %v", ttl, got, want)
+		}
+	}
+}
+
+func TestWindowIsFull(t *testing.T) {
+	w := newWindow(1)
+	n := 0
+	for ; w.free(0) > 0 && n < 2*fsm.WindowSize; n++ {
+		if reserved := w.free(reservedNumbers) == 0; reserved != (n >= fsm.WindowSize-reservedNumbers) {
+			t.Fatalf("the reserve begins at %d", n)
+		}
+		w.take("")
+	}
+	if n != fsm.WindowSize {
+		t.Errorf("%d numbers were given out", n)
+	}
+	if w.settle(2); w.mark != 1 || w.free(0) != 1 {
+		t.Errorf("mark %d, %d free", w.mark, w.free(0))
+	}
+	if seq := w.take(""); seq != fsm.WindowSize+2 {
+		t.Errorf("number %d after all but the second are in use", seq)
+	}
+	if w.settle(1); w.mark != 3 {
+		t.Errorf("mark %d", w.mark)
+	}
+}
+
+// TestWindow compares the window with a simple implementation.
+func TestWindow(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		w := newWindow(1)
+		open := map[fsm.Seq]string{}
+		used := map[fsm.Seq]fsm.Seq{} // the last number of each slot
+		for range rapid.IntRange(1, 4*fsm.WindowSize).Draw(t, "steps") {
+			if rapid.Bool().Draw(t, "take") && w.free(0) > 0 {
+				identity := rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "identity")
+				next := w.next
+				seq := w.take(identity)
+				last := used[seq%fsm.WindowSize]
+				if _, taken := open[last]; taken || seq < next {
+					t.Fatalf("gave %d after %d, and %d is not settled", seq, next, last)
+				}
+				open[seq], used[seq%fsm.WindowSize] = identity, seq
+			} else {
+				seq := fsm.Seq(rapid.Uint64Range(0, uint64(w.next)+2).Draw(t, "seq"))
+				w.settle(seq)
+				delete(open, seq)
+			}
+		}
+		lowest, has := w.next, map[string]int{}
+		for seq, identity := range open {
+			lowest = min(lowest, seq)
+			if identity != "" {
+				has[identity]++
+			}
+		}
+		if w.mark != lowest {
+			t.Fatalf("mark %d, want %d", w.mark, lowest)
+		}
+		if w.free(0) != fsm.WindowSize-len(open) || !maps.Equal(has, w.has) {
+			t.Fatalf("%d free with %d in use, %v of %v", w.free(0), len(open), w.has, has)
+		}
+	})
+}
+
+func TestLabelIsCut(t *testing.T) {
+	long := make([]byte, 0, 300)
+	for range 100 {
+		long = append(long, "ä\x00"...)
+	}
+	if got := LabelFor(string(long)); !fsm.ValidText(got, fsm.LabelSizeMax) || len(got) < fsm.LabelSizeMax-1 {
+		t.Errorf("%d bytes: %q", len(got), got)
+	}
+	if got := (Config{}).withDefaults().Label; got == "" || !fsm.ValidText(got, fsm.LabelSizeMax) {
+		t.Errorf("default label %q", got)
+	}
+}
+
+// TestWallTimeIsNotLate: the process stands still before and after it reads its clock. What it says of a time is not later than that time.
+func TestWallTimeIsNotLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		s := &Session{now: func() time.Duration {
+			time.Sleep(time.Minute)
+			defer time.Sleep(time.Minute)
+			return time.Since(start)
+		}}
+		if late := s.wallTime(time.Hour).Sub(start.Add(time.Hour)); late > 0 {
+			t.Errorf("late by %v", late)
+		}
+	})
+}

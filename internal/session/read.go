@@ -1,0 +1,60 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// Inspect runs a query, retrying until there is a response or ctx ends. It needs no session.
+func Inspect(ctx context.Context, b backend.Backend, q backend.Query) (backend.View, error) {
+	for n := 0; ; n++ {
+		view, err := b.Inspect(ctx, q)
+		again := errors.Is(err, backend.ErrUnavailable) || errors.Is(err, backend.ErrUnknown)
+		if err == nil || !again || errors.Is(err, backend.ErrClosed) || ctx.Err() != nil {
+			return view, err
+		}
+		if !wait.For(ctx, nil, backend.PauseAfter(err, n)) {
+			return backend.View{}, unsentError(ctx, err)
+		}
+	}
+}
+
+// Inspect calls the function Inspect with the client's backend.
+func (c *Client) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
+	return Inspect(ctx, c.backend, q)
+}
+
+// Watch passes batches of changes to yield, and resumes the watch when a node fails. It returns nil
+// when yield returns false, and otherwise the error that ended the watch.
+func (c *Client) Watch(ctx context.Context, prefix string, after fsm.Index, yield func(backend.Events) bool) error {
+	b, ok := c.backend.(backend.Watcher)
+	switch {
+	case !ok || !c.capabilities.Events:
+		return c.unsupported("watching")
+	case !fsm.ValidText(prefix, fsm.NameSizeMax):
+		return fmt.Errorf("%w (%s)", backend.ErrInvalid, fsm.LimitName)
+	}
+	for n := 0; ; n++ {
+		var failed error
+		for events, err := range b.Watch(ctx, prefix, after) {
+			if failed = err; err != nil {
+				break
+			}
+			n, after = 0, events.Index
+			if !yield(events) {
+				return nil
+			}
+		}
+		if !errors.Is(failed, backend.ErrUnavailable) || errors.Is(failed, backend.ErrClosed) || ctx.Err() != nil {
+			return failed
+		}
+		if !wait.For(ctx, nil, backend.PauseAfter(failed, n)) {
+			return context.Cause(ctx)
+		}
+	}
+}

@@ -1,0 +1,66 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// A Request holds the arguments of an acquire. The engine does not modify it.
+type Request struct {
+	Spec       fsm.LockSpec   // the lock, if Specs is nil
+	Specs      []fsm.LockSpec // several locks
+	Need       int            // how many of Specs suffice; 0 means all
+	Owner      string
+	MaxHold    time.Duration
+	MinHold    time.Duration
+	MaxWaiters int // 0 means no limit
+	// Observer is set for an acquire that runs in the background. When such an acquire is canceled,
+	// it waits until the withdrawal is confirmed, however long that takes.
+	Observer Observer
+}
+
+// An Observer is notified each time that an acquire joins a queue: once per session.
+type Observer interface{ Queued(*Waiting) }
+
+// Acquire acquires what q asks for, opening sessions as needed.
+func (c *Client) Acquire(ctx context.Context, q *Request, wait bool) (*Grant, error) {
+	if err := c.Validate(q); err != nil {
+		return nil, err
+	}
+	for {
+		if err := ctx.Err(); err != nil {
+			return nil, err // nothing was sent, or the caller has given up
+		}
+		s, err := c.Session(ctx)
+		if err == nil {
+			var g *Grant
+			if g, err = s.acquire(ctx, q, wait); err == nil {
+				return g, nil
+			}
+		}
+		// If the session has ended, the caller has lost only its position in the queue: retry.
+		if !errors.Is(err, backend.ErrSessionGone) {
+			return nil, err
+		}
+	}
+}
+
+// QuoteNames formats the first few names for an error message.
+func QuoteNames(specs []fsm.LockSpec) string {
+	const shown = 3
+	var names []string
+	for i := range specs[:min(len(specs), shown)] {
+		names = append(names, strconv.Quote(specs[i].Name))
+	}
+	if more := len(specs) - shown; more > 0 {
+		names = append(names, fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,118 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// Store stores the value of the grant's first lock.
+func (g *Grant) Store(ctx context.Context, value string) error {
+	s := g.session
+	if gone := g.gone(); gone != nil {
+		return gone
+	}
+	if g.want.Mode != fsm.Exclusive {
+		return errNotExclusive
+	}
+	r, sent, err := s.store(ctx, g.want.Name, value, g.Chain()[len(g.within):])
+	if err == nil && r.Status == fsm.StatusOK {
+		return nil
+	}
+	if err == nil && r.Status == fsm.StatusNotHeld {
+		s.mu.Lock()
+		if g.cause == nil {
+			s.finish(g, fmt.Errorf("%w: the service no longer has the grant", backend.ErrLost))
+		}
+		s.unlock()
+	}
+	if gone := g.gone(); gone != nil {
+		err = gone
+	}
+	return storeError(r, sent, err)
+}
+
+// Store stores the value of a lock that is held by a grant within which ctx is: Grant.Context, or Within for what another process holds. See
+// Grant.Store. The error is ErrNotHeld if there is no such grant, or it has ended.
+func (c *Client) Store(ctx context.Context, name, value string) error {
+	within, _ := ctx.Value(withinKey{}).([]fsm.GrantRef)
+	s, err := c.Session(ctx)
+	var r fsm.Result
+	var sent bool
+	if err == nil {
+		r, sent, err = s.store(ctx, name, value, within)
+	}
+	return storeError(r, sent, err)
+}
+
+// errNotExclusive is for holders who cannot store.
+var errNotExclusive = fmt.Errorf("%w: only who holds a lock exclusively can store its value", backend.ErrConflict)
+
+// CheckValue checks that the backend can store value under name.
+func (c *Client) CheckValue(name, value string) error {
+	if err := CheckName(name); err != nil {
+		return err
+	}
+	switch {
+	case !c.capabilities.Values:
+		return c.unsupported("lock values")
+	case len(value) > fsm.StoredSizeMax:
+		return fmt.Errorf("%w: the value has %d bytes (%s)", backend.ErrInvalid, len(value), fsm.LimitStored)
+	}
+	return nil
+}
+
+// store sends one value after the other. sent: it may have taken effect, also if there is an error.
+func (s *Session) store(ctx context.Context, name, value string, within []fsm.GrantRef) (r fsm.Result, sent bool, err error) {
+	if err := s.client.CheckValue(name, value); err != nil {
+		return r, false, err
+	}
+	over, err := s.storeTurn(ctx, name)
+	if err != nil {
+		return r, false, err
+	}
+	c := fsm.Command{Op: fsm.OpStore, Specs: []fsm.LockSpec{{Name: name}}, Body: value, Within: within}
+	return s.command(ctx, &c, Ordinary, retryUnavailable, over)
+}
+
+// storeTurn waits until no earlier value of the lock is under way. One whose outcome is unknown could otherwise take effect after the next, and bring
+// back the past. over ends the turn.
+func (s *Session) storeTurn(ctx context.Context, name string) (over func(), err error) {
+	for {
+		s.mu.Lock()
+		before := s.storing[name]
+		if before == nil {
+			done := make(chan struct{})
+			s.storing[name] = done
+			s.unlock()
+			return func() {
+				s.mu.Lock()
+				delete(s.storing, name)
+				s.unlock()
+				close(done)
+			}, nil
+		}
+		s.unlock()
+		select {
+		case <-before:
+		case <-ctx.Done():
+			return nil, unsentError(ctx, ctx.Err())
+		}
+	}
+}
+
+// storeError is the error of an OpStore with this answer, or without one. sent: it may have taken effect.
+func storeError(r fsm.Result, sent bool, err error) error {
+	switch {
+	case err != nil && sent && !errors.Is(err, backend.ErrUnknown):
+		return fmt.Errorf("%w: %w", backend.ErrUnknown, err)
+	case err != nil:
+		return err
+	case r.Status == fsm.StatusModeConflict, r.Status == fsm.StatusKindConflict:
+		return errNotExclusive
+	}
+	return backend.ErrorOf(r)
+}

@@ -1,0 +1,45 @@
+package lockapi
+
+import (
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// A Mode is the way in which a lock is held.
+type Mode string
+
+// The modes of a lock.
+const (
+	ModeExclusive Mode = "exclusive"
+	ModeShared    Mode = "shared"
+	ModePermits   Mode = "permits" // of a semaphore
+)
+
+// A LockSpec names a lock and the mode in which to acquire it, for Client.All and Client.Some.
+type LockSpec struct {
+	Name    string
+	Mode    Mode
+	Permits int // ModePermits only: how many to acquire
+	Limit   int // ModePermits only: how many the semaphore has
+}
+
+// Exclusive specifies a lock as Mutex.Acquire takes it.
+func Exclusive(name string) LockSpec { return LockSpec{Name: name, Mode: ModeExclusive} }
+
+// Shared specifies a lock as RWMutex.RAcquire takes it.
+func Shared(name string) LockSpec { return LockSpec{Name: name, Mode: ModeShared} }
+
+// Permits specifies n permits of a semaphore with the given limit.
+func Permits(name string, n, limit int) LockSpec { return LockSpec{name, ModePermits, n, limit} }
+
+func (s LockSpec) internal() fsm.LockSpec {
+	switch s.Mode {
+	case ModeExclusive:
+		return backend.Exclusive(s.Name)
+	case ModeShared:
+		return backend.Shared(s.Name)
+	case ModePermits:
+		return backend.Permits(s.Name, s.Permits, s.Limit)
+	}
+	return fsm.LockSpec{Name: s.Name} // rejected by validation
+}

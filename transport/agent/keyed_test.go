@@ -1,0 +1,45 @@
+package agent
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// An acquire with a key continues when its caller has gone. One identity that abandons thousands of them
+// leaves room for others.
+func TestAbandonedKeysHaveAQuota(t *testing.T) {
+	a := &Agent{flights: make(map[flightKey]*flight), flying: make(map[string]int)}
+	for i := range uint64(flightsMax / 2) {
+		a.flights[flightKey{key: fsm.Nonce{Lo: i + 1}}] = nil
+		a.flying["mallory"]++
+	}
+	_, err := a.flight(Request{For: Beneficiary{Identity: "mallory"}, Key: fsm.Nonce{Hi: 1}})
+	if !errors.Is(err, backend.ErrOverloaded) || !strings.Contains(err.Error(), "mallory has its whole quota") {
+		t.Errorf("%v", err)
+	}
+}
+
+// Two requests with one key are one if everything in them is the same but the wait. Whoever knows the key and the number of a session,
+// but not its secret, does not get the answer.
+func TestSameRequest(t *testing.T) {
+	one := Request{For: Beneficiary{Session: 7, Secret: fsm.Secret{1}}, Specs: []fsm.LockSpec{backend.Exclusive("x")}, Owner: "o", MaxHold: time.Minute}
+	for what, change := range map[string]func(*Request){
+		"session": func(r *Request) { r.For.Session++ },
+		"secret":  func(r *Request) { r.For.Secret[0]++ },
+		"lock":    func(r *Request) { r.Specs = []fsm.LockSpec{backend.Shared("x")} },
+		"owner":   func(r *Request) { r.Owner = "" },
+		"time":    func(r *Request) { r.MaxHold++ },
+	} {
+		if other := one; func() bool { change(&other); return one.same(&other) }() {
+			t.Errorf("a request with another %s is the same", what)
+		}
+	}
+	if again := one; !one.same(&again) {
+		t.Error("a repeat is another request")
+	}
+}
