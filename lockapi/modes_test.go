@@ -170,7 +170,7 @@ func TestSemaphoreIsNoLock(t *testing.T) {
 		g := w.take(permitsOf(c.Semaphore("pool", 8), 1))
 		_, err := c.Mutex("pool").TryAcquire(t.Context())
 		conflict := new(lockapi.ConflictError)
-		if !errors.As(err, &conflict) || !conflict.Semaphore || !strings.Contains(err.Error(), "is currently a semaphore, and was requested as a lock") {
+		if !errors.As(err, &conflict) || !conflict.Semaphore || !strings.Contains(err.Error(), "is a semaphore now, and was requested as a lock") {
 			t.Errorf("a semaphore as a lock: %v", err)
 		}
 		w.release(g)

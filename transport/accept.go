@@ -27,7 +27,7 @@ func (p *Port) acceptLoop() {
 			}
 		case p.open.Err() != nil || errors.Is(err, net.ErrClosed):
 			return
-		default: // a temporary error, for example no free file descriptor
+		default: // a temporary error, such as running out of file descriptors
 			if failures == 0 {
 				p.options.Logger.Warn("cannot accept connections", "address", p.Addr(), "error", err)
 			}
@@ -87,18 +87,18 @@ func (p *Port) evictFor(c *conn) bool {
 func (p *Port) warnDescriptorsLow() {
 	if now := time.Now(); now.Sub(p.lastWarning) > descriptorWarningInterval {
 		p.lastWarning = now
-		p.options.Logger.Warn("clients are refused: the process is near its limit of open files", "address", p.Addr())
+		p.options.Logger.Warn("refusing clients: the process is near its open file limit", "address", p.Addr())
 	}
 }
 
-// route detects the protocol of c and passes c to its listener, or refuses it. With credentials, it
-// does so within TLS.
+// route detects c's protocol and passes c to its listener, or rejects it. With credentials, it does
+// so inside TLS.
 func (p *Port) route(c *conn) {
 	l := p.sniff(c)
 	if p.options.Credentials != nil && l != nil {
 		if l.protocol.Name != TLS.Name {
 			p.refused.Add(1)
-			refuse(c, l.protocol, l.protocol.InClear, codeFailedPrecondition)
+			refuse(c, l.protocol, l.protocol.PlaintextRefusal, codeFailedPrecondition)
 			return
 		}
 		alpn, err := p.secure(c)
@@ -122,8 +122,8 @@ func (p *Port) route(c *conn) {
 	}
 }
 
-// sniff reads the first bytes of c and returns the listener of its protocol, or nil if the protocol
-// is unknown or does not become clear in time.
+// sniff reads the first bytes of c and returns its protocol's listener, or nil if the protocol is
+// unknown or not identified in time.
 func (p *Port) sniff(c *conn) *protocolListener {
 	if c.SetReadDeadline(time.Now().Add(p.options.sniffTimeout)) != nil {
 		return nil
@@ -142,10 +142,11 @@ func (p *Port) sniff(c *conn) *protocolListener {
 	return nil
 }
 
-// dispatch passes c to listener l. A client connection then stops being pending, if the quota of its address
-// has room. Otherwise it stays pending until a request on it finds room: that may be of an operator, or of an
-// identity that has a quota of its own. That of a node stays pending until the handshake is complete.
-// dispatch returns false, and c is still pending, if nobody accepts it.
+// dispatch passes c to listener l. A client connection stops being pending if its address has quota
+// left. Otherwise it stays pending until one of its requests is admitted, which might be an
+// operator's or come from an identity with its own quota. A node connection stays pending until its
+// handshake completes. If the listener does not accept c, dispatch returns false and c is still
+// pending.
 func (p *Port) dispatch(c *conn, l *protocolListener) bool {
 	if c.SetReadDeadline(time.Time{}) != nil {
 		return false
@@ -162,7 +163,7 @@ func (p *Port) dispatch(c *conn, l *protocolListener) bool {
 	})
 }
 
-// A replay is a connection from which the port has read to detect the protocol. Read returns that again.
+// A replay is a connection whose Read first returns the bytes consumed by protocol detection.
 type replay struct {
 	net.Conn
 	mu     sync.Mutex // guards unread; never held across I/O
@@ -171,21 +172,21 @@ type replay struct {
 
 // conn is an accepted connection.
 type conn struct {
-	replay           // of the socket, or of TLS on it
+	replay           // wraps the socket, or the TLS connection on it
 	socket  net.Conn // never changes, so that any goroutine can close it
 	port    *Port
 	address string             // see usage.AddressOf
-	usage   *usage.Conn        // counted from the time on when it is no longer pending; never for a node
-	level   descriptorLevel    // descriptors of this process when it was accepted
-	sniffed [SniffSizeMax]byte // the memory of unread
+	usage   *usage.Conn        // charged once it is no longer pending; never for a node
+	level   descriptorLevel    // the process's level when it was accepted
+	sniffed [SniffSizeMax]byte // backing array for unread
 
 	closeOnce sync.Once
 }
 
-// Usage is what the connection uses of the quotas of its client.
+// Usage returns the connection's share of its client's quotas.
 func (c *conn) Usage() *usage.Conn { return c.usage }
 
-// Read returns the bytes that the port has read, then those that follow.
+// Read returns the sniffed bytes, and then the rest of the stream.
 func (c *replay) Read(b []byte) (int, error) {
 	c.mu.Lock()
 	if n := copy(b, c.unread); n > 0 {
@@ -209,8 +210,8 @@ func (c *conn) Close() error {
 	return err
 }
 
-// evict closes a connection that is no longer pending, while another goroutine may do a handshake on
-// it, or serve it. It sends nothing.
+// evict closes a connection that was removed from the pending list. Another goroutine might be
+// handshaking on it or serving it. It sends nothing.
 func (c *conn) evict() {
 	c.closeOnce.Do(func() {
 		c.usage.Close()
@@ -218,8 +219,7 @@ func (c *conn) evict() {
 	})
 }
 
-// CloseWrite closes the sending direction. It returns errors.ErrUnsupported if the connection
-// cannot do that.
+// CloseWrite half-closes the connection, or returns errors.ErrUnsupported.
 func (c *conn) CloseWrite() error {
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
@@ -227,19 +227,19 @@ func (c *conn) CloseWrite() error {
 	return errors.ErrUnsupported
 }
 
-// pendingConns are the connections of unidentified peers, oldest first: the protocol is not known
+// pendingConns holds the connections of unidentified peers, oldest first: the protocol is not known
 // yet, or a node has not completed the handshake.
 type pendingConns struct {
 	mu     sync.Mutex // guards the fields below; never held across I/O
 	closed bool
 	order  []*conn
-	// ofAddress is how many of them each address has; none is 0.
-	ofAddress map[string]int
+	// perAddress counts them by address, and has no zero entries.
+	perAddress map[string]int
 }
 
-// add adds c and returns the connection that the caller must close: if limit was reached, the oldest one of
-// an address with at least as many as the average, so that a flood from one address closes its own; c itself
-// after closeAll, else nil.
+// add adds c and returns a connection that the caller must close, or nil. At the limit, that is the
+// oldest connection from an address with at least the average count, so that a flood from one
+// address evicts its own connections. After closeAll, it is c itself.
 func (p *pendingConns) add(c *conn, limit int) (evicted *conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -248,15 +248,16 @@ func (p *pendingConns) add(c *conn, limit int) (evicted *conn) {
 	}
 	if len(p.order) >= limit {
 		evicted = p.takeLocked(slices.IndexFunc(p.order, func(c *conn) bool {
-			return p.ofAddress[c.address]*len(p.ofAddress) >= len(p.order)
+			return p.perAddress[c.address]*len(p.perAddress) >= len(p.order)
 		}))
 	}
 	p.appendLocked(c)
 	return evicted
 }
 
-// renew makes c the youngest, because its peer has done its part of a handshake. Otherwise a flood of
-// new connections would close each just before its handshake is complete.
+// renew moves c to the back of the eviction order, because its peer has done its part of a
+// handshake. Otherwise a flood of new connections would evict each one just before its handshake
+// completes.
 func (p *pendingConns) renew(c *conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -279,22 +280,22 @@ func (p *pendingConns) evictOldestExcept(c *conn) (evicted *conn) {
 func (p *pendingConns) takeLocked(i int) *conn {
 	c := p.order[i]
 	p.order = slices.Delete(p.order, i, i+1)
-	if p.ofAddress[c.address]--; p.ofAddress[c.address] == 0 {
-		delete(p.ofAddress, c.address)
+	if p.perAddress[c.address]--; p.perAddress[c.address] == 0 {
+		delete(p.perAddress, c.address)
 	}
 	return c
 }
 
 func (p *pendingConns) appendLocked(c *conn) {
-	if p.ofAddress == nil {
-		p.ofAddress = make(map[string]int)
+	if p.perAddress == nil {
+		p.perAddress = make(map[string]int)
 	}
-	p.ofAddress[c.address]++
+	p.perAddress[c.address]++
 	p.order = append(p.order, c)
 }
 
-// remove removes c and reports whether it was pending. If it was not, another goroutine has removed
-// it and closes it.
+// remove removes c and reports whether it was pending. If not, another goroutine has removed it and
+// will close it.
 func (p *pendingConns) remove(c *conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -2,19 +2,19 @@ package transport
 
 import "os"
 
-// A descriptorLevel says which connections may still use file descriptors of this process.
+// A descriptorLevel determines which new connections may use file descriptors.
 type descriptorLevel int
 
 const (
 	_             descriptorLevel = iota
 	levelNormal                   // all connections
-	levelLow                      // streams of nodes; a client only in place of a pending connection
-	levelCritical                 // none: the rest is for the node's own files
+	levelLow                      // node streams; a client only by evicting a pending connection
+	levelCritical                 // none: the rest are reserved for the node's files
 )
 
-// Descriptors tells a server whether the process has enough file descriptors for another
-// connection. It counts the descriptors of the whole process, not only the server's. The zero value
-// is ready to use, by one goroutine at a time.
+// Descriptors reports whether the process has enough file descriptors for another connection. It
+// counts the whole process's descriptors, not only one server's. The zero value is ready to use. It
+// is not safe for concurrent use.
 type Descriptors struct {
 	lastLevel descriptorLevel // result of the last count
 	recountIn int             // number of connections until the next count
@@ -25,7 +25,7 @@ type Descriptors struct {
 // its peer is authenticated. Call it once for each accepted connection.
 func (d *Descriptors) Low() bool { return d.level() != levelNormal }
 
-// level returns the current level. To save time it does not count for each connection: see
+// level returns the current level. It does not recount for every connection; see
 // recountFreeDivisor.
 func (d *Descriptors) level() descriptorLevel {
 	if d.recountIn > 0 {
@@ -69,10 +69,11 @@ func openDescriptors() (open int, known bool) {
 	}
 	defer list.Close()
 	names, err := list.Readdirnames(-1)
-	return len(names) - 1, err == nil // without list itself
+	return len(names) - 1, err == nil // excluding list itself
 }
 
-// Descriptors returns how many files this process may have open, 0 if there is no limit, and how many it needs for all the clients that the port admits.
+// Descriptors returns the process's open file limit (0 if there is none) and the number of
+// descriptors needed to serve the maximum number of clients.
 func (p *Port) Descriptors() (limit, wanted int) {
 	limit, _ = descriptorLimit()
 	return limit, p.options.descriptorsWanted()
@@ -82,12 +83,12 @@ func (o *Options) descriptorsWanted() int {
 	return o.clientsMax + o.pendingMax + DescriptorsForFiles + DescriptorsForNodes
 }
 
-// warnIfLimitLow logs a warning if the process may not open enough files for the connections that o
+// warnIfLimitLow logs a warning if the open file limit is too low for the connections that o
 // allows.
 func (o *Options) warnIfLimitLow() {
 	limit, limited := descriptorLimit()
 	if wanted := o.descriptorsWanted(); limited && limit < wanted {
-		o.Logger.Warn("the limit of open files is low, so that fewer clients can connect than a node could serve: raise it "+
+		o.Logger.Warn("the open file limit restricts the number of clients: raise it "+
 			"(ulimit -n, or LimitNOFILE= in a unit)", "limit", limit, "wanted", wanted)
 	}
 }

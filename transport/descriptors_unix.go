@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// descriptorLimit returns how many descriptors this process may have open; limited is false if
-// there is no limit or it is not known. The limit can change while the process runs.
+// descriptorLimit returns the process's open file limit, which can change at run time. limited is
+// false if the limit is infinite or unknown.
 func descriptorLimit() (limit int, limited bool) {
 	var of unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &of) != nil || uint64(of.Cur) > math.MaxInt32 {

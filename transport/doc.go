@@ -1,17 +1,17 @@
-// Package transport connects processes. It has one TCP port that serves every
-// protocol, and authenticated streams between nodes.
+// Package transport provides one TCP port that serves every protocol, and authenticated streams
+// between nodes.
 //
 // # The port
 //
-// A [Port] reads the first bytes of a new connection to find out which protocol it
-// speaks. It reads at most 24 bytes and waits at most five seconds:
+// A [Port] detects a new connection's protocol from its first bytes. It reads at most 24 bytes and
+// waits at most five seconds:
 //
 //	LKD1                            a node
 //	PRI * HTTP/2.0 ...              gRPC
 //	GET, POST, ... and a space      HTTP/1
 //	*                               RESP, the Redis protocol
 //
-// The connection then goes to the net.Listener of that protocol:
+// It then passes the connection to that protocol's net.Listener:
 //
 //	port, err := transport.Listen("127.0.0.1:7600", transport.Options{})
 //	...
@@ -27,62 +27,59 @@
 //		}()
 //	}
 //
-// If nobody has called Listener for a known protocol, its connections get an error
-// message in that protocol and are closed. Connections of an unknown protocol are closed
-// without a message. A web page can make a browser send a POST request to this port, but
-// such a request always goes to HTTP and never to RESP, because RESP begins with an
-// asterisk.
+// If a known protocol has no listener, its connections get an error in that protocol and are
+// closed. Connections with an unknown protocol are closed silently. A web page can make a browser
+// POST to this port, but such a request is always routed to HTTP, never to RESP.
 //
 // # TLS
 //
-// With [Options.Credentials] the port speaks TLS 1.3 and nothing else, also on loopback. After the
-// handshake it looks at the first bytes within, as above. If a protocol was negotiated (ALPN), they
-// must be of that one:
+// With [Options.Credentials], the port accepts only TLS 1.3, even on loopback. After the handshake
+// it detects the protocol as above. If one was negotiated with ALPN, the first bytes must match it:
 //
-//	lockd-node    nodes; required from them
-//	http/1.1      HTTP/1, also if the client offers h2, too, as curl does
+//	lockd-node    nodes, which must negotiate it
+//	http/1.1      HTTP/1, even if the client also offers h2, as curl does
 //	h2            gRPC
 //
-// Whoever sends plain text is told so in his protocol, and disconnected. A client may have a
-// certificate; an accepted connection has the methods
+// A plaintext client gets an error in its own protocol and is disconnected. Client certificates are
+// optional. An accepted connection has the methods
 //
-//	PeerCertificate() *x509.Certificate // verified; nil without one
+//	PeerCertificate() *x509.Certificate // verified, or nil
 //	Secure() bool
 //
-// When a node fails, all its clients come to the others at once. So only 2*GOMAXPROCS handshakes of
-// clients compute at a time. Those of nodes do not wait for them.
+// When a node fails, all its clients reconnect to the other nodes simultaneously, so at most
+// 2*GOMAXPROCS client handshakes compute at a time. Node handshakes bypass this limit.
 //
-// The client protocols are implemented in packages below this one. Each translates its
-// messages to calls of transport/service.
+// Subpackages implement the client protocols. Each translates its messages into calls to
+// transport/service.
 //
 // # Streams between nodes
 //
-// [Dial] and [Accept] open a stream for Raft, for forwarded commands or for one control request, which [FrameReader] and
-// [FrameWriter] split into frames. Both nodes prove that they know the cluster key, without sending it; docs/formats.md has
-// the messages. Each proof is an HMAC of everything sent before it, so an attacker can change no part of the handshake: not the
-// kind of stream, an identity, the version or the reason of a refusal. It covers the random values of both sides, so a recorded handshake cannot
-// be replayed, and the role, so a node's own proof cannot be sent back to it. An acceptor reveals its identity only after the
-// dialler has proved that it knows the key, and nobody without the key can forge a [RefusedError]. Nodes of different clusters refuse
-// each other even if their keys are equal.
+// [Dial] and [Accept] open a stream for Raft, for forwarded commands or for one control request.
+// [FrameReader] and [FrameWriter] split it into frames. Both nodes prove that they know the cluster
+// key without sending it; docs/formats.md specifies the messages. Each proof is an HMAC of
+// everything sent before it, so an attacker cannot alter the stream kind, an identity, the version
+// or the reason for a refusal. The proof covers both sides' nonces, which prevents replay, and the
+// sender's role, which prevents reflection. An acceptor reveals its identity only after the dialer
+// has proved that it knows the key, and a [RefusedError] cannot be forged without the key. Nodes of
+// different clusters reject each other even if their keys are equal.
 //
-// With an empty cluster key nothing is proved, and only loopback connections are allowed.
+// An empty cluster key proves nothing, so it allows only loopback connections.
 //
-// With TLS, all of this happens within it, and each side also has a certificate for the node id that
-// it says it has: see package certs.
+// With TLS, the handshake runs inside it, and each side must also present a certificate for the
+// node ID that it claims; see package certs.
 //
 // # What this package does not do
 //
-// Without credentials it does not encrypt. The handshake proves who opened a stream. Somebody who can
-// read the packets can then read all data and try to guess a weak cluster key; somebody who can change
-// them can take over the stream after the handshake.
+// It does not encrypt without credentials. The handshake proves only who opened a stream: a passive
+// attacker can read all data and try to guess a weak cluster key, and an active one can hijack the
+// stream after the handshake.
 //
-// It does not decide what clients may do, and it does not interpret commands: a frame is a type
-// and bytes.
+// It does not authorize clients or interpret commands: a frame is a type and bytes.
 //
 // # Limits
 //
-// All limits are in limits.go. A connection is pending until its first bytes show a client
-// protocol, or until the handshake of a node is complete. At most PendingMax connections
-// are pending; one more closes the oldest. An unauthenticated peer can make a node allocate
-// at most HandshakeSizeMax bytes per message.
+// All limits are in limits.go. A connection is pending until its first bytes identify a client
+// protocol, or until a node's handshake completes. Beyond PendingMax pending connections, each new
+// one evicts an old one. An unauthenticated peer can make a node allocate at most HandshakeSizeMax
+// bytes per message.
 package transport

@@ -9,8 +9,8 @@ import (
 	"io"
 )
 
-// ErrFrame: the data is not a frame, or the frame is too large or damaged. Nothing more can be read
-// from the stream: close it and send again on a new one.
+// ErrFrame means that a frame is malformed, too large or corrupt. The stream is unusable: close it
+// and resend on a new one.
 var ErrFrame = errors.New("bad frame")
 
 // FrameType identifies the content of a frame. The package that uses the stream defines the
@@ -27,13 +27,13 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// A FrameReader reads frames from a stream: length u32 of the payload, type u8, payload, CRC-32C of
-// all of them; little-endian. It buffers, so nobody else can read from the stream afterwards. It
-// must not be used by two goroutines at once.
+// A FrameReader reads frames from a stream. A frame is a u32 payload length, a u8 type, the
+// payload, and a CRC-32C of all three, little-endian. The reader buffers, so nothing else can read
+// from the stream afterwards. It is not safe for concurrent use.
 type FrameReader struct {
 	in     *bufio.Reader
 	header [frameHeaderSize]byte
-	buffer []byte // of the frame before, used again
+	buffer []byte // reused between frames
 }
 
 // NewFrameReader returns a reader of frames from r. The peer must be authenticated: see Accept.
@@ -61,7 +61,7 @@ func (r *FrameReader) Read() (FrameType, []byte, error) {
 	payload, trailer := r.buffer[:size], r.buffer[size:]
 	sum := crc32.Update(crc32.Checksum(r.header[:], castagnoli), castagnoli, payload)
 	if sum != binary.LittleEndian.Uint32(trailer) {
-		return 0, nil, fmt.Errorf("%w: checksum differs", ErrFrame)
+		return 0, nil, fmt.Errorf("%w: checksum mismatch", ErrFrame)
 	}
 	return FrameType(r.header[4]), payload, nil
 }
@@ -82,19 +82,19 @@ func (r *FrameReader) fill(size int) error {
 	return nil
 }
 
-// A FrameWriter writes frames to a stream. It must not be used by two goroutines at once.
+// A FrameWriter writes frames to a stream. It is not safe for concurrent use.
 type FrameWriter struct {
 	out    io.Writer
-	buffer []byte // of the frame before, used again
+	buffer []byte // reused between frames
 }
 
 // NewFrameWriter returns a writer of frames to w.
 func NewFrameWriter(w io.Writer) *FrameWriter { return &FrameWriter{out: w} }
 
 // Write sends one frame with a single Write to the stream. The payload is the concatenation of
-// parts, which are not kept. ErrFrame means that the payload is larger than FrameSizeMax and
-// nothing was sent. After any other error a part of the frame may have been sent, and the stream
-// cannot be used any more.
+// parts, which are not retained. ErrFrame means that the payload exceeds FrameSizeMax and nothing
+// was sent. After any other error, part of the frame might have been sent, and the stream is
+// unusable.
 func (w *FrameWriter) Write(t FrameType, parts ...[]byte) error {
 	size := 0
 	for _, part := range parts {

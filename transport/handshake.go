@@ -13,11 +13,11 @@ import (
 
 // Roles in a proof: see Key.prove.
 const (
-	roleDialler  = "dialler"
+	roleDialer   = "dialler"
 	roleAcceptor = "acceptor"
 )
 
-// dialHandshake performs the dialler's part of the handshake. It returns the peer's identity if the
+// dialHandshake performs the dialer's side of the handshake. It returns the peer's identity if the
 // peer has proved that it knows the key and has admitted this node.
 func dialHandshake(nc net.Conn, kind Kind, me Identity, key Key) (peer Identity, err error) {
 	if err := key.checkLoopback(nc); err != nil {
@@ -27,7 +27,7 @@ func dialHandshake(nc net.Conn, kind Kind, me Identity, key Key) (peer Identity,
 		return peer, err
 	}
 	if !kind.known() {
-		return peer, fmt.Errorf("unknown kind of stream: %s", kind)
+		return peer, fmt.Errorf("unknown stream kind: %s", kind)
 	}
 	opening := nodeMagic + string([]byte{byte(kind)})
 	h := hello{identity: me, random: newRandom()}
@@ -42,36 +42,36 @@ func dialHandshake(nc net.Conn, kind Kind, me Identity, key Key) (peer Identity,
 	if _, err := decodeChallenge(challengeBytes); err != nil {
 		return peer, err
 	}
-	proof := key.prove(roleDialler, []byte(opening), helloBytes, challengeBytes)
+	proof := key.prove(roleDialer, []byte(opening), helloBytes, challengeBytes)
 	if err := writeMessage(nc, "", proof); err != nil {
 		return peer, err
 	}
-	verdictBytes, err := readMessage(nc)
+	admissionBytes, err := readMessage(nc)
 	if err != nil {
 		return peer, err
 	}
-	v, covered, err := decodeVerdict(verdictBytes)
+	v, covered, err := decodeAdmission(admissionBytes)
 	if err != nil {
 		return peer, err
 	}
-	// Check the proof before using anything in the verdict.
+	// Check the proof before trusting anything in the admission.
 	expected := key.prove(roleAcceptor, []byte(opening), helloBytes, challengeBytes, proof, covered)
 	switch {
-	case v.code == verdictWrongKey, !hmac.Equal(expected, v.proof[:]):
+	case v.code == admissionWrongKey, !hmac.Equal(expected, v.proof[:]):
 		return peer, ErrKey
 	case v.identity.sameNode(me):
 		return peer, ErrSelf
-	case v.code == verdictRefused:
+	case v.code == admissionRefused:
 		return peer, &RefusedError{Peer: v.identity, Reason: v.reason}
 	}
 	if err := checkCertificate(nc, v.identity); err != nil {
-		return peer, fmt.Errorf("the node that answered says that it is %s, but %w", v.identity.ID, err)
+		return peer, fmt.Errorf("the peer claims to be %s, but %w", v.identity.ID, err)
 	}
 	return v.identity, sameCluster(me, v.identity)
 }
 
-// acceptHandshake performs the acceptor's part of the handshake. If it refuses the peer, it tells
-// the peer so, and the reason only if the peer has proved that it knows the key.
+// acceptHandshake performs the acceptor's side of the handshake. A rejected peer is notified, but
+// learns the reason only if it has proved that it knows the key.
 func acceptHandshake(nc net.Conn, identity func() Identity, key Key, admit func(Kind, Identity) error) (kind Kind, peer Identity, err error) {
 	if err := key.checkLoopback(nc); err != nil {
 		return 0, peer, err
@@ -102,27 +102,27 @@ func acceptHandshake(nc net.Conn, identity func() Identity, key Key, admit func(
 	if err != nil {
 		return kind, peer, err
 	}
-	if !hmac.Equal(proof, key.prove(roleDialler, opening, helloBytes, challengeBytes)) {
-		_ = writeMessage(nc, "", appendVerdict(nil, &verdict{code: verdictWrongKey}))
+	if !hmac.Equal(proof, key.prove(roleDialer, opening, helloBytes, challengeBytes)) {
+		_ = writeMessage(nc, "", appendAdmission(nil, &admission{code: admissionWrongKey}))
 		return kind, peer, ErrKey
 	}
-	peer = h.identity // a claim that is not proved: see Accept
+	peer = h.identity // an unverified claim; see Accept
 	me := identity()
 	if err := me.validate(); err != nil {
 		return kind, peer, err
 	}
-	v := verdict{code: verdictAdmitted, identity: me}
+	v := admission{code: admissionGranted, identity: me}
 	refusal := checkCertificate(nc, peer)
 	if refusal == nil {
 		refusal = checkPeer(me, kind, peer, admit)
 	}
 	if refusal != nil {
-		v.code, v.reason = verdictRefused, validReason(refusal.Error())
+		v.code, v.reason = admissionRefused, validReason(refusal.Error())
 		refusal = fmt.Errorf("node %q was refused: %w", peer.ID, refusal)
 	}
-	verdictBytes := appendVerdict(nil, &v)
-	verdictBytes = append(verdictBytes, key.prove(roleAcceptor, opening, helloBytes, challengeBytes, proof, verdictBytes)...)
-	if err := writeMessage(nc, "", verdictBytes); err != nil && refusal == nil {
+	admissionBytes := appendAdmission(nil, &v)
+	admissionBytes = append(admissionBytes, key.prove(roleAcceptor, opening, helloBytes, challengeBytes, proof, admissionBytes)...)
+	if err := writeMessage(nc, "", admissionBytes); err != nil && refusal == nil {
 		return kind, peer, err
 	}
 	return kind, peer, refusal
@@ -142,8 +142,8 @@ func checkPeer(me Identity, kind Kind, peer Identity, admit func(Kind, Identity)
 	return admit(kind, peer)
 }
 
-// sameCluster returns an error if a and b are members of different clusters. A node without a
-// cluster may connect to any other; the caller decides what they may do then.
+// sameCluster returns an error if a and b belong to different clusters. A node without a cluster
+// may connect to any node; the caller decides what it may then do.
 func sameCluster(a, b Identity) error {
 	none := [16]byte{}
 	//fault:clusters-merge false
@@ -153,38 +153,37 @@ func sameCluster(a, b Identity) error {
 	return nil
 }
 
-// sameNode reports whether both have the same node id and the same data directory.
+// sameNode reports whether both identities have the same node ID and data directory.
 func (id Identity) sameNode(other Identity) bool {
 	return id.ID == other.ID && id.Instance == other.Instance
 }
 
-// newRandom returns a new random value. Each handshake has its own, so that a recorded one cannot
-// be replayed.
+// newRandom returns a fresh nonce, which prevents replay of a recorded handshake.
 func newRandom() (r random) {
-	_, _ = rand.Read(r[:]) // never fails: it ends the process instead
+	_, _ = rand.Read(r[:]) // never returns an error; it crashes the process instead
 	return r
 }
 
-// Errors of a handshake. After any of them the connection is closed.
+// Handshake errors. The connection is closed after any of them.
 var (
-	// ErrHandshake: the peer sent something other than a handshake of this format version. It is not a
-	// node, or runs an incompatible release; dialling again will not help.
+	// ErrHandshake means that the peer did not send a handshake in this format version. It is not a
+	// node, or runs an incompatible release; redialing will not help.
 	ErrHandshake = errors.New("bad handshake")
-	// ErrKey: the peer has a different cluster key, or none. The two nodes belong to different
-	// clusters, or one of them has the wrong key file.
-	ErrKey = errors.New("the peer has another cluster key: give both the same key")
-	// ErrCluster: the peer has the same key but is a member of another cluster.
+	// ErrKey means that the peer has a different cluster key, or none. The nodes belong to
+	// different clusters, or one has the wrong key file.
+	ErrKey = errors.New("the peer has a different cluster key: give both nodes the same key")
+	// ErrCluster means that the peer has the same key but belongs to another cluster.
 	ErrCluster = errors.New("the peer belongs to another cluster")
-	// ErrSelf: the peer has this node's own identity. It is this node, or a node that runs on a
-	// copy of its data directory.
+	// ErrSelf means that the peer has this node's identity: it is this node, or runs on a copy of
+	// its data directory.
 	ErrSelf = errors.New("the peer is this node itself, or a copy of its data directory")
 )
 
-// A RefusedError is returned to a dialler when an authenticated peer refuses the stream. The peer's
+// A RefusedError is returned to a dialer when an authenticated peer refuses the stream. The peer's
 // HMAC covers the refusal, so it cannot be forged.
 type RefusedError struct {
 	Peer   Identity // the node that refused
-	Reason string   // for people, at most ReasonSizeMax bytes
+	Reason string   // human-readable, at most ReasonSizeMax bytes
 }
 
 func (e *RefusedError) Error() string {
@@ -199,9 +198,9 @@ type Key struct {
 	bytes [sha256.Size]byte
 }
 
-// NewKey derives a Key from the cluster key. An empty cluster key gives the zero Key. The cluster
-// key should have at least 16 random bytes, because somebody who records a handshake can test
-// guesses against it.
+// NewKey derives a Key from the cluster key. An empty cluster key yields the zero Key. The cluster
+// key should contain at least 16 random bytes, because an eavesdropper can test guesses against a
+// recorded handshake.
 func NewKey(clusterKey []byte) Key {
 	if len(clusterKey) == 0 {
 		return Key{}
@@ -215,7 +214,7 @@ func NewKey(clusterKey []byte) Key {
 	return k
 }
 
-// String says only whether there is a key.
+// String reveals only whether a key is set.
 func (k Key) String() string {
 	if k.set {
 		return "key"

@@ -264,7 +264,7 @@ func TestReflection(t *testing.T) {
 		h, _ := decodeHello(helloBytes)
 		_ = writeMessage(y, "", appendChallenge(nil, &challenge{random: h.random}))
 		proof, _ := readMessage(y)
-		forged := appendVerdict(nil, &verdict{code: verdictAdmitted, identity: nodeB})
+		forged := appendAdmission(nil, &admission{code: admissionGranted, identity: nodeB})
 		_ = writeMessage(y, "", append(forged, proof...))
 	}()
 	if _, err := Connect(context.Background(), x, KindRaft, nodeA, someKey, nil); !errors.Is(err, ErrKey) {
@@ -570,7 +570,7 @@ func FuzzAccept(f *testing.F) {
 // A dialler accepts no answer from a peer without the key.
 func FuzzDialled(f *testing.F) {
 	c := appendChallenge(nil, &challenge{})
-	v := appendVerdict(nil, &verdict{code: verdictRefused, identity: nodeB, reason: "no"})
+	v := appendAdmission(nil, &admission{code: admissionRefused, identity: nodeB, reason: "no"})
 	text := append([]byte{byte(len(c)), 0}, c...)
 	text = append(text, byte(len(v)+proofSize), 0)
 	text = append(text, v...)
@@ -587,8 +587,8 @@ func FuzzDialled(f *testing.F) {
 // Decoders do not panic, and accept only what an encoder writes.
 func FuzzMessages(f *testing.F) {
 	f.Add(appendHello(nil, &hello{identity: nodeA}))
-	f.Add(appendVerdict(nil, &verdict{code: verdictWrongKey}))
-	f.Add(append(appendVerdict(nil, &verdict{code: verdictRefused, identity: nodeB, reason: "no"}), make([]byte, proofSize)...))
+	f.Add(appendAdmission(nil, &admission{code: admissionWrongKey}))
+	f.Add(append(appendAdmission(nil, &admission{code: admissionRefused, identity: nodeB, reason: "no"}), make([]byte, proofSize)...))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if h, err := decodeHello(b); err == nil && !bytes.Equal(appendHello(nil, &h), b) {
 			t.Errorf("hello %x", b)
@@ -596,12 +596,12 @@ func FuzzMessages(f *testing.F) {
 		if c, err := decodeChallenge(b); err == nil && !bytes.Equal(appendChallenge(nil, &c), b) {
 			t.Errorf("challenge %x", b)
 		}
-		v, proved, err := decodeVerdict(b)
+		v, proved, err := decodeAdmission(b)
 		if err != nil {
 			return
 		}
-		again := appendVerdict(nil, &v)
-		if v.code != verdictWrongKey {
+		again := appendAdmission(nil, &v)
+		if v.code != admissionWrongKey {
 			if !bytes.Equal(again, proved) {
 				t.Errorf("proved %x of %x", proved, b)
 			}
@@ -638,7 +638,7 @@ func TestAdmittedByAnotherCluster(t *testing.T) {
 		challengeBytes := appendChallenge(nil, &challenge{random: newRandom()})
 		_ = writeMessage(y, "", challengeBytes)
 		proof, _ := readMessage(y)
-		admitted := appendVerdict(nil, &verdict{code: verdictAdmitted, identity: other})
+		admitted := appendAdmission(nil, &admission{code: admissionGranted, identity: other})
 		_ = writeMessage(y, "", append(admitted, someKey.prove(roleAcceptor, opening, helloBytes, challengeBytes, proof, admitted)...))
 	}()
 	if _, err := Connect(context.Background(), x, KindRaft, nodeA, someKey, nil); !errors.Is(err, ErrCluster) {

@@ -9,16 +9,16 @@ import (
 // the same bytes, divided differently, are therefore not valid.
 func TestProofCoversRoleAndPartBoundaries(t *testing.T) {
 	key := NewKey([]byte("0123456789abcdef"))
-	proof := key.prove(roleDialler, []byte("hello"), []byte("challenge"))
-	if !bytes.Equal(proof, key.prove(roleDialler, []byte("hello"), []byte("challenge"))) {
+	proof := key.prove(roleDialer, []byte("hello"), []byte("challenge"))
+	if !bytes.Equal(proof, key.prove(roleDialer, []byte("hello"), []byte("challenge"))) {
 		t.Error("two proofs of the same data differ")
 	}
 	for what, other := range map[string][]byte{
 		"the other side":    key.prove(roleAcceptor, []byte("hello"), []byte("challenge")),
-		"another boundary":  key.prove(roleDialler, []byte("helloc"), []byte("hallenge")),
-		"no boundary":       key.prove(roleDialler, []byte("hellochallenge")),
-		"another key":       NewKey([]byte("fedcba9876543210")).prove(roleDialler, []byte("hello"), []byte("challenge")),
-		"one byte of a key": NewKey([]byte("0123456789abcdeg")).prove(roleDialler, []byte("hello"), []byte("challenge")),
+		"another boundary":  key.prove(roleDialer, []byte("helloc"), []byte("hallenge")),
+		"no boundary":       key.prove(roleDialer, []byte("hellochallenge")),
+		"another key":       NewKey([]byte("fedcba9876543210")).prove(roleDialer, []byte("hello"), []byte("challenge")),
+		"one byte of a key": NewKey([]byte("0123456789abcdeg")).prove(roleDialer, []byte("hello"), []byte("challenge")),
 	} {
 		if bytes.Equal(proof, other) {
 			t.Errorf("%s has the same proof", what)

@@ -10,12 +10,12 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// The messages of the handshake, each a length u16 and that many bytes, little-endian; doc.go has
-// their order. Each but the proof begins with the version, which is checked before the rest is
-// decoded: it is fsm.FormatVersion, so that nodes of different formats never exchange anything else.
+// Each handshake message is a little-endian u16 length followed by that many bytes; docs/formats.md
+// gives their order. Every message except the proof starts with fsm.FormatVersion, which is checked
+// first, so that nodes with different formats never exchange anything else.
 
 const (
-	// versionTLS in place of the version is the answer to a dialler without TLS.
+	// versionTLS replaces the version in the response to a dialer that does not use TLS.
 	versionTLS = 0
 	randomSize = 32
 	proofSize  = sha256.Size
@@ -23,33 +23,33 @@ const (
 
 type random [randomSize]byte
 
-// hello is the dialler's first message.
+// hello is the dialer's first message.
 type hello struct {
 	identity Identity
 	random   random
 }
 
-// challenge is the acceptor's answer. It does not contain the acceptor's identity, because the
-// dialler is not authenticated yet.
+// challenge is the acceptor's response. It omits the acceptor's identity, because the dialer is not
+// authenticated yet.
 type challenge struct{ random random }
 
-// verdict is the acceptor's decision. With verdictWrongKey the other fields are not sent, because
-// without a common key they cannot be authenticated.
-type verdict struct {
-	code     verdictCode
+// admission is the acceptor's decision. With admissionWrongKey the other fields are omitted,
+// because they cannot be authenticated without a shared key.
+type admission struct {
+	code     admissionCode
 	identity Identity
 	reason   string // why the stream is refused; empty if it is admitted
 	proof    [proofSize]byte
 }
 
-type verdictCode uint8
+type admissionCode uint8
 
 const (
-	_ verdictCode = iota
-	verdictAdmitted
-	verdictRefused
-	verdictWrongKey
-	verdictEnd
+	_ admissionCode = iota
+	admissionGranted
+	admissionRefused
+	admissionWrongKey
+	admissionEnd
 )
 
 func appendIdentity(b []byte, id Identity) []byte {
@@ -71,10 +71,10 @@ func appendChallenge(b []byte, c *challenge) []byte {
 	return append(b, c.random[:]...)
 }
 
-// appendVerdict encodes v without the proof, which is computed from the encoded bytes.
-func appendVerdict(b []byte, v *verdict) []byte {
+// appendAdmission encodes v without the proof, which is computed from the encoded bytes.
+func appendAdmission(b []byte, v *admission) []byte {
 	b = append(b, fsm.FormatVersion, byte(v.code))
-	if v.code == verdictWrongKey {
+	if v.code == admissionWrongKey {
 		return b
 	}
 	b = appendIdentity(b, v.identity)
@@ -97,25 +97,25 @@ func decodeChallenge(b []byte) (c challenge, err error) {
 	return c, d.end("challenge")
 }
 
-// decodeVerdict also returns the part of b that the proof covers.
-func decodeVerdict(b []byte) (v verdict, covered []byte, err error) {
+// decodeAdmission also returns the part of b that the proof covers.
+func decodeAdmission(b []byte) (v admission, covered []byte, err error) {
 	d := decoder{rest: b}
 	d.version()
-	v.code = verdictCode(d.byte())
-	if v.code == verdictWrongKey {
-		return v, nil, d.end("verdict")
+	v.code = admissionCode(d.byte())
+	if v.code == admissionWrongKey {
+		return v, nil, d.end("admission")
 	}
-	if v.code == 0 || v.code >= verdictEnd {
+	if v.code == 0 || v.code >= admissionEnd {
 		d.fail("unknown code")
 	}
 	v.identity = d.identity()
 	v.reason = d.text(int(binary.LittleEndian.Uint16(d.take(2))), ReasonSizeMax)
 	covered = b[:len(b)-len(d.rest)]
 	d.copy(v.proof[:])
-	return v, covered, d.end("verdict")
+	return v, covered, d.end("admission")
 }
 
-// decoder reads a message. After the first error, which it keeps, all further values are zero.
+// decoder reads a message. Its first error is sticky, and all later values are zero.
 type decoder struct {
 	rest    []byte
 	problem string
@@ -128,8 +128,7 @@ func (d *decoder) fail(why string) {
 	d.rest = nil
 }
 
-// take returns the next n bytes, or n zero bytes if there are not as many. n is at most
-// HandshakeSizeMax.
+// take returns the next n bytes, or n zero bytes if fewer remain. n is at most HandshakeSizeMax.
 func (d *decoder) take(n int) []byte {
 	if len(d.rest) < n {
 		d.fail("too short")
@@ -148,7 +147,7 @@ func (d *decoder) version() {
 	switch {
 	case d.problem != "":
 	case v == versionTLS:
-		d.fail("the peer speaks TLS only: give this node a certificate")
+		d.fail("the peer requires TLS: give this node a certificate")
 	default:
 		if err := fsm.CheckFormat(uint64(v)); err != nil {
 			d.fail(err.Error() + ": run the same build on all nodes")
@@ -189,7 +188,7 @@ func (d *decoder) end(message string) error {
 	return nil
 }
 
-// validReason shortens s and replaces invalid characters, so that it can be sent in a verdict.
+// validReason truncates s and replaces invalid characters, so that it can be sent in an admission.
 func validReason(s string) string {
 	s = strings.ReplaceAll(strings.ToValidUTF8(s, "?"), "\x00", "?")
 	if len(s) > ReasonSizeMax {

@@ -38,7 +38,7 @@ type Identity struct {
 	Instance fsm.Nonce // identifies the data directory
 }
 
-// String returns a text for logs.
+// String formats the identity for logs.
 func (id Identity) String() string {
 	if id.Cluster == [16]byte{} {
 		return fmt.Sprintf("%s of no cluster", id.ID)
@@ -51,20 +51,19 @@ type Conn struct {
 	net.Conn
 	Kind Kind
 	Peer Identity
-	// Boot is the number of the peer's process. Who has opened the stream or accepted it sets it, if he knows it.
+	// Boot identifies the peer's process. The caller of Dial or Accept sets it, if known.
 	Boot fsm.Nonce
 }
 
-// Dial opens a stream to the node at address. If verify is not nil, it is called with the identity
-// of the peer after the peer has proved that it knows the key and has admitted this node. An error
-// of verify closes the stream and is returned. Connecting and handshake together take at most
-// HandshakeTimeout.
+// Dial opens a stream to the node at address. If verify is not nil, Dial calls it with the peer's
+// identity once the peer has proved that it knows the key and has admitted this node; an error from
+// verify fails the dial. Connecting and the handshake together take at most HandshakeTimeout.
 //
-// With credentials the stream is encrypted, and the peer's certificate must be for the node that it
-// says it is. nil is for a peer whose port has none.
+// With credentials, the stream is encrypted, and the peer's certificate must match the node ID that
+// it claims. Pass nil if the peer's port does not use TLS.
 //
-// Use errors.Is and errors.As to find ErrKey, ErrCluster, ErrSelf, ErrHandshake, a *RefusedError,
-// or an error of verify, of ctx or of the network. On error the connection is closed.
+// The error wraps ErrKey, ErrCluster, ErrSelf, ErrHandshake, a *RefusedError, or an error from
+// verify, ctx or the network. On error the connection is closed.
 func Dial(ctx context.Context, address string, kind Kind, me Identity, key Key, credentials *certs.Credentials, verify func(peer Identity) error) (*Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, HandshakeTimeout)
 	defer cancel()
@@ -74,7 +73,7 @@ func Dial(ctx context.Context, address string, kind Kind, me Identity, key Key, 
 		return nil, fmt.Errorf("transport: %w", err)
 	}
 	if credentials != nil {
-		nc = tls.Client(nc, credentials.CallNode()) // its handshake is done by the first write
+		nc = tls.Client(nc, credentials.CallNode()) // the first write performs the TLS handshake
 	}
 	return Connect(ctx, nc, kind, me, key, verify)
 }
@@ -99,17 +98,17 @@ func Connect(ctx context.Context, nc net.Conn, kind Kind, me Identity, key Key, 
 }
 
 // Accept performs the handshake with a peer that called Dial, on a connection from
-// Port.NodeListener. It takes ownership of nc: on error nc is closed, on success it belongs to the
-// Conn.
+// Port.NodeListener. It takes ownership of nc: on error nc is closed, and on success it belongs to
+// the Conn.
 //
-// After the peer has proved that it knows the cluster key, me returns the identity of this node,
-// and admit, if not nil, decides about the peer. An error of admit is sent to the peer as the
-// reason and returned. A peer of another cluster and a peer with this node's own identity are
-// refused without a call of admit. A peer that does not know the key learns nothing about this
-// node. The handshake, including admit, takes at most HandshakeTimeout.
+// Once the peer has proved that it knows the cluster key, Accept calls me for this node's identity,
+// and admit, if not nil, to decide on the peer. An error from admit is returned, and sent to the
+// peer as the reason. A peer from another cluster or with this node's own identity is refused
+// without calling admit. A peer that does not know the key learns nothing about this node. The
+// handshake, including admit, takes at most HandshakeTimeout.
 //
-// A peer that knows the cluster key can claim any node id. admit must check the claim, by comparing
-// the instance with the one that it knows for that id.
+// A peer that knows the cluster key can claim any node ID. admit must verify the claim by comparing
+// the instance with the one on record for that ID.
 func Accept(ctx context.Context, nc net.Conn, me func() Identity, key Key, admit func(Kind, Identity) error) (*Conn, error) {
 	var kind Kind
 	var peer Identity
@@ -134,7 +133,7 @@ func withDeadline(ctx context.Context, nc net.Conn, run func() error) error {
 		stop := context.AfterFunc(ctx, func() { _ = nc.SetDeadline(time.Unix(1, 0)) })
 		err = run()
 		if !stop() && ctx.Err() != nil {
-			err = context.Cause(ctx) // the error of run is only a consequence
+			err = context.Cause(ctx) // run's error is only a consequence
 		}
 	}
 	if err == nil {

@@ -21,15 +21,16 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// Options of a Port. The zero value is valid.
+// Options configures a Port. The zero value is valid.
 type Options struct {
-	// Logger receives warnings about connections that cannot be accepted. nil logs nothing.
+	// Logger receives warnings about connections that cannot be accepted. If it is nil, nothing is
+	// logged.
 	Logger *slog.Logger
-	// Credentials make the port speak TLS, and nothing else. They belong to the caller. nil: nothing
+	// Credentials make the port require TLS. The caller retains ownership. If they are nil, nothing
 	// is encrypted.
 	Credentials *certs.Credentials
 
-	// The limits of the same names, if tests need others.
+	// Test overrides for the constants of the same names.
 	sniffTimeout           time.Duration
 	pendingMax, clientsMax int
 }
@@ -40,34 +41,34 @@ type Port struct {
 	socket    net.Listener
 	options   Options
 	mu        sync.Mutex          // guards listeners; never held across I/O
-	listeners []*protocolListener // of all known protocols
+	listeners []*protocolListener // one per known protocol
 	pending   pendingConns
-	usage     *usage.Table // what clients use of the node
+	usage     *usage.Table // clients' resource usage
 
 	accepted, evicted, unknown, refused atomic.Uint64
 
-	panics *contain.Panics // of all protocols
+	panics *contain.Panics // shared by all protocols
 
-	handshakes      chan struct{} // has an element for each client's handshake that computes: see gatedConn
+	handshakes      chan struct{} // semaphore for client TLS handshakes; see gatedConn
 	lastNodeWarning atomic.Int64  // Unix time in nanoseconds
 
-	// Used only by the goroutine that accepts:
+	// Used only by the accept loop:
 	descriptors Descriptors
 	lastWarning time.Time // time of the last warning about descriptors
 
-	open      context.Context // ends when Close begins
+	open      context.Context // canceled when Close starts
 	stop      context.CancelFunc
 	closeOnce sync.Once
 	work      sync.WaitGroup
 }
 
 // Listen opens a Port on a TCP address, HOST:PORT. If PORT is 0, it chooses a free port whose
-// successor is free for TCP and UDP, too, because a node uses that one for gossip. The connections
-// of a protocol are refused until somebody calls Listener for it.
+// successor is also free for TCP and UDP, because a node uses that one for gossip. A protocol's
+// connections are refused until Listener is called for it.
 func Listen(address string, o Options) (*Port, error) {
 	listener, err := listen(address)
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return nil, fmt.Errorf("transport: %w: stop what listens there, or listen on another port", err)
+		return nil, fmt.Errorf("transport: %w: stop the process that uses the port, or choose another port", err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("transport: %w", err)
@@ -75,8 +76,8 @@ func Listen(address string, o Options) (*Port, error) {
 	return NewPort(listener, o), nil
 }
 
-// listen opens a socket. Port 0 is one below those that systems give to outgoing connections: one of these could take the next port
-// before gossip does.
+// listen opens a socket. For port 0 it picks one below the ephemeral range, where an outgoing
+// connection could take the next port before gossip does.
 func listen(address string) (net.Listener, error) {
 	config := net.ListenConfig{KeepAliveConfig: keepAlive()}
 	if host, port, err := net.SplitHostPort(address); err == nil && port == "0" {
@@ -94,7 +95,7 @@ func listen(address string) (net.Listener, error) {
 	return config.Listen(context.Background(), "tcp", address)
 }
 
-// nextPortIsFree reports whether the port after that of address was free a moment ago.
+// nextPortIsFree reports whether the port after address's was free a moment ago.
 func nextPortIsFree(address net.Addr) bool {
 	at, ok := address.(*net.TCPAddr)
 	if !ok || at.Port == math.MaxUint16 {
@@ -113,7 +114,7 @@ func nextPortIsFree(address net.Addr) bool {
 	return udp.Close() == nil
 }
 
-// NewPort makes a Port from an existing socket and takes ownership of it.
+// NewPort creates a Port from an existing socket and takes ownership of it.
 func NewPort(listener net.Listener, o Options) *Port {
 	o.Logger = logqueue.New(o.Logger)
 	o.sniffTimeout, o.pendingMax, o.clientsMax = cmp.Or(o.sniffTimeout, SniffTimeout), cmp.Or(o.pendingMax, PendingMax), cmp.Or(o.clientsMax, ClientsMax)
@@ -127,15 +128,14 @@ func NewPort(listener net.Listener, o Options) *Port {
 	return p
 }
 
-// Listener returns the listener for the connections of a protocol, which can be one of this
-// package's or the caller's own. It panics if the port could not distinguish them from those of
-// another protocol.
+// Listener returns the listener for a protocol, which can be predefined or the caller's own. It
+// panics if the port could not distinguish the protocol from another.
 //
-// Connections of Node begin with the handshake: pass each to Accept without reading from it. Until
-// Accept returns they are pending, and the oldest may be closed for a new one.
+// Node connections start with the handshake: pass each to Accept without reading from it. They are
+// pending until Accept returns, and can be evicted meanwhile.
 func (p *Port) Listener(protocol Protocol) net.Listener { return p.listenerOf(protocol).activate() }
 
-// NodeListener returns the listener for connections of other nodes.
+// NodeListener returns the listener for connections from other nodes.
 func (p *Port) NodeListener() net.Listener { return p.Listener(Node) }
 
 func (p *Port) listenerOf(protocol Protocol) *protocolListener {
@@ -162,29 +162,29 @@ func (p *Port) known() []*protocolListener {
 	return p.listeners
 }
 
-// Credentials returns those of its options.
+// Credentials returns Options.Credentials.
 func (p *Port) Credentials() *certs.Credentials { return p.options.Credentials }
 
-// Panics contains the panics of code that serves the port's connections.
+// Panics returns the panic handler for code that serves the port's connections.
 func (p *Port) Panics() *contain.Panics { return p.panics }
 
-// Usage has the quotas of the port's clients.
+// Usage returns the quota table for the port's clients.
 func (p *Port) Usage() *usage.Table { return p.usage }
 
 // Addr returns the address on which the port listens.
 func (p *Port) Addr() net.Addr { return p.socket.Addr() }
 
-// Stats are counts of connections since the port was opened.
+// Stats holds connection counts since the port was opened.
 type Stats struct {
-	Accepted uint64 `counter:"lockd_connections_accepted_total" help:"Accepted connections, of clients and nodes."`
-	// Evicted: pending ones that were closed to make room for a new one.
+	Accepted uint64 `counter:"lockd_connections_accepted_total" help:"Connections accepted from clients and nodes."`
+	// Evicted counts pending connections closed to make room for new ones.
 	Evicted uint64 `counter:"lockd_connections_closed_total,why=evicted" help:"Connections that were closed without being served."`
-	// Unknown: closed because their protocol is unknown, or was not known in time.
+	// Unknown counts connections whose protocol was unknown or not identified in time.
 	Unknown uint64 `counter:"lockd_connections_closed_total,why=unknown"`
-	// Refused because nobody serves their protocol, or because of a limit.
+	// Refused counts connections that hit a limit or whose protocol has no listener.
 	Refused uint64 `counter:"lockd_connections_closed_total,why=refused"`
-	Panics  uint64 `counter:"lockd_panics_total" help:"Panics while a connection was served. Each has ended its connection, and is a bug."`
-	Clients int    `gauge:"lockd_client_connections" help:"Open connections of clients."`
+	Panics  uint64 `counter:"lockd_panics_total" help:"Panics while serving a connection. Each one closed its connection and is a bug."`
+	Clients int    `gauge:"lockd_client_connections" help:"Open client connections."`
 }
 
 // Stats returns the current counts.
@@ -195,9 +195,9 @@ func (p *Port) Stats() Stats {
 	}
 }
 
-// Close stops listening, closes all listeners and pending connections, and waits until the port's
-// goroutines have ended. It does not close client connections that a listener has returned, nor
-// those of nodes that have completed the handshake.
+// Close stops listening, closes all listeners and pending connections, and waits for the port's
+// goroutines to exit. It does not close client connections that a listener has returned, or node
+// connections that have completed the handshake.
 func (p *Port) Close() error {
 	var err error
 	p.closeOnce.Do(func() {
@@ -232,7 +232,7 @@ func newProtocolListener(p Protocol, addr net.Addr) *protocolListener {
 	return &protocolListener{protocol: p, addr: addr, queue: make(chan *conn, ListenerBacklog)}
 }
 
-// activate marks the protocol as served. Before it, connections of the protocol are refused.
+// activate marks the protocol as served. Until then, its connections are refused.
 func (l *protocolListener) activate() net.Listener {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -240,8 +240,8 @@ func (l *protocolListener) activate() net.Listener {
 	return l
 }
 
-// enqueue passes c to Accept if claim returns true. It returns false, without calling claim, if
-// nobody serves the protocol, the listener is closed, or its queue is full.
+// enqueue passes c to Accept if claim returns true. It returns false, without calling claim, if the
+// listener is inactive, closed or full.
 func (l *protocolListener) enqueue(c *conn, claim func() bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

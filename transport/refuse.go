@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// refuse tells the other end why it is refused, in words of its protocol, and closes c. code is that of the error for a client of gRPC. It takes at
-// most lingerTimeout for that.
+// refuse sends text as a refusal in protocol p and closes c, taking at most lingerTimeout. code is
+// the status code for gRPC clients.
 func refuse(c *conn, p Protocol, text, code string) {
 	defer c.Close()
 	if text == "" || c.SetDeadline(time.Now().Add(lingerTimeout)) != nil {
@@ -23,16 +23,17 @@ func refuse(c *conn, p Protocol, text, code string) {
 	}
 }
 
-// linger reads what still comes from a connection to which everything was sent. If it were closed with
-// unread data, TCP would reset it, and the peer might not get what was sent.
+// linger half-closes c and drains its input. Closing it with unread data would cause a TCP reset,
+// and the peer might miss what was sent.
 func linger(c *conn) {
 	if c.CloseWrite() == nil {
 		_, _ = io.CopyN(io.Discard, c, lingerSizeMax)
 	}
 }
 
-// refuseCall answers the first call on a connection of gRPC with an error. What a connection ends with, as GOAWAY, no user is shown; and the
-// client would connect again at once, hundreds of times a second, since a call that was not begun may be repeated (grpc-go 1.85).
+// refuseCall fails the first call on a gRPC connection. A connection-level error such as GOAWAY is
+// never shown to the user, and makes the client reconnect hundreds of times a second, because it
+// retries calls that never started (grpc-go 1.85).
 func refuseCall(c *conn, text, code string) {
 	if _, err := io.WriteString(c, http2Frame(frameSettings, 0, 0, "")); err != nil {
 		return
@@ -59,27 +60,27 @@ func refuseCall(c *conn, text, code string) {
 	}
 }
 
-// Of HTTP/2, RFC 9113.
+// HTTP/2 constants from RFC 9113.
 const (
 	frameHeaders  = 1
 	frameSettings = 4
 	flagsWhole    = 0x1 | 0x4 // END_STREAM and END_HEADERS
 )
 
-// http2Frame is a frame with a payload of less than 64 KiB.
+// http2Frame encodes a frame whose payload is under 64 KiB.
 func http2Frame(kind, flags byte, stream uint32, payload string) string {
 	b := []byte{0, byte(len(payload) >> 8), byte(len(payload)), kind, flags}
 	return string(binary.BigEndian.AppendUint32(b, stream)) + payload
 }
 
-// Codes of errors of gRPC.
+// gRPC status codes.
 const (
-	codeFailedPrecondition = "9" // clients do not repeat the call
+	codeFailedPrecondition = "9" // clients do not retry
 	codeUnavailable        = "14"
 )
 
-// callError are the headers with which a call of gRPC fails. Each is a literal without Huffman's code (RFC 7541, 6.2.2), but :status 200 is
-// entry 8 of the static table.
+// callError encodes the headers of a failed gRPC call. Each is a literal without Huffman coding
+// (RFC 7541, 6.2.2), except :status 200, which is entry 8 in the static table.
 func callError(text, code string) string {
 	all := "\x88"
 	for _, header := range [][2]string{{"content-type", "application/grpc"}, {"grpc-status", code}, {"grpc-message", text}} {

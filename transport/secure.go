@@ -12,8 +12,8 @@ import (
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
-// secure does the handshake of TLS on c, whose first bytes are in c.unread, and makes c the
-// connection within. It returns what ALPN has chosen, or "".
+// secure performs the TLS handshake on c, whose first bytes are in c.unread, and switches c to the
+// TLS connection. It returns the ALPN result, or "".
 func (p *Port) secure(c *conn) (alpn string, err error) {
 	gate := &gatedConn{replay: replay{Conn: c.socket, unread: c.unread}, port: p}
 	defer gate.leave()
@@ -30,7 +30,7 @@ func (p *Port) secure(c *conn) (alpn string, err error) {
 	if err := inner.HandshakeContext(ctx); err != nil {
 		p.logFailedHandshake(c, node, err)
 		if c.unread = nil; ctx.Err() == nil && c.SetDeadline(time.Now().Add(lingerTimeout)) == nil {
-			linger(c) // the peer was told why
+			linger(c) // let the peer read the alert
 		}
 		return "", err
 	}
@@ -38,25 +38,25 @@ func (p *Port) secure(c *conn) (alpn string, err error) {
 	return inner.ConnectionState().NegotiatedProtocol, nil
 }
 
-// logFailedHandshake logs why a peer does not get in. Its own side often learns less. That of a
-// client may be somebody who scans ports, so it is of interest only to who looks for it.
+// logFailedHandshake logs why a peer was rejected, since the peer itself often learns less. Client
+// failures are logged at debug level, because they might be port scans.
 func (p *Port) logFailedHandshake(c *conn, node bool, err error) {
 	if !node {
-		p.options.Logger.Debug("refused a client: no TLS connection", "peer", c.RemoteAddr(), "error", err)
+		p.options.Logger.Debug("refused a client: TLS handshake failed", "peer", c.RemoteAddr(), "error", err)
 		return
 	}
 	if now := time.Now().UnixNano(); now-p.lastNodeWarning.Load() > int64(nodeWarningInterval) {
 		p.lastNodeWarning.Store(now)
-		p.options.Logger.Warn("refused a node: no TLS connection", "peer", c.RemoteAddr(), "error", certs.Explain(err))
+		p.options.Logger.Warn("refused a node: TLS handshake failed", "peer", c.RemoteAddr(), "error", certs.Explain(err))
 	}
 }
 
 // A gatedConn is the socket beneath TLS.
 //
-// While a client's handshake computes (the exchange of keys and a signature), it has a place in the
-// port's gate. When a node fails, all its clients come to the others at once; without the gate, their
-// handshakes would take the processors from Raft. It has none while it waits for the client, so that
-// slow ones keep nobody out.
+// A client handshake holds a slot in Port.handshakes while it computes the key exchange and
+// signature. When a node fails, all its clients reconnect simultaneously, and their handshakes
+// would otherwise starve Raft of CPU. The slot is released while waiting for the client, so slow
+// clients cannot block other ones.
 type gatedConn struct {
 	replay
 	port   *Port
@@ -80,17 +80,17 @@ func (g *gatedConn) leave() {
 	}
 }
 
-// handshakesMax is how many handshakes of clients may compute at the same time.
+// handshakesMax returns the limit on concurrently computing client handshakes.
 func handshakesMax() int { return 2 * runtime.GOMAXPROCS(0) }
 
-// Secure tells whether the connection is encrypted.
+// Secure reports whether the connection is encrypted.
 func (c *conn) Secure() bool {
 	_, secure := certificateOf(c)
 	return secure
 }
 
-// PeerCertificate returns the certificate that the peer has proved to own, signed by an authority
-// that this node trusts. It is nil without TLS or without a certificate.
+// PeerCertificate returns the peer's verified certificate, or nil if it presented none or the
+// connection is not encrypted.
 func (c *conn) PeerCertificate() *x509.Certificate {
 	cert, _ := certificateOf(c)
 	return cert
@@ -109,8 +109,8 @@ func certificateOf(nc net.Conn) (cert *x509.Certificate, secure bool) {
 	return cert, secure
 }
 
-// checkCertificate returns an error if the peer on a connection with TLS has no certificate for the
-// node that it says it is.
+// checkCertificate returns an error if a TLS peer has no certificate for the node ID that it
+// claims.
 func checkCertificate(nc net.Conn, peer Identity) error {
 	cert, secure := certificateOf(nc)
 	switch {

@@ -24,9 +24,9 @@ import (
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
-func newAuthority(t *testing.T) *certs.Authority {
+func newAuthority(t *testing.T) *certs.CA {
 	t.Helper()
-	a, err := certs.NewAuthority(certs.Days(9))
+	a, err := certs.NewCA(certs.Days(9))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +34,7 @@ func newAuthority(t *testing.T) *certs.Authority {
 }
 
 // saved writes a certificate to files.
-func saved(t *testing.T, a *certs.Authority, pair certs.Pair, err error) certs.Files {
+func saved(t *testing.T, a *certs.CA, pair certs.Pair, err error) certs.Files {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -47,7 +47,7 @@ func saved(t *testing.T, a *certs.Authority, pair certs.Pair, err error) certs.F
 }
 
 // nodeCredentials are those of a node on loopback, by an authority.
-func nodeCredentials(t *testing.T, a *certs.Authority, id string) *certs.Credentials {
+func nodeCredentials(t *testing.T, a *certs.CA, id string) *certs.Credentials {
 	t.Helper()
 	pair, err := a.Node(id, []string{"127.0.0.1"}, certs.Days(1))
 	c, err := certs.OpenNode(nil, saved(t, a, pair, err), id, "127.0.0.1")
@@ -173,7 +173,7 @@ func TestRefusalsInClear(t *testing.T) {
 // other trusts, besides the cluster key.
 func TestNodeCertificates(t *testing.T) {
 	ours, other := newAuthority(t), newAuthority(t)
-	node := func(a *certs.Authority, id string, valid certs.Period) certs.Files {
+	node := func(a *certs.CA, id string, valid certs.Period) certs.Files {
 		pair, err := a.Node(id, nil, valid)
 		return saved(t, a, pair, err)
 	}
@@ -228,7 +228,7 @@ func TestNodeCertificates(t *testing.T) {
 	}
 }
 
-func foreignAuthority(t *testing.T, a *certs.Authority) string {
+func foreignAuthority(t *testing.T, a *certs.CA) string {
 	t.Helper()
 	files, err := a.Save(filepath.Join(t.TempDir(), "ca"))
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 type trust struct {
 	dir       string
 	issued    int // directories that were made in dir
-	authority *certs.Authority
+	authority *certs.CA
 	nodes     []certs.Files // as Rig.Nodes
 	client    certs.Files
 }
@@ -24,7 +24,7 @@ type trust struct {
 // Encrypt gives all nodes and clients certificates, so that they speak TLS. Call it before Start.
 func (r *Rig) Encrypt() (err error) {
 	r.trust = &trust{dir: filepath.Join(r.dir, "certificates")}
-	if r.trust.authority, err = certs.NewAuthority(certs.Days(9)); err != nil {
+	if r.trust.authority, err = certs.NewCA(certs.Days(9)); err != nil {
 		return err
 	}
 	for _, n := range r.Nodes {
@@ -48,7 +48,7 @@ func (r *Rig) Embedding(id string) (address, key string, files certs.Files, err 
 }
 
 // issue writes a certificate for a node into a new directory; nil is for the clients.
-func (t *trust) issue(by *certs.Authority, n *Node) (certs.Files, error) {
+func (t *trust) issue(by *certs.CA, n *Node) (certs.Files, error) {
 	var p certs.Pair
 	var err error
 	if n == nil {
@@ -65,7 +65,7 @@ func (t *trust) issue(by *certs.Authority, n *Node) (certs.Files, error) {
 }
 
 // replaceAll moves new certificates of an authority over those of all nodes and clients.
-func (r *Rig) replaceAll(by *certs.Authority) error {
+func (r *Rig) replaceAll(by *certs.CA) error {
 	move := func(n *Node, to certs.Files) error {
 		f, err := r.trust.issue(by, n)
 		if err != nil {
@@ -81,7 +81,7 @@ func (r *Rig) replaceAll(by *certs.Authority) error {
 }
 
 // trustOnly replaces the authorities that nodes and clients trust.
-func (t *trust) trustOnly(all ...*certs.Authority) (err error) {
+func (t *trust) trustOnly(all ...*certs.CA) (err error) {
 	var text []byte
 	for _, a := range all {
 		text = append(text, a.Cert...)

@@ -34,7 +34,7 @@ func replaceCertificates(_ context.Context, r *Rig, rng *rand.Rand) (func() erro
 
 // replaceAuthority does as the documentation says: first all trust both, then all have certificates of the new one, then nobody trusts the old one.
 func replaceAuthority(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
-	next, err := certs.NewAuthority(certs.Days(9))
+	next, err := certs.NewCA(certs.Days(9))
 	if err != nil {
 		return nil, "", err
 	}

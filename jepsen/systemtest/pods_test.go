@@ -31,7 +31,7 @@ type pods struct {
 	*cluster
 	w         *network
 	dns       *nameServer
-	authority *certs.Authority
+	authority *certs.CA
 	dir       string // has the secret, and the disk of each pod
 	hosts     []int
 }

@@ -70,7 +70,7 @@ func TestTLSRotation(t *testing.T) {
 }
 
 // replace gives all nodes and the client new certificates.
-func (c *secureCluster) replace(t *testing.T, by *certs.Authority) {
+func (c *secureCluster) replace(t *testing.T, by *certs.CA) {
 	t.Helper()
 	for _, n := range c.nodes {
 		moveOver(t, c.issueNode(t, by, n.id, certs.Days(1)), c.files[n.id])
@@ -88,7 +88,7 @@ func moveOver(t *testing.T, from, to certs.Files) {
 }
 
 // trust replaces the authorities that all trust.
-func (c *secureCluster) trust(t *testing.T, all ...*certs.Authority) {
+func (c *secureCluster) trust(t *testing.T, all ...*certs.CA) {
 	t.Helper()
 	var text string
 	for _, a := range all {

@@ -17,7 +17,7 @@ import (
 // A secureCluster has nodes with TLS. Its authority issues their certificates and those of clients.
 type secureCluster struct {
 	*cluster
-	authority *certs.Authority
+	authority *certs.CA
 	key       string // file of the cluster key
 	files     map[string]certs.Files
 	client    certs.Files
@@ -51,28 +51,28 @@ func startSecureCluster(t *testing.T) *secureCluster {
 	return c
 }
 
-func newAuthority(t *testing.T) *certs.Authority {
+func newAuthority(t *testing.T) *certs.CA {
 	t.Helper()
-	a, err := certs.NewAuthority(certs.Days(9))
+	a, err := certs.NewCA(certs.Days(9))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return a
 }
 
-func (*secureCluster) issueNode(t *testing.T, by *certs.Authority, id string, valid certs.Period) certs.Files {
+func (*secureCluster) issueNode(t *testing.T, by *certs.CA, id string, valid certs.Period) certs.Files {
 	t.Helper()
 	p, err := by.Node(id, []string{"127.0.0.1"}, valid)
 	return savePair(t, by, p, err)
 }
 
-func (*secureCluster) issueClient(t *testing.T, by *certs.Authority, valid certs.Period) certs.Files {
+func (*secureCluster) issueClient(t *testing.T, by *certs.CA, valid certs.Period) certs.Files {
 	t.Helper()
 	p, err := by.Client("client", valid)
 	return savePair(t, by, p, err)
 }
 
-func savePair(t *testing.T, by *certs.Authority, p certs.Pair, err error) certs.Files {
+func savePair(t *testing.T, by *certs.CA, p certs.Pair, err error) certs.Files {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -113,7 +113,7 @@ func TestTLSRefusesNodes(t *testing.T) {
 		{"another authority's certificate", tlsArgs(certs.Files{CA: right.CA, Cert: foreign.Cert, Key: foreign.Key}), false, "not signed by"},
 		{"another authority", tlsArgs(foreign), true, "unknown authority"},
 		{"another authority, which it does not check", tlsArgs(certs.Files{CA: bothAuthorities(t, c.authority, another), Cert: foreign.Cert, Key: foreign.Key}), true, "unknown certificate authority"},
-		{"plain text", nil, true, "the peer speaks TLS only"},
+		{"plain text", nil, true, "the peer requires TLS"},
 		{"another cluster key", append(tlsArgs(right), "--gossip-key-file", wrongKey), true, "another cluster key"},
 		{"all is right", tlsArgs(right), true, "is in cluster"},
 	}
@@ -142,7 +142,7 @@ func TestTLSRefusesNodes(t *testing.T) {
 }
 
 // bothAuthorities is a file with two.
-func bothAuthorities(t *testing.T, a, b *certs.Authority) string {
+func bothAuthorities(t *testing.T, a, b *certs.CA) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "ca.pem")
 	writeFile(t, file, string(a.Cert)+string(b.Cert))

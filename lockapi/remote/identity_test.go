@@ -62,7 +62,7 @@ func (p *policyFile) change(known, unknown string, tokens ...string) {
 	until(p.t, "the nodes have the new policy", func() bool { return p.knows(known) && !p.knows(unknown) })
 }
 
-func (p *policyFile) knows(token string) bool { return p.guard.Nobody("test").With(token).Known() }
+func (p *policyFile) knows(token string) bool { return p.guard.Anonymous("test").With(token).Known() }
 
 func replaceFile(t *testing.T, path, text string) {
 	t.Helper()
@@ -223,7 +223,7 @@ func TestForbiddenAfterItWasSent(t *testing.T) {
 // TestCertificateIsReplaced: a client is known by its certificate, too.
 func TestCertificateIsReplaced(t *testing.T) {
 	t.Parallel()
-	authority, err := certs.NewAuthority(certs.Days(2))
+	authority, err := certs.NewCA(certs.Days(2))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 
 // TestWebIsTheSameClient: requests by HTTP have the certificate and the token of the client, and no redirection can take them elsewhere.
 func TestWebIsTheSameClient(t *testing.T) {
-	authority, err := certs.NewAuthority(certs.Days(2))
+	authority, err := certs.NewCA(certs.Days(2))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,9 +2,9 @@ package access
 
 import "github.com/lockd-io/lockd/fsm"
 
-// IdentityOrAddress is the identity that the client's requests are counted for, and that its locks belong to:
-// fsm.Command.Identity. It is the name of its certificate or in the policy and, for a client that is not known, its IP
-// address. It is never "", which is the identity of nodes and operators.
+// IdentityOrAddress returns the identity that the client's requests are charged to and that owns
+// its locks (fsm.Command.Identity): its name from the policy or its certificate or, for an
+// anonymous client, its IP address. It is never "", which denotes nodes and operators.
 func (c *Caller) IdentityOrAddress() string {
 	if name := c.decide().identity.Name; name != "" {
 		return name[:min(len(name), fsm.IdentitySizeMax)]
@@ -12,9 +12,9 @@ func (c *Caller) IdentityOrAddress() string {
 	return c.address
 }
 
-// Owns reports whether what belongs to an identity may be the client's own, so that it may give that up
-// without any right to the name. Without a policy, all clients have the same rights, and one may have several
-// addresses.
+// Owns reports whether the client can be the owner of something that belongs to identity, and so
+// may release it without any right to the name. Without a policy it always can, because all clients
+// have the same rights and one client can have several addresses.
 func (c *Caller) Owns(identity string) bool {
 	return !c.HasPolicy() || identity == c.IdentityOrAddress()
 }

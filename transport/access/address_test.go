@@ -29,7 +29,7 @@ func TestIdentityOrAddress(t *testing.T) {
 			t.Errorf("%s is %q, want %q", from, got, want)
 		}
 	}
-	if got := g.Nobody("test").IdentityOrAddress(); got == "" {
+	if got := g.Anonymous("test").IdentityOrAddress(); got == "" {
 		t.Error("an unknown client has the identity of nodes and operators")
 	}
 }

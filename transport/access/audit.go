@@ -15,43 +15,44 @@ import (
 )
 
 const (
-	// auditQueueMax is how many lines wait for the disk. Later ones are dropped, and counted.
+	// auditQueueMax limits the lines waiting to be written. Further lines are dropped and counted.
 	auditQueueMax = 4096
-	// auditLinesMax is the maximum of lines in a second: a client that is refused as fast as it can ask would fill the disk.
+	// auditLinesMax limits the lines per second, so that a client cannot fill the disk with
+	// denials.
 	auditLinesMax = 1000
-	// auditNamesMax is how many names a line has.
+	// auditNamesMax limits the names in one line.
 	auditNamesMax = 16
-	// auditCloseMax is how long Close waits for a disk, or for whoever reads the log.
+	// auditCloseMax is how long Close waits for a slow disk or reader.
 	auditCloseMax = time.Second
 )
 
-// An Audit is the log of what was refused, and of what operators did: a JSON object in each line. Writing to it never
-// waits. A file is opened again when it has been moved or removed.
+// An Audit is a log of denied requests and operator actions, with one JSON object per line. Writing
+// to it never blocks. It reopens its file if the file is moved or removed.
 type Audit struct {
-	path    string   // "" is out
+	path    string   // "" means that it writes to out
 	file    *os.File // nil without a path
 	out     io.Writer
 	logger  *slog.Logger
 	queue   chan auditLine
 	dropped atomic.Int64
-	failed  bool // the last write; the logger has it
+	failed  bool // the last write failed, and that was logged
 	stop    chan struct{}
 	stopped chan struct{}
 }
 
-// An auditLine is a line of the audit log.
+// An auditLine is one audit log record.
 type auditLine struct {
 	Time     time.Time `json:"time"`
-	Identity string    `json:"identity"` // "" is a client that is not known
+	Identity string    `json:"identity"` // "" for an anonymous client
 	Peer     string    `json:"peer"`
 	Protocol string    `json:"protocol"`
 	Action   string    `json:"action"`
 	Names    []string  `json:"names,omitempty"`
-	Outcome  string    `json:"outcome"` // denied, done or failed; or missing, for lines that were dropped here
+	Outcome  string    `json:"outcome"` // denied, done, failed, or missing (for dropped lines)
 	Reason   string    `json:"reason,omitempty"`
 }
 
-// OpenAudit opens the file, which is made if it does not exist; "-" is out.
+// OpenAudit opens the audit log at path, creating the file if necessary. The path "-" selects out.
 func OpenAudit(path string, out io.Writer, logger *slog.Logger) (*Audit, error) {
 	a := &Audit{out: out, logger: logger, queue: make(chan auditLine, auditQueueMax), stop: make(chan struct{}), stopped: make(chan struct{})}
 	if path != "-" {
@@ -64,7 +65,8 @@ func OpenAudit(path string, out io.Writer, logger *slog.Logger) (*Audit, error) 
 	return a, nil
 }
 
-// Close writes what is waiting, and closes the file. What comes later is dropped, and so is what cannot be written within a second.
+// Close flushes pending lines and closes the file. It drops later lines, and any that cannot be
+// written within a second.
 func (a *Audit) Close() {
 	close(a.stop)
 	select {
@@ -73,7 +75,7 @@ func (a *Audit) Close() {
 	}
 }
 
-// open opens the file. On an error the last one stays.
+// open opens the file. On error, the previous one stays in use.
 func (a *Audit) open() error {
 	file, err := os.OpenFile(a.path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err == nil {
@@ -90,14 +92,14 @@ func WithEffect(ctx context.Context) (context.Context, *string) {
 	return context.WithValue(ctx, effectKey{}, effect), effect
 }
 
-// SetEffect tells the audit log what the request with this context has changed.
+// SetEffect records what the request with this context has changed, for the audit log.
 func SetEffect(ctx context.Context, text string) {
 	if effect, ok := ctx.Value(effectKey{}).(*string); ok {
 		*effect = text
 	}
 }
 
-// ForcedEffect describes a forced release. A session or token of 0 was not given.
+// ForcedEffect describes a forced release. A session or token of 0 means unspecified.
 func ForcedEffect(session fsm.SessionID, token fsm.Token, ended int) string {
 	text := fmt.Sprintf("holds ended: %d", ended)
 	if session != 0 {
@@ -162,7 +164,7 @@ func (a *Audit) run() {
 	}
 }
 
-// write writes a line, after one that says how many were dropped before it.
+// write writes a line, preceded by a count of dropped lines if there were any.
 func (a *Audit) write(l auditLine) {
 	err := a.follow()
 	if missing := a.dropped.Load(); err == nil && missing > 0 {
@@ -176,19 +178,19 @@ func (a *Audit) write(l auditLine) {
 	if err != nil {
 		a.dropped.Add(1)
 		if !a.failed {
-			a.logger.Error("cannot write the audit log: lines are dropped until that works again", "error", err)
+			a.logger.Error("cannot write the audit log: dropping lines until it recovers", "error", err)
 		}
 	}
 	a.failed = err != nil
 }
 
 func (a *Audit) print(l *auditLine) error {
-	text, _ := json.Marshal(l) // cannot fail: there are only texts and numbers
+	text, _ := json.Marshal(l) // cannot fail for these field types
 	_, err := a.out.Write(append(text, '\n'))
 	return err
 }
 
-// follow opens the file again if it was moved or removed.
+// follow reopens the file if it was moved or removed.
 func (a *Audit) follow() error {
 	if a.path == "" {
 		return nil

@@ -16,42 +16,44 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// A Caller is a client: at the other end of a connection, or of one request. All methods are safe for concurrent use.
+// A Caller is the client behind a connection or a single request. All methods are safe for
+// concurrent use.
 type Caller struct {
 	client
 	last atomic.Pointer[decision]
 }
 
-// A client is what somebody has shown.
+// A client holds the credentials that a caller has presented.
 type client struct {
 	guard    *Guard
 	protocol string
 	from     net.Addr
 	address  string             // see IdentityOrAddress
 	secure   bool               // its connection is encrypted
-	names    []string           // of its certificate
-	token    *[sha256.Size]byte // nil: none
+	names    []string           // the names in its certificate
+	token    *[sha256.Size]byte // nil if it sent none
 	proven   bool               // see Proven
-	usage    *usage.Conn        // of its connection; nil if that is not counted
+	usage    *usage.Conn        // nil if its connection is not metered
 }
 
-// A decision is who a caller is by a policy.
+// A decision is a caller's identity under a policy.
 type decision struct {
 	policy   *Policy // nil if there is none
 	identity *Identity
 	badToken bool
 }
 
-// A secureConn is a connection that may be encrypted. Those of a transport.Port are.
+// A secureConn is a connection that might be encrypted, such as one from a transport.Port.
 type secureConn interface {
-	// Secure tells whether it is encrypted.
+	// Secure reports whether the connection is encrypted.
 	Secure() bool
-	// PeerCertificate returns the verified certificate of the client, or nil.
+	// PeerCertificate returns the client's verified certificate, or nil.
 	PeerCertificate() *x509.Certificate
 }
 
-// Caller returns the client of a connection from an address. conn is the connection, or what else knows about its
-// encryption; it is not encrypted if conn cannot say so.
+// Caller returns the client of a connection from an address. conn is the connection, or any value
+// that describes its encryption. If conn does not implement Secure and PeerCertificate, it counts
+// as plaintext.
 func (g *Guard) Caller(protocol string, from net.Addr, conn any) *Caller {
 	c := &Caller{client: client{guard: g, protocol: protocol, from: from, address: usage.AddressOf(from)}}
 	if conn, ok := conn.(interface{ Usage() *usage.Conn }); ok {
@@ -63,19 +65,20 @@ func (g *Guard) Caller(protocol string, from net.Addr, conn any) *Caller {
 	return c
 }
 
-// Nobody returns a client that has shown nothing, and may do what everybody may.
-func (g *Guard) Nobody(protocol string) *Caller {
+// Anonymous returns a client without credentials, which has only the rights granted to anyone.
+func (g *Guard) Anonymous(protocol string) *Caller {
 	return &Caller{client: client{guard: g, protocol: protocol, secure: true, address: usage.AddressOf(nil)}}
 }
 
-// Usage is what the client's connection uses of the node; nil if it is not counted, as that of a test.
+// Usage returns the resource usage of the client's connection, or nil if it is not metered, as in
+// tests.
 func (c *Caller) Usage() *usage.Conn { return c.usage }
 
-// Secure tells whether the client's connection is encrypted.
+// Secure reports whether the client's connection is encrypted.
 func (c *Caller) Secure() bool { return c.secure }
 
-// With returns the client of a connection for a request with a token, which replaces a certificate: whoever sends a
-// token wants to be known by it. "" is none. Without a policy tokens mean nothing.
+// With returns the caller for a request with a bearer token, which takes precedence over a
+// certificate. An empty token is ignored, as is any token when there is no policy.
 func (c *Caller) With(token string) *Caller {
 	if token == "" || !c.guard.HasPolicy() {
 		return c
@@ -85,15 +88,15 @@ func (c *Caller) With(token string) *Caller {
 	return &Caller{client: now}
 }
 
-// Proven returns the client after it has shown a password that is not in a policy. Without a policy it may do
-// everything then, as with a certificate.
+// Proven returns the caller after it has passed a password check outside any policy. Without a
+// policy it may then do everything, like a client with a certificate.
 func (c *Caller) Proven() *Caller {
 	now := c.client
 	now.proven = true
 	return &Caller{client: now}
 }
 
-// decide returns who the client is, by the present policy.
+// decide returns the client's identity under the current policy.
 func (c *Caller) decide() *decision {
 	var policy *Policy
 	if c.guard.policy != nil {
@@ -129,26 +132,28 @@ func (c *Caller) decide() *decision {
 	return d
 }
 
-// HasPolicy tells whether the node has a policy, so that tokens have a meaning.
+// HasPolicy reports whether the node has a policy. Tokens are meaningless without one.
 func (c *Caller) HasPolicy() bool { return c.guard.HasPolicy() }
 
-// Identity returns the name of the client's identity; "" if it is not known.
+// Identity returns the name of the client's identity, or "" if the client is anonymous.
 func (c *Caller) Identity() string { return c.decide().identity.Name }
 
-// Known tells whether the client has any right at all.
+// Known reports whether the client has any rights at all.
 func (c *Caller) Known() bool { return len(c.decide().identity.rules) > 0 }
 
-// May tells whether the client has rights on a name. It is for what is left out without being refused.
+// May reports whether the client has rights r on a name. Use it to filter results, where nothing is
+// denied or audited.
 func (c *Caller) May(r Rights, name string) bool { return c.decide().identity.May(r, name) }
 
-// MayDo tells whether the client may do an action of the table with a name. It leaves no record.
+// MayDo reports whether the client may perform an action from Needs on a name. It writes no audit
+// record.
 func (c *Caller) MayDo(action, name string) bool {
 	need := c.guard.needs[action]
 	return need != nil && c.decide().identity.May(need.Rights, name)
 }
 
-// Check returns a *Denied if the client may not do an action with all these names. Each refusal is in the audit log.
-// It is backend.ErrUnsupported if the action is not in the table.
+// Check returns a *Denied, and audits the denial, unless the client may perform action on all the
+// names. It returns backend.ErrUnsupported for an action that is not in Needs.
 func (c *Caller) Check(action string, names ...string) error {
 	d := c.decide()
 	need := c.guard.needs[action]
@@ -161,7 +166,7 @@ func (c *Caller) Check(action string, names ...string) error {
 	return nil
 }
 
-// CheckAs is Check for an action that, in this case, needs the rights of another action.
+// CheckAs is like Check, but requires the rights of the action other.
 func (c *Caller) CheckAs(action, other string, names ...string) error {
 	d := c.decide()
 	if c.guard.needs[other] == nil {
@@ -175,12 +180,12 @@ func (c *Caller) CheckAs(action, other string, names ...string) error {
 	return nil
 }
 
-// CheckPrefix is Check for all names that begin with a prefix.
+// CheckPrefix is like Check for all names with a prefix.
 func (c *Caller) CheckPrefix(action, prefix string) error {
 	return c.CheckRange(action, prefix, after(prefix))
 }
 
-// CheckRange is Check for all names from one up to another, without that; "\x00" is the end of all.
+// CheckRange is like Check for all names in [from, to). A to of "\x00" means no upper bound.
 func (c *Caller) CheckRange(action, from, to string) error {
 	d := c.decide()
 	need := c.guard.needs[action]
@@ -200,7 +205,7 @@ func (c *Caller) CheckRange(action, from, to string) error {
 	return c.deny(d, need, names, []string{names})
 }
 
-// CheckCommand is Check for a command of a session.
+// CheckCommand is like Check for a session command.
 func (c *Caller) CheckCommand(command *fsm.Command) error {
 	action := command.Op.String()
 	need, identity := c.guard.needs[action], c.decide().identity
@@ -211,7 +216,7 @@ func (c *Caller) CheckCommand(command *fsm.Command) error {
 	if may {
 		return nil
 	}
-	names := make([]string, len(command.Specs)) // not before: most commands are allowed
+	names := make([]string, len(command.Specs)) // allocated late, since most commands are allowed
 	for i := range command.Specs {
 		names[i] = command.Specs[i].Name
 	}
@@ -219,13 +224,14 @@ func (c *Caller) CheckCommand(command *fsm.Command) error {
 }
 
 func unknownAction(action string) error {
-	return fmt.Errorf("%w: the table of rights does not have %q", backend.ErrUnsupported, action)
+	return fmt.Errorf("%w: action %q is not in the table of rights", backend.ErrUnsupported, action)
 }
 
-// allows tells whether the identity may do an action, or on which names it may not.
+// allows reports whether the identity may perform an action and, if not, describes the names on
+// which it lacks rights.
 func (i *Identity) allows(need *Need, names []string) (missing string, ok bool) {
 	switch {
-	case need.Scope == Anybody:
+	case need.Scope == Public:
 		return "", true
 	case need.Scope == Known:
 		return "", len(i.rules) > 0
@@ -252,11 +258,11 @@ func (c *Caller) deny(d *decision, need *Need, missing string, names []string) e
 	return denied
 }
 
-// Done is called with the outcome of an act of an operator, for the audit log. effect says what
-// the act has changed; it may be "".
+// Done records the outcome of an operator action in the audit log. effect describes what the action
+// changed, and can be empty.
 type Done func(effect string, outcome error)
 
-// Begin is Check for an action that may be an act of an operator. done is nil if it is not.
+// Begin is like Check for what might be an operator action. done is nil if it is not one.
 func (c *Caller) Begin(action string, names ...string) (done Done, err error) {
 	if err := c.Check(action, names...); err != nil || !c.guard.needs[action].Act {
 		return nil, err
@@ -264,34 +270,35 @@ func (c *Caller) Begin(action string, names ...string) (done Done, err error) {
 	return func(effect string, outcome error) { c.record(action, names, effect, outcome) }, nil
 }
 
-// Number stands for the identity of the client where a number is needed. Clients that are not known have that
-// of their address.
+// Number returns a nonzero hash of IdentityOrAddress, for use where an identity must be numeric.
 func (c *Caller) Number() uint64 {
 	sum := sha256.Sum256([]byte(c.IdentityOrAddress()))
 	return max(binary.LittleEndian.Uint64(sum[:]), 1)
 }
 
-// Secret is what the lock machine gets for the secret of a session, which belongs to the identity: see backend.BindSecret.
+// Secret binds a session secret to the client's identity for use in the state machine; see
+// backend.BindSecret.
 func (c *Caller) Secret(secret fsm.Secret) fsm.Secret {
 	return backend.BindSecret(secret, c.Identity())
 }
 
-// A Denied is the error for a client that may not do what it has asked for. Nothing was done. It is a
-// backend.ErrForbidden.
+// A Denied is the error for a request that the client lacks the rights for. The request had no
+// effect. It matches backend.ErrForbidden.
 type Denied struct {
-	Identity string // "" if the client is not known
-	BadToken bool   // the client has sent a token that the policy does not know
+	Identity string // "" for an anonymous client
+	BadToken bool   // the client sent a token that is not in the policy
 	Need     Need
-	Names    string // on which rights are missing, as people write them
+	Names    string // human-readable names on which rights are missing
 }
 
-// WhoAreYou ends the error for a client that is not known. How to do that depends on the client.
+// WhoAreYou ends the error message for an anonymous client. How to follow the advice depends on the
+// client.
 const WhoAreYou = "give a token or a certificate"
 
-// Error says what is missing, and what to do if the client is not known.
+// Error describes the missing rights, with advice for an anonymous client.
 func (d *Denied) Error() string {
 	if d.BadToken {
-		return "the policy of this node does not know this token"
+		return "this token is not in the node's policy"
 	}
 	what := "needs some right"
 	if d.Need.Rights != 0 {
@@ -306,8 +313,8 @@ func (d *Denied) Error() string {
 	return d.Identity + " " + what
 }
 
-// Is makes a Denied a backend.ErrForbidden.
+// Is reports whether target is backend.ErrForbidden.
 func (d *Denied) Is(target error) bool { return target == backend.ErrForbidden }
 
-// Unknown tells whether the client could have more rights if it said who it is.
+// Unknown reports whether the client is anonymous, and so might gain rights by authenticating.
 func (d *Denied) Unknown() bool { return d.Identity == "" }

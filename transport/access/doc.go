@@ -1,23 +1,23 @@
-// Package access decides who may do what on a node, and keeps a record of what was refused.
+// Package access authorizes client requests and keeps the audit log.
 //
-// The nouns:
+//   - A [Policy] is a file that defines identities and their rights on lock names.
+//   - An [Identity] authenticates with a certificate or a bearer token. The policy stores only the
+//     token's SHA-256.
+//   - A [Caller] is the client behind a connection. It consults a [Guard] for each command.
+//   - A [Need] is the right that an action requires. [Needs] lists them all, and an unlisted action
+//     is rejected.
+//   - The [Audit] log has a line for each denial and each operator action.
 //
-//   - A [Policy] is a file that names identities, and says which rights each has on which names of locks.
-//   - An [Identity] is known by its certificate or by a bearer token, of which the file has only the SHA-256.
-//   - A [Caller] is the client at the other end of a connection. It asks a [Guard] for each command.
-//   - A [Need] says which right an action needs. [Needs] has all of them: a protocol does not serve an action that
-//     is not there.
-//   - The [Audit] log has a line for each refusal and each act of an operator.
-//
-// An example:
+// For example:
 //
 //	guard, err := access.Open(access.Options{Policy: "/etc/lockd/policy.yaml"})
 //	...
 //	who := guard.Caller("HTTP", conn.RemoteAddr(), conn).With(token)
 //	if err := who.Check("POST /v1/locks/{name}/acquire", name); err != nil {
-//		// err is a *Denied: answer with it. It is in the audit log already.
+//		// err is a *Denied, and is already in the audit log. Respond with it.
 //	}
 //
-// Whatever the policy does not allow is refused. A policy that changes takes effect on open connections, too: with the
-// next command. What a client holds stays held; but if its identity is gone, its session is not renewed any more.
+// Anything that the policy does not allow is denied. A policy change applies to open connections
+// from their next command. A client keeps the locks that it holds, but if its identity was removed,
+// it can no longer renew its session.
 package access

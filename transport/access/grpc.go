@@ -14,19 +14,19 @@ import (
 
 type contextKey struct{}
 
-// Context returns a context in which From finds the caller.
+// Context returns a context that carries the caller; see From.
 func (c *Caller) Context(ctx context.Context) context.Context {
 	return context.WithValue(ctx, contextKey{}, c)
 }
 
-// From returns the caller that Context has put there, or nil.
+// From returns the caller that Context stored in ctx, or nil.
 func From(ctx context.Context) *Caller {
 	c, _ := ctx.Value(contextKey{}).(*Caller)
 	return c
 }
 
-// CallerOf returns the client of a gRPC call. It is known by the token in the metadata: "authorization", or "token" as
-// clients of etcd send it.
+// CallerOf returns the client of a gRPC call. It reads a token from the "authorization" metadata,
+// or from "token", which etcd clients use.
 func (g *Guard) CallerOf(ctx context.Context) *Caller {
 	if c := From(ctx); c != nil {
 		return c
@@ -48,7 +48,8 @@ func (g *Guard) CallerOf(ctx context.Context) *Caller {
 	return c
 }
 
-// BearerToken is the token in an Authorization header; "Bearer" may be missing, as with etcd.
+// BearerToken extracts the token from an Authorization header. As in etcd, the "Bearer" prefix is
+// optional.
 func BearerToken(header string) string {
 	const scheme = "bearer "
 	if len(header) >= len(scheme) && strings.EqualFold(header[:len(scheme)], scheme) {
@@ -57,11 +58,12 @@ func BearerToken(header string) string {
 	return strings.TrimSpace(header)
 }
 
-// A Gate decides about a gRPC call before it is executed. method is the full name, /package.Service/Method. request is nil
-// for a stream of requests, of which the service itself checks what comes. Done may be nil.
+// A Gate authorizes a gRPC call before it runs. method is the full name, /package.Service/Method.
+// request is nil for a client stream, whose messages the service must check itself. The returned
+// Done can be nil.
 type Gate func(ctx context.Context, method string, request any) (Done, error)
 
-// Guarded returns a gRPC service with a gate.
+// Guarded wraps every method of a gRPC service in a gate.
 func Guarded(service grpc.ServiceDesc, allow Gate) grpc.ServiceDesc {
 	service.Methods, service.Streams = slices.Clone(service.Methods), slices.Clone(service.Streams)
 	for i := range service.Methods {
@@ -70,14 +72,14 @@ func Guarded(service grpc.ServiceDesc, allow Gate) grpc.ServiceDesc {
 		m.Handler = func(with any, ctx context.Context, decode func(any) error, i grpc.UnaryServerInterceptor) (any, error) {
 			var done Done
 			ctx, effect := WithEffect(ctx)
-			answer, err := serve(with, ctx, func(request any) (err error) {
+			response, err := serve(with, ctx, func(request any) (err error) {
 				if err = decode(request); err == nil {
 					done, err = allow(ctx, name, request)
 				}
 				return err
 			}, i)
 			done.with(*effect, err)
-			return answer, err
+			return response, err
 		}
 	}
 	for i := range service.Streams {
@@ -99,7 +101,7 @@ func Guarded(service grpc.ServiceDesc, allow Gate) grpc.ServiceDesc {
 	return service
 }
 
-// with reports the error of a call as its client sees it.
+// with reports a call's outcome, with the error as its client sees it.
 func (done Done) with(effect string, err error) {
 	switch {
 	case done == nil:
@@ -110,11 +112,11 @@ func (done Done) with(effect string, err error) {
 	}
 }
 
-// A guardedStream is the stream of a call.
+// A guardedStream checks a server-streaming call's request when it is received.
 type guardedStream struct {
 	grpc.ServerStream
 	method string
-	allow  Gate // nil if it has been asked
+	allow  Gate // nil if the call was already checked
 	done   Done
 }
 

@@ -7,25 +7,25 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// Options of a Guard. The zero value is valid.
+// Options configures a Guard. The zero value is valid.
 type Options struct {
-	// Policy is the file with the policy; it is followed. If it is "", clients may do everything, but on encrypted
-	// connections only those with a certificate.
+	// Policy is the path of the policy file, which is reloaded when it changes. If it is empty,
+	// clients may do everything, but on encrypted connections only if they have a certificate.
 	Policy string
-	// Audit has what was refused, and what operators did. nil keeps no record. It still belongs to the caller.
+	// Audit receives denials and operator actions, unless it is nil. The caller retains ownership.
 	Audit *Audit
-	// Logger says when the policy has changed, or cannot be read. nil logs nothing.
+	// Logger reports policy reloads and their failures. If it is nil, nothing is logged.
 	Logger *slog.Logger
 }
 
-// A Guard decides about the clients of a node. All methods are safe for concurrent use.
+// A Guard authorizes a node's clients. All methods are safe for concurrent use.
 type Guard struct {
 	policy *reload.Value[*Policy] // nil without a policy
 	audit  *Audit
 	needs  map[string]*Need
 }
 
-// Open returns a guard. The error is that of Load.
+// Open returns a guard, or the error from Load.
 func Open(o Options) (*Guard, error) {
 	g := &Guard{audit: o.Audit, needs: make(map[string]*Need)}
 	all := Needs()
@@ -43,14 +43,15 @@ func Open(o Options) (*Guard, error) {
 	return g, nil
 }
 
-// Close ends the following of the policy. The last one stays in force.
+// Close stops reloading the policy. The last one stays in force.
 func (g *Guard) Close() {
 	if g.policy != nil {
 		g.policy.Close()
 	}
 }
 
-// PolicyHash is a hash of the policy in force, which is the same on all nodes; "" without one.
+// PolicyHash returns a hash of the policy in force, for comparison across nodes, or "" if there is
+// none.
 func (g *Guard) PolicyHash() string {
 	if g.policy == nil {
 		return ""
@@ -58,7 +59,8 @@ func (g *Guard) PolicyHash() string {
 	return g.policy.Get().hash
 }
 
-// Failure returns why the policy's file as it is now is invalid, so that an earlier policy is in force; else nil.
+// Failure returns an error if the policy file is currently invalid and an earlier version is in
+// force.
 func (g *Guard) Failure() error {
 	if g.policy == nil {
 		return nil
@@ -66,7 +68,7 @@ func (g *Guard) Failure() error {
 	return g.policy.Failure()
 }
 
-// Rank says how much of the quotas of one node a client may use for an action.
+// Rank returns how much of its per-node quotas a client may use for an action.
 func (g *Guard) Rank(action string) usage.Rank {
 	if need := g.needs[action]; need != nil {
 		return need.Rank
@@ -74,5 +76,5 @@ func (g *Guard) Rank(action string) usage.Rank {
 	return usage.Ordinary
 }
 
-// HasPolicy tells whether there is a policy, so that tokens have a meaning.
+// HasPolicy reports whether there is a policy. Tokens are meaningless without one.
 func (g *Guard) HasPolicy() bool { return g.policy != nil }

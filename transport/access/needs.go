@@ -7,35 +7,36 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// A Scope says on which names an action needs its rights.
+// A Scope defines the names on which an action needs its rights.
 type Scope uint8
 
 const (
 	_ Scope = iota
-	// Anybody: everybody may do it, also without a certificate or token.
-	Anybody
-	// Known: whoever has any right at all.
+	// Public actions are open to every client, even without credentials.
+	Public
+	// Known actions need any right at all.
 	Known
-	// Somewhere: whoever has the rights on some name.
+	// Somewhere actions need the rights on at least one name.
 	Somewhere
-	// Named: the rights on each name, or each range of names, that the request has; on some name if it has none.
+	// Named actions need the rights on every name or range in the request, or on at least one name
+	// if the request has none.
 	Named
-	// Everywhere: the rights on all names.
+	// Everywhere actions need the rights on all names.
 	Everywhere
 )
 
-// A Need says who may do an action.
+// A Need is what an action requires of its caller.
 type Need struct {
 	Protocol string
-	Action   string // as protocols, the audit log and the documentation call it
-	Rights   Rights // all of them
+	Action   string // its name in protocols, the audit log and the documentation
+	Rights   Rights // all are required
 	Scope    Scope
-	Act      bool // of an operator: the audit log also has those that are allowed, with their outcome
-	// Rank says how much of the quotas of one node the client may use for it.
+	Act      bool // an operator action, audited with its outcome even when allowed
+	// Rank determines how much of its per-node quotas the client may use for the action.
 	Rank usage.Rank
 }
 
-// Needs are those of all actions.
+// Needs returns the requirements of all actions.
 func Needs() []Need {
 	var all []Need
 	for _, row := range table() {
@@ -54,17 +55,18 @@ func Needs() []Need {
 	return all
 }
 
-// httpActs are the acts of operators over HTTP.
+// httpActs returns the HTTP operator actions.
 func httpActs() []string {
 	return []string{"POST /v1/locks/{name}/force-release", "POST /v1/leader", "POST /v1/sessions/{id}/end", "POST /v1/identities/{identity}/end"}
 }
 
-// forOperators are further actions that operators need when clients have used up their quotas.
+// forOperators returns further actions that operators need when clients have exhausted their
+// quotas.
 func forOperators() []string {
 	return []string{"/lockd.v1.Lockd/Status", "GET /healthz", "GET /readyz", "GET /metrics", "GET /v1/status", "GET /v1/sessions"}
 }
 
-// waiting are the actions that last until something happens.
+// waiting returns the actions that can block indefinitely.
 func waiting() []string {
 	return []string{
 		"/lockd.v1.Lockd/Watch", "/lockd.v1.Operator/Hold", "GET /v1/events", "GET /v1/overview", "/etcdserverpb.Watch/Watch", "/v3lockpb.Lock/Lock",
@@ -72,7 +74,7 @@ func waiting() []string {
 	}
 }
 
-// A row has actions that need the same.
+// A row lists actions with the same requirements.
 type row struct {
 	protocol string
 	rights   Rights
@@ -80,52 +82,53 @@ type row struct {
 	actions  []string
 }
 
-// table has all actions. What is not here is not served.
+// table lists all actions. Any other action is rejected.
 func table() []row {
 	return []row{
-		// The commands of sessions, as fsm.Op names them. Whoever has shown a session's secret may always give things up.
+		// Session commands, named as in fsm.Op. A client with a session's secret may always
+		// release.
 		{"lockd", Acquire, Somewhere, []string{"open"}},
 		{"lockd", 0, Known, []string{"resume", "attach", "renew", "extend"}},
 		{"lockd", Acquire, Named, []string{"acquire", "store"}},
-		{"lockd", 0, Anybody, []string{"release", "abandon", "close"}},
+		{"lockd", 0, Public, []string{"release", "abandon", "close"}},
 
-		{"gRPC", 0, Anybody, []string{"/lockd.v1.Lockd/Stream"}},
+		{"gRPC", 0, Public, []string{"/lockd.v1.Lockd/Stream"}},
 		{"gRPC", Read, Named, []string{"/lockd.v1.Lockd/Inspect", "/lockd.v1.Lockd/Watch"}},
 		{"gRPC", 0, Known, []string{"/lockd.v1.Lockd/Status"}},
 		{"gRPC", Release, Named, []string{"/lockd.v1.Operator/ForceRelease"}},
 		{"gRPC", Acquire, Named, []string{"/lockd.v1.Operator/Hold"}},
-		{"gRPC", 0, Known, []string{"/lockd.v1.Operator/Free"}}, // of one's own lock, as the next row of HTTP
+		{"gRPC", 0, Known, []string{"/lockd.v1.Operator/Free"}}, // one's own lock, like HTTP's release
 		{"gRPC", Acquire | Release, Named, []string{"/lockd.v1.Operator/Free of another"}},
 		{"gRPC", Admin, Everywhere, []string{
 			"/lockd.v1.Operator/ChangeMembers", "/lockd.v1.Operator/Finalize", "/lockd.v1.Operator/SaveSnapshot", "/lockd.v1.Operator/RestoreSnapshot",
 		}},
 
 		{"HTTP", 0, Known, []string{"GET /"}},
-		{"HTTP", 0, Anybody, []string{"GET /healthz", "GET /readyz", "GET /health", "GET /version"}},                             // two as etcd has them
-		{"HTTP", 0, Anybody, []string{"GET /ui", "GET /ui/{file}"}},                                                              // only the program; what it shows comes from the other paths
-		{"HTTP", 0, Known, []string{"GET /metrics", "GET /v1/status", "GET /v1/overview", "GET /v1/advice", "GET /v1/findings"}}, // the last three leave out the names that the client may not read
+		{"HTTP", 0, Public, []string{"GET /healthz", "GET /readyz", "GET /health", "GET /version"}},                              // the last two are etcd's
+		{"HTTP", 0, Public, []string{"GET /ui", "GET /ui/{file}"}},                                                               // static files only; the data comes from other paths
+		{"HTTP", 0, Known, []string{"GET /metrics", "GET /v1/status", "GET /v1/overview", "GET /v1/advice", "GET /v1/findings"}}, // the last three omit names that the client cannot read
 		{"HTTP", Read, Named, []string{"GET /v1/locks", "GET /v1/locks/{name}", "GET /v1/events"}},
 		{"HTTP", Acquire, Named, []string{"POST /v1/locks/{name}/acquire", "POST /v1/locks/{name}/extend", "POST /v1/locks/{name}/store"}},
 		{"HTTP", Acquire, Named, []string{"LOCK /v1/terraform/{name}"}},
-		{"HTTP", 0, Known, []string{"POST /v1/locks/{name}/release", "UNLOCK /v1/terraform/{name}"}}, // who has lost the right to a name can still give up a lock
+		{"HTTP", 0, Known, []string{"POST /v1/locks/{name}/release", "UNLOCK /v1/terraform/{name}"}}, // a client that lost its right to a name can still release
 		{"HTTP", Acquire | Release, Named, []string{"UNLOCK /v1/terraform/{name} of another"}},
 		{"HTTP", Release, Named, []string{"POST /v1/locks/{name}/force-release"}},
 		{"HTTP", Admin, Everywhere, []string{"POST /v1/leader", "GET /v1/sessions", "POST /v1/sessions/{id}/end", "POST /v1/identities/{identity}/end"}},
 		{"HTTP", Acquire, Somewhere, []string{"POST /v1/sessions"}},
 		{"HTTP", 0, Known, []string{"POST /v1/sessions/{id}/renew"}},
-		{"HTTP", 0, Anybody, []string{"DELETE /v1/sessions/{id}"}},
+		{"HTTP", 0, Public, []string{"DELETE /v1/sessions/{id}"}},
 
-		// Of etcd's clients. The names are keys, and locks whose queue they are in.
+		// For etcd, the names are keys, and the locks whose queues contain them.
 		{"etcd", Read, Named, []string{"/etcdserverpb.KV/Range"}},
 		{"etcd", Acquire, Named, []string{"/etcdserverpb.KV/Put", "/etcdserverpb.KV/DeleteRange"}},
 		{"etcd", Acquire | Release, Named, []string{
-			"/etcdserverpb.KV/Put of another", "/etcdserverpb.KV/DeleteRange of another", // if the key holds a lock, or waits for one
+			"/etcdserverpb.KV/Put of another", "/etcdserverpb.KV/DeleteRange of another", // if the key holds or waits for a lock
 			"/etcdserverpb.KV/DeleteRange of a range",
 		}},
-		{"etcd", 0, Known, []string{"/etcdserverpb.KV/Txn"}}, // and what its parts need
+		{"etcd", 0, Known, []string{"/etcdserverpb.KV/Txn"}}, // plus what its operations need
 		{"etcd", Read, Named, []string{"/etcdserverpb.Watch/Watch"}},
 		{"etcd", Acquire, Somewhere, []string{"/etcdserverpb.Lease/LeaseGrant"}},
-		{"etcd", 0, Known, []string{"/etcdserverpb.Lease/LeaseKeepAlive", "/etcdserverpb.Lease/LeaseRevoke"}}, // of one's own leases
+		{"etcd", 0, Known, []string{"/etcdserverpb.Lease/LeaseKeepAlive", "/etcdserverpb.Lease/LeaseRevoke"}}, // for one's own leases
 		{"etcd", Read, Named, []string{"/etcdserverpb.Lease/LeaseTimeToLive"}},
 		{"etcd", Read, Everywhere, []string{"/etcdserverpb.Lease/LeaseLeases"}},
 		{"etcd", Acquire, Named, []string{
@@ -136,19 +139,19 @@ func table() []row {
 		{"etcd", 0, Known, []string{
 			"/etcdserverpb.Cluster/MemberList", "/etcdserverpb.Maintenance/Status", "/etcdserverpb.Maintenance/Alarm",
 		}},
-		{"etcd", 0, Anybody, []string{"/etcdserverpb.Auth/Authenticate", "/etcdserverpb.Auth/AuthStatus"}},
+		{"etcd", 0, Public, []string{"/etcdserverpb.Auth/Authenticate", "/etcdserverpb.Auth/AuthStatus"}},
 
-		// A token that is given as a password.
+		// A token sent as a password.
 		{"Redis, etcd", 0, Known, []string{"login"}},
 
-		// Of the Redis protocol. What a script does needs the same as a command that does it.
+		// For Redis, a command needs the same rights inside a script as outside.
 		{"Redis", Read, Named, []string{"read a key"}},
 		{"Redis", Acquire, Named, []string{"write a key that is free or one's own"}},
-		{"Redis", Acquire | Release, Named, []string{"write a key of another"}},
-		{"Redis", Release, Named, []string{"delete a key of another, or set its end"}},
+		{"Redis", Acquire | Release, Named, []string{"write another client's key"}},
+		{"Redis", Release, Named, []string{"delete or expire another client's key"}},
 		{"Redis", 0, Known, []string{"read or delete one's own key"}},
 		{"Redis", Script, Somewhere, []string{"run a script"}}, // EVAL, EVALSHA and SCRIPT
-		{"Redis", 0, Known, []string{"any other command"}},     // subscribers hear what clients publish, and from lockd only of names that they may read
-		{"Redis", 0, Anybody, []string{"AUTH", "HELLO", "QUIT", "RESET"}},
+		{"Redis", 0, Known, []string{"any other command"}},     // the node's own messages are filtered by read rights
+		{"Redis", 0, Public, []string{"AUTH", "HELLO", "QUIT", "RESET"}},
 	}
 }

@@ -53,7 +53,7 @@ func needed(n *Need) string {
 	}
 	text := strings.Join(rights, " and ")
 	switch n.Scope {
-	case Anybody:
+	case Public:
 		return "nothing"
 	case Known:
 		return "any right"

@@ -15,13 +15,13 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// Limits of a policy, so that a decision stays quick, and a wrong file is noticed.
+// Policy limits, which keep decisions fast and catch the wrong file.
 const (
 	policySizeMax = 8 << 20
-	rulesMax      = 256 // of one identity: each decision may look at all
+	rulesMax      = 256 // per identity; a decision might scan them all
 )
 
-// Load reads a policy from a file. The error has a line for each mistake.
+// Load reads a policy from a file. The error has one line per problem.
 func Load(file string) (*Policy, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -34,25 +34,25 @@ func Load(file string) (*Policy, error) {
 	return p, nil
 }
 
-// Parse reads a policy. The error has a line for each mistake.
+// Parse parses a policy. The error has one line per problem.
 func Parse(text []byte) (*Policy, error) {
 	switch {
 	case len(text) > policySizeMax:
-		return nil, fmt.Errorf("a policy has at most %d bytes", policySizeMax)
+		return nil, fmt.Errorf("policy exceeds %d bytes", policySizeMax)
 	case !bytes.HasSuffix(text, []byte("\n")):
-		// Half a line could be a shorter prefix, and allow more.
-		return nil, errors.New("the last line does not end: is the file empty or half written?")
+		// A truncated line could be a shorter prefix, which would grant more.
+		return nil, errors.New("missing final newline: the file might be empty or half written")
 	}
 	d := yaml.NewDecoder(bytes.NewReader(text))
 	d.KnownFields(true)
 	var f policyFile
 	if err := d.Decode(&f); errors.Is(err, io.EOF) {
-		return nil, errors.New("there is nothing in the file")
+		return nil, errors.New("the file has no content")
 	} else if err != nil {
 		return nil, withoutContent(err)
 	}
 	if err := d.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
-		return nil, errors.New("there is a second document: a policy has one")
+		return nil, errors.New("a policy must be a single YAML document")
 	}
 	sum := sha256.Sum256(text)
 	c := checker{policy: &Policy{hash: hex.EncodeToString(sum[:8]), tokens: make(map[[sha256.Size]byte]*Identity), certificates: make(map[string]*Identity)}}
@@ -62,7 +62,7 @@ func Parse(text []byte) (*Policy, error) {
 	return c.policy, nil
 }
 
-// A policyFile is what a policy's file says.
+// A policyFile is the YAML schema of a policy.
 type policyFile struct {
 	Identities []identityText
 	Anyone     []ruleText
@@ -79,7 +79,7 @@ type ruleText struct {
 	Rights []text
 }
 
-// A text knows its line.
+// A text is a YAML string with its line number.
 type text struct {
 	value string
 	line  int
@@ -88,7 +88,7 @@ type text struct {
 // UnmarshalYAML implements yaml.Unmarshaler.
 func (t *text) UnmarshalYAML(n *yaml.Node) error {
 	if n.Kind != yaml.ScalarNode || !fsm.ValidText(n.Value, fsm.NameSizeMax) {
-		return &yaml.TypeError{Errors: []string{fmt.Sprintf("line %d: a text is expected here, of at most %d bytes", n.Line, fsm.NameSizeMax)}}
+		return &yaml.TypeError{Errors: []string{fmt.Sprintf("line %d: expected a string of at most %d bytes", n.Line, fsm.NameSizeMax)}}
 	}
 	t.value, t.line = n.Value, n.Line
 	return nil
@@ -99,7 +99,8 @@ var (
 	wrongType    = regexp.MustCompile(`cannot unmarshal (?s:.*)`)
 )
 
-// withoutContent returns a decoder's error without the values that it quotes, which may be tokens. Names of keys stay.
+// withoutContent strips quoted values, which might be tokens, from a decoder error. Key names
+// remain.
 func withoutContent(err error) error {
 	var all *yaml.TypeError
 	if !errors.As(err, &all) {
@@ -107,13 +108,13 @@ func withoutContent(err error) error {
 	}
 	lines := make([]error, len(all.Errors))
 	for i, line := range all.Errors {
-		line = wrongType.ReplaceAllString(line, "a list is expected here, or fields, each as NAME: VALUE")
+		line = wrongType.ReplaceAllString(line, "expected a list, or fields of the form NAME: VALUE")
 		lines[i] = errors.New(unknownField.ReplaceAllString(line, `unknown key "$1"`))
 	}
 	return errors.Join(lines...)
 }
 
-// A checker makes a policy of what a file says.
+// A checker validates a policyFile and builds the Policy.
 type checker struct {
 	policy *Policy
 	wrong  []error
@@ -130,7 +131,7 @@ func (c *checker) check(f *policyFile) {
 	p := c.policy
 	p.anyone = &Identity{rules: c.rules(f.Anyone, nil)}
 	if f.Identities == nil {
-		c.fail(text{}, "identities is missing: the list of who may do what")
+		c.fail(text{}, "the identities list is missing")
 	}
 	names := make(map[string]bool)
 	for _, t := range f.Identities {
@@ -138,22 +139,22 @@ func (c *checker) check(f *policyFile) {
 		known := append(t.Tokens, t.Certificates...)
 		switch {
 		case len(known) == 0:
-			c.fail(t.Name, "%q has neither certificates nor tokens, so nobody could be it", i.Name)
+			c.fail(t.Name, "%q has neither certificates nor tokens, so no client can authenticate as it", i.Name)
 		case i.Name == "":
 			c.fail(known[0], "an identity needs a name")
 		case len(i.Name) > fsm.IdentitySizeMax:
-			c.fail(t.Name, "the name of an identity has at most %d bytes", fsm.IdentitySizeMax)
+			c.fail(t.Name, "an identity name is limited to %d bytes", fsm.IdentitySizeMax)
 		case names[i.Name]:
-			c.fail(t.Name, "a second identity has the name %q", i.Name)
+			c.fail(t.Name, "duplicate identity name %q", i.Name)
 		case len(t.Rules) > rulesMax:
 			c.fail(t.Name, "%q has %d rules, at most %d", i.Name, len(t.Rules), rulesMax)
 		}
 		names[i.Name] = true
 		for _, name := range t.Certificates {
 			if other := p.certificates[name.value]; other != nil {
-				c.fail(name, "the certificate %q is that of %q already", name.value, other.Name)
+				c.fail(name, "the certificate %q already belongs to %q", name.value, other.Name)
 			} else if name.value == "" {
-				c.fail(name, "a certificate is known by one of its names")
+				c.fail(name, "a certificate name must not be empty")
 			}
 			p.certificates[name.value] = i
 		}
@@ -165,17 +166,17 @@ func (c *checker) check(f *policyFile) {
 
 func (c *checker) token(t text, of *Identity) {
 	sum, err := hex.DecodeString(t.value)
-	if err != nil || len(sum) != sha256.Size { // without the text: it may be a token
-		c.fail(t, "a token is given by its SHA-256, %d hexadecimal digits: lockd token prints it", 2*sha256.Size)
+	if err != nil || len(sum) != sha256.Size { // do not echo the value, which might be a token
+		c.fail(t, "a token must be given as its SHA-256, %d hexadecimal digits: lockd token prints it", 2*sha256.Size)
 		return
 	}
 	if other := c.policy.tokens[[sha256.Size]byte(sum)]; other != nil {
-		c.fail(t, "this token is that of %q already", other.Name)
+		c.fail(t, "this token already belongs to %q", other.Name)
 	}
 	c.policy.tokens[[sha256.Size]byte(sum)] = of
 }
 
-// rules checks the rules of an identity, which has those of anyone, too.
+// rules validates an identity's rules and appends the rules for anyone.
 func (c *checker) rules(texts []ruleText, anyone []rule) (all []rule) {
 	scripts := true
 	defer func() {
@@ -193,10 +194,10 @@ func (c *checker) rules(texts []ruleText, anyone []rule) (all []rule) {
 			at = right
 			if right.value == noScript {
 				scripts = false
-			} else if rightOf(right.value) == 0 {
+			} else if parseRight(right.value) == 0 {
 				c.fail(right, "unknown right %q: there are acquire, read, release, script, no-script and admin", right.value)
 			}
-			one.rights |= rightOf(right.value)
+			one.rights |= parseRight(right.value)
 		}
 		switch {
 		case t.Prefix == nil:
@@ -205,10 +206,10 @@ func (c *checker) rules(texts []ruleText, anyone []rule) (all []rule) {
 		case len(t.Rights) == 0:
 			c.fail(*t.Prefix, "a rule needs rights")
 		case one.rights&Admin != 0 && t.Prefix.value != "":
-			c.fail(*t.Prefix, `admin is not about names: give it with the prefix ""`)
+			c.fail(*t.Prefix, `admin does not apply to names: grant it with the prefix ""`)
 		}
 		one.prefix = t.Prefix.value
-		if one.rights != 0 { // it may have no-script alone
+		if one.rights != 0 { // it might contain only no-script
 			all = append(all, one)
 		}
 	}

@@ -8,24 +8,24 @@ import (
 	"strings"
 )
 
-// A Policy says who may do what. It does not change.
+// A Policy maps identities to their rights. It is immutable.
 type Policy struct {
 	tokens       map[[sha256.Size]byte]*Identity
-	certificates map[string]*Identity // by a name of the certificate
-	anyone       *Identity            // clients that are not known
-	hash         string               // of its text
+	certificates map[string]*Identity // by any name in the certificate
+	anyone       *Identity            // for anonymous clients
+	hash         string               // hash of the file
 }
 
-// An Identity is a client, or a group of them, with its rights.
+// An Identity is a client or group of clients, and its rights.
 type Identity struct {
-	// Name is "" for clients that are not known.
+	// Name is empty for anonymous clients.
 	Name  string
 	rules []rule
 }
 
-// A rule gives rights on all names that begin with the prefix. A prefix that ends with a slash is like a folder: it
-// includes the name of the folder itself. The clients of etcd lock the name "jobs" by keys that begin with "jobs/", so
-// nothing else could be kept apart.
+// A rule grants rights on all names with a prefix. A prefix that ends in a slash also covers the
+// name without the slash. etcd clients lock "jobs" through keys that start with "jobs/", so the two
+// cannot be separated.
 type rule struct {
 	prefix string
 	rights Rights
@@ -35,10 +35,11 @@ func (r *rule) has(name string) bool {
 	return strings.HasPrefix(name, r.prefix) || name != "" && len(name) == len(r.prefix)-1 && r.prefix[len(name)] == '/' && r.prefix[:len(name)] == name
 }
 
-// everything is the rules of who may do everything.
+// everything returns rules that allow everything.
 func everything() []rule { return []rule{{rights: allRights}} }
 
-// May tells whether the identity has all these rights on a name; on "" only if it has them on all.
+// May reports whether the identity has all the rights r on a name. For "", it must have them on all
+// names.
 func (i *Identity) May(r Rights, name string) bool {
 	for k := range i.rules {
 		if rule := &i.rules[k]; rule.rights&r != 0 && rule.has(name) {
@@ -50,8 +51,8 @@ func (i *Identity) May(r Rights, name string) bool {
 	return r == 0
 }
 
-// MayAll tells whether the identity has these rights on all names from one up to another, without that. One rule has to
-// include them all.
+// MayAll reports whether the identity has the rights r on all names in [from, to). Each right must
+// come from a rule that covers the whole range.
 func (i *Identity) MayAll(r Rights, from, to string) bool {
 	for k := range i.rules {
 		rule := &i.rules[k]
@@ -67,10 +68,10 @@ func (i *Identity) MayAll(r Rights, from, to string) bool {
 	return r == 0
 }
 
-// afterAll is the end of a range that has no end, as for clients of etcd.
+// afterAll is the end of an unbounded range, as in etcd.
 const afterAll = "\x00"
 
-// after is the end of the range of all names that begin with a prefix.
+// after returns the exclusive end of the range of names with a prefix.
 func after(prefix string) string {
 	for last := len(prefix) - 1; last >= 0; last-- {
 		if prefix[last] < 0xff {
@@ -80,7 +81,7 @@ func after(prefix string) string {
 	return afterAll
 }
 
-// maySomewhere tells whether the identity has these rights on any name.
+// maySomewhere reports whether the identity has each of the rights r on some name.
 func (i *Identity) maySomewhere(r Rights) bool {
 	for k := range i.rules {
 		r &^= i.rules[k].rights
@@ -88,7 +89,7 @@ func (i *Identity) maySomewhere(r Rights) bool {
 	return r == 0
 }
 
-// namesOf are the names by which a certificate can be in a policy.
+// namesOf returns the names by which a policy can refer to a certificate.
 func namesOf(c *x509.Certificate) []string {
 	if c == nil {
 		return nil
@@ -109,19 +110,19 @@ type Rights uint8
 
 // The rights.
 const (
-	Acquire Rights = 1 << iota // to acquire, extend and release, as oneself; with Read
-	Read                       // to see who holds and waits
-	Release                    // to end what others hold; with Read
-	Admin                      // to administer the cluster; on no name in particular
-	Script                     // to run Lua scripts of Redis clients; Acquire includes it, unless the identity has noScript
+	Acquire Rights = 1 << iota // acquire, extend and release one's own locks; implies Read
+	Read                       // see holders and waiters
+	Release                    // release other clients' locks; implies Read
+	Admin                      // administer the cluster; not tied to names
+	Script                     // run Redis Lua scripts; implied by Acquire, but see noScript
 
 	allRights = Acquire | Read | Release | Admin | Script
 )
 
-// rightNames are the rights as a policy writes them, in the order of their bits.
+// rightNames holds the rights' policy names in bit order.
 var rightNames = [...]string{"acquire", "read", "release", "admin", "script"}
 
-// noScript takes the right Script from an identity, whichever of its rules gives it.
+// noScript removes Script from an identity, whichever rule grants it.
 const noScript = "no-script"
 
 // String lists the rights.
@@ -138,12 +139,12 @@ func (r Rights) String() string {
 	return strings.Join(all, " and ")
 }
 
-// rightOf parses a right; 0 is none. Who may acquire or release a name must see who holds it: lock clients of all
-// protocols look.
-func rightOf(name string) Rights {
+// parseRight parses a right, or returns 0. Acquire and release imply read, because lock clients of
+// every protocol inspect the holder.
+func parseRight(name string) Rights {
 	switch name {
 	case "acquire":
-		return Acquire | Read | Script // every lock client of Redis releases by a script
+		return Acquire | Read | Script // Redis lock clients release with a script
 	case "read":
 		return Read
 	case "release":
@@ -157,13 +158,13 @@ func rightOf(name string) Rights {
 	}
 }
 
-// tokenPrefix lets programs that search texts for secrets find tokens.
+// tokenPrefix lets secret scanners recognize tokens.
 const tokenPrefix = "lockd_"
 
-// NewToken returns a random bearer token, of more than 128 bits.
+// NewToken returns a random bearer token with at least 128 bits of entropy.
 func NewToken() string { return tokenPrefix + rand.Text() }
 
-// HashToken is what a policy has of a token.
+// HashToken returns a token's hash as it appears in a policy.
 func HashToken(token string) string {
 	sum := sha256.Sum256([]byte(token))
 	return hex.EncodeToString(sum[:])

@@ -11,9 +11,9 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
 )
 
-func newAuthority(t *testing.T) *Authority {
+func newAuthority(t *testing.T) *CA {
 	t.Helper()
-	a, err := NewAuthority(Days(10))
+	a, err := NewCA(Days(10))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -21,7 +21,7 @@ func newAuthority(t *testing.T) *Authority {
 }
 
 // saved writes a certificate to files.
-func saved(t *testing.T, a *Authority, p Pair, err error) Files {
+func saved(t *testing.T, a *CA, p Pair, err error) Files {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -37,7 +37,7 @@ func saved(t *testing.T, a *Authority, p Pair, err error) Files {
 func TestOpenNode(t *testing.T) {
 	a, other := newAuthority(t), newAuthority(t)
 	now := time.Now()
-	node := func(by *Authority, id, host string, valid Period) Files {
+	node := func(by *CA, id, host string, valid Period) Files {
 		p, err := by.Node(id, []string{host, "10.0.0.1"}, valid)
 		return saved(t, by, p, err)
 	}
@@ -95,13 +95,13 @@ func TestAuthority(t *testing.T) {
 	if err := os.WriteFile(files.CA, append(append([]byte{}, other.Cert...), a.Cert...), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	again, err := OpenAuthority(dir)
+	again, err := OpenCA(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	p, err := again.Node("n1", []string{"localhost"}, Days(1))
 	f := saved(t, again, p, err)
-	if _, err := readAuthority(Pair{p.Cert, p.Key}); err == nil {
+	if _, err := parseCA(Pair{p.Cert, p.Key}); err == nil {
 		t.Error("a node is an authority")
 	}
 	if err := os.WriteFile(f.CA, a.Cert, 0o600); err != nil {

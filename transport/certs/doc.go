@@ -1,15 +1,14 @@
-// Package certs has the certificates by which the processes of a cluster know each other. It reads
-// them from files, reads them again when they change, makes the TLS configurations of all sides, and
-// says what is wrong with a certificate. It can also issue certificates, for whoever has no
-// authority of his own.
+// Package certs manages the certificates with which nodes and clients authenticate each other. It
+// loads and reloads them, builds the TLS configurations for all sides, and diagnoses certificate
+// problems. It also provides a minimal CA for deployments without one.
 //
-// A node's certificate names the node by a URI, lockd:node:ID. That is the role of a node: nobody
-// without it takes part in Raft. Nodes check the chain, the role and the id of each other, not the
-// host name, because a node may move. Clients check the host name, as usual.
+// A node's certificate carries the URI lockd:node:ID, which is required to take part in Raft. Nodes
+// verify each other's chain, role and ID but not the host name, because a node can move. Clients
+// verify the host name as usual.
 //
-// A client's certificate has its name as the common name of the subject.
+// A client's name is its certificate's subject common name.
 //
-//	authority, err := certs.NewAuthority(certs.Days(3650))
+//	ca, err := certs.NewCA(certs.Days(3650))
 //	...
-//	pair, err := authority.Node("n1", []string{"10.0.0.1"}, certs.Days(365))
+//	pair, err := ca.Node("n1", []string{"10.0.0.1"}, certs.Days(365))
 package certs

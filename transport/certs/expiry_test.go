@@ -25,7 +25,7 @@ func TestExpiring(t *testing.T) {
 		{day, day / 2, 0, ""},
 		{day, day / 4, 3, "expires at"},
 	} {
-		authority, err := NewAuthority(Days(1000))
+		authority, err := NewCA(Days(1000))
 		if err != nil {
 			t.Fatal(err)
 		}

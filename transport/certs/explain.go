@@ -7,29 +7,29 @@ import (
 	"strings"
 )
 
-// A Problem is an error of TLS that goes away only if somebody changes a file or a flag.
+// A Problem is a TLS error that persists until an operator changes a file or a flag.
 type Problem struct {
-	Err    error  // what is wrong
-	Advice string // "" if Err says enough
+	Err    error  // the cause
+	Advice string // empty if Err is self-explanatory
 }
 
 // Error implements error.
 func (p *Problem) Error() string { return strings.TrimSuffix(p.Err.Error()+": "+p.Advice, ": ") }
 
-// Unwrap returns what is wrong.
+// Unwrap returns the cause.
 func (p *Problem) Unwrap() error { return p.Err }
 
-// answers are what the other side says, which is only a code, and what to do about it.
-var answers = []struct{ said, advice string }{
+// alerts maps the peer's TLS alerts, which carry only a code, to advice.
+var alerts = []struct{ alert, advice string }{
 	{"tls: certificate required", "give this side a certificate and its key"},
-	{"tls: unknown certificate authority", "the other side does not know the authority of this side's certificate"},
+	{"tls: unknown certificate authority", "the other side does not trust the CA of this side's certificate"},
 	{"tls: expired certificate", "this side's certificate has expired, or is not valid yet by the clock of the other side"},
 	{"tls: bad certificate", "the other side refuses this side's certificate, and says why in its log"},
 	{"tls: protocol version not supported", "the other side does not use TLS, or not version 1.3"},
 }
 
-// Explain returns a *Problem if err comes from one, also if only its text is left, as in errors of
-// gRPC. It returns other errors as they are.
+// Explain returns a *Problem if err is a known TLS misconfiguration, even if only its message
+// survives, as in gRPC errors. It returns other errors unchanged.
 func Explain(err error) error {
 	var name x509.HostnameError
 	var invalid x509.CertificateInvalidError
@@ -45,9 +45,9 @@ func Explain(err error) error {
 	case errors.As(err, new(tls.RecordHeaderError)):
 		return &Problem{err, "the other side does not use TLS"}
 	}
-	for _, a := range answers {
-		if strings.Contains(err.Error(), a.said) {
-			return &Problem{errors.New(a.said), a.advice}
+	for _, a := range alerts {
+		if strings.Contains(err.Error(), a.alert) {
+			return &Problem{errors.New(a.alert), a.advice}
 		}
 	}
 	return err

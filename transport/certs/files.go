@@ -14,32 +14,32 @@ import (
 	"github.com/lockd-io/lockd/transport/reload"
 )
 
-// Files are the names of files in PEM. CA may have several authorities: all of them are trusted.
-// Cert has a certificate, and after it those between it and the authority, if any.
+// Files names PEM files. CA can contain several CA certificates, which are all trusted. Cert
+// contains a certificate followed by any intermediates.
 type Files struct{ CA, Cert, Key string }
 
-// Given tells whether there is any.
+// Given reports whether any file is set.
 func (f Files) Given() bool { return f != Files{} }
 
-// Credentials are a process's own certificate and the authorities that it trusts, as its files have
-// them at the moment. All methods are safe for concurrent use.
+// Credentials holds a process's certificate and trusted CAs, and reloads them when their files
+// change. All methods are safe for concurrent use.
 type Credentials struct{ files *reload.Value[*material] }
 
-// material is what the files had when they were read.
+// material is one loaded version of the files.
 type material struct {
-	authorities *x509.CertPool   // nil: those of the system
-	pair        *tls.Certificate // nil: none
-	clients     *tls.Config      // of a node, for connections of clients
-	nodes       *tls.Config      // of a node, for connections of nodes
-	until       time.Time        // when the certificate of a node, or of its authority, expires
+	roots   *x509.CertPool   // nil means the system roots
+	pair    *tls.Certificate // nil if there is none
+	clients *tls.Config      // a node's config for client connections
+	nodes   *tls.Config      // a node's config for node connections
+	until   time.Time        // when a node's certificate chain expires
 }
 
-// OpenNode reads the files of the node with this id, which clients reach at host; ""
-// is not checked. All three are required. The error says what is wrong with the certificate. The same is checked when the files
-// change; until they are right, the node keeps what it had, and logs why.
+// OpenNode loads the credentials of the node with the given ID. All three files are required.
+// Unless host is empty, the certificate must be valid for it. A reload applies the same checks; if
+// they fail, the node keeps its previous credentials and logs the reason.
 func OpenNode(logger *slog.Logger, f Files, id, host string) (*Credentials, error) {
 	if f.CA == "" || f.Cert == "" || f.Key == "" {
-		return nil, errors.New("a node needs all three: the authority, its certificate and its key")
+		return nil, errors.New("a node needs all three: the CA, its certificate and its key")
 	}
 	return open(logger, f, func(m *material) error {
 		m.clients, m.nodes = m.acceptClients(), m.acceptNodes()
@@ -50,8 +50,8 @@ func OpenNode(logger *slog.Logger, f Files, id, host string) (*Credentials, erro
 	})
 }
 
-// OpenClient reads the files of a client. Without CA it trusts the authorities of the system;
-// without Cert and Key it has no certificate.
+// OpenClient loads a client's credentials. Without CA it trusts the system roots, and without Cert
+// and Key it presents no certificate.
 func OpenClient(logger *slog.Logger, f Files) (*Credentials, error) {
 	return open(logger, f, func(*material) error { return nil })
 }
@@ -76,14 +76,14 @@ func open(logger *slog.Logger, f Files, check func(*material) error) (*Credentia
 	return &Credentials{value}, nil
 }
 
-// Until returns when others stop to accept the certificate of a node: when it, or one that vouches for
-// it, expires. It is the zero time for a client.
+// Until returns when a node's certificate, or any certificate in its chain, expires. It returns the
+// zero time for a client.
 func (c *Credentials) Until() time.Time { return c.files.Get().until }
 
-// Certificate returns the own certificate; nil if there is none. It is another pointer when the files were read again.
+// Certificate returns the process's own certificate, or nil. The pointer changes on every reload.
 func (c *Credentials) Certificate() *tls.Certificate { return c.files.Get().pair }
 
-// Failure returns why the files as they are now are invalid, so that earlier ones are in use; else nil.
+// Failure returns an error if the files are currently invalid and earlier versions are in use.
 func (c *Credentials) Failure() error {
 	if c == nil {
 		return nil
@@ -91,10 +91,10 @@ func (c *Credentials) Failure() error {
 	return c.files.Failure()
 }
 
-// Close ends the watching of the files. The credentials can still be used.
+// Close stops watching the files. The credentials remain usable.
 func (c *Credentials) Close() { c.files.Close() }
 
-// read reads the files, and checks that they belong together.
+// read loads the files and checks that the key matches the certificate.
 func (f Files) read() (*material, error) {
 	m := new(material)
 	if f.CA != "" {
@@ -102,20 +102,20 @@ func (f Files) read() (*material, error) {
 		if err != nil {
 			return nil, err
 		}
-		authorities, err := certificatesIn(text)
+		authorities, err := parseCertificates(text)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", f.CA, err)
 		}
-		m.authorities = x509.NewCertPool()
+		m.roots = x509.NewCertPool()
 		for _, a := range authorities {
-			m.authorities.AddCert(a)
+			m.roots.AddCert(a)
 		}
 	}
 	if f.Cert == "" && f.Key == "" {
 		return m, nil
 	}
 	if f.Cert == "" || f.Key == "" {
-		return nil, errors.New("a certificate and its key are needed together")
+		return nil, errors.New("a certificate and its key must be given together")
 	}
 	pair, err := tls.LoadX509KeyPair(f.Cert, f.Key)
 	if err != nil {
@@ -125,8 +125,8 @@ func (f Files) read() (*material, error) {
 	return m, nil
 }
 
-// certificatesIn returns all certificates of a text in PEM, at least one.
-func certificatesIn(text []byte) (all []*x509.Certificate, err error) {
+// parseCertificates returns all certificates in PEM data, and fails if there are none.
+func parseCertificates(text []byte) (all []*x509.Certificate, err error) {
 	for {
 		var block *pem.Block
 		if block, text = pem.Decode(text); block == nil {
@@ -142,20 +142,20 @@ func certificatesIn(text []byte) (all []*x509.Certificate, err error) {
 		all = append(all, c)
 	}
 	if len(all) == 0 {
-		return nil, errors.New("there is no certificate in PEM")
+		return nil, errors.New("no PEM certificate found")
 	}
 	return all, nil
 }
 
-// The protocols that are negotiated within TLS (ALPN).
+// ALPN protocol names.
 const (
 	ProtocolNode = "lockd-node"
 	ProtocolHTTP = "http/1.1"
 	ProtocolGRPC = "h2"
 )
 
-// Accept returns the configuration for a connection that begins with hello. Nodes, and who claims to
-// be one, must have a certificate with the role of a node. Clients may have one.
+// Accept returns the server configuration for a ClientHello. A peer that claims to be a node must
+// present a node certificate. For clients, a certificate is optional.
 func (c *Credentials) Accept(hello *tls.ClientHelloInfo) *tls.Config {
 	if IsNode(hello) {
 		return c.files.Get().nodes
@@ -163,23 +163,23 @@ func (c *Credentials) Accept(hello *tls.ClientHelloInfo) *tls.Config {
 	return c.files.Get().clients
 }
 
-// IsNode tells whether the other side says that it is a node.
+// IsNode reports whether the peer claims to be a node.
 func IsNode(hello *tls.ClientHelloInfo) bool {
 	return slices.Contains(hello.SupportedProtos, ProtocolNode)
 }
 
-// acceptClients is for a node's connections with clients. Who offers both versions of HTTP gets
-// HTTP/1: clients of gRPC offer HTTP/2 alone, curl and browsers both.
+// acceptClients returns a node's configuration for client connections. It prefers HTTP/1, because
+// gRPC clients offer only HTTP/2, while curl and browsers offer both.
 func (m *material) acceptClients() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*m.pair}, NextProtos: []string{ProtocolHTTP, ProtocolGRPC},
-		ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: m.authorities,
-		// A ticket would let a client in whose authority is not trusted any more.
+		ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: m.roots,
+		// A session ticket would admit a client whose CA is no longer trusted.
 		SessionTicketsDisabled: true,
 	}
 }
 
-// acceptNodes is for a node's connections with those that call it.
+// acceptNodes returns a node's configuration for incoming node connections.
 func (m *material) acceptNodes() *tls.Config {
 	c := m.acceptClients()
 	c.NextProtos, c.ClientAuth = []string{ProtocolNode}, tls.RequireAndVerifyClientCert
@@ -190,13 +190,13 @@ func (m *material) acceptNodes() *tls.Config {
 	return c
 }
 
-// CallNode returns the configuration for a connection from this node to another. The id in the
-// certificate of the other is checked when it is known: see NodeID.
+// CallNode returns the configuration for dialing another node. The ID in the peer's certificate is
+// checked later, once the peer has claimed one; see NodeID.
 func (c *Credentials) CallNode() *tls.Config {
 	m := c.files.Get()
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, GetClientCertificate: m.present, NextProtos: []string{ProtocolNode},
-		InsecureSkipVerify: true, // of the host name, since nodes move; VerifyConnection does the rest
+		InsecureSkipVerify: true, // skips the host name, since nodes move; see VerifyConnection
 		VerifyConnection: func(s tls.ConnectionState) error {
 			if _, err := m.verify(s.PeerCertificates, x509.ExtKeyUsageServerAuth); err != nil {
 				return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: err}
@@ -207,14 +207,14 @@ func (c *Credentials) CallNode() *tls.Config {
 	}
 }
 
-// Call returns the configuration for a connection from this client to the node at a host.
+// Call returns a client's configuration for dialing the node at host.
 func (c *Credentials) Call(host string) *tls.Config {
 	m := c.files.Get()
-	return &tls.Config{MinVersion: tls.VersionTLS13, GetClientCertificate: m.present, RootCAs: m.authorities, ServerName: host}
+	return &tls.Config{MinVersion: tls.VersionTLS13, GetClientCertificate: m.present, RootCAs: m.roots, ServerName: host}
 }
 
-// present returns the own certificate, whatever authorities the other side names. If it were kept
-// back because of these, the other side could not say what is wrong with it.
+// present returns the process's certificate regardless of the CAs that the peer lists. If it were
+// withheld, the peer could not report what is wrong with it.
 func (m *material) present(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 	if m.pair == nil {
 		return new(tls.Certificate), nil
@@ -222,16 +222,16 @@ func (m *material) present(*tls.CertificateRequestInfo) (*tls.Certificate, error
 	return m.pair, nil
 }
 
-// verify checks that an authority has signed the first certificate for a use, and that it is valid
-// now. The others may be between the two. until is when the first of them expires.
+// verify checks that chain[0] is currently valid for a use and chains to a trusted CA through the
+// remaining certificates. until is when the verified chain expires.
 func (m *material) verify(chain []*x509.Certificate, use x509.ExtKeyUsage) (until time.Time, err error) {
-	between := x509.NewCertPool()
+	intermediates := x509.NewCertPool()
 	for _, c := range chain[1:] {
-		between.AddCert(c)
+		intermediates.AddCert(c)
 	}
-	ways, err := chain[0].Verify(x509.VerifyOptions{Roots: m.authorities, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{use}})
-	for _, way := range ways {
-		first := slices.MinFunc(way, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+	chains, err := chain[0].Verify(x509.VerifyOptions{Roots: m.roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{use}})
+	for _, verified := range chains {
+		first := slices.MinFunc(verified, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 		if first.NotAfter.After(until) {
 			until = first.NotAfter
 		}

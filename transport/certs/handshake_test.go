@@ -41,7 +41,7 @@ func shakeHands(t *testing.T, server, client *tls.Config) (resumed bool, wrong s
 // TestRoles: which certificate makes whom a node, a client or neither, on both sides of a connection.
 func TestRoles(t *testing.T) {
 	a, other := newAuthority(t), newAuthority(t)
-	issue := func(by *Authority, role string) *Credentials {
+	issue := func(by *CA, role string) *Credentials {
 		p, err := by.Client("n1", Days(1))
 		switch role {
 		case "node":
@@ -119,7 +119,7 @@ func TestAuthorityOfAnAuthority(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	by, err := readAuthority(between)
+	by, err := parseCA(between)
 	if err != nil {
 		t.Fatal(err)
 	}

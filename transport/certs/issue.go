@@ -23,41 +23,40 @@ import (
 const (
 	blockCertificate = "CERTIFICATE"
 	blockKey         = "PRIVATE KEY"
-	// clockDifference is how far the clock of another machine may be behind when it gets a new
-	// certificate.
-	clockDifference = 5 * time.Minute
+	// clockSkew is how far certificates are backdated, for hosts whose clocks are behind.
+	clockSkew = 5 * time.Minute
 )
 
-// A Period is the time in which a certificate is valid.
+// A Period is a certificate's validity period.
 type Period struct{ From, Until time.Time }
 
-// Days is the period of n days from now, and a little before, for clocks that are behind.
+// Days returns a period that ends in n days, backdated slightly to allow for clock skew.
 func Days(n int) Period {
 	now := time.Now()
-	return Period{now.Add(-clockDifference), now.AddDate(0, 0, n)}
+	return Period{now.Add(-clockSkew), now.AddDate(0, 0, n)}
 }
 
-// A Pair is a certificate and its key, both in PEM.
+// A Pair is a PEM-encoded certificate and key.
 type Pair struct{ Cert, Key []byte }
 
-// An Authority issues certificates.
-type Authority struct {
-	// Pair are its own certificate and key. Whoever has the key can issue certificates, also for
-	// nodes: keep it away from the nodes.
+// A CA is a certificate authority.
+type CA struct {
+	// Pair is the CA's own certificate and key. The key can issue node certificates, so keep it off
+	// the nodes.
 	Pair
 	cert *x509.Certificate
 	key  crypto.Signer
 }
 
-// NewAuthority makes an authority with a new key.
-func NewAuthority(valid Period) (*Authority, error) {
+// NewCA creates a CA with a new key.
+func NewCA(valid Period) (*CA, error) {
 	key, err := newKey()
 	if err != nil {
 		return nil, err
 	}
 	template := &x509.Certificate{
-		// The random part tells authorities apart while two are in use.
-		Subject:   pkix.Name{CommonName: "lockd authority " + strings.ToLower(rand.Text()[:6])},
+		// The random suffix distinguishes two CAs during a rotation.
+		Subject:   pkix.Name{CommonName: "lockd CA " + strings.ToLower(rand.Text()[:6])},
 		NotBefore: valid.From, NotAfter: valid.Until,
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
@@ -65,13 +64,12 @@ func NewAuthority(valid Period) (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	return readAuthority(pair)
+	return parseCA(pair)
 }
 
-// readAuthority returns the authority with these certificates and this key. Of several certificates,
-// it uses the one that the key belongs to.
-func readAuthority(p Pair) (*Authority, error) {
-	all, err := certificatesIn(p.Cert)
+// parseCA returns the CA in p. If p has several certificates, it uses the one that matches the key.
+func parseCA(p Pair) (*CA, error) {
+	all, err := parseCertificates(p.Cert)
 	if err != nil {
 		return nil, err
 	}
@@ -82,18 +80,19 @@ func readAuthority(p Pair) (*Authority, error) {
 			continue
 		}
 		if !c.IsCA {
-			return nil, errors.New("the certificate is not that of an authority")
+			return nil, errors.New("the certificate is not a CA certificate")
 		}
-		return &Authority{Pair: p, cert: c, key: pair.PrivateKey.(crypto.Signer)}, nil
+		return &CA{Pair: p, cert: c, key: pair.PrivateKey.(crypto.Signer)}, nil
 	}
-	return nil, errors.New("the key does not belong to the certificate of the authority")
+	return nil, errors.New("the key does not match the CA certificate")
 }
 
-// Until is when the authority's own certificate expires, and with it all that it has issued.
-func (a *Authority) Until() time.Time { return a.cert.NotAfter }
+// Until returns when the CA's certificate expires, and with it every certificate that it issued.
+func (a *CA) Until() time.Time { return a.cert.NotAfter }
 
-// Node issues the certificate of a node. Clients reach it at the hosts, names or IP addresses.
-func (a *Authority) Node(id string, hosts []string, valid Period) (Pair, error) {
+// Node issues a node certificate. hosts are the DNS names or IP addresses at which clients reach
+// the node.
+func (a *CA) Node(id string, hosts []string, valid Period) (Pair, error) {
 	template := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: id},
 		URIs:        []*url.URL{{Scheme: "lockd", Opaque: strings.TrimPrefix(nodeRole, "lockd:") + id}},
@@ -109,16 +108,16 @@ func (a *Authority) Node(id string, hosts []string, valid Period) (Pair, error) 
 	return a.issue(template, valid)
 }
 
-// Client issues the certificate of a client with this name.
-func (a *Authority) Client(name string, valid Period) (Pair, error) {
+// Client issues a certificate for the named client.
+func (a *CA) Client(name string, valid Period) (Pair, error) {
 	return a.issue(&x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}, valid)
 }
 
-func (a *Authority) issue(template *x509.Certificate, valid Period) (Pair, error) {
+func (a *CA) issue(template *x509.Certificate, valid Period) (Pair, error) {
 	if valid.Until.After(a.Until()) {
-		return Pair{}, fmt.Errorf("the authority itself is valid until %s only: ask for fewer days, or make a new authority", stamp(a.Until()))
+		return Pair{}, fmt.Errorf("the CA itself expires at %s: ask for fewer days, or create a new CA", stamp(a.Until()))
 	}
 	key, err := newKey()
 	if err != nil {
@@ -131,7 +130,7 @@ func (a *Authority) issue(template *x509.Certificate, valid Period) (Pair, error
 
 func newKey() (*ecdsa.PrivateKey, error) { return ecdsa.GenerateKey(elliptic.P256(), rand.Reader) }
 
-// sign makes the certificate of key, signed by the issuer. The serial number is random.
+// sign creates a certificate for key, signed by the issuer, with a random serial number.
 func sign(template, issuer *x509.Certificate, key *ecdsa.PrivateKey, by crypto.Signer) (Pair, error) {
 	cert, err := x509.CreateCertificate(rand.Reader, template, issuer, key.Public(), by)
 	if err != nil {
@@ -147,27 +146,27 @@ func sign(template, issuer *x509.Certificate, key *ecdsa.PrivateKey, by crypto.S
 	}, nil
 }
 
-// The names of the files in a directory. The authority's key has one of its own, so that nobody takes
-// it for that of a node.
+// File names within a directory. The CA key has a distinct name, so that it is not mistaken for a
+// node key.
 const (
-	fileAuthority    = "ca.pem"
-	fileAuthorityKey = "ca-key.pem"
-	fileCert         = "cert.pem"
-	fileKey          = "key.pem"
+	fileCA    = "ca.pem"
+	fileCAKey = "ca-key.pem"
+	fileCert  = "cert.pem"
+	fileKey   = "key.pem"
 )
 
-// Save writes the authority's certificate and key to files in a directory, and returns their names.
-// The directory is made if it is missing. No file is overwritten: if there is one already, none is
-// written. Only the owner can read the key.
-func (a *Authority) Save(dir string) (Files, error) {
-	f := Files{CA: filepath.Join(dir, fileAuthority), Key: filepath.Join(dir, fileAuthorityKey)}
+// Save writes the CA's certificate and key to a directory, creating it if necessary, and returns
+// the file names. If any credential file already exists there, it writes nothing. The key is
+// readable only by its owner.
+func (a *CA) Save(dir string) (Files, error) {
+	f := Files{CA: filepath.Join(dir, fileCA), Key: filepath.Join(dir, fileCAKey)}
 	return f, saveAll(dir, map[string][]byte{f.CA: a.Cert}, f.Key, a.Key)
 }
 
-// Save writes a certificate that this authority has issued, its key and the authority's certificate
-// to files in a directory, as Authority.Save does.
-func (p Pair) Save(dir string, by *Authority) (Files, error) {
-	f := Files{CA: filepath.Join(dir, fileAuthority), Cert: filepath.Join(dir, fileCert), Key: filepath.Join(dir, fileKey)}
+// Save writes the certificate, its key and the issuing CA's certificate to a directory, like
+// CA.Save.
+func (p Pair) Save(dir string, by *CA) (Files, error) {
+	f := Files{CA: filepath.Join(dir, fileCA), Cert: filepath.Join(dir, fileCert), Key: filepath.Join(dir, fileKey)}
 	return f, saveAll(dir, map[string][]byte{f.CA: by.Cert, f.Cert: p.Cert}, f.Key, p.Key)
 }
 
@@ -175,10 +174,10 @@ func saveAll(dir string, public map[string][]byte, keyFile string, key []byte) e
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	for _, name := range []string{fileAuthority, fileAuthorityKey, fileCert, fileKey} {
+	for _, name := range []string{fileCA, fileCAKey, fileCert, fileKey} {
 		path := filepath.Join(dir, name)
 		if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("%s exists, and nothing is overwritten: use another directory", path)
+			return fmt.Errorf("%s exists and will not be overwritten: use another directory", path)
 		}
 	}
 	err := saveNew(keyFile, key, 0o600)
@@ -197,17 +196,17 @@ func saveNew(path string, text []byte, mode fs.FileMode) error {
 	return errors.Join(err, file.Close())
 }
 
-// OpenAuthority reads the files that Authority.Save has written to a directory.
-func OpenAuthority(dir string) (*Authority, error) {
-	cert, err := os.ReadFile(filepath.Join(dir, fileAuthority))
+// OpenCA loads the files that CA.Save wrote to a directory.
+func OpenCA(dir string) (*CA, error) {
+	cert, err := os.ReadFile(filepath.Join(dir, fileCA))
 	if err != nil {
 		return nil, err
 	}
-	key, err := os.ReadFile(filepath.Join(dir, fileAuthorityKey))
+	key, err := os.ReadFile(filepath.Join(dir, fileCAKey))
 	if err != nil {
 		return nil, err
 	}
-	a, err := readAuthority(Pair{cert, key})
+	a, err := parseCA(Pair{cert, key})
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}

@@ -8,11 +8,10 @@ import (
 	"time"
 )
 
-// nodeRole begins the URI that makes a certificate that of a node. Its id follows.
+// nodeRole, followed by the node ID, is the URI that marks a node certificate.
 const nodeRole = "lockd:node:"
 
-// NodeID returns the id of the node that a certificate is for. The error says that it is not for a
-// node.
+// NodeID returns the node ID in a certificate, or an error if it is not a node certificate.
 func NodeID(c *x509.Certificate) (string, error) {
 	for _, uri := range c.URIs {
 		if id, ok := strings.CutPrefix(uri.String(), nodeRole); ok && id != "" {
@@ -22,7 +21,7 @@ func NodeID(c *x509.Certificate) (string, error) {
 	return "", fmt.Errorf("the certificate of %s is not for a node: it has no URI %sID", nameOf(c), nodeRole)
 }
 
-// CheckNode returns an error if the certificate is not for the node with this id.
+// CheckNode returns an error unless the certificate belongs to the node with the given ID.
 func CheckNode(c *x509.Certificate, id string) error {
 	named, err := NodeID(c)
 	if err == nil && named != id {
@@ -31,7 +30,7 @@ func CheckNode(c *x509.Certificate, id string) error {
 	return err
 }
 
-// checkNode says what would keep others from accepting this node's own certificate.
+// checkNode returns an error if peers or clients would reject this node's certificate.
 func (m *material) checkNode(id, host string) error {
 	chain := make([]*x509.Certificate, len(m.pair.Certificate))
 	for i, der := range m.pair.Certificate {
@@ -43,9 +42,9 @@ func (m *material) checkNode(id, host string) error {
 	own, now := chain[0], time.Now()
 	switch {
 	case now.After(own.NotAfter):
-		return fmt.Errorf("it has expired, at %s: issue a new one", stamp(own.NotAfter))
+		return fmt.Errorf("it expired at %s: issue a new one", stamp(own.NotAfter))
 	case now.Before(own.NotBefore):
-		return fmt.Errorf("it is not valid before %s, and the clock of this machine says %s", stamp(own.NotBefore), stamp(now))
+		return fmt.Errorf("it is not valid before %s, and this host's clock says %s", stamp(own.NotBefore), stamp(now))
 	}
 	if err := CheckNode(own, id); err != nil {
 		return err
@@ -55,7 +54,7 @@ func (m *material) checkNode(id, host string) error {
 		m.until, err = m.verify(chain, use)
 		switch {
 		case errors.As(err, new(x509.UnknownAuthorityError)):
-			return errors.New("it was not signed by an authority in the CA file")
+			return errors.New("it was not signed by any CA in the CA file")
 		case err != nil:
 			return fmt.Errorf("%w (a node's certificate needs the extended key usages serverAuth and clientAuth)", err)
 		}
@@ -68,7 +67,7 @@ func (m *material) checkNode(id, host string) error {
 
 func stamp(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
 
-// nameOf is how people call the owner of a certificate.
+// nameOf returns a human-readable name for a certificate's subject.
 func nameOf(c *x509.Certificate) string {
 	if c.Subject.CommonName != "" {
 		return c.Subject.CommonName
@@ -78,11 +77,12 @@ func nameOf(c *x509.Certificate) string {
 
 const day = 24 * time.Hour
 
-// expirySteps are the times before the end of a certificate at which somebody should hear of it.
+// expirySteps lists the remaining lifetimes at which the warning escalates.
 var expirySteps = [...]time.Duration{30 * day, 7 * day, day, 0}
 
-// Expiring says that the certificate of a node, or one that vouches for it, ends soon or has ended; "" if neither is so, or there is none. Soon is 30
-// days, and at most a third of its life, since those who issue certificates for a day renew them by themselves. The step is greater the more urgent it is.
+// Expiring returns a warning if a node's certificate chain has expired or expires soon, and ""
+// otherwise. Soon means within 30 days and within the last third of its lifetime, since short-lived
+// certificates are renewed automatically. step increases with urgency.
 func (c *Credentials) Expiring(now time.Time) (text string, step int) {
 	if c == nil || c.Until().IsZero() {
 		return "", 0
@@ -100,8 +100,8 @@ func (c *Credentials) Expiring(now time.Time) (text string, step int) {
 	case step == 0:
 		return "", 0
 	case left <= 0:
-		return fmt.Sprintf("the certificate, or one that vouches for it, has expired, at %s: clients and nodes refuse this one", stamp(until)), step
+		return fmt.Sprintf("the certificate or its chain expired at %s: clients and nodes refuse this one", stamp(until)), step
 	default:
-		return fmt.Sprintf("the certificate, or one that vouches for it, expires at %s", stamp(until)), step
+		return fmt.Sprintf("the certificate or its chain expires at %s", stamp(until)), step
 	}
 }

@@ -1,17 +1,19 @@
-// Package contain keeps a panic in code that serves one connection from ending the process, and with it every other
-// client's connection to this node. Such a panic is a bug, but a client must not be able to use it against others.
+// Package contain keeps a panic in per-connection code from crashing the process, which would drop
+// every other client's connection. Such a panic is a bug, but one client must not be able to
+// exploit it against the rest.
 //
-// Each goroutine that serves a connection begins with a deferred call:
+// Every goroutine that serves a connection starts with a deferred call:
 //
 //	go func() {
 //		defer panics.Contain("HTTP", func() { _ = conn.Close() })
 //		serve(conn)
 //	}()
 //
-// The same holds for functions that a goroutine of the node calls for a connection, such as one that takes a response.
-// The rules of the architecture (jepsen/rules) check every go statement of the protocols.
+// So does every callback that a node's goroutine runs for a connection, such as a response handler.
+// A test in jepsen/rules checks every go statement in the protocol packages.
 //
-// The state machine is not contained: after a panic there, its state may be half changed, and the node must stop.
+// Panics in the state machine are not contained: they can leave its state half updated, so the node
+// must stop.
 package contain
 
 import (
@@ -24,9 +26,10 @@ import (
 )
 
 const (
-	// reportInterval is how often a panic is logged with its stack. A client may cause thousands a second.
+	// reportInterval is the minimum time between two logged panics. A client might trigger
+	// thousands per second.
 	reportInterval = time.Minute
-	// valueSizeMax is how much of a panic's value is logged: it may have what a client has sent.
+	// valueSizeMax truncates a logged panic value, which might contain client input.
 	valueSizeMax = 500
 )
 
@@ -37,10 +40,10 @@ type Panics struct {
 
 	mu       sync.Mutex // guards the fields below; never held while the logger is called
 	reported time.Time
-	silent   int // panics since then
+	silent   int // panics not logged since then
 }
 
-// New returns a Panics with a logger, which must not block. nil logs nothing.
+// New returns a Panics that logs to log, which must not block. A nil logger logs nothing.
 func New(log *slog.Logger) *Panics {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -48,11 +51,12 @@ func New(log *slog.Logger) *Panics {
 	return &Panics{log: log}
 }
 
-// Total is the number of panics so far.
+// Total returns the number of panics so far.
 func (p *Panics) Total() uint64 { return p.total.Load() }
 
-// Contain must be deferred, not called. If the function that defers it panics, Contain logs that and calls end, which
-// closes the connection. end must not take locks that the function may hold; nil does nothing. protocol is for the log.
+// Contain must be deferred directly. If the deferring function panics, Contain recovers, logs the
+// panic with the protocol's name, and calls end, if not nil, to close the connection. end must not
+// take locks that the function might hold.
 func (p *Panics) Contain(protocol string, end func()) {
 	thrown := recover()
 	if thrown == nil {
@@ -69,7 +73,7 @@ func (p *Panics) Contain(protocol string, end func()) {
 	}
 }
 
-// due reports whether a panic is to be logged, and how many were not since the last one.
+// due reports whether to log a panic now, and how many were suppressed since the last report.
 func (p *Panics) due() (silent int, due bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

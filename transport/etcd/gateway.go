@@ -232,7 +232,7 @@ func (h *httpCallers) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.C
 			return service.Forward(access.From(from).Context(ctx), from)
 		}
 	}
-	return h.guard.Nobody("etcd").Context(ctx)
+	return h.guard.Anonymous("etcd").Context(ctx)
 }
 
 // HandleRPC implements stats.Handler.

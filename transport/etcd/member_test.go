@@ -13,7 +13,7 @@ func TestMemberList(t *testing.T) {
 	node := startNodes(t, 1)[0]
 	for scheme, ctx := range map[string]context.Context{
 		"http://":  node.server.service.Guard.Caller("etcd", nil, nil).Context(t.Context()),
-		"https://": node.server.service.Guard.Nobody("etcd").Context(t.Context()),
+		"https://": node.server.service.Guard.Anonymous("etcd").Context(t.Context()),
 	} {
 		r, err := node.server.MemberList(ctx, &pb.MemberListRequest{})
 		if err != nil || len(r.Members) != 1 || r.Members[0].ClientURLs[0] != scheme+node.address {

@@ -1,5 +1,5 @@
-// Package reload keeps a value that was read from files up to date with them, as certificates and
-// policies must be: whoever replaces them should not have to restart a node.
+// Package reload keeps a value in sync with the files that it was loaded from, so that certificates
+// and policies can be replaced without restarting a node.
 package reload
 
 import (
@@ -17,37 +17,36 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// interval is how often the files are looked at. Who has replaced one waits no longer than that for
-// a new certificate to be used, or to read in the log why it is not.
+// interval is how often the files are polled.
 const interval = time.Second
 
-// A Value is what load has made of the files, as of their last good state. If they are replaced by
-// something that does not load, are half written or removed, the old value stays, and the log says
-// so as an error.
+// A Value holds the result of the last successful load. If the files become invalid, are half
+// written or are removed, it keeps the old value and logs an error.
 type Value[T any] struct {
 	load     func() (T, error)
 	files    []string
 	logger   *slog.Logger
 	current  atomic.Pointer[T]
-	seen     []stamp // as of the last load, good or bad
-	again    bool    // the last load failed, and was the first one with these files
+	seen     []stamp // as of the last load attempt
+	again    bool    // the first load of this version failed; retry once
 	failure  atomic.Pointer[error]
 	stop     context.CancelFunc
 	watching sync.WaitGroup
 }
 
-// A stamp tells one state of a file from another, by its content: deployments may give each version the same time. A pipe can be read only once, and
-// has its time. The zero stamp is a file that cannot be read.
+// A stamp identifies a file's version by its content, because deployments can give every version
+// the same mtime. A pipe can be read only once, so it uses the mtime. An unreadable file has the
+// zero stamp.
 type stamp struct {
 	content [sha256.Size]byte
 	changed time.Time
 }
 
-// Open loads the value, and loads it again whenever one of the files has changed. The error is that of load; then
-// nothing is left running. A nil logger is silent.
+// Open loads the value, and reloads it whenever one of the files changes. If the first load fails,
+// Open returns its error and leaves nothing running. A nil logger logs nothing.
 func Open[T any](logger *slog.Logger, load func() (T, error), files ...string) (*Value[T], error) {
 	v := &Value[T]{load: load, files: files, logger: logqueue.New(logger)}
-	v.seen = v.look()
+	v.seen = v.stamps()
 	first, err := load()
 	if err != nil {
 		return nil, err
@@ -63,10 +62,10 @@ func Open[T any](logger *slog.Logger, load func() (T, error), files ...string) (
 	return v, nil
 }
 
-// Get returns the current value. It is as fast as reading a variable.
+// Get returns the current value with one atomic load.
 func (v *Value[T]) Get() T { return *v.current.Load() }
 
-// Failure returns why the files as they are now do not load, so that the current value is an earlier one; else nil.
+// Failure returns an error if the files currently fail to load and the value is an earlier one.
 func (v *Value[T]) Failure() error {
 	if err := v.failure.Load(); err != nil {
 		return *err
@@ -74,17 +73,17 @@ func (v *Value[T]) Failure() error {
 	return nil
 }
 
-// Close ends the watching of the files. Get still works.
+// Close stops watching the files. Get still works.
 func (v *Value[T]) Close() {
 	v.stop()
 	v.watching.Wait()
 	logqueue.Flush(v.logger)
 }
 
-// check loads the value again if a file has changed since the last look. Files that belong together are replaced one
-// after the other, and may not load in between. So it complains only about files that also fail at the next look.
+// check reloads the value if a file has changed. Related files are replaced one at a time and might
+// be inconsistent in between, so check reports a failure only if it persists at the next poll.
 func (v *Value[T]) check() {
-	now := v.look()
+	now := v.stamps()
 	changed := !slices.Equal(now, v.seen)
 	if !changed && !v.again {
 		return
@@ -100,11 +99,11 @@ func (v *Value[T]) check() {
 		v.again = true
 	default:
 		v.failure.Store(&err)
-		v.logger.Error("changed files do not load: what they said before stays in force", "files", v.files, "error", err)
+		v.logger.Error("cannot load changed files: keeping the previous version", "files", v.files, "error", err)
 	}
 }
 
-func (v *Value[T]) look() []stamp {
+func (v *Value[T]) stamps() []stamp {
 	all := make([]stamp, len(v.files))
 	for i, file := range v.files {
 		info, err := os.Stat(file)
@@ -117,5 +116,5 @@ func (v *Value[T]) look() []stamp {
 	return all
 }
 
-// String names the files, so that a Value can be printed without its content.
+// String returns the file names, so that printing a Value does not reveal its content.
 func (v *Value[T]) String() string { return fmt.Sprint(v.files) }

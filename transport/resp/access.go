@@ -21,8 +21,8 @@ const (
 	actionScript  = "run a script"
 	actionRead    = "read a key"
 	actionLock    = "write a key that is free or one's own"
-	actionReplace = "write a key of another"
-	actionRemove  = "delete a key of another, or set its end"
+	actionReplace = "write another client's key"
+	actionRemove  = "delete or expire another client's key"
 )
 
 // identify sets the client's identity and decides whether it may send commands other than

@@ -149,7 +149,7 @@ func (s *Server) Inspect(ctx context.Context, r *lockdv1.InspectRequest) (*lockd
 	if err != nil {
 		return nil, wire.StatusError(err)
 	}
-	s.service.Guard.CallerOf(ctx).ShownLocks(v.Locks)
+	s.service.Guard.CallerOf(ctx).RedactLocks(v.Locks)
 	return wire.ViewResponse(v), nil
 }
 

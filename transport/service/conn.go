@@ -199,7 +199,7 @@ func (conn *Conn) answered(op fsm.Op, addsSession bool, k fsm.Key, r fsm.Result,
 			}
 		}
 	}
-	conn.receiver.Answer(k, conn.who.Shown(r), err)
+	conn.receiver.Answer(k, conn.who.Redact(r), err)
 }
 
 // doneLocked counts a command as no longer in flight.

@@ -162,6 +162,6 @@ func (s *Service) lock(ctx context.Context, who *access.Caller, name string) (fs
 	if err != nil || len(view.Locks) == 0 {
 		return fsm.LockView{Name: name}, err
 	}
-	who.ShownLocks(view.Locks)
+	who.RedactLocks(view.Locks)
 	return view.Locks[0], nil
 }

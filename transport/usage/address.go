@@ -6,11 +6,12 @@ import (
 	"net/netip"
 )
 
-// loopback is the address of all clients on the node's own host: "localhost" can be either 127.0.0.1 or ::1.
+// loopback stands for all clients on the node's own host, since "localhost" can be 127.0.0.1 or
+// ::1.
 const loopback = "127.0.0.1"
 
-// AddressOf returns the address that a client is known by. A host with IPv6 chooses any address of its /64,
-// so the whole network counts as one.
+// AddressOf returns the address that identifies a client. An IPv6 host can use any address in its
+// /64, so the whole network counts as one.
 func AddressOf(from net.Addr) string {
 	if from == nil {
 		return "unknown address"
@@ -18,7 +19,7 @@ func AddressOf(from net.Addr) string {
 	at, err := netip.ParseAddrPort(from.String())
 	ip := at.Addr().Unmap().WithZone("")
 	switch {
-	case err != nil: // a pipe, or a Unix socket, which may have no name
+	case err != nil: // a pipe or a Unix socket, which might be unnamed
 		return cmp.Or(from.Network(), "unknown network")
 	case ip.IsLoopback():
 		return loopback

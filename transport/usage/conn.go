@@ -2,8 +2,8 @@ package usage
 
 import "sync"
 
-// A Conn is what one connection uses. Its end gives everything back. It counts for one identity at a time:
-// that of its latest request, since a client may say who it is at any time.
+// A Conn tracks one connection's usage, all of which is released when it closes. It is charged to
+// the identity of its latest request, since a client can authenticate at any time.
 type Conn struct {
 	table   *Table
 	onAdmit func()
@@ -14,16 +14,15 @@ type Conn struct {
 	closed  bool
 }
 
-// Open returns the Conn of a new connection from an identity. It is not counted before it is admitted.
-// onAdmit is called then.
+// Open returns the Conn for a new connection from an identity. The connection is not counted until
+// Admit first succeeds, which calls onAdmit.
 func (t *Table) Open(identity string, onAdmit func()) *Conn {
 	return &Conn{table: t, account: t.Of(identity), onAdmit: onAdmit}
 }
 
-// Admit counts the connection, with all that it uses, for an identity. On an error, which is an *Excess,
-// nothing has changed: a connection that was not admitted must serve no requests but those that say who the
-// client is. An operator's request needs no admission: it is served on a connection that may be closed for a
-// newer one.
+// Admit charges the connection and all its usage to an identity. On error (an *Excess), nothing
+// changes, and a connection that was never admitted must serve only authentication requests. An
+// operator request needs no admission: it is served on a connection that can still be evicted.
 func (c *Conn) Admit(identity string, by Rank) error {
 	c.mu.Lock()
 	first := c.used[Connections] == 0
@@ -56,8 +55,8 @@ func (c *Conn) Admit(identity string, by Rank) error {
 	return nil
 }
 
-// Add counts n more of a resource for the connection; less than 0 gives them back. After the end of the
-// connection it does nothing.
+// Add charges n units of a resource to the connection, or releases them if n is negative. It does
+// nothing after Close.
 func (c *Conn) Add(r Resource, n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -67,8 +66,9 @@ func (c *Conn) Add(r Resource, n int) {
 	}
 }
 
-// Take counts n more of a resource, until Add gives them back. The error is an *Excess. A connection that
-// uses no more than spared gets up to twice that even if others of its identity have used up the quota.
+// Take charges n units of a resource until Add releases them, or returns an *Excess. A connection
+// that uses at most spared units can take up to twice that, even if its identity's other
+// connections have exhausted the quota.
 func (c *Conn) Take(r Resource, n, spared int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -86,8 +86,8 @@ func (c *Conn) Take(r Resource, n, spared int) error {
 	return nil
 }
 
-// Check returns an *Excess if the identity uses more of a resource than it may, and this connection is a part
-// of that: it has more than spared. Others of the same identity go on.
+// Check returns an *Excess if the identity is over its quota and this connection contributes more
+// than spared units. The identity's other connections are unaffected.
 func (c *Conn) Check(r Resource, spared int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -97,7 +97,7 @@ func (c *Conn) Check(r Resource, spared int) error {
 	return c.account.Check(r, Urgent)
 }
 
-// Close gives back what the connection uses.
+// Close releases everything that the connection uses.
 func (c *Conn) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -7,32 +7,32 @@ import (
 )
 
 const (
-	// runningMax is how many short requests of one identity run at a time. More would not make it faster: a
-	// node has as many commands in flight for clients without a session (fsm.WindowSize). But they would all
-	// compete with those of other identities for the CPU, and delay them by seconds.
+	// runningMax limits one identity's concurrent short requests. More would not be faster, since a
+	// node has only that many commands in flight for sessionless clients (fsm.WindowSize), but they
+	// would compete for the CPU and delay other identities by seconds.
 	runningMax = 1 << 10
-	// deliveringMax is the same for messages to streams, which need nothing but the CPU. If thousands of
-	// clients watch a key, all of them have something to send at the same moment.
+	// deliveringMax limits concurrent stream deliveries, which are CPU-bound. If thousands of
+	// clients watch a key, they all become ready simultaneously.
 	deliveringMax = 4
-	// openingMax is the same for streams and watches that begin. Without it, a client that opens thousands
-	// at once has them all compete with other clients' requests. It is more than deliveringMax because those
-	// in the gate share a round trip to the leader.
+	// openingMax limits concurrently starting streams and watches, so that a client that opens
+	// thousands does not crowd out other clients' requests. It exceeds deliveringMax because
+	// concurrent starts share a round trip to the leader.
 	openingMax = 32
 )
 
-// A Gate lets so many tasks of an identity run at a time, and the others in the order of their arrival.
+// A Gate is a FIFO semaphore that limits an identity's concurrent tasks.
 type Gate struct {
 	max int64
-	in  atomic.Int64 // tasks that have entered, and those that wait for it
+	in  atomic.Int64 // tasks that are running or waiting
 
 	mu    sync.Mutex // guards the fields below
 	queue []chan struct{}
-	free  int // places that were left for tasks which are about to enter the queue
+	free  int // slots released to tasks that are about to enqueue
 }
 
-// Enter waits until there is room, and returns how long that took. Leave must be called once the task has
-// ended, or before it waits for something that another task does, or for its client. Enter takes a lock only
-// if there are too many.
+// Enter waits for a slot and returns how long it waited. The task must call Leave when it finishes,
+// and before it waits for another task or for its client. Enter takes a lock only when the gate is
+// full.
 func (g *Gate) Enter() time.Duration {
 	if g.in.Add(1) <= g.max {
 		return 0

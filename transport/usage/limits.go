@@ -1,26 +1,28 @@
 package usage
 
-// The limits of one node that its clients share.
+// Per-node limits, shared by all of the node's clients.
 const (
-	// ConnectionsMax: an idle one takes about 15 KB, and a file descriptor.
+	// ConnectionsMax limits connections. An idle one uses about 15 KB and a file descriptor.
 	ConnectionsMax = 1 << 14
-	// RequestsMax: HTTP requests, gRPC calls and streams that have not ended. An idle stream takes about 15
-	// KB. Some clients of etcd have one for each lease.
+	// RequestsMax limits HTTP requests, gRPC calls and streams in progress. An idle stream uses
+	// about 15 KB, and some etcd clients open one per lease.
 	RequestsMax = 1 << 15
-	// WatchesMax: keys that etcd clients watch. A client has one stream for all its goroutines.
+	// WatchesMax limits etcd watches. A client multiplexes all its watches on one stream.
 	WatchesMax = 1 << 18
-	// FollowersMax: clients that follow events or the dashboard. Each has a goroutine, and gets all that happens.
+	// FollowersMax limits clients that follow events or the dashboard. Each has a goroutine and
+	// receives every change.
 	FollowersMax = 256
-	// CommandsMax: commands of sessions without a response. A cluster handles half of them in one to three seconds.
+	// CommandsMax limits pending session commands. A cluster processes half that many in one to
+	// three seconds.
 	CommandsMax = 1 << 18
-	// UnreadBytesMax: replies that clients have not read, pages that are read for them, and what a connection
-	// keeps between its commands.
+	// UnreadBytesMax limits unread replies, pages read on clients' behalf, and the state that
+	// connections keep between commands.
 	UnreadBytesMax = 256 << 20
 
-	// reservePart of each limit is kept for operators in addition to it. It must have room for several pages of locks.
+	// Operators get an extra 1/reservePart of each limit, which must hold several pages of locks.
 	reservePart = 16
 
-	// accountsMin is how many identities are remembered at least when some without anything are forgotten.
+	// accountsMin is the number of accounts below which idle ones are not removed.
 	accountsMin = 1 << 10
 )
 

@@ -1,12 +1,13 @@
-// Package usage counts what the clients of a node use of its memory, for each identity, and decides whether
-// one may use more.
+// Package usage enforces per-identity quotas on the memory that clients use on a node.
 //
-// The rule is that of package fsm/quota, which does the same for the replicated state: an identity may have
-// half of what the others leave free, and less the fuller a resource is. So one that takes all it can get
-// leaves enough for others, and nothing needs to be configured. Operators' requests have a reserve.
+// It applies the same rule as package fsm/quota does to the replicated state: an identity may use
+// half of what the other identities leave free, and less as the resource fills up. A greedy
+// identity therefore leaves enough for the rest, and nothing needs configuring. Operator requests
+// have a reserve.
 //
-// Every protocol counts what it keeps for a client: its connections, requests, watches and unread replies.
-// All methods are safe for concurrent use. Counting takes no lock that clients share.
+// Every protocol charges for what it retains for a client: connections, requests, watches and
+// unread replies. All methods are safe for concurrent use, and charging takes no lock shared
+// between clients.
 package usage
 
 import (
@@ -19,8 +20,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A Resource is something of a node that clients can use up. The limits, with the reasons for the numbers,
-// are in limits.go.
+// A Resource is something that clients can exhaust on a node. limits.go defines and explains the
+// limits.
 type Resource uint8
 
 // The resources.
@@ -34,32 +35,32 @@ const (
 	resources
 )
 
-// A Rank says how much of its quota an identity may use for a request.
+// A Rank determines how much of its quota an identity may use for a request.
 type Rank uint8
 
 const (
 	_ Rank = iota
-	// Ordinary requests may use half: those that wait until something happens, and those that start something.
+	// Ordinary requests, which block or start something new, may use half of the quota.
 	Ordinary
-	// Urgent ones may use all: they end soon, or keep or release what the client has. Waits for a lock must
-	// not leave the client without room for the release that ends them.
+	// Urgent requests may use all of it: they finish quickly, or renew or release what the client
+	// holds. Lock waits must not leave a client without room for the release that would end them.
 	Urgent
-	// Operator requests may also use the reserve when the quota is used up. Any client may send some of them,
-	// so the reserve is shared like everything else.
+	// Operator requests may also use the reserve once the quota is exhausted. Any client can send
+	// some of them, so the reserve is shared by the same rule.
 	Operator
 )
 
-// A Table has the accounts of all identities at one node.
+// A Table holds the accounts of all identities on one node.
 type Table struct {
 	limits [resources]int64
 	total  [resources]atomic.Int64
-	// reserve is for operators' requests; nil in the reserve itself.
+	// reserve is for operator requests. It is nil in the reserve itself.
 	reserve *Table
 
-	accounts  sync.Map // of *Account, by identity
+	accounts  sync.Map // identity to *Account
 	known     atomic.Int64
 	forgetAt  atomic.Int64
-	forgetsMu sync.Mutex // held while accounts are forgotten
+	forgetsMu sync.Mutex // held while idle accounts are removed
 }
 
 // New returns an empty table.
@@ -73,24 +74,24 @@ func New() *Table {
 	return t
 }
 
-// WithLimit sets another limit, and returns the table.
+// WithLimit overrides a resource's limit and returns the table.
 func (t *Table) WithLimit(r Resource, limit int) *Table {
 	t.limits[r], t.reserve.limits[r] = int64(limit), int64(limit)/reservePart
 	return t
 }
 
-// Total is how much of a resource all identities use.
+// Total returns all identities' usage of a resource.
 func (t *Table) Total(r Resource) int { return int(t.total[r].Load()) }
 
-// An Account is what one identity uses.
+// An Account tracks one identity's usage.
 type Account struct {
 	identity string
 	table    *Table
 	used     [resources]atomic.Int64
 
 	Running    Gate // short requests
-	Delivering Gate // messages to streams
-	Opening    Gate // streams and watches that begin
+	Delivering Gate // stream deliveries
+	Opening    Gate // starting streams and watches
 }
 
 // Of returns the account of an identity.
@@ -108,9 +109,9 @@ func (t *Table) Of(identity string) *Account {
 	return a.(*Account)
 }
 
-// forget removes the accounts of identities that use nothing. A goroutine that has just got one may still use
-// it. Then the identity has a second account for a while, and a little more than its quota; the totals stay
-// right.
+// forget removes idle accounts. A goroutine that has just looked one up might still use it. The
+// identity then briefly has two accounts and slightly more than its quota, but the totals stay
+// correct.
 func (t *Table) forget() {
 	if !t.forgetsMu.TryLock() {
 		return
@@ -138,8 +139,8 @@ func (a *Account) isIdle() bool {
 	return a.Running.in.Load() == 0 && a.Delivering.in.Load() == 0 && a.Opening.in.Load() == 0
 }
 
-// Take counts n more of a resource for an identity, until free is called. An operator's request may use the
-// reserve if the identity has used up its quota. The error is an *Excess.
+// Take charges n units of a resource to an identity until free is called, or returns an *Excess. An
+// operator request falls back on the reserve if the identity's quota is exhausted.
 func (t *Table) Take(identity string, r Resource, n int, by Rank) (free func(), err error) {
 	a := t.Of(identity)
 	if err = a.Take(r, n, by); err != nil && by == Operator {
@@ -153,8 +154,8 @@ func (t *Table) Take(identity string, r Resource, n int, by Rank) (free func(), 
 	return func() { a.Free(r, n) }, nil
 }
 
-// Take counts n more of a resource, until Free is called for them. On an error, which is an *Excess, nothing
-// is counted.
+// Take charges n units of a resource until Free releases them. On error (an *Excess), nothing is
+// charged.
 func (a *Account) Take(r Resource, n int, by Rank) error {
 	used, total := a.add(r, n)
 	if allowed := a.allowed(r, used, total, by); used > allowed {
@@ -164,13 +165,13 @@ func (a *Account) Take(r Resource, n int, by Rank) error {
 	return nil
 }
 
-// Add counts n more of a resource, whether there is room or not.
+// Add charges n units of a resource, regardless of the quota.
 func (a *Account) Add(r Resource, n int) { a.add(r, n) }
 
-// Free gives back what Take or Add have counted.
+// Free releases units charged by Take or Add.
 func (a *Account) Free(r Resource, n int) { a.add(r, -n) }
 
-// Check returns an *Excess if the identity uses more of a resource than it may.
+// Check returns an *Excess if the identity is over its quota for a resource.
 func (a *Account) Check(r Resource, by Rank) error {
 	used := a.used[r].Load()
 	if allowed := a.allowed(r, used, a.table.total[r].Load(), by); used > allowed {
@@ -192,21 +193,21 @@ func (a *Account) allowed(r Resource, used, total int64, by Rank) int64 {
 	return share
 }
 
-// An Excess is the error for a client whose identity has used up its quota. It is a backend.ErrOverloaded:
-// nothing was done.
+// An Excess is the error for a client whose identity has exhausted its quota. The request had no
+// effect. It matches backend.ErrOverloaded.
 type Excess struct {
 	Resource Resource
-	Identity string // whose quota it is
-	Allowed  int    // what it may have now
+	Identity string // the quota's owner
+	Allowed  int    // its current quota
 }
 
-// Error says which limit it is, whose, and what to do.
+// Error names the limit and the identity, and gives advice.
 func (e *Excess) Error() string { return e.overload().Error() }
 
 // Unwrap returns a backend.OverloadError, for errors.As.
 func (e *Excess) Unwrap() error { return e.overload() }
 
-// retryAfter is about how long it takes until commands and requests in progress have ended.
+// retryAfter is roughly how long in-flight commands and requests take to finish.
 const retryAfter = time.Second
 
 func (e *Excess) overload() *backend.OverloadError {

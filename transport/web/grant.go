@@ -211,7 +211,7 @@ func (s *Server) acquire(w http.ResponseWriter, r *http.Request, name string) er
 	ctx, cancel := context.WithTimeout(r.Context(), wait+changeTimeout)
 	defer cancel()
 	result, err := s.service.Agent.Acquire(ctx, ask)
-	result = access.From(r.Context()).Shown(result)
+	result = access.From(r.Context()).Redact(result)
 	switch {
 	case key != fsm.Nonce{} && err == nil && result.Status == fsm.StatusInvalid && result.Limit == 0:
 		return invalid("the " + headerKey + " was used for a request with another mode, permits, max_hold_ms or min_hold_ms: " +

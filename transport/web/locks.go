@@ -30,7 +30,7 @@ func (s *Server) lock(w http.ResponseWriter, r *http.Request, name string) error
 	if err != nil {
 		return err
 	}
-	access.From(r.Context()).ShownLocks(view.Locks)
+	access.From(r.Context()).RedactLocks(view.Locks)
 	found := fsm.LockView{Name: name} // unused, unless the view contains it
 	for _, l := range view.Locks {
 		if l.Name == name {

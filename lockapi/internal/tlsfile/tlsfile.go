@@ -19,7 +19,7 @@ func Read(ca, cert, key string) (*tls.Config, error) {
 		}
 		c.RootCAs = x509.NewCertPool()
 		if !c.RootCAs.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("ca=%s: there is no certificate in PEM", ca)
+			return nil, fmt.Errorf("ca=%s: no PEM certificate found", ca)
 		}
 	}
 	if cert != "" || key != "" {

@@ -9,7 +9,7 @@ import (
 	"github.com/lockd-io/lockd/transport/access"
 )
 
-// Open returns the guard of a policy, which is closed at the end of the test.
+// Open returns a guard for a policy, and closes it when the test ends.
 func Open(t testing.TB, policy string) *access.Guard {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "policy.yaml")

@@ -1,5 +1,5 @@
-// Package calls wraps the gRPC calls of a node: it contains their panics, each of which would end the
-// process, and has them counted.
+// Package calls wraps a node's gRPC handlers to contain their panics and charge the calls to their
+// clients.
 package calls
 
 import (
@@ -16,44 +16,45 @@ import (
 	"github.com/lockd-io/lockd/transport/contain"
 )
 
-// protocol is the name in the log. The stack says which service it was.
+// protocol is the name used in logs. The stack trace identifies the service.
 const protocol = "gRPC"
 
-// A node keeps what it has of a request until that is complete. If more than readingMax are not, each of the others
-// must be complete within requestTime: a timer for each call would cost more than the rest of this package.
+// A node buffers a request until it is complete. Once more than readingMax requests are incomplete,
+// each further one must complete within requestTime. A timer for every call would cost more than
+// the rest of this package.
 const (
 	readingMax  = 64
 	requestTime = 10 * time.Second
 )
 
-// A Server is a gRPC server whose services do not end the process. Register all services with it. It must
-// have no interceptors of its own.
+// A Server is a gRPC server whose handlers cannot crash the process. Register all services through
+// it. The underlying server must have no interceptors.
 type Server struct {
 	*grpc.Server
 	Panics *contain.Panics
-	// Begin is called before each call, with its full method, and whether it is a stream. An error refuses
-	// the call. nil does not count calls.
+	// Begin, if not nil, is called before each call with its full method name and whether it
+	// streams. An error rejects the call.
 	Begin func(ctx context.Context, method string, streams bool) (Call, error)
 
-	reading atomic.Int64 // requests of calls that are not complete
+	reading atomic.Int64 // number of requests still being read
 }
 
-// A Call is one that Begin has counted.
+// A Call is a call that Begin has admitted.
 type Call interface {
 	Context() context.Context
-	// Run calls handle, which returns the reply of a call that is not a stream, and returns that reply as
-	// Counted does. gRPC starts a call with its headers, but Run is called only when the request is complete
-	// and allowed: a client that sends half of it must not occupy what others wait for.
+	// Run calls a unary handler and returns its response, wrapped as by Counted. gRPC starts a call
+	// when its headers arrive, but Run is called only once the request is complete and authorized,
+	// so that a half-sent request cannot hold a slot that other calls wait for.
 	Run(handle func() (reply any, err error)) (reply any, err error)
-	// Counted returns a message of a stream as one that counts until the client has it, or an error if the
-	// stream must end because its client does not read what it is sent.
+	// Counted wraps a stream message so that it is charged until the client has received it. It
+	// returns an error if the stream must end because the client is not reading.
 	Counted(message any) (any, error)
-	// Opened is called before each time that a stream may wait for its client.
+	// Opened is called whenever a stream might block on its client.
 	Opened()
 	End()
 }
 
-// A countedStream is the stream of a Call.
+// A countedStream is a Call's stream.
 type countedStream struct {
 	grpc.ServerStream
 	call Call
@@ -84,7 +85,7 @@ func (s *Server) RegisterService(service *grpc.ServiceDesc, with any) {
 	contained.Methods, contained.Streams = slices.Clone(service.Methods), slices.Clone(service.Streams)
 	for i := range contained.Methods {
 		serve, method := contained.Methods[i].Handler, "/"+service.ServiceName+"/"+contained.Methods[i].MethodName
-		contained.Methods[i].Handler = func(with any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (answer any, err error) {
+		contained.Methods[i].Handler = func(with any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (response any, err error) {
 			defer s.Panics.Contain(protocol, func() { err = fail(ctx) })
 			if s.Begin == nil {
 				return serve(with, ctx, decode, nil)
@@ -125,13 +126,14 @@ func (s *Server) RegisterService(service *grpc.ServiceDesc, with any) {
 	s.Server.RegisterService(&contained, with)
 }
 
-// fail ends the connection of a call. A call without one of its own, as from the JSON gateway, gets the error.
+// fail closes a call's connection. A call without its own connection, such as one from the JSON
+// gateway, gets the returned error.
 func fail(ctx context.Context) error {
 	End(ctx)
-	return status.Error(codes.Internal, "a bug of lockd: see the log of the node")
+	return status.Error(codes.Internal, "internal error: see the node's log")
 }
 
-// End closes the connection of a call, if the server's credentials know it.
+// End closes a call's connection, if the server's transport credentials expose it.
 func End(ctx context.Context) {
 	if p, ok := peer.FromContext(ctx); ok {
 		if conn, ok := p.AuthInfo.(interface{ Close() error }); ok {

@@ -54,7 +54,7 @@ func newCertAuthority() *cobra.Command {
 		Long:    "ca makes an authority: DIR/ca.pem, which nodes and clients need, and DIR/ca-key.pem, which\nnobody else may get.",
 		Example: "  lockd cert ca --out ca",
 	}, authorityDays, func(valid certs.Period) (saver, error) {
-		a, err := certs.NewAuthority(valid)
+		a, err := certs.NewCA(valid)
 		return a.Save, cli.WithExitCode(err)
 	})
 }
@@ -71,7 +71,7 @@ addresses at which clients reach it; that of --advertise must be among them.`,
 	}
 	command.Flags().StringVar(&id, "id", "", "`ID` of the node: its --node-id")
 	command.Flags().StringSliceVar(&hosts, "host", nil, "names and IP addresses of the node: `HOST,...`")
-	return signing(command, func(a *certs.Authority, valid certs.Period) (certs.Pair, error) {
+	return signing(command, func(a *certs.CA, valid certs.Period) (certs.Pair, error) {
 		return a.Node(id, hosts, valid)
 	}, "id", "host")
 }
@@ -85,16 +85,16 @@ func newCertClient() *cobra.Command {
 		Example: "  lockd cert client --ca ca --name deploy --out deploy",
 	}
 	command.Flags().StringVar(&name, "name", "", "`NAME` of the client")
-	return signing(command, func(a *certs.Authority, valid certs.Period) (certs.Pair, error) {
+	return signing(command, func(a *certs.CA, valid certs.Period) (certs.Pair, error) {
 		return a.Client(name, valid)
 	}, "name")
 }
 
 // signing has a command issue a certificate by the authority in --ca.
-func signing(command *cobra.Command, issue func(*certs.Authority, certs.Period) (certs.Pair, error), required ...string) *cobra.Command {
+func signing(command *cobra.Command, issue func(*certs.CA, certs.Period) (certs.Pair, error), required ...string) *cobra.Command {
 	authority := command.Flags().String("ca", "", "`DIR` of the authority, from lockd cert ca")
 	return issuing(command, certDays, func(valid certs.Period) (saver, error) {
-		a, err := certs.OpenAuthority(*authority)
+		a, err := certs.OpenCA(*authority)
 		if err != nil {
 			return nil, cli.Usagef("--ca: %w", err)
 		}

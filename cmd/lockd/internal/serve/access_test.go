@@ -56,7 +56,7 @@ func rightsClients() []rightsClient {
 // may is what the table promises.
 func (c *rightsClient) may(n *access.Need, name string) bool {
 	switch enough := c.rights&n.Rights == n.Rights; n.Scope {
-	case access.Anybody:
+	case access.Public:
 		return true
 	case access.Known:
 		return c.rights != 0
@@ -353,8 +353,8 @@ func (s *guardedServer) request(t *testing.T, n *access.Need, token, name string
 func redisWords() map[string]string {
 	return map[string]string{
 		"read or delete one's own key": "PING", // to have one needs more: see TestReleaseWithoutTheRight in transport/resp
-		"read a key":                   "GET KEY", "write a key that is free or one's own": "SET KEY 1 NX", "write a key of another": "SET KEY 2",
-		"delete a key of another, or set its end": "DEL KEY", "any other command": "PING", "run a script": "SCRIPT EXISTS x", "HELLO": "HELLO", "AUTH": "AUTH x", "QUIT": "QUIT", "RESET": "RESET",
+		"read a key":                   "GET KEY", "write a key that is free or one's own": "SET KEY 1 NX", "write another client's key": "SET KEY 2",
+		"delete or expire another client's key": "DEL KEY", "any other command": "PING", "run a script": "SCRIPT EXISTS x", "HELLO": "HELLO", "AUTH": "AUTH x", "QUIT": "QUIT", "RESET": "RESET",
 	}
 }
 

@@ -74,7 +74,7 @@ func TestAuditLines(t *testing.T) {
 		`"done","reason":"holds ended: 0, only with token 5"`,
 		`"done","reason":"holds ended: 1"`,
 		`"done","reason":"sessions, locks, keys and leases ended: 0"`,
-		`"delete a key of another, or set its end"`,
+		`"delete or expire another client's key"`,
 	} {
 		if strings.Count(log.String(), want) != 1 {
 			t.Errorf("want %s once in:\n%s", want, &log)

@@ -2,8 +2,9 @@ package access
 
 import "github.com/lockd-io/lockd/fsm"
 
-// Shown returns an answer without the names that the client may not read, and who holds them: a deadlock can go through locks of others.
-func (c *Caller) Shown(r fsm.Result) fsm.Result {
+// Redact returns r without the names that the client cannot read, or their holders. A deadlock
+// cycle can include other clients' locks.
+func (c *Caller) Redact(r fsm.Result) fsm.Result {
 	if r.Status == fsm.StatusDeadlock {
 		links, _ := fsm.DecodeLinks(r.Body)
 		c.hide(links)
@@ -12,8 +13,8 @@ func (c *Caller) Shown(r fsm.Result) fsm.Result {
 	return r
 }
 
-// ShownLocks does the same for locks, whose names the client may read.
-func (c *Caller) ShownLocks(all []fsm.LockView) {
+// RedactLocks redacts the wait chains of locks whose own names the client may read.
+func (c *Caller) RedactLocks(all []fsm.LockView) {
 	for i := range all {
 		c.hide(all[i].WaitChain)
 	}
