@@ -8,6 +8,7 @@ COVERED     := fsm lockapi cluster
 COVER_MIN   := 85
 CONCURRENT  := ./cluster/... ./lockapi/... ./transport/... ./cmd/... ./jepsen/scenarios ./jepsen/workload
 FUZZTIME    ?= 1m
+GOLANGCI    ?= $(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.12.2
 TOOL        := $(GO) tool -modfile=.ci/tools/go.mod
 CACHE       := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/lockd-clients
 export PATH := $(PATH):$(CACHE)/etcd
@@ -59,10 +60,9 @@ fuzz: ## every fuzz target for FUZZTIME (1m)
 	  for f in $$($(GO) test -list '^Fuzz' $$p | grep '^Fuzz' || true); do \
 	    $(GO) test -run '^$$' -fuzz "^$$f\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 1x $$p; done; done
 
-lint: ## go vet, gofmt, staticcheck
-	$(GO) vet ./... && $(GO) vet -tags system,jepsen,clients ./jepsen/... ./lockapi/redis/... ./lockapi/etcd && $(GO) vet -tags planted ./jepsen
-	@test -z "$$(gofmt -l . | tee /dev/stderr)"
-	$(TOOL) staticcheck -tags system ./...
+lint: ## golangci-lint (vet, staticcheck, line lengths, spelling) and the phrases of .ci/phrases; GOLANGCI is an installed golangci-lint
+	.ci/phrases
+	$(GOLANGCI) run
 
 proto: ## generate transport/wire/lockdv1 from its .proto
 	cd transport/wire && $(GO) generate ./...
