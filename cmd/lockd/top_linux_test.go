@@ -14,7 +14,7 @@ func TestTopOnATerminal(t *testing.T) {
 	endpoints := awaitLine(t, lines, "ready endpoints=")
 	c := console.New(t, "dash", "LOCKD_ENDPOINTS="+endpoints, "LANG=C.UTF-8")
 	c.Type("stty rows 24 cols 80; lockd top\n")
-	c.Await("Nobody holds a lock.")
+	c.Await("No locks are held.")
 	holder, held := lockd(t, "run", "--endpoints", endpoints, "shown", "--", "sh", "-c", "echo held; exec sleep 1000")
 	awaitLine(t, held, "held")
 	c.Await("shown")

@@ -6,25 +6,26 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// Status is the status of a cluster, as one node sees it.
+// Status is one node's view of its cluster.
 type Status struct {
 	ClusterID    string       `json:"cluster_id"`
-	Node         string       `json:"node"`   // the node that answers
-	Leader       string       `json:"leader"` // a node id; empty while there is none
+	Node         string       `json:"node"`   // the responding node
+	Leader       string       `json:"leader"` // a node ID; empty while there is no leader
 	Term         fsm.Term     `json:"term"`
 	AppliedIndex fsm.Index    `json:"applied_index"`
 	Level        fsm.Level    `json:"level"`
 	Nodes        []NodeStatus `json:"nodes"`
 
-	// Predecessors are the clusters whose place this one has taken, with their backups; the latest
-	// first. Their clients continue here.
+	// Predecessors lists the clusters that this one has replaced by restoring their backups, newest
+	// first. Their clients can continue here.
 	Predecessors []string `json:"predecessors,omitempty"`
-	// AwaitsBackup: the cluster is to take the place of a lost one, and grants nothing before it has its backup.
+	// AwaitsBackup reports that the cluster replaces a lost one, and grants nothing until its
+	// backup is restored.
 	AwaitsBackup bool `json:"awaits_backup,omitempty"`
 
-	// Waiting says what the node waits for: it is not a member yet, its address has changed and
-	// there is no leader to record that, its disk is full or nearly so, or its certificate ends
-	// soon. "" if nothing is wrong.
+	// Waiting describes the node's most urgent problem, or is empty. For example, the node is not a
+	// member yet, there is no leader to record its new address, its disk is nearly full, or its
+	// certificate expires soon.
 	Waiting string `json:"waiting,omitempty"`
 
 	Condition Condition `json:"condition,omitzero"`
@@ -55,7 +56,7 @@ type NodeStatus struct {
 	ID      string `json:"id"`
 	Address string `json:"address"`
 	Voter   bool   `json:"voter"`
-	Alive   bool   `json:"alive"` // the leader has heard from it within an election timeout
+	Alive   bool   `json:"alive"` // in contact with the leader within an election timeout
 }
 
 // NodeHealth is one member's response to a health poll by another.

@@ -20,7 +20,7 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// A machine is a node with the real lock machine, whose entries come from the test.
+// A machine is a node with a real state machine, to which the test applies entries.
 type machine struct {
 	t       *testing.T
 	changes feed.Feed
@@ -30,7 +30,7 @@ type machine struct {
 	seqs  map[fsm.SessionID]fsm.Seq
 }
 
-// inBubble runs a test with an advisor of a machine, in virtual time.
+// inBubble runs a test with a machine and its advisor, in virtual time.
 func inBubble(t *testing.T, run func(m *machine, a *Advisor)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -83,7 +83,7 @@ func (m *machine) open(label string, ttl fsm.Duration) fsm.SessionID {
 	return m.apply(fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), TTL: ttl, Label: label}).Session
 }
 
-// acquire acquires names for an owner; those that begin with "r:" for reading.
+// acquire acquires names for an owner. The prefix "r:" requests shared mode.
 func (m *machine) acquire(id fsm.SessionID, owner string, names ...string) fsm.GrantID {
 	m.t.Helper()
 	return m.acquireWithin(id, owner, fsm.GrantRef{}, names...)
@@ -113,7 +113,7 @@ func (m *machine) release(id fsm.SessionID, grants ...fsm.GrantID) {
 	}
 }
 
-// inTurn has an owner take sets of names, one after the other, and then release all.
+// inTurn makes an owner acquire each set of names in turn, and then release them all.
 func (m *machine) inTurn(id fsm.SessionID, owner string, sets ...string) {
 	m.t.Helper()
 	var grants []fsm.GrantID
@@ -123,7 +123,7 @@ func (m *machine) inTurn(id fsm.SessionID, owner string, sets ...string) {
 	m.release(id, grants...)
 }
 
-// found are the locks in the circles of an advice, as somebody may see it.
+// found returns the locks of each cycle that the caller can see.
 func found(a *Advisor, who *access.Caller) (all []string) {
 	time.Sleep(2 * pollInterval)
 	synctest.Wait()
@@ -141,7 +141,8 @@ func everybody(t *testing.T) *access.Caller {
 	return g.Caller("test", nil, nil)
 }
 
-// Locks that are taken in different orders are found, though nobody ever waited. What cannot be a deadlock is not.
+// Conflicting orders are found even if no client ever waited. Orders that cannot deadlock are not
+// reported.
 func TestOrders(t *testing.T) {
 	who := everybody(t)
 	for _, c := range []struct {
@@ -173,7 +174,7 @@ func TestOrders(t *testing.T) {
 	}
 }
 
-// Who has generated owners says by the outer grant what belongs together, also if it is another session's.
+// With generated owners, the outer grant links nested acquires, even across sessions.
 func TestOrdersWithinGrants(t *testing.T) {
 	who := everybody(t)
 	inBubble(t, func(m *machine, a *Advisor) {
@@ -184,7 +185,7 @@ func TestOrdersWithinGrants(t *testing.T) {
 		last := m.acquireWithin(child, "~4", fsm.GrantRef{Session: one, Grant: inner}, "c")
 		m.release(child, last)
 		m.release(one, g, inner)
-		m.inTurn(two, "~5", "c", "a") // two handles, which know nothing of each other
+		m.inTurn(two, "~5", "c", "a") // two unrelated handles
 		if got := found(a, who); got != nil {
 			t.Errorf("too early: %q", got)
 		}
@@ -196,7 +197,7 @@ func TestOrdersWithinGrants(t *testing.T) {
 	})
 }
 
-// A reader that has become a writer still has what he had, and has asked for nothing new.
+// An upgrade keeps the nesting of the original grant, and is not a new request.
 func TestOrdersOfAConvertedGrant(t *testing.T) {
 	who := everybody(t)
 	inBubble(t, func(m *machine, a *Advisor) {
@@ -217,7 +218,8 @@ func TestOrdersOfAConvertedGrant(t *testing.T) {
 	})
 }
 
-// Longer circles are found, also from a request that waits. Whoever may not read one of their names does not hear of them. Old ones are forgotten.
+// Longer cycles are found, even from a waiting request. A caller must be able to read all their
+// locks. Old cycles expire.
 func TestLongCircle(t *testing.T) {
 	all := everybody(t)
 	some := accesstest.Open(t, "identities: [{name: me, tokens: ["+access.HashToken("me")+"], rules: [{prefix: a, rights: [read]}, {prefix: b, rights: [read]}]}]\n").
@@ -247,7 +249,7 @@ func TestLongCircle(t *testing.T) {
 	})
 }
 
-// Whoever has waited for long is listed, with the reason.
+// Long waits are listed with their cause.
 func TestWaits(t *testing.T) {
 	who := everybody(t)
 	inBubble(t, func(m *machine, a *Advisor) {
@@ -257,7 +259,7 @@ func TestWaits(t *testing.T) {
 		busy := []fsm.GrantID{m.acquire(one, "0", "busy")}
 		for i := 1; i <= 3; i++ {
 			m.acquire(one, fmt.Sprint(i), "busy")
-			busy = append(busy, busy[0]+fsm.GrantID(i)) // that it will have
+			busy = append(busy, busy[0]+fsm.GrantID(i)) // its future grant ID
 		}
 		m.acquire(three, "o", "busy")
 		time.Sleep(50 * time.Second)
@@ -280,7 +282,7 @@ func TestWaits(t *testing.T) {
 	})
 }
 
-// A session that was renewed late several times is listed, one that is renewed in time, or has died, is not.
+// A session that is repeatedly renewed late is listed. Punctual and dead sessions are not.
 func TestRenewals(t *testing.T) {
 	who := everybody(t)
 	inBubble(t, func(m *machine, a *Advisor) {
@@ -308,7 +310,7 @@ func TestRenewals(t *testing.T) {
 	})
 }
 
-// Tables stay small, and keep what came last.
+// Tables are bounded, and keep the most recent entries.
 func TestMemory(t *testing.T) {
 	r := newRecent[int, int](100)
 	for i := range 1000 {
@@ -342,7 +344,7 @@ func TestMemory(t *testing.T) {
 	}
 }
 
-// An owner that has many locks, and takes them in ever new orders, costs a node no more than any other.
+// An owner that takes many locks in ever-changing orders cannot exceed the work budget.
 func TestWork(t *testing.T) {
 	inBubble(t, func(m *machine, a *Advisor) {
 		many := m.open("many", fsm.Hour)
@@ -362,7 +364,7 @@ func TestWork(t *testing.T) {
 		if most := workPerPoll + heldMax*(searchMax+heldMax*heldMax*circleMax); work > most {
 			t.Errorf("one poll has taken %d comparisons, at most %d are allowed", work, most)
 		}
-		for i := range 3 { // what comes later is noticed
+		for i := range 3 { // later changes are still noticed
 			time.Sleep(2 * pollInterval)
 			m.inTurn(m.open(fmt.Sprint("client", i), fsm.Hour), "p", "a", "b")
 			m.inTurn(m.open(fmt.Sprint("other", i), fsm.Hour), "p", "b", "a")
@@ -374,7 +376,7 @@ func TestWork(t *testing.T) {
 	})
 }
 
-// Redis clients that write the same value are not one client that has all these keys.
+// Redis clients that write the same value are not treated as one owner.
 func TestKeysHaveNoOrder(t *testing.T) {
 	a := &Advisor{holds: newHolds(), orders: newOrders(), queues: newQueues()}
 	for i, name := range []string{"a", "b", "b", "a"} {
@@ -388,7 +390,8 @@ func TestKeysHaveNoOrder(t *testing.T) {
 	}
 }
 
-// BenchmarkAdd is what it takes to follow an acquire and a release, of owners that the client has generated, and of one that has other locks.
+// BenchmarkAdd measures tracking an acquire and a release, for generated owners and for an owner
+// that holds other locks.
 func BenchmarkAdd(b *testing.B) {
 	for _, owner := range []string{"~1", "o"} {
 		b.Run("owner="+owner, func(b *testing.B) {

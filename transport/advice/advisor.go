@@ -12,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend/feed"
 )
 
-// A Node is what the advice is about: methods of a cluster.Node.
+// Node is the part of a cluster.Node that an Advisor needs.
 type Node struct {
 	Follow func(after fsm.Index) (*feed.Follower, error)
 	Look   func(func(fsm.BriefView)) error
@@ -31,8 +31,8 @@ type Advisor struct {
 	renewals renewals
 }
 
-// New returns an advisor, which must be closed. It works from now on; at a node that has just been
-// opened, that is from its last snapshot on.
+// New starts an advisor, which must be closed. It sees changes from now on or, if the node has just
+// been opened, from its last snapshot.
 func New(n Node) *Advisor {
 	ctx, stop := context.WithCancel(context.Background())
 	a := &Advisor{node: n, stop: stop, holds: newHolds(), orders: newOrders(), queues: newQueues(), renewals: renewals{late: make(map[fsm.SessionID]*lateness)}}
@@ -40,13 +40,13 @@ func New(n Node) *Advisor {
 	return a
 }
 
-// Close ends the work. What was found can still be read.
+// Close stops the advisor. Its advice remains readable.
 func (a *Advisor) Close() {
 	a.stop()
 	a.done.Wait()
 }
 
-// run works until ctx ends, or the node has stopped.
+// run follows changes until ctx ends or the node stops.
 func (a *Advisor) run(ctx context.Context) {
 	for next := time.Now().Add(lookInterval); ctx.Err() == nil; {
 		changes, err := a.node.Follow(0)
@@ -57,13 +57,13 @@ func (a *Advisor) run(ctx context.Context) {
 			return
 		}
 		a.mu.Lock()
-		a.holds = newHolds() // the ends of some may have been missed
+		a.holds = newHolds() // releases may have been missed
 		a.mu.Unlock()
 	}
 }
 
-// follow reads changes until some were missed, there are no more, or there are too many. next is
-// when to look at queues and sessions.
+// follow reads changes until it misses some, the feed ends, or it exceeds its work budget. next is
+// when the next scan is due.
 func (a *Advisor) follow(ctx context.Context, changes *feed.Follower, next *time.Time) error {
 	buffer := make([]fsm.Change, 0, changesAtOnce)
 	for work := 0; ; {
@@ -75,7 +75,7 @@ func (a *Advisor) follow(ctx context.Context, changes *feed.Follower, next *time
 			return err
 		}
 		work += a.add(all, workPerPoll-work)
-		clear(all) // so that no text is kept
+		clear(all) // release the strings
 		if due || !time.Now().Before(*next) {
 			a.look()
 			*next = time.Now().Add(lookInterval)
@@ -93,7 +93,7 @@ func (a *Advisor) follow(ctx context.Context, changes *feed.Follower, next *time
 	}
 }
 
-// add notes changes, until that has taken as much work as it may. It returns how much it has taken.
+// add records changes until the work reaches limit, and returns the work done.
 func (a *Advisor) add(all []fsm.Change, limit int) (work int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -106,7 +106,7 @@ func (a *Advisor) add(all []fsm.Change, limit int) (work int) {
 		if c.Kind == fsm.ChangeMessage {
 			continue
 		}
-		if !c.ByValue { // of keys of Redis clients nobody knows which belong together: many clients may write the same value
+		if !c.ByValue { // Redis keys have no owner: many clients can write the same value
 			if before := a.holds.add(c); len(before) > 0 {
 				a.orders.add(c, before)
 			}
@@ -116,7 +116,7 @@ func (a *Advisor) add(all []fsm.Change, limit int) (work int) {
 	return len(all)*changeWork + a.orders.work - before
 }
 
-// look looks at queues and sessions. If the state cannot be trusted now, the next look will do.
+// look scans the queues and sessions. If the state is untrusted, it skips this scan.
 func (a *Advisor) look() {
 	a.mu.Lock()
 	defer a.mu.Unlock()

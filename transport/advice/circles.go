@@ -7,8 +7,8 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// findCircle looks for orders that lead from the second lock of a new one back to its first, so that those who take them can wait for each other. It keeps a
-// shortest circle.
+// findCircle searches for a chain of orders from a new order's second lock back to its first, which
+// is a potential deadlock. It records a shortest such cycle.
 func (o *orders) findCircle(one *order) {
 	paths, limit := [][]*order{{one}}, o.work+searchMax
 	for len(paths) > 0 && o.work < limit {
@@ -35,16 +35,16 @@ func (o *orders) findCircle(one *order) {
 	}
 }
 
-// conflict tells whether one who has a lock can keep another from getting it. Readers do not.
+// conflict reports whether a holder in one mode blocks a request in the other.
 func conflict(a, b fsm.Mode) bool { return a != fsm.Shared || b != fsm.Shared }
 
-// exclude reports whether two orders are never taken at the same time, or are about the same names.
+// exclude reports whether two orders are mutually exclusive, or start at the same lock.
 func (o *orders) exclude(a, b *order) bool {
 	o.work += 1 + len(a.beside)*len(b.beside)
 	return a.first.name == b.first.name || slices.ContainsFunc(a.beside, func(name string) bool { return slices.Contains(b.beside, name) })
 }
 
-// keep notes a circle, beginning with its least name.
+// keep records a cycle, rotated to start at its lowest name.
 func (o *orders) keep(circle []*order) {
 	least := 0
 	for i := range circle {
@@ -60,7 +60,8 @@ func (o *orders) keep(circle []*order) {
 	o.circles.put(strings.Join(names, "\x00"), circle)
 }
 
-// isCurrent tells whether each order of a circle was seen lately: perhaps the program has been mended.
+// isCurrent reports whether every order in a cycle was seen recently. If not, the program may have
+// been fixed.
 func isCurrent(circle []*order, now fsm.Instant) bool {
 	return !slices.ContainsFunc(circle, func(one *order) bool { return now.Sub(one.last) > orderAge })
 }

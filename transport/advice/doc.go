@@ -1,14 +1,17 @@
-// Package advice finds out what will go wrong with locks one day, from what happens at a node: locks that are taken in both orders, which is a deadlock as soon
-// as two programs are quick enough; waits that last; sessions that are renewed late.
+// Package advice watches a node for risky lock usage: conflicting lock orders, which are potential
+// deadlocks; long waits; and sessions that are renewed late. Package findings presents the results.
 //
 //	advisor := advice.New(advice.Node{Follow: node.Follow, Look: node.Look})
 //	defer advisor.Close()
 //	...
 //	all := advisor.Advice(caller)
 //
-// It follows the changes of the node (package feed). A goroutine reads them ten times a second, and notes who had which locks when he asked for another one
-// (holds.go), which orders these are (orders.go) and whether some are a circle (circles.go). Every ten seconds it looks at the queues (waits.go) and at the sessions
-// (renewals.go). If more than 20,000 changes come in a second, it leaves some out, and only keeps the orders that it knows.
+// A goroutine reads the node's change feed ten times a second. It tracks which locks each client
+// holds when it requests another (holds.go), builds a lock order graph (orders.go), and searches it
+// for cycles (cycles.go). Every ten seconds it scans the queues (waits.go) and sessions
+// (renewals.go). Above 20,000 changes per second it skips some, but keeps the orders that it
+// already knows.
 //
-// Its memory is limited (limits.go): of what is too much, the latest is kept. It decides nothing, and the node never waits for it.
+// Memory is bounded (limits.go), and the oldest entries are evicted first. The advisor makes no
+// decisions, and the node never waits for it.
 package advice

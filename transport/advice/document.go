@@ -13,11 +13,12 @@ import (
 	"github.com/lockd-io/lockd/transport/access"
 )
 
-// Advice is the JSON of GET /v1/advice and `lockd advise --json`. The lists are never null.
+// Advice is the response to GET /v1/advice, and the output of lockd advise --json. The lists are
+// never null.
 type Advice struct {
 	Orders   []Circle  `json:"orders"`
-	Waits    []Wait    `json:"waits"`    // the longest first
-	Renewals []Renewal `json:"renewals"` // only for who may read all names
+	Waits    []Wait    `json:"waits"`    // longest first
+	Renewals []Renewal `json:"renewals"` // empty unless the caller can read all locks
 }
 
 // An Explanation describes an item of advice in words.
@@ -31,33 +32,33 @@ func explain(problem, remedy string) Explanation {
 	return Explanation{problem + ": " + remedy + ".", problem, remedy}
 }
 
-// A Circle is a deadlock that has not happened yet: locks that are taken in different orders. Each
-// order begins with the lock with which the one before ends.
+// A Circle is a potential deadlock: a cycle of lock orders. Each order starts with the lock that
+// ends the previous one.
 type Circle struct {
 	Locks  []string `json:"locks"`
 	Orders []Order  `json:"orders"`
 	Explanation
 }
 
-// An Order is that somebody had one lock when he asked for another one.
+// An Order records that a client held First when it requested Second.
 type Order struct {
 	First   string        `json:"first"`
 	Second  string        `json:"second"`
-	Session fsm.SessionID `json:"session,string"` // the last one; 0 if it has none
+	Session fsm.SessionID `json:"session,string"` // the most recent client's session, if any
 	Label   string        `json:"label"`
 	Owner   string        `json:"owner"`
 	AgoMS   int64         `json:"ago_ms"`
 	Times   uint64        `json:"times"`
 }
 
-// A Wait is the longest wait for a lock, of a minute at least.
+// A Wait is a lock's longest wait, if that has lasted at least a minute.
 type Wait struct {
 	Name      string `json:"name"`
 	Waiter    string `json:"waiter"`
 	WaitingMS int64  `json:"waiting_ms"`
-	Holder    string `json:"holder"` // "" if nobody holds it: the waiter needs other locks, too
+	Holder    string `json:"holder"` // "" if the lock is free and the waiter needs other locks too
 	HeldMS    int64  `json:"held_ms"`
-	Granted   uint64 `json:"granted"` // to others, since the wait began
+	Granted   uint64 `json:"granted"` // grants to other clients since the wait began
 	Explanation
 }
 
@@ -66,19 +67,19 @@ type Renewal struct {
 	Session fsm.SessionID `json:"session,string"`
 	Label   string        `json:"label"`
 	TTLMS   int64         `json:"ttl_ms"`
-	LeftMS  int64         `json:"left_ms"` // of the TTL, when it was least
+	LeftMS  int64         `json:"left_ms"` // the least TTL that was left
 	Times   int           `json:"times"`
 	Explanation
 }
 
-// Counts are how much there is of each kind.
+// Counts is the amount of advice of each kind.
 type Counts struct {
-	Orders   int `gauge:"lockd_advice,kind=order" help:"What lockd advise lists: locks that are taken in different orders, locks that somebody has waited for longer than a minute, and sessions that are renewed late."`
+	Orders   int `gauge:"lockd_advice,kind=order" help:"Conflicting lock orders, waits of over a minute, and sessions that are renewed late."`
 	Waits    int `gauge:"lockd_advice,kind=wait"`
 	Renewals int `gauge:"lockd_advice,kind=renewal"`
 }
 
-// Counts counts what was found.
+// Counts counts all current advice.
 func (a *Advisor) Counts() Counts {
 	all := a.All()
 	return Counts{len(all.Orders), len(all.Waits), len(all.Renewals)}
@@ -87,14 +88,14 @@ func (a *Advisor) Counts() Counts {
 // All returns all current advice, regardless of access rights.
 func (a *Advisor) All() Advice { return a.advice(func(string) bool { return true }, true) }
 
-// Advice is what was found, as far as the caller may read the names.
+// Advice returns the advice about locks that the caller can read.
 func (a *Advisor) Advice(who *access.Caller) Advice {
 	return a.advice(func(name string) bool { return who.May(access.Read, name) }, who.May(access.Read, ""))
 }
 
 func (a *Advisor) advice(may func(name string) bool, everything bool) Advice {
 	var now fsm.Instant
-	_ = a.node.Look(func(v fsm.BriefView) { now = v.Now() }) // else all is recent
+	_ = a.node.Look(func(v fsm.BriefView) { now = v.Now() }) // on failure, every order counts as recent
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	all := Advice{Orders: []Circle{}, Waits: []Wait{}, Renewals: []Renewal{}}
@@ -169,7 +170,7 @@ func (l *lateness) document(id fsm.SessionID) Renewal {
 
 func millis(d fsm.Duration) int64 { return int64(max(d, 0) / fsm.Millisecond) }
 
-// duration is for people: in seconds, or less if it is short.
+// duration formats d in whole seconds, or in tenths if it is short.
 func duration(d fsm.Duration) string {
 	precision := time.Second
 	if d < 10*fsm.Second {

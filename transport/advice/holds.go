@@ -7,33 +7,33 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// An owner is whose grants belong together, as the lock machine has it.
+// An owner identifies grants that belong together, as in the state machine.
 type owner struct {
 	session fsm.SessionID
 	id      string
 }
 
-// A held is a lock that somebody has.
+// A held is a lock and the mode in which it is held.
 type held struct {
 	name string
 	mode fsm.Mode
 }
 
-// A hold is a grant, with all its names.
+// A hold is a grant with all its locks.
 type hold struct {
 	names  []held
 	within fsm.GrantRef
 }
 
-// holds are the latest grants, as far as they were seen.
+// holds tracks the most recent grants.
 type holds struct {
 	grants   recent[fsm.GrantRef, *hold]
-	owners   recent[owner, []fsm.GrantRef] // only of owners that can have several grants
+	owners   recent[owner, []fsm.GrantRef] // only owners that can have several grants
 	answered answer
-	ended    *hold // the last one; who has converted it goes on with it
+	ended    *hold // the last hold to end; a conversion inherits its nesting
 }
 
-// An answer is what a new grant is that nobody has just asked for: the end of a wait, or a hold that has another mode now.
+// An answer identifies a grant that is not a new request: it completes a wait or a conversion.
 type answer struct {
 	at   fsm.Index
 	by   owner
@@ -44,7 +44,8 @@ func newHolds() holds {
 	return holds{grants: newRecent[fsm.GrantRef, *hold](holdsMax), owners: newRecent[owner, []fsm.GrantRef](holdsMax)}
 }
 
-// add notes a change. If somebody has asked for a lock with it, it returns what he had then.
+// add records a change. If the change is a lock request, add returns the locks that the client
+// already held.
 func (h *holds) add(c *fsm.Change) (before []held) {
 	by, ref := owner{c.Session, c.Owner}, fsm.GrantRef{Session: c.Session, Grant: c.Grant}
 	switch c.Kind {
@@ -72,7 +73,7 @@ func (h *holds) add(c *fsm.Change) (before []held) {
 	return before
 }
 
-// severalOf tells whether an owner can have several grants. Those that a client generates have one.
+// severalOf reports whether an owner can have several grants. A generated owner has only one.
 func severalOf(by owner) bool {
 	return backend.GivenOwner(by.id) == by.id && by != owner{}
 }
@@ -114,8 +115,8 @@ func (h *holds) end(c *fsm.Change, by owner, ref fsm.GrantRef) {
 	}
 }
 
-// before is what somebody has who asks for a lock with one grant: by other grants of the same owner, and by those within which he asks. It is nil if he has
-// that lock already.
+// before returns the locks that a requester already holds, through the same owner or through
+// enclosing grants. It returns nil if they include the requested lock.
 func (h *holds) before(c *fsm.Change, by owner, ref fsm.GrantRef) (all []held) {
 	add := func(other fsm.GrantRef) *hold {
 		grant, known := h.grants.get(other)

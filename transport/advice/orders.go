@@ -6,29 +6,29 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// An order is that somebody had one lock when he asked for another one.
+// An order records that a client held first when it requested second.
 type order struct {
 	first, second held
-	who           fsm.Party // the last one
+	who           fsm.Party // the most recent client
 	last          fsm.Instant
 	times         uint64
-	// beside are locks that everybody had who has taken these two in this order. If others take them in the other order, and have one of these, too, they
-	// exclude each other before.
+	// beside lists the locks that were held exclusively every time this order was seen. Two orders
+	// that share such a lock cannot run concurrently.
 	beside []string
 }
 
-// orders are the latest ones, by the name with which they begin.
+// orders is the lock order graph, indexed by each order's first lock.
 type orders struct {
 	from    recent[string, []*order]
-	circles recent[string, []*order] // by their names
-	work    int                      // that this has taken so far: see workPerPoll
+	circles recent[string, []*order] // by the names of their locks
+	work    int                      // cumulative; see workPerPoll
 }
 
 func newOrders() orders {
 	return orders{from: newRecent[string, []*order](ordersMax), circles: newRecent[string, []*order](circlesMax)}
 }
 
-// add notes that somebody has asked for a lock while he had others.
+// add records that a client requested a lock while it held others.
 func (o *orders) add(c *fsm.Change, before []held) {
 	for _, first := range before {
 		var beside []string
@@ -54,7 +54,7 @@ func (o *orders) add(c *fsm.Change, before []held) {
 	}
 }
 
-// order returns that of two locks, a new one if it was not known.
+// order returns the order from first to second, creating it if necessary.
 func (o *orders) order(first, second held) (one *order, fresh bool) {
 	all, _ := o.from.get(first.name)
 	for _, one := range all {
@@ -62,7 +62,7 @@ func (o *orders) order(first, second held) (one *order, fresh bool) {
 			return one, false
 		}
 	}
-	if len(all) == fromMax { // forget that which was not seen for the longest time
+	if len(all) == fromMax { // evict the least recently seen order
 		oldest := 0
 		for i := range all {
 			if all[i].last < all[oldest].last {

@@ -1,6 +1,7 @@
 package advice
 
-// A recent is a map of limited size, which forgets what was not used lately. It has the last max rows at least, and twice as many at most.
+// A recent is a bounded map with approximate LRU eviction. It keeps at least the last max entries,
+// and at most twice as many.
 type recent[K comparable, V any] struct {
 	max        int
 	young, old map[K]V

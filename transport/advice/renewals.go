@@ -7,24 +7,24 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// renewals are sessions that were renewed late. A client renews after a third of its TTL. With less
-// than a third left, it has missed two renewals.
+// renewals tracks sessions that are renewed late. A client renews after a third of its TTL, so with
+// less than a third left it has missed two renewals.
 type renewals struct {
 	late map[fsm.SessionID]*lateness
-	look int // number of the last look
+	look int // counts scans
 }
 
-// A lateness is that of one session.
+// A lateness is one session's record of late renewals.
 type lateness struct {
 	label    string
 	ttl      fsm.Duration
-	least    fsm.Duration // that was left
-	times    int          // different renewals that were late
-	deadline fsm.Instant  // of the last one
-	seen     int          // the last look at which the session was there
+	least    fsm.Duration // the least TTL that was left
+	times    int          // distinct late renewals
+	deadline fsm.Instant  // at the last late renewal
+	seen     int          // the last scan that saw the session
 }
 
-// add notes a session, at the look that takes place.
+// add records a session during a scan.
 func (r *renewals) add(now fsm.Instant, ss *fsm.SessionSummary) {
 	l := r.late[ss.ID]
 	if l != nil {
@@ -38,13 +38,13 @@ func (r *renewals) add(now fsm.Instant, ss *fsm.SessionSummary) {
 		r.late[ss.ID] = l
 	}
 	l.least = min(l.least, ss.Left)
-	if deadline := now.Add(ss.Left); deadline != l.deadline { // it was renewed since
+	if deadline := now.Add(ss.Left); deadline != l.deadline { // renewed since the last scan
 		l.deadline = deadline
 		l.times++
 	}
 }
 
-// lookAt looks at all sessions, and forgets those that have ended.
+// lookAt scans all sessions, and forgets those that have ended.
 func (r *renewals) lookAt(node *Node) error {
 	r.look++
 	for after, more := fsm.SessionID(0), true; more; more = after != 0 {
@@ -58,7 +58,7 @@ func (r *renewals) lookAt(node *Node) error {
 	return nil
 }
 
-// repeated lists the sessions that were late more than once: once is also how a client ends that has died.
+// repeated lists the sessions that were late more than once. Every crashed client is late once.
 func (r *renewals) repeated() []fsm.SessionID {
 	all := slices.Sorted(maps.Keys(r.late))
 	return slices.DeleteFunc(all, func(id fsm.SessionID) bool { return r.late[id].times < 2 })

@@ -7,26 +7,26 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A place is that of a wait in the queue of one name.
+// A place identifies a waiter in one lock's queue.
 type place struct {
 	turn fsm.WaiterID
 	name string
 }
 
-// queues count how often names were granted while somebody waited for them.
+// queues counts how often each lock was granted while a client waited for it.
 type queues struct {
-	granted recent[string, uint64] // since the first wait that was seen
-	begun   recent[place, uint64]  // what that was when a wait began
-	long    []longWait             // those of the last look
+	granted recent[string, uint64] // since the first observed wait
+	begun   recent[place, uint64]  // the value of granted when each wait began
+	long    []longWait             // from the last scan
 }
 
-// A longWait is the longest one for a name.
+// A longWait is a lock's longest wait.
 type longWait struct {
 	name    string
 	waits   fsm.Duration
 	waiter  fsm.WaiterView
-	holder  *fsm.HolderView // the first one; nil if nobody holds it, since the waiter needs other names, too
-	granted uint64          // to others, since the wait began
+	holder  *fsm.HolderView // the first holder; nil if the waiter is blocked by other locks
+	granted uint64          // grants to other clients since the wait began
 }
 
 func newQueues() queues {
@@ -50,7 +50,7 @@ func (q *queues) add(c *fsm.Change) {
 	}
 }
 
-// look finds those who have waited for long: the first of each queue.
+// look finds the queues whose first waiter has waited at least waitMin.
 func (q *queues) look(node *Node) error {
 	var long []longWait
 	for after, more := "", true; more; more = after != "" {
@@ -78,7 +78,7 @@ func (q *queues) look(node *Node) error {
 			return err
 		}
 	}
-	q.long = slices.DeleteFunc(long, func(w longWait) bool { return w.waiter.Turn == 0 }) // it is over
+	q.long = slices.DeleteFunc(long, func(w longWait) bool { return w.waiter.Turn == 0 }) // the wait has ended
 	for i := range q.long {
 		w := &q.long[i]
 		if begun, known := q.begun.get(place{w.waiter.Turn, w.name}); known {

@@ -19,25 +19,25 @@ const (
 	typeText = "text/plain; charset=utf-8"
 )
 
-// Codes that do not follow from an HTTP status, nor from that of the machine.
+// Error codes that derive from neither an HTTP status nor a state machine status.
 const (
 	codeOverloaded = "overloaded"
 	codeNoSession  = "no_session"
 )
 
-// A refusal is an error with its answer. Each error under /v1 has a text for people and a code for programs.
+// A refusal is an error response. Every error under /v1 has a human-readable message and a
+// machine-readable code.
 type refusal struct {
-	status     int // of HTTP
+	status     int // HTTP status
 	code, text string
 }
 
-// Error implements error.
 func (r *refusal) Error() string { return r.text }
 
-// refuse returns an error whose code follows from the HTTP status.
+// refuse returns an error with the default code for the HTTP status.
 func refuse(status int, text string) error { return &refusal{status, codeOf(status), text} }
 
-// invalid is the error for a request that says something wrong.
+// invalid returns the error for a malformed request.
 func invalid(text string) error { return refuse(http.StatusBadRequest, text) }
 
 // codeOf returns the default code for an HTTP status.
@@ -75,7 +75,7 @@ type errorBody struct {
 	Code  string `json:"code"`
 }
 
-// fail answers with an error.
+// fail writes an error response.
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	a := s.refusalOf(w.Header(), r, err)
 	if a.status == http.StatusServiceUnavailable && w.Header().Get("Retry-After") == "" {
@@ -84,8 +84,8 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	writeJSON(w, a.status, errorBody{a.text, a.code})
 }
 
-// refusalOf returns the answer for an error, and sets its headers. Internal errors are logged and not shown to the
-// client.
+// refusalOf maps an error to its response and sets the headers. Internal errors are logged, and
+// hidden from the client.
 func (s *Server) refusalOf(h http.Header, r *http.Request, err error) *refusal {
 	if is, ok := errors.AsType[*refusal](err); ok {
 		return is
@@ -112,12 +112,12 @@ func (s *Server) refusalOf(h http.Header, r *http.Request, err error) *refusal {
 	case errors.Is(err, backend.ErrUnsupported):
 		status = http.StatusNotImplemented
 	case errors.Is(err, context.DeadlineExceeded):
-		status, err = http.StatusServiceUnavailable, errors.New("no answer in time, perhaps because there is no leader; with stale=true a read needs none")
+		status, err = http.StatusServiceUnavailable, errors.New("timed out, possibly because there is no leader; a read with stale=true needs none")
 	case errors.Is(err, backend.ErrUnavailable), errors.Is(err, backend.ErrUnknown), errors.Is(err, backend.ErrClosed),
 		errors.Is(err, context.Canceled):
 		status = http.StatusServiceUnavailable
 	default:
-		s.logger.Error("a request failed", "path", r.URL.Path, "error", err)
+		s.logger.Error("request failed", "path", r.URL.Path, "error", err)
 		err = errors.New("internal error: see the node's log")
 	}
 	return &refusal{status, codeOf(status), err.Error()}
@@ -128,32 +128,34 @@ func retryAfter(d time.Duration) string {
 	return strconv.Itoa(max(1, int((d+time.Second-1)/time.Second)))
 }
 
-// writeJSON sends an answer. It ignores errors, because then the client has disconnected.
+// writeJSON writes a response. It ignores write errors, which mean that the client has
+// disconnected.
 func writeJSON(w http.ResponseWriter, code int, document any) {
 	w.Header().Set("Content-Type", typeJSON)
 	w.WriteHeader(code)
 	_ = json.NewEncoder(w).Encode(document)
 }
 
-// answer sends what was asked for.
+// answer writes a successful response.
 func answer(w http.ResponseWriter, document any) error {
 	writeJSON(w, http.StatusOK, document)
 	return nil
 }
 
-// outcome returns nil if a command was executed with success, else the error for the client. It distinguishes commands
-// that were not executed from those whose outcome is unknown. wants are those of an acquire, else nil.
+// outcome returns nil if a command succeeded, and otherwise the error for the client. It
+// distinguishes commands that were not executed from those with an unknown outcome. wants is nil
+// unless the command is an acquire.
 func outcome(wants []fsm.LockSpec, result fsm.Result, err error) error {
 	switch {
-	case errors.Is(err, backend.ErrUnknown): // first, because the error may also contain the refusal of a repetition
+	case errors.Is(err, backend.ErrUnknown): // first: err may also wrap the rejection of a retry
 		return refuse(http.StatusGatewayTimeout,
-			"the request may or may not have been executed: repeat it with the same "+headerKey+", or read the lock: "+err.Error())
+			"the request may or may not have been executed: retry with the same "+headerKey+", or read the lock: "+err.Error())
 	case errors.Is(err, backend.ErrOverloaded):
 		return err
 	case errors.Is(err, backend.ErrNotAcquired):
 		return &refusal{http.StatusConflict, fsm.StatusTimeout.String(), err.Error()}
 	case errors.Is(err, backend.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
-		return refuse(http.StatusServiceUnavailable, "nothing was done, because no node with a leader answered in time: "+err.Error())
+		return refuse(http.StatusServiceUnavailable, "not executed: no node with a leader responded in time: "+err.Error())
 	case err != nil || result.Status == fsm.StatusOK:
 		return err
 	case result.Status == fsm.StatusNobody:
@@ -162,11 +164,10 @@ func outcome(wants []fsm.LockSpec, result fsm.Result, err error) error {
 	return &refusal{statusOf(result.Status), result.Status.String(), backend.Refusal(wants, result).Error()}
 }
 
-// errNoSession does not reveal whether a session exists, because the client may not be its owner.
-var errNoSession = &refusal{http.StatusNotFound, codeNoSession, "the session does not exist, has ended, or has another secret: open a new one"}
+// errNoSession does not reveal whether the session exists, because the client might not own it.
+var errNoSession = &refusal{http.StatusNotFound, codeNoSession, "unknown or expired session, or wrong secret: open a new one"}
 
-// statusOf returns the HTTP status for a refusal by the machine. The code is the name of the
-// machine's status.
+// statusOf maps a state machine status to an HTTP status.
 func statusOf(status fsm.Status) int {
 	switch status {
 	case fsm.StatusInvalid:

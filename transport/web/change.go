@@ -24,11 +24,11 @@ const (
 	headerKey    = "Idempotency-Key"
 )
 
-// bodyOf reads the body, whose size is limited already.
+// bodyOf reads the request body, whose size the caller has already limited.
 func bodyOf(r *http.Request) ([]byte, error) {
 	body, err := io.ReadAll(r.Body)
 	if large, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		return nil, refuse(http.StatusRequestEntityTooLarge, fmt.Sprintf("the body has more than %d bytes", large.Limit))
+		return nil, refuse(http.StatusRequestEntityTooLarge, fmt.Sprintf("the body exceeds %d bytes", large.Limit))
 	}
 	if err != nil {
 		return nil, invalid("cannot read the body: " + err.Error())
@@ -36,7 +36,8 @@ func bodyOf(r *http.Request) ([]byte, error) {
 	return body, nil
 }
 
-// decode reads the JSON body into the struct to and refuses unknown fields. An empty body leaves all fields at their defaults.
+// decode reads the JSON body into the struct to, and rejects unknown fields. An empty body leaves
+// all fields at their defaults.
 func decode(r *http.Request, to any) error {
 	body, err := bodyOf(r)
 	if err != nil || len(bytes.TrimSpace(body)) == 0 {
@@ -60,10 +61,9 @@ func decode(r *http.Request, to any) error {
 	return nil
 }
 
-// checkFields returns an error unless the body is one JSON object in which each field occurs once,
-// is spelt exactly, and has a value. The decoder alone would accept Session for session, null for
-// no value, and the last of two fields. With {"session":null}, a script whose variable is empty
-// would get a lock that does not belong to its session.
+// checkFields requires a single JSON object in which each field occurs once, is lowercase, and has
+// a value. The decoder alone would accept Session for session, null values, and duplicate fields.
+// With {"session":null}, a script with an unset variable would get a lock outside its session.
 func checkFields(body []byte) error {
 	d := json.NewDecoder(bytes.NewReader(body))
 	if first, err := d.Token(); err != nil || first != json.Delim('{') {
@@ -85,7 +85,7 @@ func checkFields(body []byte) error {
 		case seen[name]:
 			return fmt.Errorf("field %s occurs twice", name)
 		case value == nil || nested:
-			return fmt.Errorf("field %s must be a string or a number: leave it out if it has no value", name)
+			return fmt.Errorf("field %s must be a string or a number: omit it if it has no value", name)
 		}
 		seen[name] = true
 	}
@@ -93,12 +93,13 @@ func checkFields(body []byte) error {
 		return err
 	}
 	if _, more := d.Token(); more != io.EOF {
-		return errors.New("there is data after the JSON object")
+		return errors.New("unexpected data after the JSON object")
 	}
 	return nil
 }
 
-// milliseconds converts millis to a duration. If millis is less than 0 or more than most, the error says what it must be.
+// milliseconds converts millis to a duration. If it is outside [0, most], the error message is
+// must.
 func milliseconds(millis int64, most time.Duration, must string) (time.Duration, error) {
 	if millis < 0 || millis > int64(most/time.Millisecond) {
 		return 0, invalid(must)
@@ -106,28 +107,27 @@ func milliseconds(millis int64, most time.Duration, must string) (time.Duration,
 	return time.Duration(millis) * time.Millisecond, nil
 }
 
-// parseID parses the number of a session or grant, a decimal string. It returns false for 0 or an
-// invalid one.
+// parseID parses a decimal session or grant ID. It returns false if the ID is 0 or malformed.
 func parseID(text string) (uint64, bool) {
 	n, err := strconv.ParseUint(text, 10, 64)
 	return n, err == nil && n > 0
 }
 
-// secretOf reads a session's secret from the header. given is false if there is none.
+// secretOf reads the session secret from its header. given is false if the header is absent.
 func secretOf(r *http.Request) (secret fsm.Secret, given bool, err error) {
 	text := r.Header.Get(headerSecret)
 	if text == "" {
 		return secret, false, nil
 	}
 	raw, err := hex.DecodeString(text)
-	if err != nil || len(raw) != len(secret) { // the error must not contain the text, which may be a secret
+	if err != nil || len(raw) != len(secret) { // never echo text: it may be a secret
 		return secret, true, invalid(fmt.Sprintf("%s must be %d bytes in hexadecimal", headerSecret, len(secret)))
 	}
 	return fsm.Secret(raw), true, nil
 }
 
-// nonceOfKey returns a nonce made from the Idempotency-Key, its use and the client's identity, so that a
-// key for one use does not match another, nor that of another client. It is zero if there is no key.
+// nonceOfKey derives a nonce from the Idempotency-Key, its use and the client's identity, so that
+// keys do not collide across uses or clients. It returns zero if the request has no key.
 func nonceOfKey(r *http.Request, use ...string) (fsm.Nonce, error) {
 	key := r.Header.Get(headerKey)
 	switch {

@@ -18,7 +18,7 @@ import (
 	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
-// A testServer is a server with a log, and with methods to send requests to it.
+// A testServer is a server with a log and request helpers.
 type testServer struct {
 	*Server
 	t       *testing.T
@@ -92,8 +92,8 @@ func (ts *testServer) send(method, target, body string, headers ...string) (int,
 	return w.Code, got
 }
 
-// expect sends a request and fails the test unless the answer has this status, and this code if it
-// is an error.
+// expect sends a request, and fails the test unless the response has the given status and error
+// code.
 func (ts *testServer) expect(status int, code, method, target, body string, headers ...string) document {
 	ts.t.Helper()
 	got, answer := ts.send(method, target, body, headers...)
@@ -141,7 +141,7 @@ func TestLockWithoutASession(t *testing.T) {
 	ts.expect(200, "", "POST", "/v1/locks/a%2Fb/release", grant)
 	ts.expect(404, "not_held", "POST", "/v1/locks/a%2Fb/release", grant)
 	ts.expect(404, "not_held", "POST", "/v1/locks/a%2Fb/extend", fmt.Sprintf(`{"grant":%q,"max_hold_ms":1000}`, first["grant"]))
-	other.expect(409, "ended", "POST", "/v1/locks/a%2Fb/acquire", body, "Idempotency-Key: k") // a late copy
+	other.expect(409, "ended", "POST", "/v1/locks/a%2Fb/acquire", body, "Idempotency-Key: k") // a delayed duplicate
 	if next := ts.expect(200, "", "POST", "/v1/locks/a%2Fb/acquire", body, "Idempotency-Key: next"); next["token"] == first["token"] {
 		t.Error("another key has the first one's grant")
 	}
@@ -222,7 +222,8 @@ func TestOpenSessionWithKey(t *testing.T) {
 	}
 }
 
-// A client without a connection of its own says what belongs together. One that says nothing, or names other grants, waits.
+// A client declares nested acquires with within. If it omits that, or names other grants, it just
+// waits.
 func TestDeadlock(t *testing.T) {
 	ts := newTestServer(t, newBackend(t))
 	opened := ts.expect(200, "", "POST", "/v1/sessions", `{"ttl_ms":60000}`)
@@ -242,7 +243,7 @@ func TestDeadlock(t *testing.T) {
 	acquire(409, "timeout", "alone", y)
 }
 
-// The machine knows so many grants within which a request is. A client can send what it got, however deep it is.
+// The state machine limits the nesting depth, but a client can always send back what it received.
 func TestDeepWithin(t *testing.T) {
 	ts := newTestServer(t, newBackend(t))
 	opened := ts.expect(200, "", "POST", "/v1/sessions", `{"ttl_ms":60000}`)
@@ -288,7 +289,7 @@ func TestWaitEndsWithItsClient(t *testing.T) {
 	}
 }
 
-// Invalid requests are refused before a command is sent to the machine.
+// Invalid requests are rejected before they reach the state machine.
 func TestInvalidChanges(t *testing.T) {
 	ts := newTestServer(t, newBackend(t))
 	const acquire, ok = "/v1/locks/x/acquire", `{"max_hold_ms":60000}`
@@ -374,7 +375,7 @@ func TestInvalidChanges(t *testing.T) {
 	}
 }
 
-// A browser sends one origin. If there are two, one may be foreign.
+// A browser sends one origin. Of two, either could be an attacker's.
 func TestTwoOriginsAreRefused(t *testing.T) {
 	s := newTestServer(t, newBackend(t)).Server
 	for _, origins := range [][]string{{"http://127.0.0.1:7600", "http://evil.example"}, {"http://evil.example", "http://127.0.0.1:7600"}} {
@@ -420,8 +421,8 @@ func TestLossesInOrder(t *testing.T) {
 	}
 }
 
-// The error for a lock without session and deadline names the missing field. The machine would only
-// answer that the command is invalid.
+// The error for a lock without a session or deadline names the missing field. The state machine
+// would only call the command invalid.
 func TestHoldWithoutDeadline(t *testing.T) {
 	ts := newTestServer(t, newBackend(t))
 	answer := ts.expect(400, "invalid", "POST", "/v1/locks/x/acquire", "{}")
@@ -430,7 +431,7 @@ func TestHoldWithoutDeadline(t *testing.T) {
 	}
 }
 
-// A web page from the node itself may change something; the case of the host name does not matter.
+// The node's own pages can make changes, regardless of the host name's case.
 func TestSameOriginIsAllowed(t *testing.T) {
 	ts := newTestServer(t, newBackend(t))
 	const body = `{"max_hold_ms":60000,"mode":"shared"}`
@@ -438,7 +439,7 @@ func TestSameOriginIsAllowed(t *testing.T) {
 	ts.expect(200, "", "POST", "/v1/locks/x/acquire", body, "Host: Localhost:7600", "Origin: http://localhost:7600")
 }
 
-// Every answer is JSON, and every error has a code.
+// Every response is JSON, and every error has a code.
 func FuzzChange(f *testing.F) {
 	f.Add("POST", "/v1/locks/x/acquire", `{"max_hold_ms":60000}`, "1", "k")
 	f.Add("POST", "/v1/sessions", `{"ttl_ms":1000}`, strings.Repeat("ab", 32), "")
@@ -480,7 +481,7 @@ func TestMetricsHandler(t *testing.T) {
 	}
 }
 
-// A datedNode has another time at each look.
+// A datedNode returns a different time on each call.
 type datedNode struct {
 	fakeNode
 	now fsm.Instant
@@ -488,8 +489,8 @@ type datedNode struct {
 
 func (d *datedNode) Expiry() fsm.Instant { d.now++; return d.now }
 
-// TestRequestsAgeInTheGate: a request that waits until earlier ones have ended is as old as when it arrived. Its
-// client may have given up, and have sent another one.
+// A request's age counts from its arrival, including the time spent behind earlier requests. Its
+// client may have timed out and sent another.
 func TestRequestsAgeInTheGate(t *testing.T) {
 	s, err := newServer(new(datedNode), Options{})
 	if err != nil {

@@ -9,12 +9,12 @@ import (
 	"strings"
 )
 
-// check returns an error unless a request is one of a method that its path allows. One that may change something must be JSON, and
-// must not come from another origin's web page.
+// check verifies that a request uses the route's method. A mutating request must also be JSON, and
+// must not be cross-origin.
 //
-// A foreign web page can make a browser send a POST to any address, but the browser asks this
-// server first if the type is JSON, and adds the page's origin. A DELETE without a body needs no
-// type, because a browser always asks first.
+// Any web page can make a browser POST to any address, but for JSON the browser sends a preflight
+// request and adds the page's origin. A DELETE without a body needs no content type, because it is
+// always preflighted.
 func check(w http.ResponseWriter, r *http.Request, method string) error {
 	kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	read := method == http.MethodGet
@@ -26,25 +26,24 @@ func check(w http.ResponseWriter, r *http.Request, method string) error {
 		w.Header().Set("Allow", method)
 		return refuse(http.StatusMethodNotAllowed, "this path allows only "+strings.ReplaceAll(method, ", ", " and "))
 	case read && r.ContentLength != 0:
-		return refuse(http.StatusRequestEntityTooLarge, "this path allows no body")
+		return refuse(http.StatusRequestEntityTooLarge, "this path does not accept a body")
 	case read:
 		return nil
 	case !sameOrigin(r):
 		return errOrigin
 	case (method == http.MethodPost || r.ContentLength != 0) && kind != typeJSON:
 		return refuse(http.StatusUnsupportedMediaType, "the body must be JSON, with Content-Type: "+typeJSON)
-	case r.URL.RawQuery != "": // ignoring it would do something else than requested, and a secret in a URL gets into logs
+	case r.URL.RawQuery != "": // ignoring it would mislead, and secrets in URLs end up in logs
 		return invalid("query parameters are not allowed here: use the JSON body")
 	}
 	return nil
 }
 
-var errOrigin = refuse(http.StatusForbidden, "this request comes from a web page of another origin")
+var errOrigin = refuse(http.StatusForbidden, "cross-origin requests are not allowed")
 
-// sameOrigin reports whether a request comes from a web page of the host and port to which it was
-// sent. It is also true without an Origin header, which only browsers send. isOwnHost has checked
-// that host, but its rules are not enough for an origin: a foreign page may be at
-// http://203.0.113.5, or at another port of this machine.
+// sameOrigin reports whether the request's Origin header matches its host and port, or is absent
+// (only browsers send it). isOwnHost has already checked the host, but its rules are too lax for an
+// origin: an attacker's page could be at http://203.0.113.5, or on another port of this machine.
 func sameOrigin(r *http.Request) bool {
 	origins := r.Header.Values("Origin")
 	if len(origins) == 0 {
@@ -54,8 +53,8 @@ func sameOrigin(r *http.Request) bool {
 	return err == nil && len(origins) == 1 && u.Host != "" && strings.EqualFold(u.Host, r.Host)
 }
 
-// sameSite reports whether a browser, if it is one, says that no foreign page has caused the request. Browsers send
-// this header only to hosts that they trust, such as localhost.
+// sameSite returns false if a browser reports that another site's page caused the request. Browsers
+// send this header only to trustworthy origins, such as localhost.
 func sameSite(r *http.Request) bool {
 	switch r.Header.Get("Sec-Fetch-Site") {
 	case "", "same-origin", "none":
@@ -65,11 +64,10 @@ func sameSite(r *http.Request) bool {
 	}
 }
 
-// isOwnHost reports whether a request was sent to a host name that no attacker can own: an IP
-// address, localhost, a name without a dot, or one of Options.Hosts. It protects against DNS
-// rebinding: the owner of evil.example can point that name to this node's address, so that a
-// browser considers its page and this server one origin. The Host header of its requests is still
-// evil.example.
+// isOwnHost reports whether a request was sent to a host name that an attacker cannot own: an IP
+// address, localhost, a name without a dot, or one of Options.Hosts. This prevents DNS rebinding:
+// the owner of evil.example can point that name at this node, so that a browser treats the
+// attacker's page and this server as one origin, but the Host header still says evil.example.
 func (s *Server) isOwnHost(hostport string) bool {
 	host, _, err := net.SplitHostPort(hostport)
 	if err != nil {

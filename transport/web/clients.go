@@ -10,36 +10,36 @@ import (
 	"github.com/lockd-io/lockd/transport/access"
 )
 
-// Clients is the document of GET /v1/sessions.
+// Clients is the response to GET /v1/sessions.
 type Clients struct {
 	Sessions []ClientSession `json:"sessions"`
-	// More is the after of the next page; "" if there is none.
+	// More is the after parameter for the next page, or "" on the last page.
 	More       string           `json:"more,omitempty"`
 	Identities []ClientIdentity `json:"identities"`
-	// HoldNames are names that the identity holds without a session, if the request has one: the first ones.
+	// HoldNames lists the first locks that the requested identity holds without a session.
 	HoldNames []string `json:"hold_names,omitempty"`
 }
 
-// A ClientSession is one session in a list.
+// A ClientSession describes one session.
 type ClientSession struct {
 	Session       fsm.SessionID `json:"session,string"`
 	Label         string        `json:"label"`
-	Identity      string        `json:"identity"` // "" is a node, an operator, or a program that embeds a node
+	Identity      string        `json:"identity"` // "" for a node, an operator, or an embedding program
 	AgeMillis     int64         `json:"age_ms"`
-	ExpiresMillis int64         `json:"expires_in_ms"` // unless it is renewed
+	ExpiresMillis int64         `json:"expires_in_ms"` // unless renewed
 	Holds         uint32        `json:"holds"`
 	Waits         uint32        `json:"waits"`
-	HoldNames     []string      `json:"hold_names,omitempty"` // the first ones
+	HoldNames     []string      `json:"hold_names,omitempty"` // truncated
 	WaitNames     []string      `json:"wait_names,omitempty"`
 }
 
-// A ClientIdentity is what an identity has.
+// A ClientIdentity lists an identity's resource usage.
 type ClientIdentity struct {
 	Identity string        `json:"identity"`
 	Quotas   []ClientQuota `json:"quotas"`
 }
 
-// A ClientQuota says how much of a resource an identity has, and how much it may have now.
+// A ClientQuota is an identity's usage of a resource, and its current allowance.
 type ClientQuota struct {
 	Resource string `json:"resource"`
 	Used     int    `json:"used"`
@@ -65,7 +65,7 @@ func (s *Server) clients(w http.ResponseWriter, r *http.Request, _ string) error
 	}
 	after, valid := parseID(p.after)
 	if p.after != "" && !valid {
-		return invalid("after must be what the last page has as more")
+		return invalid("after must be the value of more from the previous page")
 	}
 	operator, err := s.clientOperator()
 	if err != nil {
@@ -100,16 +100,16 @@ func (s *Server) clients(w http.ResponseWriter, r *http.Request, _ string) error
 
 func millis(d fsm.Duration) int64 { return int64(d / fsm.Millisecond) }
 
-// Ended is the document of the paths that end what clients have.
+// Ended is the response to a request that ends a session or an identity.
 type Ended struct {
 	Ended int `json:"ended"`
 }
 
-// endSession ends a session of any client.
+// endSession ends any client's session.
 func (s *Server) endSession(w http.ResponseWriter, r *http.Request, id string) error {
 	number, valid := parseID(id)
 	if !valid {
-		return invalid("the id of a session is a decimal number")
+		return invalid("the session ID must be a decimal number")
 	}
 	operator, err := s.clientOperator()
 	if err != nil {
@@ -120,12 +120,12 @@ func (s *Server) endSession(w http.ResponseWriter, r *http.Request, id string) e
 	case err != nil:
 		return operatorError(err)
 	case !ended:
-		return &refusal{http.StatusNotFound, codeNoSession, "there is no such session"}
+		return &refusal{http.StatusNotFound, codeNoSession, "no such session"}
 	}
 	return answer(w, Ended{1})
 }
 
-// endIdentity ends all that an identity has.
+// endIdentity ends an identity's sessions, and everything that it holds without one.
 func (s *Server) endIdentity(w http.ResponseWriter, r *http.Request, identity string) error {
 	operator, err := s.clientOperator()
 	if err != nil {

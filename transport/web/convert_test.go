@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A reader without a session becomes a writer, and a copy of the request, through another node, gets the same grant.
+// A reader without a session upgrades, and a retry through another node gets the same grant.
 func TestConvert(t *testing.T) {
 	b := newBackend(t)
 	ts, other := newTestServer(t, b), newTestServer(t, b.Another())
@@ -32,7 +32,8 @@ func TestConvert(t *testing.T) {
 	}
 }
 
-// An upgrade with a key was refused because of another reader. A repeat, for lack of an answer, must not tell its client that he does not read any more.
+// An upgrade with a key was rejected because of another reader. A retry after a lost response must
+// not report that the shared hold has ended.
 func TestConvertAgainWithKey(t *testing.T) {
 	ts := newTestServer(t, newBackend(t))
 	const path = "/v1/locks/x/acquire"

@@ -1,5 +1,6 @@
-// Package web serves a node over HTTP/1: its state, for curl and for probes, and locks, for scripts and for languages without a client library.
-// docs/http.md describes the paths and their bodies; GET / lists them.
+// Package web serves a node over HTTP/1. It exposes the node's state to curl and health probes, and
+// locks to scripts and to languages without a client library. docs/http.md describes the API, and
+// GET / lists its paths.
 //
 //	server, err := web.New(svc, web.Options{})
 //	...
@@ -7,11 +8,14 @@
 //	...
 //	server.Shutdown(ctx)
 //
-// A client over HTTP does not number its commands. The server's agent.Agent does, in a session of this node, on behalf of the client's
-// session or of nobody. A wait belongs to its request and ends when the connection closes.
+// HTTP clients do not assign sequence numbers. The service's Agent does, in a session that belongs
+// to this node, on behalf of the client's session if it has one. A wait is tied to its request, and
+// ends when the connection closes.
 //
-// Web pages in a user's browser can do nothing here. Against DNS rebinding, all paths but the probes refuse requests with a foreign host name. No
-// answer allows another origin to read it. Requests that change something must be JSON, for which a browser asks first, and must not come from
-// another origin. The paths of a Guest, such as those of etcd's API (docs/etcd.md), are open to any Content-Type, because their clients send
-// none. They refuse what a browser sends for a foreign page by its Origin and Sec-Fetch-Site.
+// Third-party web pages cannot use this API through a visitor's browser. To prevent DNS rebinding,
+// every path except the probes rejects unrecognized host names. No response is readable
+// cross-origin. Mutating requests must be JSON, which browsers preflight, and must not be
+// cross-origin. The paths of a SubHandler, such as the etcd API (docs/etcd.md), accept any
+// Content-Type, because their clients send none. They rely on the Origin and Sec-Fetch-Site headers
+// instead.
 package web

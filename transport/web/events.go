@@ -13,7 +13,8 @@ import (
 	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
-// followEvents sends what happens to the locks of a prefix, in the order of the log, until the client goes or loses its rights.
+// followEvents streams the events of the locks under a prefix, in log order, until the client
+// disconnects or loses its rights.
 func (s *Server) followEvents(w http.ResponseWriter, r *http.Request) error {
 	if !sameOrigin(r) || !sameSite(r) {
 		return errOrigin
@@ -22,7 +23,7 @@ func (s *Server) followEvents(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return invalid(err.Error())
 	}
-	after, err := strconv.ParseUint(cmp.Or(r.Header.Get("Last-Event-ID"), p.after, "0"), 10, 64) // the header is of a browser that comes again
+	after, err := strconv.ParseUint(cmp.Or(r.Header.Get("Last-Event-ID"), p.after, "0"), 10, 64)
 	if err != nil {
 		return invalid("after must be the index of an event")
 	}
@@ -35,7 +36,7 @@ func (s *Server) followEvents(w http.ResponseWriter, r *http.Request) error {
 		case err != nil && !began:
 			return err
 		case err != nil:
-			return nil // the client has gone, is too slow, or the node stops: it can go on after the last event
+			return nil // disconnect, slow client or shutdown: the client can resume
 		case !began:
 			w.Header().Set("Content-Type", typeEvents)
 			message = fmt.Appendf(nil, ": events\nid: %d\n\n", events.Index)
@@ -43,19 +44,20 @@ func (s *Server) followEvents(w http.ResponseWriter, r *http.Request) error {
 			message = describe(&events)
 		}
 		if _, err := to.Write(message); err != nil || to.conn.Flush() != nil {
-			return nil // the client has gone
+			return nil // the client has disconnected
 		}
 		began, last = true, events.Index
 	}
 	return nil
 }
 
-// describe encodes events. The last message has the index after which to go on; it may have no event.
+// describe encodes events as server-sent events. The last message carries only the index to resume
+// from.
 func describe(events *backend.Events) (messages []byte) {
 	for i := range events.All {
 		text, err := json.Marshal(jsondoc.NewEvent(&events.All[i]))
 		if err != nil {
-			panic("web: " + err.Error()) // only texts and numbers
+			panic("web: " + err.Error()) // cannot fail: only strings and numbers
 		}
 		messages = fmt.Appendf(messages, "data: %s\n\n", text)
 	}

@@ -11,7 +11,8 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// Events are those of a prefix, and after them comes where to go on. What is not kept any more is refused, and the end of the server ends the stream.
+// Events are filtered by prefix and followed by the index to resume from. Discarded history is an
+// error, and shutdown ends the stream.
 func TestEvents(t *testing.T) {
 	n := &fakeNode{}
 	n.changes.Reset(20)
@@ -62,7 +63,7 @@ func TestEvents(t *testing.T) {
 		defer close(ended)
 		get(s.Handler(), "/v1/events")
 	}()
-	time.Sleep(10 * time.Millisecond) // also if the request comes later, it ends
+	time.Sleep(10 * time.Millisecond) // the request ends even if it arrives later
 	if err := closeServer(t.Context(), s); err != nil {
 		t.Error(err)
 	}

@@ -21,11 +21,10 @@ type grantAnswer struct {
 	Token   fsm.Token      `json:"token,string"`
 	Mode    string         `json:"mode,omitempty"`
 	Permits uint32         `json:"permits,omitempty"`
-	// ExpiresMillis is the remaining time until max_hold_ms ends the grant, counted from the moment
-	// when the lock was granted, which is not before the request was sent. It is absent without
-	// max_hold_ms.
+	// ExpiresMillis is the time until max_hold_ms ends the grant. It counts from the moment of the
+	// grant, which is never before the request was sent. It is absent without max_hold_ms.
 	ExpiresMillis int64 `json:"expires_in_ms,omitempty"`
-	// Within is for acquires that are made while this lock is held. It is absent without a session.
+	// Within is passed to acquires that are nested in this one. It is absent without a session.
 	Within string `json:"within,omitempty"`
 }
 
@@ -43,12 +42,12 @@ func grantOf(name string, to agent.Beneficiary, r fsm.Result) grantAnswer {
 type grantRequest struct {
 	Session       *string `json:"session"`
 	Grant         string  `json:"grant"`
-	MaxHoldMillis int64   `json:"max_hold_ms"`  // of extend
-	Value         *string `json:"value"`        // of store
-	Base64        []byte  `json:"value_base64"` // the same
+	MaxHoldMillis int64   `json:"max_hold_ms"`  // extend only
+	Value         *string `json:"value"`        // store only
+	Base64        []byte  `json:"value_base64"` // store only
 }
 
-// grantToChange reads the grant of a request to release it, to extend it, or to store the value of its lock.
+// grantToChange parses a release, extend or store request.
 func grantToChange(r *http.Request, name, verb string) (q grantRequest, to agent.Beneficiary, g fsm.GrantID, err error) {
 	if err = decode(r, &q); err == nil {
 		to, err = beneficiary(r, q.Session)
@@ -64,12 +63,11 @@ func grantToChange(r *http.Request, name, verb string) (q grantRequest, to agent
 	case verb != "extend" && q.MaxHoldMillis != 0:
 		err = invalid("max_hold_ms is not allowed: it is for acquire and extend")
 	case verb != "store" && (q.Value != nil || q.Base64 != nil):
-		err = invalid("a value is not allowed: it is for store")
+		err = invalid("value is not allowed: it is for store")
 	}
 	return q, to, g, err
 }
 
-// release releases a grant.
 func (s *Server) release(w http.ResponseWriter, r *http.Request, name string) error {
 	_, to, g, err := grantToChange(r, name, "release")
 	if err != nil {
@@ -79,7 +77,7 @@ func (s *Server) release(w http.ResponseWriter, r *http.Request, name string) er
 	to.Own = to.Session == fsm.ReservedSession && !who.MayDo(acquireLock, name)
 	result, err := s.service.Agent.Release(r.Context(), to, name, g)
 	if to.Own && err == nil && result.Status == fsm.StatusNotHeld {
-		return who.CheckAs(releaseLock, acquireLock, name) // it may be the lock of another
+		return who.CheckAs(releaseLock, acquireLock, name) // the lock may be another client's
 	}
 	if err := outcome(nil, result, err); err != nil {
 		return err
@@ -87,7 +85,7 @@ func (s *Server) release(w http.ResponseWriter, r *http.Request, name string) er
 	return answer(w, grantOf(name, to, result))
 }
 
-// extend moves the deadline of a grant to a later time, never to an earlier one.
+// extend postpones a grant's deadline. It never shortens the hold.
 func (s *Server) extend(w http.ResponseWriter, r *http.Request, name string) error {
 	q, to, g, err := grantToChange(r, name, "extend")
 	if err != nil {
@@ -118,7 +116,7 @@ type acquireRequest struct {
 	Converts      string  `json:"converts"`
 }
 
-// want returns what the request asks for, or an error for people.
+// want returns the lock that the request asks for, or a human-readable error.
 func (q *acquireRequest) want(name string) (fsm.LockSpec, error) {
 	if q.Mode == "" && q.Permits > 0 {
 		q.Mode = "permits"
@@ -144,7 +142,7 @@ func (q *acquireRequest) want(name string) (fsm.LockSpec, error) {
 	return fsm.LockSpec{}, invalid("mode must be exclusive, shared or permits")
 }
 
-// ask returns the request for the agent, or an error for people.
+// ask converts the request for the agent, or returns a human-readable error.
 func (q *acquireRequest) ask(to agent.Beneficiary, name string) (agent.Request, error) {
 	want, err := q.want(name)
 	wait, waitErr := milliseconds(q.WaitMillis, waitMax, "wait_ms must be 0 to "+strconv.FormatInt(waitMax.Milliseconds(), 10))
@@ -161,10 +159,10 @@ func (q *acquireRequest) ask(to agent.Beneficiary, name string) (agent.Request, 
 	switch err := cmp.Or(err, waitErr, holdErr, leastErr, convertsErr); {
 	case err != nil:
 		return ask, err
-	case q.Within != "" && len(ask.Within) == 0: // such as the "null" that jq makes of a missing field: its sender relies on being told of deadlocks
-		return ask, invalid("within must be what an acquire with a session returned as within; leave it out if there was none")
+	case q.Within != "" && len(ask.Within) == 0: // such as jq's "null": deadlocks would go undetected
+		return ask, invalid("within must be a value that an acquire with a session returned; otherwise omit it")
 	case valid && (hold > 0 || least > 0 || want.Kind != fsm.KindLock):
-		return ask, invalid("converts changes the mode to exclusive or shared, and nothing else: leave out max_hold_ms, min_hold_ms and permits")
+		return ask, invalid("converts only changes the mode to exclusive or shared: omit max_hold_ms, min_hold_ms and permits")
 	case !valid && hold == 0 && to.Session == fsm.ReservedSession:
 		return ask, invalid("max_hold_ms is required without a session, because nothing else would release the lock")
 	case hold > 0 && least > hold:
@@ -173,7 +171,7 @@ func (q *acquireRequest) ask(to agent.Beneficiary, name string) (agent.Request, 
 	return ask, nil
 }
 
-// acquire answers when the lock is held, or when it is certain that it will not be.
+// acquire responds once the lock is granted, or definitely will not be.
 func (s *Server) acquire(w http.ResponseWriter, r *http.Request, name string) error {
 	expires := s.service.Expiry(r.Context())
 	var q acquireRequest
@@ -196,7 +194,7 @@ func (s *Server) acquire(w http.ResponseWriter, r *http.Request, name string) er
 	wait := ask.Wait
 	who := access.From(r.Context())
 	if wait > 0 {
-		// dispatch has counted it as a request that ends soon.
+		// dispatch admitted the request as a short one.
 		if err := s.service.Usage.Of(who.IdentityOrAddress()).Check(usage.Requests, usage.Ordinary); err != nil {
 			return err
 		}
@@ -204,9 +202,9 @@ func (s *Server) acquire(w http.ResponseWriter, r *http.Request, name string) er
 		leave := s.run(&w, &r)
 		defer leave()
 	}
-	// Without the read deadline, the server can notice at any time during the wait that the client has disconnected.
+	// Clear the read deadline, so that the server notices a disconnect at any point in the wait.
 	c := http.NewResponseController(w)
-	_ = c.SetReadDeadline(time.Time{}) // not supported by the recorder of a test
+	_ = c.SetReadDeadline(time.Time{}) // test recorders do not support deadlines
 	_ = c.SetWriteDeadline(time.Now().Add(wait + changeTimeout + answerTimeout))
 	ctx, cancel := context.WithTimeout(r.Context(), wait+changeTimeout)
 	defer cancel()
@@ -215,11 +213,11 @@ func (s *Server) acquire(w http.ResponseWriter, r *http.Request, name string) er
 	switch {
 	case key != fsm.Nonce{} && err == nil && result.Status == fsm.StatusInvalid && result.Limit == 0:
 		return invalid("the " + headerKey + " was used for a request with another mode, permits, max_hold_ms or min_hold_ms: " +
-			"repeat that request exactly, or use another key")
+			"retry that request unchanged, or use another key")
 	case err == nil && result.Status == fsm.StatusForced:
 		return &refusal{http.StatusConflict, result.Status.String(), "an operator has ended this wait (lockd sessions end)"}
 	case err == nil && result.Status == fsm.StatusNotHeld && key != fsm.Nonce{}:
-		return &refusal{http.StatusConflict, "ended", "this " + headerKey + " is used up: its lock was released, its time is over, somebody else had it, " +
+		return &refusal{http.StatusConflict, "ended", "this " + headerKey + " is used up: its lock was released, expired or was busy, " +
 			"or the grant that it converts has ended: use a new key for each acquire"}
 	}
 	if err := outcome(ask.Specs, result, err); err != nil {
@@ -233,11 +231,11 @@ func (s *Server) acquire(w http.ResponseWriter, r *http.Request, name string) er
 	return answer(w, a)
 }
 
-// beneficiary returns on whose behalf the request is: a session or nobody. A secret without a session is an error,
-// because the client expects a lock that ends with its session.
+// beneficiary returns the party that the request acts for, with or without a session. A secret
+// without a session is an error, because the client expects the lock to end with its session.
 func beneficiary(r *http.Request, session *string) (agent.Beneficiary, error) {
 	if session == nil && r.Header.Get(headerSecret) != "" {
-		return agent.Beneficiary{}, invalid(headerSecret + " needs a session: set the field session, or leave out the header")
+		return agent.Beneficiary{}, invalid(headerSecret + " needs a session: set the field session, or omit the header")
 	}
 	if session == nil {
 		return agent.Beneficiary{Identity: access.From(r.Context()).IdentityOrAddress()}, nil

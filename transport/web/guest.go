@@ -11,18 +11,18 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// A Guest serves another API on the same port. Its requests have the same limits and the same protection against
-// web pages as those of this package, but any Content-Type, and no limit of time: a wait or a stream ends when the
-// connection closes.
+// A Guest serves another API on the same port. Its requests are subject to the same quotas and
+// cross-origin checks as the others, but can have any Content-Type and have no timeout: a wait or a
+// stream ends when the connection closes.
 type Guest interface {
 	http.Handler
-	// Has tells whether a path is the guest's.
+	// Has reports whether the handler serves a path.
 	Has(path string) bool
-	// Waits tells whether a request to such a path may last until something happens.
+	// Waits reports whether a request to the path can block indefinitely.
 	Waits(path string) bool
 }
 
-// serveGuest checks a request to the guest and calls it, with the whole body in memory.
+// serveGuest checks a request, buffers its body, and passes it to the SubHandler.
 func (s *Server) serveGuest(w http.ResponseWriter, r *http.Request) error {
 	if !sameOrigin(r) || !sameSite(r) {
 		w.Header().Set("Connection", "close")
@@ -50,25 +50,25 @@ func (s *Server) serveGuest(w http.ResponseWriter, r *http.Request) error {
 	answer := &patientWriter{ResponseWriter: w, conn: http.NewResponseController(w), usage: who.Usage()}
 	defer func() {
 		if !answer.ended {
-			answer.extend() // for what is still in the buffer
+			answer.extend() // for the buffered remainder
 		}
 	}()
 	s.guest.ServeHTTP(answer, r)
 	return nil
 }
 
-// A patientWriter limits the time of each write, instead of that of the whole answer.
+// A patientWriter applies a deadline to each write, instead of to the whole response.
 type patientWriter struct {
 	http.ResponseWriter
 	conn  *http.ResponseController
-	usage *usage.Conn // nil: what is written does not count
-	ended bool        // the client must read other replies first
+	usage *usage.Conn // if nil, writes do not count against a quota
+	ended bool        // the client has exceeded its quota of unread bytes
 }
 
 func (w *patientWriter) extend() { _ = w.conn.SetWriteDeadline(time.Now().Add(answerTimeout)) }
 
-// Write implements http.ResponseWriter. If there is no room for what is written, it ends the connection: a
-// part of the answer may have been sent.
+// Write implements http.ResponseWriter. If b exceeds the client's quota, Write aborts the
+// connection, because part of the response may already have been sent.
 func (w *patientWriter) Write(b []byte) (int, error) {
 	if w.ended {
 		return 0, http.ErrAbortHandler

@@ -22,13 +22,13 @@ type guest struct{ http.HandlerFunc }
 func (guest) Has(path string) bool   { return strings.HasPrefix(path, "/guest/") }
 func (guest) Waits(path string) bool { return strings.HasSuffix(path, "wait") }
 
-// talkToGuest sends the request of a POST to a guest, over a connection in memory.
+// talkToGuest sends a POST to a SubHandler over an in-memory connection.
 func talkToGuest(t *testing.T, serve http.HandlerFunc, talk func(net.Conn)) {
 	t.Helper()
 	talkToCountedGuest(t, nil, serve, talk)
 }
 
-// A countedConn counts what it uses, as those of a port do.
+// A countedConn tracks its usage, like a port's connections.
 type countedConn struct {
 	net.Conn
 	usage *usage.Conn
@@ -54,7 +54,7 @@ func talkToCountedGuest(t *testing.T, count *usage.Conn, serve http.HandlerFunc,
 	<-served
 }
 
-// A stream may last for days, also if it is silent for hours. It ends when the client closes the connection.
+// A stream can last for days, even if it is idle for hours. It ends when the client disconnects.
 func TestGuestHasNoDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ended := false
@@ -86,7 +86,7 @@ func TestGuestHasNoDeadline(t *testing.T) {
 	})
 }
 
-// An answer that comes late is complete.
+// A late response is still complete.
 func TestGuestAnswersLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		talkToGuest(t, func(w http.ResponseWriter, _ *http.Request) {
@@ -121,7 +121,7 @@ func TestGuestOfASlowReader(t *testing.T) {
 	})
 }
 
-// A guest's requests are limited and protected as all others.
+// A SubHandler's requests have the same limits and protections as all others.
 func TestGuestIsProtected(t *testing.T) {
 	echo := guest{func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -144,7 +144,7 @@ func TestGuestIsProtected(t *testing.T) {
 	ts.expect(429, "limit", "POST", "/guest/x", "{}")
 }
 
-// A stuckWriter is for a client that does not read its answer.
+// A stuckWriter simulates a client that does not read its response.
 type stuckWriter struct {
 	*httptest.ResponseRecorder
 	release chan struct{}
@@ -155,7 +155,7 @@ func (w stuckWriter) Write(b []byte) (int, error) {
 	return w.ResponseRecorder.Write(b)
 }
 
-// TestUnreadAnswersDelayNobody: answers that are not read keep no other request of the same client waiting.
+// Unread responses do not block the same client's other requests.
 func TestUnreadAnswersDelayNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := serverFor(t, &fakeNode{}, Options{Guest: guest{func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "a page") }}})
@@ -165,7 +165,7 @@ func TestUnreadAnswersDelayNobody(t *testing.T) {
 			s.Handler().ServeHTTP(w, r)
 		}
 		release := make(chan struct{})
-		for range 1100 { // more than the requests of a client that may run at a time
+		for range 1100 { // more than a client can run concurrently
 			go ask(stuckWriter{httptest.NewRecorder(), release})
 		}
 		synctest.Wait()
@@ -189,8 +189,8 @@ func TestUnreadAnswersDelayNobody(t *testing.T) {
 	})
 }
 
-// TestAnswerBeyondQuota: an answer for which the client's quota has no room ends the connection. The client
-// does not take a part of it for the whole.
+// A response that exceeds the client's quota aborts the connection, so that the client cannot
+// mistake a fragment for the whole.
 func TestAnswerBeyondQuota(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := usage.New().WithLimit(usage.UnreadBytes, 1<<20)

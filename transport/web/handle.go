@@ -10,12 +10,12 @@ import (
 	"github.com/lockd-io/lockd/transport/agent"
 )
 
-// A client names its grant by a handle, the field grant: what acquire has returned. With a session, that is the number of the grant, since the
-// session's secret proves the right to it. Without one, a proof follows the number: 20 digits, which no list and no event shows.
+// A client refers to its grant by a handle, which acquire returns in the field grant. With a
+// session, the handle is the grant ID, because the session secret proves ownership. Without one,
+// the ID is followed by a 20-digit proof that no listing or event reveals.
 
-const proofDigits = 20 // of the highest uint64
+const proofDigits = 20 // enough for any uint64
 
-// handleOf is the handle of a grant.
 func handleOf(to agent.Beneficiary, g fsm.GrantID) string {
 	if to.Session != fsm.ReservedSession {
 		return g.String()
@@ -23,13 +23,13 @@ func handleOf(to agent.Beneficiary, g fsm.GrantID) string {
 	return fmt.Sprintf("%s%0*d", g, proofDigits, to.Proof)
 }
 
-// parseHandle reads the handle of a grant, and adds the proof to its beneficiary. field is for the error.
+// parseHandle parses a handle and stores its proof in to. field names the handle in errors.
 func parseHandle(text, field string, to *agent.Beneficiary) (fsm.GrantID, error) {
 	number := text
 	if to.Session == fsm.ReservedSession {
 		at := len(text) - proofDigits
 		if _, known := parseID(text); at < 1 && known {
-			return 0, invalid(field + " must be all digits that acquire returned: the number of the grant, which lists and events show, is not enough without a session")
+			return 0, invalid(field + " must be the full handle that acquire returned: without a session, the grant ID from lists and events is not enough")
 		}
 		var err error
 		if at > 0 {
@@ -47,8 +47,8 @@ func parseHandle(text, field string, to *agent.Beneficiary) (fsm.GrantID, error)
 	return fsm.GrantID(id), nil
 }
 
-// newProof returns the proof for a new grant without a session. With an Idempotency-Key it follows from that, so that a client which repeats its
-// request gets the same handle from any node.
+// newProof returns the proof for a new grant without a session. It is derived from the
+// Idempotency-Key, if there is one, so that a retry gets the same handle from any node.
 func newProof(r *http.Request, name string) (uint64, error) {
 	n, err := nonceOfKey(r, "proof", name)
 	if err == nil && n == (fsm.Nonce{}) {

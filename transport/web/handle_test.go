@@ -6,8 +6,9 @@ import (
 	"testing"
 )
 
-// Lists and events show the numbers of grants, sessions and tokens. A client that only knows these can neither end, nor extend, nor take over a lock
-// without a session, nor store its value. One that has what acquire has returned can, through any node.
+// Listings and events reveal grant IDs, session IDs and tokens. They are not enough to release,
+// extend or convert a sessionless lock, or to store its value. The handle from acquire is, through
+// any node.
 func TestNumberIsNoCredential(t *testing.T) {
 	b := newBackend(t)
 	ts, other := newTestServer(t, b), newTestServer(t, b.Another())
@@ -34,6 +35,6 @@ func TestNumberIsNoCredential(t *testing.T) {
 		}
 	}
 	shared := other.expect(200, "", "POST", "/v1/locks/x/acquire", fmt.Sprintf(`{"converts":%q,"mode":"shared"}`, grant))
-	ts.expect(404, "not_held", "POST", "/v1/locks/x/release", fmt.Sprintf(`{"grant":%q}`, grant)) // it has another number now
+	ts.expect(404, "not_held", "POST", "/v1/locks/x/release", fmt.Sprintf(`{"grant":%q}`, grant)) // its ID has changed
 	ts.expect(200, "", "POST", "/v1/locks/x/release", fmt.Sprintf(`{"grant":%q}`, shared["grant"]))
 }

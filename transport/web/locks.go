@@ -22,7 +22,7 @@ func (s *Server) lock(w http.ResponseWriter, r *http.Request, name string) error
 	case err != nil:
 		return invalid(err.Error())
 	case name == "":
-		return refuse(http.StatusNotFound, "the name of the lock is missing")
+		return refuse(http.StatusNotFound, "the lock name is missing")
 	case !fsm.ValidName(name):
 		return invalid(fsm.LimitName.String())
 	}
@@ -31,7 +31,7 @@ func (s *Server) lock(w http.ResponseWriter, r *http.Request, name string) error
 		return err
 	}
 	access.From(r.Context()).RedactLocks(view.Locks)
-	found := fsm.LockView{Name: name} // unused, unless the view contains it
+	found := fsm.LockView{Name: name} // a lock that the view omits is unused
 	for _, l := range view.Locks {
 		if l.Name == name {
 			found = l
@@ -79,18 +79,18 @@ func writePage(out *bufio.Writer, view *backend.View) {
 	_ = out.Flush()
 }
 
-// setAsOfHeaders tells the client how recent the answer is.
+// setAsOfHeaders reports how recent the response is.
 func setAsOfHeaders(w http.ResponseWriter, view *backend.View) {
 	w.Header().Set("Lockd-Applied-Index", strconv.FormatUint(uint64(view.Index), 10))
 	w.Header().Set("Lockd-Machine-Time-Ms", strconv.FormatInt(int64(view.At)/int64(fsm.Millisecond), 10))
 }
 
-// parameters are the checked query parameters of a request.
+// parameters are a request's validated query parameters.
 type parameters struct {
 	prefix, after string
 	lock          string // "", or a valid name
 	limit         int
-	// Of sessions.
+	// For listing sessions.
 	identity, client, afterIdentity string
 	stale                           bool
 }

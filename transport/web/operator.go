@@ -11,7 +11,8 @@ import (
 	"github.com/lockd-io/lockd/transport/access"
 )
 
-// forceRelease ends what others hold, as `lockd release --force` does. With a token, it ends only that hold: an operator may take minutes to confirm.
+// forceRelease is the equivalent of lockd release --force. Given a token, it ends only that hold,
+// because an operator can take minutes to confirm.
 func (s *Server) forceRelease(w http.ResponseWriter, r *http.Request, name string) error {
 	var body struct {
 		Session string `json:"session"`
@@ -22,11 +23,11 @@ func (s *Server) forceRelease(w http.ResponseWriter, r *http.Request, name strin
 	}
 	session, given := parseID(body.Session)
 	if body.Session != "" && !given {
-		return invalid("session must be the number of a session")
+		return invalid("session must be a session ID")
 	}
 	token, known := parseID(body.Token)
 	if body.Token != "" && !known {
-		return invalid("token must be that of a hold")
+		return invalid("token must be a fencing token")
 	}
 	if !fsm.ValidName(name) {
 		return invalid(fsm.LimitName.String())
@@ -44,7 +45,7 @@ func (s *Server) forceRelease(w http.ResponseWriter, r *http.Request, name strin
 	return answer(w, ended)
 }
 
-// transfer makes another node the leader.
+// transfer transfers leadership to another node.
 func (s *Server) transfer(w http.ResponseWriter, r *http.Request, _ string) error {
 	var body struct {
 		Node string `json:"node"`
@@ -64,15 +65,15 @@ func (s *Server) transfer(w http.ResponseWriter, r *http.Request, _ string) erro
 	return answer(w, map[string][]string{"steps": steps})
 }
 
-// operatorError says whether a change of the cluster may have been made.
+// operatorError tells the client whether a cluster change might have taken effect.
 func operatorError(err error) error {
 	switch {
-	case errors.Is(err, backend.ErrRefused): // first, since nothing was changed then, also if the time is up
+	case errors.Is(err, backend.ErrRefused): // first: nothing changed, even if the deadline has passed too
 		return &refusal{http.StatusConflict, "refused", err.Error()}
 	case errors.Is(err, backend.ErrUnavailable) && !errors.Is(err, backend.ErrUnknown):
 		return outcome(nil, fsm.Result{}, err)
 	case errors.Is(err, backend.ErrUnknown), errors.Is(err, context.DeadlineExceeded):
-		return refuse(http.StatusGatewayTimeout, "it may or may not have been done: look before you repeat it: "+err.Error())
+		return refuse(http.StatusGatewayTimeout, "outcome unknown: check the cluster before retrying: "+err.Error())
 	}
 	return err
 }

@@ -16,15 +16,15 @@ import (
 
 const typeEvents = "text/event-stream"
 
-// wantsEvents tells whether the client wants one summary after the other.
+// wantsEvents reports whether the client asked for a stream.
 func wantsEvents(r *http.Request) bool { return strings.Contains(r.Header.Get("Accept"), typeEvents) }
 
-// watch begins to look at the board, and at the lock that the query names, until end is called.
+// watch subscribes to the board, and to the lock that the query names, until end is called.
 func (s *Server) watch(r *http.Request) (viewer *overview.Viewer, end func(), err error) {
 	if s.board == nil {
 		return nil, nil, noRoute(r.Method, r.URL.Path)
 	}
-	if !sameOrigin(r) || !sameSite(r) { // a foreign page cannot read the answer, but could take the places of viewers
+	if !sameOrigin(r) || !sameSite(r) { // a cross-origin page could use up the viewer quota
 		return nil, nil, errOrigin
 	}
 	p, err := parse(r, "lock")
@@ -43,7 +43,7 @@ func (s *Server) watch(r *http.Request) (viewer *overview.Viewer, end func(), er
 	return viewer, func() { viewer.Close(); free() }, nil
 }
 
-// showOverview answers with one summary. If nobody else looks, it counts changes for a second before.
+// showOverview responds with one page. Without other viewers, it first measures rates for a second.
 func (s *Server) showOverview(w http.ResponseWriter, r *http.Request, _ string) error {
 	viewer, end, err := s.watch(r)
 	if err != nil {
@@ -69,7 +69,7 @@ func (s *Server) showFindings(w http.ResponseWriter, r *http.Request, _ string) 
 	return answer(w, s.survey(0, readTimeout).Report(access.From(r.Context())))
 }
 
-// showAdvice answers with what the node has found out, as far as the client may read the names.
+// showAdvice responds with the advice about locks that the client can read.
 func (s *Server) showAdvice(w http.ResponseWriter, r *http.Request, _ string) error {
 	if s.advisor == nil {
 		return noRoute(r.Method, r.URL.Path)
@@ -77,7 +77,8 @@ func (s *Server) showAdvice(w http.ResponseWriter, r *http.Request, _ string) er
 	return answer(w, s.advisor.Advice(access.From(r.Context())))
 }
 
-// streamOverview sends a summary whenever something has changed, about once a second, until the client goes or loses its rights.
+// streamOverview sends a page whenever it changes, about once a second, until the client
+// disconnects or loses its rights.
 func (s *Server) streamOverview(w http.ResponseWriter, r *http.Request) error {
 	viewer, end, err := s.watch(r)
 	if err != nil {
@@ -91,14 +92,14 @@ func (s *Server) streamOverview(w http.ResponseWriter, r *http.Request) error {
 	for heard := time.Now(); access.From(r.Context()).Known(); {
 		ctx, cancel := context.WithDeadline(r.Context(), heard.Add(heartbeatInterval))
 		page, err := viewer.Next(ctx)
-		silent := ctx.Err() != nil && r.Context().Err() == nil // for too long
+		silent := ctx.Err() != nil && r.Context().Err() == nil // a heartbeat is due
 		cancel()
 		if err != nil && !silent {
-			return nil // the client has gone, or the node stops
+			return nil // the client has disconnected, or the node is stopping
 		}
 		message := []byte(": still here\n\n")
 		if err == nil {
-			timeless := *page // since the time always differs
+			timeless := *page // compare without the time, which always differs
 			timeless.Now = 0
 			if now := encode(&timeless); !bytes.Equal(now, last) {
 				last, message = now, fmt.Appendf(nil, "data: %s\n\n", encode(page))
@@ -107,7 +108,7 @@ func (s *Server) streamOverview(w http.ResponseWriter, r *http.Request) error {
 			}
 		}
 		if _, err := to.Write(message); err != nil || to.conn.Flush() != nil {
-			return nil // the client has gone
+			return nil // the client has disconnected
 		}
 		heard = time.Now()
 	}
@@ -117,7 +118,7 @@ func (s *Server) streamOverview(w http.ResponseWriter, r *http.Request) error {
 func encode(page *overview.Page) []byte {
 	text, err := json.Marshal(page)
 	if err != nil {
-		panic("web: " + err.Error()) // cannot fail: only texts and numbers
+		panic("web: " + err.Error()) // cannot fail: only strings and numbers
 	}
 	return text
 }

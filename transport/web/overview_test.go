@@ -25,7 +25,7 @@ import (
 	"github.com/lockd-io/lockd/transport/web/overview"
 )
 
-// An operated node does what operators say, and nothing happens to its locks by itself.
+// An operated node executes operators' requests, and its locks never change by themselves.
 type operated struct {
 	fakeNode
 	admin.Operator
@@ -50,7 +50,7 @@ func (n *operated) ChangeMembers(_ context.Context, c admin.MemberChange, progre
 	return n.fails
 }
 
-// quiet is a follower of a node where nothing happens.
+// quiet is a change feed without changes.
 type quiet struct{}
 
 func (quiet) Next(ctx context.Context, dst []fsm.Change) ([]fsm.Change, error) { return dst, ctx.Err() }
@@ -79,7 +79,7 @@ func newOperated(t *testing.T) (*operated, *Server) {
 	return n, s
 }
 
-// The page may only use its own files, and nobody may show it in a page of theirs.
+// The page can use only its own files, and cannot be framed.
 func TestPageHeaders(t *testing.T) {
 	_, s := newOperated(t)
 	for path, kind := range map[string]string{"/ui": "text/html; charset=utf-8", "/ui/app.js": "text/javascript; charset=utf-8", "/ui/style.css": "text/css; charset=utf-8"} {
@@ -96,7 +96,7 @@ func TestPageHeaders(t *testing.T) {
 				t.Errorf("%s: %s", path, policy)
 			}
 		}
-		r.RemoteAddr = "192.0.2.1:5" // without TLS, a token could be read on the way
+		r.RemoteAddr = "192.0.2.1:5" // without TLS, a token could be intercepted
 		w = httptest.NewRecorder()
 		if s.Handler().ServeHTTP(w, r); w.Code != http.StatusForbidden {
 			t.Errorf("%s from another machine, without TLS: %d", path, w.Code)
@@ -150,7 +150,7 @@ func TestOperatorsOverHTTP(t *testing.T) {
 	}
 }
 
-// One summary needs a second in which changes are counted; ?lock= must be a name.
+// A single page takes a second to measure rates. ?lock= must be a valid name.
 func TestOverviewOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, s := newOperated(t)
@@ -176,7 +176,7 @@ func TestOverviewOnce(t *testing.T) {
 	})
 }
 
-// While nothing changes, a stream only says that it is alive. It ends with the server.
+// An idle stream carries only heartbeats, and ends with the server.
 func TestOverviewStream(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, s := newOperated(t)
@@ -205,7 +205,7 @@ func TestOverviewStream(t *testing.T) {
 		if first := line(); !strings.HasPrefix(first, `data: {"now_ms":0,"cluster":`) {
 			t.Errorf("first %q", first)
 		}
-		for range 8 { // for longer than any other answer may take
+		for range 8 { // longer than any other response can take
 			if silent := line(); !strings.HasPrefix(silent, ":") {
 				t.Errorf("without a change: %q", silent)
 			}
@@ -230,7 +230,7 @@ func TestOverviewStream(t *testing.T) {
 	})
 }
 
-// Advice has lists, if there is none, too. A program that gives none has no such path.
+// The lists are never null. Without an advisor, the path does not exist.
 func TestAdvice(t *testing.T) {
 	n := &operated{state: fsm.New()}
 	o := n.options()

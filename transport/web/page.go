@@ -9,19 +9,20 @@ import (
 	"github.com/lockd-io/lockd/transport/web/ui"
 )
 
-// pagePolicy allows the dashboard only its own files, and nobody to show it in a page of theirs. The browser refuses text as markup in any script.
+// pagePolicy restricts the dashboard to its own files, forbids framing it, and prevents scripts
+// from parsing strings as markup.
 const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; " +
 	"frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
-// page serves a file of the dashboard; "" is the page itself.
+// page serves one of the dashboard's files, or the page itself if file is "".
 func (s *Server) page(w http.ResponseWriter, r *http.Request, file string) error {
 	if s.board == nil {
 		return noRoute(r.Method, r.URL.Path)
 	}
 	if !access.From(r.Context()).Secure() && !fromLoopback(r) {
-		return &refusal{http.StatusForbidden, "forbidden", "the dashboard needs TLS, or a browser on this machine: start the nodes with certificates, or use a tunnel of ssh"}
+		return &refusal{http.StatusForbidden, "forbidden", "the dashboard needs TLS, or a browser on this machine: start the nodes with certificates, or use an SSH tunnel"}
 	}
-	if strings.HasSuffix(r.URL.Path, "/") { // the page names its files from above
+	if strings.HasSuffix(r.URL.Path, "/") { // the page's relative URLs resolve against /ui, not /ui/
 		http.Redirect(w, r, "../ui", http.StatusPermanentRedirect)
 		return nil
 	}
@@ -39,7 +40,7 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, file string) error
 	return nil
 }
 
-// fromLoopback tells whether the client is on this machine.
+// fromLoopback reports whether the client is on this machine.
 func fromLoopback(r *http.Request) bool {
 	from, err := netip.ParseAddrPort(r.RemoteAddr)
 	return err == nil && from.Addr().Unmap().IsLoopback()

@@ -21,8 +21,7 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// A failingBackend returns err for all commands of clients. Commands of the server's own session
-// work.
+// A failingBackend fails every client command with err. The server's own session works.
 type failingBackend struct {
 	backend.Backend
 	err     error
@@ -70,13 +69,12 @@ func newFailingServer(t *testing.T, err error) (ts *testServer, log *logtest.Buf
 	t.Cleanup(func() {
 		at, cancel := context.WithCancel(context.Background())
 		cancel()
-		_ = closeServer(at, s) // what it goes on sending is never answered
+		_ = closeServer(at, s) // its retries never get a response
 	})
 	return &testServer{Server: s, t: t, timeout: 100 * time.Millisecond}, log
 }
 
-// A client that is refused because of overload learns when to try again, in whole seconds, rounded
-// up.
+// A client that is rejected for overload is told when to retry, rounded up to whole seconds.
 func TestOverload(t *testing.T) {
 	for _, c := range []struct {
 		after time.Duration
@@ -94,7 +92,8 @@ func TestOverload(t *testing.T) {
 	}
 }
 
-// Too many requests of one identity at a time are refused, until one of them ends. The error says whose quota it is.
+// An identity's excess concurrent requests are rejected until one ends. The error names the
+// identity.
 func TestTooManyChanges(t *testing.T) {
 	ts := newTestServer(t, newBackend(t))
 	ts.takeAll(usage.Requests, usage.Urgent)
@@ -130,7 +129,7 @@ func TestKeyIsForOneRequest(t *testing.T) {
 	ts.expect(400, "invalid", "POST", "/v1/locks/x/acquire", `{"max_hold_ms":60000}`, key) // the key was used with another mode
 }
 
-// Two clients may choose the same Idempotency-Key. Neither gets what the other has acquired.
+// Two clients can choose the same Idempotency-Key without getting each other's grants.
 func TestKeyOfAnotherClient(t *testing.T) {
 	text := "identities:\n"
 	for _, name := range []string{"one", "two"} {
@@ -151,8 +150,8 @@ func TestKeyOfAnotherClient(t *testing.T) {
 	}
 }
 
-// A key that is used again with another mode or number of permits is refused with the reason, while
-// the first request holds the lock or waits for it, through this or another node.
+// Reusing a key with another mode or permit count is rejected with an explanation, through any
+// node, while the first request holds or waits for the lock.
 func TestKeyReusedForAnotherRequest(t *testing.T) {
 	b := newBackend(t)
 	ts, other := newTestServer(t, b), newTestServer(t, b.Another())
@@ -219,8 +218,8 @@ func TestSlashInAName(t *testing.T) {
 	}
 }
 
-// Only the answer that opens a session contains its secret. No other answer and no log message, of
-// any level and for any error, contains a secret or an Idempotency-Key.
+// Only the response that opens a session contains its secret. No other response or log message, at
+// any level, contains a secret or an Idempotency-Key.
 func TestSecretsAreNotRevealed(t *testing.T) {
 	const key = "key-of-a-request"
 	whole, half := strings.Repeat("5ec7e7", 10)+"5ec7", "5ec7e7half"

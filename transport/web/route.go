@@ -17,33 +17,32 @@ import (
 	"github.com/lockd-io/lockd/transport/web/overview"
 )
 
-// protocolName is that of this package in the audit log.
+// protocolName identifies this protocol in the audit log.
 const protocolName = "HTTP"
 
-// A route is a path and what serves it.
+// A route maps a method and a path to a handler.
 type route struct {
-	action string // METHOD PATH, as in access.Needs; a part in braces is any segment, the subject
-	help   string // for the list of all paths
-	// limit is how long a request may take. 0 is for probes, which may use any host name, and are
-	// answered however many requests there are.
+	action string // METHOD PATH, as in access.Needs; the segment in braces is the subject
+	help   string // shown by GET /
+	// limit is the request timeout. It is 0 for probes, which accept any host name and are served
+	// regardless of load.
 	limit time.Duration
-	// serve answers, or returns an error. subject is decoded.
+	// serve writes a response or returns an error. subject is already unescaped.
 	serve func(s *Server, w http.ResponseWriter, r *http.Request, subject string) error
 }
 
 const (
-	// acquireLock may wait for a release, which is another request.
+	// acquireLock can block until another request releases the lock.
 	acquireLock = "POST /v1/locks/{name}/acquire"
 	releaseLock = "POST /v1/locks/{name}/release"
-	// listLocks needs the right to names that are in the query, which locks checks.
+	// listLocks checks its own rights, because the names are in the query.
 	listLocks = "GET /v1/locks"
-	// showOverview may last as long as somebody looks.
+	// showOverview and followEvents can stream indefinitely.
 	showOverview = "GET /v1/overview"
-	// followEvents, too.
 	followEvents = "GET /v1/events"
 )
 
-// routes are all paths, in the order in which GET / lists them.
+// routes returns all routes, in the order in which GET / lists them.
 func routes() []route {
 	return []route{
 		{"GET /", "", readTimeout, (*Server).root},
@@ -63,20 +62,20 @@ func routes() []route {
 		{releaseLock, `{"grant","session"}`, changeTimeout, (*Server).release},
 		{"POST /v1/locks/{name}/extend", `{"grant","max_hold_ms","session"}`, changeTimeout, (*Server).extend},
 		{"POST /v1/locks/{name}/store", `{"grant","value","session"}`, changeTimeout, (*Server).store},
-		{"GET /v1/sessions", "for operators: sessions, and what each identity has of its quotas: ?identity= &client= &after= &after_identity= &limit=", readTimeout, (*Server).clients},
+		{"GET /v1/sessions", "for operators: sessions and quota usage: ?identity= &client= &after= &after_identity= &limit=", readTimeout, (*Server).clients},
 		{"POST /v1/sessions/{id}/end", "for operators", changeTimeout, (*Server).endSession},
-		{"POST /v1/identities/{identity}/end", "for operators: its sessions, and what it has without one", endTimeout, (*Server).endIdentity},
+		{"POST /v1/identities/{identity}/end", "for operators: ends its sessions, locks and keys", endTimeout, (*Server).endIdentity},
 		{"POST /v1/sessions", `{"ttl_ms","label"}`, changeTimeout, (*Server).openSession},
 		{"POST /v1/sessions/{id}/renew", `{"seen"}`, changeTimeout, (*Server).renewSession},
 		{"DELETE /v1/sessions/{id}", "", changeTimeout, (*Server).closeSession},
 		{overview.ForceRelease, `for operators: {"session","token"}`, changeTimeout, (*Server).forceRelease},
 		{overview.Transfer, `for operators: {"node"}`, transferTimeout, (*Server).transfer},
-		{"LOCK /v1/terraform/{name}", "the lock of a state, for the backend http of Terraform and OpenTofu", changeTimeout, (*Server).lockState},
+		{"LOCK /v1/terraform/{name}", "state locking for the http backend of Terraform and OpenTofu", changeTimeout, (*Server).lockState},
 		{"UNLOCK /v1/terraform/{name}", "", changeTimeout, (*Server).unlockState},
 	}
 }
 
-// match returns the subject of a path, still encoded, if the path is that of the route.
+// match reports whether path matches the route, and returns its subject, still escaped.
 func (to *route) match(path string) (subject string, ok bool) {
 	_, pattern, _ := strings.Cut(to.action, " ")
 	before, rest, variable := strings.Cut(pattern, "{")
@@ -90,15 +89,15 @@ func (to *route) match(path string) (subject string, ok bool) {
 	return subject, ok && !strings.Contains(subject, "/")
 }
 
-// withCaller returns the context of a connection, from which its requests know the client.
+// withCaller attaches the client's identity to a connection's context.
 func (s *Server) withCaller(ctx context.Context, conn net.Conn) context.Context {
 	return s.service.Guard.Caller(protocolName, conn.RemoteAddr(), conn).Context(ctx)
 }
 
-// handle answers a request of the client of the connection, or of who its token says.
+// handle serves a request as the connection's client, or as the identity that its token names.
 func (s *Server) handle(w http.ResponseWriter, r *http.Request) {
-	defer s.service.Panics.Contain(protocolName, func() { panic(http.ErrAbortHandler) }) // which closes the connection
-	// They prevent browsers from interpreting, caching or sharing the answers.
+	defer s.service.Panics.Contain(protocolName, func() { panic(http.ErrAbortHandler) }) // closes the connection
+	// Prevent browsers from sniffing, caching or sharing responses.
 	h := w.Header()
 	h.Set("Cache-Control", "no-store")
 	h.Set("Content-Security-Policy", "default-src 'none'")
@@ -115,12 +114,12 @@ func (s *Server) handle(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// dispatch finds the route of a request and calls it. It does not use http.ServeMux, which cleans paths and so
-// changes names like ".." or "/".
+// dispatch routes a request. It avoids http.ServeMux, which cleans paths and would therefore alter
+// lock names such as ".." or "/".
 func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) (failure error) {
 	path, subject := r.URL.EscapedPath(), ""
 	at := -1
-	for i := range s.routes { // one for this method, if there is any
+	for i := range s.routes { // prefer a route for this method
 		if of, ok := s.routes[i].match(path); ok && (at < 0 || strings.HasPrefix(s.routes[i].action, r.Method+" ")) {
 			at, subject = i, of
 		}
@@ -128,7 +127,7 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) (failure error
 	switch {
 	case (at < 0 || s.routes[at].limit > 0) && !s.isOwnHost(r.Host):
 		w.Header().Set("Connection", "close")
-		return refuse(http.StatusMisdirectedRequest, "this node does not accept that host name: use its IP address, or start it with that name in --advertise or its certificate")
+		return refuse(http.StatusMisdirectedRequest, "unrecognized host name: use the node's IP address, or add the name to --advertise or to its certificate")
 	case s.guest != nil && s.guest.Has(r.URL.Path):
 		return s.serveGuest(w, r)
 	case at < 0:
@@ -176,15 +175,15 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) (failure error
 	}
 }
 
-// begin counts a request of a client, until end is called.
+// begin counts a request against the client's quota until end is called.
 func (s *Server) begin(w http.ResponseWriter, who *access.Caller, by usage.Rank) (end func(), err error) {
 	if end, err = s.service.Begin(who, by); err != nil {
-		w.Header().Set("Connection", "close") // it may be one too many
+		w.Header().Set("Connection", "close") // the connection itself may exceed the quota
 	}
 	return end, err
 }
 
-// serve answers a request that does not last as long as its client wants.
+// serve handles a request that is not a stream.
 func (s *Server) serve(w http.ResponseWriter, r *http.Request, to *route, subject string) error {
 	who, rank := access.From(r.Context()), s.service.Guard.Rank(to.action)
 	if to.limit > 0 {
@@ -198,7 +197,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, to *route, subjec
 		ctx, cancel := context.WithTimeout(r.Context(), to.limit)
 		defer cancel()
 		r = r.WithContext(ctx)
-		// The deadline of the server counts from the arrival of the request, which may take longer than that.
+		// The server's default deadline is too short for some routes.
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(to.limit + answerTimeout))
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, bodySizeMax)
@@ -214,8 +213,9 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, to *route, subjec
 	return to.serve(s, w, r, subject)
 }
 
-// run waits until a short request of a client may run. The next one runs when leave is called, or already
-// when this one begins to write to w: the client may read slowly. r gets a context that says when it arrived.
+// run waits for a short request's turn among those of its client. The next request starts when
+// leave is called, or as soon as this one writes to w, because the client may read slowly. run also
+// records the arrival time in r's context.
 func (s *Server) run(w *http.ResponseWriter, r **http.Request) (leave func()) {
 	ctx, replied := s.service.Arrived((*r).Context())
 	*r = (*r).WithContext(ctx)
@@ -239,12 +239,12 @@ func (w *leavingWriter) Write(b []byte) (int, error) {
 // Unwrap is for http.ResponseController.
 func (w *leavingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// noRoute is the error for a path that does not exist. If a lock's name contains an unescaped /, it shows the correct
-// path.
+// noRoute returns the error for an unknown path. If a lock name contains an unescaped /, the error
+// shows the correct path.
 func noRoute(method, path string) error {
 	name, isLock := strings.CutPrefix(path, "/v1/locks/")
 	verb := ""
-	if method == http.MethodPost { // otherwise a mistyped action would be reported as a part of the name
+	if method == http.MethodPost { // otherwise a mistyped action would be taken for part of the name
 		end := max(strings.LastIndexByte(name, '/'), 0)
 		name, verb = name[:end], name[end:]
 		isLock = isLock && name != "" && (verb == "/acquire" || verb == "/release" || verb == "/extend" || verb == "/store")
@@ -252,5 +252,5 @@ func noRoute(method, path string) error {
 	if !isLock {
 		return refuse(http.StatusNotFound, "unknown path; GET / lists all paths")
 	}
-	return refuse(http.StatusNotFound, fmt.Sprintf("a / in the name of a lock must be written as %%2F: /v1/locks/%s%s", strings.ReplaceAll(name, "/", "%2F"), verb))
+	return refuse(http.StatusNotFound, fmt.Sprintf("a / in a lock name must be written as %%2F: /v1/locks/%s%s", strings.ReplaceAll(name, "/", "%2F"), verb))
 }

@@ -17,21 +17,23 @@ import (
 	"github.com/lockd-io/lockd/transport/web/overview"
 )
 
-// Options of a Server. The zero value is valid.
+// Options configures a Server. The zero value is valid.
 type Options struct {
-	// Hosts are the host names, without port, by which clients may reach this node, in addition to
-	// IP addresses, localhost and names without a dot. "*" allows every name; then any web page can
-	// read this node through the browser of a visitor who can connect to it.
+	// Hosts lists the host names, without ports, that clients can use in addition to IP addresses,
+	// localhost and names without a dot. "*" allows every name, which lets any web page read this
+	// node through the browser of a visitor who can reach it.
 	Hosts []string
 	// Metrics serves GET /metrics. If it is nil, the path does not exist.
 	Metrics http.Handler
-	// Overview is what GET /v1/overview, GET /v1/findings and the dashboard show. If it has no functions, these paths do not exist.
+	// Overview backs GET /v1/overview, GET /v1/findings and the dashboard. If it is zero, those
+	// paths do not exist.
 	Overview overview.Node
-	// Advice is what GET /v1/advice has. It still belongs to the caller. If it is nil, the path does not exist.
+	// Advice backs GET /v1/advice. The caller retains ownership. If it is nil, the path does not
+	// exist.
 	Advice *advice.Advisor
-	// Guest serves another API at its own paths. nil is none.
+	// Guest, if not nil, serves another API under its own paths.
 	Guest Guest
-	// Logger receives internal errors of requests. nil logs nothing.
+	// Logger receives internal errors. If it is nil, nothing is logged.
 	Logger *slog.Logger
 }
 
@@ -39,7 +41,7 @@ func (o *Options) validate() error {
 	var wrong []error
 	for _, host := range o.Hosts {
 		if host == "" || strings.ContainsAny(host, ":/ ") {
-			wrong = append(wrong, fmt.Errorf("option Hosts: %q is not a name without port", host))
+			wrong = append(wrong, fmt.Errorf("option Hosts: %q is not a host name without a port", host))
 		}
 	}
 	return errors.Join(wrong...)
@@ -50,7 +52,7 @@ type Server struct {
 	service *service.Service
 	logger  *slog.Logger
 	routes  []route
-	hosts   map[string]bool // in lower case; not changed after New
+	hosts   map[string]bool // lowercase; immutable after New
 
 	metrics http.Handler
 	board   *overview.Board                                      // nil without an overview
@@ -60,7 +62,7 @@ type Server struct {
 	http    http.Server
 }
 
-// New returns a server; it starts no goroutine. The service still belongs to the caller.
+// New returns a server. It starts no goroutines, and the caller retains ownership of svc.
 func New(svc *service.Service, o Options) (*Server, error) {
 	if err := o.validate(); err != nil {
 		return nil, fmt.Errorf("web: bad options: %w", err)

@@ -15,8 +15,8 @@ import (
 	"github.com/lockd-io/lockd/transport/agent"
 )
 
-// firstIncarnation is the incarnation of all sessions over HTTP, because they are never resumed.
-// Any client with the secret can use the session through any node.
+// firstIncarnation is the incarnation of every HTTP session, because they are never resumed. Any
+// client with the secret can use the session through any node.
 const firstIncarnation fsm.Incarnation = 1
 
 type sessionRequest struct {
@@ -30,9 +30,8 @@ type sessionAnswer struct {
 	TTLMillis int64         `json:"ttl_ms"`
 }
 
-// openSession opens a session, which lives for its TTL after each renewal. An Idempotency-Key is
-// accepted only together with a secret chosen by the client. Otherwise anybody who guesses the key
-// would get the secret.
+// openSession opens a session, which expires one TTL after its last renewal. An Idempotency-Key
+// requires a client-chosen secret. Otherwise, guessing the key would reveal the secret.
 func (s *Server) openSession(w http.ResponseWriter, r *http.Request, _ string) error {
 	q := sessionRequest{TTLMillis: backend.DefaultTTL.Milliseconds()}
 	if err := decode(r, &q); err != nil {
@@ -52,7 +51,7 @@ func (s *Server) openSession(w http.ResponseWriter, r *http.Request, _ string) e
 		return invalid("with " + headerKey + ", choose the secret yourself and send it in " + headerSecret)
 	}
 	if !given {
-		_, _ = rand.Read(secret[:]) // never fails: without random numbers the process ends
+		_, _ = rand.Read(secret[:]) // never fails
 	}
 	result, err := s.service.Do(r.Context(), fsm.Command{
 		Op: fsm.OpOpen, Nonce: cmp.Or(key, backend.NewNonce()), Secret: access.From(r.Context()).Secret(secret), TTL: fsm.Duration(ttl), Label: cmp.Or(q.Label, "http"),
@@ -68,16 +67,16 @@ func (s *Server) openSession(w http.ResponseWriter, r *http.Request, _ string) e
 	return answer(w, a)
 }
 
-// randomSeq is the number of a renewal: each has its own.
+// randomSeq returns a unique sequence number for a renewal.
 func randomSeq() fsm.Seq { return fsm.Seq(backend.NewNonce().Lo>>2 | 1) }
 
-// sessionWithSecret returns the session with this id and the secret from the header.
+// sessionWithSecret combines a session ID with the secret from the request header.
 func sessionWithSecret(r *http.Request, id string) (b agent.Beneficiary, err error) {
 	number, valid := parseID(id)
 	secret, given, err := secretOf(r)
 	switch {
 	case !valid:
-		return b, invalid("the id of a session is a decimal number")
+		return b, invalid("the session ID must be a decimal number")
 	case err != nil:
 		return b, err
 	case !given:
@@ -88,12 +87,12 @@ func sessionWithSecret(r *http.Request, id string) (b agent.Beneficiary, err err
 }
 
 type renewRequest struct {
-	Seen uint64 `json:"seen,string"` // number of the last loss that the client knows
+	Seen uint64 `json:"seen,string"` // the last loss that the client knows of
 }
 
 type renewAnswer struct {
 	Session fsm.SessionID `json:"session,string"`
-	Seen    uint64        `json:"seen,string"` // the client sends it with the next renewal
+	Seen    uint64        `json:"seen,string"` // to be sent with the next renewal
 	Lost    []lossAnswer  `json:"lost"`
 }
 
@@ -104,8 +103,8 @@ type lossAnswer struct {
 	Why   string      `json:"why"`
 }
 
-// renewSession renews a session for its whole TTL, and reports the grants that it has lost since
-// the last loss that the client knows.
+// renewSession renews a session for a full TTL, and reports the losses that the client has not yet
+// seen.
 func (s *Server) renewSession(w http.ResponseWriter, r *http.Request, id string) error {
 	b, err := sessionWithSecret(r, id)
 	if err != nil {
@@ -141,7 +140,7 @@ func collectLosses(id fsm.SessionID, events <-chan fsm.Outcome, seen, last fsm.E
 			if !open {
 				return a
 			}
-			if o.Event != fsm.EventID(a.Seen+1) { // a repetition, or one before it is missing; the next renewal reports it
+			if o.Event != fsm.EventID(a.Seen+1) { // a duplicate, or a gap that the next renewal fills
 				continue
 			}
 			a.Seen++
@@ -155,8 +154,8 @@ func collectLosses(id fsm.SessionID, events <-chan fsm.Outcome, seen, last fsm.E
 	return a
 }
 
-// attach checks the secret and renews the session. The error does not reveal whether the session does not exist
-// or the secret is wrong.
+// attach checks the secret and renews the session. The error does not distinguish an unknown
+// session from a wrong secret.
 func (s *Server) attach(ctx context.Context, b agent.Beneficiary, seen fsm.EventID) (<-chan fsm.Outcome, error) {
 	events, err := s.service.Attach(ctx, backend.Attachment{
 		Session: b.Session, Incarnation: firstIncarnation, Renewal: randomSeq(), Seen: seen, Secret: b.Secret, Identity: b.Identity,
@@ -179,12 +178,11 @@ func (s *Server) closeSession(w http.ResponseWriter, r *http.Request, id string)
 	if _, err := s.attach(r.Context(), b, 0); err != nil {
 		return err
 	}
-	// This is the only command with a seq of the session itself that is sent here, so seq 1 is
-	// free.
+	// No other HTTP request uses the session's own sequence numbers, so 1 is free.
 	result, err := s.service.Do(r.Context(), fsm.Command{
 		Op: fsm.OpClose, Session: b.Session, Incarnation: firstIncarnation, Seq: 1, Mark: 1, Identity: b.Identity,
 	})
-	if err == nil && result.Status == fsm.StatusSessionGone { // it was closed by another request, or its TTL has ended
+	if err == nil && result.Status == fsm.StatusSessionGone { // already closed or expired
 		result.Status = fsm.StatusOK
 	}
 	if err := outcome(nil, result, err); err != nil {

@@ -41,12 +41,12 @@ func (s *Server) status(w http.ResponseWriter, r *http.Request, _ string) error 
 	return answer(w, status)
 }
 
-// root serves a short overview for people.
+// root serves a short human-readable index.
 func (s *Server) root(w http.ResponseWriter, r *http.Request, _ string) error {
 	var page bytes.Buffer
 	page.WriteString("lockd\n\n")
 	if status, err := s.service.Status(r.Context()); err != nil {
-		fmt.Fprintf(&page, "status   not known: %v\n", err)
+		fmt.Fprintf(&page, "status   unknown: %v\n", err)
 	} else {
 		fmt.Fprintf(&page, "node     %s\n", status.Node)
 		fmt.Fprintf(&page, "leader   %s\n", cmp.Or(status.Leader, "none"))

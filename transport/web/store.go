@@ -6,7 +6,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// value is what a request wants to store; ok is false unless it has exactly one.
+// value returns the value to store. ok is false unless the request has exactly one.
 func (q *grantRequest) value() (text string, ok bool) {
 	switch {
 	case q.Value != nil && q.Base64 == nil:
@@ -17,7 +17,7 @@ func (q *grantRequest) value() (text string, ok bool) {
 	return "", false
 }
 
-// store stores the value of a lock, for its holder.
+// store sets a lock's value on behalf of its holder.
 func (s *Server) store(w http.ResponseWriter, r *http.Request, name string) error {
 	expires := s.service.Expiry(r.Context())
 	q, to, g, err := grantToChange(r, name, "store")
@@ -27,7 +27,7 @@ func (s *Server) store(w http.ResponseWriter, r *http.Request, name string) erro
 	text, ok := q.value()
 	switch {
 	case !ok:
-		return invalid("value is required: a text or, as value_base64, any bytes. An empty one removes the last")
+		return invalid("value (a string) or value_base64 (any bytes) is required; an empty value deletes the stored one")
 	case len(text) > fsm.StoredSizeMax:
 		return invalid(fsm.LimitStored.String())
 	}

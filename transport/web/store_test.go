@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// The holder of a lock stores its value, with a session or without. It stays when the lock is free, and everybody can read it.
+// A holder stores a value, with or without a session. The value outlives the hold, and any client
+// can read it.
 func TestStore(t *testing.T) {
 	b := newBackend(t)
 	ts, other := newTestServer(t, b), newTestServer(t, b.Another())

@@ -12,22 +12,24 @@ import (
 	"github.com/lockd-io/lockd/transport/access"
 )
 
-// Terraform and OpenTofu lock a state by LOCK and UNLOCK at the address lock_address of their backend http. The lock is a key without an end, whose value is
-// what the client has said of itself: others are shown that, and lockd ls has it. Clients repeat a request whose answer is lost, and it is known by its ID.
+// The http backend of Terraform and OpenTofu locks a state by sending LOCK and UNLOCK to
+// lock_address. The lock is a key that never expires. Its value is the client's lock info, which
+// other clients and lockd ls display. A retried request is recognized by the ID in that info.
 
 const (
 	actionLockState = "LOCK /v1/terraform/{name}"
-	// unlockAnother is for UNLOCK without an ID, as "tofu force-unlock" sends it, or with that of another identity.
+	// unlockAnother is an UNLOCK without an ID, as "tofu force-unlock" sends, or with another
+	// identity's ID.
 	unlockAnother = "UNLOCK /v1/terraform/{name} of another"
 )
 
-// freePause is how long LOCK waits before it tries again to get a lock that nobody holds.
+// freePause is the delay before LOCK retries a lock that was busy but has no holder.
 const freePause = 20 * time.Millisecond
 
-// A stateLock is what lockd reads of a request.
+// A stateLock is the part of the lock info that lockd reads.
 type stateLock struct{ ID string }
 
-// lockState answers 200 if the client has the lock, or 423 with what its holder has said.
+// lockState responds with 200 if the client holds the lock, or with 423 and the holder's lock info.
 func (s *Server) lockState(w http.ResponseWriter, r *http.Request, name string) error {
 	body, err := bodyOf(r)
 	if err != nil {
@@ -51,13 +53,13 @@ func (s *Server) lockState(w http.ResponseWriter, r *http.Request, name string) 
 			return nil
 		case k.held:
 			return answerLocked(w, k.said)
-		case !wait.For(r.Context(), nil, freePause): // it was released, or others wait for it
+		case !wait.For(r.Context(), nil, freePause): // just released, or reserved for earlier waiters
 			return r.Context().Err()
 		}
 	}
 }
 
-// unlockState answers 200 if the lock is free by now, or 423 with what another holder has said.
+// unlockState responds with 200 once the lock is free, or with 423 and another holder's lock info.
 func (s *Server) unlockState(w http.ResponseWriter, r *http.Request, name string) error {
 	body, err := bodyOf(r)
 	if err != nil {
@@ -68,7 +70,7 @@ func (s *Server) unlockState(w http.ResponseWriter, r *http.Request, name string
 		if err := access.From(r.Context()).Check(unlockAnother, name); err != nil {
 			return err
 		}
-	} else if err := json.Unmarshal(body, &by); err != nil || by.ID == "" { // the value of a Redis client can be JSON without an ID
+	} else if err := json.Unmarshal(body, &by); err != nil || by.ID == "" { // a Redis value can be JSON without an ID
 		return invalid("the body must be a JSON object with the ID of the lock, or empty")
 	}
 	var first fsm.Token
@@ -79,12 +81,12 @@ func (s *Server) unlockState(w http.ResponseWriter, r *http.Request, name string
 		}
 		own := len(body) > 0 && k.isOwn(r, by.ID)
 		if err == nil && !own {
-			err = access.From(r.Context()).Check(actionLockState, name) // to know more of the lock
+			err = access.From(r.Context()).Check(actionLockState, name) // needed to learn about the holder
 		}
 		switch {
 		case err != nil:
 			return err
-		case !k.held, len(body) == 0 && k.token != first: // whoever wants to free the lock of another does not mean the next one
+		case !k.held, len(body) == 0 && k.token != first: // a force-unlock must not release the next holder
 			return nil
 		case len(body) > 0 && k.by.ID != by.ID, k.token == 0:
 			return answerLocked(w, k.said)
@@ -100,18 +102,18 @@ func (s *Server) unlockState(w http.ResponseWriter, r *http.Request, name string
 	}
 }
 
-// A stateKey is the lock of a state as it is.
+// A stateKey is the current status of a state's lock.
 type stateKey struct {
 	held  bool
-	token fsm.Token // 0 if it is held by a client of another protocol
-	said  string    // JSON
+	token fsm.Token // 0 if the holder uses another protocol
+	said  string    // the holder's lock info, as JSON
 	by    stateLock
-	// identity is whose it is; "" if that is not known.
+	// identity is the holder's identity, or "" if it is unknown.
 	identity string
 }
 
-// isOwn reports whether the lock may be that of the client and its ID. Everybody who is refused is told the
-// ID, which alone so proves nothing.
+// isOwn reports whether the lock can belong to this client and ID. The ID alone proves nothing,
+// because every rejected client learns it.
 func (k *stateKey) isOwn(r *http.Request, id string) bool {
 	return k.token != 0 && k.by.ID == id && access.From(r.Context()).Owns(k.identity)
 }
@@ -127,7 +129,7 @@ func (s *Server) stateKey(r *http.Request, name string) (k stateKey, err error) 
 		k.said, k.token = h.Value, h.Token
 		return k, nil
 	}
-	said, err := json.Marshal(map[string]any{"ID": fmt.Sprint("lockd-", uint64(h.Token)), "Who": h.Label + " " + h.Owner, "Operation": "a client of lockd", "Created": time.Time{}})
+	said, err := json.Marshal(map[string]any{"ID": fmt.Sprint("lockd-", uint64(h.Token)), "Who": h.Label + " " + h.Owner, "Operation": "a lockd client", "Created": time.Time{}})
 	k.said = string(said)
 	return k, err
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/lockd-io/lockd/transport/service"
 )
 
-// The requests of two runs of Terraform on one state, as it sends them.
+// The requests that two Terraform runs send for one state.
 func TestTerraform(t *testing.T) {
 	b := mem.New()
 	defer b.Close()
@@ -45,7 +45,7 @@ func TestTerraform(t *testing.T) {
 		answer             string
 	}{
 		{"LOCK", "prod", one, http.StatusOK, ""},
-		{"LOCK", "prod", one, http.StatusOK, ""}, // its answer was lost
+		{"LOCK", "prod", one, http.StatusOK, ""}, // the response was lost
 		{"LOCK", "prod", two, http.StatusLocked, one},
 		{"UNLOCK", "prod", two, http.StatusLocked, one},
 		{"UNLOCK", "prod", one, http.StatusOK, ""},
@@ -76,7 +76,7 @@ func askForState(s *Server, method, name, body string) *httptest.ResponseRecorde
 	return w
 }
 
-// An interrupting backend does something else before the first key is deleted.
+// An interrupting backend runs a hook before the first key is deleted.
 type interrupting struct {
 	*mem.Backend
 	before func()
@@ -90,7 +90,7 @@ func (b *interrupting) Do(ctx context.Context, c fsm.Command) (fsm.Result, error
 	return b.Backend.Do(ctx, c)
 }
 
-// Who frees the lock of a run that hangs does not free that of the next one.
+// Force-unlocking a hung run does not release the next run's lock.
 func TestForceUnlockOfAnOldLock(t *testing.T) {
 	b := &interrupting{Backend: mem.New()}
 	defer b.Close()
@@ -112,7 +112,8 @@ func TestForceUnlockOfAnOldLock(t *testing.T) {
 	}
 }
 
-// Everybody who is refused a lock is told its ID. With a policy, the ID does not let another identity take part in the lock, or end it.
+// Every rejected client learns the lock's ID. Under a policy, the ID does not let another identity
+// share or release the lock.
 func TestStateOfAnotherIdentity(t *testing.T) {
 	b := mem.New()
 	defer b.Close()
@@ -146,8 +147,8 @@ func TestStateOfAnotherIdentity(t *testing.T) {
 	}
 }
 
-// A client that has lost its right to a name can still give up the locks that it holds there, and do nothing
-// else with them. (Two nodes, of which only one has the new policy.)
+// A client that has lost its right to a name can still release its locks there, but do nothing else
+// with them. Only one of the two nodes has the new policy.
 func TestReleaseWithoutTheRight(t *testing.T) {
 	b := mem.New()
 	defer b.Close()
@@ -181,14 +182,14 @@ func TestReleaseWithoutTheRight(t *testing.T) {
 	}
 	grant := regexp.MustCompile(`"grant":"\d+"`).FindString(ask(before, "anna", "POST", "locks/x/acquire", `{"max_hold_ms":60000}`, http.StatusOK))
 	ask(after, "anna", "POST", "locks/x/extend", "{"+grant+`,"max_hold_ms":60000}`, http.StatusForbidden)
-	ask(after, "ben", "POST", "locks/x/release", "{"+grant+"}", http.StatusForbidden) // it has stolen the handle
+	ask(after, "ben", "POST", "locks/x/release", "{"+grant+"}", http.StatusForbidden) // with a stolen handle
 	ask(after, "anna", "POST", "locks/x/release", "{"+grant+"}", http.StatusOK)
 
 	const state = `{"ID":"1","Who":"a@b"}`
 	ask(before, "anna", "LOCK", "terraform/x", state, http.StatusOK)
 	ask(after, "anna", "LOCK", "terraform/x", state, http.StatusForbidden)
 	ask(after, "ben", "UNLOCK", "terraform/x", state, http.StatusForbidden)
-	ask(after, "anna", "UNLOCK", "terraform/x", `{"ID":"2"}`, http.StatusForbidden) // it would be told who holds it
+	ask(after, "anna", "UNLOCK", "terraform/x", `{"ID":"2"}`, http.StatusForbidden) // would reveal the holder
 	ask(after, "anna", "UNLOCK", "terraform/x", state, http.StatusOK)
 	ask(after, "anna", "UNLOCK", "terraform/x", state, http.StatusForbidden)
 }

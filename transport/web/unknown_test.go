@@ -23,8 +23,8 @@ import (
 	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
-// A lossyBackend executes a command with the given op but loses the answer. Afterwards it is
-// unavailable for such commands.
+// A lossyBackend executes a command with the given op but loses the response. It is then
+// unavailable for that op.
 type lossyBackend struct {
 	backend.Backend
 	op      fsm.Op
@@ -34,7 +34,7 @@ type lossyBackend struct {
 
 func (b *lossyBackend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	switch {
-	case c.Op != b.op || c.Label == "node": // that label is the one of the server's own session
+	case c.Op != b.op || c.Label == "node": // the server's own session
 		return b.Backend.Do(ctx, c)
 	case b.sent.Swap(true):
 		select {
@@ -49,9 +49,8 @@ func (b *lossyBackend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error
 	return fsm.Result{}, lockapi.ErrUnknown
 }
 
-// If the outcome of a command is unknown and its repetition is refused, the outcome is still
-// unknown. Otherwise a client could be result that nothing was done, and use a session that has been
-// closed.
+// If a command's outcome is unknown and its retry is rejected, the outcome is still unknown.
+// Otherwise a client could conclude that nothing happened, and use a closed session.
 func TestUnknownOutcomeAfterRetry(t *testing.T) {
 	for op, name := range map[fsm.Op]string{fsm.OpOpen: "open", fsm.OpClose: "close"} {
 		t.Run(name, func(t *testing.T) {
@@ -78,7 +77,7 @@ func TestUnknownIsNotOverloaded(t *testing.T) {
 	ts.expect(504, "unknown", "POST", "/v1/sessions", `{"label":"`+clientLabel+`"}`)
 }
 
-// A silentBackend does not answer acquires. It answers everything else, so that an abandoned
+// A silentBackend never responds to acquires. It responds to everything else, so an abandoned
 // acquire is known to be withdrawn.
 type silentBackend struct{ backend.Backend }
 
@@ -90,10 +89,10 @@ func (b silentBackend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error
 	return fsm.Result{}, lockapi.ErrUnknown
 }
 
-// Without an answer the status is not 409, which means that somebody else holds the lock: a script
-// would then disconnect its work to the other holder.
+// A missing response is not a 409, which means that another client holds the lock: a script would
+// leave its work to that holder.
 func TestNoAnswerIsNotBusy(t *testing.T) {
-	synctest.Test(t, noAnswerIsNotBusy) // elsewhere, a withdrawal that takes longer than usual would make the outcome unknown
+	synctest.Test(t, noAnswerIsNotBusy) // in real time, a slow withdrawal would make the outcome unknown
 }
 
 func noAnswerIsNotBusy(t *testing.T) {
@@ -115,7 +114,7 @@ func noAnswerIsNotBusy(t *testing.T) {
 	}
 }
 
-// inspectableBackend sends commands to one backend and answers Inspect from another.
+// inspectableBackend sends commands to one backend and serves Inspect from another.
 type inspectableBackend struct {
 	backend.Backend
 	machine *mem.Backend
@@ -125,7 +124,7 @@ func (s inspectableBackend) Inspect(ctx context.Context, q backend.Query) (backe
 	return s.machine.Inspect(ctx, q)
 }
 
-// newTestServerWith returns a server that sends commands to b and answers reads from machine.
+// newTestServerWith returns a server that sends commands to b and serves reads from machine.
 func newTestServerWith(t *testing.T, machine *mem.Backend, b backend.Backend) *testServer {
 	t.Helper()
 	s, err := newServer(inspectableBackend{b, machine}, Options{})
@@ -135,13 +134,13 @@ func newTestServerWith(t *testing.T, machine *mem.Backend, b backend.Backend) *t
 	t.Cleanup(func() {
 		at, cancel := context.WithCancel(context.Background())
 		cancel()
-		_ = closeServer(at, s) // commands that it repeats are never answered
+		_ = closeServer(at, s) // its retries never get a response
 	})
 	return &testServer{Server: s, t: t}
 }
 
-// A request may wait longer than the read and write timeouts of the server, which are for slow
-// clients. If the client disconnects, the wait ends, also after these timeouts.
+// A wait can outlast the server's read and write timeouts, which are meant for slow clients. It
+// still ends when the client disconnects.
 func TestWaitOutlastsDeadlines(t *testing.T) {
 	synctest.Test(t, waitOutlastsDeadlines)
 }
@@ -171,7 +170,7 @@ func waitOutlastsDeadlines(t *testing.T) {
 	}
 }
 
-// pipes is a listener in memory.
+// pipes is an in-memory listener.
 type pipes struct {
 	conns  chan net.Conn
 	closed chan struct{}
@@ -260,7 +259,7 @@ func TestReserveForOperators(t *testing.T) {
 	ts := &testServer{Server: serverFor(t, &fakeNode{}, Options{Metrics: metrics}), t: t}
 	ts.takeAll(usage.UnreadBytes, usage.Urgent)
 	ts.expect(429, "limit", "GET", "/v1/locks", "")
-	for _, path := range []string{"/metrics", "/v1/status"} { // operators find out who it is
+	for _, path := range []string{"/metrics", "/v1/status"} { // operators need to find the culprit
 		ts.expect(200, "", "GET", path, "")
 	}
 }

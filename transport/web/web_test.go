@@ -35,7 +35,7 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// fakeNode is a backend that answers with the values of its fields.
+// fakeNode is a backend that responds with the values of its fields.
 type fakeNode struct {
 	backend.Backend // nil: these tests acquire no locks
 	changes         feed.Feed
@@ -89,10 +89,10 @@ func newServer(b backend.Backend, o Options) (*Server, error) {
 	return New(svc, o)
 }
 
-// account is that of the test's client.
+// account returns the test client's account.
 func (s *Server) account() *usage.Account { return s.service.Usage.Of(usage.AddressOf(nil)) }
 
-// takeAll uses up what the test's client may have of a resource, and returns how much that was.
+// takeAll exhausts the test client's quota of a resource, and returns the amount.
 func (s *Server) takeAll(r usage.Resource, by usage.Rank) (n int) {
 	step := 1
 	if r == usage.UnreadBytes {
@@ -104,14 +104,14 @@ func (s *Server) takeAll(r usage.Resource, by usage.Rank) (n int) {
 	return n
 }
 
-// Handler is the server's, on a connection that is not encrypted.
+// Handler returns the server's handler for a plaintext connection.
 func (s *Server) Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.http.Handler.ServeHTTP(w, r.WithContext(s.service.Guard.Caller(protocolName, nil, nil).Context(r.Context())))
 	})
 }
 
-// closeServer closes the service and the server that newServer has made.
+// closeServer closes the service and the server that newServer created.
 func closeServer(ctx context.Context, s *Server) error {
 	return errors.Join(s.service.Close(ctx), s.Shutdown(ctx))
 }
@@ -331,7 +331,7 @@ func TestReadOnlyPaths(t *testing.T) {
 	}
 }
 
-// Requests with a foreign host name are refused, which prevents DNS rebinding.
+// Unrecognized host names are rejected, which prevents DNS rebinding.
 func TestHost(t *testing.T) {
 	for _, c := range []struct {
 		host  string

@@ -9,7 +9,8 @@ import (
 	"github.com/lockd-io/lockd/transport/contain"
 )
 
-// BenchmarkSecond is what the board does in a second in which 5,000 of 10,000 locks change hands, with three viewers.
+// BenchmarkSecond measures one second of the board's work, with three viewers and 5,000 of 10,000
+// locks changing hands.
 func BenchmarkSecond(b *testing.B) {
 	m := newMachine(b)
 	sessions := make([]fsm.SessionID, 20)

@@ -14,9 +14,9 @@ import (
 	"github.com/lockd-io/lockd/transport/findings"
 )
 
-// A Node is what summaries are of: methods of a cluster.Node.
+// Node is the part of a cluster.Node that a Board needs.
 type Node struct {
-	// Follow returns the changes after an entry of the log, or from now on if that is 0.
+	// Follow returns the changes after a log index, or from now on if the index is 0.
 	Follow func(after fsm.Index) (Changes, error)
 	Look   func(func(fsm.BriefView)) error
 	Status func(context.Context) (admin.Status, error)
@@ -24,35 +24,35 @@ type Node struct {
 	Survey func(ageMax, waitMax time.Duration) *findings.Survey
 }
 
-// Changes are what happens to locks, in the order of the log. Next appends the next ones to dst,
-// and waits if there are none. After an error other than ctx's, some were missed, or the node has
-// stopped.
+// Changes is a feed of lock changes in log order. Next appends the next changes to dst, and blocks
+// if there are none. Any error other than ctx's means that changes were missed, or that the node
+// has stopped.
 type Changes interface {
 	Next(ctx context.Context, dst []fsm.Change) ([]fsm.Change, error)
 	Close()
 }
 
-// A Board makes the summaries of a node. All methods are safe for concurrent use.
+// A Board produces a node's summaries. It is safe for concurrent use.
 type Board struct {
 	node   Node
 	panics *contain.Panics
 
 	mu      sync.Mutex // guards the fields below
 	viewers map[*Viewer]struct{}
-	last    *summary           // nil before the first one
-	next    chan struct{}      // closed when there is another one
-	stop    context.CancelFunc // of the goroutine that makes them; nil while there is none
+	last    *summary           // nil before the first summary
+	next    chan struct{}      // closed when a new summary is published
+	stop    context.CancelFunc // stops the summarizer; nil if it is not running
 	ending  *time.Timer        // calls stop; nil while there are viewers
 	closed  bool
 	running sync.WaitGroup
 }
 
-// New returns a board. It starts nothing. panics contains those of the board, which is needed by no lock.
+// New returns an idle board. A panic in the board is contained, because no lock depends on it.
 func New(n Node, panics *contain.Panics) *Board {
 	return &Board{node: n, panics: panics, viewers: make(map[*Viewer]struct{}), next: make(chan struct{})}
 }
 
-// Close ends all viewers, and returns when nothing runs any more.
+// Close disconnects all viewers, and waits for the summarizer to stop.
 func (b *Board) Close() {
 	b.mu.Lock()
 	if !b.closed {
@@ -64,16 +64,16 @@ func (b *Board) Close() {
 	b.running.Wait()
 }
 
-// A Viewer is somebody who looks at a board.
+// A Viewer is a subscription to a board.
 type Viewer struct {
 	board  *Board
 	caller *access.Caller
-	chosen string // the name of a lock, or ""
+	chosen string // the lock to show in detail, or ""
 	seen   *summary
 }
 
-// Watch returns a viewer, who gets what the caller may read, and details of one lock, unless its name is "".
-// The viewer must be closed.
+// Watch subscribes to what the caller can read, including the details of the chosen lock unless
+// chosen is "". The viewer must be closed.
 func (b *Board) Watch(caller *access.Caller, chosen string) (*Viewer, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -97,7 +97,7 @@ func (b *Board) Watch(caller *access.Caller, chosen string) (*Viewer, error) {
 	return v, nil
 }
 
-// Close ends the viewer. A moment after the last one, the board ends its work.
+// Close unsubscribes. The board goes idle lingerTime after its last viewer has left.
 func (v *Viewer) Close() {
 	b := v.board
 	b.mu.Lock()
@@ -114,7 +114,7 @@ func (v *Viewer) Close() {
 	}
 }
 
-// restart has the next viewer start the board again after a panic.
+// restart lets the next viewer restart the board after a panic.
 func (b *Board) restart() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -128,7 +128,7 @@ func (b *Board) endLocked() {
 	}
 }
 
-// Next returns the latest summary, when there is one that the viewer has not seen. The error is
+// Next waits for a summary that the viewer has not seen, and returns its page. The error is
 // ErrClosed if the board was closed, or the cause of ctx.
 func (v *Viewer) Next(ctx context.Context) (*Page, error) {
 	b := v.board
@@ -151,7 +151,7 @@ func (v *Viewer) Next(ctx context.Context) (*Page, error) {
 	}
 }
 
-// publish shows a summary to all viewers, unless the work has ended meanwhile.
+// publish delivers a summary to all viewers, unless the summarizer has been stopped.
 func (b *Board) publish(ctx context.Context, s *summary) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -162,7 +162,7 @@ func (b *Board) publish(ctx context.Context, s *summary) {
 	}
 }
 
-// lacks tells whether somebody has just come for whom not all was read.
+// lacks reports whether a new viewer needs data that the last summary lacks.
 func (b *Board) lacks() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -184,7 +184,7 @@ func (b *Board) watching() []*Viewer {
 	return all
 }
 
-// chosenBy are the names that viewers have chosen and may read.
+// chosenBy returns the locks that viewers have chosen and are allowed to read.
 func chosenBy(viewers []*Viewer) (names []string) {
 	for _, v := range viewers {
 		if v.chosen != "" && v.caller.May(access.Read, v.chosen) && !slices.Contains(names, v.chosen) {

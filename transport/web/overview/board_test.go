@@ -18,7 +18,7 @@ import (
 	"github.com/lockd-io/lockd/transport/contain"
 )
 
-// bubble runs a test with a board, and ends the board.
+// bubble runs a test with a board, in virtual time.
 func bubble(t *testing.T, run func(*testing.T, *machine, *Board)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -47,7 +47,7 @@ func next(t *testing.T, v *Viewer) *Page {
 	return p
 }
 
-// lockOf returns a lock of the page; a zero one if it is not there.
+// lockOf returns a lock from the page, or the zero value.
 func lockOf(p *Page, name string) Lock {
 	for _, l := range p.Locks {
 		if l.Name == name {
@@ -64,7 +64,7 @@ func names(p *Page) (all []string) {
 	return all
 }
 
-// A page has what was there before the first viewer, and each change about a second later.
+// A page shows the state from before the first viewer, and each change about a second later.
 func TestPageFollowsChanges(t *testing.T) {
 	who := everybody(t)
 	bubble(t, func(t *testing.T, m *machine, b *Board) {
@@ -106,7 +106,7 @@ func TestPageFollowsChanges(t *testing.T) {
 	})
 }
 
-// The rate of a name is right from the first second on, and the name is listed first.
+// A lock's rate is correct from the first second, and the busiest lock is listed first.
 func TestRates(t *testing.T) {
 	who := everybody(t)
 	bubble(t, func(t *testing.T, m *machine, b *Board) {
@@ -132,7 +132,8 @@ func TestRates(t *testing.T) {
 	})
 }
 
-// Whoever may not read all names gets the longest lists of those that he may read, and hears nothing of the others.
+// A restricted viewer gets full-length lists of the locks that it can read, and nothing about the
+// others.
 func TestPageHasOnlyWhatMayBeRead(t *testing.T) {
 	all, some := everybody(t), only(t, "app/")
 	bubble(t, func(t *testing.T, m *machine, b *Board) {
@@ -164,7 +165,7 @@ func TestPageHasOnlyWhatMayBeRead(t *testing.T) {
 	})
 }
 
-// Who comes while others look, who may read less, or other names, gets his own lists from the first page on.
+// A viewer that joins others with different rights gets its own lists from the first page on.
 func TestFirstPageBesideOthers(t *testing.T) {
 	all, some, others := everybody(t), only(t, "app/"), only(t, "secret/")
 	bubble(t, func(t *testing.T, m *machine, b *Board) {
@@ -184,7 +185,8 @@ func TestFirstPageBesideOthers(t *testing.T) {
 	})
 }
 
-// Sessions that hold something and wait are linked, also if they stand far behind in a queue that is not among the longest.
+// Sessions that both hold and wait are linked, even from the back of a queue that is not among the
+// longest.
 func TestPageHasChains(t *testing.T) {
 	who := everybody(t)
 	bubble(t, func(t *testing.T, m *machine, b *Board) {
@@ -212,7 +214,8 @@ func TestPageHasChains(t *testing.T) {
 	})
 }
 
-// Who comes back after a moment finds what was counted. Some seconds after the last viewer the work ends, and nothing is read or followed any more. With the next one it begins again.
+// A viewer that returns quickly finds the counts intact. Soon after the last viewer leaves, the
+// board stops reading. The next viewer restarts it.
 func TestEndsWithTheLastViewer(t *testing.T) {
 	who := everybody(t)
 	bubble(t, func(t *testing.T, m *machine, b *Board) {
@@ -256,7 +259,7 @@ func TestEndsWithTheLastViewer(t *testing.T) {
 	})
 }
 
-// A session that is only busy is not listed, and is as soon as it keeps something.
+// A session is listed only once it keeps a lock for a while.
 func TestSessionsThatLast(t *testing.T) {
 	who := everybody(t)
 	bubble(t, func(t *testing.T, m *machine, b *Board) {
@@ -280,7 +283,7 @@ func TestSessionsThatLast(t *testing.T) {
 	})
 }
 
-// What a second costs does not depend on the number of locks.
+// The cost per second does not depend on the number of locks.
 func TestReadsLittle(t *testing.T) {
 	who := everybody(t)
 	var looks [2]int
@@ -305,7 +308,7 @@ func TestReadsLittle(t *testing.T) {
 	}
 }
 
-// If changes were missed, the next ones count, and what is shown is still right.
+// After missed changes, counting resumes and the page is still correct.
 func TestMissedChanges(t *testing.T) {
 	who := everybody(t)
 	bubble(t, func(t *testing.T, m *machine, b *Board) {
@@ -323,7 +326,7 @@ func TestMissedChanges(t *testing.T) {
 	})
 }
 
-// A viewer who has gone does not wait.
+// Next returns when the viewer's context ends.
 func TestNextEnds(t *testing.T) {
 	who := everybody(t)
 	bubble(t, func(t *testing.T, _ *machine, b *Board) {
@@ -361,7 +364,7 @@ func TestTallyIsBounded(t *testing.T) {
 	}
 }
 
-// A lock that a person holds shows who and why, not how that is written in the key.
+// A manual hold shows its holder and reason, not the raw key value.
 func TestPageHasNotes(t *testing.T) {
 	note := admin.Note{Operation: admin.NoteByHand, Who: "anna", Info: "release freeze", Before: time.Minute}
 	row := lockRow{at: fsm.Instant(2 * time.Minute), LockView: fsm.LockView{Name: "x", Kind: fsm.KindLock, Holds: 1, Holders: []fsm.HolderView{{Owner: note.String(), Held: fsm.Second}}}}

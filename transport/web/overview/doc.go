@@ -1,7 +1,8 @@
-// Package overview makes one summary of a node for all who look at it, about once a second: the nodes, the locks with most traffic and with the longest
-// queues, who waits for whom, and the sessions that hold most.
+// Package overview summarizes a node about once a second, for the dashboard and lockd top. A
+// summary covers the nodes, the findings, the busiest locks, the longest queues, chains of waits,
+// and the sessions that hold the most locks.
 //
-//	board := overview.New(overview.Node{Follow: ..., Look: node.Look, Status: node.Status, Survey: monitor.Survey}, panics)
+//	board := overview.New(node, panics)
 //	viewer, err := board.Watch(caller, "")
 //	defer viewer.Close()
 //	for {
@@ -9,7 +10,8 @@
 //		...
 //	}
 //
-// Its cost does not depend on the number of locks. A goroutine, which only runs while there are viewers, and for some seconds more, counts the changes by name (tally.go), and so knows
-// which names to read (reading.go). All numbers of a lock that a page shows are read from the state; what was counted only decides which locks these are.
-// Each viewer gets only what it may read (page.go).
+// All viewers share one summary, whose cost does not depend on the number of locks. A goroutine
+// that runs only while there are viewers counts changes per lock (tally.go), to decide which locks
+// to read from the state (summary.go). Each viewer's page contains only what that viewer can read
+// (page.go).
 package overview

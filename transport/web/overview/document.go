@@ -5,30 +5,31 @@ import (
 	"github.com/lockd-io/lockd/transport/findings"
 )
 
-// A Page is what one viewer gets: the JSON of GET /v1/overview. Times are milliseconds of machine time, so that a page differs from the one before only if
-// something has happened. Numbers that may exceed 2^53 are decimal strings. The lists are never null.
+// A Page is one viewer's response to GET /v1/overview. Times are in milliseconds of machine time,
+// so that a page changes only when something happens. Numbers that can exceed 2^53 are decimal
+// strings. The lists are never null.
 type Page struct {
 	Now      int64     `json:"now_ms"`
-	Seconds  int       `json:"-"`                 // for which changes were counted
-	Problem  string    `json:"problem,omitempty"` // why there are no locks: the node cannot trust its state
+	Seconds  int       `json:"-"`                 // how long rates have been measured
+	Problem  string    `json:"problem,omitempty"` // why the locks are missing: the state is untrusted
 	Cluster  Cluster   `json:"cluster"`
 	Nodes    []Member  `json:"nodes"`
 	Totals   Totals    `json:"totals"`
-	Locks    []Lock    `json:"locks"`    // those with most traffic, those with the longest queues, and those in chains of waits
-	Sessions []Session `json:"sessions"` // those that hold and wait for most
-	Chosen   *Detail   `json:"chosen"`   // the lock of ?lock=, or null
+	Locks    []Lock    `json:"locks"`    // the busiest, the most contended, and those in wait chains
+	Sessions []Session `json:"sessions"` // those that hold and wait for the most locks
+	Chosen   *Detail   `json:"chosen"`   // the lock that ?lock= names, or null
 	May      Rights    `json:"may"`
 
-	Findings []findings.Finding `json:"findings"` // the first ones of GET /v1/findings
+	Findings []findings.Finding `json:"findings"` // the most severe ones
 }
 
-// Cluster is what the node that answers knows of its cluster.
+// Cluster is the responding node's view of its cluster.
 type Cluster struct {
 	ID      string   `json:"id"`
-	Node    string   `json:"node"`   // which answers
+	Node    string   `json:"node"`   // the responding node
 	Leader  string   `json:"leader"` // "" while there is none
 	Term    fsm.Term `json:"term"`
-	Waiting string   `json:"waiting,omitempty"` // what is wrong with this node, as in GET /v1/status
+	Waiting string   `json:"waiting,omitempty"` // as in GET /v1/status
 }
 
 // A Member is a node of the cluster.
@@ -37,19 +38,19 @@ type Member struct {
 	Address  string   `json:"address"`
 	Voter    bool     `json:"voter"`
 	Alive    bool     `json:"alive"`
-	Known    bool     `json:"known"` // it has told what follows
+	Known    bool     `json:"known"` // the node has reported the fields below
 	Term     fsm.Term `json:"term"`
-	Behind   uint64   `json:"behind"` // entries of the log that others have applied, and this node has not
+	Behind   uint64   `json:"behind"` // log entries that other nodes have applied and this one has not
 	DiskFree int64    `json:"disk_free"`
 	DiskSize int64    `json:"disk_size"`
 	DiskLow  bool     `json:"disk_low"`
 }
 
-// Totals are those of the whole cluster.
+// Totals covers the whole cluster.
 type Totals struct {
 	Sessions int     `json:"sessions"`
-	Held     int     `json:"held"`    // names, once for each grant
-	Waiting  int     `json:"waiting"` // acquires
+	Held     int     `json:"held"`    // locks, counted once per grant
+	Waiting  int     `json:"waiting"` // acquire requests
 	Grants   float64 `json:"grants_per_s"`
 }
 
@@ -61,17 +62,17 @@ type Who struct {
 	Mode    string        `json:"mode"`
 	Permits fsm.Permits   `json:"permits"`
 	Since   int64         `json:"since_ms"`
-	Within  []string      `json:"within,omitempty"` // of a waiter: sessions that keep what they hold until it has the lock, as an outer lockd run does
+	Within  []string      `json:"within,omitempty"` // sessions blocked by this wait, such as an outer lockd run
 }
 
-// A Holder is a hold of a lock.
+// A Holder describes one hold of a lock.
 type Holder struct {
 	Who
 	Token fsm.Token `json:"token,string"`
-	Ends  *int64    `json:"ends_ms"` // null unless it was chosen, or if it does not end by itself
+	Ends  *int64    `json:"ends_ms"` // only in a Detail, and only if the hold expires
 }
 
-// A Lock has the first holders and waiters of a name, and the numbers of all.
+// A Lock lists the first holders and waiters of a lock, with their total counts.
 type Lock struct {
 	Name        string      `json:"name"`
 	Kind        string      `json:"kind"` // "" if it is free
@@ -86,22 +87,22 @@ type Lock struct {
 // A Detail is the lock that a viewer has chosen.
 type Detail struct {
 	Lock
-	Recent     []Event `json:"recent"`      // the latest first
-	MayRelease bool    `json:"may_release"` // the viewer may release it by force
+	Recent     []Event `json:"recent"`      // newest first
+	MayRelease bool    `json:"may_release"` // the viewer can force-release it
 }
 
 // An Event is something that happened to a lock.
 type Event struct {
 	At      int64         `json:"at_ms"`
 	What    string        `json:"what"` // granted, ended, extended, queued, left
-	Why     string        `json:"why"`  // of ended and left, as in errors
+	Why     string        `json:"why"`  // for ended and left: a status, as in errors
 	Session fsm.SessionID `json:"session,string"`
 	Label   string        `json:"label"`
 	Owner   string        `json:"owner"`
 	Token   fsm.Token     `json:"token,string"`
 }
 
-// A Session has the first names that it holds and waits for, and the numbers of all.
+// A Session lists the first locks that a session holds and waits for, with their total counts.
 type Session struct {
 	Session   fsm.SessionID `json:"session,string"`
 	Label     string        `json:"label"`
@@ -111,9 +112,9 @@ type Session struct {
 	Waits     []string      `json:"waits"`
 }
 
-// Rights are what the viewer may do.
+// Rights describes what the viewer is allowed to do.
 type Rights struct {
-	Who      string `json:"who"`      // the viewer's identity; "" if he is not known
-	Transfer bool   `json:"transfer"` // make another node the leader
-	All      bool   `json:"all"`      // he may read all names; if not, the lists have only some
+	Who      string `json:"who"`      // the viewer's identity; "" if anonymous
+	Transfer bool   `json:"transfer"` // transfer leadership
+	All      bool   `json:"all"`      // read all locks; otherwise the lists are filtered
 }

@@ -2,7 +2,8 @@ package overview
 
 import "iter"
 
-// first returns the n wanted elements of all that come first in an order, sorted. It neither sorts the others, nor asks whether they are wanted.
+// first returns the n lowest wanted elements, sorted. It calls wanted only for elements that would
+// make the cut.
 func first[T any](n int, all iter.Seq[T], order func(a, b T) int, wanted func(T) bool) []T {
 	best := make([]T, 0, n+1)
 	for e := range all {

@@ -20,7 +20,7 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// A machine is a node with the real lock machine, whose entries come from the test.
+// A machine is a node with a real state machine, to which the test applies entries.
 type machine struct {
 	t testing.TB
 
@@ -62,12 +62,12 @@ func (m *machine) looked() int {
 	return m.looks
 }
 
-// machineTime begins with the bubble.
+// machineTime counts from the start of the bubble.
 func machineTime() fsm.Instant {
 	return fsm.Instant(time.Since(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)))
 }
 
-// apply applies commands as one entry, and returns the answer to the last one.
+// apply applies commands as one entry, and returns the last one's result.
 func (m *machine) apply(commands ...fsm.Command) fsm.Result {
 	m.t.Helper()
 	m.mu.Lock()
@@ -98,7 +98,7 @@ func (m *machine) numbered(id fsm.SessionID, c fsm.Command) fsm.Command {
 	return c
 }
 
-// acquire asks for a name, and waits for it if need be.
+// acquire requests a lock, and queues if necessary.
 func (m *machine) acquire(id fsm.SessionID, name string) fsm.Result {
 	m.t.Helper()
 	return m.apply(m.numbered(id, fsm.Command{Op: fsm.OpAcquire, Wait: fsm.Forever, Specs: []fsm.LockSpec{{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}}}))
@@ -111,7 +111,7 @@ func (m *machine) release(id fsm.SessionID, grant fsm.GrantID) {
 	}
 }
 
-// A follower has the changes that it was not asked for yet.
+// A follower buffers unread changes.
 type follower struct {
 	machine *machine
 	changes []fsm.Change
@@ -126,7 +126,7 @@ func (m *machine) follow(fsm.Index) (Changes, error) {
 	return f, nil
 }
 
-// lose has all followers miss something.
+// lose makes all followers miss changes.
 func (m *machine) lose() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -162,7 +162,7 @@ func (f *follower) Close() {
 	delete(f.machine.followers, f)
 }
 
-// everybody may do everything.
+// everybody returns an unrestricted caller.
 func everybody(t testing.TB) *access.Caller {
 	t.Helper()
 	guard, err := access.Open(access.Options{})
@@ -172,7 +172,7 @@ func everybody(t testing.TB) *access.Caller {
 	return guard.Caller("HTTP", nil, nil)
 }
 
-// only may read the names below a prefix.
+// only returns a caller that can read only the names under a prefix.
 func only(t *testing.T, prefix string) *access.Caller {
 	t.Helper()
 	return accesstest.Open(t, "identities: []\nanyone: [{prefix: "+prefix+", rights: [read]}]\n").Caller("HTTP", nil, nil)

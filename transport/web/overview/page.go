@@ -13,18 +13,18 @@ import (
 	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
-// Actions of the table in package access that a page says are allowed.
+// The actions, as named in package access, for which a page reports the viewer's rights.
 const (
-	// ForceRelease needs the right on the name.
+	// ForceRelease is checked per lock.
 	ForceRelease = "POST /v1/locks/{name}/force-release"
-	// Transfer makes another node the leader.
+	// Transfer transfers leadership.
 	Transfer = "POST /v1/leader"
 )
 
-// seesAll tells whether the viewer may read all names.
+// seesAll reports whether the viewer can read all locks.
 func (v *Viewer) seesAll() bool { return v.caller.May(access.Read, "") }
 
-// page is what one viewer may see of a summary.
+// page returns the part of a summary that a viewer is allowed to see.
 func (s *summary) page(v *Viewer) *Page {
 	p := &Page{
 		Now: millis(s.at), Seconds: s.seconds, Problem: s.problem, Totals: s.totals,
@@ -43,7 +43,7 @@ func (s *summary) page(v *Viewer) *Page {
 	return p
 }
 
-// members has the nodes, with what they said of themselves.
+// members combines the membership with each node's own report.
 func (s *summary) members() []Member {
 	all := make([]Member, 0, len(s.status.Nodes))
 	for _, n := range s.status.Nodes {
@@ -56,10 +56,11 @@ func (s *summary) members() []Member {
 	return all
 }
 
-// diskStep rounds the space of a disk to 64 MiB, which changes seldom.
+// diskStep rounds free space down to 64 MiB, so that it rarely changes the page.
 const diskStep = 64<<20 - 1
 
-// lists has the locks that belong into the lists of somebody who may see these names, sorted by name: both lists, and the chains between their locks.
+// lists returns the busiest locks, the longest queues and the chains between them, among the locks
+// that may accepts. The result is sorted by name.
 func (s *summary) lists(may func(string) bool) []Lock {
 	var visible, chosen []*lockRow
 	for name, row := range s.locks {
@@ -86,7 +87,8 @@ func (s *summary) lists(may func(string) bool) []Lock {
 	return listed
 }
 
-// loads has the sessions. Who may not see all names only hears of the others what he sees of them.
+// loads returns the sessions. A restricted viewer sees a session only through locks that it can
+// read.
 func (s *summary) loads(all bool, may func(string) bool) []Session {
 	listed := make([]Session, 0, len(s.sessions))
 	for _, row := range s.sessions {
@@ -116,7 +118,7 @@ func (s *summary) loads(all bool, may func(string) bool) []Session {
 	return listed
 }
 
-// document has the first holders and waiters of a lock.
+// document describes a lock with its first holders and waiters.
 func (row *lockRow) document(listed int) Lock {
 	d := jsondoc.NewLock(fsm.LockView{Name: row.Name, Kind: row.Kind, Limit: row.Limit, Holds: row.Holds, Waits: row.Waits,
 		Holders: row.Holders[:min(len(row.Holders), listed)], Waiters: row.Waiters[:min(len(row.Waiters), listed)]})
@@ -130,7 +132,7 @@ func (row *lockRow) document(listed int) Lock {
 			held, label, owner = held+fsm.Duration(n.Before), n.Holder(), n.Why()
 		}
 		if row.Holders[i].IsMinHold() {
-			owner = "" // a number that says nothing to people
+			owner = "" // an opaque number
 		}
 		l.Holders[i] = Holder{Who: Who{h.Session, label, cut(owner), h.Mode, h.Permits, millis(row.at - fsm.Instant(held)), nil}, Token: h.Token}
 	}
@@ -143,7 +145,7 @@ func (row *lockRow) document(listed int) Lock {
 	return l
 }
 
-// detail is the document of a chosen lock.
+// detail describes a chosen lock.
 func (row *lockRow) detail() *Detail {
 	d := &Detail{Lock: row.document(detailMax), Recent: []Event{}}
 	for i := range d.Holders {
@@ -164,7 +166,7 @@ func (row *lockRow) detail() *Detail {
 
 func millis(at fsm.Instant) int64 { return int64(at) / int64(fsm.Millisecond) }
 
-// round leaves two digits, so that a steady rate stays the same.
+// round keeps two significant digits, so that a steady rate does not change the page.
 func round(rate float64) float64 {
 	if rate < fadedMax {
 		return 0

@@ -10,8 +10,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// run makes summaries until ctx ends. It never waits for changes, which may come thousands of times
-// a second: it fetches them from time to time.
+// run produces summaries until ctx ends. It polls for changes instead of waiting for them, because
+// thousands can arrive per second.
 func (b *Board) run(ctx context.Context) {
 	w := newWork(b)
 	defer func() {
@@ -42,11 +42,11 @@ func (b *Board) run(ctx context.Context) {
 	}
 }
 
-// A work is what the goroutine of a board has.
+// A work is the state of a board's goroutine.
 type work struct {
 	board   *Board
 	tally   *tally
-	changes Changes // nil if the node gives none
+	changes Changes // nil if the feed is unavailable
 	buffer  []fsm.Change
 }
 
@@ -54,7 +54,7 @@ func newWork(b *Board) *work {
 	return &work{board: b, tally: newTally(), buffer: make([]fsm.Change, 0, changesAtOnce)}
 }
 
-// fetch counts the changes since the last call. If some were missed, the rates of that time are too low.
+// fetch counts the changes since the last call. Missed changes make the rates too low for a while.
 func (w *work) fetch() {
 	if w.changes != nil {
 		err := drain(w.changes, w.tally, w.buffer)
@@ -69,10 +69,10 @@ func (w *work) fetch() {
 	}
 }
 
-// errMissed: more changes came than the node keeps.
+// errMissed means that the node's buffer of changes overflowed.
 var errMissed = errors.New("changes were missed")
 
-// drain counts the changes that there are, without waiting for others.
+// drain counts the available changes without blocking.
 func drain(changes Changes, t *tally, buffer []fsm.Change) error {
 	now, cancel := context.WithCancel(context.Background())
 	cancel()
@@ -81,7 +81,7 @@ func drain(changes Changes, t *tally, buffer []fsm.Change) error {
 		for i := range batch {
 			t.add(&batch[i])
 		}
-		clear(batch) // so that no name is kept
+		clear(batch) // release the strings
 		switch {
 		case errors.Is(err, context.Canceled):
 			return nil
@@ -95,12 +95,13 @@ func drain(changes Changes, t *tally, buffer []fsm.Change) error {
 	}
 }
 
-// seed learns which names and sessions there are, in small steps. Later changes tell the rest. If
-// there are too many, those without a queue, and with one lock, are left out.
+// seed scans the existing locks and sessions in small batches; changes keep the counts current
+// after that. If there are too many, it skips locks without waiters and sessions with a single
+// lock.
 func (w *work) seed(ctx context.Context) {
 	var names []nameCount
 	for after, more := "", true; more && ctx.Err() == nil; more = after != "" {
-		names = names[:0] // they are counted outside of Look, since that may take longer
+		names = names[:0] // counted outside Look, which must be brief
 		if w.board.node.Look(func(v fsm.BriefView) {
 			after = v.Names(after, seedAtOnce, func(name string, grants, waits uint32) {
 				names = append(names, nameCount{name: name, held: int(grants), waits: int(waits), read: v.Applied()})

@@ -12,49 +12,49 @@ import (
 	"github.com/lockd-io/lockd/transport/findings"
 )
 
-// A summary is what all viewers of a second are shown a part of. It does not change.
+// A summary is the immutable data from which all viewers' pages are derived.
 type summary struct {
 	at       fsm.Instant
-	seconds  int // for which changes were counted, at most ten or so
+	seconds  int // how long rates have been measured, up to about ten
 	status   admin.Status
 	survey   *findings.Survey
 	findings []findings.Finding
 	problem  string // why the state is not shown, or ""
 	totals   Totals
 	locks    map[string]*lockRow
-	sessions []*sessionRow // those with most first
-	chains   []string      // names in chains of waits
-	viewers  []*Viewer     // for whom it was made
-	all      bool          // one of them may read all names
-	chosen   []string      // names that viewers have chosen
+	sessions []*sessionRow // heaviest first
+	chains   []string      // locks in wait chains
+	viewers  []*Viewer     // the viewers that it was produced for
+	all      bool          // one of them can read all locks
+	chosen   []string      // the locks that they have chosen
 }
 
-// A lockRow is a name as it was read.
+// A lockRow is a snapshot of one lock.
 type lockRow struct {
 	fsm.LockView
-	at     fsm.Instant // when
-	index  fsm.Index   // likewise
-	rate   float64     // grants a second
+	at     fsm.Instant // when it was read
+	index  fsm.Index   // the applied index at that time
+	rate   float64     // grants per second
 	recent []event
 }
 
-// A sessionRow is a session as it was read.
+// A sessionRow is a snapshot of one session.
 type sessionRow struct {
-	fsm.SessionView // the first ones that it holds and waits for
+	fsm.SessionView // its first holds and waits
 	load
 }
 
-// knows reports whether all was read that the viewer may see. The summary was made for him, or for
-// others who may read all names, as he may.
+// knows reports whether the summary has everything that v can see: either it was produced for v, or
+// both v and one of its viewers can read all locks.
 func (s *summary) knows(v *Viewer) bool {
 	return slices.Contains(s.viewers, v) || s.all && v.seesAll() && (v.chosen == "" || slices.Contains(s.chosen, v.chosen))
 }
 
-// summarize reads what the viewers are shown.
+// summarize reads the data for the current viewers.
 func (w *work) summarize(ctx context.Context) *summary {
 	viewers, t := w.board.watching(), w.tally
 	s := &summary{seconds: int(t.seconds + 0.5), locks: make(map[string]*lockRow), viewers: viewers, all: slices.ContainsFunc(viewers, (*Viewer).seesAll)}
-	s.status, _ = w.board.node.Status(ctx) // without it, no node is shown
+	s.status, _ = w.board.node.Status(ctx) // on failure, no nodes are shown
 	if s.survey = w.board.node.Survey(surveyInterval, 0); time.Since(s.survey.Time) > surveyAgeMax {
 		s.survey = new(findings.Survey)
 	}
@@ -87,8 +87,8 @@ func (w *work) summarize(ctx context.Context) *summary {
 	return s
 }
 
-// namesFor returns the names of the longest lists: those of all names, and for a viewer who may not
-// read all, those of what he may.
+// namesFor returns the top locks by traffic and by queue length, overall and for each restricted
+// viewer.
 func (w *work) namesFor(viewers []*Viewer) (names []string) {
 	all := false
 	for _, v := range viewers {
@@ -108,12 +108,12 @@ func (w *work) namesFor(viewers []*Viewer) (names []string) {
 	return names
 }
 
-// readLocks reads locks, a few at a time. What was counted is corrected by it.
+// readLocks reads locks in small batches, and corrects their counts.
 func (w *work) readLocks(s *summary, names []string) {
 	slices.Sort(names)
 	names = slices.DeleteFunc(slices.Compact(names), func(name string) bool { return s.locks[name] != nil })
 	for part := range slices.Chunk(names, readAtOnce) {
-		_ = w.board.node.Look(func(v fsm.BriefView) { // if the state can no longer be trusted, the next summary says so
+		_ = w.board.node.Look(func(v fsm.BriefView) { // the next summary reports an untrusted state
 			for _, name := range part {
 				listed := glanceMax
 				if slices.Contains(s.chosen, name) {
@@ -131,7 +131,7 @@ func (w *work) readLocks(s *summary, names []string) {
 		if n.waits, n.read = int(row.Waits), row.index; row.Holds == 0 {
 			n.held = 0
 		} else {
-			n.held = max(n.held, int(row.Holds)) // a hold may have several grants
+			n.held = max(n.held, int(row.Holds)) // one hold can have several grants
 		}
 		row.rate = round(w.tally.rate(n.grants))
 		if n.chosen {
@@ -140,7 +140,7 @@ func (w *work) readLocks(s *summary, names []string) {
 	}
 }
 
-// readSessions reads those that hold and wait for most, and those that hold locks for which others wait.
+// readSessions reads the heaviest sessions, and those that block other clients.
 func (w *work) readSessions(s *summary, viewers []*Viewer) {
 	var ids []fsm.SessionID
 	for _, ss := range first(rowsMax, maps.Values(w.tally.sessions), byLoad, (*load).shown) {
@@ -172,8 +172,8 @@ func (w *work) readSessions(s *summary, viewers []*Viewer) {
 	slices.SortStableFunc(s.sessions, func(a, b *sessionRow) int { return byLoad(&a.load, &b.load) })
 }
 
-// readSession reads a session. It holds and waits for nothing if there is no such session, or if it
-// is none of a client.
+// readSession reads a session. The row is empty if the session does not exist or is the reserved
+// one.
 func readSession(v fsm.BriefView, id fsm.SessionID) *sessionRow {
 	row := &sessionRow{load: load{id: id, read: v.Applied()}}
 	if id == fsm.ReservedSession {
@@ -188,7 +188,8 @@ func readSession(v fsm.BriefView, id fsm.SessionID) *sessionRow {
 	return row
 }
 
-// lasts tells whether the session has held or waited for something for longer than a moment. Others would come and go.
+// lasts reports whether the session has held or waited for a lock for at least momentMax. Other
+// sessions would flicker.
 func (row *sessionRow) lasts(v fsm.BriefView) bool {
 	if len(row.Waits) > 0 && row.Waits[0].Waiting >= momentMax {
 		return true
@@ -198,7 +199,7 @@ func (row *sessionRow) lasts(v fsm.BriefView) bool {
 	})
 }
 
-// chained returns the names for which sessions wait that hold something: chains, and rings, are made of these.
+// chained returns the locks that holders are waiting for. Wait chains and cycles consist of these.
 func (s *summary) chained() (names []string) {
 	for _, row := range s.sessions {
 		for i := range row.Waits {

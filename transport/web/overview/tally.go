@@ -9,37 +9,37 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
-// A tally counts changes, by name and by session, in bounded memory. If there are more names than it can count, it keeps those with most traffic and those
-// with the longest queues.
+// A tally counts changes per lock and per session, in bounded memory. When it overflows, it keeps
+// the busiest locks and the longest queues.
 type tally struct {
 	names    map[string]*nameCount
 	sessions map[fsm.SessionID]*load
-	grants   float64 // of all names, fading
-	seconds  float64 // the sum of the weights of all seconds, by which a rate is an average from the first second on
+	grants   float64 // over all locks; decays
+	seconds  float64 // decayed elapsed time, so that rates are correct from the first second
 }
 
-// A nameCount is what is known of a name from its changes.
+// A nameCount is what a lock's changes reveal about it.
 type nameCount struct {
 	name   string
-	grants float64 // fading
-	held   int     // grants, and
-	waits  int     // waiters: those of the last reading, and the changes since
+	grants float64 // decays
+	held   int     // grants at the last read, plus changes since
+	waits  int     // likewise for waiters
 	read   fsm.Index
-	chosen bool    // by a viewer: it is kept
-	recent []event // the latest last
+	chosen bool    // by a viewer, so never evicted
+	recent []event // oldest first
 }
 
-// A load is how much a session holds and waits for.
+// A load counts a session's holds and waits.
 type load struct {
 	id           fsm.SessionID
-	holds, waits int // those of the last reading, and the changes since
+	holds, waits int // at the last read, plus changes since
 	read         fsm.Index
 }
 
-// shown tells whether the session holds or waits for something.
+// shown reports whether the session holds or waits for a lock.
 func (s *load) shown() bool { return s.holds+s.waits > 0 }
 
-// An event is a change of a name.
+// An event is one change of a lock.
 type event struct {
 	at      fsm.Instant
 	kind    fsm.ChangeKind
@@ -54,7 +54,6 @@ func newTally() *tally {
 	return &tally{names: make(map[string]*nameCount), sessions: make(map[fsm.SessionID]*load)}
 }
 
-// add counts a change.
 func (t *tally) add(c *fsm.Change) {
 	if c.Kind == fsm.ChangeMessage {
 		return
@@ -71,7 +70,7 @@ func (t *tally) add(c *fsm.Change) {
 		waits = -1
 	}
 	n, s := t.name(c.Name), t.session(c.Session)
-	if c.Index > n.read { // else the reading has it already
+	if c.Index > n.read { // otherwise the last read already includes it
 		n.held, n.waits = n.held+held, n.waits+waits
 	}
 	if c.Index > s.read {
@@ -81,15 +80,15 @@ func (t *tally) add(c *fsm.Change) {
 		t.grants++
 		n.grants++
 	}
-	if c.Kind != fsm.ChangeLeft || c.Reason != fsm.StatusOK { // then the grant says it
+	if c.Kind != fsm.ChangeLeft || c.Reason != fsm.StatusOK { // a successful wait is shown as its grant
 		n.note(c)
 	}
 }
 
-// shown tells whether the name is in use, or was in the last seconds.
+// shown reports whether the lock is in use, or was recently.
 func (n *nameCount) shown() bool { return n.held > 0 || n.waits > 0 || n.grants > fadedMax }
 
-// note keeps a change, in place of the oldest one.
+// note records an event, evicting the oldest if necessary.
 func (n *nameCount) note(c *fsm.Change) {
 	most := recentMax
 	if n.chosen {
@@ -105,7 +104,7 @@ func (n *nameCount) note(c *fsm.Change) {
 	n.recent = append(n.recent, event{c.At, c.Kind, c.Reason, c.Session, c.Token, c.Label, cut(owner)})
 }
 
-// fade ends a second.
+// fade ages the counts by one second.
 func (t *tally) fade() {
 	t.seconds = t.seconds*fading + 1
 	t.grants *= fading
@@ -114,7 +113,7 @@ func (t *tally) fade() {
 	}
 }
 
-// rate converts a fading count to one per second.
+// rate converts a decaying count to a rate per second.
 func (t *tally) rate(count float64) float64 { return count / max(t.seconds, 1) }
 
 func (t *tally) name(name string) *nameCount {
@@ -129,7 +128,7 @@ func (t *tally) name(name string) *nameCount {
 	return n
 }
 
-// forgetNames keeps a quarter of the names for their traffic, and a quarter for their queues.
+// forgetNames keeps the top quarter by traffic, and the top quarter by queue length.
 func (t *tally) forgetNames() {
 	all := make([]*nameCount, 0, len(t.names))
 	for _, n := range t.names {
@@ -169,7 +168,7 @@ func (t *tally) session(id fsm.SessionID) *load {
 	return s
 }
 
-// forgetSessions keeps the half that holds and waits for most.
+// forgetSessions keeps the heavier half.
 func (t *tally) forgetSessions() {
 	all := make([]*load, 0, len(t.sessions))
 	for _, s := range t.sessions {
@@ -185,7 +184,7 @@ func byLoad(a, b *load) int {
 	return cmp.Or(cmp.Compare(b.holds+b.waits, a.holds+a.waits), cmp.Compare(a.id, b.id))
 }
 
-// cut shortens an owner.
+// cut truncates an owner.
 func cut(owner string) string {
 	if len(owner) <= ownerShownMax {
 		return owner

@@ -7,8 +7,8 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A lockd run in the command of another one has its own session. The page must say whose locks are kept meanwhile, or there is no chain to be seen. What is left
-// of a MinHold is nobody's, and has a name that people understand.
+// A nested lockd run has its own session, so the page must link it to the outer one for the chain
+// to be visible. The remainder of a MinHold belongs to no client, and gets a readable label.
 func TestPageHasWhatIsNested(t *testing.T) {
 	who := everybody(t)
 	bubble(t, func(t *testing.T, m *machine, b *Board) {

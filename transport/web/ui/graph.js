@@ -1,17 +1,17 @@
-// The drawing of who waits for whom: a tree for each holder, with those who wait for it beneath it.
+// Draws the wait-for graph: one tree per holder, with its waiters below it.
 import { svg } from './dom.js';
 import { number } from './format.js';
 
 const [WIDTH, HEIGHT, INDENT, GAP] = [250, 40, 24, 8];
 const LETTERS = 34;
 
-/** draw returns the drawings of queues, as waits.js has them. */
+/** draw returns the trees for the queues from waits.js. */
 export function draw(queues) {
   const waiting = new Set(queues.flatMap((queue) => queue.chained.map((w) => w.key)));
   const holders = queues.filter((queue) => queue.holders.length).map((queue) => queue.holders[0]);
   const drawn = new Set();
   const trees = [];
-  // Who waits for nobody is a root. In a ring of waits, a deadlock, everybody waits: it begins anywhere.
+  // Holders that are not waiting are roots. A cycle (a deadlock) has none, so it starts anywhere.
   for (const holder of [...holders.filter((h) => !waiting.has(h.key)), ...holders]) {
     if (drawn.has(holder.key)) continue;
     const held = queues.filter((queue) => queue.holders[0]?.key === holder.key);
@@ -22,11 +22,11 @@ export function draw(queues) {
   return trees;
 }
 
-/** grow adds a box, and beneath it those who wait. Who is in another place already is not followed again. */
+/** grow adds a box and, below it, its waiters. A client that is already drawn is not expanded again. */
 function grow(queues, boxes, drawn, one, path) {
   const row = boxes.length;
-  const ring = path.some((above) => above.key === one.key);
-  boxes.push({ name: one.name, why: ring ? `${one.why}: a ring` : one.why, ring, depth: path.length, above: path.at(-1)?.row });
+  const cycle = path.some((above) => above.key === one.key);
+  boxes.push({ name: one.name, why: cycle ? `${one.why}: a cycle` : one.why, cycle, depth: path.length, above: path.at(-1)?.row });
   if (drawn.has(one.key)) return;
   drawn.add(one.key);
   for (const queue of queues) {
@@ -54,14 +54,14 @@ function drawTree(boxes) {
 
 function drawBox(box, row) {
   const [x, y] = [left(box), top(row)];
-  return svg('g', { class: box.ring ? 'ring' : 'box' },
+  return svg('g', { class: box.cycle ? 'cycle' : 'box' },
     svg('title', {}, `${box.name} ${box.why}`),
     svg('rect', { x, y, width: WIDTH, height: HEIGHT, rx: 4 }),
     svg('text', { x: x + 10, y: y + 17 }, short(box.name)),
     svg('text', { x: x + 10, y: y + 32, class: 'why' }, short(box.why)));
 }
 
-/** short keeps both ends of a long text, where the differences are. */
+/** short elides the middle of a long string, because names tend to differ at the ends. */
 function short(name) {
   const letters = [...name];
   if (letters.length <= LETTERS) return name;

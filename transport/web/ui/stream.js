@@ -1,23 +1,23 @@
-// The one stream of changes: a page about every second, as long as somebody looks.
+// The stream of pages: about one per second, while the tab is visible.
 import { request, Refused } from './api.js';
 
 const PAUSE_MIN = 1000;
 const PAUSE_MAX = 30000;
-// The node sends something every 10 seconds, also when nothing changes.
+// The node sends a heartbeat every 10 seconds.
 const SILENCE_MAX = 30000;
 
 export class Stream {
   #listener;
   #path = '';
-  #abort = null; // of the present connection, or of the pause after one
+  #abort = null; // aborts the current connection, or the backoff after it
 
-  /** The listener has page(page), and state(name, reason): live, lost, paused or refused. */
+  /** listener needs page(page) and state(name, reason); name is live, lost, paused or refused. */
   constructor(listener) {
     this.#listener = listener;
     document.addEventListener('visibilitychange', () => this.open(this.#path));
   }
 
-  /** open reads from a path from now on, in place of the one before. */
+  /** open switches the stream to a path. */
   open(path) {
     this.#path = path;
     this.#abort?.abort();
@@ -42,11 +42,11 @@ export class Stream {
       }
       if (signal.aborted) return;
       this.#listener.state('lost');
-      await sleep(pause * (0.75 + Math.random() / 2), signal); // many tabs do not come back at the same moment
+      await sleep(pause * (0.75 + Math.random() / 2), signal); // jitter
     }
   }
 
-  /** show tells the console if the page cannot be shown: the connection is not to blame. */
+  /** show logs rendering errors, so that they are not mistaken for connection errors. */
   #show(page) {
     try {
       this.#listener.page(page);
@@ -59,23 +59,23 @@ export class Stream {
   async #read(path, signal, alive) {
     const silence = new AbortController();
     let timer = 0;
-    const heard = () => {
+    const resetTimeout = () => {
       clearTimeout(timer);
       timer = setTimeout(() => silence.abort(), SILENCE_MAX);
     };
     const stop = () => silence.abort();
     signal.addEventListener('abort', stop);
     try {
-      heard();
+      resetTimeout();
       const response = await request(path, { headers: { Accept: 'text/event-stream' }, signal: silence.signal });
       const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
       for (let rest = ''; ;) {
         const { value, done } = await reader.read();
         if (done) return;
-        heard();
+        resetTimeout();
         const messages = (rest + value).split('\n\n');
         rest = messages.pop();
-        const last = messages.findLast((message) => message.startsWith('data: ')); // one that is outdated is not shown
+        const last = messages.findLast((message) => message.startsWith('data: ')); // skip outdated pages
         if (last && !signal.aborted) {
           alive();
           this.#listener.state('live');

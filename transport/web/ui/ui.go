@@ -1,4 +1,5 @@
-// Package ui has the files of the dashboard, which are served as they are: there is no build step. index.html is the page, app.js begins.
+// Package ui embeds the dashboard's files, which are served as they are, without a build step.
+// index.html is the page, app.js is its entry point, and rows.js explains how to add a column.
 package ui
 
 import (
@@ -9,7 +10,7 @@ import (
 //go:embed *.html *.css *.js *.svg
 var files embed.FS
 
-// File returns a file and its type. "" is the page.
+// File returns a file and its content type. The name "" selects the page.
 func File(name string) (body []byte, kind string, found bool) {
 	if name == "" {
 		name = "index.html"

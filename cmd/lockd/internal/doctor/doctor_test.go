@@ -18,17 +18,18 @@ import (
 	"github.com/lockd-io/lockd/transport/findings"
 )
 
-// A ward has three nodes, n1 to n3, of which n1 leads. They are well until a test does something to them. The system test TestDoctor does it to real ones.
+// A ward simulates three healthy nodes, n1 to n3, led by n1. The system test TestDoctor covers real
+// nodes.
 type ward struct {
 	admin.Status
 	began   time.Time
-	delay   time.Duration                  // of each answer
-	silent  map[string]bool                // to the doctor
-	refuses string                         // does not let the doctor in
-	rate    map[string]float64             // of clocks; 0 is 1
-	applied map[string]int                 // entries in a second; 0 is 1000
-	says    map[string]func(*admin.Status) // what else a node says of itself
-	at      map[string]string              // who answers at an address, if it is another
+	delay   time.Duration                  // of each response
+	silent  map[string]bool                // unreachable for the doctor
+	refuses string                         // denies the doctor access
+	rate    map[string]float64             // clock rates; 0 means 1
+	applied map[string]int                 // entries per second; 0 means 1000
+	says    map[string]func(*admin.Status) // modifies a node's status
+	at      map[string]string              // the node that responds at another's address
 }
 
 func newWard() *ward {
@@ -61,7 +62,7 @@ func (w *ward) statusOf(id string) admin.Status {
 	return s
 }
 
-// asked is a ward as its nodes answer.
+// asked serves a ward's statuses.
 type asked struct{ *ward }
 
 func (a asked) Status(context.Context) (admin.Status, error) { return a.statusOf("n1"), nil }
@@ -108,14 +109,14 @@ func (w *ward) diagnose(t *testing.T) *report {
 	return r
 }
 
-// Each check finds what it is for, and nothing else. Nodes that are well have no findings.
+// Each check finds its own problem and no other. A healthy cluster has no findings.
 func TestChecks(t *testing.T) {
 	of := func(c func(*admin.Condition)) func(*admin.Status) { return func(s *admin.Status) { c(&s.Condition) } }
 	found := map[string]bool{}
 	for _, c := range []struct {
 		what     string
 		happens  func(*ward)
-		findings string // CHECK NODE: a part of the problem
+		findings string // "CHECK NODE: substring of the problem"
 	}{
 		{"all is well", func(*ward) {}, ""},
 		{"answers are slow", func(w *ward) { w.delay = time.Second }, ""},
@@ -204,7 +205,7 @@ func TestChecks(t *testing.T) {
 	}
 }
 
-// What is more dangerous comes first.
+// Findings are sorted by severity.
 func TestOrderOfFindings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWard()

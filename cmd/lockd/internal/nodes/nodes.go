@@ -1,4 +1,4 @@
-// Package nodes reads what nodes say over HTTP, for commands that watch a cluster.
+// Package nodes is the HTTP client of the commands that observe a cluster.
 package nodes
 
 import (
@@ -24,32 +24,35 @@ import (
 const (
 	typeEvents = "text/event-stream"
 
-	// silenceMax is how long a node may say nothing. It says something every 10 s, also if nothing has changed.
+	// silenceMax is the read timeout of a stream. A node sends a heartbeat every 10 s.
 	silenceMax = 15 * time.Second
-	// SizeMax is for what answers and is no node. A document has some 100 KB.
+	// SizeMax protects against a server that is not a node. A real document is about 100 KB.
 	SizeMax = 8 << 20
-	// pauseMin and pauseMax are between two rounds in which no node has answered.
+	// pauseMin and pauseMax bound the backoff after a round in which no node responded.
 	pauseMin = 500 * time.Millisecond
 	pauseMax = 5 * time.Second
 )
 
 var (
-	errSilent = errors.New("it says nothing any more")
-	errEnded  = errors.New("it has ended the connection")
-	// ErrForeign: what answers is no node.
-	ErrForeign = errors.New("that is no node of lockd, or one of another version")
-	// ErrTooLate: the node does not have what was asked for any more. Another one may.
+	errSilent = errors.New("the stream timed out")
+	errEnded  = errors.New("the node closed the connection")
+	// ErrForeign means that the response did not come from a compatible node.
+	ErrForeign = errors.New("not a lockd node, or an incompatible version")
+	// ErrTooLate means that the node has discarded the requested events. Another node may still
+	// have them.
 	ErrTooLate = errors.New("too late")
 )
 
-// An Event is one of a stream. ID is where to go on after it; "" if it is not the last of its kind.
+// An Event is a server-sent event. ID is the position to resume from, and is set only at the end of
+// a batch.
 type Event struct {
 	ID   string
 	Data []byte // valid until the next event
 }
 
-// Read tells the events that a path of one node has, until ctx ends or tell returns an error. The error says why there are no more.
-func Read(ctx context.Context, web *remote.Web, endpoint, path string, tell func(Event) error) error {
+// Read streams events from one node to handle, until ctx ends, the stream ends or handle fails. It
+// always returns an error.
+func Read(ctx context.Context, web *remote.Web, endpoint, path string, handle func(Event) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	silence := time.AfterFunc(silenceMax, func() { cancel(errSilent) })
@@ -69,7 +72,7 @@ func Read(ctx context.Context, web *remote.Web, endpoint, path string, tell func
 		case key == "data":
 			e.Data = []byte(value)
 		case lines.Text() == "" && (e.ID != "" || e.Data != nil):
-			if err := tell(e); err != nil {
+			if err := handle(e); err != nil {
 				return err
 			}
 			e = Event{}
@@ -113,72 +116,73 @@ func Decode[T any](raw []byte, field string) (decoded T, err error) {
 	return decoded, err
 }
 
-func get(ctx context.Context, web *remote.Web, endpoint, path, form string) (io.ReadCloser, error) {
-	answer, err := web.Get(ctx, endpoint, path, http.Header{"Accept": {form}})
+func get(ctx context.Context, web *remote.Web, endpoint, path, mediaType string) (io.ReadCloser, error) {
+	response, err := web.Get(ctx, endpoint, path, http.Header{"Accept": {mediaType}})
 	if err != nil {
 		return nil, err
 	}
-	return document(answer, form)
+	return document(response, mediaType)
 }
 
-// Post has one node change something.
+// Post sends a POST request to one node.
 func Post(ctx context.Context, web *remote.Web, endpoint, path string) (io.ReadCloser, error) {
-	answer, err := web.Post(ctx, endpoint, path)
+	response, err := web.Post(ctx, endpoint, path)
 	if err != nil {
 		return nil, err
 	}
-	return document(answer, "application/json")
+	return document(response, "application/json")
 }
 
-func document(answer *http.Response, form string) (io.ReadCloser, error) {
-	if got, _, _ := mime.ParseMediaType(answer.Header.Get("Content-Type")); answer.StatusCode == http.StatusOK && got == form {
-		return answer.Body, nil
+func document(response *http.Response, mediaType string) (io.ReadCloser, error) {
+	if got, _, _ := mime.ParseMediaType(response.Header.Get("Content-Type")); response.StatusCode == http.StatusOK && got == mediaType {
+		return response.Body, nil
 	}
-	defer answer.Body.Close()
-	return nil, refusal(answer)
+	defer response.Body.Close()
+	return nil, refusal(response)
 }
 
-// refusal is the error in an answer that is no document.
-func refusal(answer *http.Response) error {
-	var said struct{ Error, Code string }
-	text, _ := io.ReadAll(io.LimitReader(answer.Body, 64<<10))
-	switch err := json.Unmarshal(text, &said); {
-	case err != nil || said.Code == "" || said.Code == "no_such_path":
+// refusal converts an error response to an error.
+func refusal(response *http.Response) error {
+	var body struct{ Error, Code string }
+	text, _ := io.ReadAll(io.LimitReader(response.Body, 64<<10))
+	switch err := json.Unmarshal(text, &body); {
+	case err != nil || body.Code == "" || body.Code == "no_such_path":
 		return ErrForeign
-	case said.Code == "no_session":
+	case body.Code == "no_session":
 		return lockapi.ErrSessionGone
-	case answer.StatusCode == http.StatusGone:
-		return fmt.Errorf("%w: %s", ErrTooLate, said.Error)
-	case answer.StatusCode == http.StatusUnauthorized, answer.StatusCode == http.StatusForbidden:
-		return fmt.Errorf("%w: %s", lockapi.ErrForbidden, said.Error)
-	case answer.StatusCode == http.StatusBadRequest: // there is nothing wrong with the request but that it is not encrypted
-		return &certs.Problem{Err: errors.New(said.Error)}
-	case answer.StatusCode == http.StatusTooManyRequests, said.Code == "overloaded":
-		return overloaded(said.Error)
+	case response.StatusCode == http.StatusGone:
+		return fmt.Errorf("%w: %s", ErrTooLate, body.Error)
+	case response.StatusCode == http.StatusUnauthorized, response.StatusCode == http.StatusForbidden:
+		return fmt.Errorf("%w: %s", lockapi.ErrForbidden, body.Error)
+	case response.StatusCode == http.StatusBadRequest: // the request is valid, so the node must require TLS
+		return &certs.Problem{Err: errors.New(body.Error)}
+	case response.StatusCode == http.StatusTooManyRequests, body.Code == "overloaded":
+		return overloaded(body.Error)
 	}
-	return errors.New(said.Error)
+	return errors.New(body.Error)
 }
 
-// overloaded is a lockapi.ErrOverloaded in the words of a node.
+// overloaded is ErrOverloaded with the node's message.
 type overloaded string
 
 func (o overloaded) Error() string { return string(o) }
 
 func (o overloaded) Is(target error) bool { return target == lockapi.ErrOverloaded }
 
-// Each asks one node after the other, from the one at an index on, until ctx ends. ask returns when its node says no more, and whether it has said
-// anything. If no node has answered, failed is told why, and may end it with an error.
-func Each(ctx context.Context, web *remote.Web, at int, ask func(i int, endpoint string) (heard bool, err error), failed func(error) error) error {
+// Each calls read for each endpoint in turn, starting at index at, until ctx ends. read returns
+// when its stream ends, and reports whether it received anything. After each full round of
+// failures, Each calls failed, and stops if that returns an error.
+func Each(ctx context.Context, web *remote.Web, at int, read func(i int, endpoint string) (received bool, err error), failed func(error) error) error {
 	endpoints := web.Endpoints()
 	errs := make([]remote.EndpointError, len(endpoints))
 	for rounds, failures := 0, 0; ctx.Err() == nil; at++ {
 		i := at % len(endpoints)
 		begun := time.Now()
-		heard, err := ask(i, endpoints[i])
+		received, err := read(i, endpoints[i])
 		if ctx.Err() != nil {
 			break
 		}
-		if heard {
+		if received {
 			rounds, failures = 0, 0
 		}
 		errs[i] = remote.EndpointError{Endpoint: endpoints[i], Err: err}
@@ -190,14 +194,15 @@ func Each(ctx context.Context, web *remote.Web, at int, ask func(i int, endpoint
 			}
 			wait.For(ctx, nil, wait.Backoff(rounds, pauseMin, pauseMax))
 			rounds++
-		case time.Since(begun) < pauseMin: // one that only answers for a moment must not be asked all the time
+		case time.Since(begun) < pauseMin: // do not spin on a node that disconnects immediately
 			wait.For(ctx, nil, pauseMin/5)
 		}
 	}
 	return context.Cause(ctx)
 }
 
-// AllFailed is the error if no endpoint answers. If one knows the client and refuses it, that is the reason.
+// AllFailed returns the error for a request that failed at every endpoint. A denial by policy takes
+// precedence.
 func AllFailed(failed []remote.EndpointError) error {
 	for _, f := range failed {
 		if errors.Is(f.Err, lockapi.ErrForbidden) {

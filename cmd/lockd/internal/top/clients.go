@@ -7,7 +7,7 @@ import (
 	"github.com/lockd-io/lockd/transport/web/overview"
 )
 
-// drawClients shows in at most so many lines who holds and who waits for most, and for whom.
+// drawClients renders the heaviest clients and their blockers, within a limit of lines.
 func (m *model) drawClients(most int) []line {
 	holder := make(map[string]string, len(m.page.Locks))
 	for _, l := range m.page.Locks {
@@ -31,7 +31,7 @@ func (m *model) drawClients(most int) []line {
 	return t.most(m.width, most)
 }
 
-// names are some of so many.
+// names returns the first name, and how many more there are.
 func names(some []string, all int) string {
 	if len(some) == 0 {
 		return "-"

@@ -8,13 +8,13 @@ import (
 	"github.com/lockd-io/lockd/transport/findings"
 )
 
-// nodesFrom is the height from which on there is room for the nodes.
+// nodesFrom is the minimum terminal height for showing the nodes.
 const nodesFrom = 16
 
 // findingsMax is how many findings are shown in full.
 const findingsMax = 2
 
-// draw returns what the terminal shows. The last line has the keys.
+// draw renders the whole screen. The last line lists the keys.
 func (m *model) draw(at time.Time) []line {
 	lines := m.troubles(at)
 	if m.opened != "" {
@@ -37,7 +37,7 @@ func (m *model) draw(at time.Time) []line {
 	return append(lines[:max(0, m.height-1)], m.keys())
 }
 
-// summary is what there is to say without a terminal, once.
+// summary renders the non-interactive output.
 func (m model) summary(at time.Time) []line {
 	m.width, m.height, m.chosen = far, far, ""
 	lines := append(m.troubles(at), m.facts()...)
@@ -45,14 +45,14 @@ func (m model) summary(at time.Time) []line {
 	return append(lines, m.drawList(at, far)...)
 }
 
-// troubles are above everything else.
+// troubles renders errors and findings, which go at the top.
 func (m *model) troubles(at time.Time) []line {
 	var all []line
 	say := func(text string) {
 		all = append(all, wrap(span{cli.Printable(text), bad}, m.width, max(1, m.height/6))...)
 	}
 	if m.trouble != nil {
-		say(fmt.Sprintf("No node answers, trying again. This is %s old. %s", duration(at.Sub(m.told).Milliseconds()), reasons(m.trouble)))
+		say(fmt.Sprintf("No node responds; retrying. Last update %s ago. %s", duration(at.Sub(m.told).Milliseconds()), reasons(m.trouble)))
 	}
 	if m.page.Problem != "" {
 		say(m.page.Problem)
@@ -70,7 +70,7 @@ func (m *model) troubles(at time.Time) []line {
 	return all
 }
 
-// facts are the cluster in a line, or in several if the terminal is narrow.
+// facts renders the cluster's totals, wrapped to the terminal's width.
 func (m *model) facts() []line {
 	p := m.page
 	alive := 0
@@ -79,7 +79,7 @@ func (m *model) facts() []line {
 			alive++
 		}
 	}
-	leader, nodes := span{cli.Printable(p.Cluster.Leader) + " leads", strong}, span{plural(len(p.Nodes), "node"), plain}
+	leader, nodes := span{"leader " + cli.Printable(p.Cluster.Leader), strong}, span{plural(len(p.Nodes), "node"), plain}
 	if p.Cluster.Leader == "" {
 		leader = span{"no leader", bad}
 	}
@@ -90,18 +90,18 @@ func (m *model) facts() []line {
 		span{rate(p.Totals.Grants) + " grants/s", plain}, span{"seen by " + cli.Printable(p.Cluster.Node), plain})
 }
 
-// drawNodes shows the nodes in at most so many rows.
+// drawNodes renders the nodes, within a limit of lines.
 func (m *model) drawNodes(most int) []line {
 	t := table{columns: []column{{title: "NODE"}, {title: "ROLE", rank: 1}, {title: "BEHIND", right: true, rank: 3}, {title: "DISK FREE", right: true, rank: 4}, {title: "ADDRESS", rank: 2}}}
 	for _, n := range m.page.Nodes {
-		r := row{cells: []string{cli.Printable(n.ID), "follows", "-", "-", cli.Printable(n.Address)}}
+		r := row{cells: []string{cli.Printable(n.ID), "follower", "-", "-", cli.Printable(n.Address)}}
 		switch {
 		case !n.Alive:
-			r.cells[1], r.look = "is down", bad
+			r.cells[1], r.look = "down", bad
 		case n.ID == m.page.Cluster.Leader:
-			r.cells[1] = "leads"
+			r.cells[1] = "leader"
 		case !n.Voter:
-			r.cells[1] = "no vote"
+			r.cells[1] = "non-voter"
 		}
 		if n.Known {
 			r.cells[2] = number(n.Behind)
@@ -117,7 +117,7 @@ func (m *model) drawNodes(most int) []line {
 	return append(t.most(m.width, most), nil)
 }
 
-// drawList shows the locks in at most so many lines.
+// drawList renders the locks around the selection, within a limit of lines.
 func (m *model) drawList(at time.Time, most int) []line {
 	rows := m.rows()
 	traffic, waiting := " GRANTS/S", " WAITING"
@@ -154,22 +154,22 @@ func (m *model) drawList(at time.Time, most int) []line {
 	return append(lines[:1:1], lines[first:min(len(lines), first+room)]...)
 }
 
-// nothing says why the list is empty.
+// nothing explains why the list is empty.
 func (m *model) nothing() string {
 	switch {
 	case m.page.Problem != "":
-		return "" // that says it
+		return "" // already shown at the top
 	case m.filter == "" && !m.page.May.All:
-		return "Nobody holds a lock that you may see."
+		return "No locks that you can read are held."
 	case m.filter == "":
-		return "Nobody holds a lock."
+		return "No locks are held."
 	case m.typing:
-		return "None of these has that in its name. Enter shows the lock with exactly this name."
+		return "No listed lock matches. Press Enter to open the lock with this exact name."
 	}
-	return "None of these has that in its name."
+	return "No listed lock matches."
 }
 
-// keys is the last line: the filter while it is typed, and else what can be pressed, as much as fits.
+// keys renders the last line: the filter being edited, or as many key hints as fit.
 func (m *model) keys() line {
 	if m.typing {
 		return line{{"/" + cut(cli.Printable(m.filter), m.width-2), plain}, {" ", marked}}

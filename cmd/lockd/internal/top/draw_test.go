@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"github.com/cockroachdb/datadriven"
+	"github.com/gdamore/tcell/v2"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/nodes"
 	"github.com/lockd-io/lockd/transport/web/overview"
 )
 
-// Each file tells what somebody sees: "page" comes from the cluster, "keys" are pressed, "after" lets time pass, and "draw" shows the
-// terminal, with its right edge and what is not plain.
+// Each file scripts a session: "page" arrives from the cluster, "keys" are pressed, "after" advances
+// the time, and "draw" prints the screen with its right edge and its styles.
 func TestDraw(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, file string) {
 		var m model
@@ -25,16 +26,16 @@ func TestDraw(t *testing.T) {
 				if err != nil {
 					return err.Error()
 				}
-				m.hear(news{page: page, lock: m.opened}, now)
+				m.hear(update{page: page, lock: m.opened}, now)
 			case "lost":
-				m.hear(news{err: nodes.AllFailed(nil)}, now)
+				m.hear(update{err: nodes.AllFailed(nil)}, now)
 			case "after":
 				var s int
 				d.ScanArgs(t, "s", &s)
 				now = now.Add(time.Duration(s) * time.Second)
 			case "keys":
 				for _, k := range strings.Fields(d.Input) {
-					m.press(key(strings.ReplaceAll(k, "-", " ")), now)
+					m.press(keyEvent(k), now)
 				}
 			case "draw":
 				d.ScanArgs(t, "size", &m.width, &m.height)
@@ -53,7 +54,18 @@ func TestDraw(t *testing.T) {
 	})
 }
 
-// No terminal is too small, whatever is shown.
+// keyEvent returns the event for a key's name, or for a character.
+func keyEvent(name string) *tcell.EventKey {
+	if key, ok := map[string]tcell.Key{
+		"down": tcell.KeyDown, "end": tcell.KeyEnd, "enter": tcell.KeyEnter, "escape": tcell.KeyEscape,
+		"backspace": tcell.KeyBackspace2,
+	}[name]; ok {
+		return tcell.NewEventKey(key, 0, 0)
+	}
+	return tcell.NewEventKey(tcell.KeyRune, rune(name[0]), 0)
+}
+
+// Every view fits in a terminal of any size.
 func TestEverySize(t *testing.T) {
 	page := &overview.Page{Problem: "the node cannot trust its state", Nodes: make([]overview.Member, 9), Locks: make([]overview.Lock, 40)}
 	for i := range page.Locks {
@@ -62,12 +74,12 @@ func TestEverySize(t *testing.T) {
 	page.Chosen = &overview.Detail{Lock: page.Locks[20], Recent: make([]overview.Event, 20)}
 	page.Chosen.HolderCount, page.Chosen.WaiterCount, page.Chosen.Waiters = 1, 70, make([]overview.Who, 50)
 	now := time.Unix(0, 0)
-	for _, keys := range [][]key{{}, {keyEnd}, {"/", "x"}, {keyDown, keyEnter}} {
+	for _, keys := range [][]string{{}, {"end"}, {"/", "x"}, {"down", "enter"}} {
 		var m model
-		m.hear(news{page: page}, now)
-		m.hear(news{err: nodes.AllFailed(nil)}, now)
+		m.hear(update{page: page}, now)
+		m.hear(update{err: nodes.AllFailed(nil)}, now)
 		for _, k := range keys {
-			m.press(k, now)
+			m.press(keyEvent(k), now)
 		}
 		m.asked = m.opened
 		for _, m.width = range []int{1, 2, 3, 7, 20, 41, 200} {
@@ -78,7 +90,7 @@ func TestEverySize(t *testing.T) {
 	}
 }
 
-// shown is a screen as text. Nothing may be beyond its edges.
+// shown renders a screen as text, and checks that nothing overflows it.
 func shown(t *testing.T, lines []line, width, height int) string {
 	if len(lines) != height {
 		t.Errorf("%d lines, not %d", len(lines), height)

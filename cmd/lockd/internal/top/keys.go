@@ -3,112 +3,79 @@ package top
 import (
 	"time"
 	"unicode/utf8"
+
+	"github.com/gdamore/tcell/v2"
 )
 
-// A key is a letter, or one of these.
-type key string
-
-const (
-	keyUp        key = "up"
-	keyDown      key = "down"
-	keyPageUp    key = "page up"
-	keyPageDown  key = "page down"
-	keyHome      key = "home"
-	keyEnd       key = "end"
-	keyEnter     key = "enter"
-	keyEscape    key = "escape"
-	keyBackspace key = "backspace"
-	keyInterrupt key = "interrupt" // Ctrl-C
-)
-
-// press does what a key says.
-func (m *model) press(k key, now time.Time) {
+// press handles a key press.
+func (m *model) press(e *tcell.EventKey, now time.Time) {
+	key, char := e.Key(), rune(0)
+	if key == tcell.KeyRune {
+		char = e.Rune()
+	}
 	switch {
-	case k == keyInterrupt:
+	case key == tcell.KeyCtrlC, char == 'q' && !m.typing:
 		m.over = true
 	case m.typing:
-		m.edit(k, now)
+		m.edit(key, char, now)
 	case m.opened != "" || m.clients:
-		m.leave(k)
-	default:
-		m.act(k, now)
-	}
-}
-
-// act has the keys of the list.
-func (m *model) act(k key, now time.Time) {
-	switch k {
-	case "q":
-		m.over = true
-	case "/":
-		m.typing, m.moved = true, false
-	case "t":
-		m.sortBy(byTraffic, now)
-	case "w":
-		m.sortBy(byQueue, now)
-	case "n":
-		m.sortBy(byName, now)
-	case "c":
-		m.clients = true
-	case keyEnter:
+		if key == tcell.KeyEscape || key == tcell.KeyEnter || isBackspace(key) || char == 'c' {
+			m.opened, m.clients = "", false
+		}
+	case key == tcell.KeyEnter:
 		m.open(m.chosen)
-	case keyEscape:
+	case key == tcell.KeyEscape:
 		m.filter = ""
 		m.settle()
-	case "j":
-		m.move(keyDown, now)
-	case "k":
-		m.move(keyUp, now)
+	case char == '/':
+		m.typing, m.moved = true, false
+	case char == 't', char == 'w', char == 'n':
+		m.order, m.moved = map[rune]order{'t': byTraffic, 'w': byQueue, 'n': byName}[char], false
+		m.sort(now)
+	case char == 'c':
+		m.clients = true
+	case char == 'j':
+		m.move(tcell.KeyDown, now)
+	case char == 'k':
+		m.move(tcell.KeyUp, now)
 	default:
-		m.move(k, now)
+		m.move(key, now)
 	}
 }
 
-// leave has the keys of what is shown in place of the list.
-func (m *model) leave(k key) {
-	switch k {
-	case "q":
-		m.over = true
-	case keyEscape, keyEnter, keyBackspace, "c":
-		m.opened, m.clients = "", false
-	}
-}
+func isBackspace(key tcell.Key) bool { return key == tcell.KeyBackspace || key == tcell.KeyBackspace2 }
 
-// edit has the keys while the filter is typed.
-func (m *model) edit(k key, now time.Time) {
+// edit handles a key press while the user types a filter.
+func (m *model) edit(key tcell.Key, char rune, now time.Time) {
 	switch {
-	case k == keyEnter && m.filter != "" && m.chosen == "": // a lock that is not in the list
+	case key == tcell.KeyEnter && m.filter != "" && m.chosen == "": // an unlisted lock
 		m.open(m.filter)
 		m.typing, m.filter = false, ""
-	case k == keyEnter:
+	case key == tcell.KeyEnter:
 		m.typing = false
-	case k == keyEscape:
+	case key == tcell.KeyEscape:
 		m.typing, m.filter = false, ""
-	case k == keyBackspace:
+	case isBackspace(key):
 		_, last := utf8.DecodeLastRuneInString(m.filter)
 		m.filter = m.filter[:len(m.filter)-last]
-	case utf8.RuneCountInString(string(k)) == 1:
-		m.filter += string(k)
+	case char != 0:
+		m.filter += string(char)
 		m.moved = false
 	default:
-		m.move(k, now)
+		m.move(key, now)
 	}
 	m.settle()
 }
 
-func (m *model) sortBy(o order, now time.Time) {
-	m.order, m.moved = o, false
-	m.sort(now)
-}
-
-// move chooses another row. The rows then keep their places for a while.
-func (m *model) move(k key, now time.Time) {
-	step := map[key]int{
-		keyUp: -1, keyDown: 1, keyPageUp: -m.height / 2, keyPageDown: m.height / 2, keyHome: -far, keyEnd: far,
-	}[k]
+// move moves the selection, and freezes the order of the rows for a while.
+func (m *model) move(key tcell.Key, now time.Time) {
+	step := map[tcell.Key]int{
+		tcell.KeyUp: -1, tcell.KeyPgUp: -m.height / 2, tcell.KeyHome: -far,
+		tcell.KeyDown: 1, tcell.KeyPgDn: m.height / 2, tcell.KeyEnd: far,
+	}[key]
 	if step == 0 {
 		return
 	}
-	m.sorted, m.moved = now, k != keyHome
+	m.sorted, m.moved = now, key != tcell.KeyHome
 	m.choose(m.rows(), m.place+step)
 }

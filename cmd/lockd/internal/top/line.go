@@ -6,17 +6,17 @@ import (
 	"github.com/rivo/uniseg"
 )
 
-// A look is how a part of the screen differs from the rest.
+// A look is a text style.
 type look int
 
 const (
 	plain look = iota
 	strong
 	bad
-	marked // where the next key has its effect
+	marked // the selection or the cursor
 )
 
-// A span is a piece of a line.
+// A span is a run of text in one style.
 type span struct {
 	text string
 	look look
@@ -24,7 +24,7 @@ type span struct {
 
 type line []span
 
-// String is the line without its looks, and without spaces at its end.
+// String returns the line as plain text, without trailing spaces.
 func (l line) String() string {
 	var text strings.Builder
 	for _, part := range l {
@@ -33,7 +33,7 @@ func (l line) String() string {
 	return strings.TrimRight(text.String(), " ")
 }
 
-// flow sets facts beside each other, and begins another line where the width ends.
+// flow lays out spans from left to right, wrapping at width.
 func flow(width int, facts ...span) []line {
 	lines, used := []line{nil}, 0
 	for _, f := range facts {
@@ -55,7 +55,7 @@ func flow(width int, facts ...span) []line {
 	return lines
 }
 
-// wrap breaks a text between words into at most so many lines.
+// wrap word-wraps text, within a limit of lines.
 func wrap(text span, width, most int) []line {
 	lines, now := []line(nil), ""
 	end := func() {

@@ -8,16 +8,16 @@ import (
 	"github.com/lockd-io/lockd/transport/web/overview"
 )
 
-// enough is for how many lines the queue leaves half to what happened lately.
+// enough is the minimum number of lines that the queue shares with the recent events.
 const enough = 8
 
-// The usual widths of modes and tokens. A busy lock is free now and then, and the columns keep their places.
+// Minimum column widths, so that the columns stay put when a busy lock is briefly free.
 const (
 	modeWidth  = len("exclusive")
 	tokenWidth = len("281474976710657")
 )
 
-// drawLock shows one lock in at most so many lines: who holds it, who waits, and what happened lately.
+// drawLock renders a lock's holders, queue and recent events, within a limit of lines.
 func (m *model) drawLock(at time.Time, most int) []line {
 	lines := []line{{{cut(cli.Printable(m.opened), m.width), strong}}}
 	l := m.page.Chosen
@@ -25,7 +25,7 @@ func (m *model) drawLock(at time.Time, most int) []line {
 	case m.asked != m.opened:
 		return append(lines, line{{"...", plain}})
 	case l == nil:
-		return append(lines, wrap(span{"You may not see it.", bad}, m.width, 2)...)
+		return append(lines, wrap(span{"You are not allowed to read this lock.", bad}, m.width, 2)...)
 	}
 	kind := map[string]string{"lock": "lock", "semaphore": "semaphore of " + plural(l.Limit, "permit")}[l.Kind]
 	if l.Kind == "" {
@@ -47,7 +47,7 @@ func (m *model) drawLock(at time.Time, most int) []line {
 	switch recent := m.recent(l, now); {
 	case room < 3:
 	case len(recent.rows) == 0:
-		add(wrap(span{"Nothing has happened to it since the first look.", plain}, m.width, room-1))
+		add(wrap(span{"No events since top started.", plain}, m.width, room-1))
 	default:
 		add(recent.most(m.width, room-1))
 	}
@@ -63,8 +63,8 @@ func (m *model) holders(l *overview.Detail, now int64) *table {
 		}
 		t.rows = append(t.rows, row{cells: []string{who(h.Who), mode(h.Who), h.Token.String(), duration(now - h.Since), ends}})
 	}
-	if l.HolderCount == 0 { // a row in any case, so that the next part stays in its place
-		t.rows = []row{{cells: []string{"nobody", "-", "-", "-", "-"}}}
+	if l.HolderCount == 0 { // a placeholder row keeps the layout stable
+		t.rows = []row{{cells: []string{"none", "-", "-", "-", "-"}}}
 	}
 	t.missing = int(l.HolderCount) - len(l.Holders)
 	return t
@@ -76,21 +76,20 @@ func (m *model) queue(l *overview.Detail, now int64) *table {
 		t.rows = append(t.rows, row{cells: []string{number(i + 1), who(w), mode(w), duration(now - w.Since)}})
 	}
 	if l.WaiterCount == 0 {
-		t.rows = []row{{cells: []string{"-", "nobody", "-", "-"}}}
+		t.rows = []row{{cells: []string{"-", "none", "-", "-"}}}
 	}
 	t.missing = int(l.WaiterCount) - len(l.Waiters)
 	return t
 }
 
 func (m *model) recent(l *overview.Detail, now int64) *table {
-	t := &table{columns: []column{{title: "AGO", right: true, rank: 2}, {title: "LATELY"}, {title: "BY", rank: 1}}}
+	t := &table{columns: []column{{title: "AGO", right: true, rank: 2}, {title: "EVENT"}, {title: "BY", rank: 1}}}
 	for _, e := range l.Recent {
 		t.rows = append(t.rows, row{cells: []string{duration(now - e.At), what(e), who(overview.Who{Session: e.Session, Label: e.Label, Owner: e.Owner})}})
 	}
 	return t
 }
 
-// mode says how somebody holds or wants a lock.
 func mode(w overview.Who) string {
 	if w.Mode == "permits" {
 		return plural(w.Permits, "permit")
@@ -98,36 +97,34 @@ func mode(w overview.Who) string {
 	return cli.Printable(w.Mode)
 }
 
-// what happened to a lock, for people.
+// what describes an event.
 func what(e overview.Event) string {
 	switch e.What {
 	case "granted":
-		return "got token " + e.Token.String()
-	case "queued":
-		return "began to wait"
+		return "granted, token " + e.Token.String()
 	case "ended", "left":
 		return reason(e.Why)
 	}
 	return cli.Printable(e.What)
 }
 
-// reason is why a hold or a wait has ended.
+// reason describes why a hold or a wait ended.
 func reason(why string) string {
 	switch why {
 	case "", fsm.StatusOK.String():
 		return "released"
 	case fsm.StatusMaxHold.String():
-		return "its time was over"
+		return "expired"
 	case fsm.StatusForced.String():
 		return "released by force"
 	case fsm.StatusSessionGone.String():
-		return "the session ended"
+		return "session ended"
 	case fsm.StatusTimeout.String():
-		return "did not wait longer"
+		return "timed out"
 	case fsm.StatusAbandoned.String():
-		return "gave up"
+		return "canceled"
 	case fsm.StatusFenced.String():
-		return "another process took over"
+		return "taken over by another process"
 	}
 	return cli.Printable(why)
 }

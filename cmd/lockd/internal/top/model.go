@@ -10,13 +10,14 @@ import (
 	"github.com/lockd-io/lockd/transport/web/overview"
 )
 
-// calm is how long the list keeps its order once somebody has chosen a row, and after each key, so that nobody hits another lock than he sees.
+// calm is how long the list keeps its order after the selection has moved, so that the user opens
+// the lock that they see.
 const calm = 5 * time.Second
 
-// far is further than a list is long, and wider than a line.
+// far exceeds the length of any list or line.
 const far = 1 << 20
 
-// An order is what the list is sorted by.
+// An order is the sort key of the lock list.
 type order int
 
 const (
@@ -25,32 +26,31 @@ const (
 	byName
 )
 
-// A model is what somebody looks at. It changes with news and keys, and knows neither a terminal nor a clock.
+// A model is the state of the display. It depends on neither a terminal nor a clock.
 type model struct {
 	width, height int // of the terminal
 
 	page    *overview.Page
-	told    time.Time // when the page came
-	trouble error     // why nothing newer comes
+	told    time.Time // when the page arrived
+	trouble error     // why no newer page arrives
 
 	order  order
-	places []string  // the names in the order of the list
-	sorted time.Time // when they got it
-	filter string    // part of the names to show
-	typing bool      // the filter
+	places []string  // lock names in display order
+	sorted time.Time // when they were last sorted
+	filter string    // show only names that contain it
+	typing bool      // the user is editing the filter
 
-	chosen string // the name of a row
-	moved  bool   // somebody has chosen it; if not, it is the first row
-	place  int    // of the row, where another is chosen if it goes
+	chosen string // the selected lock
+	moved  bool   // the user has moved the selection; otherwise it stays on the first row
+	place  int    // the selected row, in case its lock disappears
 
-	clients bool   // they are shown, not the list
-	opened  string // the lock that is shown alone, or ""
-	asked   string // the one whose details the page has, if there are any
+	clients bool   // show clients instead of locks
+	opened  string // the lock shown in detail, or ""
+	asked   string // the lock whose details the page contains
 	over    bool
 }
 
-// hear takes what has come from the cluster.
-func (m *model) hear(n news, now time.Time) {
+func (m *model) hear(n update, now time.Time) {
 	if m.trouble = n.err; n.page == nil {
 		return
 	}
@@ -59,7 +59,7 @@ func (m *model) hear(n news, now time.Time) {
 		m.sort(now)
 		return
 	}
-	for _, l := range m.page.Locks { // new ones come last until then
+	for _, l := range m.page.Locks { // append new locks until the next sort
 		if !slices.Contains(m.places, l.Name) {
 			m.places = append(m.places, l.Name)
 		}
@@ -67,7 +67,6 @@ func (m *model) hear(n news, now time.Time) {
 	m.settle()
 }
 
-// sort gives the rows their places.
 func (m *model) sort(now time.Time) {
 	sorted := slices.Clone(m.page.Locks)
 	slices.SortFunc(sorted, func(a, b overview.Lock) int {
@@ -88,7 +87,7 @@ func (m *model) sort(now time.Time) {
 	m.settle()
 }
 
-// rows are the locks in the list.
+// rows returns the locks to list, filtered and in order.
 func (m *model) rows() []overview.Lock {
 	known := make(map[string]overview.Lock, len(m.page.Locks))
 	for _, l := range m.page.Locks {
@@ -103,7 +102,7 @@ func (m *model) rows() []overview.Lock {
 	return rows
 }
 
-// settle sees to it that a row is chosen, if there is one.
+// settle keeps the selection valid after the rows have changed.
 func (m *model) settle() {
 	rows := m.rows()
 	at := slices.IndexFunc(rows, func(l overview.Lock) bool { return l.Name == m.chosen })
@@ -123,12 +122,12 @@ func (m *model) choose(rows []overview.Lock, at int) {
 	}
 }
 
-// open shows one lock alone, if the name is one.
+// open shows a lock's details, if the name is valid.
 func (m *model) open(name string) {
 	if fsm.ValidName(name) {
 		m.opened = name
 	}
 }
 
-// now is the present by the cluster's clock, in milliseconds.
+// now returns the current machine time in milliseconds.
 func (m *model) now(at time.Time) int64 { return m.page.Now + at.Sub(m.told).Milliseconds() }

@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// stoppedAtLeast is how long to wait for the end of a stop that may not have begun yet. Without a shell that has jobs there is none.
+// stoppedAtLeast limits the wait for SIGCONT. Without job control, the process is never stopped.
 const stoppedAtLeast = 500 * time.Millisecond
 
-// pause gives the terminal back to the shell until that continues this job.
+// pause handles Ctrl-Z: it returns the terminal to the shell until the job is resumed.
 func (s *screen) pause() {
 	if s.Suspend() != nil {
 		return
@@ -20,10 +20,10 @@ func (s *screen) pause() {
 	continued := make(chan os.Signal, 1)
 	signal.Notify(continued, syscall.SIGCONT)
 	defer signal.Stop(continued)
-	_ = syscall.Kill(0, syscall.SIGTSTP) // with all that are in a pipe with it
+	_ = syscall.Kill(0, syscall.SIGTSTP) // the whole pipeline
 	select {
 	case <-continued:
 	case <-time.After(stoppedAtLeast):
 	}
-	_ = s.Resume() // if it fails, the terminal has gone, and a signal says so
+	_ = s.Resume() // if the terminal is gone, a signal follows
 }

@@ -1,4 +1,4 @@
 package top
 
-// pause does nothing: shells of Windows do not stop and continue programs.
+// pause does nothing: Windows has no job control.
 func (s *screen) pause() {}

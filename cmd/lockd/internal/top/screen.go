@@ -4,14 +4,14 @@ import (
 	"github.com/gdamore/tcell/v2"
 )
 
-// A screen is the whole terminal, until it is closed.
+// A screen has control of the terminal until it is closed.
 type screen struct {
 	tcell.Screen
 	events chan tcell.Event
 	quit   chan struct{}
 }
 
-// openScreen takes the terminal. The error is that there is none, or none that is known.
+// openScreen fails if there is no terminal, or its type is unknown.
 func openScreen() (*screen, error) {
 	t, err := tcell.NewScreen()
 	if err != nil {
@@ -26,7 +26,7 @@ func openScreen() (*screen, error) {
 	return s, nil
 }
 
-// close gives the terminal back as it was.
+// close restores the terminal.
 func (s *screen) close() {
 	close(s.quit)
 	s.Fini()
@@ -40,7 +40,7 @@ func (s *screen) show(lines []line) {
 		for _, part := range l {
 			for rest, width := part.text, 0; rest != ""; x += width {
 				if rest, width = s.Put(x, y, rest, styleOf(part.look)); width == 0 {
-					break // beyond the edge
+					break // past the right edge
 				}
 			}
 		}
@@ -58,33 +58,4 @@ func styleOf(l look) tcell.Style {
 		return tcell.StyleDefault.Reverse(true)
 	}
 	return tcell.StyleDefault
-}
-
-// keyOf returns the key of an event; "" is one without a meaning.
-func keyOf(e *tcell.EventKey) key {
-	switch e.Key() {
-	case tcell.KeyRune:
-		return key(e.Rune())
-	case tcell.KeyUp:
-		return keyUp
-	case tcell.KeyDown:
-		return keyDown
-	case tcell.KeyPgUp:
-		return keyPageUp
-	case tcell.KeyPgDn:
-		return keyPageDown
-	case tcell.KeyHome:
-		return keyHome
-	case tcell.KeyEnd:
-		return keyEnd
-	case tcell.KeyEnter:
-		return keyEnter
-	case tcell.KeyEscape:
-		return keyEscape
-	case tcell.KeyBackspace, tcell.KeyBackspace2:
-		return keyBackspace
-	case tcell.KeyCtrlC:
-		return keyInterrupt
-	}
-	return ""
 }

@@ -2,61 +2,86 @@ package top
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+	"sync/atomic"
 
+	"github.com/lockd-io/lockd/cmd/lockd/internal/nodes"
+	"github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/transport/web/overview"
 )
 
-// A news is a page, or why there is none.
-type news struct {
+const path = "/v1/overview"
+
+// An update is either a page, or the reason why no node responds.
+type update struct {
 	page *overview.Page
-	lock string // whose details were asked for
-	at   int    // of the endpoint that has answered
-	err  error  // of all endpoints: none answers now
+	lock string // the lock whose details were requested
+	err  error
 }
 
-// A stream has the pages with the details of one lock at a time.
+// A stream delivers pages from one node at a time, and fails over to the next.
 type stream struct {
-	ctx  context.Context
-	from source
-	news chan news
-	lock string             // "" is none
-	stop context.CancelFunc // of what asks for it
+	web      *remote.Web
+	endpoint atomic.Int64 // index of the last endpoint that responded
+
+	lock    string
+	updates chan update // replaced along with lock, so that no stale page arrives
+	stop    context.CancelFunc
 }
 
-func newStream(ctx context.Context, from source) *stream {
-	s := &stream{ctx: ctx, from: from, news: make(chan news)}
-	s.begin()
-	return s
-}
-
-func (s *stream) begin() {
-	ctx, cancel := context.WithCancel(s.ctx)
-	s.stop = cancel
-	from, lock := s.from, s.lock
-	go from.follow(ctx, lock, func(n news) {
+// follow streams pages until ctx ends, with the details of a lock unless it is "".
+func (s *stream) follow(ctx context.Context, lock string) {
+	if s.stop != nil {
+		if lock == s.lock {
+			return
+		}
+		s.stop()
+	}
+	ctx, s.stop = context.WithCancel(ctx)
+	updates := make(chan update)
+	s.lock, s.updates = lock, updates
+	send := func(u update) error {
 		select {
-		case s.news <- n:
+		case updates <- u:
 		case <-ctx.Done():
 		}
-	})
+		return nil
+	}
+	read := func(i int, endpoint string) (received bool, err error) {
+		err = nodes.Read(ctx, s.web, endpoint, path+"?lock="+url.QueryEscape(lock), func(e nodes.Event) error {
+			page, err := parse(e.Data)
+			if err != nil {
+				return err
+			}
+			received = true
+			s.endpoint.Store(int64(i))
+			return send(update{page: page, lock: lock})
+		})
+		return received, err
+	}
+	go func() { // Each fails only when ctx ends
+		_ = nodes.Each(ctx, s.web, int(s.endpoint.Load()), read, func(err error) error { return send(update{err: err}) })
+	}()
 }
 
-// ask has the next pages bring the details of another lock.
-func (s *stream) ask(lock string) {
-	if lock != s.lock {
-		s.stop()
-		s.lock = lock
-		s.begin()
-	}
+func fetch(ctx context.Context, web *remote.Web) (*overview.Page, []byte, error) {
+	return nodes.Fetch[*overview.Page](ctx, web, path, "cluster")
 }
 
-// isNew tells whether a news has what was asked for last. From then on, the node that has answered is asked first.
-func (s *stream) isNew(n news) bool {
-	if n.lock != s.lock {
-		return false
+func parse(raw []byte) (*overview.Page, error) { return nodes.Decode[*overview.Page](raw, "cluster") }
+
+// reasons lists why each endpoint failed.
+func reasons(err error) string {
+	unreached, ok := errors.AsType[*remote.UnreachedError](err)
+	if !ok {
+		return err.Error()
 	}
-	if n.page != nil {
-		s.from.at = n.at
+	var all []string
+	for _, e := range unreached.Endpoints {
+		all = append(all, fmt.Sprintf("%s: %v", e.Endpoint, e.Err))
 	}
-	return true
+	return strings.Join(all, "; ")
 }

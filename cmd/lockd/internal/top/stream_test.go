@@ -1,7 +1,6 @@
 package top
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -17,14 +16,14 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// serve starts a server, and returns its endpoint. It ends with the test.
+// serve starts a server for the duration of the test.
 func serve(t *testing.T, answer http.HandlerFunc) (endpoint string, server *httptest.Server) {
 	server = httptest.NewServer(answer)
 	t.Cleanup(server.Close)
 	return server.Listener.Addr().String(), server
 }
 
-// aNode answers with a page that has its id, and the lock that was asked for. Then it waits until the client goes.
+// aNode sends one page with its ID and the requested lock, and then keeps the stream open.
 func aNode(id string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/event-stream")
@@ -42,39 +41,38 @@ func answers(status int, form, body string) http.HandlerFunc {
 	}
 }
 
-func open(t *testing.T, endpoints ...string) source {
+func open(t *testing.T, endpoints ...string) *stream {
 	web, err := remote.OpenWeb(endpoints, remote.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(web.Close)
-	return source{web: web}
+	return &stream{web: web}
 }
 
-// A node dies, and the next one goes on. When the last one has died, that is said, with what each endpoint answers.
+// The stream fails over to the next node. When none is left, it reports each endpoint's error.
 func TestNodesDie(t *testing.T) {
 	first, one := serve(t, aNode("n1"))
 	foreign, _ := serve(t, answers(http.StatusOK, "text/html", "<h1>It works!</h1>"))
 	second, two := serve(t, aNode("n2"))
-	s := newStream(t.Context(), open(t, first, foreign, second))
-	if n := <-s.news; n.err != nil || n.page.Cluster.Node != "n1" || n.at != 0 || !s.isNew(n) {
+	s := open(t, first, foreign, second)
+	s.follow(t.Context(), "")
+	if n := <-s.updates; n.err != nil || n.page.Cluster.Node != "n1" || s.endpoint.Load() != 0 {
 		t.Fatalf("%+v", n)
 	}
 	one.CloseClientConnections()
 	one.Listener.Close()
-	n := <-s.news
-	if n.err != nil || n.page.Cluster.Node != "n2" || n.at != 2 || !s.isNew(n) {
+	n := <-s.updates
+	if n.err != nil || n.page.Cluster.Node != "n2" || s.endpoint.Load() != 2 {
 		t.Fatalf("%+v", n)
 	}
-	s.ask("a b")
-	for n = <-s.news; !s.isNew(n); n = <-s.news {
-	}
-	if n.err != nil || n.page.Locks[0].Name != "a b" || n.at != 2 {
+	s.follow(t.Context(), "a b")
+	if n = <-s.updates; n.err != nil || n.page.Locks[0].Name != "a b" || n.page.Cluster.Node != "n2" {
 		t.Errorf("another lock was asked for: %+v", n)
 	}
 	two.CloseClientConnections()
 	two.Listener.Close()
-	n = <-s.news
+	n = <-s.updates
 	if n.err == nil || !errors.Is(n.err, lockapi.ErrUnavailable) {
 		t.Fatalf("%+v", n)
 	}
@@ -85,7 +83,7 @@ func TestNodesDie(t *testing.T) {
 	}
 }
 
-// What answers with something else than a page is no node, or one that says why.
+// A response that is not a page is reported as not from a node, unless it is a lockd error.
 func TestForeignAnswers(t *testing.T) {
 	for name, c := range map[string]struct {
 		answer http.HandlerFunc
@@ -100,14 +98,14 @@ func TestForeignAnswers(t *testing.T) {
 		"a busy node":         {answers(503, "application/json", `{"error":"too many","code":"overloaded"}`), "too many"},
 	} {
 		endpoint, _ := serve(t, c.answer)
-		_, _, err := open(t, endpoint).once(t.Context())
+		_, _, err := fetch(t.Context(), open(t, endpoint).web)
 		if err == nil || !strings.Contains(reasons(err), c.want) || errors.Is(err, lockapi.ErrForbidden) != (name == "a node that refuses") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
 
-// A line without an end, and a page that is none, end the reading of a node.
+// An endless line or an invalid page ends the stream from that node.
 func TestEndlessAnswer(t *testing.T) {
 	endless, _ := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/event-stream")
@@ -118,12 +116,9 @@ func TestEndlessAnswer(t *testing.T) {
 		}
 	})
 	wrong, _ := serve(t, answers(200, "text/event-stream", "data: {}\n\n"))
-	ctx, cancel := context.WithCancel(t.Context())
-	var got error
-	open(t, endless, wrong).follow(ctx, "", func(n news) {
-		got = n.err
-		cancel()
-	})
+	s := open(t, endless, wrong)
+	s.follow(t.Context(), "")
+	got := (<-s.updates).err
 	if got == nil || !strings.Contains(reasons(got), "too long") || !strings.Contains(reasons(got), nodes.ErrForeign.Error()) {
 		t.Error(got)
 	}

@@ -9,34 +9,34 @@ import (
 )
 
 const (
-	// gap is the space between columns, and between the facts of a line.
+	// gap is the space between columns, and between the spans of a line.
 	gap = 2
-	// textMin is what a column of texts has at least, or it is left out.
+	// textMin is the narrowest that a text column gets before a column is dropped.
 	textMin = 9
-	// textStep rounds up the width of a column of texts, so that it seldom changes.
+	// textStep rounds up a text column's width, so that it rarely changes.
 	textStep = 8
 )
 
-// A column of a table. If there is no room for all, those of the highest rank are left out.
+// A column describes a table column. On a narrow terminal, those with the highest rank are dropped.
 type column struct {
 	title string
-	right bool // numbers
+	right bool // right-aligned, for numbers
 	rank  int
-	least int // of its width
+	least int // minimum width
 }
 
 type row struct {
-	cells []string // printable
+	cells []string // already sanitized
 	look  look
 }
 
 type table struct {
 	columns []column
 	rows    []row
-	missing int // rows that others have counted
+	missing int // rows that the page counts but omits
 }
 
-// draw returns the lines of a table with its titles.
+// draw renders the header and all rows.
 func (t *table) draw(width int) []line {
 	widths := t.widths(width)
 	titles := row{look: strong}
@@ -64,7 +64,8 @@ func (t *table) draw(width int) []line {
 	return lines
 }
 
-// most returns at most so many lines, but the titles and a row at least. If there is room, the last one says how many rows are missing.
+// most is like draw within a limit of lines, but always keeps the header and one row. If there is
+// room, the last line says how many rows were omitted.
 func (t *table) most(width, lines int) []line {
 	all := t.draw(width)
 	if len(all) <= lines && t.missing <= 0 {
@@ -77,7 +78,7 @@ func (t *table) most(width, lines int) []line {
 	return append(all[:shown:shown], line{{cut(fmt.Sprintf("and %s more", number(len(all)-shown+t.missing)), width), plain}})
 }
 
-// widths returns those of the columns; 0 is left out. Columns of texts share what the numbers leave.
+// widths fits the columns into width. A dropped column gets 0. Text columns shrink before numbers.
 func (t *table) widths(width int) []int {
 	widths := t.needs()
 	for {
@@ -104,7 +105,7 @@ func (t *table) widths(width int) []int {
 	return widths
 }
 
-// needs returns how wide the columns are if there is room.
+// needs returns each column's natural width.
 func (t *table) needs() []int {
 	widths := make([]int, len(t.columns))
 	for i, c := range t.columns {
@@ -119,7 +120,7 @@ func (t *table) needs() []int {
 	return widths
 }
 
-// widest returns the widest column of texts or, if there is none, of all.
+// widest returns the widest text column or, if there is none, the widest column.
 func (t *table) widest(widths []int) int {
 	weight := func(i int) int {
 		if t.columns[i].right {

@@ -12,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/transport/web/overview"
 )
 
-// cut shortens a text to so many columns of the terminal. It keeps both ends, where the differences are.
+// cut fits s into a width by eliding its middle, because names tend to differ at the ends.
 func cut(s string, most int) string {
 	left := uniseg.StringWidth(s)
 	if left <= most {
@@ -35,7 +35,7 @@ func cut(s string, most int) string {
 	return s[:start] + "…" + s[end:]
 }
 
-// pad fills a text with spaces up to a width.
+// pad pads s with spaces to a width.
 func pad(s string, width int, right bool) string {
 	space := strings.Repeat(" ", max(0, width-uniseg.StringWidth(s)))
 	if right {
@@ -44,7 +44,7 @@ func pad(s string, width int, right bool) string {
 	return s + space
 }
 
-// number has commas between thousands.
+// number formats n with thousands separators.
 func number[N ~int | ~uint32 | ~uint64](n N) string {
 	digits := strconv.FormatUint(uint64(max(0, n)), 10)
 	for i := len(digits) - 3; i > 0; i -= 3 {
@@ -60,7 +60,7 @@ func plural[N ~int | ~uint32 | ~uint64](n N, noun string) string {
 	return number(n) + " " + noun + "s"
 }
 
-// rate has no decimals, so that rates stand beneath each other.
+// rate has no decimals, so that rates line up.
 func rate(r float64) string {
 	if r > 0 && r < 1 {
 		return "<1"
@@ -82,7 +82,7 @@ func duration(ms int64) string {
 	}
 }
 
-// size is a number of bytes with one to three digits.
+// size formats a byte count with one to three digits.
 func size(bytes int64) string {
 	const units = "kMGTPE"
 	n, unit := float64(bytes)/1000, 0
@@ -92,7 +92,7 @@ func size(bytes int64) string {
 	return fmt.Sprintf("%.0f %cB", n, units[unit])
 }
 
-// who names a holder or a waiter: its label, or what else is known.
+// who names a holder or waiter by its label and owner, or else by its session.
 func who(w overview.Who) string {
 	switch {
 	case w.Label != "" && w.Owner != "":

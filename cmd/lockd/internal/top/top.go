@@ -1,12 +1,6 @@
-// Package top has lockd top: the nodes of a cluster and its busiest locks, live in a terminal.
-//
-//	source.go, stream.go  pages from the node that answers
-//	model.go, keys.go     what somebody looks at
-//	draw.go, lock.go, clients.go
-//	                      the lines that show it
-//	screen.go             the terminal
-//
-// The pages are those of the dashboard: package overview has what is in them. Everything between the stream and the screen is a function of pages and keys.
+// Package top implements lockd top, which shows the dashboard's pages (see package overview) in a
+// terminal. Between the stream (stream.go) and the terminal (screen.go), everything is a pure
+// function of pages and keys: model.go and keys.go hold the state, and the other files render it.
 package top
 
 import (
@@ -22,9 +16,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
-// patience is how long no node may answer before the first one has. One that is being restarted listens again sooner.
+// patience is how long top retries at startup. It covers a node's restart.
 const patience = 2 * time.Second
 
 // Command returns lockd top.
@@ -34,13 +29,13 @@ func Command() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "top",
 		Short: "Watch the nodes and the busiest locks",
-		Long: `top shows the nodes of a cluster, and the locks with most traffic or the longest
-queues, as the dashboard does in a browser. It changes every second. Choose a lock with
-the arrows, and press Enter to see who holds it, who waits, and what happened lately.
-c shows which clients hold and wait for most, and who has what they wait for.
+		Long: `top shows the cluster's nodes and findings, and the locks with the most traffic
+or the longest queues. It updates every second. Select a lock with the arrow
+keys, and press Enter to see its holders, waiters and recent events. Press c to
+see which clients hold and wait for the most locks, and who blocks them.
 
-If its output is not a terminal, or TERM is dumb, it prints one summary and ends. It
-needs no color: NO_COLOR is respected. It exits with 69 if no node answers.`,
+If the output is not a terminal, or TERM is dumb, top prints one summary and
+exits. It respects NO_COLOR. The exit code is 69 if no node responds.`,
 		Example: `  lockd top
   lockd top --endpoints 10.0.0.1:7600,10.0.0.2:7600
   lockd top --json | jq '.locks[] | select(.waiter_count > 10) | .name'`,
@@ -50,21 +45,20 @@ needs no color: NO_COLOR is respected. It exits with 69 if no node answers.`,
 				return err
 			}
 			defer web.Close()
-			from, out := source{web: web}, command.OutOrStdout()
+			out := command.OutOrStdout()
 			if kind := os.Getenv("TERM"); !asJSON && cli.IsTerminal(out) && kind != "" && kind != "dumb" {
-				return cli.WithExitCode(watch(command.Context(), from))
+				return cli.WithExitCode(watch(command.Context(), web))
 			}
-			return cli.WithExitCode(printOnce(command.Context(), from, out, asJSON))
+			return cli.WithExitCode(printOnce(command.Context(), web, out, asJSON))
 		},
 	}
 	service.AddFlags(command)
-	command.Flags().BoolVar(&asJSON, "json", false, "print one summary as a JSON object, as GET /v1/overview has it")
+	command.Flags().BoolVar(&asJSON, "json", false, "print one summary as a JSON object, like GET /v1/overview")
 	return command
 }
 
-// printOnce prints one summary.
-func printOnce(ctx context.Context, from source, out io.Writer, asJSON bool) error {
-	page, document, err := from.once(ctx)
+func printOnce(ctx context.Context, web *remote.Web, out io.Writer, asJSON bool) error {
+	page, document, err := fetch(ctx, web)
 	if err != nil {
 		return err
 	}
@@ -74,7 +68,7 @@ func printOnce(ctx context.Context, from source, out io.Writer, asJSON bool) err
 		text.WriteByte('\n')
 	} else {
 		var m model
-		m.hear(news{page: page}, time.Now())
+		m.hear(update{page: page}, time.Now())
 		for _, l := range m.summary(m.told) {
 			fmt.Fprintln(&text, l)
 		}
@@ -85,8 +79,8 @@ func printOnce(ctx context.Context, from source, out io.Writer, asJSON bool) err
 	return err
 }
 
-// watch shows what comes until somebody ends it.
-func watch(ctx context.Context, from source) error {
+// watch runs the interactive display until the user quits.
+func watch(ctx context.Context, web *remote.Web) error {
 	ctx, came := cli.Interruptible(ctx)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -96,11 +90,12 @@ func watch(ctx context.Context, from source) error {
 		}
 		return ctx.Err()
 	}
-	stream := newStream(ctx, from)
+	stream := stream{web: web}
+	stream.follow(ctx, "")
 	var m model
 	for begun := time.Now(); m.page == nil; {
 		select {
-		case n := <-stream.news:
+		case n := <-stream.updates:
 			if m.hear(n, time.Now()); n.err != nil && time.Since(begun) > patience {
 				return n.err
 			}
@@ -110,27 +105,25 @@ func watch(ctx context.Context, from source) error {
 	}
 	s, err := openScreen()
 	if err != nil {
-		return fmt.Errorf("this terminal cannot be used: %w. TERM=dumb lockd top prints one summary", err)
+		return fmt.Errorf("cannot use this terminal: %w; run TERM=dumb lockd top for a single summary", err)
 	}
 	defer s.close()
-	second := time.NewTicker(time.Second) // times grow, also if nothing happens
+	second := time.NewTicker(time.Second) // durations advance even without updates
 	defer second.Stop()
 	for !m.over {
 		m.width, m.height = s.Size()
 		s.show(m.draw(time.Now()))
 		select {
-		case n := <-stream.news:
-			if stream.isNew(n) {
-				m.hear(n, time.Now())
-			}
+		case n := <-stream.updates:
+			m.hear(n, time.Now())
 		case e := <-s.events:
 			switch e := e.(type) {
 			case *tcell.EventKey:
 				if e.Key() == tcell.KeyCtrlZ {
 					s.pause()
 				}
-				m.press(keyOf(e), time.Now())
-				stream.ask(m.opened)
+				m.press(e, time.Now())
+				stream.follow(ctx, m.opened)
 			case *tcell.EventResize:
 				s.Sync()
 			}

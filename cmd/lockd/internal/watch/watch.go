@@ -1,4 +1,4 @@
-// Package watch has lockd watch: what happens to locks, as it happens.
+// Package watch implements lockd watch, which prints lock events as they happen.
 package watch
 
 import (
@@ -31,13 +31,13 @@ type flags struct {
 	clock  clock
 }
 
-// A clock tells when something has happened, from machine time.
+// A clock converts machine time to wall-clock time.
 type clock struct {
 	set time.Time
-	ms  int64 // machine time then
+	ms  int64 // machine time when the clock was set
 }
 
-// time is that of an event. One that was not past when the clock was set happens now.
+// time returns an event's wall-clock time. Events after the clock was set are assumed to be live.
 func (c *clock) time(atMS int64) time.Time {
 	if past := c.ms - atMS; past > 0 {
 		return c.set.Add(-time.Duration(past) * time.Millisecond)
@@ -45,32 +45,32 @@ func (c *clock) time(atMS int64) time.Time {
 	return time.Now()
 }
 
-// setClock asks a node for machine time, and returns the index of the last entry. If the node does not say, what it
-// tells happens now, and the index is 0.
-func (f *flags) setClock(ctx context.Context, nodesOf *remote.Web, endpoint string) (last uint64) {
+// setClock reads a node's machine time, and returns its applied index. On failure it returns 0, and
+// all events are treated as live.
+func (f *flags) setClock(ctx context.Context, web *remote.Web, endpoint string) (last uint64) {
 	f.clock = clock{}
-	answer, err := nodesOf.Get(ctx, endpoint, "/v1/locks?limit=1&prefix="+url.QueryEscape(f.prefix), http.Header{})
+	answer, err := web.Get(ctx, endpoint, "/v1/locks?limit=1&prefix="+url.QueryEscape(f.prefix), http.Header{})
 	if err != nil {
 		return 0
 	}
 	defer answer.Body.Close()
-	ms, _ := strconv.ParseInt(answer.Header.Get("Lockd-Machine-Time-Ms"), 10, 64) // 0 without one
+	ms, _ := strconv.ParseInt(answer.Header.Get("Lockd-Machine-Time-Ms"), 10, 64) // 0 if absent
 	f.clock = clock{time.Now(), ms}
 	last, _ = strconv.ParseUint(answer.Header.Get("Lockd-Applied-Index"), 10, 64)
 	return last
 }
 
-// checkAfter returns an error if --after is an index that no entry has yet, by the first node that knows the last one.
-func (f *flags) checkAfter(ctx context.Context, nodesOf *remote.Web) error {
+// checkAfter rejects an --after beyond the applied index of the first node that reports one.
+func (f *flags) checkAfter(ctx context.Context, web *remote.Web) error {
 	if f.after == 0 {
 		return nil
 	}
-	for _, endpoint := range nodesOf.Endpoints() {
-		if last := f.setClock(ctx, nodesOf, endpoint); last >= f.after {
+	for _, endpoint := range web.Endpoints() {
+		if last := f.setClock(ctx, web, endpoint); last >= f.after {
 			return nil
 		} else if last > 0 {
-			return cli.Usagef("--after %d: there is no such event yet (the last index is %d). "+
-				"To follow what happens next, leave --after out", f.after, last)
+			return cli.Usagef("--after %d: no such event yet (the last index is %d); "+
+				"omit --after to follow new events", f.after, last)
 		}
 	}
 	return nil
@@ -81,14 +81,14 @@ func Command() *cobra.Command {
 	var f flags
 	command := &cobra.Command{
 		Use:   "watch [PREFIX]",
-		Short: "Follow who gets locks, waits for them and loses them",
-		Long: `watch prints a line for each lock that is granted or freed, and for each wait that begins or
-ends, as it happens, of the names that begin with PREFIX. Ctrl-C ends it.
+		Short: "Print lock events as they happen",
+		Long: `watch prints a line whenever a lock whose name starts with PREFIX is granted or
+released, or a wait for it begins or ends. Press Ctrl-C to stop.
 
-If the node dies, watch goes on at the next one, where it was. With --after INDEX it begins
-after an earlier event: each has its index with --json, the same on all nodes. So you can look
-back: a node keeps the last 65,536 events, and after a restart those since its last snapshot.
-If some are missing, watch says so. --after 1 begins with the oldest event, if all are there.`,
+If the node fails, watch resumes at the next one. --after INDEX replays earlier
+events; --json shows each event's index, which is the same on all nodes. A node
+keeps its last 65,536 events, or after a restart those since its last snapshot.
+watch warns if events are missing. --after 1 starts with the oldest event.`,
 		Example: `  lockd watch deploy
   lockd watch --json jobs/ | jq -r 'select(.what == "ended" and .why) | .name + ": " + .why'`,
 		RunE: func(command *cobra.Command, args []string) error {
@@ -97,58 +97,58 @@ If some are missing, watch says so. --after 1 begins with the oldest event, if a
 		},
 	}
 	f.AddFlags(command)
-	command.Flags().Uint64Var(&f.after, "after", 0, "begin after the event with this index (default: with the next one)")
-	command.Flags().BoolVar(&f.asJSON, "json", false, "print each event as a JSON object, on a line")
+	command.Flags().Uint64Var(&f.after, "after", 0, "start after the event with this index (default: only new events)")
+	command.Flags().BoolVar(&f.asJSON, "json", false, "print each event as one line of JSON")
 	return command
 }
 
 func (f *flags) watch(ctx context.Context, out, stderr io.Writer) error {
-	nodesOf, err := f.Web()
+	web, err := f.Web()
 	if err != nil {
 		return err
 	}
-	defer nodesOf.Close()
-	if err := f.checkAfter(ctx, nodesOf); err != nil {
+	defer web.Close()
+	if err := f.checkAfter(ctx, web); err != nil {
 		return err
 	}
 	ctx, came := cli.Interruptible(ctx)
-	said := false // whether a node has answered
+	responded := false // whether any node has responded
 	var broken error
-	err = nodes.Each(ctx, nodesOf, 0, func(_ int, endpoint string) (heard bool, err error) {
+	err = nodes.Each(ctx, web, 0, func(_ int, endpoint string) (heard bool, err error) {
 		if f.after > 0 && !f.asJSON {
-			f.setClock(ctx, nodesOf, endpoint)
+			f.setClock(ctx, web, endpoint)
 		}
 		read := func() error {
 			path := fmt.Sprintf("/v1/events?prefix=%s&after=%d", url.QueryEscape(f.prefix), f.after)
-			return nodes.Read(ctx, nodesOf, endpoint, path, func(e nodes.Event) error {
-				heard, said = true, true
+			return nodes.Read(ctx, web, endpoint, path, func(e nodes.Event) error {
+				heard, responded = true, true
 				broken = f.event(out, e)
 				return broken
 			})
 		}
 		if err = read(); errors.Is(err, nodes.ErrTooLate) {
-			fmt.Fprintf(stderr, "lockd: %s does not have the events after %d any more: some may be missing here\n", endpoint, f.after)
+			fmt.Fprintf(stderr, "lockd: %s no longer has the events after %d: some may be missing\n", endpoint, f.after)
 			f.after = 0
 			err = read()
 		}
 		return heard, err
 	}, func(err error) error {
-		if broken != nil || !said || errors.Is(err, lockapi.ErrForbidden) {
+		if broken != nil || !responded || errors.Is(err, lockapi.ErrForbidden) {
 			return err
 		}
-		fmt.Fprintln(stderr, "lockd: no node answers, trying again:", err)
+		fmt.Fprintln(stderr, "lockd: no node responds, retrying:", err)
 		return nil
 	})
 	if sig := came(); sig != nil {
 		return cli.SignalError(sig, false)
 	}
 	if broken != nil {
-		return cli.Error(cli.ExitFailure, broken) // nobody reads the output
+		return cli.Error(cli.ExitFailure, broken) // the output was closed
 	}
 	return cli.WithExitCode(err)
 }
 
-// event prints one event, and remembers where to go on.
+// event prints one event, or records the index to resume from.
 func (f *flags) event(out io.Writer, e nodes.Event) error {
 	if e.ID != "" {
 		_, err := fmt.Sscan(e.ID, &f.after)
@@ -169,7 +169,7 @@ func (f *flags) event(out io.Writer, e nodes.Event) error {
 	return nil
 }
 
-// timeOf has the day, too, if that is another one.
+// timeOf formats a time, with the date unless it is today.
 func timeOf(at time.Time) string {
 	if at.Format(time.DateOnly) != time.Now().Format(time.DateOnly) {
 		return at.Format(time.DateTime)
@@ -177,7 +177,7 @@ func timeOf(at time.Time) string {
 	return at.Format(time.TimeOnly)
 }
 
-// describe is an event in a sentence; "" if another event says the same.
+// describe returns an event as a sentence, or "" if another event already covers it.
 func describe(d *jsondoc.Event) string {
 	who := (fsm.Party{Session: d.Session, Label: d.Label, Owner: d.Owner}).String()
 	how := map[string]string{"shared": " (shared)", "permits": fmt.Sprintf(" (%d permits)", d.Permits)}[d.Mode]
@@ -187,7 +187,7 @@ func describe(d *jsondoc.Event) string {
 	case "queued":
 		return fmt.Sprintf("%s%s: %s waits", d.Name, how, who)
 	case "extended":
-		return fmt.Sprintf("%s: %s has it for longer", d.Name, who)
+		return fmt.Sprintf("%s: extended by %s", d.Name, who)
 	case "ended":
 		if d.Why != "" {
 			return fmt.Sprintf("%s: lost by %s (%s)", d.Name, who, d.Why)
@@ -195,9 +195,9 @@ func describe(d *jsondoc.Event) string {
 		return fmt.Sprintf("%s: released by %s", d.Name, who)
 	case "left":
 		if d.Why != "" {
-			return fmt.Sprintf("%s: %s does not wait any more (%s)", d.Name, who, d.Why)
+			return fmt.Sprintf("%s: %s stopped waiting (%s)", d.Name, who, d.Why)
 		}
-		return "" // it was granted
+		return "" // the grant is reported instead
 	}
 	return d.Name + ": " + d.What
 }

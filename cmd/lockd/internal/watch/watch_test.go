@@ -12,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/cmd/lockd/internal/nodes"
 )
 
-// If the only node does not have the events any more, watch says so, and goes on with those that come.
+// If the only node has discarded the requested events, watch warns and continues with new ones.
 func TestTooLate(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.FormValue("after") != "0" {
@@ -34,14 +34,14 @@ func TestTooLate(t *testing.T) {
 	if err := command.ExecuteContext(t.Context()); !errors.Is(err, errSeen) {
 		t.Errorf("%v, after %q", err, said.String())
 	}
-	if got := said.String(); !strings.Contains(got, "after 5 any more") || strings.Contains(got, "no node answers") {
+	if got := said.String(); !strings.Contains(got, "no longer has the events after 5") || strings.Contains(got, "no node responds") {
 		t.Errorf("%q", got)
 	}
 }
 
 var errSeen = errors.New("seen")
 
-// until is an output that breaks when it has got a text.
+// until is a writer that fails once it has received a string.
 type until struct{ text string }
 
 func (u *until) Write(b []byte) (int, error) {
@@ -51,7 +51,7 @@ func (u *until) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Events become sentences, texts of others control no terminal, and the index of the last entry is where to go on.
+// Events become sentences without terminal escapes, and the last index is kept for resuming.
 func TestEvents(t *testing.T) {
 	var f flags
 	var out strings.Builder
@@ -79,7 +79,7 @@ func TestEvents(t *testing.T) {
 	}
 }
 
-// What has happened before has the time at which it did.
+// Replayed events show their original time.
 func TestTimeOfPastEvents(t *testing.T) {
 	set := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	c := clock{set, 90_000}

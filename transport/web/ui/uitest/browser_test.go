@@ -12,7 +12,7 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// A browser is a tab of Chromium. What its console says is for the test to judge.
+// A browser is a Chromium tab that records its console output.
 type browser struct {
 	t   *testing.T
 	ctx context.Context
@@ -45,7 +45,7 @@ func open(t *testing.T) *browser {
 	return b
 }
 
-// said returns the errors and warnings of the console since the last call.
+// said returns the console's errors and warnings since the last call.
 func (b *browser) said() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -63,13 +63,13 @@ func (b *browser) do(actions ...chromedp.Action[chromedp.Void]) {
 	}
 }
 
-// visit opens a page anew.
+// visit loads a page from scratch.
 func (b *browser) visit(url string) {
 	b.t.Helper()
 	b.do(chromedp.Navigate("about:blank"), chromedp.Navigate(url))
 }
 
-// look sets the size of the window, and light or dark colours.
+// look sets the window width and the color scheme.
 func (b *browser) look(width int64, scheme string) {
 	b.t.Helper()
 	b.do(chromedp.EmulateViewport(width, 900))
@@ -86,7 +86,7 @@ func (b *browser) click(selector string) {
 	b.do(chromedp.Click(chromedp.CSS(selector)))
 }
 
-// ask returns the value of an expression, or of the promise that it is.
+// ask evaluates an expression, and awaits it if it is a promise.
 func ask[T any](b *browser, expression string) T {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.ctx, time.Minute)
@@ -98,7 +98,7 @@ func ask[T any](b *browser, expression string) T {
 	return value
 }
 
-// until waits until an expression is true. It may fail while a page is loaded.
+// until waits for an expression to be true. It ignores exceptions, which occur while a page loads.
 func (b *browser) until(what, expression string) {
 	b.t.Helper()
 	expression = "(() => { try { return Boolean(" + expression + ") } catch { return false } })()"

@@ -16,14 +16,14 @@ import (
 	_ "github.com/lockd-io/lockd/lockapi/remote"
 )
 
-// A testCluster is one or more nodes in a process of their own.
+// A testCluster is one or more nodes in a separate process.
 type testCluster struct {
 	t          *testing.T
 	endpoints  []string
-	parameters string // of the URL for clients
+	parameters string // URL parameters for clients
 }
 
-// build returns the program.
+// build builds lockd and returns its path.
 func build(t *testing.T) string {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), "lockd")
@@ -69,7 +69,7 @@ func run(t *testing.T, program string, args ...string) *testCluster {
 
 func (c *testCluster) url() string { return "http://" + c.endpoints[0] }
 
-// client returns a client with a session of its own, until the test ends. On a busy machine, the usual TTL could end.
+// client returns a client with its own session. The default TTL could expire on a busy machine.
 func (c *testCluster) client(label string) *lockapi.Client {
 	c.t.Helper()
 	client, err := lockapi.Open(context.Background(), "lockd://"+strings.Join(c.endpoints, ",")+c.parameters, lockapi.Options{Label: label, TTL: 5 * time.Minute})
@@ -96,14 +96,14 @@ func (c *testCluster) hold(client *lockapi.Client, name string) *lockapi.Grant {
 	return grant
 }
 
-// wait has a client wait for a name, until it gets it or the test ends.
+// wait makes a client wait for a lock until it is granted or the test ends.
 func (c *testCluster) wait(client *lockapi.Client, name string) {
 	ctx, cancel := context.WithCancel(context.Background())
 	c.t.Cleanup(cancel)
 	go func() { _, _ = client.Mutex(name).Acquire(ctx) }()
 }
 
-// work has a client acquire and release a name again and again, with pauses, until the test ends.
+// work makes a client acquire and release a lock repeatedly until the test ends.
 func (c *testCluster) work(client *lockapi.Client, name string, pause time.Duration) {
 	ctx, cancel := context.WithCancel(context.Background())
 	c.t.Cleanup(cancel)

@@ -24,10 +24,10 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/installed"
 )
 
-// markup is a name that would be a picture, and a script, if a page took it for markup.
+// markup is a lock name that would run a script if the page parsed it as HTML.
 const markup = `<img src=x onerror="window.fooled=1">"'&amp;`
 
-// TestDashboard does what an operator does, and what an attacker would like to do, with one cluster.
+// TestDashboard plays an operator and an attacker against one cluster.
 func TestDashboard(t *testing.T) {
 	c := start(t, "127.0.0.1:8570")
 	first, second := c.client("first"), c.client(markup)
@@ -114,7 +114,7 @@ func TestDashboard(t *testing.T) {
 	})
 
 	t.Run("advice", func(t *testing.T) {
-		for _, names := range [][2]string{{"one", "two"}, {"two", "one"}} { // nobody waits
+		for _, names := range [][2]string{{"one", "two"}, {"two", "one"}} { // no contention
 			outer := c.hold(first, names[0])
 			inner, err := first.Mutex(names[1]).Acquire(outer.Context())
 			if err != nil {
@@ -152,7 +152,7 @@ func TestDashboard(t *testing.T) {
 			}
 		}
 		b.until("life again", says("Live"))
-		b.said() // what the browser says of the attempts
+		b.said() // discard the connection errors
 	})
 
 	t.Run("left open", func(t *testing.T) {
@@ -172,7 +172,7 @@ func TestDashboard(t *testing.T) {
 	t.Run("a foreign page", func(t *testing.T) { checkForeignPage(t, b, c) })
 }
 
-// elements counts all that the browser keeps, also those that are in no document any more.
+// elements counts the DOM nodes that the browser retains, including detached ones.
 func elements(b *browser) int64 {
 	b.t.Helper()
 	_, err := chromedp.Call(b.ctx, heapprofiler.CollectGarbage, cdp.Empty{})
@@ -183,7 +183,8 @@ func elements(b *browser) int64 {
 	return counters.Nodes
 }
 
-// checkAccessible runs axe-core, with the details of a lock and with a question, in both colour schemes and on a phone.
+// checkAccessible runs axe-core with the lock details and a dialog open, in both color schemes and
+// at phone width.
 func checkAccessible(t *testing.T, b *browser) {
 	path, err := installed.Cached("browser", "node_modules", "axe-core", "axe.min.js")
 	if err != nil {
@@ -224,7 +225,8 @@ func checkAccessible(t *testing.T, b *browser) {
 	}
 }
 
-// checkForeignPage: a page of somebody else, of the same machine and of another one, can neither read, nor change, nor frame anything.
+// checkForeignPage verifies that a cross-origin page, local or remote, can neither read, change nor
+// frame anything.
 func checkForeignPage(t *testing.T, b *browser, c *testCluster) {
 	held := c.hold(c.client("victim"), "victim")
 	foreign := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -13,7 +13,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// TestLogin: with a policy, the page asks for a token, which it keeps in this tab, and shows what that may read.
+// Under a policy, the page asks for a token, keeps it in this tab, and shows what the token can
+// read.
 func TestLogin(t *testing.T) {
 	dir, program := t.TempDir(), build(t)
 	token := filepath.Join(dir, "token")
@@ -50,7 +51,7 @@ func TestLogin(t *testing.T) {
 	if ask[bool](b, fmt.Sprintf(`location.href.includes(%q) || document.cookie !== '' || localStorage.length > 0`, secret)) {
 		t.Error("the token is where it should not be")
 	}
-	b.said() // the refusals of before
+	b.said() // discard the earlier rejections
 	b.click(`#logout`)
 	b.until("the question again", `document.querySelector('#login').open && sessionStorage.length === 0`)
 }

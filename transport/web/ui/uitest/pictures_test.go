@@ -14,7 +14,8 @@ import (
 
 var pictures = flag.String("pictures", "../../../../bin", "the directory for the pictures")
 
-// TestPictures takes pictures, of which the documentation has some, of a small shop: steady traffic, a nightly job for which 50 wait, and payments that wait for each other.
+// TestPictures takes screenshots of a small shop: steady traffic, a nightly job with 50 waiters,
+// and payments that wait for each other.
 func TestPictures(t *testing.T) {
 	c := start(t, "127.0.0.1:8540")
 	for i, name := range []string{"orders/eu", "orders/us", "orders/asia", "stock/berlin", "stock/oslo", "mail/digest", "search/index", "prices"} {
@@ -35,7 +36,7 @@ func TestPictures(t *testing.T) {
 	for i := range 3 {
 		c.wait(c.client(fmt.Sprintf("web-%d/%d/shop", i+1, 2200+i)), "refunds")
 	}
-	stock, prices := c.client("erp-1/77/stock"), c.client("erp-1/79/prices") // each waits for what the other one has
+	stock, prices := c.client("erp-1/77/stock"), c.client("erp-1/79/prices") // each waits for the other's lock
 	c.hold(stock, "stock/table")
 	c.hold(prices, "prices/table")
 	c.wait(stock, "prices/table")
@@ -52,7 +53,7 @@ func TestPictures(t *testing.T) {
 					b.look(width, scheme)
 					b.visit(c.url() + "/ui" + of.hash)
 					b.until("the graph", `document.querySelector('#waits svg') !== null`)
-					time.Sleep(7 * time.Second) // rows have taken their places
+					time.Sleep(7 * time.Second) // the rows have been sorted
 					picture, err := chromedp.Run(b.ctx, chromedp.FullScreenshot(100))
 					if err == nil {
 						err = writeSmall(filepath.Join(*pictures, name+".png"), picture)

@@ -14,10 +14,10 @@ import (
 	"slices"
 )
 
-// coloursMax is enough for a page with few colours and smooth letters.
+// coloursMax is enough for a page with few colors and antialiased text.
 const coloursMax = 160
 
-// writeSmall writes a picture with its most frequent colours, in a quarter of the space.
+// writeSmall reduces an image to its most frequent colors, which shrinks it to a quarter.
 func writeSmall(path string, picture []byte) error {
 	from, err := png.Decode(bytes.NewReader(picture))
 	if err != nil {
