@@ -95,21 +95,21 @@ test-with/etcd-clients       = $(call tests,clients,./jepsen/systemtest/etcdclie
 test-with/etcd-clients-quick = $(call tests,clients,./jepsen/systemtest/etcdclients -short -run='TestClients/lockd/^(etcdctl 3.4|Go concurrency|etcd3gw)') ## three of the clients with lockd alone, and one killed leader: at most 90 s
 test-with/browser            = $(call modules,transport/web/ui/uitest,-tags=browser -v) ## the dashboard in Chromium (make deps WITH=browser): clicks, updates, accessibility, and what a foreign page can do
 test-with/pictures           = $(call modules,transport/web/ui/uitest,-tags=pictures -v) ## takes pictures of the dashboard, light and dark, for a screen and a phone: PICTURES=DIRECTORY (bin; full path)
-test-with/bench              = $(call modules,$(wildcard lockapi/*/compare) jepsen/compare) ## that bench and jepsen WITH=others work, in seconds; it measures nothing
+test-with/bench              = $(call modules,jepsen/harness/compare,./...); $(call tests,system,./jepsen/harness/speed) ## that bench and jepsen WITH=others work, in seconds; it measures nothing
 
 jepsen/all    = $(call tests,jepsen,./jepsen -run='Test(Suite|Pauses|Local)/$(WORKLOAD)' $(if $(WORKLOAD)$(ONLY)$(LASTS),,-enough)) ## clients and faults on real processes (root): WORKLOAD, LASTS (2m30s) for each, SEED, ONLY, REPORT, LOCKD (full path of another build), HOURS (seed after seed)
 jepsen/clock  = $(call tests,jepsen,./jepsen -run=TestWallClock -clock) ## clients while this machine's clock is stepped forward and back (root); it is corrected at the end
-jepsen/others = $(call program,jepsen/compare,-out=../../docs/comparison.md) ## which faults break Redis, Redlock, etcd and lockd: writes docs/comparison.md (20 minutes)
+jepsen/others = $(call program,jepsen/harness/compare/faults,-out=$(CURDIR)/docs/comparison.md) ## which faults break Redis, Redlock, etcd and lockd: writes docs/comparison.md (20 minutes)
 
 faults/all    = $(GO) run ./jepsen/faults planted $(flags) ## each fault that is marked in the source must make its tests fail: ONLY, PARALLEL
 faults/jepsen = $(call tests,planted,./jepsen -run='TestPlanted(Local)?$$') ## mutation tests of the suite in jepsen: PLANTED (all) faults in lockd, each to be detected TRIES (3) times (root)
 
 bench/all    = $(GO) test -run='^$$' -bench=. -benchmem ./... $(flags) ## every benchmark once, with allocations
-bench/before = $(GO) run ./jepsen/harness/speed $(flags) ## an earlier commit (BEFORE, or that of .ci/baseline) and this tree in turn; fails if a ratio is below 0.7: ROUNDS, TIME, ONLY, JSON=1, HELP=1
-bench/local  = $(call program,lockapi/local/compare) ## local:// beside flock, a robust mutex and SQLite: medians of five rounds (5 minutes): HELP=1 lists its variables
-bench/redis  = $(call program,lockapi/redis/compare,-lockd=$(CURDIR)/bin/lockd) ## the Redis protocol beside redis-server, lockapi/redis beside other libraries: HELP=1
-bench/etcd   = $(call program,lockapi/etcd/compare,-lockd=$(CURDIR)/bin/lockd) ## lockd beside etcd, with etcd's own client (5 minutes): HELP=1
-bench/secure = $(call program,jepsen/systemtest/secure,-lockd=$(CURDIR)/bin/lockd) ## TLS, and a policy, beside plain text: HELP=1
+bench/before = $(GO) run ./jepsen/harness/speed before $(flags) ## an earlier commit (BEFORE, or that of .ci/baseline) and this tree in turn; fails if a ratio is below 0.7: ROUNDS, TIME, ONLY, JSON=1, HELP=1
+bench/local  = $(call program,jepsen/harness/compare/local) ## local:// beside flock, a robust mutex and SQLite: medians of five rounds (5 minutes): HELP=1 lists its variables
+bench/redis  = $(call program,jepsen/harness/compare/redis,-lockd=$(CURDIR)/bin/lockd) ## the Redis protocol beside redis-server, lockapi/redis beside other libraries: HELP=1
+bench/etcd   = $(GO) run ./jepsen/harness/speed etcd $(flags) ## lockd beside etcd, with etcd's own client (5 minutes): HELP=1
+bench/secure = $(GO) run ./jepsen/harness/speed secure $(flags) ## TLS, and a policy, beside plain text: HELP=1
 
 deps/all     = .ci/deps system ## modules, and (by apt) what test-system and test-with WITH=redis run
 deps/etcd    = mkdir -p $(CACHE)/etcd && $(GO) build -C jepsen/systemtest/etcdclients/etcd -o $(CACHE)/etcd ./etcd ./etcdctl ## etcd and etcdctl 3.7.1, built in a cache directory

@@ -10,25 +10,26 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/harness/load"
 )
 
-// replyTimeout ends the wait for a server that has stopped.
+// replyTimeout bounds the wait for a stalled server.
 const replyTimeout = time.Minute
 
 // releaseScript is what Redis lock clients send to release a lock.
 const releaseScript = `if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("del", KEYS[1]) else return 0 end`
 
-// A Redis is a connection that speaks the Redis protocol. It does no more than it must, so that the server is measured, not
-// the client.
-type Redis struct {
+// A RedisConn is a minimal Redis client, so that benchmarks measure the server, not a library.
+type RedisConn struct {
 	conn net.Conn
 	in   *bufio.Reader
 	out  []byte
-	stop func() bool // so that the end of the context no longer closes conn
+	stop func() bool // detaches conn from the context
 }
 
-// DialRedis connects to a server until ctx ends, from the address from on loopback unless that is "".
-func DialRedis(ctx context.Context, address, from string) (*Redis, error) {
+// DialRedis opens a connection that lasts until ctx ends. from is the source IP address, or "".
+func DialRedis(ctx context.Context, address, from string) (*RedisConn, error) {
 	var d net.Dialer
 	if from != "" {
 		d.LocalAddr = &net.TCPAddr{IP: net.ParseIP(from)}
@@ -38,17 +39,17 @@ func DialRedis(ctx context.Context, address, from string) (*Redis, error) {
 		return nil, err
 	}
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
-	return &Redis{conn: conn, in: bufio.NewReader(conn), stop: stop}, nil
+	return &RedisConn{conn: conn, in: bufio.NewReader(conn), stop: stop}, nil
 }
 
 // Close closes the connection.
-func (r *Redis) Close() {
+func (r *RedisConn) Close() {
 	r.stop()
 	_ = r.conn.Close()
 }
 
-// Queue adds a command to those that Flush sends.
-func (r *Redis) Queue(words ...string) {
+// Queue buffers a command for Flush.
+func (r *RedisConn) Queue(words ...string) {
 	r.out = fmt.Appendf(r.out, "*%d\r\n", len(words))
 	for _, word := range words {
 		r.out = strconv.AppendInt(append(r.out, '$'), int64(len(word)), 10)
@@ -56,16 +57,16 @@ func (r *Redis) Queue(words ...string) {
 	}
 }
 
-// Flush sends the queued commands. Each has a reply.
-func (r *Redis) Flush() error {
+// Flush sends the queued commands. Each gets one reply.
+func (r *RedisConn) Flush() error {
 	_ = r.conn.SetDeadline(time.Now().Add(replyTimeout))
 	_, err := r.conn.Write(r.out)
 	r.out = r.out[:0]
 	return err
 }
 
-// Reply reads the next reply, as text; null is "".
-func (r *Redis) Reply() (string, error) {
+// Reply reads the next reply as a string; null is "".
+func (r *RedisConn) Reply() (string, error) {
 	line, err := r.in.ReadString('\n')
 	if err != nil {
 		return "", err
@@ -90,13 +91,18 @@ func (r *Redis) Reply() (string, error) {
 	return "", fmt.Errorf("unexpected reply %q", line)
 }
 
-// Want sends one command. Another reply is an error.
-func (r *Redis) Want(reply string, words ...string) error {
+// Do sends one command and reads its reply.
+func (r *RedisConn) Do(words ...string) (string, error) {
 	r.Queue(words...)
 	if err := r.Flush(); err != nil {
-		return err
+		return "", err
 	}
-	got, err := r.Reply()
+	return r.Reply()
+}
+
+// Want sends one command, and returns an error unless it gets the given reply.
+func (r *RedisConn) Want(reply string, words ...string) error {
+	got, err := r.Do(words...)
 	if err == nil && got != reply {
 		err = fmt.Errorf("%q instead of %q", got, reply)
 	}
@@ -106,33 +112,35 @@ func (r *Redis) Want(reply string, words ...string) error {
 	return nil
 }
 
-// RedisCycles is how many locks a second are acquired and released over a number of connections, each with its own lock, by SET NX PX
-// and the script that deletes a key if it has the client's value.
-func RedisCycles(ctx context.Context, address string, connections int, duration time.Duration) (float64, error) {
-	return Cycles(connections, duration, func(i int, cycles *Counter) error {
+// RedisOnce is Want on a connection of its own.
+func RedisOnce(ctx context.Context, address, reply string, words ...string) error {
+	r, err := DialRedis(ctx, address, "")
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	return r.Want(reply, words...)
+}
+
+// RedisSetNX is the adapter for SET NX PX and the compare-and-delete script. It does not wait for
+// a held lock, and every client needs its own stream.
+func RedisSetNX(address string) load.Dial {
+	return func(ctx context.Context) (load.Conn, error) {
 		r, err := DialRedis(ctx, address, "")
 		if err != nil {
-			return err
+			return load.Conn{}, err
 		}
-		defer r.Close()
-		r.Queue("SCRIPT", "LOAD", releaseScript)
-		if err := r.Flush(); err != nil {
-			return err
-		}
-		script, err := r.Reply()
+		script, err := r.Do("SCRIPT", "LOAD", releaseScript)
 		if err != nil {
-			return err
+			r.Close()
+			return load.Conn{}, err
 		}
-		key := fmt.Sprint("lock/", i)
-		for cycles.Continue() {
-			if err := r.Want("OK", "SET", key, "v", "NX", "PX", "60000"); err != nil {
-				return err
+		mutex := func(key string) load.Mutex {
+			release := load.ReleaseFunc(func(context.Context) error { return r.Want("1", "EVALSHA", script, "1", key, "v") })
+			return func(context.Context) (load.Grant, error) {
+				return load.Grant{Lease: release}, r.Want("OK", "SET", key, "v", "NX", "PX", "60000")
 			}
-			if err := r.Want("1", "EVALSHA", script, "1", key, "v"); err != nil {
-				return err
-			}
-			cycles.Done()
 		}
-		return nil
-	})
+		return load.Conn{Mutex: mutex, Close: func(context.Context) error { r.Close(); return nil }}, nil
+	}
 }

@@ -1,170 +1,212 @@
-// Package harness has what programs share that compare the speed of two services: clusters of processes on this
-// machine, how much CPU time and memory they use, a client of the Redis protocol, and medians of the ratios of
-// neighboring measurements, from which other work on the machine cancels out.
-//
-// It imports only the standard library, so that modules of their own can use it without further requirements.
 package harness
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 )
 
-// Servers are the processes of a service.
-type Servers struct {
-	Addresses []string // of the nodes, for clients
-	processes []*exec.Cmd
+// A Service describes how to run the servers of a lock service.
+type Service struct {
+	Servers   int
+	Configure func(s *Server, all Cluster) error // sets s.Command and, optionally, s.Env
+	Ready     func(ctx context.Context, address string) error
 }
 
-// Launch starts processes. What they print about errors goes to this program's standard error.
-func Launch(addresses []string, commands ...*exec.Cmd) (*Servers, error) {
-	s := &Servers{Addresses: addresses}
-	for _, c := range commands {
-		c.Stderr = os.Stderr
-		if err := c.Start(); err != nil {
-			s.Kill()
+// A Server is a process on loopback that can be killed and restarted.
+type Server struct {
+	ID           string
+	Address      string // for clients
+	Spare        string // a second free address
+	Dir          string
+	Command, Env []string
+	*exec.Cmd    // the latest process
+}
+
+// A Cluster is the servers of one service.
+type Cluster []*Server
+
+// Lockd is three lockd nodes. flags, if not nil, returns extra flags for a node.
+func Lockd(binary string, flags func(s *Server) []string) Service {
+	return Service{3, func(s *Server, all Cluster) error {
+		s.Command = []string{binary, "serve", "--node-id", s.ID, "--data-dir", filepath.Join(s.Dir, "data"),
+			"--listen", s.Address, "--join", all.Endpoints(), "--bootstrap-expect", fmt.Sprint(len(all)),
+			"--no-gossip", "--log-level", "error"}
+		if flags != nil {
+			s.Command = append(s.Command, flags(s)...)
+		}
+		return nil
+	}, readyAt("/readyz")}
+}
+
+// Etcd is three etcd members with default settings.
+func Etcd(binary string) Service {
+	return Service{3, func(s *Server, all Cluster) error {
+		var members []string
+		for _, member := range all {
+			members = append(members, member.ID+"=http://"+member.Spare)
+		}
+		clients, peers := "http://"+s.Address, "http://"+s.Spare
+		s.Command = []string{binary, "--name", s.ID, "--data-dir", filepath.Join(s.Dir, "data"),
+			"--log-level", "error", "--initial-cluster", strings.Join(members, ","),
+			"--listen-client-urls", clients, "--advertise-client-urls", clients,
+			"--listen-peer-urls", peers, "--initial-advertise-peer-urls", peers}
+		return nil
+	}, readyAt("/health")}
+}
+
+// Redis is n independent Redis servers that take no snapshots.
+func Redis(n int, options ...string) Service {
+	return Service{n, func(s *Server, _ Cluster) error {
+		host, port, err := net.SplitHostPort(s.Address)
+		s.Command = append([]string{"redis-server", "--bind", host, "--port", port, "--dir", s.Dir, "--save", "",
+			"--loglevel", "warning"}, options...)
+		return err
+	}, func(ctx context.Context, address string) error { return RedisOnce(ctx, address, "PONG", "PING") }}
+}
+
+func readyAt(path string) func(context.Context, string) error {
+	return func(ctx context.Context, address string) error {
+		_, err := Get(ctx, "http://"+address+path)
+		return err
+	}
+}
+
+// Launch starts the servers without waiting for them. They are stopped when Run returns, if not
+// earlier.
+func (e *Env) Launch(service Service) (Cluster, error) {
+	addresses, err := freeAddresses(2 * service.Servers)
+	if err != nil {
+		return nil, err
+	}
+	c := make(Cluster, service.Servers)
+	for i := range c {
+		c[i] = &Server{ID: fmt.Sprint("n", i+1), Address: addresses[2*i], Spare: addresses[2*i+1]}
+	}
+	e.clusters = append(e.clusters, c)
+	for _, s := range c {
+		if s.Dir, err = os.MkdirTemp(e.Dir, s.ID+"-"); err != nil {
 			return nil, err
 		}
-		s.processes = append(s.processes, c)
-	}
-	return s, nil
-}
-
-// Kill ends all processes, whose data is no longer needed.
-func (s *Servers) Kill() {
-	for _, p := range s.processes {
-		_ = p.Process.Kill()
-	}
-	for _, p := range s.processes {
-		_ = p.Wait()
-	}
-}
-
-// CPUTime is what all processes have used so far.
-func (s *Servers) CPUTime() (time.Duration, error) {
-	ticks := 0
-	for _, p := range s.processes {
-		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Process.Pid))
-		if err != nil {
-			return 0, err
+		if err := service.Configure(s, c); err != nil {
+			return nil, err
 		}
-		fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:])) // from the third on
-		for _, field := range fields[11:13] {                                     // user and system time
-			n, err := strconv.Atoi(field)
-			if err != nil {
-				return 0, err
-			}
-			ticks += n
+		if err := s.Start(); err != nil {
+			return nil, err
 		}
 	}
-	return time.Duration(ticks) * 10 * time.Millisecond, nil
+	return c, nil
 }
 
-// Memory is the resident memory of a process in bytes, on average.
-func (s *Servers) Memory() (float64, error) {
-	sum := 0.0
-	for _, p := range s.processes {
-		one, err := memoryOf(p)
-		if err != nil {
-			return 0, err
+// Start is like Launch, but waits until every server is ready.
+func (e *Env) Start(ctx context.Context, service Service) (Cluster, error) {
+	c, err := e.Launch(service)
+	for _, s := range c {
+		if err := Retry(ctx, func(ctx context.Context) error { return service.Ready(ctx, s.Address) }); err != nil {
+			return nil, fmt.Errorf("%s at %s is not ready: %w", s.Command[0], s.Address, err)
 		}
-		sum += one
 	}
-	return sum / float64(len(s.processes)), nil
+	return c, err
 }
 
-// MemoryOf is the resident memory of the process with an address.
-func (s *Servers) MemoryOf(address string) (float64, error) {
-	return memoryOf(s.processes[slices.Index(s.Addresses, address)])
-}
-
-func memoryOf(p *exec.Cmd) (float64, error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", p.Process.Pid))
-	if err != nil {
-		return 0, err
-	}
-	var size, pages int
-	_, err = fmt.Sscan(string(text), &size, &pages)
-	return float64(pages * os.Getpagesize()), err
-}
-
-// FreeAddresses are on loopback, and different, because all are in use until the end.
-func FreeAddresses(n int) (all []string, err error) {
+// freeAddresses keeps all listeners open until it returns, so the addresses are distinct.
+func freeAddresses(n int) (addresses []string, err error) {
 	for range n {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			return nil, err
 		}
 		defer l.Close()
-		all = append(all, l.Addr().String())
+		addresses = append(addresses, l.Addr().String())
 	}
-	return all, nil
+	return addresses, nil
 }
 
-// Lockd starts three nodes of a build of lockd with their data in dir, and does not wait for them. flags, unless nil, returns
-// further ones for a node.
-func Lockd(program, dir string, flags func(id string) []string) (*Servers, error) {
-	addresses, err := FreeAddresses(3)
+// Start starts the process, or restarts it after Kill.
+func (s *Server) Start() error {
+	log, err := os.OpenFile(filepath.Join(s.Dir, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	var commands []*exec.Cmd
-	for i, address := range addresses {
-		id := nodeID(i)
-		arguments := []string{"serve", "--node-id", id, "--data-dir", filepath.Join(dir, id), "--listen", address, "--join",
-			strings.Join(addresses, ","), "--bootstrap-expect", "3", "--no-gossip", "--log-level", "error"}
-		if flags != nil {
-			arguments = append(arguments, flags(id)...)
-		}
-		commands = append(commands, exec.Command(program, arguments...))
-	}
-	return Launch(addresses, commands...)
+	defer log.Close()
+	s.Cmd = exec.Command(s.Command[0], s.Command[1:]...)
+	s.Cmd.Env, s.Stdout, s.Stderr = append(os.Environ(), s.Env...), log, log
+	return s.Cmd.Start()
 }
 
-func nodeID(i int) string { return fmt.Sprint("n", i+1) }
+// Kill sends SIGKILL and waits for the process to exit. Its data remains.
+func (s *Server) Kill() {
+	if s.Cmd != nil && s.Process != nil {
+		_ = s.Process.Kill()
+		_ = s.Wait()
+	}
+}
 
-// Leader waits until all nodes of lockd serve clients, and returns the address of the one that leads. It asks by HTTP, without TLS.
-func (s *Servers) Leader(ctx context.Context) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	for {
+// Stop kills the servers and deletes their data. It is idempotent.
+func (c Cluster) Stop() {
+	for _, s := range c {
+		s.Kill()
+		_ = os.RemoveAll(s.Dir) // Run reports what cannot be removed
+	}
+}
+
+// Addresses returns the client addresses.
+func (c Cluster) Addresses() (addresses []string) {
+	for _, s := range c {
+		addresses = append(addresses, s.Address)
+	}
+	return addresses
+}
+
+// Endpoints returns the client addresses, separated by commas.
+func (c Cluster) Endpoints() string { return strings.Join(c.Addresses(), ",") }
+
+// Processes returns the servers' latest processes.
+func (c Cluster) Processes() (all Processes) {
+	for _, s := range c {
+		all = append(all, s.Process.Pid)
+	}
+	return all
+}
+
+// Logs returns the tail of each server's output.
+func (c Cluster) Logs() (text string) {
+	for _, s := range c {
+		if log, _ := os.ReadFile(filepath.Join(s.Dir, "log")); len(log) > 0 {
+			text += fmt.Sprintf("\n%s at %s:\n%s", s.Command[0], s.Address, log[max(0, len(log)-3000):])
+		}
+	}
+	return text
+}
+
+// Leader waits for a lockd cluster without TLS to have a leader, and returns it.
+func (c Cluster) Leader(ctx context.Context) (leader *Server, err error) {
+	err = Retry(ctx, func(ctx context.Context) error {
+		text, err := Get(ctx, "http://"+c[0].Address+"/v1/status")
+		if err != nil {
+			return err
+		}
 		var status struct{ Leader string }
-		ready := 0
-		for _, address := range s.Addresses {
-			if _, err := Get(ctx, "http://"+address+"/readyz"); err == nil {
-				ready++
-			}
+		_ = json.Unmarshal(text, &status) // reported below
+		i := slices.IndexFunc(c, func(s *Server) bool { return s.ID == status.Leader })
+		if i < 0 {
+			return fmt.Errorf("no leader: %s", text)
 		}
-		text, err := Get(ctx, "http://"+s.Addresses[0]+"/v1/status")
-		if err == nil {
-			err = json.Unmarshal(text, &status)
-		}
-		for i, address := range s.Addresses {
-			if ready == len(s.Addresses) && status.Leader == nodeID(i) {
-				return address, nil
-			}
-		}
-		select {
-		case <-ctx.Done():
-			return "", errors.Join(fmt.Errorf("%s: %d of %d nodes are ready, the leader is %q", s.processes[0].Path, ready, len(s.Addresses), status.Leader), err)
-		case <-time.After(10 * time.Millisecond):
-		}
-	}
+		leader = c[i]
+		return nil
+	})
+	return leader, err
 }
 
-// Get reads a page. Another status than 200 is an error.
+// Get returns the body at url. Any status other than 200 is an error.
 func Get(ctx context.Context, url string) ([]byte, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
@@ -175,12 +217,8 @@ func Get(ctx context.Context, url string) ([]byte, error) {
 		return nil, err
 	}
 	defer response.Body.Close()
-	var text bytes.Buffer
-	if _, err := text.ReadFrom(response.Body); err != nil {
-		return nil, err
-	}
 	if response.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("%s: %s", url, response.Status)
 	}
-	return text.Bytes(), nil
+	return io.ReadAll(response.Body)
 }

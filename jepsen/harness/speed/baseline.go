@@ -8,13 +8,13 @@ import (
 	"strings"
 )
 
-// A baseline is the commit with which this tree is compared, and what may be slower than it.
+// A baseline is the commit to compare this tree with, and the slowdowns accepted since.
 type baseline struct {
 	commit   string
-	accepted map[string]float64 // the lowest ratio of a figure
+	accepted map[string]float64 // lowest accepted ratio, by figure
 }
 
-// parseBaseline reads the file, whose lines are the commit, and RATIO | FIGURE | REASON for each slowdown.
+// parseBaseline parses the commit, followed by one RATIO | FIGURE | REASON line per slowdown.
 func parseBaseline(text string) (baseline, error) {
 	b := baseline{accepted: make(map[string]float64)}
 	for line := range strings.Lines(text) {
@@ -34,13 +34,13 @@ func parseBaseline(text string) (baseline, error) {
 		if err != nil {
 			return b, err
 		}
-		if !slices.ContainsFunc(trials, func(t trial) bool { return slices.Contains(t.names(), fields[1]) }) {
+		if !slices.ContainsFunc(trials, func(t trial) bool { return slices.Contains(t.figures, fields[1]) }) {
 			return b, fmt.Errorf("%q is not a figure", fields[1])
 		}
 		b.accepted[fields[1]] = ratio
 	}
 	if b.commit == "" {
-		return b, errors.New("it names no commit")
+		return b, errors.New("no commit")
 	}
 	return b, nil
 }

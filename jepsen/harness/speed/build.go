@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// buildCommit builds lockd as it was at a commit. The program stays in bin for the next time; its source is in dir meanwhile.
+// buildCommit builds lockd at a commit, using dir for the source. The binary is cached in bin.
 func buildCommit(ctx context.Context, commit, dir string) (program string, err error) {
 	hash, err := git(ctx, "rev-parse", "--verify", "--quiet", commit+"^{commit}")
 	if shallow, _ := git(ctx, "rev-parse", "--is-shallow-repository"); err != nil && shallow == "true" {
@@ -18,8 +18,8 @@ func buildCommit(ctx context.Context, commit, dir string) (program string, err e
 		}
 	}
 	if err != nil {
-		return "", fmt.Errorf("nothing to compare with: commit %s is not in this repository (%w). A shallow clone gets it by "+
-			"git fetch --unshallow; an exported source tree has no history, so clone the repository instead", commit, err)
+		return "", fmt.Errorf("nothing to compare with: commit %s is not in this repository (%w). "+
+			"In a shallow clone, run git fetch --unshallow; an exported tree has no history, so clone the repository", commit, err)
 	}
 	program, err = filepath.Abs(filepath.Join("bin", "lockd-"+hash[:12]))
 	if err != nil {
@@ -33,7 +33,7 @@ func buildCommit(ctx context.Context, commit, dir string) (program string, err e
 	if err := os.Mkdir(source, 0o700); err != nil {
 		return "", err
 	}
-	// An archive leaves nothing in the repository if this program is killed, as a worktree would.
+	// Unlike a worktree, an archive leaves nothing in the repository if this program is killed.
 	const script = `git archive "$1" | tar -x -C "$2" && cd "$2" && go build -o "$3" ./cmd/lockd && mv "$3" "$4"`
 	build := exec.CommandContext(ctx, "bash", "-o", "pipefail", "-c", script, "bash", hash, source, filepath.Join(dir, "lockd"), program)
 	if out, err := build.CombinedOutput(); err != nil {
@@ -42,7 +42,7 @@ func buildCommit(ctx context.Context, commit, dir string) (program string, err e
 	return program, os.RemoveAll(source)
 }
 
-// git returns what a command of git prints.
+// git returns the output of a git command.
 func git(ctx context.Context, arguments ...string) (string, error) {
 	out, err := exec.CommandContext(ctx, "git", arguments...).Output()
 	return strings.TrimSpace(string(out)), err

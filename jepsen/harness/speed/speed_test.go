@@ -3,22 +3,21 @@ package main
 import (
 	"context"
 	"os"
-	"strings"
 	"testing"
-	"time"
+
+	"github.com/lockd-io/lockd/jepsen/harness"
 )
 
-// results returns a trial whose costs before and now are these, round by round.
-func results(name string, before, now []float64) *trial {
-	all := map[string][]float64{"before": before, "now": now}
-	return &trial{[]figure{{name, true}}, func(_ context.Context, s *side, _ time.Duration) ([]float64, error) {
-		next := all[s.name][0]
-		all[s.name] = append(all[s.name][1:], next)
-		return []float64{next}, nil
-	}, false}
+// replay returns a contender that reports these costs in rotation.
+func replay(costs []float64) harness.Contender {
+	n := 0
+	return harness.Contender{Measure: func(context.Context) ([]float64, error) {
+		n++
+		return []float64{costs[(n-1)%len(costs)]}, nil
+	}}
 }
 
-// A figure is only too low if it is so each time, and nobody has accepted it.
+// A figure fails only if it is too low on every attempt and the baseline does not accept it.
 func TestSlowdown(t *testing.T) {
 	for name, c := range map[string]struct {
 		before, now []float64
@@ -31,11 +30,10 @@ func TestSlowdown(t *testing.T) {
 		"in the first three runs":       {[]float64{1}, []float64{2, 2, 2, 1, 1, 1}, false},
 		"as the machine becomes slower": {[]float64{1, 4, 16, 64}, []float64{2, 8, 32}, false},
 	} {
-		p := plan{rounds: 3, below: 0.7, accepted: map[string]float64{"half as fast, and accepted": 0.4}}
-		var out strings.Builder
-		low, err := p.compare(t.Context(), results(name, c.before, c.now), &sides{{name: "before"}, {name: "now"}}, &out)
+		p := gate{below: 0.7, accepted: map[string]float64{"half as fast, and accepted": 0.4}}
+		rows, low, err := p.compare(t.Context(), []string{name}, 3, replay(c.before), replay(c.now))
 		if err != nil || (low != nil) != c.low {
-			t.Errorf("%s: too low: %v, %v\n%s", name, low, err, &out)
+			t.Errorf("%s: too low: %v, %v\n%v", name, low, err, rows)
 		}
 	}
 }

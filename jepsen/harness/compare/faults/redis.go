@@ -1,0 +1,116 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	mathrand "math/rand/v2"
+	"net"
+	"strconv"
+	"time"
+
+	"github.com/go-redsync/redsync/v4"
+	redsyncredis "github.com/go-redsync/redsync/v4/redis"
+	"github.com/go-redsync/redsync/v4/redis/goredis/v9"
+	"github.com/redis/go-redis/v9"
+
+	"github.com/lockd-io/lockd/jepsen/workload"
+	"github.com/lockd-io/lockd/lockapi"
+)
+
+// A locker acquires locks, with the errors of workload.Leases.Lock.
+type locker func(ctx context.Context, name string, ttl time.Duration) (workload.Lease, error)
+
+func redisLocker(kind string, addresses []string) (locker, error) {
+	switch kind {
+	case "lockd", "redis":
+		return keyLocker(addresses, kind == "lockd"), nil
+	case "redlock":
+		return redlockLocker(addresses), nil
+	}
+	return nil, fmt.Errorf("-store %s: unknown, or requires -resource", kind)
+}
+
+// redlockLocker uses redsync to lock a quorum of independent Redis servers.
+func redlockLocker(addresses []string) locker {
+	var servers []redsyncredis.Pool
+	for _, address := range addresses {
+		servers = append(servers, goredis.NewPool(connect(address)))
+	}
+	all := redsync.New(servers...)
+	return func(ctx context.Context, name string, ttl time.Duration) (workload.Lease, error) {
+		mutex := all.NewMutex(name, redsync.WithExpiry(ttl))
+		if err := mutex.TryLockContext(ctx); err != nil { // possibly a split vote, with no holder
+			return workload.Lease{}, fmt.Errorf("%w: %w", lockapi.ErrUnavailable, err)
+		}
+		return workload.Lease{Unlock: func(ctx context.Context) error {
+			if held, err := mutex.UnlockContext(ctx); err != nil || !held {
+				return errors.Join(lockapi.ErrUnknown, err)
+			}
+			return nil
+		}}, nil
+	}
+}
+
+// keyLocker locks by a value that nobody else has, as the documentation of Redis says, or in another wording. The
+// addresses are of one Redis server, or of the nodes of a lockd cluster; then each command goes to
+// any of them, and each lock has a fencing token.
+func keyLocker(addresses []string, fenced bool) locker {
+	var servers []*redis.Client
+	for _, address := range addresses {
+		servers = append(servers, connect(address))
+	}
+	server := func() *redis.Client { return servers[mathrand.IntN(len(servers))] }
+	return func(ctx context.Context, name string, ttl time.Duration) (lease workload.Lease, err error) {
+		value, scripts := rand.Text(), scriptSets[mathrand.IntN(len(scriptSets))]
+		if scripts.lock == nil {
+			err = server().SetArgs(ctx, name, value, redis.SetArgs{Mode: "NX", TTL: ttl}).Err()
+		} else if n, failed := scripts.lock.Run(ctx, server(), []string{name}, value, ttl.Milliseconds()).Int(); failed != nil || n == 0 {
+			err = cmp.Or(failed, error(redis.Nil))
+		}
+		switch {
+		case errors.Is(err, redis.Nil):
+			return lease, lockapi.ErrNotAcquired
+		case err != nil:
+			return lease, classify(err)
+		}
+		own := func(ctx context.Context, script *redis.Script, more ...any) error {
+			switch n, err := script.Run(ctx, server(), []string{name}, append([]any{value}, more...)...).Int(); {
+			case err != nil:
+				return classify(err)
+			case n == 0:
+				return lockapi.ErrNotHeld
+			default:
+				return nil
+			}
+		}
+		lease.Unlock = func(ctx context.Context) error { return own(ctx, scripts.unlock) }
+		lease.Renew = func(ctx context.Context) error { return own(ctx, scripts.renew, ttl.Milliseconds()) }
+		if fenced { // without an answer it has the lock, and no token
+			text, _ := server().Do(ctx, "LOCKD.FENCE", name, value).Text()
+			lease.Token, _ = strconv.ParseUint(text, 10, 64)
+		}
+		return lease, nil
+	}
+}
+
+// connect makes a client that does not repeat commands by itself: the repeated SET NX of a lock would find
+// it taken.
+func connect(address string) *redis.Client {
+	return redis.NewClient(&redis.Options{
+		Addr: address, MaxRetries: -1, ContextTimeoutEnabled: true, DialTimeout: time.Second, DialerRetries: 1, PoolSize: 50,
+	})
+}
+
+// classify returns ErrUnavailable if a command surely had no effect: nobody was reached, or the server
+// refused it.
+func classify(err error) error {
+	var dialed *net.OpError
+	var refused redis.Error
+	if errors.As(err, &dialed) && dialed.Op == "dial" || errors.As(err, &refused) {
+		return fmt.Errorf("%w: %w", lockapi.ErrUnavailable, err)
+	}
+	return err
+}

@@ -1,0 +1,43 @@
+package main
+
+import (
+	"context"
+	"path/filepath"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/harness/load"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/local"
+)
+
+func lockDir(dir string) string { return filepath.Join(dir, "locks") }
+
+// lockapiMutex uses lockd as applications do.
+func lockapiMutex(dir string) load.Dial { return load.URL("local://" + lockDir(dir)) }
+
+// bareCommands sends the same commands without a client. It cannot wait for a held lock.
+func bareCommands(dir string) load.Dial {
+	return func(ctx context.Context) (load.Conn, error) {
+		b, err := local.Open(ctx, lockDir(dir))
+		if err != nil {
+			return load.Conn{}, err
+		}
+		var last fsm.Result
+		do := func(c fsm.Command) (err error) {
+			if last, err = b.Do(ctx, c); err != nil {
+				return err
+			}
+			return backend.ErrorOf(last)
+		}
+		err = do(fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), TTL: fsm.Hour})
+		session, seq, specs := last.Session, fsm.Seq(0), []fsm.LockSpec{backend.Exclusive("x")}
+		next := func(c fsm.Command) error {
+			seq++
+			c.Session, c.Incarnation, c.Seq, c.Mark = session, 1, seq, seq
+			return do(c)
+		}
+		acquire := func(context.Context) error { return next(fsm.Command{Op: fsm.OpAcquire, Specs: specs, Owner: "o"}) }
+		release := func(context.Context) error { return next(fsm.Command{Op: fsm.OpRelease, Grant: last.Grant}) }
+		return singleLock(acquire, release, b.Close), err
+	}
+}
