@@ -133,7 +133,7 @@ func found(a *Advisor, who *access.Caller) (all []string) {
 	return all
 }
 
-func everybody(t *testing.T) *access.Caller {
+func unrestricted(t *testing.T) *access.Caller {
 	g, err := access.Open(access.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -144,7 +144,7 @@ func everybody(t *testing.T) *access.Caller {
 // Conflicting orders are found even if no client ever waited. Orders that cannot deadlock are not
 // reported.
 func TestOrders(t *testing.T) {
-	who := everybody(t)
+	who := unrestricted(t)
 	for _, c := range []struct {
 		what string
 		one  []string // what two owners take, set by set
@@ -176,7 +176,7 @@ func TestOrders(t *testing.T) {
 
 // With generated owners, the outer grant links nested acquires, even across sessions.
 func TestOrdersWithinGrants(t *testing.T) {
-	who := everybody(t)
+	who := unrestricted(t)
 	inBubble(t, func(m *machine, a *Advisor) {
 		one, two, child := m.open("one", fsm.Hour), m.open("two", fsm.Hour), m.open("child", fsm.Hour)
 		m.inTurn(one, "~1", "a") // alone
@@ -199,7 +199,7 @@ func TestOrdersWithinGrants(t *testing.T) {
 
 // An upgrade keeps the nesting of the original grant, and is not a new request.
 func TestOrdersOfAConvertedGrant(t *testing.T) {
-	who := everybody(t)
+	who := unrestricted(t)
 	inBubble(t, func(m *machine, a *Advisor) {
 		one, two := m.open("one", fsm.Hour), m.open("two", fsm.Hour)
 		outer := m.acquire(one, "~1", "a")
@@ -220,8 +220,8 @@ func TestOrdersOfAConvertedGrant(t *testing.T) {
 
 // Longer cycles are found, even from a waiting request. A caller must be able to read all their
 // locks. Old cycles expire.
-func TestLongCircle(t *testing.T) {
-	all := everybody(t)
+func TestLongCycle(t *testing.T) {
+	all := unrestricted(t)
 	some := accesstest.Open(t, "identities: [{name: me, tokens: ["+access.HashToken("me")+"], rules: [{prefix: a, rights: [read]}, {prefix: b, rights: [read]}]}]\n").
 		Caller("test", nil, nil).With("me")
 	inBubble(t, func(m *machine, a *Advisor) {
@@ -251,7 +251,7 @@ func TestLongCircle(t *testing.T) {
 
 // Long waits are listed with their cause.
 func TestWaits(t *testing.T) {
-	who := everybody(t)
+	who := unrestricted(t)
 	inBubble(t, func(m *machine, a *Advisor) {
 		one, two, three := m.open("one", fsm.Hour), m.open("two", fsm.Hour), m.open("three", fsm.Hour)
 		m.acquire(one, "o", "stuck")
@@ -284,7 +284,7 @@ func TestWaits(t *testing.T) {
 
 // A session that is repeatedly renewed late is listed. Punctual and dead sessions are not.
 func TestRenewals(t *testing.T) {
-	who := everybody(t)
+	who := unrestricted(t)
 	inBubble(t, func(m *machine, a *Advisor) {
 		late, well := m.open("late", 30*fsm.Second), m.open("well", 30*fsm.Second)
 		m.open("dead", 60*fsm.Second)
@@ -302,7 +302,7 @@ func TestRenewals(t *testing.T) {
 		}
 		time.Sleep(time.Minute) // all have ended
 		m.acquire(m.open("new", fsm.Hour), "o", "x")
-		time.Sleep(lookInterval)
+		time.Sleep(scanInterval)
 		synctest.Wait()
 		if all := a.Advice(who).Renewals; len(all) != 0 {
 			t.Errorf("%+v", all)
@@ -361,7 +361,7 @@ func TestWork(t *testing.T) {
 		a.mu.Lock()
 		work := a.orders.work
 		a.mu.Unlock()
-		if most := workPerPoll + heldMax*(searchMax+heldMax*heldMax*circleMax); work > most {
+		if most := workPerPoll + heldMax*(searchMax+heldMax*heldMax*cycleLengthMax); work > most {
 			t.Errorf("one poll has taken %d comparisons, at most %d are allowed", work, most)
 		}
 		for i := range 3 { // later changes are still noticed
@@ -370,7 +370,7 @@ func TestWork(t *testing.T) {
 			m.inTurn(m.open(fmt.Sprint("other", i), fsm.Hour), "p", "b", "a")
 		}
 		time.Sleep(2 * pollInterval)
-		if all := found(a, everybody(t)); !slices.ContainsFunc(all, func(circle string) bool { return strings.Contains(circle, "a") }) {
+		if all := found(a, unrestricted(t)); !slices.ContainsFunc(all, func(cycle string) bool { return strings.Contains(cycle, "a") }) {
 			t.Errorf("%q", all)
 		}
 	})

@@ -48,7 +48,7 @@ func (a *Advisor) Close() {
 
 // run follows changes until ctx ends or the node stops.
 func (a *Advisor) run(ctx context.Context) {
-	for next := time.Now().Add(lookInterval); ctx.Err() == nil; {
+	for next := time.Now().Add(scanInterval); ctx.Err() == nil; {
 		changes, err := a.node.Follow(0)
 		if err == nil {
 			err = a.follow(ctx, changes, &next)
@@ -65,7 +65,7 @@ func (a *Advisor) run(ctx context.Context) {
 // follow reads changes until it misses some, the feed ends, or it exceeds its work budget. next is
 // when the next scan is due.
 func (a *Advisor) follow(ctx context.Context, changes *feed.Follower, next *time.Time) error {
-	buffer := make([]fsm.Change, 0, changesAtOnce)
+	buffer := make([]fsm.Change, 0, changeBatchSize)
 	for work := 0; ; {
 		waits, cancel := context.WithDeadline(ctx, *next)
 		all, err := changes.Next(waits, buffer[:0])
@@ -77,10 +77,10 @@ func (a *Advisor) follow(ctx context.Context, changes *feed.Follower, next *time
 		work += a.add(all, workPerPoll-work)
 		clear(all) // release the strings
 		if due || !time.Now().Before(*next) {
-			a.look()
-			*next = time.Now().Add(lookInterval)
+			a.scan()
+			*next = time.Now().Add(scanInterval)
 		}
-		if len(all) > changesAtOnce/2 && work < workPerPoll {
+		if len(all) > changeBatchSize/2 && work < workPerPoll {
 			continue
 		}
 		if !wait.For(ctx, nil, pollInterval) {
@@ -116,11 +116,11 @@ func (a *Advisor) add(all []fsm.Change, limit int) (work int) {
 	return len(all)*changeWork + a.orders.work - before
 }
 
-// look scans the queues and sessions. If the state is untrusted, it skips this scan.
-func (a *Advisor) look() {
+// scan scans the queues and sessions. If the state is untrusted, it skips this scan.
+func (a *Advisor) scan() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.queues.look(&a.node) == nil {
-		_ = a.renewals.lookAt(&a.node)
+	if a.queues.scan(&a.node) == nil {
+		_ = a.renewals.scan(&a.node)
 	}
 }

@@ -16,7 +16,7 @@ import (
 // Advice is the response to GET /v1/advice, and the output of lockd advise --json. The lists are
 // never null.
 type Advice struct {
-	Orders   []Circle  `json:"orders"`
+	Orders   []Cycle   `json:"orders"`
 	Waits    []Wait    `json:"waits"`    // longest first
 	Renewals []Renewal `json:"renewals"` // empty unless the caller can read all locks
 }
@@ -32,9 +32,9 @@ func explain(problem, remedy string) Explanation {
 	return Explanation{problem + ": " + remedy + ".", problem, remedy}
 }
 
-// A Circle is a potential deadlock: a cycle of lock orders. Each order starts with the lock that
+// A Cycle is a potential deadlock: a cycle of lock orders. Each order starts with the lock that
 // ends the previous one.
-type Circle struct {
+type Cycle struct {
 	Locks  []string `json:"locks"`
 	Orders []Order  `json:"orders"`
 	Explanation
@@ -98,15 +98,15 @@ func (a *Advisor) advice(may func(name string) bool, everything bool) Advice {
 	_ = a.node.Look(func(v fsm.BriefView) { now = v.Now() }) // on failure, every order counts as recent
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	all := Advice{Orders: []Circle{}, Waits: []Wait{}, Renewals: []Renewal{}}
-	for _, table := range []map[string][]*order{a.orders.circles.young, a.orders.circles.old} {
-		for _, circle := range table {
-			if isCurrent(circle, now) && !slices.ContainsFunc(circle, func(one *order) bool { return !may(one.first.name) }) {
-				all.Orders = append(all.Orders, circleDocument(circle, now))
+	all := Advice{Orders: []Cycle{}, Waits: []Wait{}, Renewals: []Renewal{}}
+	for _, table := range []map[string][]*order{a.orders.cycles.young, a.orders.cycles.old} {
+		for _, cycle := range table {
+			if isCurrent(cycle, now) && !slices.ContainsFunc(cycle, func(one *order) bool { return !may(one.first.name) }) {
+				all.Orders = append(all.Orders, cycleDocument(cycle, now))
 			}
 		}
 	}
-	slices.SortFunc(all.Orders, func(a, b Circle) int { return slices.Compare(a.Locks, b.Locks) })
+	slices.SortFunc(all.Orders, func(a, b Cycle) int { return slices.Compare(a.Locks, b.Locks) })
 	for i := range a.queues.long {
 		if w := &a.queues.long[i]; may(w.name) {
 			all.Waits = append(all.Waits, w.document())
@@ -120,10 +120,10 @@ func (a *Advisor) advice(may func(name string) bool, everything bool) Advice {
 	return all
 }
 
-func circleDocument(circle []*order, now fsm.Instant) Circle {
-	var d Circle
+func cycleDocument(cycle []*order, now fsm.Instant) Cycle {
+	var d Cycle
 	var says []string
-	for _, one := range circle {
+	for _, one := range cycle {
 		o := Order{
 			First: one.first.name, Second: one.second.name, Session: one.who.Session, Label: one.who.Label, Owner: backend.GivenOwner(one.who.Owner),
 			AgoMS: millis(now.Sub(one.last)), Times: one.times,

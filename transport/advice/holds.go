@@ -29,12 +29,12 @@ type hold struct {
 type holds struct {
 	grants   recent[fsm.GrantRef, *hold]
 	owners   recent[owner, []fsm.GrantRef] // only owners that can have several grants
-	answered answer
+	followUp followUp
 	ended    *hold // the last hold to end; a conversion inherits its nesting
 }
 
-// An answer identifies a grant that is not a new request: it completes a wait or a conversion.
-type answer struct {
+// An followUp identifies a grant that is not a new request: it completes a wait or a conversion.
+type followUp struct {
 	at   fsm.Index
 	by   owner
 	name string // "" after a wait
@@ -53,15 +53,15 @@ func (h *holds) add(c *fsm.Change) (before []held) {
 		return h.before(c, by, ref)
 	case fsm.ChangeLeft:
 		if c.Reason == fsm.StatusOK {
-			h.answered, h.ended = answer{c.Index, by, ""}, nil
+			h.followUp, h.ended = followUp{c.Index, by, ""}, nil
 		}
 	case fsm.ChangeEnded:
-		h.answered = answer{c.Index, by, c.Name}
+		h.followUp = followUp{c.Index, by, c.Name}
 		h.end(c, by, ref)
 	case fsm.ChangeGranted:
-		switch h.answered {
-		case answer{c.Index, by, ""}:
-		case answer{c.Index, by, c.Name}:
+		switch h.followUp {
+		case followUp{c.Index, by, ""}:
+		case followUp{c.Index, by, c.Name}:
 			if h.ended != nil {
 				c.Within = h.ended.within
 			}
@@ -73,8 +73,8 @@ func (h *holds) add(c *fsm.Change) (before []held) {
 	return before
 }
 
-// severalOf reports whether an owner can have several grants. A generated owner has only one.
-func severalOf(by owner) bool {
+// canHoldSeveral reports whether an owner can have several grants. A generated owner has only one.
+func canHoldSeveral(by owner) bool {
 	return backend.GivenOwner(by.id) == by.id && by != owner{}
 }
 
@@ -83,7 +83,7 @@ func (h *holds) begin(c *fsm.Change, by owner, ref fsm.GrantRef) {
 	if !known {
 		grant = &hold{within: c.Within}
 		h.grants.put(ref, grant)
-		if severalOf(by) {
+		if canHoldSeveral(by) {
 			all, _ := h.owners.get(by)
 			if len(all) == heldMax {
 				all = slices.Delete(all, 0, 1)
@@ -104,7 +104,7 @@ func (h *holds) end(c *fsm.Change, by owner, ref fsm.GrantRef) {
 		return
 	}
 	h.grants.remove(ref)
-	if !severalOf(by) {
+	if !canHoldSeveral(by) {
 		return
 	}
 	all, _ := h.owners.get(by)
@@ -126,7 +126,7 @@ func (h *holds) before(c *fsm.Change, by owner, ref fsm.GrantRef) (all []held) {
 		all = append(all, grant.names...)
 		return grant
 	}
-	if severalOf(by) {
+	if canHoldSeveral(by) {
 		owned, _ := h.owners.get(by)
 		for _, other := range owned {
 			add(other)

@@ -10,18 +10,18 @@ const (
 	// pollInterval is how often changes are read. A node buffers 65,536, enough for 600,000 per
 	// second.
 	pollInterval = 100 * time.Millisecond
-	// changesAtOnce is the batch size for reading changes.
-	changesAtOnce = 1024
+	// changeBatchSize is the batch size for reading changes.
+	changeBatchSize = 1024
 	// workPerPoll is the work budget per poll, in name comparisons: at most 3 ms. Changes beyond it
 	// are skipped, which is acceptable because programs repeat their lock orders.
-	workPerPoll = 2 * changesAtOnce * changeWork
+	workPerPoll = 2 * changeBatchSize * changeWork
 	// changeWork is the fixed cost of a change, and stepWork the fixed cost of a search step.
 	changeWork, stepWork = 128, 16
-	// lookInterval is the time between scans of the queues and sessions.
-	lookInterval = 10 * time.Second
-	// lookAtOnce is how many queues or sessions a scan reads while blocking the state machine, for
+	// scanInterval is the time between scans of the queues and sessions.
+	scanInterval = 10 * time.Second
+	// scanBatchSize is how many queues or sessions a scan reads while blocking the state machine, for
 	// under 0.2 ms.
-	lookAtOnce = 500
+	scanBatchSize = 500
 
 	// Each table below holds up to twice its limit. With typical names they use at most 30 MB in
 	// total.
@@ -32,16 +32,16 @@ const (
 	ordersMax = 1 << 12
 	// queuesMax limits locks with waiters, and waits.
 	queuesMax = 1 << 12
-	// circlesMax limits cycles.
-	circlesMax = 100
+	// cyclesMax limits cycles.
+	cyclesMax = 100
 
 	// heldMax is how many of a requester's most recent locks are considered.
 	heldMax = 16
 	// fromMax is how many orders can start with one lock.
 	fromMax = 16
-	// circleMax limits the length of a cycle, and searchMax the work to find one.
-	circleMax = 4
-	searchMax = 1 << 14
+	// cycleLengthMax limits the length of a cycle, and searchMax the work to find one.
+	cycleLengthMax = 4
+	searchMax      = 1 << 14
 	// orderAge is how long an order counts after it was last seen.
 	orderAge = 24 * fsm.Hour
 

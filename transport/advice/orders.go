@@ -12,44 +12,44 @@ type order struct {
 	who           fsm.Party // the most recent client
 	last          fsm.Instant
 	times         uint64
-	// beside lists the locks that were held exclusively every time this order was seen. Two orders
+	// guards lists the locks that were held exclusively every time this order was seen. Two orders
 	// that share such a lock cannot run concurrently.
-	beside []string
+	guards []string
 }
 
 // orders is the lock order graph, indexed by each order's first lock.
 type orders struct {
-	from    recent[string, []*order]
-	circles recent[string, []*order] // by the names of their locks
-	work    int                      // cumulative; see workPerPoll
+	from   recent[string, []*order]
+	cycles recent[string, []*order] // by the names of their locks
+	work   int                      // cumulative; see workPerPoll
 }
 
 func newOrders() orders {
-	return orders{from: newRecent[string, []*order](ordersMax), circles: newRecent[string, []*order](circlesMax)}
+	return orders{from: newRecent[string, []*order](ordersMax), cycles: newRecent[string, []*order](cyclesMax)}
 }
 
 // add records that a client requested a lock while it held others.
 func (o *orders) add(c *fsm.Change, before []held) {
 	for _, first := range before {
-		var beside []string
+		var guards []string
 		for _, other := range before {
 			if other.mode == fsm.Exclusive && other.name != first.name {
-				beside = append(beside, other.name)
+				guards = append(guards, other.name)
 			}
 		}
 		one, fresh := o.order(first, held{c.Name, c.Mode})
-		o.work += len(before) + len(beside)*len(one.beside)
-		less := slices.DeleteFunc(one.beside, func(name string) bool { return !slices.Contains(beside, name) })
+		o.work += len(before) + len(guards)*len(one.guards)
+		less := slices.DeleteFunc(one.guards, func(name string) bool { return !slices.Contains(guards, name) })
 		switch {
 		case fresh:
-			one.beside = beside
-		case len(less) < len(one.beside):
-			one.beside, fresh = less, true
+			one.guards = guards
+		case len(less) < len(one.guards):
+			one.guards, fresh = less, true
 		}
 		one.who, one.last = fsm.Party{Session: c.Session, Label: c.Label, Owner: c.Owner}, c.At
 		one.times++
 		if fresh {
-			o.findCircle(one)
+			o.findCycle(one)
 		}
 	}
 }

@@ -10,8 +10,8 @@ import (
 // renewals tracks sessions that are renewed late. A client renews after a third of its TTL, so with
 // less than a third left it has missed two renewals.
 type renewals struct {
-	late map[fsm.SessionID]*lateness
-	look int // counts scans
+	late  map[fsm.SessionID]*lateness
+	scans int // counts scans
 }
 
 // A lateness is one session's record of late renewals.
@@ -28,13 +28,13 @@ type lateness struct {
 func (r *renewals) add(now fsm.Instant, ss *fsm.SessionSummary) {
 	l := r.late[ss.ID]
 	if l != nil {
-		l.seen = r.look
+		l.seen = r.scans
 	}
 	if ss.Left >= ss.TTL/3 || l == nil && len(r.late) >= listMax {
 		return
 	}
 	if l == nil {
-		l = &lateness{label: ss.Label, ttl: ss.TTL, least: ss.Left, seen: r.look}
+		l = &lateness{label: ss.Label, ttl: ss.TTL, least: ss.Left, seen: r.scans}
 		r.late[ss.ID] = l
 	}
 	l.least = min(l.least, ss.Left)
@@ -44,17 +44,17 @@ func (r *renewals) add(now fsm.Instant, ss *fsm.SessionSummary) {
 	}
 }
 
-// lookAt scans all sessions, and forgets those that have ended.
-func (r *renewals) lookAt(node *Node) error {
-	r.look++
+// scan scans all sessions, and forgets those that have ended.
+func (r *renewals) scan(node *Node) error {
+	r.scans++
 	for after, more := fsm.SessionID(0), true; more; more = after != 0 {
 		if err := node.Look(func(v fsm.BriefView) {
-			after = v.Sessions(after, lookAtOnce, func(ss fsm.SessionSummary) { r.add(v.Now(), &ss) })
+			after = v.Sessions(after, scanBatchSize, func(ss fsm.SessionSummary) { r.add(v.Now(), &ss) })
 		}); err != nil {
 			return err
 		}
 	}
-	maps.DeleteFunc(r.late, func(_ fsm.SessionID, l *lateness) bool { return l.seen != r.look })
+	maps.DeleteFunc(r.late, func(_ fsm.SessionID, l *lateness) bool { return l.seen != r.scans })
 	return nil
 }
 

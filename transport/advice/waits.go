@@ -7,17 +7,17 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A place identifies a waiter in one lock's queue.
-type place struct {
+// A position identifies a waiter in one lock's queue.
+type position struct {
 	turn fsm.WaiterID
 	name string
 }
 
 // queues counts how often each lock was granted while a client waited for it.
 type queues struct {
-	granted recent[string, uint64] // since the first observed wait
-	begun   recent[place, uint64]  // the value of granted when each wait began
-	long    []longWait             // from the last scan
+	granted recent[string, uint64]   // since the first observed wait
+	begun   recent[position, uint64] // the value of granted when each wait began
+	long    []longWait               // from the last scan
 }
 
 // A longWait is a lock's longest wait.
@@ -30,7 +30,7 @@ type longWait struct {
 }
 
 func newQueues() queues {
-	return queues{granted: newRecent[string, uint64](queuesMax), begun: newRecent[place, uint64](queuesMax)}
+	return queues{granted: newRecent[string, uint64](queuesMax), begun: newRecent[position, uint64](queuesMax)}
 }
 
 func (q *queues) add(c *fsm.Change) {
@@ -40,9 +40,9 @@ func (q *queues) add(c *fsm.Change) {
 		if !known {
 			q.granted.put(c.Name, 0)
 		}
-		q.begun.put(place{c.Turn, c.Name}, granted)
+		q.begun.put(position{c.Turn, c.Name}, granted)
 	case fsm.ChangeLeft:
-		q.begun.remove(place{c.Turn, c.Name})
+		q.begun.remove(position{c.Turn, c.Name})
 	case fsm.ChangeGranted:
 		if granted, known := q.granted.get(c.Name); known {
 			q.granted.put(c.Name, granted+1)
@@ -50,12 +50,12 @@ func (q *queues) add(c *fsm.Change) {
 	}
 }
 
-// look finds the queues whose first waiter has waited at least waitMin.
-func (q *queues) look(node *Node) error {
+// scan finds the queues whose first waiter has waited at least waitMin.
+func (q *queues) scan(node *Node) error {
 	var long []longWait
 	for after, more := "", true; more; more = after != "" {
 		if err := node.Look(func(v fsm.BriefView) {
-			after = v.Queues(after, lookAtOnce, func(name string, waits fsm.Duration) {
+			after = v.Queues(after, scanBatchSize, func(name string, waits fsm.Duration) {
 				if waits >= waitMin {
 					long = append(long, longWait{name: name, waits: waits})
 				}
@@ -81,7 +81,7 @@ func (q *queues) look(node *Node) error {
 	q.long = slices.DeleteFunc(long, func(w longWait) bool { return w.waiter.Turn == 0 }) // the wait has ended
 	for i := range q.long {
 		w := &q.long[i]
-		if begun, known := q.begun.get(place{w.waiter.Turn, w.name}); known {
+		if begun, known := q.begun.get(position{w.waiter.Turn, w.name}); known {
 			granted, _ := q.granted.get(w.name)
 			w.granted = granted - min(begun, granted)
 		}

@@ -159,7 +159,7 @@ func startServer(t *testing.T) (*transport.Port, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pages, err := web.New(svc, web.Options{Guest: gateway})
+	pages, err := web.New(svc, web.Options{SubHandler: gateway})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -35,7 +35,7 @@ func startWeb(t testing.TB) *webNode {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server, err := web.New(s.service, web.Options{Guest: gateway})
+	server, err := web.New(s.service, web.Options{SubHandler: gateway})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,7 @@ func TestVisible(t *testing.T) {
 	s := Survey{
 		members: []Member{{Health: admin.NodeHealth{Responded: true, Condition: admin.Condition{Disk: "full"}}}},
 		advice: advice.Advice{
-			Orders:   []advice.Circle{{Locks: []string{"a1", "a2"}}, {Locks: []string{"a1", "b"}}},
+			Orders:   []advice.Cycle{{Locks: []string{"a1", "a2"}}, {Locks: []string{"a1", "b"}}},
 			Waits:    []advice.Wait{{Name: "a1"}, {Name: "b"}},
 			Renewals: []advice.Renewal{{}},
 		},

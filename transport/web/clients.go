@@ -95,7 +95,7 @@ func (s *Server) clients(w http.ResponseWriter, r *http.Request, _ string) error
 		}
 		shown.Identities = append(shown.Identities, one)
 	}
-	return answer(w, shown)
+	return respond(w, shown)
 }
 
 func millis(d fsm.Duration) int64 { return int64(d / fsm.Millisecond) }
@@ -120,9 +120,9 @@ func (s *Server) endSession(w http.ResponseWriter, r *http.Request, id string) e
 	case err != nil:
 		return operatorError(err)
 	case !ended:
-		return &refusal{http.StatusNotFound, codeNoSession, "no such session"}
+		return &httpError{http.StatusNotFound, codeNoSession, "no such session"}
 	}
-	return answer(w, Ended{1})
+	return respond(w, Ended{1})
 }
 
 // endIdentity ends an identity's sessions, and everything that it holds without one.
@@ -136,5 +136,5 @@ func (s *Server) endIdentity(w http.ResponseWriter, r *http.Request, identity st
 		return operatorError(err)
 	}
 	access.SetEffect(r.Context(), "sessions, locks, keys and leases ended: "+strconv.Itoa(ended))
-	return answer(w, Ended{ended})
+	return respond(w, Ended{ended})
 }

@@ -27,7 +27,7 @@ func (s *Server) followEvents(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return invalid("after must be the index of an event")
 	}
-	to := &patientWriter{ResponseWriter: w, conn: http.NewResponseController(w), usage: access.From(r.Context()).Usage()}
+	to := &deadlineWriter{ResponseWriter: w, conn: http.NewResponseController(w), usage: access.From(r.Context()).Usage()}
 	defer to.extend()
 	began, last := false, fsm.Index(0)
 	for events, err := range s.service.Watch(r.Context(), access.From(r.Context()), followEvents, p.prefix, fsm.Index(after)) {

@@ -14,10 +14,10 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-type grantAnswer struct {
+type grantResponse struct {
 	Name    string         `json:"name"`
 	Session *fsm.SessionID `json:"session,omitempty,string"`
-	Grant   string         `json:"grant"` // see handleOf
+	Grant   string         `json:"grant"` // see formatHandle
 	Token   fsm.Token      `json:"token,string"`
 	Mode    string         `json:"mode,omitempty"`
 	Permits uint32         `json:"permits,omitempty"`
@@ -28,8 +28,8 @@ type grantAnswer struct {
 	Within string `json:"within,omitempty"`
 }
 
-func grantOf(name string, to agent.Beneficiary, r fsm.Result) grantAnswer {
-	a := grantAnswer{Name: name, Grant: handleOf(to, r.Grant), Token: r.Token}
+func newGrantResponse(name string, to agent.Beneficiary, r fsm.Result) grantResponse {
+	a := grantResponse{Name: name, Grant: formatHandle(to, r.Grant), Token: r.Token}
 	if to.Session != fsm.ReservedSession {
 		a.Session = &to.Session
 	}
@@ -47,8 +47,8 @@ type grantRequest struct {
 	Base64        []byte  `json:"value_base64"` // store only
 }
 
-// grantToChange parses a release, extend or store request.
-func grantToChange(r *http.Request, name, verb string) (q grantRequest, to agent.Beneficiary, g fsm.GrantID, err error) {
+// parseGrantRequest parses a release, extend or store request.
+func parseGrantRequest(r *http.Request, name, verb string) (q grantRequest, to agent.Beneficiary, g fsm.GrantID, err error) {
 	if err = decode(r, &q); err == nil {
 		to, err = beneficiary(r, q.Session)
 	}
@@ -69,7 +69,7 @@ func grantToChange(r *http.Request, name, verb string) (q grantRequest, to agent
 }
 
 func (s *Server) release(w http.ResponseWriter, r *http.Request, name string) error {
-	_, to, g, err := grantToChange(r, name, "release")
+	_, to, g, err := parseGrantRequest(r, name, "release")
 	if err != nil {
 		return err
 	}
@@ -82,12 +82,12 @@ func (s *Server) release(w http.ResponseWriter, r *http.Request, name string) er
 	if err := outcome(nil, result, err); err != nil {
 		return err
 	}
-	return answer(w, grantOf(name, to, result))
+	return respond(w, newGrantResponse(name, to, result))
 }
 
 // extend postpones a grant's deadline. It never shortens the hold.
 func (s *Server) extend(w http.ResponseWriter, r *http.Request, name string) error {
-	q, to, g, err := grantToChange(r, name, "extend")
+	q, to, g, err := parseGrantRequest(r, name, "extend")
 	if err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func (s *Server) extend(w http.ResponseWriter, r *http.Request, name string) err
 	if err := outcome(nil, result, err); err != nil {
 		return err
 	}
-	return answer(w, grantOf(name, to, result))
+	return respond(w, newGrantResponse(name, to, result))
 }
 
 type acquireRequest struct {
@@ -116,8 +116,8 @@ type acquireRequest struct {
 	Converts      string  `json:"converts"`
 }
 
-// want returns the lock that the request asks for, or a human-readable error.
-func (q *acquireRequest) want(name string) (fsm.LockSpec, error) {
+// lockSpec returns the lock that the request asks for, or a human-readable error.
+func (q *acquireRequest) lockSpec(name string) (fsm.LockSpec, error) {
 	if q.Mode == "" && q.Permits > 0 {
 		q.Mode = "permits"
 	}
@@ -142,9 +142,9 @@ func (q *acquireRequest) want(name string) (fsm.LockSpec, error) {
 	return fsm.LockSpec{}, invalid("mode must be exclusive, shared or permits")
 }
 
-// ask converts the request for the agent, or returns a human-readable error.
-func (q *acquireRequest) ask(to agent.Beneficiary, name string) (agent.Request, error) {
-	want, err := q.want(name)
+// agentRequest converts the request for the agent, or returns a human-readable error.
+func (q *acquireRequest) agentRequest(to agent.Beneficiary, name string) (agent.Request, error) {
+	want, err := q.lockSpec(name)
 	wait, waitErr := milliseconds(q.WaitMillis, waitMax, "wait_ms must be 0 to "+strconv.FormatInt(waitMax.Milliseconds(), 10))
 	hold, holdErr := milliseconds(q.MaxHoldMillis, time.Duration(fsm.MaxHoldMax), fsm.LimitMaxHold.String())
 	least, leastErr := milliseconds(q.MinHoldMillis, time.Duration(fsm.MaxHoldMax), fsm.LimitMinHold.String())
@@ -185,13 +185,13 @@ func (s *Server) acquire(w http.ResponseWriter, r *http.Request, name string) er
 	if err != nil {
 		return err
 	}
-	ask, err := q.ask(to, name)
-	key, keyErr := nonceOfKey(r, "acquire", to.Session.String(), name)
+	request, err := q.agentRequest(to, name)
+	key, keyErr := idempotencyNonce(r, "acquire", to.Session.String(), name)
 	if err := cmp.Or(err, keyErr); err != nil {
 		return err
 	}
-	ask.Key, ask.Expires = key, expires
-	wait := ask.Wait
+	request.Key, request.Expires = key, expires
+	wait := request.Wait
 	who := access.From(r.Context())
 	if wait > 0 {
 		// dispatch admitted the request as a short one.
@@ -205,30 +205,30 @@ func (s *Server) acquire(w http.ResponseWriter, r *http.Request, name string) er
 	// Clear the read deadline, so that the server notices a disconnect at any point in the wait.
 	c := http.NewResponseController(w)
 	_ = c.SetReadDeadline(time.Time{}) // test recorders do not support deadlines
-	_ = c.SetWriteDeadline(time.Now().Add(wait + changeTimeout + answerTimeout))
+	_ = c.SetWriteDeadline(time.Now().Add(wait + changeTimeout + writeTimeout))
 	ctx, cancel := context.WithTimeout(r.Context(), wait+changeTimeout)
 	defer cancel()
-	result, err := s.service.Agent.Acquire(ctx, ask)
+	result, err := s.service.Agent.Acquire(ctx, request)
 	result = access.From(r.Context()).Redact(result)
 	switch {
 	case key != fsm.Nonce{} && err == nil && result.Status == fsm.StatusInvalid && result.Limit == 0:
 		return invalid("the " + headerKey + " was used for a request with another mode, permits, max_hold_ms or min_hold_ms: " +
 			"retry that request unchanged, or use another key")
 	case err == nil && result.Status == fsm.StatusForced:
-		return &refusal{http.StatusConflict, result.Status.String(), "an operator has ended this wait (lockd sessions end)"}
+		return &httpError{http.StatusConflict, result.Status.String(), "an operator has ended this wait (lockd sessions end)"}
 	case err == nil && result.Status == fsm.StatusNotHeld && key != fsm.Nonce{}:
-		return &refusal{http.StatusConflict, "ended", "this " + headerKey + " is used up: its lock was released, expired or was busy, " +
+		return &httpError{http.StatusConflict, "ended", "this " + headerKey + " is used up: its lock was released, expired or was busy, " +
 			"or the grant that it converts has ended: use a new key for each acquire"}
 	}
-	if err := outcome(ask.Specs, result, err); err != nil {
+	if err := outcome(request.Specs, result, err); err != nil {
 		return err
 	}
-	a := grantOf(name, ask.For, result)
+	a := newGrantResponse(name, request.For, result)
 	a.Mode, a.Permits = q.Mode, q.Permits
 	if to.Session != fsm.ReservedSession {
-		a.Within = backend.FormatChain(append(ask.Within, to.Ref(result.Grant)))
+		a.Within = backend.FormatChain(append(request.Within, to.Ref(result.Grant)))
 	}
-	return answer(w, a)
+	return respond(w, a)
 }
 
 // beneficiary returns the party that the request acts for, with or without a session. A secret

@@ -16,7 +16,7 @@ import (
 
 const proofDigits = 20 // enough for any uint64
 
-func handleOf(to agent.Beneficiary, g fsm.GrantID) string {
+func formatHandle(to agent.Beneficiary, g fsm.GrantID) string {
 	if to.Session != fsm.ReservedSession {
 		return g.String()
 	}
@@ -50,7 +50,7 @@ func parseHandle(text, field string, to *agent.Beneficiary) (fsm.GrantID, error)
 // newProof returns the proof for a new grant without a session. It is derived from the
 // Idempotency-Key, if there is one, so that a retry gets the same handle from any node.
 func newProof(r *http.Request, name string) (uint64, error) {
-	n, err := nonceOfKey(r, "proof", name)
+	n, err := idempotencyNonce(r, "proof", name)
 	if err == nil && n == (fsm.Nonce{}) {
 		n = backend.NewNonce()
 	}

@@ -9,7 +9,7 @@ import (
 // Listings and events reveal grant IDs, session IDs and tokens. They are not enough to release,
 // extend or convert a sessionless lock, or to store its value. The handle from acquire is, through
 // any node.
-func TestNumberIsNoCredential(t *testing.T) {
+func TestGrantIDIsNotACredential(t *testing.T) {
 	b := newBackend(t)
 	ts, other := newTestServer(t, b), newTestServer(t, b.Another())
 	const key = "Idempotency-Key: 5f1c"

@@ -12,9 +12,9 @@ const (
 	headerSizeMax = 16 << 10
 	// headerTimeout limits the time to receive a request, including its small body.
 	headerTimeout = 5 * time.Second
-	// answerTimeout limits the time to write a response. The worst case is a page of long queues
+	// writeTimeout limits the time to write a response. The worst case is a page of long queues
 	// sent to a slow reader.
-	answerTimeout = 30 * time.Second
+	writeTimeout = 30 * time.Second
 	// idleTimeout is how long a connection may be idle between two requests.
 	idleTimeout = 2 * time.Minute
 	// readTimeout limits how long the node takes for a read. It exceeds the time to elect a leader.
@@ -24,8 +24,8 @@ const (
 	pageMemory = 1 << 20
 	// bodySizeMax is ample, because a body contains only a few numbers and a label.
 	bodySizeMax = 64 << 10
-	// guestBodySizeMax is the limit for a SubHandler. It fits 128 KiB of keys and values in base64.
-	guestBodySizeMax = 256 << 10
+	// subHandlerBodySizeMax is the limit for a SubHandler. It fits 128 KiB of keys and values in base64.
+	subHandlerBodySizeMax = 256 << 10
 	// waitMax is how long one request can wait for a lock. Most proxies time out sooner. To wait
 	// longer, a client retries the request.
 	waitMax = 10 * time.Minute

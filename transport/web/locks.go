@@ -22,7 +22,7 @@ func (s *Server) lock(w http.ResponseWriter, r *http.Request, name string) error
 	case err != nil:
 		return invalid(err.Error())
 	case name == "":
-		return refuse(http.StatusNotFound, "the lock name is missing")
+		return newHTTPError(http.StatusNotFound, "the lock name is missing")
 	case !fsm.ValidName(name):
 		return invalid(fsm.LimitName.String())
 	}
@@ -38,7 +38,7 @@ func (s *Server) lock(w http.ResponseWriter, r *http.Request, name string) error
 		}
 	}
 	setAsOfHeaders(w, &view)
-	return answer(w, jsondoc.NewLock(found))
+	return respond(w, jsondoc.NewLock(found))
 }
 
 func (s *Server) locks(w http.ResponseWriter, r *http.Request, _ string) error {

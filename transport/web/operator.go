@@ -42,7 +42,7 @@ func (s *Server) forceRelease(w http.ResponseWriter, r *http.Request, name strin
 	}
 	effect := access.ForcedEffect(fsm.SessionID(session), fsm.Token(token), ended.Grants)
 	access.SetEffect(r.Context(), effect)
-	return answer(w, ended)
+	return respond(w, ended)
 }
 
 // transfer transfers leadership to another node.
@@ -62,18 +62,18 @@ func (s *Server) transfer(w http.ResponseWriter, r *http.Request, _ string) erro
 	if err := operator.ChangeMembers(r.Context(), change, func(step string) { steps = append(steps, step) }); err != nil {
 		return operatorError(err)
 	}
-	return answer(w, map[string][]string{"steps": steps})
+	return respond(w, map[string][]string{"steps": steps})
 }
 
 // operatorError tells the client whether a cluster change might have taken effect.
 func operatorError(err error) error {
 	switch {
 	case errors.Is(err, backend.ErrRefused): // first: nothing changed, even if the deadline has passed too
-		return &refusal{http.StatusConflict, "refused", err.Error()}
+		return &httpError{http.StatusConflict, "refused", err.Error()}
 	case errors.Is(err, backend.ErrUnavailable) && !errors.Is(err, backend.ErrUnknown):
 		return outcome(nil, fsm.Result{}, err)
 	case errors.Is(err, backend.ErrUnknown), errors.Is(err, context.DeadlineExceeded):
-		return refuse(http.StatusGatewayTimeout, "outcome unknown: check the cluster before retrying: "+err.Error())
+		return newHTTPError(http.StatusGatewayTimeout, "outcome unknown: check the cluster before retrying: "+err.Error())
 	}
 	return err
 }

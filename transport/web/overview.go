@@ -56,7 +56,7 @@ func (s *Server) showOverview(w http.ResponseWriter, r *http.Request, _ string) 
 			return err
 		}
 		if page.Seconds > 0 {
-			return answer(w, page)
+			return respond(w, page)
 		}
 	}
 }
@@ -66,7 +66,7 @@ func (s *Server) showFindings(w http.ResponseWriter, r *http.Request, _ string) 
 	if s.survey == nil {
 		return noRoute(r.Method, r.URL.Path)
 	}
-	return answer(w, s.survey(0, readTimeout).Report(access.From(r.Context())))
+	return respond(w, s.survey(0, readTimeout).Report(access.From(r.Context())))
 }
 
 // showAdvice responds with the advice about locks that the client can read.
@@ -74,7 +74,7 @@ func (s *Server) showAdvice(w http.ResponseWriter, r *http.Request, _ string) er
 	if s.advisor == nil {
 		return noRoute(r.Method, r.URL.Path)
 	}
-	return answer(w, s.advisor.Advice(access.From(r.Context())))
+	return respond(w, s.advisor.Advice(access.From(r.Context())))
 }
 
 // streamOverview sends a page whenever it changes, about once a second, until the client
@@ -86,7 +86,7 @@ func (s *Server) streamOverview(w http.ResponseWriter, r *http.Request) error {
 	}
 	defer end()
 	w.Header().Set("Content-Type", typeEvents)
-	to := &patientWriter{ResponseWriter: w, conn: http.NewResponseController(w)}
+	to := &deadlineWriter{ResponseWriter: w, conn: http.NewResponseController(w)}
 	defer to.extend()
 	var last []byte
 	for heard := time.Now(); access.From(r.Context()).Known(); {

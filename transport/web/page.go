@@ -20,7 +20,7 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, file string) error
 		return noRoute(r.Method, r.URL.Path)
 	}
 	if !access.From(r.Context()).Secure() && !fromLoopback(r) {
-		return &refusal{http.StatusForbidden, "forbidden", "the dashboard needs TLS, or a browser on this machine: start the nodes with certificates, or use an SSH tunnel"}
+		return &httpError{http.StatusForbidden, "forbidden", "the dashboard needs TLS, or a browser on this machine: start the nodes with certificates, or use an SSH tunnel"}
 	}
 	if strings.HasSuffix(r.URL.Path, "/") { // the page's relative URLs resolve against /ui, not /ui/
 		http.Redirect(w, r, "../ui", http.StatusPermanentRedirect)

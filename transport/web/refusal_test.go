@@ -139,7 +139,7 @@ func TestKeyOfAnotherClient(t *testing.T) {
 	nonceOf := func(token string) fsm.Nonce {
 		r := httptest.NewRequest("POST", "/v1/locks/x/acquire", nil)
 		r.Header.Set(headerKey, "k")
-		n, err := nonceOfKey(r.WithContext(guard.Caller(protocolName, nil, nil).With(token).Context(r.Context())), "acquire", "x")
+		n, err := idempotencyNonce(r.WithContext(guard.Caller(protocolName, nil, nil).With(token).Context(r.Context())), "acquire", "x")
 		if err != nil {
 			t.Fatal(err)
 		}

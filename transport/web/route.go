@@ -127,9 +127,9 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) (failure error
 	switch {
 	case (at < 0 || s.routes[at].limit > 0) && !s.isOwnHost(r.Host):
 		w.Header().Set("Connection", "close")
-		return refuse(http.StatusMisdirectedRequest, "unrecognized host name: use the node's IP address, or add the name to --advertise or to its certificate")
-	case s.guest != nil && s.guest.Has(r.URL.Path):
-		return s.serveGuest(w, r)
+		return newHTTPError(http.StatusMisdirectedRequest, "unrecognized host name: use the node's IP address, or add the name to --advertise or to its certificate")
+	case s.sub != nil && s.sub.Has(r.URL.Path):
+		return s.serveSubHandler(w, r)
 	case at < 0:
 		return noRoute(r.Method, path)
 	}
@@ -198,11 +198,11 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, to *route, subjec
 		defer cancel()
 		r = r.WithContext(ctx)
 		// The server's default deadline is too short for some routes.
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(to.limit + answerTimeout))
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(to.limit + writeTimeout))
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, bodySizeMax)
 	if rank == usage.Urgent && to.action != acquireLock {
-		body, err := bodyOf(r)
+		body, err := readBody(r)
 		if err != nil {
 			return err
 		}
@@ -221,23 +221,23 @@ func (s *Server) run(w *http.ResponseWriter, r **http.Request) (leave func()) {
 	*r = (*r).WithContext(ctx)
 	next := s.service.Run(access.From(ctx))
 	leave = sync.OnceFunc(func() { replied(); next() })
-	*w = &leavingWriter{*w, leave}
+	*w = &yieldingWriter{*w, leave}
 	return leave
 }
 
-// A leavingWriter calls leave before it writes.
-type leavingWriter struct {
+// A yieldingWriter calls leave before it writes.
+type yieldingWriter struct {
 	http.ResponseWriter
 	leave func()
 }
 
-func (w *leavingWriter) Write(b []byte) (int, error) {
+func (w *yieldingWriter) Write(b []byte) (int, error) {
 	w.leave()
 	return w.ResponseWriter.Write(b)
 }
 
 // Unwrap is for http.ResponseController.
-func (w *leavingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+func (w *yieldingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // noRoute returns the error for an unknown path. If a lock name contains an unescaped /, the error
 // shows the correct path.
@@ -250,7 +250,7 @@ func noRoute(method, path string) error {
 		isLock = isLock && name != "" && (verb == "/acquire" || verb == "/release" || verb == "/extend" || verb == "/store")
 	}
 	if !isLock {
-		return refuse(http.StatusNotFound, "unknown path; GET / lists all paths")
+		return newHTTPError(http.StatusNotFound, "unknown path; GET / lists all paths")
 	}
-	return refuse(http.StatusNotFound, fmt.Sprintf("a / in a lock name must be written as %%2F: /v1/locks/%s%s", strings.ReplaceAll(name, "/", "%2F"), verb))
+	return newHTTPError(http.StatusNotFound, fmt.Sprintf("a / in a lock name must be written as %%2F: /v1/locks/%s%s", strings.ReplaceAll(name, "/", "%2F"), verb))
 }

@@ -31,8 +31,8 @@ type Options struct {
 	// Advice backs GET /v1/advice. The caller retains ownership. If it is nil, the path does not
 	// exist.
 	Advice *advice.Advisor
-	// Guest, if not nil, serves another API under its own paths.
-	Guest Guest
+	// SubHandler, if not nil, serves another API under its own paths.
+	SubHandler SubHandler
 	// Logger receives internal errors. If it is nil, nothing is logged.
 	Logger *slog.Logger
 }
@@ -58,7 +58,7 @@ type Server struct {
 	board   *overview.Board                                      // nil without an overview
 	survey  func(ageMax, waitMax time.Duration) *findings.Survey // nil without an overview
 	advisor *advice.Advisor                                      // nil without advice
-	guest   Guest
+	sub     SubHandler
 	http    http.Server
 }
 
@@ -68,7 +68,7 @@ func New(svc *service.Service, o Options) (*Server, error) {
 		return nil, fmt.Errorf("web: bad options: %w", err)
 	}
 	s := &Server{
-		service: svc, logger: logqueue.New(o.Logger), routes: routes(), hosts: map[string]bool{}, metrics: o.Metrics, guest: o.Guest, advisor: o.Advice,
+		service: svc, logger: logqueue.New(o.Logger), routes: routes(), hosts: map[string]bool{}, metrics: o.Metrics, sub: o.SubHandler, advisor: o.Advice,
 	}
 	if o.Overview.Look != nil {
 		s.board, s.survey = overview.New(o.Overview, svc.Panics), o.Overview.Survey
@@ -81,7 +81,7 @@ func New(svc *service.Service, o Options) (*Server, error) {
 		ConnContext:       s.withCaller,
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       headerTimeout,
-		WriteTimeout:      answerTimeout,
+		WriteTimeout:      writeTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    headerSizeMax,
 		ErrorLog:          slog.NewLogLogger(s.logger.Handler(), slog.LevelDebug),

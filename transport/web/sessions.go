@@ -24,7 +24,7 @@ type sessionRequest struct {
 	Label     string `json:"label"`
 }
 
-type sessionAnswer struct {
+type sessionResponse struct {
 	Session   fsm.SessionID `json:"session,string"`
 	Secret    string        `json:"secret,omitempty"`
 	TTLMillis int64         `json:"ttl_ms"`
@@ -38,8 +38,8 @@ func (s *Server) openSession(w http.ResponseWriter, r *http.Request, _ string) e
 		return err
 	}
 	ttl, err := milliseconds(q.TTLMillis, time.Duration(fsm.TTLMax), fsm.LimitTTL.String())
-	secret, given, secretErr := secretOf(r)
-	key, keyErr := nonceOfKey(r, "session", hex.EncodeToString(secret[:]))
+	secret, given, secretErr := readSecret(r)
+	key, keyErr := idempotencyNonce(r, "session", hex.EncodeToString(secret[:]))
 	switch err := cmp.Or(err, secretErr, keyErr); {
 	case err != nil:
 		return err
@@ -60,11 +60,11 @@ func (s *Server) openSession(w http.ResponseWriter, r *http.Request, _ string) e
 	if err := outcome(nil, result, err); err != nil {
 		return err
 	}
-	a := sessionAnswer{Session: result.Session, TTLMillis: ttl.Milliseconds()}
+	a := sessionResponse{Session: result.Session, TTLMillis: ttl.Milliseconds()}
 	if !given {
 		a.Secret = hex.EncodeToString(secret[:])
 	}
-	return answer(w, a)
+	return respond(w, a)
 }
 
 // randomSeq returns a unique sequence number for a renewal.
@@ -73,14 +73,14 @@ func randomSeq() fsm.Seq { return fsm.Seq(backend.NewNonce().Lo>>2 | 1) }
 // sessionWithSecret combines a session ID with the secret from the request header.
 func sessionWithSecret(r *http.Request, id string) (b agent.Beneficiary, err error) {
 	number, valid := parseID(id)
-	secret, given, err := secretOf(r)
+	secret, given, err := readSecret(r)
 	switch {
 	case !valid:
 		return b, invalid("the session ID must be a decimal number")
 	case err != nil:
 		return b, err
 	case !given:
-		return b, &refusal{http.StatusUnauthorized, "secret", "the header " + headerSecret + " with the session's secret is required"}
+		return b, &httpError{http.StatusUnauthorized, "secret", "the header " + headerSecret + " with the session's secret is required"}
 	}
 	who := access.From(r.Context())
 	return agent.Beneficiary{Session: fsm.SessionID(number), Secret: who.Secret(secret), Identity: who.IdentityOrAddress()}, nil
@@ -90,14 +90,14 @@ type renewRequest struct {
 	Seen uint64 `json:"seen,string"` // the last loss that the client knows of
 }
 
-type renewAnswer struct {
-	Session fsm.SessionID `json:"session,string"`
-	Seen    uint64        `json:"seen,string"` // to be sent with the next renewal
-	Lost    []lossAnswer  `json:"lost"`
+type renewResponse struct {
+	Session fsm.SessionID  `json:"session,string"`
+	Seen    uint64         `json:"seen,string"` // to be sent with the next renewal
+	Lost    []lossResponse `json:"lost"`
 }
 
-// A lossAnswer is a grant that ended without a release by its holder.
-type lossAnswer struct {
+// A lossResponse is a grant that ended without a release by its holder.
+type lossResponse struct {
 	Grant fsm.GrantID `json:"grant,string"`
 	Token fsm.Token   `json:"token,string"`
 	Why   string      `json:"why"`
@@ -125,13 +125,13 @@ func (s *Server) renewSession(w http.ResponseWriter, r *http.Request, id string)
 	if err := outcome(nil, result, err); err != nil {
 		return err
 	}
-	return answer(w, collectLosses(b.Session, events, fsm.EventID(q.Seen), fsm.EventID(result.Value)))
+	return respond(w, collectLosses(b.Session, events, fsm.EventID(q.Seen), fsm.EventID(result.Value)))
 }
 
 // collectLosses reads events after seen until last, or until lossesMax or lossTimeout is reached.
 // An event that arrives twice counts once.
-func collectLosses(id fsm.SessionID, events <-chan fsm.Outcome, seen, last fsm.EventID) renewAnswer {
-	a := renewAnswer{Session: id, Seen: uint64(min(seen, last)), Lost: []lossAnswer{}}
+func collectLosses(id fsm.SessionID, events <-chan fsm.Outcome, seen, last fsm.EventID) renewResponse {
+	a := renewResponse{Session: id, Seen: uint64(min(seen, last)), Lost: []lossResponse{}}
 	timeout := time.NewTimer(lossTimeout)
 	defer timeout.Stop()
 	for a.Seen < uint64(last) && len(a.Lost) < lossesMax {
@@ -145,7 +145,7 @@ func collectLosses(id fsm.SessionID, events <-chan fsm.Outcome, seen, last fsm.E
 			}
 			a.Seen++
 			if o.Kind == fsm.OutcomeLoss {
-				a.Lost = append(a.Lost, lossAnswer{o.Result.Grant, o.Result.Token, o.Result.Status.String()})
+				a.Lost = append(a.Lost, lossResponse{o.Result.Grant, o.Result.Token, o.Result.Status.String()})
 			}
 		case <-timeout.C:
 			return a
@@ -188,7 +188,7 @@ func (s *Server) closeSession(w http.ResponseWriter, r *http.Request, id string)
 	if err := outcome(nil, result, err); err != nil {
 		return err
 	}
-	return answer(w, struct {
+	return respond(w, struct {
 		Session fsm.SessionID `json:"session,string"`
 	}{b.Session})
 }

@@ -38,7 +38,7 @@ func (s *Server) status(w http.ResponseWriter, r *http.Request, _ string) error 
 	if status.Nodes == nil {
 		status.Nodes = []admin.NodeStatus{} // an empty list in JSON, not null
 	}
-	return answer(w, status)
+	return respond(w, status)
 }
 
 // root serves a short human-readable index.

@@ -20,7 +20,7 @@ func (q *grantRequest) value() (text string, ok bool) {
 // store sets a lock's value on behalf of its holder.
 func (s *Server) store(w http.ResponseWriter, r *http.Request, name string) error {
 	expires := s.service.Expiry(r.Context())
-	q, to, g, err := grantToChange(r, name, "store")
+	q, to, g, err := parseGrantRequest(r, name, "store")
 	if err != nil {
 		return err
 	}
@@ -35,5 +35,5 @@ func (s *Server) store(w http.ResponseWriter, r *http.Request, name string) erro
 	if err := outcome(nil, result, err); err != nil {
 		return err
 	}
-	return answer(w, grantOf(name, to, result))
+	return respond(w, newGrantResponse(name, to, result))
 }

@@ -18,20 +18,20 @@ import (
 
 const (
 	actionLockState = "LOCK /v1/terraform/{name}"
-	// unlockAnother is an UNLOCK without an ID, as "tofu force-unlock" sends, or with another
+	// actionForceUnlock is an UNLOCK without an ID, as "tofu force-unlock" sends, or with another
 	// identity's ID.
-	unlockAnother = "UNLOCK /v1/terraform/{name} of another"
+	actionForceUnlock = "UNLOCK /v1/terraform/{name} of another"
 )
 
-// freePause is the delay before LOCK retries a lock that was busy but has no holder.
-const freePause = 20 * time.Millisecond
+// lockRetryDelay is the delay before LOCK retries a lock that was busy but has no holder.
+const lockRetryDelay = 20 * time.Millisecond
 
 // A stateLock is the part of the lock info that lockd reads.
 type stateLock struct{ ID string }
 
 // lockState responds with 200 if the client holds the lock, or with 423 and the holder's lock info.
 func (s *Server) lockState(w http.ResponseWriter, r *http.Request, name string) error {
-	body, err := bodyOf(r)
+	body, err := readBody(r)
 	if err != nil {
 		return err
 	}
@@ -52,8 +52,8 @@ func (s *Server) lockState(w http.ResponseWriter, r *http.Request, name string) 
 		case k.isOwn(r, by.ID):
 			return nil
 		case k.held:
-			return answerLocked(w, k.said)
-		case !wait.For(r.Context(), nil, freePause): // just released, or reserved for earlier waiters
+			return respondLocked(w, k.info)
+		case !wait.For(r.Context(), nil, lockRetryDelay): // just released, or reserved for earlier waiters
 			return r.Context().Err()
 		}
 	}
@@ -61,13 +61,13 @@ func (s *Server) lockState(w http.ResponseWriter, r *http.Request, name string) 
 
 // unlockState responds with 200 once the lock is free, or with 423 and another holder's lock info.
 func (s *Server) unlockState(w http.ResponseWriter, r *http.Request, name string) error {
-	body, err := bodyOf(r)
+	body, err := readBody(r)
 	if err != nil {
 		return err
 	}
 	var by stateLock
 	if len(body) == 0 {
-		if err := access.From(r.Context()).Check(unlockAnother, name); err != nil {
+		if err := access.From(r.Context()).Check(actionForceUnlock, name); err != nil {
 			return err
 		}
 	} else if err := json.Unmarshal(body, &by); err != nil || by.ID == "" { // a Redis value can be JSON without an ID
@@ -89,9 +89,9 @@ func (s *Server) unlockState(w http.ResponseWriter, r *http.Request, name string
 		case !k.held, len(body) == 0 && k.token != first: // a force-unlock must not release the next holder
 			return nil
 		case len(body) > 0 && k.by.ID != by.ID, k.token == 0:
-			return answerLocked(w, k.said)
+			return respondLocked(w, k.info)
 		case !own:
-			if err := access.From(r.Context()).Check(unlockAnother, name); err != nil {
+			if err := access.From(r.Context()).Check(actionForceUnlock, name); err != nil {
 				return err
 			}
 		}
@@ -106,7 +106,7 @@ func (s *Server) unlockState(w http.ResponseWriter, r *http.Request, name string
 type stateKey struct {
 	held  bool
 	token fsm.Token // 0 if the holder uses another protocol
-	said  string    // the holder's lock info, as JSON
+	info  string    // the holder's lock info, as JSON
 	by    stateLock
 	// identity is the holder's identity, or "" if it is unknown.
 	identity string
@@ -126,15 +126,15 @@ func (s *Server) stateKey(r *http.Request, name string) (k stateKey, err error) 
 	h := &view.Locks[0].Holders[0]
 	k.held, k.identity = true, h.Identity
 	if h.ByValue && json.Unmarshal([]byte(h.Value), &k.by) == nil {
-		k.said, k.token = h.Value, h.Token
+		k.info, k.token = h.Value, h.Token
 		return k, nil
 	}
 	said, err := json.Marshal(map[string]any{"ID": fmt.Sprint("lockd-", uint64(h.Token)), "Who": h.Label + " " + h.Owner, "Operation": "a lockd client", "Created": time.Time{}})
-	k.said = string(said)
+	k.info = string(said)
 	return k, err
 }
 
-func answerLocked(w http.ResponseWriter, said string) error {
+func respondLocked(w http.ResponseWriter, said string) error {
 	w.Header().Set("Content-Type", typeJSON)
 	w.WriteHeader(http.StatusLocked)
 	_, err := w.Write([]byte(said))

@@ -91,11 +91,11 @@ func (b silentBackend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error
 
 // A missing response is not a 409, which means that another client holds the lock: a script would
 // leave its work to that holder.
-func TestNoAnswerIsNotBusy(t *testing.T) {
-	synctest.Test(t, noAnswerIsNotBusy) // in real time, a slow withdrawal would make the outcome unknown
+func TestNoResponseIsNotBusy(t *testing.T) {
+	synctest.Test(t, noResponseIsNotBusy) // in real time, a slow withdrawal would make the outcome unknown
 }
 
-func noAnswerIsNotBusy(t *testing.T) {
+func noResponseIsNotBusy(t *testing.T) {
 	b := newBackend(t)
 	ts := newTestServerWith(t, b, silentBackend{b})
 	ts.expect(200, "", "POST", "/v1/sessions", `{"label":"script"}`) // other requests succeed
@@ -272,14 +272,14 @@ func TestCodesAreDocumented(t *testing.T) {
 	}
 	codes := map[string]int{"secret": 401, codeNoSession: 404, "overloaded": 503}
 	for status := 400; status < 600; status++ {
-		codes[codeOf(status)] = status
+		codes[defaultCode(status)] = status
 	}
 	codes["internal"] = 500
 	for _, status := range []fsm.Status{
 		fsm.StatusInvalid, fsm.StatusNotHeld, fsm.StatusBusy, fsm.StatusTimeout, fsm.StatusLimit, fsm.StatusLevel,
 		fsm.StatusKindConflict, fsm.StatusLimitConflict, fsm.StatusModeConflict, fsm.StatusGuarded, fsm.StatusUnconfirmed,
 	} {
-		codes[status.String()] = statusOf(status)
+		codes[status.String()] = httpStatus(status)
 	}
 	for code, status := range codes {
 		row := regexp.MustCompile(fmt.Sprintf("(?m)^\\| [0-9, ]*%d[0-9, ]* \\|[^|]*`%s`", status, regexp.QuoteMeta(code)))

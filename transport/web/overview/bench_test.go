@@ -23,10 +23,10 @@ func BenchmarkSecond(b *testing.B) {
 		grants[i] = m.acquire(sessions[i%len(sessions)], name(i)).Grant
 	}
 	board := New(m.node(), contain.New(nil))
-	w := newWork(board)
+	w := newSummarizer(board)
 	viewers := make([]*Viewer, 3)
 	for i := range viewers {
-		viewers[i] = &Viewer{board: board, caller: everybody(b)}
+		viewers[i] = &Viewer{board: board, caller: unrestricted(b)}
 		board.viewers[viewers[i]] = struct{}{}
 	}
 	w.fetch()
@@ -42,7 +42,7 @@ func BenchmarkSecond(b *testing.B) {
 		}
 		b.StartTimer()
 		w.fetch()
-		w.tally.fade()
+		w.tally.decay()
 		s := w.summarize(b.Context())
 		for _, v := range viewers {
 			if _, err := json.Marshal(s.page(v)); err != nil {

@@ -139,7 +139,7 @@ func (v *Viewer) Next(ctx context.Context) (*Page, error) {
 		switch {
 		case closed:
 			return nil, backend.ErrClosed
-		case last != nil && last != v.seen && last.knows(v):
+		case last != nil && last != v.seen && last.covers(v):
 			v.seen = last
 			return last.page(v), nil
 		}
@@ -162,12 +162,12 @@ func (b *Board) publish(ctx context.Context, s *summary) {
 	}
 }
 
-// lacks reports whether a new viewer needs data that the last summary lacks.
-func (b *Board) lacks() bool {
+// needsRead reports whether a new viewer needs data that the last summary lacks.
+func (b *Board) needsRead() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for v := range b.viewers {
-		if b.last != nil && !b.last.knows(v) {
+		if b.last != nil && !b.last.covers(v) {
 			return true
 		}
 	}

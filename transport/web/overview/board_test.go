@@ -66,7 +66,7 @@ func names(p *Page) (all []string) {
 
 // A page shows the state from before the first viewer, and each change about a second later.
 func TestPageFollowsChanges(t *testing.T) {
-	who := everybody(t)
+	who := unrestricted(t)
 	bubble(t, func(t *testing.T, m *machine, b *Board) {
 		one, two := m.open("one"), m.open("two")
 		grant := m.acquire(one, "a")
@@ -108,7 +108,7 @@ func TestPageFollowsChanges(t *testing.T) {
 
 // A lock's rate is correct from the first second, and the busiest lock is listed first.
 func TestRates(t *testing.T) {
-	who := everybody(t)
+	who := unrestricted(t)
 	bubble(t, func(t *testing.T, m *machine, b *Board) {
 		one := m.open("one")
 		m.acquire(one, "a")
@@ -135,7 +135,7 @@ func TestRates(t *testing.T) {
 // A restricted viewer gets full-length lists of the locks that it can read, and nothing about the
 // others.
 func TestPageHasOnlyWhatMayBeRead(t *testing.T) {
-	all, some := everybody(t), only(t, "app/")
+	all, some := unrestricted(t), only(t, "app/")
 	bubble(t, func(t *testing.T, m *machine, b *Board) {
 		secret, app := m.open("secret"), m.open("app")
 		for i := range 2 * rowsMax {
@@ -166,8 +166,8 @@ func TestPageHasOnlyWhatMayBeRead(t *testing.T) {
 }
 
 // A viewer that joins others with different rights gets its own lists from the first page on.
-func TestFirstPageBesideOthers(t *testing.T) {
-	all, some, others := everybody(t), only(t, "app/"), only(t, "secret/")
+func TestFirstPageWithOtherViewers(t *testing.T) {
+	all, some, others := unrestricted(t), only(t, "app/"), only(t, "secret/")
 	bubble(t, func(t *testing.T, m *machine, b *Board) {
 		one := m.open("one")
 		m.acquire(one, "app/1")
@@ -188,7 +188,7 @@ func TestFirstPageBesideOthers(t *testing.T) {
 // Sessions that both hold and wait are linked, even from the back of a queue that is not among the
 // longest.
 func TestPageHasChains(t *testing.T) {
-	who := everybody(t)
+	who := unrestricted(t)
 	bubble(t, func(t *testing.T, m *machine, b *Board) {
 		one, two, crowd := m.open("one"), m.open("two"), m.open("crowd")
 		m.acquire(one, "z")
@@ -217,7 +217,7 @@ func TestPageHasChains(t *testing.T) {
 // A viewer that returns quickly finds the counts intact. Soon after the last viewer leaves, the
 // board stops reading. The next viewer restarts it.
 func TestEndsWithTheLastViewer(t *testing.T) {
-	who := everybody(t)
+	who := unrestricted(t)
 	bubble(t, func(t *testing.T, m *machine, b *Board) {
 		if m.following() != 0 {
 			t.Error("it works without a viewer")
@@ -261,7 +261,7 @@ func TestEndsWithTheLastViewer(t *testing.T) {
 
 // A session is listed only once it keeps a lock for a while.
 func TestSessionsThatLast(t *testing.T) {
-	who := everybody(t)
+	who := unrestricted(t)
 	bubble(t, func(t *testing.T, m *machine, b *Board) {
 		one := m.open("one")
 		v := watch(t, b, who, "")
@@ -285,7 +285,7 @@ func TestSessionsThatLast(t *testing.T) {
 
 // The cost per second does not depend on the number of locks.
 func TestReadsLittle(t *testing.T) {
-	who := everybody(t)
+	who := unrestricted(t)
 	var looks [2]int
 	for i, locks := range []int{200, 20_000} {
 		bubble(t, func(t *testing.T, m *machine, b *Board) {
@@ -310,7 +310,7 @@ func TestReadsLittle(t *testing.T) {
 
 // After missed changes, counting resumes and the page is still correct.
 func TestMissedChanges(t *testing.T) {
-	who := everybody(t)
+	who := unrestricted(t)
 	bubble(t, func(t *testing.T, m *machine, b *Board) {
 		one := m.open("one")
 		v := watch(t, b, who, "")
@@ -328,7 +328,7 @@ func TestMissedChanges(t *testing.T) {
 
 // Next returns when the viewer's context ends.
 func TestNextEnds(t *testing.T) {
-	who := everybody(t)
+	who := unrestricted(t)
 	bubble(t, func(t *testing.T, _ *machine, b *Board) {
 		v := watch(t, b, who, "")
 		defer v.Close()

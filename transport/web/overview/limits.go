@@ -25,10 +25,10 @@ const (
 	rowsMax = 50
 	// sessionsMax limits the session list, which also includes sessions that block others.
 	sessionsMax = 150
-	// momentMax is how long a session must hold or wait for a lock to be listed.
-	momentMax = fsm.Second
-	// glanceMax limits the holders and waiters of a listed lock.
-	glanceMax = 8
+	// sessionAgeMin is how long a session must hold or wait for a lock to be listed.
+	sessionAgeMin = fsm.Second
+	// listedMax limits the holders and waiters of a listed lock.
+	listedMax = 8
 	// detailMax limits the holders and waiters of a chosen lock.
 	detailMax = 100
 	// chainsMax limits the locks that are read because the holder of a listed lock waits for them.
@@ -43,17 +43,17 @@ const (
 	recentChosenMax = 40
 	// ownerShownMax truncates owners to fit on one line of the dashboard.
 	ownerShownMax = 64
-	// readAtOnce is how many locks or sessions are read while blocking the state machine, for about
+	// readBatchSize is how many locks or sessions are read while blocking the state machine, for about
 	// 20 µs.
-	readAtOnce = 8
-	// seedAtOnce is the batch size for the initial scan, which reads only counts.
-	seedAtOnce = 1000
+	readBatchSize = 8
+	// seedBatchSize is the batch size for the initial scan, which reads only counts.
+	seedBatchSize = 1000
 
-	// changesAtOnce is the batch size for reading changes.
-	changesAtOnce = 1024
-	// fading is applied to counts once a second, which averages rates over about ten seconds.
-	fading = 0.9
-	// fadedMax is what remains of one grant after 30 seconds. A lock that has been idle for that
+	// changeBatchSize is the batch size for reading changes.
+	changeBatchSize = 1024
+	// decayFactor is applied to counts once a second, which averages rates over about ten seconds.
+	decayFactor = 0.9
+	// idleThreshold is what remains of one grant after 30 seconds. A lock that has been idle for that
 	// long is not listed.
-	fadedMax = 0.04
+	idleThreshold = 0.04
 )

@@ -162,8 +162,8 @@ func (f *follower) Close() {
 	delete(f.machine.followers, f)
 }
 
-// everybody returns an unrestricted caller.
-func everybody(t testing.TB) *access.Caller {
+// unrestricted returns an unrestricted caller.
+func unrestricted(t testing.TB) *access.Caller {
 	t.Helper()
 	guard, err := access.Open(access.Options{})
 	if err != nil {

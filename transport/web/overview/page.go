@@ -82,7 +82,7 @@ func (s *summary) lists(may func(string) bool) []Lock {
 	chosen = slices.Compact(chosen)
 	listed := make([]Lock, 0, len(chosen))
 	for _, row := range chosen {
-		listed = append(listed, row.document(glanceMax))
+		listed = append(listed, row.document(listedMax))
 	}
 	return listed
 }
@@ -110,7 +110,7 @@ func (s *summary) loads(all bool, may func(string) bool) []Session {
 				continue
 			}
 		}
-		d.Holds, d.Waits = d.Holds[:min(len(d.Holds), glanceMax)], d.Waits[:min(len(d.Waits), glanceMax)]
+		d.Holds, d.Waits = d.Holds[:min(len(d.Holds), listedMax)], d.Waits[:min(len(d.Waits), listedMax)]
 		if listed = append(listed, d); len(listed) == sessionsMax {
 			break
 		}
@@ -134,10 +134,10 @@ func (row *lockRow) document(listed int) Lock {
 		if row.Holders[i].IsMinHold() {
 			owner = "" // an opaque number
 		}
-		l.Holders[i] = Holder{Who: Who{h.Session, label, cut(owner), h.Mode, h.Permits, millis(row.at - fsm.Instant(held)), nil}, Token: h.Token}
+		l.Holders[i] = Holder{Who: Who{h.Session, label, truncateOwner(owner), h.Mode, h.Permits, millis(row.at - fsm.Instant(held)), nil}, Token: h.Token}
 	}
 	for i, w := range d.Waiters {
-		l.Waiters[i] = Who{w.Session, w.Label, cut(w.Owner), w.Mode, w.Permits, millis(row.at - fsm.Instant(row.Waiters[i].Waiting)), nil}
+		l.Waiters[i] = Who{w.Session, w.Label, truncateOwner(w.Owner), w.Mode, w.Permits, millis(row.at - fsm.Instant(row.Waiters[i].Waiting)), nil}
 		for _, outer := range row.Waiters[i].Within {
 			l.Waiters[i].Within = append(l.Waiters[i].Within, outer.String())
 		}
@@ -168,7 +168,7 @@ func millis(at fsm.Instant) int64 { return int64(at) / int64(fsm.Millisecond) }
 
 // round keeps two significant digits, so that a steady rate does not change the page.
 func round(rate float64) float64 {
-	if rate < fadedMax {
+	if rate < idleThreshold {
 		return 0
 	}
 	unit := math.Pow(10, math.Floor(math.Log10(rate))-1)

@@ -13,7 +13,7 @@ import (
 // run produces summaries until ctx ends. It polls for changes instead of waiting for them, because
 // thousands can arrive per second.
 func (b *Board) run(ctx context.Context) {
-	w := newWork(b)
+	w := newSummarizer(b)
 	defer func() {
 		if w.changes != nil {
 			w.changes.Close()
@@ -34,28 +34,28 @@ func (b *Board) run(ctx context.Context) {
 		due := time.Since(last) >= interval-pollInterval/2
 		if due {
 			last = time.Now()
-			w.tally.fade()
+			w.tally.decay()
 		}
-		if due || b.lacks() {
+		if due || b.needsRead() {
 			b.publish(ctx, w.summarize(ctx))
 		}
 	}
 }
 
-// A work is the state of a board's goroutine.
-type work struct {
+// A summarizer is the state of a board's goroutine.
+type summarizer struct {
 	board   *Board
 	tally   *tally
 	changes Changes // nil if the feed is unavailable
 	buffer  []fsm.Change
 }
 
-func newWork(b *Board) *work {
-	return &work{board: b, tally: newTally(), buffer: make([]fsm.Change, 0, changesAtOnce)}
+func newSummarizer(b *Board) *summarizer {
+	return &summarizer{board: b, tally: newTally(), buffer: make([]fsm.Change, 0, changeBatchSize)}
 }
 
 // fetch counts the changes since the last call. Missed changes make the rates too low for a while.
-func (w *work) fetch() {
+func (w *summarizer) fetch() {
 	if w.changes != nil {
 		err := drain(w.changes, w.tally, w.buffer)
 		if !errors.Is(err, errMissed) {
@@ -89,7 +89,7 @@ func drain(changes Changes, t *tally, buffer []fsm.Change) error {
 			return err
 		case err != nil:
 			return fmt.Errorf("%w: %w", errMissed, err)
-		case len(batch) < changesAtOnce/2:
+		case len(batch) < changeBatchSize/2:
 			return nil
 		}
 	}
@@ -98,12 +98,12 @@ func drain(changes Changes, t *tally, buffer []fsm.Change) error {
 // seed scans the existing locks and sessions in small batches; changes keep the counts current
 // after that. If there are too many, it skips locks without waiters and sessions with a single
 // lock.
-func (w *work) seed(ctx context.Context) {
+func (w *summarizer) seed(ctx context.Context) {
 	var names []nameCount
 	for after, more := "", true; more && ctx.Err() == nil; more = after != "" {
 		names = names[:0] // counted outside Look, which must be brief
 		if w.board.node.Look(func(v fsm.BriefView) {
-			after = v.Names(after, seedAtOnce, func(name string, grants, waits uint32) {
+			after = v.Names(after, seedBatchSize, func(name string, grants, waits uint32) {
 				names = append(names, nameCount{name: name, held: int(grants), waits: int(waits), read: v.Applied()})
 			})
 		}) != nil {
@@ -120,7 +120,7 @@ func (w *work) seed(ctx context.Context) {
 	for after, more := fsm.SessionID(0), true; more && ctx.Err() == nil; more = after != 0 {
 		sessions = sessions[:0]
 		if w.board.node.Look(func(v fsm.BriefView) {
-			after = v.Sessions(after, seedAtOnce, func(ss fsm.SessionSummary) {
+			after = v.Sessions(after, seedBatchSize, func(ss fsm.SessionSummary) {
 				sessions = append(sessions, load{ss.ID, int(ss.Holds), int(ss.Waits), v.Applied()})
 			})
 		}) != nil {

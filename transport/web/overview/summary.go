@@ -44,14 +44,14 @@ type sessionRow struct {
 	load
 }
 
-// knows reports whether the summary has everything that v can see: either it was produced for v, or
+// covers reports whether the summary has everything that v can see: either it was produced for v, or
 // both v and one of its viewers can read all locks.
-func (s *summary) knows(v *Viewer) bool {
+func (s *summary) covers(v *Viewer) bool {
 	return slices.Contains(s.viewers, v) || s.all && v.seesAll() && (v.chosen == "" || slices.Contains(s.chosen, v.chosen))
 }
 
 // summarize reads the data for the current viewers.
-func (w *work) summarize(ctx context.Context) *summary {
+func (w *summarizer) summarize(ctx context.Context) *summary {
 	viewers, t := w.board.watching(), w.tally
 	s := &summary{seconds: int(t.seconds + 0.5), locks: make(map[string]*lockRow), viewers: viewers, all: slices.ContainsFunc(viewers, (*Viewer).seesAll)}
 	s.status, _ = w.board.node.Status(ctx) // on failure, no nodes are shown
@@ -89,7 +89,7 @@ func (w *work) summarize(ctx context.Context) *summary {
 
 // namesFor returns the top locks by traffic and by queue length, overall and for each restricted
 // viewer.
-func (w *work) namesFor(viewers []*Viewer) (names []string) {
+func (w *summarizer) namesFor(viewers []*Viewer) (names []string) {
 	all := false
 	for _, v := range viewers {
 		listed := func(n *nameCount) bool { return n.shown() && v.caller.May(access.Read, n.name) }
@@ -100,7 +100,7 @@ func (w *work) namesFor(viewers []*Viewer) (names []string) {
 			all, listed = true, (*nameCount).shown
 		}
 		for _, order := range []func(a, b *nameCount) int{byTraffic, byQueue} {
-			for _, n := range first(rowsMax, maps.Values(w.tally.names), order, listed) {
+			for _, n := range topN(rowsMax, maps.Values(w.tally.names), order, listed) {
 				names = append(names, n.name)
 			}
 		}
@@ -109,13 +109,13 @@ func (w *work) namesFor(viewers []*Viewer) (names []string) {
 }
 
 // readLocks reads locks in small batches, and corrects their counts.
-func (w *work) readLocks(s *summary, names []string) {
+func (w *summarizer) readLocks(s *summary, names []string) {
 	slices.Sort(names)
 	names = slices.DeleteFunc(slices.Compact(names), func(name string) bool { return s.locks[name] != nil })
-	for part := range slices.Chunk(names, readAtOnce) {
+	for part := range slices.Chunk(names, readBatchSize) {
 		_ = w.board.node.Look(func(v fsm.BriefView) { // the next summary reports an untrusted state
 			for _, name := range part {
-				listed := glanceMax
+				listed := listedMax
 				if slices.Contains(s.chosen, name) {
 					listed = detailMax
 				}
@@ -141,9 +141,9 @@ func (w *work) readLocks(s *summary, names []string) {
 }
 
 // readSessions reads the heaviest sessions, and those that block other clients.
-func (w *work) readSessions(s *summary, viewers []*Viewer) {
+func (w *summarizer) readSessions(s *summary, viewers []*Viewer) {
 	var ids []fsm.SessionID
-	for _, ss := range first(rowsMax, maps.Values(w.tally.sessions), byLoad, (*load).shown) {
+	for _, ss := range topN(rowsMax, maps.Values(w.tally.sessions), byLoad, (*load).shown) {
 		ids = append(ids, ss.id)
 	}
 	restricted := slices.ContainsFunc(viewers, func(v *Viewer) bool { return !v.seesAll() })
@@ -156,7 +156,7 @@ func (w *work) readSessions(s *summary, viewers []*Viewer) {
 	}
 	slices.Sort(ids)
 	var read []load
-	for part := range slices.Chunk(slices.Compact(ids), readAtOnce) {
+	for part := range slices.Chunk(slices.Compact(ids), readBatchSize) {
 		_ = w.board.node.Look(func(v fsm.BriefView) {
 			for _, id := range part {
 				row := readSession(v, id)
@@ -184,18 +184,18 @@ func readSession(v fsm.BriefView, id fsm.SessionID) *sessionRow {
 			row.holds, row.waits = int(ss.Holds), int(ss.Waits)
 		}
 	})
-	row.SessionView = v.Session(id, glanceMax)
+	row.SessionView = v.Session(id, listedMax)
 	return row
 }
 
-// lasts reports whether the session has held or waited for a lock for at least momentMax. Other
+// lasts reports whether the session has held or waited for a lock for at least sessionAgeMin. Other
 // sessions would flicker.
 func (row *sessionRow) lasts(v fsm.BriefView) bool {
-	if len(row.Waits) > 0 && row.Waits[0].Waiting >= momentMax {
+	if len(row.Waits) > 0 && row.Waits[0].Waiting >= sessionAgeMin {
 		return true
 	}
-	return len(row.Grants) > 0 && slices.ContainsFunc(v.Summary(row.Grants[0].Names[0].Name, glanceMax).Holders, func(h fsm.HolderView) bool {
-		return h.Session == row.id && h.Held >= momentMax
+	return len(row.Grants) > 0 && slices.ContainsFunc(v.Summary(row.Grants[0].Names[0].Name, listedMax).Holders, func(h fsm.HolderView) bool {
+		return h.Session == row.id && h.Held >= sessionAgeMin
 	})
 }
 

@@ -86,7 +86,7 @@ func (t *tally) add(c *fsm.Change) {
 }
 
 // shown reports whether the lock is in use, or was recently.
-func (n *nameCount) shown() bool { return n.held > 0 || n.waits > 0 || n.grants > fadedMax }
+func (n *nameCount) shown() bool { return n.held > 0 || n.waits > 0 || n.grants > idleThreshold }
 
 // note records an event, evicting the oldest if necessary.
 func (n *nameCount) note(c *fsm.Change) {
@@ -101,15 +101,15 @@ func (n *nameCount) note(c *fsm.Change) {
 	if by, ok := admin.NoteOf(&fsm.HolderView{Session: c.Session, Owner: owner}); ok {
 		owner = by.Holder()
 	}
-	n.recent = append(n.recent, event{c.At, c.Kind, c.Reason, c.Session, c.Token, c.Label, cut(owner)})
+	n.recent = append(n.recent, event{c.At, c.Kind, c.Reason, c.Session, c.Token, c.Label, truncateOwner(owner)})
 }
 
-// fade ages the counts by one second.
-func (t *tally) fade() {
-	t.seconds = t.seconds*fading + 1
-	t.grants *= fading
+// decay ages the counts by one second.
+func (t *tally) decay() {
+	t.seconds = t.seconds*decayFactor + 1
+	t.grants *= decayFactor
 	for _, n := range t.names {
-		n.grants *= fading
+		n.grants *= decayFactor
 	}
 }
 
@@ -184,8 +184,8 @@ func byLoad(a, b *load) int {
 	return cmp.Or(cmp.Compare(b.holds+b.waits, a.holds+a.waits), cmp.Compare(a.id, b.id))
 }
 
-// cut truncates an owner.
-func cut(owner string) string {
+// truncateOwner truncates an owner.
+func truncateOwner(owner string) string {
 	if len(owner) <= ownerShownMax {
 		return owner
 	}

@@ -10,7 +10,7 @@ import (
 // A nested lockd run has its own session, so the page must link it to the outer one for the chain
 // to be visible. The remainder of a MinHold belongs to no client, and gets a readable label.
 func TestPageHasWhatIsNested(t *testing.T) {
-	who := everybody(t)
+	who := unrestricted(t)
 	bubble(t, func(t *testing.T, m *machine, b *Board) {
 		m.apply(fsm.Command{Op: fsm.OpLevel, Level: fsm.LevelLatest})
 		outer, inner, other := m.open("outer"), m.open("inner"), m.open("other")

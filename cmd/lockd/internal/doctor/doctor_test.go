@@ -18,9 +18,9 @@ import (
 	"github.com/lockd-io/lockd/transport/findings"
 )
 
-// A ward simulates three healthy nodes, n1 to n3, led by n1. The system test TestDoctor covers real
+// A fakeCluster simulates three healthy nodes, n1 to n3, led by n1. The system test TestDoctor covers real
 // nodes.
-type ward struct {
+type fakeCluster struct {
 	admin.Status
 	began   time.Time
 	delay   time.Duration                  // of each response
@@ -32,8 +32,8 @@ type ward struct {
 	at      map[string]string              // the node that responds at another's address
 }
 
-func newWard() *ward {
-	w := &ward{began: time.Now().Add(-time.Hour), delay: time.Millisecond, silent: map[string]bool{}, rate: map[string]float64{}, applied: map[string]int{}, says: map[string]func(*admin.Status){}, at: map[string]string{}}
+func newFakeCluster() *fakeCluster {
+	w := &fakeCluster{began: time.Now().Add(-time.Hour), delay: time.Millisecond, silent: map[string]bool{}, rate: map[string]float64{}, applied: map[string]int{}, says: map[string]func(*admin.Status){}, at: map[string]string{}}
 	w.Status = admin.Status{ClusterID: "c", Leader: "n1", Level: 2}
 	for _, id := range []string{"n1", "n2", "n3"} {
 		w.Nodes = append(w.Nodes, admin.NodeStatus{ID: id, Address: id + ":7600", Voter: true, Alive: true})
@@ -41,12 +41,12 @@ func newWard() *ward {
 	return w
 }
 
-func (w *ward) die(id string) {
+func (w *fakeCluster) die(id string) {
 	w.silent[id] = true
 	w.Nodes[slices.IndexFunc(w.Nodes, func(n admin.NodeStatus) bool { return n.ID == id })].Alive = false
 }
 
-func (w *ward) statusOf(id string) admin.Status {
+func (w *fakeCluster) statusOf(id string) admin.Status {
 	s, lived, rate, applied := w.Status, time.Since(w.began), w.rate[id], w.applied[id]
 	if rate == 0 {
 		rate = 1
@@ -62,12 +62,12 @@ func (w *ward) statusOf(id string) admin.Status {
 	return s
 }
 
-// asked serves a ward's statuses.
-type asked struct{ *ward }
+// fakeBackend serves a fakeCluster's statuses.
+type fakeBackend struct{ *fakeCluster }
 
-func (a asked) Status(context.Context) (admin.Status, error) { return a.statusOf("n1"), nil }
+func (a fakeBackend) Status(context.Context) (admin.Status, error) { return a.statusOf("n1"), nil }
 
-func (a asked) StatusAt(ctx context.Context, address string) (admin.Status, error) {
+func (a fakeBackend) StatusAt(ctx context.Context, address string) (admin.Status, error) {
 	time.Sleep(a.delay / 2)
 	id := strings.TrimSuffix(address, ":7600")
 	if a.silent[id] {
@@ -85,7 +85,7 @@ func (a asked) StatusAt(ctx context.Context, address string) (admin.Status, erro
 }
 
 // Health polls the members as n1 does. A firewall between the doctor and a node does not affect it.
-func (a asked) Health(context.Context) (all []admin.NodeHealth) {
+func (a fakeBackend) Health(context.Context) (all []admin.NodeHealth) {
 	for _, n := range a.Nodes {
 		h := admin.NodeHealth{ID: n.ID}
 		if s := a.statusOf(n.ID); n.Alive {
@@ -97,8 +97,8 @@ func (a asked) Health(context.Context) (all []admin.NodeHealth) {
 }
 
 // diagnose runs the doctor against a real monitor on n1.
-func (w *ward) diagnose(t *testing.T) *report {
-	c := asked{w}
+func (w *fakeCluster) diagnose(t *testing.T) *report {
+	c := fakeBackend{w}
 	monitor := findings.NewMonitor(findings.Node{Status: c.Status, Health: c.Health}, nil, contain.New(nil))
 	r, err := diagnose(t.Context(), c, func(...string) ([]findings.Finding, error) {
 		return monitor.Survey(0, time.Minute).Findings(), nil
@@ -115,72 +115,72 @@ func TestChecks(t *testing.T) {
 	found := map[string]bool{}
 	for _, c := range []struct {
 		what     string
-		happens  func(*ward)
+		happens  func(*fakeCluster)
 		findings string // "CHECK NODE: substring of the problem"
 	}{
-		{"all is well", func(*ward) {}, ""},
-		{"answers are slow", func(w *ward) { w.delay = time.Second }, ""},
-		{"two nodes are down", func(w *ward) { w.die("n2"); w.die("n3") }, "majority : 1 of 3 voters"},
-		{"an election", func(w *ward) { w.Leader = "" }, "majority : no leader"},
-		{"a node does not trust itself", func(w *ward) { w.says["n2"] = func(s *admin.Status) { s.Waiting = "in doubt: ask" } }, "waiting n2: in doubt"},
-		{"a full disk", func(w *ward) {
+		{"all is well", func(*fakeCluster) {}, ""},
+		{"answers are slow", func(w *fakeCluster) { w.delay = time.Second }, ""},
+		{"two nodes are down", func(w *fakeCluster) { w.die("n2"); w.die("n3") }, "majority : 1 of 3 voters"},
+		{"an election", func(w *fakeCluster) { w.Leader = "" }, "majority : no leader"},
+		{"a node does not trust itself", func(w *fakeCluster) { w.says["n2"] = func(s *admin.Status) { s.Waiting = "in doubt: ask" } }, "waiting n2: in doubt"},
+		{"a full disk", func(w *fakeCluster) {
 			w.says["n2"] = func(s *admin.Status) { s.Condition.Disk = "the disk is full: make room"; s.Waiting = s.Condition.Disk }
 		}, "disk n2: the disk is full"},
-		{"a slow disk", func(w *ward) {
+		{"a slow disk", func(w *fakeCluster) {
 			w.says["n1"] = of(func(c *admin.Condition) { c.WriteTime = 2 * time.Millisecond })
 			w.says["n2"] = of(func(c *admin.Condition) { c.WriteTime = 150 * time.Millisecond })
 		}, "slow-disk n2: a log write takes 150ms, compared with 2ms on the fastest node"},
-		{"slow disks", func(w *ward) {
+		{"slow disks", func(w *fakeCluster) {
 			for i, id := range []string{"n1", "n2", "n3"} {
 				w.says[id] = of(func(c *admin.Condition) { c.WriteTime = time.Duration(i+1) * 150 * time.Millisecond })
 			}
 		}, ""},
-		{"an old certificate", func(w *ward) {
+		{"an old certificate", func(w *fakeCluster) {
 			w.says["n3"] = func(s *admin.Status) {
 				s.Condition.Certificate = "it expires: issue"
 				s.Waiting = s.Condition.Certificate
 			}
 		}, "certificate n3: it expires"},
-		{"a policy became invalid", func(w *ward) {
+		{"a policy became invalid", func(w *fakeCluster) {
 			w.says["n2"] = func(s *admin.Status) {
 				s.Condition.Files = "invalid policy file: p.yaml: line 3: unknown key"
 				s.Waiting = s.Condition.Files
 			}
 		}, "invalid-file n2: invalid policy file: p.yaml: line 3: unknown key"},
-		{"one node is down", func(w *ward) { w.die("n3") }, "down : no response from n3; if one more"},
-		{"a spare is down", func(w *ward) {
+		{"one node is down", func(w *fakeCluster) { w.die("n3") }, "down : no response from n3; if one more"},
+		{"a spare is down", func(w *fakeCluster) {
 			w.Nodes[2].Voter = false
 			w.Nodes = append(w.Nodes, admin.NodeStatus{ID: "n4", Address: "n4:7600", Voter: true, Alive: true})
 			w.die("n3")
 		}, "down : no response from n3"},
-		{"two nodes", func(w *ward) { w.Nodes = w.Nodes[:2] }, "reserve : two voters"},
-		{"one node", func(w *ward) { w.Nodes = w.Nodes[:1] }, ""},
-		{"a firewall", func(w *ward) { w.silent["n2"] = true }, "address n2: running, but unreachable at n2:7600: connection refused"},
-		{"a wrong address", func(w *ward) { w.at["n2"] = "n3" }, "address n2: leads to node n3"},
-		{"too many sessions", func(w *ward) {
+		{"two nodes", func(w *fakeCluster) { w.Nodes = w.Nodes[:2] }, "reserve : two voters"},
+		{"one node", func(w *fakeCluster) { w.Nodes = w.Nodes[:1] }, ""},
+		{"a firewall", func(w *fakeCluster) { w.silent["n2"] = true }, "address n2: running, but unreachable at n2:7600: connection refused"},
+		{"a wrong address", func(w *fakeCluster) { w.at["n2"] = "n3" }, "address n2: leads to node n3"},
+		{"too many sessions", func(w *fakeCluster) {
 			for _, id := range []string{"n1", "n2", "n3"} {
 				w.says[id] = of(func(c *admin.Condition) { c.Size = "90 % of a limit are used: look" })
 			}
 		}, "size : 90 % of a limit"},
-		{"another policy", func(w *ward) { w.says["n2"] = of(func(c *admin.Condition) { c.Policy = "abc" }) }, "policy : n1, n3 with none; n2 with abc"},
-		{"a policy that does not know the doctor", func(w *ward) { w.refuses = "n3" }, "policy n3: denies this client"},
-		{"a slow node", func(w *ward) { w.applied["n2"] = 900 }, "lag n2: lags behind"},
-		{"a fast clock", func(w *ward) { w.rate["n2"] = 1.2 }, "clock n2: 20% faster"},
-		{"a slow clock", func(w *ward) { w.rate["n3"] = 0.9 }, "clock n3: 10% slower"},
-		{"a clock as good as any", func(w *ward) { w.rate["n3"] = 1.0005 }, ""},
-		{"few files", func(w *ward) { w.says["n1"] = of(func(c *admin.Condition) { c.Descriptors = 1024 }) }, "files n1: open file limit is 1024"},
-		{"no limit of files", func(w *ward) { w.says["n1"] = of(func(c *admin.Condition) { c.Descriptors = 0 }) }, ""},
-		{"an older build", func(w *ward) {
+		{"another policy", func(w *fakeCluster) { w.says["n2"] = of(func(c *admin.Condition) { c.Policy = "abc" }) }, "policy : n1, n3 with none; n2 with abc"},
+		{"a policy that does not know the doctor", func(w *fakeCluster) { w.refuses = "n3" }, "policy n3: denies this client"},
+		{"a slow node", func(w *fakeCluster) { w.applied["n2"] = 900 }, "lag n2: lags behind"},
+		{"a fast clock", func(w *fakeCluster) { w.rate["n2"] = 1.2 }, "clock n2: 20% faster"},
+		{"a slow clock", func(w *fakeCluster) { w.rate["n3"] = 0.9 }, "clock n3: 10% slower"},
+		{"a clock as good as any", func(w *fakeCluster) { w.rate["n3"] = 1.0005 }, ""},
+		{"few files", func(w *fakeCluster) { w.says["n1"] = of(func(c *admin.Condition) { c.Descriptors = 1024 }) }, "files n1: open file limit is 1024"},
+		{"no limit of files", func(w *fakeCluster) { w.says["n1"] = of(func(c *admin.Condition) { c.Descriptors = 0 }) }, ""},
+		{"an older build", func(w *fakeCluster) {
 			w.says["n3"] = of(func(c *admin.Condition) { *c = admin.Condition{Build: "v0", Clock: c.Clock} })
 		}, "version : n3 with v0 (feature level 0)"},
-		{"an upgrade", func(w *ward) { w.Level = 1 }, "version : still at feature level 1 of 2"},
-		{"no cluster yet", func(w *ward) {
+		{"an upgrade", func(w *fakeCluster) { w.Level = 1 }, "version : still at feature level 1 of 2"},
+		{"no cluster yet", func(w *fakeCluster) {
 			w.Status = admin.Status{}
 			w.says["n1"] = func(s *admin.Status) { s.Waiting = "found 2 of 3 nodes: start the others" }
 		}, "waiting n1: found 2 of 3"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWard()
+			w := newFakeCluster()
 			c.happens(w)
 			r := w.diagnose(t)
 			var out strings.Builder
@@ -208,7 +208,7 @@ func TestChecks(t *testing.T) {
 // Findings are sorted by severity.
 func TestOrderOfFindings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWard()
+		w := newFakeCluster()
 		w.rate["n1"] = 2
 		w.says["n2"] = func(s *admin.Status) { s.Condition.Disk = "full: make room" }
 		w.die("n3")

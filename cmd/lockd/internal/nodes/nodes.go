@@ -36,8 +36,8 @@ const (
 var (
 	errSilent = errors.New("the stream timed out")
 	errEnded  = errors.New("the node closed the connection")
-	// ErrForeign means that the response did not come from a compatible node.
-	ErrForeign = errors.New("not a lockd node, or an incompatible version")
+	// ErrNotLockd means that the response did not come from a compatible node.
+	ErrNotLockd = errors.New("not a lockd node, or an incompatible version")
 	// ErrTooLate means that the node has discarded the requested events. Another node may still
 	// have them.
 	ErrTooLate = errors.New("too late")
@@ -106,12 +106,12 @@ func Fetch[T any](ctx context.Context, web *remote.Web, path, field string, pref
 	return decoded, nil, AllFailed(failed)
 }
 
-// Decode parses a JSON object. It returns ErrForeign unless the object has the given field, which
+// Decode parses a JSON object. It returns ErrNotLockd unless the object has the given field, which
 // distinguishes it from another program's JSON.
 func Decode[T any](raw []byte, field string) (decoded T, err error) {
 	var fields map[string]*json.RawMessage
 	if json.Unmarshal(raw, &fields) != nil || fields[field] == nil || json.Unmarshal(raw, &decoded) != nil {
-		err = ErrForeign
+		err = ErrNotLockd
 	}
 	return decoded, err
 }
@@ -138,16 +138,16 @@ func document(response *http.Response, mediaType string) (io.ReadCloser, error) 
 		return response.Body, nil
 	}
 	defer response.Body.Close()
-	return nil, refusal(response)
+	return nil, responseError(response)
 }
 
-// refusal converts an error response to an error.
-func refusal(response *http.Response) error {
+// responseError converts an error response to an error.
+func responseError(response *http.Response) error {
 	var body struct{ Error, Code string }
 	text, _ := io.ReadAll(io.LimitReader(response.Body, 64<<10))
 	switch err := json.Unmarshal(text, &body); {
 	case err != nil || body.Code == "" || body.Code == "no_such_path":
-		return ErrForeign
+		return ErrNotLockd
 	case body.Code == "no_session":
 		return lockapi.ErrSessionGone
 	case response.StatusCode == http.StatusGone:

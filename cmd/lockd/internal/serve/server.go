@@ -75,7 +75,7 @@ func startServer(port *transport.Port, c cluster.Config, guard *access.Guard, pa
 	s.advisor = advice.New(advice.Node{Follow: s.node.Follow, Look: s.node.Look})
 	s.monitor = findings.NewMonitor(findings.Node{Status: s.node.Status, Health: s.node.Health}, s.advisor, port.Panics())
 	http, err := web.New(s.service, web.Options{
-		Logger: s.log, Metrics: metricsHandler(s.counts), Hosts: hosts(c), Guest: s.gateway, Advice: s.advisor,
+		Logger: s.log, Metrics: metricsHandler(s.counts), Hosts: hosts(c), SubHandler: s.gateway, Advice: s.advisor,
 		Overview: overview.Node{
 			Follow: func(after fsm.Index) (overview.Changes, error) { return s.node.Follow(after) }, Look: s.node.Look, Status: s.node.Status, Survey: s.monitor.Survey,
 		},

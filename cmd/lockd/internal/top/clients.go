@@ -8,7 +8,7 @@ import (
 )
 
 // drawClients renders the heaviest clients and their blockers, within a limit of lines.
-func (m *model) drawClients(most int) []line {
+func (m *model) drawClients(limit int) []line {
 	holder := make(map[string]string, len(m.page.Locks))
 	for _, l := range m.page.Locks {
 		if len(l.Holders) > 0 {
@@ -26,9 +26,9 @@ func (m *model) drawClients(most int) []line {
 		}})
 	}
 	if len(t.rows) == 0 {
-		return wrap(span{m.nothing(), plain}, m.width, most)
+		return wrap(span{m.emptyText(), plain}, m.width, limit)
 	}
-	return t.most(m.width, most)
+	return t.drawLimited(m.width, limit)
 }
 
 // names returns the first name, and how many more there are.

@@ -8,21 +8,21 @@ import (
 	"github.com/lockd-io/lockd/transport/findings"
 )
 
-// nodesFrom is the minimum terminal height for showing the nodes.
-const nodesFrom = 16
+// nodesHeightMin is the minimum terminal height for showing the nodes.
+const nodesHeightMin = 16
 
 // findingsMax is how many findings are shown in full.
 const findingsMax = 2
 
 // draw renders the whole screen. The last line lists the keys.
 func (m *model) draw(at time.Time) []line {
-	lines := m.troubles(at)
+	lines := m.drawProblems(at)
 	if m.opened != "" {
 		lines = append(lines, m.drawLock(at, m.height-len(lines)-1)...)
 	} else {
-		facts := m.facts()
+		facts := m.drawTotals()
 		lines = append(lines, facts[:min(len(facts), max(1, m.height/4))]...)
-		if m.height >= nodesFrom {
+		if m.height >= nodesHeightMin {
 			lines = append(lines, m.drawNodes(m.height/4)...)
 		}
 		if m.clients {
@@ -34,25 +34,25 @@ func (m *model) draw(at time.Time) []line {
 	for len(lines) < m.height-1 {
 		lines = append(lines, nil)
 	}
-	return append(lines[:max(0, m.height-1)], m.keys())
+	return append(lines[:max(0, m.height-1)], m.drawKeys())
 }
 
 // summary renders the non-interactive output.
 func (m model) summary(at time.Time) []line {
-	m.width, m.height, m.chosen = far, far, ""
-	lines := append(m.troubles(at), m.facts()...)
-	lines = append(append(lines, nil), m.drawNodes(far)...)
-	return append(lines, m.drawList(at, far)...)
+	m.width, m.height, m.selection = unlimited, unlimited, ""
+	lines := append(m.drawProblems(at), m.drawTotals()...)
+	lines = append(append(lines, nil), m.drawNodes(unlimited)...)
+	return append(lines, m.drawList(at, unlimited)...)
 }
 
-// troubles renders errors and findings, which go at the top.
-func (m *model) troubles(at time.Time) []line {
+// drawProblems renders errors and findings, which go at the top.
+func (m *model) drawProblems(at time.Time) []line {
 	var all []line
 	say := func(text string) {
 		all = append(all, wrap(span{cli.Printable(text), bad}, m.width, max(1, m.height/6))...)
 	}
-	if m.trouble != nil {
-		say(fmt.Sprintf("No node responds; retrying. Last update %s ago. %s", duration(at.Sub(m.told).Milliseconds()), reasons(m.trouble)))
+	if m.err != nil {
+		say(fmt.Sprintf("No node responds; retrying. Last update %s ago. %s", duration(at.Sub(m.received).Milliseconds()), reasons(m.err)))
 	}
 	if m.page.Problem != "" {
 		say(m.page.Problem)
@@ -70,8 +70,8 @@ func (m *model) troubles(at time.Time) []line {
 	return all
 }
 
-// facts renders the cluster's totals, wrapped to the terminal's width.
-func (m *model) facts() []line {
+// drawTotals renders the cluster's totals, wrapped to the terminal's width.
+func (m *model) drawTotals() []line {
 	p := m.page
 	alive := 0
 	for _, n := range p.Nodes {
@@ -79,7 +79,7 @@ func (m *model) facts() []line {
 			alive++
 		}
 	}
-	leader, nodes := span{"leader " + cli.Printable(p.Cluster.Leader), strong}, span{plural(len(p.Nodes), "node"), plain}
+	leader, nodes := span{"leader " + cli.Printable(p.Cluster.Leader), bold}, span{plural(len(p.Nodes), "node"), plain}
 	if p.Cluster.Leader == "" {
 		leader = span{"no leader", bad}
 	}
@@ -91,13 +91,13 @@ func (m *model) facts() []line {
 }
 
 // drawNodes renders the nodes, within a limit of lines.
-func (m *model) drawNodes(most int) []line {
+func (m *model) drawNodes(limit int) []line {
 	t := table{columns: []column{{title: "NODE"}, {title: "ROLE", rank: 1}, {title: "BEHIND", right: true, rank: 3}, {title: "DISK FREE", right: true, rank: 4}, {title: "ADDRESS", rank: 2}}}
 	for _, n := range m.page.Nodes {
 		r := row{cells: []string{cli.Printable(n.ID), "follower", "-", "-", cli.Printable(n.Address)}}
 		switch {
 		case !n.Alive:
-			r.cells[1], r.look = "down", bad
+			r.cells[1], r.style = "down", bad
 		case n.ID == m.page.Cluster.Leader:
 			r.cells[1] = "leader"
 		case !n.Voter:
@@ -109,16 +109,16 @@ func (m *model) drawNodes(most int) []line {
 				r.cells[3] = size(n.DiskFree)
 			}
 			if n.DiskLow {
-				r.look = bad
+				r.style = bad
 			}
 		}
 		t.rows = append(t.rows, r)
 	}
-	return append(t.most(m.width, most), nil)
+	return append(t.drawLimited(m.width, limit), nil)
 }
 
 // drawList renders the locks around the selection, within a limit of lines.
-func (m *model) drawList(at time.Time, most int) []line {
+func (m *model) drawList(at time.Time, limit int) []line {
 	rows := m.rows()
 	traffic, waiting := " GRANTS/S", " WAITING"
 	switch m.order {
@@ -140,22 +140,22 @@ func (m *model) drawList(at time.Time, most int) []line {
 		if l.HolderCount > 1 {
 			r.cells[1] += fmt.Sprintf(" and %s more", number(l.HolderCount-1))
 		}
-		if l.Name == m.chosen {
-			r.look = marked
+		if l.Name == m.selection {
+			r.style = selected
 		}
 		t.rows = append(t.rows, r)
 	}
 	if len(rows) == 0 {
-		return wrap(span{m.nothing(), plain}, m.width, most)
+		return wrap(span{m.emptyText(), plain}, m.width, limit)
 	}
 	lines := t.draw(m.width)
-	room := max(1, most-1)
-	first := 1 + max(0, min(m.place-room/2, len(rows)-room))
+	room := max(1, limit-1)
+	first := 1 + max(0, min(m.cursor-room/2, len(rows)-room))
 	return append(lines[:1:1], lines[first:min(len(lines), first+room)]...)
 }
 
-// nothing explains why the list is empty.
-func (m *model) nothing() string {
+// emptyText explains why the list is empty.
+func (m *model) emptyText() string {
 	switch {
 	case m.page.Problem != "":
 		return "" // already shown at the top
@@ -169,16 +169,16 @@ func (m *model) nothing() string {
 	return "No listed lock matches."
 }
 
-// keys renders the last line: the filter being edited, or as many key hints as fit.
-func (m *model) keys() line {
+// drawKeys renders the last line: the filter being edited, or as many key hints as fit.
+func (m *model) drawKeys() line {
 	if m.typing {
-		return line{{"/" + cut(cli.Printable(m.filter), m.width-2), plain}, {" ", marked}}
+		return line{{"/" + elide(cli.Printable(m.filter), m.width-2), plain}, {" ", selected}}
 	}
 	help := []string{"q quit", "Esc back"}
 	if m.opened == "" && !m.clients {
 		help = []string{"q quit", "Enter open", "/ filter", "c clients", "by: t traffic", "w waiting", "n name"}
 		if m.filter != "" {
-			help[2] = "Esc clear /" + cut(cli.Printable(m.filter), textMin)
+			help[2] = "Esc clear /" + elide(cli.Printable(m.filter), textMin)
 		}
 	}
 	facts := make([]span, len(help))

@@ -26,9 +26,9 @@ func TestDraw(t *testing.T) {
 				if err != nil {
 					return err.Error()
 				}
-				m.hear(update{page: page, lock: m.opened}, now)
+				m.apply(update{page: page, lock: m.opened}, now)
 			case "lost":
-				m.hear(update{err: nodes.AllFailed(nil)}, now)
+				m.apply(update{err: nodes.AllFailed(nil)}, now)
 			case "after":
 				var s int
 				d.ScanArgs(t, "s", &s)
@@ -76,12 +76,12 @@ func TestEverySize(t *testing.T) {
 	now := time.Unix(0, 0)
 	for _, keys := range [][]string{{}, {"end"}, {"/", "x"}, {"down", "enter"}} {
 		var m model
-		m.hear(update{page: page}, now)
-		m.hear(update{err: nodes.AllFailed(nil)}, now)
+		m.apply(update{page: page}, now)
+		m.apply(update{err: nodes.AllFailed(nil)}, now)
 		for _, k := range keys {
 			m.press(keyEvent(k), now)
 		}
-		m.asked = m.opened
+		m.detailed = m.opened
 		for _, m.width = range []int{1, 2, 3, 7, 20, 41, 200} {
 			for _, m.height = range []int{0, 1, 2, 3, 4, 5, 7, 11, 16, 30} {
 				shown(t, m.draw(now), m.width, max(1, m.height))
@@ -99,10 +99,10 @@ func shown(t *testing.T, lines []line, width, height int) string {
 	for _, l := range lines {
 		looks := ""
 		for _, s := range l {
-			looks += map[look]string{strong: " strong", bad: " bad", marked: " marked"}[s.look]
+			looks += map[style]string{bold: " strong", bad: " bad", selected: " marked"}[s.style]
 		}
 		text := l.String()
-		if cut(text, width) != text {
+		if elide(text, width) != text {
 			t.Errorf("%q is wider than %d", text, width)
 		}
 		fmt.Fprintf(&all, "%s|%s\n", pad(text, width, false), looks)

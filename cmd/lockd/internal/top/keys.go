@@ -15,7 +15,7 @@ func (m *model) press(e *tcell.EventKey, now time.Time) {
 	}
 	switch {
 	case key == tcell.KeyCtrlC, char == 'q' && !m.typing:
-		m.over = true
+		m.quit = true
 	case m.typing:
 		m.edit(key, char, now)
 	case m.opened != "" || m.clients:
@@ -23,10 +23,10 @@ func (m *model) press(e *tcell.EventKey, now time.Time) {
 			m.opened, m.clients = "", false
 		}
 	case key == tcell.KeyEnter:
-		m.open(m.chosen)
+		m.open(m.selection)
 	case key == tcell.KeyEscape:
 		m.filter = ""
-		m.settle()
+		m.fixSelection()
 	case char == '/':
 		m.typing, m.moved = true, false
 	case char == 't', char == 'w', char == 'n':
@@ -48,7 +48,7 @@ func isBackspace(key tcell.Key) bool { return key == tcell.KeyBackspace || key =
 // edit handles a key press while the user types a filter.
 func (m *model) edit(key tcell.Key, char rune, now time.Time) {
 	switch {
-	case key == tcell.KeyEnter && m.filter != "" && m.chosen == "": // an unlisted lock
+	case key == tcell.KeyEnter && m.filter != "" && m.selection == "": // an unlisted lock
 		m.open(m.filter)
 		m.typing, m.filter = false, ""
 	case key == tcell.KeyEnter:
@@ -64,18 +64,18 @@ func (m *model) edit(key tcell.Key, char rune, now time.Time) {
 	default:
 		m.move(key, now)
 	}
-	m.settle()
+	m.fixSelection()
 }
 
 // move moves the selection, and freezes the order of the rows for a while.
 func (m *model) move(key tcell.Key, now time.Time) {
 	step := map[tcell.Key]int{
-		tcell.KeyUp: -1, tcell.KeyPgUp: -m.height / 2, tcell.KeyHome: -far,
-		tcell.KeyDown: 1, tcell.KeyPgDn: m.height / 2, tcell.KeyEnd: far,
+		tcell.KeyUp: -1, tcell.KeyPgUp: -m.height / 2, tcell.KeyHome: -unlimited,
+		tcell.KeyDown: 1, tcell.KeyPgDn: m.height / 2, tcell.KeyEnd: unlimited,
 	}[key]
 	if step == 0 {
 		return
 	}
 	m.sorted, m.moved = now, key != tcell.KeyHome
-	m.choose(m.rows(), m.place+step)
+	m.selectRow(m.rows(), m.cursor+step)
 }

@@ -6,20 +6,20 @@ import (
 	"github.com/rivo/uniseg"
 )
 
-// A look is a text style.
-type look int
+// A style is a text style.
+type style int
 
 const (
-	plain look = iota
-	strong
+	plain style = iota
+	bold
 	bad
-	marked // the selection or the cursor
+	selected // the selection or the cursor
 )
 
 // A span is a run of text in one style.
 type span struct {
-	text string
-	look look
+	text  string
+	style style
 }
 
 type line []span
@@ -37,7 +37,7 @@ func (l line) String() string {
 func flow(width int, facts ...span) []line {
 	lines, used := []line{nil}, 0
 	for _, f := range facts {
-		f.text = cut(f.text, width)
+		f.text = elide(f.text, width)
 		n := uniseg.StringWidth(f.text)
 		last := &lines[len(lines)-1]
 		switch {
@@ -56,10 +56,10 @@ func flow(width int, facts ...span) []line {
 }
 
 // wrap word-wraps text, within a limit of lines.
-func wrap(text span, width, most int) []line {
+func wrap(text span, width, limit int) []line {
 	lines, now := []line(nil), ""
 	end := func() {
-		lines = append(lines, line{{cut(now, width), text.look}})
+		lines = append(lines, line{{elide(now, width), text.style}})
 	}
 	for _, word := range strings.Fields(text.text) {
 		longer := strings.TrimSpace(now + " " + word)
@@ -70,5 +70,5 @@ func wrap(text span, width, most int) []line {
 		now = longer
 	}
 	end()
-	return lines[:min(len(lines), max(1, most))]
+	return lines[:min(len(lines), max(1, limit))]
 }

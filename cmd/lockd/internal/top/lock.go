@@ -8,8 +8,8 @@ import (
 	"github.com/lockd-io/lockd/transport/web/overview"
 )
 
-// enough is the minimum number of lines that the queue shares with the recent events.
-const enough = 8
+// queueSplitMin is the minimum number of lines that the queue shares with the recent events.
+const queueSplitMin = 8
 
 // Minimum column widths, so that the columns stay put when a busy lock is briefly free.
 const (
@@ -18,11 +18,11 @@ const (
 )
 
 // drawLock renders a lock's holders, queue and recent events, within a limit of lines.
-func (m *model) drawLock(at time.Time, most int) []line {
-	lines := []line{{{cut(cli.Printable(m.opened), m.width), strong}}}
+func (m *model) drawLock(at time.Time, limit int) []line {
+	lines := []line{{{elide(cli.Printable(m.opened), m.width), bold}}}
 	l := m.page.Chosen
 	switch {
-	case m.asked != m.opened:
+	case m.detailed != m.opened:
 		return append(lines, line{{"...", plain}})
 	case l == nil:
 		return append(lines, wrap(span{"You are not allowed to read this lock.", bad}, m.width, 2)...)
@@ -33,29 +33,29 @@ func (m *model) drawLock(at time.Time, most int) []line {
 	}
 	lines = append(lines, flow(m.width, span{kind, plain}, span{plural(l.HolderCount, "holder"), plain},
 		span{number(l.WaiterCount) + " waiting", plain}, span{rate(l.Grants) + " grants/s", plain})...)
-	now, room := m.now(at), most-len(lines)
+	now, room := m.now(at), limit-len(lines)
 	add := func(part []line) {
 		lines = append(append(lines, nil), part...)
 		room -= len(part) + 1
 	}
-	add(m.holders(l, now).most(m.width, max(2, room/3)))
-	if room < enough {
-		add(m.queue(l, now).most(m.width, room-1))
+	add(m.holders(l, now).drawLimited(m.width, max(2, room/3)))
+	if room < queueSplitMin {
+		add(m.queue(l, now).drawLimited(m.width, room-1))
 	} else {
-		add(m.queue(l, now).most(m.width, room/2))
+		add(m.queue(l, now).drawLimited(m.width, room/2))
 	}
 	switch recent := m.recent(l, now); {
 	case room < 3:
 	case len(recent.rows) == 0:
 		add(wrap(span{"No events since top started.", plain}, m.width, room-1))
 	default:
-		add(recent.most(m.width, room-1))
+		add(recent.drawLimited(m.width, room-1))
 	}
-	return lines[:min(len(lines), max(0, most))]
+	return lines[:min(len(lines), max(0, limit))]
 }
 
 func (m *model) holders(l *overview.Detail, now int64) *table {
-	t := &table{columns: []column{{title: "HOLDER"}, {title: "MODE", right: true, least: modeWidth, rank: 3}, {title: "TOKEN", right: true, least: tokenWidth, rank: 2}, {title: "HELD", right: true, rank: 1}, {title: "ENDS IN", right: true, rank: 4}}}
+	t := &table{columns: []column{{title: "HOLDER"}, {title: "MODE", right: true, widthMin: modeWidth, rank: 3}, {title: "TOKEN", right: true, widthMin: tokenWidth, rank: 2}, {title: "HELD", right: true, rank: 1}, {title: "ENDS IN", right: true, rank: 4}}}
 	for _, h := range l.Holders {
 		ends := "-"
 		if h.Ends != nil {
@@ -71,7 +71,7 @@ func (m *model) holders(l *overview.Detail, now int64) *table {
 }
 
 func (m *model) queue(l *overview.Detail, now int64) *table {
-	t := &table{columns: []column{{right: true, rank: 4}, {title: "QUEUE"}, {title: "MODE", right: true, least: modeWidth, rank: 2}, {title: "WAITS", right: true, rank: 1}}}
+	t := &table{columns: []column{{right: true, rank: 4}, {title: "QUEUE"}, {title: "MODE", right: true, widthMin: modeWidth, rank: 2}, {title: "WAITS", right: true, rank: 1}}}
 	for i, w := range l.Waiters {
 		t.rows = append(t.rows, row{cells: []string{number(i + 1), who(w), mode(w), duration(now - w.Since)}})
 	}

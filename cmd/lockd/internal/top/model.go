@@ -10,12 +10,12 @@ import (
 	"github.com/lockd-io/lockd/transport/web/overview"
 )
 
-// calm is how long the list keeps its order after the selection has moved, so that the user opens
+// reorderDelay is how long the list keeps its order after the selection has moved, so that the user opens
 // the lock that they see.
-const calm = 5 * time.Second
+const reorderDelay = 5 * time.Second
 
-// far exceeds the length of any list or line.
-const far = 1 << 20
+// unlimited exceeds the length of any list or line.
+const unlimited = 1 << 20
 
 // An order is the sort key of the lock list.
 type order int
@@ -30,41 +30,41 @@ const (
 type model struct {
 	width, height int // of the terminal
 
-	page    *overview.Page
-	told    time.Time // when the page arrived
-	trouble error     // why no newer page arrives
+	page     *overview.Page
+	received time.Time // when the page arrived
+	err      error     // why no newer page arrives
 
 	order  order
-	places []string  // lock names in display order
+	names  []string  // lock names in display order
 	sorted time.Time // when they were last sorted
 	filter string    // show only names that contain it
 	typing bool      // the user is editing the filter
 
-	chosen string // the selected lock
-	moved  bool   // the user has moved the selection; otherwise it stays on the first row
-	place  int    // the selected row, in case its lock disappears
+	selection string // the selected lock
+	moved     bool   // the user has moved the selection; otherwise it stays on the first row
+	cursor    int    // the selected row, in case its lock disappears
 
-	clients bool   // show clients instead of locks
-	opened  string // the lock shown in detail, or ""
-	asked   string // the lock whose details the page contains
-	over    bool
+	clients  bool   // show clients instead of locks
+	opened   string // the lock shown in detail, or ""
+	detailed string // the lock whose details the page contains
+	quit     bool
 }
 
-func (m *model) hear(n update, now time.Time) {
-	if m.trouble = n.err; n.page == nil {
+func (m *model) apply(n update, now time.Time) {
+	if m.err = n.err; n.page == nil {
 		return
 	}
-	m.page, m.asked, m.told = n.page, n.lock, now
-	if !m.moved || now.Sub(m.sorted) >= calm {
+	m.page, m.detailed, m.received = n.page, n.lock, now
+	if !m.moved || now.Sub(m.sorted) >= reorderDelay {
 		m.sort(now)
 		return
 	}
 	for _, l := range m.page.Locks { // append new locks until the next sort
-		if !slices.Contains(m.places, l.Name) {
-			m.places = append(m.places, l.Name)
+		if !slices.Contains(m.names, l.Name) {
+			m.names = append(m.names, l.Name)
 		}
 	}
-	m.settle()
+	m.fixSelection()
 }
 
 func (m *model) sort(now time.Time) {
@@ -79,12 +79,12 @@ func (m *model) sort(now time.Time) {
 		}
 		return cmp.Compare(a.Name, b.Name)
 	})
-	m.places = m.places[:0:0]
+	m.names = m.names[:0:0]
 	for _, l := range sorted {
-		m.places = append(m.places, l.Name)
+		m.names = append(m.names, l.Name)
 	}
 	m.sorted = now
-	m.settle()
+	m.fixSelection()
 }
 
 // rows returns the locks to list, filtered and in order.
@@ -94,7 +94,7 @@ func (m *model) rows() []overview.Lock {
 		known[l.Name] = l
 	}
 	var rows []overview.Lock
-	for _, name := range m.places {
+	for _, name := range m.names {
 		if l, is := known[name]; is && strings.Contains(strings.ToLower(name), strings.ToLower(m.filter)) {
 			rows = append(rows, l)
 		}
@@ -102,23 +102,23 @@ func (m *model) rows() []overview.Lock {
 	return rows
 }
 
-// settle keeps the selection valid after the rows have changed.
-func (m *model) settle() {
+// fixSelection keeps the selection valid after the rows have changed.
+func (m *model) fixSelection() {
 	rows := m.rows()
-	at := slices.IndexFunc(rows, func(l overview.Lock) bool { return l.Name == m.chosen })
+	at := slices.IndexFunc(rows, func(l overview.Lock) bool { return l.Name == m.selection })
 	if at < 0 {
-		at = m.place
+		at = m.cursor
 	}
 	if !m.moved {
 		at = 0
 	}
-	m.choose(rows, at)
+	m.selectRow(rows, at)
 }
 
-func (m *model) choose(rows []overview.Lock, at int) {
-	m.place, m.chosen = max(0, min(at, len(rows)-1)), ""
+func (m *model) selectRow(rows []overview.Lock, at int) {
+	m.cursor, m.selection = max(0, min(at, len(rows)-1)), ""
 	if len(rows) > 0 {
-		m.chosen = rows[m.place].Name
+		m.selection = rows[m.cursor].Name
 	}
 }
 
@@ -130,4 +130,4 @@ func (m *model) open(name string) {
 }
 
 // now returns the current machine time in milliseconds.
-func (m *model) now(at time.Time) int64 { return m.page.Now + at.Sub(m.told).Milliseconds() }
+func (m *model) now(at time.Time) int64 { return m.page.Now + at.Sub(m.received).Milliseconds() }

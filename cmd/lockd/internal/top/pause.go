@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// stoppedAtLeast limits the wait for SIGCONT. Without job control, the process is never stopped.
-const stoppedAtLeast = 500 * time.Millisecond
+// continueTimeout limits the wait for SIGCONT. Without job control, the process is never stopped.
+const continueTimeout = 500 * time.Millisecond
 
 // pause handles Ctrl-Z: it returns the terminal to the shell until the job is resumed.
 func (s *screen) pause() {
@@ -23,7 +23,7 @@ func (s *screen) pause() {
 	_ = syscall.Kill(0, syscall.SIGTSTP) // the whole pipeline
 	select {
 	case <-continued:
-	case <-time.After(stoppedAtLeast):
+	case <-time.After(continueTimeout):
 	}
 	_ = s.Resume() // if the terminal is gone, a signal follows
 }

@@ -39,7 +39,7 @@ func (s *screen) show(lines []line) {
 		x := 0
 		for _, part := range l {
 			for rest, width := part.text, 0; rest != ""; x += width {
-				if rest, width = s.Put(x, y, rest, styleOf(part.look)); width == 0 {
+				if rest, width = s.Put(x, y, rest, tcellStyle(part.style)); width == 0 {
 					break // past the right edge
 				}
 			}
@@ -48,13 +48,13 @@ func (s *screen) show(lines []line) {
 	s.Show()
 }
 
-func styleOf(l look) tcell.Style {
+func tcellStyle(l style) tcell.Style {
 	switch l {
-	case strong:
+	case bold:
 		return tcell.StyleDefault.Bold(true)
 	case bad:
 		return tcell.StyleDefault.Bold(true).Foreground(tcell.ColorRed)
-	case marked:
+	case selected:
 		return tcell.StyleDefault.Reverse(true)
 	}
 	return tcell.StyleDefault

@@ -23,8 +23,8 @@ func serve(t *testing.T, answer http.HandlerFunc) (endpoint string, server *http
 	return server.Listener.Addr().String(), server
 }
 
-// aNode sends one page with its ID and the requested lock, and then keeps the stream open.
-func aNode(id string) http.HandlerFunc {
+// fakeNode sends one page with its ID and the requested lock, and then keeps the stream open.
+func fakeNode(id string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/event-stream")
 		fmt.Fprintf(w, ": hello\n\ndata: {\"cluster\":{\"node\":%q},\"locks\":[{\"name\":%q}]}\n\n", id, r.FormValue("lock"))
@@ -33,7 +33,7 @@ func aNode(id string) http.HandlerFunc {
 	}
 }
 
-func answers(status int, form, body string) http.HandlerFunc {
+func respondWith(status int, form, body string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", form)
 		w.WriteHeader(status)
@@ -52,9 +52,9 @@ func open(t *testing.T, endpoints ...string) *stream {
 
 // The stream fails over to the next node. When none is left, it reports each endpoint's error.
 func TestNodesDie(t *testing.T) {
-	first, one := serve(t, aNode("n1"))
-	foreign, _ := serve(t, answers(http.StatusOK, "text/html", "<h1>It works!</h1>"))
-	second, two := serve(t, aNode("n2"))
+	first, one := serve(t, fakeNode("n1"))
+	foreign, _ := serve(t, respondWith(http.StatusOK, "text/html", "<h1>It works!</h1>"))
+	second, two := serve(t, fakeNode("n2"))
 	s := open(t, first, foreign, second)
 	s.follow(t.Context(), "")
 	if n := <-s.updates; n.err != nil || n.page.Cluster.Node != "n1" || s.endpoint.Load() != 0 {
@@ -76,7 +76,7 @@ func TestNodesDie(t *testing.T) {
 	if n.err == nil || !errors.Is(n.err, lockapi.ErrUnavailable) {
 		t.Fatalf("%+v", n)
 	}
-	for _, want := range []string{first + ": connection refused", foreign + ": " + nodes.ErrForeign.Error(), second + ": "} {
+	for _, want := range []string{first + ": connection refused", foreign + ": " + nodes.ErrNotLockd.Error(), second + ": "} {
 		if !strings.Contains(reasons(n.err), want) {
 			t.Errorf("no %q in %q", want, reasons(n.err))
 		}
@@ -84,18 +84,18 @@ func TestNodesDie(t *testing.T) {
 }
 
 // A response that is not a page is reported as not from a node, unless it is a lockd error.
-func TestForeignAnswers(t *testing.T) {
+func TestUnexpectedResponses(t *testing.T) {
 	for name, c := range map[string]struct {
 		answer http.HandlerFunc
 		want   string
 	}{
-		"another page":        {answers(200, "text/html", "<html>"), nodes.ErrForeign.Error()},
-		"other JSON":          {answers(200, "application/json", `{"cluster":"mine"}`), nodes.ErrForeign.Error()},
-		"empty JSON":          {answers(200, "application/json", `{}`), nodes.ErrForeign.Error()},
-		"an older node":       {answers(404, "application/json", `{"error":"no such path","code":"no_such_path"}`), nodes.ErrForeign.Error()},
-		"a redirection":       {answers(302, "text/html", ""), nodes.ErrForeign.Error()},
-		"a node that refuses": {answers(403, "application/json", `{"error":"say who you are","code":"forbidden"}`), "say who you are"},
-		"a busy node":         {answers(503, "application/json", `{"error":"too many","code":"overloaded"}`), "too many"},
+		"another page":        {respondWith(200, "text/html", "<html>"), nodes.ErrNotLockd.Error()},
+		"other JSON":          {respondWith(200, "application/json", `{"cluster":"mine"}`), nodes.ErrNotLockd.Error()},
+		"empty JSON":          {respondWith(200, "application/json", `{}`), nodes.ErrNotLockd.Error()},
+		"an older node":       {respondWith(404, "application/json", `{"error":"no such path","code":"no_such_path"}`), nodes.ErrNotLockd.Error()},
+		"a redirection":       {respondWith(302, "text/html", ""), nodes.ErrNotLockd.Error()},
+		"a node that refuses": {respondWith(403, "application/json", `{"error":"say who you are","code":"forbidden"}`), "say who you are"},
+		"a busy node":         {respondWith(503, "application/json", `{"error":"too many","code":"overloaded"}`), "too many"},
 	} {
 		endpoint, _ := serve(t, c.answer)
 		_, _, err := fetch(t.Context(), open(t, endpoint).web)
@@ -106,7 +106,7 @@ func TestForeignAnswers(t *testing.T) {
 }
 
 // An endless line or an invalid page ends the stream from that node.
-func TestEndlessAnswer(t *testing.T) {
+func TestEndlessResponse(t *testing.T) {
 	endless, _ := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/event-stream")
 		for some := strings.Repeat("x", 1<<20); r.Context().Err() == nil; {
@@ -115,11 +115,11 @@ func TestEndlessAnswer(t *testing.T) {
 			}
 		}
 	})
-	wrong, _ := serve(t, answers(200, "text/event-stream", "data: {}\n\n"))
+	wrong, _ := serve(t, respondWith(200, "text/event-stream", "data: {}\n\n"))
 	s := open(t, endless, wrong)
 	s.follow(t.Context(), "")
 	got := (<-s.updates).err
-	if got == nil || !strings.Contains(reasons(got), "too long") || !strings.Contains(reasons(got), nodes.ErrForeign.Error()) {
+	if got == nil || !strings.Contains(reasons(got), "too long") || !strings.Contains(reasons(got), nodes.ErrNotLockd.Error()) {
 		t.Error(got)
 	}
 }

@@ -19,15 +19,15 @@ const (
 
 // A column describes a table column. On a narrow terminal, those with the highest rank are dropped.
 type column struct {
-	title string
-	right bool // right-aligned, for numbers
-	rank  int
-	least int // minimum width
+	title    string
+	right    bool // right-aligned, for numbers
+	rank     int
+	widthMin int // minimum width
 }
 
 type row struct {
 	cells []string // already sanitized
-	look  look
+	style style
 }
 
 type table struct {
@@ -39,7 +39,7 @@ type table struct {
 // draw renders the header and all rows.
 func (t *table) draw(width int) []line {
 	widths := t.widths(width)
-	titles := row{look: strong}
+	titles := row{style: bold}
 	for _, c := range t.columns {
 		titles.cells = append(titles.cells, c.title)
 	}
@@ -53,20 +53,20 @@ func (t *table) draw(width int) []line {
 			if text.Len() > 0 {
 				text.WriteString(strings.Repeat(" ", gap))
 			}
-			text.WriteString(pad(cut(r.cells[i], w), w, t.columns[i].right))
+			text.WriteString(pad(elide(r.cells[i], w), w, t.columns[i].right))
 		}
 		whole := text.String()
-		if r.look == marked {
+		if r.style == selected {
 			whole = pad(whole, width, false)
 		}
-		lines = append(lines, line{{whole, r.look}})
+		lines = append(lines, line{{whole, r.style}})
 	}
 	return lines
 }
 
-// most is like draw within a limit of lines, but always keeps the header and one row. If there is
+// drawLimited is like draw within a limit of lines, but always keeps the header and one row. If there is
 // room, the last line says how many rows were omitted.
-func (t *table) most(width, lines int) []line {
+func (t *table) drawLimited(width, lines int) []line {
 	all := t.draw(width)
 	if len(all) <= lines && t.missing <= 0 {
 		return all
@@ -75,12 +75,12 @@ func (t *table) most(width, lines int) []line {
 		return all[:min(len(all), 2)]
 	}
 	shown := min(len(all), lines-1)
-	return append(all[:shown:shown], line{{cut(fmt.Sprintf("and %s more", number(len(all)-shown+t.missing)), width), plain}})
+	return append(all[:shown:shown], line{{elide(fmt.Sprintf("and %s more", number(len(all)-shown+t.missing)), width), plain}})
 }
 
 // widths fits the columns into width. A dropped column gets 0. Text columns shrink before numbers.
 func (t *table) widths(width int) []int {
-	widths := t.needs()
+	widths := t.naturalWidths()
 	for {
 		least, last, others := -gap, -1, false
 		for i, c := range t.columns {
@@ -105,11 +105,11 @@ func (t *table) widths(width int) []int {
 	return widths
 }
 
-// needs returns each column's natural width.
-func (t *table) needs() []int {
+// naturalWidths returns each column's natural width.
+func (t *table) naturalWidths() []int {
 	widths := make([]int, len(t.columns))
 	for i, c := range t.columns {
-		widths[i] = max(c.least, uniseg.StringWidth(c.title))
+		widths[i] = max(c.widthMin, uniseg.StringWidth(c.title))
 		for _, r := range t.rows {
 			widths[i] = max(widths[i], uniseg.StringWidth(r.cells[i]))
 		}

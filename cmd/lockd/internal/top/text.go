@@ -12,16 +12,16 @@ import (
 	"github.com/lockd-io/lockd/transport/web/overview"
 )
 
-// cut fits s into a width by eliding its middle, because names tend to differ at the ends.
-func cut(s string, most int) string {
+// elide fits s into a width by eliding its middle, because names tend to differ at the ends.
+func elide(s string, limit int) string {
 	left := uniseg.StringWidth(s)
-	if left <= most {
+	if left <= limit {
 		return s
 	}
-	if most < 1 {
+	if limit < 1 {
 		return ""
 	}
-	front, back := most/2, most-1-most/2
+	front, back := limit/2, limit-1-limit/2
 	start, end := 0, len(s)
 	for letters := uniseg.NewGraphemes(s); letters.Next() && end == len(s); left -= letters.Width() {
 		from, to := letters.Positions()

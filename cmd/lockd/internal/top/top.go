@@ -19,8 +19,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
-// patience is how long top retries at startup. It covers a node's restart.
-const patience = 2 * time.Second
+// firstResponseTimeout is how long top retries at startup. It covers a node's restart.
+const firstResponseTimeout = 2 * time.Second
 
 // Command returns lockd top.
 func Command() *cobra.Command {
@@ -68,8 +68,8 @@ func printOnce(ctx context.Context, web *remote.Web, out io.Writer, asJSON bool)
 		text.WriteByte('\n')
 	} else {
 		var m model
-		m.hear(update{page: page}, time.Now())
-		for _, l := range m.summary(m.told) {
+		m.apply(update{page: page}, time.Now())
+		for _, l := range m.summary(m.received) {
 			fmt.Fprintln(&text, l)
 		}
 	}
@@ -96,7 +96,7 @@ func watch(ctx context.Context, web *remote.Web) error {
 	for begun := time.Now(); m.page == nil; {
 		select {
 		case n := <-stream.updates:
-			if m.hear(n, time.Now()); n.err != nil && time.Since(begun) > patience {
+			if m.apply(n, time.Now()); n.err != nil && time.Since(begun) > firstResponseTimeout {
 				return n.err
 			}
 		case <-ctx.Done():
@@ -110,12 +110,12 @@ func watch(ctx context.Context, web *remote.Web) error {
 	defer s.close()
 	second := time.NewTicker(time.Second) // durations advance even without updates
 	defer second.Stop()
-	for !m.over {
+	for !m.quit {
 		m.width, m.height = s.Size()
 		s.show(m.draw(time.Now()))
 		select {
 		case n := <-stream.updates:
-			m.hear(n, time.Now())
+			m.apply(n, time.Now())
 		case e := <-s.events:
 			switch e := e.(type) {
 			case *tcell.EventKey:

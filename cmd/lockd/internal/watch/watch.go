@@ -160,17 +160,17 @@ func (f *flags) event(out io.Writer, e nodes.Event) error {
 	}
 	var d jsondoc.Event
 	if err := json.Unmarshal(e.Data, &d); err != nil {
-		return nodes.ErrForeign
+		return nodes.ErrNotLockd
 	}
 	if text := describe(&d); text != "" {
-		_, err := fmt.Fprintln(out, timeOf(f.clock.time(d.AtMS)), cli.Printable(text))
+		_, err := fmt.Fprintln(out, formatTime(f.clock.time(d.AtMS)), cli.Printable(text))
 		return err
 	}
 	return nil
 }
 
-// timeOf formats a time, with the date unless it is today.
-func timeOf(at time.Time) string {
+// formatTime formats a time, with the date unless it is today.
+func formatTime(at time.Time) string {
 	if at.Format(time.DateOnly) != time.Now().Format(time.DateOnly) {
 		return at.Format(time.DateTime)
 	}

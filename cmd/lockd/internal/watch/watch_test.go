@@ -74,7 +74,7 @@ func TestEvents(t *testing.T) {
 	if strings.Join(got, "") != want || f.after != 7 {
 		t.Errorf("%q, then after %d", got, f.after)
 	}
-	if err := f.event(&out, nodes.Event{Data: []byte("<html>")}); !errors.Is(err, nodes.ErrForeign) {
+	if err := f.event(&out, nodes.Event{Data: []byte("<html>")}); !errors.Is(err, nodes.ErrNotLockd) {
 		t.Error(err)
 	}
 }
@@ -89,7 +89,7 @@ func TestTimeOfPastEvents(t *testing.T) {
 	if got := time.Since(c.time(90_001)); got > time.Minute {
 		t.Errorf("a new one: %v ago", got)
 	}
-	if got := timeOf(set); got != "2026-03-01 12:00:00" {
+	if got := formatTime(set); got != "2026-03-01 12:00:00" {
 		t.Errorf("%q", got)
 	}
 }

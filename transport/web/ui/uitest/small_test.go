@@ -14,8 +14,8 @@ import (
 	"slices"
 )
 
-// coloursMax is enough for a page with few colors and antialiased text.
-const coloursMax = 160
+// colorsMax is enough for a page with few colors and antialiased text.
+const colorsMax = 160
 
 // writeSmall reduces an image to its most frequent colors, which shrinks it to a quarter.
 func writeSmall(path string, picture []byte) error {
@@ -32,7 +32,7 @@ func writeSmall(path string, picture []byte) error {
 	}
 	frequent := slices.SortedFunc(maps.Keys(count), func(a, b color.RGBA) int { return cmp.Compare(count[b], count[a]) })
 	var palette color.Palette
-	for _, c := range frequent[:min(len(frequent), coloursMax)] {
+	for _, c := range frequent[:min(len(frequent), colorsMax)] {
 		palette = append(palette, c)
 	}
 	nearest := make(map[color.RGBA]uint8)

@@ -25,23 +25,25 @@ const (
 	codeNoSession  = "no_session"
 )
 
-// A refusal is an error response. Every error under /v1 has a human-readable message and a
+// A httpError is an error response. Every error under /v1 has a human-readable message and a
 // machine-readable code.
-type refusal struct {
+type httpError struct {
 	status     int // HTTP status
 	code, text string
 }
 
-func (r *refusal) Error() string { return r.text }
+func (r *httpError) Error() string { return r.text }
 
-// refuse returns an error with the default code for the HTTP status.
-func refuse(status int, text string) error { return &refusal{status, codeOf(status), text} }
+// newHTTPError returns an error with the default code for the HTTP status.
+func newHTTPError(status int, text string) error {
+	return &httpError{status, defaultCode(status), text}
+}
 
 // invalid returns the error for a malformed request.
-func invalid(text string) error { return refuse(http.StatusBadRequest, text) }
+func invalid(text string) error { return newHTTPError(http.StatusBadRequest, text) }
 
-// codeOf returns the default code for an HTTP status.
-func codeOf(status int) string {
+// defaultCode returns the default code for an HTTP status.
+func defaultCode(status int) string {
 	switch status {
 	case http.StatusBadRequest:
 		return "invalid"
@@ -77,17 +79,17 @@ type errorBody struct {
 
 // fail writes an error response.
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
-	a := s.refusalOf(w.Header(), r, err)
+	a := s.toHTTPError(w.Header(), r, err)
 	if a.status == http.StatusServiceUnavailable && w.Header().Get("Retry-After") == "" {
 		w.Header().Set("Retry-After", "1")
 	}
 	writeJSON(w, a.status, errorBody{a.text, a.code})
 }
 
-// refusalOf maps an error to its response and sets the headers. Internal errors are logged, and
+// toHTTPError maps an error to its response and sets the headers. Internal errors are logged, and
 // hidden from the client.
-func (s *Server) refusalOf(h http.Header, r *http.Request, err error) *refusal {
-	if is, ok := errors.AsType[*refusal](err); ok {
+func (s *Server) toHTTPError(h http.Header, r *http.Request, err error) *httpError {
+	if is, ok := errors.AsType[*httpError](err); ok {
 		return is
 	}
 	status := http.StatusInternalServerError
@@ -96,15 +98,15 @@ func (s *Server) refusalOf(h http.Header, r *http.Request, err error) *refusal {
 	switch {
 	case isDenied && denied.Unknown():
 		h.Set("WWW-Authenticate", `Bearer realm="lockd"`)
-		return &refusal{http.StatusUnauthorized, "unauthenticated", err.Error()}
+		return &httpError{http.StatusUnauthorized, "unauthenticated", err.Error()}
 	case isDenied:
-		return &refusal{http.StatusForbidden, "forbidden", err.Error()}
+		return &httpError{http.StatusForbidden, "forbidden", err.Error()}
 	case isOverload:
 		h.Set("Retry-After", retryAfter(overload.RetryAfter))
 		if _, own := errors.AsType[*usage.Excess](err); own {
-			return &refusal{http.StatusTooManyRequests, fsm.StatusLimit.String(), err.Error()}
+			return &httpError{http.StatusTooManyRequests, fsm.StatusLimit.String(), err.Error()}
 		}
-		return &refusal{http.StatusServiceUnavailable, codeOverloaded, err.Error()}
+		return &httpError{http.StatusServiceUnavailable, codeOverloaded, err.Error()}
 	case errors.Is(err, backend.ErrInvalid), errors.Is(err, backend.ErrLimit):
 		status = http.StatusBadRequest
 	case errors.Is(err, backend.ErrTooLate):
@@ -120,7 +122,7 @@ func (s *Server) refusalOf(h http.Header, r *http.Request, err error) *refusal {
 		s.logger.Error("request failed", "path", r.URL.Path, "error", err)
 		err = errors.New("internal error: see the node's log")
 	}
-	return &refusal{status, codeOf(status), err.Error()}
+	return &httpError{status, defaultCode(status), err.Error()}
 }
 
 // retryAfter formats d for the Retry-After header: in whole seconds, at least one.
@@ -136,8 +138,8 @@ func writeJSON(w http.ResponseWriter, code int, document any) {
 	_ = json.NewEncoder(w).Encode(document)
 }
 
-// answer writes a successful response.
-func answer(w http.ResponseWriter, document any) error {
+// respond writes a successful response.
+func respond(w http.ResponseWriter, document any) error {
 	writeJSON(w, http.StatusOK, document)
 	return nil
 }
@@ -148,27 +150,27 @@ func answer(w http.ResponseWriter, document any) error {
 func outcome(wants []fsm.LockSpec, result fsm.Result, err error) error {
 	switch {
 	case errors.Is(err, backend.ErrUnknown): // first: err may also wrap the rejection of a retry
-		return refuse(http.StatusGatewayTimeout,
+		return newHTTPError(http.StatusGatewayTimeout,
 			"the request may or may not have been executed: retry with the same "+headerKey+", or read the lock: "+err.Error())
 	case errors.Is(err, backend.ErrOverloaded):
 		return err
 	case errors.Is(err, backend.ErrNotAcquired):
-		return &refusal{http.StatusConflict, fsm.StatusTimeout.String(), err.Error()}
+		return &httpError{http.StatusConflict, fsm.StatusTimeout.String(), err.Error()}
 	case errors.Is(err, backend.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
-		return refuse(http.StatusServiceUnavailable, "not executed: no node with a leader responded in time: "+err.Error())
+		return newHTTPError(http.StatusServiceUnavailable, "not executed: no node with a leader responded in time: "+err.Error())
 	case err != nil || result.Status == fsm.StatusOK:
 		return err
 	case result.Status == fsm.StatusNobody:
 		return errNoSession
 	}
-	return &refusal{statusOf(result.Status), result.Status.String(), backend.Refusal(wants, result).Error()}
+	return &httpError{httpStatus(result.Status), result.Status.String(), backend.Refusal(wants, result).Error()}
 }
 
 // errNoSession does not reveal whether the session exists, because the client might not own it.
-var errNoSession = &refusal{http.StatusNotFound, codeNoSession, "unknown or expired session, or wrong secret: open a new one"}
+var errNoSession = &httpError{http.StatusNotFound, codeNoSession, "unknown or expired session, or wrong secret: open a new one"}
 
-// statusOf maps a state machine status to an HTTP status.
-func statusOf(status fsm.Status) int {
+// httpStatus maps a state machine status to an HTTP status.
+func httpStatus(status fsm.Status) int {
 	switch status {
 	case fsm.StatusInvalid:
 		return http.StatusBadRequest

@@ -24,22 +24,22 @@ func check(w http.ResponseWriter, r *http.Request, method string) error {
 			method = "GET, HEAD"
 		}
 		w.Header().Set("Allow", method)
-		return refuse(http.StatusMethodNotAllowed, "this path allows only "+strings.ReplaceAll(method, ", ", " and "))
+		return newHTTPError(http.StatusMethodNotAllowed, "this path allows only "+strings.ReplaceAll(method, ", ", " and "))
 	case read && r.ContentLength != 0:
-		return refuse(http.StatusRequestEntityTooLarge, "this path does not accept a body")
+		return newHTTPError(http.StatusRequestEntityTooLarge, "this path does not accept a body")
 	case read:
 		return nil
 	case !sameOrigin(r):
 		return errOrigin
 	case (method == http.MethodPost || r.ContentLength != 0) && kind != typeJSON:
-		return refuse(http.StatusUnsupportedMediaType, "the body must be JSON, with Content-Type: "+typeJSON)
+		return newHTTPError(http.StatusUnsupportedMediaType, "the body must be JSON, with Content-Type: "+typeJSON)
 	case r.URL.RawQuery != "": // ignoring it would mislead, and secrets in URLs end up in logs
 		return invalid("query parameters are not allowed here: use the JSON body")
 	}
 	return nil
 }
 
-var errOrigin = refuse(http.StatusForbidden, "cross-origin requests are not allowed")
+var errOrigin = newHTTPError(http.StatusForbidden, "cross-origin requests are not allowed")
 
 // sameOrigin reports whether the request's Origin header matches its host and port, or is absent
 // (only browsers send it). isOwnHost has already checked the host, but its rules are too lax for an

@@ -11,10 +11,10 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// A Guest serves another API on the same port. Its requests are subject to the same quotas and
+// A SubHandler serves another API on the same port. Its requests are subject to the same quotas and
 // cross-origin checks as the others, but can have any Content-Type and have no timeout: a wait or a
 // stream ends when the connection closes.
-type Guest interface {
+type SubHandler interface {
 	http.Handler
 	// Has reports whether the handler serves a path.
 	Has(path string) bool
@@ -22,14 +22,14 @@ type Guest interface {
 	Waits(path string) bool
 }
 
-// serveGuest checks a request, buffers its body, and passes it to the SubHandler.
-func (s *Server) serveGuest(w http.ResponseWriter, r *http.Request) error {
+// serveSubHandler checks a request, buffers its body, and passes it to the SubHandler.
+func (s *Server) serveSubHandler(w http.ResponseWriter, r *http.Request) error {
 	if !sameOrigin(r) || !sameSite(r) {
 		w.Header().Set("Connection", "close")
 		return errOrigin
 	}
 	who, rank := access.From(r.Context()), usage.Urgent
-	if s.guest.Waits(r.URL.Path) {
+	if s.sub.Waits(r.URL.Path) {
 		rank = usage.Ordinary
 	}
 	end, err := s.begin(w, who, rank)
@@ -37,8 +37,8 @@ func (s *Server) serveGuest(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	defer end()
-	r.Body = http.MaxBytesReader(w, r.Body, guestBodySizeMax)
-	body, err := bodyOf(r)
+	r.Body = http.MaxBytesReader(w, r.Body, subHandlerBodySizeMax)
+	body, err := readBody(r)
 	if err != nil {
 		return err
 	}
@@ -47,29 +47,29 @@ func (s *Server) serveGuest(w http.ResponseWriter, r *http.Request) error {
 		leave := s.run(&w, &r)
 		defer leave()
 	}
-	answer := &patientWriter{ResponseWriter: w, conn: http.NewResponseController(w), usage: who.Usage()}
+	answer := &deadlineWriter{ResponseWriter: w, conn: http.NewResponseController(w), usage: who.Usage()}
 	defer func() {
 		if !answer.ended {
 			answer.extend() // for the buffered remainder
 		}
 	}()
-	s.guest.ServeHTTP(answer, r)
+	s.sub.ServeHTTP(answer, r)
 	return nil
 }
 
-// A patientWriter applies a deadline to each write, instead of to the whole response.
-type patientWriter struct {
+// A deadlineWriter applies a deadline to each write, instead of to the whole response.
+type deadlineWriter struct {
 	http.ResponseWriter
 	conn  *http.ResponseController
 	usage *usage.Conn // if nil, writes do not count against a quota
 	ended bool        // the client has exceeded its quota of unread bytes
 }
 
-func (w *patientWriter) extend() { _ = w.conn.SetWriteDeadline(time.Now().Add(answerTimeout)) }
+func (w *deadlineWriter) extend() { _ = w.conn.SetWriteDeadline(time.Now().Add(writeTimeout)) }
 
 // Write implements http.ResponseWriter. If b exceeds the client's quota, Write aborts the
 // connection, because part of the response may already have been sent.
-func (w *patientWriter) Write(b []byte) (int, error) {
+func (w *deadlineWriter) Write(b []byte) (int, error) {
 	if w.ended {
 		return 0, http.ErrAbortHandler
 	}
@@ -86,4 +86,4 @@ func (w *patientWriter) Write(b []byte) (int, error) {
 }
 
 // Unwrap is for http.ResponseController.
-func (w *patientWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+func (w *deadlineWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }

@@ -24,11 +24,11 @@ const (
 	headerKey    = "Idempotency-Key"
 )
 
-// bodyOf reads the request body, whose size the caller has already limited.
-func bodyOf(r *http.Request) ([]byte, error) {
+// readBody reads the request body, whose size the caller has already limited.
+func readBody(r *http.Request) ([]byte, error) {
 	body, err := io.ReadAll(r.Body)
 	if large, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		return nil, refuse(http.StatusRequestEntityTooLarge, fmt.Sprintf("the body exceeds %d bytes", large.Limit))
+		return nil, newHTTPError(http.StatusRequestEntityTooLarge, fmt.Sprintf("the body exceeds %d bytes", large.Limit))
 	}
 	if err != nil {
 		return nil, invalid("cannot read the body: " + err.Error())
@@ -39,7 +39,7 @@ func bodyOf(r *http.Request) ([]byte, error) {
 // decode reads the JSON body into the struct to, and rejects unknown fields. An empty body leaves
 // all fields at their defaults.
 func decode(r *http.Request, to any) error {
-	body, err := bodyOf(r)
+	body, err := readBody(r)
 	if err != nil || len(bytes.TrimSpace(body)) == 0 {
 		return err
 	}
@@ -113,8 +113,8 @@ func parseID(text string) (uint64, bool) {
 	return n, err == nil && n > 0
 }
 
-// secretOf reads the session secret from its header. given is false if the header is absent.
-func secretOf(r *http.Request) (secret fsm.Secret, given bool, err error) {
+// readSecret reads the session secret from its header. given is false if the header is absent.
+func readSecret(r *http.Request) (secret fsm.Secret, given bool, err error) {
 	text := r.Header.Get(headerSecret)
 	if text == "" {
 		return secret, false, nil
@@ -126,9 +126,9 @@ func secretOf(r *http.Request) (secret fsm.Secret, given bool, err error) {
 	return fsm.Secret(raw), true, nil
 }
 
-// nonceOfKey derives a nonce from the Idempotency-Key, its use and the client's identity, so that
+// idempotencyNonce derives a nonce from the Idempotency-Key, its use and the client's identity, so that
 // keys do not collide across uses or clients. It returns zero if the request has no key.
-func nonceOfKey(r *http.Request, use ...string) (fsm.Nonce, error) {
+func idempotencyNonce(r *http.Request, use ...string) (fsm.Nonce, error) {
 	key := r.Header.Get(headerKey)
 	switch {
 	case key == "":

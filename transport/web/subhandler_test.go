@@ -16,14 +16,14 @@ import (
 	"time"
 )
 
-// A guest serves all paths below /guest/; those that end in wait may wait.
-type guest struct{ http.HandlerFunc }
+// A fakeSubHandler serves all paths below /guest/; those that end in wait may wait.
+type fakeSubHandler struct{ http.HandlerFunc }
 
-func (guest) Has(path string) bool   { return strings.HasPrefix(path, "/guest/") }
-func (guest) Waits(path string) bool { return strings.HasSuffix(path, "wait") }
+func (fakeSubHandler) Has(path string) bool   { return strings.HasPrefix(path, "/guest/") }
+func (fakeSubHandler) Waits(path string) bool { return strings.HasSuffix(path, "wait") }
 
-// talkToGuest sends a POST to a SubHandler over an in-memory connection.
-func talkToGuest(t *testing.T, serve http.HandlerFunc, talk func(net.Conn)) {
+// postToSubHandler sends a POST to a SubHandler over an in-memory connection.
+func postToSubHandler(t *testing.T, serve http.HandlerFunc, talk func(net.Conn)) {
 	t.Helper()
 	talkToCountedGuest(t, nil, serve, talk)
 }
@@ -40,7 +40,7 @@ func talkToCountedGuest(t *testing.T, count *usage.Conn, serve http.HandlerFunc,
 	l := &memoryListener{conns: make(chan net.Conn, 1), closed: make(chan struct{})}
 	client, server := net.Pipe()
 	l.conns <- countedConn{server, count}
-	s := serverFor(t, &fakeNode{}, Options{Guest: guest{serve}})
+	s := serverFor(t, &fakeNode{}, Options{SubHandler: fakeSubHandler{serve}})
 	served := make(chan error)
 	go func() { served <- s.Serve(l) }()
 	if _, err := io.WriteString(client, "POST /guest/wait HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2\r\n\r\n{}"); err != nil {
@@ -55,10 +55,10 @@ func talkToCountedGuest(t *testing.T, count *usage.Conn, serve http.HandlerFunc,
 }
 
 // A stream can last for days, even if it is idle for hours. It ends when the client disconnects.
-func TestGuestHasNoDeadline(t *testing.T) {
+func TestSubHandlerHasNoDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ended := false
-		talkToGuest(t, func(w http.ResponseWriter, r *http.Request) {
+		postToSubHandler(t, func(w http.ResponseWriter, r *http.Request) {
 			for i := range 3 {
 				time.Sleep(5 * time.Hour)
 				fmt.Fprintf(w, "line %d\n", i)
@@ -87,9 +87,9 @@ func TestGuestHasNoDeadline(t *testing.T) {
 }
 
 // A late response is still complete.
-func TestGuestAnswersLate(t *testing.T) {
+func TestSubHandlerRespondsLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		talkToGuest(t, func(w http.ResponseWriter, _ *http.Request) {
+		postToSubHandler(t, func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = io.WriteString(w, "early")
 			time.Sleep(5 * time.Hour)
 		}, func(client net.Conn) {
@@ -105,10 +105,10 @@ func TestGuestAnswersLate(t *testing.T) {
 }
 
 // A client that does not read its stream is disconnected.
-func TestGuestOfASlowReader(t *testing.T) {
+func TestSubHandlerSlowReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
-		talkToGuest(t, func(w http.ResponseWriter, _ *http.Request) {
+		postToSubHandler(t, func(w http.ResponseWriter, _ *http.Request) {
 			for {
 				if _, err := w.Write(make([]byte, 1<<16)); err != nil {
 					return
@@ -122,16 +122,16 @@ func TestGuestOfASlowReader(t *testing.T) {
 }
 
 // A SubHandler's requests have the same limits and protections as all others.
-func TestGuestIsProtected(t *testing.T) {
-	echo := guest{func(w http.ResponseWriter, r *http.Request) {
+func TestSubHandlerIsProtected(t *testing.T) {
+	echo := fakeSubHandler{func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		fmt.Fprintf(w, `{"size":%d}`, len(body))
 	}}
-	ts := &testServer{Server: serverFor(t, &fakeNode{}, Options{Guest: echo}), t: t}
+	ts := &testServer{Server: serverFor(t, &fakeNode{}, Options{SubHandler: echo}), t: t}
 	ts.expect(200, "", "POST", "/guest/x", "{}")
 	ts.expect(200, "", "POST", "/guest/x", "{}", "Content-Type: text/plain")
-	ts.expect(200, "", "POST", "/guest/x", strings.Repeat(" ", guestBodySizeMax))
-	ts.expect(413, "too_large", "POST", "/guest/x", strings.Repeat(" ", guestBodySizeMax+1))
+	ts.expect(200, "", "POST", "/guest/x", strings.Repeat(" ", subHandlerBodySizeMax))
+	ts.expect(413, "too_large", "POST", "/guest/x", strings.Repeat(" ", subHandlerBodySizeMax+1))
 	ts.expect(421, "foreign_host", "POST", "/guest/x", "{}", "Host: evil.example")
 	ts.expect(403, "foreign_origin", "POST", "/guest/x", "{}", "Origin: http://evil.example")
 	ts.expect(403, "foreign_origin", "POST", "/guest/x", "{}", "Sec-Fetch-Site: cross-site")
@@ -156,9 +156,9 @@ func (w stuckWriter) Write(b []byte) (int, error) {
 }
 
 // Unread responses do not block the same client's other requests.
-func TestUnreadAnswersDelayNobody(t *testing.T) {
+func TestUnreadResponsesDoNotBlock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := serverFor(t, &fakeNode{}, Options{Guest: guest{func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "a page") }}})
+		s := serverFor(t, &fakeNode{}, Options{SubHandler: fakeSubHandler{func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "a page") }}})
 		ask := func(w http.ResponseWriter) {
 			r := httptest.NewRequest("POST", "/guest/x", strings.NewReader("{}"))
 			r.Host = "localhost"
@@ -191,7 +191,7 @@ func TestUnreadAnswersDelayNobody(t *testing.T) {
 
 // A response that exceeds the client's quota aborts the connection, so that the client cannot
 // mistake a fragment for the whole.
-func TestAnswerBeyondQuota(t *testing.T) {
+func TestResponseBeyondQuota(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := usage.New().WithLimit(usage.UnreadBytes, 1<<20)
 		talkToCountedGuest(t, table.Open("pipe", nil), func(w http.ResponseWriter, _ *http.Request) {

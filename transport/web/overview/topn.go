@@ -2,9 +2,9 @@ package overview
 
 import "iter"
 
-// first returns the n lowest wanted elements, sorted. It calls wanted only for elements that would
+// topN returns the n lowest wanted elements, sorted. It calls wanted only for elements that would
 // make the cut.
-func first[T any](n int, all iter.Seq[T], order func(a, b T) int, wanted func(T) bool) []T {
+func topN[T any](n int, all iter.Seq[T], order func(a, b T) int, wanted func(T) bool) []T {
 	best := make([]T, 0, n+1)
 	for e := range all {
 		if len(best) == n && order(e, best[n-1]) >= 0 || !wanted(e) {

@@ -7,9 +7,9 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// findCircle searches for a chain of orders from a new order's second lock back to its first, which
+// findCycle searches for a chain of orders from a new order's second lock back to its first, which
 // is a potential deadlock. It records a shortest such cycle.
-func (o *orders) findCircle(one *order) {
+func (o *orders) findCycle(one *order) {
 	paths, limit := [][]*order{{one}}, o.work+searchMax
 	for len(paths) > 0 && o.work < limit {
 		path := paths[0]
@@ -22,7 +22,7 @@ func (o *orders) findCircle(one *order) {
 			}
 			continue
 		}
-		if len(path) == circleMax {
+		if len(path) == cycleLengthMax {
 			continue
 		}
 		all, _ := o.from.get(last.second.name)
@@ -40,28 +40,28 @@ func conflict(a, b fsm.Mode) bool { return a != fsm.Shared || b != fsm.Shared }
 
 // exclude reports whether two orders are mutually exclusive, or start at the same lock.
 func (o *orders) exclude(a, b *order) bool {
-	o.work += 1 + len(a.beside)*len(b.beside)
-	return a.first.name == b.first.name || slices.ContainsFunc(a.beside, func(name string) bool { return slices.Contains(b.beside, name) })
+	o.work += 1 + len(a.guards)*len(b.guards)
+	return a.first.name == b.first.name || slices.ContainsFunc(a.guards, func(name string) bool { return slices.Contains(b.guards, name) })
 }
 
 // keep records a cycle, rotated to start at its lowest name.
-func (o *orders) keep(circle []*order) {
+func (o *orders) keep(cycle []*order) {
 	least := 0
-	for i := range circle {
-		if circle[i].first.name < circle[least].first.name {
+	for i := range cycle {
+		if cycle[i].first.name < cycle[least].first.name {
 			least = i
 		}
 	}
-	circle = append(slices.Clone(circle[least:]), circle[:least]...)
+	cycle = append(slices.Clone(cycle[least:]), cycle[:least]...)
 	var names []string
-	for _, one := range circle {
+	for _, one := range cycle {
 		names = append(names, one.first.name)
 	}
-	o.circles.put(strings.Join(names, "\x00"), circle)
+	o.cycles.put(strings.Join(names, "\x00"), cycle)
 }
 
 // isCurrent reports whether every order in a cycle was seen recently. If not, the program may have
 // been fixed.
-func isCurrent(circle []*order, now fsm.Instant) bool {
-	return !slices.ContainsFunc(circle, func(one *order) bool { return now.Sub(one.last) > orderAge })
+func isCurrent(cycle []*order, now fsm.Instant) bool {
+	return !slices.ContainsFunc(cycle, func(one *order) bool { return now.Sub(one.last) > orderAge })
 }
