@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -52,6 +53,12 @@ func TestCheckMove(t *testing.T) {
 		}
 		delete(a.moves, "b")
 		cut = ""
+	}
+	// M3: a canceled check has not shown that the old address is silent.
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	if verdict := a.Check(canceled, announce(MoveState{Moved: true})); verdict.Code != RefusedNow {
+		t.Errorf("a canceled check: %+v", verdict)
 	}
 	// As soon as the membership has another address, that one is used.
 	if verdict := a.Check(t.Context(), announce(MoveState{Moved: true})); verdict != (Refusal{}) {

@@ -162,6 +162,9 @@ func (p *Peers) know(announced Report) (before bool) {
 // checkOldAddress is M3.
 func (p *Peers) checkOldAddress(ctx context.Context, at member.Place, announced Report) Refusal {
 	r, err := p.AskOldAddress(ctx, at.Address)
+	if err != nil && ctx.Err() != nil { // the old address did not get its full time to respond
+		return Refusal{RefusedNow, fmt.Sprintf("was interrupted while checking the old address %s", at.Address)}
+	}
 	if err == nil && r.From.Ref == announced.Ref && r.From.Boot != announced.Boot {
 		return Refusal{refusedCopied, fmt.Sprintf("still finds the member %s at %s, which %s says it has left: one of the two runs on a copy "+
 			"of the other's data directory. Stop one of them", announced.ID, at.Address, announced.Address)}
