@@ -11,6 +11,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
+	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
@@ -27,12 +28,11 @@ const (
 // watchAddresses runs while the node lives, at intervals and whenever the leader changes. Without a leader, it asks the others whether this
 // node was removed. If this node has moved, it has the new address committed. Else it looks for nodes that should be in this cluster but are
 // in another.
-func (n *Node) watchAddresses(ctx context.Context) {
+func (n *Node) watchAddresses(ctx context.Context, current *leader.Leader) {
 	for ctx.Err() == nil {
-		changed := n.leadership.Current().Changed
 		at, known := n.member(n.cfg.ID)
 		every := moveRetryInterval
-		if leader, _ := n.Leader(); leader == "" && n.wasMember() {
+		if current.ID == "" && n.wasMember() {
 			n.askWhetherRemoved(ctx)
 		}
 		switch {
@@ -44,7 +44,7 @@ func (n *Node) watchAddresses(ctx context.Context) {
 			n.findOtherClusters(ctx)
 			every = searchInterval
 		}
-		wait.For(ctx, changed, every)
+		wait.For(ctx, nil, every)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
+	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
@@ -53,22 +54,16 @@ func (w *deathWatch) next(now planner.Nodes, at, after time.Duration) (dead stri
 	return "", admin.MemberChange{}
 }
 
-// replaceDead runs while the node lives, and replaces dead voters while it leads.
-func (n *Node) replaceDead(ctx context.Context) {
-	var watch *deathWatch
-	for ctx.Err() == nil {
-		current := n.leadership.Current()
-		switch {
-		case current.Proposer == nil:
-			watch = nil
-		case watch == nil:
-			watch = &deathWatch{alive: make(map[string]time.Duration), since: n.now(), looked: n.now()}
-		default:
-			if dead, change := watch.next(n.memberNodes(), n.now(), n.cfg.ReplaceDeadAfter); dead != "" {
-				n.changeForDead(ctx, dead, change)
-			}
+// replaceDead is the leader.Dependent that replaces dead voters while this node leads.
+func (n *Node) replaceDead(ctx context.Context, current *leader.Leader) {
+	if current.Proposer == nil || n.cfg.ReplaceDeadAfter <= 0 {
+		return
+	}
+	watch := &deathWatch{alive: make(map[string]time.Duration), since: n.now(), looked: n.now()}
+	for wait.For(ctx, nil, n.cfg.HeartbeatTimeout) {
+		if dead, change := watch.next(n.memberNodes(), n.now(), n.cfg.ReplaceDeadAfter); dead != "" {
+			n.changeForDead(ctx, dead, change)
 		}
-		wait.For(ctx, current.Changed, n.cfg.HeartbeatTimeout)
 	}
 }
 

@@ -15,6 +15,8 @@
 //
 // A follower learns that an entry is committed with the next append, which an idle leader sends after 50 to 100 ms. So the
 // leader returns the outcomes, and the first answer counts. The two must be equal, or one of the nodes is wrong.
+// Responding only after the local apply would be simpler, but a follower applies an entry only
+// after it has stored it: a slow or full disk would then delay every client of that follower.
 //
 // Every answer is the outcome of a committed entry. There is no other source: a
 // leader that was deposed without knowing it cannot acknowledge anything, because

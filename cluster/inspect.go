@@ -9,7 +9,6 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -135,8 +134,7 @@ func (n *Node) confirmRead() (*fsm.View, error) {
 // confirmedView returns the state of this node when it has everything that was acknowledged before the call. It returns
 // nil if only an entry of the log can show that, or if the leader changes.
 func (n *Node) confirmedView(current *leader.Leader) *fsm.View {
-	ctx, done := wait.Until(n.ctx, current.Changed)
-	defer done()
+	ctx := current.Context()
 	if p := current.Proposer; p != nil {
 		if !n.confirmLeader(ctx, p) {
 			return nil
@@ -201,9 +199,7 @@ func (n *Node) readForOther() (_ forward.Committed) {
 	if current.Proposer == nil {
 		return forward.Committed{}
 	}
-	ctx, done := wait.Until(n.ctx, current.Changed)
-	defer done()
-	view, err := n.readState(ctx, false)
+	view, err := n.readState(current.Context(), false)
 	if err != nil {
 		return forward.Committed{}
 	}

@@ -100,13 +100,13 @@ func (n *Node) makeParts(writeTimeout time.Duration) {
 		VoteTimeout: storage.HangTimeout(writeTimeout) + n.cfg.HeartbeatTimeout, SetElectionTimeout: n.setElectionTimeout,
 	})
 	n.closers = append(n.closers, n.raftTransport.Close)
-	n.leadership = leader.NewLeadership(n.cfg.ID, n.address, n.raftLeader)
+	n.leadership = leader.NewLeadership(n.ctx, n.cfg.ID, n.address, n.raftLeader)
 	n.server = forward.NewServer(forward.ServerOptions{
 		Self: n.cfg.ID, Now: n.now, HeartbeatTimeout: n.cfg.HeartbeatTimeout, IsMember: n.isServer, Propose: n.proposeFor, Level: n.machine.Level, Time: n.leadingTime, Read: n.readForOther,
 	})
 	n.leadership.NewProposer, n.leadership.OnEnd = n.newProposer, n.leadershipLost
 	n.link = forward.NewLink(forward.Options{
-		Pending: n.pending, OnEvents: n.subs.FromLeader, OnTime: n.hearTime, OnCommitted: n.learnCommitted, Mute: n.inDoubt, Leader: n.destination, Applied: n.machine.AppliedIndex,
+		Pending: n.pending, OnEvents: n.subs.FromLeader, OnTime: n.hearTime, OnCommitted: n.learnCommitted, Mute: n.inDoubt, Applied: n.machine.AppliedIndex,
 		WriteTime: n.writeTime,
 		Dial: func(ctx context.Context, address string) (*transport.Conn, error) {
 			return n.peers.Dial(ctx, transport.KindForward, address)
@@ -207,26 +207,20 @@ func (n *Node) raftOptions() storage.RaftOptions {
 
 // start starts the background goroutines. All of them end with n.ctx.
 func (n *Node) start() {
-	n.background.Go(func() { n.leadership.Run(n.ctx) })
-	n.background.Go(func() { n.link.Run(n.ctx) })
+	n.background.Go(func() { n.leadership.Run(n.routeCommands, n.catchUp, n.watchAddresses, n.replaceDead) })
 	n.background.Go(func() { n.link.Maintain(n.ctx) })
 	n.background.Go(func() { n.watchArrivals(n.ctx) })
-	n.background.Go(func() { n.catchUp(n.ctx) })
 	n.background.Go(func() { n.takeSnapshots(n.ctx) })
 	n.background.Go(func() { n.machine.SettleDoubts(n.ctx, n.otherVoters()) })
 	n.background.Go(func() { n.machine.Audit(n.ctx, n.otherVoters()) })
 	n.background.Go(func() { n.watchDisk(n.ctx) })
 	n.background.Go(func() { n.avoidSlowLeader(n.ctx) })
 	n.background.Go(func() { n.watchCertificate(n.ctx) })
-	n.background.Go(func() { n.watchAddresses(n.ctx) })
 	n.background.Go(func() { n.succeedLeaders(n.ctx) })
 	if n.cfg.AutoFinalize {
 		n.background.Go(func() { n.autoFinalize(n.ctx) })
 	}
 	n.background.Go(n.accept)
-	if n.cfg.ReplaceDeadAfter > 0 {
-		n.background.Go(func() { n.replaceDead(n.ctx) })
-	}
 	if n.gossip != nil {
 		n.background.Go(func() { n.gossip.Run(n.ctx) })
 	}
@@ -247,14 +241,13 @@ func (n *Node) newProposer() *leader.Proposer {
 	})
 }
 
-// destination returns where this node's commands go now.
-func (n *Node) destination() forward.Destination {
-	current := n.leadership.Current()
-	to := forward.Destination{ID: current.ID, Address: current.Address, Changed: current.Changed}
+// routeCommands is the leader.Dependent that sends this node's commands to the leader.
+func (n *Node) routeCommands(ctx context.Context, current *leader.Leader) {
+	to := forward.Destination{ID: current.ID, Address: current.Address}
 	if current.Proposer != nil {
 		to.Local = current.Proposer.Inbox
 	}
-	return to
+	n.link.Run(ctx, to)
 }
 
 // proposeFor adds commands of another node to the inbox. It returns false if this node does not
@@ -276,39 +269,36 @@ func (n *Node) tellCommitted(at fsm.Index, term fsm.Term) {
 // caller's term: if this node loses and regains the leadership while an entry waits, the entry is
 // committed in the new term. That is why the entry contains the term of its proposer (T3). While this
 // node is in doubt about its state, it proposes nothing.
-func (n *Node) propose(entry []byte) (wait func() (leader.Committed, error)) {
+func (n *Node) propose(entry []byte) (wait func() (machine.Applied, error)) {
 	if err := n.awaitVerdict(); err != nil {
-		return func() (leader.Committed, error) { return leader.Committed{}, err }
+		return func() (machine.Applied, error) { return machine.Applied{}, err }
 	}
 	// raft may have ended in the middle of a write, and would never take it.
 	start, future := time.Now(), n.raft.Apply(entry, n.cfg.HeartbeatTimeout)
-	return func() (leader.Committed, error) { return n.committed(start, future) }
+	return func() (machine.Applied, error) { return n.committed(start, future) }
 }
 
 // committed waits for an entry that was proposed at start.
-func (n *Node) committed(start time.Time, future raft.ApplyFuture) (leader.Committed, error) {
+func (n *Node) committed(start time.Time, future raft.ApplyFuture) (machine.Applied, error) {
 	if err := future.Error(); err != nil {
 		if isRefused(err) {
 			n.counters.proposalsRetried.Add(1)
 			err = fmt.Errorf("%w: %w", leader.ErrRefused, err)
 		}
-		return leader.Committed{}, err
+		return machine.Applied{}, err
 	}
 	n.counters.proposals.observe(time.Since(start))
 	switch out := future.Response().(type) {
 	case *machine.Applied:
-		f, outcomes, costs := &out.Facts, out.Outcomes, out.Costs
-		// raft's log cache keeps the future, and with it the response, as long as the entry. With
+		// Raft's log cache retains the future, and with it the response, as long as the entry. With
 		// 10,000 sessions the outcomes would take 12 MB.
+		applied := *out
 		out.Outcomes, out.Costs = nil, nil
-		return leader.Committed{
-			Outcomes: outcomes, At: f.Applied, Term: f.Term, Before: out.Before, Now: f.Now, Chain: f.Chain, Due: f.Due, HasDue: f.HasDue, Awaited: f.Awaited,
-			Costs: costs,
-		}, nil
+		return applied, nil
 	case error:
-		return leader.Committed{}, out
+		return machine.Applied{}, out
 	default:
-		return leader.Committed{}, machine.ErrFailed
+		return machine.Applied{}, machine.ErrFailed
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -36,28 +37,16 @@ var errAwaitsBackup = errors.New("the cluster grants nothing before it has the b
 // errQuiet: a backup was restored a moment ago.
 var errQuiet = errors.New("a backup was restored: nothing is granted for a while, since clients of the old cluster may still believe that they hold their locks")
 
-// catchUp runs until ctx ends. After each change of the leader it does one linearizable read, so
-// that this node has applied everything that was acknowledged before. A founding node also waits
-// for its majority.
-func (n *Node) catchUp(ctx context.Context) {
-	for ctx.Err() == nil {
-		current := n.leadership.Current()
-		if current.ID != "" {
-			until, done := wait.Until(ctx, current.Changed)
-			_, err := n.readState(until, false)
-			formed := err == nil && n.awaitFormed(until)
-			done()
-			if err != nil {
-				wait.For(ctx, current.Changed, time.Second)
-			}
-			if !formed {
-				continue
-			}
+// catchUp is the leader.Dependent that makes the node ready. It performs one linearizable read,
+// after which this node has applied everything that earlier leaders acknowledged. A bootstrap node
+// also waits until a quorum of the initial members are voters.
+func (n *Node) catchUp(ctx context.Context, current *leader.Leader) {
+	for current.ID != "" && ctx.Err() == nil {
+		if _, err := n.readState(ctx, false); err != nil {
+			wait.For(ctx, nil, time.Second)
+		} else if n.awaitFormed(ctx) {
 			n.caughtUp.Store(current)
-		}
-		select {
-		case <-current.Changed:
-		case <-ctx.Done():
+			return
 		}
 	}
 }

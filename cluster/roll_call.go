@@ -56,7 +56,9 @@ func (n *Node) callRoll(ctx context.Context, addresses []string) (removed bool) 
 		})
 	}
 	calls.Wait()
-	n.lastRollCall.Store(now)
+	if ctx.Err() == nil { // a canceled poll says nothing about who is down
+		n.lastRollCall.Store(now)
+	}
 	return now.removed
 }
 

@@ -66,8 +66,8 @@ var layers = []layer{
 	{20, "jepsen/workload", nil},
 	{10, "jepsen/history", []string{"golang.org/x/sys/unix"}},
 
-	// A node, and within it what it is made of. The parts of level 35 do not import each
-	// other: the node brings them together.
+	// A node, and within it what it is made of. Parts of the same level do not import each
+	// other: the node connects them.
 	{40, "cluster", []string{"github.com/hashicorp/raft"}},
 	{38, "cluster/internal/membership", nil},
 	{38, "cluster/internal/replication", nil},
@@ -76,7 +76,7 @@ var layers = []layer{
 	{35, "cluster/internal/membership/bootstrap", nil},
 	{35, "cluster/internal/replication/forward", nil},
 	{35, "cluster/internal/membership/gossip", []string{"github.com/hashicorp/memberlist"}},
-	{35, "cluster/internal/replication/leader", []string{"github.com/hashicorp/raft"}},
+	{36, "cluster/internal/replication/leader", []string{"github.com/hashicorp/raft"}},
 	{35, "cluster/internal/replication/machine", []string{"github.com/hashicorp/raft"}},
 	{35, "cluster/internal/links/rafttransport", []string{"github.com/hashicorp/raft"}},
 	{35, "cluster/internal/disk/storage", []string{"github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb/v2", "go.etcd.io/bbolt"}},

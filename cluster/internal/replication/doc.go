@@ -8,5 +8,5 @@
 //   - machine runs on every node. It applies committed entries to the state machine (package fsm)
 //     and delivers responses and events.
 //
-// The three do not import each other; package cluster connects them.
+// Package cluster connects the three.
 package replication

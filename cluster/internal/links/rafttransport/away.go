@@ -23,8 +23,8 @@ import (
 // the attempt would end at what was then the last entry, or send a snapshot that has been replaced
 // since. raft reads the log again for the next attempt.
 
-// A contact is what this node remembers of a member to which it replicates.
-type contact struct {
+// A followerState is the leader's replication state for one member.
+type followerState struct {
 	back       chan struct{} // not nil after an attempt that has failed; closed when the member answers a heartbeat
 	hurried    uint64        // attempts do not wait until the log has this entry: see Hurry
 	installing time.Time     // when the member last said that it is installing a snapshot
@@ -45,29 +45,29 @@ const looksWhileAway = 100 * time.Millisecond
 // (raft#696). So attempts wait again only once the log has another entry: raft accepts them again.
 func (t *Transport) Hurry(id raft.ServerID) (ended func()) {
 	term, _, _ := t.layer.Leader()
-	t.layer.note(id, func(c *contact) {
+	t.layer.note(id, func(c *followerState) {
 		c.hurried, c.term = math.MaxUint64, term
 		c.release()
 	})
 	return func() {
 		next := t.layer.LastIndex() + 1
-		t.layer.note(id, func(c *contact) { c.hurried = next })
+		t.layer.note(id, func(c *followerState) { c.hurried = next })
 	}
 }
 
 // TimeoutNow implements raft.Transport. Only the term in which Hurry was called may ask for it: in
 // a later one, the successor would depose a leader that has nothing to do with the transfer.
 func (t *Transport) TimeoutNow(id raft.ServerID, at raft.ServerAddress, q *raft.TimeoutNowRequest, a *raft.TimeoutNowResponse) error {
-	return t.sender.TimeoutNow(id, at, t.layer.contact(id).term, q, a)
+	return t.sender.TimeoutNow(id, at, t.layer.follower(id).term, q, a)
 }
 
 // isHurried reports whether attempts do not wait for a member. last is the last index of the log.
-func (c *contact) isHurried(last uint64) bool { return last < c.hurried }
+func (c *followerState) isHurried(last uint64) bool { return last < c.hurried }
 
 // failed notes that a member has not answered an attempt.
 func (l *streamLayer) failed(id raft.ServerID) {
 	last := l.LastIndex()
-	l.note(id, func(c *contact) {
+	l.note(id, func(c *followerState) {
 		if c.back == nil && !c.isHurried(last) {
 			c.back = make(chan struct{})
 		}
@@ -75,27 +75,27 @@ func (l *streamLayer) failed(id raft.ServerID) {
 }
 
 // release ends the waiting for a member.
-func (c *contact) release() {
+func (c *followerState) release() {
 	if c.back != nil {
 		close(c.back)
 		c.back = nil
 	}
 }
 
-// contact returns what is known of a member.
-func (l *streamLayer) contact(id raft.ServerID) contact {
+// follower returns a copy of a member's replication state.
+func (l *streamLayer) follower(id raft.ServerID) followerState {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.contacts[id]
+	return l.followers[id]
 }
 
 // note changes what is known of a member.
-func (l *streamLayer) note(id raft.ServerID, change func(*contact)) {
+func (l *streamLayer) note(id raft.ServerID, change func(*followerState)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	c := l.contacts[id]
+	c := l.followers[id]
 	change(&c)
-	l.contacts[id] = c
+	l.followers[id] = c
 }
 
 // replicate makes one attempt to replicate to a member, as the leader of a term. If it has to wait
@@ -116,7 +116,7 @@ func (t *Transport) replicate(id raft.ServerID, term uint64, attempt func() erro
 // longer exists.
 func (t *Transport) awaitMember(id raft.ServerID, term uint64) error {
 	for waited := error(nil); ; waited = errBack {
-		back := t.layer.contact(id).back
+		back := t.layer.follower(id).back
 		if back == nil {
 			return waited
 		}

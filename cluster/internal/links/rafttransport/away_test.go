@@ -103,7 +103,7 @@ func TestMemberComesBack(t *testing.T) {
 		if waits = attempt(); isOver(waits) {
 			t.Error("the transfer has ended, and an attempt does not wait")
 		}
-		a.layer.note(placeOf("b").Server(), (*contact).release)
+		a.layer.note(placeOf("b").Server(), (*followerState).release)
 		<-waits
 
 		// Who no longer leads stops waiting, and so does a leader whose member was removed.

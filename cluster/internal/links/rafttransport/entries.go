@@ -71,7 +71,7 @@ const roomWaitMax = 30 * time.Second
 // away.go. After roomWaitMax raft gets the refusal: it may have another cause, which only a
 // snapshot mends.
 func (t *Transport) appendEntries(id raft.ServerID, at raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
-	if t.layer.contact(id).matched == q.PrevLogEntry || t.endsWithNoop(q) {
+	if t.layer.follower(id).matched == q.PrevLogEntry || t.endsWithNoop(q) {
 		t.fill(q)
 	}
 	send := func(q *raft.AppendEntriesRequest) error {
@@ -81,10 +81,10 @@ func (t *Transport) appendEntries(id raft.ServerID, at raft.ServerAddress, q *ra
 	for began := time.Now(); ; {
 		err := send(q)
 		if err == nil && a.Success {
-			t.layer.note(id, func(c *contact) { c.matched = q.PrevLogEntry + uint64(len(q.Entries)) })
+			t.layer.note(id, func(c *followerState) { c.matched = q.PrevLogEntry + uint64(len(q.Entries)) })
 			t.noteStored(id, q)
 		} else if err == nil && a.LastLog < q.PrevLogEntry { // raft sends what follows that entry next
-			t.layer.note(id, func(c *contact) { c.matched = a.LastLog })
+			t.layer.note(id, func(c *followerState) { c.matched = a.LastLog })
 		}
 		if err != nil || !notStored(q, a) || time.Since(began) > roomWaitMax {
 			return err
@@ -99,7 +99,7 @@ func (t *Transport) appendEntries(id raft.ServerID, at raft.ServerAddress, q *ra
 		if !wait.For(t.layer.ctx, nil, roomInterval) {
 			return raft.ErrTransportShutdown
 		}
-		c := t.layer.contact(id)
+		c := t.layer.follower(id)
 		if _, member := t.layer.Locate(id); !member || c.isHurried(t.layer.LastIndex()) {
 			return errNotStored
 		}

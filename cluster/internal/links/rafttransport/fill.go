@@ -61,5 +61,5 @@ func (t *Transport) endsWithNoop(q *raft.AppendEntriesRequest) bool {
 
 // isLevel reports whether a member has all entries but those of one message, as far as this node knows.
 func (t *Transport) isLevel(id raft.ServerID) bool {
-	return t.layer.LastIndex() <= t.layer.contact(id).matched+fillEntries
+	return t.layer.LastIndex() <= t.layer.follower(id).matched+fillEntries
 }

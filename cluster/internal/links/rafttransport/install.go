@@ -132,7 +132,7 @@ func isHeartbeat(q *raft.AppendEntriesRequest) bool {
 func (t *Transport) InstallSnapshot(id raft.ServerID, at raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, data io.Reader) error {
 	err := t.replicate(id, q.Term, func() error { return t.sender.InstallSnapshot(id, at, q, a, data) })
 	if err == nil && a.Success {
-		t.layer.note(id, func(c *contact) { c.matched = q.LastLogIndex })
+		t.layer.note(id, func(c *followerState) { c.matched = q.LastLogIndex })
 	}
 	return err
 }
@@ -153,7 +153,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, at raft.ServerAddress, q *ra
 	if err != nil {
 		return err
 	}
-	t.layer.note(id, func(c *contact) {
+	t.layer.note(id, func(c *followerState) {
 		c.release()
 		if !a.Success && a.Term == q.Term {
 			c.installing = time.Now()

@@ -175,16 +175,16 @@ type streamLayer struct {
 	start   time.Time
 	stalled atomic.Int64 // when the disk was last seen to stall: nanoseconds since start
 
-	mu       sync.Mutex // guards the fields below
-	open     map[*raftStream]struct{}
-	contacts map[raft.ServerID]contact
+	mu        sync.Mutex // guards the fields below
+	open      map[*raftStream]struct{}
+	followers map[raft.ServerID]followerState
 }
 
 var _ raft.StreamLayer = (*streamLayer)(nil)
 
 func newStreamLayer(o Options) *streamLayer {
 	l := &streamLayer{
-		Options: o, start: time.Now(), incoming: make(chan net.Conn, raftBacklog), open: make(map[*raftStream]struct{}), contacts: make(map[raft.ServerID]contact),
+		Options: o, start: time.Now(), incoming: make(chan net.Conn, raftBacklog), open: make(map[*raftStream]struct{}), followers: make(map[raft.ServerID]followerState),
 	}
 	l.elections = newElections(o.HeartbeatTimeout, o.VoteTimeout, o.SetElectionTimeout)
 	l.ctx, l.cancel = context.WithCancel(context.Background())
@@ -310,7 +310,7 @@ func (s *raftStream) Write(b []byte) (written int, err error) {
 func (s *raftStream) Read(b []byte) (int, error) {
 	for {
 		n, err := s.Conn.Read(b)
-		if !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(s.layer.contact(s.peer).installing) >= s.layer.Timeout && !s.layer.elections.awaits(s.peer) {
+		if !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(s.layer.follower(s.peer).installing) >= s.layer.Timeout && !s.layer.elections.awaits(s.peer) {
 			if err != nil {
 				s.layer.Lost(s.peer)
 			}

@@ -52,9 +52,7 @@ type Options struct {
 	OnCommitted func(Committed)
 	// Mute tells whether this node must answer nobody now: outcomes of the leader are then dropped.
 	// Their commands stay pending.
-	Mute func() bool
-	// Leader returns the current destination of commands.
-	Leader           func() Destination
+	Mute             func() bool
 	Dial             func(ctx context.Context, address string) (*transport.Conn, error)
 	Applied          func() fsm.Index     // the last entry that this node has applied
 	WriteTime        func() time.Duration // of a write to its log at present; 0 is not known
@@ -63,47 +61,36 @@ type Options struct {
 	Log              func(msg string, args ...any)
 }
 
-// A Destination is where commands go until the leader changes.
+// A Destination is a leader to send commands to.
 type Destination struct {
-	ID, Address string // of the leader; "" if none is known
-	// Local is this node's inbox if it leads, else nil.
-	Local   Sender
-	Changed <-chan struct{} // closed when the leader changes
+	ID, Address string // empty if no leader is known
+	Local       Sender // this node's inbox if it leads, otherwise nil
 }
 
 func NewLink(o Options) *Link { return &Link{Options: o} }
 
-// Run keeps the link to the current leader until ctx ends.
-func (l *Link) Run(ctx context.Context) {
-	failures := 0
-	for ctx.Err() == nil {
-		at := l.Leader()
-		if at.ID != "" && at.Local == nil {
-			if l.streamTo(ctx, at) {
-				failures = 0
-			} else {
-				failures++
-			}
-			wait.For(ctx, at.Changed, min(redialMax, redialMin<<min(failures, 10)))
-			continue
-		}
-		failures = 0
-		if at.Local != nil {
-			l.Pending.SetRoute(at.Local)
-		}
-		select {
-		case <-at.Changed:
-		case <-ctx.Done():
-		}
+// Run routes this node's commands to one leader until ctx ends, and reconnects whenever the stream
+// breaks. It returns immediately if no leader is known. Calls must not overlap.
+func (l *Link) Run(ctx context.Context, to Destination) {
+	if to.Local != nil {
+		l.Pending.SetRoute(to.Local)
+		<-ctx.Done()
 		l.Pending.SetRoute(nil)
+		return
+	}
+	for failures := 0; to.ID != "" && ctx.Err() == nil; {
+		if l.streamTo(ctx, to) {
+			failures = 0
+		} else {
+			failures++
+		}
+		wait.For(ctx, nil, min(redialMax, redialMin<<min(failures, 10)))
 	}
 }
 
-// streamTo opens a stream to the leader and serves it until it breaks or the leader changes. It
-// returns false if the leader could not be reached.
+// streamTo opens a stream to the leader and serves it until it breaks or ctx ends. It returns false
+// if the leader was unreachable.
 func (l *Link) streamTo(ctx context.Context, at Destination) bool {
-	ctx, done := wait.Until(ctx, at.Changed)
-	defer done()
 	conn, err := l.Dial(ctx, at.Address)
 	if err != nil {
 		if ctx.Err() == nil {

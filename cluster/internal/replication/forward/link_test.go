@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -21,7 +22,7 @@ type testLeader struct {
 	*Link
 	mu    sync.Mutex
 	at    Destination
-	over  chan struct{} // the destination's Changed
+	over  chan struct{} // closed when the leader changes
 	dials []string
 	ends  []*acceptedStream
 	err   error  // returned by the next dials
@@ -45,7 +46,7 @@ func newTestLeader(heartbeatTimeout time.Duration) *testLeader {
 	f.elect("l")
 	now := clustertest.Clock()
 	f.Link = NewLink(Options{
-		Pending: New(now), OnEvents: func(all []fsm.Outcome) { f.events = append(f.events, all...) }, OnTime: func(term fsm.Term, now fsm.Instant) { f.term, f.time = term, now }, Leader: f.leader, Dial: f.answer,
+		Pending: New(now), OnEvents: func(all []fsm.Outcome) { f.events = append(f.events, all...) }, OnTime: func(term fsm.Term, now fsm.Instant) { f.term, f.time = term, now }, Dial: f.answer,
 		OnCommitted: func(c Committed) { f.known = append(f.known, c) },
 		Log:         func(string, ...any) {}, Now: now, HeartbeatTimeout: heartbeatTimeout,
 		Applied: func() fsm.Index { return 7 }, WriteTime: func() time.Duration { return 0 }, Mute: func() bool { return f.mute },
@@ -53,10 +54,10 @@ func newTestLeader(heartbeatTimeout time.Duration) *testLeader {
 	return f
 }
 
-func (f *testLeader) leader() Destination {
+func (f *testLeader) leader() (Destination, <-chan struct{}) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.at
+	return f.at, f.over
 }
 
 func (f *testLeader) elect(id string) {
@@ -64,7 +65,7 @@ func (f *testLeader) elect(id string) {
 	defer f.mu.Unlock()
 	close(f.over)
 	f.peer, f.over = id, make(chan struct{})
-	f.at = Destination{ID: id, Address: id + ":1", Changed: f.over}
+	f.at = Destination{ID: id, Address: id + ":1"}
 }
 
 func (f *testLeader) answer(_ context.Context, address string) (*transport.Conn, error) {
@@ -112,7 +113,15 @@ func (f *testLeader) last() (n int, end acceptedStream) {
 func (f *testLeader) start() func() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var parts sync.WaitGroup
-	parts.Go(func() { f.Run(ctx) })
+	parts.Go(func() {
+		for ctx.Err() == nil {
+			to, changed := f.leader()
+			term, done := wait.Until(ctx, changed)
+			f.Run(term, to)
+			<-term.Done()
+			done()
+		}
+	})
 	parts.Go(func() { f.Maintain(ctx) })
 	synctest.Wait() // until the stream is open or has failed
 	return func() {

@@ -14,42 +14,67 @@ import (
 // raft still says that this node leads.
 const takeoverRetryAfter = 50 * time.Millisecond
 
-// A Leader is the current leader, as this node knows it. It never changes: for a new leader there
-// is a new value, and Changed of the old one is closed.
+// A Leader is an immutable record of who leads, as far as this node knows. Each change creates a
+// new value, so comparing pointers shows whether the leader has changed in between.
 type Leader struct {
-	ID, Address string    // "" if no leader is known
-	Since       time.Time // when this node learned of it
-	Proposer    *Proposer // not nil while this node leads
-	Changed     chan struct{}
+	ID, Address string        // empty if no leader is known
+	Since       time.Time     // when this node learned of the leader
+	Proposer    *Proposer     // non-nil if this node leads
+	Changed     chan struct{} // closed when a new Leader replaces this one
+
+	ctx    context.Context
+	cancel context.CancelFunc
 }
 
-// A Leadership follows raft's leadership. raft reports gains and losses on a channel on which its
-// main loop blocks, so one goroutine does nothing but receive from it. raft may report a gain
-// without the loss before it. So every gain begins a new proposer, with its own inbox, clock and
-// takeover.
-type Leadership struct {
-	self, address string
-	leader        func() (id, address string) // raft's view
-	NewProposer   func() *Proposer
-	OnEnd         func() // called when a proposer has ended and its waiting commands are discarded
+// Context returns a context that is canceled when the leader changes or the node stops.
+func (l *Leader) Context() context.Context { return l.ctx }
 
-	mu              sync.Mutex // guards the fields below
-	current         *Leader    // with a proposer while raft says that this node leads
+// A Dependent is a task that belongs to one Leader, such as the stream to that leader. It must
+// return once ctx, the Leader's context, is canceled, and may return earlier.
+type Dependent func(ctx context.Context, current *Leader)
+
+// A Leadership is the node's only source of who leads. On each change it
+//
+//  1. stops the old proposer, and creates a new one if this node now leads;
+//  2. cancels the old Leader's context, which ends the dependents' tasks and the reads in flight;
+//  3. notifies the dependents, in the order in which they were passed to Run;
+//  4. closes the old Leader's Changed channel, which the client protocols and embedding
+//     applications subscribe to.
+//
+// No step waits for a dependent, because Raft's main loop blocks until its notification is received.
+// Raft can report a gain without the preceding loss, so every gain creates a new proposer with its
+// own inbox, clock and takeover.
+type Leadership struct {
+	ctx           context.Context // the node's
+	self, address string
+	leader        func() (id, address string) // Raft's view
+	NewProposer   func() *Proposer
+	OnEnd         func() // called after a proposer has ended and its inbox is discarded
+
+	mu              sync.Mutex      // guards the fields below
+	current         *Leader         // has a proposer while Raft reports that this node leads
+	dependents      []chan struct{} // capacity 1 each, in notification order
 	stopped         bool
 	lastLeaderID    string
-	changes         uint64        // how often the leader has changed
-	running         *Proposer     // the proposer that runs now
-	uncountedBefore time.Duration // uncounted time of all proposers before it
+	changes         uint64        // number of leader changes
+	running         *Proposer     // the proposer that is running
+	uncountedBefore time.Duration // uncounted time of all earlier proposers
 
 	next chan *Proposer // capacity 1; the newest proposer, to be run next
 }
 
-func NewLeadership(self, address string, leader func() (id, address string)) *Leadership {
-	return &Leadership{
-		self: self, address: address, leader: leader,
-		current: &Leader{Since: time.Now(), Changed: make(chan struct{})},
-		next:    make(chan *Proposer, 1),
-	}
+// NewLeadership returns a Leadership that knows no leader yet. Canceling ctx ends Run and the
+// context of every Leader.
+func NewLeadership(ctx context.Context, self, address string, leader func() (id, address string)) *Leadership {
+	l := &Leadership{ctx: ctx, self: self, address: address, leader: leader, next: make(chan *Proposer, 1)}
+	l.current = l.newLeader("", "", nil)
+	return l
+}
+
+func (l *Leadership) newLeader(id, address string, proposer *Proposer) *Leader {
+	next := &Leader{ID: id, Address: address, Since: time.Now(), Proposer: proposer, Changed: make(chan struct{})}
+	next.ctx, next.cancel = context.WithCancel(l.ctx)
+	return next
 }
 
 // Current returns the current leader. It never blocks for long.
@@ -114,21 +139,25 @@ func (l *Leadership) Publish() {
 }
 
 func (l *Leadership) publishLocked(proposer *Proposer) {
-	next := &Leader{Since: time.Now(), Proposer: proposer, Changed: make(chan struct{})}
-	if proposer != nil {
-		next.ID, next.Address = l.self, l.address
-	} else if id, address := l.leader(); id != l.self { // else: just deposed, or about to be told
-		next.ID, next.Address = id, address
+	id, address := l.self, l.address
+	if proposer == nil {
+		if id, address = l.leader(); id == l.self { // just deposed, or the gain is not reported yet
+			id, address = "", ""
+		}
 	}
 	old := l.current
-	if next.ID == old.ID && next.Address == old.Address && next.Proposer == old.Proposer {
+	if id == old.ID && address == old.Address && proposer == old.Proposer {
 		return
 	}
-	if next.ID != "" && next.ID != l.lastLeaderID {
+	if id != "" && id != l.lastLeaderID {
 		l.changes++
-		l.lastLeaderID = next.ID
+		l.lastLeaderID = id
 	}
-	l.current = next
+	l.current = l.newLeader(id, address, proposer)
+	old.cancel()
+	for _, changed := range l.dependents {
+		wait.Wake(changed)
+	}
 	close(old.Changed)
 }
 
@@ -138,14 +167,39 @@ func (l *Leadership) endProposer(p *Proposer) {
 	l.OnEnd()
 }
 
-// Run runs the proposers one after the other, never two at a time, until ctx ends.
-func (l *Leadership) Run(ctx context.Context) {
+// Run runs the proposers, one at a time, and the dependents until the node's context is canceled.
+func (l *Leadership) Run(dependents ...Dependent) {
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	for _, d := range dependents {
+		changed := make(chan struct{}, 1)
+		l.mu.Lock()
+		l.dependents = append(l.dependents, changed)
+		l.mu.Unlock()
+		tasks.Go(func() { l.runDependent(d, changed) })
+	}
 	for {
 		select {
 		case p := <-l.next:
 			l.runProposer(p)
-		case <-ctx.Done():
+		case <-l.ctx.Done():
 			return
+		}
+	}
+}
+
+// runDependent calls d at most once per Leader, and never concurrently. A dependent that is slow to
+// return delays only itself, and skips the leaders that came and went in the meantime.
+func (l *Leadership) runDependent(d Dependent, changed <-chan struct{}) {
+	var last *Leader
+	for l.ctx.Err() == nil {
+		if current := l.Current(); current != last {
+			last = current
+			d(current.ctx, current)
+		}
+		select {
+		case <-changed:
+		case <-l.ctx.Done():
 		}
 	}
 }

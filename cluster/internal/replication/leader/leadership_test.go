@@ -3,6 +3,7 @@ package leader
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -29,9 +30,11 @@ type testLeadership struct {
 	cancel    context.CancelFunc
 }
 
-func newTestLeadership(t *testing.T) *testLeadership {
+func newTestLeadership(t *testing.T, dependents ...Dependent) *testLeadership {
 	c := &testLeadership{t: t, gains: make(chan bool), moved: make(chan raft.Observation, 1), over: make(chan struct{})}
-	c.Leadership = NewLeadership("me", "me:1", func() (string, string) {
+	var ctx context.Context
+	ctx, c.cancel = context.WithCancel(context.Background())
+	c.Leadership = NewLeadership(ctx, "me", "me:1", func() (string, string) {
 		if c.leader == "" {
 			return "", ""
 		}
@@ -45,10 +48,8 @@ func newTestLeadership(t *testing.T) *testLeadership {
 		c.proposers = append(c.proposers, r)
 		return r.Proposer
 	}
-	var ctx context.Context
-	ctx, c.cancel = context.WithCancel(context.Background())
 	c.parts.Go(func() { c.Watch(c.gains, c.moved, c.over) })
-	c.parts.Go(func() { c.Run(ctx) })
+	c.parts.Go(func() { c.Run(dependents...) })
 	return c
 }
 
@@ -185,6 +186,35 @@ func TestCurrentLeaderFollowsRaft(t *testing.T) {
 		c.setLeading(true)
 		if c.Current().Proposer != nil {
 			t.Error("a proposer after the end")
+		}
+	})
+}
+
+// A dependent runs once per leader, with a context that ends with that leader. One that is slow to
+// return delays no other dependent, and continues with the latest leader.
+func TestDependents(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var prompt, slow []string
+		release := make(chan struct{})
+		c := newTestLeadership(t,
+			func(_ context.Context, l *Leader) { slow = append(slow, l.ID); <-release },
+			func(ctx context.Context, l *Leader) { prompt = append(prompt, l.ID); <-ctx.Done() },
+		)
+		synctest.Wait()
+		for _, id := range []string{"a", "a", "b"} {
+			c.leader = id
+			c.moved <- raft.Observation{}
+			synctest.Wait()
+		}
+		close(release)
+		synctest.Wait()
+		if !slices.Equal(prompt, []string{"", "a", "b"}) || !slices.Equal(slow, []string{"", "b"}) {
+			t.Errorf("the prompt dependent ran for %q, the slow one for %q", prompt, slow)
+		}
+		last := c.Current()
+		c.close()
+		if last.Context().Err() == nil {
+			t.Error("the leader's context outlives the node")
 		}
 	})
 }

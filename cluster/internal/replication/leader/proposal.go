@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
+	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/wait"
 )
@@ -29,7 +30,7 @@ type proposal struct {
 	queues []*queue      // from which each came, unless all came from the inbox
 	at     time.Duration // when it was proposed for the first time
 	over   chan struct{} // capacity 1: done or err is set
-	done   Committed
+	done   machine.Applied
 	err    error
 }
 
@@ -119,7 +120,7 @@ func (p *Proposer) finish() error {
 		return e.err
 	}
 	p.progress.end()
-	if e.done.At > p.last.At {
+	if e.done.Applied > p.last.Applied {
 		p.last = e.done
 	}
 	awaited := e.done.Awaited
@@ -127,9 +128,9 @@ func (p *Proposer) finish() error {
 		awaited = awaited || it.read && it.origin != nil // it is answered when its own node applies the entry
 	}
 	if awaited {
-		p.OnAwaited(e.done.At, e.done.Term)
+		p.OnAwaited(e.done.Applied, e.done.Term)
 	}
-	p.returnOutcomes(e.done.At, e.done.Outcomes, e.items)
+	p.returnOutcomes(e.done.Applied, e.done.Outcomes, e.items)
 	p.queues.settle(e)
 	clear(e.items) // so that origins can be freed
 	clear(e.queues)
@@ -159,7 +160,7 @@ func (p *Proposer) awaitAll() {
 // insist proposes an entry again as long as raft refuses it without ending the leadership, as it
 // does during a failed transfer of the leadership. refused is the result of the first attempt. seal
 // is called for each attempt, so that the stamp is always fresh.
-func (p *Proposer) insist(refused error, seal func() []byte) (done Committed, err error) {
+func (p *Proposer) insist(refused error, seal func() []byte) (done machine.Applied, err error) {
 	since := p.Now() // the refusal may be old: the entry before this one was awaited first
 	for err = refused; errors.Is(err, ErrRefused); done, err = p.Propose(seal())() {
 		if p.Writing() {
@@ -167,10 +168,10 @@ func (p *Proposer) insist(refused error, seal func() []byte) (done Committed, er
 		}
 		if lasts := p.Now() - since; lasts > refusedMax*p.HeartbeatTimeout {
 			p.Fail(fmt.Errorf("%w: refused for %v: %w", failure.ErrStuck, lasts, err))
-			return Committed{}, err
+			return machine.Applied{}, err
 		}
 		if !wait.For(p.ctx, nil, retryAfter) {
-			return Committed{}, errDeposed
+			return machine.Applied{}, errDeposed
 		}
 	}
 	return done, err

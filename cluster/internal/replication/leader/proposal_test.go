@@ -114,8 +114,8 @@ func TestRefusedBeforeTheNextEntry(t *testing.T) {
 		if !slices.Equal(seqs, []fsm.Seq{3, 2}) || len(s.received()) != 2 {
 			t.Errorf("committed %v; %d answers", seqs, len(s.received()))
 		}
-		if r.last.At != r.machine.Facts().Applied {
-			t.Errorf("the last entry is %d, not %d", r.last.At, r.machine.Facts().Applied)
+		if r.last.Applied != r.machine.Facts().Applied {
+			t.Errorf("the last entry is %d, not %d", r.last.Applied, r.machine.Facts().Applied)
 		}
 		r.end()
 	})

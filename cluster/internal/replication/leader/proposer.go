@@ -26,6 +26,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -51,13 +52,13 @@ type Proposer struct {
 	progress progress
 
 	// Used by the proposing goroutine only:
-	inFlight       []*proposal   // the entries that raft has, the oldest first
-	spare          []*proposal   // to be used again
-	sizes          [2]int        // commands of the last two entries
-	last           Committed     // the last entry
-	arrived        batch         // commands taken from the inbox for the next entry
-	queues         queues        // commands for which an entry had no room or no time
-	lastSweep      time.Duration // when an entry was last proposed only because something was due
+	inFlight       []*proposal     // the entries that raft has, the oldest first
+	spare          []*proposal     // to be used again
+	sizes          [2]int          // commands of the last two entries
+	last           machine.Applied // the last entry
+	arrived        batch           // commands taken from the inbox for the next entry
+	queues         queues          // commands for which an entry had no room or no time
+	lastSweep      time.Duration   // when an entry was last proposed only because something was due
 	sessionOrigins map[fsm.SessionID]origin
 }
 
@@ -71,7 +72,7 @@ type Options struct {
 	}
 	// Propose gives an entry to raft, which keeps their order. The function that it returns waits until
 	// the entry is committed and applied here. After ErrRefused it may be proposed again.
-	Propose func(entry []byte) (wait func() (Committed, error))
+	Propose func(entry []byte) (wait func() (machine.Applied, error))
 	// Writing reports whether the storage of this node is writing. raft might take no entry until that is done.
 	Writing          func() bool
 	Now              func() time.Duration
@@ -90,21 +91,6 @@ type Options struct {
 	// OnFull is called for each command or frame that is refused for lack of room.
 	OnFull func()
 	Logger *slog.Logger
-}
-
-// A Committed is an entry that was committed and applied here, with its outcomes.
-type Committed struct {
-	Outcomes []fsm.Outcome
-	At       fsm.Index
-	Term     fsm.Term    // of the entry
-	Before   fsm.Term    // of the last entry before it that was more than a takeover
-	Now      fsm.Instant // machine time
-	Chain    fsm.Check
-	Due      fsm.Instant // an entry at this time has something to expire
-	HasDue   bool
-	Awaited  bool // clients wait until other nodes have applied it
-
-	Costs []int // see fsm.State.Costs
 }
 
 // ErrRefused: raft did not accept the entry into its log. This node may still be the leader.

@@ -73,12 +73,12 @@ func newTestProposer(t *testing.T, now func() time.Duration) *testProposer {
 	return r
 }
 
-func (r *testProposer) propose(entry []byte) func() (Committed, error) {
+func (r *testProposer) propose(entry []byte) func() (machine.Applied, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	before, over := r.before, make(chan struct{})
 	r.before = over
-	return func() (Committed, error) {
+	return func() (machine.Applied, error) {
 		defer close(over)
 		if before != nil {
 			<-before
@@ -87,32 +87,28 @@ func (r *testProposer) propose(entry []byte) func() (Committed, error) {
 	}
 }
 
-func (r *testProposer) commitEntry(b []byte) (Committed, error) {
+func (r *testProposer) commitEntry(b []byte) (machine.Applied, error) {
 	r.mu.Lock()
 	gate := r.gate
 	r.mu.Unlock()
 	if err := gate(); err != nil {
-		return Committed{}, err
+		return machine.Applied{}, err
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var e fsm.Entry
 	if err := fsm.DecodeEntry(b, &e); err != nil {
-		return Committed{}, err
+		return machine.Applied{}, err
 	}
 	r.entries = append(r.entries, e)
 	r.index++
 	switch out := r.machine.Apply(&raft.Log{Index: r.index, Term: r.term, Data: b}).(type) {
 	case *machine.Applied:
-		f := out.Facts
-		return Committed{
-			Outcomes: out.Outcomes, At: f.Applied, Term: f.Term, Before: out.Before, Now: f.Now, Chain: f.Chain, Due: f.Due, HasDue: f.HasDue, Awaited: f.Awaited,
-			Costs: out.Costs,
-		}, nil
+		return *out, nil
 	case error:
-		return Committed{}, out
+		return machine.Applied{}, out
 	}
-	return Committed{}, errors.New("nothing came of it")
+	return machine.Applied{}, errors.New("nothing came of it")
 }
 
 func (r *testProposer) start() { go func() { r.over <- r.run() }() }

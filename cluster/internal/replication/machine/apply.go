@@ -14,8 +14,8 @@ import (
 
 // An Applied is what Apply returns to the proposer of an entry.
 type Applied struct {
+	Facts
 	Outcomes []fsm.Outcome
-	Facts    Facts
 	Before   fsm.Term // of the last entry before that was more than a takeover; 0 if that came with a snapshot
 
 	Costs []int // see fsm.State.Costs
