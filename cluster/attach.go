@@ -49,7 +49,7 @@ func (n *Node) Subscribe(a backend.Attachment, onEvent func(*fsm.Outcome) bool, 
 		answer(err)
 		return func() {}
 	}
-	n.Submit(c, func(r fsm.Result, err error) { answer(n.attached(sub, r, err)) })
+	n.Submit(c, func(_ fsm.Key, r fsm.Result, err error) { answer(n.attached(sub, r, err)) })
 	return func() { n.subs.Remove(sub) }
 }
 

@@ -91,7 +91,9 @@ func (n *Node) finish(d *call) (fsm.Result, error) {
 // returns, with what Do would return. It is called by the goroutine that receives the answer, so
 // it must neither block nor call the node. There is no timeout: while there is no leader, the
 // command waits. c's slices must not be changed afterwards.
-func (n *Node) Submit(c fsm.Command, answer func(fsm.Result, error)) {
+func (n *Node) Submit(c fsm.Command, respond func(fsm.Key, fsm.Result, error)) {
+	key := c.Key()
+	answer := func(r fsm.Result, err error) { respond(key, r, err) }
 	if ofNodes(c.Op) {
 		answer(fsm.Result{}, errNotForCallers)
 		return

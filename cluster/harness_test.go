@@ -424,7 +424,7 @@ type submission struct {
 
 func (w *testCluster) submit(at *testNode, c fsm.Command) *submission {
 	a := &submission{w: w}
-	at.Submit(c, func(r fsm.Result, err error) {
+	at.Submit(c, func(_ fsm.Key, r fsm.Result, err error) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		a.received = append(a.received, answered{r, err})

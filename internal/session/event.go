@@ -30,7 +30,7 @@ func (s *Session) attach() (<-chan fsm.Outcome, error) {
 		case final(err), s.isShutOut(err):
 			return nil, err
 		}
-		if !wait.For(s.ctx, nil, backend.PauseAfter(nil, n)) {
+		if !wait.For(s.ctx, nil, min(backend.PauseAfter(err, n), s.ttl/renewShare)) {
 			return nil, s.cause()
 		}
 	}

@@ -153,6 +153,7 @@ var layers = []layer{
 	{5, "lockapi/admin", nil},
 	// Whoever is given a logger.
 	{2, "internal/logqueue", nil},
+	{9, "internal/pending", nil},
 	{0, "internal/wait", nil},
 	{2, "fsm", []string{"github.com/google/btree"}},
 	{1, "fsm/keyspace", []string{"github.com/google/btree"}},

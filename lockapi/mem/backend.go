@@ -77,7 +77,10 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 }
 
 // Submit is Do with a callback: answer is called once, before Submit returns.
-func (b *Backend) Submit(c fsm.Command, answer func(fsm.Result, error)) { answer(b.do(c)) }
+func (b *Backend) Submit(c fsm.Command, respond func(fsm.Key, fsm.Result, error)) {
+	r, err := b.do(c)
+	respond(c.Key(), r, err)
+}
 
 func (b *Backend) do(c fsm.Command) (fsm.Result, error) {
 	if c.HasSecret() {

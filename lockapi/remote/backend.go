@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -28,7 +29,7 @@ type Backend struct {
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
 	work    sync.WaitGroup // all goroutines
-	calls   sync.Pool      // of *call
+	waiters pending.Waiters
 
 	openSlots chan struct{} // limits the opens under way
 
@@ -36,7 +37,8 @@ type Backend struct {
 	// never held during I/O. The goroutines of a link lock it once per frame.
 	mu          sync.Mutex
 	closed      bool
-	inflight    map[fsm.Key]*call // the first call of each unanswered command
+	pending     pending.Table[callState]
+	encoded     []byte // see encode
 	sessions    map[fsm.SessionID]*session
 	pruneAt     int           // with so many sessions, remove those not in use
 	link        *link         // where commands are sent; nil while there is none
@@ -65,7 +67,7 @@ func Open(endpoints []string, o Options) (*Backend, error) {
 func newBackend(known *addressBook, o Options) *Backend {
 	b := &Backend{
 		options: o, log: o.Logger, book: known,
-		inflight: make(map[fsm.Key]*call), sessions: make(map[fsm.SessionID]*session),
+		sessions:    make(map[fsm.SessionID]*session),
 		openSlots:   make(chan struct{}, opensMax),
 		linkChanged: make(chan struct{}), pruneAt: sessionsKept,
 	}
@@ -75,7 +77,6 @@ func newBackend(known *addressBook, o Options) *Backend {
 		}
 		b.options.Dial = dialTCP
 	}
-	b.calls.New = func() any { return &call{ready: make(chan struct{}, 1)} }
 	b.attachNonce.Hi = rand.Uint64()
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.work.Go(b.run)
@@ -98,19 +99,15 @@ func (b *Backend) Close() error {
 	b.mu.Lock()
 	first := !b.closed
 	b.closed = true
-	var woken []*call
-	for _, a := range b.inflight {
-		err := error(backend.ErrClosed)
-		if a.mayHaveEffect() {
-			err = fmt.Errorf("%w: %w", backend.ErrUnknown, backend.ErrClosed)
-		}
-		woken = b.complete(a, fsm.Result{}, err, woken)
+	var out pending.Responses
+	for a := range b.pending.All() {
+		b.fail(a, backend.ErrClosed, &out)
 	}
 	for _, s := range b.sessions {
 		s.closeReaders()
 	}
 	b.mu.Unlock()
-	wake(woken)
+	out.Deliver()
 	b.cancel()
 	b.work.Wait()
 	if first && b.options.credentials != nil {

@@ -2,62 +2,46 @@ package remote
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// errNumberInUse: a caller uses the number of another command. The machine would end the
-// session for it, so the second command is not sent.
-var errNumberInUse = fmt.Errorf("%w: another command with the same number is under way", backend.ErrInvalid)
+// A call is a command that is waiting for its response.
+type call = pending.Command[callState]
 
-// A call is one caller's wait for the answer to a command. If several callers wait for the same
-// command, the first call has its state, and lists the others. Calls are pooled.
-type call struct {
-	commandState
-	key fsm.Key
-	// session is the one that the command belongs to; nil for opens, resumes and attaches.
-	// prev and next list the session's commands.
-	session    *session
-	prev, next *call
-	nextWaiter *call   // the next caller that waits for the same answer
-	reader     *reader // gets the session's events, if the command is an Attach
+type callState struct {
+	session    *session // nil for an open, resume or attach
+	prev, next *call    // in the session's list
+	reader     *reader  // receives the session's events if the command is an attach
 
-	done   bool // result and err are set, and ready is about to be
-	result fsm.Result
-	err    error
-	ready  chan struct{} // capacity 1
+	started time.Duration // when the first caller submitted the command, by clock
+	sentOn  *link         // where the response is expected; nil if the command must be sent or resent
+	sentAt  linkTime
+	unknown bool // an earlier attempt may have taken effect
 }
 
-// commandState is what is known of an unanswered command. When the first caller gives up, the
-// next one inherits it. Without unknown, say, that one might be told later that the command
-// certainly has no effect.
-type commandState struct {
-	command  fsm.Command
-	started  time.Duration // when the first caller asked for it, by clock
-	sentOn   *link         // where it waits for its answer; nil if it must be sent (again)
-	sentAt   linkTime
-	unknown  bool                   // it was sent before, and may have taken effect then
-	overload *backend.OverloadError // why a node refused it; it will be sent again
-}
+// mayHaveEffect reports whether the command may have taken effect.
+func (s *callState) mayHaveEffect() bool { return s.sentOn != nil || s.unknown }
 
-// mayHaveEffect tells whether the command may have taken effect, though no answer has come.
-func (c *commandState) mayHaveEffect() bool { return c.sentOn != nil || c.unknown }
-
-// Do implements backend.Backend. It sends c until there is an answer or ctx ends. Then the
-// error is ErrUnknown if c may have taken effect, else ErrUnavailable, and in both cases also
-// that of ctx. If c cannot be sent, it is ErrInvalid or ErrUnsupported.
+// Do implements backend.Backend. It resends c on each new connection until there is a response or
+// ctx ends. In the latter case the error wraps ctx.Err(), and ErrUnknown if c may have taken effect
+// or ErrUnavailable if not. If the node is overloaded, Do returns immediately and the caller decides
+// when to retry. The error is ErrUnsupported if clients must not send c.
 func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	if err := checkCommand(&c); err != nil {
-		return fsm.Result{}, err
+	switch {
+	case !c.Op.ClientMaySend():
+		return fsm.Result{}, fmt.Errorf("%w: clients cannot send op %d", backend.ErrUnsupported, c.Op)
+	case c.Behalf != fsm.BehalfSelf:
+		return fsm.Result{}, fmt.Errorf("%w: a gRPC client cannot act on behalf of others", backend.ErrUnsupported)
 	}
-	if err := ctx.Err(); err != nil {
-		return fsm.Result{}, fmt.Errorf("%w: %w", backend.ErrUnavailable, err)
-	}
+	c.Identity = "" // the node sets it
 	if r := c.Validate(fsm.LevelLatest); r.Status != 0 {
-		return r, nil // it might have no encoding
+		return r, nil // it might have no valid encoding, and the node would close the stream
 	}
 	if c.Op == fsm.OpOpen {
 		done, err := b.waitToOpen(ctx)
@@ -66,187 +50,109 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 		}
 		defer done()
 	}
-	a, err := b.startCall(&c, nil)
-	if err != nil {
-		return fsm.Result{}, err
+	return b.do(ctx, &c, nil)
+}
+
+// do sends c and waits for the response. r is the reader for an attach, or nil.
+func (b *Backend) do(ctx context.Context, c *fsm.Command, r *reader) (fsm.Result, error) {
+	if err := ctx.Err(); err != nil {
+		return fsm.Result{}, fmt.Errorf("%w: %w", backend.ErrUnavailable, err)
 	}
-	return b.await(ctx, a)
+	return b.waiters.Do(ctx,
+		func(respond pending.Func) (pending.Ticket, error) { return b.submit(c, r, respond) },
+		func(ticket pending.Ticket) error { return b.withdraw(ticket, ctx.Err()) })
 }
 
-// checkCommand refuses commands for which a node would end the stream.
-func checkCommand(c *fsm.Command) error {
-	switch {
-	case !c.Op.ClientMaySend():
-		return fmt.Errorf("%w: clients do not send op %d", backend.ErrUnsupported, c.Op)
-	case c.Behalf != fsm.BehalfSelf:
-		return fmt.Errorf("%w: a client cannot act on behalf of others over this protocol", backend.ErrUnsupported)
-	}
-	return nil
-}
-
-// needsAttach tells whether c belongs to a session that must be attached on the stream first.
-func needsAttach(c *fsm.Command) bool {
-	return c.Op != fsm.OpOpen && c.Op != fsm.OpAttach && c.Op != fsm.OpResume
-}
-
-// startCall adds a caller for c, and sends c unless it is under way for another caller.
-func (b *Backend) startCall(c *fsm.Command, r *reader) (*call, error) {
-	key := c.Key()
-	a := b.calls.Get().(*call)
-	a.key, a.reader = key, r
+// submit registers a caller for c and sends c, unless it is already pending for another caller.
+func (b *Backend) submit(c *fsm.Command, r *reader, respond pending.Func) (pending.Ticket, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	conflict := b.book.clusterConflict() // read it once: it may change at any time
-	switch {
-	case b.closed:
-		b.recycle(a)
-		return nil, backend.ErrClosed
-	case opensOrResumes(c) && conflict != nil:
-		b.recycle(a)
-		return nil, conflict
+	if b.closed {
+		return pending.Ticket{}, backend.ErrClosed
 	}
-	if first := b.inflight[key]; first != nil {
-		if !sameCommand(&first.command, c) {
-			b.recycle(a)
-			return nil, errNumberInUse
-		}
-		a.nextWaiter, first.nextWaiter = first.nextWaiter, a
-		if first.sentOn != nil && first.sentOn == b.link {
-			b.noteRepeat(first)
-		}
-		return a, nil
+	if conflict := b.book.clusterConflict(); conflict != nil && opensOrResumes(c.Op) {
+		return pending.Ticket{}, conflict
 	}
-	a.command = *c
-	b.inflight[key] = a
-	if needsAttach(c) {
+	a, ticket, err := b.pending.Add(c.Key(), c.Op, b.encode(c), respond)
+	if err != nil {
+		return ticket, err
+	}
+	state := &a.State
+	if a.Callers() > 1 {
+		if state.sentOn != nil && state.sentOn == b.link {
+			b.noteRetry(a)
+		}
+		return ticket, nil
+	}
+	state.reader = r
+	if c.Op != fsm.OpAttach && !opensOrResumes(c.Op) {
 		b.addCall(a)
 	}
 	b.send(a)
-	if a.started = a.sentAt.at; a.sentOn == nil {
-		a.started = clock()
+	if state.started = state.sentAt.at; state.sentOn == nil {
+		state.started = clock()
 	}
-	return a, nil
+	return ticket, nil
 }
 
-// send sends a's command, if there is a link, unless it was sent there already. If its session
-// is not attached on that link, it is attached first.
+// encode returns the encoding of c, which is valid until the next call. mu is held.
+func (b *Backend) encode(c *fsm.Command) []byte {
+	b.encoded = fsm.AppendCommand(b.encoded[:0], c)
+	return b.encoded
+}
+
+// send sends a on the current link, unless there is none or a has already been sent on it. If a's
+// session is not attached there, send attaches it instead; markAttached then sends a.
 func (b *Backend) send(a *call) {
-	l := b.link
-	if l == nil || a.sentOn == l {
+	l, state := b.link, &a.State
+	if l == nil || state.sentOn == l {
 		return
 	}
-	if s := a.session; s != nil && s.attachedOn != l {
+	if s := state.session; s != nil && s.attachedOn != l {
 		b.reattach(s, l)
 		return
 	}
-	a.unknown = a.unknown || a.sentOn != nil
-	a.sentOn, a.overload = l, nil
-	a.sentAt = l.now()
-	l.out.Command(fsm.AppendCommand(nil, &a.command))
+	state.unknown = state.mayHaveEffect()
+	state.sentOn, state.sentAt = l, l.now()
+	l.out.Command(a.Raw)
 }
 
-// await returns a's answer, or an error when ctx ends. a must not be used afterwards.
-func (b *Backend) await(ctx context.Context, a *call) (fsm.Result, error) {
-	first, second := backend.Ends(ctx)
-	select {
-	case <-a.ready:
-		return b.takeResult(a)
-	case <-first:
-	case <-second:
-	}
-	mayHaveEffect, overload, cancelled := b.cancelCall(a)
-	if !cancelled {
-		<-a.ready
-		return b.takeResult(a)
-	}
-	b.recycle(a)
-	kind := backend.ErrUnavailable
-	switch {
-	//fault:unknown-reported-as-failure false
-	case mayHaveEffect:
-		kind = backend.ErrUnknown
-	case overload != nil:
-		kind = overload
-	}
-	return fsm.Result{}, fmt.Errorf("%w: %w", kind, ctx.Err())
-}
-
-// takeResult returns the answer of a, which is ready, and recycles a.
-func (b *Backend) takeResult(a *call) (fsm.Result, error) {
-	r, err := a.result, a.err
-	b.recycle(a)
-	return r, err
-}
-
-// recycle clears a and returns it to the pool.
-func (b *Backend) recycle(a *call) {
-	*a = call{ready: a.ready}
-	b.calls.Put(a)
-}
-
-// cancelCall removes a caller that gives up. cancelled is false if the caller has been
-// answered, or is about to be.
-func (b *Backend) cancelCall(a *call) (mayHaveEffect bool, overload *backend.OverloadError, cancelled bool) {
+// withdraw removes a caller whose context has ended, and returns its error. It returns nil if the
+// response is already being delivered.
+func (b *Backend) withdraw(ticket pending.Ticket, cause error) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if a.done {
-		return false, nil, false
+	a := b.pending.Find(ticket)
+	if a == nil {
+		return nil
 	}
-	first := b.inflight[a.key]
-	mayHaveEffect, overload = first.mayHaveEffect(), first.overload
-	if first != a {
-		before := first
-		for before.nextWaiter != a {
-			before = before.nextWaiter
-		}
-		before.nextWaiter = a.nextWaiter
-		return mayHaveEffect, overload, true
+	kind := backend.ErrUnavailable
+	if a.State.mayHaveEffect() {
+		kind = backend.ErrUnknown
 	}
-	b.removeCommand(a)
-	if next := a.nextWaiter; next != nil {
-		next.commandState = a.commandState
-		b.inflight[next.key] = next
-		if a.session != nil {
-			b.addCall(next)
-		}
+	if a.Callers() == 1 {
+		b.removeCall(a)
 	}
-	b.removeIfDone(a.session)
-	return mayHaveEffect, overload, true
+	b.pending.Withdraw(a, ticket)
+	return fmt.Errorf("%w: %w", kind, cause)
 }
 
-// removeCommand removes a's command from the backend and from its session. The caller calls
-// removeIfDone for the session.
-func (b *Backend) removeCommand(a *call) {
-	delete(b.inflight, a.key)
-	if a.session != nil {
-		a.session.removeCall(a)
-	}
+// complete removes a and adds the responses for its callers to out.
+func (b *Backend) complete(a *call, r *fsm.Result, out *pending.Responses) {
+	b.removeCall(a)
+	b.pending.Complete(a, r, nil, out)
 }
 
-// complete sets the answer of all callers that wait for a's command, and appends them to woken.
-// The caller passes that to wake when it has released mu.
-func (b *Backend) complete(a *call, r fsm.Result, err error, woken []*call) []*call {
-	b.removeCommand(a)
-	b.removeIfDone(a.session)
-	for ; a != nil; a = a.nextWaiter {
-		a.result, a.err, a.done = r, err, true
-		woken = append(woken, a)
+// fail is complete for an attempt that was not executed. If an earlier attempt may have been, the
+// error becomes ErrUnknown.
+func (b *Backend) fail(a *call, err error, out *pending.Responses) {
+	switch {
+	case !a.State.mayHaveEffect():
+	case errors.Is(err, backend.ErrUnavailable): // which would claim that the command has no effect
+		err = fmt.Errorf("%w: %s", backend.ErrUnknown, err.Error())
+	default:
+		err = fmt.Errorf("%w: %w", backend.ErrUnknown, err)
 	}
-	return woken
-}
-
-// wake wakes callers that were answered, and clears the list. mu is not held.
-func wake(woken []*call) {
-	for i, a := range woken {
-		woken[i] = nil
-		a.ready <- struct{}{}
-	}
-}
-
-// sameCommand tells whether two commands with the same number ask for the same. Mark and Seen
-// may differ: they acknowledge earlier answers and events.
-func sameCommand(x, y *fsm.Command) bool {
-	a, b := *x, *y
-	a.Mark, a.Seen, b.Mark, b.Seen = 0, 0, 0, 0
-	return string(fsm.AppendCommand(nil, &a)) == string(fsm.AppendCommand(nil, &b))
+	b.removeCall(a)
+	b.pending.Complete(a, &fsm.Result{}, err, out)
 }

@@ -1,9 +1,9 @@
 package remote
 
 import (
+	"context"
 	"errors"
 	"testing"
-	"time"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
@@ -32,10 +32,10 @@ func TestOpenDuringClusterConflict(t *testing.T) {
 	refused, sent := 0, 0
 	for n := uint64(1); refused < 50_000 || sent < 1000; n++ {
 		c := openCommand(n)
-		switch a, err := b.startCall(&c, nil); {
-		case a == nil && errors.Is(err, lockapi.ErrInvalid):
+		switch a, err := b.start(&c); {
+		case a.call == nil && errors.Is(err, lockapi.ErrInvalid):
 			refused++
-		case a != nil && err == nil:
+		case a.call != nil && err == nil:
 			sent++
 		default:
 			t.Fatalf("%+v, %v", a, err)
@@ -45,64 +45,23 @@ func TestOpenDuringClusterConflict(t *testing.T) {
 	<-done
 }
 
-// A recycled call keeps nothing of the earlier command.
-func TestRecycledCallIsEmpty(t *testing.T) {
-	b, l := idleBackend()
-	full := &lockapi.OverloadError{}
-	a := &call{
-		commandState: commandState{command: openCommand(1), started: time.Second, sentOn: l, sentAt: linkTime{1, 1}, unknown: true, overload: full},
-		key:          fsm.Key{Seq: 1}, session: &session{}, reader: &reader{},
-		done: true, result: fsm.Result{Index: 1}, err: full, ready: make(chan struct{}, 1),
-	}
-	a.prev, a.next, a.nextWaiter = a, a, a
-	ready := a.ready
-	b.recycle(a)
-	if a.mayHaveEffect() || a.command.Op != 0 || a.started != 0 || a.sentAt != (linkTime{}) || a.overload != nil || a.key != (fsm.Key{}) || a.session != nil ||
-		a.reader != nil || a.prev != nil || a.next != nil || a.nextWaiter != nil || a.done || a.result != (fsm.Result{}) || a.err != nil || a.ready != ready {
-		t.Errorf("%+v", a)
-	}
-}
-
-// A repeated command may have later acknowledgements. Any other difference makes it another
-// command.
-func TestSameCommand(t *testing.T) {
-	c := fsm.Command{Op: fsm.OpAcquire, Session: 7, Incarnation: 1, Seq: 3, Wait: fsm.Hour, Specs: []fsm.LockSpec{{Name: "x", Kind: fsm.KindLock, Mode: fsm.Exclusive}}}
-	later := c
-	later.Mark, later.Seen = 2, 5
-	if !sameCommand(&c, &later) {
-		t.Error("with later acknowledgements it is another command")
-	}
-	for name, change := range map[string]func(*fsm.Command){
-		"wait":  func(c *fsm.Command) { c.Wait = 0 },
-		"owner": func(c *fsm.Command) { c.Owner = "somebody else" },
-		"name":  func(c *fsm.Command) { c.Specs = []fsm.LockSpec{{Name: "y", Kind: fsm.KindLock, Mode: fsm.Exclusive}} },
-		"mode":  func(c *fsm.Command) { c.Specs = []fsm.LockSpec{{Name: "x", Kind: fsm.KindLock, Mode: fsm.Shared}} },
-		"op":    func(c *fsm.Command) { c.Op, c.Specs = fsm.OpRelease, nil },
-	} {
-		other := c
-		if change(&other); sameCommand(&c, &other) {
-			t.Errorf("with another %s it is the same command", name)
-		}
-	}
-}
-
 // If a node does not know an attached session, for example after a resume elsewhere, the
 // session is attached again before the command is sent again.
 func TestAttachAfterRefusal(t *testing.T) {
 	b, l := idleBackend()
 	b.confirmSession(l, 7, 1, &fsm.Command{Op: fsm.OpAttach, Session: 7, Incarnation: 1, Secret: fsm.Secret{1}}, nil)
 	c := fsm.Command{Op: fsm.OpRelease, Session: 7, Incarnation: 1, Seq: 1}
-	a, err := b.startCall(&c, nil)
-	if err != nil || a.sentOn != l || len(l.attaches) != 0 {
+	a, err := b.start(&c)
+	if err != nil || a.State.sentOn != l || len(l.attaches) != 0 {
 		t.Fatalf("%+v, %v", a, err)
 	}
 	refusal := wire.Outcome{Refusal: lockdv1.Refusal_REFUSAL_NOT_ATTACHED, Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: c.Key()}}
-	if b.receive(l, []wire.Outcome{refusal}, nil); a.sentOn != nil || len(l.attaches) != 1 {
-		t.Fatalf("refused: sent %t, %d attaches", a.sentOn != nil, len(l.attaches))
+	if b.deliver(l, refusal); a.State.sentOn != nil || len(l.attaches) != 1 {
+		t.Fatalf("refused: sent %t, %d attaches", a.State.sentOn != nil, len(l.attaches))
 	}
 	for key := range l.attaches {
 		attached := wire.Outcome{Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: key, Result: fsm.Result{Status: fsm.StatusOK}}}
-		if b.receive(l, []wire.Outcome{attached}, nil); a.sentOn != l {
+		if b.deliver(l, attached); a.State.sentOn != l {
 			t.Error("the session is attached, but the command is not sent")
 		}
 	}
@@ -114,14 +73,14 @@ func TestUnsupportedAfterUnknown(t *testing.T) {
 	for _, unknown := range []bool{false, true} {
 		b, l := idleBackend()
 		c := openCommand(1)
-		a, err := b.startCall(&c, nil)
-		if err != nil || a.sentOn != l {
+		a, err := b.start(&c)
+		if err != nil || a.State.sentOn != l {
 			t.Fatalf("%+v, %v", a, err)
 		}
-		a.unknown = unknown
+		a.State.unknown = unknown
 		refusal := wire.Outcome{Refusal: lockdv1.Refusal_REFUSAL_NOT_ATTACHED, Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: c.Key()}}
-		woken := b.receive(l, []wire.Outcome{refusal}, nil)
-		if len(woken) != 1 || !is(a.err, lockapi.ErrUnsupported) || errors.Is(a.err, lockapi.ErrUnknown) != unknown {
+		b.deliver(l, refusal)
+		if !a.done || !is(a.err, lockapi.ErrUnsupported) || errors.Is(a.err, lockapi.ErrUnknown) != unknown {
 			t.Errorf("after unknown %t: %v", unknown, a.err)
 		}
 	}
@@ -133,49 +92,16 @@ func TestRepeatIsUrgent(t *testing.T) {
 		b, l := idleBackend()
 		l.progress.checkPlanned = true
 		c := openCommand(1)
-		a, err := b.startCall(&c, nil)
+		a, err := b.start(&c)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if !soon {
-			a.started -= urgentWithin
+			a.State.started -= urgentWithin
 		}
-		if _, err := b.startCall(&c, nil); err != nil || len(l.progress.overdue) != 1 || l.progress.overdue[0].urgent != soon {
+		if _, err := b.start(&c); err != nil || len(l.progress.overdue) != 1 || l.progress.overdue[0].urgent != soon {
 			t.Errorf("soon %t: %+v, %v", soon, l.progress.overdue, err)
 		}
-	}
-}
-
-// An overloaded node refuses a command. The first caller gives up, and its call is recycled.
-// The command is sent again for the second caller.
-func TestRetryForSecondCaller(t *testing.T) {
-	b, l := idleBackend()
-	c := openCommand(1)
-	first, err := b.startCall(&c, nil)
-	if err != nil || first.sentOn != l {
-		t.Fatalf("%+v, %v", first, err)
-	}
-	refusal := wire.Outcome{
-		Refusal: lockdv1.Refusal_REFUSAL_OVERLOADED, Overload: &lockapi.OverloadError{RetryAfter: 100 * time.Millisecond},
-		Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: c.Key()},
-	}
-	b.receive(l, []wire.Outcome{refusal}, nil)
-	second, err := b.startCall(&c, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	b.cancelCall(first)
-	b.recycle(first)
-	before := l.out.Size()
-	until(t, "the command is sent again", func() bool {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		return l.out.Size() > before || second.sentOn != nil
-	})
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if second.sentOn != l || first.sentOn != nil {
-		t.Errorf("sent for the second caller: %t; for the first: %t", second.sentOn == l, first.sentOn != nil)
 	}
 }
 
@@ -185,9 +111,9 @@ func TestSentOncePerLink(t *testing.T) {
 	attach := fsm.Command{Op: fsm.OpAttach, Session: 7, Incarnation: 1, Secret: fsm.Secret{1}}
 	b.confirmSession(l, 7, 1, &attach, nil)
 	c := fsm.Command{Op: fsm.OpRelease, Session: 7, Incarnation: 1, Seq: 1}
-	a, err := b.startCall(&c, nil)
+	a, err := b.start(&c)
 	sent := l.out.Size()
-	if err != nil || a.sentOn != l || sent == 0 {
+	if err != nil || a.State.sentOn != l || sent == 0 {
 		t.Fatalf("%+v, %v", a, err)
 	}
 	if b.confirmSession(l, 7, 1, &attach, nil); l.out.Size() != sent {
@@ -199,13 +125,15 @@ func TestSentOncePerLink(t *testing.T) {
 func TestUnknownSessionIsRemoved(t *testing.T) {
 	b, _ := idleBackend()
 	c := fsm.Command{Op: fsm.OpRelease, Session: 7, Incarnation: 1, Seq: 1}
-	for range 2 {
-		if a, err := b.startCall(&c, nil); err != nil || a == nil {
+	var callers [2]*probe
+	for i := range callers {
+		var err error
+		if callers[i], err = b.start(&c); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for left := 1; left >= 0; left-- {
-		if b.cancelCall(b.inflight[c.Key()]); len(b.sessions) != left {
+		if b.withdraw(callers[left].ticket, context.Canceled) == nil || len(b.sessions) != left {
 			t.Errorf("%d callers, %d sessions", left, len(b.sessions))
 		}
 	}

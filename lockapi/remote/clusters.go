@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
@@ -154,16 +155,16 @@ func (b *Backend) checkClusters() error {
 	}
 	b.book.conflict.Store(&err)
 	b.mu.Lock()
-	var woken []*call
-	for _, a := range b.inflight {
-		if opensOrResumes(&a.command) && !a.mayHaveEffect() {
-			woken = b.complete(a, fsm.Result{}, err, woken)
+	var out pending.Responses
+	for a := range b.pending.All() {
+		if opensOrResumes(a.Op) && !a.State.mayHaveEffect() {
+			b.fail(a, err, &out)
 		}
 	}
 	close(b.linkChanged) // currentLink returns the error
 	b.linkChanged = make(chan struct{})
 	b.mu.Unlock()
-	wake(woken)
+	out.Deliver()
 	if before == nil || before.Error() != err.Error() {
 		b.log.Error("remote: endpoints of different clusters", "error", err)
 	}
@@ -178,8 +179,7 @@ func (b *addressBook) clusterConflict() error {
 	return nil
 }
 
-// opensOrResumes tells whether c opens or resumes a session.
-func opensOrResumes(c *fsm.Command) bool { return c.Op == fsm.OpOpen || c.Op == fsm.OpResume }
+func opensOrResumes(op fsm.Op) bool { return op == fsm.OpOpen || op == fsm.OpResume }
 
 // askEndpoints asks endpoints that have not answered yet, or belong to another cluster than the one in use, at growing intervals.
 func (b *Backend) askEndpoints() {

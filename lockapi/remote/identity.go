@@ -68,7 +68,7 @@ func (b *Backend) keep(l *link) {
 	}
 	l.kept.Store(true)
 	l.outdated.Store(false)
-	for _, a := range b.inflight {
+	for a := range b.pending.All() {
 		b.send(a)
 	}
 }

@@ -4,16 +4,42 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/transport/wire"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
 // idleBackend returns a backend without goroutines, and its link, which sends nothing.
 func idleBackend() (*Backend, *link) {
-	b := &Backend{book: newAddressBook(nil), sessions: make(map[fsm.SessionID]*session), inflight: make(map[fsm.Key]*call), pruneAt: sessionsKept}
-	b.calls.New = func() any { return &call{ready: make(chan struct{}, 1)} }
+	b := &Backend{book: newAddressBook(nil), sessions: make(map[fsm.SessionID]*session), pruneAt: sessionsKept}
 	b.link = &link{out: wire.NewPacker(), changed: make(chan struct{}, 1), attaches: make(map[fsm.Key]pendingAttach)}
 	return b, b.link
+}
+
+// A probe is a caller that does not block.
+type probe struct {
+	*call  // valid until done
+	ticket pending.Ticket
+	done   bool
+	result fsm.Result
+	err    error
+}
+
+// start submits c to an idle backend.
+func (b *Backend) start(c *fsm.Command) (p *probe, err error) {
+	p = &probe{}
+	p.ticket, err = b.submit(c, nil, func(_ fsm.Key, r fsm.Result, err error) { p.done, p.result, p.err = true, r, err })
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	p.call = b.pending.Find(p.ticket)
+	return p, err
+}
+
+// deliver makes an idle backend receive outcomes on l.
+func (b *Backend) deliver(l *link, outcomes ...wire.Outcome) {
+	var out pending.Responses
+	b.receive(l, outcomes, &out)
+	out.Deliver()
 }
 
 // Events of an earlier incarnation are not delivered after a resume. In particular its
@@ -66,10 +92,10 @@ func TestUnknownRefusal(t *testing.T) {
 		lockdv1.Refusal_REFUSAL_UNKNOWN: true, lockdv1.Refusal_REFUSAL_UNAVAILABLE: false, lockdv1.Refusal(99): true,
 	} {
 		b, l := idleBackend()
-		a := &call{commandState: commandState{sentOn: l}}
+		a := &call{State: callState{sentOn: l}}
 		b.handleRefusal(l, a, &wire.Outcome{Refusal: refusal}, nil)
-		if a.mayHaveEffect() != unknown {
-			t.Errorf("%v: mayHaveEffect returns %t", refusal, a.mayHaveEffect())
+		if a.State.mayHaveEffect() != unknown {
+			t.Errorf("%v: mayHaveEffect returns %t", refusal, a.State.mayHaveEffect())
 		}
 	}
 }
@@ -92,7 +118,7 @@ func TestAttachIsFencedByTheResume(t *testing.T) {
 			r := newReader(&b.work)
 			b.confirmSession(at, 7, 2, &fsm.Command{Op: fsm.OpAttach, Session: 7, Incarnation: 2, Secret: secret}, r)
 			for key := range l.attaches {
-				b.receive(l, []wire.Outcome{{Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: key, Result: fsm.Result{Status: fsm.StatusFenced}}}}, nil)
+				b.deliver(l, wire.Outcome{Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: key, Result: fsm.Result{Status: fsm.StatusFenced}}})
 				break
 			}
 			if s := b.sessions[7]; s == nil || s.ended || r.stopped || len(s.readers) != 1 {

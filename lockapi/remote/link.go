@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/certs"
 	"github.com/lockd-io/lockd/transport/wire"
@@ -151,8 +152,8 @@ func (b *Backend) useLink(l *link) {
 			b.reattach(s, l)
 		}
 	}
-	for _, a := range b.inflight {
-		if a.session == nil {
+	for a := range b.pending.All() {
+		if a.State.session == nil {
 			b.send(a)
 		}
 	}
@@ -164,7 +165,7 @@ func (b *Backend) useLink(l *link) {
 func (b *Backend) receiveLoop(l *link) {
 	var f lockdv1.ServerFrame
 	var outcomes []wire.Outcome
-	var woken []*call
+	var out pending.Responses
 	for {
 		err := l.stream.RecvMsg(&f)
 		if err == nil {
@@ -177,8 +178,8 @@ func (b *Backend) receiveLoop(l *link) {
 		l.received.Add(1)
 		if len(outcomes) > 0 {
 			b.checkIdentity(l, outcomes)
-			woken = b.receive(l, outcomes, woken[:0])
-			wake(woken)
+			b.receive(l, outcomes, &out)
+			out.Deliver()
 		}
 		if f.GetHello() != nil {
 			l.hello.Store(f.GetHello())

@@ -123,7 +123,7 @@ func (l *link) giveUpReason(h *linkHealth, giveUps, sessions int) string {
 func (b *Backend) waiting(l *link) (waiting bool, sessions int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return len(b.inflight) > 0 || len(l.attaches) > 0, len(b.sessions)
+	return b.pending.Len() > 0 || len(l.attaches) > 0, len(b.sessions)
 }
 
 // A leaderSearch connects to the leader while the current link stays in use.

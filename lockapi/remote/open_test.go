@@ -53,7 +53,7 @@ func TestOpensWaitForOverdueCommands(t *testing.T) {
 	b.ctx, b.log, b.openSlots = t.Context(), slog.New(slog.DiscardHandler), make(chan struct{}, 1)
 	first := openCommand(1)
 	for range 2 { // the second caller makes it overdue
-		if _, err := b.startCall(&first, nil); err != nil {
+		if _, err := b.start(&first); err != nil {
 			t.Fatal(err)
 		}
 		l.received.Add(1) // else the node seems to hang, and the link would be replaced
@@ -64,7 +64,7 @@ func TestOpensWaitForOverdueCommands(t *testing.T) {
 		t.Fatalf("open while a command is overdue: %v", err)
 	}
 	answer := fsm.Outcome{Kind: fsm.OutcomeResponse, Key: first.Key(), Result: fsm.Result{Status: fsm.StatusOK, Session: 7}}
-	b.receive(l, []wire.Outcome{{Outcome: answer}}, nil)
+	b.deliver(l, wire.Outcome{Outcome: answer})
 	done, err := b.waitToOpen(t.Context())
 	if err != nil {
 		t.Fatalf("open after it is answered: %v", err)

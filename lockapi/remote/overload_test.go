@@ -11,33 +11,24 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// TestOverloadRetry: if a node is overloaded, the client sends the command again when the node
-// says so, not earlier, and does not change the node. A caller that gives up meanwhile gets the
-// reason, and knows that the command has no effect.
-func TestOverloadRetry(t *testing.T) {
+// An overloaded node's refusal reaches the caller, who knows that the command has no effect and when
+// to retry. The client stays with the node.
+func TestOverloadIsReported(t *testing.T) {
 	w := newWorld(t, 1)
 	b := w.open(Options{}, 0)
 	u := w.user(b, 1)
 	events := u.attach()
 	linked := b.connectedTo()
 	const wait = 300 * time.Millisecond
-	w.nodes[0].setFault(healthy, &lockapi.OverloadError{What: "a queue: 1", RetryAfter: wait})
-	full, c := new(lockapi.OverloadError), u.acquire("given up")
-	gone := startWaiter(b, c)
-	until(t, "the command is refused", func() bool { return b.hasWaiters(c, 0, func(a *call) bool { return a.overload != nil }) })
-	gone.cancel()
-	<-gone.done
-	err := gone.err
-	if !is(err, lockapi.ErrOverloaded, lockapi.ErrUnavailable, context.Canceled) || !errors.As(err, &full) || full.What != "a queue: 1" ||
-		errors.Is(err, lockapi.ErrUnknown) {
-		t.Errorf("given up: %v", err)
+	want := backend.OverloadError{What: "a queue: 1", RetryAfter: wait}
+	w.nodes[0].setFault(healthy, &want)
+	full, c := new(backend.OverloadError), u.acquire("x")
+	_, err := b.Do(t.Context(), c)
+	if !is(err, backend.ErrUnavailable) || !errors.As(err, &full) || *full != want || errors.Is(err, backend.ErrUnknown) {
+		t.Errorf("refused: %v", err)
 	}
-	before := w.nodes[0].commands()
-	answered := make(chan fsm.Result)
-	go func() { answered <- u.do(u.acquire("x")) }()
-	until(t, "the acquire was refused", func() bool { return w.nodes[0].commands() > before })
 	w.nodes[0].setFault(healthy, nil)
-	if r := <-answered; r.Status != fsm.StatusOK {
+	if r := u.do(c); r.Status != fsm.StatusOK {
 		t.Errorf("%+v", r)
 	}
 	if b.connectedTo() != linked {
@@ -53,6 +44,38 @@ func TestOverloadRetry(t *testing.T) {
 	defer cancel()
 	if _, err := b.Inspect(ctx, backend.Query{Name: "x"}); !is(err, lockapi.ErrUnavailable, context.DeadlineExceeded) {
 		t.Errorf("inspect: %v", err)
+	}
+}
+
+// A Client retries an acquire that an overloaded node has refused. If it gives up first, the error
+// says why, and that the acquire has no effect.
+func TestClientRetriesAfterOverload(t *testing.T) {
+	w := newWorld(t, 1)
+	client, err := lockapi.New(w.open(Options{}, 0), lockapi.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close(t.Context())
+	if _, err := client.Mutex("first").Acquire(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	w.nodes[0].setFault(refusingAcquires, &backend.OverloadError{What: "a queue: 1", RetryAfter: time.Minute})
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	_, err = client.Mutex("x").Acquire(ctx)
+	if !is(err, backend.ErrOverloaded, context.DeadlineExceeded) || errors.Is(err, backend.ErrUnknown) {
+		t.Errorf("gave up: %v", err)
+	}
+	w.nodes[0].setFault(refusingAcquires, &backend.OverloadError{What: "a queue: 1", RetryAfter: time.Millisecond})
+	before, acquired := w.nodes[0].commands(), make(chan error)
+	go func() {
+		_, err := client.Mutex("x").Acquire(t.Context())
+		acquired <- err
+	}()
+	until(t, "the acquire is retried", func() bool { return w.nodes[0].commands() > before+1 })
+	w.nodes[0].setFault(healthy, nil)
+	if err := <-acquired; err != nil {
+		t.Error(err)
 	}
 }
 
@@ -116,16 +139,14 @@ func TestRefusalAfterUnknown(t *testing.T) {
 		}()
 		until(t, "the command is sent", func() bool { return first.commands() > before })
 		first.proxy.down(true)
-		until(t, "the command is refused", func() bool {
-			b.mu.Lock()
-			defer b.mu.Unlock()
-			a := b.inflight[c.Key()]
-			return second.commands() > refused && a != nil && a.sentOn == nil
-		})
-		cancel()
-		if err := <-failed; !is(err, lockapi.ErrUnknown, context.Canceled) || errors.Is(err, lockapi.ErrUnavailable) {
+		if !errors.Is(refusal, backend.ErrOverloaded) { // otherwise Do returns on its own
+			until(t, "the command is refused", func() bool { return second.commands() > refused && b.isRefused(c) })
+			cancel()
+		}
+		if err := <-failed; !is(err, backend.ErrUnknown) || errors.Is(err, backend.ErrUnavailable) {
 			t.Errorf("refused with %v: %v", refusal, err)
 		}
+		cancel()
 		second.setFault(healthy, nil)
 		if r := u.do(c); r.Status != fsm.StatusOK {
 			t.Errorf("repeated: %+v", r)

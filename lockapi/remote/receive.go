@@ -2,16 +2,18 @@ package remote
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/wire"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-// receive handles the outcomes of a frame, and appends the callers to wake to woken. An answer
-// counts even if l has been replaced. A refusal counts only if the command still waits on l.
-func (b *Backend) receive(l *link, outcomes []wire.Outcome, woken []*call) []*call {
+// receive handles the outcomes in a frame and adds the responses for callers to out. A response
+// counts even if l has been replaced. A refusal counts only if the command is still waiting on l.
+func (b *Backend) receive(l *link, outcomes []wire.Outcome, out *pending.Responses) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for i := range outcomes {
@@ -20,26 +22,23 @@ func (b *Backend) receive(l *link, outcomes []wire.Outcome, woken []*call) []*ca
 			b.handleEvent(&o.Outcome)
 			continue
 		}
-		if a, ours := l.attaches[o.Key]; ours {
+		if sent, ours := l.attaches[o.Key]; ours {
 			delete(l.attaches, o.Key)
-			woken = b.handleReattach(l, a, o, woken)
+			b.handleReattach(l, sent, o, out)
 			continue
 		}
-		a := b.inflight[o.Key]
-		switch {
-		case a == nil: // its callers have given up, or it was answered before
+		switch a := b.pending.Get(o.Key); {
+		case a == nil: // its callers have given up, or this is a duplicate
 		case o.Refusal == 0:
-			l.answered.Store(true)
-			l.noteAnswer(a)
-			woken = b.handleAnswer(l, a, o.Result, woken)
-		case a.sentOn == l:
-			woken = b.handleRefusal(l, a, o, woken)
+			l.noteResponse(a)
+			b.handleResponse(l, a, &o.Result, out)
+		case a.State.sentOn == l:
+			b.handleRefusal(l, a, o, out)
 		}
 	}
-	return woken
 }
 
-// handleEvent delivers an event to the readers of its session.
+// handleEvent delivers an event to its session's readers.
 func (b *Backend) handleEvent(o *fsm.Outcome) {
 	s := b.sessions[o.Key.Session]
 	if s == nil || s.incarnation != o.Key.Incarnation {
@@ -47,104 +46,101 @@ func (b *Backend) handleEvent(o *fsm.Outcome) {
 	}
 	s.deliver(o)
 	if o.Kind == fsm.OutcomeEnded {
-		// This keeps the session while commands wait: they are still answered.
-		b.removeIfDone(s)
+		b.removeIfDone(s) // not while it has pending commands, which still get responses
 	}
 }
 
-// handleAnswer handles the lock machine's answer to a command.
-func (b *Backend) handleAnswer(l *link, a *call, r fsm.Result, woken []*call) []*call {
-	if r.Status == fsm.StatusOK {
-		switch a.command.Op {
+// handleResponse handles the state machine's response to a command.
+func (b *Backend) handleResponse(l *link, a *call, r *fsm.Result, out *pending.Responses) {
+	switch {
+	case r.Status != fsm.StatusOK:
+	case a.Op == fsm.OpClose:
+		a.State.session.ended = true // the readers also get an event
+	case a.State.session == nil:
+		var c fsm.Command
+		_ = fsm.DecodeClientCommand(string(a.Raw), &c) // this package encoded it
+		switch a.Op {
 		case fsm.OpOpen:
-			b.confirmSession(l, r.Session, 1, &a.command, nil)
+			b.confirmSession(l, r.Session, 1, &c, nil)
 		case fsm.OpResume:
-			b.confirmSession(l, r.Session, r.Incarnation, &a.command, nil)
-		case fsm.OpAttach:
-			b.confirmSession(l, a.command.Session, a.command.Incarnation, &a.command, a.reader)
-		case fsm.OpClose:
-			a.session.ended = true // the readers get an event, too
+			b.confirmSession(l, r.Session, r.Incarnation, &c, nil)
+		default:
+			b.confirmSession(l, c.Session, c.Incarnation, &c, a.State.reader)
 		}
 	}
-	return b.complete(a, r, nil, woken)
+	b.complete(a, r, out)
 }
 
-// handleReattach handles the answer to an attach that the backend sent itself.
-func (b *Backend) handleReattach(l *link, by pendingAttach, o *wire.Outcome, woken []*call) []*call {
-	s := by.session
+// handleReattach handles the response to an attach that the backend sent on its own.
+func (b *Backend) handleReattach(l *link, sent pendingAttach, o *wire.Outcome, out *pending.Responses) {
+	s := sent.session
 	if s.attachingOn == l {
 		s.attachingOn = nil
 	}
-	switch {
-	case o.Refusal == lockdv1.Refusal_REFUSAL_OVERLOADED && o.Overload != nil:
-		b.afterPause(o.Overload, func() {
-			if b.link == l && s.attachedOn != l && s.inUse() {
-				b.reattach(s, l)
-			}
+	switch status := o.Result.Status; {
+	case o.Refusal == lockdv1.Refusal_REFUSAL_OVERLOADED:
+		time.AfterFunc(backend.PauseAfter(o.Overload, 0), func() {
+			b.mu.Lock()
+			defer b.mu.Unlock()
+			b.reattachIfNeeded(s, l)
 		})
 	case o.Refusal == lockdv1.Refusal_REFUSAL_FORBIDDEN && l.outdated.Load(): // the next link attaches it
-	case o.Refusal == lockdv1.Refusal_REFUSAL_FORBIDDEN: // by any node; a later command tries to attach again
+	case o.Refusal == lockdv1.Refusal_REFUSAL_FORBIDDEN: // any node would refuse; a later command retries
 		for s.calls != nil {
-			woken = b.forbid(s.calls, o, woken)
+			b.fail(s.calls, forbidden(o), out)
 		}
 	case o.Refusal != 0:
 		l.markSuspect()
-	case by.incarnation != s.incarnation: // the session was resumed since, and is not fenced with the process before
-		if l == b.link && s.attachedOn != l && s.inUse() {
-			b.reattach(s, l)
-		}
-	case o.Result.Status == fsm.StatusOK:
+	case sent.incarnation != s.incarnation: // resumed since; only the old incarnation is fenced
+		b.reattachIfNeeded(s, l)
+	case status == fsm.StatusOK:
 		l.answered.Store(true)
 		b.markAttached(s, l)
-	case by.secret != s.secret: // the session was attached with the right secret since
+	case sent.secret != s.secret: // attached with the right secret since
 		b.markAttached(s, s.attachedOn)
-	case o.Result.Status == fsm.StatusSessionGone, o.Result.Status == fsm.StatusFenced, o.Result.Status == fsm.StatusBadSecret:
+	case status == fsm.StatusSessionGone, status == fsm.StatusFenced, status == fsm.StatusBadSecret:
 		l.answered.Store(true)
-		return b.endSession(s, o.Result, woken)
-	default: // perhaps a limit of this node
-		b.log.Warn("remote: the node cannot attach a session", "session", s.id.String(), "address", l.address, "status", o.Result.Status.String())
+		b.endSession(s, &o.Result, out)
+	default: // perhaps a limit on this node
+		b.log.Warn("remote: the node cannot attach a session",
+			"session", s.id.String(), "address", l.address, "status", status.String())
 		l.markSuspect()
 	}
-	return woken
 }
 
-// handleRefusal handles a refusal by the node, not by the lock machine, of a command that waits
-// on l.
-func (b *Backend) handleRefusal(l *link, a *call, o *wire.Outcome, woken []*call) []*call {
-	a.sentOn = nil
-	switch o.Refusal {
+// reattachIfNeeded attaches s on l if l is still the current link and s is still in use.
+func (b *Backend) reattachIfNeeded(s *session, l *link) {
+	if !b.closed && l == b.link && s.attachedOn != l && s.inUse() {
+		b.reattach(s, l)
+	}
+}
+
+// handleRefusal handles the node's refusal of a command that was sent on l.
+func (b *Backend) handleRefusal(l *link, a *call, o *wire.Outcome, out *pending.Responses) {
+	a.State.sentOn = nil
+	switch s := a.State.session; o.Refusal {
 	case lockdv1.Refusal_REFUSAL_NOT_ATTACHED:
-		if a.session == nil {
-			return b.refuse(a, fmt.Errorf("%w: the node does not let clients open or attach sessions", backend.ErrUnsupported), woken)
+		if s == nil {
+			b.fail(a, fmt.Errorf("%w: the node does not let clients open or attach sessions", backend.ErrUnsupported), out)
+			return
 		}
-		if a.session.attachedOn == l {
-			a.session.attachedOn = nil
+		if s.attachedOn == l {
+			s.attachedOn = nil
 		}
 		b.send(a)
 	case lockdv1.Refusal_REFUSAL_FORBIDDEN:
-		if !l.outdated.Load() { // else the next link sends it again
-			return b.forbid(a, o, woken)
+		if !l.outdated.Load() { // otherwise the next link resends it
+			b.fail(a, forbidden(o), out)
 		}
 	case lockdv1.Refusal_REFUSAL_OVERLOADED:
-		b.retryLater(a, o.Overload)
+		b.fail(a, o.Overload, out) // keep the link: every node forwards to the same leader
 	case lockdv1.Refusal_REFUSAL_UNAVAILABLE:
 		l.markSuspect()
 	default:
-		a.unknown = true
+		a.State.unknown = true
 		l.markSuspect()
 	}
-	return woken
 }
 
-// forbid answers a command that the cluster's policy does not allow.
-func (b *Backend) forbid(a *call, o *wire.Outcome, woken []*call) []*call {
-	return b.refuse(a, fmt.Errorf("%w: %s", backend.ErrForbidden, o.Reason), woken)
-}
-
-// refuse answers a command with the error for which a node has not executed it.
-func (b *Backend) refuse(a *call, err error, woken []*call) []*call {
-	if a.mayHaveEffect() { // an earlier node may have executed it
-		err = fmt.Errorf("%w: %w", backend.ErrUnknown, err)
-	}
-	return b.complete(a, fsm.Result{}, err, woken)
-}
+// forbidden returns the error for a command that the cluster's policy denies.
+func forbidden(o *wire.Outcome) error { return fmt.Errorf("%w: %s", backend.ErrForbidden, o.Reason) }

@@ -262,8 +262,8 @@ func TestContextEnds(t *testing.T) {
 	until(t, "all callers wait", func() bool {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		a := b.inflight[c.Key()]
-		return a != nil && a.nextWaiter != nil && a.nextWaiter.nextWaiter != nil
+		a := b.pending.Get(c.Key())
+		return a != nil && a.Callers() == 3
 	})
 	cancel()
 	for range 3 {
@@ -314,7 +314,7 @@ func TestNeverSent(t *testing.T) {
 		_, err = b.Inspect(ctx, backend.Query{})
 		failed <- err
 	}()
-	until(t, "the caller waits", func() bool { b.mu.Lock(); defer b.mu.Unlock(); return len(b.inflight) > 0 })
+	until(t, "the caller waits", func() bool { b.mu.Lock(); defer b.mu.Unlock(); return b.pending.Len() > 0 })
 	cancel()
 	for range 2 {
 		if err := <-failed; !is(err, lockapi.ErrUnavailable, context.Canceled) || errors.Is(err, lockapi.ErrUnknown) {
@@ -441,14 +441,14 @@ func TestManyCallers(t *testing.T) {
 		until(t, "some commands arrive", func() bool {
 			b.mu.Lock()
 			defer b.mu.Unlock()
-			return w.nodes[0].commands()+w.nodes[1].commands() > before || len(b.inflight) == 0
+			return w.nodes[0].commands()+w.nodes[1].commands() > before || b.pending.Len() == 0
 		})
 	}
 	wg.Wait()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(b.inflight) != 0 {
-		t.Errorf("%d left", len(b.inflight))
+	if b.pending.Len() != 0 {
+		t.Errorf("%d left", b.pending.Len())
 	}
 	for _, s := range b.sessions {
 		if s.calls != nil {

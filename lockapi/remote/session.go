@@ -2,10 +2,10 @@ package remote
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -27,33 +27,35 @@ type session struct {
 // inUse tells whether the session has readers or unanswered commands.
 func (s *session) inUse() bool { return len(s.readers) > 0 || s.calls != nil }
 
-// addCall adds a to the calls of its session. If the session is not known, it will be attached
-// without a secret, and the machine says whether there is no such session, or that the secret
-// is wrong.
+// addCall adds a to its session's calls. An unknown session will be attached without a secret, so
+// that the state machine decides whether it does not exist or the secret is wrong.
 func (b *Backend) addCall(a *call) {
-	s := b.sessions[a.command.Session]
+	s := b.sessions[a.Key.Session]
 	if s == nil {
-		s = b.addSession(a.command.Session, a.command.Incarnation)
+		s = b.addSession(a.Key.Session, a.Key.Incarnation)
 	}
-	a.session = s
-	a.prev, a.next = nil, s.calls
+	a.State.session, a.State.next = s, s.calls
 	if s.calls != nil {
-		s.calls.prev = a
+		s.calls.State.prev = a
 	}
 	s.calls = a
 }
 
-// removeCall removes a from the session's calls.
-func (s *session) removeCall(a *call) {
-	if a.prev != nil {
-		a.prev.next = a.next
+// removeCall removes a from its session's calls, if it has a session.
+func (b *Backend) removeCall(a *call) {
+	s, prev, next := a.State.session, a.State.prev, a.State.next
+	if s == nil {
+		return
+	}
+	if prev != nil {
+		prev.State.next = next
 	} else {
-		s.calls = a.next
+		s.calls = next
 	}
-	if a.next != nil {
-		a.next.prev = a.prev
+	if next != nil {
+		next.State.prev = prev
 	}
-	a.prev, a.next = nil, nil
+	b.removeIfDone(s)
 }
 
 // addSession adds a session. If there are many, it first removes those that are not in use.
@@ -73,9 +75,9 @@ func (b *Backend) addSession(id fsm.SessionID, i fsm.Incarnation) *session {
 }
 
 // removeIfDone removes a session that has ended, or whose secret is not known, if it is not in
-// use. s may be nil.
+// use.
 func (b *Backend) removeIfDone(s *session) {
-	if s != nil && !s.inUse() && (s.ended || s.secret == fsm.Secret{}) && b.sessions[s.id] == s {
+	if !s.inUse() && (s.ended || s.secret == fsm.Secret{}) && b.sessions[s.id] == s {
 		delete(b.sessions, s.id)
 	}
 }
@@ -98,7 +100,7 @@ func (b *Backend) reattach(s *session, l *link) {
 		Session: s.id, Incarnation: s.incarnation, Renewal: s.renewal, Secret: s.secret,
 	})
 	l.attaches[c.Key()] = pendingAttach{s, s.incarnation, s.secret}
-	l.out.Command(fsm.AppendCommand(nil, &c))
+	l.out.Command(b.encode(&c))
 }
 
 // attachCommand returns an attach with a new nonce, by which the backend finds the answer. The
@@ -115,20 +117,13 @@ func (b *Backend) attachCommand(a backend.Attachment) fsm.Command {
 // automatically. If the machine then says that the session has ended, the channel gets
 // OutcomeEnded and is closed.
 func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, fmt.Errorf("%w: %w", backend.ErrUnavailable, err)
-	}
 	b.mu.Lock()
 	c := b.attachCommand(a)
 	b.mu.Unlock()
 	r := newReader(&b.work)
-	waiting, err := b.startCall(&c, r)
-	if err != nil {
-		return nil, err
-	}
-	answer, err := b.await(ctx, waiting)
+	result, err := b.do(ctx, &c, r)
 	if err == nil {
-		err = backend.ErrorOf(answer)
+		err = backend.ErrorOf(result)
 	}
 	if err != nil {
 		r.close()
@@ -183,7 +178,7 @@ func (b *Backend) markAttached(s *session, l *link) {
 	if l == b.link || s.attachedOn == nil {
 		s.attachedOn = l
 	}
-	for a := s.calls; a != nil; a = a.next {
+	for a := s.calls; a != nil; a = a.State.next {
 		b.send(a)
 	}
 }
@@ -209,14 +204,13 @@ func (s *session) deliver(o *fsm.Outcome) {
 
 // endSession handles the machine's answer that a session has ended: its readers get
 // OutcomeEnded, and its unanswered commands get r.
-func (b *Backend) endSession(s *session, r fsm.Result, woken []*call) []*call {
+func (b *Backend) endSession(s *session, r *fsm.Result, out *pending.Responses) {
 	s.deliver(&fsm.Outcome{
-		Kind: fsm.OutcomeEnded, Pos: -1, Result: r,
+		Kind: fsm.OutcomeEnded, Pos: -1, Result: *r,
 		Key: fsm.Key{Class: fsm.ClassSeq, Session: s.id, Incarnation: s.incarnation},
 	})
 	for s.calls != nil {
-		woken = b.complete(s.calls, r, nil, woken)
+		b.complete(s.calls, r, out)
 	}
 	b.removeIfDone(s)
-	return woken
 }

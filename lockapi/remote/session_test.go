@@ -294,32 +294,32 @@ func TestEndpoints(t *testing.T) {
 func TestSecretBecomesKnown(t *testing.T) {
 	b, l := idleBackend()
 	c := fsm.Command{Op: fsm.OpRelease, Session: 7, Incarnation: 1, Seq: 1}
-	a, err := b.startCall(&c, nil)
-	if err != nil || a.sentOn != nil || len(l.attaches) != 1 {
+	a, err := b.start(&c)
+	if err != nil || a.State.sentOn != nil || len(l.attaches) != 1 {
 		t.Fatalf("%+v, %v", a, err)
 	}
 	b.mu.Lock()
 	b.confirmSession(l, 7, 1, &fsm.Command{Op: fsm.OpAttach, Session: 7, Incarnation: 1, Secret: fsm.Secret{1}}, nil)
 	b.mu.Unlock()
 	for key := range l.attaches {
-		woken := b.receive(l, []wire.Outcome{{Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: key, Result: fsm.Result{Status: fsm.StatusBadSecret}}}}, nil)
-		if len(woken) != 0 || a.done || a.sentOn != l {
+		b.deliver(l, wire.Outcome{Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: key, Result: fsm.Result{Status: fsm.StatusBadSecret}}})
+		if a.done || a.State.sentOn != l {
 			t.Errorf("%+v", a)
 		}
 	}
 	// After a change of link, refusals on the old link are ignored; answers are not.
 	b.link = &link{out: wire.NewPacker(), attaches: make(map[fsm.Key]pendingAttach)}
 	b.mu.Lock()
-	b.reattach(a.session, b.link)
+	b.reattach(a.State.session, b.link)
 	b.mu.Unlock()
-	answer := func(by *link, refusal lockdv1.Refusal, s fsm.Status) []*call {
-		return b.receive(by, []wire.Outcome{{Refusal: refusal, Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: c.Key(), Result: fsm.Result{Status: s}}}}, nil)
+	answer := func(by *link, refusal lockdv1.Refusal, s fsm.Status) {
+		b.deliver(by, wire.Outcome{Refusal: refusal, Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: c.Key(), Result: fsm.Result{Status: s}}})
 	}
-	a.sentOn = b.link
-	if woken := answer(l, lockdv1.Refusal_REFUSAL_UNKNOWN, 0); len(woken) != 0 || a.sentOn != b.link {
+	a.State.sentOn = b.link
+	if answer(l, lockdv1.Refusal_REFUSAL_UNKNOWN, 0); a.done || a.State.sentOn != b.link {
 		t.Errorf("%+v", a)
 	}
-	if woken := answer(l, 0, fsm.StatusNotHeld); len(woken) != 1 || woken[0].result.Status != fsm.StatusNotHeld {
+	if answer(l, 0, fsm.StatusNotHeld); !a.done || a.result.Status != fsm.StatusNotHeld {
 		t.Errorf("%+v", a)
 	}
 }

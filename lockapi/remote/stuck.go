@@ -45,10 +45,13 @@ type linkTime struct {
 
 func (l *link) now() linkTime { return linkTime{clock(), l.received.Load()} }
 
-// noteAnswer notes that a is answered.
-func (l *link) noteAnswer(a *call) {
-	if a.sentOn == l {
-		l.progress.answeredUpTo = max(l.progress.answeredUpTo, a.sentAt.at)
+// noteResponse notes that a is answered.
+func (l *link) noteResponse(a *call) {
+	if !l.answered.Load() { // a load is much cheaper than a store
+		l.answered.Store(true)
+	}
+	if a.State.sentOn == l {
+		l.progress.answeredUpTo = max(l.progress.answeredUpTo, a.State.sentAt.at)
 	}
 }
 
@@ -56,14 +59,14 @@ func (l *link) noteAnswer(a *call) {
 // commands that were sent later are answered, or it is urgent and nothing was received since.
 func (b *Backend) isStuck(l *link, a *call, urgent bool) bool {
 	now := l.now()
-	return l.progress.answeredUpTo-a.sentAt.at > overtakenBy+extraSilence(len(b.sessions)) ||
-		urgent && now.received == a.sentAt.received && now.at-a.sentAt.at >= suspectAfter
+	return l.progress.answeredUpTo-a.State.sentAt.at > overtakenBy+extraSilence(len(b.sessions)) ||
+		urgent && now.received == a.State.sentAt.received && now.at-a.State.sentAt.at >= suspectAfter
 }
 
-// noteRepeat notes that a caller has repeated a, which was sent on the current link.
-func (b *Backend) noteRepeat(a *call) {
-	l, urgent := b.link, clock()-a.started < urgentWithin
-	l.progress.overdue = append(l.progress.overdue, overdueCommand{a.key, urgent})
+// noteRetry notes that a caller has repeated a, which was sent on the current link.
+func (b *Backend) noteRetry(a *call) {
+	l, urgent := b.link, clock()-a.State.started < urgentWithin
+	l.progress.overdue = append(l.progress.overdue, overdueCommand{a.Key, urgent})
 	if b.isStuck(l, a, urgent) {
 		l.markSuspect()
 	}
@@ -89,8 +92,8 @@ func (b *Backend) checkOverdueLater(l *link) {
 func (b *Backend) checkOverdue(l *link) {
 	still := l.progress.overdue[:0]
 	for _, d := range l.progress.overdue {
-		a := b.inflight[d.key]
-		if a == nil || a.sentOn != l {
+		a := b.pending.Get(d.key)
+		if a == nil || a.State.sentOn != l {
 			continue
 		}
 		if still = append(still, d); b.isStuck(l, a, d.urgent) {

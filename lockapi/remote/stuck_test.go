@@ -63,7 +63,7 @@ func TestIsStuck(t *testing.T) {
 		{"nothing received yet, and urgent", 100 * time.Millisecond, 12 * time.Second, 0, true, false},
 	} {
 		l := &link{progress: progress{answeredUpTo: now - test.answered}}
-		a := &call{commandState: commandState{sentOn: l, sentAt: linkTime{at: now - test.ago}}}
+		a := &call{State: callState{sentOn: l, sentAt: linkTime{at: now - test.ago}}}
 		l.received.Store(test.received)
 		if got := new(Backend).isStuck(l, a, test.urgent); got != test.stuck {
 			t.Errorf("%s: isStuck returns %v", test.name, got)
@@ -106,8 +106,8 @@ func TestStuckCommandOnBusyLink(t *testing.T) {
 	until(t, "the command is sent", func() bool {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		a := b.inflight[c.Key()]
-		return a != nil && a.sentOn != nil
+		a := b.pending.Get(c.Key())
+		return a != nil && a.State.sentOn != nil
 	})
 	answered.Go(ask)
 	answered.Wait()

@@ -137,15 +137,15 @@ func (n *node) nextFault() (fault, error) {
 	return n.fault, n.failure
 }
 
-func (n *node) Submit(c fsm.Command, answer func(fsm.Result, error)) {
+func (n *node) Submit(c fsm.Command, answer func(fsm.Key, fsm.Result, error)) {
 	f, failure := n.nextFault()
 	switch {
 	case failure != nil && (f != refusingAcquires || c.Op == fsm.OpAcquire):
-		answer(fsm.Result{}, failure)
+		answer(c.Key(), fsm.Result{}, failure)
 	case f == slow:
 		n.runSlowly(func() { n.Backend.Submit(c, answer) })
 	case f == notAnswering:
-		n.Backend.Submit(c, func(fsm.Result, error) {})
+		n.Backend.Submit(c, func(fsm.Key, fsm.Result, error) {})
 	case f == healthy, f == refusingAcquires, f == ignoringAcquires && c.Op != fsm.OpAcquire:
 		n.Backend.Submit(c, answer)
 	}

@@ -172,8 +172,9 @@ func (e *expiring) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	return e.Backend.Do(ctx, c)
 }
 
-func (e *expiring) Submit(c fsm.Command, answer func(fsm.Result, error)) {
-	answer(e.Do(context.Background(), c))
+func (e *expiring) Submit(c fsm.Command, respond func(fsm.Key, fsm.Result, error)) {
+	r, err := e.Do(context.Background(), c)
+	respond(c.Key(), r, err)
 }
 
 // A request that changes something has no effect after its client has given up, who may have sent it again. Reads do no harm.

@@ -179,4 +179,6 @@ func (m *machine) reached(op fsm.Op) (n int) {
 // asyncMachine is a machine that has the optional Submit method.
 type asyncMachine struct{ *machine }
 
-func (f asyncMachine) Submit(c fsm.Command, answer func(fsm.Result, error)) { f.submit(c, answer) }
+func (f asyncMachine) Submit(c fsm.Command, respond func(fsm.Key, fsm.Result, error)) {
+	f.submit(c, func(r fsm.Result, err error) { respond(c.Key(), r, err) })
+}

@@ -93,8 +93,11 @@ func (conn *Conn) deliverLocked(o *fsm.Outcome, s *attachedSession) bool {
 }
 
 // submitBlocking calls Do of a backend that has no Submit, in a goroutine.
-func (s *Service) submitBlocking(c fsm.Command, answer func(fsm.Result, error)) {
-	s.work.Go(func() { answer(s.backend.Do(s.ctx, c)) })
+func (s *Service) submitBlocking(c fsm.Command, respond func(fsm.Key, fsm.Result, error)) {
+	s.work.Go(func() {
+		r, err := s.backend.Do(s.ctx, c)
+		respond(c.Key(), r, err)
+	})
 }
 
 // subscribeBlocking calls Attach of a backend that has no Subscribe, in a goroutine.

@@ -40,9 +40,9 @@ type Conn struct {
 	service  *Service
 	who      *access.Caller
 	receiver Receiver
-	end      func()         // receiver.End
-	calls    sync.Pool      // of *call
-	account  *usage.Account // of the client's identity
+	end      func()                           // receiver.End
+	respond  func(fsm.Key, fsm.Result, error) // for commands that do not add or remove a session
+	account  *usage.Account                   // of the client's identity
 
 	mu              sync.Mutex // guards the fields below; held while the receiver is called, never while the backend is
 	sessions        map[fsm.SessionID]*attachedSession
@@ -65,7 +65,7 @@ type attachedSession struct {
 // sessions at a time.
 func (s *Service) NewConn(who *access.Caller, r Receiver, sessionsMax int) *Conn {
 	conn := &Conn{service: s, who: who, receiver: r, end: r.End, sessionsMax: sessionsMax, sessions: make(map[fsm.SessionID]*attachedSession), attaching: make(map[fsm.SessionID]int), account: s.Usage.Of(who.IdentityOrAddress())}
-	conn.calls.New = func() any { return newCall(conn) }
+	conn.respond = func(k fsm.Key, r fsm.Result, err error) { conn.answered(0, false, k, &r, err) }
 	return conn
 }
 
@@ -99,13 +99,14 @@ func (conn *Conn) Submit(c *fsm.Command) {
 		own.Secret = conn.who.Secret(c.Secret)
 	}
 	c = &own
-	if c.Op == fsm.OpAttach {
+	switch op := c.Op; op {
+	case fsm.OpAttach:
 		conn.attach(c, addsSession)
-		return
+	case fsm.OpOpen, fsm.OpResume, fsm.OpClose:
+		conn.service.submit(*c, func(k fsm.Key, r fsm.Result, err error) { conn.answered(op, addsSession, k, &r, err) })
+	default:
+		conn.service.submit(*c, conn.respond)
 	}
-	a := conn.calls.Get().(*call)
-	a.op, a.addsSession, a.key = c.Op, addsSession, c.Key()
-	conn.service.submit(*c, a.answer)
 }
 
 // accept counts c as in flight, or refuses it and returns ok false. addsSession is true if c may
@@ -159,27 +160,8 @@ func (conn *Conn) check(c *fsm.Command) (fsm.Result, error) {
 	return fsm.Result{}, nil
 }
 
-// A call is a command that the backend has not answered yet. Calls are reused with their answer
-// function, so that a command needs no allocation here.
-type call struct {
-	op          fsm.Op
-	addsSession bool
-	key         fsm.Key
-	answer      func(fsm.Result, error)
-}
-
-func newCall(conn *Conn) *call {
-	a := &call{}
-	a.answer = func(r fsm.Result, err error) {
-		op, addsSession, key := a.op, a.addsSession, a.key
-		conn.calls.Put(a)
-		conn.answered(op, addsSession, key, r, err)
-	}
-	return a
-}
-
 // answered handles the backend's answer to a command.
-func (conn *Conn) answered(op fsm.Op, addsSession bool, k fsm.Key, r fsm.Result, err error) {
+func (conn *Conn) answered(op fsm.Op, addsSession bool, k fsm.Key, r *fsm.Result, err error) {
 	defer conn.service.Panics.Contain(protocol, conn.end) // a goroutine of the node calls this
 	conn.mu.Lock()
 	defer conn.mu.Unlock()
@@ -199,7 +181,7 @@ func (conn *Conn) answered(op fsm.Op, addsSession bool, k fsm.Key, r fsm.Result,
 			}
 		}
 	}
-	conn.receiver.Answer(k, conn.who.Redact(r), err)
+	conn.receiver.Answer(k, conn.who.Redact(*r), err)
 }
 
 // doneLocked counts a command as no longer in flight.

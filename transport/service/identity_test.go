@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"testing"
-	"testing/synctest"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
@@ -75,36 +73,5 @@ func TestClosedSessionsDoNotCount(t *testing.T) {
 		if len(l.errs) > 0 || l.lastResult.Status != fsm.StatusOK {
 			t.Fatalf("session %d: %+v, %v", n+1, l.lastResult, l.errs)
 		}
-	}
-}
-
-// The leader may have executed a command, and failed before its answer. What later nodes say about the repeats does not change that:
-// the command is repeated until it is answered, and a refusal leaves it unknown.
-func TestRetryAfterADoubt(t *testing.T) {
-	full := backend.Overloaded("commands", 1)
-	for name, c := range map[string]struct {
-		answers []error
-		calls   int
-		want    error // nil is none
-		unknown bool
-	}{
-		"no leader":                         {[]error{lockapi.ErrUnavailable, nil}, 2, nil, false},
-		"overloaded":                        {[]error{full, nil}, 1, lockapi.ErrOverloaded, false},
-		"in doubt, then no leader":          {[]error{lockapi.ErrUnknown, lockapi.ErrUnavailable, nil}, 3, nil, false},
-		"in doubt, then overloaded":         {[]error{lockapi.ErrUnknown, full, nil}, 3, nil, false},
-		"in doubt, then refused":            {[]error{lockapi.ErrUnknown, lockapi.ErrLimit}, 2, lockapi.ErrLimit, true},
-		"in doubt, no leader, then refused": {[]error{lockapi.ErrUnknown, lockapi.ErrUnavailable, lockapi.ErrLimit}, 3, lockapi.ErrLimit, true},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			left := slices.Clone(c.answers)
-			err := retry(t.Context(), func() error {
-				answer := left[0]
-				left = left[1:]
-				return answer
-			})
-			if calls := len(c.answers) - len(left); calls != c.calls || !errors.Is(err, c.want) || errors.Is(err, lockapi.ErrUnknown) != c.unknown {
-				t.Errorf("%s: %v after %d calls", name, err, calls)
-			}
-		})
 	}
 }

@@ -1,6 +1,5 @@
 // Package service contains what all protocols on a node's port have in common: which sessions a
-// connection may use, the delivery of events, limits on load, and retries of commands whose outcome
-// is unknown.
+// connection may use, the delivery of events, and limits on load.
 //
 //	s, err := service.New(node, service.Options{})
 //	...
@@ -18,13 +17,11 @@ package service
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
@@ -64,7 +61,7 @@ type Service struct {
 	Usage *usage.Table
 
 	backend       backend.Backend
-	submit        func(fsm.Command, func(fsm.Result, error))
+	submit        func(fsm.Command, func(fsm.Key, fsm.Result, error))
 	subscribe     func(backend.Attachment, func(*fsm.Outcome) bool, func(error)) (cancel func())
 	status        func(context.Context) (admin.Status, error)
 	leaderChanges func() <-chan struct{}
@@ -81,7 +78,7 @@ type (
 	// A submitter runs a command without a waiting goroutine. It calls answer once, from any
 	// goroutine, perhaps before Submit returns.
 	submitter interface {
-		Submit(c fsm.Command, answer func(fsm.Result, error))
+		Submit(c fsm.Command, answer func(fsm.Key, fsm.Result, error))
 	}
 	// A subscriber attaches to a session without a waiting goroutine. It calls answer once. If the
 	// attach succeeds, it calls tell for each event, one at a time, until cancel is called or the
@@ -267,41 +264,13 @@ func (s *Service) Expiry(ctx context.Context) fsm.Instant {
 	return s.expiry()
 }
 
-// Do runs a command. It sends the same command again until it is answered or ctx ends.
-func (s *Service) Do(ctx context.Context, c fsm.Command) (r fsm.Result, err error) {
-	err = retry(ctx, func() (err error) {
-		r, err = s.backend.Do(ctx, c)
-		return err
-	})
-	return r, err
+// Do calls the backend's Do. It does not retry: a node resends the command to each new leader until
+// ctx ends.
+func (s *Service) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+	return s.backend.Do(ctx, c)
 }
 
-// Attach calls the backend's Attach until it is answered or ctx ends.
-func (s *Service) Attach(ctx context.Context, a backend.Attachment) (events <-chan fsm.Outcome, err error) {
-	err = retry(ctx, func() (err error) {
-		events, err = s.backend.Attach(ctx, a)
-		return err
-	})
-	return events, err
-}
-
-// retry calls do until it succeeds, fails definitely, or ctx ends. do must be idempotent. Once the
-// outcome of a call is unknown, a later failure does not make it known: a command is sent, its
-// leader fails, the command is sent again, and there is no leader. The second one was not executed,
-// but the first one may have been, so the error is ErrUnknown. If the node is overloaded, retry
-// gives up, unless an earlier outcome is unknown.
-func retry(ctx context.Context, do func() error) error {
-	wasUnknown := false
-	for n := 0; ; n++ {
-		err := do()
-		unknown := errors.Is(err, backend.ErrUnknown)
-		wasUnknown = wasUnknown || unknown
-		again := unknown || errors.Is(err, backend.ErrUnavailable) && (wasUnknown || !errors.Is(err, backend.ErrOverloaded))
-		if err != nil && wasUnknown && !unknown {
-			err = fmt.Errorf("%w: %w", backend.ErrUnknown, err)
-		}
-		if err == nil || !again || errors.Is(err, backend.ErrClosed) || ctx.Err() != nil || !wait.For(ctx, nil, backend.PauseAfter(err, n)) {
-			return err
-		}
-	}
+// Attach calls the backend's Attach.
+func (s *Service) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
+	return s.backend.Attach(ctx, a)
 }

@@ -51,12 +51,12 @@ func (b *delayingBackend) release() {
 	}
 }
 
-func (b *delayingBackend) Submit(c fsm.Command, answer func(fsm.Result, error)) {
+func (b *delayingBackend) Submit(c fsm.Command, answer func(fsm.Key, fsm.Result, error)) {
 	if b.identities == nil {
 		b.identities = make(map[fsm.Op]string)
 	}
 	b.identities[c.Op] = c.Identity
-	b.Backend.Submit(c, func(r fsm.Result, err error) { b.deliver(func() { answer(r, err) }) })
+	b.Backend.Submit(c, func(k fsm.Key, r fsm.Result, err error) { b.deliver(func() { answer(k, r, err) }) })
 }
 
 func (b *delayingBackend) Subscribe(a backend.Attachment, tell func(*fsm.Outcome) bool, answer func(error)) func() {
@@ -65,7 +65,7 @@ func (b *delayingBackend) Subscribe(a backend.Attachment, tell func(*fsm.Outcome
 	b.Submit(fsm.Command{
 		Op: fsm.OpAttach, Nonce: backend.NewNonce(), Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal, Secret: a.Secret,
 		Identity: a.Identity,
-	}, func(r fsm.Result, _ error) { answer(backend.ErrorOf(r)) })
+	}, func(_ fsm.Key, r fsm.Result, _ error) { answer(backend.ErrorOf(r)) })
 	if b.duringSubscribe != nil {
 		b.duringSubscribe()
 	}

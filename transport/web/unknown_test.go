@@ -10,7 +10,6 @@ import (
 	"regexp"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,25 +22,15 @@ import (
 	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
-// A lossyBackend executes a command with the given op but loses the response. It is then
-// unavailable for that op.
+// A lossyBackend executes commands with the given op but loses the response.
 type lossyBackend struct {
 	backend.Backend
-	op      fsm.Op
-	sent    atomic.Bool
-	refused chan struct{} // receives a value when it refuses a command
+	op fsm.Op
 }
 
 func (b *lossyBackend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	switch {
-	case c.Op != b.op || c.Label == "node": // the server's own session
+	if c.Op != b.op || c.Label == "node" { // the server's own session
 		return b.Backend.Do(ctx, c)
-	case b.sent.Swap(true):
-		select {
-		case b.refused <- struct{}{}:
-		case <-ctx.Done():
-		}
-		return fsm.Result{}, lockapi.ErrUnavailable
 	}
 	if _, err := b.Backend.Do(ctx, c); err != nil {
 		return fsm.Result{}, err
@@ -49,16 +38,15 @@ func (b *lossyBackend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error
 	return fsm.Result{}, lockapi.ErrUnknown
 }
 
-// If a command's outcome is unknown and its retry is rejected, the outcome is still unknown.
-// Otherwise a client could conclude that nothing happened, and use a closed session.
-func TestUnknownOutcomeAfterRetry(t *testing.T) {
+// If the outcome of a command is unknown, the response says so. A client that was told that nothing
+// happened could go on using a closed session.
+func TestUnknownOutcome(t *testing.T) {
 	for op, name := range map[fsm.Op]string{fsm.OpOpen: "open", fsm.OpClose: "close"} {
 		t.Run(name, func(t *testing.T) {
 			b := newBackend(t)
 			open := newTestServer(t, b).expect(200, "", "POST", "/v1/sessions", `{"label":"script"}`)
-			lossy := &lossyBackend{Backend: b, op: op, refused: make(chan struct{})}
+			lossy := &lossyBackend{Backend: b, op: op}
 			ts := newTestServerWith(t, b, lossy)
-			ts.refused = lossy.refused
 			if op == fsm.OpOpen {
 				ts.expect(504, "unknown", "POST", "/v1/sessions", `{"label":"script"}`)
 				return

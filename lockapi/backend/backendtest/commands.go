@@ -112,7 +112,7 @@ func refusals(t *testing.T, b backend.Backend) {
 
 // A submitter is a backend that also has Do with a callback.
 type submitter interface {
-	Submit(c fsm.Command, answer func(fsm.Result, error))
+	Submit(c fsm.Command, respond func(fsm.Key, fsm.Result, error))
 }
 
 func submit(t *testing.T, b backend.Backend) {
@@ -122,22 +122,23 @@ func submit(t *testing.T, b backend.Backend) {
 	}
 	s := openSession(t, b, fsm.Hour)
 	type answer struct {
+		key fsm.Key
 		r   fsm.Result
 		err error
 	}
 	answers := make(chan answer, 2)
 	c := s.acquire(name("submit"), 0, 0)
-	sub.Submit(c, func(r fsm.Result, err error) { answers <- answer{r, err} })
+	sub.Submit(c, func(k fsm.Key, r fsm.Result, err error) { answers <- answer{k, r, err} })
 	select {
 	case a := <-answers:
-		if a.err != nil || a.r.Status != fsm.StatusOK || a.r != s.do(c) {
+		if a.err != nil || a.key != c.Key() || a.r.Status != fsm.StatusOK || a.r != s.do(c) {
 			t.Errorf("%+v, %v", a.r, a.err)
 		}
 	case <-s.ctx.Done():
 		t.Fatal("no answer")
 	}
 	other := openSession(t, b, fsm.Hour)
-	sub.Submit(other.open, func(r fsm.Result, err error) { answers <- answer{r, err} })
+	sub.Submit(other.open, func(k fsm.Key, r fsm.Result, err error) { answers <- answer{k, r, err} })
 	if a := <-answers; a.err != nil || a.r.Session != other.id {
 		t.Errorf("a submitted open with the secret of session %d: %+v, %v", other.id, a.r, a.err)
 	}
