@@ -29,7 +29,7 @@ const (
 var errNoLeader = errors.New("no leader is known")
 
 // errStopping: this node takes no more commands; the others do.
-var errStopping = fmt.Errorf("cluster: the node is about to stop: %w", backend.ErrClosed)
+var errStopping = fmt.Errorf("cluster: the node is shutting down: %w", backend.ErrClosed)
 
 // errAwaitsBackup: the cluster was founded to take the place of a lost one.
 var errAwaitsBackup = errors.New("the cluster grants nothing before it has the backup of the lost one: lockd snapshot restore FILE --epoch N (if there is none: lockd snapshot restore --no-backup --epoch N)")

@@ -11,25 +11,25 @@ import (
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-// An addressBook has the addresses to try, and what is known about the nodes there.
+// An addressBook tracks the addresses to dial and what is known about the nodes behind them.
 type addressBook struct {
 	mu              sync.Mutex        // guards the fields below
-	given           []string          // to Open
-	learnt          []string          // from nodes
-	nodes           map[string]string // node id -> the address at which it answered
+	given           []string          // passed to Open
+	learnt          []string          // advertised by nodes
+	nodes           map[string]string // node ID -> the address at which it responded
 	avoided         map[string]avoidance
-	failed          map[string]error // given address -> error of the last dial
-	cluster         string           // the id of the client's cluster; empty until a node says it
-	clusterEndpoint string           // the endpoint that cluster was learnt from
-	predecessors    []string         // lost clusters whose place it has taken
+	failed          map[string]error // given address -> last dial error
+	cluster         string           // the client's cluster ID; empty until a node reports it
+	clusterEndpoint string           // the endpoint that reported cluster
+	predecessors    []string         // lost clusters that it replaces
 
-	clusterKnown map[string]bool        // endpoints that have said which cluster they belong to
-	foreign      map[string]foreignNode // nodes of other clusters, by address
-	connected    bool                   // there was a link
+	clusterKnown map[string]bool        // endpoints that have reported their cluster
+	foreign      map[string]foreignNode // other clusters' nodes, by address
+	connected    bool                   // a link has been established at least once
 	conflict     atomic.Pointer[error]  // the *ClustersError for new sessions and reads; see checkClusters
 }
 
-// An avoidance is a period in which an address is tried last, since it has failed.
+// An avoidance is a period during which a failed address is tried last.
 type avoidance struct {
 	until    time.Time
 	duration time.Duration
@@ -40,8 +40,8 @@ func newAddressBook(endpoints []string) *addressBook {
 		failed: make(map[string]error), clusterKnown: make(map[string]bool), foreign: make(map[string]foreignNode)}
 }
 
-// candidates returns all addresses in the order in which to try them: those given to Open
-// before learnt ones, and those that have failed recently last. Equal ones are in random order.
+// candidates returns all addresses in dialing order: given addresses before learned ones, and
+// recently failed ones last. Ties are broken randomly.
 func (b *addressBook) candidates(now time.Time) []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -54,7 +54,7 @@ func (b *addressBook) candidates(now time.Time) []string {
 	return slices.Compact(all)
 }
 
-// rank is 1 if the address is avoided, else 0. mu is held.
+// rank returns 1 if the address is being avoided, and 0 otherwise. mu is held.
 func (b *addressBook) rank(address string, now time.Time) int {
 	if now.Before(b.avoided[address].until) {
 		return 1
@@ -62,8 +62,8 @@ func (b *addressBook) rank(address string, now time.Time) int {
 	return 0
 }
 
-// avoid notes that an address has failed, so that it is tried last for a while. It forgets
-// which node answered there, since that may have moved.
+// avoid records a failure, so that the address is tried last for a while. It also forgets which
+// node was there, because the node may have moved.
 func (b *addressBook) avoid(address string, now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -72,7 +72,7 @@ func (b *addressBook) avoid(address string, now time.Time) {
 	b.avoided[address] = avoidance{now.Add(duration), duration}
 }
 
-// noteDial notes the result of dialling an endpoint, if it was given to Open.
+// noteDial records the result of dialing an endpoint that was passed to Open.
 func (b *addressBook) noteDial(address string, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -84,7 +84,7 @@ func (b *addressBook) noteDial(address string, err error) {
 	}
 }
 
-// failures returns the endpoints that were given to Open, each with the error of the last dial.
+// failures returns the endpoints passed to Open, each with its last dial error.
 func (b *addressBook) failures() []EndpointError {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -95,27 +95,27 @@ func (b *addressBook) failures() []EndpointError {
 	return all
 }
 
-// forgetNode forgets which node answered at the address. mu is held.
+// forgetNode forgets which node responded at the address. mu is held.
 func (b *addressBook) forgetNode(address string) {
 	maps.DeleteFunc(b.nodes, func(_, at string) bool { return at == address })
 }
 
-// avoids tells whether the address has failed recently.
+// avoids reports whether the address has failed recently.
 func (b *addressBook) avoids(address string, now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.rank(address, now) > 0
 }
 
-// stopAvoiding forgets the failures of an address.
+// stopAvoiding forgets an address's failures.
 func (b *addressBook) stopAvoiding(address string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.avoided, address)
 }
 
-// learn notes what the node at the address says about itself and its cluster. It returns false,
-// and notes nothing, if that is not the client's cluster.
+// learn records what the node at the address reports about itself and its cluster. If that is not
+// the client's cluster, it records nothing and returns false.
 func (b *addressBook) learn(address string, h *lockdv1.Hello) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -141,9 +141,8 @@ func (b *addressBook) learn(address string, h *lockdv1.Hello) bool {
 	return true
 }
 
-// leader returns the address of the node that leads according to h: where it has answered
-// before, or else the address in h. It is empty if h names no leader, or comes from the leader
-// itself.
+// leader returns the address of the leader named in h, preferring one at which it has responded
+// before. The result is empty if h names no leader or comes from the leader itself.
 func (b *addressBook) leader(h *lockdv1.Hello) string {
 	b.mu.Lock()
 	defer b.mu.Unlock()

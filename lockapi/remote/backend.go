@@ -21,7 +21,7 @@ import (
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-// Backend is a backend.Backend that sends commands to a cluster by gRPC.
+// Backend is a backend.Backend that sends commands to a cluster over gRPC.
 type Backend struct {
 	options Options
 	log     *slog.Logger
@@ -31,30 +31,30 @@ type Backend struct {
 	work    sync.WaitGroup // all goroutines
 	waiters pending.Waiters
 
-	openSlots chan struct{} // limits the opens under way
+	openSlots chan struct{} // limits concurrent opens
 
-	// mu guards the fields below, all calls and sessions, and what links are to send. It is
-	// never held during I/O. The goroutines of a link lock it once per frame.
+	// mu guards the fields below, all calls and sessions, and each link's send buffer. It is never
+	// held during I/O. A link's goroutines lock it once per frame.
 	mu          sync.Mutex
 	closed      bool
 	pending     pending.Table[callState]
 	encoded     []byte // see encode
 	sessions    map[fsm.SessionID]*session
-	pruneAt     int           // with so many sessions, remove those not in use
+	pruneAt     int           // session count at which unused sessions are removed
 	link        *link         // where commands are sent; nil while there is none
-	linkChanged chan struct{} // closed and replaced when link is set, or clusters conflict
-	attachNonce fsm.Nonce     // of the last attach
+	linkChanged chan struct{} // closed and replaced when link is set or clusters conflict
+	attachNonce fsm.Nonce     // used by the last attach
 }
 
 var _ backend.Backend = (*Backend)(nil)
 
-// Open returns a backend for the cluster that the endpoints belong to. Each is HOST:PORT, and
-// one that answers is enough. All addresses of a host name are tried, and the name is resolved
-// again before each try.
+// Open returns a backend for the cluster that the endpoints belong to. Each endpoint is HOST:PORT,
+// and one reachable endpoint is enough. A host name is resolved before each attempt, and all its
+// addresses are tried.
 //
 // Open does not wait for a connection; the first call does. The error is ErrInvalid. If the
-// endpoints turn out to belong to different clusters, calls that open or resume a session, or
-// read, fail with a *ClustersError.
+// endpoints turn out to belong to different clusters, reads and calls that open or resume a session
+// fail with a *ClustersError.
 func Open(endpoints []string, o Options) (*Backend, error) {
 	if err := o.prepare(endpoints); err != nil {
 		return nil, err
@@ -92,9 +92,8 @@ func (b *Backend) Capabilities() backend.Capabilities {
 	}
 }
 
-// Close implements backend.Backend. Waiting calls return ErrClosed, and also ErrUnknown if
-// their command may have taken effect. When Close returns, all goroutines of the backend have
-// ended.
+// Close implements backend.Backend. Pending calls return ErrClosed, along with ErrUnknown if their
+// command may have taken effect. Close waits for all of the backend's goroutines to exit.
 func (b *Backend) Close() error {
 	b.mu.Lock()
 	first := !b.closed
@@ -117,8 +116,9 @@ func (b *Backend) Close() error {
 	return nil
 }
 
-// Inspect implements backend.Backend. It tries until a node answers or ctx ends; then the error
-// is an *UnreachedError. It is ErrInvalid if the query is invalid, or the node refuses it.
+// Inspect implements backend.Backend. It retries until a node responds, and returns an
+// *UnreachedError if ctx ends first. The error is ErrInvalid if the query is invalid or the node
+// rejects it.
 func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if err := q.Validate(); err != nil {
 		return backend.View{}, fmt.Errorf("inspect: %w", err)
@@ -132,9 +132,8 @@ func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 	return v, err
 }
 
-// Status returns the cluster's state as seen by the node that this backend is connected to. It
-// needs no leader. Errors are those of Inspect, and ErrUnsupported if the node does not belong
-// to a cluster.
+// Status returns the cluster's state as seen by the connected node. It works without a leader. It
+// fails like Inspect, or with ErrUnsupported if the node is not part of a cluster.
 func (b *Backend) Status(ctx context.Context) (admin.Status, error) {
 	if l, _, address, err := b.operatorNode(ctx); err == nil && l == nil {
 		return b.StatusAt(ctx, address)
@@ -148,8 +147,7 @@ func (b *Backend) Status(ctx context.Context) (admin.Status, error) {
 	return s, err
 }
 
-// callNode calls ask with the node of the current link, and again with that of the next link,
-// until one answers.
+// callNode calls ask on the current link's node, and retries on later links until a node responds.
 func (b *Backend) callNode(ctx context.Context, what string, ask func(context.Context, lockdv1.LockdClient) error) error {
 	for n := 0; ; n++ {
 		l, err := b.currentLink(ctx)
@@ -177,7 +175,7 @@ func (b *Backend) callNode(ctx context.Context, what string, ask func(context.Co
 	}
 }
 
-// currentLink returns the link, and waits until there is one.
+// currentLink returns the current link, waiting for one if necessary.
 func (b *Backend) currentLink(ctx context.Context) (*link, error) {
 	for {
 		b.mu.Lock()

@@ -15,8 +15,8 @@ import (
 	"net"
 )
 
-// BenchmarkCycle acquires and releases locks that nobody else wants, over one link to a machine
-// that answers at once. It measures the cost of the network protocol.
+// BenchmarkCycle acquires and releases uncontended locks over one link to a backend that responds
+// immediately. It measures the cost of the protocol.
 func BenchmarkCycle(b *testing.B) {
 	for _, callers := range []int{1, 64, 1024} {
 		b.Run(fmt.Sprintf("callers=%d", callers), func(b *testing.B) {

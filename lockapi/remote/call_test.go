@@ -46,7 +46,7 @@ func TestOpenDuringClusterConflict(t *testing.T) {
 }
 
 // If a node does not know an attached session, for example after a resume elsewhere, the
-// session is attached again before the command is sent again.
+// session is reattached before the command is resent.
 func TestAttachAfterRefusal(t *testing.T) {
 	b, l := idleBackend()
 	b.confirmSession(l, 7, 1, &fsm.Command{Op: fsm.OpAttach, Session: 7, Incarnation: 1, Secret: fsm.Secret{1}}, nil)
@@ -105,7 +105,7 @@ func TestRepeatIsUrgent(t *testing.T) {
 	}
 }
 
-// If a session is attached again on the same link, its commands are not sent again.
+// If a session is reattached on the same link, its commands are not resent.
 func TestSentOncePerLink(t *testing.T) {
 	b, l := idleBackend()
 	attach := fsm.Command{Op: fsm.OpAttach, Session: 7, Incarnation: 1, Secret: fsm.Secret{1}}

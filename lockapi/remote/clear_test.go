@@ -7,7 +7,8 @@ import (
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
-// A token is only sent in clear to this machine: whoever listens on a network, also on a private one, could use it.
+// A token is only sent unencrypted to this host: an eavesdropper on any network, even a private
+// one, could use it.
 func TestTokenInClear(t *testing.T) {
 	clear, secured := Options{TokenFile: "token"}, Options{TokenFile: "token", TLS: certs.Files{CA: "ca"}}
 	for address, may := range map[string]bool{

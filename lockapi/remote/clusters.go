@@ -14,12 +14,13 @@ import (
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-// A ClustersError says that the endpoints belong to different clusters. Each of them would
-// grant the same locks, and the client cannot know which was meant, so it opens no session and
-// reads nothing. errors.Is finds ErrInvalid.
+// A ClustersError reports that the endpoints belong to different clusters. Each cluster would grant
+// the same locks independently, and the client cannot know which one was intended, so it neither
+// opens sessions nor reads. It matches ErrInvalid.
 type ClustersError struct {
-	// Clusters has the ids of the clusters by endpoint, or by address if an endpoint has
-	// several. If the endpoint that had named the client's cluster has left it, that is the one of "this client".
+	// Clusters maps each endpoint, or each address of an endpoint with several, to its cluster ID.
+	// If the endpoint that identified the client's cluster has left it, that cluster is listed
+	// under "this client".
 	Clusters map[string]string
 }
 
@@ -29,25 +30,25 @@ func (e *ClustersError) Error() string {
 	for _, endpoint := range slices.Sorted(maps.Keys(e.Clusters)) {
 		all = append(all, endpoint+" to "+e.Clusters[endpoint])
 	}
-	return fmt.Sprintf("%v: the endpoints belong to different clusters, which would grant the same locks: %s. Use endpoints of one cluster; "+
-		"if the nodes should have formed one, run lockd status at each; if one was lost and the other takes its place, restore its backup there", backend.ErrInvalid, strings.Join(all, ", "))
+	return fmt.Sprintf("%v: the endpoints belong to different clusters, which would grant the same locks: %s. Use one cluster's endpoints; "+
+		"if the nodes should have formed one cluster, run lockd status on each; if one replaces a lost cluster, restore the backup there", backend.ErrInvalid, strings.Join(all, ", "))
 }
 
 // Unwrap returns ErrInvalid.
 func (e *ClustersError) Unwrap() error { return backend.ErrInvalid }
 
-// A foreignNode is a node of another cluster that answered at an address of an endpoint.
+// A foreignNode is a node from another cluster that responded at one of an endpoint's addresses.
 type foreignNode struct{ endpoint, cluster string }
 
-// learnCluster learns from the node at an address of an endpoint, and notes which cluster the
-// endpoint belongs to. It returns false if that is not the client's cluster. A node that
-// belongs to no cluster yet is asked again later.
+// learnCluster is learn for one of an endpoint's addresses, and also records the endpoint's
+// cluster. It returns false if that is not the client's cluster. A node that has no cluster yet is
+// polled again later.
 func (b *addressBook) learnCluster(endpoint, address string, h *lockdv1.Hello) bool {
 	ours := b.learn(address, h)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if !slices.Contains(b.given, endpoint) {
-		return ours // learnt from nodes; the address may belong to another cluster by now
+		return ours // advertised by a node; the address may have been reassigned since
 	}
 	if ours {
 		delete(b.foreign, address)
@@ -63,7 +64,7 @@ func (b *addressBook) learnCluster(endpoint, address string, h *lockdv1.Hello) b
 	return ours
 }
 
-// setAddresses forgets nodes of other clusters at addresses that the endpoint no longer has.
+// setAddresses forgets other clusters' nodes at addresses that the endpoint no longer resolves to.
 func (b *addressBook) setAddresses(endpoint string, addresses []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -72,8 +73,7 @@ func (b *addressBook) setAddresses(endpoint string, addresses []string) {
 	})
 }
 
-// endpointsToAsk returns the endpoints that have not said which cluster they belong to, or that
-// belong to another than the client's.
+// endpointsToPoll returns the endpoints whose cluster is unknown or differs from the client's.
 func (b *addressBook) endpointsToAsk() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -90,8 +90,7 @@ func (b *addressBook) endpointsToAsk() []string {
 	return all
 }
 
-// clustersError returns a *ClustersError if the endpoints belong to different clusters, else
-// nil.
+// clustersError returns a *ClustersError if the endpoints belong to different clusters, or nil.
 func (b *addressBook) clustersError() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -111,30 +110,30 @@ func (b *addressBook) clustersError() error {
 	return e
 }
 
-// noteConnected notes that there is a first link.
+// noteConnected records that a link has been established.
 func (b *addressBook) noteConnected() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.connected = true
 }
 
-// hasConnected tells whether there was a link. Before the first one, all endpoints get time to
-// say which cluster they belong to.
+// hasConnected reports whether a link has ever been established. Before the first one, every
+// endpoint is given time to report its cluster.
 func (b *addressBook) hasConnected() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.connected
 }
 
-// hasCluster tells whether it is known which cluster is the client's.
+// hasCluster reports whether the client's cluster is known.
 func (b *addressBook) hasCluster() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.cluster != ""
 }
 
-// forgetClusters forgets which cluster is the client's. It is called only before the first
-// link, when the client may still use any cluster.
+// forgetClusters forgets the client's cluster. It is only called before the first link, when the
+// client is still free to use any cluster.
 func (b *addressBook) forgetClusters() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -143,9 +142,9 @@ func (b *addressBook) forgetClusters() {
 	clear(b.clusterKnown)
 }
 
-// checkClusters returns a *ClustersError if the endpoints belong to different clusters. Until
-// that changes, calls that open or resume a session, or read, fail with it. Open sessions
-// continue in their cluster.
+// checkClusters returns a *ClustersError if the endpoints belong to different clusters. Until that
+// changes, reads and calls that open or resume a session fail with it. Existing sessions continue
+// in their cluster.
 func (b *Backend) checkClusters() error {
 	b.leaveOutside()
 	err, before := b.book.clustersError(), b.book.clusterConflict()
@@ -181,12 +180,13 @@ func (b *addressBook) clusterConflict() error {
 
 func opensOrResumes(op fsm.Op) bool { return op == fsm.OpOpen || op == fsm.OpResume }
 
-// askEndpoints asks endpoints that have not answered yet, or belong to another cluster than the one in use, at growing intervals.
+// pollEndpoints polls, with backoff, the endpoints whose cluster is unknown or differs from the
+// client's.
 func (b *Backend) askEndpoints() {
 	for pause := askMin; wait.For(b.ctx, nil, pause); pause = min(2*pause, askMax) {
 		endpoints := b.book.endpointsToAsk()
 		if len(endpoints) == 0 {
-			continue // one may belong to another cluster later
+			continue // an endpoint may join another cluster later
 		}
 		ctx, cancel := context.WithCancel(b.ctx)
 		results := make(chan dialResult)

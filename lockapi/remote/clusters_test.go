@@ -26,7 +26,7 @@ func (w *world) otherCluster(t *testing.T) *world {
 	return other
 }
 
-// patient is for tests in which every node must have said which cluster it belongs to, however slow it is.
+// patient is for tests in which every node must report its cluster, however slow it is.
 var patient = Options{raceWait: time.Minute, helloTimeout: time.Minute}
 
 // openCommand opens session n of a test.
@@ -118,7 +118,8 @@ func TestLateEndpointOfAnotherCluster(t *testing.T) {
 	}
 }
 
-// The endpoint that was the first to name the client's cluster belongs to another one now: its disk was wiped, and it has founded one.
+// The endpoint that first identified the client's cluster now belongs to another: its disk was
+// wiped, and it bootstrapped a new one.
 func TestEndpointLeavesItsCluster(t *testing.T) {
 	b := newAddressBook([]string{"a", "b"})
 	for _, endpoint := range []string{"a", "b"} {
@@ -171,7 +172,7 @@ func TestNodeThatFormsAnotherCluster(t *testing.T) {
 	}
 }
 
-// All addresses of a host name are tried: the first does not answer, the second does.
+// All addresses of a host name are tried: the first does not respond, the second does.
 func TestNameWithASilentAddress(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)

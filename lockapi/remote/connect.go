@@ -10,16 +10,16 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// connect tries all addresses until it has a link that can replace l. It returns nil if the
-// backend is closed. failures is the number of earlier links in a row that were of no use; it
-// delays the first round. l stays open meanwhile.
+// connect dials all addresses until it has a link that can replace l, which stays open in the
+// meantime. It returns nil if the backend is closed. failures is the number of consecutive links
+// that were useless; it delays the first round.
 //
-// If l's node is draining, it is either stopping or stalled. A stopping node accepts no new
-// links, and waits until l is closed; so l is closed if no node can be connected to. Otherwise l
-// is as good as a link to another draining node. It stays in use until there is a better one, and
-// connect returns l itself if its node is no longer draining.
+// A draining node is either stopping or stalled. A stopping node accepts no new links and waits for
+// l to close, so connect closes l if no node is reachable. Otherwise l is as good as a link to any
+// other draining node. It stays in use until there is a better one, and connect returns l itself if
+// its node stops draining.
 func (b *Backend) connect(l *link, failures int) *link {
-	var overload error // of a node that refused the connection; says when to retry
+	var overload error // from a node that refused the connection; says when to retry
 	draining := l != nil && l.hello.Load().GetDraining()
 	for {
 		if failures > 0 && !wait.For(b.ctx, nil, max(wait.Backoff(failures-1, backoffMin, backoffMax), backend.PauseAfter(overload, 0))) {
@@ -49,36 +49,36 @@ func (b *Backend) connect(l *link, failures int) *link {
 	}
 }
 
-// A dialResult is the result of dialling one address of an endpoint.
+// A dialResult is the result of dialing one of an endpoint's addresses.
 type dialResult struct {
 	endpoint      string
 	link          *link
 	err           error
-	moreAddresses int // no result yet: the endpoint has so many more addresses, each with a result
+	moreAddresses int // if positive, this is not a result: expect that many more
 }
 
-// A race dials all addresses, one shortly after the other, and picks the best node that answers.
+// A race dials all addresses in quick succession and picks the best node that responds.
 type race struct {
 	b        *Backend
 	ctx      context.Context // ends with the race
 	results  chan dialResult
-	waiting  []string       // not dialled yet
-	running  int            // dials under way
-	tried    map[string]int // endpoints that were dialled, with their dials under way
-	best     *link          // of those that have answered
-	deadline *time.Timer    // then best is used
-	overload error          // of a node that refused the connection because it is overloaded
+	waiting  []string       // not dialed yet
+	running  int            // dials in progress
+	tried    map[string]int // dialed endpoint -> its dials in progress
+	best     *link          // among the nodes that have responded
+	deadline *time.Timer    // when to settle for best
+	overload error          // from a node that was too busy to accept the connection
 }
 
 func (b *Backend) race() *race {
 	return &race{b: b, results: make(chan dialResult), waiting: b.book.candidates(time.Now()), tried: make(map[string]int)}
 }
 
-// run dials every address once. It returns nil if no node can be used, or if the endpoints
-// belong to different clusters and there was no link yet.
+// run dials every address once. It returns nil if no node is usable, or if the endpoints belong to
+// different clusters and the client has never connected.
 func (r *race) run() *link {
 	ctx, cancel := context.WithCancel(r.b.ctx)
-	defer cancel() // closes links that come later
+	defer cancel() // closes links that arrive late
 	r.ctx = ctx
 	r.deadline = time.NewTimer(time.Hour)
 	r.deadline.Stop()
@@ -104,7 +104,7 @@ func (r *race) run() *link {
 				continue
 			}
 			if done.err != nil {
-				next.Reset(0) // dial the next one at once
+				next.Reset(0) // dial the next one immediately
 			}
 			decided = r.handle(done) || decided
 			if decided && r.b.book.hasConnected() {
@@ -115,7 +115,7 @@ func (r *race) run() *link {
 	return r.finish()
 }
 
-// handle handles a result, and tells whether the race is decided.
+// handle processes a result and reports whether the race is decided.
 func (r *race) handle(done dialResult) bool {
 	r.running--
 	r.tried[done.endpoint]--
@@ -129,11 +129,11 @@ func (r *race) handle(done dialResult) bool {
 	return r.best != nil && !r.betterMayAnswer(r.best)
 }
 
-// finish ends the race, and returns the best link.
+// finish ends the race and returns the best link.
 func (r *race) finish() *link {
 	if r.b.checkClusters() != nil && !r.b.book.hasConnected() {
 		r.b.book.forgetClusters()
-		return r.discard() // once there was a link, open sessions continue in their cluster
+		return r.discard() // after the first link, existing sessions continue in their cluster
 	}
 	if r.best != nil {
 		r.b.book.noteConnected()
@@ -141,7 +141,7 @@ func (r *race) finish() *link {
 	return r.best
 }
 
-// discard closes the best link, and returns nil.
+// discard closes the best link and returns nil.
 func (r *race) discard() *link {
 	if r.best != nil {
 		r.best.close()
@@ -149,7 +149,7 @@ func (r *race) discard() *link {
 	return nil
 }
 
-// start dials an endpoint, unless that was done in this race.
+// start dials an endpoint, unless this race already has.
 func (r *race) start(address string) {
 	if _, twice := r.tried[address]; twice {
 		return
@@ -159,7 +159,7 @@ func (r *race) start(address string) {
 	r.b.dialEndpoint(r.ctx, address, r.results)
 }
 
-// dialEndpoint dials all addresses of an endpoint in the background. Links that nobody has
+// dialEndpoint dials all of an endpoint's addresses in the background. Links that have not been
 // received when ctx ends are closed.
 func (b *Backend) dialEndpoint(ctx context.Context, endpoint string, results chan<- dialResult) {
 	b.work.Go(func() {
@@ -191,12 +191,12 @@ func (b *Backend) dialAddress(ctx context.Context, endpoint, address string, res
 	}
 }
 
-// compare keeps the better of l and the best link so far, and closes the other. It tells
-// whether the race is decided.
+// compare keeps the better of l and the best link so far, and closes the other. It reports whether
+// the race is decided.
 func (r *race) compare(endpoint string, l *link) bool {
 	h := l.hello.Load()
 	if h.GetNode() != "" && clusterOf(h) == "" && r.b.book.hasCluster() {
-		l.close() // it may form another cluster, and execute there what we send now
+		l.close() // it might form another cluster and execute our commands there
 		return false
 	}
 	if !r.b.book.learnCluster(endpoint, l.address, h) {
@@ -224,8 +224,8 @@ func (r *race) compare(endpoint string, l *link) bool {
 // scoreMax is the score of a node that no other can beat.
 const scoreMax = 4
 
-// score rates a node: the leader first, then nodes that know a leader, and last those that are
-// draining. A recent failure of its address costs a point.
+// score ranks a node: the leader is best, then nodes that know a leader, and draining nodes are
+// worst. A recent failure at its address costs one point.
 func (r *race) score(l *link) int {
 	h := l.hello.Load()
 	score := 1
@@ -233,7 +233,7 @@ func (r *race) score(l *link) int {
 	case h.GetDraining():
 		return 0
 	case h.GetNode() == "", h.GetLeader() == h.GetNode():
-		score = scoreMax // a server without a cluster, or the leader
+		score = scoreMax // the leader, or a standalone server
 	case h.GetLeader() != "":
 		if score = 2; r.b.options.Spread {
 			score = scoreMax
@@ -245,9 +245,9 @@ func (r *race) score(l *link) int {
 	return score
 }
 
-// betterMayAnswer tells whether a better node than l may still answer in this race: the leader
-// that l names, which is dialled at once; or, if l names no other or is draining, any node that
-// has not answered.
+// betterMayRespond reports whether a better node than l may still respond in this race. That is
+// either the leader named by l, which it dials immediately, or, if l names no other leader or is
+// draining, any node that has not responded yet.
 func (r *race) betterMayAnswer(l *link) bool {
 	h := l.hello.Load()
 	leader := r.b.book.leader(h)

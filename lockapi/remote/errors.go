@@ -14,17 +14,17 @@ import (
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
-// An UnreachedError says that no node answered before the context ended. errors.Is finds
+// An UnreachedError reports that no node responded before the context ended. It matches
 // ErrUnavailable and the context's error.
 type UnreachedError struct {
-	// Endpoints are those given to Open, in that order, with the result of the last
+	// Endpoints lists the endpoints passed to Open, in order, with the result of the last
 	// connection attempt.
 	Endpoints []EndpointError
 	cause     error
 }
 
-// An EndpointError is the result of the last connection attempt to an endpoint. Err is nil if
-// it succeeded, or if there was none yet.
+// An EndpointError is the result of the last connection attempt to an endpoint. Err is nil if the
+// attempt succeeded or there has been none.
 type EndpointError struct {
 	Endpoint string // HOST:PORT
 	Err      error
@@ -42,7 +42,7 @@ func (e *UnreachedError) Error() string {
 	if len(failed) > 0 {
 		text += " (" + strings.Join(failed, "; ") + ")"
 	}
-	if e.cause != nil { // nobody may have set a time
+	if e.cause != nil { // nil if the context has not ended
 		text += ": " + e.cause.Error()
 	}
 	return text
@@ -51,13 +51,13 @@ func (e *UnreachedError) Error() string {
 // Unwrap returns ErrUnavailable and the context's error.
 func (e *UnreachedError) Unwrap() []error { return []error{backend.ErrUnavailable, e.cause} }
 
-// Failed tells whether the last connection attempt to every endpoint failed.
+// Failed reports whether the last connection attempt to every endpoint failed.
 func (e *UnreachedError) Failed() bool {
 	return e.all(func(err error) bool { return err != nil })
 }
 
-// Refused tells whether every endpoint refused the connection: its host answers, but no process
-// listens on the port, or TLS is not set up right between the two.
+// Refused reports whether every endpoint refused the connection: the host is up, but nothing
+// listens on the port or TLS is misconfigured.
 func (e *UnreachedError) Refused() bool {
 	return e.all(func(err error) bool {
 		return errors.Is(err, syscall.ECONNREFUSED) || errors.As(err, new(*certs.Problem))
@@ -73,25 +73,24 @@ func (e *UnreachedError) all(is func(error) bool) bool {
 	return true
 }
 
-// Reach waits until the backend is connected to a node, which need not know a leader. The error
-// is an *UnreachedError if ctx ends first, a *ClustersError, or ErrClosed. If ctx has ended, and the node's cluster awaits its backup, it is
-// ErrUnavailable.
+// Reach waits until the backend is connected to a node, even one without a leader. The error is an
+// *UnreachedError if ctx ends first, a *ClustersError, or ErrClosed. It is ErrUnavailable if ctx
+// has ended and the cluster is waiting for a backup to be restored.
 func (b *Backend) Reach(ctx context.Context) error {
 	l, err := b.currentLink(ctx)
 	if err == nil && l.hello.Load().GetAwaitsBackup() && ctx.Err() != nil {
-		return fmt.Errorf("%w: the cluster takes the place of a lost one, and grants nothing before it has its backup (lockd snapshot restore): %w",
+		return fmt.Errorf("%w: the cluster replaces a lost one and grants nothing until its backup is restored (lockd snapshot restore): %w",
 			backend.ErrUnavailable, ctx.Err())
 	}
 	return err
 }
 
-// unreachedError is the error for a caller whose context has ended.
+// unreachedError returns the error for a caller whose context has ended.
 func (b *Backend) unreachedError(ctx context.Context) error {
 	return &UnreachedError{Endpoints: b.book.failures(), cause: ctx.Err()}
 }
 
-// reason returns the useful part of a connection error. The rest repeats the address and the
-// operation.
+// reason returns the useful part of a connection error, without the address and operation.
 func reason(err error) error {
 	var errno syscall.Errno
 	var op *net.OpError

@@ -67,11 +67,11 @@ func TestUnreached(t *testing.T) {
 	}
 }
 
-// TestUnreachedBeforeDial: the error says nothing about an endpoint that was not dialled yet.
+// The error says nothing about an endpoint that has not been dialed yet.
 func TestUnreachedBeforeDial(t *testing.T) {
 	b := newAddressBook([]string{"a:1", "b:1"})
 	b.noteDial("a:1", io.EOF)
-	b.noteDial("c:1", io.EOF) // learnt, not given
+	b.noteDial("c:1", io.EOF) // learned, not given
 	u := &UnreachedError{Endpoints: b.failures(), cause: context.Canceled}
 	if s := u.Error(); u.Failed() || u.Refused() || !strings.Contains(s, "(a:1: EOF)") || len(b.failed) != 1 {
 		t.Error(s, b.failed)

@@ -6,26 +6,26 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// linkHealth is the result of the regular checks of a link.
+// linkHealth is the state of a link's periodic checks.
 //
-// A session that waits for a lock, or holds one, may send nothing until its next renewal, many
-// minutes later. If its node hangs with open connections, or has lost the leader, the client
-// would notice only then, and get grants and losses late. So if there are sessions, and nothing
-// was received for a while, the client sends a health check: one for the whole link.
+// A session that holds or waits for a lock might send nothing until its next renewal, many minutes
+// away. If its node hangs with connections open or loses the leader, grants and losses would be
+// delayed until then. So when a link with sessions has been quiet for a while, the client sends one
+// health check for the whole link.
 //
-// It also does so while a command waits for its answer. On slow disks that may take seconds. To give up
-// the link, and to send all commands again through another node, would only mean more to write.
+// It does the same while a command is pending, which can take seconds on slow disks. Abandoning the
+// link and resending everything through another node would only add writes.
 type linkHealth struct {
 	received   uint64 // link.received at the last check
 	pongs      uint64 // link.pongs at the last check
-	silent     int    // checks in a row with nothing received, while an answer was awaited
-	idle       int    // checks in a row with nothing received, while no answer was awaited
-	waited     int    // checks in a row with no more than answers to health checks, while an answer was awaited
-	took       int    // waited before the last answer
-	leaderless int    // checks in a row at which the node knew no leader
+	silent     int    // consecutive checks with nothing received while a response was due
+	idle       int    // consecutive checks with nothing received and no response due
+	waited     int    // consecutive checks with only pongs received while a response was due
+	took       int    // the value of waited before the last response
+	leaderless int    // consecutive checks at which the node had no leader
 }
 
-// check updates h, and returns the number of sessions. It is called every checkInterval.
+// check updates h and returns the number of sessions. It runs every checkInterval.
 func (b *Backend) check(l *link, h *linkHealth) (sessions int) {
 	waiting, sessions := b.waiting(l)
 	pongs, received := l.pongs.Load(), l.received.Load()
@@ -57,7 +57,8 @@ func (b *Backend) check(l *link, h *linkHealth) (sessions int) {
 	return sessions
 }
 
-// giveUps is how many links count as given up after an answer, so that the next one may take twice as long.
+// giveUps returns the backoff level to keep after a response, so that the next response may take
+// twice as long.
 func (h *linkHealth) giveUps() (n int) {
 	for answerChecks<<n < 2*h.took && n < silenceDoublings {
 		n++
@@ -65,7 +66,7 @@ func (h *linkHealth) giveUps() (n int) {
 	return n
 }
 
-// ping sends a health check, unless one is under way. Any answer of the node counts, even an
+// ping sends a health check unless one is in flight. Any response from the node counts, even an
 // error.
 func (b *Backend) ping(l *link) {
 	if l.pinging.Swap(true) {

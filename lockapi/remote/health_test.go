@@ -38,7 +38,8 @@ func TestGrantWhenNodeHangs(t *testing.T) {
 	wantGrant(t, events)
 }
 
-// After an answer that came late, the next one may take twice as long before the link is given up. After a quick one, it may not.
+// After a slow response, the next one may take twice as long before the link is abandoned. A fast
+// response resets that.
 func TestPatienceAfterASlowAnswer(t *testing.T) {
 	for took, want := range map[int]int{0: 0, 8: 0, 9: 1, 16: 1, 17: 2, 500: silenceDoublings} {
 		if got := (&linkHealth{took: took}).giveUps(); got != want {

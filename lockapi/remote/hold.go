@@ -13,9 +13,11 @@ import (
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-// Hold holds a lock for a person, without a session. If held is false, somebody else has it, or others wait for it. lock is how it is afterwards.
+// Hold acquires a lock manually, without a session. held is false if another client holds the lock
+// or is waiting for it. lock is its state afterwards.
 //
-// If the node stops meanwhile, another one is asked, where it waits behind all others. If the error is ErrUnknown, the person may have the lock: call it again, or Free.
+// If the node stops, Hold retries on another node, at the back of the queue. After ErrUnknown the
+// caller may hold the lock: call Hold again, or Free.
 func (b *Backend) Hold(ctx context.Context, h admin.Hold) (held bool, lock fsm.LockView, err error) {
 	for end, n := time.Now().Add(h.Wait), 0; ; n++ {
 		err = b.operate(ctx, "hold "+h.Name, func(node lockdv1.OperatorClient) error {
@@ -31,8 +33,9 @@ func (b *Backend) Hold(ctx context.Context, h admin.Hold) (held bool, lock fsm.L
 	}
 }
 
-// Free frees a lock that a person has by Hold. If freed is false, nothing was changed: nobody has it by hand, or another person. lock is how it was before. The
-// next holder is never meant. After ErrUnknown, look who has the lock.
+// Free releases a lock acquired with Hold. If freed is false, nothing changed: the lock is not held
+// manually, or another person holds it. lock is its state beforehand. Free never affects the next
+// holder. After ErrUnknown, inspect the lock.
 func (b *Backend) Free(ctx context.Context, f admin.Free) (freed bool, lock fsm.LockView, err error) {
 	err = b.operate(ctx, "free "+f.Name, func(node lockdv1.OperatorClient) error {
 		r, err := node.Free(ctx, &lockdv1.FreeRequest{Name: f.Name, By: personMessage(f.By), Force: f.Force})

@@ -10,13 +10,14 @@ import (
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-// An identity is what the client shows of itself on a connection. A node knows it by that until the connection ends.
+// An identity is the credentials that the client presents on a connection. The node uses them for
+// as long as the connection lasts.
 type identity struct {
 	token       bearer           // "" if there is none
 	certificate *tls.Certificate // nil if there is none
 }
 
-// identity returns what the client shows on a new connection.
+// identity returns the credentials to present on a new connection.
 func (o *Options) identity() (identity, error) {
 	token, err := o.readToken()
 	if err != nil || o.credentials == nil {
@@ -25,11 +26,12 @@ func (o *Options) identity() (identity, error) {
 	return identity{token, o.credentials.Certificate()}, nil
 }
 
-// isOutdated tells whether a refusal on l is due to a token or certificate that was replaced: the client would show another one now,
-// and the node no longer knows the one shown on l. It is then asked again on another link, which maintain makes.
+// isOutdated reports whether a refusal on l is due to a rotated token or certificate: the client
+// has new credentials, and the node no longer accepts the ones presented on l. maintain then
+// creates a new link, on which the request is retried.
 //
-// This is only looked at after a refusal. A client that used a new token at once might be earlier than the policies of the nodes.
-// mu is not held, since the file is read, and the node is asked.
+// The check only runs after a refusal, because a client that switched tokens immediately could get
+// ahead of the nodes' policies. It reads a file and calls the node, so mu must not be held.
 func (b *Backend) isOutdated(l *link) bool {
 	if l.outdated.Load() {
 		return true
@@ -42,24 +44,26 @@ func (b *Backend) isOutdated(l *link) bool {
 	return true
 }
 
-// isReplaced tells whether the client would show something else now.
+// isReplaced reports whether the client's credentials have changed.
 func (b *Backend) isReplaced(shown identity) bool {
 	now, err := b.options.identity()
 	return err == nil && now != shown
 }
 
-// isKnown asks whether the node still knows the client by what it has shown on l. Whoever has any right may see the status, so
-// it is not refused because of a name. A link on which the client is known is worth more than a file: that may have the wrong token.
+// isKnown reports whether the node still recognizes the credentials presented on l. It calls
+// Status, which any right permits regardless of lock names. A working link is more trustworthy than
+// the token file, which might be wrong.
 func (l *link) isKnown() bool {
 	ctx, cancel := context.WithTimeout(l.ctx, helloTimeout)
 	defer cancel()
 	_, err := l.node.Status(ctx, &lockdv1.StatusRequest{})
 	err = wire.ErrorOf(err)
-	return !errors.Is(err, backend.ErrForbidden) && !errors.Is(err, backend.ErrUnavailable) // a node that stops does not know
+	return !errors.Is(err, backend.ErrForbidden) && !errors.Is(err, backend.ErrUnavailable) // a stopping node cannot tell
 }
 
-// keep is called when no node could be connected to in place of l. If l is outdated, what was refused there has waited for that. It
-// is sent again on l, and a refusal is the answer from now on: nobody knows when the new certificate, say, will be of use.
+// keep is called when no replacement for l could be established. If l is outdated, the commands
+// refused on it have been waiting for one. They are resent on l, and from now on refusals are
+// final, because the new credentials might not work for a long time.
 func (b *Backend) keep(l *link) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -73,7 +77,7 @@ func (b *Backend) keep(l *link) {
 	}
 }
 
-// checkIdentity looks whether l is outdated, if one of the outcomes may be due to that.
+// checkIdentity checks whether l is outdated if any of the outcomes suggests it.
 func (b *Backend) checkIdentity(l *link, outcomes []wire.Outcome) {
 	for i := range outcomes {
 		if outcomes[i].Refusal == lockdv1.Refusal_REFUSAL_FORBIDDEN {

@@ -116,7 +116,7 @@ func TestTokenIsReplaced(t *testing.T) {
 		renew()
 	}
 
-	// A refusal that is not due to an old token is an answer.
+	// A refusal that is not due to an old token is a response.
 	policy.change("other", "t3", "other")
 	for _, text := range []string{"t3\n", "two words\n"} {
 		replaceFile(t, file, text)
@@ -134,8 +134,8 @@ func TestTokenIsReplaced(t *testing.T) {
 	}
 }
 
-// TestWrongTokenInFile: a client is refused a name that it may not use, and its file has a token that the nodes do not know. It keeps to the link
-// on which they know it.
+// A client is denied a name, and its token file contains a token that the nodes do not know. It
+// keeps the link on which they recognize it.
 func TestWrongTokenInFile(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)
@@ -160,8 +160,8 @@ func TestWrongTokenInFile(t *testing.T) {
 	}
 }
 
-// TestNoLinkWithNewToken: the nodes do not know a client's old token any more, and it cannot connect with the new one. It is told of refusals until
-// it can.
+// The nodes no longer accept a client's old token, and it cannot connect with the new one. It gets
+// refusals until it can.
 func TestNoLinkWithNewToken(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
@@ -199,7 +199,7 @@ func TestNoLinkWithNewToken(t *testing.T) {
 	}
 }
 
-// TestForbiddenAfterItWasSent: a node executes a command, and does not answer. When the client connects again, there is a policy that does not know
+// TestForbiddenAfterItWasSent: a node executes a command, and does not respond. When the client connects again, there is a policy that does not know
 // it. So it cannot learn whether the command has taken effect.
 func TestForbiddenAfterItWasSent(t *testing.T) {
 	w := newWorld(t, 1)

@@ -61,7 +61,7 @@ func TestEventsOfAnotherIncarnation(t *testing.T) {
 	}
 }
 
-// A late answer to an earlier resume or attach does not change the incarnation, nor the number of the last attach, and its reader ends.
+// A late response to an earlier resume or attach does not change the incarnation, nor the number of the last attach, and its reader ends.
 func TestLateAnswerKeepsIncarnation(t *testing.T) {
 	b, l := idleBackend()
 	resume := fsm.Command{Op: fsm.OpResume, Session: 7, Secret: fsm.Secret{1}}
@@ -100,8 +100,8 @@ func TestUnknownRefusal(t *testing.T) {
 	}
 }
 
-// A session is attached again on a new link, and at the same time resumed by another client of this process. The answer to the attach says that it
-// is fenced. That ended the session for the new client.
+// A session is reattached on a new link while another client in this process resumes it. The attach
+// is fenced, which must not end the session for the new client.
 func TestAttachIsFencedByTheResume(t *testing.T) {
 	for name, before := range map[string]bool{"the new link knows the session": true, "only the old one does": false} {
 		t.Run(name, func(t *testing.T) {

@@ -3,74 +3,70 @@ package remote
 import "time"
 
 const (
-	// endpointsMax limits the addresses to try, given and learnt from nodes. A cluster has at
-	// most 64 members.
+	// endpointsMax limits the given and learned addresses. A cluster has at most 64 members.
 	endpointsMax = 128
-	// resolvedMax limits the addresses of one host name that are tried.
+	// resolvedMax limits the addresses tried for one host name.
 	resolvedMax = 32
-	// askMin, askMax: the pause before endpoints that have not yet said which cluster they
-	// belong to are asked again; it doubles each time.
+	// pollMin and pollMax bound the backoff for polling endpoints whose cluster is unknown.
 	askMin = 5 * time.Second
 	askMax = time.Minute
-	// sessionsKept: with this many sessions, those that are not in use are removed.
+	// sessionsKept is the session count at which unused sessions are removed.
 	sessionsKept = 1 << 14
-	// opensMax is how many sessions are opened at the same time; see waitToOpen.
+	// opensMax limits concurrent opens; see waitToOpen.
 	opensMax = 256
-	// readerBuffer is the capacity of the channel that Attach returns, and readerQueueMax is
-	// how many more events are kept for it. Others are dropped; the next renewal repeats them.
-	// One log entry may grant hundreds of acquires of one session.
+	// readerBuffer is the capacity of the channel that Attach returns, and readerQueueMax is how
+	// many more events are queued behind it. Further events are dropped and redelivered with the
+	// next renewal. One log entry can grant hundreds of a session's acquires.
 	readerBuffer   = 32
 	readerQueueMax = 4096
 
-	// helloTimeout is the time from dialling a node to its first frame. Nodes send that at
-	// once.
+	// helloTimeout limits the time from dialing a node to its first frame, which nodes send
+	// immediately.
 	helloTimeout = 1500 * time.Millisecond
-	// stagger is the pause between dialling one endpoint and the next. If the first one is
-	// healthy, most others are not dialled at all.
+	// stagger is the delay between dialing consecutive endpoints. If the first is healthy, most of
+	// the others are never dialed.
 	stagger = 20 * time.Millisecond
-	// raceWait: after the first node has answered, this is how long the client waits for a
-	// better one, and, before the first link, for the other endpoints to say which cluster
-	// they belong to.
+	// raceWait is how long the client waits for a better node after the first one responds. Before
+	// the first link, it also waits this long for the other endpoints to report their cluster.
 	raceWait = 500 * time.Millisecond
-	// checkInterval is the time between two checks of the link.
+	// checkInterval is the period of the link checks.
 	checkInterval = 250 * time.Millisecond
-	// silentChecks: the link is given up after so many checks (a second) with nothing
-	// received, if an answer is awaited. The number doubles with each link in a row that was
-	// given up, at most silenceDoublings times: a cluster without a leader would otherwise get
-	// all commands again every second.
+	// silentChecks is how many checks (one second) may pass with nothing received while a response
+	// is due. It doubles with each consecutive abandoned link, at most silenceDoublings times;
+	// otherwise a leaderless cluster would receive every command again each second.
 	silentChecks     = 4
 	silenceDoublings = 4
-	// answerChecks: the link is given up after so many checks (four seconds) with nothing but
-	// answers to health checks received, if another answer is awaited. It doubles as silentChecks
-	// does.
+	// responseChecks is how many checks (four seconds) may pass with only pongs received while a
+	// response is due. It doubles like silentChecks.
 	answerChecks = 16
-	// sessionsPerCheck: for each so many sessions, one more silent check is allowed, at most
-	// extraChecksMax (two seconds).
+	// One more silent check is allowed per sessionsPerCheck sessions, up to extraChecksMax (two
+	// seconds).
 	sessionsPerCheck = 4096
 	extraChecksMax   = 8
-	// idleChecks: if no answer is awaited, but there are sessions, a health check is sent after
-	// so many checks (two seconds) with nothing received.
+	// idleChecks is how many checks (two seconds) a link with sessions may stay quiet, with no
+	// response due, before the client sends a health check.
 	idleChecks = 8
-	// leaderlessChecks: the link is given up after so many checks at which the node knew no
-	// leader. That is longer than an election takes. It doubles as silentChecks does.
+	// leaderlessChecks is how many checks the node may go without a leader, which is longer than an
+	// election takes. It doubles like silentChecks.
 	leaderlessChecks = 16
-	// suspectAfter: a newer link is not given up because a command is not answered.
+	// suspectAfter is the minimum age at which a link is abandoned because of a stuck command.
 	suspectAfter = 250 * time.Millisecond
-	// avoidMin, avoidMax: for how long an address that has failed is tried last; it doubles
-	// each time.
+	// avoidMin and avoidMax bound how long a failed address is tried last. The period doubles with
+	// each failure.
 	avoidMin = time.Second
 	avoidMax = 30 * time.Second
-	// stableAfter: if a link has worked for this long, its address is no longer avoided.
+	// stableAfter is how long a link must work before its address is no longer avoided.
 	stableAfter = 5 * time.Second
-	// backoffMin, backoffMax: the pause between two rounds over all endpoints.
+	// backoffMin and backoffMax bound the delay between rounds over all endpoints.
 	backoffMin = 50 * time.Millisecond
 	backoffMax = time.Second
-	// inspectTimeout is how long one node may take to answer an Inspect or Status. It doubles
-	// with each try, at most inspectDoublings times: on slow disks, no answer may come sooner.
+	// inspectTimeout is how long one node may take to respond to Inspect or Status. It doubles with
+	// each attempt, at most inspectDoublings times, because on slow disks every node may need
+	// longer.
 	inspectTimeout   = 3 * time.Second
 	inspectDoublings = 2
-	// watchSilence is how long a node may tell a watch nothing. It says something every ten seconds.
+	// watchSilence is how long a watch may stay silent. Nodes send a message every ten seconds.
 	watchSilence = 15 * time.Second
-	// windowSize is the flow-control window of gRPC, in bytes.
+	// windowSize is gRPC's flow-control window, in bytes.
 	windowSize = 1 << 20
 )

@@ -22,25 +22,25 @@ import (
 
 // A link is a connection to a node, with one stream.
 type link struct {
-	endpoint string // the address is one of this endpoint's, whose host is in the node's certificate
+	endpoint string // resolves to address; its host must be in the node's certificate
 	address  string
 	identity identity
 	conn     *grpc.ClientConn
 	node     lockdv1.LockdClient
 	stream   grpc.BidiStreamingClient[lockdv1.ClientFrame, lockdv1.ServerFrame]
-	ctx      context.Context // of the stream
+	ctx      context.Context // ends with the stream
 	cancel   context.CancelFunc
 
 	born     time.Time                     // when useLink was called
-	hello    atomic.Pointer[lockdv1.Hello] // the last one from the node
+	hello    atomic.Pointer[lockdv1.Hello] // the latest from the node
 	changed  chan struct{}                 // capacity 1: hello, suspect or outdated has changed
-	received atomic.Uint64                 // frames, and answers to health checks
-	answered atomic.Bool                   // the lock machine has answered a command
+	received atomic.Uint64                 // frames and pongs
+	answered atomic.Bool                   // the state machine has responded to a command
 	suspect  atomic.Bool                   // see markSuspect
 	outdated atomic.Bool                   // see isOutdated
 	kept     atomic.Bool                   // see keep
-	pinging  atomic.Bool                   // a health check is not answered yet
-	pongs    atomic.Uint64                 // answers to health checks
+	pinging  atomic.Bool                   // a health check is in flight
+	pongs    atomic.Uint64                 // responses to health checks
 	broken   chan struct{}                 // closed when the stream has ended
 
 	// Backend.mu guards the fields below.
@@ -49,7 +49,7 @@ type link struct {
 	progress progress
 }
 
-// dial connects to the node at the address, one of the endpoint's, and waits for its Hello.
+// dial connects to one of the endpoint's addresses and waits for the node's Hello.
 func (b *Backend) dial(ctx context.Context, endpoint, address string) (*link, error) {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(b.options.helloTimeout, helloTimeout))
 	defer cancel()
@@ -81,8 +81,8 @@ func (b *Backend) dial(ctx context.Context, endpoint, address string) (*link, er
 	return l, nil
 }
 
-// newConn returns a connection to the node at the address, one of the endpoint's, which is dialled when
-// it is used. failed is the last error of that or of TLS, of which gRPC returns only the text.
+// newConn returns a connection to one of the endpoint's addresses, which is dialed on first use.
+// failed receives the last dial or TLS error, which gRPC would flatten to a string.
 func (b *Backend) newConn(endpoint, address string, token bearer) (conn *grpc.ClientConn, failed *atomic.Pointer[error], err error) {
 	failed = new(atomic.Pointer[error])
 	var known []grpc.DialOption
@@ -98,25 +98,25 @@ func (b *Backend) newConn(endpoint, address string, token bearer) (conn *grpc.Cl
 			}
 			return c, err
 		}),
-		grpc.WithDisableRetry(), // this package sends again itself
+		grpc.WithDisableRetry(), // this package resends commands itself
 		grpc.WithDisableServiceConfig(),
 		grpc.WithInitialWindowSize(windowSize), grpc.WithInitialConnWindowSize(windowSize))...)
 	return conn, failed, err
 }
 
-// refusalOf returns the reason in the error of a node that has ended the first call.
+// refusalOf extracts the reason why a node rejected the first call.
 func refusalOf(err error) error {
 	overload := new(backend.OverloadError)
 	switch {
 	case errors.As(wire.ErrorOf(err), &overload):
 		return overload
 	case status.Code(err) == codes.FailedPrecondition:
-		return &certs.Problem{Err: errors.New(status.Convert(err).Message())} // the port needs TLS, and says so
+		return &certs.Problem{Err: errors.New(status.Convert(err).Message())} // the port requires TLS
 	}
-	return certs.Explain(err) // the node may have refused this client's certificate
+	return certs.Explain(err) // the node may have rejected the client's certificate
 }
 
-// handshake opens the stream, and receives the node's first frame, which must have a Hello.
+// handshake opens the stream and receives the node's first frame, which must contain a Hello.
 func (l *link) handshake() (err error) {
 	if l.stream, err = l.node.Stream(l.ctx); err != nil {
 		return err
@@ -132,14 +132,14 @@ func (l *link) handshake() (err error) {
 	return nil
 }
 
-// close closes the connection. Unanswered commands must be sent on another link.
+// close closes the connection. Pending commands must be resent on another link.
 func (l *link) close() {
 	l.cancel()
 	_ = l.conn.Close()
 }
 
-// useLink makes l the current link. It attaches the sessions that are in use, and sends
-// unanswered commands again; those of a session are sent when it is attached.
+// useLink makes l the current link. It reattaches the sessions in use and resends pending commands.
+// A session's commands are sent once it is attached.
 func (b *Backend) useLink(l *link) {
 	l.born = time.Now()
 	b.mu.Lock()
@@ -161,7 +161,7 @@ func (b *Backend) useLink(l *link) {
 	b.work.Go(func() { l.out.Run(l.ctx, &b.mu, nil, l.stream.SendMsg) }) // if that fails, so does receiveLoop
 }
 
-// receiveLoop handles the frames from the node, until the link ends.
+// receiveLoop handles the node's frames until the link ends.
 func (b *Backend) receiveLoop(l *link) {
 	var f lockdv1.ServerFrame
 	var outcomes []wire.Outcome
@@ -203,11 +203,11 @@ func (b *Backend) linkLost(l *link, err error) {
 	close(l.broken)
 }
 
-// works reports whether l can stay in use: its stream is open, and the node knows the client by its present identity.
+// works reports whether l can stay in use: its stream is open and its credentials are current.
 func (l *link) works() bool { return l.ctx.Err() == nil && !l.outdated.Load() }
 
-// markSuspect notes that the node did not answer a call in time, or could not do it. maintain
-// then replaces the link, unless it is very new.
+// markSuspect records that the node failed a call or did not respond in time. maintain then
+// replaces the link, unless it is very new.
 func (l *link) markSuspect() {
 	l.suspect.Store(true)
 	l.signalChange()

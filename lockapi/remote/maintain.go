@@ -9,10 +9,8 @@ import (
 )
 
 var (
-	// errNotLeading: the node at the leader's address is another one, or does not say that it
-	// leads.
 	errNotLeading = errors.New("the node at this address is not the leader")
-	errDraining   = errors.New("the node is stopping, or its disk stalls")
+	errDraining   = errors.New("the node is shutting down, or its disk has stalled")
 )
 
 // run keeps the backend connected until it is closed.
@@ -43,16 +41,16 @@ func (b *Backend) run() {
 	}
 }
 
-// maintain watches l until it must be replaced. It returns a link to the leader, if there is
-// one already, and else nil: then the caller must connect to another node, and l may work until
-// that is done. giveUps counts the links in a row that were given up because the node was
-// silent or knew no leader.
+// maintain monitors l until it must be replaced. It returns a link to the leader if it already has
+// one. Otherwise it returns nil, and the caller must connect to another node while l might still
+// work. giveUps counts the consecutive links abandoned because their node was silent or had no
+// leader.
 func (b *Backend) maintain(l *link, giveUps *int) (better *link) {
 	if l == nil {
 		return nil
 	}
 	ctx, cancel := context.WithCancel(b.ctx)
-	defer cancel() // closes a link to the leader that comes later
+	defer cancel() // closes a link to the leader that arrives late
 	ticker := time.NewTicker(checkInterval)
 	defer ticker.Stop()
 	s := leaderSearch{b: b, ctx: ctx, link: l, results: make(chan dialResult)}
@@ -79,8 +77,8 @@ func (b *Backend) maintain(l *link, giveUps *int) (better *link) {
 				b.book.stopAvoiding(l.address)
 			}
 		}
-		if l.outdated.Load() { // the node is not to blame, and is not avoided
-			b.log.Info("remote: connecting again, because the token or the certificate was replaced", "address", l.address)
+		if l.outdated.Load() { // not the node's fault, so do not avoid it
+			b.log.Info("remote: reconnecting with a new token or certificate", "address", l.address)
 			return nil
 		}
 		if reason := l.giveUpReason(&health, *giveUps, sessions); reason != "" {
@@ -94,32 +92,31 @@ func (b *Backend) maintain(l *link, giveUps *int) (better *link) {
 	}
 }
 
-// extraSilence is how much longer a link with so many sessions may be silent: a new link is
-// expensive then, since all of them must be attached again.
+// extraSilence returns how much longer a link with this many sessions may stay silent. Replacing it
+// is expensive, because every session must be reattached.
 func extraSilence(sessions int) time.Duration {
 	return time.Duration(min(sessions/sessionsPerCheck, extraChecksMax)) * checkInterval
 }
 
-// giveUpReason says why a link must be replaced, though its stream is open; "" if it need not.
+// giveUpReason returns why a link with an open stream must be replaced, or "".
 func (l *link) giveUpReason(h *linkHealth, giveUps, sessions int) string {
 	switch {
 	case l.hello.Load().GetDraining():
 		return errDraining.Error()
 	case l.suspect.Load() && time.Since(l.born) >= suspectAfter:
-		return "a command is not answered"
+		return "a command is stuck"
 	case h.silent >= silentChecks<<min(giveUps, silenceDoublings)+int(extraSilence(sessions)/checkInterval):
 		return "the node is silent"
 	case h.waited >= answerChecks<<min(giveUps, silenceDoublings):
-		return "the node answers no command"
+		return "the node does not respond to commands"
 	case h.leaderless >= leaderlessChecks<<min(giveUps, silenceDoublings):
-		return "the node knows no leader"
+		return "the node has no leader"
 	default:
 		return ""
 	}
 }
 
-// waiting tells whether a command or an attach waits for an answer, and returns the number of
-// sessions.
+// waiting reports whether a command or an attach is pending, and returns the number of sessions.
 func (b *Backend) waiting(l *link) (waiting bool, sessions int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -133,16 +130,16 @@ type leaderSearch struct {
 	link    *link
 	results chan dialResult
 	learned *lockdv1.Hello // the last one passed to the address book
-	leader  string         // the node that is being dialled; empty if none is
-	running int            // dials under way
+	leader  string         // the node being dialed, or ""
+	running int            // dials in progress
 }
 
-// dialLeader dials the node that leads, if that is another one.
+// dialLeader dials the leader if it is another node.
 func (s *leaderSearch) dialLeader() {
 	h := s.link.hello.Load()
 	if h != s.learned {
 		if s.learned = h; !s.b.book.learn(s.link.address, h) {
-			s.link.close() // it belonged to no cluster, and has now joined another than ours
+			s.link.close() // it had no cluster and has now joined a different one
 			return
 		}
 	}
@@ -157,9 +154,9 @@ func (s *leaderSearch) dialLeader() {
 	s.b.dialEndpoint(s.ctx, address, s.results)
 }
 
-// found handles a result, and tells whether it is a link to the leader. The node must itself
-// say that it leads: if two nodes each name the other, the client would otherwise switch
-// between them forever. Nor may it be draining, or the client would leave it again.
+// found processes a result and reports whether it is a link to the leader. The node itself must
+// claim to be the leader; otherwise the client would bounce forever between two nodes that name
+// each other. It also must not be draining, or the client would leave it again.
 func (s *leaderSearch) found(got dialResult) bool {
 	if got.moreAddresses > 0 {
 		s.running += got.moreAddresses

@@ -8,13 +8,13 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// waitToOpen waits until a session may be opened. The caller calls done when that is answered.
+// waitToOpen waits until a session may be opened. The caller must call done after the response.
 //
-// A process may open a hundred thousand sessions at once. If it sent all opens together, the
-// first sessions would expire before they are attached and renewed, since that would have to
-// wait until all others are open. So only opensMax are under way at a time. And while commands
-// of existing sessions are overdue, no session is opened: if the client or the node is at its
-// limit, one more session could cost others their locks.
+// A process may open a hundred thousand sessions concurrently. If it sent all the opens together,
+// the first sessions would expire while their attaches and renewals waited behind the remaining
+// opens. So at most opensMax are in flight. Opens also wait while existing sessions have overdue
+// commands: if the client or the node is saturated, one more session could cost the others their
+// locks.
 func (b *Backend) waitToOpen(ctx context.Context) (done func(), err error) {
 	select {
 	case b.openSlots <- struct{}{}:
@@ -30,7 +30,7 @@ func (b *Backend) waitToOpen(ctx context.Context) (done func(), err error) {
 	}
 	for logged := false; b.anyOverdue(); logged = true {
 		if !logged {
-			b.log.Debug("remote: no session is opened while commands of others are not answered in time")
+			b.log.Debug("remote: delaying new sessions while commands are overdue")
 		}
 		select {
 		case <-time.After(checkInterval):
@@ -38,7 +38,7 @@ func (b *Backend) waitToOpen(ctx context.Context) (done func(), err error) {
 		case <-b.ctx.Done():
 			err = backend.ErrClosed
 		case <-ctx.Done():
-			err = fmt.Errorf("%w: no session is opened while commands of others are not answered in time: %w", backend.ErrUnavailable, ctx.Err())
+			err = fmt.Errorf("%w: new sessions are delayed while commands are overdue: %w", backend.ErrUnavailable, ctx.Err())
 		}
 		done()
 		return nil, err
@@ -46,7 +46,7 @@ func (b *Backend) waitToOpen(ctx context.Context) (done func(), err error) {
 	return done, nil
 }
 
-// anyOverdue tells whether a command is overdue.
+// anyOverdue reports whether any command is overdue.
 func (b *Backend) anyOverdue() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

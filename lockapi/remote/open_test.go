@@ -12,8 +12,8 @@ import (
 	"github.com/lockd-io/lockd/transport/wire"
 )
 
-// TestOpensAreLimited: only a limited number of opens is under way at the same time. A caller
-// that gives up before its open is sent gets ErrUnavailable.
+// Only a limited number of opens are in flight. A caller that gives up before its open is sent gets
+// ErrUnavailable.
 func TestOpensAreLimited(t *testing.T) {
 	w := newWorld(t, 1)
 	b := w.open(Options{}, 0)

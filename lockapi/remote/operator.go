@@ -21,9 +21,9 @@ import (
 
 var _ admin.Operator = (*Backend)(nil)
 
-// operatorNode returns the node for an operator's request, as soon as there is one: that of the
-// current link, or one that refuses a link because this client has used up its connections there.
-// Such a node accepts operators' requests all the same (package transport/usage). link is nil then.
+// operatorNode waits for a node that can take an operator's request. That is the current link's
+// node, or a node that refuses new links because this client has used up its connection quota, in
+// which case link is nil. Such a node still accepts operator requests; see package transport/usage.
 func (b *Backend) operatorNode(ctx context.Context) (link *link, endpoint, address string, err error) {
 	for {
 		within, cancel := context.WithTimeout(ctx, helloTimeout)
@@ -44,9 +44,8 @@ func (b *Backend) operatorNode(ctx context.Context) (link *link, endpoint, addre
 	}
 }
 
-// operate calls the node that this backend is connected to, on a connection of its own: the other
-// one moves to the new leader when that changes, which some of these calls cause. Nothing is sent
-// twice.
+// operate calls the connected node on a separate connection, because the main one follows the
+// leader and some of these calls change the leader. It never retries.
 func (b *Backend) operate(ctx context.Context, what string, call func(lockdv1.OperatorClient) error) error {
 	_, endpoint, address, err := b.operatorNode(ctx)
 	if err != nil {
@@ -66,14 +65,15 @@ func (b *Backend) operate(ctx context.Context, what string, call func(lockdv1.Op
 	case err == nil:
 		return nil
 	case ctx.Err() != nil, status.Code(err) == codes.Unavailable:
-		// The connection may have broken, or the node has lost its leader, in the middle.
+		// The connection may have broken, or the node may have lost its leader, mid-call.
 		return fmt.Errorf("%s: %w: %s", what, backend.ErrUnknown, status.Convert(err).Message())
 	default:
 		return fmt.Errorf("%s: %w", what, wire.ErrorOf(err))
 	}
 }
 
-// StatusAt asks the node at one address for its status, whichever node this backend uses. The address is HOST:PORT.
+// StatusAt returns the status of the node at address (HOST:PORT), regardless of which node the
+// backend is connected to.
 func (b *Backend) StatusAt(ctx context.Context, address string) (s admin.Status, err error) {
 	token, err := b.options.readToken()
 	if err != nil {
@@ -185,7 +185,7 @@ func (b *Backend) RestoreSnapshot(ctx context.Context, from io.Reader, o admin.R
 	return done, err
 }
 
-// sendParts sends a backup, the first part with the options in next.
+// sendParts sends a backup. next carries the options for the first part.
 func sendParts(to grpc.ClientStreamingClient[lockdv1.RestoreSnapshotRequest, lockdv1.RestoreSnapshotResponse], from io.Reader, next *lockdv1.RestoreSnapshotRequest) error {
 	part := make([]byte, wire.SnapshotPartMax)
 	for {
@@ -193,7 +193,7 @@ func sendParts(to grpc.ClientStreamingClient[lockdv1.RestoreSnapshotRequest, loc
 		if n > 0 || next.GetEpoch() > 0 || next.GetNoBackup() {
 			next.Data = part[:n]
 			if to.Send(next) != nil {
-				return nil // the node has refused it: CloseAndRecv returns why
+				return nil // the node rejected it; CloseAndRecv returns the reason
 			}
 			next = &lockdv1.RestoreSnapshotRequest{}
 		}

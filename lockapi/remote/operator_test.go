@@ -68,7 +68,7 @@ func TestOperatorWithoutAFreeConnection(t *testing.T) {
 	if s, err := operator.Status(ctx); err != nil || s.Node != "n1" {
 		t.Errorf("status: %+v, %v", s, err)
 	}
-	// This server cannot do it. So the error is its answer.
+	// This server cannot do it. So the error is its response.
 	if _, err := operator.ForceRelease(ctx, "x", 0, 0); !errors.Is(err, lockapi.ErrUnsupported) {
 		t.Errorf("release: %v", err)
 	}

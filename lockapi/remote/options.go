@@ -20,31 +20,31 @@ const Scheme = "lockd"
 
 // Options configures a Backend. The zero value works.
 type Options struct {
-	// Spread connects to any node, not only to the leader, so that many clients share the
-	// work among the nodes. Commands then take one more hop.
+	// Spread connects to any node rather than the leader, which spreads many clients across the
+	// cluster. Commands then take one more hop.
 	Spread bool
-	// TokenFile is a file with the bearer token by which the cluster knows the client ("lockd token" makes one).
-	// It is read for each new connection, and when a node refuses something: then a new token is tried, on a new
-	// connection. The token is never sent unencrypted to another machine.
+	// TokenFile is a file containing the client's bearer token; "lockd token" creates one. It is
+	// reread for each new connection and after a refusal, so that a rotated token is picked up. The
+	// token is never sent unencrypted to another host.
 	TokenFile string
-	// Logger logs when the connection to a node is made or lost. nil logs nothing. It may block:
+	// Logger logs connections being established and lost. If nil, nothing is logged. It may block;
 	// see lockapi.Options.
 	Logger *slog.Logger
-	// TLS names the files with the authority that has signed the nodes' certificates, and with this
-	// client's certificate and its key, if it has one. They are read again when they change. If none
-	// is given, connections are not encrypted, and nodes with TLS refuse them.
+	// TLS names the files with the CA that signed the nodes' certificates and, optionally, the
+	// client's certificate and key. They are reloaded when they change. Without any, connections
+	// are unencrypted, and nodes that use TLS refuse them.
 	TLS certs.Files
-	// Dial connects to HOST:PORT, where HOST may be a name. nil is TCP; then all addresses of
-	// a name are tried.
+	// Dial connects to HOST:PORT, where HOST may be a name. If nil, TCP is used and all of a name's
+	// addresses are tried.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 
-	// lookup resolves a host name. nil leaves that to Dial.
+	// lookup resolves a host name. If nil, Dial resolves it.
 	lookup func(ctx context.Context, host string) ([]string, error)
-	// raceWait is how long a race goes on after the first node has answered; 0 means the constant of that name.
+	// raceWait overrides the constant of the same name, unless it is 0.
 	raceWait time.Duration
-	// helloTimeout is how long a node may take to send its first frame; 0 means the constant of that name.
+	// helloTimeout overrides the constant of the same name, unless it is 0.
 	helloTimeout time.Duration
-	// credentials are what the files of TLS have; nil without TLS.
+	// credentials are loaded from the TLS files; nil without TLS.
 	credentials *certs.Credentials
 }
 
@@ -56,7 +56,8 @@ func openURL(_ context.Context, u *url.URL) (backend.Backend, error) {
 	return Open(endpoints, o)
 }
 
-// ParseURL returns what lockd://HOST:PORT,HOST:PORT?spread=1&ca=FILE&cert=FILE&key=FILE&token-file=FILE says. The error is ErrInvalid.
+// ParseURL parses lockd://HOST:PORT,HOST:PORT?spread=1&ca=FILE&cert=FILE&key=FILE&token-file=FILE.
+// The error is ErrInvalid.
 func ParseURL(u *url.URL) (endpoints []string, o Options, err error) {
 	for key, values := range u.Query() {
 		value := values[len(values)-1]
@@ -82,7 +83,7 @@ func ParseURL(u *url.URL) (endpoints []string, o Options, err error) {
 	return strings.Split(u.Host, ","), o, nil
 }
 
-// prepare checks the endpoints and what the options name, and reads the files of TLS. The error is ErrInvalid.
+// prepare validates the endpoints and options, and loads the TLS files. The error is ErrInvalid.
 func (o *Options) prepare(endpoints []string) error {
 	if err := checkEndpoints(endpoints); err != nil {
 		return err
@@ -100,7 +101,8 @@ func (o *Options) prepare(endpoints []string) error {
 	return nil
 }
 
-// dialClear connects to an address, and returns an error if the token would be sent unencrypted to another machine.
+// dialClear connects to an address. It fails if the token would be sent unencrypted to another
+// host.
 func (o *Options) dialClear(ctx context.Context, address string) (net.Conn, error) {
 	c, err := o.Dial(ctx, address)
 	if err != nil {
@@ -120,7 +122,7 @@ func dialTCP(ctx context.Context, address string) (net.Conn, error) {
 	return d.DialContext(ctx, "tcp", address)
 }
 
-// checkEndpoints returns everything that is wrong with the endpoints as one error.
+// checkEndpoints reports all invalid endpoints in one error.
 func checkEndpoints(endpoints []string) error {
 	var wrong []error
 	if len(endpoints) == 0 {

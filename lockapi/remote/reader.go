@@ -6,7 +6,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A reader gets the events of one Attach. Adding an event never blocks. A goroutine runs only
+// A reader receives the events for one Attach. Adding an event never blocks. A goroutine runs only
 // while the channel is full.
 type reader struct {
 	events chan fsm.Outcome
@@ -14,9 +14,9 @@ type reader struct {
 
 	mu      sync.Mutex // guards the fields below; locked after Backend.mu
 	queue   []fsm.Outcome
-	running bool          // run moves queue to events, and closes events
-	last    bool          // no more events come: close the channel after those in queue
-	stop    chan struct{} // closed: close the channel at once
+	running bool          // run is draining queue and will close events
+	last    bool          // no more events: close the channel once queue is drained
+	stop    chan struct{} // closed to close the channel immediately
 	stopped bool
 }
 
@@ -24,7 +24,7 @@ func newReader(work *sync.WaitGroup) *reader {
 	return &reader{events: make(chan fsm.Outcome, readerBuffer), work: work, stop: make(chan struct{})}
 }
 
-// add adds an event. After OutcomeEnded it closes the channel.
+// add queues an event. The channel is closed after OutcomeEnded.
 func (r *reader) add(o *fsm.Outcome) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -43,7 +43,7 @@ func (r *reader) add(o *fsm.Outcome) {
 		}
 	}
 	if len(r.queue) >= readerQueueMax && !r.last {
-		return // the next renewal repeats it
+		return // redelivered with the next renewal
 	}
 	r.queue = append(r.queue, *o)
 	if !r.running {
@@ -52,7 +52,7 @@ func (r *reader) add(o *fsm.Outcome) {
 	}
 }
 
-// run moves the queue to the channel.
+// run drains the queue into the channel.
 func (r *reader) run() {
 	for {
 		r.mu.Lock()
@@ -76,7 +76,7 @@ func (r *reader) run() {
 	}
 }
 
-// close closes the channel, and drops the events in the queue.
+// close closes the channel and drops the queued events.
 func (r *reader) close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

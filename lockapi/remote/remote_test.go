@@ -47,7 +47,7 @@ func TestAcquireAndRelease(t *testing.T) {
 	}
 }
 
-// TestLostAnswers: commands that were executed, but not answered, are sent again on the next
+// TestLostAnswers: commands that were executed, but not answered, are resent on the next
 // link, and take effect once.
 func TestLostAnswers(t *testing.T) {
 	w := newWorld(t, 1)
@@ -190,8 +190,8 @@ func TestSilentServers(t *testing.T) {
 	t.Cleanup(func() { b.Close() })
 	u := w.user(b, 1)
 	u.attach()
-	// The leader keeps its connection, but does not answer: first the process, then the
-	// network. So each answer is from the other node.
+	// The leader keeps its connection, but does not respond: first the process, then the
+	// network. So each response is from the other node.
 	w.nodes[0].setFault(ignoring, nil)
 	if r := u.do(u.acquire("x")); r.Status != fsm.StatusOK {
 		t.Errorf("%+v", r)
@@ -204,8 +204,8 @@ func TestSilentServers(t *testing.T) {
 	}
 }
 
-// TestRepeatedCommand: a node does not answer a command. When a second caller sends the same
-// command, it goes to another node, and both callers get the answer.
+// TestRepeatedCommand: a node does not respond a command. When a second caller sends the same
+// command, it goes to another node, and both callers get the response.
 func TestRepeatedCommand(t *testing.T) {
 	w := newWorld(t, 2)
 	b := w.open(Options{}, 0, 1)
@@ -405,7 +405,7 @@ func TestInvalidCommands(t *testing.T) {
 			t.Errorf("%+v, %v", r, err)
 		}
 	}
-	// Commands that the machine refuses do not end the stream either.
+	// Commands that the state machine refuses do not end the stream either.
 	u := w.user(b, 1)
 	if r := u.do(u.acquire("\xff")); r.Status != fsm.StatusInvalid || r.Limit != fsm.LimitName {
 		t.Errorf("%+v", r)
@@ -418,7 +418,7 @@ func TestInvalidCommands(t *testing.T) {
 	}
 }
 
-// TestManyCallers: many commands are under way while connections break. Each takes effect once.
+// Many commands are in flight while connections break. Each takes effect once.
 func TestManyCallers(t *testing.T) {
 	w := newWorld(t, 2)
 	b := w.open(Options{}, 0, 1)

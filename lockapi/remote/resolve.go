@@ -6,10 +6,9 @@ import (
 	"slices"
 )
 
-// resolve returns the addresses of an endpoint: several nodes may share a name, and each must
-// be dialled, since one may not answer. It resolves the name each time, because nodes move. If
-// there is only one address, or the name does not resolve, it returns the endpoint itself, and
-// Dial gives the error.
+// resolve returns an endpoint's addresses. Several nodes may share a name, and each must be dialed
+// in case another is down. The name is resolved every time, because nodes move. If it has only one
+// address or does not resolve, resolve returns the endpoint itself and leaves any error to Dial.
 func (b *Backend) resolve(ctx context.Context, endpoint string) []string {
 	host, port, err := net.SplitHostPort(endpoint)
 	if err != nil || net.ParseIP(host) != nil || b.options.lookup == nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
-// security returns how to secure a connection with the node at endpoint. Its certificate must name
-// the endpoint's host, also if that is a name with several addresses.
+// security returns the transport credentials for endpoint. The node's certificate must name the
+// endpoint's host, even if that host has several addresses.
 func (b *Backend) security(endpoint string, failed *atomic.Pointer[error]) credentials.TransportCredentials {
 	if b.options.credentials == nil {
 		return insecure.NewCredentials()
@@ -21,8 +21,8 @@ func (b *Backend) security(endpoint string, failed *atomic.Pointer[error]) crede
 	return &secured{credentials.NewTLS(b.options.credentials.Call(host)), failed}
 }
 
-// secured are the credentials of TLS. They keep the error of the handshake, of which gRPC returns
-// only the text.
+// secured wraps TLS credentials to capture the handshake error, which gRPC would flatten to a
+// string.
 type secured struct {
 	credentials.TransportCredentials
 	failed *atomic.Pointer[error]

@@ -9,22 +9,22 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A session is what the backend knows of one session of the lock machine: what it needs to
-// attach it on a new link, its unanswered commands, and the readers of its events.
+// A session is the backend's record of one session: what it needs to reattach it on a new link, its
+// pending commands, and its event readers.
 type session struct {
 	id          fsm.SessionID
 	incarnation fsm.Incarnation
-	renewal     fsm.Seq    // of the last attach
-	secret      fsm.Secret // zero if the backend does not know it
+	renewal     fsm.Seq    // used by the last attach
+	secret      fsm.Secret // zero if unknown
 
 	attachedOn  *link     // commands may be sent on this link
-	attachingOn *link     // an attach is under way on this link
-	calls       *call     // its unanswered commands
-	readers     []*reader // each gets all events
-	ended       bool      // remove it when no command waits any more
+	attachingOn *link     // an attach is in flight on this link
+	calls       *call     // its pending commands
+	readers     []*reader // each receives all events
+	ended       bool      // remove it once no command is pending
 }
 
-// inUse tells whether the session has readers or unanswered commands.
+// inUse reports whether the session has readers or pending commands.
 func (s *session) inUse() bool { return len(s.readers) > 0 || s.calls != nil }
 
 // addCall adds a to its session's calls. An unknown session will be attached without a secret, so
@@ -58,8 +58,8 @@ func (b *Backend) removeCall(a *call) {
 	b.removeIfDone(s)
 }
 
-// addSession adds a session. If there are many, it first removes those that are not in use.
-// Since it must look at all of them, it does that again only when their number has doubled.
+// addSession adds a session. If there are many, it first removes the unused ones. That scans all
+// sessions, so it happens again only once their number has doubled.
 func (b *Backend) addSession(id fsm.SessionID, i fsm.Incarnation) *session {
 	if len(b.sessions) >= b.pruneAt {
 		for id, s := range b.sessions {
@@ -74,23 +74,23 @@ func (b *Backend) addSession(id fsm.SessionID, i fsm.Incarnation) *session {
 	return s
 }
 
-// removeIfDone removes a session that has ended, or whose secret is not known, if it is not in
-// use.
+// removeIfDone removes an unused session that has ended or whose secret is unknown.
 func (b *Backend) removeIfDone(s *session) {
 	if !s.inUse() && (s.ended || s.secret == fsm.Secret{}) && b.sessions[s.id] == s {
 		delete(b.sessions, s.id)
 	}
 }
 
-// A pendingAttach is an unanswered attach that the backend sent itself. It has what was sent, since the
-// right secret may become known meanwhile, and the session may be resumed.
+// A pendingAttach is an attach in flight that the backend sent on its own. It records what was
+// sent, because the right secret may become known, or the session may be resumed, before the
+// response.
 type pendingAttach struct {
 	session     *session
 	incarnation fsm.Incarnation
 	secret      fsm.Secret
 }
 
-// reattach sends an attach of s on l, unless one is under way there.
+// reattach attaches s on l, unless an attach is already in flight there.
 func (b *Backend) reattach(s *session, l *link) {
 	if s.attachingOn == l {
 		return
@@ -103,8 +103,8 @@ func (b *Backend) reattach(s *session, l *link) {
 	l.out.Command(b.encode(&c))
 }
 
-// attachCommand returns an attach with a new nonce, by which the backend finds the answer. The
-// node does not forward the nonce.
+// attachCommand returns an attach with a fresh nonce that identifies its response. The node does
+// not forward the nonce.
 func (b *Backend) attachCommand(a backend.Attachment) fsm.Command {
 	b.attachNonce.Lo++
 	return fsm.Command{
@@ -113,9 +113,8 @@ func (b *Backend) attachCommand(a backend.Attachment) fsm.Command {
 	}
 }
 
-// Attach implements backend.Backend. On each new link the session is attached again
-// automatically. If the machine then says that the session has ended, the channel gets
-// OutcomeEnded and is closed.
+// Attach implements backend.Backend. The session is reattached automatically on each new link. If
+// it has ended by then, the channel receives OutcomeEnded and is closed.
 func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
 	b.mu.Lock()
 	c := b.attachCommand(a)
@@ -145,21 +144,21 @@ func (b *Backend) unsubscribe(id fsm.SessionID, r *reader) {
 	}
 }
 
-// confirmSession notes that c, which has the session's secret, was answered OK on l, for
-// incarnation i of the session. r is the reader of an attach, or nil.
+// confirmSession records that c, which carries the session's secret, succeeded on l for incarnation
+// i. r is the reader for an attach, or nil.
 func (b *Backend) confirmSession(l *link, id fsm.SessionID, i fsm.Incarnation, c *fsm.Command, r *reader) {
 	s := b.sessions[id]
 	if s == nil {
 		s = b.addSession(id, 0)
 	}
 	switch {
-	case i < s.incarnation: // the session was resumed after this
+	case i < s.incarnation: // the session has been resumed since
 		if r != nil {
 			r.close()
 		}
 		return
 	case i > s.incarnation, s.secret == fsm.Secret{}:
-		s.incarnation, s.renewal = i, 0 // each incarnation numbers its renewals itself
+		s.incarnation, s.renewal = i, 0 // each incarnation numbers its own renewals
 		s.closeReaders()
 	}
 	s.secret = c.Secret
@@ -172,8 +171,8 @@ func (b *Backend) confirmSession(l *link, id fsm.SessionID, i fsm.Incarnation, c
 	b.markAttached(s, l)
 }
 
-// markAttached notes that s is attached on l, and sends the commands that waited for it. If l
-// has been replaced, it does not overwrite a newer link, which would cost another attach.
+// markAttached records that s is attached on l and sends the commands that were waiting for that. A
+// replaced link does not overwrite a newer one, which would cost another attach.
 func (b *Backend) markAttached(s *session, l *link) {
 	if l == b.link || s.attachedOn == nil {
 		s.attachedOn = l
@@ -183,8 +182,8 @@ func (b *Backend) markAttached(s *session, l *link) {
 	}
 }
 
-// closeReaders closes the channels of all readers, because the session was resumed or the
-// backend is closed. They find out which when they attach again.
+// closeReaders closes all readers' channels because the session was resumed or the backend is
+// closed. Readers find out which when they reattach.
 func (s *session) closeReaders() {
 	for _, r := range s.readers {
 		r.close()
@@ -202,8 +201,8 @@ func (s *session) deliver(o *fsm.Outcome) {
 	}
 }
 
-// endSession handles the machine's answer that a session has ended: its readers get
-// OutcomeEnded, and its unanswered commands get r.
+// endSession handles a response saying that the session has ended: its readers receive
+// OutcomeEnded, and its pending commands get r.
 func (b *Backend) endSession(s *session, r *fsm.Result, out *pending.Responses) {
 	s.deliver(&fsm.Outcome{
 		Kind: fsm.OutcomeEnded, Pos: -1, Result: *r,

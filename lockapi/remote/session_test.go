@@ -106,7 +106,7 @@ func TestSecondAttach(t *testing.T) {
 	if r := u.do(u.acquire("x")); r.Status != fsm.StatusOK {
 		t.Errorf("%+v", r)
 	}
-	// The context of an attach ends while it is under way.
+	// An attach's context ends while it is in flight.
 	w.nodes[0].setFault(ignoring, nil)
 	before := w.nodes[0].commands()
 	ctx, cancel = context.WithCancel(context.Background())
@@ -288,9 +288,8 @@ func TestEndpoints(t *testing.T) {
 	}
 }
 
-// TestSecretBecomesKnown: a command comes for a session that the backend does not know, so it
-// attaches the session without a secret. Meanwhile somebody attaches with the right secret. The
-// refusal of the first attach must then be ignored.
+// A command arrives for an unknown session, so the backend attaches it without a secret. Meanwhile
+// a caller attaches with the right secret. The refusal of the first attach must then be ignored.
 func TestSecretBecomesKnown(t *testing.T) {
 	b, l := idleBackend()
 	c := fsm.Command{Op: fsm.OpRelease, Session: 7, Incarnation: 1, Seq: 1}

@@ -9,7 +9,7 @@ import (
 )
 
 // The disk of the only node stalls. The client looks for a better node, and keeps its link: a new one to the same node
-// would only mean that all sessions are attached again.
+// would only mean that all sessions are reattached.
 func TestLinkIsKeptDuringAStall(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)

@@ -6,35 +6,34 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// urgentWithin: a command that is repeated so soon cannot wait until the link is found silent,
-// which takes as long. lockapi.Client repeats a command after a sixth of the TTL, so the TTL is
+// A command that is retried within urgentWithin cannot wait for the link to be declared silent,
+// which takes just as long. lockapi.Client hedges after a sixth of the TTL, so this applies to TTLs
 // under six seconds.
 const urgentWithin = silentChecks * checkInterval
 
-// overtakenBy: a command is stuck if others are answered that were sent this much later. Small
-// differences are normal: a leader delays renewals by up to half of this, to batch them.
+// A command is stuck if commands sent overtakenBy later get responses. Small differences are
+// normal: the leader delays renewals by up to half of this to batch them.
 const overtakenBy = 500 * time.Millisecond
 
-// progress tells stuck commands from those that wait in a queue. If a client sends fifty
-// thousand commands at once, they are answered one after the other, and callers repeat some
-// that take long. Replacing the link for that would only send all of them to the next node,
-// where they take as long.
+// progress distinguishes stuck commands from queued ones. If a client sends fifty thousand commands
+// in a burst, they complete in turn, and callers retry the slow ones. Replacing the link would only
+// send them all to the next node, where they would take just as long.
 type progress struct {
-	answeredUpTo time.Duration    // the latest time at which an answered command was sent
-	overdue      []overdueCommand // unanswered commands that a caller has repeated
+	answeredUpTo time.Duration    // when the latest command that got a response was sent
+	overdue      []overdueCommand // pending commands that a caller has retried
 	checkPlanned bool             // checkOverdue will run
 }
 
-// An overdueCommand is an unanswered command that a caller has repeated.
+// An overdueCommand is a pending command that a caller has retried.
 type overdueCommand struct {
 	key    fsm.Key
-	urgent bool // repeated within urgentWithin
+	urgent bool // retried within urgentWithin
 }
 
 var processStart = time.Now()
 
-// clock is the time since the process started. It costs half as much as time.Now, which also
-// reads the time of day.
+// clock returns the time since the process started. It costs half as much as time.Now, which also
+// reads the wall clock.
 func clock() time.Duration { return time.Since(processStart) }
 
 // A linkTime is a point in the life of a link.
@@ -45,7 +44,7 @@ type linkTime struct {
 
 func (l *link) now() linkTime { return linkTime{clock(), l.received.Load()} }
 
-// noteResponse notes that a is answered.
+// noteResponse records that a got a response on l.
 func (l *link) noteResponse(a *call) {
 	if !l.answered.Load() { // a load is much cheaper than a store
 		l.answered.Store(true)
@@ -55,15 +54,15 @@ func (l *link) noteResponse(a *call) {
 	}
 }
 
-// isStuck tells whether a, which was sent on l, is stuck, and does not only wait in a queue:
-// commands that were sent later are answered, or it is urgent and nothing was received since.
+// isStuck reports whether a, which was sent on l, is stuck rather than queued: later commands have
+// got responses, or it is urgent and nothing has been received since it was sent.
 func (b *Backend) isStuck(l *link, a *call, urgent bool) bool {
 	now := l.now()
 	return l.progress.answeredUpTo-a.State.sentAt.at > overtakenBy+extraSilence(len(b.sessions)) ||
 		urgent && now.received == a.State.sentAt.received && now.at-a.State.sentAt.at >= suspectAfter
 }
 
-// noteRetry notes that a caller has repeated a, which was sent on the current link.
+// noteRetry records that a caller has retried a, which was sent on the current link.
 func (b *Backend) noteRetry(a *call) {
 	l, urgent := b.link, clock()-a.State.started < urgentWithin
 	l.progress.overdue = append(l.progress.overdue, overdueCommand{a.Key, urgent})
@@ -87,8 +86,8 @@ func (b *Backend) checkOverdueLater(l *link) {
 	})
 }
 
-// checkOverdue removes answered commands from overdue, and marks the link if one of the others
-// is stuck by now.
+// checkOverdue drops completed commands from overdue, and marks the link suspect if any of the rest
+// is stuck.
 func (b *Backend) checkOverdue(l *link) {
 	still := l.progress.overdue[:0]
 	for _, d := range l.progress.overdue {

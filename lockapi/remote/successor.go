@@ -6,12 +6,13 @@ import (
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-// A cluster that was lost has a successor if its backup was restored into a new cluster, which then names it among its predecessors. Clients follow
-// there: the machine has none of their sessions, and says so, and what waited begins anew with another session. They never go back, since a node of the
-// lost cluster does not name the new one.
+// A lost cluster has a successor if its backup was restored into a new cluster, which then lists it
+// as a predecessor. Clients follow it there. Their sessions do not exist in the successor, so
+// waiters start over in new sessions. Clients never go back, because the lost cluster's nodes do
+// not list the new one.
 
-// clusterOf returns the cluster that a node belongs to; "" if that is not known yet. One that awaits its backup will take the place of a
-// cluster, perhaps that of the client's.
+// clusterOf returns a node's cluster ID, or "" if that is not settled yet. A cluster that is
+// waiting for a backup will replace some other cluster, possibly the client's.
 func clusterOf(h *lockdv1.Hello) string {
 	if h.GetAwaitsBackup() {
 		return ""
@@ -19,29 +20,30 @@ func clusterOf(h *lockdv1.Hello) string {
 	return h.GetClusterId()
 }
 
-// follow makes a cluster the client's. mu is held.
+// follow makes cluster the client's cluster. mu is held.
 func (b *addressBook) follow(cluster string) {
 	b.cluster, b.clusterEndpoint = cluster, ""
 	clear(b.nodes)
 	maps.DeleteFunc(b.foreign, func(_ string, n foreignNode) bool { return n.cluster == cluster })
 }
 
-// isOutside tells whether a node is not in the client's cluster, though that is known: it is in one whose place the client's has taken,
-// or in none yet.
+// isOutside reports whether the client's cluster is known and the node is not in it: the node
+// belongs to a predecessor, or to no cluster yet.
 func (b *addressBook) isOutside(h *lockdv1.Hello) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return h.GetNode() != "" && b.cluster != "" && h.GetClusterId() != b.cluster
 }
 
-// leaveOutside closes the link if its node is outside the client's cluster, which another endpoint has named since. The sessions there are over:
-// either that cluster was lost, or it may never become the client's.
+// leaveOutside closes the link if another endpoint has since shown its node to be outside the
+// client's cluster. The sessions there have ended: that cluster either was lost or might never
+// become the client's.
 func (b *Backend) leaveOutside() {
 	b.mu.Lock()
 	l := b.link
 	b.mu.Unlock()
 	if l != nil && b.book.isOutside(l.hello.Load()) {
-		b.log.Warn("remote: the node is not in the cluster that the endpoints belong to: its sessions are over", "address", l.address, "cluster", l.hello.Load().GetClusterId())
+		b.log.Warn("remote: the node is not in the endpoints' cluster; its sessions have ended", "address", l.address, "cluster", l.hello.Load().GetClusterId())
 		l.close()
 	}
 }

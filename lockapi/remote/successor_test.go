@@ -17,8 +17,9 @@ func (w *world) become(cluster string, awaits bool, after ...string) {
 	w.nodes[0].start()
 }
 
-// The cluster is lost. A new one awaits the backup, and then has it. Only then does the client use it: its session is over, and a new one can be
-// opened. It does not go back when a node of the lost cluster is there again.
+// The cluster is lost, and a new one waits for the backup. The client only uses the new cluster
+// once that is restored: its session has ended, and it can open another. It does not go back when
+// one of the lost cluster's nodes returns.
 func TestSuccessor(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
@@ -135,7 +136,7 @@ func TestLeavesClusterThatAwaits(t *testing.T) {
 	until(t, "the client uses the node that answers", func() bool { return b.cluster() == "c2" })
 	events := w.user(b, 1).attach()
 	w.nodes[0].proxy.down(false)
-	for range events { // the session is over
+	for range events { // the session has ended
 	}
 	if r, err := b.Do(t.Context(), openCommand(2)); err != nil || r.Status != fsm.StatusOK || b.cluster() != "c1" {
 		t.Errorf("%+v, %v, in %s", r, err, b.cluster())

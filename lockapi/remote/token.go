@@ -13,10 +13,10 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// errClear: whoever reads the network could use the token.
-var errClear = errors.New("the token is not sent, because the connection is not encrypted: use TLS, or a node on this machine")
+// errClear prevents an eavesdropper from stealing the token.
+var errClear = errors.New("refusing to send the token over an unencrypted connection: use TLS, or a node on this host")
 
-// tokenSizeMax is less than what a node accepts as the headers of a call.
+// tokenSizeMax is below the node's limit on request headers.
 const tokenSizeMax = 4096
 
 // A bearer sends a token with each call.
@@ -27,12 +27,14 @@ func (t bearer) GetRequestMetadata(context.Context, ...string) (map[string]strin
 	return map[string]string{"authorization": "Bearer " + string(t)}, nil
 }
 
-// RequireTransportSecurity implements credentials.PerRPCCredentials. checkClear does it, since loopback needs none.
+// RequireTransportSecurity implements credentials.PerRPCCredentials. checkClear enforces it
+// instead, because loopback is exempt.
 func (bearer) RequireTransportSecurity() bool { return false }
 
 var _ credentials.PerRPCCredentials = bearer("")
 
-// readToken returns the token in the file; "" without a file. It is read for each connection, so that it can be replaced.
+// readToken returns the token in TokenFile, or "" if there is no file. It is read for each
+// connection, so that it can be rotated.
 func (o *Options) readToken() (bearer, error) {
 	if o.TokenFile == "" {
 		return "", nil
@@ -43,12 +45,12 @@ func (o *Options) readToken() (bearer, error) {
 	}
 	token := bytes.TrimSpace(text)
 	if len(token) == 0 || len(token) > tokenSizeMax || bytes.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return "", fmt.Errorf("%s has no token: one word of at most %d letters and digits is expected", o.TokenFile, tokenSizeMax)
+		return "", fmt.Errorf("%s contains no token: expected one word of at most %d letters and digits", o.TokenFile, tokenSizeMax)
 	}
 	return bearer(token), nil
 }
 
-// checkClear returns an error if the token would be sent unencrypted to another machine.
+// checkClear fails if the token would be sent unencrypted to another host.
 func (o *Options) checkClear(to net.IP) error {
 	if o.TokenFile == "" || o.encrypted() || to == nil || to.IsLoopback() {
 		return nil
@@ -56,11 +58,11 @@ func (o *Options) checkClear(to net.IP) error {
 	return errClear
 }
 
-// encrypted tells whether connections use TLS.
+// encrypted reports whether connections use TLS.
 func (o *Options) encrypted() bool { return o.TLS.Given() }
 
-// checkToken returns an error if the token cannot be read, or could not be sent to an endpoint. Names are checked when
-// they are known.
+// checkToken fails if the token cannot be read or could not be sent to an endpoint. Host names are
+// checked later, once they are resolved.
 func (o *Options) checkToken(endpoints []string) error {
 	_, err := o.readToken()
 	for _, e := range endpoints {

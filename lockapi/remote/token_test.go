@@ -10,13 +10,13 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// TestTokenStaysHere: without encryption a token is only sent on this machine. A file without a token is an error at once.
+// Without encryption, a token is only sent to this host. A file without a token fails immediately.
 func TestTokenStaysHere(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "token")
 	for _, c := range []struct{ token, endpoint, want string }{
 		{"t", "127.0.0.1:1", ""}, {"t", "[::1]:1", ""}, {"t", "localhost:1", ""},
 		{"t", "192.0.2.1:1", "not encrypted"}, {"t", "0.0.0.0:1", "not encrypted"},
-		{"", "127.0.0.1:1", "has no token"}, {"two words", "127.0.0.1:1", "has no token"}, {"line\r\nbreak", "127.0.0.1:1", "has no token"},
+		{"", "127.0.0.1:1", "contains no token"}, {"two words", "127.0.0.1:1", "contains no token"}, {"line\r\nbreak", "127.0.0.1:1", "contains no token"},
 	} {
 		if err := os.WriteFile(file, []byte(c.token+"\n"), 0o600); err != nil {
 			t.Fatal(err)

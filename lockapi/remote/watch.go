@@ -17,10 +17,11 @@ import (
 
 var _ backend.Watcher = (*Backend)(nil)
 
-// errNoEvents: a node says something every ten seconds.
-var errNoEvents = fmt.Errorf("%w: the node says nothing any more", backend.ErrUnavailable)
+// errNoEvents ends a silent watch. Nodes send a message every ten seconds.
+var errNoEvents = fmt.Errorf("%w: the node has gone silent", backend.ErrUnavailable)
 
-// Watch implements backend.Watcher, with the node of the present link. When that is replaced, the error is ErrUnavailable.
+// Watch implements backend.Watcher on the current link. The error is ErrUnavailable when that link
+// is replaced.
 func (b *Backend) Watch(ctx context.Context, prefix string, after fsm.Index) iter.Seq2[backend.Events, error] {
 	return func(yield func(backend.Events, error) bool) {
 		if err := b.watch(ctx, prefix, after, yield); err != nil {
@@ -29,7 +30,7 @@ func (b *Backend) Watch(ctx context.Context, prefix string, after fsm.Index) ite
 	}
 }
 
-// watch returns nil if the loop has ended, or the error that ended the watch.
+// watch returns the error that ended the watch, or nil if the caller stopped iterating.
 func (b *Backend) watch(ctx context.Context, prefix string, after fsm.Index, yield func(backend.Events, error) bool) error {
 	l, err := b.currentLink(ctx)
 	if err != nil {
@@ -65,7 +66,7 @@ func (b *Backend) watch(ctx context.Context, prefix string, after fsm.Index, yie
 		return context.Cause(within)
 	case b.ctx.Err() != nil:
 		return backend.ErrClosed
-	case errors.Is(definite, backend.ErrForbidden) && b.isOutdated(l): // the next link has another token
+	case errors.Is(definite, backend.ErrForbidden) && b.isOutdated(l): // the next link uses the new token
 		return fmt.Errorf("%w: %w", backend.ErrUnavailable, err)
 	}
 	return definite

@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/transport/access/accesstest"
 )
 
-// A watch tells everything once, and in order, however often its node stops.
+// A watch delivers every event once and in order, however often its node stops.
 func TestWatchSurvivesNodes(t *testing.T) {
 	w := newWorld(t, 3)
 	watches, err := lockapi.New(w.open(Options{}, 0, 1, 2), lockapi.Options{})
@@ -74,7 +74,8 @@ func TestWatchSurvivesNodes(t *testing.T) {
 	}
 }
 
-// A client watches only names that it may read, and hears that what it wants is not kept any more.
+// A client can only watch names that it may read, and learns when the events it wants are no longer
+// retained.
 func TestWatchIsRefused(t *testing.T) {
 	w := newWorld(t, 1)
 	w.nodes[0].stop()

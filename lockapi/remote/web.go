@@ -11,20 +11,22 @@ import (
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
-// webTimeout is how long a node may take to begin its answer. The overview counts changes for a second before.
+// webTimeout is how long a node may take to start its response. The overview first counts changes
+// for a second.
 const webTimeout = 5 * time.Second
 
-// changeTimeout is the same for a change, which may end a hundred thousand locks.
+// changeTimeout is webTimeout for a mutation, which may release a hundred thousand locks.
 const changeTimeout = time.Minute + webTimeout
 
-// A Web asks nodes by HTTP, as the client that a Backend with the same options is: with the same TLS, certificate and token.
+// A Web sends HTTP requests to nodes, with the same TLS settings, certificate and token as a
+// Backend with the same options.
 type Web struct {
 	endpoints []string
 	options   Options
 	transport http.Transport
 }
 
-// OpenWeb does not connect. The error is ErrInvalid. The Web must be closed.
+// OpenWeb returns a Web, which must be closed. It does not connect. The error is ErrInvalid.
 func OpenWeb(endpoints []string, o Options) (*Web, error) {
 	if err := o.prepare(endpoints); err != nil {
 		return nil, err
@@ -35,21 +37,22 @@ func OpenWeb(endpoints []string, o Options) (*Web, error) {
 	w := &Web{endpoints: slices.Clone(endpoints), options: o}
 	w.transport = http.Transport{
 		DialContext: w.dial, DialTLSContext: w.dialTLS,
-		// Each request has its own connection, with the certificate and the token that there are by then.
+		// Each request gets its own connection, so that it uses the current certificate and token.
 		DisableKeepAlives: true, ResponseHeaderTimeout: webTimeout,
 	}
 	return w, nil
 }
 
-// Endpoints returns those given to OpenWeb.
+// Endpoints returns the endpoints passed to OpenWeb.
 func (w *Web) Endpoints() []string { return slices.Clone(w.endpoints) }
 
-// Get asks the node at an endpoint. It follows no redirections, since a node has none. The caller closes the answer's body.
+// Get sends a GET request to an endpoint. It does not follow redirects, which nodes never send. The
+// caller must close the response body.
 func (w *Web) Get(ctx context.Context, endpoint, path string, header http.Header) (*http.Response, error) {
 	return w.send(ctx, http.MethodGet, endpoint, path, header)
 }
 
-// Post is Get for a request that changes something, and has no fields.
+// Post is Get for a mutation without a body.
 func (w *Web) Post(ctx context.Context, endpoint, path string) (*http.Response, error) {
 	return w.send(ctx, http.MethodPost, endpoint, path, http.Header{"Content-Type": {"application/json"}})
 }
@@ -83,7 +86,7 @@ func (w *Web) send(ctx context.Context, method, endpoint, path string, header ht
 	return answer, nil
 }
 
-// Close ends the watching of the files of TLS.
+// Close stops watching the TLS files.
 func (w *Web) Close() {
 	if w.options.credentials != nil {
 		w.options.credentials.Close()

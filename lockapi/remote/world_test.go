@@ -23,7 +23,7 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// A world is a cluster as a client sees it: servers that share one lock machine, each behind a
+// A world is a cluster as a client sees it: servers that share one state machine, each behind a
 // proxy that can break, freeze or refuse connections.
 type world struct {
 	t       *testing.T
@@ -427,8 +427,8 @@ func blackHole(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// until waits for a condition, or until the test has failed. The time limit is that of the test
-// binary.
+// until waits until a condition holds or the test has failed. Only the test binary's timeout limits
+// it.
 func until(t *testing.T, what string, condition func() bool) {
 	for !condition() {
 		if t.Failed() {
@@ -481,7 +481,7 @@ func (u *user) number(c fsm.Command) fsm.Command {
 	return c
 }
 
-// do sends a command, and returns its answer.
+// do sends a command, and returns its response.
 func (u *user) do(c fsm.Command) fsm.Result {
 	r, err := u.b.Do(context.Background(), c)
 	if err != nil {
@@ -507,7 +507,7 @@ func (u *user) attach() <-chan fsm.Outcome {
 	return events
 }
 
-// is tells whether err is all of these errors.
+// is reports whether err matches all of these errors.
 func is(err error, kinds ...error) bool {
 	for _, kind := range kinds {
 		if !errors.Is(err, kind) {

@@ -9,7 +9,8 @@ import (
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-// allow is the access.Gate of the server's calls. The commands of a stream are checked one by one, by service.Conn.
+// allow is the access.Gate for the server's calls. service.Conn checks a stream's commands
+// individually.
 func (s *Server) allow(ctx context.Context, method string, request any) (access.Done, error) {
 	who := s.service.Guard.CallerOf(ctx)
 	if r, ok := request.(*lockdv1.InspectRequest); ok && r.GetSession() == 0 && r.GetName() == "" {
@@ -19,12 +20,12 @@ func (s *Server) allow(ctx context.Context, method string, request any) (access.
 	return done, wire.StatusError(err)
 }
 
-// subjects are the names that a request is about, for its rights and the audit log.
+// subjects returns the names that a request refers to, for authorization and the audit log.
 func subjects(request any) []string {
 	switch r := request.(type) {
 	case *lockdv1.InspectRequest:
 		if r.GetSession() != 0 {
-			return nil // whoever has the secret may see the session
+			return nil // the secret is enough to see the session
 		}
 		return []string{r.GetName()}
 	case *lockdv1.ForceReleaseRequest:

@@ -11,7 +11,8 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// portCredentials tell calls how their connection is encrypted. The port has done the handshake of TLS already.
+// portCredentials expose a connection's TLS state to its calls. The port has already completed the
+// TLS handshake.
 type portCredentials struct{}
 
 // ServerHandshake implements credentials.TransportCredentials.
@@ -35,7 +36,7 @@ func (c portCredentials) Clone() credentials.TransportCredentials { return c }
 // OverrideServerName implements credentials.TransportCredentials.
 func (portCredentials) OverrideServerName(string) error { return nil }
 
-// A connInfo is what a connection knows about its encryption, as access.Guard.Caller asks for it.
+// A connInfo exposes a connection's TLS state to access.Guard.Caller.
 type connInfo struct{ conn net.Conn }
 
 // AuthType implements credentials.AuthInfo.
@@ -44,13 +45,14 @@ func (connInfo) AuthType() string { return "port" }
 // Close closes the connection: see package calls.
 func (i connInfo) Close() error { return i.conn.Close() }
 
-// Secure tells whether the connection is encrypted.
+// Secure reports whether the connection is encrypted.
 func (i connInfo) Secure() bool {
 	c, ok := i.conn.(interface{ Secure() bool })
 	return ok && c.Secure()
 }
 
-// Usage is what the connection uses of the quotas of its client; nil if it is not of a port.
+// Usage returns the connection's share of its client's quotas, or nil if it did not come through a
+// port.
 func (i connInfo) Usage() *usage.Conn {
 	if c, ok := i.conn.(interface{ Usage() *usage.Conn }); ok {
 		return c.Usage()
@@ -58,7 +60,7 @@ func (i connInfo) Usage() *usage.Conn {
 	return nil
 }
 
-// PeerCertificate returns the verified certificate of the client, or nil.
+// PeerCertificate returns the client's verified certificate, or nil.
 func (i connInfo) PeerCertificate() *x509.Certificate {
 	if c, ok := i.conn.(interface{ PeerCertificate() *x509.Certificate }); ok {
 		return c.PeerCertificate()

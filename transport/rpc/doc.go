@@ -1,4 +1,4 @@
-// Package rpc is the server of lockd.v1, the gRPC protocol of clients. Package wire encodes the
+// Package rpc is the server of lockd.v1, the gRPC protocol for clients. Package wire encodes the
 // messages, and package lockapi/remote is the client.
 //
 //	svc, err := service.New(node, service.Options{})
@@ -9,47 +9,47 @@
 //
 // # Streams
 //
-// A client process opens one stream to one node and sends all its commands on it, those of many
-// goroutines and many sessions. A frame can contain many commands. The node answers each command as
-// soon as it can, in any order. While one frame is being sent, the client library and the node
-// collect what comes next in another; neither waits to fill a frame.
+// A client process opens one stream to one node and sends the commands of all its goroutines and
+// sessions on it. A frame can hold many commands, in the encoding of the log. The node responds to
+// each command as soon as it can, in any order. While one frame is being sent, each side collects
+// the next; neither waits for a frame to fill.
 //
 //	client                               node
 //	------                               ----
 //	                                     Hello node=n1 leader=n2 at 10.0.0.2:7600
 //	Open nonce=.. secret=..
-//	                                     Answer nonce=.. OK session=7
+//	                                     Response nonce=.. OK session=7
 //	Attach nonce=.. session=7 secret=..
-//	                                     Answer nonce=.. OK
+//	                                     Response nonce=.. OK
 //	7#1 Acquire "x", 7#2 Acquire "y"
-//	                                     Answer 7#1 OK grant=31 token=31
-//	                                     Answer 7#2 QUEUED place=1
+//	                                     Response 7#1 OK grant=31 token=31
+//	                                     Response 7#2 QUEUED place=1
 //	                                     Granted 7#2 event=1 grant=32 token=32
 //	7#3 Release grant=31, seen=1
-//	                                     Answer 7#3 OK
+//	                                     Response 7#3 OK
 //
-// # Access to sessions
+// # Session access
 //
-// A stream can use a session after an Open, Attach or Resume of it was answered OK on that stream.
-// These commands contain the session's secret. Before that, the node answers the session's other
-// commands with REFUSAL_NOT_ATTACHED and does not forward them. To know a session's number is not
-// enough, because lists show it. Events go to the stream that attached last.
+// A stream can use a session once an Open, Attach or Resume for it has succeeded on that stream.
+// These commands carry the session's secret. Until then, the node rejects the session's other
+// commands with REFUSAL_NOT_ATTACHED. The session ID is not enough, because listings reveal it.
+// Events go to the stream that attached last.
 //
 // # When a stream breaks
 //
-// Open another stream to any node, attach the sessions that are still alive, and send every
-// unanswered command again, unchanged. No command is lost or executed twice. Refusals by a node say
-// whether the command may have been executed.
+// Open another stream to any node, attach the live sessions, and resend every pending command
+// unchanged. No command is lost or executed twice. A refusal says whether the command may have been
+// executed.
 //
 // # Overload
 //
-// The node stops reading from a stream that has InFlightMax unanswered commands. If a client's identity has
-// used up a quota (package usage), the node refuses its calls with RESOURCE_EXHAUSTED, and acquires and new
-// sessions with REFUSAL_OVERLOADED. A command that was refused so was not executed, and the refusal says when to
-// try again. Commands that renew, release or cancel are accepted up to twice as many.
+// The node stops reading a stream that has InFlightMax pending commands. If a client's identity has
+// used up a quota (see package usage), the node rejects its calls with RESOURCE_EXHAUSTED, and its
+// acquires and opens with REFUSAL_OVERLOADED. Such a command was not executed, and the refusal says
+// when to retry. Renewals, releases and cancellations are accepted up to twice the limit.
 //
 // # What it does not do
 //
-// The server does not decide about locks, does not reorder what the backend reports about one
-// session, and never writes a secret to a log.
+// The server makes no locking decisions, does not reorder the backend's outcomes for a session, and
+// never logs a secret.
 package rpc

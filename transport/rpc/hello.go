@@ -13,7 +13,7 @@ import (
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-// watchLeader starts a goroutine that tells streams about changes of the leader until the server is
+// watchLeader starts a goroutine that notifies streams of leader changes until the server is
 // closed.
 func (s *Server) watchLeader() {
 	s.mu.Lock()
@@ -38,9 +38,9 @@ func (s *Server) watchLeader() {
 	})
 }
 
-// refreshForStream is refreshStatus for a new stream, whose first hello must have the present leader. The
-// latest hello has, unless the leader has just changed. To read the state again takes longer than all the
-// rest of a new stream.
+// refreshForStream is refreshStatus for a new stream, whose first hello must name the current
+// leader. The cached hello does, unless the leader has just changed. Rereading the status would
+// cost more than the rest of the stream's setup.
 func (s *Server) refreshForStream(ctx context.Context) {
 	s.mu.Lock()
 	changed := s.changed
@@ -55,15 +55,15 @@ func (s *Server) refreshForStream(ctx context.Context) {
 	s.refreshStatus(ctx)
 }
 
-// refreshStatus reads the state of the cluster and tells every stream if it has changed.
+// refreshStatus reads the cluster status and notifies every stream if it has changed.
 func (s *Server) refreshStatus(ctx context.Context) {
 	changed := s.service.LeaderChanges()
 	now, err := s.service.Status(ctx)
 	if errors.Is(err, backend.ErrUnsupported) {
-		return // clients do not learn of a leader and stay with this node
+		return // clients learn of no leader and stay with this node
 	}
 	if err != nil {
-		now = admin.Status{} // the leader is unknown; node and cluster id are kept below
+		now = admin.Status{} // the leader is unknown; the node and cluster IDs are restored below
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -95,7 +95,7 @@ func (s *Server) broadcast(h *lockdv1.Hello) {
 	}
 }
 
-// helloOf returns the message that tells a stream about the cluster.
+// helloOf returns the Hello for a cluster status.
 func helloOf(s admin.Status) *lockdv1.Hello {
 	h := &lockdv1.Hello{ClusterId: s.ClusterID, Node: s.Node, Leader: s.Leader, Predecessors: s.Predecessors, AwaitsBackup: s.AwaitsBackup}
 	for _, n := range s.Nodes {

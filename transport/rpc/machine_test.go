@@ -33,7 +33,7 @@ func newMachine() *machine {
 	return &machine{state: fsm.New(), start: time.Now(), subscribers: make(map[fsm.SessionID][]chan fsm.Outcome)}
 }
 
-// run applies c and returns its answer.
+// run applies c and returns its response.
 func (m *machine) run(c fsm.Command) (fsm.Result, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -88,7 +88,7 @@ func (m *machine) submit(c fsm.Command, answer func(fsm.Result, error)) {
 	answer(r, err)
 }
 
-// hold delays answers until release.
+// hold delays responses until release.
 func (m *machine) hold() { m.mu.Lock(); m.holding = true; m.mu.Unlock() }
 
 func (m *machine) release() {
@@ -164,7 +164,7 @@ func (m *machine) Capabilities() lockapi.Capabilities {
 }
 func (m *machine) Close() error { return nil }
 
-// reached returns how many commands of one kind have reached the machine.
+// reached returns how many commands of one kind have reached the state machine.
 func (m *machine) reached(op fsm.Op) (n int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

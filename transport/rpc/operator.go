@@ -25,10 +25,11 @@ type operatorServer struct {
 	service *service.Service
 }
 
-// answerTime is how long before a client's deadline a change is given up, so that the client hears how far it has come.
+// deadlineMargin is how long before the client's deadline a change is abandoned, so that the client
+// learns how far it got.
 const answerTime = 500 * time.Millisecond
 
-// inTime returns a context that ends a little before a client gives up.
+// withMargin returns a context that ends shortly before the client's deadline.
 func inTime(ctx context.Context) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -92,18 +93,18 @@ func (s *operatorServer) SaveSnapshot(_ *lockdv1.SaveSnapshotRequest, to grpc.Se
 	return operatorError(err)
 }
 
-// operatorError converts an error. For a change of the cluster it matters whether it may have been made.
+// operatorError converts an error, preserving whether the change may have taken effect.
 func operatorError(err error) error {
 	switch {
 	case errors.Is(err, backend.ErrUnknown):
 		return status.Error(codes.Aborted, err.Error())
-	case errors.Is(err, backend.ErrRefused), errors.Is(err, backend.ErrConflict), errors.Is(err, backend.ErrLimit): // also if the time is up: nothing was changed
+	case errors.Is(err, backend.ErrRefused), errors.Is(err, backend.ErrConflict), errors.Is(err, backend.ErrLimit): // even after a timeout: nothing changed
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}
 	return wire.StatusError(err)
 }
 
-// A partWriter sends what is written in messages of a bounded size.
+// A partWriter splits writes into messages of bounded size.
 type partWriter func([]byte) error
 
 func (send partWriter) Write(b []byte) (written int, err error) {

@@ -42,7 +42,7 @@ func TestRightsOfCalls(t *testing.T) {
 		{inspect, &lockdv1.InspectRequest{Prefix: "mine/x"}, true},
 		{inspect, &lockdv1.InspectRequest{Prefix: "min"}, false},
 		{inspect, &lockdv1.InspectRequest{}, false},          // all locks
-		{inspect, &lockdv1.InspectRequest{Session: 7}, true}, // whoever has its secret
+		{inspect, &lockdv1.InspectRequest{Session: 7}, true}, // the secret is enough
 		{"/lockd.v1.Operator/ChangeMembers", &lockdv1.ChangeMembersRequest{}, false},
 		{"/lockd.v1.Operator/SaveSnapshot", &lockdv1.SaveSnapshotRequest{}, false},
 	} {
@@ -52,7 +52,7 @@ func TestRightsOfCalls(t *testing.T) {
 	}
 }
 
-// An operator hears whether a change may have been made, also if a repeat of it was refused.
+// An operator learns whether a change may have taken effect, even if its retry was rejected.
 func TestOutcomeOfAChange(t *testing.T) {
 	for _, c := range []struct {
 		err  error

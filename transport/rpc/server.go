@@ -26,16 +26,16 @@ import (
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-// Options of a Server. The zero value is valid.
+// Options configures a Server. The zero value is valid.
 type Options struct {
-	// Logger receives messages about streams that fail and about shutdown. nil logs nothing.
+	// Logger receives messages about failed streams and shutdown. If nil, nothing is logged.
 	Logger *slog.Logger
-	// Register adds further services to the same connections. nil adds none.
+	// Register, if not nil, adds more services to the same connections.
 	Register func(grpc.ServiceRegistrar)
 }
 
-// Server serves lockd.v1, and gRPC's health and reflection services. The service.Service that it
-// uses still belongs to the caller.
+// Server serves lockd.v1 and gRPC's health and reflection services. It does not own its
+// service.Service.
 type Server struct {
 	lockdv1.UnimplementedLockdServer
 	service *service.Service
@@ -45,18 +45,18 @@ type Server struct {
 	health  *health.Server
 	ctx     context.Context
 	cancel  context.CancelFunc
-	work    sync.WaitGroup // the server's goroutines, without gRPC's own
+	work    sync.WaitGroup // the server's goroutines, excluding gRPC's
 
 	mu       sync.Mutex // guards the fields below; locked before a stream's mu
 	hello    *lockdv1.Hello
-	changed  <-chan struct{} // closed when the leader is no longer that of hello; nil if that is not reported
+	changed  <-chan struct{} // closed when hello's leader is stale; nil if changes are not reported
 	draining bool
-	watching bool // the goroutine of watchLeader is running
+	watching bool // watchLeader's goroutine is running
 	streams  map[*stream]struct{}
 	drained  chan struct{} // closed when the server is draining and the last stream has ended
 }
 
-// New returns a server. It serves nothing before Serve is called.
+// New returns a server. Call Serve to start it.
 func New(svc *service.Service, o Options) *Server {
 	s := &Server{
 		service: svc, log: logqueue.New(o.Logger), health: health.NewServer(),
@@ -93,7 +93,7 @@ func New(svc *service.Service, o Options) *Server {
 }
 
 // Serve accepts connections from l until the server is stopped, and then returns nil. It returns an
-// error if l fails. It closes l. It may be called for several listeners.
+// error if l fails, and always closes l. It may be called for several listeners.
 func (s *Server) Serve(l net.Listener) error {
 	s.refreshStatus(s.ctx)
 	s.watchLeader()
@@ -103,9 +103,9 @@ func (s *Server) Serve(l net.Listener) error {
 	return nil
 }
 
-// Shutdown accepts no new streams, tells clients to use another node, and waits until all streams
-// have ended or ctx ends. In both cases it then closes the server. It returns the error of ctx if
-// that has ended first.
+// Shutdown rejects new streams, asks clients to move to another node, and waits until all streams
+// have ended or ctx ends. Either way it then closes the server. It returns ctx.Err() if ctx ended
+// first.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.health.Shutdown()
 	s.mu.Lock()
@@ -129,7 +129,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}
 }
 
-// Close ends every stream and call at once, and waits until the server's goroutines have ended.
+// Close ends every stream and call immediately, and waits for the server's goroutines to exit.
 func (s *Server) Close() {
 	s.health.Shutdown()
 	s.mu.Lock()
@@ -173,13 +173,13 @@ func (s *Server) Stream(rpc grpc.BidiStreamingServer[lockdv1.ClientFrame, lockdv
 	return st.run()
 }
 
-// add admits a stream. Clients without any right may have streams, since a client that has lost its rights
-// may still release its locks.
+// add admits a stream. It requires no rights, because a client that has lost its rights may still
+// release its locks.
 func (s *Server) add(rpc grpc.ServerStream) (*stream, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.draining {
-		return nil, status.Error(codes.Unavailable, "the node is about to stop")
+		return nil, status.Error(codes.Unavailable, "the node is shutting down")
 	}
 	st := newStream(s, rpc)
 	st.out.Hello(s.hello)

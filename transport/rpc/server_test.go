@@ -135,7 +135,7 @@ func (c *client) next() wire.Outcome {
 	return o
 }
 
-// do sends one command and returns its answer. The test fails if another outcome comes first.
+// do sends one command and returns its response. The test fails if another outcome comes first.
 func (c *client) do(command fsm.Command) wire.Outcome {
 	c.t.Helper()
 	c.send(command)
@@ -226,7 +226,7 @@ func TestLockCycle(t *testing.T) {
 }
 
 // Commands of a client that knows a session's number but not its secret are refused and do not
-// reach the machine.
+// reach the state machine.
 func TestCommandsWithoutSecret(t *testing.T) {
 	withBothBackends(t, func(t *testing.T, m *machine, b backend.Backend) {
 		_, conn := serve(t, b, service.Options{})
@@ -270,7 +270,7 @@ func TestCommandsWithoutSecret(t *testing.T) {
 		if o := two.do(acquire(id, 2, "y")); o.Result.Status != fsm.StatusOK {
 			t.Errorf("after an attach: %+v", o)
 		}
-		// Also after the same open is sent again with the same secret.
+		// Also after the same open is resent with the same secret.
 		three := dial(t, conn)
 		if again := three.open(1); again != id {
 			t.Errorf("opened session %v, not %v", again, id)
@@ -310,7 +310,7 @@ func TestReattach(t *testing.T) {
 	})
 }
 
-// delayedAttach is a machine that delays the answer to the first attach until proceed is closed.
+// delayedAttach is a machine that delays the response to the first attach until proceed is closed.
 type delayedAttach struct {
 	*machine
 	proceed chan struct{}
@@ -387,7 +387,7 @@ func TestRefusals(t *testing.T) {
 	})
 }
 
-// The server stops reading from a client that does not wait for answers. In the end all commands
+// The server stops reading from a client that does not wait for responses. In the end all commands
 // are answered.
 func TestBackpressure(t *testing.T) {
 	withBothBackends(t, func(t *testing.T, m *machine, b backend.Backend) {
@@ -630,7 +630,7 @@ func (w *watchedMachine) Status(context.Context) (admin.Status, error) {
 	return admin.Status{Node: "n1", Leader: w.current.Load().leader}, nil
 }
 
-// If the backend reports a change of the leader, streams learn it at once.
+// If the backend reports a change of the leader, streams learn it immediately.
 func TestLeaderChanges(t *testing.T) {
 	w := &watchedMachine{machine: newMachine()}
 	w.current.Store(&leadership{"n1", make(chan struct{})})
@@ -700,7 +700,8 @@ func TestReflection(t *testing.T) {
 	}
 }
 
-// An open without a secret is refused, because anybody who sees the session's number could use it.
+// An open without a secret is rejected, because any client that saw the session ID could use the
+// session.
 func TestOpenNeedsASecret(t *testing.T) {
 	_, conn := serve(t, newMachine(), service.Options{})
 	c := dial(t, conn)
@@ -711,7 +712,7 @@ func TestOpenNeedsASecret(t *testing.T) {
 }
 
 // An open or resume that fails gives no access, neither to the requested session nor to the
-// reserved session 0, which the failed answer contains.
+// reserved session 0, which the failed response contains.
 func TestFailedOpenGivesNoAccess(t *testing.T) {
 	withBothBackends(t, func(t *testing.T, m *machine, b backend.Backend) {
 		_, conn := serve(t, b, service.Options{})

@@ -17,7 +17,7 @@ import (
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-// A stream is one stream of a client. The goroutine of its gRPC handler reads commands, another one
+// A stream is one client stream. Its gRPC handler goroutine reads commands, and a second goroutine
 // writes outcomes.
 type stream struct {
 	server *Server
@@ -32,7 +32,7 @@ type stream struct {
 	mu        sync.Mutex // guards the fields below; never held during I/O or calls to the service
 	out       *wire.Packer
 	responded uint64        // commands
-	capacity  chan struct{} // closed when the reader should check again whether it may continue; nil if it does not wait
+	capacity  chan struct{} // closed when the blocked reader should recheck; nil if it is not blocked
 	closed    bool
 }
 
@@ -160,7 +160,7 @@ func (s *stream) sendHello(h *lockdv1.Hello) {
 	}
 }
 
-// waitLocked unlocks mu until there may be capacity, and locks it again.
+// waitLocked releases mu until there may be capacity, then reacquires it.
 func (s *stream) waitLocked() error {
 	if s.capacity == nil {
 		s.capacity = make(chan struct{})

@@ -14,15 +14,15 @@ import (
 	"github.com/lockd-io/lockd/transport/wire"
 )
 
-// A countedCall counts for the identity of its client while it is in progress, and its replies until the
-// client has them.
+// A countedCall counts against its client's quotas while it runs, and its replies count until the
+// client has read them.
 type countedCall struct {
 	ctx   context.Context
 	codec encoding.CodecV2
 	conn  *usage.Conn // nil if the connection is not counted
 	end   func()
-	open  func()                // leaves the gate for streams that begin; nil if it is no stream
-	run   func() (leave func()) // nil for a call that waits until something happens
+	open  func()                // leaves the gate for opening streams; nil for a unary call
+	run   func() (leave func()) // nil for a call that blocks until an event
 }
 
 // begin counts a call. It is calls.Server.Begin.
@@ -51,9 +51,9 @@ func (s *Server) begin(ctx context.Context, method string, streams bool) (calls.
 // Context implements calls.Call.
 func (c *countedCall) Context() context.Context { return c.ctx }
 
-// Run implements calls.Call. A call is refused while nothing is done yet if the client must read its replies
-// first. After that, only a large reply can be refused: the request may have changed something, so the
-// outcome is unknown to the client.
+// Run implements calls.Call. If the client has too many unread replies, the call is rejected before
+// it does anything. After that, only a large reply can be rejected; the request may have had an
+// effect by then, so the client sees an unknown outcome.
 func (c *countedCall) Run(handle func() (any, error)) (any, error) {
 	if c.run != nil {
 		defer c.run()()
@@ -61,7 +61,7 @@ func (c *countedCall) Run(handle func() (any, error)) (any, error) {
 	if c.conn == nil {
 		return handle()
 	}
-	if c.run != nil { // waits for locks, which may be many, have small replies
+	if c.run != nil { // lock waits can be numerous, but their replies are small
 		if err := service.TakeUnread(c.conn, service.SmallReply); err != nil {
 			return nil, wire.StatusError(err)
 		}
@@ -96,7 +96,7 @@ func (c *countedCall) Counted(message any) (any, error) {
 	return counted, err
 }
 
-// encode encodes a message, and counts its size.
+// encode encodes a message and counts its size.
 func (c *countedCall) encode(message any, take func(bytes int) error) (any, error) {
 	data, err := c.codec.Marshal(&wire.Counted{Message: message, Take: take, Free: func(bytes int) { c.conn.Add(usage.UnreadBytes, -bytes) }})
 	if err != nil {

@@ -99,8 +99,8 @@ func TestStreamsBeginInTurn(t *testing.T) {
 	}
 }
 
-// A countedListener counts what its connections use, as that of a port does. Nothing is written to them while
-// mu is locked.
+// A countedListener tracks its connections' usage like a port's listener. Writes to them block
+// while mu is locked.
 type countedListener struct {
 	net.Listener
 	table *usage.Table
@@ -176,7 +176,7 @@ func TestRepliesAtTheSameMoment(t *testing.T) {
 	}
 }
 
-// A dated backend has another time at each look.
+// A dated backend returns a different time on each call.
 type dated struct {
 	*machine
 	now fsm.Instant

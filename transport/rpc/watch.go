@@ -8,7 +8,8 @@ import (
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-// Watch implements lockdv1.LockdServer. A client that does not read delays only this call, and then it is too late.
+// Watch implements lockdv1.LockdServer. A client that stops reading blocks only this call, and
+// eventually gets ErrTooLate.
 func (s *Server) Watch(r *lockdv1.WatchRequest, to grpc.ServerStreamingServer[lockdv1.Events]) error {
 	ctx := to.Context()
 	who := s.service.Guard.CallerOf(ctx)

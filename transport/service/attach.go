@@ -24,7 +24,7 @@ func (conn *Conn) attach(c *fsm.Command, addsSession bool) {
 	}
 }
 
-// attachAnswered handles the backend's answer to the attach of s.
+// handleAttachResponse handles the backend's response to the attach of s.
 func (conn *Conn) attachAnswered(k fsm.Key, id fsm.SessionID, addsSession bool, s *attachedSession, err error) {
 	defer conn.service.Panics.Contain(protocol, conn.end)
 	conn.mu.Lock()
@@ -46,8 +46,8 @@ func (conn *Conn) attachAnswered(k fsm.Key, id fsm.SessionID, addsSession bool, 
 	}
 	var cancelOld func()
 	if old := conn.sessions[id]; old != nil {
-		// One subscription is enough. Each receives all events, in whatever order the backend has
-		// handled the attaches.
+		// One subscription is enough: each receives all events, regardless of the order in which
+		// the backend handled the attaches.
 		cancelOld = old.cancel
 	}
 	conn.sessions[id] = s
@@ -59,16 +59,16 @@ func (conn *Conn) attachAnswered(k fsm.Key, id fsm.SessionID, addsSession bool, 
 	callCancel(cancelOld)
 }
 
-// callCancel ends a subscription, if cancel is not nil. It is nil if there is no subscription, or if
-// the backend has not returned it yet; attach calls it then. cancel takes locks of the backend, so
-// the caller must not hold any.
+// callCancel ends a subscription. cancel is nil if there is none, or if the backend has not
+// returned it yet, in which case attach calls it. cancel takes backend locks, so the caller must
+// not hold any locks.
 func callCancel(cancel func()) {
 	if cancel != nil {
 		cancel()
 	}
 }
 
-// event passes one event of s to the receiver. Before the attach is answered it keeps the event.
+// event passes one of s's events to the receiver, or buffers it until the attach completes.
 func (conn *Conn) event(o *fsm.Outcome, s *attachedSession) bool {
 	defer conn.service.Panics.Contain(protocol, conn.end)
 	conn.mu.Lock()
@@ -92,7 +92,7 @@ func (conn *Conn) deliverLocked(o *fsm.Outcome, s *attachedSession) bool {
 	return conn.receiver.Event(o)
 }
 
-// submitBlocking calls Do of a backend that has no Submit, in a goroutine.
+// submitBlocking calls Do in a goroutine, for a backend without Submit.
 func (s *Service) submitBlocking(c fsm.Command, respond func(fsm.Key, fsm.Result, error)) {
 	s.work.Go(func() {
 		r, err := s.backend.Do(s.ctx, c)
@@ -100,18 +100,18 @@ func (s *Service) submitBlocking(c fsm.Command, respond func(fsm.Key, fsm.Result
 	})
 }
 
-// subscribeBlocking calls Attach of a backend that has no Subscribe, in a goroutine.
-func (s *Service) subscribeBlocking(a backend.Attachment, tell func(*fsm.Outcome) bool, answer func(error)) (cancel func()) {
+// subscribeBlocking calls Attach in a goroutine, for a backend without Subscribe.
+func (s *Service) subscribeBlocking(a backend.Attachment, onEvent func(*fsm.Outcome) bool, respond func(error)) (cancel func()) {
 	ctx, cancel := context.WithCancel(s.ctx)
 	s.work.Go(func() {
 		defer cancel()
 		events, err := s.backend.Attach(ctx, a)
-		answer(err)
+		respond(err)
 		if err != nil {
 			return
 		}
 		for o := range events {
-			tell(&o)
+			onEvent(&o)
 		}
 	})
 	return cancel

@@ -11,38 +11,38 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// ErrNotAttached is the answer to a command for a session whose secret the connection has not
-// shown. The command was not sent.
-var ErrNotAttached = errors.New("service: this connection has not shown the session's secret")
+// ErrNotAttached means that the connection has not presented the secret of the command's session.
+// The command was not sent.
+var ErrNotAttached = errors.New("service: this connection has not presented the session's secret")
 
-// A Receiver gets the answers and events of a connection. Its methods are called from any
-// goroutine, one at a time. They must not block and must not call the Conn.
+// A Receiver receives a connection's responses and events. Its methods are called from any
+// goroutine, one at a time. They must not block or call the Conn.
 type Receiver interface {
-	// Answer is called once for each command, with the result of backend.Backend's Do,
-	// ErrNotAttached, an *access.Denied or an *OverloadError.
+	// Respond is called once per command, with the result of the backend's Do, ErrNotAttached, an
+	// *access.Denied or an *OverloadError.
 	Answer(k fsm.Key, r fsm.Result, err error)
-	// Event is called for each event of an attached session, after the answer to the attach; twice if
-	// the session is being attached again at that moment. It returns false if it cannot take the event.
-	// The machine then repeats the event with the next renewal. The end of a session is not repeated,
-	// so Event must take it.
+	// Event is called for each event of an attached session, after the response to the attach. It
+	// may be called twice for an event while the session is being reattached. It returns false if
+	// it has no room, and the event is then redelivered with the next renewal. The end of a session
+	// is not redelivered, so Event must accept it.
 	Event(o *fsm.Outcome) bool
-	// End is called if one of the others panics. It closes the connection.
+	// End closes the connection. It is called if one of the other methods panics.
 	End()
 }
 
-// protocol is what the log calls connections with sessions if one panics.
+// protocol names these connections in panic logs.
 const protocol = "gRPC"
 
-// A Conn is one connection of a client that has sessions. It accepts commands only for sessions
-// whose secret the client has shown on this connection, by an open, attach or resume. To know a
-// session's number is not enough, because lists show it.
+// A Conn is a connection from a client with sessions. It only accepts commands for sessions whose
+// secret the client has presented on this connection, in an open, attach or resume. The session ID
+// is not enough, because listings reveal it.
 type Conn struct {
 	service  *Service
 	who      *access.Caller
 	receiver Receiver
 	end      func()                           // receiver.End
 	respond  func(fsm.Key, fsm.Result, error) // for commands that do not add or remove a session
-	account  *usage.Account                   // of the client's identity
+	account  *usage.Account                   // for the client's identity
 
 	mu              sync.Mutex // guards the fields below; held while the receiver is called, never while the backend is
 	sessions        map[fsm.SessionID]*attachedSession
@@ -54,23 +54,23 @@ type Conn struct {
 
 // attachedSession is a session that the connection may use.
 type attachedSession struct {
-	// cancel ends the subscription to events; nil if the session was opened on this connection and
-	// never attached.
+	// cancel ends the event subscription. It is nil if the session was opened on this connection
+	// and never attached.
 	cancel      func()
-	answered    bool          // the attach was answered; events are kept until then
-	earlyEvents []fsm.Outcome // the events that were kept
+	answered    bool          // the attach has completed
+	earlyEvents []fsm.Outcome // buffered until then
 }
 
-// NewConn returns a Conn for a new connection of a client, which may use at most sessionsMax
-// sessions at a time.
+// NewConn returns a Conn for a new client connection, which may use at most sessionsMax sessions at
+// a time.
 func (s *Service) NewConn(who *access.Caller, r Receiver, sessionsMax int) *Conn {
 	conn := &Conn{service: s, who: who, receiver: r, end: r.End, sessionsMax: sessionsMax, sessions: make(map[fsm.SessionID]*attachedSession), attaching: make(map[fsm.SessionID]int), account: s.Usage.Of(who.IdentityOrAddress())}
 	conn.respond = func(k fsm.Key, r fsm.Result, err error) { conn.answered(0, false, k, &r, err) }
 	return conn
 }
 
-// Close ends the connection: its receiver is not called any more. Commands in flight continue, and
-// sessions live until their TTL ends.
+// Close ends the connection; its receiver is no longer called. Commands in flight continue, and
+// sessions live until they expire.
 func (conn *Conn) Close() {
 	conn.mu.Lock()
 	var cancels []func()
@@ -86,8 +86,8 @@ func (conn *Conn) Close() {
 	}
 }
 
-// Submit sends a command to the machine, or refuses it. c itself is not kept, but what it points to
-// may be. The receiver gets the answer, perhaps before Submit returns.
+// Submit sends an untrusted command to the backend, or rejects it. It does not retain c, but may
+// retain c's slices. The receiver gets the response, possibly before Submit returns.
 func (conn *Conn) Submit(c *fsm.Command) {
 	addsSession, ok := conn.accept(c)
 	if !ok {
@@ -109,8 +109,8 @@ func (conn *Conn) Submit(c *fsm.Command) {
 	}
 }
 
-// accept counts c as in flight, or refuses it and returns ok false. addsSession is true if c may
-// add a session to the connection; accept then reserves a place for it.
+// accept counts c as in flight, or rejects it and returns ok == false. If c may add a session to
+// the connection, accept reserves a slot for it and sets addsSession.
 func (conn *Conn) accept(c *fsm.Command) (addsSession, ok bool) {
 	conn.mu.Lock()
 	defer conn.mu.Unlock()
@@ -134,15 +134,14 @@ func (conn *Conn) accept(c *fsm.Command) (addsSession, ok bool) {
 	return addsSession, true
 }
 
-// check returns the result or error with which the node itself refuses c, or zero values if c may
-// be sent.
+// check returns the result or error with which the node rejects c, or zero values if c may be sent.
 func (conn *Conn) check(c *fsm.Command) (fsm.Result, error) {
 	switch {
 	case !c.Op.ClientMaySend(), c.Behalf != fsm.BehalfSelf, c.Own, c.Expires != 0:
 		// Only nodes may send these. The encoding is the log's, so a client can express them.
 		return fsm.Result{Status: fsm.StatusLevel}, nil
 	case c.Op == fsm.OpOpen && c.Secret == fsm.Secret{}:
-		// Without a secret, anybody who sees the session's number could use it.
+		// Without a secret, any client that saw the session ID could use the session.
 		return fsm.Result{Status: fsm.StatusInvalid, Limit: fsm.LimitSecret}, nil
 	}
 	if err := conn.who.CheckCommand(c); err != nil {
@@ -160,9 +159,9 @@ func (conn *Conn) check(c *fsm.Command) (fsm.Result, error) {
 	return fsm.Result{}, nil
 }
 
-// answered handles the backend's answer to a command.
+// handleResponse handles the backend's response to a command. op is 0 if it does not matter.
 func (conn *Conn) answered(op fsm.Op, addsSession bool, k fsm.Key, r *fsm.Result, err error) {
-	defer conn.service.Panics.Contain(protocol, conn.end) // a goroutine of the node calls this
+	defer conn.service.Panics.Contain(protocol, conn.end) // runs on one of the node's goroutines
 	conn.mu.Lock()
 	defer conn.mu.Unlock()
 	conn.doneLocked(addsSession)

@@ -15,23 +15,24 @@ import (
 )
 
 const (
-	// holdByHand and freeAnother are, in the table of rights, what Hold does, and Free to the lock of another person.
+	// These are the actions in the rights table for Hold, and for Free on another person's lock.
 	holdByHand  = "/lockd.v1.Operator/Hold"
 	freeAnother = "/lockd.v1.Operator/Free of another"
 
-	// claimTime is how long a node may take from getting a lock for a person to writing the note,
-	// which is two entries of the log. If the node fails while it waits, it may still get the lock,
-	// and nobody has it for so long.
+	// claimTime is how long a node may take between acquiring a lock for a person and writing the
+	// note, which are two log entries. If the node fails while waiting, it may still acquire the
+	// lock, which then stays unavailable for this long.
 	claimTime = 5 * time.Second
-	// noteTextMax is for a line in a list.
+	// noteTextMax keeps a note short enough for a listing.
 	noteTextMax = 1024
-	// personSizeMax is for the name of a person, which is a part of the owner while he waits.
+	// personSizeMax limits a person's name, which is part of the owner while the request waits.
 	personSizeMax = fsm.OwnerSizeMax - 32
 )
 
-// Hold holds a lock for a person, without a session. The lock is a key with a note, like those of
-// Terraform. If held is false, somebody else has it, or others wait for it. lock is how it is
-// afterwards. It can be repeated: the present holder only changes the note, and when the hold ends.
+// Hold acquires a lock manually, without a session. The lock is a key with a note, like a Terraform
+// lock. held is false if another client holds the lock or is waiting for it. lock is its state
+// afterwards. Hold is safe to retry: for the current holder it only updates the note and the
+// expiry.
 func (s *Service) Hold(ctx context.Context, who *access.Caller, h admin.Hold) (held bool, lock fsm.LockView, err error) {
 	by, err := noteOf(who, h.By)
 	if err == nil && (!fsm.ValidText(h.Why, noteTextMax) || !fsm.ValidName(h.Name)) {
@@ -39,7 +40,7 @@ func (s *Service) Hold(ctx context.Context, who *access.Caller, h admin.Hold) (h
 	}
 	nobody := agent.Beneficiary{Identity: who.IdentityOrAddress(), Proof: backend.NewNonce().Lo}
 	for end := time.Now().Add(h.Wait); err == nil; {
-		expires := s.Expiry(ctx) // of a change: its sender may have given up, and have sent another one
+		expires := s.Expiry(ctx) // the sender may have given up on an update and sent another
 		if lock, err = s.lock(ctx, who, h.Name); err != nil {
 			break
 		}
@@ -52,7 +53,7 @@ func (s *Service) Hold(ctx context.Context, who *access.Caller, h admin.Hold) (h
 			if claimed, err = s.claim(ctx, nobody, h.Name, by.Who, max(0, time.Until(end))); err != nil {
 				break
 			}
-			expires = 0 // the claim ends soon enough
+			expires = 0 // the claim expires soon enough
 			if write.Token, next.Info, write.TTL = claimed.Token, h.Why, max(0, h.Life); write.Token == 0 {
 				lock, err = s.lock(ctx, who, h.Name)
 				return false, lock, err
@@ -64,20 +65,21 @@ func (s *Service) Hold(ctx context.Context, who *access.Caller, h admin.Hold) (h
 			lock, err = s.lock(ctx, who, h.Name)
 			return true, lock, err
 		}
-		if err == nil && r.Status != fsm.StatusBusy { // else the lock was freed meanwhile, or changed
+		if err == nil && r.Status != fsm.StatusBusy { // busy: the lock was released or changed in the meantime
 			err = backend.ErrorOf(r)
 		}
 		if err != nil && claimed.Grant != 0 && !errors.Is(err, backend.ErrUnknown) {
-			_, _ = s.Agent.Release(ctx, nobody, h.Name, claimed.Grant) // if that fails, it ends by itself
+			_, _ = s.Agent.Release(ctx, nobody, h.Name, claimed.Grant) // if this fails, the claim expires
 		}
 	}
 	return false, lock, err
 }
 
-// claim gets a lock for a moment, in the queue, where others see who waits. The token is 0 if somebody else has it.
+// claim acquires a lock briefly, waiting in the queue where others can see it. The token is 0 if
+// another client holds the lock.
 func (s *Service) claim(ctx context.Context, to agent.Beneficiary, name, who string, wait time.Duration) (fsm.Result, error) {
 	wants := []fsm.LockSpec{backend.Exclusive(name)}
-	owner := fmt.Sprintf("%s, by hand ~%x", who, uint32(backend.NewNonce().Lo)) // the same owner would get it twice
+	owner := fmt.Sprintf("%s, by hand ~%x", who, uint32(backend.NewNonce().Lo)) // unique, or it would re-enter
 	r, err := s.Agent.Acquire(ctx, agent.Request{
 		For: to, Specs: wants, Owner: owner, Wait: wait, MaxHold: claimTime, Expires: s.Expiry(ctx),
 	})
@@ -90,9 +92,9 @@ func (s *Service) claim(ctx context.Context, to agent.Beneficiary, name, who str
 	return r, err
 }
 
-// Free frees a lock that a person has by Hold. lock is as it was before. If freed is false, nothing
-// was changed: nobody has it, or somebody else. The next holder is never meant, even if the request
-// comes late.
+// Free releases a lock acquired with Hold. lock is its state beforehand. If freed is false, nothing
+// changed: the lock is free or has another holder. Free never affects the next holder, even if the
+// request is delayed.
 func (s *Service) Free(ctx context.Context, who *access.Caller, f admin.Free) (freed bool, lock fsm.LockView, err error) {
 	by, err := noteOf(who, f.By)
 	forced := false
@@ -103,7 +105,7 @@ func (s *Service) Free(ctx context.Context, who *access.Caller, f admin.Free) (f
 		has, token := byHand(&lock)
 		own := token != 0 && who.Owns(lock.Holders[0].Identity)
 		if !own {
-			if err := who.Check(holdByHand, f.Name); err != nil { // to know more of the lock
+			if err := who.Check(holdByHand, f.Name); err != nil { // needed to see the lock's details
 				return false, fsm.LockView{Name: f.Name}, err
 			}
 		}
@@ -111,12 +113,12 @@ func (s *Service) Free(ctx context.Context, who *access.Caller, f admin.Free) (f
 		case token == 0, !meant && !f.Force:
 			return false, lock, nil
 		case !meant:
-			if !own { // else it has another name
+			if !own { // otherwise it is the same identity under another name
 				if err := who.Check(freeAnother, f.Name); err != nil {
 					return false, lock, err
 				}
 			}
-			by, f.Force, forced = has, false, true // the next holder is not meant
+			by, f.Force, forced = has, false, true // never free the next holder
 		}
 		var r fsm.Result
 		r, err = s.Agent.Write(ctx, who.IdentityOrAddress(), []fsm.Write{{Name: f.Name, Token: token, Kind: fsm.WriteDelete}}, expires)
@@ -124,39 +126,39 @@ func (s *Service) Free(ctx context.Context, who *access.Caller, f admin.Free) (f
 		case err != nil:
 		case r.Status == fsm.StatusOK:
 			return true, lock, nil
-		case r.Status != fsm.StatusBusy: // else it was changed meanwhile
+		case r.Status != fsm.StatusBusy: // busy: it changed in the meantime
 			err = backend.ErrorOf(r)
 		}
 	}
 	return false, lock, err
 }
 
-// noteOf is the note of a person.
+// noteOf returns the note for a person's hold.
 func noteOf(who *access.Caller, p admin.Person) (admin.Note, error) {
 	n := admin.Note{Operation: admin.NoteByHand, Created: time.Now().UTC().Truncate(time.Second)}
 	if who.HasPolicy() {
 		n.Identity = who.Identity()
 	}
 	if n.Who = cmp.Or(p.As, n.Identity, p.User); n.Who == "" || !fsm.ValidText(n.Who, personSizeMax) {
-		return n, fmt.Errorf("%w: who holds the lock must have a name of at most %d bytes", backend.ErrInvalid, personSizeMax)
+		return n, fmt.Errorf("%w: the holder needs a name of at most %d bytes", backend.ErrInvalid, personSizeMax)
 	}
 	return n, nil
 }
 
-// byHand returns the note of a lock that a person holds, and its token, which is 0 otherwise.
+// byHand returns the note and token of a manually held lock. The token is 0 for any other lock.
 func byHand(lock *fsm.LockView) (admin.Note, fsm.Token) {
 	if len(lock.Holders) != 1 || !lock.Holders[0].ByValue {
 		return admin.Note{}, 0
 	}
 	h := &lock.Holders[0]
-	note := fsm.HolderView{Owner: h.Value} // h.Owner may be shortened
+	note := fsm.HolderView{Owner: h.Value} // h.Owner may be truncated
 	if n, ok := admin.NoteOf(&note); ok && n.Operation == admin.NoteByHand {
 		return n, h.Token
 	}
 	return admin.Note{}, 0
 }
 
-// lock is a lock, without the names of others that the client may not read.
+// lock returns a lock's state, omitting other lock names that the client must not read.
 func (s *Service) lock(ctx context.Context, who *access.Caller, name string) (fsm.LockView, error) {
 	view, err := s.Inspect(ctx, backend.Query{Name: name})
 	if err != nil || len(view.Locks) == 0 {

@@ -26,7 +26,7 @@ type interrupting struct {
 	patience fsm.Duration // with requests; 0 is without end
 }
 
-// Expiry is that of a node.
+// Expiry behaves like a node's.
 func (b *interrupting) Expiry() fsm.Instant {
 	if b.patience == 0 {
 		return 0
@@ -46,7 +46,7 @@ func (b *interrupting) Do(ctx context.Context, c fsm.Command) (fsm.Result, error
 	return b.Backend.Do(ctx, c)
 }
 
-// people are persons who hold and free locks by hand.
+// people acquire and release locks manually.
 type people struct {
 	*testing.T
 	*Service
@@ -104,7 +104,8 @@ func (p *people) want(got, want string) {
 	}
 }
 
-// One person holds a lock for some time, changes that, and frees it. Another is told who has it.
+// One person holds a lock for a while, changes the expiry, and frees it. Another learns who holds
+// it.
 func TestHold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPeople(t, nil)
@@ -129,7 +130,7 @@ func TestHold(t *testing.T) {
 	})
 }
 
-// Who waits has a place in the queue, which whoever comes later does not take. Whoever gives up leaves it.
+// A waiter keeps its queue position ahead of later arrivals, and leaves the queue when it gives up.
 func TestHoldWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPeople(t, nil)
@@ -165,7 +166,7 @@ func TestHoldWaits(t *testing.T) {
 	})
 }
 
-// Who frees a lock does not mean the one that somebody else has got meanwhile, however he has got it.
+// Freeing a lock does not affect a holder that acquired it in the meantime, by whatever means.
 func TestLateFree(t *testing.T) {
 	for _, force := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -197,7 +198,8 @@ func TestLateHold(t *testing.T) {
 	})
 }
 
-// A lock that somebody frees while its holder changes the reason is not held afterwards without his knowledge: he has it again.
+// If a lock is freed while its holder changes the reason, the holder reacquires it rather than
+// holding it unknowingly.
 func TestHoldOfAFreedLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPeople(t, nil)
@@ -212,7 +214,8 @@ func TestHoldOfAFreedLock(t *testing.T) {
 	})
 }
 
-// A policy says who it is, and who may free the lock of another. What somebody calls himself is not who he is.
+// The policy determines a person's identity, and who may free another person's lock. A
+// self-declared name is not an identity.
 func TestRightsToHold(t *testing.T) {
 	identity := func(name, right string) string {
 		return fmt.Sprintf("- {name: %s, tokens: [%s], rules: [{prefix: x, rights: [%s]}]}\n", name, access.HashToken(name), right)
@@ -228,10 +231,11 @@ func TestRightsToHold(t *testing.T) {
 	_, lock, err := p.Hold(t.Context(), p.as("ben"), admin.Hold{Name: "x", By: admin.Person{As: "anna"}})
 	p.want(p.say(&lock, err), "anna (ben)")
 	p.want(p.free("anna", false), "false anna (ben)")
-	p.want(p.free("ben", false), "false anna (ben)") // as he calls himself now
-	p.want(p.free("ben", true), "true anna (ben)")   // but it is his own
+	p.want(p.free("ben", false), "false anna (ben)") // under ben's current name
+	p.want(p.free("ben", true), "true anna (ben)")   // but ben owns it
 
-	// A forced free of anna's lock does not free the lock that ben acquires meanwhile, even though he calls himself anna.
+	// A forced free of anna's lock does not free the lock that ben acquires in the meantime, even
+	// under the name anna.
 	p.want(p.hold("anna", "", 0, 0), "anna: ")
 	p.backend.interrupt(func() {
 		p.want(p.free("anna", false), "true anna: ")
@@ -268,7 +272,7 @@ func TestHoldOfAGuardedName(t *testing.T) {
 	p.want(p.free("anna", false), "false nobody")
 }
 
-// Who may hold a lock learns no names of others that its holder waits for.
+// A person who may hold a lock does not learn the other names that its holder is waiting for.
 func TestHoldShowsNoOtherNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		guard := accesstest.Open(t, "identities:\n  - {name: ben, tokens: ["+access.HashToken("ben")+"], rules: [{prefix: x, rights: [acquire]}]}\n")

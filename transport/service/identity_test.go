@@ -61,7 +61,7 @@ func TestSessionBelongsToAnIdentity(t *testing.T) {
 	}
 }
 
-// A connection may open and close any number of sessions, one after the other.
+// A connection may open and close any number of sessions in turn.
 func TestClosedSessionsDoNotCount(t *testing.T) {
 	s, _ := newService(t)
 	l := &recorder{}

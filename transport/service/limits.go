@@ -5,16 +5,16 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// earlyEventsMax is how many events may arrive before the answer to their attach. The machine
-// repeats no more at once.
+// earlyEventsMax is how many events may arrive before the response to their attach. The state
+// machine redelivers no more than that at a time.
 const earlyEventsMax = fsm.EventsResentMax
 
-// attachesMax is how many attaches of one session a connection can have in flight. Each of them makes
-// the state machine repeat the session's events. A client needs one, and sometimes a second one after it.
+// attachesMax limits a connection's in-flight attaches for one session. Each makes the state
+// machine redeliver the session's events. A client needs one, and occasionally a second.
 const attachesMax = 8
 
-// rankOf is urgent for a command that keeps or releases what a client has. If renewals were
-// refused like acquires, new clients could end the sessions of existing ones.
+// rankOf returns Urgent for a command that keeps or releases what a client holds. If renewals were
+// rejected like acquires, new clients could make existing sessions expire.
 func rankOf(op fsm.Op) usage.Rank {
 	switch op {
 	case fsm.OpRenew, fsm.OpAttach, fsm.OpResume, fsm.OpClose, fsm.OpRelease, fsm.OpExtend, fsm.OpAbandon:
@@ -24,6 +24,6 @@ func rankOf(op fsm.Op) usage.Rank {
 	}
 }
 
-// showsSecret reports whether a command contains a session's secret, so that the connection may use
+// showsSecret reports whether a command carries a session's secret, so that the connection may use
 // the session if it succeeds.
 func showsSecret(op fsm.Op) bool { return op == fsm.OpOpen || op == fsm.OpAttach || op == fsm.OpResume }

@@ -1,18 +1,17 @@
-// Package service contains what all protocols on a node's port have in common: which sessions a
-// connection may use, the delivery of events, and limits on load.
+// Package service implements what all protocols on a node's port share: session access, event
+// delivery, and load limits.
 //
 //	s, err := service.New(node, service.Options{})
 //	...
 //	go rpc.New(s, rpc.Options{}).Serve(port.Listener(transport.GRPC))
 //	defer s.Close(ctx)
 //
-// A protocol translates its messages to calls of this package. There are two ways to lock:
+// A protocol translates its messages into calls to this package. There are two ways to lock:
 //
-//   - Clients that have sessions, and prove it with their secrets, use a [Conn] for each
-//     connection.
+//   - Clients with sessions use one [Conn] per connection, and prove ownership with their secrets.
 //   - For clients without sessions, the service uses its own session, through the Agent.
 //
-// The package does not decide about locks, and never writes a secret to a log.
+// The package makes no locking decisions, never retries a command, and never logs a secret.
 package service
 
 import (
@@ -30,20 +29,21 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// Options of a Service. The zero value is valid.
+// Options configures a Service. The zero value is valid.
 type Options struct {
-	// Status returns the state of the cluster as this node knows it. It is called often and must
-	// not block. If it is nil, the backend's Status method is used, if it has one.
+	// Status returns this node's view of the cluster. It is called often and must not block. If
+	// nil, the backend's Status method is used, if it has one.
 	Status func(context.Context) (admin.Status, error)
-	// Guard decides what clients may do. It still belongs to the caller. If it is nil, clients without encryption
-	// may do everything.
+	// Guard authorizes clients. The caller still owns it. If nil, unencrypted clients may do
+	// anything.
 	Guard *access.Guard
-	// Panics contains the panics of code that serves connections: those of the port. If it is nil,
-	// the service has its own.
+	// Panics recovers from panics in connection handlers, and is normally the port's. If nil, the
+	// service creates its own.
 	Panics *contain.Panics
-	// Usage has the quotas of clients at this node: those of the port. If it is nil, the service has its own.
+	// Usage tracks this node's client quotas, and is normally the port's. If nil, the service
+	// creates its own.
 	Usage *usage.Table
-	// Logger receives the agent's log messages. nil logs nothing.
+	// Logger receives the agent's log messages. If nil, nothing is logged.
 	Logger *slog.Logger
 }
 
@@ -52,12 +52,12 @@ type Options struct {
 type Service struct {
 	// Agent acquires locks for clients that have no session.
 	Agent *agent.Agent
-	// Guard decides what clients may do. Protocols ask it before they use the other methods, which do not. A Conn
-	// asks it for each command.
+	// Guard authorizes clients. Protocols must consult it before calling the other methods, which
+	// do not. A Conn consults it for each command.
 	Guard *access.Guard
-	// Panics is for every goroutine that a protocol starts for a connection.
+	// Panics protects every goroutine that a protocol starts for a connection.
 	Panics *contain.Panics
-	// Usage counts what a protocol keeps for a client: see Begin.
+	// Usage counts the resources that a protocol holds for a client; see Begin.
 	Usage *usage.Table
 
 	backend       backend.Backend
@@ -73,35 +73,36 @@ type Service struct {
 	work   sync.WaitGroup // goroutines for backends without Submit or Subscribe
 }
 
-// Optional methods of a backend. A cluster.Node has all of them.
+// Optional backend methods. A cluster.Node has all of them.
 type (
-	// A submitter runs a command without a waiting goroutine. It calls answer once, from any
-	// goroutine, perhaps before Submit returns.
+	// A submitter runs a command without blocking a goroutine. It calls the callback once, from any
+	// goroutine, possibly before Submit returns.
 	submitter interface {
-		Submit(c fsm.Command, answer func(fsm.Key, fsm.Result, error))
+		Submit(c fsm.Command, respond func(fsm.Key, fsm.Result, error))
 	}
-	// A subscriber attaches to a session without a waiting goroutine. It calls answer once. If the
-	// attach succeeds, it calls tell for each event, one at a time, until cancel is called or the
-	// session ends.
+	// A subscriber attaches to a session without blocking a goroutine. It calls respond once. If
+	// the attach succeeds, it calls onEvent for each event, one at a time, until cancel is called
+	// or the session ends.
 	subscriber interface {
-		Subscribe(a backend.Attachment, tell func(*fsm.Outcome) bool, answer func(error)) (cancel func())
+		Subscribe(a backend.Attachment, onEvent func(*fsm.Outcome) bool, respond func(error)) (cancel func())
 	}
 	statuser interface {
 		Status(context.Context) (admin.Status, error)
 	}
-	// A leaderWatcher returns a channel that is closed when the leader changes. To miss no change,
-	// get the channel first and then the status.
+	// A leaderWatcher returns a channel that is closed when the leader changes. Get the channel
+	// before the status to avoid missing a change.
 	leaderWatcher interface{ LeaderChanges() <-chan struct{} }
 	readier       interface{ Ready() error }
-	// An expirer knows when requests that have just arrived become too old: see cluster.Node.
+	// An expirer knows when a request that has just arrived becomes stale; see cluster.Node.
 	expirer interface{ Expiry() fsm.Instant }
 )
 
-// agentLabel begins the label of the session in which a node waits for clients without one, before the node's ID.
+// agentLabel precedes the node ID in the label of the session that a node uses for sessionless
+// clients.
 const agentLabel = "node"
 
-// New returns a service for a backend. The backend still belongs to the caller, who must close it
-// after the service.
+// New returns a service for a backend. The caller still owns the backend and must close it after
+// the service.
 func New(b backend.Backend, o Options) (*Service, error) {
 	s := &Service{Guard: o.Guard, Panics: o.Panics, backend: b, Usage: o.Usage, status: o.Status}
 	if s.Panics == nil {
@@ -151,10 +152,9 @@ func New(b backend.Backend, o Options) (*Service, error) {
 	return s, nil
 }
 
-// Close ends the agent: clients that wait through it get an error that says that the outcome is
-// unknown, and clients keep the locks that they hold. Then it waits for the service's goroutines.
-// It returns the errors of agent.Agent.Close. Call it before the protocols' Shutdown, which would
-// otherwise wait for those clients.
+// Close stops the agent and waits for the service's goroutines. Clients waiting through the agent
+// get an unknown outcome, and held locks stay held. It returns the error from the agent's Close.
+// Call it before the protocols' Shutdown, which would otherwise wait for those clients.
 func (s *Service) Close(ctx context.Context) error {
 	err := s.Agent.Close(ctx)
 	s.cancel()
@@ -167,11 +167,11 @@ func (s *Service) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 	return s.backend.Inspect(ctx, q)
 }
 
-// Status returns the state of the cluster as this node knows it. It returns ErrUnsupported if the
-// backend is not a cluster.
+// Status returns this node's view of the cluster. It returns ErrUnsupported if the backend is not a
+// cluster.
 func (s *Service) Status(ctx context.Context) (admin.Status, error) {
 	if s.status == nil {
-		return admin.Status{}, fmt.Errorf("%w: this backend is no cluster", backend.ErrUnsupported)
+		return admin.Status{}, fmt.Errorf("%w: this backend is not a cluster", backend.ErrUnsupported)
 	}
 	return s.status(ctx)
 }
@@ -180,14 +180,14 @@ func (s *Service) Status(ctx context.Context) (admin.Status, error) {
 func (s *Service) Operator() (admin.Operator, error) {
 	o, ok := s.backend.(admin.Operator)
 	if !ok {
-		return nil, fmt.Errorf("%w: this backend is no cluster", backend.ErrUnsupported)
+		return nil, fmt.Errorf("%w: this backend is not a cluster", backend.ErrUnsupported)
 	}
 	return o, nil
 }
 
-// LeaderChanges returns a channel that is closed when the leader changes. To miss no change, get
-// the channel first and then the status. It is nil if the backend does not report changes; then
-// call Status from time to time.
+// LeaderChanges returns a channel that is closed when the leader changes. Get the channel before
+// the status to avoid missing a change. It is nil if the backend does not report changes; poll
+// Status instead.
 func (s *Service) LeaderChanges() <-chan struct{} {
 	if s.leaderChanges == nil {
 		return nil
@@ -195,8 +195,7 @@ func (s *Service) LeaderChanges() <-chan struct{} {
 	return s.leaderChanges()
 }
 
-// Ready returns nil if the node can accept commands, otherwise an error that says what it waits
-// for.
+// Ready returns nil if the node can accept commands, or an error that says what it is waiting for.
 func (s *Service) Ready() error {
 	if s.ready == nil {
 		return nil
@@ -204,19 +203,19 @@ func (s *Service) Ready() error {
 	return s.ready()
 }
 
-// A request is what the context of a short one has.
+// A request is the state stored in a short request's context.
 type request struct {
 	expires fsm.Instant
 
-	mu      sync.Mutex // guards the fields below: behind a gateway, a request may still run when its client has left
+	mu      sync.Mutex // guards the fields below; behind a gateway, a request can outlive its client
 	free    func()     // see UntilReplied
 	replied bool
 }
 
 type requestKey struct{}
 
-// Arrived returns a context for a request that was just read, which may have to wait before it is executed. replied
-// must be called when the reply is encoded.
+// Arrived returns a context for a request that has just been read and may have to wait before it
+// runs. Call replied once the reply is encoded.
 func (s *Service) Arrived(ctx context.Context) (with context.Context, replied func()) {
 	r := &request{expires: s.Expiry(ctx), free: func() {}}
 	return context.WithValue(ctx, requestKey{}, r), r.end
@@ -229,14 +228,15 @@ func (r *request) end() {
 	r.free()
 }
 
-// Forward returns ctx with the request of from, if there is one. It is for a gateway, which calls another server.
+// Forward copies the request, if any, from one context to ctx. It is for a gateway that calls
+// another server.
 func Forward(ctx, from context.Context) context.Context {
 	return context.WithValue(ctx, requestKey{}, from.Value(requestKey{}))
 }
 
-// UntilReplied has free called when the reply to the request is encoded, and what it was called
-// with before now. If ctx has no request, or its client no longer waits for the reply, that is now.
-// free may be called again later, and must do nothing then.
+// UntilReplied arranges for free to be called once the request's reply is encoded, and immediately
+// calls the function passed previously. If ctx has no request, or the client is no longer waiting,
+// free is called immediately. free must be idempotent.
 func UntilReplied(ctx context.Context, free func()) {
 	r, _ := ctx.Value(requestKey{}).(*request)
 	if r == nil {
@@ -251,9 +251,9 @@ func UntilReplied(ctx context.Context, free func()) {
 	}
 }
 
-// Expiry returns the Expires of the commands for a request from a client without a session, which was read just
-// now, or when ctx says. A copy of the request that comes later, because this node was stopped or cut off, has no
-// effect then. It is 0, which is never, if the backend is not a cluster.
+// Expiry returns Command.Expires for a sessionless client's request, which arrived at the time
+// recorded in ctx, or just now. A duplicate that is delayed because this node was paused or
+// partitioned then has no effect. The result is 0 (never) if the backend is not a cluster.
 func (s *Service) Expiry(ctx context.Context) fsm.Instant {
 	if r, _ := ctx.Value(requestKey{}).(*request); r != nil {
 		return r.expires

@@ -20,7 +20,7 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// A delayingBackend delays answers while delaying is set, and lets the test send events.
+// A delayingBackend delays responses while delaying is set, and lets the test send events.
 type delayingBackend struct {
 	*mem.Backend
 	delaying        bool
@@ -31,8 +31,8 @@ type delayingBackend struct {
 }
 
 type subscription struct {
-	tell      func(*fsm.Outcome) bool
-	cancelled bool
+	onEvent      func(*fsm.Outcome) bool
+	canceled bool
 }
 
 func (b *delayingBackend) deliver(do func()) {
@@ -59,8 +59,8 @@ func (b *delayingBackend) Submit(c fsm.Command, answer func(fsm.Key, fsm.Result,
 	b.Backend.Submit(c, func(k fsm.Key, r fsm.Result, err error) { b.deliver(func() { answer(k, r, err) }) })
 }
 
-func (b *delayingBackend) Subscribe(a backend.Attachment, tell func(*fsm.Outcome) bool, answer func(error)) func() {
-	sub := &subscription{tell: tell}
+func (b *delayingBackend) Subscribe(a backend.Attachment, onEvent func(*fsm.Outcome) bool, answer func(error)) func() {
+	sub := &subscription{onEvent: onEvent}
 	b.subs = append(b.subs, sub)
 	b.Submit(fsm.Command{
 		Op: fsm.OpAttach, Nonce: backend.NewNonce(), Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal, Secret: a.Secret,
@@ -69,7 +69,7 @@ func (b *delayingBackend) Subscribe(a backend.Attachment, tell func(*fsm.Outcome
 	if b.duringSubscribe != nil {
 		b.duringSubscribe()
 	}
-	return func() { sub.cancelled = true }
+	return func() { sub.canceled = true }
 }
 
 // A recorder is a Receiver that records its calls.
@@ -142,7 +142,7 @@ func TestResponsePanics(t *testing.T) {
 
 // When too many commands are in flight at a node, on any connections, acquires and new sessions are
 // refused. The error names the limit and says when to try again. Renewals and releases are accepted
-// up to twice the limit. Refused commands do not reach the machine.
+// up to twice the limit. Refused commands do not reach the state machine.
 func TestOverload(t *testing.T) {
 	s, b := newService(t)
 	s.Usage.WithLimit(usage.Commands, 8) // of which one client can have half, for acquires a quarter
@@ -230,7 +230,7 @@ func TestCommandsNeedTheSecret(t *testing.T) {
 	}
 }
 
-// Events that arrive before the answer to their attach are delivered after it. A second attach ends
+// Events that arrive before the response to their attach are delivered after it. A second attach ends
 // the first subscription, and the end of the connection ends the last.
 func TestEventsFollowTheAnswer(t *testing.T) {
 	s, b := newService(t)
@@ -244,7 +244,7 @@ func TestEventsFollowTheAnswer(t *testing.T) {
 	b.delaying, l.log = true, nil
 	sp.Submit(attachCommand(id, 5))
 	for n := range fsm.EventID(earlyEventsMax + 1) {
-		if accepted := b.subs[0].tell(event(n + 1)); accepted != (n < earlyEventsMax) {
+		if accepted := b.subs[0].onEvent(event(n + 1)); accepted != (n < earlyEventsMax) {
 			t.Fatalf("event %d: accepted %v", n+1, accepted)
 		}
 	}
@@ -252,25 +252,25 @@ func TestEventsFollowTheAnswer(t *testing.T) {
 		t.Fatalf("called before the answer: %v", l.log)
 	}
 	b.release()
-	b.subs[0].tell(event(99))
+	b.subs[0].onEvent(event(99))
 	if want := []string{"ok 0", "event 1", "event 2"}; len(l.log) != earlyEventsMax+2 || !slices.Equal(l.log[:3], want) || l.log[earlyEventsMax+1] != "event 99" {
 		t.Fatalf("%v", l.log)
 	}
 	l.full = true
-	if b.subs[0].tell(event(100)) {
+	if b.subs[0].onEvent(event(100)) {
 		t.Error("an event was accepted by a full receiver")
 	}
 	sp.Submit(attachCommand(id, 6))
-	if !b.subs[0].cancelled || b.subs[1].cancelled {
-		t.Errorf("first subscription cancelled: %v, second: %v", b.subs[0].cancelled, b.subs[1].cancelled)
+	if !b.subs[0].canceled || b.subs[1].canceled {
+		t.Errorf("first subscription canceled: %v, second: %v", b.subs[0].canceled, b.subs[1].canceled)
 	}
 	b.delaying = true
 	sp.Submit(attachCommand(id, 7))
 	before := len(l.log)
 	sp.Close()
 	b.release()
-	if b.subs[1].tell(event(101)); !b.subs[1].cancelled || !b.subs[2].cancelled || len(l.log) != before {
-		t.Errorf("after Close: %v, %v, %v", b.subs[1].cancelled, b.subs[2].cancelled, l.log[before:])
+	if b.subs[1].onEvent(event(101)); !b.subs[1].canceled || !b.subs[2].canceled || len(l.log) != before {
+		t.Errorf("after Close: %v, %v, %v", b.subs[1].canceled, b.subs[2].canceled, l.log[before:])
 	}
 }
 
@@ -281,8 +281,8 @@ func TestCloseDuringAttach(t *testing.T) {
 	sp := s.NewConn(anyone(s), l, 9)
 	sp.Submit(openCommand(1))
 	b.duringSubscribe = sp.Close
-	if sp.Submit(attachCommand(l.lastResult.Session, 1)); !b.subs[0].cancelled {
-		t.Error("the subscription was not cancelled")
+	if sp.Submit(attachCommand(l.lastResult.Session, 1)); !b.subs[0].canceled {
+		t.Error("the subscription was not canceled")
 	}
 }
 

@@ -7,14 +7,13 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// unreadSpared is how much of its replies a connection may leave unread while others of its identity have
-// used up the quota.
+// unreadSpared is how many reply bytes a connection may leave unread even when its identity's other
+// connections have used up the quota.
 const unreadSpared = 64 << 10
 
-// Begin counts a request of a client, until end is called. It admits the client's connection, if that is
-// still pending. Every protocol calls it before it does anything for a request, or before the first one if
-// its connection serves one client. The error is an
-// *usage.Excess.
+// Begin counts a client's request until end is called, and admits the connection if it is still
+// pending. Every protocol calls it before doing anything for a request, or once per connection if a
+// connection serves one client. The error is a *usage.Excess.
 func (s *Service) Begin(who *access.Caller, by usage.Rank) (end func(), err error) {
 	if err := Admit(who, by); err != nil {
 		return nil, err
@@ -22,24 +21,24 @@ func (s *Service) Begin(who *access.Caller, by usage.Rank) (end func(), err erro
 	return s.Take(who, usage.Requests, 1, by)
 }
 
-// Run is called for a short request that was read completely. It may wait until earlier ones of the same
-// identity have ended. leave must be called before the request waits for others or for its client, and when
-// it has ended.
+// Run admits a short request that has been read completely. It may block until the identity's
+// earlier requests finish. Call leave before the request blocks on other clients or its own, and
+// when it ends.
 func (s *Service) Run(who *access.Caller) (leave func()) {
 	g := &s.Usage.Of(who.IdentityOrAddress()).Running
 	g.Enter()
 	return g.Leave
 }
 
-// Open is called for a stream that begins. It may wait until earlier ones of the same identity have begun.
-// leave must be called before the stream waits for its client; further calls do nothing.
+// Open admits a new stream. It may block until the identity's earlier streams have opened. Call
+// leave before the stream blocks on its client; further calls do nothing.
 func (s *Service) Open(who *access.Caller) (leave func()) {
 	g := &s.Usage.Of(who.IdentityOrAddress()).Opening
 	g.Enter()
 	return sync.OnceFunc(g.Leave)
 }
 
-// Admit is the part of Begin that is about the client's connection.
+// Admit is the part of Begin that concerns the connection.
 func Admit(who *access.Caller, by usage.Rank) error {
 	conn := who.Usage()
 	if conn == nil {
@@ -51,21 +50,20 @@ func Admit(who *access.Caller, by usage.Rank) error {
 	return CheckUnread(conn)
 }
 
-// CheckUnread returns an *usage.Excess if the client of a connection must read its replies before it gets more.
+// CheckUnread returns a *usage.Excess if the client must read its replies before it gets more.
 func CheckUnread(conn *usage.Conn) error { return conn.Check(usage.UnreadBytes, unreadSpared) }
 
-// TakeUnread counts a reply, or a message of a stream, that stays in memory until the client has read it.
-// Then conn.Add gives the bytes back. The error is an
-// *usage.Excess: the message must not be kept.
+// TakeUnread counts a reply or stream message that stays in memory until the client reads it.
+// Return the bytes with conn.Add. If the error is a *usage.Excess, the message must be dropped.
 func TakeUnread(conn *usage.Conn, bytes int) error {
 	return conn.Take(usage.UnreadBytes, bytes, unreadSpared)
 }
 
-// SmallReply is what a request reserves for its reply before it does anything. So only a larger one can be
-// refused when it is too late to refuse the request. Replies of locks are smaller.
+// SmallReply is the space that a request reserves for its reply up front, so that only larger
+// replies can be rejected after the request has run. Lock replies are smaller.
 const SmallReply = 8 << 10
 
-// Take counts n more of a resource for a client, until free is called. The error is an *usage.Excess.
+// Take counts n more of a resource for a client until free is called. The error is a *usage.Excess.
 func (s *Service) Take(who *access.Caller, r usage.Resource, n int, by usage.Rank) (free func(), err error) {
 	return s.Usage.Take(who.IdentityOrAddress(), r, n, by)
 }

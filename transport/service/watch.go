@@ -11,9 +11,10 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// Watch is that of the backend (backend.Watcher), for a client of any protocol: as long as it has the rights
-// that the action needs on all names with the prefix. The error is backend.ErrOverloaded if its identity has
-// as many as it may, and backend.ErrUnavailable when the node is about to stop: another one goes on.
+// Watch runs the backend's Watch for a client of any protocol, for as long as the client has the
+// action's rights on every name with the prefix. The error is backend.ErrOverloaded if its identity
+// has too many watches, and backend.ErrUnavailable when the node is stopping, in which case the
+// client can resume on another node.
 func (s *Service) Watch(ctx context.Context, who *access.Caller, action, prefix string, after fsm.Index) iter.Seq2[backend.Events, error] {
 	return func(yield func(backend.Events, error) bool) {
 		if err := s.watch(ctx, who, action, prefix, after, yield); err != nil {
@@ -22,7 +23,7 @@ func (s *Service) Watch(ctx context.Context, who *access.Caller, action, prefix 
 	}
 }
 
-// watch returns nil if the loop has ended, or the error that ended the watch.
+// watch returns the error that ended the watch, or nil if the caller stopped iterating.
 func (s *Service) watch(ctx context.Context, who *access.Caller, action, prefix string, after fsm.Index, yield func(backend.Events, error) bool) error {
 	if err := who.CheckPrefix(action, prefix); err != nil {
 		return err
@@ -30,7 +31,7 @@ func (s *Service) watch(ctx context.Context, who *access.Caller, action, prefix 
 	b, ok := s.backend.(backend.Watcher)
 	switch {
 	case !ok:
-		return fmt.Errorf("%w: this backend does not tell what happens", backend.ErrUnsupported)
+		return fmt.Errorf("%w: this backend does not support watches", backend.ErrUnsupported)
 	case !fsm.ValidText(prefix, fsm.NameSizeMax):
 		return fmt.Errorf("%w (%s)", backend.ErrInvalid, fsm.LimitName)
 	}
@@ -41,7 +42,7 @@ func (s *Service) watch(ctx context.Context, who *access.Caller, action, prefix 
 	defer free()
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	defer context.AfterFunc(s.ctx, func() { end(fmt.Errorf("%w: the node is about to stop", backend.ErrUnavailable)) })()
+	defer context.AfterFunc(s.ctx, func() { end(fmt.Errorf("%w: the node is shutting down", backend.ErrUnavailable)) })()
 	for events, err := range b.Watch(ctx, prefix, after) {
 		if err == nil {
 			err = who.CheckPrefix(action, prefix) // the policy may have changed

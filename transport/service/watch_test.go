@@ -20,7 +20,8 @@ import (
 // watchAction is one that a client without a policy may do.
 const watchAction = "GET /v1/events"
 
-// So many clients may watch, over all protocols. They end with the service, so that each goes on at another node.
+// The number of watches is limited across all protocols. They end with the service, so that clients
+// resume on another node.
 func TestWatchesAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := mem.New()
@@ -63,7 +64,7 @@ func TestWatchesAreLimited(t *testing.T) {
 	})
 }
 
-// Who loses the right to the names hears nothing more of them.
+// A client that loses its right to the names receives no more events for them.
 func TestWatchEndsWithTheRight(t *testing.T) {
 	b := mem.New()
 	defer b.Close()

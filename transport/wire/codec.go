@@ -18,16 +18,16 @@ type codec struct {
 }
 
 const (
-	// endRoom: package mem does not tell when a buffer with less capacity is freed.
+	// endRoom is the minimum capacity at which package mem reports that a buffer was freed.
 	endRoom = 2 << 10
-	// countedOverhead is about what a call has in memory until its client has taken the reply.
+	// countedOverhead is roughly the memory that a call holds until its client has read the reply.
 	countedOverhead = 4 << 10
 )
 
-// A Counted is a message of the server that is counted with its size: Take is called when it is encoded, and
-// Free when the client has taken it or the stream has ended. Until then gRPC keeps it in memory, even after
-// the handler of the call has returned. If Take returns an error, so does Marshal. (If a stream is reset in
-// the instant in which gRPC takes a message, the call of Free may be missing until the connection ends.)
+// A Counted is a server message whose size counts against a quota. Take is called when it is
+// encoded, and Free when the client has read it or the stream has ended. gRPC keeps it in memory
+// until then, even after the handler returns. If Take fails, so does Marshal. (If a stream is reset
+// just as gRPC accepts the message, Free might not be called until the connection closes.)
 type Counted struct {
 	Message any
 	Take    func(bytes int) error
@@ -35,13 +35,13 @@ type Counted struct {
 	size    int
 }
 
-// An Encoded is a message that was encoded before gRPC gets it, so that its size is known.
+// An Encoded is a message that is encoded before it reaches gRPC, so that its size is known.
 type Encoded mem.BufferSlice
 
 // Put implements mem.BufferPool: it is called when the last buffer is freed.
 func (m *Counted) Put(*[]byte) { m.Free(m.size) }
 
-// Get implements mem.BufferPool. Nobody calls it.
+// Get implements mem.BufferPool. It is never called.
 func (m *Counted) Get(size int) *[]byte { return mem.DefaultBufferPool().Get(size) }
 
 // Name implements encoding.CodecV2. Peers see ordinary protobuf.

@@ -9,7 +9,7 @@ import (
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-// EventsMessages converts events to messages, of which all but the last one say that there are more.
+// EventsMessages converts events to messages. All but the last have More set.
 func EventsMessages(events backend.Events) iter.Seq[*lockdv1.Events] {
 	return func(yield func(*lockdv1.Events) bool) {
 		for rest := events.All; ; {
@@ -38,7 +38,8 @@ func eventMessage(e *fsm.Change) *lockdv1.Event {
 	return m
 }
 
-// AppendEvents appends the events of a message to those before it. They are complete unless the message says that there are more.
+// AppendEvents appends a message's events to events. The batch is complete unless the message has
+// More set.
 func AppendEvents(events []fsm.Change, m *lockdv1.Events) []fsm.Change {
 	events = slices.Grow(events, len(m.GetEvents()))
 	for _, e := range m.GetEvents() {

@@ -89,8 +89,8 @@ func StatusError(err error) error {
 	return status.Error(code, err.Error())
 }
 
-// ErrorOf converts the gRPC error of a call to a lockapi error. It is ErrOverloaded if the node was
-// overloaded, and ErrUnavailable if the call may succeed later or at another node.
+// ErrorOf converts a call's gRPC error to a backend error. It is ErrOverloaded if the node was
+// overloaded, and ErrUnavailable if the call might succeed later or on another node.
 func ErrorOf(err error) error {
 	for _, detail := range status.Convert(err).Details() {
 		if overload, ok := detail.(*lockdv1.Overload); ok {
@@ -121,7 +121,7 @@ func ErrorOf(err error) error {
 	}
 }
 
-// kindError adds a lockapi error to a gRPC error without changing its text.
+// kindError adds a backend error to a gRPC error without changing its message.
 type kindError struct{ kind, cause error }
 
 func (e kindError) Error() string   { return status.Convert(e.cause).Message() }

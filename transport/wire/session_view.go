@@ -7,8 +7,8 @@ import (
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-// sessionMessage converts v to a message. After pageSizeCutoff bytes it leaves out the rest and
-// returns true; otherwise it returns more.
+// sessionMessage converts v to a message. After pageSizeCutoff bytes it omits the rest and returns
+// true; otherwise it returns more.
 func sessionMessage(v *fsm.SessionView, more bool) (*lockdv1.Session, bool) {
 	m := &lockdv1.Session{
 		Session: uint64(v.Session), Incarnation: uint32(v.Incarnation), Seen: uint64(v.Seen), Label: v.Label,

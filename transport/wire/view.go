@@ -28,12 +28,12 @@ func QueryOf(r *lockdv1.InspectRequest) backend.Query {
 		Limit: int(min(r.GetPageSize(), 1<<31-1)), Stale: r.GetStale(),
 		Session: fsm.SessionID(r.GetSession()), AfterGrant: fsm.GrantID(r.GetAfterGrant()), AfterWait: fsm.Seq(r.GetAfterWait()),
 	}
-	copy(q.Secret[:], r.GetSecret()) // with a wrong length it does not match any session's secret
+	copy(q.Secret[:], r.GetSecret()) // a secret of the wrong length matches no session
 	return q
 }
 
-// ViewResponse converts v to a message. After pageSizeCutoff bytes it leaves out the remaining
-// locks and sets More.
+// ViewResponse converts v to a message. After pageSizeCutoff bytes it omits the remaining locks and
+// sets More.
 func ViewResponse(v backend.View) *lockdv1.InspectResponse {
 	m := &lockdv1.InspectResponse{Index: uint64(v.Index), AtNanos: int64(v.At), More: v.More}
 	if v.Session != nil {
