@@ -68,7 +68,7 @@ func TestClaimedFrameSizeIsNotAllocated(t *testing.T) {
 	}
 }
 
-// The reader detects each changed byte and each missing end.
+// The reader detects every changed byte and every truncation.
 func TestFrameDamage(t *testing.T) {
 	good := encodeFrame(t, []byte("payload"))
 	for i := range good {
@@ -108,7 +108,7 @@ func TestFrameReuse(t *testing.T) {
 	}
 }
 
-// repeatReader returns the same text again and again.
+// repeatReader returns the same data repeatedly.
 type repeatReader struct {
 	text []byte
 	at   int

@@ -29,12 +29,12 @@ func fixedIdentity(id Identity) func() Identity { return func() Identity { retur
 
 // handshakeResult is what both sides of a handshake return.
 type handshakeResult struct {
-	dialled, accepted  *Conn
+	dialed, accepted   *Conn
 	dialErr, acceptErr error
 }
 
 func (e handshakeResult) close() {
-	for _, c := range []*Conn{e.dialled, e.accepted} {
+	for _, c := range []*Conn{e.dialed, e.accepted} {
 		if c != nil {
 			_ = c.Close()
 		}
@@ -50,13 +50,13 @@ type participant struct {
 }
 
 // handshakeOver performs a handshake over two ends of a connection.
-func handshakeOver(dialler, acceptor net.Conn, a, b participant) (e handshakeResult) {
+func handshakeOver(dialer, acceptor net.Conn, a, b participant) (e handshakeResult) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		e.accepted, e.acceptErr = Accept(context.Background(), acceptor, fixedIdentity(b.id), b.key, b.admit)
 	}()
-	e.dialled, e.dialErr = Connect(context.Background(), dialler, KindForward, a.id, a.key, a.want)
+	e.dialed, e.dialErr = Connect(context.Background(), dialer, KindForward, a.id, a.key, a.want)
 	<-done
 	return e
 }
@@ -77,19 +77,19 @@ func TestHandshake(t *testing.T) {
 	if e.dialErr != nil || e.acceptErr != nil {
 		t.Fatal(e.dialErr, e.acceptErr)
 	}
-	if e.dialled.Peer != nodeB || e.accepted.Peer != nodeA || e.dialled.Kind != KindForward || e.accepted.Kind != KindForward {
-		t.Errorf("%+v %+v", e.dialled, e.accepted)
+	if e.dialed.Peer != nodeB || e.accepted.Peer != nodeA || e.dialed.Kind != KindForward || e.accepted.Kind != KindForward {
+		t.Errorf("%+v %+v", e.dialed, e.accepted)
 	}
 	if !slices.Equal(asked, []any{KindForward, nodeA, nodeB}) {
 		t.Errorf("asked about %v", asked)
 	}
-	go func() { _ = NewFrameWriter(e.dialled).Write(1, []byte("first")) }()
+	go func() { _ = NewFrameWriter(e.dialed).Write(1, []byte("first")) }()
 	if _, payload, err := NewFrameReader(e.accepted).Read(); err != nil || string(payload) != "first" {
 		t.Errorf("%q, %v", payload, err)
 	}
 }
 
-// After the handshake no deadline is left: a stream may be silent for any time.
+// No deadline remains after the handshake: a stream can stay idle indefinitely.
 func TestNoDeadlineLeft(t *testing.T) {
 	withPipePort(t, Options{}, func(t *testing.T, p *Port, l *pipeListener) {
 		nodes, resp := p.NodeListener(), p.Listener(RESP)
@@ -164,7 +164,7 @@ func TestDial(t *testing.T) {
 	address := p.Addr().String()
 	_ = p.Close()
 	if _, err := Dial(context.Background(), address, KindRaft, nodeA, someKey, nil, nil); err == nil {
-		t.Error("dialled a closed port")
+		t.Error("dialed a closed port")
 	}
 }
 
@@ -180,7 +180,7 @@ func TestWrongKey(t *testing.T) {
 	}
 }
 
-// The dialler gets the reason of a refusal.
+// The dialer gets the reason for a refusal.
 //
 //fault:clusters-merge
 func TestRefused(t *testing.T) {
@@ -211,7 +211,7 @@ func TestRefused(t *testing.T) {
 		}
 		var refused *RefusedError
 		if !errors.As(e.dialErr, &refused) || refused.Peer != nodeB || !strings.Contains(refused.Error(), c.reason) {
-			t.Errorf("%s: dialler got %v", name, e.dialErr)
+			t.Errorf("%s: dialer got %v", name, e.dialErr)
 		}
 		if !errors.Is(e.acceptErr, c.kind) {
 			t.Errorf("%s: acceptor got %v", name, e.acceptErr)
@@ -227,8 +227,9 @@ func TestSelf(t *testing.T) {
 	}
 }
 
-// Another node was given the id of this one. It has a disk of its own, and could found a cluster with it, so it does not pass for this node.
-func TestNamesakeIsNotSelf(t *testing.T) {
+// Another node has this node's ID. It has its own disk and could bootstrap a cluster from it, so it
+// is not mistaken for this node.
+func TestSameIDIsNotSelf(t *testing.T) {
 	namesake := nodeA
 	namesake.Instance.Lo++
 	e := handshake(participant{id: nodeA, key: someKey}, participant{id: namesake, key: someKey})
@@ -238,12 +239,12 @@ func TestNamesakeIsNotSelf(t *testing.T) {
 	}
 }
 
-// The dialler can reject the peer that answered.
-func TestDiallerRejectsPeer(t *testing.T) {
+// The dialer can reject the peer.
+func TestDialerRejectsPeer(t *testing.T) {
 	unwanted := errors.New("not b")
 	e := handshake(participant{id: nodeA, key: someKey, want: func(Identity) error { return unwanted }}, participant{id: nodeB, key: someKey})
 	defer e.close()
-	if !errors.Is(e.dialErr, unwanted) || e.dialled != nil {
+	if !errors.Is(e.dialErr, unwanted) || e.dialed != nil {
 		t.Error(e.dialErr)
 	}
 	if e.accepted != nil { // nil if the acceptor has already noticed
@@ -253,7 +254,7 @@ func TestDiallerRejectsPeer(t *testing.T) {
 	}
 }
 
-// An attacker without the key who sends a dialler's own messages back to it is not believed.
+// An attacker without the key cannot authenticate by reflecting a dialer's own messages.
 func TestReflection(t *testing.T) {
 	x, y := net.Pipe()
 	go func() {
@@ -272,7 +273,7 @@ func TestReflection(t *testing.T) {
 	}
 }
 
-// Replaying the messages of an admitted dialler fails, and reveals nothing about the acceptor.
+// Replaying the messages of an admitted dialer fails, and reveals nothing about the acceptor.
 func TestReplay(t *testing.T) {
 	x, y := net.Pipe()
 	record := &recorder{Conn: x}
@@ -324,38 +325,38 @@ func (f *corruptingConn) Write(b []byte) (int, error) {
 	return f.Conn.Write(b)
 }
 
-// If any single byte is changed on the way, the side that receives it returns an error.
+// If any single byte is changed in transit, the receiver returns an error.
 func TestTampering(t *testing.T) {
-	count := func(dialler bool) int {
+	count := func(dialer bool) int {
 		x, y := net.Pipe()
 		rx, ry := &recorder{Conn: x}, &recorder{Conn: y}
 		e := handshakeOver(rx, ry, participant{id: nodeA, key: someKey}, participant{id: nodeB, key: someKey})
 		e.close()
-		if dialler {
+		if dialer {
 			return len(rx.written)
 		}
 		return len(ry.written)
 	}
-	for _, dialler := range []bool{true, false} {
-		for at := range count(dialler) {
+	for _, dialer := range []bool{true, false} {
+		for at := range count(dialer) {
 			synctest.Test(t, func(t *testing.T) { // virtual time: after a larger length the reader waits until its deadline
 				x, y := net.Pipe()
-				if dialler {
+				if dialer {
 					x = &corruptingConn{Conn: x, offset: at}
 				} else {
 					y = &corruptingConn{Conn: y, offset: at}
 				}
 				e := handshakeOver(x, y, participant{id: nodeA, key: someKey}, participant{id: nodeB, key: someKey})
 				e.close()
-				if receiver := map[bool]error{true: e.acceptErr, false: e.dialErr}[dialler]; receiver == nil {
-					t.Errorf("byte %d changed (sent by the dialler: %v): no error", at, dialler)
+				if receiver := map[bool]error{true: e.acceptErr, false: e.dialErr}[dialer]; receiver == nil {
+					t.Errorf("byte %d changed (sent by the dialer: %v): no error", at, dialer)
 				}
 			})
 		}
 	}
 }
 
-// Neither side waits longer than HandshakeTimeout, also if the peer sends a byte now and then.
+// Neither side waits longer than HandshakeTimeout, even if the peer trickles bytes.
 func TestSilentPeers(t *testing.T) {
 	for name, half := range map[string]struct {
 		opening string // sent by the other side: the start of a message of 1,023 bytes
@@ -392,13 +393,13 @@ func TestSilentPeers(t *testing.T) {
 					t.Errorf("%s, slow peer %v: %v after %v", name, drip, err, time.Since(start))
 				}
 				_ = y.Close()
-				time.Sleep(2 * time.Second) // virtual time, in which the writing goroutine notices and ends
+				time.Sleep(2 * time.Second) // virtual time for the writing goroutine to exit
 			})
 		}
 	}
 }
 
-// The end of the context ends the handshake at once.
+// Canceling the context aborts the handshake immediately.
 func TestHandshakeContext(t *testing.T) {
 	why := errors.New("enough")
 	ctx, cancel := context.WithCancelCause(context.Background())
@@ -420,13 +421,13 @@ func TestHandshakeContext(t *testing.T) {
 func TestEvictedDuringHandshake(t *testing.T) {
 	p := openPort(t, Options{})
 	nodes := p.NodeListener()
-	dialled := make(chan error)
+	dialed := make(chan error)
 	go func() {
 		c, err := Dial(context.Background(), p.Addr().String(), KindRaft, nodeA, someKey, nil, nil)
 		if c != nil {
 			_ = c.Close()
 		}
-		dialled <- err
+		dialed <- err
 	}()
 	nc, err := nodes.Accept()
 	if err != nil {
@@ -439,7 +440,7 @@ func TestEvictedDuringHandshake(t *testing.T) {
 	if err == nil {
 		t.Error("accepted on a closed connection")
 	}
-	<-dialled
+	<-dialed
 }
 
 // Invalid arguments are found before anything is sent.
@@ -501,7 +502,7 @@ func TestVersions(t *testing.T) {
 	_ = x.Close()
 }
 
-// Data that is not a handshake gives ErrHandshake, and a too large size is not read.
+// Garbage yields ErrHandshake, and an oversized message is not read.
 func TestGarbage(t *testing.T) {
 	good := appendHello(nil, &hello{identity: nodeA})
 	message := func(b []byte) string { return string([]byte{byte(len(b)), byte(len(b) >> 8)}) + string(b) }
@@ -567,8 +568,8 @@ func FuzzAccept(f *testing.F) {
 	})
 }
 
-// A dialler accepts no answer from a peer without the key.
-func FuzzDialled(f *testing.F) {
+// A dialer accepts no response from a peer without the key.
+func FuzzDialed(f *testing.F) {
 	c := appendChallenge(nil, &challenge{})
 	v := appendAdmission(nil, &admission{code: admissionRefused, identity: nodeB, reason: "no"})
 	text := append([]byte{byte(len(c)), 0}, c...)
@@ -608,7 +609,7 @@ func FuzzMessages(f *testing.F) {
 			again = append(again, v.proof[:]...)
 		}
 		if !bytes.Equal(again, b) {
-			t.Errorf("verdict %x", b)
+			t.Errorf("admission %x", b)
 		}
 	})
 }
@@ -622,7 +623,7 @@ type scriptedConn struct {
 func (s *scriptedConn) Read(b []byte) (int, error)  { return s.in.Read(b) }
 func (s *scriptedConn) Write(b []byte) (int, error) { return len(b), nil }
 
-// A dialler does not use a stream to a node of another cluster, even if the acceptor has admitted
+// A dialer does not use a stream to a node of another cluster, even if the acceptor has admitted
 // it: the acceptor may run an older or faulty release that does not compare clusters.
 //
 //fault:clusters-merge

@@ -89,8 +89,8 @@ func TestRouting(t *testing.T) {
 	}
 }
 
-// If only RESP is served, a browser's POST request gets an HTTP error, and nobody executes the
-// Redis command in its body.
+// If only RESP is served, a browser's POST gets an HTTP error, and the Redis command in its body
+// does not run.
 func TestPostNeverReachesRESP(t *testing.T) {
 	p := openPort(t, Options{})
 	resp := p.Listener(RESP)
@@ -106,7 +106,7 @@ func TestPostNeverReachesRESP(t *testing.T) {
 	}
 }
 
-// A connection whose protocol nobody serves gets an error in that protocol.
+// A connection whose protocol has no listener gets an error in that protocol.
 func TestRefusals(t *testing.T) {
 	p := openPort(t, Options{})
 
@@ -202,7 +202,7 @@ func TestSlowLoris(t *testing.T) {
 	})
 }
 
-// Of too many silent connections the oldest are closed, and one that sends its first bytes is
+// With too many silent connections, the oldest are evicted, and one that sends its first bytes is
 // served.
 func TestEviction(t *testing.T) {
 	withPipePort(t, Options{pendingMax: 3}, func(t *testing.T, p *Port, l *pipeListener) {
@@ -260,8 +260,9 @@ func TestPendingNodesAreLimited(t *testing.T) {
 	})
 }
 
-// The connections of an address have a quota. One more is served, but stays pending, until a request on it
-// finds room: that may be of an identity with a quota of its own, or of an operator. Nodes are not counted.
+// Each address has a connection quota. A connection beyond it is served but stays pending until one
+// of its requests is admitted, for an identity with its own quota or for an operator. Nodes are
+// exempt.
 func TestClientsMax(t *testing.T) {
 	withPipePort(t, Options{clientsMax: 2, pendingMax: 2}, func(t *testing.T, p *Port, l *pipeListener) {
 		resp, nodes := p.Listener(RESP), p.NodeListener()
@@ -313,7 +314,8 @@ func TestClientsMax(t *testing.T) {
 	})
 }
 
-// A flood of silent connections from one address closes its own, and not that of another address, which has just come.
+// A flood of silent connections from one address evicts its own, not a new one from another
+// address.
 func TestFloodClosesItsOwn(t *testing.T) {
 	var p pendingConns
 	modest := &conn{address: "10.0.0.1"}
@@ -366,7 +368,7 @@ func TestBacklog(t *testing.T) {
 	})
 }
 
-// Close closes at once what belongs to the port, and nothing else.
+// Close promptly closes what belongs to the port, and nothing else.
 func TestClose(t *testing.T) {
 	withPipePort(t, Options{}, func(t *testing.T, p *Port, l *pipeListener) {
 		resp, nodes := p.Listener(RESP), p.NodeListener()

@@ -90,8 +90,7 @@ func inline(commands ...string) (all []string) {
 	return all
 }
 
-// mustBeValid panics if p is incomplete, or if its connections cannot be distinguished from
-// those of another protocol.
+// mustBeValid panics if p is incomplete or cannot be distinguished from another protocol.
 func (p *Protocol) mustBeValid(others []*protocolListener) {
 	if p.Name == "" || len(p.Prefixes) == 0 {
 		panic("transport: a Protocol needs a Name and Prefixes")

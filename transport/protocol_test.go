@@ -65,8 +65,8 @@ func TestClassify(t *testing.T) {
 	}
 }
 
-// A port can serve a protocol that this package does not know. One that could not be distinguished
-// from another is refused when it is declared, not when somebody connects.
+// A port can serve a custom protocol. An ambiguous one is rejected when it is declared, not when a
+// client connects.
 func TestCustomProtocol(t *testing.T) {
 	p := openPort(t, Options{})
 	toy := Protocol{Name: "toy", Prefixes: []string{"TOY "}, Refusal: "NO "}
@@ -109,7 +109,7 @@ func TestCustomProtocol(t *testing.T) {
 	}
 }
 
-// httpLine is how a request begins that a web page can send without having asked.
+// httpLine matches the start of a request that a web page can send without a preflight.
 var httpLine = regexp.MustCompile(`^(GET|HEAD|POST) `)
 
 // The result does not depend on how the bytes arrive and is known after SniffSizeMax bytes; HTTP is

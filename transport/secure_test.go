@@ -24,7 +24,7 @@ import (
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
-func newAuthority(t *testing.T) *certs.CA {
+func newCA(t *testing.T) *certs.CA {
 	t.Helper()
 	a, err := certs.NewCA(certs.Days(9))
 	if err != nil {
@@ -46,7 +46,7 @@ func saved(t *testing.T, a *certs.CA, pair certs.Pair, err error) certs.Files {
 	return files
 }
 
-// nodeCredentials are those of a node on loopback, by an authority.
+// nodeCredentials returns credentials for a node on loopback, issued by a.
 func nodeCredentials(t *testing.T, a *certs.CA, id string) *certs.Credentials {
 	t.Helper()
 	pair, err := a.Node(id, []string{"127.0.0.1"}, certs.Days(1))
@@ -58,7 +58,7 @@ func nodeCredentials(t *testing.T, a *certs.CA, id string) *certs.Credentials {
 	return c
 }
 
-// clientCredentials are any that need not be right for a node.
+// clientCredentials loads credentials without the checks for a node.
 func clientCredentials(t *testing.T, files certs.Files) *certs.Credentials {
 	t.Helper()
 	c, err := certs.OpenClient(nil, files)
@@ -69,10 +69,10 @@ func clientCredentials(t *testing.T, files certs.Files) *certs.Credentials {
 	return c
 }
 
-// Within TLS each connection reaches the listener of its protocol, with the certificate of its client.
-// One that begins otherwise than it has negotiated is closed.
+// Inside TLS, each connection reaches its protocol's listener with its client's certificate. One
+// that does not match its ALPN result is closed.
 func TestSecureRouting(t *testing.T) {
-	a := newAuthority(t)
+	a := newCA(t)
 	p := openPort(t, Options{Credentials: nodeCredentials(t, a, "b")})
 	listeners := map[string]net.Listener{"grpc": p.Listener(GRPC), "http": p.Listener(HTTP), "resp": p.Listener(RESP), "node": p.NodeListener()}
 	pair, err := a.Client("me", certs.Days(1))
@@ -80,7 +80,7 @@ func TestSecureRouting(t *testing.T) {
 	for _, c := range []struct {
 		offers []string
 		text   string
-		want   string // "" is closed
+		want   string // "" means that it is closed
 	}{
 		{[]string{"h2"}, preface, "grpc"},
 		{[]string{"h2", "http/1.1"}, "GET / HTTP/1.1\r\n\r\n", "http"},
@@ -89,7 +89,7 @@ func TestSecureRouting(t *testing.T) {
 		{nil, preface, "grpc"},
 		{[]string{"http/1.1"}, "*1\r\n$4\r\nPING\r\n", ""},
 		{[]string{"h2"}, "GET / HTTP/1.1\r\n\r\n", ""},
-		{nil, "LKD1R", ""}, // so not every client can open a stream of nodes
+		{nil, "LKD1R", ""}, // so that a client cannot open a node stream
 	} {
 		for _, files := range []certs.Files{{CA: named.CA}, named} {
 			config := clientCredentials(t, files).Call("127.0.0.1")
@@ -126,8 +126,8 @@ func TestSecureRouting(t *testing.T) {
 	}
 }
 
-// callHealth calls a service by gRPC at a port with these options, which refuses that. It returns how many connections the port has accepted. The
-// port takes a limited time to refuse, which is virtual here.
+// callHealth makes a gRPC call to a port that refuses it, and returns the number of connections
+// that the port accepted. The refusal's timeout runs in virtual time.
 func callHealth(t *testing.T, o Options) (accepted uint64, err error) {
 	withPipePort(t, o, func(t *testing.T, p *Port, l *pipeListener) {
 		dial := func(context.Context, string) (net.Conn, error) { return l.dial(), nil }
@@ -142,9 +142,9 @@ func callHealth(t *testing.T, o Options) (accepted uint64, err error) {
 	return accepted, err
 }
 
-// A port with TLS refuses plain text, and says so in the words of each protocol.
-func TestRefusalsInClear(t *testing.T) {
-	o := Options{Credentials: nodeCredentials(t, newAuthority(t), "b")}
+// A TLS port refuses plaintext with an error in each protocol.
+func TestPlaintextRefusals(t *testing.T) {
+	o := Options{Credentials: nodeCredentials(t, newCA(t), "b")}
 	p := openPort(t, o)
 	const want = "this port needs TLS"
 
@@ -169,10 +169,10 @@ func TestRefusalsInClear(t *testing.T) {
 	}
 }
 
-// A stream between nodes needs a certificate for the id that each claims, by an authority that the
-// other trusts, besides the cluster key.
+// Besides the cluster key, each node needs a certificate for the ID that it claims, from a CA that
+// its peer trusts.
 func TestNodeCertificates(t *testing.T) {
-	ours, other := newAuthority(t), newAuthority(t)
+	ours, other := newCA(t), newCA(t)
 	node := func(a *certs.CA, id string, valid certs.Period) certs.Files {
 		pair, err := a.Node(id, nil, valid)
 		return saved(t, a, pair, err)
@@ -184,21 +184,21 @@ func TestNodeCertificates(t *testing.T) {
 	foreign.CA = right.CA
 	now := time.Now()
 	for what, c := range map[string]struct {
-		acceptor string // whose certificate it has; it says that it is b
+		acceptor string // the ID in its certificate; it claims to be b
 		files    certs.Files
 		key      Key
-		want     string // in the error; "" is none
+		want     string // a substring of the error, or "" for success
 	}{
 		"all is right":        {"b", right, someKey, ""},
 		"no certificate":      {"b", certs.Files{CA: right.CA}, someKey, "certificate required"},
 		"a client's":          {"b", client, someKey, "bad certificate"},
-		"that of another":     {"b", node(ours, "c", certs.Days(1)), someKey, "for node c, not for node a"},
+		"another node's":      {"b", node(ours, "c", certs.Days(1)), someKey, "for node c, not for node a"},
 		"another authority's": {"b", foreign, someKey, "unknown certificate authority"},
 		"expired":             {"b", node(ours, "a", certs.Period{From: now.AddDate(0, 0, -2), Until: now.AddDate(0, 0, -1)}), someKey, "expired"},
 		"not valid yet":       {"b", node(ours, "a", certs.Period{From: now.AddDate(0, 0, 1), Until: now.AddDate(0, 0, 2)}), someKey, "not valid yet"},
 		"another key":         {"b", right, otherKey, ErrKey.Error()},
 		"another answers":     {"c", right, someKey, "for node c, not for node b"},
-		"authority unknown":   {"b", certs.Files{CA: foreignAuthority(t, other), Cert: right.Cert, Key: right.Key}, someKey, "unknown authority"},
+		"authority unknown":   {"b", certs.Files{CA: otherCA(t, other), Cert: right.Cert, Key: right.Key}, someKey, "unknown authority"},
 	} {
 		p := openPort(t, Options{Credentials: nodeCredentials(t, ours, c.acceptor)})
 		accepted := make(chan error, 1)
@@ -219,7 +219,7 @@ func TestNodeCertificates(t *testing.T) {
 			theirs = <-accepted
 			_, _ = stream.Close(), p.Close()
 		} else {
-			_ = p.Close() // perhaps no connection got as far as to be accepted
+			_ = p.Close() // a connection might never have reached Accept
 			theirs = <-accepted
 		}
 		if c.want == "" && (err != nil || theirs != nil) || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
@@ -228,7 +228,7 @@ func TestNodeCertificates(t *testing.T) {
 	}
 }
 
-func foreignAuthority(t *testing.T, a *certs.CA) string {
+func otherCA(t *testing.T, a *certs.CA) string {
 	t.Helper()
 	files, err := a.Save(filepath.Join(t.TempDir(), "ca"))
 	if err != nil {
@@ -237,10 +237,10 @@ func foreignAuthority(t *testing.T, a *certs.CA) string {
 	return files.CA
 }
 
-// While all places for the handshakes of clients are taken, clients wait, and nodes get in. A client
-// that keeps the node waiting has no place.
-func TestHandshakesOfClients(t *testing.T) {
-	a := newAuthority(t)
+// While all client handshake slots are taken, clients wait but nodes connect. A client that stalls
+// holds no slot.
+func TestClientHandshakeLimit(t *testing.T) {
+	a := newCA(t)
 	credentials := nodeCredentials(t, a, "a")
 	p := openPort(t, Options{Credentials: credentials, sniffTimeout: time.Minute, Logger: slog.New(slog.DiscardHandler)})
 	for range cap(p.handshakes) {
@@ -270,7 +270,7 @@ func TestHandshakesOfClients(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	for range 2 * cap(p.handshakes) { // more than there are places
+	for range 2 * cap(p.handshakes) { // more than there are slots
 		silent, err := net.Dial("tcp", p.Addr().String())
 		if err != nil {
 			t.Fatal(err)
@@ -286,7 +286,7 @@ func TestHandshakesOfClients(t *testing.T) {
 	_ = nc.Close()
 }
 
-// onlyWrites sends, and says that nothing comes back.
+// onlyWrites is a connection whose reads fail.
 type onlyWrites struct{ net.Conn }
 
 func (*onlyWrites) Read([]byte) (int, error) { return 0, io.EOF }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestIdentityOrAddress: one host must not have the quota of several, whichever of its addresses it uses.
+// A host gets one quota, whichever of its addresses it uses.
 func TestIdentityOrAddress(t *testing.T) {
 	g, err := Open(Options{})
 	if err != nil {
@@ -34,7 +34,7 @@ func TestIdentityOrAddress(t *testing.T) {
 	}
 }
 
-// TestNumber: clients that the policy does not name are told apart, as their locks are.
+// Anonymous clients get distinct numbers, just as their locks have distinct owners.
 func TestNumber(t *testing.T) {
 	g := openGuard(t, "identities: []\nanyone: [{prefix: \"\", rights: [acquire]}]\n")
 	from := func(address string) *Caller { return g.Caller("test", &net.TCPAddr{IP: net.ParseIP(address)}, nil) }

@@ -16,7 +16,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
 )
 
-// openGuard returns a guard with a policy, or without if it is "".
+// openGuard returns a guard with a policy, or without one if policy is empty.
 func openGuard(t testing.TB, policy string) *Guard {
 	t.Helper()
 	o := Options{}
@@ -34,7 +34,7 @@ func openGuard(t testing.TB, policy string) *Guard {
 	return g
 }
 
-// TestPolicyChanges: a new policy holds for clients that are connected. A bad or missing file changes nothing.
+// A new policy applies to connected clients. An invalid or missing file changes nothing.
 func TestPolicyChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "policy.yaml")
@@ -58,7 +58,7 @@ func TestPolicyChanges(t *testing.T) {
 		}
 		write(strings.ReplaceAll(sample, "[read, admin]", "[read, acquire, admin]"))
 		if !may() {
-			t.Error("ops may not acquire by the new policy")
+			t.Error("the new policy does not let ops acquire")
 		}
 		for _, bad := range []string{sample[:len(sample)/2], "", "identities: 1\n"} {
 			write(bad)
@@ -89,8 +89,7 @@ func auditLines(t *testing.T, text []byte) (all []auditLine) {
 	return all
 }
 
-// TestAudit: refusals and acts are written, to another file if the first was moved away. Lines for which there is no room
-// are counted.
+// Denials and operator actions are logged, to a new file after rotation. Dropped lines are counted.
 func TestAudit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "audit")
@@ -147,7 +146,7 @@ func TestAudit(t *testing.T) {
 				if _, err := fmt.Sscan(l.Reason, &n); err != nil {
 					t.Fatal(err)
 				}
-				missing += n - 1 // but for the line itself
+				missing += n - 1 // excluding the line itself
 			}
 		}
 		if missing == 0 || len(all)-1+missing != refusals {
@@ -156,7 +155,7 @@ func TestAudit(t *testing.T) {
 	})
 }
 
-// BenchmarkCheckCommand is the cost of a decision for an acquire, with 20 rules.
+// BenchmarkCheckCommand measures authorizing an acquire against 20 rules.
 func BenchmarkCheckCommand(b *testing.B) {
 	var rules strings.Builder
 	for i := range 20 {

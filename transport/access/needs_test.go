@@ -12,7 +12,7 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write the table of rights into docs/rights.md")
 
-// TestRightsInDocumentation: the table in docs/rights.md is that of the code.
+// The table in docs/rights.md matches the code.
 func TestRightsInDocumentation(t *testing.T) {
 	const page, begin = "../../docs/rights.md", "| protocol | what | needs |\n"
 	table := begin + "|---|---|---|\n"
@@ -43,7 +43,7 @@ func TestRightsInDocumentation(t *testing.T) {
 	}
 }
 
-// needed says in words what an action needs.
+// needed describes what an action needs.
 func needed(n *Need) string {
 	var rights []string
 	for i, name := range rightNames {
@@ -68,7 +68,7 @@ func needed(n *Need) string {
 	return text
 }
 
-// TestNeeds: the table has each action once, and all commands of sessions.
+// The table lists each action once, and covers all session commands.
 func TestNeeds(t *testing.T) {
 	seen := make(map[string]bool)
 	for _, n := range Needs() {

@@ -10,7 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// sample is a policy with all forms.
+// sample is a policy that uses every feature.
 var sample = `identities:
   - name: app
     certificates: [app.example]
@@ -26,7 +26,8 @@ anyone:
   - {prefix: public/, rights: [read]}
 `
 
-// TestPolicy: an identity has the rights of its rules and those of anyone, on names, and on ranges that a rule includes.
+// An identity has its own rights plus the rights for anyone, on names and on ranges that one rule
+// covers.
 func TestPolicy(t *testing.T) {
 	p, err := Parse([]byte(sample))
 	if err != nil {
@@ -67,7 +68,7 @@ func TestPolicy(t *testing.T) {
 	}
 }
 
-// TestParseErrors: each mistake is told with its line, and no token is.
+// Each problem is reported with its line number, and tokens are never echoed.
 func TestParseErrors(t *testing.T) {
 	hash := HashToken("t")
 	one := func(text string) string {
@@ -127,7 +128,7 @@ type fakeConn struct{ certificate *x509.Certificate }
 func (fakeConn) Secure() bool                         { return true }
 func (c fakeConn) PeerCertificate() *x509.Certificate { return c.certificate }
 
-// TestCallers: who a client is, by its connection and token, with a policy and without.
+// The connection and token determine a client's identity, with and without a policy.
 func TestCallers(t *testing.T) {
 	app := fakeConn{&x509.Certificate{Subject: pkix.Name{CommonName: "some"}, DNSNames: []string{"app.example"}}}
 	none, some := openGuard(t, ""), openGuard(t, sample)
@@ -135,14 +136,14 @@ func TestCallers(t *testing.T) {
 		what     string
 		who      *Caller
 		identity string
-		acquires string // the answer for app/x
+		acquires string // the result for app/x
 	}{
 		{"no policy, in clear", none.Caller("", nil, nil), "", ""},
 		{"no policy, a token", none.Caller("", nil, nil).With("x"), "", ""},
 		{"no policy, TLS without certificate", none.Caller("", nil, fakeConn{}), "", "does not know this client"},
 		{"no policy, TLS with a password", none.Caller("", nil, fakeConn{}).Proven(), "", ""},
 		{"no policy, TLS with a certificate", none.Caller("", nil, app), "some", ""},
-		{"nobody", some.Caller("", nil, nil), "", "does not know this client"},
+		{"anonymous", some.Caller("", nil, nil), "", "does not know this client"},
 		{"a certificate", some.Caller("", nil, app), "app", ""},
 		{"an unknown certificate", some.Caller("", nil, fakeConn{&x509.Certificate{}}), "", "does not know this client"},
 		{"a token", some.Caller("", nil, nil).With("old"), "app", ""},
@@ -170,13 +171,14 @@ func TestCallers(t *testing.T) {
 	if a != b || a == c || a == secret || some.Caller("", nil, nil).Secret(secret) != secret {
 		t.Error("a session does not belong to the identity")
 	}
-	// Whoever has a stolen secret can compute a.
+	// An attacker with a stolen secret can compute a.
 	if some.Caller("", nil, nil).Secret(a) == a {
 		t.Error("a client that is not known can use the session of one that is")
 	}
 }
 
-// Who may acquire may run scripts, as before there was a right for that, unless a rule of the identity says no-script. That holds for what the identity has from anyone, too.
+// The acquire right implies the script right unless one of the identity's rules says no-script.
+// That also overrides the rules for anyone.
 func TestScripts(t *testing.T) {
 	p, err := Parse([]byte(`
 identities:

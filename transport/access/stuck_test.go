@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// Nobody reads the audit log: a node can end nevertheless.
+// A node can stop even if the audit log's reader is stuck.
 func TestStuckAudit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		nobody, stuck := io.Pipe()
-		defer nobody.Close()
+		unread, stuck := io.Pipe()
+		defer unread.Close()
 		a, err := OpenAudit("-", stuck, slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)

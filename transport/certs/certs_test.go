@@ -11,7 +11,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
 )
 
-func newAuthority(t *testing.T) *CA {
+func newCA(t *testing.T) *CA {
 	t.Helper()
 	a, err := NewCA(Days(10))
 	if err != nil {
@@ -33,9 +33,9 @@ func saved(t *testing.T, a *CA, p Pair, err error) Files {
 	return f
 }
 
-// A node does not start with a certificate that others would refuse, and says what is wrong with it.
+// A node refuses to start with a certificate that peers would reject, and explains why.
 func TestOpenNode(t *testing.T) {
-	a, other := newAuthority(t), newAuthority(t)
+	a, other := newCA(t), newCA(t)
 	now := time.Now()
 	node := func(by *CA, id, host string, valid Period) Files {
 		p, err := by.Node(id, []string{host, "10.0.0.1"}, valid)
@@ -47,7 +47,7 @@ func TestOpenNode(t *testing.T) {
 	for what, c := range map[string]struct {
 		files Files
 		host  string
-		want  string // in the error; "" is none
+		want  string // a substring of the error, or "" for success
 	}{
 		"right":              {right, "n1.example", ""},
 		"right, by address":  {right, "10.0.0.1", ""},
@@ -74,10 +74,10 @@ func TestOpenNode(t *testing.T) {
 	}
 }
 
-// An authority neither overwrites files nor issues what outlives it, and only the owner reads keys.
-// With several authorities in its file, it is the one with the key.
-func TestAuthority(t *testing.T) {
-	a, other := newAuthority(t), newAuthority(t)
+// A CA never overwrites files or issues certificates that outlive it, and only the owner can read
+// keys. Among several CA certificates, the one that matches the key is used.
+func TestCA(t *testing.T) {
+	a, other := newCA(t), newCA(t)
 	dir := t.TempDir()
 	files, err := a.Save(dir)
 	if err != nil {
@@ -114,9 +114,9 @@ func TestAuthority(t *testing.T) {
 	}
 }
 
-// New files come into force. Wrong ones do not, which the log says.
+// Valid new files take effect. Invalid ones are logged and ignored.
 func TestReload(t *testing.T) {
-	a := newAuthority(t)
+	a := newCA(t)
 	p, err := a.Node("n1", []string{"localhost"}, Days(1))
 	f := saved(t, a, p, err)
 	log := new(logtest.Buffer)

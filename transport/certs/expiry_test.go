@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// A node hears of the end of its certificate 30, 7 and 1 days before, and then; of one that lives for a day, in its last third.
+// Warnings escalate 30, 7 and 1 days before expiry, and at expiry. A one-day certificate warns only
+// in its last third.
 func TestExpiring(t *testing.T) {
 	if text, step := (*Credentials)(nil).Expiring(time.Now()); text != "" || step != 0 {
 		t.Error(text, step)

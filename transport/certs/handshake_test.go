@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// shakeHands connects a client with a server, and returns what either has against the other.
-func shakeHands(t *testing.T, server, client *tls.Config) (resumed bool, wrong string) {
+// handshake connects a client to a server and returns each side's error.
+func handshake(t *testing.T, server, client *tls.Config) (resumed bool, wrong string) {
 	t.Helper()
 	l, err := tls.Listen("tcp", "127.0.0.1:0", server)
 	if err != nil {
@@ -31,28 +31,29 @@ func shakeHands(t *testing.T, server, client *tls.Config) (resumed bool, wrong s
 		return false, "the client: " + err.Error()
 	}
 	defer c.Close()
-	_, _ = c.Read(make([]byte, 1)) // the server decides last, and ends the connection
+	_, _ = c.Read(make([]byte, 1)) // the server decides last, and closes the connection
 	if err := <-refused; err != nil {
 		return false, "the server: " + err.Error()
 	}
 	return c.ConnectionState().DidResume, ""
 }
 
-// TestRoles: which certificate makes whom a node, a client or neither, on both sides of a connection.
+// Each kind of certificate is accepted as a node, a client or neither, on both sides of a
+// connection.
 func TestRoles(t *testing.T) {
-	a, other := newAuthority(t), newAuthority(t)
+	a, other := newCA(t), newCA(t)
 	issue := func(by *CA, role string) *Credentials {
 		p, err := by.Client("n1", Days(1))
 		switch role {
 		case "node":
 			p, err = by.Node("n1", []string{"n1.example"}, Days(1))
-		case "server": // of something else
+		case "server": // an unrelated service
 			p, err = by.issue(&x509.Certificate{
 				Subject: pkix.Name{CommonName: "n1"}, DNSNames: []string{"n1.example"}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 			}, Days(1))
 		}
 		f := saved(t, by, p, err)
-		f.CA = saved(t, a, p, err).CA // everybody trusts a
+		f.CA = saved(t, a, p, err).CA // all sides trust a
 		c, err := OpenClient(nil, f)
 		if err != nil {
 			t.Fatal(err)
@@ -69,9 +70,9 @@ func TestRoles(t *testing.T) {
 	accept := &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) { return node.Accept(hello), nil }}
 	for who, c := range map[string]struct {
 		*Credentials
-		asNode, asClient string // what a node has against it; "" is nothing
-		server           string // what a node has against it that it calls
-		servesClients    string // and a client
+		asNode, asClient string // the accepting node's error, or ""
+		server           string // the error of a node that dials it
+		servesClients    string // the error of a client that dials it
 	}{
 		"a node":             {issue(a, "node"), "", "", "", ""},
 		"a client":           {issue(a, "client"), "not for a node", "", "incompatible key usage", "not valid for any names"},
@@ -89,24 +90,24 @@ func TestRoles(t *testing.T) {
 			"answers a node":             {pretends, node.CallNode(), c.server},
 			"answers a client as a node": {pretends, issue(a, "client").Call("n1.example"), c.servesClients},
 		} {
-			if _, wrong := shakeHands(t, is.server, is.client); (wrong == "") != (is.wrong == "") || !strings.Contains(wrong, is.wrong) {
+			if _, wrong := handshake(t, is.server, is.client); (wrong == "") != (is.wrong == "") || !strings.Contains(wrong, is.wrong) {
 				t.Errorf("%s %s: %q, not %q", who, what, wrong, is.wrong)
 			}
 		}
 	}
-	// A ticket would let a client in whose authority is not trusted any more.
+	// A session ticket would admit a client whose CA is no longer trusted.
 	again := issue(a, "client").Call("n1.example")
 	again.ClientSessionCache = tls.NewLRUClientSessionCache(1)
 	for range 2 {
-		if resumed, wrong := shakeHands(t, accept, again); resumed || wrong != "" {
+		if resumed, wrong := handshake(t, accept, again); resumed || wrong != "" {
 			t.Errorf("resumed: %t; %s", resumed, wrong)
 		}
 	}
 }
 
-// An authority vouches for nodes and clients, and for no other authority.
-func TestAuthorityOfAnAuthority(t *testing.T) {
-	a := newAuthority(t)
+// A CA can sign node and client certificates, but no intermediate CA.
+func TestNoIntermediateCA(t *testing.T) {
+	a := newCA(t)
 	key, err := newKey()
 	if err != nil {
 		t.Fatal(err)
@@ -127,6 +128,6 @@ func TestAuthorityOfAnAuthority(t *testing.T) {
 	p.Cert = append(p.Cert, between.Cert...)
 	if c, err := OpenNode(nil, saved(t, a, p, err), "n1", ""); err == nil {
 		c.Close()
-		t.Error("a node has a certificate of somebody for whom the authority has vouched")
+		t.Error("a certificate signed by an intermediate was accepted")
 	}
 }

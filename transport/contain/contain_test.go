@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// A panic ends its own connection, and the process continues. The log has the stack, but not each time.
+// A panic closes only its own connection. Stack traces are logged at a limited rate.
 func TestContain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer

@@ -27,7 +27,7 @@ import (
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-// A faulty backend panics if it is asked for the lock "bug", and when a client watches.
+// A faulty backend panics on the lock "bug" and on any watch.
 type faulty struct{ backend.Backend }
 
 func (b faulty) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
@@ -41,10 +41,10 @@ func (faulty) Watch(context.Context, string, fsm.Index) iter.Seq2[backend.Events
 	panic("a bug that this test has planted")
 }
 
-// A faultyNode has no keyspace, so that all its methods panic.
+// A faultyNode has no keyspace, so all its methods panic.
 type faultyNode struct{ etcd.Node }
 
-// In each protocol of the port, a panic ends the client's connection, or at least its request, and no other one.
+// In every protocol, a panic ends only that client's connection or request.
 func TestProtocols(t *testing.T) {
 	port, address := startServer(t)
 	ask := func(request string) string {
@@ -141,7 +141,7 @@ func TestProtocols(t *testing.T) {
 	}
 }
 
-// startServer serves all protocols of clients on a port.
+// startServer serves all client protocols on one port.
 func startServer(t *testing.T) (*transport.Port, string) {
 	port, err := transport.Listen("127.0.0.1:0", transport.Options{})
 	if err != nil {

@@ -11,14 +11,14 @@ import (
 	"github.com/lockd-io/lockd/transport/access/accesstest"
 )
 
-// callerWith returns a client with the rules of a policy.
+// callerWith returns a client with the given policy rules.
 func callerWith(t *testing.T, rules string) *access.Caller {
 	t.Helper()
 	guard := accesstest.Open(t, "identities:\n  - {name: me, tokens: ["+access.HashToken("me")+"], rules: ["+rules+"]}\n")
 	return guard.Caller("etcd", nil, nil).With("me")
 }
 
-// TestTransactionNeedsAllRights: each part of a transaction is checked, in both branches.
+// Every part of a transaction is checked, in both branches.
 func TestTransactionNeedsAllRights(t *testing.T) {
 	who := callerWith(t, "{prefix: mine, rights: [acquire]}, {prefix: seen, rights: [read]}")
 	get := func(key string) *pb.RequestOp {
@@ -50,11 +50,11 @@ func TestTransactionNeedsAllRights(t *testing.T) {
 		}
 	}
 	if check(who, "/etcdserverpb.KV/Txn", &pb.TxnRequest{Compare: []*pb.Compare{{Key: []byte("other")}}}) == nil {
-		t.Error("a key that may not be read is compared")
+		t.Error("an unreadable key was compared")
 	}
 }
 
-// TestRestrict: a command says which lock a client may not change, if the lock's keys are among those that he may.
+// A command names the barred lock if the client has rights on that lock's keys but not on the lock.
 func TestRestrict(t *testing.T) {
 	const both = ", rights: [acquire, release]}"
 	for _, c := range []struct{ rules, key, end, barred string }{
@@ -64,7 +64,7 @@ func TestRestrict(t *testing.T) {
 		{"{prefix: jobs/" + both, "jobs/6a", "", ""},
 		{"{prefix: jobs" + both, "jobs/6a", "", ""},
 		{"{prefix: jobs/6" + both, "jobs/6", "jobs/7", "jobs"},
-		{"{prefix: jobs/6" + both, "jobs/6/a/b", "jobs/6/a/c", "jobs"}, // has no key of it
+		{"{prefix: jobs/6" + both, "jobs/6/a/b", "jobs/6/a/c", "jobs"}, // covers none of its keys
 		{"{prefix: a/b/c" + both, "a/b/c", "a/b/d", "a/b"},
 		{"{prefix: jobs/, rights: [acquire]}, {prefix: jobs/6" + both, "jobs/6", "jobs/7", "jobs"},
 		{"{prefix: jobs/" + both, "jobs/", "jobs0", ""},
@@ -75,12 +75,12 @@ func TestRestrict(t *testing.T) {
 		}}
 		restrict(callerWith(t, c.rules), r)
 		if got := c.key[:r.Txn.Else[0].Barred]; got != c.barred {
-			t.Errorf("with %s, to delete %q to %q may not change %q, but %q", c.rules, c.key, c.end, got, c.barred)
+			t.Errorf("with %s, deleting %q to %q bars %q, want %q", c.rules, c.key, c.end, got, c.barred)
 		}
 	}
 }
 
-// TestOwnOnly: a command says in which locks a client may change only places of its own.
+// A command names the locks in which the client may change only its own entries.
 func TestOwnOnly(t *testing.T) {
 	const own, any = ", rights: [acquire]}", ", rights: [acquire, release]}"
 	for _, c := range []struct{ rules, key, end, own string }{
@@ -102,9 +102,9 @@ func TestOwnOnly(t *testing.T) {
 	}
 }
 
-// A client has sent a request through the gateway, and left before the request is looked at. Without a policy, it may do nothing on an encrypted port, and
-// the gateway's own connection, which is not, does not change that.
-func TestCallerWhoHasLeft(t *testing.T) {
+// A gateway client disconnects before its request is handled. Without a policy it has no rights on
+// an encrypted port, even though the gateway's own connection is plaintext.
+func TestDisconnectedCaller(t *testing.T) {
 	guard, err := access.Open(access.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -113,6 +113,6 @@ func TestCallerWhoHasLeft(t *testing.T) {
 	callers := &httpCallers{guard: guard}
 	ctx := metadata.NewIncomingContext(t.Context(), metadata.Pairs(callerKey, "7"))
 	if guard.CallerOf(callers.TagRPC(ctx, nil)).May(access.Acquire, "x") {
-		t.Error("nobody knows who it was, and it may lock")
+		t.Error("an unidentified caller may lock")
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 )
 
-// An uncontended lock and unlock of etcd's own library, with three nodes.
+// BenchmarkMutex measures an uncontended lock and unlock with etcd's client library on three nodes.
 func BenchmarkMutex(b *testing.B) {
 	nodes := startNodes(b, 3)
 	ctx := contextOf(b)

@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 )
 
-// Observers at other nodes see each leader in turn, with what it has proclaimed.
+// Observers on other nodes see each leader in turn, with its proclaimed values.
 func TestElection(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3)

@@ -8,12 +8,12 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// A history is a node whose changes a test makes, at the moment when they matter.
+// A history is a fake node whose changes the test controls.
 type history struct {
 	*keyspace.State
 	now    keyspace.Revision
-	onRead func() // is called after a read, before it returns
-	err    error  // of reads, if they fail
+	onRead func() // called after a read, before it returns
+	err    error  // makes reads fail
 }
 
 func (h *history) put(key string) {
@@ -54,8 +54,9 @@ func (h *history) KeyspaceEvents(ctx context.Context, from keyspace.Revision, ds
 	return dst, nil
 }
 
-// A change cannot be read now. Its watch must not hear that it has been told everything until then, or it would go on after it elsewhere.
-func TestProgressPromisesOnlyWhatWasTold(t *testing.T) {
+// While a change is unreadable, its watch must not get a progress notification past it, or the
+// client would resume after it on another node.
+func TestProgressCoversOnlyDeliveredChanges(t *testing.T) {
 	h := &history{State: keyspace.New()}
 	f := newFeed(h)
 	w := &watch{Interval: keyspace.Interval{Key: "k"}, reader: newReader()}
@@ -72,7 +73,7 @@ func TestProgressPromisesOnlyWhatWasTold(t *testing.T) {
 	}
 }
 
-// A change that comes while a watch reads the history is read next.
+// A change that arrives while a watch reads the history is read next.
 func TestFeedChangeDuringARead(t *testing.T) {
 	h := &history{State: keyspace.New()}
 	f := newFeed(h)
@@ -106,7 +107,7 @@ func TestFeedChangeDuringARead(t *testing.T) {
 	}
 }
 
-// Each watch is told of the changes of its keys, and of no others.
+// Each watch is notified of changes to its own keys only.
 func TestFeedIntervals(t *testing.T) {
 	h := &history{State: keyspace.New()}
 	f := newFeed(h)
@@ -136,7 +137,7 @@ func TestFeedIntervals(t *testing.T) {
 	}
 }
 
-// Once the node has stopped, each watch ends.
+// Every watch ends once the node has stopped.
 func TestFeedOfAStoppedNode(t *testing.T) {
 	t.Parallel()
 	node := startNodes(t, 1)[0]

@@ -21,7 +21,7 @@ import (
 	"github.com/lockd-io/lockd/transport/web"
 )
 
-// A webNode is a cluster of one node that serves etcd's API over HTTP.
+// A webNode is a single-node cluster that serves etcd's API over HTTP.
 type webNode struct {
 	*Server
 	gateway *Gateway
@@ -114,7 +114,7 @@ func TestGateway(t *testing.T) {
 	})
 }
 
-// send sends a request without a Content-Type, and returns the answer.
+// send sends a request without a Content-Type and returns the response.
 func (n *webNode) send(ctx context.Context, t testing.TB, method, path, body string, headers ...string) (int, string) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(ctx, method, n.url+path, strings.NewReader(body))
@@ -139,7 +139,7 @@ func (n *webNode) send(ctx context.Context, t testing.TB, method, path, body str
 	return a.StatusCode, string(text)
 }
 
-// FuzzGateway sends any body to any path. The answer comes, and is JSON or nothing.
+// FuzzGateway sends any body to any path. There is always a response, which is JSON or empty.
 func FuzzGateway(f *testing.F) {
 	n := startWeb(f)
 	paths := []string{"/v3/kv/range", "/v3/kv/put", "/v3/kv/deleterange", "/v3/kv/txn", "/v3/lease/grant", "/v3/lease/revoke",
@@ -164,7 +164,7 @@ func FuzzGateway(f *testing.F) {
 		target := paths[int(path)%len(paths)]
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
-		if n.gateway.Waits(target) { // it may wait for something that does not happen: its caller goes away
+		if n.gateway.Waits(target) { // it might block forever, so its caller disconnects
 			defer time.AfterFunc(20*time.Millisecond, cancel).Stop()
 		}
 		w := httptest.NewRecorder()

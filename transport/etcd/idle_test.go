@@ -53,7 +53,7 @@ func TestIdleWatches(t *testing.T) {
 	})
 }
 
-// No choice of intervals makes a change of other keys expensive.
+// No choice of intervals makes changes to other keys expensive.
 func TestSearchOfHostileIntervals(t *testing.T) {
 	t.Parallel()
 	const watches, visitsMax = 20_000, 100
@@ -83,7 +83,8 @@ func TestSearchOfHostileIntervals(t *testing.T) {
 	}
 }
 
-// A watch is woken once, until its reader has read the changes. One from a future revision finds none before that.
+// A watch is woken only once until its reader has read the changes. A watch from a future revision
+// finds no earlier ones.
 func TestWatchesAreWokenOnce(t *testing.T) {
 	h := &history{State: keyspace.New()}
 	f := newFeed(h)

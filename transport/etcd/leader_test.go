@@ -12,8 +12,8 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// Without a leader, streams end for those clients that need one, and requests end so that clients can try another
-// node. Watches of all others stay open.
+// Without a leader, requests fail so that clients can fail over, and streams that require a leader
+// end. Other watches stay open.
 func TestWithoutLeader(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3)
@@ -64,12 +64,12 @@ func TestWithoutLeader(t *testing.T) {
 	waitsTogether(t, last)
 }
 
-// waitsTogether checks that new watches that wait for a leader do not take turns: each may wait for half a
-// second, and thousands would take minutes.
+// waitsTogether checks that new watches wait for a leader concurrently. Each can wait half a
+// second, so thousands in sequence would take minutes.
 func waitsTogether(t *testing.T, n *testNode) {
 	t.Helper()
 	table := n.server.service.Usage
-	const many = 100 // more than the watches of an identity that may begin at a time
+	const many = 100 // more than one identity can start concurrently
 	n.server.startTimeout = time.Hour
 	before := table.Total(usage.Watches)
 	for range many {
@@ -80,7 +80,7 @@ func waitsTogether(t *testing.T, n *testNode) {
 	until(t, "watches that begin", func() bool { return table.Total(usage.Watches) == before+many })
 	began := make(chan struct{})
 	go func() {
-		for range 100 { // some may have been about to wait
+		for range 100 { // some might have been about to wait
 			time.Sleep(time.Millisecond)
 			gate := &table.Of("127.0.0.1").Opening
 			gate.Enter()

@@ -8,7 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// A stream renews many leases with few entries of the log. Those that have ended have TTL 0.
+// A stream renews many leases with few log entries. Expired leases get a TTL of 0.
 func TestKeepAliveOfManyLeases(t *testing.T) {
 	t.Parallel()
 	node := startNodes(t, 1)[0]
@@ -30,7 +30,7 @@ func TestKeepAliveOfManyLeases(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := s.CloseSend(); err != nil { // all are answered nevertheless
+	if err := s.CloseSend(); err != nil { // all still get a response
 		t.Fatal(err)
 	}
 	for id := int64(1); id <= leases; id++ {
@@ -50,7 +50,7 @@ func TestKeepAliveOfManyLeases(t *testing.T) {
 	}
 }
 
-// How long leases live, and which keys they have.
+// Leases report their TTL and their keys.
 func TestLeases(t *testing.T) {
 	t.Parallel()
 	ctx := contextOf(t)

@@ -16,7 +16,7 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// What is refused is refused with etcd's code and text, or one that names the limit, and changes nothing.
+// A rejected request has no effect, and gets etcd's code and message or one that names the limit.
 func TestRefusals(t *testing.T) {
 	t.Parallel()
 	c := dial(t, startNodes(t, 1)[0])
@@ -74,7 +74,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// A client that does not read what it watches delays nobody, and gets everything once it reads.
+// A client that does not read its watch delays no other client, and gets everything once it reads.
 func TestWatcherThatDoesNotRead(t *testing.T) {
 	t.Parallel()
 	node := startNodes(t, 1)[0]
@@ -88,7 +88,7 @@ func TestWatcherThatDoesNotRead(t *testing.T) {
 	c := dial(t, node)
 	seen := c.Watch(contextOf(t), "k", clientv3.WithCreatedNotify())
 	<-seen
-	const writes = 400 // more than the buffers of a connection take
+	const writes = 400 // more than a connection buffers
 	value := strings.Repeat("v", keyspace.ValueSizeMax)
 	for range writes {
 		put(t, c, "k", value)
@@ -103,7 +103,8 @@ func TestWatcherThatDoesNotRead(t *testing.T) {
 	}
 }
 
-// One connection has many streams, and one stream many watches; each change goes to those that want it.
+// With many streams per connection and many watches per stream, each change reaches the right
+// watches.
 func TestManyWatches(t *testing.T) {
 	t.Parallel()
 	node := startNodes(t, 1)[0]
@@ -139,7 +140,7 @@ func TestManyWatches(t *testing.T) {
 	until(t, "end of the other watches", func() bool { return node.server.Watches() == watches })
 }
 
-// Watches never take the place of renewals.
+// Watches never crowd out renewals.
 func TestStreamsForRenewals(t *testing.T) {
 	t.Parallel()
 	node := startNodes(t, 1)[0]

@@ -18,7 +18,7 @@ import (
 	"github.com/lockd-io/lockd/transport/agent"
 )
 
-// lease grants a lease with this id.
+// lease grants a lease with the given ID.
 func (n *webNode) lease(t *testing.T, id int64) {
 	t.Helper()
 	if _, err := n.LeaseGrant(t.Context(), &pb.LeaseGrantRequest{TTL: 600, ID: id}); err != nil {
@@ -26,7 +26,7 @@ func (n *webNode) lease(t *testing.T, id int64) {
 	}
 }
 
-// A call is one of Lock in the background.
+// A call is a Lock call running in the background.
 type call struct {
 	t      *testing.T
 	cancel func()
@@ -48,7 +48,7 @@ func (n *webNode) lock(t *testing.T, name string, lease int64) *call {
 	return c
 }
 
-// held waits until the call has the lock.
+// held waits until the call holds the lock.
 func (c *call) held() *v3lockpb.LockResponse {
 	c.t.Helper()
 	select {
@@ -78,7 +78,7 @@ func (c *call) refused() error {
 	}
 }
 
-// queue is the keys of a queue in its order.
+// queue returns a queue's keys in order.
 func (n *webNode) queue(t *testing.T, name string) (keys []string) {
 	t.Helper()
 	a, err := n.Range(t.Context(), &pb.RangeRequest{Key: []byte(name + "/"), RangeEnd: []byte(name + "0"), SortTarget: pb.RangeRequest_CREATE})
@@ -91,7 +91,7 @@ func (n *webNode) queue(t *testing.T, name string) (keys []string) {
 	return keys
 }
 
-// expect fails the test unless the queue of a is this key.
+// expect fails the test unless a's queue consists of key.
 func (n *webNode) expect(t *testing.T, key string) {
 	t.Helper()
 	if got := n.queue(t, "a"); !slices.Equal(got, []string{key}) {
@@ -115,7 +115,7 @@ func (n *webNode) unlock(t *testing.T, key string) {
 	}
 }
 
-// Callers of the service and clients of lockd are in one queue, and their tokens increase.
+// Lock service callers and native clients share one queue, and their tokens increase.
 func TestLockIsOneQueue(t *testing.T) {
 	t.Parallel()
 	n := startWeb(t)
@@ -149,8 +149,8 @@ func TestLockIsOneQueue(t *testing.T) {
 	}
 }
 
-// A caller who goes away leaves no place behind, nor the lease that was made for him.
-func TestLockOfACallerWhoGoes(t *testing.T) {
+// A caller that disconnects leaves behind neither its queue entry nor the lease granted for it.
+func TestLockCallerDisconnects(t *testing.T) {
 	t.Parallel()
 	n := startWeb(t)
 	n.lease(t, 1)
@@ -170,7 +170,7 @@ func TestLockOfACallerWhoGoes(t *testing.T) {
 	}
 }
 
-// A wait ends with its lease. etcd would go on waiting.
+// A wait ends with its lease. etcd would keep waiting.
 func TestLockWithoutItsLease(t *testing.T) {
 	t.Parallel()
 	n := startWeb(t)
@@ -187,8 +187,9 @@ func TestLockWithoutItsLease(t *testing.T) {
 	}
 }
 
-// A place was deleted while its caller waited, and made anew behind somebody else's. The wait ends: who has come between has the lock.
-func TestLockAfterItsPlaceWasLost(t *testing.T) {
+// A waiter's entry is deleted and recreated behind another client's. The wait fails, because that
+// client holds the lock.
+func TestLockAfterEntryIsLost(t *testing.T) {
 	t.Parallel()
 	n := startWeb(t)
 	for id := range int64(3) {
@@ -212,9 +213,9 @@ func TestLockAfterItsPlaceWasLost(t *testing.T) {
 	}
 }
 
-// A caller may ask again, after his connection broke or at two nodes at once. His calls share a place. Whichever
-// of them ends, the others have it, and it is never taken from who has the lock.
-func TestLockAskedSeveralTimes(t *testing.T) {
+// A caller can retry after a broken connection, or call two nodes concurrently. Its calls share one
+// entry, which survives the end of any one call and is never taken from the holder.
+func TestLockDuplicateCalls(t *testing.T) {
 	t.Parallel()
 	n := startWeb(t)
 	n.lease(t, 1)
@@ -243,8 +244,9 @@ func TestLockAskedSeveralTimes(t *testing.T) {
 	n.expect(t, "a/2")
 }
 
-// If one of several calls ends when it has not noticed yet that it was its turn, another has the lock by now.
-func TestLockOfTwoCallsAtItsTurn(t *testing.T) {
+// One of several calls ends just before it notices its turn, when another of them already holds the
+// lock.
+func TestLockDuplicateCallEndsAtItsTurn(t *testing.T) {
 	t.Parallel()
 	n := startWeb(t)
 	n.lease(t, 1)
@@ -256,7 +258,7 @@ func TestLockOfTwoCallsAtItsTurn(t *testing.T) {
 	if err := n.enter(t.Context(), second, ""); err != nil {
 		t.Fatal(err)
 	}
-	for second.ahead == nil { // it knows who is ahead, and its caller goes away
+	for second.ahead == nil { // until it knows its predecessor; then its caller disconnects
 		ctx, stop := context.WithTimeout(t.Context(), 10*time.Millisecond)
 		_ = n.awaitTurn(ctx, second)
 		stop()
@@ -267,7 +269,7 @@ func TestLockOfTwoCallsAtItsTurn(t *testing.T) {
 	n.expect(t, "a/2")
 }
 
-// A server that closes gives up the places of those who wait, while it can.
+// A closing server removes its waiters' entries while it still can.
 func TestLockAtShutdown(t *testing.T) {
 	t.Parallel()
 	n := startWeb(t)

@@ -7,7 +7,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// Patroni only uses the addresses of this list, as they are.
+// Patroni uses only the addresses in this list, verbatim.
 func TestMemberList(t *testing.T) {
 	t.Parallel()
 	node := startNodes(t, 1)[0]

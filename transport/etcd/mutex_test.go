@@ -12,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Clients of etcd and of lockd at different nodes increase a number, which only one may do at a time.
+// etcd and native clients on different nodes increment a counter under one lock.
 func TestMutexCounter(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3)
@@ -67,7 +67,7 @@ func native(t testing.TB, n *testNode) *lockapi.Client {
 	return c
 }
 
-// A lock that one kind of client holds, the other cannot have.
+// etcd and native clients exclude each other.
 func TestMutexExcludesOthers(t *testing.T) {
 	t.Parallel()
 	node := startNodes(t, 1)[0]
@@ -112,7 +112,7 @@ func TestMutexExcludesOthers(t *testing.T) {
 	}
 }
 
-// Whoever gives up waiting, or ends, leaves the queue.
+// A waiter that gives up or exits leaves the queue.
 func TestMutexWaitersLeave(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3)
@@ -145,7 +145,7 @@ func TestMutexWaitersLeave(t *testing.T) {
 	}
 }
 
-// waiters counts who waits for the lock "n".
+// waiters counts the waiters for the lock "n".
 func waiters(t testing.TB, n *testNode) int {
 	t.Helper()
 	v, err := n.Inspect(contextOf(t), backend.Query{Name: "n"})
@@ -158,13 +158,12 @@ func waiters(t testing.TB, n *testNode) int {
 	return len(v.Locks[0].Waiters)
 }
 
-// A client that waits for a lock does not notice that its node stops, and gets the lock when its holder has
-// vanished and his lease has ended.
+// A waiter survives its node stopping, and gets the lock once the vanished holder's lease expires.
 func TestMutexThroughFailures(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3)
 	ctx := contextOf(t)
-	holder := session(t, dial(t, nodes[0]), 15) // until all others watch
+	holder := session(t, dial(t, nodes[0]), 15) // long enough for all waiters to watch
 	if err := concurrency.NewMutex(holder, "n").Lock(ctx); err != nil {
 		t.Fatal(err)
 	}

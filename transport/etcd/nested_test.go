@@ -9,7 +9,8 @@ import (
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
-// keep is how Patroni keeps its leader key with a new lease: it makes it, unless another server has it.
+// keep moves a leader key to a new lease as Patroni does, creating it unless another server holds
+// it.
 func keep(ctx context.Context, t *testing.T, c *clientv3.Client, key, me string) (leads bool) {
 	t.Helper()
 	lease, err := c.Grant(ctx, 60)
@@ -49,13 +50,13 @@ func TestNestedTransaction(t *testing.T) {
 	}
 }
 
-// A hasty node has a key change after each of the first reads.
-type hasty struct {
+// A racingNode changes a key after each of the first few reads.
+type racingNode struct {
 	Node
 	changes []func()
 }
 
-func (h *hasty) ReadKeyspace(ctx context.Context, stale bool) (*keyspace.View, error) {
+func (h *racingNode) ReadKeyspace(ctx context.Context, stale bool) (*keyspace.View, error) {
 	view, err := h.Node.ReadKeyspace(ctx, stale)
 	if len(h.changes) > 0 {
 		h.changes[0]()
@@ -75,7 +76,7 @@ func TestNestedTransactionIsOneStep(t *testing.T) {
 			}
 		}
 	}
-	node.server.node = &hasty{node.server.node, []func(){put("b"), put("a"), put("b")}}
+	node.server.node = &racingNode{node.server.node, []func(){put("b"), put("a"), put("b")}}
 	if keep(ctx, t, c, "leader", "a") {
 		t.Error("a leads, by what was so a moment ago")
 	}

@@ -21,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// testTimeout bounds every wait of a test. Normally it is much longer than needed.
+// testTimeout bounds every wait in a test, with a large margin.
 const testTimeout = time.Minute
 
 // A testNode is a node with etcd's API on its port.
@@ -32,7 +32,7 @@ type testNode struct {
 	stop    func() error
 }
 
-// startNodes starts a cluster, which ends with the test.
+// startNodes starts a cluster that stops when the test ends.
 func startNodes(t testing.TB, n int) []*testNode {
 	t.Helper()
 	ports, join := make([]*transport.Port, n), make([]string, n)
@@ -63,11 +63,12 @@ func startNodes(t testing.TB, n int) []*testNode {
 	return nodes
 }
 
-// A patient node takes no request for too old. A node that stood still refuses what it reads for a while after, since clients may have sent
-// it again; but etcd's client repeats no change, and tests would fail on a busy machine. TestRequestsExpire has that rule.
-type patient struct{ *cluster.Node }
+// A noExpiry node never expires requests. A node that was paused rejects requests for a while
+// afterwards, since clients might have retried them. etcd's client does not retry writes, so tests
+// would fail on a busy host. TestRequestsExpire covers that rule.
+type noExpiry struct{ *cluster.Node }
 
-func (patient) Expiry() fsm.Instant { return 0 }
+func (noExpiry) Expiry() fsm.Instant { return 0 }
 
 func startNode(t testing.TB, port *transport.Port, c cluster.Config) *testNode {
 	t.Helper()
@@ -75,7 +76,7 @@ func startNode(t testing.TB, port *transport.Port, c cluster.Config) *testNode {
 	if err != nil {
 		t.Fatal(err)
 	}
-	svc, err := service.New(patient{node}, service.Options{Usage: port.Usage()})
+	svc, err := service.New(noExpiry{node}, service.Options{Usage: port.Usage()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,7 +105,7 @@ func contextOf(t testing.TB) context.Context {
 	return ctx
 }
 
-// dial returns a client of etcd.
+// dial returns an etcd client.
 func dial(t testing.TB, nodes ...*testNode) *clientv3.Client {
 	t.Helper()
 	c := clientv3.Config{Logger: zap.NewNop()}
@@ -119,7 +120,7 @@ func dial(t testing.TB, nodes ...*testNode) *clientv3.Client {
 	return client
 }
 
-// session returns a session of etcd's lock library, which ends with the test.
+// session returns a session from etcd's lock library that closes when the test ends.
 func session(t testing.TB, c *clientv3.Client, ttl int) *concurrency.Session {
 	t.Helper()
 	s, err := concurrency.NewSession(c, concurrency.WithTTL(ttl))
@@ -130,7 +131,7 @@ func session(t testing.TB, c *clientv3.Client, ttl int) *concurrency.Session {
 	return s
 }
 
-// until waits for a condition that another goroutine or node will fulfil.
+// until polls until a condition holds.
 func until(t testing.TB, what string, holds func() bool) {
 	t.Helper()
 	for end := time.Now().Add(testTimeout); !holds(); time.Sleep(5 * time.Millisecond) {

@@ -13,8 +13,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// TestReadsAreNotInTheLog: all clients wait for an entry of the log, so that reads would slow down everybody. A queue is an exception when
-// somebody asks about it for the first time: its holder gets a key.
+// Reads stay out of the log, where they would slow down all clients. The exception is the first
+// read of a queue, which creates its holder's placeholder key.
 func TestReadsAreNotInTheLog(t *testing.T) {
 	t.Parallel()
 	nodes, ctx := startNodes(t, 3), contextOf(t)
@@ -38,7 +38,7 @@ func TestReadsAreNotInTheLog(t *testing.T) {
 			t.Fatal(r, err)
 		}
 	}
-	// An entry may be due for other reasons, but not for each read.
+	// Other entries are possible, but not one per read.
 	const reads = 200
 	before := applied()
 	for range reads {
@@ -57,7 +57,7 @@ func appliedBy(t testing.TB, n *cluster.Node) fsm.Index {
 	return fsm.Index(s.AppliedIndex)
 }
 
-// A client that only reads sees also who holds a lock without a key of etcd's.
+// A read-only client also sees holders from other protocols.
 func TestReadsShowOtherHolders(t *testing.T) {
 	t.Parallel()
 	node, ctx := startNodes(t, 1)[0], contextOf(t)
@@ -66,7 +66,7 @@ func TestReadsShowOtherHolders(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close(ctx)
-	for range 2 { // when the lock was free in between, its queue is hidden again
+	for range 2 { // the queue is hidden again once the lock has been free
 		g, err := client.Mutex("job").Acquire(ctx)
 		if err != nil {
 			t.Fatal(err)
@@ -80,7 +80,7 @@ func TestReadsShowOtherHolders(t *testing.T) {
 	}
 }
 
-// TestLargeReadsTakeTurns: a read gives its slot to the one that waits, and ends with its client.
+// A large read yields its slot to a waiting one, and ends with its client.
 func TestLargeReadsTakeTurns(t *testing.T) {
 	slots := make(largeReads, 1)
 	first, second := largeRead{slots: slots}, largeRead{slots: slots}

@@ -11,10 +11,10 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
-// Two clients wait for a lock when their cluster is lost, each for the key before its own. The cluster that takes its place has none of
-// these keys, so that both would take themselves for the holder if they heard that theirs was deleted, and would wait for ever if
-// they heard nothing. Their watches end.
-func TestWaitersOfALostCluster(t *testing.T) {
+// Two clients are waiting for a lock, each on the key ahead of its own, when the cluster is lost.
+// The restored cluster has none of these keys. On a delete event both would consider themselves the
+// holder, and with no event they would wait forever, so their watches are canceled.
+func TestWaitersAfterRestore(t *testing.T) {
 	t.Parallel()
 	old := startNodes(t, 1)[0]
 	c, ctx := dial(t, old), contextOf(t)

@@ -23,7 +23,7 @@ import (
 	"github.com/lockd-io/lockd/transport/service"
 )
 
-// guardOf follows a policy in which the identity "me" has some rules, and so has anyone.
+// guardOf returns a guard for a policy with rules for the identity "me" and for anyone.
 func guardOf(t *testing.T, rules, anyone string) (guard *access.Guard, change func(rules, anyone string)) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "policy.yaml")
@@ -42,7 +42,7 @@ func guardOf(t *testing.T, rules, anyone string) (guard *access.Guard, change fu
 	return guard, change
 }
 
-// The number of a lease shows which locks it has: only to those who may read them all.
+// A lease's keys are visible only to clients that may read all of them.
 func TestKeysOfALease(t *testing.T) {
 	t.Parallel()
 	n := startNodes(t, 1)[0]
@@ -71,7 +71,7 @@ func TestKeysOfALease(t *testing.T) {
 	}
 }
 
-// An observing stream ends its client's rights when it has sent the first leader.
+// An observing stream revokes its client's rights after sending the first leader.
 type observing struct {
 	grpc.ServerStreamingServer[epb.LeaderResponse]
 	ctx  context.Context
@@ -85,8 +85,8 @@ func (o *observing) Send(r *epb.LeaderResponse) error {
 	return nil
 }
 
-// Who has lost the right to read an election is not told of the next leader.
-func TestObserveAfterTheRightsHaveEnded(t *testing.T) {
+// A client that has lost the right to read an election is not sent the next leader.
+func TestObserveAfterRightsRevoked(t *testing.T) {
 	t.Parallel()
 	n := startNodes(t, 1)[0]
 	guard, change := guardOf(t, "{prefix: e, rights: [read]}", "")
@@ -115,8 +115,9 @@ func TestObserveAfterTheRightsHaveEnded(t *testing.T) {
 	}
 }
 
-// A stream of renewals lasts for days. Who has lost all rights meanwhile keeps no lock by it.
-func TestRenewalAfterTheRightsHaveEnded(t *testing.T) {
+// A keep-alive stream lasts for days. A client that loses all rights meanwhile cannot keep its
+// locks through it.
+func TestRenewalAfterRightsRevoked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		guard, change := guardOf(t, "{prefix: a, rights: [acquire]}", "")
 		s := &Server{service: &service.Service{Guard: guard}}
@@ -133,11 +134,11 @@ func TestRenewalAfterTheRightsHaveEnded(t *testing.T) {
 		if err := s.receiveRenewals(r, to); !errors.Is(err, rpctypes.ErrGRPCPermissionDenied) || r.received != 2 {
 			t.Errorf("%d renewals: %v", r.received, err)
 		}
-		time.Sleep(time.Minute) // the renewal before is sent
+		time.Sleep(time.Minute) // until the previous renewal is sent
 	})
 }
 
-// A renewing is a stream with three renewals, before each of which something happens.
+// A renewing is a stream of three renewals, with a hook before each.
 type renewing struct {
 	pb.Lease_LeaseKeepAliveServer
 	ctx      context.Context
@@ -156,7 +157,7 @@ func (r *renewing) Recv() (*pb.LeaseKeepAliveRequest, error) {
 	return &pb.LeaseKeepAliveRequest{ID: int64(r.received)}, nil
 }
 
-// An expiring backend knows when a request that has just arrived becomes too old, and notes the commands that it gets.
+// An expiring backend has a fixed request expiry and records its commands.
 type expiring struct {
 	*mem.Backend
 	expires []fsm.Instant
@@ -167,7 +168,7 @@ func (*expiring) Expiry() fsm.Instant { return 4711 }
 func (e *expiring) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if c.Op == fsm.OpKeyspace {
 		e.expires = append(e.expires, c.Expires)
-		return fsm.Result{Status: fsm.StatusLimit}, nil // what it would answer does not matter
+		return fsm.Result{Status: fsm.StatusLimit}, nil // the result does not matter
 	}
 	return e.Backend.Do(ctx, c)
 }
@@ -177,7 +178,7 @@ func (e *expiring) Submit(c fsm.Command, respond func(fsm.Key, fsm.Result, error
 	respond(c.Key(), r, err)
 }
 
-// A request that changes something has no effect after its client has given up, who may have sent it again. Reads do no harm.
+// A write expires, because its client might have given up and retried. Reads are harmless.
 func TestRequestsExpire(t *testing.T) {
 	b := &expiring{Backend: mem.New()}
 	defer b.Close()
@@ -208,12 +209,13 @@ func TestRequestsExpire(t *testing.T) {
 	}
 }
 
-// Only a token is a password. Who sends none is told so, and does not take himself for somebody who has logged in.
+// Only a token is a valid password. An empty one fails, so that the client does not consider itself
+// logged in.
 func TestLoginNeedsAToken(t *testing.T) {
 	guard, _ := guardOf(t, "{prefix: a, rights: [acquire]}", "{prefix: public, rights: [read]}")
-	nobody := guard.Caller("etcd", nil, nil).Context(t.Context())
+	anonymous := guard.Caller("etcd", nil, nil).Context(t.Context())
 	for password, want := range map[string]error{"me": nil, "wrong": rpctypes.ErrGRPCAuthFailed, "": rpctypes.ErrGRPCAuthFailed} {
-		if _, err := (&Server{service: &service.Service{Guard: guard}}).Authenticate(nobody, &pb.AuthenticateRequest{Name: "x", Password: password}); !errors.Is(err, want) {
+		if _, err := (&Server{service: &service.Service{Guard: guard}}).Authenticate(anonymous, &pb.AuthenticateRequest{Name: "x", Password: password}); !errors.Is(err, want) {
 			t.Errorf("%q: %v", password, err)
 		}
 	}

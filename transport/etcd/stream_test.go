@@ -11,13 +11,13 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
 )
 
-// A lineReader reads an answer line by line while it is written.
+// A lineReader reads a streaming response line by line.
 type lineReader struct {
 	t    *testing.T
 	from *bufio.Scanner
 }
 
-// open sends a request whose answer does not end until the test does.
+// open sends a request whose response lasts until the test ends.
 func (n *webNode) open(t *testing.T, path, body string) *lineReader {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, n.url+path, strings.NewReader(encode(body)))
@@ -47,7 +47,7 @@ func (n *webNode) campaign(t *testing.T, lease int64, value string) {
 	}
 }
 
-// Each leader, and each of his values, is reported at once.
+// Each leader and each of its values is reported immediately.
 func TestObserve(t *testing.T) {
 	t.Parallel()
 	n := startWeb(t)
@@ -67,12 +67,12 @@ func TestObserve(t *testing.T) {
 	n.unlock(t, "e/1")
 	<-done
 	l.expect(`{"result":{"header":#5,"kv":{"key":"<e/2>","create_revision":"#3","mod_revision":"#3","version":"1","value":"<three>","lease":"2"}}}`)
-	n.unlock(t, "e/2") // nobody leads, which is not reported
+	n.unlock(t, "e/2") // there is no leader, which is not reported
 	n.campaign(t, 1, "four")
 	l.expect(`{"result":{"header":#7,"kv":{"key":"<e/1>","create_revision":"#7","mod_revision":"#7","version":"1","value":"<four>","lease":"1"}}}`)
 }
 
-// Who waits for a lock over HTTP, and closes the connection, does not wait any more.
+// An HTTP waiter that closes its connection stops waiting.
 func TestHangingUp(t *testing.T) {
 	t.Parallel()
 	n := startWeb(t)

@@ -19,9 +19,9 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// TestUnreadReplies: gRPC keeps the replies that a client does not take, even after their calls have
-// returned. They count for the client's identity, until it has taken them or the connection ends. Then its
-// next call is refused, with a reason.
+// gRPC buffers unread responses even after their calls have returned. They are charged to the
+// client's identity until it reads them or disconnects. Once over quota, its next call is rejected
+// with a reason.
 func TestUnreadReplies(t *testing.T) {
 	t.Parallel()
 	node := startNodes(t, 1)[0]
@@ -38,7 +38,7 @@ func TestUnreadReplies(t *testing.T) {
 	defer stop()
 	calls := 0
 	until(t, "refusal", func() bool {
-		for range 100 { // nobody receives
+		for range 100 { // never received
 			stream, err := greedy.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, "/etcdserverpb.KV/Range")
 			if err != nil || stream.SendMsg(ask) != nil || stream.CloseSend() != nil {
 				t.Fatal(err)
@@ -58,8 +58,8 @@ func TestUnreadReplies(t *testing.T) {
 	until(t, "end of what the connection had", func() bool { return node.server.service.Usage.Total(usage.UnreadBytes) == 0 })
 }
 
-// TestLargeUnreadReplies: a client cannot have more replies kept for it than its quota, even if it sends all
-// requests before it leaves any reply unread, or uses many connections.
+// A client cannot exceed its quota of buffered responses, even by sending all requests up front or
+// by using many connections.
 func TestLargeUnreadReplies(t *testing.T) {
 	t.Parallel()
 	node := startNodes(t, 1)[0]
@@ -89,7 +89,7 @@ func TestLargeUnreadReplies(t *testing.T) {
 		}
 	}
 	until(t, "call that has begun", func() bool { return node.server.service.Usage.Total(usage.Requests) >= len(calls) })
-	for _, stream := range calls { // nobody receives
+	for _, stream := range calls { // never received
 		if err := errors.Join(stream.SendMsg(ask), stream.CloseSend()); err != nil {
 			t.Fatal(err)
 		}
@@ -101,9 +101,9 @@ func TestLargeUnreadReplies(t *testing.T) {
 	put(t, good, "other", "v")
 }
 
-// A node has several copies of a large answer until that is encoded, for the JSON gateway as JSON. So few of them are
-// made at a time.
-func TestLargeAnswersTakeTurns(t *testing.T) {
+// A node has several copies of a large response until it is encoded (as JSON, for the gateway), so
+// it builds only a few at a time.
+func TestLargeResponsesTakeTurns(t *testing.T) {
 	t.Parallel()
 	node := startNodes(t, 1)[0]
 	client := dial(t, node)

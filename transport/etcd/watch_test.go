@@ -27,7 +27,7 @@ func put(t testing.TB, c *clientv3.Client, key, value string) int64 {
 	return r.Header.Revision
 }
 
-// changes reads so many changes of a watch, and prints them.
+// changes reads and formats n changes from a watch.
 func changes(t testing.TB, from clientv3.WatchChan, n int) string {
 	t.Helper()
 	var all []string
@@ -50,14 +50,14 @@ func changes(t testing.TB, from clientv3.WatchChan, n int) string {
 	return strings.Join(all, ", ")
 }
 
-// What a watch is told, for each way to ask.
+// Each watch option produces the right events.
 func TestWatchChanges(t *testing.T) {
 	t.Parallel()
 	c := dial(t, startNodes(t, 1)[0])
 	ctx := contextOf(t)
 	for i, w := range []struct {
 		what, key, want string
-		from            int64 // after the revision of the first change; 0 is now
+		from            int64 // relative to the first change; 0 means now
 		options         []clientv3.OpOption
 	}{
 		{"now", "a", "a=2, a, a=3", 0, nil},
@@ -103,7 +103,7 @@ func TestWatchChanges(t *testing.T) {
 	}
 }
 
-// A watch that begins while others change its key misses nothing, and is told nothing twice.
+// A watch that starts during concurrent writes sees every change exactly once.
 func TestWatchFromHistoryToLive(t *testing.T) {
 	t.Parallel()
 	node := startNodes(t, 1)[0]
@@ -131,7 +131,7 @@ func TestWatchFromHistoryToLive(t *testing.T) {
 	<-done
 }
 
-// stream opens a stream of watches, to use it step by step.
+// stream opens a raw watch stream.
 func stream(t testing.TB, n *testNode) pb.Watch_WatchClient {
 	t.Helper()
 	ctx, cancel := context.WithCancel(contextOf(t))
@@ -147,7 +147,7 @@ func create(r *pb.WatchCreateRequest) *pb.WatchRequest {
 	return &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: r}}
 }
 
-// What a stream answers to odd requests is what etcd answers.
+// A stream responds to unusual requests as etcd does.
 func TestWatchStream(t *testing.T) {
 	t.Parallel()
 	node := startNodes(t, 1)[0]
@@ -189,10 +189,10 @@ func TestWatchStream(t *testing.T) {
 			t.Errorf("%v: %s, not %s", c.request, got, c.want)
 		}
 	}
-	if err := s.Send(cancel(99)); err != nil { // has no answer
+	if err := s.Send(cancel(99)); err != nil { // gets no response
 		t.Fatal(err)
 	}
-	if err := s.CloseSend(); err != nil { // the watches go on
+	if err := s.CloseSend(); err != nil { // the watches continue
 		t.Fatal(err)
 	}
 	put(t, dial(t, node), "a", "1")
@@ -201,9 +201,9 @@ func TestWatchStream(t *testing.T) {
 	}
 }
 
-// A client that comes back after the history has gone on can still wait for a key to be deleted. It is told
-// if it may have missed anything else.
-func TestWatchAfterTheHistory(t *testing.T) {
+// A client that has fallen behind the history can still wait for a key's deletion. It is notified
+// if it might have missed anything else.
+func TestWatchAfterCompaction(t *testing.T) {
 	t.Parallel()
 	c := dial(t, startNodes(t, 1)[0])
 	ctx := contextOf(t)
@@ -247,14 +247,13 @@ func TestWatchAfterTheHistory(t *testing.T) {
 	}
 }
 
-// A watch without a revision begins after everything that was acknowledged, also at a node that does not know
-// that yet.
+// A watch without a revision starts after everything acknowledged, even on a lagging node.
 func TestWatchFromNowOn(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3)
 	clients := []*clientv3.Client{dial(t, nodes[0]), dial(t, nodes[1]), dial(t, nodes[2])}
 	for _, n := range nodes {
-		n.server.startTimeout = time.Minute // on a busy machine, a read may take longer than a client would wait
+		n.server.startTimeout = time.Minute // on a busy host, a read can exceed the usual timeout
 	}
 	for i := range 30 {
 		key := fmt.Sprint("k", i)
@@ -270,7 +269,7 @@ func TestWatchFromNowOn(t *testing.T) {
 	}
 }
 
-// A client that asks for it learns up to where it has all changes, and only after it got them.
+// A progress notification arrives only after the changes that it covers.
 func TestWatchProgress(t *testing.T) {
 	t.Parallel()
 	node := startNodes(t, 1)[0]

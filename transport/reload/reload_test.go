@@ -13,7 +13,8 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
 )
 
-// A good new file replaces the value. After a bad or a missing one the old value stays, which the log says once.
+// A valid new file replaces the value. An invalid or missing one keeps the old value and is logged
+// once.
 func TestValue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "f")
@@ -43,7 +44,7 @@ func TestValue(t *testing.T) {
 		steps := []struct {
 			change  func()
 			want    string
-			problem string // in the log; once
+			problem string // logged exactly once
 		}{
 			{func() {}, "one", ""},
 			{func() { write("three") }, "three", ""},
@@ -73,7 +74,8 @@ func TestValue(t *testing.T) {
 	})
 }
 
-// replaceUnnoticed replaces the content of a file by another one of the same length, and keeps its time, as some ways to deploy do.
+// replaceUnnoticed changes a file's content but keeps its size and mtime, as some deployment tools
+// do.
 func replaceUnnoticed(t *testing.T, file, text string) {
 	t.Helper()
 	before, err := os.Stat(file)

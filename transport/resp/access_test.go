@@ -13,7 +13,8 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// With a policy, a password is a token. An empty one is wrong, also for a client that may do something without.
+// With a policy, the password is a token. An empty one fails, even if anonymous clients have
+// rights.
 func TestLoginNeedsAToken(t *testing.T) {
 	text := "identities: [{name: me, tokens: [" + access.HashToken("me") + "], rules: []}]\nanyone: [{prefix: public, rights: [read]}]\n"
 	guard := accesstest.Open(t, text)
@@ -27,7 +28,7 @@ func TestLoginNeedsAToken(t *testing.T) {
 	}
 }
 
-// Neither WATCH nor a question for the token tells of a key that a client may not read, nor does a list.
+// WATCH, LOCKD.FENCE and KEYS reveal nothing about an unreadable key.
 func TestHiddenKeys(t *testing.T) {
 	b := mem.New()
 	t.Cleanup(func() { _ = b.Close() })
@@ -47,14 +48,14 @@ func TestHiddenKeys(t *testing.T) {
 			t.Errorf("%q: %s", lines, got)
 		}
 	}
-	// A script may go on. What it does with other keys depends on these alone.
+	// A script can continue, and its effect on other keys depends only on those.
 	if got := two.ask("EVAL \"redis.pcall('get', 'theirs') redis.call('get', 'mine') return redis.call('set', 'mine2', 'v')\" 0"); got != "+OK" {
 		t.Error(got)
 	}
 }
 
-// A client that may read a lock held by hand knows its value, which is therefore no proof: not even
-// for a program with the identity of the person who holds the lock.
+// Any reader knows the value of a manually held lock, so the value is no proof of ownership, even
+// for a program with the holder's identity.
 func TestLockByHand(t *testing.T) {
 	b := mem.New()
 	t.Cleanup(func() { _ = b.Close() })
@@ -77,7 +78,8 @@ func TestLockByHand(t *testing.T) {
 	}
 }
 
-// Every client that may lock a key can read its value. So that is no proof to end, extend or replace the lock of another identity.
+// Every client that may lock a key can read its value, so the value does not allow releasing,
+// extending or replacing another identity's lock.
 func TestLockOfAnotherIdentity(t *testing.T) {
 	b := mem.New()
 	t.Cleanup(func() { _ = b.Close() })
@@ -92,7 +94,7 @@ func TestLockOfAnotherIdentity(t *testing.T) {
 		return c.ask(line)
 	}
 	const free = `EVAL "if redis.call('get', 'x') == ARGV[1] then return redis.call('del', 'x') end return 0" 0 v`
-	for _, owner := range []string{"anna", "root"} { // who frees it at the end
+	for _, owner := range []string{"anna", "root"} { // the client that releases it
 		for _, step := range []struct{ who, line, want string }{
 			{"anna", "SET x v NX PX 60000", "+OK"},
 			{"ben", "GET x", `"v"`},
@@ -109,7 +111,7 @@ func TestLockOfAnotherIdentity(t *testing.T) {
 	}
 }
 
-// A hash with one field is a lock with one holder, as Redisson has it. One with more can be of several
+// A hash with one field is a Redisson lock with one holder. A hash with more can belong to several
 // clients, such as readers.
 func TestHashOfAnotherIdentity(t *testing.T) {
 	b := mem.New()
@@ -128,7 +130,7 @@ func TestHashOfAnotherIdentity(t *testing.T) {
 		{"anna", "HDEL x anna:1", ":1"},
 		{"ben", "HDEL x ben:1 mode", ":2"},
 
-		{"anna", "HSET x mode write anna:1:write 1", ":2"}, // one holder, who may read, too
+		{"anna", "HSET x mode write anna:1:write 1", ":2"}, // one holder, which can also read
 		{"ben", "DEL x mode", "-NOPERM"},
 		{"ben", "DEL x anna:1:write", "-NOPERM"},
 		{"ben", `EVAL "return redis.call('hset', 'x', 'mode', 'read', 'ben:1', 1)" 0`, "-NOPERM"},
@@ -137,7 +139,7 @@ func TestHashOfAnotherIdentity(t *testing.T) {
 		{"ben", "DEL x anna:1", "-NOPERM"},
 		{"anna", "DEL x anna:1", ":1"},
 
-		{"anna", "HSET x mode read anna:1 1", ":2"}, // other readers may join, which takes nothing from her
+		{"anna", "HSET x mode read anna:1 1", ":2"}, // other readers can join without affecting anna
 		{"ben", "DEL x mode", "-NOPERM"},
 		{"ben", "SET x mode", "-NOPERM"},
 		{"ben", "HSET x mode write", "-NOPERM"},
@@ -151,8 +153,8 @@ func TestHashOfAnotherIdentity(t *testing.T) {
 	}
 }
 
-// A client that has lost its right to a name can still release the lock that it holds there. (Two nodes, of
-// which only one has the new policy.)
+// A client that has lost its right to a name can still release its lock. The test uses two nodes,
+// only one of which has the new policy.
 func TestReleaseWithoutTheRight(t *testing.T) {
 	b := mem.New()
 	t.Cleanup(func() { _ = b.Close() })
@@ -175,7 +177,8 @@ func TestReleaseWithoutTheRight(t *testing.T) {
 	}
 }
 
-// For a release by script, the right to run scripts is enough, as docs/rights.md says, but not the right to read.
+// Releasing by script needs only the script right, as docs/rights.md says. The read right is not
+// enough.
 func TestReleaseByScriptAlone(t *testing.T) {
 	b := mem.New()
 	t.Cleanup(func() { _ = b.Close() })
@@ -224,7 +227,7 @@ func TestIdentityOfEarlierCommands(t *testing.T) {
 	waitFor(t, "RESET", func() bool { return onlyConn(s).who.Load().Identity() == "" })
 	close(b.release)
 	for _, want := range []string{"+OK", "+OK", `*["v" null]`, "+RESET"} {
-		if got := c.answer(); got != want {
+		if got := c.readReply(); got != want {
 			t.Errorf("%s, not %s", got, want)
 		}
 	}

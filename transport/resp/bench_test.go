@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// A lock and its release, of many clients with a connection each.
+// BenchmarkCycle measures acquire and release by many clients with one connection each.
 func BenchmarkCycle(b *testing.B) {
 	address := startServer(b, Options{})
 	b.SetParallelism(128)

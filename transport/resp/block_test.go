@@ -10,7 +10,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
-// awaits waits until clients wait for changes of keys.
+// awaits waits until the given number of clients are blocked on keys.
 func awaits(t *testing.T, s *Server, clients int) {
 	t.Helper()
 	waitFor(t, "clients to wait", func() bool {
@@ -24,7 +24,7 @@ func awaits(t *testing.T, s *Server, clients int) {
 	})
 }
 
-// A node that is told to stop does not wait for clients that wait for ever.
+// Shutdown does not wait for indefinitely blocked clients.
 func TestShutdownWithWaiters(t *testing.T) {
 	b := mem.New()
 	t.Cleanup(func() { _ = b.Close() })
@@ -39,17 +39,17 @@ func TestShutdownWithWaiters(t *testing.T) {
 	if err := s.Shutdown(ctx); err != nil {
 		t.Error(err)
 	}
-	if got := c.answer(); got != "closed" {
-		t.Errorf("the client is told %s", got)
+	if got := c.readReply(); got != "closed" {
+		t.Errorf("the client got %s", got)
 	}
 }
 
-// A client that sends a lot after BLPOP, and goes, is noticed although nobody reads what it sends.
+// A disconnect after BLPOP and a full pipeline is noticed, although the node has stopped reading.
 func TestFullPipelineThatWaits(t *testing.T) {
-	standstill(t, Options{}, func(t *testing.T, connect func() *talker) {
+	inBubble(t, Options{}, func(t *testing.T, connect func() *testClient) {
 		c := connect()
 		go func() { _, _ = c.Write([]byte("BLPOP queue 0\r\n" + strings.Repeat("PING\r\n", 2*pipelineMax))) }()
-		if got := c.answer(); got != "closed" {
+		if got := c.readReply(); got != "closed" {
 			t.Error(got)
 		}
 	})

@@ -7,7 +7,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// Clients cannot publish what others expect from nodes, whatever way they take.
+// Clients have no way to publish on channels reserved for nodes.
 func TestNodeChannels(t *testing.T) {
 	f := newFeed()
 	address := startServer(t, Options{Follow: f.follow})
@@ -29,16 +29,16 @@ func TestNodeChannels(t *testing.T) {
 		}
 	}
 
-	// Another node has let a client do that.
+	// Another node has let such a message through.
 	for _, channel := range channels {
 		c.ask("SUBSCRIBE " + channel)
 	}
 	c.ask("PSUBSCRIBE *")
 	c.ask("PSUBSCRIBE __key*")
 	for _, channel := range append(channels, "last") {
-		f.tell(fsm.Change{Kind: fsm.ChangeMessage, Name: channel, Owner: "text"})
+		f.send(fsm.Change{Kind: fsm.ChangeMessage, Name: channel, Owner: "text"})
 	}
-	if got, want := c.answer(), `*["pmessage" "*" "last" "text"]`; got != want {
+	if got, want := c.readReply(), `*["pmessage" "*" "last" "text"]`; got != want {
 		t.Errorf("%s, not %s", got, want)
 	}
 }

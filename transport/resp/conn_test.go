@@ -18,7 +18,7 @@ import (
 	"github.com/lockd-io/lockd/transport/service"
 )
 
-// A stalling backend executes writes only once it is released, as a cluster without a leader does.
+// A stalling backend holds writes until it is released, like a cluster without a leader.
 type stalling struct {
 	backend.Backend
 	arrived chan string // the first name of each write
@@ -47,11 +47,12 @@ func (b *stalling) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	return b.Backend.Do(ctx, c)
 }
 
-// Commands for different keys run at the same time, those for the same key one after the other, and all
-// replies come in the order of the commands. What comes after a command that waits for another one is read: it must not get old in the socket.
+// Commands on different keys run concurrently, commands on the same key run in order, and replies
+// keep command order. The node keeps reading behind a waiting command, so that input does not age
+// in the socket.
 func TestPipeline(t *testing.T) {
 	var b *stalling
-	standstillOver(t, func() backend.Backend { b = newStalling(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
+	inBubbleOver(t, func() backend.Backend { b = newStalling(); return b }, Options{}, func(t *testing.T, connect func() *testClient) {
 		c := connect()
 		if _, err := c.Write([]byte("SET a 1 NX\r\nSET b 1 NX\r\nPING\r\nSET a 2 NX\r\nGET b\r\nSET c 1 NX\r\n")); err != nil {
 			t.Fatal(err)
@@ -63,17 +64,17 @@ func TestPipeline(t *testing.T) {
 		}
 		close(b.release)
 		for _, want := range []string{"+OK", "+OK", "+PONG", "null", `"1"`, "+OK"} {
-			if got := c.answer(); got != want {
+			if got := c.readReply(); got != want {
 				t.Errorf("%s, not %s", got, want)
 			}
 		}
 	})
 }
 
-// A command that waits for another one is given up when that is, and not as much later.
+// A command behind a waiting one times out together with it, not a full timeout later.
 func TestPipelineThatWaits(t *testing.T) {
 	var b *stalling
-	standstillOver(t, func() backend.Backend { b = newStalling(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
+	inBubbleOver(t, func() backend.Backend { b = newStalling(); return b }, Options{}, func(t *testing.T, connect func() *testClient) {
 		c, began := connect(), time.Now()
 		if _, err := c.Write([]byte(strings.Repeat("APPEND a 1\r\n", 2*queuedMax))); err != nil {
 			t.Fatal(err)
@@ -81,7 +82,7 @@ func TestPipelineThatWaits(t *testing.T) {
 		time.Sleep(commandMax * 4 / 5)
 		b.release <- struct{}{}
 		answers := 0
-		for c.answer() != "closed" {
+		for c.readReply() != "closed" {
 			answers++
 		}
 		if answers == 0 || answers == 2*queuedMax {
@@ -93,7 +94,7 @@ func TestPipelineThatWaits(t *testing.T) {
 	})
 }
 
-// What has waited in the socket, because too much was unanswered, is as old as what was read before.
+// Input delayed by backpressure counts as being as old as the last command read.
 func TestBacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &clockBackend{Backend: mem.New(), expiry: 10}
@@ -106,10 +107,10 @@ func TestBacklog(t *testing.T) {
 			waited, later time.Duration
 			expiry, want  fsm.Instant
 		}{
-			{backlogMin, 0, 20, 20},     // the reading went on at once
-			{backlogMin + 1, 0, 30, 20}, // it had stopped at the one before
+			{backlogMin, 0, 20, 20},     // reading resumed immediately
+			{backlogMin + 1, 0, 30, 20}, // it had stopped at the previous command
 			{0, backlogTime / 2, 40, 20},
-			{backlogMin + 1, backlogTime, 50, 50}, // that is all read, and what has waited meanwhile is not older
+			{backlogMin + 1, backlogTime, 50, 50}, // the backlog is read, and later input does not inherit its age
 		} {
 			c.unread.waited = step.waited
 			c.unread.add(b.expiry)
@@ -132,8 +133,8 @@ type clockBackend struct {
 
 func (b *clockBackend) Expiry() fsm.Instant { return b.expiry }
 
-// A client whose command may have been executed or not gets no answer: null would be "somebody else has
-// it", and to some clients "you have it".
+// A command with an unknown outcome gets no reply: null would mean "not acquired" to most clients,
+// and "acquired" to some.
 func TestUnknownOutcome(t *testing.T) {
 	b := newStalling()
 	defer b.Close()
@@ -159,12 +160,12 @@ func TestUnknownOutcome(t *testing.T) {
 	if err := <-served; err != nil {
 		t.Error(err)
 	}
-	if first, then := c.answer(), c.answer(); first != "+PONG" || then != "closed" {
+	if first, then := c.readReply(), c.readReply(); first != "+PONG" || then != "closed" {
 		t.Errorf("%s, %s", first, then)
 	}
 }
 
-// Who does not read loses his connection, not the memory of the server, and does not hold up others.
+// A client that does not read is disconnected, without exhausting memory or delaying other clients.
 func TestSlowReader(t *testing.T) {
 	feed := newFeed()
 	address := startServer(t, Options{Follow: feed.follow})
@@ -173,15 +174,15 @@ func TestSlowReader(t *testing.T) {
 	quick.ask("SUBSCRIBE redisson_lock__channel:{last}")
 	name := "jobs:" + strings.Repeat("x", 500)
 	for range 200 {
-		feed.tell(slicesOf(fsm.Change{Kind: fsm.ChangeEnded, Name: name}, 256)...)
+		feed.send(slicesOf(fsm.Change{Kind: fsm.ChangeEnded, Name: name}, 256)...)
 	}
-	feed.tell(fsm.Change{Kind: fsm.ChangeEnded, Name: "last"})
-	if got := quick.answer(); !strings.Contains(got, "last") {
+	feed.send(fsm.Change{Kind: fsm.ChangeEnded, Name: "last"})
+	if got := quick.readReply(); !strings.Contains(got, "last") {
 		t.Error(got)
 	}
 	_ = slow.SetReadDeadline(time.Now().Add(time.Minute))
 	messages := 0
-	for slow.answer() != "closed" {
+	for slow.readReply() != "closed" {
 		messages++
 	}
 	if messages == 0 || messages >= 200*256 {
@@ -196,14 +197,14 @@ func slicesOf(c fsm.Change, n int) (all []fsm.Change) {
 	return all
 }
 
-// The lock of a client that has gone before it was granted is released: the client will ask again, and
-// would wait for itself until the deadline.
+// A lock granted to a disconnected client is released. Otherwise the client's retry would wait on
+// itself until the lock expires.
 func TestGoneClient(t *testing.T) {
 	for _, line := range []string{"SET a 1 NX", `EVAL "return redis.call('hset', KEYS[1], ARGV[1], 1)" 1 a me`} {
 		t.Run(line, func(t *testing.T) {
 			b, other := goneClient(t, line)
 			waitFor(t, "the lock to be free", func() bool { return other.ask("PTTL a") == ":-2" })
-			for range 2 { // who has found it taken is told
+			for range 2 { // clients that found it taken are notified
 				if channel := <-b.said; !strings.HasPrefix(channel, "redisson") {
 					t.Error(channel)
 				}
@@ -212,7 +213,7 @@ func TestGoneClient(t *testing.T) {
 	}
 }
 
-// A client that closes only its sending side after QUIT gets its replies, and keeps its lock.
+// A client that half-closes after QUIT gets its replies and keeps its lock.
 func TestQuitAndClosedSide(t *testing.T) {
 	b := newStalling()
 	t.Cleanup(func() { _ = b.Close() })
@@ -236,7 +237,7 @@ func TestQuitAndClosedSide(t *testing.T) {
 		return false
 	})
 	close(b.release)
-	if set, quit, end := c.answer(), c.answer(), c.answer(); set != "+OK" || quit != "+OK" || end != "closed" {
+	if set, quit, end := c.readReply(), c.readReply(), c.readReply(); set != "+OK" || quit != "+OK" || end != "closed" {
 		t.Errorf("%s, %s, %s", set, quit, end)
 	}
 	if got := dial(t, address).ask("EXISTS a"); got != ":1" {
@@ -244,7 +245,7 @@ func TestQuitAndClosedSide(t *testing.T) {
 	}
 }
 
-// What a client puts into a list is for others: a permit that it has released would be lost for ever.
+// An item pushed to a list stays there. Otherwise a released permit would be lost forever.
 func TestGoneClientReleases(t *testing.T) {
 	_, other := goneClient(t, "RPUSH a permit")
 	if got := other.ask("LPOP a"); got != `"permit"` {
@@ -252,8 +253,8 @@ func TestGoneClientReleases(t *testing.T) {
 	}
 }
 
-// goneClient has a client send a line, and go before it is executed.
-func goneClient(t *testing.T, line string) (b *stalling, other *talker) {
+// goneClient makes a client send a line and disconnect before it executes.
+func goneClient(t *testing.T, line string) (b *stalling, other *testClient) {
 	b = newStalling()
 	t.Cleanup(func() { _ = b.Close() })
 	s, address := serveBackend(t, b, Options{})
@@ -291,7 +292,7 @@ func waitFor(t *testing.T, what string, is func() bool) {
 	t.Fatal("waited too long for", what)
 }
 
-// Redis clients and sessions of lockd exclude each other, and neither can release what the other holds.
+// Redis clients and native sessions exclude each other, and neither can release the other's locks.
 func TestNativeHolder(t *testing.T) {
 	b := mem.New()
 	defer b.Close()

@@ -15,12 +15,12 @@ import (
 	"github.com/lockd-io/lockd/transport/service"
 )
 
-// A contended backend rejects the first write of the key "own", as if another node had changed it, and executes no
-// later one before it is released.
+// A contended backend rejects the first write to the key "own" as a conflict, and holds later
+// writes until it is released.
 type contended struct {
 	stalling
 	writes, reserved atomic.Int64
-	before           atomic.Pointer[func()] // called before the next list of keys, if it is not nil
+	before           atomic.Pointer[func()] // if set, called before the next key listing
 }
 
 func (b *contended) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
@@ -52,7 +52,7 @@ func (b *contended) Inspect(ctx context.Context, q backend.Query) (backend.View,
 	return v, err
 }
 
-// A client that may only read a key does not keep others from writing it, whatever it combines that with.
+// A client with read-only access to a key cannot delay its writers, whatever else its command does.
 func TestReaderDelaysNoWriter(t *testing.T) {
 	identity := func(name, rules string) string {
 		return "{name: " + name + ", tokens: [" + access.HashToken(name) + "], rules: [" + rules + "]}"
@@ -86,15 +86,15 @@ func TestReaderDelaysNoWriter(t *testing.T) {
 				t.Error("the key is reserved for the node of a client that may only read it")
 			}
 			close(b.release)
-			if got := reader.answer(); got != "+OK" {
+			if got := reader.readReply(); got != "+OK" {
 				t.Errorf("the reader: %s", got)
 			}
 		})
 	}
 }
 
-// What a script reads, and does not change, is true at one time, even if others change it meanwhile.
-func TestReadsAtOneTime(t *testing.T) {
+// A script's reads form a consistent snapshot, even under concurrent writes.
+func TestReadsAreConsistent(t *testing.T) {
 	for _, read := range []string{"redis.call('get', 'a')", "redis.call('mget', 'a', 'b')[1]"} {
 		b := &contended{stalling: *newStalling()}
 		b.Backend = mem.New()

@@ -8,7 +8,7 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/script"
 )
 
-// If no process for scripts can start, scripts fail with the reason, and everything else works.
+// If no worker can start, scripts fail with the reason and everything else works.
 func TestNoWorker(t *testing.T) {
 	c := dial(t, startServer(t, Options{StartWorker: func() (*script.Process, error) { return nil, errors.New("no more processes") }}))
 	for _, line := range []string{"EVAL \"return 1\" 0", "SCRIPT LOAD \"return 1\""} {
@@ -21,7 +21,7 @@ func TestNoWorker(t *testing.T) {
 	}
 }
 
-// In a transaction, a script sees what the commands before it have done, and the other way round.
+// Within a transaction, scripts and commands see each other's changes.
 func TestScriptInTransaction(t *testing.T) {
 	c := dial(t, startServer(t, Options{}))
 	c.ask("SET gone v PX 50000")

@@ -32,7 +32,7 @@ func TestSubscriptionsOfOneIdentity(t *testing.T) {
 		t.Run(c.command, func(t *testing.T) {
 			options := service.Options{Guard: accesstest.Open(t, policy)}
 			s, address := serveWith(t, mem.New(), options, Options{})
-			connect := func(identity string) *talker {
+			connect := func(identity string) *testClient {
 				client := dial(t, address)
 				client.ask("AUTH " + identity)
 				return client

@@ -15,16 +15,16 @@ import (
 	"github.com/lockd-io/lockd/transport/contain"
 )
 
-// A feed has the changes that a test tells.
+// A feed delivers the changes that a test sends.
 type feed struct{ changes chan []fsm.Change }
 
 func newFeed() *feed { return &feed{changes: make(chan []fsm.Change, 300)} }
 
 func (f *feed) follow() (Changes, error) { return f, nil }
-func (f *feed) tell(all ...fsm.Change)   { f.changes <- all }
+func (f *feed) send(all ...fsm.Change)   { f.changes <- all }
 func (f *feed) Close()                   {}
 
-// Next returns an error for an empty list: some changes were missed.
+// Next turns an empty batch into an error, which simulates missed changes.
 func (f *feed) Next(ctx context.Context, dst []fsm.Change) ([]fsm.Change, error) {
 	select {
 	case all := <-f.changes:
@@ -44,25 +44,25 @@ func TestReleaseChannels(t *testing.T) {
 	for _, channel := range []string{"redisson_lock__channel:{a}", "redisson_lock__channel:{said by its client}", "redisson_rwlock:{rw}", "jobs-release", mutexReleases} {
 		c.ask("SUBSCRIBE '" + channel + "'")
 	}
-	f.tell(fsm.Change{Kind: fsm.ChangeGranted, Name: "a"}, fsm.Change{Kind: fsm.ChangeEnded, Name: "a"})
-	f.tell(fsm.Change{Kind: fsm.ChangeEnded, Name: "said by its client", Reason: fsm.StatusOK, ByValue: true})
-	f.tell(fsm.Change{Kind: fsm.ChangeEnded, Name: "rw", Reason: fsm.StatusOK}) // of a client of HTTP without a session
-	f.tell(fsm.Change{Kind: fsm.ChangeEnded, Name: "jobs:1"})
-	f.tell(fsm.Change{Kind: fsm.ChangeEnded, Name: "@simple-redis-mutex:lock-" + "x", Owner: "me"})
+	f.send(fsm.Change{Kind: fsm.ChangeGranted, Name: "a"}, fsm.Change{Kind: fsm.ChangeEnded, Name: "a"})
+	f.send(fsm.Change{Kind: fsm.ChangeEnded, Name: "said by its client", Reason: fsm.StatusOK, ByValue: true})
+	f.send(fsm.Change{Kind: fsm.ChangeEnded, Name: "rw", Reason: fsm.StatusOK}) // by an HTTP client without a session
+	f.send(fsm.Change{Kind: fsm.ChangeEnded, Name: "jobs:1"})
+	f.send(fsm.Change{Kind: fsm.ChangeEnded, Name: "@simple-redis-mutex:lock-" + "x", Owner: "me"})
 	for _, want := range []string{
 		`*["message" "redisson_lock__channel:{a}" "0"]`,
 		`*["message" "redisson_rwlock:{rw}" "1"]`, // wakes all readers of a client
 		`*["message" "jobs-release" "jobs:1"]`,
 		`*["message" "` + mutexReleases + `" "{\"key\":\"@simple-redis-mutex:lock-x\",\"value\":\"me\"}"]`,
 	} {
-		if got := c.answer(); got != want {
+		if got := c.readReply(); got != want {
 			t.Errorf("%s, not %s", got, want)
 		}
 	}
 }
 
-// A connection that tracks keys is told once of what others change, not of its own changes, and of
-// everything if changes were missed.
+// A tracking connection is notified once of other clients' changes, not of its own, and of every
+// key if changes were missed.
 func TestTracking(t *testing.T) {
 	f := newFeed()
 	c := dial(t, startServer(t, Options{Follow: f.follow}))
@@ -70,13 +70,13 @@ func TestTracking(t *testing.T) {
 	c.ask("CLIENT TRACKING ON OPTOUT")
 	c.ask("SET a v NX")
 	c.ask("GET b")
-	f.tell(fsm.Change{Kind: fsm.ChangeGranted, Name: "a", Index: 1})
-	f.tell(fsm.Change{Kind: fsm.ChangeEnded, Name: "b", Index: 100}, fsm.Change{Kind: fsm.ChangeEnded, Name: "b", Index: 101})
-	if got := c.answer(); got != `>["invalidate" *["b"]]` {
+	f.send(fsm.Change{Kind: fsm.ChangeGranted, Name: "a", Index: 1})
+	f.send(fsm.Change{Kind: fsm.ChangeEnded, Name: "b", Index: 100}, fsm.Change{Kind: fsm.ChangeEnded, Name: "b", Index: 101})
+	if got := c.readReply(); got != `>["invalidate" *["b"]]` {
 		t.Error(got)
 	}
-	f.tell()
-	if got := c.answer(); got != `>["invalidate" *["a"]]` {
+	f.send()
+	if got := c.readReply(); got != `>["invalidate" *["a"]]` {
 		t.Error(got)
 	}
 	if got := c.ask("PING"); got != "+PONG" {
@@ -93,7 +93,7 @@ func onlyConn(s *Server) *conn {
 	return nil
 }
 
-// Without NOLOOP a connection is told of its own changes of what it has read.
+// Without NOLOOP, a connection is notified of its own changes to keys that it has read.
 func TestTrackingOwnChanges(t *testing.T) {
 	for options, want := range map[string]string{"": "k", " NOLOOP": "other"} {
 		f, b := newFeed(), mem.New()
@@ -113,15 +113,15 @@ func TestTrackingOwnChanges(t *testing.T) {
 			defer s.hub.mu.Unlock()
 			return s.hub.tracked["k"][by].running == 0
 		})
-		f.tell(fsm.Change{Kind: fsm.ChangeEnded, Name: "k", Index: now.Index - 1}, fsm.Change{Kind: fsm.ChangeEnded, Name: "other", Index: lastIndex - 1})
-		if got := c.answer(); got != fmt.Sprintf(`>["invalidate" *[%q]]`, want) {
+		f.send(fsm.Change{Kind: fsm.ChangeEnded, Name: "k", Index: now.Index - 1}, fsm.Change{Kind: fsm.ChangeEnded, Name: "other", Index: lastIndex - 1})
+		if got := c.readReply(); got != fmt.Sprintf(`>["invalidate" *[%q]]`, want) {
 			t.Errorf("%q: %s", options, got)
 		}
 	}
 }
 
-// A connection has so many channels and no more, and all connections together track so many locks.
-func TestNewsLimits(t *testing.T) {
+// Subscriptions per connection and tracked locks per node are limited.
+func TestNotificationLimits(t *testing.T) {
 	c := dial(t, startServer(t, Options{Follow: newFeed().follow}))
 	for i := range channelsMax {
 		c.ask(fmt.Sprintf("SUBSCRIBE %d-release", i))
@@ -146,7 +146,7 @@ func TestNewsLimits(t *testing.T) {
 	}
 }
 
-// A command that has waited for another one does not track keys for a connection that has ended that meanwhile.
+// A delayed command does not track keys if its connection has turned tracking off meanwhile.
 func TestTrackingEnds(t *testing.T) {
 	b := newStalling()
 	defer b.Close()
@@ -163,7 +163,7 @@ func TestTrackingEnds(t *testing.T) {
 	})
 	close(b.release)
 	for range 5 {
-		c.answer()
+		c.readReply()
 	}
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()

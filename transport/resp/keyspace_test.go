@@ -9,7 +9,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
-// A client that waits for keyspace events hears what has become of the key, whatever has changed it.
+// Keyspace events report what happened to a key, whichever protocol changed it.
 func TestKeyspaceEvents(t *testing.T) {
 	f := newFeed()
 	address := startServer(t, Options{Follow: f.follow})
@@ -42,25 +42,25 @@ func TestKeyspaceEvents(t *testing.T) {
 		{"the end of its session", []fsm.Change{{Index: 3, Name: "k", Kind: fsm.ChangeEnded, Session: 1, Reason: fsm.StatusSessionGone}}, []string{"expired"}},
 		{"missed changes", nil, []string{"del"}},
 	} {
-		f.tell(step.changes...)
+		f.send(step.changes...)
 		for _, want := range step.want {
-			if got := byKey.answer(); got != `*["message" "__keyspace@0__:k" "`+want+`"]` {
+			if got := byKey.readReply(); got != `*["message" "__keyspace@0__:k" "`+want+`"]` {
 				t.Errorf("%s: %s, not %s", step.what, got, want)
 			}
-			if got := byPattern.answer(); got != `*["pmessage" "__keyspace*:k" "__keyspace@0__:k" "`+want+`"]` {
+			if got := byPattern.readReply(); got != `*["pmessage" "__keyspace*:k" "__keyspace@0__:k" "`+want+`"]` {
 				t.Errorf("%s: %s, not %s", step.what, got, want)
 			}
 			if want != "expired" {
 				continue
 			}
-			if got := byEvent.answer(); got != `*["message" "__keyevent@0__:expired" "k"]` {
+			if got := byEvent.readReply(); got != `*["message" "__keyevent@0__:expired" "k"]` {
 				t.Errorf("%s: %s", step.what, got)
 			}
 		}
 	}
 }
 
-// A change is compared with the patterns that can be about its key, and with few others.
+// A change is compared with the patterns that can match its key, and with few others.
 func TestKeyspacePatterns(t *testing.T) {
 	f := newFeed()
 	s, address := serveBackend(t, mem.New(), Options{Follow: f.follow})
@@ -68,10 +68,10 @@ func TestKeyspacePatterns(t *testing.T) {
 	for _, pattern := range []string{"__keyspace@*__:job:1", "__keyspace*:1", "__keyspace@0__:job:*", "__keyspace@2__:*", "__key*", "__keyevent@?__:set", "*", "__keyspace@0__:job:[12]"} {
 		c.ask("PSUBSCRIBE " + pattern)
 	}
-	f.tell(fsm.Change{Name: "job:1", Kind: fsm.ChangeGranted}, fsm.Change{Name: "redis/2/job:2", Kind: fsm.ChangeEnded, Reason: fsm.StatusOK})
+	f.send(fsm.Change{Name: "job:1", Kind: fsm.ChangeGranted}, fsm.Change{Name: "redis/2/job:2", Kind: fsm.ChangeEnded, Reason: fsm.StatusOK})
 	got := make(map[string]int)
 	for range 9 {
-		got[c.answer()]++
+		got[c.readReply()]++
 	}
 	for _, want := range []string{
 		`"__keyspace@*__:job:1" "__keyspace@0__:job:1" "set"`, `"__keyspace*:1" "__keyspace@0__:job:1" "set"`, `"__keyspace@0__:job:*" "__keyspace@0__:job:1" "set"`,
@@ -99,8 +99,8 @@ func TestKeyspacePatterns(t *testing.T) {
 	})
 }
 
-// TestGreedyPatterns: one client can neither use up the patterns of a node, whatever they end with, nor have
-// a change compared with more of them than similarPatternsMax.
+// One client can neither exhaust a node's patterns, whatever their suffix, nor make a change be
+// compared with more than similarPatternsMax of them.
 func TestGreedyPatterns(t *testing.T) {
 	for _, end := range []string{"*", "*:set", "*:a:b"} {
 		k := newTopics()
@@ -122,7 +122,7 @@ func TestGreedyPatterns(t *testing.T) {
 	}
 }
 
-// TestPlainPatterns: the patterns of other channels, with which each release is compared, have the same limit.
+// Patterns for ordinary channels, which every release is compared with, have the same limit.
 func TestPlainPatterns(t *testing.T) {
 	s, address := serveBackend(t, mem.New(), Options{})
 	c := dial(t, address)
@@ -155,10 +155,10 @@ func TestPatternsWithManyColons(t *testing.T) {
 	f := newFeed()
 	c := dial(t, startServer(t, Options{Follow: f.follow}))
 	c.ask("PSUBSCRIBE __keyspace*:a:b:c:d:e:f")
-	f.tell(fsm.Change{Name: "x:b:c:d:e:f", Kind: fsm.ChangeGranted}, fsm.Change{Name: "a:b:c:d:e:f", Kind: fsm.ChangeGranted})
-	f.tell() // changes were missed
+	f.send(fsm.Change{Name: "x:b:c:d:e:f", Kind: fsm.ChangeGranted}, fsm.Change{Name: "a:b:c:d:e:f", Kind: fsm.ChangeGranted})
+	f.send() // changes were missed
 	for _, want := range []string{"set", "del"} {
-		if got := c.answer(); got != `*["pmessage" "__keyspace*:a:b:c:d:e:f" "__keyspace@0__:a:b:c:d:e:f" "`+want+`"]` {
+		if got := c.readReply(); got != `*["pmessage" "__keyspace*:a:b:c:d:e:f" "__keyspace@0__:a:b:c:d:e:f" "`+want+`"]` {
 			t.Errorf("%s, not %s", got, want)
 		}
 	}

@@ -10,10 +10,10 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
-// Programs write "for ever" as a very long time. A span that overflows would end the lock that the
-// client has just extended, or end it at once. Some years are kept as they are.
+// Programs express "forever" as a huge TTL. An overflow would expire the lock that the client has
+// just extended. A TTL of a few years is kept unchanged.
 func TestVeryLongTimes(t *testing.T) {
-	standstill(t, Options{}, func(t *testing.T, connect func() *talker) {
+	inBubble(t, Options{}, func(t *testing.T, connect func() *testClient) {
 		c := connect()
 		for _, line := range []string{
 			"set k v nx px 18446744073710", "set k v xx ex 9999999999", "expire k 9999999999", "pexpire k 9223372036855",
@@ -32,8 +32,8 @@ func TestVeryLongTimes(t *testing.T) {
 	})
 }
 
-// A client that sends its last command and then closes its side of the connection still reads the answer.
-// It is not told that it has a lock which was taken back.
+// A client that half-closes after its last command still reads the reply, which never reports a
+// lock that was rolled back.
 func TestHalfClosed(t *testing.T) {
 	b := newStalling()
 	defer b.Close()
@@ -55,18 +55,18 @@ func TestHalfClosed(t *testing.T) {
 		return false
 	})
 	close(b.release)
-	told, held := c.answer(), dial(t, address).ask("EXISTS a")
+	told, held := c.readReply(), dial(t, address).ask("EXISTS a")
 	if told == "+OK" && held != ":1" {
-		t.Errorf("it is told %s, but the lock is not held (%s)", told, held)
+		t.Errorf("the reply is %s, but the lock is not held (%s)", told, held)
 	}
 }
 
-// What simple-redis-mutex takes for the fencing token of a lock is greater than that of every earlier
-// holder, whichever connection its commands come over, and whether earlier ones asked for theirs or not.
+// simple-redis-mutex's fencing token is higher than every earlier holder's, whichever connection it
+// uses, and whether or not earlier holders requested theirs.
 func TestCounter(t *testing.T) {
 	address := startServer(t, Options{})
 	one, two := dial(t, address), dial(t, address)
-	counter := func(c *talker) int {
+	counter := func(c *testClient) int {
 		t.Helper()
 		n, err := strconv.Atoi(strings.TrimPrefix(c.ask("incr counter"), ":"))
 		if err != nil {
@@ -84,12 +84,12 @@ func TestCounter(t *testing.T) {
 	}
 }
 
-// A lateBackend is a node that was stopped: whatever it reads is too old.
+// A lateBackend simulates a paused node: every command that it reads has expired.
 type lateBackend struct{ *mem.Backend }
 
 func (lateBackend) Expiry() fsm.Instant { return 1 }
 
-// A command that its node has kept for too long is not executed, and the client is told so.
+// An expired command does not execute, and the client gets an error.
 func TestLateCommand(t *testing.T) {
 	b := mem.New()
 	t.Cleanup(func() { _ = b.Close() })

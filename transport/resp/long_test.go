@@ -17,11 +17,11 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/script/scripttest"
 )
 
-// longTime is less than any limit for a single script.
+// longTime is below every limit for a single script.
 const longTime = 40 * time.Millisecond
 
-// scriptsTaking returns workers for which each script takes a time, and how many have run. A script with
-// arguments returns the value of its first key.
+// scriptsTaking returns options for workers in which each script takes a fixed time, and a counter
+// of runs. A script with arguments returns its first key's value.
 func scriptsTaking(took time.Duration) (Options, *atomic.Int64) {
 	run := new(atomic.Int64)
 	return Options{StartWorker: func() (*script.Process, error) {
@@ -46,11 +46,11 @@ func scriptsTaking(took time.Duration) (Options, *atomic.Int64) {
 
 const longScript = `EVAL "return nil" 1 k` + "\r\n"
 
-// An identity whose scripts take long, but less than the limits, keeps others from a key for a short time,
-// from however many connections it sends them.
-func TestLongScriptsLoseTheirPlaces(t *testing.T) {
+// An identity with long scripts that stay within the limits blocks a key only briefly, however many
+// connections it uses.
+func TestLongScriptsLeaveQueues(t *testing.T) {
 	o, run := scriptsTaking(longTime)
-	standstill(t, o, func(t *testing.T, connect func() *talker) {
+	inBubble(t, o, func(t *testing.T, connect func() *testClient) {
 		for range 20 {
 			c := connect()
 			go func() { _, _ = io.Copy(io.Discard, c.from) }()
@@ -67,14 +67,14 @@ func TestLongScriptsLoseTheirPlaces(t *testing.T) {
 	})
 }
 
-// A command is not committed later because of long scripts that have arrived after it.
+// Long scripts do not delay the commit of a command that arrived before them.
 func TestLongScriptsEndRound(t *testing.T) {
 	o, run := scriptsTaking(longTime)
 	b := new(gated)
-	standstillOver(t, func() backend.Backend {
+	inBubbleOver(t, func() backend.Backend {
 		b.Backend, b.gate = mem.New(), make(chan struct{})
 		return b
-	}, o, func(t *testing.T, connect func() *talker) {
+	}, o, func(t *testing.T, connect func() *testClient) {
 		first, second, long := connect(), connect(), connect()
 		_, _ = first.Write([]byte("INCR k\r\n"))
 		synctest.Wait()
@@ -84,7 +84,7 @@ func TestLongScriptsEndRound(t *testing.T) {
 		_, _ = long.Write([]byte(strings.Repeat(longScript, queuedMax)))
 		synctest.Wait()
 		close(b.gate)
-		if one, two := first.answer(), second.answer(); one != ":1" || two != ":2" {
+		if one, two := first.readReply(), second.readReply(); one != ":1" || two != ":2" {
 			t.Error(one, two)
 		}
 		if n := run.Load(); n > 2 {
@@ -93,10 +93,10 @@ func TestLongScriptsEndRound(t *testing.T) {
 	})
 }
 
-// A transaction keeps others from a key no longer than a single script does, however short its scripts are.
-func TestLongTransactionsLoseTheirPlaces(t *testing.T) {
+// A transaction blocks a key no longer than a single script can, however short its scripts are.
+func TestLongTransactionsLeaveQueues(t *testing.T) {
 	o, _ := scriptsTaking(1500 * time.Microsecond)
-	standstill(t, o, func(t *testing.T, connect func() *talker) {
+	inBubble(t, o, func(t *testing.T, connect func() *testClient) {
 		for range 20 {
 			c := connect()
 			go func() { _, _ = io.Copy(io.Discard, c.from) }()
@@ -110,11 +110,11 @@ func TestLongTransactionsLoseTheirPlaces(t *testing.T) {
 	})
 }
 
-// Scripts without keys keep nobody from one. So, however long they take, other scripts of their identity keep
-// their places.
-func TestScriptsWithoutKeysCostNoPlaces(t *testing.T) {
+// Scripts without keys block no key queue, so however long they take, their identity's other
+// scripts can still queue.
+func TestKeylessScriptsCostNoQueueBudget(t *testing.T) {
 	o, _ := scriptsTaking(longTime)
-	standstill(t, o, func(t *testing.T, connect func() *talker) {
+	inBubble(t, o, func(t *testing.T, connect func() *testClient) {
 		monitor, c := connect(), connect()
 		for range 100 {
 			monitor.ask(`EVAL "return nil" 0`)
@@ -123,20 +123,20 @@ func TestScriptsWithoutKeysCostNoPlaces(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i := range 5 {
-			if got := c.answer(); got != "null" {
+			if got := c.readReply(); got != "null" {
 				t.Errorf("script %d: %s", i, got)
 			}
 		}
 	})
 }
 
-// A script that must give up its place, because its identity's scripts take too long, runs nevertheless if its
-// connection has already sent others for the same key. All take effect in the order in which they were sent.
+// A script that must leave its key queue, because its identity's scripts take too long, still runs
+// if its connection has pipelined more for the same key. All take effect in order.
 func TestPipelinedLongScripts(t *testing.T) {
 	o, _ := scriptsTaking(longTime)
-	standstill(t, o, func(t *testing.T, connect func() *talker) {
+	inBubble(t, o, func(t *testing.T, connect func() *testClient) {
 		c := connect()
-		for range 24 { // each runs twice: that is nearly as long as they may keep others waiting
+		for range 24 { // each runs twice, which nearly exhausts the budget
 			c.ask(strings.TrimSpace(longScript))
 		}
 		const pairs = queuedMax / 2
@@ -144,7 +144,7 @@ func TestPipelinedLongScripts(t *testing.T) {
 			_, _ = c.Write([]byte(strings.Repeat("INCR k\r\nEVAL \"return redis.call('get', KEYS[1])\" 1 k value\r\n", pairs)))
 		}()
 		for i := range pairs {
-			if number, reply := c.answer(), c.answer(); number != fmt.Sprint(":", i+1) || reply != fmt.Sprintf("%q", fmt.Sprint(i+1)) {
+			if number, reply := c.readReply(), c.readReply(); number != fmt.Sprint(":", i+1) || reply != fmt.Sprintf("%q", fmt.Sprint(i+1)) {
 				t.Fatalf("pair %d: %s, %s", i, number, reply)
 			}
 		}

@@ -12,14 +12,14 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
-// A clustered backend says that it is a node of a cluster.
+// A clustered backend pretends to be a cluster node.
 type clustered struct {
 	*mem.Backend
 	mu      sync.Mutex
 	status  admin.Status
 	changed chan struct{}
-	silent  bool          // the leader does not answer
-	takes   time.Duration // to tell the status
+	silent  bool          // the leader does not respond
+	takes   time.Duration // how long Status takes
 }
 
 func (b *clustered) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
@@ -51,7 +51,8 @@ func (b *clustered) set(node, leader string) {
 	b.changed = make(chan struct{})
 }
 
-// Clients of Redis Cluster and of Sentinel are told who leads, also by a node that knows no leader, or is no member any more.
+// Redis Cluster and Sentinel clients get a master, even from a node that knows no leader or is no
+// longer a member.
 func TestMembers(t *testing.T) {
 	b := &clustered{Backend: mem.New(), changed: make(chan struct{}), status: admin.Status{Nodes: []admin.NodeStatus{{ID: "a", Address: "10.0.0.1:7600"}, {ID: "b", Address: "10.0.0.2:7601"}}}}
 	defer b.Close()
@@ -73,7 +74,8 @@ func TestMembers(t *testing.T) {
 	}
 }
 
-// A client that has lost the leader is not sent back to it, though this node has not noticed yet.
+// A client that has lost the leader is not sent back to it, even before this node notices the
+// failure.
 func TestDeadLeaderIsNoMaster(t *testing.T) {
 	b := &clustered{Backend: mem.New(), changed: make(chan struct{}), silent: true, status: admin.Status{Node: "a", Leader: "b", Nodes: []admin.NodeStatus{{ID: "a", Address: "10.0.0.1:7600"}, {ID: "b", Address: "10.0.0.2:7601"}}}}
 	defer b.Close()
@@ -86,7 +88,8 @@ func TestDeadLeaderIsNoMaster(t *testing.T) {
 	}
 }
 
-// TestOtherMasters: a client can ask for any name, and a node keeps none of them: they would be announced to all other clients.
+// A node does not remember the master names that clients ask for, which would be announced to all
+// other clients.
 func TestOtherMasters(t *testing.T) {
 	b := &clustered{Backend: mem.New(), changed: make(chan struct{}), status: admin.Status{Node: "a", Leader: "a", Nodes: []admin.NodeStatus{{ID: "a", Address: "10.0.0.1:7600"}}}}
 	defer b.Close()
@@ -111,7 +114,7 @@ func TestSwitchMaster(t *testing.T) {
 	c := dial(t, address)
 	c.ask("subscribe " + switchMaster)
 	b.set("a", "b")
-	if got, want := c.answer(), `*["message" "+switch-master" "mymaster 10.0.0.1 7600 10.0.0.2 7601"]`; got != want {
+	if got, want := c.readReply(), `*["message" "+switch-master" "mymaster 10.0.0.1 7600 10.0.0.2 7601"]`; got != want {
 		t.Errorf("%s, not %s", got, want)
 	}
 }

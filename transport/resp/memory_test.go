@@ -15,7 +15,7 @@ import (
 	"github.com/lockd-io/lockd/transport/service"
 )
 
-// A node stops reading from a client that sends large commands and does not read the answers.
+// A node stops reading from a client that sends large commands and does not read the replies.
 func TestLargeCommands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := mem.New()
@@ -32,7 +32,7 @@ func TestLargeCommands(t *testing.T) {
 		if _, err := client.Write([]byte("*2\r\n$6\r\nEXISTS\r\n$1\r\nk\r\n")); err != nil {
 			t.Fatal(err)
 		}
-		synctest.Wait() // another goroutine than that which reads is writing now
+		synctest.Wait() // a goroutine other than the reader is now writing
 		go func() {
 			for range pipelineMax {
 				if _, err := client.Write([]byte(encode([]string{"ECHO", text}))); err != nil {
@@ -56,9 +56,9 @@ func TestLargeCommands(t *testing.T) {
 	})
 }
 
-// A command that is done needs no memory while its answer waits for that of an earlier one. Only the answer counts then.
+// A finished command retains only its reply while that waits for an earlier one.
 func TestLargeCommandsThatAreDone(t *testing.T) {
-	standstillOver(t, func() backend.Backend { return newStalling() }, Options{}, func(t *testing.T, connect func() *talker) {
+	inBubbleOver(t, func() backend.Backend { return newStalling() }, Options{}, func(t *testing.T, connect func() *testClient) {
 		c := connect()
 		send := func(words ...string) {
 			if _, err := c.Write([]byte(encode(words))); err != nil {
@@ -83,10 +83,10 @@ func TestLargeCommandsThatAreDone(t *testing.T) {
 	})
 }
 
-// Transactions count until they are answered, like other commands: a client cannot keep any number of them at a
-// node by having them wait.
+// Like other commands, transactions are charged until they have a reply, so a client cannot pile
+// them up by making them wait.
 func TestLargeTransactionsThatWait(t *testing.T) {
-	standstillOver(t, func() backend.Backend { return newStalling() }, Options{}, func(t *testing.T, connect func() *talker) {
+	inBubbleOver(t, func() backend.Backend { return newStalling() }, Options{}, func(t *testing.T, connect func() *testClient) {
 		c, text, sent := connect(), strings.Repeat("x", commandSizeMax/2), atomic.Int64{}
 		go func() { _, _ = io.Copy(io.Discard, c) }()
 		go func() {

@@ -17,7 +17,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
-// A command could depend on any earlier one of its connection if its keys are not known.
+// A command with undeclared keys is ordered after all earlier commands of its connection.
 func TestUndeclaredKeysInOrder(t *testing.T) {
 	const acquire = `EVAL "return redis.call('set', ARGV[1], 'me', 'nx')" 0 lock`
 	const release = `EVAL "return redis.call('del', ARGV[1])" 0 lock`
@@ -37,7 +37,7 @@ func TestUndeclaredKeysInOrder(t *testing.T) {
 	} {
 		t.Run(c.lines, func(t *testing.T) {
 			var b *stalling
-			standstillOver(t, func() backend.Backend { b = newStalling(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
+			inBubbleOver(t, func() backend.Backend { b = newStalling(); return b }, Options{}, func(t *testing.T, connect func() *testClient) {
 				client := connect()
 				go func() { _, _ = client.Write([]byte(strings.ReplaceAll(c.lines, "\n", "\r\n") + "\r\n")) }()
 				synctest.Wait()
@@ -51,7 +51,7 @@ func TestUndeclaredKeysInOrder(t *testing.T) {
 				close(b.release)
 				var got []string
 				for range strings.Count(c.lines, "\n") + 1 {
-					got = append(got, client.answer())
+					got = append(got, client.readReply())
 				}
 				if got := strings.Join(got, " "); got != c.want {
 					t.Errorf("%s\nnot %s", got, c.want)
@@ -61,13 +61,13 @@ func TestUndeclaredKeysInOrder(t *testing.T) {
 	}
 }
 
-// A renewal or a release that waits for a slow command of its connection has its effect. But if the client has
-// disconnected, it may hold the lock again through another node, and the release must not end that.
+// A renewal or release behind a slow command takes effect. If the client has disconnected, however,
+// it might have reacquired the lock through another node, and the release must not free it.
 func TestBehindSlowCommand(t *testing.T) {
 	for _, gone := range []bool{false, true} {
 		t.Run(fmt.Sprint("gone=", gone), func(t *testing.T) {
 			var b *withholding
-			standstillOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
+			inBubbleOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{}, func(t *testing.T, connect func() *testClient) {
 				c, other := connect(), connect()
 				other.ask("SET extended me PX 9000")
 				other.ask("SET released me")
@@ -87,7 +87,7 @@ func TestBehindSlowCommand(t *testing.T) {
 					return
 				}
 				for _, want := range []string{":0", ":1", ":1"} {
-					if got := c.answer(); got != want {
+					if got := c.readReply(); got != want {
 						t.Errorf("%s, not %s", got, want)
 					}
 				}
@@ -96,7 +96,7 @@ func TestBehindSlowCommand(t *testing.T) {
 	}
 }
 
-// A paused backend is that of a node that was stopped: the age of what it reads is not known.
+// A paused backend simulates a node that was paused, so the age of its input is unknown.
 type paused struct {
 	*withholding
 	stopped atomic.Bool
@@ -109,12 +109,12 @@ func (b *paused) Expiry() fsm.Instant {
 	return b.withholding.Expiry()
 }
 
-// A release that a node finds in its socket after a pause can be of any age. It has no effect, even
-// if it waits for an earlier command until the node has recovered.
+// A release found in the socket after a pause can be of any age. It has no effect, even if it waits
+// for an earlier command until the node has recovered.
 func TestBehindSlowCommandAfterPause(t *testing.T) {
 	var b *paused
 	open := func() backend.Backend { b = &paused{withholding: newWithholding()}; return b }
-	standstillOver(t, open, Options{}, func(t *testing.T, connect func() *talker) {
+	inBubbleOver(t, open, Options{}, func(t *testing.T, connect func() *testClient) {
 		c, other := connect(), connect()
 		other.ask("SET lock me") // again, after the client has given up on the release
 		b.stopped.Store(true)
@@ -125,8 +125,8 @@ func TestBehindSlowCommandAfterPause(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		b.stopped.Store(false)
 		close(b.gate)
-		c.answer()
-		if got := c.answer(); !strings.HasPrefix(got, "-TRYAGAIN") {
+		c.readReply()
+		if got := c.readReply(); !strings.HasPrefix(got, "-TRYAGAIN") {
 			t.Errorf("the release: %s", got)
 		}
 		if got := other.ask("EXISTS lock"); got != ":1" {
@@ -135,7 +135,7 @@ func TestBehindSlowCommandAfterPause(t *testing.T) {
 	})
 }
 
-// A localReads backend serves stale reads even if the context has ended, as a cluster does.
+// A localReads backend serves stale reads even if the context is done, as a cluster does.
 type localReads struct{ *withholding }
 
 func (b localReads) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
@@ -145,11 +145,12 @@ func (b localReads) Inspect(ctx context.Context, q backend.Query) (backend.View,
 	return b.withholding.Inspect(ctx, q)
 }
 
-// A write that has waited too long for an earlier command gets an error, and the connection stays.
+// A write that has waited too long for an earlier command gets an error, and the connection stays
+// open.
 func TestTooLongBehindSlowCommand(t *testing.T) {
 	var b localReads
 	open := func() backend.Backend { b = localReads{newWithholding()}; return b }
-	standstillOver(t, open, Options{}, func(t *testing.T, connect func() *talker) {
+	inBubbleOver(t, open, Options{}, func(t *testing.T, connect func() *testClient) {
 		c := connect()
 		c.ask("SET lock me")
 		b.write.Store(true)
@@ -158,8 +159,8 @@ func TestTooLongBehindSlowCommand(t *testing.T) {
 		}
 		time.Sleep(commandMax + time.Second)
 		close(b.gate)
-		c.answer()
-		if got := c.answer(); !strings.HasPrefix(got, "-TRYAGAIN") {
+		c.readReply()
+		if got := c.readReply(); !strings.HasPrefix(got, "-TRYAGAIN") {
 			t.Errorf("the release: %s", got)
 		}
 		if got := c.ask("EXISTS lock"); got != ":1" {
@@ -168,12 +169,12 @@ func TestTooLongBehindSlowCommand(t *testing.T) {
 	})
 }
 
-// What a client sends after a command that waits is executed after that, as in Redis, unless it writes and is too old by
-// then; or never, if the client disconnects before.
+// Commands behind a blocking one run after it, as in Redis. Writes that have expired by then do not
+// run, and nothing runs if the client disconnects first.
 func TestBehindWait(t *testing.T) {
 	for _, gone := range []bool{false, true} {
 		t.Run(fmt.Sprint("gone=", gone), func(t *testing.T) {
-			standstill(t, Options{}, func(t *testing.T, connect func() *talker) {
+			inBubble(t, Options{}, func(t *testing.T, connect func() *testClient) {
 				c, other := connect(), connect()
 				const script = `EVAL "return redis.call('get', KEYS[1])" 1 item`
 				lines := []string{"BLPOP a 0", "BLPOP b 0", "SET lock me NX", "GET item", "PUBLISH c x", "GET item", script, "WATCH item"}
@@ -197,7 +198,7 @@ func TestBehindWait(t *testing.T) {
 					return
 				}
 				for _, want := range []string{`*["a" "job"]`, `*["b" "job"]`, "-TRYAGAIN", `"x"`, "-TRYAGAIN", `"x"`, `"x"`, "+OK"} {
-					if got := c.answer(); !strings.HasPrefix(got, want) {
+					if got := c.readReply(); !strings.HasPrefix(got, want) {
 						t.Errorf("%s, not %s", got, want)
 					}
 				}
@@ -206,9 +207,9 @@ func TestBehindWait(t *testing.T) {
 	}
 }
 
-// A client that sends QUIT while it waits for an item, and disconnects, is noticed, and takes no item.
+// A blocked client that sends QUIT and disconnects pops no item.
 func TestQuitWhileWaiting(t *testing.T) {
-	standstillWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
+	inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *testClient) {
 		c, other := connect(), connect()
 		if _, err := c.Write([]byte("BLPOP queue 0\r\nQUIT\r\n")); err != nil {
 			t.Fatal(err)
@@ -224,8 +225,8 @@ func TestQuitWhileWaiting(t *testing.T) {
 	})
 }
 
-// A node does not notice that a client has disconnected while it does not read, and until it has read what came meanwhile.
-func TestAttention(t *testing.T) {
+// A node cannot notice a disconnect while it is not reading, or until it has read the backlog.
+func TestReadWindow(t *testing.T) {
 	start := time.Now()
 	var a readWindow
 	a.until.Store(start.Add(backlogMin).UnixMilli()) // as read does around each command
@@ -239,7 +240,7 @@ func TestAttention(t *testing.T) {
 	}
 }
 
-// A command that has waited for an earlier one expires 10 s after its arrival at the latest (S28).
+// A command that has waited for an earlier one expires at most 10 s after its arrival (S28).
 func TestResumedCommandExpires(t *testing.T) {
 	at := func(ms fsm.Duration) fsm.Instant { return fsm.Instant(1).Add(ms * fsm.Millisecond) }
 	for resumed, want := range map[fsm.Duration]fsm.Duration{5000: 7500, 9900: 10000} {

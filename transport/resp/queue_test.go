@@ -12,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
-// A refusing backend rejects writes while it is told to, as if another node had changed the keys.
+// A refusing backend rejects writes on demand, as if another node had changed the keys.
 type refusing struct {
 	backend.Backend
 	busy atomic.Bool
@@ -25,7 +25,7 @@ func (b *refusing) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	return b.Backend.Do(ctx, c)
 }
 
-// incrementing is a step that increments keys.
+// incrementing returns a step that increments keys.
 func incrementing(keys ...string) step {
 	return func(a *attempt) (any, error) {
 		for _, key := range keys {
@@ -37,7 +37,7 @@ func incrementing(keys ...string) step {
 	}
 }
 
-// enter has a command of a connection enter the queues of its keys. The test runs its goroutine.
+// enter enqueues a command. The test runs its goroutine.
 func (c *conn) enter(keys []string, do step) *entry {
 	x := &call{conn: c, who: c.who.Load(), args: []string{"eval"}, names: keys, ctx: c.server.commandContext(), slot: new(replySlot)}
 	e := newEntry(x, true, do)
@@ -45,13 +45,13 @@ func (c *conn) enter(keys []string, do step) *entry {
 	return e
 }
 
-// Another node has changed keys that two scripts use without declaring them, so both scripts enter the queues
-// again. The leader of their first round leads again before the command that it has handed the rest to has
-// continued. What waits for that command does not join the round.
-func TestHandedOverMembers(t *testing.T) {
+// Two scripts conflict on undeclared keys, so both reenter the queues. The leader of their first
+// round leads another before the command that it handed off to has resumed. Entries that wait for
+// that command do not join the new round.
+func TestHandedOffMembers(t *testing.T) {
 	b := &refusing{}
 	b.busy.Store(true)
-	standstillWith(t, func() backend.Backend { b.Backend = mem.New(); return b }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
+	inBubbleWith(t, func() backend.Backend { b.Backend = mem.New(); return b }, Options{}, func(t *testing.T, s *Server, connect func() *testClient) {
 		connect()
 		c := onlyConn(s)
 		first := c.enter([]string{"a"}, incrementing("a", "u"))
@@ -81,9 +81,9 @@ func TestHandedOverMembers(t *testing.T) {
 	})
 }
 
-// Commands that take long, whatever they do, do not delay those ahead of them, and lose their places.
+// Slow commands of any kind do not delay the commands ahead of them, and leave the key queues.
 func TestLongCommandsEndRound(t *testing.T) {
-	standstillWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
+	inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *testClient) {
 		connect()
 		c := onlyConn(s)
 		run := 0
@@ -111,10 +111,10 @@ func TestLongCommandsEndRound(t *testing.T) {
 	})
 }
 
-// A transaction of commands that take long, as those on large values do, keeps others from its keys no longer than
-// a script does, and its client can keep them for a limited time in all.
-func TestLongCommandsLoseTheirPlaces(t *testing.T) {
-	standstillWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
+// A transaction of slow commands, such as ones on large values, blocks its keys no longer than a
+// script can, and its client's total blocking time is limited.
+func TestLongCommandsLeaveQueues(t *testing.T) {
+	inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *testClient) {
 		for range 10 {
 			c := connect()
 			go func() { _, _ = io.Copy(io.Discard, c) }()
@@ -152,11 +152,11 @@ func TestLongCommandsLoseTheirPlaces(t *testing.T) {
 	})
 }
 
-// While a command reads many keys, others wait for them. So it asks the leader only once whether what its node
-// knows is the latest.
+// A command that reads many keys makes only one round trip to the leader, because other commands
+// wait for those keys.
 func TestManyKeysAskLeaderOnce(t *testing.T) {
 	b := new(counting)
-	standstillOver(t, func() backend.Backend { b.Backend = mem.New(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
+	inBubbleOver(t, func() backend.Backend { b.Backend = mem.New(); return b }, Options{}, func(t *testing.T, connect func() *testClient) {
 		c := connect()
 		c.ask("MSET a 1 b 2 c 3")
 		for _, line := range []string{"MGET a b c", "EXISTS a b c", `EVAL "return redis.call('mget', 'a', 'b', 'c')" 0`} {
@@ -171,7 +171,7 @@ func TestManyKeysAskLeaderOnce(t *testing.T) {
 	})
 }
 
-// A counting backend counts the reads of the latest state.
+// A counting backend counts linearizable reads.
 type counting struct {
 	backend.Backend
 	latest atomic.Int64
@@ -184,7 +184,7 @@ func (b *counting) Inspect(ctx context.Context, q backend.Query) (backend.View, 
 	return b.Backend.Inspect(ctx, q)
 }
 
-// A limiting backend has a quota that some writes exceed, and rejects others as too late.
+// A limiting backend rejects some writes for exceeding a quota, and others as expired.
 type limiting struct{ gated }
 
 func (b *limiting) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
@@ -197,7 +197,7 @@ func (b *limiting) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	return b.gated.Do(ctx, c)
 }
 
-// A command that exceeds a quota does not have all others of its round committed one by one.
+// A command that exceeds a quota does not force the rest of its round to commit one by one.
 func TestRefusedCommandLeavesRound(t *testing.T) {
 	b := new(limiting)
 	lines := slices.Repeat([]string{"INCR k"}, 40)

@@ -28,7 +28,7 @@ func TestReader(t *testing.T) {
 	long := strings.Repeat("x", bufferSize)
 	for _, c := range []struct {
 		in   string
-		want string // words, or the error
+		want string // the arguments, or the error
 	}{
 		{"*2\r\n$3\r\nGET\r\n$1\r\nk\r\n", `["GET" "k"]`},
 		{"*2\r\n$3\r\nGET\r\n$0\r\n\r\n", `["GET" ""]`},
@@ -65,8 +65,7 @@ func TestReader(t *testing.T) {
 	}
 }
 
-// FuzzReader: whatever arrives is an error, or words within the limits, which are read again after they
-// are written.
+// Any input yields an error or arguments within the limits, which survive a round trip.
 func FuzzReader(f *testing.F) {
 	for _, seed := range []string{
 		"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n*1\r\n$4\r\nPING\r\n", "set k 'a' \"b\"\r\nping\r\n", "*1\r\n$5\r\nabc\r\n", "*-5\r\n*2\r\n",

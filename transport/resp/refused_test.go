@@ -13,8 +13,8 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// TestTooManyConnections: one more connection than the quota of its address gets an error that names the
-// quota. It can still log in as an identity that has a quota of its own.
+// A connection beyond its address's quota gets an error that names the quota. It can still log in
+// as an identity with its own quota.
 func TestTooManyConnections(t *testing.T) {
 	b := mem.New()
 	t.Cleanup(func() { _ = b.Close() })

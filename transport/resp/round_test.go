@@ -18,12 +18,12 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
-// A gated backend lets no write of a key through until the gate opens, and counts them.
+// A gated backend counts writes and holds them until the gate opens.
 type gated struct {
 	backend.Backend
 	gate    chan struct{}
 	written atomic.Int64
-	last    atomic.Pointer[[]fsm.Write] // of the last command
+	last    atomic.Pointer[[]fsm.Write] // the last command's writes
 }
 
 func (b *gated) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
@@ -35,20 +35,20 @@ func (b *gated) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	return b.Backend.Do(ctx, c)
 }
 
-// crowd sends each line over its own connection. The first one's write waits until all have arrived. It returns the replies, and how many
-// commands of the state machine there were.
+// crowd sends each line over its own connection, holding the first write until all have arrived. It
+// returns the replies and the number of state machine commands.
 func crowd(t *testing.T, lines ...string) (replies []string, writes int64) {
 	b := new(gated)
 	return crowdOver(t, b, b, lines...), b.written.Load()
 }
 
-// crowdOver is crowd for a backend that is, or has, a gated one.
+// crowdOver is like crowd for a backend that is or wraps a gated one.
 func crowdOver(t *testing.T, b backend.Backend, at *gated, lines ...string) (replies []string) {
-	standstillOver(t, func() backend.Backend {
+	inBubbleOver(t, func() backend.Backend {
 		at.Backend, at.gate = mem.New(), make(chan struct{})
 		return b
-	}, Options{}, func(t *testing.T, connect func() *talker) {
-		var talkers []*talker
+	}, Options{}, func(t *testing.T, connect func() *testClient) {
+		var talkers []*testClient
 		for _, line := range lines {
 			c := connect()
 			talkers = append(talkers, c)
@@ -59,13 +59,13 @@ func crowdOver(t *testing.T, b backend.Backend, at *gated, lines ...string) (rep
 		}
 		close(at.gate)
 		for _, c := range talkers {
-			replies = append(replies, c.answer())
+			replies = append(replies, c.readReply())
 		}
 	})
 	return replies
 }
 
-// Commands for the same key run in the order of their arrival, and have their effects in few commands of the state machine.
+// Commands on the same key run in arrival order and are batched into few state machine commands.
 func TestRound(t *testing.T) {
 	const script = `EVAL "local n = redis.call('incr', KEYS[1]) redis.call('pexpire', KEYS[1], 5000) return n" 1 k`
 	lines := slices.Repeat([]string{script, "INCR k"}, 50)
@@ -80,13 +80,13 @@ func TestRound(t *testing.T) {
 	}
 }
 
-// Each reply is that of a Redis server that runs one command after the other.
+// Each reply matches what a Redis server would send for serial execution.
 func TestRoundReplies(t *testing.T) {
 	lock := func(who string) string { return "SET k " + who + " NX PX 30000" }
 	unlock := func(who string) string {
 		return `EVAL "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end return 0" 1 k ` + who
 	}
-	read := func(command string) string { // by itself, a command that reads one key waits for nobody
+	read := func(command string) string { // a lone single-key read would bypass the queue
 		return `EVAL "return redis.call('` + command + `', KEYS[1])" 1 k`
 	}
 	for _, c := range []struct{ name, lines, want string }{
@@ -113,10 +113,10 @@ func TestRoundReplies(t *testing.T) {
 
 func join(lines ...string) string { return strings.Join(lines, "\n") }
 
-// A command that the state machine rejects does not keep others from having their effect.
+// A command that the state machine rejects does not affect the rest of its round.
 func TestRoundWithRejected(t *testing.T) {
 	lines := []string{"SET k a"}
-	for i := range 20 { // more than one command of the state machine may have
+	for i := range 20 { // more than fits in one state machine command
 		lines = append(lines, fmt.Sprintf("EVAL \"return redis.call('set', KEYS[1], string.rep('x', 20000) .. ARGV[1])\" 1 k %d", i))
 	}
 	replies, _ := crowd(t, append(lines, "MGET k k")...)
@@ -130,16 +130,16 @@ func TestRoundWithRejected(t *testing.T) {
 	}
 }
 
-// If a reply says how long a key lives, the key must still end at that time, even if an earlier command of
-// the round changes its value.
+// If a reply reports a key's TTL, the key must still expire then, even if an earlier command in the
+// round changes its value.
 func TestRoundWithTime(t *testing.T) {
 	b := new(gated)
-	standstillOver(t, func() backend.Backend {
+	inBubbleOver(t, func() backend.Backend {
 		b.Backend, b.gate = mem.New(), make(chan struct{})
 		return b
-	}, Options{}, func(t *testing.T, connect func() *talker) {
+	}, Options{}, func(t *testing.T, connect func() *testClient) {
 		lines := []string{"SET k 1 PX 30000", "INCR k", `EVAL "return redis.call('pttl', KEYS[1])" 1 k`}
-		var talkers []*talker
+		var talkers []*testClient
 		for _, line := range lines {
 			c := connect()
 			talkers = append(talkers, c)
@@ -150,7 +150,7 @@ func TestRoundWithTime(t *testing.T) {
 		}
 		close(b.gate)
 		for i, want := range []string{"+OK", ":2", ":30000"} {
-			if got := talkers[i].answer(); got != want {
+			if got := talkers[i].readReply(); got != want {
 				t.Errorf("%s: %s, not %s", lines[i], got, want)
 			}
 		}
@@ -163,11 +163,11 @@ func TestRoundWithTime(t *testing.T) {
 // The next waiter gets a lock when its key is deleted, however many Redis clients want it.
 func TestRoundBehindWaiter(t *testing.T) {
 	b := new(gated)
-	standstillOver(t, func() backend.Backend {
+	inBubbleOver(t, func() backend.Backend {
 		b.Backend, b.gate = mem.New(), make(chan struct{})
 		close(b.gate)
 		return b
-	}, Options{}, func(t *testing.T, connect func() *talker) {
+	}, Options{}, func(t *testing.T, connect func() *testClient) {
 		if got := connect().ask("SET k a"); got != "+OK" {
 			t.Fatal(got)
 		}
@@ -183,7 +183,7 @@ func TestRoundBehindWaiter(t *testing.T) {
 		}()
 		synctest.Wait()
 		b.gate = make(chan struct{})
-		var talkers []*talker
+		var talkers []*testClient
 		for _, line := range []string{"SET k b", "SET k c", "DEL k", "SET k d NX", "SET k e NX"} {
 			c := connect()
 			talkers = append(talkers, c)
@@ -194,7 +194,7 @@ func TestRoundBehindWaiter(t *testing.T) {
 		}
 		close(b.gate)
 		for i, want := range []string{"+OK", "+OK", ":1", "null", "null"} {
-			if got := talkers[i].answer(); got != want {
+			if got := talkers[i].readReply(); got != want {
 				t.Errorf("command %d: %s, not %s", i, got, want)
 			}
 		}
@@ -204,7 +204,8 @@ func TestRoundBehindWaiter(t *testing.T) {
 	})
 }
 
-// Scripts that move units between counters lose none, whatever keys they share, declared or not, and each reply is that of some moment.
+// Scripts that move units between counters lose none, whatever declared or undeclared keys they
+// share, and each reply reflects a consistent state.
 func TestRoundsOfSeveralKeys(t *testing.T) {
 	address := startServer(t, Options{})
 	const keys, clients, moves = 5, 40, 50
@@ -220,7 +221,7 @@ func TestRoundsOfSeveralKeys(t *testing.T) {
 				from, to := rand.IntN(keys), rand.IntN(keys)
 				line := fmt.Sprintf("EVAL \"redis.call('decr', KEYS[1]) redis.call('incr', KEYS[2]) return 1\" 2 c%d c%d", from, to)
 				switch rand.IntN(4) {
-				case 0: // without saying so
+				case 0: // undeclared keys
 					line = fmt.Sprintf("EVAL \"redis.call('decr', 'c%d') redis.call('incr', 'c%d') return 1\" 0", from, to)
 				case 1:
 					line = "MGET c0 c1 c2 c3 c4"
@@ -248,13 +249,14 @@ func sumOf(reply string) (sum int) {
 	return sum
 }
 
-// Clients in JavaScript send the commands of all their tasks over one connection. Those for one key are committed together, too.
+// JavaScript clients pipeline all their tasks over one connection. Commands on one key are batched
+// there too.
 func TestPipelineForOneKey(t *testing.T) {
 	b := new(gated)
-	standstillOver(t, func() backend.Backend {
+	inBubbleOver(t, func() backend.Backend {
 		b.Backend, b.gate = mem.New(), make(chan struct{})
 		return b
-	}, Options{}, func(t *testing.T, connect func() *talker) {
+	}, Options{}, func(t *testing.T, connect func() *testClient) {
 		c := connect()
 		if _, err := c.Write([]byte(strings.Repeat("INCR k\r\nGET k\r\n", 15))); err != nil {
 			t.Fatal(err)
@@ -262,7 +264,7 @@ func TestPipelineForOneKey(t *testing.T) {
 		synctest.Wait()
 		close(b.gate)
 		for i := range 15 {
-			if n, read := c.answer(), c.answer(); n != fmt.Sprint(":", i+1) || read != fmt.Sprintf("%q", strconv.Itoa(i+1)) {
+			if n, read := c.readReply(), c.readReply(); n != fmt.Sprint(":", i+1) || read != fmt.Sprintf("%q", strconv.Itoa(i+1)) {
 				t.Errorf("command %d: %s, and then %s", i, n, read)
 			}
 		}
@@ -272,9 +274,9 @@ func TestPipelineForOneKey(t *testing.T) {
 	}
 }
 
-// A command behind one that waits is not executed before it.
+// A command behind a blocked one does not run before it.
 func TestPipelineBehindWaiter(t *testing.T) {
-	standstill(t, Options{}, func(t *testing.T, connect func() *talker) {
+	inBubble(t, Options{}, func(t *testing.T, connect func() *testClient) {
 		c := connect()
 		if _, err := c.Write([]byte("BLPOP q 0\r\nRPUSH q mine\r\nLPOP q\r\n")); err != nil {
 			t.Fatal(err)
@@ -284,14 +286,14 @@ func TestPipelineBehindWaiter(t *testing.T) {
 			t.Error(got)
 		}
 		for _, want := range []string{`*["q" "another"]`, ":1", `"mine"`} {
-			if got := c.answer(); got != want {
+			if got := c.readReply(); got != want {
 				t.Errorf("%s, not %s", got, want)
 			}
 		}
 	})
 }
 
-// Commands that a client sends without waiting for replies have the replies that they would have one after the other.
+// Pipelined commands get the same replies as serial ones.
 func TestPipelineInOrder(t *testing.T) {
 	one := []string{
 		"INCR %s", "GET %s", "SET %s 1", "DEL %s", "SETNX %s 5", "EXISTS %s", "GETSET %s 7", `EVAL "return redis.call('incrby', KEYS[1], 3)" 1 %s`,
@@ -305,7 +307,7 @@ func TestPipelineInOrder(t *testing.T) {
 		patient, hasty := dial(t, startServer(t, Options{})), dial(t, startServer(t, Options{}))
 		go func() { _, _ = hasty.Write([]byte(strings.Join(lines, "\r\n") + "\r\n")) }()
 		for i, line := range lines {
-			if want, got := patient.ask(line), hasty.answer(); got != want {
+			if want, got := patient.ask(line), hasty.readReply(); got != want {
 				t.Fatalf("%s\n%s, not %s", strings.Join(lines[max(0, i-10):i+1], "\n"), got, want)
 			}
 		}

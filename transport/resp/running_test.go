@@ -12,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
-// A slowReader answers no read before it is released, and counts them.
+// A slowReader counts reads and holds them until it is released.
 type slowReader struct {
 	backend.Backend
 	reads   atomic.Int64
@@ -25,16 +25,16 @@ func (b *slowReader) Inspect(ctx context.Context, q backend.Query) (backend.View
 	return b.Backend.Inspect(ctx, q)
 }
 
-// TestPipelinesTakeTurns: hundreds of connections that send hundreds of commands at once have no more than a
-// thousand of them run at a time. Otherwise the commands of other clients would have to wait for the CPU
-// behind a million goroutines. A client can still say who it is, which may give it a quota of its own.
+// When hundreds of connections pipeline hundreds of commands each, only about a thousand run
+// concurrently. Otherwise other clients would wait for the CPU behind a million goroutines. A
+// client can still authenticate, which might give it its own quota.
 func TestPipelinesTakeTurns(t *testing.T) {
 	var b *slowReader
 	open := func() backend.Backend {
 		b = &slowReader{Backend: mem.New(), release: make(chan struct{})}
 		return b
 	}
-	standstillWith(t, open, Options{}, func(t *testing.T, _ *Server, connect func() *talker) {
+	inBubbleWith(t, open, Options{}, func(t *testing.T, _ *Server, connect func() *testClient) {
 		for i := range 40 {
 			greedy := connect()
 			go func() {
@@ -59,10 +59,10 @@ func TestPipelinesTakeTurns(t *testing.T) {
 	})
 }
 
-// Scripts that wait until others of the same identity have ended do not keep its other commands from running.
+// Scripts that wait for their identity's other scripts do not block its other commands.
 func TestSlowScriptsLeaveRoom(t *testing.T) {
 	o, _ := scriptsTaking(time.Minute)
-	standstillWith(t, func() backend.Backend { return mem.New() }, o, func(t *testing.T, s *Server, connect func() *talker) {
+	inBubbleWith(t, func() backend.Backend { return mem.New() }, o, func(t *testing.T, s *Server, connect func() *testClient) {
 		slow, other := connect(), connect()
 		slow.ask(`EVAL "return 1" 0`)
 		for c := range s.conns {

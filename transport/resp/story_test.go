@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 	leaktest.Main(m)
 }
 
-// startServer returns the address of a server with its own lock machine.
+// startServer returns the address of a server with its own state machine.
 func startServer(t testing.TB, o Options) string {
 	b := mem.New()
 	t.Cleanup(func() { _ = b.Close() })
@@ -63,7 +63,7 @@ func serveWith(t testing.TB, b backend.Backend, with service.Options, o Options)
 	return s, l.Addr().String()
 }
 
-// withWorker has scripts run in the process of the test, unless it has its own workers.
+// withWorker runs scripts in-process, unless o has its own workers.
 func withWorker(o Options) Options {
 	if o.StartWorker == nil {
 		o.StartWorker = scripttest.Start
@@ -71,28 +71,28 @@ func withWorker(o Options) Options {
 	return o
 }
 
-// standstill runs a test with a server, and what connects to it. Time only passes there while all of them wait for it, so that a lock has just as
-// long left as its client has said.
-func standstill(t *testing.T, o Options, test func(t *testing.T, connect func() *talker)) {
-	standstillOver(t, func() backend.Backend { return mem.New() }, o, test)
+// inBubble runs a test with a server and a dial function in virtual time, so that a lock's
+// remaining TTL is exactly what its client set.
+func inBubble(t *testing.T, o Options, test func(t *testing.T, connect func() *testClient)) {
+	inBubbleOver(t, func() backend.Backend { return mem.New() }, o, test)
 }
 
-func standstillOver(t *testing.T, open func() backend.Backend, o Options, test func(t *testing.T, connect func() *talker)) {
-	standstillWith(t, open, o, func(t *testing.T, _ *Server, connect func() *talker) { test(t, connect) })
+func inBubbleOver(t *testing.T, open func() backend.Backend, o Options, test func(t *testing.T, connect func() *testClient)) {
+	inBubbleWith(t, open, o, func(t *testing.T, _ *Server, connect func() *testClient) { test(t, connect) })
 }
 
-func standstillWith(t *testing.T, open func() backend.Backend, o Options, test func(t *testing.T, s *Server, connect func() *talker)) {
+func inBubbleWith(t *testing.T, open func() backend.Backend, o Options, test func(t *testing.T, s *Server, connect func() *testClient)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := open()
 		defer b.Close()
-		s, connect, stop := serveStandstill(t, b, o)
+		s, connect, stop := serveInBubble(t, b, o)
 		defer stop()
 		test(t, s, connect)
 	})
 }
 
-// serveStandstill starts a server within a test of standstill.
-func serveStandstill(t *testing.T, b backend.Backend, o Options) (s *Server, connect func() *talker, stop func()) {
+// serveInBubble starts a server inside a synctest bubble.
+func serveInBubble(t *testing.T, b backend.Backend, o Options) (s *Server, connect func() *testClient, stop func()) {
 	svc, err := service.New(b, service.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -103,7 +103,7 @@ func serveStandstill(t *testing.T, b backend.Backend, o Options) (s *Server, con
 			t.Error(err)
 		}
 	}
-	return s, func() *talker {
+	return s, func() *testClient {
 		client, server := net.Pipe()
 		t.Cleanup(func() { _ = client.Close() })
 		c := newConn(s, server, s.lastID.Add(1))
@@ -111,17 +111,17 @@ func serveStandstill(t *testing.T, b backend.Backend, o Options) (s *Server, con
 		s.conns[c] = struct{}{}
 		s.mu.Unlock()
 		s.serving.Go(c.serve) // as Serve does: Shutdown waits for it
-		return &talker{client, bufio.NewReader(client)}
+		return &testClient{client, bufio.NewReader(client)}
 	}, stop
 }
 
-// A talker sends commands and prints the answers.
-type talker struct {
+// A testClient sends commands and formats the replies.
+type testClient struct {
 	net.Conn
 	from *bufio.Reader
 }
 
-func dial(t testing.TB, address string) *talker {
+func dial(t testing.TB, address string) *testClient {
 	t.Helper()
 	nc, err := net.Dial("tcp", address)
 	if err != nil {
@@ -129,18 +129,18 @@ func dial(t testing.TB, address string) *talker {
 	}
 	t.Cleanup(func() { _ = nc.Close() })
 	_ = nc.SetDeadline(time.Now().Add(time.Minute))
-	return &talker{nc, bufio.NewReader(nc)}
+	return &testClient{nc, bufio.NewReader(nc)}
 }
 
-// ask sends a line, and returns what comes back, in one line.
-func (c *talker) ask(line string) string {
+// ask sends a line and returns the reply on one line.
+func (c *testClient) ask(line string) string {
 	if _, err := c.Write([]byte(line + "\r\n")); err != nil {
 		return "closed"
 	}
-	return c.answer()
+	return c.readReply()
 }
 
-func (c *talker) answer() string {
+func (c *testClient) readReply() string {
 	line, err := c.from.ReadString('\n')
 	if err != nil {
 		return "closed"
@@ -165,7 +165,7 @@ func (c *talker) answer() string {
 	case '*', '>':
 		var all []string
 		for range n {
-			all = append(all, c.answer())
+			all = append(all, c.readReply())
 		}
 		return fmt.Sprintf("%c%v", line[0], all)
 	}
@@ -181,12 +181,12 @@ func readFull(r *bufio.Reader, b []byte) (n int, err error) {
 	return n, err
 }
 
-// TestStories runs the conversations in testdata/talks. A directive is a connection; each of its lines is a
-// command, and is printed with the answer.
+// TestStories runs the conversations in testdata/talks. Each directive is a connection, and each of
+// its lines is a command, which is printed with its reply.
 func TestStories(t *testing.T) {
 	datadriven.Walk(t, "testdata/talks", func(t *testing.T, path string) {
-		standstill(t, Options{Authenticate: passwordOf(path)}, func(t *testing.T, connect func() *talker) {
-			talkers := make(map[string]*talker)
+		inBubble(t, Options{Authenticate: passwordOf(path)}, func(t *testing.T, connect func() *testClient) {
+			talkers := make(map[string]*testClient)
 			datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 				c := talkers[d.Cmd]
 				if c == nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
-// Who has subscribed to a pattern is told the channel, too.
+// A pattern subscriber's messages include the channel.
 func TestPatterns(t *testing.T) {
 	f := newFeed()
 	c := dial(t, startServer(t, Options{Follow: f.follow}))
@@ -22,8 +22,8 @@ func TestPatterns(t *testing.T) {
 			t.Errorf("%s: %s, not %s", talk[0], got, talk[1])
 		}
 	}
-	f.tell(fsm.Change{Kind: fsm.ChangeEnded, Name: "a"})
-	if got, want := c.answer(), `*["pmessage" "redisson_lock__*" "redisson_lock__channel:{a}" "0"]`; got != want {
+	f.send(fsm.Change{Kind: fsm.ChangeEnded, Name: "a"})
+	if got, want := c.readReply(), `*["pmessage" "redisson_lock__*" "redisson_lock__channel:{a}" "0"]`; got != want {
 		t.Errorf("%s, not %s", got, want)
 	}
 	if got, want := c.ask("PUNSUBSCRIBE"), `*["punsubscribe" "redisson_lock__*" :0]`; got != want {
@@ -31,7 +31,8 @@ func TestPatterns(t *testing.T) {
 	}
 }
 
-// A client gets no message of a channel before the reply to its SUBSCRIBE, even if that waits for an earlier command.
+// A client gets no message before the reply to its SUBSCRIBE, even if that waits for an earlier
+// command.
 func TestMessageBeforeSubscribed(t *testing.T) {
 	b := mem.New()
 	t.Cleanup(func() { _ = b.Close() })
@@ -47,12 +48,12 @@ func TestMessageBeforeSubscribed(t *testing.T) {
 		defer s.hub.mu.Unlock()
 		return s.hub.channels["c"] != nil
 	})
-	f.tell(fsm.Change{Kind: fsm.ChangeMessage, Name: "c", Owner: "early"}, fsm.Change{Kind: fsm.ChangeMessage, Name: "last"})
-	witness.answer()
+	f.send(fsm.Change{Kind: fsm.ChangeMessage, Name: "c", Owner: "early"}, fsm.Change{Kind: fsm.ChangeMessage, Name: "last"})
+	witness.readReply()
 	dial(t, address).ask("RPUSH q job")
-	f.tell(fsm.Change{Kind: fsm.ChangeGranted, Name: "q"})
+	f.send(fsm.Change{Kind: fsm.ChangeGranted, Name: "q"})
 	for _, want := range []string{`*["q" "job"]`, `*["subscribe" "c" :1]`, `*["message" "c" "early"]`} {
-		if got := c.answer(); got != want {
+		if got := c.readReply(); got != want {
 			t.Errorf("%s, not %s", got, want)
 		}
 	}
@@ -71,7 +72,7 @@ func TestMatches(t *testing.T) {
 		`\*\`:            {yes: []string{`*\`}, no: []string{`a\`, `\*\`}},
 		"[ab":            {yes: []string{"a", "b"}, no: []string{"[", "ab"}},
 		"*b" + long:      {yes: []string{long + "b" + long}},
-		"*" + long + "b": {yes: []string{long + long + "b"}}, // each a could be the first of the pattern
+		"*" + long + "b": {yes: []string{long + long + "b"}}, // each a could start the match
 		"a*a?c*[bd]*e":   {yes: []string{"a-aac-acc-d-e", "aabcbe"}, no: []string{"aacde", "a-abcd", "a-acd-e"}},
 		"**a**":          {yes: []string{"a", "bab"}, no: []string{"", "b"}},
 		"ab*ba":          {yes: []string{"abba"}, no: []string{"aba"}},

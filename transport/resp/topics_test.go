@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/transport/contain"
 )
 
-// Patterns whose parts may be compared at each position of a channel's name take more places than others.
+// Patterns with parts that might be compared at every position in a channel name cost more.
 func TestExpensivePatterns(t *testing.T) {
 	added := func(format string) (n int) {
 		s := newTopics()
@@ -39,7 +39,7 @@ func TestExpensivePatterns(t *testing.T) {
 	}
 }
 
-// A pattern counts for the identities that subscribe to it, and no longer for one that has left.
+// A pattern is charged only to its current subscribers' identities.
 func TestSharedPatterns(t *testing.T) {
 	s, first, second := newTopics(), new(conn), new(conn)
 	add := func(n int) bool { return s.add(first, "first", fmt.Sprint(n, "*")) == nil }
@@ -61,7 +61,7 @@ func TestSharedPatterns(t *testing.T) {
 	}
 }
 
-// While the hub works through what clients have set up, others can use it.
+// The hub stays usable while it works through many subscriptions.
 func TestHubLetsOthersIn(t *testing.T) {
 	h := newHub(nil, contain.New(nil))
 	h.patterns.add(nil, "client", "a*")
@@ -79,7 +79,7 @@ func TestHubLetsOthersIn(t *testing.T) {
 				in = true
 			default:
 				if work(); time.Since(began) > 10*time.Second {
-					t.Errorf("nobody else can use the hub during %s", name)
+					t.Errorf("the hub is blocked during %s", name)
 					in = true
 				}
 			}

@@ -12,17 +12,17 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
-// A laggard knows of no lock, unless it asks for the latest.
+// A laggard sees no locks, except in linearizable reads.
 type laggard struct{ backend.Backend }
 
 func (b laggard) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if q.Stale {
-		return b.Backend.Inspect(ctx, backend.Query{Name: "nobody has this"})
+		return b.Backend.Inspect(ctx, backend.Query{Name: "unused name"})
 	}
 	return b.Backend.Inspect(ctx, q)
 }
 
-// A node that is behind the others takes its time, but makes and tells nothing of what it believes.
+// A lagging node is slower, but never commits or replies based on stale state.
 func TestStaleKeys(t *testing.T) {
 	b := laggard{mem.New()}
 	defer b.Close()
@@ -42,7 +42,7 @@ func TestStaleKeys(t *testing.T) {
 	}
 }
 
-// A script cannot have a node read keys for as long as it likes.
+// A script cannot make a node read an unlimited number of keys.
 func TestTooManyKeys(t *testing.T) {
 	c := dial(t, startServer(t, Options{}))
 	if got := c.ask("EVAL \"for i = 1, 1100 do redis.pcall('exists', i) end return 1\" 0"); !strings.HasPrefix(got, "-LOCKD one command can use at most 1024 keys") {
@@ -62,7 +62,7 @@ func TestTooManyKeys(t *testing.T) {
 	}
 }
 
-// A remembering node answers with what it knew of a lock when it was first asked, unless it is asked for the latest.
+// A remembering node returns the first state that it saw for a lock, except in linearizable reads.
 type remembering struct {
 	backend.Backend
 	old backend.View
@@ -75,7 +75,7 @@ func (b *remembering) Inspect(ctx context.Context, q backend.Query) (backend.Vie
 	return b.Backend.Inspect(ctx, q)
 }
 
-// That a client of lockd itself holds a lock must be as true as what a key has, when something is done because of it.
+// When a script acts on a native client holding a lock, that fact is validated like a key's value.
 func TestStaleHolder(t *testing.T) {
 	machine := mem.New()
 	b := &remembering{Backend: machine}
@@ -108,8 +108,9 @@ func TestStaleHolder(t *testing.T) {
 	}
 }
 
-// Who watches a lock that is about to end does not take it if the holder has extended it, though this node has not heard of that.
-func TestWatchedEnd(t *testing.T) {
+// A client that watches an expiring lock does not take it if the holder has extended it, even if
+// this node has not seen the extension.
+func TestWatchedExpiry(t *testing.T) {
 	b := &remembering{Backend: mem.New()}
 	defer b.Close()
 	remember := func(name string) {
@@ -132,7 +133,7 @@ func TestWatchedEnd(t *testing.T) {
 	}
 }
 
-// A distant node does not answer questions for the latest state of one lock.
+// A distant node blocks linearizable reads of one lock.
 type distant struct {
 	backend.Backend
 	asked, over chan struct{}
@@ -146,7 +147,7 @@ func (b *distant) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 	return b.Backend.Inspect(ctx, q)
 }
 
-// Scripts that wait for other nodes do not hold up the others.
+// Scripts that wait for other nodes do not block other scripts.
 func TestScriptsThatWait(t *testing.T) {
 	b := &distant{Backend: mem.New(), asked: make(chan struct{}, 100), over: make(chan struct{})}
 	defer close(b.over)
@@ -162,8 +163,9 @@ func TestScriptsThatWait(t *testing.T) {
 	}
 }
 
-// After a client of lockd has released a lock, a node that is behind still knows of that hold. It has given the lock to a Redis client since then, so
-// what it replies to that client must not be older than its own reply: the client would never release the lock.
+// A lagging node still sees a native hold that was released, but has since granted the lock to a
+// Redis client. Its replies to that client must not be older than the grant, or the client would
+// never release the lock.
 func TestRepliesAreNotOlderThanEarlierOnes(t *testing.T) {
 	machine := mem.New()
 	b := &remembering{Backend: machine}
@@ -204,7 +206,7 @@ func TestRepliesAreNotOlderThanEarlierOnes(t *testing.T) {
 	}
 }
 
-// An unreachable backend answers no read while it is down, like a node without a leader.
+// An unreachable backend fails reads while it is down, like a node without a leader.
 type unreachable struct {
 	backend.Backend
 	down atomic.Bool
@@ -218,10 +220,10 @@ func (b *unreachable) Inspect(ctx context.Context, q backend.Query) (backend.Vie
 	return b.Backend.Inspect(ctx, q)
 }
 
-// A WATCH that follows one that has failed reads the keys that the first one could not read.
+// A WATCH after a failed one reads the keys that the first could not.
 func TestWatchAgain(t *testing.T) {
 	b := &unreachable{}
-	standstillOver(t, func() backend.Backend { b.Backend = mem.New(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
+	inBubbleOver(t, func() backend.Backend { b.Backend = mem.New(); return b }, Options{}, func(t *testing.T, connect func() *testClient) {
 		c := connect()
 		b.down.Store(true)
 		if got := c.ask("WATCH k"); !strings.HasPrefix(got, "-TRYAGAIN") {

@@ -11,7 +11,8 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// unread is how many replies wait on all connections, and how much memory they need. A connection writes its first one.
+// unread returns the number and size of queued replies on all connections, apart from each
+// connection's first, which is being written.
 func (s *Server) unread() (replies, size int) {
 	for c := range s.conns {
 		c.mu.Lock()
@@ -39,7 +40,7 @@ func TestUnreadReplies(t *testing.T) {
 		{"an identity with small replies", "EXISTS KEY\r\nECHO " + strings.Repeat("x", 900) + "\r\n", 200, quota + 200*(unreadStep+32<<10)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			standstillWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
+			inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *testClient) {
 				s.service.Usage.WithLimit(usage.UnreadBytes, 2*quota)
 				for i := range 8 { // commands for the same key wait for each other
 					if got := connect().ask(fmt.Sprintf(`EVAL "return redis.call('set', KEYS[1], string.rep('v', 32000))" 1 k%d`, i)); got != "+OK" {
@@ -91,7 +92,7 @@ func TestReplyTooLarge(t *testing.T) {
 
 // Items that BLPOP takes count like any other reply.
 func TestItemsTooLarge(t *testing.T) {
-	standstill(t, Options{}, func(t *testing.T, connect func() *talker) {
+	inBubble(t, Options{}, func(t *testing.T, connect func() *testClient) {
 		const lists = 40
 		c := connect()
 		for i := range lists {
@@ -110,10 +111,10 @@ func TestItemsTooLarge(t *testing.T) {
 	})
 }
 
-// TestNoRoomForALargeReply: if other clients of the identity do not read their replies, a command with a large one
-// fails. Small ones always have room.
+// If the identity's other clients do not read their replies, a command with a large reply fails.
+// Small replies always fit.
 func TestNoRoomForALargeReply(t *testing.T) {
-	standstillWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
+	inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *testClient) {
 		c := connect()
 		c.ask(`EVAL "return redis.call('set', KEYS[1], string.rep('v', 32000))" 1 k`)
 		for c := range s.conns {
@@ -129,12 +130,12 @@ func TestNoRoomForALargeReply(t *testing.T) {
 	})
 }
 
-// Replies count from the moment they exist. A client that sends many commands and reads nothing gets errors for
-// those that have no room, before they have any effect.
-func TestRepliesCountAtOnce(t *testing.T) {
-	standstillWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
+// Replies are charged from the moment they exist. If a client pipelines commands and reads nothing,
+// those beyond the quota fail before they take effect.
+func TestRepliesAreChargedImmediately(t *testing.T) {
+	inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *testClient) {
 		const commands, size, quota = 60, 50_000, 1 << 20
-		s.service.Usage.WithLimit(usage.UnreadBytes, 4*quota) // of which one identity may have half, and half of that for replies behind others
+		s.service.Usage.WithLimit(usage.UnreadBytes, 4*quota) // an identity gets half, and half of that for queued replies
 		silent := connect()
 		// The scripts wait behind this. Otherwise the node could stop reading before it has them all.
 		if _, err := silent.Write([]byte("BLPOP start 0\r\n")); err != nil {
@@ -147,11 +148,11 @@ func TestRepliesCountAtOnce(t *testing.T) {
 			}
 		}
 		connect().ask("RPUSH start now")
-		silent.answer()
+		silent.readReply()
 		synctest.Wait()
 		replies := 0
 		for i := range commands {
-			got, want := silent.answer(), ":0"
+			got, want := silent.readReply(), ":0"
 			if len(got) > size {
 				replies++
 				want = ":1"
@@ -172,15 +173,15 @@ func TestRepliesCountAtOnce(t *testing.T) {
 	})
 }
 
-// A transaction ends as soon as its scripts have sent more than one reply may have: their other results would fill
-// the memory.
+// A transaction aborts as soon as its scripts' results exceed the reply limit, before they can
+// exhaust memory.
 func TestLargeTransactionEndsEarly(t *testing.T) {
 	for _, script := range []string{
 		"return string.rep('x', 100000)",
 		"return redis.call('publish', 'c', string.rep('x', 100000))",
 	} {
 		t.Run(script, func(t *testing.T) {
-			standstillWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
+			inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *testClient) {
 				c := connect()
 				c.ask("MULTI")
 				for range 50 {
@@ -189,7 +190,7 @@ func TestLargeTransactionEndsEarly(t *testing.T) {
 				if got := c.ask("EXEC"); !strings.HasPrefix(got, "-LOCKD the reply would exceed") {
 					t.Errorf("%.100s", got)
 				}
-				if n := s.scripts.Counts().Scripts; n == 0 || n > 2*(replySizeMax/100_000+1) { // it runs again with the latest keys
+				if n := s.scripts.Counts().Scripts; n == 0 || n > 2*(replySizeMax/100_000+1) { // it reruns with the latest keys
 					t.Errorf("%d scripts have run", n)
 				}
 			})

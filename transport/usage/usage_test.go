@@ -13,7 +13,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// takeAll takes as much as an identity gets.
+// takeAll takes as much as an identity can get.
 func takeAll(a *Account, r Resource, by Rank) (n int) {
 	for a.Take(r, 1, by) == nil {
 		n++
@@ -21,8 +21,8 @@ func takeAll(a *Account, r Resource, by Rank) (n int) {
 	return n
 }
 
-// TestGreedy: an identity that takes all it can get leaves enough to others, to its own releases, and to
-// operators. The error says which limit it is, whose, and what to do.
+// A greedy identity leaves enough for other identities, its own releases and operators. The error
+// names the limit and the identity, and gives advice.
 func TestGreedy(t *testing.T) {
 	u := New().WithLimit(Requests, 128)
 	greedy := u.Of("mallory")
@@ -49,8 +49,8 @@ func TestGreedy(t *testing.T) {
 	}
 }
 
-// TestGreedyOperator: an operator's requests cannot use up what others need, nor the reserve: any client may
-// send some of them.
+// Operator requests cannot exhaust the quotas or the reserve, because any client can send some of
+// them.
 func TestGreedyOperator(t *testing.T) {
 	u, n := New().WithLimit(Requests, 1024), 0
 	for ; n < 2000; n++ {
@@ -67,7 +67,7 @@ func TestGreedyOperator(t *testing.T) {
 	}
 }
 
-// TestRunning: so many requests of an identity run at a time, and the others in the order of their arrival.
+// A limited number of an identity's requests run concurrently, and the rest wait in FIFO order.
 func TestRunning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := New().Of("mallory")
@@ -96,7 +96,8 @@ func TestRunning(t *testing.T) {
 	})
 }
 
-// TestConn: what a connection uses moves with it to another identity, and ends with it, also what is given back later.
+// A connection's usage follows it to another identity and is released on close. Later releases have
+// no effect.
 func TestConn(t *testing.T) {
 	u, admitted := New().WithLimit(Connections, 8), 0
 	address, alice := u.Of("10.0.0.1"), u.Of("alice")
@@ -122,7 +123,7 @@ func TestConn(t *testing.T) {
 	}
 }
 
-// TestAccountsAreForgotten: addresses that come and go leave nothing, and the totals stay right.
+// Transient addresses leave no accounts behind, and the totals stay correct.
 func TestAccountsAreForgotten(t *testing.T) {
 	u := New()
 	kept := u.Of("kept")
@@ -140,7 +141,7 @@ func TestAccountsAreForgotten(t *testing.T) {
 		})
 	}
 	clients.Wait()
-	u.Of("last") // of those that came while others were forgotten, many may be left until now
+	u.Of("last") // many accounts created during a sweep might remain until now
 	if n := u.known.Load(); n > accountsMin || u.Total(Requests) != 1 || u.Of("kept") != kept {
 		t.Errorf("%d accounts, %d requests", n, u.Total(Requests))
 	}

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// A limit that is extended by two scripts at the same time has the later end.
-func TestExtendAtOnce(t *testing.T) {
+// When two scripts extend a deadline concurrently, the later one wins.
+func TestExtendConcurrently(t *testing.T) {
 	var until atomic.Int64
 	now, done := time.Unix(0, 0), make(chan struct{})
 	var enough atomic.Bool

@@ -17,7 +17,8 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/script/scripttest"
 )
 
-// A node takes nothing from a worker that no script could have done. It writes nothing then, and replaces the worker.
+// A node rejects any result that no script could have produced. It writes nothing and replaces the
+// worker.
 func TestInvalidResults(t *testing.T) {
 	change := func(at int, c data.Change) frame.Message {
 		return &frame.Result{Reply: "done", Changes: []frame.Change{{At: at, Change: c}}}
@@ -66,7 +67,7 @@ func TestInvalidResults(t *testing.T) {
 	}
 }
 
-// respond is a worker with the same message for all scripts.
+// respond is a worker that sends the same message for every script.
 func respond(in io.Reader, out io.Writer, m frame.Message) {
 	_, _ = out.Write(frame.Append(nil, 0, new(frame.Ready)))
 	from := bufio.NewReader(in)

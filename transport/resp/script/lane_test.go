@@ -17,10 +17,10 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/script/scripttest"
 )
 
-// questionTime is how long the scripts of asking take before each question.
-const questionTime = 40 * time.Millisecond
+// requestTime is how long asking's scripts run before each request.
+const requestTime = 40 * time.Millisecond
 
-// asking is a worker for scripts that list keys: as often as they have arguments.
+// asking is a worker whose scripts list keys once per argument.
 func asking(in io.Reader, out io.Writer) {
 	from := bufio.NewReader(in)
 	send := func(id uint64, m frame.Message) { _, _ = out.Write(frame.Append(nil, id, m)) }
@@ -36,7 +36,7 @@ func asking(in io.Reader, out io.Writer) {
 			result.Outcome = frame.NeedsInteractive
 		}
 		for i := 0; i < len(s.Arguments) && result.Outcome == frame.Ran; i++ {
-			time.Sleep(questionTime)
+			time.Sleep(requestTime)
 			send(id, &frame.Request{List: true})
 			if _, m, _ = frame.Read(from); m == nil || m.(*frame.Response).Abort {
 				result.Outcome = frame.Failed
@@ -46,8 +46,8 @@ func asking(in io.Reader, out io.Writer) {
 	}
 }
 
-// An identity that sends scripts which list keys over many connections delays those of another one by one of
-// them, and by a long one no more than by a short one.
+// An identity that sends key-listing scripts over many connections delays another identity by one
+// script, and by no more if that script is long.
 func TestIdentitiesShareLane(t *testing.T) {
 	for _, questions := range []int{1, 2, 50} {
 		t.Run(fmt.Sprint(questions, " questions"), func(t *testing.T) {
@@ -73,8 +73,8 @@ func TestIdentitiesShareLane(t *testing.T) {
 					if got := modest.eval(ctx, "return", nil, "once"); got != nil {
 						t.Fatal(got)
 					}
-					if took := time.Since(began); took > 6*questionTime {
-						t.Fatalf("a script of %v has taken %v", questionTime, took)
+					if took := time.Since(began); took > 6*requestTime {
+						t.Fatalf("a script of %v has taken %v", requestTime, took)
 					}
 				}
 			})
@@ -82,7 +82,7 @@ func TestIdentitiesShareLane(t *testing.T) {
 	}
 }
 
-// A panic while the node answers a script that runs alone ends its turn, and its worker, which waits for the answer.
+// A panic while serving a solo script's request releases the lane and stops the waiting worker.
 func TestPanicEndsTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := script.NewRunner(script.Options{Start: func() (*script.Process, error) { return scripttest.Serve(asking), nil }})
@@ -110,11 +110,11 @@ func TestPanicEndsTurn(t *testing.T) {
 	})
 }
 
-// An identity whose scripts run whenever a shared worker ends soon shares none with others, even if these
-// scripts have a result when they run alone.
-func TestEndsAreCharged(t *testing.T) {
+// An identity whose scripts keep killing shared workers is soon isolated, even if the scripts
+// succeed when they run solo.
+func TestExitsAreCharged(t *testing.T) {
 	var mu sync.Mutex
-	both := 0 // workers that have run scripts of both identities
+	both := 0 // workers that have run both identities' scripts
 	r := script.NewRunner(script.Options{Start: func() (*script.Process, error) {
 		return scripttest.Serve(func(in io.Reader, out io.Writer) {
 			_, _ = out.Write(frame.Append(nil, 0, new(frame.Ready)))

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// An identity can neither fill the library with its scripts nor clear it, so that those of others are gone.
+// An identity cannot evict other identities' scripts by filling or clearing the library.
 func TestLibraryKeepsScriptsOfOthers(t *testing.T) {
 	var l Library
 	add := func(identity, text string) string {

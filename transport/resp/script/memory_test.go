@@ -2,7 +2,7 @@
 
 package script_test
 
-// With the race detector, the memory of a worker says nothing.
+// The race detector makes a worker's memory use meaningless.
 
 import (
 	"context"
@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// Scripts that need keys which were not sent do not wait in the worker, where their memory would add up until
-// it is stopped.
+// Scripts that need more keys do not wait in the worker, where their memory would add up until it
+// is killed.
 func TestNoScriptWaitsInWorker(t *testing.T) {
 	r := start(t, nil)
 	var all sync.WaitGroup

@@ -16,10 +16,10 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/script"
 )
 
-// nodeName is the first argument of a process of the test that starts workers, as a node does.
+// nodeName is argv[0] of a test process that starts workers, as a node does.
 const nodeName = "node"
 
-// runNode runs a script, and says so.
+// runNode runs a script and reports that it has.
 func runNode(text string) {
 	c := newClient(script.NewRunner(script.Options{Start: script.Self}))
 	c.eval(context.Background(), "return 1", nil)
@@ -27,7 +27,7 @@ func runNode(text string) {
 	c.eval(context.Background(), text, nil)
 }
 
-// Workers end with their node, even if that is killed and they run a script that never ends.
+// Workers exit with their node, even if the node is killed while they run an infinite loop.
 func TestWorkersEndWithNode(t *testing.T) {
 	node := exec.Command("/proc/self/exe")
 	node.Args = []string{nodeName, "while true do end"}
@@ -56,7 +56,7 @@ func TestWorkersEndWithNode(t *testing.T) {
 	}
 }
 
-// childrenOf lists the workers of a process.
+// childrenOf lists a process's workers.
 func childrenOf(t *testing.T, parent int) (workers []string) {
 	t.Helper()
 	all, err := filepath.Glob("/proc/[0-9]*/stat")
@@ -74,7 +74,7 @@ func childrenOf(t *testing.T, parent int) (workers []string) {
 	return workers
 }
 
-// nameOf is the first argument of a process, or "" if that has ended.
+// nameOf returns a process's argv[0], or "" if it has exited.
 func nameOf(pid string) string {
 	text, _ := os.ReadFile("/proc/" + pid + "/cmdline")
 	name, _, _ := strings.Cut(string(text), "\x00")

@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 	leaktest.Main(m)
 }
 
-// A client runs scripts on keys of its own.
+// A client runs scripts on its own keys.
 type client struct {
 	runner   *script.Runner
 	identity string
@@ -70,7 +70,8 @@ func start(t *testing.T, wrap func(*script.Process)) *script.Runner {
 
 const increment = "return redis.call('incr', KEYS[1])"
 
-// Workers that are killed, whatever they do, cost no client an error, and no script its effect, or a second one.
+// Killing workers at any moment causes no client errors, and every script takes effect exactly
+// once.
 func TestKilledWorkers(t *testing.T) {
 	var mu sync.Mutex
 	var workers []*script.Process
@@ -115,7 +116,8 @@ func TestKilledWorkers(t *testing.T) {
 	all.Wait()
 }
 
-// A script that exceeds a limit gets an error that says which, and only its client does. The client can run others.
+// A script that exceeds a limit gets an error that names it. Other clients are unaffected, and its
+// own can run further scripts.
 func TestLimits(t *testing.T) {
 	r := start(t, nil)
 	enough := make(chan struct{})
@@ -136,10 +138,10 @@ func TestLimits(t *testing.T) {
 			}
 		})
 	}
-	for text, want := range map[string]string{ // on a busy machine, the node may be too busy first
+	for text, want := range map[string]string{ // on a busy host, the node might be too busy first
 		"while true do end": "the script was stopped and had no effect",
 		"pcall(function() while true do end end) return 1":                          "the script was stopped and had no effect",
-		"local t = {} while true do t[#t + 1] = string.rep('x', 1000000) .. #t end": "the script was stopped and had no effect", // on a busy machine, its time may end first
+		"local t = {} while true do t[#t + 1] = string.rep('x', 1000000) .. #t end": "the script was stopped and had no effect", // on a busy host, it might time out first
 	} {
 		c := newClient(r)
 		got := c.eval(context.Background(), "redis.call('set', KEYS[1], 'v') "+text, []string{"k"})
@@ -161,7 +163,8 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// A script whose worker has too much memory is stopped, but not one that takes little time: an earlier one may have left that to be collected.
+// A script is stopped if its worker uses too much memory, unless it is short: the memory might be
+// an earlier script's garbage.
 func TestMemory(t *testing.T) {
 	var large atomic.Bool
 	large.Store(true)
@@ -183,11 +186,11 @@ func TestMemory(t *testing.T) {
 	}
 }
 
-// After a script has exceeded a limit, new connections of its identity no longer run scripts where those of
-// other identities run: they could stop that worker again and again.
-func TestOffendersApart(t *testing.T) {
+// After a script exceeds a limit, its identity's new connections no longer use the shared worker,
+// which they could kill repeatedly.
+func TestOffendersAreIsolated(t *testing.T) {
 	var mu sync.Mutex
-	var said []*strings.Builder // to each worker
+	var said []*strings.Builder // the input to each worker
 	r := start(t, func(p *script.Process) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -232,8 +235,9 @@ func (r recorder) Write(b []byte) (int, error) {
 	return r.WriteCloser.Write(b)
 }
 
-// A script cannot last forever by asking for keys, whatever it catches, and it leaves nothing in its worker.
-func TestEndlessQuestions(t *testing.T) {
+// A script cannot run forever by requesting keys, whatever it catches, and leaves nothing behind in
+// its worker.
+func TestEndlessRequests(t *testing.T) {
 	r := start(t, nil)
 	for text, want := range map[string]string{
 		"while true do redis.pcall('keys', 'a*') end":                                                     "the script was stopped",
@@ -253,7 +257,7 @@ func TestEndlessQuestions(t *testing.T) {
 	}
 }
 
-// A panic while a worker ends does not keep the node from stopping.
+// A panic during a worker's exit does not keep the node from stopping.
 func TestPanicAtEnd(t *testing.T) {
 	var processes atomic.Int64
 	r := start(t, func(p *script.Process) {
@@ -280,7 +284,7 @@ func TestPanicAtEnd(t *testing.T) {
 	}
 }
 
-// A script that needs more than its share continues alone.
+// A script that needs more than its share reruns solo.
 func TestLongScript(t *testing.T) {
 	var processes, checks atomic.Int64
 	r := start(t, func(p *script.Process) {
@@ -294,7 +298,7 @@ func TestLongScript(t *testing.T) {
 	})
 	c := newClient(r)
 	got := any(nil)
-	for busy := true; busy; { // while the machine is too busy for any script
+	for busy := true; busy; { // while the host is too busy for any script
 		got = c.eval(context.Background(), "local n = 0 for i = 1, 1000000 do n = n + 1 end return n", nil)
 		err, failed := got.(error)
 		busy = failed && strings.HasPrefix(err.Error(), "TRYAGAIN")
@@ -307,8 +311,8 @@ func TestLongScript(t *testing.T) {
 	}
 }
 
-// A script may use keys that it has not declared, more than are sent with it, and lists of them.
-func TestQuestions(t *testing.T) {
+// A script can use undeclared keys, more keys than are sent with it, and key listings.
+func TestRequests(t *testing.T) {
 	c := newClient(start(t, nil))
 	var keys []string
 	for i := range 100 {

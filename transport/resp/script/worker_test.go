@@ -8,7 +8,7 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/script/frame"
 )
 
-// A busyPipe is the input of a worker for which another script comes during each write.
+// A busyPipe is a worker's input on which another script arrives during each write.
 type busyPipe struct {
 	w     *worker
 	sent  chan struct{} // closed when the first script was sent
@@ -30,8 +30,8 @@ func (p *busyPipe) Write(b []byte) (int, error) {
 
 func (p *busyPipe) Close() error { return nil }
 
-// The goroutine that sends a script does not send those of others for as long as more of them come: meanwhile, it would
-// keep its keys.
+// The goroutine that sends a script does not keep writing a stream of other scripts, because it
+// holds its keys meanwhile.
 func TestScriptsOfOthersAreSentByTheWorker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &busyPipe{sent: make(chan struct{})}

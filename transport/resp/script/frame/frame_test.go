@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/data"
 )
 
-// messages has one of each type, with all fields.
+// messages returns one message of each type, with all fields set.
 func messages() []Message {
 	known := Known{Key: data.Key{Held: true, Value: "v", Foreign: true, Left: time.Second}, Refusal: "NOPERM"}
 	return []Message{
@@ -47,7 +47,7 @@ func TestMessages(t *testing.T) {
 		if id, got, err := read(b); id != 7 || err != nil || !reflect.DeepEqual(got, m) {
 			t.Errorf("%d %+v %v, not %+v", id, got, err, m)
 		}
-		for n := range b { // a worker can end while it writes
+		for n := range b { // a worker can exit in the middle of a write
 			if _, _, err := read(b[:n]); err == nil {
 				t.Errorf("the first %d of %d bytes of %T are a message", n, len(b), m)
 			}
@@ -55,7 +55,7 @@ func TestMessages(t *testing.T) {
 	}
 }
 
-// A reply that is too large is not encoded as a whole: a script can name the same string many times.
+// An oversized reply is not encoded in full, since a script can repeat one string many times.
 func TestTooLargeReply(t *testing.T) {
 	var reply []any
 	for range 10 {
@@ -66,7 +66,7 @@ func TestTooLargeReply(t *testing.T) {
 	}
 }
 
-// A short message cannot have the node allocate much memory, even by lists in lists.
+// A short message cannot make the node allocate much memory, even with nested lists.
 func TestClaimedLists(t *testing.T) {
 	b := append([]byte{0, 0, 0, 0, (*Result)(nil).kind(), 1, 0, 0}, strings.Repeat("\x05\xff\xff\x3b", depthMax)...) // each has nearly as many elements as there are bytes
 	b = append(b, make([]byte, SizeMax-len(b)+sizeBytes)...)
@@ -80,7 +80,7 @@ func TestClaimedLists(t *testing.T) {
 	}
 }
 
-// What a worker sends is an error or a message, and never a panic.
+// Worker output yields an error or a message, never a panic.
 func FuzzRead(f *testing.F) {
 	for _, m := range messages() {
 		f.Add(Append(nil, 7, m)[sizeBytes:])
@@ -97,8 +97,8 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-// A node keeps the names that a worker asks for until the script ends, so it reads no long ones.
-func TestLongNameInQuestion(t *testing.T) {
+// A node retains requested names until the script ends, so it rejects long ones.
+func TestLongNameInRequest(t *testing.T) {
 	for _, m := range []*Request{{Name: strings.Repeat("x", NameMax+1)}, {Name: strings.Repeat("x", NameMax+1), List: true}} {
 		if _, _, err := read(Append(nil, 7, m)); !errors.Is(err, ErrInvalid) {
 			t.Errorf("List: %v: %v", m.List, err)

@@ -19,7 +19,8 @@ import (
 
 var lasts = flag.Duration("lasts", 10*time.Second, "for how long TestGenerated compares scripts")
 
-// TestGenerated runs scripts that nobody has written, on keys that earlier ones have left, and wants the same answers and the same keys as from a Redis server.
+// TestGenerated runs random scripts in sequence, and compares the replies and keys with a Redis
+// server's.
 func TestGenerated(t *testing.T) {
 	server := redistest.Start(t, false)
 	client := redis.NewClient(&redis.Options{Addr: server.Address, Protocol: 2})
@@ -49,16 +50,17 @@ func TestGenerated(t *testing.T) {
 
 var addresses = regexp.MustCompile(`table: 0x[0-9a-f]+`)
 
-// shown is a value without what no two processes have in common.
+// shown formats a value without process-specific addresses.
 func shown(v any) string { return addresses.ReplaceAllString(fmt.Sprintf("%#v", v), "table") }
 
-// An author writes scripts as those of lock clients are: calls, and decisions about what they answered.
+// An author generates scripts that resemble lock clients': calls, and branches on their results.
 type author struct {
 	*rand.Rand
-	locals, depth int // local variables in scope; how deep the next value or statement is
+	locals, depth int // local variables in scope; current nesting depth
 }
 
-// usual are the calls of lock clients. K is a key, V any value, and T a time that does not end during the test.
+// usual lists typical lock client calls. K is a key, V any value, and T a TTL that outlasts the
+// test.
 var usual = strings.Split(`get K|set K V|set K V,'NX','PX',T|set K V,'xx','px',T|set K V,'keepttl'|setnx K V|psetex K T,V|getset K V|getdel K|strlen K|append K V|incr K|decr K|incrby K V|mget K,K|msetnx K,V,K V|
 del K|unlink K,K|exists K|exists K,K|type K|expire K T|pexpire K T|persist K|rename K,K|hset K V,V|hset K V,V,V,V|hsetnx K V,V|hget K V|hexists K V|hincrby K V,V|hdel K V|hlen K|hgetall K|hkeys K|hmget K V,V|
 rpush K V|lpush K V,V|lpop K|rpop K|llen K|lindex K V|lrange K 0,-1|lrem K 0,V|ltrim K 0,V|rpoplpush K,K|sadd K V|srem K V|sismember K V|scard K|zadd K V,V|zrem K V|zcard K|zscore K V|zrank K V|zincrby K V,V|
@@ -70,7 +72,7 @@ func (a *author) script() string {
 	return a.block() + "return " + a.pick(a.value(), "{"+a.value()+", "+a.value()+"}")
 }
 
-// block writes some statements, whose local variables end with them.
+// block generates statements in their own scope.
 func (a *author) block() string {
 	var b strings.Builder
 	a.depth++

@@ -8,7 +8,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// TestNothingIsShared: what one script can reach, and so might change, no other one can reach. So it does not matter what scripts can change, and how.
+// No mutable value is reachable from two scripts, so it does not matter what a script can change.
 func TestNothingIsShared(t *testing.T) {
 	i := New()
 	s, err := Compile("local f = 0 for i = '1', 3 do f = f + i end return f", "sum")
@@ -17,7 +17,7 @@ func TestNothingIsShared(t *testing.T) {
 	}
 	reachable := func() map[any]string {
 		r := i.begin(s, []string{"k"}, []string{"a"}, func([]string) (any, error) { return nil, nil })
-		for name := range i.natives { // as if the script had used all
+		for name := range i.natives { // as if the script had used them all
 			r.use(name)
 		}
 		for _, name := range []string{"redis.call", "redis.pcall", "redis.sha1hex", "cjson.encode", "cjson.decode", "cjson.null"} {
@@ -42,7 +42,7 @@ func TestNothingIsShared(t *testing.T) {
 	}
 }
 
-// use reads a function of a library, as a script does.
+// use reads a library function as a script would.
 func (r *run) use(name string) {
 	library, function, inLibrary := strings.Cut(name, ".")
 	if !inLibrary {
@@ -57,7 +57,7 @@ func (r *run) use(name string) {
 	}
 }
 
-// walk finds the values of Lua that can be changed, wherever they are.
+// walk finds all reachable mutable Lua values.
 func walk(found map[any]string, v reflect.Value, path string) {
 	switch v.Kind() {
 	case reflect.Interface:
@@ -65,7 +65,7 @@ func walk(found map[any]string, v reflect.Value, path string) {
 			walk(found, v.Elem(), path)
 		}
 	case reflect.Pointer:
-		if v.IsNil() || v.Type().Elem().Size() == 0 || v.Type() == reflect.TypeFor[*lua.FunctionProto]() { // nil of Lua, and compiled code, do not change
+		if v.IsNil() || v.Type().Elem().Size() == 0 || v.Type() == reflect.TypeFor[*lua.FunctionProto]() { // Lua's nil and compiled code are immutable
 			return
 		}
 		key := [2]any{v.Type(), v.Pointer()}

@@ -25,7 +25,7 @@ func eval(t testing.TB, w datatest.World, text string, keys, arguments []string)
 	return reply
 }
 
-// What scripts share with Redis cannot be changed, and functions that make code or files are not there.
+// Libraries are read-only, and functions that load code or access files are absent.
 func TestRefused(t *testing.T) {
 	for _, text := range []string{
 		"string.rep = nil", "string.x = 1", "setmetatable(_G, nil)", "x = 1", "redis.call = nil", "getmetatable('').__index = nil", "return load('return 1')", "return io", "return os.time()",
@@ -37,7 +37,7 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// TestUsual: what scripts of lock clients do with texts is well within the limits.
+// Lock clients' typical string operations stay well within the limits.
 func TestUsual(t *testing.T) {
 	for text, want := range map[string]any{
 		"return ('lock:{job}:5f0c-12:34'):match('^lock:{(.-)}:(%x+)%-%d+:%d+$')":                "job",

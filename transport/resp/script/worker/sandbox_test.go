@@ -57,7 +57,7 @@ func tryEverything() {
 	fmt.Println("memory", sum)
 }
 
-// ignoring makes an error nil that says that the kernel has tried.
+// ignoring returns nil for an error that shows that the kernel allowed the call.
 func ignoring(err error, tried error) error {
 	if strings.HasSuffix(fmt.Sprint(err), tried.Error()) {
 		return nil
@@ -65,11 +65,11 @@ func ignoring(err error, tried error) error {
 	return err
 }
 
-// A worker can open no file and no connection, and start no program.
+// A worker cannot open files or connections, or start programs.
 func TestSandbox(t *testing.T) {
 	command := exec.Command("/proc/self/exe")
 	command.Args = []string{sandboxName}
-	out, err := command.Output() // with -cover, what it cannot write is on stderr
+	out, err := command.Output() // with -cover, stderr has write errors
 	if want := fmt.Sprintf("warning \nmemory %d\n", 20*4<<20); err != nil || string(out) != want {
 		t.Errorf("%v: %s\nnot %s", err, out, want)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/script/frame"
 )
 
-// startWorker starts a worker with a clock of its own. run returns what a script has taken.
+// startWorker starts a worker with a custom clock. run returns a script's measured time.
 func startWorker(t *testing.T, clock func() time.Duration) (run func(text string) *frame.Result) {
 	in, toWorker := io.Pipe()
 	fromWorker, out := io.Pipe()

@@ -14,8 +14,8 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// A withholding backend executes a write or a read, but its node learns the outcome only when the gate opens. A
-// command has 2.5 s, as in a cluster.
+// A withholding backend executes a write or read, but delays the outcome until the gate opens.
+// Commands expire after 2.5 s, as in a cluster.
 type withholding struct {
 	*mem.Backend
 	gate        chan struct{}
@@ -68,8 +68,8 @@ func TestGoneClientHoldsLockAgain(t *testing.T) {
 	} {
 		t.Run(c.first+" "+c.then, func(t *testing.T) {
 			var b *withholding
-			standstillOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
-				_, another, stop := serveStandstill(t, b.Another(), Options{})
+			inBubbleOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{}, func(t *testing.T, connect func() *testClient) {
+				_, another, stop := serveInBubble(t, b.Another(), Options{})
 				defer stop()
 				gone := connect()
 				b.write.Store(true)
@@ -93,14 +93,14 @@ func TestGoneClientHoldsLockAgain(t *testing.T) {
 	}
 }
 
-// A client that waits for a permit of a semaphore disconnects while its node waits for a leader. The permit stays
-// where it was.
+// A client blocked on a semaphore permit disconnects while its node waits for a leader. The permit
+// stays in its list.
 func TestGoneClientTakesNoItem(t *testing.T) {
 	for _, command := range []string{"BLPOP sem 0", "BRPOP sem 0", "BRPOPLPUSH sem taken 0", "BLMOVE sem taken LEFT RIGHT 0"} {
 		for _, withheld := range []string{"read", "write"} {
 			t.Run(command+" "+withheld, func(t *testing.T) {
 				var b *withholding
-				standstillOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
+				inBubbleOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{}, func(t *testing.T, connect func() *testClient) {
 					other := connect()
 					other.ask("RPUSH sem a b c")
 					b.read.Store(withheld == "read")
@@ -123,13 +123,13 @@ func TestGoneClientTakesNoItem(t *testing.T) {
 	}
 }
 
-// A client disconnects while the reply to its second command waits for the first one. What the second has taken is
-// given back, although the client was there when it ended.
+// A client disconnects while its second command's reply is queued behind the first. The second
+// command is rolled back, although the client was connected when it finished.
 func TestDroppedReplyTakesNothing(t *testing.T) {
 	for _, second := range []string{"SET b me NX", "BLPOP list 0", `EVAL "return redis.call('set', KEYS[1], 'me')" 1 b`} {
 		t.Run(second, func(t *testing.T) {
 			var b *withholding
-			standstillOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
+			inBubbleOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{}, func(t *testing.T, connect func() *testClient) {
 				gone, other := connect(), connect()
 				other.ask("RPUSH list job")
 				b.write.Store(true)
@@ -156,9 +156,9 @@ func TestDroppedReplyTakesNothing(t *testing.T) {
 	}
 }
 
-// A lock is not acquired if the reply has no room in the quota, because other clients of the identity read nothing.
+// A lock is not acquired if the identity's other clients have left no quota for the reply.
 func TestNoRoomForTheReplyToALock(t *testing.T) {
-	standstillWith(t, func() backend.Backend { return newWithholding() }, Options{}, func(t *testing.T, s *Server, connect func() *talker) {
+	inBubbleWith(t, func() backend.Backend { return newWithholding() }, Options{}, func(t *testing.T, s *Server, connect func() *testClient) {
 		c, other := connect(), connect()
 		c.ask("PING")
 		for c := range s.conns {
@@ -174,20 +174,20 @@ func TestNoRoomForTheReplyToALock(t *testing.T) {
 	})
 }
 
-// A client that can still read is not told that it has a lock which was given back.
+// A client that can still read gets no success reply for a lock that was rolled back.
 func TestDroppedReplyIsNotSent(t *testing.T) {
 	var b *withholding
-	standstillOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{}, func(t *testing.T, connect func() *talker) {
+	inBubbleOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{}, func(t *testing.T, connect func() *testClient) {
 		c := connect()
 		b.read.Store(true)
-		for _, line := range []string{"GET a", "SET b me NX", "*no number"} { // the last one ends the connection
+		for _, line := range []string{"GET a", "SET b me NX", "*no number"} { // the last one closes the connection
 			if _, err := c.Write([]byte(line + "\r\n")); err != nil {
 				t.Fatal(err)
 			}
 			synctest.Wait()
 		}
 		close(b.gate)
-		if first, then := c.answer(), c.answer(); first != "null" || then != "closed" {
+		if first, then := c.readReply(), c.readReply(); first != "null" || then != "closed" {
 			t.Errorf("%s, %s", first, then)
 		}
 		synctest.Wait()

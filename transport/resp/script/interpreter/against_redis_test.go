@@ -15,12 +15,13 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/data/datatest"
 )
 
-// TestWordings runs acquires, releases and renewals as people write them, for a key that is free, one's own and another's.
-func TestWordings(t *testing.T) {
+// TestIdioms runs common acquire, release and renewal scripts on a free key, the client's own key
+// and another client's.
+func TestIdioms(t *testing.T) {
 	server := redistest.Start(t, false)
 	client := redis.NewClient(&redis.Options{Addr: server.Address, Protocol: 2})
 	defer client.Close()
-	for _, text := range wordings() {
+	for _, text := range idioms() {
 		for _, value := range []string{"", "me", "you"} {
 			client.FlushAll(t.Context())
 			w := datatest.World{}
@@ -42,7 +43,7 @@ func TestWordings(t *testing.T) {
 	}
 }
 
-func wordings() []string {
+func idioms() []string {
 	var all []string
 	mine := []string{
 		"redis.call('get', KEYS[1]) == ARGV[1]", `(redis.call("GET",KEYS[1])==ARGV[1])`, "ARGV[1] == redis.call('get', KEYS[1])", "not (redis.call('get', KEYS[1]) ~= ARGV[1])",
@@ -60,7 +61,7 @@ func wordings() []string {
 				fmt.Sprintf("if %s then %s return 1 end return 0", m, d),
 				fmt.Sprintf("if %s then return %s end return false", m, d),
 				fmt.Sprintf("if %s then %s return true end", m, d),
-				fmt.Sprintf("local ok = %s; if not ok then return {err='BUSY somebody else'} end; local r = %s; return {r, 'x', false, 2}", m, d),
+				fmt.Sprintf("local ok = %s; if not ok then return {err='BUSY already held'} end; local r = %s; return {r, 'x', false, 2}", m, d),
 				fmt.Sprintf("return %s and %s or 0", m, d))
 		}
 	}

@@ -20,8 +20,8 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/data/datatest"
 )
 
-// TestBesideRedis sends the same commands to a Redis server, and wants the same answers.
-func TestBesideRedis(t *testing.T) {
+// TestAgainstRedis sends the same commands to a Redis server and compares the replies.
+func TestAgainstRedis(t *testing.T) {
 	server := redistest.Start(t, false)
 	client := redis.NewClient(&redis.Options{Addr: server.Address, Protocol: 2})
 	defer client.Close()
@@ -52,9 +52,9 @@ func TestBesideRedis(t *testing.T) {
 			command = append(command, word)
 		}
 		if strings.Contains(name, "expire") && name != "expiretime" && (command[2] == "0" || command[2] == "-1" || slices.Contains(command, "gt") || slices.Contains(command, "lt")) {
-			continue // an error here, and a matter of the time that has passed
+			continue // an error here, and dependent on timing
 		}
-		for i := range command { // a key that ends during the test would be a matter of luck
+		for i := range command { // a key that expires during the test would be flaky
 			if i > 0 && (strings.HasPrefix(name, "p") || strings.HasPrefix(name, "se") || strings.HasPrefix(name, "ge") || strings.HasPrefix(name, "exp")) &&
 				slices.Contains([]string{"1", "2", "10"}, command[i]) {
 				command[i] = "100000"
@@ -68,7 +68,7 @@ func TestBesideRedis(t *testing.T) {
 		if all, is := got.([]any); is && name == "smembers" { // in any order
 			got, want = sortedWords(all), sortedWords(want.([]any))
 		}
-		if name == "incrbyfloat" { // Redis has more digits than there are
+		if name == "incrbyfloat" { // Redis prints excess digits
 			got, want = rounded(got), rounded(want)
 		}
 		if !reflect.DeepEqual(got, want) && !(strings.Contains(name, "ttl")) {

@@ -17,21 +17,21 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/script"
 )
 
-// An overtaken backend rejects some writes, as if other nodes had changed the keys.
-type overtaken struct{ backend.Backend }
+// A conflicting backend rejects some writes, as if other nodes had changed the keys.
+type conflicting struct{ backend.Backend }
 
-func (b overtaken) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (b conflicting) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if c.Op == fsm.OpWrite && rand.IntN(3) > 0 {
 		return fsm.Result{Status: fsm.StatusBusy}, nil
 	}
 	return b.Backend.Do(ctx, c)
 }
 
-// While other nodes write the same keys, each command has one effect and one reply, the replies have the
-// order of the commands, and none is sent before the effect is certain: no two clients get the same number.
-func TestOvertakenRounds(t *testing.T) {
+// Under write conflicts, each command has one effect and one reply, replies keep command order, and
+// none is sent before its commit: no two clients get the same number.
+func TestConflictingRounds(t *testing.T) {
 	b := mem.New()
-	_, address := serveBackend(t, overtaken{b}, Options{})
+	_, address := serveBackend(t, conflicting{b}, Options{})
 	native, err := lockapi.New(b.Another(), lockapi.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -52,7 +52,7 @@ func TestOvertakenRounds(t *testing.T) {
 	const clients, batches, batch = 8, 20, 12
 	var (
 		all   sync.WaitGroup
-		given sync.Map // the numbers of c
+		given sync.Map // the values of c
 		total atomic.Int64
 	)
 	for range clients {
@@ -67,7 +67,7 @@ func TestOvertakenRounds(t *testing.T) {
 				_, _ = c.Write([]byte(strings.Join(lines, "\r\n") + "\r\n"))
 				last := 0
 				for i, want := range wants {
-					got, n := c.answer(), 0
+					got, n := c.readReply(), 0
 					if !strings.HasPrefix(got, want) {
 						t.Errorf("%s: %s, not %s", lines[i], got, want)
 						return
@@ -96,12 +96,12 @@ func TestOvertakenRounds(t *testing.T) {
 	}
 }
 
-// Commands that use keys without declaring them enter and leave the queues of several keys all the time. Each has
-// its effect once, whichever round it is in.
-func TestOvertakenRoundsOfSeveralKeys(t *testing.T) {
+// Commands with undeclared keys keep entering and leaving several key queues. Each takes effect
+// exactly once, whichever round it is in.
+func TestConflictingMultiKeyRounds(t *testing.T) {
 	b := mem.New()
 	t.Cleanup(func() { _ = b.Close() })
-	_, address := serveBackend(t, overtaken{b}, Options{})
+	_, address := serveBackend(t, conflicting{b}, Options{})
 	const keys, clients, batches, batch = 5, 8, 25, 6
 	var (
 		all   sync.WaitGroup
@@ -125,7 +125,7 @@ func TestOvertakenRoundsOfSeveralKeys(t *testing.T) {
 				}
 				_, _ = c.Write([]byte(lines))
 				for _, used := range uses {
-					got := c.answer()
+					got := c.readReply()
 					values := strings.Fields(strings.Trim(got, "*[]"))
 					if len(values) != len(used) {
 						t.Errorf("%v: %s", used, got)
@@ -149,18 +149,18 @@ func TestOvertakenRoundsOfSeveralKeys(t *testing.T) {
 	}
 }
 
-// A client whose scripts exceed a limit cannot keep others from a key, however many it sends.
+// A client whose scripts exceed a limit cannot block a key, however many it sends.
 func TestSlowScriptsStepAside(t *testing.T) {
-	address := startServer(t, Options{StartWorker: script.Self}) // else the scripts would not end
+	address := startServer(t, Options{StartWorker: script.Self}) // in-process workers cannot stop a script
 	slow, other := dial(t, address), dial(t, address)
 	const endless = `EVAL "while true do end" 1 k` + "\r\n"
 	if _, err := slow.Write([]byte(strings.Repeat(endless, queuedMax))); err != nil {
 		t.Fatal(err)
 	}
-	var stopped atomic.Int64 // so many have run until they exceeded the limit
+	var stopped atomic.Int64 // scripts that ran into the limit
 	go func() {
 		for range queuedMax {
-			if strings.Contains(slow.answer(), "was stopped") {
+			if strings.Contains(slow.readReply(), "was stopped") {
 				stopped.Add(1)
 			}
 		}

@@ -9,8 +9,9 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// What idle connections have between their commands counts for their identity, and no longer than they have it.
-func TestWhatConnectionsKeep(t *testing.T) {
+// State that idle connections retain is charged to their identity for exactly as long as they
+// retain it.
+func TestRetainedStateIsCharged(t *testing.T) {
 	const limit = 2 << 20
 	for _, c := range []struct{ name, before, line, after string }{
 		{"transaction", "MULTI", "SET k" + strings.Repeat("x", 500) + "%d v", "DISCARD"},
@@ -39,7 +40,7 @@ func TestWhatConnectionsKeep(t *testing.T) {
 				if refused || conns == 0 {
 					before := table.Total(usage.UnreadBytes)
 					client.ask(c.after)
-					// Its replies count, too, until the node has written them.
+					// Its replies also count until the node has written them.
 					waitFor(t, "fewer bytes to be counted after "+c.after, func() bool {
 						return table.Total(usage.UnreadBytes) < before
 					})
