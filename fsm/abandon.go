@@ -1,9 +1,9 @@
 package fsm
 
-// abandon withdraws the acquire with the seq target, whatever its state. If the acquire has
-// not arrived, its seq is burnt: the abandon may have overtaken it through another node,
-// and the acquire would hold or wait for ever without a client. The status is StatusOK or, if nobody
-// may have held the guarded name that it waited for, StatusUnconfirmed.
+// abandon withdraws the acquire whose seq is target, whatever its state. If the acquire has not
+// arrived, its seq is marked as abandoned: the abandon might have overtaken it through another
+// node, and the acquire would then hold or wait forever without a client. The status is StatusOK,
+// or StatusUnconfirmed if the guarded name it waited for might have been free.
 func (s *State) abandon(ss *session, target Seq) Result {
 	r := Result{Status: StatusOK}
 	burnt := Result{Status: StatusAbandoned, At: s.now, Index: s.applied}
@@ -18,25 +18,24 @@ func (s *State) abandon(ss *session, target Seq) Result {
 		s.undo(g)
 	}
 	if e := s.endOfWait(ss, target); e != nil {
-		if e.result.Status == StatusUnconfirmed { // its time was up just before
+		if e.result.Status == StatusUnconfirmed { // it timed out just before
 			r.Status = StatusUnconfirmed
 		}
-		changed := *e // a View may have e
+		changed := *e // e might be in a View
 		changed.result = burnt
 		ss.events[e.id-ss.events[0].id] = &changed
 	}
 	//fault:acquire-after-abandon false
 	if !ss.isSettled(target) {
-		s.keep(ss, answer{seq: target, hash: hashBurnt, result: burnt})
+		s.keep(ss, answer{seq: target, hash: hashAbandoned, result: burnt})
 	}
 	return r
 }
 
-// acquired finds the grant of the acquire with this seq: by its answer, by its event, or,
-// if both are acknowledged (a renewal may overtake the abandon), among all grants of the
-// session. Grants on behalf of others are only found by
-// the answer or the event; a client that has acknowledged both knows the grant's number,
-// and can release it.
+// acquired finds the grant of the acquire with this seq: from its response, from its event or, if
+// both are acknowledged (a renewal can overtake the abandon), among all the session's grants. A
+// grant on behalf of another is found only through the response or the event. A client that has
+// acknowledged both knows the grant ID and can release it.
 func (s *State) acquired(ss *session, seq Seq) *grant {
 	if a, found := s.known(ss, seq); found || !ss.isSettled(seq) {
 		return s.grantOf(ss, seq, &a.result)
@@ -44,15 +43,15 @@ func (s *State) acquired(ss *session, seq Seq) *grant {
 	return s.grantOfSeq(ss, seq)
 }
 
-// grantOf is the grant in an answer. It belongs to the session, or to the one on whose behalf
-// the acquire was.
+// grantOf returns the grant named in a response. It belongs to the session, or to the session on
+// whose behalf the acquire was sent.
 func (s *State) grantOf(ss *session, seq Seq, r *Result) *grant {
 	if r.Grant == 0 || r.Count == 0 {
-		return nil // the answer to an extension has a grant, too, but no count
+		return nil // an extension's response also names a grant, but has no count
 	}
 	if g := s.grant(ss.id, r.Grant); g != nil {
 		if g.seq != seq {
-			return nil // not the answer to its acquire
+			return nil // not the response to its acquire
 		}
 		return g
 	}

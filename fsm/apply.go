@@ -2,17 +2,17 @@ package fsm
 
 import "github.com/lockd-io/lockd/fsm/quota"
 
-// Apply runs one entry of the log and returns its outcomes: an answer to each command (but see
-// Quiet), and events. It only depends on the state and its arguments: two equal states stay equal.
+// Apply applies one log entry and returns its outcomes: a response to each command (but see
+// GracePeriodEnd), and events. The result depends only on the state and the arguments.
 //
-// An entry first renews every session that has a command in it, and every lease that one of them
-// renews, then expires what is due, then runs the commands. (The reason for renewing first: a
-// leader's disk stalls for six seconds, and the renewals of ten thousand sessions with a TTL of
-// five seconds queue up behind it. The next entry is stamped six seconds later and has them all. If
-// it expired sessions first, each of them would end in the entry that renews it.)
+// Apply first renews every session that has a command in the entry and every lease that a command
+// renews, then expires what is due, and then runs the commands. Renewal comes first for this case:
+// the leader's disk stalls for six seconds, and the renewals of ten thousand sessions with a
+// five-second TTL pile up. The next entry is stamped six seconds later and contains them all.
+// Expiring first would end each session in the very entry that renews it.
 //
-// All clients wait for an entry. So the commands run, in order, until the entry has cost enough
-// (see steps.go). The others have no effect and no outcome: see Ran.
+// Every client waits while an entry is applied, so commands run, in order, only until the entry's
+// step budget is spent (see steps.go). The rest have no effect and no outcome: see Ran.
 //
 // Indexes must increase. The outcomes are valid until the next Apply.
 func (s *State) Apply(at Index, term Term, e *Entry) []Outcome {
@@ -21,15 +21,15 @@ func (s *State) Apply(at Index, term Term, e *Entry) []Outcome {
 	}
 	s.out, s.changes, s.applied, s.term = s.out[:0], s.changes[:0], at, term
 	s.space.Reset()
-	s.awaited, s.foresight, s.unchecked, s.steps = false, foresightMax, 0, 0
+	s.awaited, s.visitsLeft, s.unchecked, s.steps = false, deadlockVisitsMax, 0, 0
 	s.searched = searched{by: s.searched.by}
 	clear(s.searched.by)
-	clear(s.sought)
+	clear(s.seqIndexes)
 	//fault:time-goes-back true
 	if e.Term == term && e.Now > s.now {
 		s.now = e.Now
 	}
-	s.endQuiet()
+	s.endGracePeriod()
 	for i := range e.Commands {
 		s.renewSender(&e.Commands[i])
 		s.renewLeases(&e.Commands[i])
@@ -44,16 +44,16 @@ func (s *State) Apply(at Index, term Term, e *Entry) []Outcome {
 	return s.out
 }
 
-// runAll runs commands until the entry has cost enough, at least the first one.
+// runAll runs commands until the entry's budget is spent. It always runs the first.
 func (s *State) runAll(all []Command) {
-	enough := max(s.may.entry, s.steps+s.may.commands)
+	enough := max(s.budget.entry, s.steps+s.budget.commands)
 	s.costs = s.costs[:0]
 	for i := range all {
 		if i > 0 && s.steps >= enough {
 			return
 		}
 		s.costs = append(s.costs, 0)
-		if s.recovery.quiet > s.now && !all[i].Op.AllowedInGracePeriod() {
+		if s.recovery.graceEnd > s.now && !all[i].Op.AllowedInGracePeriod() {
 			continue
 		}
 		s.pos = i
@@ -69,14 +69,15 @@ func (s *State) runAll(all []Command) {
 	}
 }
 
-// Ran returns how many commands of the last entry were run. More would have cost too much: the node that proposed
-// the entry puts the rest into another one, or the senders retry them.
+// Ran returns how many of the last entry's commands ran before its budget was spent. The proposer
+// puts the rest into another entry, or their senders retry them.
 func (s *State) Ran() int { return len(s.costs) }
 
-// Costs returns how many steps each of these commands took. It is valid until the next Apply.
+// Costs returns the steps that each of those commands took. The slice is valid until the next
+// Apply.
 func (s *State) Costs() []int { return s.costs }
 
-// run answers one command. The answer comes before its consequences (hand-overs, losses).
+// run executes one command. Its response precedes its consequences (handoffs, losses).
 func (s *State) run(c *Command) {
 	slot, key := len(s.out), c.Key()
 	s.out = append(s.out, Outcome{Kind: OutcomeResponse, Key: key, Pos: s.pos})
@@ -91,8 +92,8 @@ func (s *State) run(c *Command) {
 	}
 }
 
-// sequenced runs a command at most once: a repeat gets the first answer. malformed is the
-// result of Validate, which is stored as well, so that a repeat is refused, too.
+// sequenced runs a command at most once: a retry gets the first response. malformed is the result
+// of Validate. It is stored too, so that a retry is also rejected.
 func (s *State) sequenced(c *Command, slot int, malformed Result) {
 	ss, refusal := s.sender(c)
 	if refusal.Status != 0 {
@@ -102,13 +103,13 @@ func (s *State) sequenced(c *Command, slot int, malformed Result) {
 	ss = s.own(ss)
 	s.acknowledge(ss, c)
 	hash := c.hash()
-	if repeat, found := s.earlierAnswer(ss, c, hash); found {
+	if repeat, found := s.earlierResponse(ss, c, hash); found {
 		switch repeat.Status {
 		case StatusSeqReused:
 			s.fill(slot, repeat)
 			s.endSession(ss, repeat.Status)
 		default:
-			s.out[slot].Result = repeat // of an earlier entry, with its time and place
+			s.out[slot].Result = repeat // keeps its original time and log position
 		}
 		return
 	}
@@ -121,17 +122,17 @@ func (s *State) sequenced(c *Command, slot int, malformed Result) {
 	}
 	result = s.fill(slot, result)
 	if s.session(c.Session) == nil {
-		return // it has ended, and its window with it
+		return // the session has ended, and its window with it
 	}
-	if ss = s.own(ss); !ss.isSettled(c.Seq) { // it may have ended a wait that has the same slot
+	if ss = s.own(ss); !ss.isSettled(c.Seq) { // the command might have ended a wait in the same slot
 		if result.Status == StatusDeadlock {
-			result.Body = "" // up to 16 KB in each of WindowSize slots; a retry gets the status without the cycle
+			result.Body = "" // up to 16 KB per slot, so a retry gets the status without the cycle
 		}
 		s.keep(ss, answer{seq: c.Seq, hash: hash, result: result})
 	}
 	if ss.window.charged() > charged && ss.incarnation < IncarnationMax {
-		// A refusal would need a place, too. The session's locks stay until its TTL has passed, because its client
-		// still relies on them.
+		// A rejection would need a slot too, so fence the session instead. Its locks stay held
+		// until the TTL expires, because the client still relies on them.
 		if _, ok := s.quotas.Check(ss.identity, quota.Responses, 0); !ok {
 			ss.resumes = nil
 			s.fence(ss)
@@ -139,7 +140,7 @@ func (s *State) sequenced(c *Command, slot int, malformed Result) {
 	}
 }
 
-// execute runs a command. ss is its sender, if it is numbered by its session's seq.
+// execute runs a command. ss is the sender for ClassSeq commands, and nil otherwise.
 func (s *State) execute(ss *session, c *Command, hash uint64) Result {
 	//fault:late-command-executes false
 	if c.Expires != 0 && s.now > c.Expires {
@@ -181,12 +182,12 @@ func (s *State) execute(ss *session, c *Command, hash uint64) Result {
 		return s.confirm(c)
 	case OpRecover:
 		return s.recover(c)
-	default: // OpLevel: Validate refuses unknown ones
+	default: // OpLevel; Validate rejects unknown ops
 		return s.raise(c)
 	}
 }
 
-// fill sets the result of the outcome at slot, and returns it with time and place.
+// fill stamps r with the time and log position, stores it in the outcome at slot, and returns it.
 func (s *State) fill(slot int, r Result) Result {
 	r.At, r.Index, r.Order = s.now, s.applied, uint32(slot)+1
 	s.out[slot].Result = r

@@ -4,16 +4,16 @@ import (
 	"cmp"
 )
 
-// A keyOf is the idempotency key of an acquire on behalf of another.
-type keyOf struct {
+// An idempotencyKey identifies an acquire on behalf of another across nodes.
+type idempotencyKey struct {
 	session SessionID
 	key     Nonce
 }
 
-func (g *grant) keyOf() keyOf { return keyOf{g.session, g.key} }
+func (g *grant) idempotencyKey() idempotencyKey { return idempotencyKey{g.session, g.key} }
 
-// holderOf is the session that a command's grant belongs to. A command for another
-// session must have that session's secret; for ReservedSession, see entitled.
+// holderOf returns the session that a command's grant belongs to. A command for another session
+// must carry that session's secret. For ReservedSession, see entitled.
 func (s *State) holderOf(ss *session, c *Command) (*session, Result) {
 	switch c.Behalf {
 	case BehalfNobody:
@@ -28,9 +28,10 @@ func (s *State) holderOf(ss *session, c *Command) (*session, Result) {
 	}
 }
 
-// entitled lists the names of a grant, for a command that changes it: none if the sender has no right to it. Events and lists show the
-// numbers of all grants, so a number is no credential. For the grants of a session, the sender has shown its secret (see holderOf).
-// ReservedSession has those of all clients without a session: each has a proof of its own.
+// entitled returns the rows of a grant for a command that changes it, or nil if the sender has no
+// right to it. Events and listings reveal every grant ID, so an ID is not a credential. For a
+// session's grants, the sender has presented the secret (see holderOf). ReservedSession holds the
+// grants of all sessionless clients, so each has its own proof.
 func (s *State) entitled(of SessionID, g GrantID, proof uint64) []*grant {
 	rows := s.namesOf(of, g)
 	if of == ReservedSession && len(rows) > 0 && rows[0].proof != proof {
@@ -39,11 +40,10 @@ func (s *State) entitled(of SessionID, g GrantID, proof uint64) []*grant {
 	return rows
 }
 
-// grantedBefore finds the grant of an earlier acquire with this key. An HTTP client that gets
-// no answer repeats its request, perhaps through another node, whose session does not know
-// the first one.
-func (s *State) grantedBefore(to *session, key Nonce, proof uint64, wants []LockSpec, need uint32) (Result, bool) {
-	id, found := s.keys[keyOf{to.id, key}]
+// grantedBefore finds the grant of an earlier acquire with this key. An HTTP client that gets no
+// response retries, possibly through another node whose session never saw the first attempt.
+func (s *State) grantedBefore(to *session, key Nonce, proof uint64, specs []LockSpec, need uint32) (Result, bool) {
+	id, found := s.keys[idempotencyKey{to.id, key}]
 	if !found {
 		return Result{}, false
 	}
@@ -54,8 +54,8 @@ func (s *State) grantedBefore(to *session, key Nonce, proof uint64, wants []Lock
 	}
 	var rest []byte
 	names, which := 0, uint64(0)
-	for i := range wants {
-		row := rowNamed(rows, &wants[i])
+	for i := range specs {
+		row := rowNamed(rows, &specs[i])
 		if row == nil {
 			continue
 		}
@@ -65,8 +65,8 @@ func (s *State) grantedBefore(to *session, key Nonce, proof uint64, wants []Lock
 			rest = row.token.append(rest)
 		}
 	}
-	if asked := (&request{need: need}).needed(len(wants)); names != asked || len(rows) != asked || rows[0].proof != proof {
-		return Result{Status: StatusInvalid}, true // the key of another request
+	if asked := (&request{need: need}).needed(len(specs)); names != asked || len(rows) != asked || rows[0].proof != proof {
+		return Result{Status: StatusInvalid}, true // the key belongs to a different request
 	}
 	if result.Rest = Tokens(rest); need > 0 {
 		result.Value = which
@@ -74,26 +74,26 @@ func (s *State) grantedBefore(to *session, key Nonce, proof uint64, wants []Lock
 	return result, true
 }
 
-// answerCopies ends the waits that have the same key as a new grant: they are copies of its
-// acquire that came through other nodes. Otherwise the key would get a second grant.
-func (s *State) answerCopies(to *session, key Nonce) {
+// completeDuplicates ends the waits that have the same key as a new grant. They are duplicates of
+// its acquire that came through other nodes, and would otherwise get a second grant.
+func (s *State) completeDuplicates(to *session, key Nonce) {
 	if key == (Nonce{}) {
 		return
 	}
-	for _, w := range s.copiesOf(keyOf{to.id, key}) {
+	for _, w := range s.duplicatesOf(idempotencyKey{to.id, key}) {
 		s.withdraw(w, StatusOK)
 		s.wakeQueues(w)
-		r, _ := s.grantedBefore(to, w.key, w.proof, w.wants, w.need)
+		r, _ := s.grantedBefore(to, w.key, w.proof, w.specs, w.need)
 		s.endWait(w, r)
 	}
 }
 
-// endKey ends the idempotency key of a grant that is over.
+// endKey retires the idempotency key of a grant that has ended.
 func (s *State) endKey(g *grant) {
 	if g.key != (Nonce{}) {
-		delete(s.keys, g.keyOf())
-		if g.key.isKept() && s.session(g.session) != nil {
-			s.remember(g.keyOf())
+		delete(s.keys, g.idempotencyKey())
+		if g.key.isRemembered() && s.session(g.session) != nil {
+			s.remember(g.idempotencyKey())
 		}
 	}
 }
@@ -107,15 +107,16 @@ func rowNamed(rows []*grant, w *LockSpec) *grant {
 	return nil
 }
 
-// copiesOf lists the waits with a key, in the order of arrival.
-func (s *State) copiesOf(k keyOf) []*waiter {
+// duplicatesOf returns the waiters with this key, in arrival order.
+func (s *State) duplicatesOf(k idempotencyKey) []*waiter {
 	p := &s.probe.waiter
 	p.session, p.key, p.turn = k.session, k.key, 0
 	return while(s.onBehalf, p, func(w *waiter) bool { return w.session == k.session && w.key == k.key })
 }
 
-// isCopy tells whether a request with this key waits already: what that gets, its copies get.
-func (s *State) isCopy(k keyOf) bool {
+// isDuplicate reports whether a request with this key is already waiting. Duplicates share its
+// result.
+func (s *State) isDuplicate(k idempotencyKey) bool {
 	if k.key == (Nonce{}) {
 		return false
 	}

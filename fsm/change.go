@@ -2,26 +2,26 @@ package fsm
 
 import "strings"
 
-// A ChangeKind tells what became of a name.
+// A ChangeKind says what happened to a name.
 type ChangeKind uint8
 
 const (
 	_ ChangeKind = iota
-	// ChangeGranted: somebody holds it, or entered once more.
+	// ChangeGranted: the name was acquired or re-entered.
 	ChangeGranted
-	// ChangeEnded: a grant of it is over; Why tells how.
+	// ChangeEnded: a grant has ended; Reason says why.
 	ChangeEnded
-	// ChangeExtended: a grant's own deadline has moved; only a key's also to an earlier time.
+	// ChangeExtended: a grant's deadline has moved. Only a Redis key's can move earlier.
 	ChangeExtended
-	// ChangeQueued: somebody waits for it.
+	// ChangeQueued: a waiter has joined the queue.
 	ChangeQueued
-	// ChangeLeft: somebody waits no more; Why is StatusOK if it was granted.
+	// ChangeLeft: a waiter has left the queue; Reason is StatusOK if it was granted.
 	ChangeLeft
-	// ChangeMessage is none: a client of Redis has published Owner on the channel Name.
+	// ChangeMessage: a Redis client has published Owner on the channel Name. No lock has changed.
 	ChangeMessage
 )
 
-// String is the kind in a word.
+// String returns the kind as one word.
 func (k ChangeKind) String() string {
 	words := [...]string{ChangeGranted: "granted", ChangeEnded: "ended", ChangeExtended: "extended", ChangeQueued: "queued", ChangeLeft: "left", ChangeMessage: "message"}
 	if int(k) < len(words) {
@@ -30,38 +30,37 @@ func (k ChangeKind) String() string {
 	return ""
 }
 
-// A Change is what an entry did to one name: whoever applies all of them knows who holds
-// what and who waits.
+// A Change is what an entry did to one name. Replaying all changes yields every holder and waiter.
 type Change struct {
 	Index   Index // of the entry
 	At      Instant
 	Kind    ChangeKind
 	Reason  Status // ChangeEnded, ChangeLeft
 	Name    string
-	Session SessionID // whose it is; ReservedSession is nobody's
+	Session SessionID // of the holder or waiter; ReservedSession if sessionless
 	Label   string    // of the session
-	Owner   string    // or value, in printable form, of which a long one is shortened; a message is complete
-	ByValue bool      // it is a key of a client of Redis
+	Owner   string    // printable; a long Redis value is truncated, a message is not
+	ByValue bool      // the name is a Redis client's key
 	Mode    Mode
 	Permits Permits
 
 	Grant GrantID // of a grant
 	Token Token
-	Until Instant  // when MaxHold ends it; 0 is never
-	Turn  WaiterID // of a wait: its place among all that wait; of a guarded grant that of its wait
-	// Within, of a new grant or wait, is the grant within which it was asked for, the innermost
-	// one; zero if the client has named none.
+	Until Instant  // when MaxHold ends it; 0 means never
+	Turn  WaiterID // of a wait: its arrival order; of a guarded grant: its former wait's
+	// Within is the innermost enclosing grant of a new grant or wait, or zero if the client named
+	// none.
 	Within GrantRef
 }
 
-// Watch has Apply note what it changes from the next entry on, or not any more. It is no
-// part of the state.
+// Watch turns the recording of changes on or off from the next entry. The setting is not
+// replicated.
 func (s *State) Watch(on bool) { s.watched = on }
 
-// Changes are those of the last entry, in order. They are valid until the next Apply.
+// Changes returns the last entry's changes, in order. They are valid until the next Apply.
 func (s *State) Changes() []Change { return s.changes }
 
-// labelOf is the label of a session, also while it ends.
+// labelOf returns a session's label, even while the session is ending.
 func (s *State) labelOf(id SessionID) string {
 	if ss := s.session(id); ss != nil {
 		return ss.label
@@ -69,7 +68,7 @@ func (s *State) labelOf(id SessionID) string {
 	return s.endedLabel(id)
 }
 
-// noteGrant notes what became of one name of a grant.
+// noteGrant records a change to one name of a grant.
 func (s *State) noteGrant(kind ChangeKind, g *grant, why Status) {
 	if s.watched {
 		s.changes = append(s.changes, Change{
@@ -80,7 +79,7 @@ func (s *State) noteGrant(kind ChangeKind, g *grant, why Status) {
 	}
 }
 
-// noteNew notes one name of the grant that a request has got.
+// noteNew records one name of a request's new grant.
 func (s *State) noteNew(g *grant, r *request) {
 	if s.noteGrant(ChangeGranted, g, StatusOK); s.watched {
 		s.changes[len(s.changes)-1].Within = innermost(r.within)
@@ -94,26 +93,26 @@ func innermost(within []GrantRef) GrantRef {
 	return within[len(within)-1]
 }
 
-// noteMessage notes what was said on a channel.
+// noteMessage records a message published on a channel.
 func (s *State) noteMessage(w *Write) {
 	if s.watched {
 		s.changes = append(s.changes, Change{
-			Index: s.applied, At: s.now, Kind: ChangeMessage, Name: strings.Clone(w.Name), Owner: strings.Clone(w.Value), // who keeps them does not keep the whole entry
+			Index: s.applied, At: s.now, Kind: ChangeMessage, Name: strings.Clone(w.Name), Owner: strings.Clone(w.Value), // do not pin the entry
 		})
 	}
 }
 
-// noteWait notes what became of a wait, name by name.
+// noteWait records a change to a wait, once for each name.
 func (s *State) noteWait(kind ChangeKind, w *waiter, why Status) {
 	if !s.watched {
 		return
 	}
 	label := s.labelOf(w.session)
-	for i := range w.wants {
-		want := &w.wants[i]
+	for i := range w.specs {
+		spec := &w.specs[i]
 		s.changes = append(s.changes, Change{
-			Index: s.applied, At: s.now, Kind: kind, Reason: why, Name: want.Name, Session: w.session, Label: label, Owner: w.shown(),
-			Mode: want.Mode, Permits: want.Permits, Turn: w.turn, Within: innermost(w.within),
+			Index: s.applied, At: s.now, Kind: kind, Reason: why, Name: spec.Name, Session: w.session, Label: label, Owner: w.shown(),
+			Mode: spec.Mode, Permits: spec.Permits, Turn: w.turn, Within: innermost(w.within),
 		})
 	}
 }

@@ -56,9 +56,9 @@ func (f *follower) compare(s *State) error {
 	})
 	s.queues.Ascend(func(e *queueEntry) bool {
 		w := e.waiter
-		want.waiting[fmt.Sprintf("%d %q", w.turn, e.want.Name)] = Change{
-			Kind: ChangeQueued, Reason: StatusOK, Name: e.want.Name, Session: w.session, Owner: w.owner,
-			Mode: e.want.Mode, Permits: e.want.Permits, Turn: w.turn,
+		want.waiting[fmt.Sprintf("%d %q", w.turn, e.spec.Name)] = Change{
+			Kind: ChangeQueued, Reason: StatusOK, Name: e.spec.Name, Session: w.session, Owner: w.owner,
+			Mode: e.spec.Mode, Permits: e.spec.Permits, Turn: w.turn,
 		}
 		return true
 	})

@@ -5,26 +5,26 @@ import (
 	"slices"
 )
 
-// A Link is a part of a deadlock: Waiter wants Name, which Blocker has, or wanted before. The
-// Blocker is the next link's Waiter, or keeps the lock until that has ended.
+// A Link is one edge of a wait-for cycle: Waiter wants Name, which Blocker holds or requested
+// first. Blocker is the next link's Waiter, or keeps the lock until that wait ends.
 type Link struct {
 	Name    string
-	Mode    Mode // in which the waiter wants it
+	Mode    Mode // requested by the waiter
 	Waiter  Party
 	Blocker Party
-	Has     Mode    // in which the blocker has or wants it
-	Waits   bool    // the blocker does not have it: it is ahead in the queue
-	Since   Instant // when the blocker got it, or began to wait
+	Has     Mode    // held or requested by the blocker
+	Waits   bool    // the blocker is not a holder, but is ahead in the queue
+	Since   Instant // when the blocker acquired the name or started waiting
 }
 
-// A Party is a holder, as others see it.
+// A Party is the public description of a holder.
 type Party struct {
 	Session SessionID // ReservedSession if it has none
 	Label   string    // of the session
 	Owner   string
 }
 
-// String is the link in a sentence.
+// String describes the link in a sentence.
 func (l Link) String() string {
 	if l.Name == "" {
 		return "others are in the way, at a lock that you may not see"
@@ -59,10 +59,10 @@ func (c *content) party(h holder) Party {
 	return p
 }
 
-// circle returns the way from the asked one back to it. free is a forecast in which nobody waits
-// for it, and all in the circle are granted: each because somebody was before, so that the way from
-// one to an earlier one has an end.
-func (f *forecast) circle(free *forecast) []Link {
+// cycle returns the path from the new request back to itself. free is a search in which no holder
+// waits for that request, so every waiter in the cycle is granted, each because of an earlier one.
+// Following the grants backward therefore terminates.
+func (f *deadlockSearch) cycle(free *deadlockSearch) []Link {
 	var links []Link
 	for at := f.asked; at != nil && len(links) < linksMax; {
 		link, next := f.blockerOf(at, free)
@@ -77,8 +77,8 @@ func (f *forecast) circle(free *forecast) []Link {
 	return links
 }
 
-// blockerOf finds out why a waiter is not granted: the first name that does not let it in, and who is the reason.
-func (f *forecast) blockerOf(w *waiter, free *forecast) (link Link, next *waiter) {
+// blockerOf finds why a waiter is not granted: a name that blocks it, and the party responsible.
+func (f *deadlockSearch) blockerOf(w *waiter, free *deadlockSearch) (link Link, next *waiter) {
 	rank := func(o *waiter) int {
 		if o == f.asked {
 			return 0
@@ -86,50 +86,50 @@ func (f *forecast) blockerOf(w *waiter, free *forecast) (link Link, next *waiter
 		if p := free.waiters[o]; p != nil && p.granted > 0 {
 			return p.granted
 		}
-		return foresightMax + 1
+		return deadlockVisitsMax + 1
 	}
 	best := rank(w)
 	if w == f.asked {
-		best = foresightMax + 1
+		best = deadlockVisitsMax + 1
 	}
-	p := f.prospect(w)
-	for i := range w.wants {
-		want := &w.wants[i]
-		l := f.s.lock(want.Name)
-		if p.let&(1<<i) != 0 || l == nil {
+	p := f.state(w)
+	for i := range w.specs {
+		spec := &w.specs[i]
+		l := f.s.lock(spec.Name)
+		if p.admitted&(1<<i) != 0 || l == nil {
 			continue
 		}
 		consider := func(by *waiter, h holder, has Mode, waits bool, since Instant) {
 			if by != nil && rank(by) < best {
 				best, next = rank(by), by
-				link = Link{Name: want.Name, Mode: want.Mode, Waiter: f.s.party(w.holder), Blocker: f.s.party(h), Has: has, Waits: waits, Since: since}
+				link = Link{Name: spec.Name, Mode: spec.Mode, Waiter: f.s.party(w.holder), Blocker: f.s.party(h), Has: has, Waits: waits, Since: since}
 			}
 		}
-		blocks := func(mode Mode) bool { return want.Mode != Shared || mode != Shared }
+		blocks := func(mode Mode) bool { return spec.Mode != Shared || mode != Shared }
 		l.holders.each(nil, func(g *grant) bool {
-			f.s.foresight--
+			f.s.visitsLeft--
 			if h := g.holder(); blocks(g.mode) && g.id != w.converts {
-				consider(f.waitsFor(&h, want.Name), h, g.mode, false, g.since)
-				consider(f.waitsForNested(g.ref(), want.Name), h, g.mode, false, g.since)
+				consider(f.waitsFor(&h, spec.Name), h, g.mode, false, g.since)
+				consider(f.waitsForNested(g.ref(), spec.Name), h, g.mode, false, g.since)
 			}
-			return f.s.foresight > 0
+			return f.s.visitsLeft > 0
 		})
-		if w != f.asked && f.asked.converts != 0 && slices.ContainsFunc(f.asked.wants, func(o LockSpec) bool { return o.Name == want.Name }) {
-			consider(f.asked, f.asked.holder, Exclusive, true, f.asked.since) // it would be before all others
+		if w != f.asked && f.asked.converts != 0 && slices.ContainsFunc(f.asked.specs, func(o LockSpec) bool { return o.Name == spec.Name }) {
+			consider(f.asked, f.asked.holder, Exclusive, true, f.asked.since) // an upgrade would go to the head of the queue
 		}
-		f.s.walkQueue(&f.s.probe.ahead, want.Name, func(e *queueEntry) bool {
-			f.s.foresight--
+		f.s.walkQueue(&f.s.probe.ahead, spec.Name, func(e *queueEntry) bool {
+			f.s.visitsLeft--
 			ahead := f.waiters[e.waiter]
-			if !e.waiter.before(&w.request) || ahead == nil || f.s.foresight <= 0 {
-				return false // whoever comes next was not looked at, because of somebody before
+			if !e.waiter.before(&w.request) || ahead == nil || f.s.visitsLeft <= 0 {
+				return false // the search stopped at an earlier waiter
 			}
 			switch {
 			case ahead.granted == 0:
-				consider(e.waiter, e.waiter.holder, e.want.Mode, true, e.waiter.since)
-			case blocks(e.want.Mode):
-				consider(f.waitsFor(&e.waiter.holder, want.Name), e.waiter.holder, e.want.Mode, true, e.waiter.since)
+				consider(e.waiter, e.waiter.holder, e.spec.Mode, true, e.waiter.since)
+			case blocks(e.spec.Mode):
+				consider(f.waitsFor(&e.waiter.holder, spec.Name), e.waiter.holder, e.spec.Mode, true, e.waiter.since)
 				if e.waiter.converts != 0 {
-					consider(f.waitsForNested(e.waiter.within[0], want.Name), e.waiter.holder, e.want.Mode, true, e.waiter.since)
+					consider(f.waitsForNested(e.waiter.within[0], spec.Name), e.waiter.holder, e.spec.Mode, true, e.waiter.since)
 				}
 			}
 			return true
@@ -138,14 +138,14 @@ func (f *forecast) blockerOf(w *waiter, free *forecast) (link Link, next *waiter
 	return link, next
 }
 
-// EncodeLinks is the Result.Body of a StatusDeadlock.
+// EncodeLinks returns the Result.Body of a StatusDeadlock.
 func EncodeLinks(links []Link) string {
 	x := coder[[]byte]{}
 	codeLinks(&x, &links)
 	return string(x.out)
 }
 
-// DecodeLinks returns the circle of a StatusDeadlock, from the refused request back to it.
+// DecodeLinks returns the cycle of a StatusDeadlock, starting and ending at the rejected request.
 func DecodeLinks(body string) (links []Link, ok bool) {
 	x := coder[[]byte]{in: []byte(body), reads: true}
 	codeLinks(&x, &links)

@@ -6,26 +6,27 @@ import (
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
-// What follows is for operators, who want to know which client uses how much, and to end it.
+// These views let operators see which client uses how much, and evict it.
 
-// A ClientView is one session in a list.
+// A ClientView is one session in a listing.
 type ClientView struct {
 	SessionSummary
 	Age Duration
-	// HoldNames and WaitNames are the first names that it holds and waits for.
+	// HoldNames and WaitNames are the first few names that the session holds and waits for.
 	HoldNames, WaitNames []string
 }
 
-// A ClientFilter says which sessions to list.
+// A ClientFilter selects the sessions to list.
 type ClientFilter struct {
-	Identity string // "" is any
-	Label    string // a part of it; "" is any
+	Identity string // "" matches any
+	Label    string // a substring; "" matches any
 }
 
-// clientNamesMax is how many names a list shows of one session.
+// clientNamesMax is how many names a listing shows per session.
 const clientNamesMax = 3
 
-// Clients returns at most limit sessions after one, and the last session that it has checked, out of at most visits; 0 if there are no more.
+// Clients returns up to limit matching sessions with IDs above after, examining at most visits
+// sessions. last is where to continue, or 0 if there are no more.
 func (v *View) Clients(f ClientFilter, after SessionID, limit, visits int) (page []ClientView, last SessionID) {
 	last = v.Sessions(after, visits, func(g SessionSummary) {
 		if len(page) < limit && (f.Identity == "" || f.Identity == g.Identity) && strings.Contains(g.Label, f.Label) {
@@ -49,19 +50,19 @@ func (v *View) Clients(f ClientFilter, after SessionID, limit, visits int) (page
 			if w.sender != c.ID || len(c.WaitNames) == clientNamesMax {
 				break
 			}
-			c.WaitNames = append(c.WaitNames, w.wants[0].Name)
+			c.WaitNames = append(c.WaitNames, w.specs[0].Name)
 		}
 	}
 	return page, last
 }
 
-// An IdentityView is what one identity has of each limited resource.
+// An IdentityView is one identity's usage of each limited resource.
 type IdentityView struct {
 	Name   string
 	Quotas []quota.Quota
 }
 
-// Identities returns at most limit identities after one, by name.
+// Identities returns up to limit identities whose names sort above after.
 func (v *View) Identities(after string, limit int) (page []IdentityView) {
 	for a := range from(v.accounts, &quota.Account{Identity: &identity{Name: after + "\x00"}}) {
 		if len(page) == limit {
@@ -78,7 +79,8 @@ type SessionlessHold struct {
 	Token Token
 }
 
-// SessionlessHolds calls visit with what an identity holds without a session, until that returns false.
+// SessionlessHolds calls visit for each of an identity's sessionless holds, until visit returns
+// false.
 func (v *View) SessionlessHolds(name string, visit func(SessionlessHold) bool) {
 	for g := range from(v.grants, &grant{session: ReservedSession}) {
 		if g.session != ReservedSession || g.identity.Title() == name && !visit(SessionlessHold{g.name, g.token}) {
@@ -87,16 +89,17 @@ func (v *View) SessionlessHolds(name string, visit func(SessionlessHold) bool) {
 	}
 }
 
-// A SessionlessWait is a wait of a client without a session, by the acquire that a node has sent for it.
+// A SessionlessWait identifies a sessionless client's wait by the acquire that a node sent for it.
 type SessionlessWait struct {
 	Session SessionID // of the node
 	Seq     Seq
 }
 
-// SessionlessWaits visits the waits that an identity has without a session, until visit returns false.
+// SessionlessWaits calls visit for each of an identity's sessionless waits, until visit returns
+// false.
 func (v *View) SessionlessWaits(name string, visit func(SessionlessWait) bool) {
 	for w := range from(v.parked, &waiter{}) {
-		if w.session == ReservedSession && !w.isPlace() && w.identity.Title() == name && !visit(SessionlessWait{w.sender, w.seq}) {
+		if w.session == ReservedSession && !w.isEtcdKey() && w.identity.Title() == name && !visit(SessionlessWait{w.sender, w.seq}) {
 			return
 		}
 	}

@@ -5,12 +5,11 @@ import (
 	"hash/crc32"
 )
 
-// An Encoded is a command that AppendCommand has encoded, with what nodes that forward it
-// must know. It was checked by Validate.
+// An Encoded is a validated, encoded command, with the fields that a forwarding node needs.
 type Encoded struct {
 	Raw     []byte
 	Op      Op
-	Session SessionID // the session that sends it; 0 if none
+	Session SessionID // the sender; 0 if none
 	Sum     uint32    // of Raw, see Sum
 }
 
@@ -22,9 +21,9 @@ func AppendCommand(dst []byte, c *Command) []byte {
 	return x.out
 }
 
-// DecodeCommands decodes all commands in src. It appends them to dst, whose spare capacity
-// it reuses, and the end of each in src to ends. Their strings share one copy of src. The error is
-// ErrCorrupt, or ErrLevel if the commands are of a later build.
+// DecodeCommands decodes all commands in src. It appends them to dst, reusing spare capacity, and
+// appends each one's end offset to ends. Their strings share one copy of src. The error is
+// ErrCorrupt, or ErrLevel if the commands require a newer build.
 func DecodeCommands(src []byte, dst []Command, ends []int) ([]Command, []int, error) {
 	x := coder[string]{in: string(src), reads: true}
 	for len(x.in) > 0 {
@@ -145,7 +144,7 @@ func (c *Command) code(x *coder[string]) {
 
 func (c *Command) codeAcquire(x *coder[string]) {
 	for i := range length(x, &c.Specs, SpecsMax) {
-		codeWant(x, &c.Specs[i])
+		codeSpec(x, &c.Specs[i])
 	}
 	x.text(&c.Owner, OwnerSizeMax)
 	signed(x, &c.Wait)
@@ -173,7 +172,7 @@ func codeRefs[T string | []byte](x *coder[T], refs *[]GrantRef) {
 	}
 }
 
-// codeBehalf codes whom c is for, with the fields that only commands on behalf of others have.
+// codeBehalf codes Behalf and the fields that only commands on behalf of another have.
 func (c *Command) codeBehalf(x *coder[string]) {
 	number(x, &c.Behalf)
 	x.check(c.Behalf < behalfEnd)
@@ -194,14 +193,14 @@ func (c *Command) codeBehalf(x *coder[string]) {
 	}
 }
 
-// codeNames codes wants of which only the names are used.
+// codeNames codes only the names of c.Specs.
 func (c *Command) codeNames(x *coder[string]) {
 	for i := range length(x, &c.Specs, SpecsMax) {
 		x.text(&c.Specs[i].Name, NameSizeMax)
 	}
 }
 
-func codeWant[T string | []byte](x *coder[T], w *LockSpec) {
+func codeSpec[T string | []byte](x *coder[T], w *LockSpec) {
 	number(x, &w.Kind)
 	number(x, &w.Mode)
 	number(x, &w.Permits)
@@ -209,9 +208,8 @@ func codeWant[T string | []byte](x *coder[T], w *LockSpec) {
 	x.text(&w.Name, NameSizeMax)
 }
 
-// Sum is a checksum of an encoded command without Mark and Seen, which may change when it is sent
-// again, and without the Identity: a client that sends it again may have another address. It
-// detects different commands with the same number, which are an error of the sender.
+// Sum returns the checksum of an encoded command, for detecting a sender that reuses a seq for a
+// different command. It excludes Mark, Seen and Identity, which can change between retries.
 func Sum(raw []byte) uint32 {
 	if len(raw) == 0 {
 		return 0
@@ -236,7 +234,7 @@ func Sum(raw []byte) uint32 {
 	return crc32.Update(sum, castagnoli, rest[at:])
 }
 
-// afterUvarint is the end of the uvarint at an index of b.
+// afterUvarint returns the end offset of the uvarint at b[at:].
 func afterUvarint(b []byte, at int) int {
 	for at < len(b) && b[at] >= 0x80 {
 		at++

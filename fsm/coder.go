@@ -6,13 +6,13 @@ import (
 	"slices"
 )
 
-// ErrCorrupt: no encoder of this package has written these bytes. If they come from a peer,
-// close the connection; if they come from a log or a disk, stop the node.
+// ErrCorrupt means that the bytes are not a valid encoding. If they come from a peer, close the
+// connection. If they come from a log or a disk, stop the node.
 var ErrCorrupt = errors.New("fsm: corrupt bytes")
 
-// A coder appends values to out or, if it reads, sets them from the front of in. So a format is written
-// once, for both directions. After the first error all that it reads is zero, and bad is set. If in is a
-// string, texts are parts of it, which are not copied.
+// A coder appends values to out or, if reads is set, decodes them from the front of in, so that
+// each format is written once for both directions. After the first error, bad is set and all values
+// decode as zero. If in is a string, decoded strings alias it.
 type coder[T string | []byte] struct {
 	in    T
 	out   []byte
@@ -20,20 +20,20 @@ type coder[T string | []byte] struct {
 	bad   bool
 
 	// The identities of a snapshot: see codeIdentity.
-	positions  map[*identity]uint64 // to write
-	identities []*identity          // to read
+	positions  map[*identity]uint64 // for encoding
+	identities []*identity          // for decoding
 }
 
 func (x *coder[T]) fail() { x.in, x.bad = x.in[:0], true }
 
-// check refuses what was read, unless it is valid.
+// check fails decoding unless valid is true.
 func (x *coder[T]) check(valid bool) {
 	if x.reads && !valid {
 		x.fail()
 	}
 }
 
-// number codes a number that is not negative, as a uvarint. Most have one byte, for which there is a shortcut.
+// number codes a non-negative number as a uvarint, with a fast path for a single byte.
 func number[T string | []byte, N ~int | ~int64 | ~uint8 | ~uint16 | ~uint32 | ~uint64](x *coder[T], n *N) {
 	switch {
 	case !x.reads && uint64(*n) < 0x80:
@@ -54,7 +54,7 @@ func number[T string | []byte, N ~int | ~int64 | ~uint8 | ~uint16 | ~uint32 | ~u
 	}
 }
 
-// signed codes a number that can be negative, as a varint.
+// signed codes a signed number as a varint.
 func signed[T string | []byte, N ~int | ~int64](x *coder[T], n *N) {
 	u := uint64(*n)<<1 ^ uint64(*n>>63)
 	if number(x, &u); x.reads {
@@ -67,12 +67,12 @@ func (x *coder[T]) uvarint() uint64 {
 	for i := 0; i < len(x.in) && i < binary.MaxVarintLen64; i++ {
 		c := x.in[i]
 		if i == binary.MaxVarintLen64-1 && c > 1 {
-			break // over 64 bits
+			break // overflows 64 bits
 		}
 		v |= uint64(c&0x7f) << shift
 		if c < 0x80 {
 			if c == 0 && i > 0 {
-				break // a longer form of a smaller number
+				break // not the shortest form
 			}
 			x.in = x.in[i+1:]
 			return v
@@ -83,7 +83,7 @@ func (x *coder[T]) uvarint() uint64 {
 	return 0
 }
 
-// fixed codes a number that is mostly large, with its size.
+// fixed codes a number as 8 bytes, for values that are usually large.
 func fixed[T string | []byte, N ~int64 | ~uint64](x *coder[T], n *N) {
 	if !x.reads {
 		x.out = binary.LittleEndian.AppendUint64(x.out, uint64(*n))
@@ -95,7 +95,7 @@ func fixed[T string | []byte, N ~int64 | ~uint64](x *coder[T], n *N) {
 	}
 }
 
-// take reads so many bytes; none if there are fewer.
+// take reads n bytes, or fails and returns none if fewer remain.
 func (x *coder[T]) take(n int) T {
 	if n > len(x.in) {
 		x.fail()
@@ -141,8 +141,8 @@ func (x *coder[T]) nonce(n *Nonce) {
 	fixed(x, &n.Lo)
 }
 
-// length codes the length of a list. If it reads, it makes the list that long, of zeros: each element
-// has at least one byte.
+// length codes the length of a list. When decoding, it resizes the list and zeroes it. Each element
+// must encode to at least one byte.
 func length[T string | []byte, E any](x *coder[T], list *[]E, most int) int {
 	n := len(*list)
 	if number(x, &n); x.reads {
@@ -161,7 +161,7 @@ func texts[T string | []byte](x *coder[T], list *[]string, most, sizeMax int) {
 	}
 }
 
-// optional codes whether there is a value. If it reads, it makes one, of zeros.
+// optional codes whether a value is present. When decoding, it allocates a zero value.
 func optional[T string | []byte, E any](x *coder[T], e **E) bool {
 	is := *e != nil
 	if x.flag(&is); is && x.reads {

@@ -1,6 +1,6 @@
 package fsm
 
-// Kind is the kind of a name. The first use sets it, until the name is idle.
+// Kind is the kind of a name. The first acquire sets it, and it lasts until the name is idle.
 type Kind uint8
 
 const (
@@ -19,16 +19,15 @@ const (
 	Counted // n permits of a semaphore
 )
 
-// Behalf says for whom an acquire, a release or an extension is, if it is not for the
-// session that sends it (the sender). A node does so for clients that have no connection
-// of their own to the machine, as over HTTP: the node's session numbers the command, waits
-// in the queue and gets the event at the end of the wait; the grant belongs to the
-// other session, or to nobody.
+// Behalf says whom an acquire, release or extension is for. A node acts on behalf of clients that
+// have no connection of their own, such as HTTP clients. The node's session (the sender) sequences
+// the command, waits in the queue and receives the event. The grant belongs to another session, or
+// to none.
 type Behalf uint8
 
 const (
-	BehalfSelf    Behalf = iota // the session that sends it
-	BehalfNobody                // ReservedSession; only with MaxHold
+	BehalfSelf    Behalf = iota // the sender
+	BehalfNobody                // ReservedSession; requires MaxHold
 	BehalfAnother               // Command.For, whose secret is Command.Secret
 	behalfEnd
 )
@@ -38,122 +37,126 @@ type LockSpec struct {
 	Name    string
 	Kind    Kind
 	Mode    Mode
-	Permits Permits // of a semaphore; else 0
-	Limit   Permits // total permits of a semaphore; else 0
+	Permits Permits // of a semaphore; otherwise 0
+	Limit   Permits // total permits of a semaphore; otherwise 0
 }
 
-// A Nonce is a random number that identifies a command without a session, and its answer.
+// A Nonce is a random number that identifies a command without a seq, and its response.
 type Nonce struct{ Hi, Lo uint64 }
 
-// Secret proves that a client may act for a session. The client passes a random value to the
-// Backend; logs, states and forwarded frames have its SHA-256. It is never shown.
+// A Secret proves that a client may act for a session. The client passes a random value to the
+// backend. Logs, states and forwarded frames contain only its SHA-256, and no view reveals it.
 type Secret [32]byte
 
-// A Command is one command to the machine. Op says which fields are used; the others are zero.
+// A Command is one input to the state machine. Op determines which fields are used; the rest are
+// zero.
 type Command struct {
 	Op Op
 
-	// Flags and small numbers are together, because each step on the way of a command copies it.
+	// Flags and small numbers are packed together, because a command is copied at every stage.
 
 	Behalf Behalf // OpAcquire, OpRelease, OpExtend
-	// Detect is for OpAcquire: if it would wait forever, because others wait for what its owner has, it gets
-	// StatusDeadlock. See deadlock.go.
+	// Detect makes an OpAcquire fail with StatusDeadlock if it would wait forever because others
+	// wait for what its owner holds. See deadlock.go.
 	Detect bool
-	// Void is for OpRelease: the client never had the grant, so that no MinHold keeps it.
+	// Void marks an OpRelease of a grant that the client never received, so that MinHold does not
+	// apply.
 	Void bool
-	// Own is for an OpRelease on behalf of nobody: the client has no right to the name, so the grant must
-	// belong to its Identity. The proof alone may have been stolen.
+	// Own marks a BehalfNobody OpRelease from a client without rights to the name. The grant must
+	// then belong to its Identity, since the proof alone might be stolen.
 	Own bool
-	// Reserve is for OpWrite: if a key is not as expected (StatusBusy), the sender's next write of it comes
-	// before those of other sessions, for ReservationTime.
+	// Reserve is for OpWrite: if a key is not as expected (StatusBusy), the sender's next write to
+	// it has priority over other sessions for ReservationTime.
 	Reserve bool
 	Level   Level // OpLevel
-	// Need is for OpAcquire: how many of the Wants are enough, in their order of preference. 0 is all.
+	// Need is how many of an OpAcquire's Specs suffice, in order of preference. 0 means all.
 	Need uint32
-	// MaxWaiters is for OpAcquire: if more than so many would wait for one of its names, this one included,
-	// it does not wait. 0 is no limit of its own.
+	// MaxWaiters makes an OpAcquire fail instead of wait if one of its queues would become longer
+	// than this. 0 means no limit.
 	MaxWaiters uint32
 
 	Session     SessionID
 	Incarnation Incarnation
-	// Seq is the command's number in its session; for OpRenew and OpAttach the
-	// number of the renewal, which is another sequence.
+	// Seq is the command's sequence number in its session. OpRenew and OpAttach use a separate
+	// sequence of renewal numbers.
 	Seq Seq
-	// Mark: the client has the answers to all commands with a lower seq, so the machine may
-	// delete them.
+	// Mark acknowledges the responses to all commands with a lower seq, so that the state can drop
+	// them.
 	Mark Seq
-	// Seen acknowledges the session's events up to and with this one.
+	// Seen acknowledges the session's events up to and including this one.
 	Seen EventID
 
-	// Nonce identifies the command for OpOpen, OpAttach, OpRead, OpTakeover, OpResume, OpGuard,
-	// OpConfirm, OpRecover and OpLevel. For an OpAcquire on behalf of another it is the idempotency
-	// key, by which a repeat through another node finds the grant while it is held; zero is none.
-	// If it is Kept, it is also remembered after that: a late copy gets StatusNotHeld.
+	// Nonce identifies an OpOpen, OpAttach, OpRead, OpTakeover, OpResume, OpGuard, OpConfirm,
+	// OpRecover or OpLevel. For an OpAcquire on behalf of another, it is the optional idempotency
+	// key that lets a retry through another node find the grant while it is held. A Remembered key
+	// outlives the grant, so that a delayed duplicate gets StatusNotHeld.
 	Nonce  Nonce
 	Secret Secret   // OpOpen, OpAttach, OpResume; BehalfAnother
 	TTL    Duration // OpOpen
-	Label  string   // OpOpen: a name of the client, for lists
-	// Identity is the party that the command is counted for: the client's name in the policy, or its address.
-	// It is "" for a node, an operator, and a program that embeds a node. The node that serves the client
-	// sets it in every command, and never takes it from the client. The leader charges it for what the command costs,
-	// whatever session the command names. What a session has belongs to the identity of its OpOpen.
+	Label  string   // OpOpen: the client's display name
+	// Identity is the party charged for the command: the client's name in the policy, or its
+	// address. It is "" for nodes, operators and programs that embed a node. The serving node sets
+	// it in every command and never trusts the client's value. The leader charges the command's
+	// cost to it, whichever session the command names. A session's resources are charged to the
+	// identity that opened it.
 	Identity string
 
-	// Specs are the names of an OpAcquire, all different. An OpRelease or OpExtend on behalf of
-	// another has one, of which only Name is used: the grant must have it.
+	// Specs lists the distinct names of an OpAcquire. An OpRelease or OpExtend on behalf of another
+	// has one, with only Name set, which the grant must include.
 	Specs []LockSpec
 	Owner string // OpAcquire
-	// Converts is for OpAcquire: a grant of the same names, whose place the new one takes. See convert.go.
+	// Converts is the grant, of the same names, that an OpAcquire replaces. See convert.go.
 	Converts GrantID
-	Wait     Duration // OpAcquire: 0 does not wait, Forever has no timeout
-	// MaxHold is for OpAcquire, where 0 is no deadline; for OpExtend, from now; for OpConfirm. For OpRecover it is
-	// how long nothing is granted afterwards, and Forever until the recovery's last command.
+	Wait     Duration // OpAcquire: 0 does not wait, Forever never times out
+	// MaxHold limits how long a grant lasts: for OpAcquire (0 means no limit), OpExtend (from now)
+	// and OpConfirm. For OpRecover it is the grace period, and Forever in all but the last command.
 	MaxHold Duration
-	// MinHold is for OpAcquire: if the grant ends earlier than that after it was given, its names
-	// stay held by nobody until then. So what should happen once in a while does not happen again
-	// because it was done quickly, or because its client died.
+	// MinHold keeps an OpAcquire's names locked for at least this long after the grant, even if the
+	// grant ends earlier. A periodic job then does not run twice because it finished quickly or its
+	// client died.
 	MinHold Duration
-	// Within is for OpAcquire: grants, also of others, that are kept until it has ended. For
-	// Detect, they are its owner's, too. For OpStore, it has the grant that holds the lock.
+	// Within lists an OpAcquire's enclosing grants, from any session, which stay held until the
+	// acquire ends. Deadlock detection treats them as the owner's. For OpStore, it includes the
+	// grant that holds the lock.
 	Within []GrantRef
 
 	For SessionID // BehalfAnother; OpForce
 
 	Grant GrantID // OpRelease, OpExtend
-	Token Token   // OpForce: only the hold with this token ends; 0 is any
-	// LastToken is for OpForce: only holds with a token up to this end; 0 is any. So a repeat does not end
-	// those of the next holders.
+	Token Token   // OpForce: end only the hold with this token; 0 means any
+	// LastToken limits an OpForce to holds with a token up to this one, so that a retry spares
+	// later holders. 0 means any.
 	LastToken Token
-	// Proof is for BehalfNobody. Grants without a session have public numbers, so an OpAcquire says
-	// what will prove the right to the grant: a random number, which is never shown. OpRelease,
-	// OpExtend and an OpAcquire with Converts have that of the grant, or get StatusNotHeld. See
-	// State.entitled.
+	// Proof is the credential for a BehalfNobody grant, whose ID is public. The OpAcquire sets it
+	// to a random number that no view reveals. An OpRelease, OpExtend or conversion must present
+	// the same one, or gets StatusNotHeld. See State.entitled.
 	Proof  uint64
-	Target Seq // OpAbandon; OpForce: the acquire of the session For whose wait ends
+	Target Seq // OpAbandon: the acquire to withdraw; OpForce: the waiting acquire of session For
 
-	// Expires is for OpWrite, OpStore, OpKeyspace, OpForce and an OpAcquire on behalf of another: after this machine
-	// time the command has no effect (StatusLate). 0 is never.
+	// Expires is the machine time after which the command has no effect (StatusLate). 0 means
+	// never. It applies to OpWrite, OpStore, OpKeyspace, OpForce and an OpAcquire on behalf of
+	// another.
 	Expires Instant
 
 	Writes []Write // OpWrite
-	Body   string  // OpKeyspace; OpStore; OpRecover: a request that puts keys, values of locks (see State.StoredValues), or ""
-	Past   *Past   // OpRecover; nil is the same as a zero one
+	Body   string  // OpKeyspace; OpStore; OpRecover: a keyspace request, State.StoredValues, or ""
+	Past   *Past   // OpRecover; nil means the zero value
 
-	Turn  WaiterID // OpConfirm: the waiter, or what was the waiter of the hold
+	Turn  WaiterID // OpConfirm: the waiter, or the hold's former waiter
 	Since Instant  // OpConfirm
 }
 
-// Class is one of the three ways in which commands are numbered.
+// A Class is one of the three ways to identify a command.
 type Class uint8
 
 const (
 	_            Class = iota
-	ClassSeq           // by the session's seq; the window has the answer
-	ClassRenewal       // by the session's renewal number; the answer is not kept
+	ClassSeq           // by the session's seq; the window keeps the response
+	ClassRenewal       // by the session's renewal number; the response is not kept
 	ClassNonce         // by a nonce; Key.Session and Key.Seq are its halves
 )
 
-// A Key identifies a command, and its answer, among those of all senders.
+// A Key identifies a command, and its response, across all senders.
 type Key struct {
 	Class       Class
 	Incarnation Incarnation
@@ -161,9 +164,9 @@ type Key struct {
 	Seq         Seq
 }
 
-// Key identifies c.
+// Key returns the key that identifies c.
 func (c *Command) Key() Key {
-	switch class := c.Op.about().class; class {
+	switch class := c.Op.info().class; class {
 	case ClassNonce:
 		return Key{Class: class, Session: SessionID(c.Nonce.Hi), Seq: Seq(c.Nonce.Lo)}
 	default:
@@ -171,28 +174,27 @@ func (c *Command) Key() Key {
 	}
 }
 
-// HasSecret tells whether c has a secret, which a backend replaces by its SHA-256 before c is
-// written to a log or sent to another node.
+// HasSecret reports whether c carries a secret. A backend must replace it with its SHA-256 before
+// it logs or forwards c.
 func (c *Command) HasSecret() bool { return c.Op.is(withSecret) || c.Behalf == BehalfAnother }
 
-// A Check is the last index that the proposer of an entry had applied, and its rolling hash of
-// outcomes there. A node with another hash at that index has diverged.
+// A Check is the last index that an entry's proposer had applied, and its rolling hash of outcomes
+// at that index. A node with a different hash there has diverged.
 type Check struct {
 	Index Index  `json:"index"`
 	Hash  uint64 `json:"hash"`
 }
 
-// An Entry is one entry of the log: many commands with one timestamp.
+// An Entry is one log entry: a batch of commands with one timestamp.
 type Entry struct {
-	// Term is the term in which the proposer stamped Now. If it is not the term of the
-	// entry in the log, the commands run, but time does not advance. Otherwise a leader
-	// that has lost and regained the leadership could count the time in between, in which
-	// another leader has renewed sessions.
+	// Term is the term in which the proposer stamped Now. If the entry was logged in a different
+	// term, the commands run but time does not advance. Otherwise a leader that lost and regained
+	// leadership could count the time in between, during which another leader renewed sessions.
 	Term     Term
 	Now      Instant
 	Check    Check
 	Commands []Command
 
 	raw  []byte // the encoded Commands, if the entry was decoded
-	ends []int  // the end of each
+	ends []int  // end offset of each command in raw
 }

@@ -2,14 +2,17 @@ package fsm
 
 import "slices"
 
-// A client can change how it holds what it has: a writer becomes a reader (a downgrade), or the reverse (an upgrade). That is an OpAcquire of the same names, with
-// Command.Converts, the grant that it takes the place of. In between, nobody else has the lock.
+// A conversion changes the mode of a grant: a writer becomes a reader (a downgrade), or the reverse
+// (an upgrade). It is an OpAcquire of the same names, with Command.Converts set to the grant it
+// replaces. No other client gets the lock in between.
 //
-// An upgrade must wait until the other readers are gone. It waits before everybody who has nothing yet: those wait for its own hold anyway. So there can be
-// one for each lock: the second reader who wants to write would wait for the first, and the first for him. He gets StatusDeadlock.
+// An upgrade waits for the other readers to leave. It goes to the head of the queue, since the
+// other waiters are waiting for its hold anyway. Each lock can have only one waiting upgrade: a
+// second would wait for the first, and the first for the second, so the second gets StatusDeadlock.
 //
-// The grant gets a new number, so that a late release of the old one ends nothing. If the client of an upgrade gives up, and it was granted already, the old grant is
-// back. (That of a downgrade cannot be: others may read by then.)
+// The grant gets a new ID, so that a delayed release of the old one ends nothing. If a client
+// abandons an upgrade that was already granted, the old grant is restored. A downgrade cannot be
+// undone, because other readers might have joined.
 
 // A former is what a grant was before its upgrade.
 type former struct {
@@ -19,7 +22,8 @@ type former struct {
 	token Token
 }
 
-// convertible checks that a request can take the place of the grant that it names. The request's holder is that of the grant then.
+// convertible checks that a request can replace the grant it names, and gives the request that
+// grant's owner.
 func (s *State) convertible(r *request, c *Command) Result {
 	rows := s.entitled(r.session, c.Converts, c.Proof)
 	if len(rows) == 0 || rows[0].kind != holderClient {
@@ -36,30 +40,30 @@ func (s *State) convertible(r *request, c *Command) Result {
 			return Result{Status: StatusInvalid, Position: uint32(i + 1)}
 		case rows[at].mode == Counted:
 			return Result{Status: StatusKindConflict, Position: uint32(i + 1)}
-		case rows[at].mode != w.Mode && rows[at].depth() > 1: // the others would have another mode than they asked for
+		case rows[at].mode != w.Mode && rows[at].depth() > 1: // the hold's other grants would change mode too
 			return Result{Status: StatusModeConflict, Position: uint32(i + 1)}
 		}
 	}
 	r.owner, r.converts = rows[0].owner, c.Converts
-	r.within = append([]GrantRef{rows[0].ref()}, r.within[max(0, len(r.within)-WithinMax+1):]...) // it is kept meanwhile
+	r.within = append([]GrantRef{rows[0].ref()}, r.within[max(0, len(r.within)-WithinMax+1):]...) // held meanwhile
 	return Result{}
 }
 
-// converts tells whether one name of a grant, of whose hold g is the first, can be converted now.
+// converts reports whether one name can be converted now. g is the first grant of its hold.
 func (s *State) converts(l *lock, g *grant, to Mode) bool {
 	return g.mode == to || g.depth() == 1 && (to == Shared || l.holds == 1)
 }
 
-// opposed returns the circle that an upgrade would close with another one which waits; nil if none does.
-func (s *State) opposed(r *request, wants []LockSpec) (links []Link) {
-	for i := range wants {
-		w := &wants[i]
+// upgradeCycle returns the cycle that an upgrade would form with another waiting upgrade, or nil.
+func (s *State) upgradeCycle(r *request, specs []LockSpec) (links []Link) {
+	for i := range specs {
+		w := &specs[i]
 		s.walkQueue(&s.probe.outer, w.Name, func(e *queueEntry) bool {
 			if o := e.waiter; o.converts != 0 && o.converts != r.converts {
 				me, other := s.party(r.holder), s.party(o.holder)
 				links = []Link{
 					{Name: w.Name, Mode: w.Mode, Waiter: me, Blocker: other, Has: Shared, Since: o.since},
-					{Name: w.Name, Mode: e.want.Mode, Waiter: other, Blocker: me, Has: Shared, Since: s.now},
+					{Name: w.Name, Mode: e.spec.Mode, Waiter: other, Blocker: me, Has: Shared, Since: s.now},
 				}
 			}
 			return false
@@ -71,8 +75,8 @@ func (s *State) opposed(r *request, wants []LockSpec) (links []Link) {
 	return nil
 }
 
-// convert gives a grant another number, and the modes of wants.
-func (s *State) convert(r *request, wants []LockSpec) Result {
+// convert gives a grant a new ID and the modes in specs.
+func (s *State) convert(r *request, specs []LockSpec) Result {
 	s.lastGrant++
 	now := former{id: s.lastGrant}
 	if r.sender == r.session {
@@ -80,20 +84,20 @@ func (s *State) convert(r *request, wants []LockSpec) Result {
 	}
 	s.exchange(r.session, r.converts, func(g *grant) former {
 		f := now
-		w := wants[slices.IndexFunc(wants, func(w LockSpec) bool { return w.Name == g.name })]
+		w := specs[slices.IndexFunc(specs, func(w LockSpec) bool { return w.Name == g.name })]
 		if f.mode, f.token = w.Mode, g.token; g.mode == Shared && w.Mode == Exclusive {
-			f.token = s.newToken(g.session) // greater than those of the other readers
+			f.token = s.newToken(g.session) // higher than the other readers' tokens
 		}
 		return f
-	}, r.key, wants[0].Mode == Exclusive)
+	}, r.key, specs[0].Mode == Exclusive)
 	result := Result{Status: StatusOK, Grant: now.id, Count: 1}
 	if r.sender != r.session && r.session != ReservedSession {
 		result.Session = r.session
 	}
 	var rest []byte
 	rows := s.namesOf(r.session, now.id)
-	for i := range wants {
-		g := rowNamed(rows, &wants[i])
+	for i := range specs {
+		g := rowNamed(rows, &specs[i])
 		if result.Until = g.until; i == 0 {
 			result.Token = g.token
 		} else {
@@ -104,7 +108,8 @@ func (s *State) convert(r *request, wants []LockSpec) Result {
 	return result
 }
 
-// undo ends a grant that its client never had. After an upgrade, the client has what it had before. It returns what endGrant does.
+// undo ends a grant that its client never received. Undoing an upgrade restores the previous grant.
+// The result is the same as endGrant's.
 func (s *State) undo(g *grant) (left uint32) {
 	if g.former == nil {
 		return s.endGrant(g, StatusAbandoned)
@@ -113,19 +118,20 @@ func (s *State) undo(g *grant) (left uint32) {
 	s.exchange(g.session, g.id, func(g *grant) former {
 		f := *g.former
 		if names, depth = names+1, g.depth(); depth > 1 {
-			f.mode, f.token = g.mode, g.token // its owner has entered again, as a writer
+			f.mode, f.token = g.mode, g.token // the owner has since re-entered as a writer
 		}
 		return f
-	}, Nonce{}, false) // the request with the key of before is over, since its client has had the answer
+	}, Nonce{}, false) // no key: the client already got the response to the original acquire
 	if names > 1 {
 		return 0
 	}
 	return depth
 }
 
-// renounce is called when the grant that a client releases is not there. If an upgrade has taken its place, the client may have had no answer to that, and nothing must
-// be left when the upgrade is undone. (A client with a session of its own waits until that has happened.)
-func (s *State) renounce(ss *session, c *Command) {
+// releaseConverted handles the release of a grant that no longer exists. If an upgrade replaced it,
+// the client might never have seen the response, and undoing that upgrade must not restore the
+// released grant. (A client with its own session waits for the undo instead.)
+func (s *State) releaseConverted(ss *session, c *Command) {
 	to, refusal := s.holderOf(ss, c)
 	if c.Behalf == BehalfSelf || refusal.Status != 0 {
 		return
@@ -139,15 +145,16 @@ func (s *State) renounce(ss *session, c *Command) {
 		return
 	}
 	for _, row := range s.namesOf(g.session, g.id) {
-		later, changed := *row, *row.terms              // row may be in a View
-		changed.left = max(changed.left, changed.least) // the client had what was before
+		later, changed := *row, *row.terms                                 // row might be in a View
+		changed.inheritedMin = max(changed.inheritedMin, changed.minUntil) // the client did receive the original grant
 		changed.former = nil
 		later.era, later.terms = s.era, changed.keep()
 		s.replaceGrant(&later)
 	}
 }
 
-// exchange replaces the names of a grant by others of the same holder, with this idempotency key. If undoable, they remember what they were.
+// exchange replaces each row of a grant with a new one for the same holder, under this idempotency
+// key. If undoable is set, the new rows remember the old ones.
 func (s *State) exchange(id SessionID, old GrantID, becomes func(*grant) former, key Nonce, undoable bool) {
 	rows := slices.Clone(s.namesOf(id, old))
 	first, next := rows[0], GrantRef{Session: id}
@@ -160,7 +167,7 @@ func (s *State) exchange(id SessionID, old GrantID, becomes func(*grant) former,
 		if timer == nil && g.until > 0 {
 			timer = s.timers.add(g.until, timerGrant, uint64(f.id), id)
 		}
-		later, changed := *g, *g.terms // g may be in a View
+		later, changed := *g, *g.terms // g might be in a View
 		if changed.former = nil; undoable {
 			changed.former = &former{g.id, g.seq, g.mode, g.token}
 		}
@@ -177,29 +184,30 @@ func (s *State) exchange(id SessionID, old GrantID, becomes func(*grant) former,
 			l.mode = later.mode
 		}
 		if key != (Nonce{}) {
-			s.keys[later.keyOf()] = f.id
+			s.keys[later.idempotencyKey()] = f.id
 		}
 		s.noteGrant(ChangeGranted, &later, StatusOK)
 		s.updateReentries(l, later.holder())
 		s.wakeQueue(g.name)
-		s.wakeOwner(&later) // who may have waited for it in the mode that it has now
+		s.wakeOwner(&later) // it might be waiting for the name in the new mode
 	}
 	s.endConversions(first.name, first.ref(), key)
 	s.moveNested(first.ref(), next)
 }
 
-// moveNested has those who wait within a grant wait within that which has taken its place. There can be a million. If it takes too long, a deadlock may not be found.
+// moveNested moves the waits nested in a grant to its replacement. There can be a million, so it
+// stops when the search budget is spent. A deadlock might then go undetected.
 func (s *State) moveNested(from, to GrantRef) {
 	var all []*waiter
 	s.waitsWithin(from, func(w *waiter) bool {
-		if s.foresight -= changeSteps * (len(w.within) + len(w.wants)); s.foresight > 0 {
+		if s.visitsLeft -= changeSteps * (len(w.within) + len(w.specs)); s.visitsLeft > 0 {
 			all = append(all, w)
 		}
-		return s.foresight > 0
+		return s.visitsLeft > 0
 	})
 	for _, w := range all {
 		s.dequeue(w)
-		moved := *w // a View may have w
+		moved := *w // w might be in a View
 		moved.within = slices.Clone(w.within)
 		for i := range moved.within {
 			if moved.within[i] == from {
@@ -210,8 +218,9 @@ func (s *State) moveNested(from, to GrantRef) {
 	}
 }
 
-// endConversions refuses the conversions of a grant that has ended. They are the first in the queue of its name. If a conversion with an
-// idempotency key has replaced the grant, answerCopies gives its result to the other copies.
+// endConversions rejects the waiting conversions of a grant that has ended. They are at the head of
+// its name's queue. If a conversion with an idempotency key replaced the grant, its duplicates are
+// left to completeDuplicates.
 func (s *State) endConversions(name string, of GrantRef, by Nonce) {
 	var all []*waiter
 	s.walkQueue(&s.probe.outer, name, func(e *queueEntry) bool {

@@ -67,7 +67,7 @@ func TestConversionEndsKey(t *testing.T) {
 		r.do(request(1, Exclusive, 1, Nonce{Lo: 2}))
 		copied := request(3, Shared, 0, key)
 		copied.Owner = "another"
-		if got := r.do(copied); key.isKept() != (got.Status == StatusNotHeld) {
+		if got := r.do(copied); key.isRemembered() != (got.Status == StatusNotHeld) {
 			t.Errorf("a copy gets %+v", got)
 		}
 		r.do(Command{Op: OpAbandon, Session: 1, Target: 2})
@@ -121,7 +121,7 @@ func TestConversionWithManyWithin(t *testing.T) {
 	r.do(acquireOf(1, Exclusive, 1), acquireOf(1, Exclusive, 2))
 	left := 0
 	r.s.waitsWithin(GrantRef{Session: 1, Grant: 1}, func(*waiter) bool { left++; return true })
-	if moved := len(waits) - left; moved == 0 || moved > foresightMax {
+	if moved := len(waits) - left; moved == 0 || moved > deadlockVisitsMax {
 		t.Errorf("%d waits were moved", moved)
 	}
 }

@@ -5,30 +5,41 @@ import (
 	"slices"
 )
 
-// A deadlock is a request that waits for its own holder: for what the holder has, or for somebody who in turn waits for that.
+// Deadlock detection. A request deadlocks if it waits, directly or through other waiters, for its
+// own holder.
 //
-// Whoever waits keeps what he has, and whoever does not wait will release it. So a state is judged by letting everybody who does not wait release everything, and
-// granting what is free by the rules of the queues, until nothing changes: those who are left wait for ever. That finds exactly what a
-// program can run into, whatever the modes and however many names, semaphores and queues the circle goes through. A time
-// limit is no way out: who gives up has failed.
+// The search assumes that a waiting holder keeps its grants, and that every other holder eventually
+// releases them. It simulates those releases, grants what becomes free by the queue rules, and
+// repeats until nothing changes. Any request still waiting then would wait forever. Each step only
+// adds grants, so the result does not depend on the order of the steps.
 //
-// The request that would close a circle is refused, and nobody else: all that were there before can go on. It is judged before it waits.
+// The new request is rejected if it is stuck in that simulation, but is granted in a second one in
+// which its own holder releases everything. Exactly one request is therefore rejected per deadlock:
+// the one that would close the cycle, before it is queued. Requests that merely wait behind a
+// deadlock are not, and all earlier waiters can proceed.
 //
-// Who waits? A holder is an owner in a session. A client may acquire something as part of what it does under a grant, also as another
-// owner or in another session: Command.Within has such grants, and they are kept until the acquire has ended.
+// This is exact for exclusive and shared locks, upgrades, semaphores and multi-name requests. A
+// request that needs only some of its names might get different ones than simulated, so the search
+// assumes that it keeps none: it can miss such a deadlock, but never reports a false one. A timeout
+// does not count as a way out, since a request that gives up has failed.
+//
+// A holder is an owner in a session. A client can also acquire as another owner or in another
+// session while it works under a grant. Command.Within lists such enclosing grants, which count as
+// waiting until the acquire ends.
 
-// A GrantRef names a grant to others than its session. Without the right proof it names nothing: nobody but who has it from the holder can say that something
-// is within it, and in another cluster, where the numbers are those of others, it is no grant.
+// A GrantRef refers to a grant from outside its session. It is ignored without the right proof, so
+// only a process that got it from the holder can nest an acquire in the grant, and it matches
+// nothing in another cluster that uses the same IDs.
 type GrantRef struct {
 	Session SessionID
 	Grant   GrantID
-	Proof   uint64 // see Secret.Proof; without a session, Command.Proof of the acquire
+	Proof   uint64 // see Secret.Proof; for a sessionless grant, its acquire's Command.Proof
 }
 
-// Proof is what a GrantRef has of the session's secret, of which s is the SHA-256.
+// Proof returns the part of a session's hashed secret that a GrantRef carries.
 func (s Secret) Proof() uint64 { return binary.LittleEndian.Uint64(s[:8]) }
 
-// proven returns the references that are right, without what proves that.
+// proven returns the references whose proofs are valid, with the proofs removed.
 func (s *State) proven(refs []GrantRef) (all []GrantRef) {
 	for _, ref := range refs {
 		if ss := s.session(ref.Session); ss != nil && ss.id != ReservedSession && ss.secret.Proof() == ref.Proof {
@@ -40,7 +51,7 @@ func (s *State) proven(refs []GrantRef) (all []GrantRef) {
 
 func (g *grant) ref() GrantRef { return GrantRef{Session: g.session, Grant: g.id} }
 
-// A nestedWait is a waiter, listed by one of the grants within which it waits.
+// A nestedWait indexes a waiter by one of its enclosing grants.
 type nestedWait struct {
 	GrantRef
 	waiter *waiter
@@ -57,92 +68,97 @@ func nestedLess(a, b nestedWait) bool {
 	}
 }
 
-// deadlock tells whether a request would close a circle if it waited, unless it does not want to know. circle is nil if it takes too long to say which.
-func (s *State) deadlock(r *request, c *Command, blocked bool) (circle []Link, closes bool) {
+// deadlock reports whether queuing a request would close a cycle. Without Command.Detect, it finds
+// only competing upgrades. cycle is nil if the budget ran out while tracing it.
+func (s *State) deadlock(r *request, c *Command, blocked bool) (cycle []Link, closes bool) {
 	if r.converts != 0 {
-		if circle = s.opposed(r, c.Specs); circle != nil {
-			return circle, true
+		if cycle = s.upgradeCycle(r, c.Specs); cycle != nil {
+			return cycle, true
 		}
 	}
 	if c.Detect && blocked {
-		return s.closes(*r, c.Specs)
+		return s.closesCycle(*r, c.Specs)
 	}
 	return nil, false
 }
 
-// closes tells whether a request would close a circle if it waited, and which; not if that takes too long to find out.
-func (s *State) closes(r request, wants []LockSpec) (circle []Link, closes bool) {
+// closesCycle reports whether queuing a request would close a cycle, and returns the cycle. It
+// reports false if the search exceeds its budget.
+func (s *State) closesCycle(r request, specs []LockSpec) (cycle []Link, closes bool) {
 	defer func() {
-		if s.foresight <= 0 && !closes {
+		if s.visitsLeft <= 0 && !closes {
 			s.unchecked++
 		}
 	}()
-	if s.foresight <= 0 || s.isCopy(keyOf{r.session, r.key}) || !s.mayClose(&r, wants) {
+	if s.visitsLeft <= 0 || s.isDuplicate(idempotencyKey{r.session, r.key}) || !s.mayCloseCycle(&r, specs) {
 		return nil, false
 	}
-	w := &waiter{request: r, wants: wants, since: s.now}
-	stuck := newForecast(s, w, false)
+	w := &waiter{request: r, specs: specs, since: s.now}
+	stuck := newDeadlockSearch(s, w, false)
 	if granted, known := stuck.run(); granted || !known {
 		return nil, false
 	}
-	// It waits for ever. If it does so although its holder releases everything, then because of others. After a conversion, that can include the
-	// grant whose place it was to take, unless others keep that.
-	anew := *w
-	anew.converts = 0
-	asks := []*waiter{&anew}
+	// The request would wait forever. If that remains so when its holder releases everything, the
+	// cause is another deadlock. For a conversion, "everything" can include the grant being
+	// converted, unless other waits keep it held.
+	plain := *w
+	plain.converts = 0
+	asks := []*waiter{&plain}
 	if r.converts != 0 {
 		asks = append(asks, w)
 	}
 	for _, as := range asks {
-		free := newForecast(s, as, true)
+		free := newDeadlockSearch(s, as, true)
 		if granted, known := free.run(); granted && known {
-			return stuck.circle(free), true
+			return stuck.cycle(free), true
 		}
 	}
 	return nil, false
 }
 
-// searched is how many holders and waiters were visited in this entry to find deadlocks.
+// searched counts the holders and waiters that deadlock detection has visited in this entry.
 type searched struct {
 	all   int
-	by    map[*identity]int // for the requests of each identity; never iterated
-	of    *identity         // of the present command
-	limit int               // that of the present command
+	by    map[*identity]int // per identity; never iterated
+	of    *identity         // of the current command
+	limit int               // of the current command
 }
 
-// allowSearch limits the search for deadlocks of a command. A client that uses up what is for all leaves each other identity a share, or the requests of
-// others would wait unchecked.
+// allowSearch sets a command's budget for deadlock detection. Each identity keeps its own share
+// when one client exhausts the common budget, or other clients' requests would wait unchecked.
 func (s *State) allowSearch(c *Command) {
 	n := &s.searched
-	n.limit = foresightMax - n.all
+	n.limit = deadlockVisitsMax - n.all
 	if n.of = nil; c.Op == OpAcquire && c.Detect {
 		if ss := s.session(c.Session); ss != nil {
 			n.of = ss.identity
 		}
-		n.limit = max(n.limit, foresightShare-n.by[n.of])
+		n.limit = max(n.limit, deadlockVisitsShare-n.by[n.of])
 	}
-	s.foresight = n.limit
+	s.visitsLeft = n.limit
 }
 
-// countSearch counts what the command has visited.
+// countSearch charges the command for its visits.
 func (s *State) countSearch() {
-	if visited := s.searched.limit - s.foresight; visited > 0 {
+	if visited := s.searched.limit - s.visitsLeft; visited > 0 {
 		s.searched.all += visited
 		s.searched.by[s.searched.of] += visited
 		s.steps += visited
 	}
 }
 
-// Unchecked is how many requests of the last entry may have closed a circle, which would have taken too long to find out.
+// Unchecked returns how many requests in the last entry were queued without a complete deadlock
+// check, because the budget ran out.
 func (s *State) Unchecked() uint64 { return s.unchecked }
 
-// mayClose tells whether a request could be in a circle: somebody wants what its holder has, or will have before. Mostly nobody does, which is cheap to see.
-func (s *State) mayClose(r *request, wants []LockSpec) bool {
+// mayCloseCycle is a cheap filter: it reports whether any request might wait for what r's holder
+// holds or is queued for. Usually none does.
+func (s *State) mayCloseCycle(r *request, specs []LockSpec) bool {
 	may, seen := false, 0
 	s.waitsOf(&r.holder, func(*waiter) bool { may = true; return false })
 	check := func(g *grant) {
-		s.foresight--
-		may = may || s.lock(g.name).waiting > 0 || slices.ContainsFunc(wants, func(w LockSpec) bool { return w.Name == g.name })
+		s.visitsLeft--
+		may = may || s.lock(g.name).waiting > 0 || slices.ContainsFunc(specs, func(w LockSpec) bool { return w.Name == g.name })
 	}
 	for g := range from(s.grants, &grant{session: r.session}) {
 		if seen++; may || g.session != r.session || seen > ownGrantsMax {
@@ -154,32 +170,32 @@ func (s *State) mayClose(r *request, wants []LockSpec) bool {
 		}
 	}
 	for _, ref := range r.within {
-		if may || s.foresight <= 0 {
+		if may || s.visitsLeft <= 0 {
 			break
 		}
 		for _, g := range s.namesOf(ref.Session, ref.Grant) {
 			check(g)
 		}
 	}
-	return may && s.foresight > 0
+	return may && s.visitsLeft > 0
 }
 
-// waitsOf visits the waits of a holder, once for each name, until visit returns false.
+// waitsOf visits a holder's waits, once per name, until visit returns false.
 func (s *State) waitsOf(h *holder, visit func(*waiter) bool) {
 	p := &s.probe.waits
-	p.want.Name, p.waiter.holder, p.waiter.turn = "", *h, 0
-	p.entry = queueEntry{waiter: &p.waiter, want: &p.want}
+	p.spec.Name, p.waiter.holder, p.waiter.turn = "", *h, 0
+	p.entry = queueEntry{waiter: &p.waiter, spec: &p.spec}
 	s.ownerQueues.AscendGreaterOrEqual(&p.entry, func(e *queueEntry) bool { return e.waiter.holder == *h && visit(e.waiter) })
 }
 
-// nest lists a waiter by the grants within which it waits.
+// nest indexes a waiter by its enclosing grants.
 func (s *State) nest(w *waiter) {
 	for _, ref := range w.within {
 		s.nested.ReplaceOrInsert(nestedWait{ref, w})
 	}
 }
 
-// waitsWithin visits the waits within a grant, until visit returns false.
+// waitsWithin visits the waits nested in a grant, until visit returns false.
 func (s *State) waitsWithin(ref GrantRef, visit func(*waiter) bool) {
 	if s.nested.Len() > 0 {
 		s.nested.AscendGreaterOrEqual(nestedWait{ref, &waiter{}}, func(n nestedWait) bool { return n.GrantRef == ref && visit(n.waiter) })

@@ -279,7 +279,7 @@ func TestSearchIsLimited(t *testing.T) {
 	if r := acquire("theirs", "me"); r.Status != StatusDeadlock || s.Unchecked() != 0 {
 		t.Errorf("%v, %d unchecked", r.Status, s.Unchecked())
 	}
-	for i := range foresightMax {
+	for i := range deadlockVisitsMax {
 		acquire("theirs", fmt.Sprint("other ", i))
 	}
 	if r := acquire("theirs", "me"); r.Status != StatusQueued || s.Unchecked() != 1 {

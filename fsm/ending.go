@@ -9,7 +9,8 @@ import (
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
-// An endedSession has ended, and still has waits or grants, which end in pieces. It does not change.
+// An endedSession is a session that has ended but still has waits or grants to clean up. It is
+// immutable.
 type endedSession struct {
 	id    SessionID
 	why   Status
@@ -18,8 +19,8 @@ type endedSession struct {
 
 func endedLess(a, b *endedSession) bool { return a.id < b.id }
 
-// endSession ends a session for all purposes. Its waits and grants end as far as the entry may
-// cost; the next entries end the rest.
+// endSession ends a session, immediately for all commands. Its waits and grants end as far as the
+// entry's budget allows, and later entries end the rest.
 func (s *State) endSession(ss *session, why Status) {
 	s.sessions.Delete(ss)
 	s.lastUsed = nil
@@ -40,8 +41,8 @@ func (s *State) endSession(ss *session, why Status) {
 	}
 }
 
-// endPiece ends some waits of an ended session or, if there are none left, its grants, until the
-// entry has cost enough. In the other order, its own waits could keep what it releases from others.
+// endPiece ends a batch of an ended session's waits or, once none are left, as many of its grants
+// as the budget allows. In the reverse order, its own waits could block the locks that it releases.
 // It returns true when nothing is left.
 func (s *State) endPiece(e *endedSession) (done bool) {
 	waits, more := s.someWaits(s.parked, &waiter{request: request{sender: e.id}}, func(w *waiter) bool { return w.sender == e.id })
@@ -68,8 +69,8 @@ func (s *State) endPiece(e *endedSession) (done bool) {
 	return done
 }
 
-// endGrants ends grants of an ended session until the entry has cost enough; at least one. It
-// returns true when there are no more.
+// endGrants ends an ended session's grants, at least one, until the budget is spent. It returns
+// true when none are left.
 func (s *State) endGrants(e *endedSession) (done bool) {
 	for g := s.firstGrant(e.id); g != nil; g = s.firstGrant(e.id) {
 		if s.endGrant(g, e.why); s.isSpent() {
@@ -79,7 +80,7 @@ func (s *State) endGrants(e *endedSession) (done bool) {
 	return true
 }
 
-// firstGrant is the first grant of a session; nil if it has none.
+// firstGrant returns a session's first grant, or nil.
 func (s *State) firstGrant(id SessionID) (first *grant) {
 	p := &s.probe.grant
 	p.session, p.id, p.name = id, 0, ""
@@ -92,31 +93,31 @@ func (s *State) firstGrant(id SessionID) (first *grant) {
 	return first
 }
 
-// someWaits lists the waiters of a table from first on, as long as they are wanted. more reports
-// that there are others, for the next piece.
+// someWaits returns one batch of consecutive wanted waiters, starting at first. more reports
+// whether another batch follows.
 func (s *State) someWaits(table *btree.BTreeG[*waiter], first *waiter, wanted func(*waiter) bool) (all []*waiter, more bool) {
 	places := 0
 	for w := range from(table, first) {
 		if !wanted(w) {
 			return all, false
 		}
-		if places >= s.may.waits {
+		if places >= s.budget.waits {
 			return all, true
 		}
-		all, places = append(all, w), places+len(w.wants)
+		all, places = append(all, w), places+len(w.specs)
 	}
 	return all, false
 }
 
-// isEnding reports whether a waiter's session, or the one that has sent its acquire, has ended.
-// Then it gets nothing, and is withdrawn soon.
+// isEnding reports whether a waiter's session, or its sender, has ended. Such a waiter is never
+// granted, and is withdrawn soon.
 func (s *State) isEnding(w *waiter) bool {
 	return s.ended.Len() > 0 && (s.hasEnded(w.sender) || s.hasEnded(w.session))
 }
 
 func (s *State) hasEnded(id SessionID) bool { return s.ended.Has(&endedSession{id: id}) }
 
-// endedLabel is the label of a session that has ended, as long as it still has waits or grants.
+// endedLabel returns the label of an ended session that still has waits or grants.
 func (c *content) endedLabel(id SessionID) string {
 	if e, found := c.ended.Get(&endedSession{id: id}); found {
 		return e.label
@@ -130,5 +131,5 @@ func codeEnded(x *coder[[]byte], e *endedSession) {
 	x.text(&e.label, LabelSizeMax)
 }
 
-// isKnown reports whether a session is open, or has ended and still has something.
+// isKnown reports whether a session is open or still being cleaned up.
 func (s *State) isKnown(id SessionID) bool { return s.session(id) != nil || s.hasEnded(id) }

@@ -5,13 +5,14 @@ import (
 	"hash/crc32"
 )
 
-// An entry is a header of fixed size, its commands, and a CRC-32C over both:
+// An entry is a fixed-size header, its commands, and a CRC-32C of both:
 //
-//	magic 0xE1 | version u8 | term u64 | now i64 | check index u64 | check hash u64 | count u32 | commands | crc u32
+//	magic 0xE1 | version u8 | term u64 | now i64 | check index u64 | check hash u64 |
+//	count u32 | commands | crc u32
 //
-// The header is written last, because the clock must be read after the last command was
-// added. Otherwise a renewal that was sent in between would count from a time before it was
-// sent, and the session could end too early.
+// The header is written last, because the clock must be read after the last command is added.
+// Otherwise a renewal sent in between would count from before it was sent, and its session could
+// expire too early.
 const (
 	entryMagic      = 0xE1
 	entryHeaderSize = 2 + 4*8 + 4
@@ -20,8 +21,8 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// AppendEntryHeader starts an entry in b[:0], with space for the header that SealEntry
-// writes. Add commands by AppendCommand.
+// AppendEntryHeader starts an entry in b[:0], leaving room for the header that SealEntry writes.
+// Add commands with AppendCommand.
 func AppendEntryHeader(b []byte) []byte {
 	return append(b[:0], make([]byte, entryHeaderSize)...)
 }
@@ -38,9 +39,9 @@ func SealEntry(b []byte, term Term, now Instant, check Check, count int) []byte 
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// DecodeEntry decodes an entry into e and reuses e.Commands. The error is ErrCorrupt, ErrFormat, or ErrLevel for
-// the entry with which the level becomes too high for this build. A node that finds such an entry in
-// its log must stop, or it would diverge.
+// DecodeEntry decodes an entry into e, reusing e.Commands. The error is ErrCorrupt, ErrFormat, or
+// ErrLevel if the entry raises the feature level beyond this build's. A node that cannot decode an
+// entry in its log must stop, or it would diverge.
 func DecodeEntry(b []byte, e *Entry) error {
 	if len(b) < entryHeaderSize+entryTailSize || b[0] != entryMagic {
 		return ErrCorrupt
@@ -69,8 +70,8 @@ func DecodeEntry(b []byte, e *Entry) error {
 	return err
 }
 
-// Sum is the Sum of one of the commands. The entry must come from DecodeEntry, and its
-// bytes must not have changed.
+// Sum returns the Sum of one command. The entry must come from DecodeEntry, and its bytes must be
+// unchanged.
 func (e *Entry) Sum(command int) uint32 {
 	start := 0
 	if command > 0 {

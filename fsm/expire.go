@@ -1,14 +1,14 @@
 package fsm
 
-// sweep expires what is due now, in the order (deadline, kind, number); leases of the keyspace are the last
-// kind. It expires at most SweepMax, or less if that costs too much; the next entry expires the rest.
+// sweep expires what is due, ordered by deadline, kind and ID. Keyspace leases are the last kind.
+// It stops after SweepMax expiries or when the budget is spent; the next entry continues.
 func (s *State) sweep() {
-	s.allow(s.may.expiry)
+	s.allow(s.budget.expiry)
 	for n := 0; n < SweepMax && s.correctTimers(); n++ {
 		before := len(s.out)
 		if len(s.timers) > 0 && s.timers[0].at <= s.now && s.timers[0].at <= Instant(s.space.NextEnd()) {
 			s.expire(s.timers[0])
-		} else if !s.space.Expire(int64(s.now), (*places)(s)) {
+		} else if !s.space.Expire(int64(s.now), (*etcdLocks)(s)) {
 			return
 		}
 		s.steps += s.space.Steps()
@@ -17,9 +17,9 @@ func (s *State) sweep() {
 	}
 }
 
-// correctTimers moves the first timers, as long as they are those of sessions and leases that were renewed
-// meanwhile. There can be a million, as after an election; it returns false if the entry has cost enough
-// before the first one is right.
+// correctTimers reschedules the earliest timers for as long as they belong to sessions or leases
+// that were since renewed. There can be a million after an election. It returns false if the budget
+// runs out before the earliest timer is accurate.
 func (s *State) correctTimers() bool {
 	for !s.isSpent() {
 		if !s.correctTimer() && !s.space.CorrectEnd() {
@@ -40,16 +40,17 @@ func (s *State) correctTimer() bool {
 		return false
 	}
 	ss = s.own(ss)
-	ss.noted = ss.deadline
-	s.timers.move(t, ss.noted)
+	ss.timerAt = ss.deadline
+	s.timers.move(t, ss.timerAt)
 	return true
 }
 
-// NextDeadline is when the next expiry may be due. It needs an entry, which may be empty.
+// NextDeadline returns the earliest time at which something might expire. Expiry requires an entry,
+// which can be empty.
 func (s *State) NextDeadline() (Instant, bool) {
 	next := Instant(s.space.NextEnd())
-	if quiet := s.recovery.quiet; quiet > 0 {
-		next = min(next, quiet)
+	if end := s.recovery.graceEnd; end > 0 {
+		next = min(next, end)
 	}
 	if len(s.timers) > 0 {
 		next = min(next, s.timers[0].at)
@@ -70,7 +71,7 @@ func (s *State) expire(t *timer) {
 			why = StatusUnconfirmed
 		}
 		s.refuseWaiter(w, why)
-		s.refuseKey(keyOf{w.session, w.key}, why)
+		s.refuseKey(idempotencyKey{w.session, w.key}, why)
 	case timerGrant:
 		s.loseGrant(s.grant(t.session, GrantID(t.number)), StatusMaxHold)
 	case timerSession:

@@ -2,19 +2,20 @@ package fsm
 
 import "cmp"
 
-// force ends the holds of a name on an operator's order: all of them, those of one session, or the one with a
-// token. The grants end whole: a client that has acquired several names in one step loses all of them,
-// because it never expects to hold only some. Result.Value is the number of grants that have ended, Token the
-// highest that is dead now. There are at most forcedMax; if there may be others, Result.Place is 1, and the
-// command must be sent again, with Result.Rest as its LastToken: that is the latest token that any of them
-// can have.
+// force executes OpForce: it ends all holds of a name, one session's holds, or the hold with a
+// given token. A grant ends as a whole, because a client that acquired several names atomically
+// never expects to hold only some.
+//
+// Result.Value is the number of grants ended, at most forcedMax, and Result.Token is their highest
+// token. If more might remain, Result.Position is 1, and the caller must resend the command with
+// LastToken set to Result.Rest, the highest token that any of them can have.
 func (s *State) force(c *Command) Result {
 	if c.Target != 0 {
 		w := s.waiter(c.For, c.Target)
-		if w == nil || w.isPlace() { // that of an etcd client ends with its key
+		if w == nil || w.isEtcdKey() { // an etcd client's wait ends with its key
 			return Result{Status: StatusNotHeld}
 		}
-		key := keyOf{w.session, w.key}
+		key := idempotencyKey{w.session, w.key}
 		s.refuseWaiter(w, StatusForced)
 		s.refuseKey(key, StatusForced)
 		return Result{Status: StatusOK, Value: 1}
@@ -22,7 +23,7 @@ func (s *State) force(c *Command) Result {
 	if len(c.Specs) == 0 {
 		ss := s.session(c.For)
 		if ss == nil {
-			return Result{Status: StatusNotHeld} // the other status would be about the sender
+			return Result{Status: StatusNotHeld} // StatusSessionGone would refer to the sender
 		}
 		result := Result{Status: StatusOK, Value: uint64(ss.grants)}
 		s.endSession(ss, StatusSessionGone)
@@ -34,7 +35,7 @@ func (s *State) force(c *Command) Result {
 		l.holders.each(nil, func(g *grant) bool {
 			s.steps++
 			if (c.For == ReservedSession || g.session == c.For) && (c.Token == 0 || g.token == c.Token) && (c.LastToken == 0 || g.token <= c.LastToken) {
-				copied := *g // the memory of a grant that has ended is used again
+				copied := *g // an ended grant's memory is reused
 				ended = append(ended, &copied)
 			}
 			return len(ended) < forcedMax
@@ -50,8 +51,8 @@ func (s *State) force(c *Command) Result {
 	for _, was := range ended {
 		result.Token = max(result.Token, was.token)
 		g := s.grant(was.session, was.id)
-		if was.kind == holderKey { // its client holds the lock as long as that exists
-			s.space.Remove(was.owner, (*places)(s).Next())
+		if was.kind == holderKey { // an etcd client holds the lock while its key exists
+			s.space.Remove(was.owner, (*etcdLocks)(s).Next())
 		}
 		s.loseGrant(g, StatusForced)
 	}

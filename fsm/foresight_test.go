@@ -19,7 +19,7 @@ func TestForesightIsForAnEntry(t *testing.T) {
 		apply(p.s, acquire(3, fmt.Sprint(i), "a"))
 	}
 	var e Entry
-	for range foresightMax / waiting {
+	for range deadlockVisitsMax / waiting {
 		e.Commands = append(e.Commands, acquire(2, "o", "a"))
 	}
 	found := 0
@@ -69,8 +69,8 @@ func TestForesightCountsNamesWithin(t *testing.T) {
 	c.Specs, c.Wait, c.Detect = []LockSpec{{Name: "a", Kind: KindLock, Mode: Exclusive}}, Forever, true
 	apply(p.s, p.numbered(2, c))
 	c.Within = []GrantRef{{Session: 1, Grant: outer.Grant, Proof: Secret{1}.Proof()}}
-	if r := apply(p.s, p.numbered(3, c)); r.Status != StatusQueued || p.s.foresight > foresightMax-SpecsMax {
-		t.Errorf("%v, and %d were looked at", r.Status, foresightMax-p.s.foresight)
+	if r := apply(p.s, p.numbered(3, c)); r.Status != StatusQueued || p.s.visitsLeft > deadlockVisitsMax-SpecsMax {
+		t.Errorf("%v, and %d were looked at", r.Status, deadlockVisitsMax-p.s.visitsLeft)
 	}
 }
 

@@ -1,37 +1,39 @@
 package fsm
 
-// A BriefView is for readers that delay entries (see State.PeekAt), such as a dashboard. It only has reads that visit a
-// bounded number of objects, whatever clients have set up. Everything else needs a View.
+// A BriefView is for readers that block Apply (see State.PeekAt), such as a dashboard. Each of its
+// methods visits a bounded number of objects, whatever clients have created. All other reads need a
+// View.
 type BriefView struct{ of *View }
 
-// Brief returns the reads of v that are brief.
+// Brief returns v restricted to bounded reads.
 func (v *View) Brief() BriefView { return BriefView{v} }
 
-// Now is the machine time of the view.
+// Now returns the view's machine time.
 func (b BriefView) Now() Instant { return b.of.now }
 
-// Applied is the last entry in the view.
+// Applied returns the index of the last entry in the view.
 func (b BriefView) Applied() Index { return b.of.applied }
 
-// Sizes are the numbers of sessions, of names that are held, and of places in queues.
+// Sizes returns the numbers of sessions, held names and waits.
 func (b BriefView) Sizes() (sessions, held, waits int) { return b.of.Sizes() }
 
 const (
-	// briefGrants is how many grants of one hold a BriefView visits. A client can enter a lock ReentryMax times.
+	// briefGrants is how many grants of one hold a BriefView visits. A hold can have ReentryMax.
 	briefGrants = 16
-	// briefWaits is how many waits of a session it visits to find the session's own. The others are
-	// for clients without a session, and there may be hundreds of thousands.
+	// briefWaits is how many of a session's waits it visits to find the session's own. A node's
+	// session can have hundreds of thousands on behalf of other clients.
 	briefWaits = 64
 )
 
-// Summary is View.Lock without Why and Stored, and with at most listed holders, and as many waiters. Holds and Waits are
-// the numbers of all. The Count and Expires of a holder follow from its first grants.
+// Summary is like View.Lock, but omits WaitChain and Stored, and lists at most listed holders and
+// as many waiters. Holds and Waits are still totals. A holder's Count and Expires reflect only its
+// first grants.
 func (b BriefView) Summary(name string, listed int) LockView {
 	return b.of.show(name, listed, briefGrants)
 }
 
-// Session returns the first grants of a session, and its first waits, at most limit of each. Waits that follow many for
-// other clients are left out. There are none if there is no such session.
+// Session returns up to limit of a session's grants and up to limit of its waits, or none if there
+// is no such session. It omits waits that come after many on behalf of other clients.
 func (b BriefView) Session(id SessionID, limit int) SessionView {
 	page, _ := b.of.sessionHead(id)
 	page.Grants, _ = b.of.grantsOf(id, 0, limit)
@@ -39,8 +41,8 @@ func (b BriefView) Session(id SessionID, limit int) SessionView {
 	return page
 }
 
-// Names calls visit with the number of grants and of waiters of the first limit names in use after
-// one. It returns the last of these names; "" if there are no more.
+// Names calls visit for up to limit names in use that sort above after. It returns the last one, or
+// "" if there are no more.
 func (b BriefView) Names(after string, limit int, visit func(name string, grants, waits uint32)) (last string) {
 	for l := range from(b.of.locks, &lock{name: after}) {
 		if l.name == after {
@@ -56,14 +58,14 @@ func (b BriefView) Names(after string, limit int, visit func(name string, grants
 	return ""
 }
 
-// A SessionSummary is what a session has, and when it ends.
+// A SessionSummary says how much a session holds and when it expires.
 type SessionSummary struct {
 	ID           SessionID
 	Label        string
-	Identity     string // that it belongs to: see Command.Identity
-	Holds, Waits uint32 // the number of names that it holds, and of its places in queues
+	Identity     string // see Command.Identity
+	Holds, Waits uint32 // held names; queue entries
 	TTL          Duration
-	Left         Duration // until it ends, if it is not renewed; less than nothing if that is overdue
+	Left         Duration // until it expires unless renewed; negative if overdue
 }
 
 // Sessions is View.Sessions.
@@ -71,7 +73,8 @@ func (b BriefView) Sessions(after SessionID, limit int, visit func(SessionSummar
 	return b.of.Sessions(after, limit, visit)
 }
 
-// Sessions calls visit with the first limit sessions after one. It returns the last of these; 0 if there are no more.
+// Sessions calls visit for up to limit sessions with IDs above after. It returns the last ID, or 0
+// if there are no more.
 func (v *View) Sessions(after SessionID, limit int, visit func(SessionSummary)) (last SessionID) {
 	for ss := range from(v.sessions, &session{id: after + 1}) {
 		if limit == 0 {
@@ -84,13 +87,13 @@ func (v *View) Sessions(after SessionID, limit int, visit func(SessionSummary)) 
 	return 0
 }
 
-// Queues calls visit with the first limit names after one that somebody waits for, and for how long
-// the first in the queue has. It returns the last of these names; "" if there are no more.
+// Queues calls visit for up to limit names that have waiters and sort above after, with how long
+// the first waiter has waited. It returns the last name, or "" if there are no more.
 func (b BriefView) Queues(after string, limit int, visit func(name string, waits Duration)) (last string) {
 	for ; limit > 0; limit-- {
 		found := ""
-		for e := range from(b.of.queues, &queueEntry{waiter: &waiter{}, want: &LockSpec{Name: after + "\x00"}}) { // the next possible name
-			found = e.want.Name
+		for e := range from(b.of.queues, &queueEntry{waiter: &waiter{}, spec: &LockSpec{Name: after + "\x00"}}) { // the next possible name
+			found = e.spec.Name
 			visit(found, b.of.now.Sub(e.waiter.since))
 			break
 		}

@@ -2,46 +2,48 @@ package fsm
 
 import "github.com/lockd-io/lockd/fsm/quota"
 
-// A grant is one name of a successful acquire. An acquire of several names has several
-// grants with the same number, which start and end together. The grants of one owner on one
-// lock are a hold, with one token. A grant is immutable, except for its timer.
+// A grant is one name of a successful acquire. An acquire of several names creates one such row per
+// name; the rows share an ID, and start and end together. One owner's grants on one lock form a
+// hold, which has one token. A grant is immutable, except for its timer.
 type grant struct {
 	era     uint64
 	id      GrantID
 	session SessionID
-	seq     Seq // of the acquire; 0 if another session has sent it
+	seq     Seq // of the acquire; 0 if another session sent it
 	name    string
 	owner   string
 	token   Token
 	since   Instant // of the hold's first grant
-	until   Instant // when its MaxHold ends; 0 is never
+	until   Instant // when its MaxHold ends; 0 means never
 	timer   *timer  // derived; shared by all names
 	*terms          // never nil
 	permits Permits
-	limit   Permits // of the semaphore, as its holder has said
+	limit   Permits // of the semaphore, as stated by this holder
 	mode    Mode
-	kind    holderKind // with session and owner: its holder
-	// count is how many grants the hold has, which share the counter; nil if it never had another one. Derived: no View reads it.
+	kind    holderKind // identifies the holder, with session and owner
+	// count is the number of grants in the hold, shared among them, or nil if the hold was never
+	// re-entered. It is derived state, which no View reads.
 	count *uint32
 }
 
-// terms are what a plain grant of a session does not have, apart from it because there may be millions. They do not change.
+// terms holds a grant's rarely used fields, kept separate because there can be millions of grants.
+// It is immutable.
 type terms struct {
-	key   Nonce    // idempotency key of an acquire on behalf of another
-	proof uint64   // Command.Proof: without a session, the right to the grant. An upgrade keeps it
-	least Instant  // when its MinHold ends; 0 if it has none
-	left  Instant  // the latest end of a MinHold that other grants of its hold have left
-	span  Duration // from when until was last set; its client may set it again to as much, as long as the service is there
-	guard *guard   // of a guarded name; else nil
-	// former is what an upgrade has converted; else nil.
+	key          Nonce    // idempotency key of an acquire on behalf of another
+	proof        uint64   // Command.Proof; an upgrade keeps it
+	minUntil     Instant  // when its MinHold ends; 0 if it has none
+	inheritedMin Instant  // the latest MinHold end inherited from ended grants of its hold
+	span         Duration // the duration for which until was last set; the client can extend by as much again
+	guard        *guard   // nil unless the name is guarded
+	// former is the grant before an upgrade, or nil.
 	former *former
-	// identity is what the grant belongs to. Its plain grants share their terms.
+	// identity is charged for the grant. Its plain grants share their terms.
 	identity *identity
 }
 
 var noTerms = &terms{}
 
-// keep returns the terms for a grant.
+// keep returns a pointer to terms equal to t, shared if possible.
 func (t terms) keep() *terms {
 	switch {
 	case t == terms{}:
@@ -49,11 +51,11 @@ func (t terms) keep() *terms {
 	case t.identity != nil && t == terms{span: t.span, identity: t.identity}:
 		return t.identity.Shared.(*sharedTerms).withSpan(t.span)
 	}
-	kept := t // only this is allocated
+	kept := t // allocate only on this path
 	return &kept
 }
 
-// grantLess orders by session, number and name.
+// grantLess orders by session, ID and name.
 func grantLess(a, b *grant) bool {
 	if a.session != b.session {
 		return a.session < b.session
@@ -64,7 +66,7 @@ func grantLess(a, b *grant) bool {
 	return a.name < b.name
 }
 
-// ownHold is the first grant of the owner's hold on a lock, if any.
+// ownHold returns the first grant of the holder's hold on a lock, or nil.
 func (s *State) ownHold(l *lock, h *holder) *grant {
 	if l.holds == 0 || l.kind == KindSemaphore {
 		return nil
@@ -81,7 +83,7 @@ func (s *State) ownHold(l *lock, h *holder) *grant {
 	return first
 }
 
-// depth is the number of grants of g's hold.
+// depth returns the number of grants in g's hold.
 func (g *grant) depth() uint32 {
 	if g.count == nil {
 		return 1
@@ -89,7 +91,7 @@ func (g *grant) depth() uint32 {
 	return *g.count
 }
 
-// join counts g as another grant of the hold that first belongs to.
+// join counts g as another grant of first's hold.
 func (g *grant) join(first *grant) {
 	if first.count == nil {
 		one := uint32(1)
@@ -99,14 +101,14 @@ func (g *grant) join(first *grant) {
 	*g.count++
 }
 
-// grantAll grants all the wants. They must be available. key is that of a guarded name, or nil. token is that
-// of a single name, if it was drawn already, or 0.
-func (s *State) grantAll(wants []LockSpec, r *request, key *guard, token Token) Result {
+// grantAll grants all specs, which must be available. key is the guard of a guarded name, or nil.
+// token is a preassigned token for a single name, or 0.
+func (s *State) grantAll(specs []LockSpec, r *request, key *guard, token Token) Result {
 	if r.converts != 0 {
-		return s.convert(r, wants)
+		return s.convert(r, specs)
 	}
 	to := s.own(s.session(r.session))
-	s.steps += changeSteps * len(wants)
+	s.steps += changeSteps * len(specs)
 	s.lastGrant++
 	result := Result{Status: StatusOK, Grant: s.lastGrant}
 	if r.sender != r.session && r.session != ReservedSession {
@@ -116,31 +118,31 @@ func (s *State) grantAll(wants []LockSpec, r *request, key *guard, token Token) 
 	if r.maxHold > 0 {
 		result.Until = s.now.Add(r.maxHold)
 	}
-	guard := s.joinGuard(wants, r, key, &result)
+	guard := s.joinGuard(specs, r, key, &result)
 	if result.Until > 0 {
 		timer = s.timers.add(result.Until, timerGrant, uint64(s.lastGrant), to.id)
 	}
 	t := terms{key: r.key, proof: r.proof, span: s.spanTo(result.Until), guard: guard, identity: r.identity}
 	if r.minHold > 0 {
-		t.least = s.now.Add(r.minHold)
+		t.minUntil = s.now.Add(r.minHold)
 	}
 	kept := t.keep()
 	var rest []byte
-	for i := range wants {
-		g := s.addHold(&wants[i], r, token)
+	for i := range specs {
+		g := s.addHold(&specs[i], r, token)
 		g.until, g.timer, g.terms = result.Until, timer, kept
 		s.noteNew(g, r)
 		if i == 0 {
 			result.Token, result.Count = g.token, g.depth()
 			if g.key != (Nonce{}) {
-				s.keys[g.keyOf()] = g.id
+				s.keys[g.idempotencyKey()] = g.id
 			}
 		} else {
 			rest = g.token.append(rest)
 		}
 	}
 	result.Rest = Tokens(rest)
-	to.grants += uint32(len(wants))
+	to.grants += uint32(len(specs))
 	return result
 }
 
@@ -169,7 +171,7 @@ func (s *State) addHold(w *LockSpec, r *request, token Token) *grant {
 	}
 	l.grants++
 	s.quotas.Add(r.identity, quota.Grants, 1)
-	s.quotas.Add(r.identity, quota.KeyBytes, g.valued())
+	s.quotas.Add(r.identity, quota.KeyBytes, g.valueSize())
 	s.grants.ReplaceOrInsert(g)
 	s.indexGrant(g)
 	l.holders.put(g)
@@ -182,11 +184,11 @@ func (s *State) addHold(w *LockSpec, r *request, token Token) *grant {
 	return g
 }
 
-// release releases a grant. If that has ended, the status is StatusNotHeld.
+// release executes OpRelease. The status is StatusNotHeld if the grant has already ended.
 func (s *State) release(ss *session, c *Command) Result {
 	g, refusal := s.grantOfCommand(ss, c)
 	if refusal.Status != 0 {
-		s.renounce(ss, c)
+		s.releaseConverted(ss, c)
 		return refusal
 	}
 	result := Result{Status: StatusOK, Grant: g.id, Token: g.token}
@@ -198,7 +200,7 @@ func (s *State) release(ss *session, c *Command) Result {
 	return result
 }
 
-// loseGrant ends a grant that its client has not released, and tells its session.
+// loseGrant ends a grant that its client has not released, and notifies its session.
 func (s *State) loseGrant(g *grant, why Status) {
 	if ss := s.session(g.session); ss != nil {
 		s.addEvent(ss, OutcomeLoss, 0, Result{Status: why, Grant: g.id, Token: g.token})
@@ -206,14 +208,14 @@ func (s *State) loseGrant(g *grant, why Status) {
 	s.endGrant(g, why)
 }
 
-// endGrant ends a grant with all its names, of which g is any one. A hold ends with its last
-// grant. It returns how many grants the hold has left, if the grant has a single name.
+// endGrant ends all rows of g's grant. A hold ends with its last grant. For a single-name grant, it
+// returns how many grants remain in the hold.
 func (s *State) endGrant(g *grant, why Status) (left uint32) {
 	rows := s.namesOf(g.session, g.id)
 	s.timers.remove(g.timer)
 	s.endKey(g)
 	if s.nested.Len() > 0 {
-		defer s.endConversions(g.name, g.ref(), Nonce{}) // g may have gone by then
+		defer s.endConversions(g.name, g.ref(), Nonce{}) // g might be reused by then
 	}
 	if ss := s.session(g.session); ss != nil {
 		s.own(ss).grants -= uint32(len(rows))
@@ -223,7 +225,7 @@ func (s *State) endGrant(g *grant, why Status) (left uint32) {
 		s.noteGrant(ChangeEnded, row, why)
 		s.grants.Delete(row)
 		s.quotas.Add(row.identity, quota.Grants, -1)
-		s.quotas.Add(row.identity, quota.KeyBytes, -row.valued())
+		s.quotas.Add(row.identity, quota.KeyBytes, -row.valueSize())
 		l, until := s.ownLock(s.lock(row.name)), row.keptUntil(why)
 		l.holders.remove(row)
 		if row.count != nil {
@@ -246,12 +248,12 @@ func (s *State) endGrant(g *grant, why Status) (left uint32) {
 			left = other.depth()
 			switch {
 			case l.waiting == 0:
-			case left == ReentryMax-1: // the owner can re-enter again, so its waiters do not block others
+			case left == ReentryMax-1: // the owner can re-enter again, so its waiters stop blocking others
 				s.updateReentries(l, other.holder())
 				s.wakeOwner(other)
 				s.wakeQueue(l.name)
 			case left == 1:
-				if first := s.firstInLine(l); first != nil && first.converts != 0 { // that needs a hold with one grant
+				if first := s.firstInLine(l); first != nil && first.converts != 0 { // a conversion needs a single-grant hold
 					s.wakeQueue(l.name)
 				}
 			}
@@ -267,7 +269,7 @@ func (s *State) endGrant(g *grant, why Status) (left uint32) {
 	return left
 }
 
-// remainingHold is the first remaining grant of a hold that has lost one; nil if there is none.
+// remainingHold returns the first remaining grant of a hold that has lost one, or nil.
 func (s *State) remainingHold(l *lock, lost *grant) *grant {
 	if l.grants == l.holds {
 		return nil // no hold has more than one grant
@@ -276,8 +278,8 @@ func (s *State) remainingHold(l *lock, lost *grant) *grant {
 	return s.ownHold(l, &of)
 }
 
-// extend moves the end of a grant's MaxHold, but never to an earlier time, since the client
-// may rely on the later one. A grant without MaxHold stays so.
+// extend moves a grant's MaxHold deadline, but never earlier, since the client might rely on the
+// later one. A grant without a deadline stays without one.
 func (s *State) extend(ss *session, c *Command) Result {
 	g, refusal := s.grantOfCommand(ss, c)
 	if refusal.Status != 0 {
@@ -294,11 +296,12 @@ func (s *State) extend(ss *session, c *Command) Result {
 	return r
 }
 
-// spanTo is the time until a deadline, and 0 without one. A grant may be overdue: an entry ends only so many.
+// spanTo returns the time until a deadline, or 0 if there is none or it has passed. A grant can be
+// overdue, because an entry expires only a limited number.
 func (s *State) spanTo(until Instant) Duration { return max(0, until.Sub(s.now)) }
 
-// moveEnd sets the own deadline of a grant, of which g is any name; 0 is none. key is that of a guarded
-// name, or nil. It returns when the grant ends: the key may end earlier.
+// moveEnd sets the deadline of all rows of g's grant; 0 means none. key is the guard of a guarded
+// name, or nil. It returns when the grant ends, which is earlier if the guard expires first.
 func (s *State) moveEnd(g *grant, until Instant, key *guard) Instant {
 	if key != nil {
 		key, until = key.join(until)
@@ -314,7 +317,7 @@ func (s *State) moveEnd(g *grant, until Instant, key *guard) Instant {
 		s.timers.move(t, until)
 	}
 	for _, row := range s.namesOf(g.session, g.id) {
-		later, changed := *row, *row.terms // row may be in a View
+		later, changed := *row, *row.terms // row might be in a View
 		changed.span, changed.guard = s.spanTo(until), key
 		later.era, later.until, later.timer, later.terms = s.era, until, t, changed.keep()
 		s.replaceGrant(&later)
@@ -323,15 +326,15 @@ func (s *State) moveEnd(g *grant, until Instant, key *guard) Instant {
 	return until
 }
 
-// replaceGrant puts a changed copy of a grant into the place of the old one.
+// replaceGrant replaces a grant with a modified copy.
 func (s *State) replaceGrant(later *grant) {
 	s.steps += changeSteps
 	s.grants.ReplaceOrInsert(later)
 	s.ownLock(s.lock(later.name)).holders.put(later)
 }
 
-// grantOfCommand finds the grant of a release or an extension, and returns its first name. The
-// number of a value's or a key's grant is not enough.
+// grantOfCommand returns the first row of the grant that a release or extension names. A Redis or
+// etcd key's grant cannot be reached by its ID.
 func (s *State) grantOfCommand(ss *session, c *Command) (*grant, Result) {
 	to, refusal := s.holderOf(ss, c)
 	if refusal.Status != 0 {
@@ -349,7 +352,7 @@ func (s *State) grantOfCommand(ss *session, c *Command) (*grant, Result) {
 	return nil, Result{Status: StatusNotHeld}
 }
 
-// namesOf lists the names of a grant. The result is valid until the next call.
+// namesOf returns the rows of a grant. The slice is valid until the next call.
 func (s *State) namesOf(id SessionID, g GrantID) []*grant {
 	p := &s.probe.grant
 	p.session, p.id, p.name = id, g, ""
@@ -365,7 +368,7 @@ func (s *State) namesOf(id SessionID, g GrantID) []*grant {
 	return s.rows
 }
 
-// grant is the first name of a grant; nil if there is no such grant.
+// grant returns the first row of a grant, or nil.
 func (s *State) grant(id SessionID, g GrantID) *grant {
 	if rows := s.namesOf(id, g); len(rows) > 0 {
 		return rows[0]
@@ -373,7 +376,7 @@ func (s *State) grant(id SessionID, g GrantID) *grant {
 	return nil
 }
 
-// grantsOf lists the grants of a session, each by its first name.
+// grantsOf returns the first row of each of a session's grants.
 func (s *State) grantsOf(id SessionID) []*grant {
 	var all []*grant
 	for g := range from(s.grants, &grant{session: id}) {

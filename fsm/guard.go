@@ -5,29 +5,29 @@ import (
 	"strings"
 )
 
-// Guarded names are also locked by clients of another lock service, which does not know this
-// machine: there, a key with the lock's name is set while somebody holds the lock. A mirror,
-// which is no part of this package, writes the keys of this machine's holders.
+// Guarded names are also locked by the clients of an external lock service that knows nothing of
+// lockd. There, a key with the lock's name exists while the lock is held. A mirror, outside this
+// package, writes that key for lockd's holders.
 //
-// So a guarded name is never granted because it is free here. The first waiter gets it when
-// OpConfirm says that its key was written, for as long as the key surely lives; later
-// OpConfirms move that end. The machine's word is not enough for a client: machine time may
-// stand still while the key expires. So the result has the machine time before the write
-// (Since), from which the client counts by its own clock.
+// A guarded name is therefore never granted just because it is free here. The first waiter gets it
+// when OpConfirm reports that its key was written, and only for as long as the key is certain to
+// exist. Later OpConfirms extend that time. Machine time can stop while the key expires, so a
+// client cannot rely on the deadline alone. The result includes the machine time before the write
+// (Since), from which the client counts on its own clock.
 //
-// Turn, the number of the waiter, identifies the hold also in the key. It is never used again,
-// so a mirror that was thought dead can do no harm with what it still writes.
+// The key also contains the waiter's turn. A turn is never reused, so delayed writes from a mirror
+// that was presumed dead do no harm.
 
-// A guard is what a grant of a guarded name has in addition. It is immutable. The grants of a hold
-// have the same one, except for own.
+// A guard is the extra state of a guarded name's grant. It is immutable. All grants of a hold have
+// equal guards, except for own.
 type guard struct {
 	turn  WaiterID // for which the key was written
-	since Instant  // the key was written after this
-	until Instant  // and lives at least until then
-	own   Instant  // when the grant's own MaxHold ends; 0 is never
+	since Instant  // the key was written after this time
+	until Instant  // and exists at least until this time
+	own   Instant  // when the grant's own MaxHold ends; 0 means never
 }
 
-// join returns the guard of a grant with this deadline of its own, and when that grant ends.
+// join returns the guard for a grant whose own deadline is own, and when that grant ends.
 func (k guard) join(own Instant) (*guard, Instant) {
 	if k.own = own; own == 0 {
 		return &k, k.until
@@ -35,7 +35,7 @@ func (k guard) join(own Instant) (*guard, Instant) {
 	return &k, min(own, k.until)
 }
 
-// turn is that of a guarded grant; else 0.
+// turn returns a guarded grant's turn, or 0.
 func (g *grant) turn() WaiterID {
 	if g.guard == nil {
 		return 0
@@ -43,7 +43,7 @@ func (g *grant) turn() WaiterID {
 	return g.guard.turn
 }
 
-// basis is what the end of a guarded grant was counted from; else 0.
+// basis returns the time from which a guarded grant's deadline was counted, or 0.
 func (g *grant) basis() Instant {
 	if g.guard == nil {
 		return 0
@@ -51,7 +51,7 @@ func (g *grant) basis() Instant {
 	return g.guard.since
 }
 
-// guardIsValid checks what I10 says about one grant.
+// guardIsValid checks I10 for one grant.
 func (g *grant) guardIsValid(s *State) bool {
 	k := g.guard
 	if k == nil {
@@ -61,7 +61,7 @@ func (g *grant) guardIsValid(s *State) bool {
 	return k.turn > 0 && k.turn <= s.lastWaiter && k.since <= s.now && g.until > 0 && g.until == ends && g.mode == Exclusive && s.guards(g.name)
 }
 
-// sameKey tells whether two grants of one hold have the same key, or none.
+// sameKey reports whether two grants of one hold have the same key, or both have none.
 func sameKey(a, b *grant) bool {
 	if a.guard == nil || b.guard == nil {
 		return a.guard == b.guard
@@ -69,23 +69,23 @@ func sameKey(a, b *grant) bool {
 	return a.guard.turn == b.guard.turn && a.guard.since == b.guard.since && a.guard.until == b.guard.until
 }
 
-// guards tells whether a name is guarded.
+// guards reports whether a name is guarded.
 func (s *State) guards(name string) bool {
 	return slices.ContainsFunc(s.guarded, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
-// refused is the number of the first guarded name of a request, from 1, if the request cannot have
-// one; else 0. There is one key for each name, and one request for each key.
-func (s *State) refused(wants []LockSpec, self bool) uint32 {
+// guardConflict returns the 1-based index of the first guarded name in a request that must not
+// include one, or 0. Each name has one key, and each key serves one request.
+func (s *State) guardConflict(specs []LockSpec, self bool) uint32 {
 	if len(s.guarded) == 0 {
 		return 0
 	}
-	plain := self && len(wants) == 1 && wants[0].Mode == Exclusive
-	return uint32(slices.IndexFunc(wants, func(w LockSpec) bool { return !plain && s.guards(w.Name) }) + 1)
+	plain := self && len(specs) == 1 && specs[0].Mode == Exclusive
+	return uint32(slices.IndexFunc(specs, func(w LockSpec) bool { return !plain && s.guards(w.Name) }) + 1)
 }
 
-// needsKey tells whether a request can only be granted by OpConfirm. The owner of a guarded name
-// can re-enter it at once.
+// needsKey reports whether only OpConfirm can grant a request. The owner of a guarded name can
+// re-enter it immediately.
 func (s *State) needsKey(r *request, w *LockSpec) bool {
 	if !s.guards(w.Name) {
 		return false
@@ -94,11 +94,11 @@ func (s *State) needsKey(r *request, w *LockSpec) bool {
 	return l == nil || s.ownHold(l, &r.holder) == nil
 }
 
-// joinGuard returns the guard of a new grant, whose end it corrects: that of its key, which is nil if the hold
-// is re-entered; nil if the name is not guarded.
-func (s *State) joinGuard(wants []LockSpec, of *request, key *guard, r *Result) *guard {
-	if key == nil && len(s.guarded) > 0 && len(wants) == 1 {
-		if l := s.lock(wants[0].Name); l != nil {
+// joinGuard returns the guard of a new grant, or nil if the name is not guarded, and caps the
+// deadline in r at the key's. key is nil on re-entry.
+func (s *State) joinGuard(specs []LockSpec, of *request, key *guard, r *Result) *guard {
+	if key == nil && len(s.guarded) > 0 && len(specs) == 1 {
+		if l := s.lock(specs[0].Name); l != nil {
 			if g := s.ownHold(l, &of.holder); g != nil {
 				key = g.guard
 			}
@@ -112,10 +112,10 @@ func (s *State) joinGuard(wants []LockSpec, of *request, key *guard, r *Result) 
 	return key
 }
 
-// confirm grants a name to the waiter whose key was written, or moves the end of the hold with that
-// turn. Its status is StatusOK if Turn holds the name; StatusBusy if it still waits, for others;
-// StatusNotHeld if it does neither, so that its key can be deleted; StatusTimeout if the news is too
-// old, and nothing was done.
+// confirm grants a name to the waiter whose key was written, or extends the hold with that turn.
+// The status is StatusOK if Turn holds the name, StatusBusy if it still waits behind others,
+// StatusNotHeld if it does neither and its key can be deleted, or StatusTimeout if the confirmation
+// is stale and was ignored.
 func (s *State) confirm(c *Command) Result {
 	name, until := c.Specs[0].Name, c.Since.Add(c.MaxHold)
 	holds, w := s.turnOf(name, c.Turn)
@@ -125,7 +125,7 @@ func (s *State) confirm(c *Command) Result {
 	case len(holds) == 0 && (w == nil || s.isEnding(w)):
 		return Result{Status: StatusNotHeld}
 	case c.MaxHold > 0 && until <= s.now,
-		// The client counts from a command that was applied before Since, which can be this acquire.
+		// The client counts from a command applied before Since, possibly this acquire.
 		w != nil && c.Since <= w.since,
 		len(holds) > 0 && c.Since < holds[0].guard.since:
 		return Result{Status: StatusTimeout}
@@ -139,7 +139,7 @@ func (s *State) confirm(c *Command) Result {
 		return Result{Status: StatusOK}
 	}
 	for _, g := range holds {
-		if until > g.guard.until { // a client may rely on the later end
+		if until > g.guard.until { // never shorten: a client might rely on the later deadline
 			later := *g.guard
 			later.since, later.until = c.Since, until
 			s.moveEnd(g, later.own, &later)
@@ -148,7 +148,7 @@ func (s *State) confirm(c *Command) Result {
 	return Result{Status: StatusOK}
 }
 
-// denyTurn tells a turn that another client has its key.
+// denyTurn records that another client holds a turn's key.
 func (s *State) denyTurn(holds []*grant, w *waiter) Result {
 	switch {
 	case w == nil:
@@ -159,27 +159,27 @@ func (s *State) denyTurn(holds []*grant, w *waiter) Result {
 		s.refuseWaiter(w, StatusBusy)
 	case !w.denied:
 		s.dequeue(w)
-		told := *w // a View may have w
+		told := *w // w might be in a View
 		told.denied = true
 		s.enqueue(&told)
 	}
 	return Result{Status: StatusOK}
 }
 
-// isNext tells whether a waiter for a guarded name only lacks its key.
+// isNext reports whether a waiter for a guarded name lacks only its key.
 func (s *State) isNext(w *waiter) bool {
-	l := s.lock(w.wants[0].Name)
+	l := s.lock(w.specs[0].Name)
 	return l.fits(Exclusive, 0, 0) && !s.overtakes(l, &w.request)
 }
 
-// isUnconfirmed tells whether nobody may hold the name that w waits for: it is free here, and the
-// mirror has never said that another client has the key. Then a client must not hear that somebody
-// else has the lock, since it may leave its work to the holder.
+// isUnconfirmed reports whether the name that w waits for might be free: it is free here, and the
+// mirror never reported another client's key. The client must then not get "busy", since it might
+// leave its work to a holder that does not exist.
 func (s *State) isUnconfirmed(w *waiter) bool {
-	return !w.denied && s.guards(w.wants[0].Name) && s.isNext(w)
+	return !w.denied && s.guards(w.specs[0].Name) && s.isNext(w)
 }
 
-// turnOf finds the grants of the hold that has the turn, or its waiter.
+// turnOf returns the grants of the hold with this turn, or its waiter.
 func (s *State) turnOf(name string, turn WaiterID) (holds []*grant, w *waiter) {
 	l := s.lock(name)
 	if l == nil || !s.guards(name) {
@@ -191,7 +191,7 @@ func (s *State) turnOf(name string, turn WaiterID) (holds []*grant, w *waiter) {
 		}
 		return true
 	})
-	if e, found := s.queues.Get(&queueEntry{waiter: &waiter{request: request{turn: turn}}, want: &LockSpec{Name: name}}); found {
+	if e, found := s.queues.Get(&queueEntry{waiter: &waiter{request: request{turn: turn}}, spec: &LockSpec{Name: name}}); found {
 		w = e.waiter
 	}
 	return holds, w
@@ -204,12 +204,14 @@ func (s *State) refuseWaiter(w *waiter, why Status) {
 	s.endWait(w, Result{Status: why})
 }
 
-// setGuarded replaces the prefixes. Holders of names that were not guarded keep them, as if they were
-// not guarded. Waits that cannot have a guarded name end; others go on. A client of etcd that waits could not be told so: it
-// takes itself for the holder as soon as the keys before its own are gone. Then the status is StatusBusy, and nothing is changed.
+// setGuarded replaces the guarded prefixes. Current holders of newly guarded names keep them,
+// unguarded. Waits that must not include a guarded name end, and the rest continue.
+//
+// A waiting etcd client cannot be notified: it considers itself the holder once the keys ahead of
+// its own are deleted. If there is one, the status is StatusBusy and nothing changes.
 func (s *State) setGuarded(c *Command) Result {
 	for i := range c.Specs {
-		if s.placeWaits(c.Specs[i].Name) {
+		if s.etcdClientWaits(c.Specs[i].Name) {
 			return Result{Status: StatusBusy}
 		}
 	}
@@ -229,10 +231,10 @@ func (s *State) setGuarded(c *Command) Result {
 	}
 	var refused []*waiter
 	for w := range s.parked.Ascend {
-		if s.refused(w.wants, w.mayHaveKey()) > 0 {
+		if s.guardConflict(w.specs, w.mayHaveKey()) > 0 {
 			refused = append(refused, w)
 		} else {
-			s.wakeQueues(w) // its name may be guarded no longer
+			s.wakeQueues(w) // its name might no longer be guarded
 		}
 	}
 	for _, w := range refused {
@@ -241,7 +243,7 @@ func (s *State) setGuarded(c *Command) Result {
 	return Result{Status: StatusOK}
 }
 
-// placeWaits tells whether a client of etcd waits for a name with a prefix.
-func (s *State) placeWaits(prefix string) bool {
-	return slices.ContainsFunc(s.waitersOf(ReservedSession), func(w *waiter) bool { return strings.HasPrefix(w.wants[0].Name, prefix) })
+// etcdClientWaits reports whether an etcd client waits for a name with this prefix.
+func (s *State) etcdClientWaits(prefix string) bool {
+	return slices.ContainsFunc(s.waitersOf(ReservedSession), func(w *waiter) bool { return strings.HasPrefix(w.specs[0].Name, prefix) })
 }

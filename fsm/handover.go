@@ -1,17 +1,17 @@
 package fsm
 
-// A wakeup names waiters that may be granted now: those in the queue of a name that has
-// changed; or, if entered, those of an owner that now holds the name, and can re-enter it.
+// A wakeup identifies waiters that might now be grantable: those in a changed name's queue or, if
+// entered is set, those of an owner that now holds the name and can re-enter it.
 type wakeup struct {
 	name    string
 	entered bool
-	holder  // who holds it
+	holder  // if entered
 }
 
-// handOver grants waiters that the wakeups name, and deletes idle locks.
-// It runs after each command and each expiry, so that in between no waiter could be granted
-// (I2), unless the entry has cost enough: see steps.go. The order of wakeups only affects the order of tokens: two waiters that can be
-// granted at the same time have no name in common that they could not share.
+// handOver grants the waiters that the wakeups identify, and deletes idle locks. It runs after
+// every command and expiry, so that no grantable waiter remains in between (I2), unless the budget
+// is spent: see steps.go. The order of wakeups affects only the order of tokens, since two waiters
+// that are grantable at the same time do not conflict.
 func (s *State) handOver() {
 	for i := 0; i < len(s.wakeups); i++ {
 		if s.isSpent() {
@@ -49,29 +49,29 @@ func (s *State) grantQueue(name string) {
 // grantReentries grants waiters whose owner now holds the name, wherever they are in the queue.
 func (s *State) grantReentries(m wakeup) {
 	for e := s.ownersWaiter(&m, 0); e != nil; e = s.ownersWaiter(&m, e.waiter.turn) {
-		if s.steps++; s.reenters(s.lock(m.name), &m.holder, e.want.Mode) && s.grantable(e.waiter) {
+		if s.steps++; s.reenters(s.lock(m.name), &m.holder, e.spec.Mode) && s.grantable(e.waiter) {
 			s.grantWaiter(e.waiter, "", nil)
 		}
 	}
 }
 
-// grantWaiter grants w. Its other queues (all but checked, which the caller checks) may have a
-// new head. key is that of a guarded name, unless w re-enters.
+// grantWaiter grants w, and wakes its queues except checked, which the caller handles. key is the
+// guard of a guarded name, or nil if w re-enters it.
 func (s *State) grantWaiter(w *waiter, checked string, key *guard) {
-	wants, which := s.choose(&w.request, w.wants)
+	specs, which := s.choose(&w.request, w.specs)
 	if s.placeholders.Len() > 0 {
-		s.keepPlaceholders(w, wants)
+		s.keepPlaceholders(w, specs)
 	}
 	s.withdraw(w, StatusOK)
-	for i := range w.wants {
-		if other := w.wants[i].Name; other != checked {
+	for i := range w.specs {
+		if other := w.specs[i].Name; other != checked {
 			s.wakeQueue(other)
 		}
 	}
-	given := s.grantAll(wants, &w.request, key, 0)
+	given := s.grantAll(specs, &w.request, key, 0)
 	given.Value = which
 	s.endWait(w, given)
-	s.answerCopies(s.session(w.session), w.key)
+	s.completeDuplicates(s.session(w.session), w.key)
 }
 
 // wakeQueue makes handOver check the queue of a name.
@@ -79,8 +79,8 @@ func (s *State) wakeQueue(name string) { s.wakeups = append(s.wakeups, wakeup{na
 
 // wakeQueues makes handOver check the queues that w has left.
 func (s *State) wakeQueues(w *waiter) {
-	for i := range w.wants {
-		s.wakeQueue(w.wants[i].Name)
+	for i := range w.specs {
+		s.wakeQueue(w.specs[i].Name)
 	}
 }
 
@@ -89,7 +89,7 @@ func (s *State) wakeOwner(g *grant) {
 	s.wakeups = append(s.wakeups, wakeup{name: g.name, entered: true, holder: g.holder()})
 }
 
-// ownersWaiter is the owner's first waiter for the name after a turn.
+// ownersWaiter returns the owner's first waiter for the name after a given turn.
 func (s *State) ownersWaiter(m *wakeup, after WaiterID) (found *queueEntry) {
 	s.ownersQueue(m.holder, m.name, after, func(e *queueEntry) bool {
 		found = e
@@ -98,13 +98,14 @@ func (s *State) ownersWaiter(m *wakeup, after WaiterID) (found *queueEntry) {
 	return found
 }
 
-// ownersQueue visits a holder's places in the queue of a name, after a turn, until visit returns false.
+// ownersQueue visits a holder's entries in a name's queue after a given turn, until visit returns
+// false.
 func (s *State) ownersQueue(h holder, name string, after WaiterID, visit func(*queueEntry) bool) {
 	p := &s.probe.outer
-	p.want.Name, p.waiter.holder, p.waiter.turn = name, h, after+1
-	p.entry = queueEntry{waiter: &p.waiter, want: &p.want}
+	p.spec.Name, p.waiter.holder, p.waiter.turn = name, h, after+1
+	p.entry = queueEntry{waiter: &p.waiter, spec: &p.spec}
 	s.ownerQueues.AscendGreaterOrEqual(&p.entry, func(e *queueEntry) bool {
-		return e.want.Name == name && e.waiter.holder == h && visit(e)
+		return e.spec.Name == name && e.waiter.holder == h && visit(e)
 	})
 }
 
@@ -113,8 +114,8 @@ func ownerQueueLess(a, b *queueEntry) bool {
 	switch v, w := a.waiter, b.waiter; {
 	case v.holder != w.holder:
 		return v.holder.less(&w.holder)
-	case a.want.Name != b.want.Name:
-		return a.want.Name < b.want.Name
+	case a.spec.Name != b.spec.Name:
+		return a.spec.Name < b.spec.Name
 	default:
 		return v.turn < w.turn
 	}

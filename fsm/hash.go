@@ -1,6 +1,6 @@
 package fsm
 
-// The hashes of this package detect errors in repeats and replicas. They are not cryptographic.
+// These hashes detect mismatched retries and diverged replicas. They are not cryptographic.
 
 // mix adds x to h (the finalizer of Austin Appleby's MurmurHash3).
 func mix(h, x uint64) uint64 {
@@ -26,7 +26,7 @@ func mixString(h uint64, s string) uint64 {
 	return mix(h, tail)
 }
 
-// hash is that of the command's content; it is never hashBurnt.
+// hash returns the hash of the command's content, which is never hashAbandoned.
 func (c *Command) hash() uint64 {
 	h := mix(1, uint64(c.Op))
 	for i := range c.Specs {
@@ -85,8 +85,8 @@ func (c *Command) hash() uint64 {
 	if c.Own {
 		h = mix(h, 2)
 	}
-	if h == hashBurnt {
-		return hashBurnt + 1
+	if h == hashAbandoned {
+		return hashAbandoned + 1
 	}
 	return h
 }
@@ -116,7 +116,7 @@ func (o *Outcome) hash(h uint64) uint64 {
 	return o.Result.hash(h)
 }
 
-// hash leaves out groups of fields that are zero, as most are; has tells which.
+// hash skips groups of zero fields, as most are, and mixes in which groups are present.
 func (r *Result) hash(h uint64) uint64 {
 	has := r.has()
 	h = mix(h, uint64(r.Status)<<56|uint64(r.Limit)<<48|uint64(r.Order))
@@ -143,8 +143,8 @@ func (r *Result) hash(h uint64) uint64 {
 	return h
 }
 
-// hashOutcomes adds this entry's outcomes to the chain, the rolling hash of all outcomes. A
-// replica with another hash at the same index has diverged.
+// hashOutcomes adds this entry's outcomes to the chain, the rolling hash of all outcomes. A replica
+// with a different hash at the same index has diverged.
 func (s *State) hashOutcomes() {
 	h := mix(s.chain, uint64(s.applied))
 	h = mix(h, uint64(s.now))
@@ -155,10 +155,10 @@ func (s *State) hashOutcomes() {
 	s.recent[uint64(s.applied)%recentChecks] = Check{Index: s.applied, Hash: h}
 }
 
-// Chain is the hash after the last entry. The next entry has it.
+// Chain returns the hash after the last entry, for the proposer to put in the next one.
 func (s *State) Chain() Check { return Check{Index: s.applied, Hash: s.chain} }
 
-// ChainAt is the hash after an earlier entry; false if that is too old.
+// ChainAt returns the hash after an earlier entry, or false if that entry is too old.
 func (s *State) ChainAt(i Index) (uint64, bool) {
 	if c := s.recent[uint64(i)%recentChecks]; c.Index == i && i > 0 {
 		return c.Hash, true

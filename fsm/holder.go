@@ -6,31 +6,32 @@ import (
 	"unicode/utf8"
 )
 
-// A holderKind says what a holder's owner is, and so what may end its holds.
+// A holderKind says what a holder's owner field means, and so what can end its holds.
 type holderKind uint8
 
 const (
-	// holderClient: the owner that a client has chosen, in its session, or without one. The number
-	// of the grant ends it.
+	// holderClient: an owner chosen by a client, with or without a session. It releases by grant
+	// ID.
 	holderClient holderKind = iota
-	// holderValue: the value of a key that a client of Redis has written, any bytes. See write.go.
+	// holderValue: the value of a Redis client's key, which can be any bytes. See write.go.
 	holderValue
-	// holderKey: the key of an etcd client, which holds as long as it exists. See place.go.
+	// holderKey: an etcd client's key, which holds the lock while it exists. See etcd.go.
 	holderKey
-	// holderNobody: what is left of a MinHold. No client believes in it, and only its time or an
+	// holderNobody: the remainder of a MinHold. No client relies on it, and only its deadline or an
 	// operator ends it. See minhold.go.
 	holderNobody
 	holderEnd
 )
 
-// A holder is who holds a name, or waits for it. Only those of the first kind have a session.
+// A holder identifies who holds or waits for a name. Only a holderClient can have a session.
 type holder struct {
 	session SessionID
 	kind    holderKind
 	owner   string
 }
 
-// keptOwner is the owner in memory of its own, for what outlives the command. A key shares that of the keyspace.
+// keptOwner returns a copy of the owner that can outlive the command. An etcd key shares the
+// keyspace's string.
 func (h *holder) keptOwner() string {
 	if h.kind == holderKey {
 		return h.owner
@@ -40,7 +41,7 @@ func (h *holder) keptOwner() string {
 
 func (g *grant) holder() holder { return holder{g.session, g.kind, g.owner} }
 
-// less is the order of holders. The zero holder is the first.
+// less orders holders. The zero holder comes first.
 func (h *holder) less(o *holder) bool {
 	switch {
 	case h.session != o.session:
@@ -52,13 +53,13 @@ func (h *holder) less(o *holder) bool {
 	}
 }
 
-// shown is the owner in printable form, for people. The value of a Redis key is shortened: every list and every change
-// would otherwise contain all of it. Other owners are complete, because readers compare them.
+// shown returns the owner in printable form. A long Redis value is truncated, or every listing and
+// change would carry all of it. Other owners stay complete, because readers compare them.
 func (h holder) shown() string {
 	if h.kind != holderValue {
 		return h.owner
 	}
-	text := strings.TrimPrefix(h.owner, "\x00") // a hash or the like begins so
+	text := strings.TrimPrefix(h.owner, "\x00") // the prefix of hashes and other composite values
 	if len(text) > ShownSizeMax {
 		text = firstBytes(text, ShownSizeMax-len(shortened)) + shortened
 	}
@@ -72,10 +73,10 @@ func (h holder) shown() string {
 	return strconv.QuoteToASCII(h.owner)
 }
 
-// shortened follows what is shown of a long value.
+// shortened marks a truncated value.
 const shortened = "…"
 
-// firstBytes returns at most n bytes of a text, without a part of a character at the end.
+// firstBytes returns at most n bytes of text, without splitting a character.
 func firstBytes(text string, n int) string {
 	if len(text) <= n {
 		return text
@@ -85,5 +86,5 @@ func firstBytes(text string, n int) string {
 			return text[:end]
 		}
 	}
-	return text[:n] // it is not UTF-8
+	return text[:n] // not UTF-8
 }

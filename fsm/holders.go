@@ -2,14 +2,14 @@ package fsm
 
 import "github.com/google/btree"
 
-// holders has the grants of a lock, by holder and number. Nearly every lock has one grant at a time, so that
-// no tree is needed for it. Only a lock of this era may change its holders.
+// holders is a lock's set of grants, ordered by holder and ID. Nearly every lock has one grant,
+// which needs no tree. Only a lock of the current era may change its holders.
 type holders struct {
-	one  *grant                // the only one
+	one  *grant                // if there is exactly one
 	many *btree.BTreeG[*grant] // if there are more
 }
 
-// holdLess orders the grants of one lock by holder and number.
+// holdLess orders one lock's grants by holder and ID.
 func holdLess(a, b *grant) bool {
 	if sameHold(a, b) {
 		return a.id < b.id
@@ -18,7 +18,7 @@ func holdLess(a, b *grant) bool {
 	return x.less(&y)
 }
 
-// sameHold tells whether two grants of a lock are of one holder.
+// sameHold reports whether two grants of a lock have the same holder.
 func sameHold(a, b *grant) bool {
 	return a.session == b.session && a.kind == b.kind && a.owner == b.owner
 }
@@ -49,7 +49,7 @@ func (h *holders) remove(g *grant) {
 	}
 }
 
-// clone returns a copy that can change without the original.
+// clone returns an independent copy.
 func (h *holders) clone() holders {
 	if h.many != nil {
 		return holders{many: h.many.Clone()}
@@ -57,7 +57,7 @@ func (h *holders) clone() holders {
 	return *h
 }
 
-// each visits the grants from one on, nil being the first, until visit returns false.
+// each visits the grants starting at from, or all if it is nil, until visit returns false.
 func (h *holders) each(from *grant, visit func(*grant) bool) {
 	switch {
 	case h.many != nil && from == nil:

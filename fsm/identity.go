@@ -2,33 +2,33 @@ package fsm
 
 import "github.com/lockd-io/lockd/fsm/quota"
 
-// An identity is the party that a request is counted for: the name that the policy gives a client, or its address. The
-// node that serves the client says which (Command.Identity). The reserved identity, for nodes, operators and programs
-// that embed a node, is nil here and "" in commands.
+// An identity is the party charged for a request: the client's name in the policy, or its address.
+// The serving node sets it (Command.Identity). The reserved identity, for nodes, operators and
+// programs that embed a node, is nil here and "" in commands.
 //
-// A session belongs to the identity that opened it, and everything that it holds and waits for does, too. Without a
-// session, a grant belongs to the identity that acquired it.
+// A session, with everything it holds and waits for, belongs to the identity that opened it. A
+// sessionless grant belongs to the identity that acquired it.
 type identity = quota.Identity
 
-// sharedSpansMax is for how many TTLs an identity's grants share their terms. Each new grant
-// searches them all.
+// sharedSpansMax is the number of distinct TTLs for which an identity's grants share terms. Each
+// new grant searches them all.
 const sharedSpansMax = 4
 
-// newQuotas returns an empty table of what identities have. The plain grants of an identity share their terms.
+// newQuotas returns an empty quota table in which each identity has its own sharedTerms.
 func newQuotas() *quota.Table {
 	return quota.New(func(i *identity) any { return &sharedTerms{untimed: terms{identity: i}} })
 }
 
-// sharedTerms are the terms of an identity's plain grants: those that have at most a deadline.
-// A program uses few different TTLs, so its grants can share the terms of the latest ones.
-// They are derived state: no View reads them.
+// sharedTerms caches the terms of an identity's plain grants, which have at most a deadline. A
+// program uses few distinct TTLs, so the most recent ones cover most grants. It is derived state,
+// which no View reads.
 type sharedTerms struct {
 	untimed terms
 	timed   [sharedSpansMax]*terms
-	oldest  int // in timed
+	oldest  int // index into timed
 }
 
-// withSpan returns the terms of a plain grant. A span of 0 is for one without a deadline.
+// withSpan returns the terms of a plain grant. A span of 0 means no deadline.
 func (p *sharedTerms) withSpan(span Duration) *terms {
 	if span == 0 {
 		return &p.untimed
@@ -43,7 +43,7 @@ func (p *sharedTerms) withSpan(span Duration) *terms {
 	return t
 }
 
-// requester is the identity that a command on behalf of a session counts for, or of nobody's.
+// requester returns the identity charged for an acquire whose grant goes to the session to.
 func (s *State) requester(to *session, c *Command) *identity {
 	if to.id != ReservedSession {
 		return to.identity
@@ -51,7 +51,8 @@ func (s *State) requester(to *session, c *Command) *identity {
 	return s.quotas.Identify(c.Identity)
 }
 
-// codeIdentity codes the position of an identity among the accounts of a snapshot, from 1. 0 is the reserved one.
+// codeIdentity codes an identity as its 1-based position among a snapshot's accounts. 0 is the
+// reserved identity.
 func codeIdentity(x *coder[[]byte], i **identity) {
 	n := uint64(0)
 	if !x.reads && *i != nil {
@@ -66,7 +67,7 @@ func codeIdentity(x *coder[[]byte], i **identity) {
 	}
 }
 
-// codeAccount codes the name of an identity. What belongs to it is counted when that is restored.
+// codeAccount codes an identity's name. Its usage is recomputed during the restore.
 func codeAccount(x *coder[[]byte], a *quota.Account) {
 	name := a.Identity.Title()
 	x.text(&name, IdentitySizeMax)
@@ -92,19 +93,19 @@ func (c *checker) accounts() {
 	}
 	for g := range c.s.grants.Ascend {
 		count(g.identity, quota.Grants, 1)
-		count(g.identity, quota.KeyBytes, g.valued())
+		count(g.identity, quota.KeyBytes, g.valueSize())
 		if ss := c.s.session(g.session); ss == nil && !c.s.hasEnded(g.session) || ss != nil && ss.id != ReservedSession && g.identity != ss.identity {
 			c.broken("I13: grant %d belongs to %q, and its session to another identity", g.id, g.identity.Title())
 		}
 	}
 	for w := range c.s.parked.Ascend {
-		count(w.identity, quota.Waiters, len(w.wants))
+		count(w.identity, quota.Waiters, len(w.specs))
 	}
 	for v := range c.s.stored.Ascend {
 		count(v.identity, quota.StoredBytes, v.size())
 	}
 	c.s.space.Count(count)
 	if name, wrong := c.s.quotas.Wrong(used); wrong {
-		c.broken("I13: %q has something else than its account says", name)
+		c.broken("I13: %q does not match its account", name)
 	}
 }

@@ -2,12 +2,12 @@ package fsm
 
 import "strings"
 
-// A recovery from a backup takes over the values of locks: a job that goes on needs its last checkpoint. They are in the Body of OpRecover, after
-// a mark, which no request to the keyspace has.
+// Recovery from a backup carries over stored values, since a job that resumes needs its last
+// checkpoint. They travel in the Body of OpRecover, after a prefix that no keyspace request has.
 
 const storedMark = "\x00"
 
-// StoredValues returns the values of all locks, for the Body of so many OpRecover commands.
+// StoredValues returns all stored values, split into bodies for OpRecover commands.
 func (s *State) StoredValues() (bodies []string) {
 	x := coder[string]{}
 	flush := func() {
@@ -26,12 +26,12 @@ func (s *State) StoredValues() (bodies []string) {
 	return bodies
 }
 
-// decodeStored decodes a part of StoredValues.
+// decodeStored decodes one body from StoredValues.
 func decodeStored(body string) (all []*stored, ok bool) {
 	if !strings.HasPrefix(body, storedMark) {
 		return nil, false
 	}
-	x := coder[string]{in: strings.Clone(body[len(storedMark):]), reads: true} // they stay, and body is a part of an entry
+	x := coder[string]{in: strings.Clone(body[len(storedMark):]), reads: true} // do not pin the entry
 	for len(x.in) > 0 {
 		v := new(stored)
 		codeStored(&x, v)
@@ -40,7 +40,7 @@ func decodeStored(body string) (all []*stored, ok bool) {
 	return all, !x.bad
 }
 
-// inherit adds the values of a lost cluster, whose time is not known here.
+// inherit adds a lost cluster's values. Their timestamps mean nothing here, and are reset.
 func (s *State) inherit(values []*stored) {
 	for _, v := range values {
 		if v.at = s.now; v.token.Epoch() < s.epoch {

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Check returns an error with the number of an invariant that the state violates, or nil.
-// It walks the whole state: for tests and for Restore.
+// Check returns an error that cites a violated invariant, or nil. It walks the whole state, and is
+// meant for tests and Restore.
 func (s *State) Check() (err error) {
 	broken := func(format string, args ...any) bool {
 		if err == nil {
@@ -28,17 +28,17 @@ func (s *State) Check() (err error) {
 		broken("I5: parked acquires have %d queue entries, locks count %d, queues have %d; %d of %d on behalf of others",
 			c.entries, c.waiting, s.queues.Len(), s.onBehalf.Len(), c.onBehalf)
 	}
-	c.places()
+	c.etcdKeys()
 	c.timers()
 	if len(s.opens) != s.sessions.Len()-1 {
 		broken("I9: %d nonces of %d sessions", len(s.opens), s.sessions.Len()-1)
 	}
-	if len(s.memories) != s.memoriesByEnd.Len() {
-		broken("%d of %d numbers are remembered", len(s.memories), s.memoriesByEnd.Len())
+	if len(s.tombstones) != s.tombstonesByEnd.Len() {
+		broken("%d of %d tombstones are indexed", len(s.tombstones), s.tombstonesByEnd.Len())
 	}
-	for m := range s.memoriesByEnd.Ascend {
-		if _, held := s.keys[m.keyOf]; held && m.until > s.now {
-			broken("a request with the number %v is over, and holds a lock", m.key)
+	for m := range s.tombstonesByEnd.Ascend {
+		if _, held := s.keys[m.idempotencyKey]; held && m.until > s.now {
+			broken("idempotency key %v has both a tombstone and a grant", m.key)
 		}
 	}
 	if len(s.postponed) != s.backlog.Len() {
@@ -56,13 +56,13 @@ type checker struct {
 	s      *State
 	broken func(format string, args ...any) bool
 	tokens map[Token]bool
-	grants int    // counted by name
-	last   *grant // the previous one, in the order of numbers
+	grants int    // counted by lock
+	last   *grant // the previous grant, in ID order
 	keys   int    // idempotency keys of grants
 	timed  int    // deadlines that need a timer
 
-	entries  int    // places in queues, counted by waiter
-	waiting  int    // places in queues, counted by lock
+	entries  int    // queue entries, counted by waiter
+	waiting  int    // queue entries, counted by lock
 	onBehalf int    // waiters on behalf of others
 	queue    string // the name of the current queue
 	length   uint32 // of the queue so far
@@ -100,18 +100,18 @@ func (c *checker) lock(l *lock) bool {
 	return true
 }
 
-// depth compares how many grants a hold has with what they say.
+// depth checks a hold's stored grant count.
 func (c *checker) depth(g *grant, counted uint32) bool {
 	return g.depth() == counted || c.broken("I4: a hold of %q counts %d grants of %d", g.name, g.depth(), counted)
 }
 
-// held counts a grant for its lock; last is the previous one.
+// held adds a grant to its lock's counts. last is the previous grant.
 func (c *checker) held(counted *lock, g, last *grant) bool {
 	l := counted
 	again := last != nil && l.kind == KindLock && sameHold(last, g)
-	want := LockSpec{Name: g.name, Kind: l.kind, Mode: g.mode, Permits: g.permits, Limit: g.limit}
+	spec := LockSpec{Name: g.name, Kind: l.kind, Mode: g.mode, Permits: g.permits, Limit: g.limit}
 	switch {
-	case want.validate().Status != 0 || g.name != l.name:
+	case spec.validate().Status != 0 || g.name != l.name:
 		return c.broken("I1: grant %d of %q in mode %d", g.id, l.name, g.mode)
 	case again && (last.token != g.token || last.mode != g.mode):
 		return c.broken("I3: a hold of %q has tokens %d and %d", l.name, last.token, g.token)
@@ -123,7 +123,7 @@ func (c *checker) held(counted *lock, g, last *grant) bool {
 		return c.broken("I1: %q is held by more than it admits", l.name)
 	}
 	if row, found := c.s.grants.Get(g); !found || row != g || !c.s.isKnown(g.session) || g.id > c.s.lastGrant || g.kind != holderClient && g.session != ReservedSession {
-		return c.broken("I4: grant %d of %q is of no session", g.id, l.name)
+		return c.broken("I4: grant %d of %q has no session", g.id, l.name)
 	}
 	if !again {
 		l.take(g.mode, g.permits, g.limit)
@@ -134,10 +134,9 @@ func (c *checker) held(counted *lock, g, last *grant) bool {
 	return true
 }
 
-// entry checks a place in a queue. It is called for one queue after the other, each from
-// its head.
+// entry checks a queue entry. It is called queue by queue, from head to tail.
 func (c *checker) entry(e *queueEntry) bool {
-	w, name := e.waiter, e.want.Name
+	w, name := e.waiter, e.spec.Name
 	if name != c.queue {
 		if !c.endQueue() {
 			return false
@@ -147,12 +146,12 @@ func (c *checker) entry(e *queueEntry) bool {
 	c.length++
 	switch {
 	case !c.s.isKnown(w.sender) || !c.s.isKnown(w.session):
-		return c.broken("I5: waiter %d is of no session", w.turn)
+		return c.broken("I5: waiter %d has no session", w.turn)
 	case c.s.waiter(w.sender, w.seq) != w:
 		return c.broken("I5: waiter %d is not in its session's waits", w.turn)
 	case c.s.lock(name) == nil:
 		return c.broken("I5: waiter %d waits for the idle name %q", w.turn, name)
-	case c.s.lines.Has(e) == c.s.reenters(c.s.lock(name), &w.holder, e.want.Mode):
+	case c.s.lines.Has(e) == c.s.reenters(c.s.lock(name), &w.holder, e.spec.Mode):
 		return c.broken("I6: waiter %d re-enters %q and keeps its place there, or the reverse", w.turn, name)
 	case w.turn > c.s.lastWaiter:
 		return c.broken("I6: waiter %d was never numbered", w.turn)
@@ -170,10 +169,10 @@ func (c *checker) parked(w *waiter) bool {
 	c.entries += len(w.entries)
 	for i := range w.entries {
 		if e, found := c.s.queues.Get(&w.entries[i]); !found || e != &w.entries[i] || !c.s.ownerQueues.Has(e) {
-			return c.broken("I5: waiter %d is not in the queue of %q", w.turn, w.wants[i].Name)
+			return c.broken("I5: waiter %d is not in the queue of %q", w.turn, w.specs[i].Name)
 		}
 	}
-	if _, given := c.s.keys[keyOf{w.session, w.key}]; given {
+	if _, given := c.s.keys[idempotencyKey{w.session, w.key}]; given {
 		return c.broken("I5: waiter %d has a key that was granted", w.turn)
 	}
 	if w.onBehalf() {
@@ -182,9 +181,9 @@ func (c *checker) parked(w *waiter) bool {
 		}
 	}
 	if old := (GrantRef{Session: w.session, Grant: w.converts}); old.Grant != 0 && (c.s.grant(old.Session, old.Grant) == nil || len(w.within) == 0 || w.within[0] != old) {
-		return c.broken("I5: waiter %d is to convert grant %d, which is over", w.turn, w.converts)
+		return c.broken("I5: waiter %d converts grant %d, which has ended", w.turn, w.converts)
 	}
-	if w.try && w.deadline == 0 || c.s.refused(w.wants, w.mayHaveKey()) > 0 {
+	if w.try && w.deadline == 0 || c.s.guardConflict(w.specs, w.mayHaveKey()) > 0 {
 		return c.broken("I2: waiter %d can never be granted, or waits without a deadline", w.turn)
 	}
 	if c.s.backlog.Len() == 0 && c.s.grantable(w) {
@@ -193,7 +192,7 @@ func (c *checker) parked(w *waiter) bool {
 	return c.timer(w.timer, w.deadline, timerWait, uint64(w.turn))
 }
 
-// grant checks one name of a grant. It is called for all names of a grant in a row.
+// grant checks one row of a grant. It is called for a grant's rows consecutively.
 func (c *checker) grant(g *grant) bool {
 	first := c.last == nil || c.last.session != g.session || c.last.id != g.id
 	if !first && (c.last.timer != g.timer || c.last.until != g.until || c.last.holder() != g.holder() || c.last.key != g.key) {
@@ -204,7 +203,7 @@ func (c *checker) grant(g *grant) bool {
 		return true
 	}
 	if g.key != (Nonce{}) {
-		if c.keys++; c.s.keys[g.keyOf()] != g.id {
+		if c.keys++; c.s.keys[g.idempotencyKey()] != g.id {
 			return c.broken("I4: grant %d is not found by its key", g.id)
 		}
 	}
@@ -221,7 +220,7 @@ func (c *checker) endQueue() bool {
 func (c *checker) session(ss *session) bool {
 	grants, waiting := 0, 0
 	for _, w := range c.s.waitersOf(ss.id) {
-		waiting += len(w.wants)
+		waiting += len(w.specs)
 	}
 	for _, g := range c.s.grantsOf(ss.id) {
 		grants += len(c.s.namesOf(ss.id, g.id))
@@ -230,17 +229,17 @@ func (c *checker) session(ss *session) bool {
 		return c.broken("I4: session %d counts %d grants of %d", ss.id, ss.grants, grants)
 	}
 	if ss.id == ReservedSession {
-		return len(ss.events) == 0 && int(ss.waiting) == waiting || c.broken("I9: ReservedSession has events, or counts %d places of %d", ss.waiting, waiting)
+		return len(ss.events) == 0 && int(ss.waiting) == waiting || c.broken("I9: ReservedSession has events, or counts %d queue entries of %d", ss.waiting, waiting)
 	}
 	switch {
 	case int(ss.waiting) != waiting:
-		return c.broken("I5: session %d counts %d places of %d", ss.id, ss.waiting, waiting)
-	case ss.timer == nil || ss.timer.at != ss.noted || ss.noted > ss.deadline || ss.id > c.s.lastSession:
+		return c.broken("I5: session %d counts %d queue entries of %d", ss.id, ss.waiting, waiting)
+	case ss.timer == nil || ss.timer.at != ss.timerAt || ss.timerAt > ss.deadline || ss.id > c.s.lastSession:
 		return c.broken("I7: session %d has no timer, or a late one", ss.id)
 	}
 	for _, a := range ss.window.kept(ss.mark) {
 		if waits := c.s.waiter(ss.id, a.seq) != nil; a.seq > ss.lastSeq || waits != (a.result.Status == StatusQueued) {
-			return c.broken("I8: session %d answers seq %d with mark %d", ss.id, a.seq, ss.mark)
+			return c.broken("I8: session %d has a response to seq %d with mark %d", ss.id, a.seq, ss.mark)
 		}
 	}
 	next := ss.seen + 1
@@ -278,8 +277,8 @@ func (c *checker) timers() {
 		c.broken("I7: %d timers for %d deadlines", len(heap), c.timed)
 	}
 	for i, t := range heap {
-		if t.place != i || i > 0 && t.before(heap[(i-1)/2]) {
-			c.broken("I7: timer at place %d is out of order", i)
+		if t.index != i || i > 0 && t.before(heap[(i-1)/2]) {
+			c.broken("I7: timer at index %d is out of order", i)
 		}
 	}
 }

@@ -2,14 +2,14 @@ package fsm
 
 import "github.com/lockd-io/lockd/fsm/keyspace"
 
-// places checks I11: the keys below NAME/ are in the order in which their owners hold and wait for NAME.
-// Each client of etcd considers itself the holder when its key is the first. It also checks the keyspace.
-func (c *checker) places() {
+// etcdKeys checks the keyspace and I11: the keys under NAME/ are in the order in which their owners
+// hold and wait for NAME. An etcd client considers itself the holder when its key is first.
+func (c *checker) etcdKeys() {
 	s := c.s
 	if err := s.space.Check(keyspace.Revision(s.LastToken())); err != nil {
 		c.broken("I11: %v", err)
 	}
-	var keys [4]int // by their use
+	var keys [4]int // by keyspace.Use
 	for p := range s.space.Pairs {
 		keys[p.Use]++
 	}
@@ -23,7 +23,7 @@ func (c *checker) places() {
 		return p != nil && p.Lock() == name || c.broken("I11: %q holds or waits for %q, and is no such key", h.owner, name)
 	}
 	s.grants.Ascend(func(g *grant) bool { return count(g.holder(), g.name) })
-	s.queues.Ascend(func(e *queueEntry) bool { return count(e.waiter.holder, e.want.Name) })
+	s.queues.Ascend(func(e *queueEntry) bool { return count(e.waiter.holder, e.spec.Name) })
 	placeholders, named := 0, 0
 	s.locks.Ascend(func(l *lock) bool {
 		if l.named {
@@ -32,7 +32,7 @@ func (c *checker) places() {
 		return !l.shown || c.shownQueue(l, &placeholders)
 	})
 	if keys[keyspace.Queued]+keys[keyspace.Single] != owners || placeholders != s.placeholders.Len() || keys[keyspace.Placeholder] != placeholders+named {
-		c.broken("I11: %v keys by use; %d hold or wait, %d of %d placeholders are somebody's, %d are names",
+		c.broken("I11: %v keys by use; %d hold or wait, %d of %d placeholders have an owner, %d are names",
 			keys, owners, placeholders, s.placeholders.Len(), named)
 	}
 }

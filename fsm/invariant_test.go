@@ -142,7 +142,7 @@ func TestCheck(t *testing.T) {
 		{"a session without a timer", "I7", func(s *State) { s.session(1).timer = nil }},
 		{"a session above the last one", "I7", func(s *State) { s.lastSession = 2 }},
 		{"a heap out of order", "I7", func(s *State) { s.timers.Swap(0, len(s.timers)-1) }},
-		{"a timer with a wrong place in the heap", "I7", func(s *State) { s.timers[0].place = 1 }},
+		{"a timer with a wrong place in the heap", "I7", func(s *State) { s.timers[0].index = 1 }},
 		{"an answer above the last seq", "I8", func(s *State) { s.session(1).lastSeq = 1 }},
 		{"an answer to a parked acquire", "I8", func(s *State) {
 			ss := s.session(2)
@@ -161,7 +161,7 @@ func TestCheck(t *testing.T) {
 		{"a guarded grant of no turn", "I10", func(s *State) { firstGrant(s, "g").guard.turn = 0 }},
 		{"two keys of one hold", "I10", func(s *State) { firstGrant(s, "g").guard.turn = 5 }},
 		{"a key of a name that is not guarded", "I10", func(s *State) { s.guarded = nil }},
-		{"a waiter that wants a guarded name as it cannot be had", "I2", func(s *State) { s.waiter(2, 3).wants[0].Mode = Shared }},
+		{"a waiter that wants a guarded name as it cannot be had", "I2", func(s *State) { s.waiter(2, 3).specs[0].Mode = Shared }},
 	} {
 		t.Run(strings.ReplaceAll(c.name, " ", "_"), func(t *testing.T) {
 			s := exampleState(t)

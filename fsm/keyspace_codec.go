@@ -6,8 +6,8 @@ import (
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
-// Requests to the keyspace and its answers are encoded apart from the commands and results that carry
-// them: a command is encoded once, and a result can be compared with ==.
+// Keyspace requests and responses are encoded separately from the commands and results that carry
+// them, so that a command is encoded only once and results can be compared with ==.
 
 // AppendKeyspaceRequest appends the encoding of a request, for Command.Body, to dst.
 func AppendKeyspaceRequest(dst []byte, r *keyspace.Request) []byte {
@@ -16,13 +16,14 @@ func AppendKeyspaceRequest(dst []byte, r *keyspace.Request) []byte {
 	return x.out
 }
 
-// DecodeKeyspaceRequest decodes a whole request. ok is false if it is malformed, or over a limit.
+// DecodeKeyspaceRequest decodes a complete request. ok is false if it is malformed or exceeds a
+// limit.
 func DecodeKeyspaceRequest(body string) (r *keyspace.Request, ok bool) {
 	r = new(keyspace.Request)
 	return r, decodeRequest(body, r)
 }
 
-// decodeRequest overwrites an earlier request, whose lists it reuses.
+// decodeRequest decodes into r, reusing its slices.
 func decodeRequest(body string, r *keyspace.Request) (ok bool) {
 	x := coder[string]{in: body, reads: true}
 	codeRequest(&x, r)
@@ -50,7 +51,7 @@ func codeRequest(x *coder[string], r *keyspace.Request) {
 		signed(x, &r.Lease)
 	case keyspace.Renew:
 		for i := range length(x, &r.Renewals, keyspace.RenewalsMax) {
-			fixed(x, &r.Renewals[i].Lease) // with its size, an entry cannot have too many: see renewLeases
+			fixed(x, &r.Renewals[i].Lease) // the fixed size bounds the renewals per entry: see renewLeases
 			fixed(x, &r.Renewals[i].By)
 		}
 	default:

@@ -22,7 +22,7 @@ const (
 )
 
 // NextLevelName is a lock that requires LevelLatest in a build with the tag nextlevel. Upgrade
-// tests use it in place of a feature of the next release. In other builds it is an ordinary name.
+// tests use it instead of a feature of the next release. In other builds it is an ordinary name.
 const NextLevelName = "next-level"
 
 // ErrLevel is wrapped by the errors of decoders and Restore if the data was written at a feature

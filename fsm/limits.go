@@ -5,122 +5,129 @@ import "github.com/lockd-io/lockd/fsm/quota"
 // LimitID names a limit on the wire.
 type LimitID uint8
 
-// The limits of the machine. A command that would exceed one is refused with StatusLimit,
-// the limit's name and the value, and changes nothing.
+// Limits of the state machine. A command that would exceed one changes nothing, and is rejected
+// with StatusLimit, the limit's ID and the offending value.
 const (
-	// NameSizeMax: many names fit into one message.
+	// NameSizeMax bounds a name, so that many fit in one message.
 	NameSizeMax = 512
-	// ChannelSizeMax: size of the name of a channel, which is that of a lock with what clients add.
+	// ChannelSizeMax bounds a channel name: a lock name plus the affixes that clients add.
 	ChannelSizeMax = NameSizeMax + 64
-	// OwnerSizeMax: an owner is an id.
+	// OwnerSizeMax bounds an owner, which is only an ID.
 	OwnerSizeMax = 128
-	// ValueSizeMax: the value of a key is that of a lock, or a list of those who share one.
+	// ValueSizeMax bounds a Redis key's value, which names one holder or lists several.
 	ValueSizeMax = 32 << 10
-	// ShownSizeMax: what people see of the value of a key. The note of a lock that a person holds
-	// fits (see admin.Note). A page of locks, or a message of events, may have a thousand of
-	// them.
+	// ShownSizeMax bounds the displayed part of a key's value. An operator's note fits (see
+	// admin.Note). A page of locks or a batch of events can contain a thousand.
 	ShownSizeMax = 2 << 10
-	// StoredSizeMax: the value of a lock is a state or an address, not a file.
+	// StoredSizeMax bounds a stored value, which is a checkpoint or an address, not a file.
 	StoredSizeMax = 4 << 10
-	// LabelSizeMax: a label is shown in a column of a list, as host/pid/program.
+	// LabelSizeMax bounds a label, typically host/pid/program, which listings show in a column.
 	LabelSizeMax = 128
-	// IdentitySizeMax: an identity has a name in a policy, or is an address, or the DNS name in a certificate.
+	// IdentitySizeMax bounds an identity: a name in a policy, an address, or a certificate's DNS
+	// name.
 	IdentitySizeMax = 256
-	// SpecsMax: names of one acquire.
+	// SpecsMax bounds the names in one acquire.
 	SpecsMax = 64
-	// WindowSize: answers kept for one session, and so commands that it can have in flight.
+	// WindowSize is how many responses a session keeps, and so how many commands it can have in
+	// flight.
 	WindowSize = 1024
-	// ReentryMax: grants of one hold; more are probably a leak in the program.
+	// ReentryMax bounds the grants in one hold. More probably indicate a leak.
 	ReentryMax = 1024
-	// SessionHoldsMax: grants of one session. A single command may have to look through all of them (see sought.go).
+	// SessionHoldsMax bounds one session's grants. A single command might scan them all (see
+	// seq_index.go).
 	SessionHoldsMax = 1 << 16
-	// KeyTTLMax: a key without an end lives as long.
+	// KeyTTLMax is the TTL of a key that never expires.
 	KeyTTLMax Duration = 1 << 62
-	// ReservationsMax: reservations of keys. Each write compares its keys with them. More would
-	// only matter if nodes competed for more keys at a time.
+	// ReservationsMax bounds key reservations, which every write checks. More would help only if
+	// nodes competed for more keys at a time.
 	ReservationsMax = 16
-	// WritesMax: keys of one OpWrite. A client may renew a hundred locks at once.
+	// WritesMax bounds the keys in one OpWrite. A client might renew a hundred locks atomically.
 	WritesMax = 1024
-	// SessionWaitersMax: places of one session in queues, one for each name of a parked
-	// acquire. Each wait becomes an event, and the same command looks through those.
+	// SessionWaitersMax bounds one session's queue entries, one per name of a waiting acquire. Each
+	// wait becomes an event, and a single command might scan those too.
 	SessionWaitersMax = 1 << 16
-	// NameWaitersMax: length of the queue of one name.
+	// NameWaitersMax bounds the length of one queue.
 	NameWaitersMax = 1 << 16
-	// WaitersMax: places in all queues; and as many times may waiters be within a grant.
+	// WaitersMax bounds the entries in all queues and, separately, their references to enclosing
+	// grants.
 	WaitersMax = quota.WaitersMax
-	// OwnerWaitersMax: places of one owner in the queue of one lock. They are all checked when the owner gets
-	// the lock, since it can re-enter then. Acquires without an owner of their own have different ones. Also
-	// copies of one request that wait, since they end together.
+	// OwnerWaitersMax bounds one owner's entries in one lock's queue, which are all checked for
+	// re-entry when the owner gets the lock. Acquires without an explicit owner each get a
+	// different one. It also bounds the waiting duplicates of one request, which end together.
 	OwnerWaitersMax = 64
-	// placeVisitsMax: waiters that are counted to find the position of one, in all its queues. Thousands may ask every
-	// second. If there are more before it, the position is the length of a queue.
-	placeVisitsMax = 256
-	// ListedMax: holders, and waiters, of one name in a list; the counts are of all.
+	// positionVisitsMax bounds the waiters visited to find one waiter's position, since thousands
+	// might ask every second. Beyond it, the queue length is reported instead.
+	positionVisitsMax = 256
+	// ListedMax bounds the holders, and the waiters, listed for one name. The counts remain totals.
 	ListedMax = 1000
-	// PageHoldsMax: holders and waiters of one page of names, which must fit into a message.
+	// PageHoldsMax bounds the holders and waiters in one page of names, which must fit in a
+	// message.
 	PageHoldsMax = 4096
-	// EventsMax: unacknowledged events of one session. Each grant causes at most one, each
-	// wait two (granted, then lost).
+	// EventsMax bounds one session's unacknowledged events. A grant causes at most one, and a wait
+	// two (granted, then lost).
 	EventsMax = SessionHoldsMax + 2*SessionWaitersMax
-	// EventsResentMax: events that one renewal repeats, which must fit into a message.
+	// EventsResentMax bounds the events that one renewal resends, which must fit in a message.
 	EventsResentMax = 256
-	// ResumesKept: resumes of one session whose copies are recognized. A copy that arrives
-	// after eight later resumes would have been delayed for minutes.
+	// ResumesKept is how many of a session's resumes are recognized as duplicates. A duplicate that
+	// arrives after eight later resumes would have been delayed for minutes.
 	ResumesKept = 8
-	// WithinMax: grants within which an acquire can be, one in the other.
+	// WithinMax bounds the nesting depth of an acquire.
 	WithinMax = 64
-	// ownGrantsMax: how many grants of a session are looked at before it counts as one for whom others wait.
+	// ownGrantsMax is how many of a session's grants mayCloseCycle examines before it assumes that
+	// one has waiters.
 	ownGrantsMax = 64
-	// foresightMax: holders and waiters that are looked at in one entry to find deadlocks, in some
-	// milliseconds, for which all clients wait. If it takes more, the request waits.
-	foresightMax = 10_000
-	// foresightShare: the same for the requests of one identity, if others have used up foresightMax.
-	foresightShare = 1000
-	// whyMax: holders of a lock of which View.Why looks whether they wait. There may be a million
-	// readers, and entries wait meanwhile.
-	whyMax = 100
-	// forcedMax: grants that one OpForce ends. Each can have SpecsMax names.
+	// deadlockVisitsMax bounds the holders and waiters that deadlock detection visits per entry,
+	// which takes a few milliseconds and delays every client. A request that needs more waits
+	// unchecked.
+	deadlockVisitsMax = 10_000
+	// deadlockVisitsShare is each identity's own budget once others have exhausted
+	// deadlockVisitsMax.
+	deadlockVisitsShare = 1000
+	// waitChainHoldersMax bounds the holders of one lock that View.WaitChain examines. There can be
+	// a million readers, and Apply might be blocked meanwhile.
+	waitChainHoldersMax = 100
+	// forcedMax bounds the grants that one OpForce ends. Each can have SpecsMax names.
 	forcedMax = 100
-	// LimitsMax: different limits of one semaphore at the same time, during an upgrade of its
-	// users. Clients that want another one wait.
+	// LimitsMax bounds the distinct limits in use on one semaphore, as during a rollout of its
+	// clients. A client with yet another limit waits.
 	LimitsMax = 8
-	// linksMax: links of a deadlock that are told.
+	// linksMax bounds the links reported for a deadlock.
 	linksMax = 16
-	// SweepMax: expiries in one entry. The rest is in the next ones, so that a hundred thousand
-	// expiries do not block other commands.
+	// SweepMax bounds the expiries in one entry, so that a hundred thousand do not block commands.
+	// Later entries handle the rest.
 	SweepMax = 1000
-	// MemoryTime is how long a client's own number of a request is remembered after the end of what
-	// the request did. The kernel of a client that has closed its connection gives up what it has
-	// not delivered after two minutes.
-	MemoryTime = 300 * Second
-	// MemoriesMax: numbers that are remembered, of about 150 bytes each. If more than 3,400 a
-	// second are used, the oldest are forgotten earlier.
-	MemoriesMax = 1 << 20
-	// CommandsMax: commands in one entry. With the size of an entry, this limits what a decoder
+	// TombstoneTTL is how long a client's idempotency key is remembered after its request has
+	// ended. A client's kernel stops retransmitting two minutes after the connection is closed.
+	TombstoneTTL = 300 * Second
+	// TombstonesMax bounds the remembered keys, of about 150 bytes each. Above 3,400 keys per
+	// second, the oldest are forgotten early.
+	TombstonesMax = 1 << 20
+	// CommandsMax bounds the commands in one entry and, with EntrySizeMax, what a decoder
 	// allocates.
 	CommandsMax = 1 << 14
-	// EntrySizeMax: size of an entry, so that an append does not delay heartbeats.
+	// EntrySizeMax bounds an entry, so that an append does not delay heartbeats.
 	EntrySizeMax = 256 << 10
 
-	// KeyspaceSizeMax: an encoded request to the keyspace, or one OpWrite, several of which must fit into an entry.
+	// KeyspaceSizeMax bounds an encoded keyspace request or OpWrite, several of which must fit in
+	// an entry.
 	KeyspaceSizeMax = EntrySizeMax / 2
 
-	// GuardWait: how long an acquire that does not want to wait waits for the key of a guarded name.
-	// It is enough for an election and a round trip.
+	// GuardWait is how long a non-blocking acquire waits for a guarded name's key. It covers an
+	// election and a round trip.
 	GuardWait = 5 * Second
-	// GuardHoldMax: how long an OpConfirm can count. Clients remember for that long when they sent
-	// their commands.
+	// GuardHoldMax bounds how long an OpConfirm is valid. Clients remember their send times for
+	// that long.
 	GuardHoldMax = 60 * Second
-	// TTLMin is enough for three renewals over a network.
+	// TTLMin allows for three renewals over a network.
 	TTLMin = 500 * Millisecond
-	// TTLMax is the longest time for which a crashed client can hold locks.
+	// TTLMax is the longest that a crashed client can hold its locks.
 	TTLMax = 24 * Hour
-	// WaitMax and MaxHoldMax prevent overflows of instants.
+	// WaitMax and MaxHoldMax prevent an Instant from overflowing.
 	WaitMax    = 365 * 24 * Hour
 	MaxHoldMax = 365 * 24 * Hour
 )
 
-// Limits and malformed fields. The numbers are those on the wire.
+// IDs of limits and malformed fields. Their values are part of the wire format.
 const (
 	_ LimitID = iota
 	LimitName
@@ -177,7 +184,7 @@ var limitNames = [limitEnd]string{
 	LimitStoredAll:      "values of all locks, with their names: 64 MiB",
 }
 
-// String names the limit with its bounds.
+// String returns the limit's name and bounds.
 func (l LimitID) String() string {
 	if l > 0 && l < limitEnd {
 		return limitNames[l]

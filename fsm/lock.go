@@ -6,40 +6,40 @@ import (
 	"strings"
 )
 
-// A lock is a name in use. The first acquire of an idle name creates it, and it is deleted
-// when nobody holds it or waits for it. Its waiters are in State.queues.
+// A lock is a name in use. The first acquire creates it, and it is deleted when it has no holders
+// or waiters. Its waiters are in State.queues.
 type lock struct {
 	era   uint64
 	name  string
-	limit Permits // of a semaphore: the smallest of its holds' limits; else 0
+	limit Permits // of a semaphore: the lowest limit of its holds; otherwise 0
 	kind  Kind
-	shown bool // its holders and waiters have keys below NAME/, see placeholder
-	named bool // its name is a key, made by ShowHeld
+	shown bool // its holders and waiters have etcd keys under NAME/: see placeholder
+	named bool // its name exists as an etcd key, created by ShowHeld
 
 	// Derived.
 	tally
 	holders holders
-	// limits is nil if all holds have the same limit; replaced, never changed. Few locks have
-	// any, and a pointer keeps all locks in a smaller size class than a slice would.
+	// limits is nil if all holds have the same limit. It is replaced, never modified. Few locks
+	// have it, and a pointer keeps lock in a smaller size class than a slice would.
 	limits *[]limitUse
 }
 
-// A tally counts what a lock has.
+// A tally counts a lock's holders and waiters.
 type tally struct {
-	mode    Mode    // of the holds of a lock; 0 if it has none
-	holds   uint32  // one for each owner; of a semaphore one for each grant
+	mode    Mode    // of a lock's holds; 0 if there are none
+	holds   uint32  // one per owner; for a semaphore, one per grant
 	grants  uint32  // more than holds after a re-entry
 	waiting uint32  // length of the queue
 	taken   Permits // held permits of a semaphore
 }
 
-// A limitUse is how many holds of a semaphore have a limit.
+// A limitUse counts a semaphore's holds that state the same limit.
 type limitUse struct {
 	limit Permits
 	holds uint32
 }
 
-// limitUses returns the limits of the holds, the smallest first; nil if they are all the same.
+// limitUses returns the holds' limits in ascending order, or nil if they are all the same.
 func (l *lock) limitUses() []limitUse {
 	if l.limits == nil {
 		return nil
@@ -47,10 +47,11 @@ func (l *lock) limitUses() []limitUse {
 	return *l.limits
 }
 
-// fits tells whether another hold is compatible with the existing ones (I1).
+// fits reports whether another hold is compatible with the existing ones (I1).
 //
-// Whoever takes permits says how many there are. Not all say the same while a new version of a program takes the place of an old one, or after an operator has
-// changed a setting. Nobody may find that more are held than he has said, so the smallest limit counts as long as its holder has permits.
+// Each client states a semaphore's limit when it acquires. Clients can disagree during a rollout or
+// after a configuration change. No holder's stated limit may be exceeded, so the lowest one applies
+// for as long as its holder has permits.
 func (l *lock) fits(mode Mode, permits, limit Permits) bool {
 	switch {
 	case l.kind == KindSemaphore && l.holds == 0:
@@ -73,7 +74,7 @@ func (l *lock) fits(mode Mode, permits, limit Permits) bool {
 	}
 }
 
-// take counts a new hold, leave one that has ended.
+// take counts a new hold, and leave an ended one.
 func (l *lock) take(mode Mode, permits, limit Permits) {
 	if l.kind == KindLock {
 		l.mode = mode
@@ -97,9 +98,9 @@ func (l *lock) leave(permits, limit Permits) {
 	}
 }
 
-// countLimit notes that so many more holds have a limit.
+// countLimit adds more to the number of holds with this limit.
 func (l *lock) countLimit(limit Permits, more int) {
-	uses := slices.Clone(l.limitUses()) // the old ones may be in a View
+	uses := slices.Clone(l.limitUses()) // the old slice might be in a View
 	if uses == nil {
 		uses = []limitUse{{l.limit, l.holds}}
 	}
@@ -115,7 +116,8 @@ func (l *lock) countLimit(limit Permits, more int) {
 	}
 }
 
-// conflict returns the status if a want does not match the name's kind or, at LevelBasic, its limit.
+// conflict returns a rejection if a spec does not match the name's kind or, at LevelBasic, its
+// limit.
 func (l *lock) conflict(w *LockSpec, level Level) Result {
 	switch {
 	case l.isIdle():
@@ -128,11 +130,11 @@ func (l *lock) conflict(w *LockSpec, level Level) Result {
 	return Result{}
 }
 
-// isIdle reports whether nobody holds a name or waits for it. It is deleted at the end of the command, or by one of the next entries if this one has
-// cost enough.
+// isIdle reports whether a name has no holders or waiters. It is then deleted at the end of the
+// command, or by a later entry if the budget is spent.
 func (l *lock) isIdle() bool { return l.holds == 0 && l.waiting == 0 }
 
-// useLock returns the lock of a name, to be changed, and creates it if the name is idle.
+// useLock returns a name's lock for modification, creating it if the name is idle.
 func (s *State) useLock(w *LockSpec) *lock {
 	if l := s.lock(w.Name); l != nil {
 		if l = s.ownLock(l); l.isIdle() && l.kind != w.Kind {
@@ -149,7 +151,7 @@ func (s *State) useLock(w *LockSpec) *lock {
 // deleteLock deletes an idle name.
 func (s *State) deleteLock(l *lock) {
 	if l.named {
-		s.space.Remove(l.name, (*places)(s).Next())
+		s.space.Remove(l.name, (*etcdLocks)(s).Next())
 	}
 	s.locks.Delete(l)
 	s.found = found{name: l.name}

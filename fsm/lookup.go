@@ -4,21 +4,21 @@ package fsm
 type Found uint8
 
 const (
-	// NotFound: not executed, as far as the state knows; send it again.
+	// NotFound: the state has no record of the command; resend it.
 	NotFound Found = iota
-	// Completed: the outcome is the answer.
+	// Completed: the outcome is the response.
 	Completed
-	// Parked: an acquire that waits; its outcome comes as an event.
+	// Parked: the acquire is waiting; its outcome follows as an event.
 	Parked
 )
 
-// Lookup returns the outcome of the command with key k. A node uses it after installing a
-// snapshot: it never applies the entries before, and their commands would have to be sent
-// again.
+// Lookup returns the outcome of the command with key k. A node uses it after installing a snapshot,
+// because it never applies the entries that the snapshot covers and would otherwise have to resend
+// their commands.
 //
-// Do not use it for acquires, but send them again: the client takes an answer as proof that
-// the session was renewed at that time. That is true for an answer from the log, but here a
-// wait may have ended long after the session's last command.
+// Resend acquires instead of looking them up. The client treats a response as proof that its
+// session was renewed at that time. That holds for a response from the log, but a wait found here
+// might have ended long after the session's last command.
 func (s *State) Lookup(k Key) (Outcome, Found) {
 	if k.Class != ClassSeq || k.Session == ReservedSession {
 		return Outcome{}, NotFound
@@ -27,8 +27,8 @@ func (s *State) Lookup(k Key) (Outcome, Found) {
 	ss := s.session(k.Session)
 	switch {
 	case k.Session > s.lastSession:
-		// A node may install a snapshot that is older than a session which is attached to it:
-		// the session has not ended, it will be opened by a later entry.
+		// A node can install a snapshot that is older than an attached session. The session has not
+		// ended: a later entry will open it.
 		return o, NotFound
 	case ss == nil:
 		o.Result = Result{Status: StatusSessionGone, At: s.now, Index: s.applied}
@@ -50,7 +50,7 @@ func (s *State) Lookup(k Key) (Outcome, Found) {
 	}
 }
 
-// TTL is the session's TTL; 0 if there is no such session.
+// TTL returns the session's TTL, or 0 if there is no such session.
 func (s *State) TTL(id SessionID) Duration {
 	if ss := s.session(id); ss != nil {
 		return ss.ttl
@@ -58,13 +58,13 @@ func (s *State) TTL(id SessionID) Duration {
 	return 0
 }
 
-// Ended tells whether the session has existed and ended.
+// Ended reports whether the session existed and has ended.
 func (s *State) Ended(id SessionID) bool {
 	return id <= s.lastSession && s.session(id) == nil
 }
 
-// Undelivered returns the first of the session's unacknowledged events, at most limit of them; false
-// if there is no such session.
+// Undelivered returns up to limit of the session's oldest unacknowledged events, or false if there
+// is no such session.
 func (s *State) Undelivered(id SessionID, limit int) ([]Outcome, bool) {
 	ss := s.session(id)
 	if ss == nil || id == ReservedSession {
@@ -77,7 +77,7 @@ func (s *State) Undelivered(id SessionID, limit int) ([]Outcome, bool) {
 	return all, true
 }
 
-// Incarnation is that of a session; 0 if there is no such session.
+// Incarnation returns the session's incarnation, or 0 if there is no such session.
 func (s *State) Incarnation(id SessionID) Incarnation {
 	if ss := s.session(id); ss != nil {
 		return ss.incarnation
@@ -85,7 +85,7 @@ func (s *State) Incarnation(id SessionID) Incarnation {
 	return 0
 }
 
-// Users returns the sessions that hold a name or wait for it. One may come several times.
+// Users returns the sessions that hold or wait for a name, possibly with duplicates.
 func (s *State) Users(name string) (all []SessionID) {
 	l := s.lock(name)
 	if l == nil {
@@ -96,7 +96,7 @@ func (s *State) Users(name string) (all []SessionID) {
 		return true
 	})
 	for e := range from(s.queues, firstOf(name)) {
-		if e.want.Name != name {
+		if e.spec.Name != name {
 			break
 		}
 		all = append(all, e.waiter.session)
@@ -104,7 +104,7 @@ func (s *State) Users(name string) (all []SessionID) {
 	return all
 }
 
-// MaxHoldEnds returns when the session first loses a grant because of its MaxHold; false if no grant
+// MaxHoldEnds returns the earliest MaxHold deadline among the session's grants, or false if none
 // has one.
 func (s *State) MaxHoldEnds(id SessionID) (first Instant, any bool) {
 	for g := range from(s.grants, &grant{session: id}) {
@@ -118,14 +118,14 @@ func (s *State) MaxHoldEnds(id SessionID) (first Instant, any bool) {
 	return first, any
 }
 
-// Busy tells whether the session holds a lock, and whether it waits for one.
+// Busy reports whether the session holds a lock, and whether it waits for one.
 func (s *State) Busy(id SessionID) (holds, waits bool) {
 	ss := s.session(id)
 	return ss != nil && ss.grants > 0, ss != nil && ss.waiting > 0
 }
 
-// CloseCommand returns the command that ends the session of a client that has died; false if
-// there is no such session.
+// CloseCommand returns the command that closes a dead client's session, or false if there is no
+// such session.
 func (s *State) CloseCommand(id SessionID) (Command, bool) {
 	ss := s.session(id)
 	if ss == nil || id == ReservedSession {

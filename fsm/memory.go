@@ -2,66 +2,67 @@ package fsm
 
 import "cmp"
 
-// A client may choose the number of a request itself, as an Idempotency-Key of HTTP. A copy of
-// the request does nothing then. The network can deliver one long after what the request has acquired was released, and a network
-// knows no machine time. So the machine remembers such a number for MemoryTime after the end of what the request did.
+// A client can choose its own idempotency key, such as HTTP's Idempotency-Key, so that a duplicate
+// of its request has no effect. The network can deliver a duplicate long after the grant was
+// released, so the state keeps a tombstone for the key for TombstoneTTL after the request has
+// ended.
 
-// keptBit marks the nonces of clients.
-const keptBit = 1 << 63
+// rememberedBit marks nonces chosen by clients.
+const rememberedBit = 1 << 63
 
-// Remembered returns the nonce for a client's own number of its request, which is remembered after the request.
-func (n Nonce) Remembered() Nonce { return Nonce{Hi: n.Hi | keptBit, Lo: n.Lo} }
+// Remembered returns n marked as a client's idempotency key, which outlives its request.
+func (n Nonce) Remembered() Nonce { return Nonce{Hi: n.Hi | rememberedBit, Lo: n.Lo} }
 
-// Transient returns the nonce for a number that nobody uses later.
-func (n Nonce) Transient() Nonce { return Nonce{Hi: n.Hi &^ keptBit, Lo: n.Lo} }
+// Transient returns n marked as a key that is not used after its request.
+func (n Nonce) Transient() Nonce { return Nonce{Hi: n.Hi &^ rememberedBit, Lo: n.Lo} }
 
-func (n Nonce) isKept() bool { return n.Hi&keptBit != 0 }
+func (n Nonce) isRemembered() bool { return n.Hi&rememberedBit != 0 }
 
 func (n Nonce) compare(m Nonce) int { return cmp.Or(cmp.Compare(n.Hi, m.Hi), cmp.Compare(n.Lo, m.Lo)) }
 
-// A memory is a request that is over. It does not change.
-type memory struct {
-	keyOf
-	until Instant // then it is forgotten
+// A tombstone records a request that has ended. It is immutable.
+type tombstone struct {
+	idempotencyKey
+	until Instant // when it expires
 }
 
-func memoryLess(a, b *memory) bool {
+func tombstoneLess(a, b *tombstone) bool {
 	return cmp.Or(cmp.Compare(a.until, b.until), cmp.Compare(a.session, b.session), a.key.compare(b.key)) < 0
 }
 
-// remember adds a request that is over. If there are too many, the oldest is forgotten.
-func (s *State) remember(of keyOf) {
-	if old := s.memories[of]; old != nil {
-		s.memoriesByEnd.Delete(old)
+// remember adds a tombstone. If there are too many, it drops the oldest.
+func (s *State) remember(of idempotencyKey) {
+	if old := s.tombstones[of]; old != nil {
+		s.tombstonesByEnd.Delete(old)
 	}
-	m := &memory{keyOf: of, until: s.now.Add(MemoryTime)}
-	s.memories[of] = m
-	s.memoriesByEnd.ReplaceOrInsert(m)
-	for range 2 { // What is over has no timer, and is removed here, little by little. There may be a million.
-		oldest, found := s.memoriesByEnd.Min()
-		if !found || oldest.until > s.now && s.memoriesByEnd.Len() <= MemoriesMax {
+	m := &tombstone{idempotencyKey: of, until: s.now.Add(TombstoneTTL)}
+	s.tombstones[of] = m
+	s.tombstonesByEnd.ReplaceOrInsert(m)
+	for range 2 { // tombstones have no timers, and there can be a million: remove them incrementally
+		oldest, found := s.tombstonesByEnd.Min()
+		if !found || oldest.until > s.now && s.tombstonesByEnd.Len() <= TombstonesMax {
 			return
 		}
-		s.memoriesByEnd.Delete(oldest)
-		delete(s.memories, oldest.keyOf)
+		s.tombstonesByEnd.Delete(oldest)
+		delete(s.tombstones, oldest.idempotencyKey)
 	}
 }
 
-// refuseKey ends an acquire on behalf of another whose client is told that somebody else has the lock: its other copies no longer wait for
-// it, and those that are still to come do nothing.
-func (s *State) refuseKey(k keyOf, why Status) {
-	if !k.key.isKept() {
+// refuseKey ends an acquire on behalf of another whose client was refused the lock. Its waiting
+// duplicates leave the queue, and later ones have no effect.
+func (s *State) refuseKey(k idempotencyKey, why Status) {
+	if !k.key.isRemembered() {
 		return
 	}
 	s.remember(k)
-	for _, w := range s.copiesOf(k) {
+	for _, w := range s.duplicatesOf(k) {
 		s.refuseWaiter(w, why)
 	}
 }
 
-// remembered finds a request that is over; nil if there was none.
-func (s *State) remembered(of keyOf) *memory {
-	if m := s.memories[of]; m != nil && m.until > s.now {
+// remembered returns the key's unexpired tombstone, or nil.
+func (s *State) remembered(of idempotencyKey) *tombstone {
+	if m := s.tombstones[of]; m != nil && m.until > s.now {
 		return m
 	}
 	return nil

@@ -6,7 +6,7 @@ import "testing"
 // would keep every other command waiting.
 func TestManyMemories(t *testing.T) {
 	s := New()
-	of := func(i uint64) keyOf { return keyOf{ReservedSession, Nonce{Lo: i}.Remembered()} }
+	of := func(i uint64) idempotencyKey { return idempotencyKey{ReservedSession, Nonce{Lo: i}.Remembered()} }
 	const requests = 299_000
 	for i := range uint64(requests) {
 		s.now = Instant(i) * Instant(Millisecond)
@@ -15,16 +15,16 @@ func TestManyMemories(t *testing.T) {
 	if s.remembered(of(0)) == nil {
 		t.Error("the first is forgotten before its time")
 	}
-	s.now = s.now.Add(2 * MemoryTime)
+	s.now = s.now.Add(2 * TombstoneTTL)
 	s.remember(of(requests))
-	if left := len(s.memories); left < requests-10 {
+	if left := len(s.tombstones); left < requests-10 {
 		t.Errorf("one command has removed %d memories", requests-left)
 	}
 	for i := range uint64(requests) {
 		s.now = s.now.Add(Second)
 		s.remember(of(requests + 1 + i))
 	}
-	if left := len(s.memories); left > int(MemoryTime/Second)+1 {
+	if left := len(s.tombstones); left > int(TombstoneTTL/Second)+1 {
 		t.Errorf("%d are left of those that are over", left)
 	}
 }

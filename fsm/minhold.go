@@ -6,23 +6,24 @@ import (
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
-// A grant with a MinHold can end before that, because its client was quick, or died. Then its names are not free yet: a hold
-// of nobody's follows, until the MinHold is over. Everything that knows holders without a session knows it.
+// A grant can end before its MinHold because its client finished early or died. Its names then pass
+// to an ownerless hold until the MinHold ends. All code that handles sessionless holders handles
+// this hold too.
 
-// keptUntil is when its name may be free if a grant ends for this reason; 0 if nothing keeps it. An abandoned grant never reached its client, so that
-// its own MinHold does not count.
+// keptUntil returns when the name can be freed if the grant ends for this reason, or 0 if nothing
+// keeps it. An abandoned grant never reached its client, so its own MinHold does not count.
 func (g *grant) keptUntil(why Status) Instant {
 	switch why {
 	case StatusForced:
 		return 0
 	case StatusAbandoned:
-		return g.left
+		return g.inheritedMin
 	default:
-		return max(g.least, g.left)
+		return max(g.minUntil, g.inheritedMin)
 	}
 }
 
-// keepHold gives the hold of a grant that has ended to nobody, until then.
+// keepHold replaces an ended grant's hold with an ownerless one that lasts until the given time.
 func (s *State) keepHold(l *lock, ended *grant, until Instant) {
 	s.lastGrant++
 	g := s.spareGrants.take()
@@ -40,13 +41,13 @@ func (s *State) keepHold(l *lock, ended *grant, until Instant) {
 	s.noteGrant(ChangeGranted, g, StatusOK)
 }
 
-// leaveMinHold gives what is left of a MinHold to another grant of the hold, which it returns.
+// leaveMinHold passes the rest of a MinHold to another grant of the hold, and returns that grant.
 func (s *State) leaveMinHold(to *grant, until Instant) *grant {
-	if until <= to.left {
+	if until <= to.inheritedMin {
 		return to
 	}
-	later, changed := *to, *to.terms // to may be in a View
-	changed.left = until
+	later, changed := *to, *to.terms // to might be in a View
+	changed.inheritedMin = until
 	later.era, later.terms = s.era, changed.keep()
 	s.replaceGrant(&later)
 	return &later

@@ -64,7 +64,7 @@ func newMixture(t *rapid.T) *mixture {
 	}
 	m.h = &harness{t: t, s: m.s}
 	if rare(t, "postponed", 2) { // most of what commands cause is left to later entries
-		m.s.may = stepLimits{
+		m.s.budget = stepLimits{
 			commands: StepsMax, expiry: 20 + pick(t, "expiry", 80), backlog: 1 + pick(t, "backlog", 60),
 			command: pick(t, "command", 60), waits: 1 + pick(t, "waits", 2),
 		}
@@ -265,7 +265,7 @@ func (m *mixture) apply() {
 	if rare(t, "restore", 10) {
 		m.replica = restored(t, m.replica)
 	}
-	m.replica.may = m.s.may
+	m.replica.budget = m.s.budget
 	if err := DecodeEntry(encodeEntry(&m.e), &m.scratch); err != nil {
 		t.Fatalf("decode %+v: %v", m.e, err)
 	}

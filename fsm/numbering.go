@@ -1,18 +1,20 @@
 package fsm
 
-// A machine can run beside another service that decides who holds what, as in lockapi/etcd. Then users see the numbers
-// of that service, which are unique in all processes. The methods here are for such a machine alone, between entries: its
-// state is in no log, and no other must be equal to it.
+// A state machine can shadow an external service that decides who holds what, as in lockapi/etcd.
+// Users then see that service's IDs and tokens, which are unique across processes. The methods in
+// this file are only for such a state, between entries. It is not replicated, so it need not equal
+// any other.
 
-// A numbering has the tokens that another service has given for the next holds.
+// A numbering holds the tokens that the external service has issued for the next holds.
 type numbering struct {
 	others SessionID // the session that stands for other processes; its holds get no tokens
 	next   []Token
-	last   Token // the greatest so far
+	last   Token // the highest so far
 }
 
-// UseTokens gives the next new holds these tokens, in order. If they are too few, further holds get greater ones than all
-// before. The session `others` stands for other processes: its holds get none.
+// UseTokens assigns these tokens to the next new holds, in order. Once they run out, further holds
+// get tokens higher than all earlier ones. The session others stands for other processes, and its
+// holds get none.
 func (s *State) UseTokens(next []Token, others SessionID) {
 	if s.numbering == nil {
 		s.numbering = &numbering{}
@@ -20,10 +22,10 @@ func (s *State) UseTokens(next []Token, others SessionID) {
 	s.numbering.next, s.numbering.others = next, others
 }
 
-// NextSession makes id the number of the next session that an OpOpen opens.
+// NextSession makes id the ID of the next session to be opened.
 func (s *State) NextSession(id SessionID) { s.lastSession = id - 1 }
 
-// newToken returns the token of a new hold of a session.
+// newToken returns the token for a session's new hold.
 func (s *State) newToken(of SessionID) Token {
 	n := s.numbering
 	switch {
@@ -42,18 +44,18 @@ func (s *State) newToken(of SessionID) Token {
 	return t
 }
 
-// Lose has the next entry end a grant, as if its MaxHold had passed.
+// Lose makes the next entry end a grant, as if its MaxHold had expired.
 func (s *State) Lose(id SessionID, grant GrantID) {
 	if g := s.grant(id, grant); g != nil {
 		s.moveEnd(g, max(s.now, 1), nil)
 	}
 }
 
-// Admits tells whether an acquire would be granted at once if its session sent it now, unless a limit is exceeded.
+// Admits reports whether an acquire sent now would be granted immediately, ignoring quotas.
 func (s *State) Admits(c *Command) bool {
 	r := request{holder: holder{session: c.Session, owner: c.Owner}, turn: turnLast}
 	for i := range c.Specs {
-		if admitted, refusal := s.checkWant(&r, &c.Specs[i]); !admitted || refusal.Status != 0 {
+		if admitted, refusal := s.checkSpec(&r, &c.Specs[i]); !admitted || refusal.Status != 0 {
 			return false
 		}
 	}

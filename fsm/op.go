@@ -2,130 +2,130 @@ package fsm
 
 import "strconv"
 
-// Op says what a command asks for. The numbers are the wire's and the log's.
+// Op is a command's operation. Its values are part of the wire and log formats.
 type Op uint8
 
 const (
 	_ Op = iota
-	// OpOpen opens a session. A second Open with the nonce of an open session returns that
-	// session.
+	// OpOpen opens a session. A retry with an open session's nonce returns that session.
 	OpOpen
-	// OpAttach proves with the secret that the sender may act for the session, renews it and
-	// repeats unacknowledged events. It is numbered like a renewal.
+	// OpAttach authenticates the sender with the session's secret, renews the session and resends
+	// its unacknowledged events. It is numbered like a renewal.
 	OpAttach
-	// OpRenew renews the session and repeats unacknowledged events. Its Command.Seq is not a
-	// seq, but the number of the renewal, which the answer repeats.
+	// OpRenew renews the session and resends its unacknowledged events. Its Command.Seq is a
+	// renewal number, which the response echoes.
 	OpRenew
-	// OpClose ends the session: holds are released, waits withdrawn.
+	// OpClose ends the session, releasing its holds and withdrawing its waits.
 	OpClose
-	// OpAcquire acquires all names that it wants, or none. If the owner holds a name
-	// already, that hold gets another grant (re-entry).
+	// OpAcquire acquires all of its names, or none. If the owner already holds a name, that hold
+	// gets another grant (re-entry).
 	OpAcquire
 	// OpRelease ends the grant that Command.Grant names.
 	OpRelease
-	// OpExtend moves the deadline of the grant to MaxHold from now, but never to an earlier
-	// time.
+	// OpExtend moves the grant's deadline to MaxHold from now, but never earlier.
 	OpExtend
-	// OpAbandon withdraws the acquire that has the seq Command.Target. If it waits, it is
-	// removed from the queue; if it was granted, it is released; if it has not arrived, its
-	// seq is burnt: it will not be executed.
+	// OpAbandon withdraws the acquire whose seq is Command.Target. A waiting acquire leaves the
+	// queue, a granted one is released, and one that has not arrived will never execute.
 	OpAbandon
-	// OpRead changes nothing; its outcome has an index and a time to read at.
+	// OpRead changes nothing. Its outcome provides an index and a time to read at.
 	OpRead
-	// OpTakeover is a new leader's first command: its outcome has the term of its log entry and
-	// the machine time.
+	// OpTakeover is a new leader's first command. Its outcome reports its entry's term and the
+	// machine time.
 	OpTakeover
-	// OpResume starts the next incarnation of a session, for a new process that knows its
-	// secret. Commands of earlier incarnations are fenced; grants and waits stay. A repeat
-	// of the last Resume, with the same nonce, gets the same answer; a repeat of an earlier
-	// one is fenced.
+	// OpResume starts a session's next incarnation, for a new process that knows the secret.
+	// Commands from earlier incarnations are fenced; grants and waits remain. A retry of the last
+	// resume, with the same nonce, gets the same response. A retry of an earlier one is fenced.
 	OpResume
-	// OpGuard replaces the list of prefixes, the names of Command.Specs: names that begin with one
-	// are guarded. A guarded name is held only while its key in another lock service is this
-	// machine's, so an acquire waits until OpConfirm grants it. The status is StatusBusy, and nothing was done, if a client
-	// of etcd waits for such a name.
+	// OpGuard replaces the guarded prefixes with the names in Command.Specs. A guarded name is held
+	// only while lockd owns its key in an external lock service, so an acquire waits until
+	// OpConfirm grants it. If an etcd client waits for such a name, the status is StatusBusy and
+	// nothing changes.
 	OpGuard
-	// OpConfirm says that the key of a guarded name, Wants[0].Name, was written for Turn after the
-	// machine time Since, and lives for MaxHold from then. If MaxHold is 0, it was another's.
+	// OpConfirm reports that the key of the guarded name Specs[0].Name was written for Turn after
+	// machine time Since, with a TTL of MaxHold. A MaxHold of 0 means that another client holds the
+	// key.
 	OpConfirm
-	// OpKeyspace is a request to the keyspace, for a client of etcd: Command.Body. Result.Body is its answer.
+	// OpKeyspace runs an etcd client's request, Command.Body. Result.Body is the response.
 	OpKeyspace
-	// OpForce without a name ends the session For, for an operator; or, with a Target, only the wait of that
-	// acquire. Otherwise it ends the holds of Wants[0].Name; unless they are 0, only those of the session
-	// For, and only the one with Token. A node's own session sends it.
+	// OpForce is an operator's command, sent by a node's own session. With a name, it ends the
+	// holds of Specs[0].Name, restricted to session For and to Token if those are nonzero. Without
+	// a name, it ends session For or, if Target is set, only that acquire's wait.
 	OpForce
-	// OpRecover is one command of a recovery from a backup: Past, Body and, in the last one, MaxHold.
+	// OpRecover is one step of a recovery from a backup. It uses Past, Body and, in the last step,
+	// MaxHold.
 	OpRecover
-	// OpLevel raises the feature level of the state to Command.Level, if it is lower. All nodes must know that level.
+	// OpLevel raises the state's feature level to Command.Level. Every node must support that
+	// level.
 	OpLevel
-	// OpWrite writes keys for a client of Redis, all or none: Command.Writes.
+	// OpWrite atomically applies Command.Writes for a Redis client.
 	OpWrite
-	// OpStore stores Command.Body as the value of the lock Wants[0].Name, until the next one; "" removes it. One of the grants in
-	// Command.Within must hold the lock exclusively, or the status is StatusNotHeld, StatusModeConflict or StatusKindConflict.
+	// OpStore stores Command.Body as the value of the lock Specs[0].Name; "" removes the value. A
+	// grant in Command.Within must hold the lock exclusively, or the status is StatusNotHeld,
+	// StatusModeConflict or StatusKindConflict.
 	OpStore
 
-	opEnd // one past the last; greater ones are unknown to this build
+	opEnd // one past the last op that this build knows
 )
 
-// An aboutOp is what must be known of an op before it is executed.
-type aboutOp struct {
+// An opInfo holds an op's static properties.
+type opInfo struct {
 	name  string // in logs, metrics and test data
 	class Class
-	traits
+	opFlags
 }
 
-type traits uint8
+type opFlags uint8
 
 const (
-	ofClients   traits = 1 << iota // clients may send it: the others are for nodes alone
-	bySession                      // an incarnation of a session sends it
-	withSecret                     // which proves that the sender may act for a session
-	duringQuiet                    // executed before Quiet: clients need what it does
+	fromClients   opFlags = 1 << iota // clients may send it; other ops are for nodes only
+	bySession                         // sent by an incarnation of a session
+	withSecret                        // carries a session's secret
+	inGracePeriod                     // runs even during the grace period after a restore
 )
 
-// An attach has a nonce although it is for a session, because the sender has not proved the secret
-// yet: with a number that can be guessed, it could get the answer to the session's own renewal, and
-// the session that to the attach.
-var ops = [opEnd]aboutOp{
-	0:          {"", ClassSeq, bySession}, // unknown ops, too
-	OpOpen:     {"open", ClassNonce, ofClients | withSecret},
-	OpAttach:   {"attach", ClassNonce, ofClients | bySession | withSecret},
-	OpRenew:    {"renew", ClassRenewal, ofClients | bySession},
-	OpClose:    {"close", ClassSeq, ofClients | bySession},
-	OpAcquire:  {"acquire", ClassSeq, ofClients | bySession},
-	OpRelease:  {"release", ClassSeq, ofClients | bySession},
-	OpExtend:   {"extend", ClassSeq, ofClients | bySession},
-	OpAbandon:  {"abandon", ClassSeq, ofClients | bySession},
-	OpRead:     {"read", ClassNonce, duringQuiet},
-	OpTakeover: {"takeover", ClassNonce, duringQuiet},
-	OpResume:   {"resume", ClassNonce, ofClients | withSecret},
-	OpGuard:    {"guard", ClassNonce, duringQuiet},
+// OpAttach uses a nonce although it belongs to a session, because its sender is not yet
+// authenticated. With a guessable number, it could receive the response to the session's own
+// renewal, and vice versa.
+var ops = [opEnd]opInfo{
+	0:          {"", ClassSeq, bySession}, // also for unknown ops
+	OpOpen:     {"open", ClassNonce, fromClients | withSecret},
+	OpAttach:   {"attach", ClassNonce, fromClients | bySession | withSecret},
+	OpRenew:    {"renew", ClassRenewal, fromClients | bySession},
+	OpClose:    {"close", ClassSeq, fromClients | bySession},
+	OpAcquire:  {"acquire", ClassSeq, fromClients | bySession},
+	OpRelease:  {"release", ClassSeq, fromClients | bySession},
+	OpExtend:   {"extend", ClassSeq, fromClients | bySession},
+	OpAbandon:  {"abandon", ClassSeq, fromClients | bySession},
+	OpRead:     {"read", ClassNonce, inGracePeriod},
+	OpTakeover: {"takeover", ClassNonce, inGracePeriod},
+	OpResume:   {"resume", ClassNonce, fromClients | withSecret},
+	OpGuard:    {"guard", ClassNonce, inGracePeriod},
 	OpConfirm:  {"confirm", ClassNonce, 0},
 	OpKeyspace: {"keyspace", ClassSeq, bySession},
 	OpForce:    {"force", ClassSeq, bySession},
-	OpRecover:  {"recover", ClassNonce, duringQuiet},
-	OpLevel:    {"raise", ClassNonce, duringQuiet},
+	OpRecover:  {"recover", ClassNonce, inGracePeriod},
+	OpLevel:    {"raise", ClassNonce, inGracePeriod},
 	OpWrite:    {"write", ClassSeq, bySession},
-	OpStore:    {"store", ClassSeq, ofClients | bySession},
+	OpStore:    {"store", ClassSeq, fromClients | bySession},
 }
 
-func (o Op) about() aboutOp {
+func (o Op) info() opInfo {
 	if o >= opEnd {
 		o = 0
 	}
 	return ops[o]
 }
 
-func (o Op) is(t traits) bool { return o.about().traits&t != 0 }
+func (o Op) is(t opFlags) bool { return o.info().opFlags&t != 0 }
 
-// ClientMaySend tells whether clients may send an op.
-func (o Op) ClientMaySend() bool { return o.is(ofClients) }
+// ClientMaySend reports whether clients may send the op.
+func (o Op) ClientMaySend() bool { return o.is(fromClients) }
 
-// AllowedInGracePeriod tells whether an op is executed before Quiet.
-func (o Op) AllowedInGracePeriod() bool { return o.is(duringQuiet) }
+// AllowedInGracePeriod reports whether the op runs before State.GracePeriodEnd.
+func (o Op) AllowedInGracePeriod() bool { return o.is(inGracePeriod) }
 
 func (o Op) String() string {
-	if name := o.about().name; name != "" {
+	if name := o.info().name; name != "" {
 		return name
 	}
 	return "op " + strconv.Itoa(int(o))

@@ -35,10 +35,10 @@ func (o *Outcome) code(x *coder[[]byte]) {
 	o.Result.code(x)
 }
 
-// Bits of the number that says which groups of fields a result has. The others are zero.
+// Bits that say which groups of a result's fields are present. Absent fields are zero.
 const (
 	hasGrant   = 1 << iota // grant, token, until, count
-	hasSession             // session, value, place
+	hasSession             // session, value, position
 	hasRare                // all others
 )
 
@@ -55,7 +55,7 @@ func (r *Result) has() (has uint64) {
 	return has
 }
 
-// code only accepts the canonical form: a known status, known groups, and none that is zero.
+// code accepts only the canonical form: a known status, known groups, and no all-zero group.
 func (r *Result) code(x *coder[[]byte]) {
 	has := r.has()
 	number(x, &r.Status)
@@ -79,7 +79,7 @@ func (r *Result) code(x *coder[[]byte]) {
 		number(x, &r.Term)
 		number(x, &r.Incarnation)
 		number(x, &r.Since)
-		x.text((*string)(&r.Rest), (WritesMax-1)*binary.MaxVarintLen64) // of an OpWrite: an acquire has fewer names
+		x.text((*string)(&r.Rest), (WritesMax-1)*binary.MaxVarintLen64) // an OpWrite has the most tokens
 		x.text(&r.Body, math.MaxInt32)
 	}
 	x.check(r.Status > 0 && r.Status < statusEnd && r.has() == has && r.Rest.valid())

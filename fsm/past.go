@@ -2,29 +2,31 @@ package fsm
 
 import "github.com/lockd-io/lockd/fsm/keyspace"
 
-// numbersLost is more than a cluster gives in the months after a backup, at 100,000 a second. Clients that still live may send the
-// numbers of that time: over HTTP, for example, the name and the number of a grant are enough to release it.
-const numbersLost = 1 << 40
+// idGap exceeds the IDs that a cluster issues in the months after a backup, at 100,000 per second.
+// Surviving clients might still send those IDs, which must not match anything in the new cluster.
+const idGap = 1 << 40
 
-// Past returns numbers that are greater than those of this state, and of what came after it until the given epoch began. Each epoch in between was a
-// cluster, which was restored from this state or a later one, and has given numbers of its own.
+// Past returns IDs higher than any that this state or its successors issued before the given epoch.
+// Each epoch in between was a cluster, restored from this state or a later one, that issued its own
+// IDs.
 func (s *State) Past(epoch Epoch) Past {
-	lost := numbersLost * uint64(epoch-s.epoch)
+	lost := idGap * uint64(epoch-s.epoch)
 	return Past{
 		Epoch: epoch, Session: s.lastSession + SessionID(lost), Grant: s.lastGrant + GrantID(lost), Waiter: s.lastWaiter + WaiterID(lost),
 		Clusters: s.recovery.clusters,
 	}
 }
 
-// LongestLease is how long a client can believe, after its last contact, that it holds something of this state; but see Lasting.
+// LongestLease returns how long after its last contact a client of this state can still consider
+// itself a holder. Lasting lists the exceptions.
 func (s *State) LongestLease() (longest Duration) {
-	if s.recovery.quiet < instantMax { // clients of the cluster before this one
-		longest = s.spanTo(s.recovery.quiet)
+	if s.recovery.graceEnd < instantMax { // clients of the previous cluster
+		longest = s.spanTo(s.recovery.graceEnd)
 	}
 	for ss := range s.sessions.Ascend {
 		longest = max(longest, ss.ttl)
 	}
-	// A hold may have been extended after the backup, and a wait may have ended with a hold.
+	// After the backup, a hold might have been extended, or a wait granted.
 	for g := range s.grants.Ascend {
 		if g.session == ReservedSession && g.kind != holderNobody {
 			longest = max(longest, g.span, s.spanTo(g.until))
@@ -38,16 +40,19 @@ func (s *State) LongestLease() (longest Duration) {
 	return max(longest, Duration(s.space.LongestLease()))
 }
 
-// A Lasting is a hold that no clock ends soon.
+// A Lasting is a hold that does not expire soon.
 type Lasting struct{ Name, Owner string }
 
-// Lasting lists holds of clients without a session that end after d, or never, as a lock in Redis without an expiry does. Its client believes in it
-// whatever happens to the cluster. The list has at most limit of them; all is their number. (What clients of etcd hold ends with a lease, or it is a
-// key of their own, which a backup keeps. But a place in a queue can lose its lease: somebody has written to it without one.)
+// Lasting returns up to limit sessionless holds that expire after d or never, such as a Redis lock
+// without a TTL, and their total number. Their clients rely on them whatever happens to the
+// cluster.
+//
+// An etcd client's hold normally ends with its lease, or is a plain key that the backup preserves.
+// It is listed only if it is a queue key that was overwritten without its lease.
 func (s *State) Lasting(d Duration, limit int) (list []Lasting, all int) {
 	for g := range s.grants.Ascend {
 		if g.session != ReservedSession {
-			break // the others have greater numbers
+			break // ReservedSession sorts first
 		}
 		if g.kind == holderNobody || s.endsWithALease(g) || g.until > 0 && max(g.span, s.spanTo(g.until)) <= d {
 			continue
@@ -59,7 +64,7 @@ func (s *State) Lasting(d Duration, limit int) (list []Lasting, all int) {
 	return list, all
 }
 
-// endsWithALease tells whether a hold is that of a key, and not for ever.
+// endsWithALease reports whether a hold belongs to an etcd key and cannot last forever.
 func (s *State) endsWithALease(g *grant) bool {
 	if g.kind != holderKey {
 		return false

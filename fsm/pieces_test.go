@@ -17,7 +17,7 @@ func TestPieces(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h := newHarness(t)
 		p := &pieces{t: t, s: New(), replica: New(), ended: map[SessionID]bool{}, tokens: map[Token]string{}}
-		p.s.may = stepLimits{expiry: pick(t, "expiry", 100), backlog: 1 + pick(t, "backlog", 60), command: pick(t, "command", 60), waits: 1 + pick(t, "waits", 2), commands: pick(t, "commands", 100)}
+		p.s.budget = stepLimits{expiry: pick(t, "expiry", 100), backlog: 1 + pick(t, "backlog", 60), command: pick(t, "command", 60), waits: 1 + pick(t, "waits", 2), commands: pick(t, "commands", 100)}
 		for range 1 + pick(t, "entries", 40) {
 			e := h.step()
 			p.apply(h.term, e)
@@ -59,8 +59,8 @@ func (p *pieces) applyOnce(term Term, e *Entry) {
 	if rare(p.t, "restore", 5) {
 		p.replica = restored(p.t, p.replica)
 	}
-	p.replica.may = p.s.may
-	p.replica.may.scan = 1000 // p.s always has an index, and the replica never
+	p.replica.budget = p.s.budget
+	p.replica.budget.scan = 1000 // p.s always has an index, and the replica never
 	at := p.s.applied + 1
 	out := slices.Clone(p.s.Apply(at, term, e))
 	if again := p.replica.Apply(at, term, e); !slices.Equal(out, again) || !bytes.Equal(snapshot(p.t, p.s), snapshot(p.t, p.replica)) {
@@ -92,7 +92,7 @@ func (p *pieces) applyOnce(term Term, e *Entry) {
 // TestEndedInPieces: a session that has ended is unknown at once, and gets nothing that becomes free. What it holds stays held until it is released.
 func TestEndedInPieces(t *testing.T) {
 	r := newRig(t, 3)
-	r.s.may = stepLimits{backlog: 1, command: 15, waits: 1, commands: 100}
+	r.s.budget = stepLimits{backlog: 1, command: 15, waits: 1, commands: 100}
 	acquire := func(id SessionID, name string, wait Duration) Command {
 		return Command{Op: OpAcquire, Session: id, Owner: "o" + name, Wait: wait, Detect: true, Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}}}
 	}
@@ -136,7 +136,7 @@ func TestEndedInPieces(t *testing.T) {
 // clients, is not charged to the entry's first command.
 func TestBacklogIsNoCommandsCost(t *testing.T) {
 	c := newCosts()
-	c.s.may = stepLimits{backlog: 200, command: 15, waits: 1, commands: 100}
+	c.s.budget = stepLimits{backlog: 200, command: 15, waits: 1, commands: 100}
 	for _, w := range names(SpecsMax, Exclusive) {
 		c.do(Command{Op: OpAcquire, Session: 2, Specs: []LockSpec{w}})
 		look := get(keyspace.Interval{Key: w.Name + "/", End: w.Name + "0"}, keyspace.Range{})
@@ -159,7 +159,7 @@ func TestBacklogIsNoCommandsCost(t *testing.T) {
 // already use its name for a lock.
 func TestIdleSemaphoreIsFree(t *testing.T) {
 	c := newCosts()
-	c.s.may = stepLimits{commands: 1000}
+	c.s.budget = stepLimits{commands: 1000}
 	c.do(Command{Op: OpAcquire, Session: 2, Specs: []LockSpec{{Name: "a", Kind: KindSemaphore, Mode: Counted, Permits: 1, Limit: 1}}})
 	c.do(c.keyspace(&keyspace.Request{Kind: keyspace.Grant, Lease: 1, TTL: 60}))
 	put := keyspace.Op{Kind: keyspace.Put, Interval: keyspace.Interval{Key: "a/1"}, Lease: 1}

@@ -2,12 +2,12 @@ package fsm
 
 import "github.com/lockd-io/lockd/fsm/keyspace"
 
-// Clients of etcd find out who is ahead of them by the keys below NAME/, in the order of their creation.
-// So once one of them asks for a lock that is in use, everybody in its queue who has no such key gets one:
-// a placeholder. It is made when its owner enters the queue, stays when the wait becomes a hold, and is deleted
-// when that ends. Then it is in the same place among the keys as its owner in the queue (I11).
+// An etcd client learns who is ahead of it from the keys under NAME/, in creation order. So once
+// one requests a lock that is in use, every holder and waiter without such a key gets a
+// placeholder. It is created when its owner joins the queue, survives the grant, and is deleted
+// when the hold ends. Its position among the keys thus matches its owner's in the queue (I11).
 
-// A placeholder is a key of the keyspace that stands for a waiter, or for a hold.
+// A placeholder is an etcd key that stands for a waiter or a hold.
 type placeholder struct {
 	name   string
 	holder          // its owner
@@ -26,7 +26,7 @@ func placeholderLess(a, b *placeholder) bool {
 	}
 }
 
-func (p *places) ShowQueue(name string, most int) (shown int) {
+func (p *etcdLocks) ShowQueue(name string, most int) (shown int) {
 	s := (*State)(p)
 	l := s.lock(name)
 	if l == nil || l.shown || l.kind != KindLock {
@@ -50,7 +50,7 @@ func (p *places) ShowQueue(name string, most int) (shown int) {
 	return shown
 }
 
-func (p *places) ShowHeld(name string) {
+func (p *etcdLocks) ShowHeld(name string) {
 	s := (*State)(p)
 	if l := s.lock(name); l != nil && l.kind == KindLock && !l.named && s.space.Pair(name) == nil {
 		s.ownLock(l).named = true
@@ -58,13 +58,15 @@ func (p *places) ShowHeld(name string) {
 	}
 }
 
-// needsPlaceholder tells whether a lock's queue is shown, and its holder has no key of its own there.
+// needsPlaceholder reports whether the lock's queue is shown to etcd clients and h has no key of
+// its own in it.
 func (l *lock) needsPlaceholder(h *holder) bool {
 	//fault:holder-hidden-from-etcd false
 	return l.shown && (h.kind != holderKey || h.owner == l.name) // a key can be the name itself
 }
 
-// addPlaceholder makes the key of a waiter with this turn or, if that is 0, of a hold, unless it has one since it waited.
+// addPlaceholder creates the key for the waiter with this turn or, if turn is 0, for a hold that
+// has none left from its wait.
 func (s *State) addPlaceholder(l *lock, h holder, turn WaiterID, id GrantID) {
 	t := placeholder{name: l.name, holder: h, turn: turn}
 	if !l.needsPlaceholder(&h) || s.placeholders.Has(&t) {
@@ -78,18 +80,19 @@ func (s *State) addPlaceholder(l *lock, h holder, turn WaiterID, id GrantID) {
 	if ss := s.session(h.session); ss != nil {
 		label = ss.label
 	}
-	s.space.AddPlaceholder(t.key, label, (*places)(s).Next())
+	s.space.AddPlaceholder(t.key, label, (*etcdLocks)(s).Next())
 }
 
-// movePlaceholder has a key stand for another hold, if there is one: a new key would be behind those who wait.
+// movePlaceholder reassigns a placeholder, if there is one, to another hold. A new key would sort
+// behind the waiters.
 func (s *State) movePlaceholder(name string, of holder, turn WaiterID, to holder) {
 	if t, had := s.placeholders.Delete(&placeholder{name: name, holder: of, turn: turn}); had {
-		s.placeholders.ReplaceOrInsert(&placeholder{name: t.name, holder: to, key: t.key}) // name can be a part of an entry
+		s.placeholders.ReplaceOrInsert(&placeholder{name: t.name, holder: to, key: t.key}) // name might alias the entry
 	}
 }
 
-// keepPlaceholders is called before w is granted: its keys now stand for its holds. Where its owner holds
-// the name already, that has a key, and w's is deleted with the wait; so is that of a name which is not among the granted ones.
+// keepPlaceholders reassigns w's placeholders to its holds, just before w is granted. Those for
+// names that it re-enters or does not get are deleted with the wait.
 func (s *State) keepPlaceholders(w *waiter, granted []LockSpec) {
 	for i := range granted {
 		if name := granted[i].Name; !s.placeholders.Has(&placeholder{name: name, holder: w.holder}) {
@@ -101,15 +104,16 @@ func (s *State) keepPlaceholders(w *waiter, granted []LockSpec) {
 // removePlaceholder deletes the key of a waiter or a hold, if it has one.
 func (s *State) removePlaceholder(name string, h holder, turn WaiterID) {
 	if t, had := s.placeholders.Delete(&placeholder{name: name, holder: h, turn: turn}); had {
-		s.space.Remove(t.key, (*places)(s).Next())
+		s.space.Remove(t.key, (*etcdLocks)(s).Next())
 	}
 }
 
-// endValue ends the hold of a key that gets another value. Its placeholder is that of the next hold: a new one would be behind those who wait.
+// endValue ends the hold of a Redis key that is getting a new value. The next hold inherits the
+// placeholder, since a new one would sort behind the waiters.
 func (s *State) endValue(g *grant, next holder) {
 	s.movePlaceholder(g.name, g.holder(), 0, holder{next.session, next.kind, next.keptOwner()})
 	s.endGrant(g, StatusOK)
 }
 
-// Keyspace is the keyspace, to be read only.
+// Keyspace returns the keyspace, which the caller must not modify.
 func (s *State) Keyspace() *keyspace.State { return s.space }

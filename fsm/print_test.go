@@ -24,10 +24,10 @@ func printState(b *strings.Builder, s *State) {
 			b.WriteByte('\n')
 		}
 		fmt.Fprintf(b, "recovered, epoch %d, sessions after %d", s.epoch, s.lastSession)
-		if r.quiet == instantMax {
+		if r.graceEnd == instantMax {
 			fmt.Fprintf(b, ", waits for part %d", r.next)
-		} else if r.quiet > 0 {
-			fmt.Fprintf(b, ", grants nothing before %s", instant(r.quiet))
+		} else if r.graceEnd > 0 {
+			fmt.Fprintf(b, ", grants nothing before %s", instant(r.graceEnd))
 		}
 		b.WriteByte('\n')
 	}
@@ -62,8 +62,8 @@ func printSession(b *strings.Builder, s *State, ss *session) {
 	}
 	for _, w := range s.waitersOf(ss.id) {
 		var names []string
-		for i := range w.wants {
-			names = append(names, w.wants[i].Name)
+		for i := range w.specs {
+			names = append(names, w.specs[i].Name)
 		}
 		waits = append(waits, fmt.Sprintf("#%d %s%s", w.seq, strings.Join(names, "+"), behalf(w.session, w.sender)))
 	}
@@ -127,7 +127,7 @@ func printHolders(b *strings.Builder, s *State, l *lock) {
 			turn = fmt.Sprintf(" turn %d", w.turn)
 		}
 		waiters = append(waiters, fmt.Sprintf("s%d%s%s#%d%s%s%s", w.sender, w.holder.print(),
-			mode(e.want.Mode, e.want.Permits), w.seq, behalf(w.session, w.sender), turn, until(w.deadline)))
+			mode(e.spec.Mode, e.spec.Permits), w.seq, behalf(w.session, w.sender), turn, until(w.deadline)))
 		return true
 	})
 	printList(b, " < ", " < ", waiters)

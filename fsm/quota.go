@@ -2,12 +2,11 @@ package fsm
 
 import "github.com/lockd-io/lockd/fsm/quota"
 
-// Fullest is how much is used, in percent, of the limit for all clients together that is nearest,
-// and which one that is.
+// Fullest returns the cluster-wide limit that is closest to exhaustion, and its usage in percent.
 func (s *State) Fullest() (percent int, limit string) { return s.quotas.Fullest() }
 
-// limitOf is the limit that a resource has on the wire. The others are those of the keyspace, whose
-// responses have a text.
+// limitOf maps a resource to its LimitID. Keyspace resources have none: their responses carry a
+// message.
 var limitOf = [...]LimitID{
 	quota.Sessions:    LimitSessions,
 	quota.Grants:      LimitGrants,
@@ -16,7 +15,7 @@ var limitOf = [...]LimitID{
 	quota.StoredBytes: LimitStoredAll,
 }
 
-// checkQuota returns an error status if an identity may not have n more of a resource.
+// checkQuota returns a rejection if n more of a resource would exceed an identity's quota.
 func (s *State) checkQuota(i *identity, r quota.Resource, n int) Result {
 	excess, ok := s.quotas.Check(i, r, n)
 	if ok {
@@ -25,12 +24,12 @@ func (s *State) checkQuota(i *identity, r quota.Resource, n int) Result {
 	return Result{Status: StatusLimit, Limit: limitOf[r], Value: uint64(excess.Used), Count: uint32(excess.Allowed), Body: excess.Identity}
 }
 
-// checkAcquireLimits returns an error status if an acquire would exceed the limits of grants.
+// checkAcquireLimits returns a rejection if an acquire would exceed a limit on grants.
 func (s *State) checkAcquireLimits(to *session, by *identity, c *Command) Result {
 	if c.Converts != 0 {
-		return Result{} // there are no more than before
+		return Result{} // a conversion adds no grants
 	}
-	// Each grant may become an event, and unacknowledged events are kept: so both share a
+	// Any grant can turn into an event, which is kept until it is acknowledged, so the two share a
 	// limit.
 	if n := int(to.grants) + len(to.events) + len(c.Specs); n > SessionHoldsMax && to.id != ReservedSession {
 		return Result{Status: StatusLimit, Limit: LimitSessionHolds, Value: uint64(n)}
@@ -38,10 +37,10 @@ func (s *State) checkAcquireLimits(to *session, by *identity, c *Command) Result
 	return s.checkQuota(by, quota.Grants, len(c.Specs))
 }
 
-// longestQueue is how many wait for that of the names for which most do.
-func (s *State) longestQueue(wants []LockSpec) (longest uint32) {
-	for i := range wants {
-		if l := s.lock(wants[i].Name); l != nil {
+// longestQueue returns the length of the longest of the names' queues.
+func (s *State) longestQueue(specs []LockSpec) (longest uint32) {
+	for i := range specs {
+		if l := s.lock(specs[i].Name); l != nil {
 			longest = max(longest, l.waiting)
 		}
 	}
@@ -49,7 +48,7 @@ func (s *State) longestQueue(wants []LockSpec) (longest uint32) {
 }
 
 func (s *State) checkWaitLimits(ss *session, r *request, c *Command) Result {
-	if k := (keyOf{r.session, r.key}); r.key != (Nonce{}) && len(s.copiesOf(k)) >= OwnerWaitersMax { // they all end at once
+	if k := (idempotencyKey{r.session, r.key}); r.key != (Nonce{}) && len(s.duplicatesOf(k)) >= OwnerWaitersMax { // they end together
 		return Result{Status: StatusLimit, Limit: LimitNameWaiters, Value: OwnerWaitersMax + 1}
 	}
 	for i := range c.Specs {
@@ -73,15 +72,15 @@ func (s *State) checkWaitLimits(ss *session, r *request, c *Command) Result {
 	if n := int(ss.waiting) + len(ss.events) + len(c.Specs); n > SessionWaitersMax {
 		return Result{Status: StatusLimit, Limit: LimitSessionWaiters, Value: uint64(n)}
 	}
-	if refusal := s.checkQuota(ss.identity, quota.Grants, 1); refusal.Status != 0 { // the end of the wait becomes an event
+	if refusal := s.checkQuota(ss.identity, quota.Grants, 1); refusal.Status != 0 { // the wait ends in an event
 		return refusal
 	}
 	return s.checkQuota(r.identity, quota.Waiters, len(c.Specs))
 }
 
-// mayQueue reports whether there is room for an identity in the queue of a lock. Once half of that
-// is used, the others must be able to wait, too: the identity may have as many waiters as there are
-// places left.
+// mayQueue reports whether a lock's queue has room for an identity. Once the queue is half full,
+// the identity may have only as many waiters as there are free positions, so that others can still
+// join.
 func (s *State) mayQueue(l *lock, by *identity) bool {
 	left := NameWaitersMax - int(l.waiting)
 	return left > 0 && (by == nil || left > NameWaitersMax/2 || s.quotas.Used(by, quota.Waiters) < left)

@@ -136,7 +136,7 @@ func TestKeptAnswersCount(t *testing.T) {
 	places := func() int { return s.quotas.Used(s.quotas.Identify("a"), quota.Responses) }
 	before := places()
 	send(greedy-1, Command{Op: OpRenew, Seq: 1, Mark: 2 + WindowSize/2})
-	if after := places(); after != before-(WindowSize-answersFree) {
+	if after := places(); after != before-(WindowSize-freeSlots) {
 		t.Errorf("%d places before a renewal that acknowledges all, %d after it", before, after)
 	}
 	if got := acquire(1, 4, greedy); got != StatusBusy {

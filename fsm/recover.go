@@ -2,33 +2,39 @@ package fsm
 
 import "slices"
 
-// A new cluster can take the place of one that was lost, with a backup of its state. Nothing that was held then is held now, and
-// what happened after the backup is not known. So these are taken over: the numbers, of which none may come again; the
-// keys that etcd's clients had written for good, and the values of locks; the names of the clusters before, so that their clients find this one; and caution.
-// For a while nothing is granted, since clients of the lost cluster may still believe that they hold their locks.
+// A new cluster can replace a lost one, from a backup of its state. No hold survives, and what
+// happened after the backup is unknown. The new cluster inherits only the ID counters, so that no
+// ID repeats; etcd keys without a lease; stored values; and the IDs of earlier clusters, so that
+// their clients accept it. It grants nothing during a grace period, since the lost cluster's
+// clients might still consider their leases valid.
 //
-// A recovery is a sequence of OpRecover commands, numbered by Nonce.Lo from 0. Each has a part of the keys. From the first one until Quiet,
-// commands of clients have no effect and get no answer, so that they are sent again. Whoever orders the log should keep them back, but
-// cannot keep back all: some may be in the log already, and a new leader takes commands before it has applied its log.
+// A recovery is a sequence of OpRecover commands, numbered from 0 by Nonce.Lo, that each carry some
+// of the keys. From the first one until GracePeriodEnd, client commands have no effect and get no
+// response, so they are retried. The proposer should hold them back, but cannot catch them all:
+// some might already be in the log, and a new leader accepts commands before it has applied its
+// log.
 //
-// A cluster can be founded for a recovery. Then an OpRecover without an epoch comes first: nothing is granted until there was a recovery.
+// A cluster can be bootstrapped for a recovery. An OpRecover without an epoch then comes first, and
+// nothing is granted until a recovery completes.
 
-// A Past has the last numbers of a cluster that was lost.
+// A Past holds a lost cluster's last IDs.
 type Past struct {
-	// Epoch is that of the new cluster: greater than any that the service has ever had, also after the backup, so that no token is
-	// given twice. The state cannot know the greatest one; an operator must.
+	// Epoch is the new cluster's epoch. It must exceed every epoch that the service has ever had,
+	// even after the backup, so that no token repeats. Only an operator can know that.
 	Epoch   Epoch
 	Session SessionID
 	Grant   GrantID
 	Waiter  WaiterID
-	// Clusters are the ids of those that were lost, the latest first. Their clients may use this one in their place.
+	// Clusters lists the lost clusters' IDs, most recent first. Their clients may use this cluster
+	// instead.
 	Clusters []string
 }
 
 const (
-	// clustersMax is how many lost clusters are remembered. A client that has seen none of the last ones must be started anew.
+	// clustersMax is how many lost clusters are remembered. A client that knows none of them must
+	// restart.
 	clustersMax = 16
-	// clusterSizeMax is more than the text of an id has.
+	// clusterSizeMax exceeds the length of a cluster ID.
 	clusterSizeMax = 64
 )
 
@@ -51,64 +57,66 @@ func (c *Command) codePast(x *coder[string]) {
 	}
 }
 
-// After returns the past of a cluster that takes the place of the one with this id.
+// After returns the Past of a cluster that replaces the one with this ID.
 func (p Past) After(cluster string) Past {
 	p.Clusters = append([]string{cluster}, p.Clusters[:min(len(p.Clusters), clustersMax-1)]...)
 	return p
 }
 
-// A recovery is what the state keeps of one, so that each of its commands has effect once.
+// A recovery tracks the progress of a restore, so that each of its commands takes effect once.
 type recovery struct {
 	id       uint64 // Nonce.Hi of its commands; 0 if there was none
 	next     uint64 // Nonce.Lo of the next one
-	quiet    Instant
-	clusters []string // Past.Clusters; never changed in place
+	graceEnd Instant
+	clusters []string // Past.Clusters; never modified in place
 }
 
-// GracePeriodEnd tells until when nothing may be granted, because clients of a lost cluster may still hold their locks; 0 if there is no
-// reason to wait, and the greatest Instant while a recovery is not complete.
-func (s *State) GracePeriodEnd() Instant { return s.recovery.quiet }
+// GracePeriodEnd returns the time before which nothing is granted, because a lost cluster's clients
+// might still hold their locks. It is 0 if there is no grace period, and the maximum Instant while
+// a recovery is incomplete.
+func (s *State) GracePeriodEnd() Instant { return s.recovery.graceEnd }
 
-// Unrestored tells whether the cluster waits for a backup, or has only a part of it.
-func (v *View) Unrestored() bool { return v.recovery.quiet == instantMax }
+// Unrestored reports whether the cluster awaits a backup or has only part of one.
+func (v *View) Unrestored() bool { return v.recovery.graceEnd == instantMax }
 
-// AwaitsBackup tells whether nothing is granted because the cluster is to take the place of a lost one, and no recovery has begun.
-func (s *State) AwaitsBackup() bool { return s.recovery.id == 0 && s.recovery.quiet > 0 }
+// AwaitsBackup reports whether the cluster is to replace a lost one and no recovery has begun.
+func (s *State) AwaitsBackup() bool { return s.recovery.id == 0 && s.recovery.graceEnd > 0 }
 
-// Predecessors lists the clusters whose place this one has taken, the latest first. Do not change it.
+// Predecessors returns the clusters that this one replaces, most recent first. The caller must not
+// modify the slice.
 func (s *State) Predecessors() []string { return s.recovery.clusters }
 
-// isUnused tells whether nothing is held, waited for or stored.
+// isUnused reports whether nothing is held, awaited or stored.
 func (s *State) isUnused() bool {
 	pairs, leases := s.space.Sizes()
 	return s.locks.Len() == 0 && s.stored.Len() == 0 && pairs == 0 && leases == 0
 }
 
-// recover runs one command of a recovery. The status is StatusBusy if the state is in use, or another recovery was begun, and
-// StatusInvalid if the epoch is not a later one; then nothing was changed.
+// recover runs one step of a recovery. It changes nothing and returns StatusBusy if the state is in
+// use or another recovery has begun, or StatusInvalid if the epoch does not increase.
 func (s *State) recover(c *Command) Result {
 	r := &s.recovery
 	begins, past := c.Nonce.Lo == 0, c.past()
 	switch {
 	case r.id == c.Nonce.Hi && c.Nonce.Lo < r.next:
-		return Result{Status: StatusOK} // it comes again
-	case begins && (r.id != 0 || !s.isUnused()), !begins && (r.id != c.Nonce.Hi || c.Nonce.Lo != r.next || r.quiet != instantMax):
+		return Result{Status: StatusOK} // a duplicate
+	case begins && (r.id != 0 || !s.isUnused()), !begins && (r.id != c.Nonce.Hi || c.Nonce.Lo != r.next || r.graceEnd != instantMax):
 		return Result{Status: StatusBusy}
 	case past.Epoch == 0:
-		r.quiet = instantMax // begin to wait for one
+		r.graceEnd = instantMax // await a backup
 		return Result{Status: StatusOK}
 	case begins && past.Epoch <= s.epoch:
 		return Result{Status: StatusInvalid}
 	}
 	if begins {
-		r.id, s.epoch = c.Nonce.Hi, past.Epoch // I3: all tokens are greater from here on
+		r.id, s.epoch = c.Nonce.Hi, past.Epoch // I3: all later tokens are higher
 		s.lastSession, s.lastGrant, s.lastWaiter = max(s.lastSession, past.Session), max(s.lastGrant, past.Grant), max(s.lastWaiter, past.Waiter)
 		r.clusters = slices.Clone(past.Clusters)
-		s.space.Forget((*places)(s).Latest()) // or those who watch a key of the lost cluster would wait for ever
+		s.space.Forget((*etcdLocks)(s).Latest()) // or watchers of the lost cluster's keys would wait forever
 	}
-	r.next, r.quiet = c.Nonce.Lo+1, instantMax
+	r.next, r.graceEnd = c.Nonce.Lo+1, instantMax
 	if c.MaxHold != Forever {
-		r.quiet = s.now.Add(c.MaxHold)
+		r.graceEnd = s.now.Add(c.MaxHold)
 	}
 	if values, ok := decodeStored(c.Body); ok {
 		s.inherit(values)
@@ -118,16 +126,16 @@ func (s *State) recover(c *Command) Result {
 	return Result{Status: StatusOK}
 }
 
-// endQuiet notes that the time is over in which nothing is granted.
-func (s *State) endQuiet() {
-	if s.recovery.quiet <= s.now {
-		s.recovery.quiet = 0
+// endGracePeriod clears the grace period once it has passed.
+func (s *State) endGracePeriod() {
+	if s.recovery.graceEnd <= s.now {
+		s.recovery.graceEnd = 0
 	}
 }
 
 func (r *recovery) code(x *coder[[]byte]) {
 	number(x, &r.id)
 	number(x, &r.next)
-	number(x, &r.quiet)
+	number(x, &r.graceEnd)
 	texts(x, &r.clusters, clustersMax, clusterSizeMax)
 }

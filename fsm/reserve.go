@@ -2,11 +2,14 @@ package fsm
 
 import "slices"
 
-// Several nodes may write the same key all the time, each for clients of its own. A write has effect only if the key is as the node has read it, so the
-// node that is closest to the leader would win each time. Therefore a node that has lost asks for a reservation (Command.Reserve): the next write of the key is then its own.
-// If several nodes have one, the earliest counts. It is no hold, and stops neither an acquire nor a session.
+// Several nodes can keep writing the same key, each for its own clients. A write takes effect only
+// if the key is unchanged since the node read it, so the node closest to the leader would always
+// win. A node that loses therefore asks for a reservation (Command.Reserve), which gives it the
+// next write to the key. The earliest reservation wins. A reservation is not a hold, and does not
+// block acquires.
 
-// ReservationTime is how long a reservation lasts if it is not used: a node needs some milliseconds to read the key and to write it.
+// ReservationTime is how long an unused reservation lasts. A node needs a few milliseconds to
+// reread the key and write it.
 const ReservationTime = 250 * Millisecond
 
 // A reservation is a session's right to the next write of a key.
@@ -16,13 +19,14 @@ type reservation struct {
 	until   Instant
 }
 
-// writesName reports whether a command writes a key, or has a condition for it.
+// writesName reports whether a command writes a key or has a condition on it.
 func (c *Command) writesName(name string) bool {
 	return slices.ContainsFunc(c.Writes, func(w Write) bool { return w.Kind != WriteMessage && w.Name == name })
 }
 
-// reservedForOther returns a key of the command that another session may write first; "" if there is none. Only the earliest reservation counts: two sessions
-// that want two keys cannot block each other.
+// reservedForOther returns one of the command's keys that another session may write first, or "".
+// Only the earliest matching reservation counts, so two sessions that want the same two keys cannot
+// block each other.
 func (s *State) reservedForOther(c *Command) string {
 	for i := range s.reservations {
 		if r := &s.reservations[i]; r.until > s.now && c.writesName(r.name) {
@@ -35,7 +39,7 @@ func (s *State) reservedForOther(c *Command) string {
 	return ""
 }
 
-// reserve adds a reservation for a key, or renews it in its place.
+// reserve adds a reservation for a key, or renews it without changing its position.
 func (s *State) reserve(session SessionID, name string) {
 	all, found := make([]reservation, 0, len(s.reservations)+1), false
 	for _, r := range s.reservations {
@@ -52,7 +56,7 @@ func (s *State) reserve(session SessionID, name string) {
 	s.reservations = all
 }
 
-// endReservations ends those that a command of the session has used.
+// endReservations removes the reservations that a command has used.
 func (s *State) endReservations(c *Command) {
 	if len(s.reservations) > 0 {
 		s.reservations = slices.DeleteFunc(slices.Clone(s.reservations), func(r reservation) bool {

@@ -22,7 +22,7 @@ type snapshotReader struct {
 
 func (sr *snapshotReader) read(b []byte) error {
 	if _, err := io.ReadFull(sr.r, b); err != nil {
-		return fmt.Errorf("%w: a snapshot ends early: %w", ErrCorrupt, err)
+		return fmt.Errorf("%w: truncated snapshot: %w", ErrCorrupt, err)
 	}
 	sr.sum = crc32.Update(sr.sum, castagnoli, b)
 	return nil
@@ -36,7 +36,7 @@ func (sr *snapshotReader) record() (kind byte, body []byte, err error) {
 	}
 	n := binary.LittleEndian.Uint32(size[:])
 	if n < 1 || n > recordSizeMax {
-		return 0, nil, fmt.Errorf("%w: a snapshot record of %d bytes", ErrCorrupt, n)
+		return 0, nil, fmt.Errorf("%w: snapshot record of %d bytes", ErrCorrupt, n)
 	}
 	sr.buf = sr.buf[:0]
 	for left := int(n); left > 0; {
@@ -51,8 +51,8 @@ func (sr *snapshotReader) record() (kind byte, body []byte, err error) {
 	return sr.buf[0], sr.buf[1:n], nil
 }
 
-// Restore returns the state in a snapshot, after checking all of it. The error is
-// ErrCorrupt, ErrFormat, ErrLevel, or the reader's.
+// Restore decodes a snapshot and checks all invariants. The error is ErrCorrupt, ErrFormat,
+// ErrLevel, or the reader's.
 func Restore(from io.Reader) (*State, error) {
 	sr := &snapshotReader{r: bufio.NewReaderSize(from, 64<<10)}
 	magic := make([]byte, len(snapshotMagic)+1)
@@ -94,24 +94,24 @@ func Restore(from io.Reader) (*State, error) {
 
 func (sr *snapshotReader) finish(x *coder[[]byte]) error {
 	if x.uvarint() != sr.count-1 || x.bad || len(x.in) > 0 {
-		return fmt.Errorf("%w: a snapshot lost records", ErrCorrupt)
+		return fmt.Errorf("%w: snapshot is missing records", ErrCorrupt)
 	}
-	want := sr.sum
+	spec := sr.sum
 	var tail [4]byte
 	if err := sr.read(tail[:]); err != nil {
 		return err
 	}
-	if binary.LittleEndian.Uint32(tail[:]) != want {
-		return fmt.Errorf("%w: a snapshot's checksum differs", ErrCorrupt)
+	if binary.LittleEndian.Uint32(tail[:]) != spec {
+		return fmt.Errorf("%w: snapshot checksum mismatch", ErrCorrupt)
 	}
 	if _, err := sr.r.ReadByte(); !errors.Is(err, io.EOF) {
-		return errors.Join(fmt.Errorf("%w: the content does not end with the snapshot", ErrCorrupt), err)
+		return errors.Join(fmt.Errorf("%w: trailing data after the snapshot", ErrCorrupt), err)
 	}
 	return nil
 }
 
-// load adds one record to the state. It returns false if the record contradicts earlier ones. It
-// may be malformed: then x is bad.
+// load adds one record to the state. It returns false if the record contradicts earlier ones, and
+// sets x.bad if the record is malformed.
 func (s *State) load(kind byte, x *coder[[]byte]) bool {
 	switch kind {
 	case recordHeader:
@@ -131,8 +131,8 @@ func (s *State) load(kind byte, x *coder[[]byte]) bool {
 		return s.loadGrant(g)
 	case recordWaiter:
 		return s.loadWaiter(read(x, codeWaiter))
-	case recordMemory:
-		return s.loadMemory(read(x, codeMemory))
+	case recordTombstone:
+		return s.loadTombstone(read(x, codeTombstone))
 	case recordEnded:
 		e := read(x, codeEnded)
 		_, twice := s.ended.ReplaceOrInsert(e)
@@ -176,7 +176,7 @@ func (s *State) loadSession(ss *session) bool {
 	s.quotas.Add(ss.identity, quota.Grants, len(ss.events))
 	s.quotas.Add(ss.identity, quota.Responses, ss.window.charged())
 	s.opens[ss.nonce] = ss.id
-	ss.timer = s.timers.add(ss.noted, timerSession, uint64(ss.id), ss.id)
+	ss.timer = s.timers.add(ss.timerAt, timerSession, uint64(ss.id), ss.id)
 	return true
 }
 
@@ -191,7 +191,7 @@ func (s *State) loadGrant(g *grant) bool {
 		g.timer = s.timers.add(g.until, timerGrant, uint64(g.id), g.session)
 	}
 	if g.key != (Nonce{}) {
-		s.keys[g.keyOf()] = g.id
+		s.keys[g.idempotencyKey()] = g.id
 	}
 	g.name = l.name // share the string
 	by := g.holder()
@@ -206,31 +206,31 @@ func (s *State) loadGrant(g *grant) bool {
 	}
 	l.holders.put(g)
 	s.quotas.Add(g.identity, quota.Grants, 1)
-	s.quotas.Add(g.identity, quota.KeyBytes, g.valued())
+	s.quotas.Add(g.identity, quota.KeyBytes, g.valueSize())
 	_, twice := s.grants.ReplaceOrInsert(g)
 	return !twice
 }
 
 func (s *State) loadWaiter(w *waiter) bool {
-	for i := range w.wants {
-		want := &w.wants[i]
-		if l := s.lock(want.Name); l == nil || l.conflict(want, s.level).Status != 0 || want.validate().Status != 0 {
+	for i := range w.specs {
+		spec := &w.specs[i]
+		if l := s.lock(spec.Name); l == nil || l.conflict(spec, s.level).Status != 0 || spec.validate().Status != 0 {
 			return false
 		}
 	}
 	if w.try && w.denied || (w.sender == ReservedSession) != (w.kind == holderKey) || !s.isKnown(w.sender) || !s.isKnown(w.session) ||
-		s.waiter(w.sender, w.seq) != nil || len(w.wants) == 0 {
+		s.waiter(w.sender, w.seq) != nil || len(w.specs) == 0 {
 		return false
 	}
 	s.enqueue(w)
 	return true
 }
 
-func (s *State) loadMemory(m *memory) bool {
-	if s.memories[m.keyOf] != nil || !m.key.isKept() || s.memoriesByEnd.Len() >= MemoriesMax {
+func (s *State) loadTombstone(m *tombstone) bool {
+	if s.tombstones[m.idempotencyKey] != nil || !m.key.isRemembered() || s.tombstonesByEnd.Len() >= TombstonesMax {
 		return false
 	}
-	s.memories[m.keyOf] = m
-	s.memoriesByEnd.ReplaceOrInsert(m)
+	s.tombstones[m.idempotencyKey] = m
+	s.tombstonesByEnd.ReplaceOrInsert(m)
 	return true
 }

@@ -7,64 +7,64 @@ type Status uint8
 
 const (
 	_ Status = iota
-	// StatusOK: done.
+	// StatusOK: the command succeeded.
 	StatusOK
-	// StatusQueued: the acquire waits; its outcome follows as an event.
+	// StatusQueued: the acquire is waiting; its outcome follows as an event.
 	StatusQueued
-	// StatusBusy: not free, and the acquire does not wait.
+	// StatusBusy: the name is not free, and the acquire does not wait.
 	StatusBusy
 	// StatusTimeout: the wait timed out.
 	StatusTimeout
 	// StatusAbandoned: withdrawn by OpAbandon.
 	StatusAbandoned
-	// StatusNotHeld: the session does not have this grant (any more).
+	// StatusNotHeld: the session does not hold this grant, or no longer does.
 	StatusNotHeld
-	// StatusMaxHold: a loss; the grant's own deadline passed.
+	// StatusMaxHold: the grant was lost because its deadline passed.
 	StatusMaxHold
-	// StatusForced: a loss; an operator released it, or the backend has lost it.
+	// StatusForced: the grant was lost because an operator released it or the backend lost it.
 	StatusForced
-	// StatusSessionGone: there is no such session (any more).
+	// StatusSessionGone: the session has ended or never existed.
 	StatusSessionGone
 	// StatusFenced: a later incarnation of the session has taken over.
 	StatusFenced
-	// StatusOldSeq: the seq is below the mark and not parked; nothing was done.
+	// StatusOldSeq: the seq is settled and not waiting; nothing was done.
 	StatusOldSeq
-	// StatusSeqReused: another command had the same seq; the session was ended.
+	// StatusSeqReused: a different command had the same seq; the session was ended.
 	StatusSeqReused
 	// StatusBadSecret: the secret is wrong; nothing was done.
 	StatusBadSecret
-	// StatusLimit: Result.Limit is the limit, Result.Value the value that would exceed it. If
-	// Result.Body is not empty, it is the identity whose quota that is, and Result.Count what it
-	// may have now.
+	// StatusLimit: Result.Value would exceed the limit Result.Limit. For a quota, Result.Body is
+	// the identity and Result.Count is its current allowance.
 	StatusLimit
-	// StatusInvalid: the command is malformed; Result.Limit may say where.
+	// StatusInvalid: the command is malformed; Result.Limit might say which field.
 	StatusInvalid
-	// StatusKindConflict: the name has the other kind now.
+	// StatusKindConflict: the name is in use as the other kind.
 	StatusKindConflict
 	// StatusModeConflict: the owner holds the name in another mode.
 	StatusModeConflict
-	// StatusLevel: the backend does not support this. If Result.Value is not 0, that feature level does.
+	// StatusLevel: the backend does not support the command. A nonzero Result.Value is the feature
+	// level that does.
 	StatusLevel
-	// StatusLimitConflict: the semaphore has another limit, Result.Value.
+	// StatusLimitConflict: the semaphore has a different limit, Result.Value.
 	StatusLimitConflict
-	// StatusNobody: there is no session Command.For, or the secret is wrong. The answer
-	// does not say which.
+	// StatusNobody: session Command.For does not exist, or the secret is wrong. The response does
+	// not say which.
 	StatusNobody
 	// StatusGuarded: a guarded name can only be acquired alone, exclusively, and by a session for
 	// itself.
 	StatusGuarded
-	// StatusUnconfirmed: the wait for a guarded name has ended, by its time or by this OpAbandon. It was
-	// next, but nobody has said whether the name is free in the other lock service.
+	// StatusUnconfirmed: the wait for a guarded name timed out or was abandoned. It was next in
+	// line, but the mirror never reported whether the name is free in the external service.
 	StatusUnconfirmed
-	// StatusLate: the command came after its Expires; nothing was done.
+	// StatusLate: the command arrived after its Expires; nothing was done.
 	StatusLate
-	// StatusDeadlock: the acquire would wait forever. Result.Body says why: see DecodeLinks. It is
-	// empty in the answer to a retry.
+	// StatusDeadlock: the acquire would wait forever. Result.Body holds the cycle (see
+	// DecodeLinks), except in the response to a retry.
 	StatusDeadlock
 	statusEnd
 )
 
-// String is the status as in logs, metrics and test data.
+// String returns the status as it appears in logs, metrics and test data.
 func (s Status) String() string {
 	if s > 0 && s < statusEnd {
 		return statusNames[s]
@@ -100,41 +100,39 @@ var statusNames = [statusEnd]string{
 	StatusDeadlock:      "deadlock",
 }
 
-// A Result is the answer to one command. Results can be compared: equal ones are the same
-// answer.
+// A Result is the response to one command. Results are comparable with ==.
 type Result struct {
 	Status Status
-	// Incarnation is that of an OpResume; else 0.
+	// Incarnation is set by OpResume.
 	Incarnation Incarnation
 	At          Instant // machine time at which the command was applied
-	Index       Index   // the entry with this answer
-	Order       uint32  // place among that entry's outcomes, from 1
+	Index       Index   // the entry that produced the result
+	Order       uint32  // position among that entry's outcomes, from 1
 
-	Session SessionID // OpOpen, OpResume; of OpAttach and OpRenew as well
+	Session SessionID // OpOpen, OpResume, OpAttach, OpRenew
 	Term    Term      // OpTakeover
 	Grant   GrantID   // OpAcquire, OpExtend; a loss
-	// Token is that of the first name that was granted: of OpAcquire in the order of Command.Specs,
-	// of OpExtend, OpRelease and a loss in the order of names. Of an OpRelease by a value it is
-	// that of the last grant that has ended.
+	// Token is the first granted name's token: in the order of Command.Specs for OpAcquire, and in
+	// name order for OpExtend, OpRelease and a loss.
 	Token Token
-	Rest  Tokens  // OpAcquire: of the further names, in the order of Command.Specs; OpForce: see State.force
-	Until Instant // when MaxHold ends the grant; 0 is never
-	// Since is 0 unless the name is guarded. Then the grant is only valid until Until - Since after
-	// the machine time Since, by real time: it ends also while machine time stands still.
+	Rest  Tokens  // OpAcquire: the remaining names' tokens, in order; OpForce: see State.force
+	Until Instant // when MaxHold ends the grant; 0 means never
+	// Since is 0 unless the name is guarded. The grant is then valid for Until-Since of real time
+	// after machine time Since: it expires even while machine time is stopped.
 	Since Instant
-	Count uint32 // grants of the first name's hold, this one included
-	// Position is, for StatusQueued, the position in the longest of the queues, from 1. If an
-	// acquire is refused because of one of its names, it is the number of that name, from
-	// 1.
+	Count uint32 // grants in the first name's hold, including this one
+	// Position is 1-based. For StatusQueued, it is the position in the longest queue. For an
+	// acquire rejected because of one name, it is that name's index.
 	Position uint32
 
 	Limit LimitID // StatusLimit, StatusInvalid
-	// Value has a bit for each granted name of Command.Specs if OpAcquire did not need all, the
-	// lowest for the first; the requested value for StatusLimit; the place that an acquire would
-	// have had in the queue for StatusBusy, if that was beyond Command.MaxWaiters; the semaphore's
-	// limit for StatusLimitConflict; the session's last event for OpRenew and OpAttach; the next
-	// free seq for OpResume. For an OpRelease by a value it is the number of names that it has
-	// released, or with StatusNotHeld, of names that others hold.
+	// Value depends on the op and the status:
+	//   - OpAcquire with Need: a bit for each granted name in Command.Specs, lowest bit first
+	//   - OpRenew, OpAttach: the session's last event
+	//   - OpResume: the next unused seq
+	//   - StatusLimit: the requested value
+	//   - StatusBusy because of Command.MaxWaiters: the position that the acquire would have had
+	//   - StatusLimitConflict: the semaphore's limit
 	Value uint64
 	Body  string // OpKeyspace: see DecodeKeyspaceResponse; StatusDeadlock: see DecodeLinks
 }
@@ -144,21 +142,21 @@ type OutcomeKind uint8
 
 const (
 	_               OutcomeKind = iota
-	OutcomeResponse             // answers a command of this entry
-	OutcomeGranted              // the end of a parked acquire, with any Status
+	OutcomeResponse             // responds to a command in this entry
+	OutcomeGranted              // a wait has ended, with any Status
 	OutcomeLoss                 // a grant was lost
 	OutcomeEnded                // the session has ended
 )
 
-// An Outcome is the answer to a command, or an event for a session.
+// An Outcome is the response to a command, or a notification for a session.
 type Outcome struct {
 	Kind OutcomeKind
-	// Key is that of the command, for OutcomeGranted that of the acquire. Losses and ends
-	// only have its Session and Incarnation.
+	// Key identifies the command or, for OutcomeGranted, the acquire. OutcomeLoss and OutcomeEnded
+	// set only the session and incarnation.
 	Key Key
-	// Pos is the index of the answered command in its entry; -1 unless Kind is OutcomeResponse.
+	// Pos is the command's index in its entry, or -1 unless Kind is OutcomeResponse.
 	Pos int
-	// Event is the number of an event, which the state keeps until it is acknowledged; else 0.
+	// Event is nonzero for an event, which the state keeps until it is acknowledged.
 	Event  EventID
 	Result Result
 }

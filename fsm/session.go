@@ -7,38 +7,38 @@ import (
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
-// A session has a client's TTL, its latest answers and its unacknowledged events. What it
-// holds and waits for is in the trees, by its number.
+// A session holds a client's TTL, recent responses and unacknowledged events. Its grants and waits
+// are in the state's trees, keyed by session ID.
 type session struct {
 	era         uint64
 	id          SessionID
 	incarnation Incarnation
-	secret      Secret  // the hash
-	nonce       Nonce   // of the Open
-	resumes     []Nonce // of the last Resumes, at most ResumesKept; the slice is replaced, never changed
+	secret      Secret  // hashed
+	nonce       Nonce   // of the OpOpen
+	resumes     []Nonce // of the last ResumesKept resumes; replaced, never modified
 	label       string
 	identity    *identity // that opened it
 	opened      Instant
 	ttl         Duration
 	deadline    Instant
-	noted       Instant // the time of its timer, which may be earlier
+	timerAt     Instant // when its timer fires, which can be before the deadline
 	timer       *timer  // derived
 
-	mark    Seq // all commands below it are answered or parked
-	lastSeq Seq // the greatest that was executed or burnt
+	mark    Seq // every command below it has completed or is waiting
+	lastSeq Seq // the highest that was executed or abandoned
 	window  window
 
 	seen      EventID // acknowledged up to here
 	lastEvent EventID
-	events    []*event // not acknowledged, in order
-	repeated  Index    // the entry in which they were last repeated; only that entry needs it
+	events    []*event // unacknowledged, in order
+	resentIn  Index    // the entry that last resent them; used only within that entry
 
 	grants  uint32 // derived counts
-	waiting uint32 // places in queues
+	waiting uint32 // queue entries
 }
 
-// An event is an outcome that its session has not acknowledged. It does not change: there may be 100,000, and
-// after a View only their list is copied.
+// An event is an outcome that its session has not acknowledged. It is immutable: there can be
+// 100,000, and only their slice is copied after a View.
 type event struct {
 	era    uint64
 	id     EventID
@@ -54,8 +54,8 @@ func (ss *session) clone() *session {
 	return &c
 }
 
-// acknowledge updates the mark and the acknowledged events. Commands may overtake each
-// other, so both only increase.
+// acknowledge advances the mark and the acknowledged events. Commands can overtake each other, so
+// neither ever decreases.
 func (s *State) acknowledge(ss *session, c *Command) {
 	if c.Mark <= c.Seq {
 		ss.mark = max(ss.mark, c.Mark)
@@ -81,7 +81,7 @@ func (s *State) acknowledgeEvents(ss *session, seen EventID) {
 	}
 }
 
-// sender returns the session that sends c, or the status of a refusal.
+// sender returns the session that sent c, or a rejection.
 func (s *State) sender(c *Command) (*session, Result) {
 	ss := s.session(c.Session)
 	switch {
@@ -98,7 +98,7 @@ func (s *State) sender(c *Command) (*session, Result) {
 	return ss, Result{}
 }
 
-// renewSender renews the session of a command, unless that is refused.
+// renewSender renews a command's session, unless the sender is rejected.
 func (s *State) renewSender(c *Command) {
 	if !c.Op.is(bySession) && c.Op != OpResume {
 		return
@@ -108,8 +108,8 @@ func (s *State) renewSender(c *Command) {
 	}
 }
 
-// moveDeadline moves the deadline, but not the timer: a session is renewed far more often than
-// it expires, so its timer is corrected when it is due.
+// moveDeadline moves the deadline but not the timer. A session is renewed far more often than it
+// expires, so its timer is corrected only when it is due.
 func (s *State) moveDeadline(ss *session) {
 	if deadline := s.now.Add(ss.ttl); deadline > ss.deadline {
 		s.own(ss).deadline = deadline
@@ -122,7 +122,7 @@ func (s *State) open(c *Command) Result {
 		if ss.secret != c.Secret {
 			return Result{Status: StatusBadSecret}
 		}
-		// The client counts a whole TTL from the time of the answer, also of a repeat.
+		// The client counts a full TTL from the response, even for a retry.
 		s.moveDeadline(ss)
 		return Result{Status: StatusOK, Session: id}
 	}
@@ -135,7 +135,7 @@ func (s *State) open(c *Command) Result {
 		era: s.era, id: s.lastSession, incarnation: 1, secret: c.Secret, nonce: c.Nonce,
 		label: strings.Clone(c.Label), identity: by, opened: s.now, ttl: c.TTL, deadline: s.now.Add(c.TTL), mark: 1,
 	}
-	ss.noted = ss.deadline
+	ss.timerAt = ss.deadline
 	s.steps += changeSteps
 	s.quotas.Add(ss.identity, quota.Sessions, 1)
 	s.putSession(ss)
@@ -144,9 +144,9 @@ func (s *State) open(c *Command) Result {
 	return Result{Status: StatusOK, Session: ss.id}
 }
 
-// renew answers an attach or a renewal. renewSender has already renewed the session; here
-// its unacknowledged events are repeated, once in an entry, since they may have been lost on the way. The
-// answer has the number of the last event, or the session could miss that without noticing.
+// renew responds to an attach or a renewal; renewSender has already renewed the session. It resends
+// the unacknowledged events, once per entry, in case they were lost. The response names the last
+// event, so that the client can notice a gap.
 func (s *State) renew(c *Command) Result {
 	ss, refusal := s.sender(c)
 	if refusal.Status != 0 {
@@ -155,11 +155,11 @@ func (s *State) renew(c *Command) Result {
 	ss = s.own(ss)
 	ss.mark = max(ss.mark, min(c.Mark, ss.lastSeq+1))
 	s.acknowledgeEvents(ss, c.Seen)
-	if c.Op == OpRenew && ss.repeated == s.applied { // a new listener only gets what comes after its attach
+	if c.Op == OpRenew && ss.resentIn == s.applied { // an attach always resends: its listener missed earlier outcomes
 		return Result{Status: StatusOK, Session: ss.id, Value: uint64(ss.lastEvent)}
 	}
-	ss.repeated = s.applied
-	if ss.window.charged() > 0 && ss.lastSeq+1-ss.mark <= answersFree { // what a burst needed
+	ss.resentIn = s.applied
+	if ss.window.charged() > 0 && ss.lastSeq+1-ss.mark <= freeSlots { // shrink the window after a burst
 		s.forget(ss)
 	}
 	for _, e := range ss.events[:min(len(ss.events), EventsResentMax)] {
@@ -168,16 +168,16 @@ func (s *State) renew(c *Command) Result {
 	return Result{Status: StatusOK, Session: ss.id, Value: uint64(ss.lastEvent)}
 }
 
-// fence starts the session's next incarnation: commands of the earlier one no longer have any effect, and
-// nobody needs its answers.
+// fence starts the session's next incarnation. The previous one's commands no longer take effect,
+// and its responses are dropped.
 func (s *State) fence(ss *session) {
 	ss.incarnation++
 	ss.mark = ss.lastSeq + 1
 	s.forget(ss)
 }
 
-// fenced is the status of commands of another incarnation than the present one. If no process has started that, the
-// session was fenced for its answers, and its client needs another one.
+// fenced returns the status for a command from another incarnation. If no process has resumed the
+// session, it was fenced for exceeding its response quota, and its client needs a new one.
 func (ss *session) fenced() Status {
 	if ss.incarnation > 1 && len(ss.resumes) == 0 {
 		return StatusSessionGone
@@ -185,17 +185,15 @@ func (ss *session) fenced() Status {
 	return StatusFenced
 }
 
-// superseded tells whether n is the nonce of a Resume after which there was another. If its
-// copy started a new incarnation, it would fence the process that uses the session now, and
-// no process could use it then.
+// superseded reports whether n is the nonce of a resume that a later one followed. If its duplicate
+// started a new incarnation, it would fence the current process and leave the session unusable.
 func (ss *session) superseded(n Nonce) bool {
 	i := slices.Index(ss.resumes, n)
 	return i >= 0 && i < len(ss.resumes)-1
 }
 
-// resume starts the session's next incarnation. Commands of the earlier one that have not
-// arrived are fenced, so their answers are no longer needed, and the mark moves past them.
-// Grants and waits are kept.
+// resume starts the session's next incarnation. The previous one's in-flight commands are fenced,
+// so the mark moves past them. Grants and waits are kept.
 func (s *State) resume(c *Command) Result {
 	ss, refusal := s.sender(c)
 	if refusal.Status != 0 {
@@ -229,7 +227,7 @@ func (s *State) addEvent(ss *session, kind OutcomeKind, seq Seq, r Result) Resul
 	e.result = s.fill(len(s.out)-1, r)
 	ss.events = append(ss.events, e)
 	s.quotas.Add(ss.identity, quota.Grants, 1)
-	if n := s.sought[ss.id]; n != nil && kind == OutcomeGranted {
+	if n := s.seqIndexes[ss.id]; n != nil && kind == OutcomeGranted {
 		n.events[seq] = e.id
 	}
 	return e.result

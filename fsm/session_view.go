@@ -9,29 +9,28 @@ type SessionView struct {
 	Seen        EventID // the last acknowledged event
 	Label       string
 	TTL         Duration
-	Expires     Duration // until the session ends without a renewal
+	Expires     Duration // until the session expires unless renewed
 	Grants      []GrantView
 	Waits       []WaitView
 }
 
-// A GrantView is one grant of a session, which may have several names.
+// A GrantView is one of a session's grants, which can cover several names.
 type GrantView struct {
 	Grant GrantID
-	Seq   Seq // of the acquire; 0 if another session has sent it on behalf of this one
+	Seq   Seq // of the acquire; 0 if another session sent it on behalf of this one
 	Owner string
-	Until Instant // when its MaxHold ends; 0 is never
+	Until Instant // when its MaxHold ends; 0 means never
 	Since Instant // see Result.Since
 	Names []HeldView
 }
 
-// A HeldView is one name of a grant. They are sorted by name, not in the order of the
-// acquire's wants.
+// A HeldView is one name of a grant. GrantView.Names is sorted by name, not in request order.
 type HeldView struct {
 	LockSpec
 	Token Token
 }
 
-// A WaitView is an acquire that waits.
+// A WaitView is a waiting acquire.
 type WaitView struct {
 	Seq      Seq
 	Owner    string
@@ -41,10 +40,10 @@ type WaitView struct {
 	MaxHold  Duration
 	MinHold  Duration
 	Waiting  Duration
-	Deadline Instant // when the wait times out; 0 is never
+	Deadline Instant // when the wait times out; 0 means never
 }
 
-// LabelOf is the label of a session; "" if there is none (any more).
+// LabelOf returns a session's label, or "" if the session is not open.
 func (v *View) LabelOf(id SessionID) string {
 	if ss, found := v.sessions.Get(&session{id: id}); found {
 		return ss.label
@@ -52,9 +51,9 @@ func (v *View) LabelOf(id SessionID) string {
 	return ""
 }
 
-// Session returns a page of what a session holds and waits for: at most limit grants with
-// greater numbers than afterGrant, then waits with greater numbers than afterWait. more
-// tells whether there are others. found is false if there is no such session.
+// Session returns a page of up to limit items: the session's grants with IDs above afterGrant, then
+// its waits with seqs above afterWait. more reports whether others follow. found is false if there
+// is no such session.
 func (v *View) Session(id SessionID, afterGrant GrantID, afterWait Seq, limit int) (page SessionView, more, found bool) {
 	if page, found = v.sessionHead(id); !found {
 		return page, false, false
@@ -65,7 +64,7 @@ func (v *View) Session(id SessionID, afterGrant GrantID, afterWait Seq, limit in
 	return page, more, true
 }
 
-// sessionHead is a session without what it holds and waits for.
+// sessionHead returns a session's view without its grants and waits.
 func (v *View) sessionHead(id SessionID) (page SessionView, found bool) {
 	ss, found := v.sessions.Get(&session{id: id})
 	if !found || id == ReservedSession {
@@ -77,7 +76,8 @@ func (v *View) sessionHead(id SessionID) (page SessionView, found bool) {
 	}, true
 }
 
-// grantsOf returns the first limit grants of a session after one. more reports whether others follow.
+// grantsOf returns up to limit of a session's grants with IDs above after. more reports whether
+// others follow.
 func (v *View) grantsOf(id SessionID, after GrantID, limit int) (page []GrantView, more bool) {
 	for g := range from(v.grants, &grant{session: id, id: after + 1}) {
 		if g.session != id {
@@ -96,8 +96,8 @@ func (v *View) grantsOf(id SessionID, after GrantID, limit int) (page []GrantVie
 	return page, false
 }
 
-// waitsOf returns the first limit waits of a session after one, out of those that it has sent, of
-// which it visits at most visits. more reports whether others follow.
+// waitsOf returns up to limit of a session's own waits with seqs above after, examining at most
+// visits of the waits it has sent. more reports whether others follow.
 func (v *View) waitsOf(id SessionID, after Seq, limit, visits int) (page []WaitView, more bool) {
 	for w := range from(v.parked, &waiter{request: request{sender: id, seq: after + 1}}) {
 		visits--
@@ -112,14 +112,14 @@ func (v *View) waitsOf(id SessionID, after Seq, limit, visits int) (page []WaitV
 			return page, true
 		}
 		page = append(page, WaitView{
-			Seq: w.seq, Owner: w.owner, Specs: w.wants, Need: w.need, Converts: w.converts, MaxHold: w.maxHold, MinHold: w.minHold,
+			Seq: w.seq, Owner: w.owner, Specs: w.specs, Need: w.need, Converts: w.converts, MaxHold: w.maxHold, MinHold: w.minHold,
 			Waiting: v.now.Sub(w.since), Deadline: w.deadline,
 		})
 	}
 	return page, false
 }
 
-// Proves tells whether secret, a hash as in commands, is that of the session.
+// Proves reports whether secret, hashed as in commands, is the session's secret.
 func (v *View) Proves(id SessionID, secret Secret) bool {
 	ss, found := v.sessions.Get(&session{id: id})
 	return found && id != ReservedSession && ss.secret == secret

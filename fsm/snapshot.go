@@ -9,18 +9,16 @@ import (
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
-// A snapshot has a magic number, a version, and records (length u32, kind, body). The last
-// record has the count of the others and a CRC-32C over all bytes before it. Tables are in
-// the order of their keys and derived state is left out, so that equal states give equal
-// bytes.
+// A snapshot is a magic number, a version, and records (length u32, kind, body). The last record
+// counts the preceding ones, and is followed by a CRC-32C of everything before it. Tables are in
+// key order and derived state is omitted, so equal states produce equal bytes.
 const (
 	snapshotMagic = "lockdsnp" // FormatVersion follows
-	// recordSizeMax: the largest record is a session with a full window, of answers to requests to
-	// the keyspace. Each is encoded in less than twice ResponseSizeMax. The events need less than 64
-	// MiB, even if others have sent all WaitersMax waits on its behalf, and all were granted and
-	// lost.
+	// recordSizeMax fits the largest record: a session with a full window of keyspace responses,
+	// each encoded in less than twice ResponseSizeMax. Its events take less than 64 MiB, even if
+	// all WaitersMax waits were on its behalf and all were granted and lost.
 	recordSizeMax = WindowSize*2*keyspace.ResponseSizeMax + 64<<20
-	// recordPart is how much of a record a reader allocates before it has read what was before.
+	// recordPart is how far a reader allocates ahead of the data it has read.
 	recordPart = 1 << 20
 )
 
@@ -31,8 +29,8 @@ const (
 	recordLock
 	recordGrant
 	recordWaiter
-	recordMemory
-	// Of the keyspace; only if it was ever used.
+	recordTombstone
+	// Keyspace records, written only if it was ever used.
 	recordKeyspace
 	recordPair
 	recordLease
@@ -73,7 +71,7 @@ func (v *View) WriteTo(w io.Writer) (int64, error) {
 	//fault:snapshot-drops-waiters skip
 	writeAll(sw, recordWaiter, v.parked.Ascend, codeWaiter)
 	writeAll(sw, recordPostponed, v.backlog.Ascend, codePostponed)
-	writeAll(sw, recordMemory, v.memoriesByEnd.Ascend, codeMemory)
+	writeAll(sw, recordTombstone, v.tombstonesByEnd.Ascend, codeTombstone)
 	writeAll(sw, recordStored, v.stored.Ascend, codeStoredOf)
 	if v.space != nil {
 		write(sw, recordKeyspace, &v.space.Header, codeHeader)
@@ -119,7 +117,8 @@ func (sw *snapshotWriter) flush() {
 	sw.out = sw.out[:0]
 }
 
-// codeContent codes what is in no table. The level comes first: what follows may depend on it.
+// codeContent codes the fields outside the tables. The level comes first, since the rest can depend
+// on it.
 func codeContent(x *coder[[]byte], c *content) {
 	number(x, &c.level)
 	number(x, &c.epoch)
@@ -153,7 +152,7 @@ func codeSession(x *coder[[]byte], ss *session) {
 	number(x, &ss.opened)
 	number(x, &ss.ttl)
 	number(x, &ss.deadline)
-	number(x, &ss.noted)
+	number(x, &ss.timerAt)
 	number(x, &ss.mark)
 	number(x, &ss.lastSeq)
 	number(x, &ss.seen)
@@ -174,7 +173,7 @@ func codeSession(x *coder[[]byte], ss *session) {
 }
 
 func (w *window) code(x *coder[[]byte], mark Seq) {
-	kept, size := w.kept(mark), w.size() // a node that restores the snapshot charges as much as the others
+	kept, size := w.kept(mark), w.size() // a restored node must charge the same quota
 	number(x, &size)
 	if x.check(size >= 0 && size <= WindowSize && size&(size-1) == 0); x.reads && !x.bad && size > 0 {
 		*w = newWindow(size)
@@ -215,8 +214,8 @@ func codeGrant(x *coder[[]byte], g *grant) {
 	if g.session == ReservedSession {
 		fixed(x, &t.proof)
 	}
-	number(x, &t.least)
-	number(x, &t.left)
+	number(x, &t.minUntil)
+	number(x, &t.inheritedMin)
 	number(x, &t.span)
 	if optional(x, &t.guard) {
 		number(x, &t.guard.turn)
@@ -251,8 +250,8 @@ func codeWaiter(x *coder[[]byte], w *waiter) {
 	if w.session == ReservedSession {
 		fixed(x, &w.proof)
 	}
-	for i := range length(x, &w.wants, SpecsMax) {
-		codeWant(x, &w.wants[i])
+	for i := range length(x, &w.specs, SpecsMax) {
+		codeSpec(x, &w.specs[i])
 	}
 	x.flag(&w.try)
 	x.flag(&w.denied)
@@ -268,7 +267,7 @@ func codeHolder(x *coder[[]byte], session *SessionID, kind *holderKind, owner *s
 	x.check(*kind < holderEnd && (*session == ReservedSession || *kind == holderClient))
 }
 
-func codeMemory(x *coder[[]byte], m *memory) {
+func codeTombstone(x *coder[[]byte], m *tombstone) {
 	number(x, &m.session)
 	x.nonce(&m.key)
 	number(x, &m.until)
@@ -286,7 +285,7 @@ func codeHeader(x *coder[[]byte], h *keyspace.Header) {
 	signed(x, &h.Resumed)
 }
 
-// codePairOf codes a key with the identity that it belongs to.
+// codePairOf codes a key and its identity.
 func codePairOf(x *coder[[]byte], p *keyspace.Pair) {
 	codePair(x, p)
 	codeIdentity(x, &p.Owner)

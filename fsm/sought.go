@@ -1,24 +1,25 @@
 package fsm
 
-// A client can name any of its earlier acquires: it repeats or abandons one that may have taken effect. What it has led to is found by looking through the
-// session's grants and events. There can be 65,536 of each, and thousands of such commands in an entry. So the first of them makes an index, which the entry keeps.
+// A client can retry or abandon any of its earlier acquires. Finding that acquire's effect means
+// scanning the session's grants and events. There can be 65,536 of each, and thousands of such
+// commands in an entry, so the first one builds an index that lasts for the entry.
 
-// A seqIndex finds the grants and events of one session by the seq of their acquire.
+// A seqIndex maps an acquire's seq to its grant and event, for one session.
 type seqIndex struct {
 	grants map[Seq]GrantID
 	events map[Seq]EventID
 }
 
-// soughtIn returns the index of a session, or nil if it is quicker to look through what it has.
-func (s *State) soughtIn(ss *session) *seqIndex {
-	n, size := s.sought[ss.id], int(ss.grants)+len(ss.events)
+// seqIndexOf returns a session's index, or nil if a scan is faster.
+func (s *State) seqIndexOf(ss *session) *seqIndex {
+	n, size := s.seqIndexes[ss.id], int(ss.grants)+len(ss.events)
 	if n != nil {
 		return n
 	}
-	if size > standardSteps.scan { // the same in tests with other limits
+	if size > standardSteps.scan { // charge the same under a test's limits
 		s.steps += size
 	}
-	if size <= s.may.scan {
+	if size <= s.budget.scan {
 		return nil
 	}
 	n = &seqIndex{grants: make(map[Seq]GrantID, ss.grants), events: make(map[Seq]EventID, len(ss.events))}
@@ -30,25 +31,25 @@ func (s *State) soughtIn(ss *session) *seqIndex {
 			n.events[e.seq] = e.id
 		}
 	}
-	s.sought[ss.id] = n
+	s.seqIndexes[ss.id] = n
 	return n
 }
 
-// indexGrant adds a new grant to the index of its session, if there is one.
+// indexGrant adds a new grant to its session's index, if there is one.
 func (s *State) indexGrant(g *grant) {
-	if len(s.sought) > 0 && s.sought[g.session] != nil {
-		s.sought[g.session].grants[g.seq] = g.id
+	if len(s.seqIndexes) > 0 && s.seqIndexes[g.session] != nil {
+		s.seqIndexes[g.session].grants[g.seq] = g.id
 	}
 }
 
-// endOfWait is the event for the end of a wait, if it is not acknowledged; else nil.
+// endOfWait returns the unacknowledged event that ended a wait, or nil.
 func (s *State) endOfWait(ss *session, seq Seq) *event {
-	if n := s.soughtIn(ss); n != nil {
+	if n := s.seqIndexOf(ss); n != nil {
 		id, found := n.events[seq]
 		if !found || len(ss.events) == 0 || id < ss.events[0].id {
 			return nil
 		}
-		return ss.events[id-ss.events[0].id] // they have no gap (I9)
+		return ss.events[id-ss.events[0].id] // events have no gaps (I9)
 	}
 	for _, e := range ss.events {
 		if e.kind == OutcomeGranted && e.seq == seq {
@@ -58,9 +59,9 @@ func (s *State) endOfWait(ss *session, seq Seq) *event {
 	return nil
 }
 
-// grantOfSeq is the grant that a session has got for its acquire with this seq; nil if there is none.
+// grantOfSeq returns the grant of the session's acquire with this seq, or nil.
 func (s *State) grantOfSeq(ss *session, seq Seq) *grant {
-	if n := s.soughtIn(ss); n != nil {
+	if n := s.seqIndexOf(ss); n != nil {
 		if g := s.grant(ss.id, n.grants[seq]); g != nil && g.seq == seq {
 			return g
 		}
@@ -68,7 +69,7 @@ func (s *State) grantOfSeq(ss *session, seq Seq) *grant {
 	}
 	for _, g := range s.grantsOf(ss.id) {
 		if g.seq == seq {
-			return s.grant(ss.id, g.id) // as many steps as with the index
+			return s.grant(ss.id, g.id) // costs as many steps as with the index
 		}
 	}
 	return nil

@@ -3,12 +3,12 @@ package fsm
 // sparesMax is how many objects are kept for reuse: enough for the commands of one entry.
 const sparesMax = 1024
 
-// spares are deleted locks, grants and events, to be reused for new ones: a lock service
-// allocates little else. Only objects of the current era may be reused; older ones may be in a View.
+// spares is a free list of locks, grants or events, which are nearly all that the state allocates.
+// Only objects of the current era may be reused; older ones might be in a View.
 type spares[T any] []*T
 
-// put keeps an object that was deleted from its trees. Its fields can be read until the next
-// one is made.
+// put keeps an object that was deleted from its trees. Its fields stay readable until the next
+// take.
 func (p *spares[T]) put(v *T) {
 	if len(*p) < sparesMax {
 		*p = append(*p, v)

@@ -9,13 +9,12 @@ import (
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
-// State is the state of the lock machine. Only Apply changes it, and only one goroutine may
-// use it at a time; others can read a View.
+// State is the lock state machine. Only Apply changes it. It is not safe for concurrent use; other
+// goroutines read a View.
 //
-// Every table is an ordered copy-on-write tree, so that the cost of a View does not depend on
-// the size, and equal states write equal snapshots. The objects in the trees are immutable, or
-// have the era in which they were made: an object of an earlier era may be in a View, and is
-// copied before it changes.
+// Every table is an ordered copy-on-write tree, so a View costs O(1) and equal states write equal
+// snapshots. Each object in the trees is either immutable or tagged with the era in which it was
+// created. An object from an earlier era might be in a View, and is copied before it is modified.
 type State struct {
 	content
 	space *keyspace.State
@@ -24,45 +23,45 @@ type State struct {
 	era         uint64
 	quotas      *quota.Table
 	timers      timerHeap
-	opens       map[Nonce]SessionID        // nonces of open sessions
-	keys        map[keyOf]GrantID          // idempotency keys of grants
-	memories    map[keyOf]*memory          // the same as memoriesByEnd
-	onBehalf    *btree.BTreeG[*waiter]     // waiters on behalf of others, by session, key, turn
-	lines       *btree.BTreeG[*queueEntry] // the same as queues, without the waiters that re-enter the name
+	opens       map[Nonce]SessionID           // nonces of open sessions
+	keys        map[idempotencyKey]GrantID    // idempotency keys of grants
+	tombstones  map[idempotencyKey]*tombstone // index of tombstonesByEnd
+	onBehalf    *btree.BTreeG[*waiter]        // waiters on behalf of others, by session, key, turn
+	lines       *btree.BTreeG[*queueEntry]    // queues without the waiters that re-enter the name
 	spareLocks  spares[lock]
 	spareGrants spares[grant]
 	spareEvents spares[event]
-	postponed   map[wakeup]bool // what backlog has
+	postponed   map[wakeup]bool // backlog as a set
 	found       found
 	lastUsed    *session   // the last session that was looked up
-	numbering   *numbering // nil unless another service gives the tokens
+	numbering   *numbering // nil unless an external service issues the tokens
 
-	// Scratch of one Apply.
+	// Scratch space for one Apply.
 	out     []Outcome
 	changes []Change
-	watched bool // somebody follows the changes
+	watched bool // see Watch
 	awaited bool // see Awaited
 	pos     int
 	costs   []int      // see Costs
-	may     stepLimits // never changed
+	budget  stepLimits // never modified
 	steps   int        // of this entry
-	pause   int        // when the consequences of a command wait for the next entry
-	// foresight is how many holders and waiters may still be looked at to find deadlocks.
-	foresight int
-	searched  searched
-	sought    map[SessionID]*seqIndex // of this entry; never iterated
-	unchecked uint64                  // see Unchecked
-	wakeups   []wakeup                // for handOver
-	rows      []*grant                // the result of namesOf
-	probe     probes
-	asking    *identity        // that a write or a request to the keyspace is counted for
-	asked     keyspace.Request // of runKeyspace
-	encoded   []byte           // its answer
-	placed    [1]LockSpec      // of places.Enter
-	peeked    View             // the result of Peek
+	pause   int        // the step count at which remaining work is deferred
+	// visitsLeft is how many more holders and waiters deadlock detection may visit.
+	visitsLeft      int
+	searched        searched
+	seqIndexes      map[SessionID]*seqIndex // of this entry; never iterated
+	unchecked       uint64                  // see Unchecked
+	wakeups         []wakeup                // for handOver
+	rows            []*grant                // the result of namesOf
+	probe           probes
+	chargedTo       *identity        // charged for the current write or keyspace request
+	keyspaceRequest keyspace.Request // of runKeyspace
+	encoded         []byte           // its encoded response
+	etcdSpec        [1]LockSpec      // of etcdLocks.Enter
+	peeked          View             // the result of Peek
 }
 
-// content is what a View has, too.
+// content is the part of a State that a View shares.
 type content struct {
 	level   Level
 	epoch   Epoch
@@ -77,40 +76,39 @@ type content struct {
 	lastWaiter  WaiterID
 	lastToken   uint64 // counter part of the last token
 
-	guarded  []string // prefixes of guarded names; the slice is replaced, never changed
+	guarded  []string // prefixes of guarded names; replaced, never modified
 	recovery recovery
-	// reservations of keys that several nodes write, the earliest first; the slice is replaced, never changed
+	// reservations of contended keys, earliest first; replaced, never modified
 	reservations []reservation
 
-	sessions      *btree.BTreeG[*session]     // by id
-	locks         *btree.BTreeG[*lock]        // by name
-	grants        *btree.BTreeG[*grant]       // by session, id, name
-	parked        *btree.BTreeG[*waiter]      // by sender (the session that sent the acquire), seq
-	queues        *btree.BTreeG[*queueEntry]  // by name, turn
-	ownerQueues   *btree.BTreeG[*queueEntry]  // derived: the same as queues, by owner, name, turn
-	nested        *btree.BTreeG[nestedWait]   // derived: waits within grants, by grant, turn
-	placeholders  *btree.BTreeG[*placeholder] // by name, owner, turn
-	memoriesByEnd *btree.BTreeG[*memory]      // by the time at which they are forgotten
-	stored        *btree.BTreeG[*stored]      // values of locks, by name
-	ended         *btree.BTreeG[*endedSession]
-	backlog       *btree.BTreeG[*postponed]
+	sessions        *btree.BTreeG[*session]     // by id
+	locks           *btree.BTreeG[*lock]        // by name
+	grants          *btree.BTreeG[*grant]       // by session, id, name
+	parked          *btree.BTreeG[*waiter]      // by sender (the session that sent the acquire), seq
+	queues          *btree.BTreeG[*queueEntry]  // by name, turn
+	ownerQueues     *btree.BTreeG[*queueEntry]  // derived: queues by owner, name, turn
+	nested          *btree.BTreeG[nestedWait]   // derived: nested waits by grant, turn
+	placeholders    *btree.BTreeG[*placeholder] // by name, owner, turn
+	tombstonesByEnd *btree.BTreeG[*tombstone]   // by expiry
+	stored          *btree.BTreeG[*stored]      // stored values, by name
+	ended           *btree.BTreeG[*endedSession]
+	backlog         *btree.BTreeG[*postponed]
 }
 
-// probes are reused as search keys, so that a look-up does not allocate. A walk within
-// another walk needs its own.
+// probes are reusable search keys, so that a lookup does not allocate. A nested walk needs its own.
 type probes struct {
 	session      session
 	lock         lock
 	grant, hold  grant
 	waiter       waiter
 	outer, inner queueProbe
-	ahead, waits queueProbe // of forecasts
+	ahead, waits queueProbe // for deadlockSearch
 }
 
 type queueProbe struct {
 	entry  queueEntry
 	waiter waiter
-	want   LockSpec
+	spec   LockSpec
 }
 
 const (
@@ -123,7 +121,7 @@ func from[T any](table *btree.BTreeG[T], first T) iter.Seq[T] {
 	return func(yield func(T) bool) { table.AscendGreaterOrEqual(first, yield) }
 }
 
-// while lists the elements of a table from first on, as long as they are wanted.
+// while returns the consecutive wanted elements of a table, starting at first.
 func while[T any](table *btree.BTreeG[T], first T, wanted func(T) bool) (all []T) {
 	for e := range from(table, first) {
 		if !wanted(e) {
@@ -137,71 +135,71 @@ func while[T any](table *btree.BTreeG[T], first T, wanted func(T) bool) (all []T
 // New returns the state before the first entry, at the latest feature level.
 func New() *State { return NewAt(LevelLatest) }
 
-// NewAt is New at another feature level.
+// NewAt is like New, at the given feature level.
 func NewAt(level Level) *State {
 	s := &State{
 		content: content{
-			level:         level,
-			epoch:         1,
-			sessions:      btree.NewG(treeDegree, func(a, b *session) bool { return a.id < b.id }),
-			locks:         btree.NewG(treeDegree, func(a, b *lock) bool { return a.name < b.name }),
-			grants:        btree.NewG(treeDegree, grantLess),
-			parked:        btree.NewG(treeDegree, parkedLess),
-			queues:        btree.NewG(treeDegree, queueLess),
-			ownerQueues:   btree.NewG(treeDegree, ownerQueueLess),
-			nested:        btree.NewG(treeDegree, nestedLess),
-			placeholders:  btree.NewG(treeDegree, placeholderLess),
-			memoriesByEnd: btree.NewG(treeDegree, memoryLess),
-			stored:        btree.NewG(treeDegree, storedLess),
-			ended:         btree.NewG(treeDegree, endedLess),
-			backlog:       btree.NewG(treeDegree, postponedLess),
+			level:           level,
+			epoch:           1,
+			sessions:        btree.NewG(treeDegree, func(a, b *session) bool { return a.id < b.id }),
+			locks:           btree.NewG(treeDegree, func(a, b *lock) bool { return a.name < b.name }),
+			grants:          btree.NewG(treeDegree, grantLess),
+			parked:          btree.NewG(treeDegree, parkedLess),
+			queues:          btree.NewG(treeDegree, queueLess),
+			ownerQueues:     btree.NewG(treeDegree, ownerQueueLess),
+			nested:          btree.NewG(treeDegree, nestedLess),
+			placeholders:    btree.NewG(treeDegree, placeholderLess),
+			tombstonesByEnd: btree.NewG(treeDegree, tombstoneLess),
+			stored:          btree.NewG(treeDegree, storedLess),
+			ended:           btree.NewG(treeDegree, endedLess),
+			backlog:         btree.NewG(treeDegree, postponedLess),
 		},
-		may:       standardSteps,
-		quotas:    newQuotas(),
-		memories:  make(map[keyOf]*memory),
-		postponed: make(map[wakeup]bool),
-		opens:     make(map[Nonce]SessionID),
-		keys:      make(map[keyOf]GrantID),
-		onBehalf:  btree.NewG(treeDegree, onBehalfLess),
-		lines:     btree.NewG(treeDegree, queueLess),
+		budget:     standardSteps,
+		quotas:     newQuotas(),
+		tombstones: make(map[idempotencyKey]*tombstone),
+		postponed:  make(map[wakeup]bool),
+		opens:      make(map[Nonce]SessionID),
+		keys:       make(map[idempotencyKey]GrantID),
+		onBehalf:   btree.NewG(treeDegree, onBehalfLess),
+		lines:      btree.NewG(treeDegree, queueLess),
 	}
 	s.space = keyspace.NewWith(s.quotas)
 	s.searched.by = make(map[*identity]int)
-	s.sought = make(map[SessionID]*seqIndex)
+	s.seqIndexes = make(map[SessionID]*seqIndex)
 	s.putSession(&session{id: ReservedSession, incarnation: 1, mark: 1, deadline: instantMax})
 	return s
 }
 
-// NewAfter returns the state before the first entry of a log that has lost an earlier one. Its
-// tokens are greater than last.
+// NewAfter returns the initial state of a log that replaces a lost one. Its tokens are higher than
+// last.
 func NewAfter(last Token) *State {
 	s := New()
 	s.epoch, s.lastToken = last.Epoch(), uint64(last)&(1<<tokenCounterBits-1)
 	return s
 }
 
-// LastToken is the greatest token so far.
+// LastToken returns the highest token issued so far.
 func (c *content) LastToken() Token { return makeToken(c.epoch, c.lastToken) }
 
-// Now is machine time as of the last entry.
+// Now returns the machine time of the last entry.
 func (c *content) Now() Instant { return c.now }
 
-// Applied is the index of the last entry; 0 before the first.
+// Applied returns the index of the last entry, or 0 before the first.
 func (c *content) Applied() Index { return c.applied }
 
-// Term is that of the last entry in the log.
+// Term returns the log term of the last entry.
 func (c *content) Term() Term { return c.term }
 
-// Level is the feature level.
+// Level returns the feature level.
 func (c *content) Level() Level { return c.level }
 
-// Sizes are the numbers of open sessions (without the reserved one), of held names and of
-// parked waits.
+// Sizes returns the numbers of open sessions (excluding ReservedSession), held names and waits.
 func (c *content) Sizes() (sessions, held, waits int) {
 	return c.sessions.Len() - 1, c.grants.Len(), c.parked.Len()
 }
 
-// session returns a session; nil if there is none. A command asks for that of its sender several times.
+// session returns a session, or nil. It caches the result, since a command looks up its sender
+// several times.
 func (s *State) session(id SessionID) *session {
 	if last := s.lastUsed; last != nil && last.id == id {
 		return last
@@ -219,14 +217,13 @@ func (s *State) putSession(ss *session) {
 	s.lastUsed = ss
 }
 
-// found is the result of the last look-up of a lock. Most commands look up the same name
-// several times.
+// found caches the last lock lookup. Most commands look up the same name several times.
 type found struct {
 	name string
 	lock *lock // nil if the name is idle
 }
 
-// lock returns the lock of a name; nil if it is idle.
+// lock returns a name's lock, or nil if the name is idle.
 func (s *State) lock(name string) *lock {
 	if s.found.name != name {
 		s.probe.lock.name = name
@@ -249,8 +246,8 @@ func (s *State) waiter(id SessionID, seq Seq) *waiter {
 	return w
 }
 
-// own returns ss or a copy that may be changed in this era. The copy replaces ss in the tree,
-// and may already be there if ss was read before.
+// own returns ss, or a copy that may be modified in this era. The copy replaces ss in the tree, and
+// might already be there if ss is stale.
 func (s *State) own(ss *session) *session {
 	if ss.era == s.era {
 		return ss

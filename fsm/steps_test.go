@@ -24,7 +24,7 @@ type costs struct {
 
 func newCosts() *costs {
 	c := &costs{s: New()}
-	c.s.may = nodeSteps
+	c.s.budget = nodeSteps
 	for i := range 3 {
 		c.do(Command{Op: OpOpen, Nonce: Nonce{Lo: uint64(i + 1)}, Secret: Secret{1}, TTL: Hour})
 	}
@@ -418,7 +418,7 @@ func TestReadsDoNotCount(t *testing.T) {
 	c := newCosts()
 	c.fill(4000, 0)
 	replica := restored(t, c.s)
-	replica.may = c.s.may
+	replica.budget = c.s.budget
 	for range StepsMax / 4000 {
 		c.s.space.IsFirst(keyspace.Revision(c.s.LastToken()), keyspace.Interval{Key: "k/", End: "k0"})
 		c.s.space.IsFirst(0, keyspace.Interval{Key: "k/", End: "k0"})

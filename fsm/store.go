@@ -7,32 +7,31 @@ import (
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
-// The holder of a lock can store a value with it: the last checkpoint of a job, the address of a
-// leader. It outlives the hold, so that the next holder finds it, and so does everybody who may
-// read the lock. (What clients of Redis call the value of a key is something else: it says who
-// holds the lock. See write.go.)
+// A lock's holder can store a value with it, such as a job's last checkpoint or a leader's address.
+// The value outlives the hold, and is visible to the next holder and to any client that may read
+// the lock. (A Redis key's value is different: it identifies the holder. See write.go.)
 //
-// Only an exclusive hold can write, while it lasts. So a late write of an earlier holder never
-// replaces that of a later one (I12).
+// Only a current exclusive hold can write, so an earlier holder's delayed write never replaces a
+// later holder's (I12).
 //
-// The command names the grant as others do that are within it (see GrantRef): its client may have
-// left the work to another process, which has no part in the session.
+// The command names the grant with a GrantRef, because the holder might have delegated the work to
+// a process outside its session.
 
-// A stored is the value of a lock. It does not change: the next one replaces it.
+// A stored is a lock's stored value. It is immutable.
 type stored struct {
-	identity *identity // that has written it
+	identity *identity // charged for it
 	name     string
 	value    string  // never empty
-	token    Token   // of the hold that has written it
-	at       Instant // when
+	token    Token   // of the hold that wrote it
+	at       Instant // when it was written
 }
 
 func storedLess(a, b *stored) bool { return a.name < b.name }
 
-// storedOverhead is what a value needs in memory besides its texts.
+// storedOverhead is a value's memory use apart from its strings.
 const storedOverhead = 100
 
-// size is what counts for StoredAllMax; 0 if there is none.
+// size returns what the value counts against quota.StoredBytes, or 0 if v is nil.
 func (v *stored) size() int {
 	if v == nil {
 		return 0
@@ -59,7 +58,7 @@ func (c *Command) codeStore(x *coder[string]) {
 	number(x, &c.Expires)
 }
 
-// store is OpStore. Result has the grant that has written, and its token.
+// store executes OpStore. The result names the writing grant and its token.
 func (s *State) store(c *Command) Result {
 	g, refusal := s.storing(c)
 	if refusal.Status != 0 {
@@ -85,10 +84,10 @@ func (s *State) store(c *Command) Result {
 			return refusal
 		}
 		if refusal.Status != 0 {
-			next.identity = old.identity // as a key does: see checkWriteQuotas
+			next.identity = old.identity // like a Redis key: see checkWriteQuotas
 		}
 	}
-	next.name, next.value = strings.Clone(next.name), strings.Clone(next.value) // they can be parts of an entry
+	next.name, next.value = strings.Clone(next.name), strings.Clone(next.value) // they might alias the entry
 	s.putStored(next)
 	return Result{Status: StatusOK, Grant: g.id, Token: g.token}
 }
@@ -102,7 +101,7 @@ func (s *State) putStored(v *stored) (replaced bool) {
 	return replaced
 }
 
-// storing finds the exclusive hold of the name among the grants within which a command is.
+// storing finds the name's exclusive hold among the command's enclosing grants.
 func (s *State) storing(c *Command) (*grant, Result) {
 	s.steps += len(c.Within)
 	refusal := Result{Status: StatusNotHeld}
@@ -128,14 +127,14 @@ func (s *State) storing(c *Command) (*grant, Result) {
 	return nil, refusal
 }
 
-// Stored is the value of a lock, with who has written it.
+// Stored is a lock's stored value, and which hold wrote it.
 type Stored struct {
 	Value string   // any bytes; "" if there is none
-	Token Token    // of the hold that has written it
-	Age   Duration // since then; after a restore from a backup, since that
+	Token Token    // of the hold that wrote it
+	Age   Duration // since it was written, or restored from a backup
 }
 
-// storedOf is the value of a lock.
+// storedOf returns a lock's stored value.
 func (v *View) storedOf(name string) Stored {
 	of, found := v.stored.Get(&stored{name: name})
 	if !found {
@@ -152,17 +151,17 @@ func codeStored[T string | []byte](x *coder[T], v *stored) {
 	x.check(ValidName(v.name) && v.value != "" && v.token > 0)
 }
 
-// codeStoredOf codes a value with the identity that it belongs to.
+// codeStoredOf codes a value and its identity.
 func codeStoredOf(x *coder[[]byte], v *stored) {
 	codeStored(x, v)
 	codeIdentity(x, &v.identity)
 }
 
-// stored checks what I12 says about the present values.
+// stored checks I12 for the current values.
 func (c *checker) stored() {
 	for v := range c.s.stored.Ascend {
 		if v.token > c.s.LastToken() || v.at > c.s.now {
-			c.broken("I12: the value of %q is of a later token, or a later time", v.name)
+			c.broken("I12: the value of %q has a token or a time from the future", v.name)
 		}
 	}
 }

@@ -2,22 +2,22 @@ package fsm
 
 import "container/heap"
 
-// Kinds of deadlines, in the order in which those of the same instant expire: a wait times
-// out before the lock that it waits for is freed.
+// Kinds of deadlines, in the order in which simultaneous ones expire: a wait times out before its
+// lock is freed.
 const (
 	timerWait uint8 = iota + 1
 	timerGrant
 	timerSession
 )
 
-// A timer is a deadline in the heap. It is derived state: no snapshot has it.
+// A timer is a deadline in the heap. It is derived state, and not in snapshots.
 type timer struct {
 	at      Instant
 	kind    uint8
-	number  uint64 // of the waiter, grant or session: the last tie-break
+	number  uint64 // ID of the waiter, grant or session: the last tiebreaker
 	session SessionID
 	seq     Seq // of a waiter
-	place   int // in the heap
+	index   int // in the heap
 }
 
 func (t *timer) before(u *timer) bool {
@@ -38,7 +38,7 @@ func (h timerHeap) Less(i, k int) bool { return h[i].before(h[k]) }
 
 func (h timerHeap) Swap(i, k int) {
 	h[i], h[k] = h[k], h[i]
-	h[i].place, h[k].place = i, k
+	h[i].index, h[k].index = i, k
 }
 
 func (h *timerHeap) Push(t any) { *h = append(*h, t.(*timer)) }
@@ -52,20 +52,20 @@ func (h *timerHeap) Pop() any {
 }
 
 func (h *timerHeap) add(at Instant, kind uint8, number uint64, id SessionID) *timer {
-	t := &timer{at: at, kind: kind, number: number, session: id, place: len(*h)}
+	t := &timer{at: at, kind: kind, number: number, session: id, index: len(*h)}
 	heap.Push(h, t)
 	return t
 }
 
-// remove removes t, which may be nil.
+// remove removes t, which can be nil.
 func (h *timerHeap) remove(t *timer) {
 	if t != nil {
-		heap.Remove(h, t.place)
+		heap.Remove(h, t.index)
 	}
 }
 
 // move changes the time of t.
 func (h *timerHeap) move(t *timer, at Instant) {
 	t.at = at
-	heap.Fix(h, t.place)
+	heap.Fix(h, t.index)
 }

@@ -6,8 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// ValidName tells whether name is a valid name of a lock: 1 to NameSizeMax bytes of UTF-8
-// without NUL.
+// ValidName reports whether name is a valid lock name: 1 to NameSizeMax bytes of UTF-8 without NUL.
 func ValidName(name string) bool {
 	return name != "" && ValidText(name, NameSizeMax)
 }
@@ -17,7 +16,7 @@ func ValidText(text string, sizeMax int) bool {
 	if len(text) > sizeMax {
 		return false
 	}
-	for i := range len(text) { // most are short and ASCII, for which one pass is enough
+	for i := range len(text) { // fast path: short ASCII needs only one pass
 		if text[i] == 0 || text[i] >= utf8.RuneSelf {
 			return utf8.ValidString(text[i:]) && strings.IndexByte(text[i:], 0) < 0
 		}
@@ -25,8 +24,8 @@ func ValidText(text string, sizeMax int) bool {
 	return true
 }
 
-// Validate checks a command without the state, but for its feature level. The Result is zero if the
-// command is valid. Backends call it before a command is written to a log, and Apply again.
+// Validate checks a command against a feature level, independently of any state. The Result is zero
+// if the command is valid. Backends call it before they log a command, and Apply calls it again.
 func (c *Command) Validate(level Level) Result {
 	if c.Op == 0 || c.Op >= opEnd {
 		return Result{Status: StatusLevel}
@@ -74,7 +73,7 @@ func (c *Command) Validate(level Level) Result {
 	case OpRecover:
 		return c.validateRecover()
 	case OpKeyspace:
-		if len(c.Body) > KeyspaceSizeMax { // runKeyspace refuses a malformed one
+		if len(c.Body) > KeyspaceSizeMax { // runKeyspace rejects a malformed body
 			return invalid(LimitKeyspace)
 		}
 	case OpWrite:
@@ -120,12 +119,12 @@ func (c *Command) validateAcquire() Result {
 	case c.MinHold < 0 || c.MinHold > MaxHoldMax || c.MaxHold > 0 && c.MinHold > c.MaxHold:
 		return invalid(LimitMinHold)
 	case c.Converts != 0 && (c.MaxHold != 0 || c.MinHold != 0 || c.Need != 0 || slices.ContainsFunc(c.Specs, func(w LockSpec) bool { return w.Kind != KindLock || w.Mode != c.Specs[0].Mode })):
-		return Result{Status: StatusInvalid} // they stay as they are; and it is an upgrade or a downgrade
+		return Result{Status: StatusInvalid} // a conversion changes only the mode, in one direction
 	}
-	return c.validateWants()
+	return c.validateSpecs()
 }
 
-func (c *Command) validateWants() Result {
+func (c *Command) validateSpecs() Result {
 	for i := range c.Specs {
 		if r := c.Specs[i].validate(); r.Status != 0 {
 			r.Position = uint32(i + 1)
@@ -154,12 +153,12 @@ func (w *LockSpec) validate() Result {
 	return Result{}
 }
 
-// validateBehalf checks the fields about whom a command is for.
+// validateBehalf checks the fields that say whom a command is for.
 func (c *Command) validateBehalf() Result {
 	acquire, named := c.Op == OpAcquire, c.Op == OpRelease || c.Op == OpExtend
 	switch {
 	case c.Op == OpForce && c.Behalf == BehalfSelf:
-		return Result{} // For is whose hold ends
+		return Result{} // For names the session whose hold ends
 	case c.Behalf == BehalfSelf:
 		if c.For != 0 || acquire && c.Nonce != (Nonce{}) {
 			return Result{Status: StatusInvalid}
@@ -188,7 +187,7 @@ func (c *Command) validateGuard() Result {
 	return c.validateNames()
 }
 
-// validateNames checks wants of which only the names are used.
+// validateNames checks only the names of c.Specs.
 func (c *Command) validateNames() Result {
 	for i := range c.Specs {
 		if !ValidName(c.Specs[i].Name) {

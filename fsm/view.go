@@ -9,40 +9,40 @@ import (
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
-// A View is the state after one entry. It does not change, and any goroutine may read it
+// A View is an immutable snapshot of the state after one entry. Any goroutine may read it, even
 // while Apply runs.
 type View struct {
 	content
-	accounts *quota.Accounts // what identities have
-	total    quota.Use       // what they have together
+	accounts *quota.Accounts // usage per identity
+	total    quota.Use       // usage of all identities
 	space    *keyspace.View  // nil if it is unused
 }
 
-// View returns a view of the current state. Its cost does not depend on the size: objects
-// are copied when later entries change them.
+// View returns a view of the current state in O(1). Later entries copy the objects that they
+// modify.
 func (s *State) View() *View { return s.ViewAt(s.now) }
 
-// ViewAt is a View as if an entry at now had been applied that changes nothing. Nothing may be due
-// until then: see NextDeadline.
+// ViewAt is like View after an empty entry at now. Nothing must be due by then: see NextDeadline.
 func (s *State) ViewAt(now Instant) *View {
-	s.era++ // all objects may be in a View now
+	s.era++ // from now on, any existing object might be in a View
 	v := &View{content: s.content}
 	v.now = max(now, s.now)
 	v.sessions, v.locks, v.grants = s.sessions.Clone(), s.locks.Clone(), s.grants.Clone()
 	v.parked, v.queues = s.parked.Clone(), s.queues.Clone()
 	v.ownerQueues, v.nested = s.ownerQueues.Clone(), s.nested.Clone()
-	v.placeholders, v.memoriesByEnd, v.stored = s.placeholders.Clone(), s.memoriesByEnd.Clone(), s.stored.Clone()
+	v.placeholders, v.tombstonesByEnd, v.stored = s.placeholders.Clone(), s.tombstonesByEnd.Clone(), s.stored.Clone()
 	v.ended, v.backlog = s.ended.Clone(), s.backlog.Clone()
 	v.accounts, v.total = s.quotas.Accounts(), s.quotas.Totals()
 	s.addSpace(v)
 	return v
 }
 
-// Peek returns a view that must no longer be used once an entry is applied, or Peek is called
-// again. It costs less than a View, of which later entries have to copy what they change.
+// Peek returns a view that is valid only until the next Apply or Peek. It is cheaper than View,
+// which makes later entries copy what they modify.
 func (s *State) Peek() *View { return s.peekAt(s.now) }
 
-// PeekAt is Peek with the times as of now, for readers that delay entries. What is due until then is still there.
+// PeekAt is like Peek with times relative to now, for readers that block Apply. It still includes
+// whatever is due by then.
 func (s *State) PeekAt(now Instant) BriefView { return BriefView{s.peekAt(now)} }
 
 func (s *State) peekAt(now Instant) *View {
@@ -58,7 +58,7 @@ func (s *State) addSpace(v *View) {
 	}
 }
 
-// Keyspace is the keyspace in the view.
+// Keyspace returns the view's keyspace.
 func (v *View) Keyspace() *keyspace.View {
 	var keys keyspace.View
 	if v.space != nil {
@@ -66,7 +66,7 @@ func (v *View) Keyspace() *keyspace.View {
 	} else {
 		keys = *keyspace.New().View(keyspace.Revision(v.LastToken()), int64(v.now))
 	}
-	keys.Recovering = v.recovery.quiet > v.now
+	keys.Recovering = v.recovery.graceEnd > v.now
 	keys.Hides = func(name string) bool {
 		l, used := v.locks.Get(&lock{name: name})
 		return used && l.kind == KindLock && !l.shown
@@ -74,19 +74,19 @@ func (v *View) Keyspace() *keyspace.View {
 	return &keys
 }
 
-// Guarded lists the prefixes of guarded names, as the last OpGuard set them. Do not change it.
+// Guarded returns the prefixes of guarded names, as set by the last OpGuard. The caller must not
+// modify the slice.
 func (v *View) Guarded() []string { return v.guarded }
 
-// Lock returns one name; Kind is 0 and the lists are empty if it is idle.
+// Lock returns the state of one name. If the name is idle, Kind is 0 and the lists are empty.
 func (v *View) Lock(name string) LockView {
 	l := v.show(name, ListedMax, math.MaxInt)
 	l.WaitChain, l.Stored = v.WaitChain(name), v.storedOf(name)
 	return l
 }
 
-// Locks returns a page of at most limit names, sorted, that begin with prefix and are
-// greater than after. more tells whether others follow. A page ends early when it has
-// PageHoldsMax holders and waiters.
+// Locks returns a sorted page of up to limit names that begin with prefix and sort above after.
+// more reports whether others follow. A page ends early at PageHoldsMax holders and waiters.
 func (v *View) Locks(prefix, after string, limit int) (page []LockView, more bool) {
 	listed := 0
 	for l := range from(v.locks, &lock{name: max(prefix, after)}) {
@@ -105,7 +105,8 @@ func (v *View) Locks(prefix, after string, limit int) (page []LockView, more boo
 	return page, false
 }
 
-// show returns a name with at most listed holders, and as many waiters. Of each hold it counts at most counted grants.
+// show returns a name with at most listed holders and as many waiters. It counts at most counted
+// grants per hold.
 func (v *View) show(name string, listed, counted int) LockView {
 	if l, ok := v.locks.Get(&lock{name: name}); ok {
 		return v.showLock(l, listed, counted)
@@ -123,8 +124,8 @@ func (v *View) showLock(l *lock, listed, counted int) LockView {
 	return shown
 }
 
-// holders lists the holds of a lock by owner, and those of a semaphore by number. The grants of a hold after the first
-// counted ones are skipped.
+// holders lists a lock's holds by holder and ID. It skips all but the first counted grants of each
+// hold.
 func (v *View) holders(l *lock, listed, counted int) []HolderView {
 	var all []HolderView
 	var last, from *grant
@@ -150,7 +151,7 @@ func (v *View) holders(l *lock, listed, counted int) []HolderView {
 			if int(h.Count) < counted {
 				return true
 			}
-			from = &grant{session: g.session, kind: g.kind, owner: g.owner, id: math.MaxUint64} // after the hold
+			from = &grant{session: g.session, kind: g.kind, owner: g.owner, id: math.MaxUint64} // skip the rest of the hold
 			return false
 		}
 		shown := HolderView{
@@ -175,13 +176,13 @@ func (v *View) holders(l *lock, listed, counted int) []HolderView {
 func (v *View) waiters(l *lock, listed int) []WaiterView {
 	var all []WaiterView
 	for e := range from(v.queues, firstOf(l.name)) {
-		if e.want.Name != l.name || len(all) == listed {
+		if e.spec.Name != l.name || len(all) == listed {
 			break
 		}
 		w := e.waiter
 		label, _ := v.client(&w.holder)
 		all = append(all, WaiterView{
-			Session: w.session, Label: label, Owner: w.shown(), Mode: e.want.Mode, Permits: e.want.Permits,
+			Session: w.session, Label: label, Owner: w.shown(), Mode: e.spec.Mode, Permits: e.spec.Permits,
 			Position: uint32(len(all)) + 1, Waiting: v.now.Sub(w.since), Turn: w.turn, Denied: w.denied, Within: sessionsOf(w.within),
 		})
 	}
@@ -195,12 +196,12 @@ func sessionsOf(refs []GrantRef) (all []SessionID) {
 	return all
 }
 
-// client says whose a hold or a wait is, for people, and when that client ends unless it renews its session or lease.
+// client returns a holder's display label, and when its session or lease expires unless renewed.
 func (v *View) client(h *holder) (label string, ends Instant) {
 	if h.kind == holderKey {
 		lease, ends := v.space.LeaseOf(h.owner)
 		if label = "etcd client"; lease != 0 {
-			label += ", lease " + strconv.FormatInt(int64(lease), 16) // as etcdctl has it
+			label += ", lease " + strconv.FormatInt(int64(lease), 16) // as etcdctl prints it
 		}
 		return label, Instant(ends)
 	}
@@ -209,57 +210,58 @@ func (v *View) client(h *holder) (label string, ends Instant) {
 		return v.endedLabel(h.session), v.now
 	}
 	if h.kind == holderNobody {
-		return labelLeft, ss.deadline
+		return minHoldLabel, ss.deadline
 	}
 	return ss.label, ss.deadline
 }
 
-// LockView is one name in a list.
+// LockView is the state of one name.
 type LockView struct {
 	Name    string
-	Kind    Kind    // 0 when nobody holds or waits for the name
-	Limit   Permits // of a semaphore: the smallest that its holders have asked for; else 0
-	Holds   uint32  // number of all; Holders are the first ListedMax
-	Waits   uint32  // number of all; Waiters are the first ListedMax
+	Kind    Kind    // 0 if the name is idle
+	Limit   Permits // of a semaphore: the lowest that its holders stated; otherwise 0
+	Holds   uint32  // total; Holders lists the first ListedMax
+	Waits   uint32  // total; Waiters lists the first ListedMax
 	Holders []HolderView
 	Waiters []WaiterView
 
-	// Only of one name that was asked for.
-	WaitChain []Link // what keeps it from becoming free, if a holder waits for something else
-	Stored    Stored // its value, also while it is free
+	// Set only when a single name is requested.
+	WaitChain []Link // what keeps it held, if a holder is waiting for another lock
+	Stored    Stored // its stored value, even while it is free
 }
 
 // HolderView is one hold of a name. Session is 0 if it belongs to no session.
 type HolderView struct {
 	Session SessionID
-	Label   string // of the session; of a client of etcd, that it is one, and its lease
-	// Identity is the party that the hold belongs to: see Command.Identity.
+	Label   string // the session's label, or an etcd client's lease
+	// Identity is the party charged for the hold: see Command.Identity.
 	Identity string
-	Owner    string // or value, in printable form, of which a long one is shortened
-	ByValue  bool   // any client that knows the value holds it, as Redis clients do
-	Value    string // any bytes. Only a node's own view has it
+	Owner    string // printable; a long Redis value is truncated
+	ByValue  bool   // held by any client that knows the value, as in Redis
+	Value    string // raw bytes; only in a node's own view
 	Mode     Mode
 	Permits  Permits
-	Count    uint32 // grants of the hold
+	Count    uint32 // grants in the hold
 	Token    Token
 	Held     Duration // since the hold's first grant
-	Expires  Duration // until the session, the lease or the MaxHold ends, whichever is first
+	Expires  Duration // until the session, lease or MaxHold ends, whichever is first
 
-	// Of a guarded name; only a node's own view has them.
+	// For a guarded name; only in a node's own view.
 	Turn  WaiterID // for which the key was written
-	Since Instant  // what the last OpConfirm said
+	Since Instant  // from the last OpConfirm
 }
 
-// Ends tells whether the hold ends by itself if nobody renews it.
+// Ends reports whether the hold expires unless it is renewed.
 func (h *HolderView) Ends() bool { return h.Expires < KeyTTLMax }
 
-// labelLeft names who has what is left of a MinHold. The session that had the lock, and its label, may be gone.
-const labelLeft = "an ended job"
+// minHoldLabel labels the remainder of a MinHold, whose session and label might no longer exist.
+const minHoldLabel = "an ended job"
 
-// IsMinHold tells whether the hold is what is left of a MinHold: its client has released the name, or died.
-func (h *HolderView) IsMinHold() bool { return h.Session == ReservedSession && h.Label == labelLeft }
+// IsMinHold reports whether the hold is the remainder of a MinHold, whose client released the name
+// or died.
+func (h *HolderView) IsMinHold() bool { return h.Session == ReservedSession && h.Label == minHoldLabel }
 
-// WaiterView is one place in a name's queue.
+// WaiterView is one entry in a name's queue.
 type WaiterView struct {
 	Session  SessionID
 	Label    string
@@ -269,8 +271,8 @@ type WaiterView struct {
 	Position uint32 // from 1
 	Waiting  Duration
 
-	// Only a node's own view has these.
-	Within []SessionID // whose grants are kept until the wait has ended: see Command.Within
+	// Only in a node's own view.
+	Within []SessionID // sessions of the enclosing grants: see Command.Within
 	Turn   WaiterID
-	Denied bool // an OpConfirm has said that another client has the key of the guarded name
+	Denied bool // an OpConfirm reported that another client holds the guarded name's key
 }

@@ -221,14 +221,14 @@ func TestCommandHashCoversContent(t *testing.T) {
 	}
 }
 
-// TestCommandHashIsNeverReserved: no command has the hash hashBurnt, which matches every command.
+// TestCommandHashIsNeverReserved: no command has the hash hashAbandoned, which matches every command.
 func TestCommandHashIsNeverReserved(t *testing.T) {
 	texts := []string{"", "a", "b", "1234567", "12345678", "123456789", "1234567812345678", "\x00", "\x00\x00"}
 	seen := map[uint64]bool{}
 	for _, name := range texts {
 		for _, owner := range texts {
 			c := Command{Op: OpAcquire, Owner: owner, Specs: []LockSpec{{Name: name}}}
-			if h := c.hash(); h == hashBurnt || seen[h] {
+			if h := c.hash(); h == hashAbandoned || seen[h] {
 				t.Errorf("%q by %q has the hash %x", name, owner, h)
 			} else {
 				seen[h] = true

@@ -6,24 +6,24 @@ import (
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
-// A waiter is a parked acquire. It is in the queue of each of its names, in the global
-// order of all waiters. It is immutable, except for its timer.
+// A waiter is a waiting (parked) acquire. It is in the queue of each of its names, in global
+// arrival order. It is immutable, except for its timer.
 type waiter struct {
 	request
-	hash     uint64 // of the command, to recognize a repeat
-	wants    []LockSpec
-	entries  []queueEntry // derived: one for each of wants
+	hash     uint64 // of the command, to recognize a retry
+	specs    []LockSpec
+	entries  []queueEntry // derived: one per spec
 	since    Instant
-	deadline Instant // when the wait times out; 0 is never
+	deadline Instant // when the wait times out; 0 means never
 	timer    *timer  // derived
-	try      bool    // it did not want to wait: only for the key of a guarded name
-	denied   bool    // another client had the key of its guarded name
+	try      bool    // a non-blocking acquire, waiting only for a guarded name's key
+	denied   bool    // another client held its guarded name's key
 }
 
-// A queueEntry is a waiter's place in the queue of one name.
+// A queueEntry is a waiter's entry in one name's queue.
 type queueEntry struct {
 	waiter *waiter
-	want   *LockSpec
+	spec   *LockSpec
 }
 
 func parkedLess(a, b *waiter) bool {
@@ -34,40 +34,41 @@ func parkedLess(a, b *waiter) bool {
 }
 
 func queueLess(a, b *queueEntry) bool {
-	if a.want.Name != b.want.Name {
-		return a.want.Name < b.want.Name
+	if a.spec.Name != b.spec.Name {
+		return a.spec.Name < b.spec.Name
 	}
 	return a.waiter.before(&b.waiter.request)
 }
 
-// firstOf is where the queue of a name begins.
+// firstOf returns a search key for the head of a name's queue.
 func firstOf(name string) *queueEntry {
-	return &queueEntry{waiter: &waiter{request: request{converts: 1}}, want: &LockSpec{Name: name}}
+	return &queueEntry{waiter: &waiter{request: request{converts: 1}}, spec: &LockSpec{Name: name}}
 }
 
-// onBehalf tells whether w waits on behalf of another session, which may end before, or of nobody.
+// onBehalf reports whether w waits for a sessionless client, or for another session, which might
+// end first.
 func (w *waiter) onBehalf() bool { return w.session != w.sender }
 
-// isPlace tells whether w is the wait of an etcd client's key.
-func (w *waiter) isPlace() bool { return w.kind == holderKey }
+// isEtcdKey reports whether w is the wait of an etcd client's key.
+func (w *waiter) isEtcdKey() bool { return w.kind == holderKey }
 
-// ofSession tells whether w waits for the session that has sent the acquire.
-func (w *waiter) ofSession() bool { return !w.onBehalf() && !w.isPlace() }
+// ofSession reports whether w waits for the session that sent the acquire.
+func (w *waiter) ofSession() bool { return !w.onBehalf() && !w.isEtcdKey() }
 
-// mayHaveKey tells whether w may wait for a guarded name.
+// mayHaveKey reports whether w may wait for a guarded name.
 func (w *waiter) mayHaveKey() bool { return w.ofSession() && w.minHold == 0 && w.converts == 0 }
 
-// park queues an acquire behind all others of its names. One that does not want to wait only waits
-// for the key of a guarded name.
-func (s *State) park(r request, wants []LockSpec, wait Duration, hash uint64) Result {
+// park appends an acquire to the queues of its names. A non-blocking acquire is parked only to wait
+// for a guarded name's key.
+func (s *State) park(r request, specs []LockSpec, wait Duration, hash uint64) Result {
 	s.lastWaiter++
 	r.owner, r.turn = r.keptOwner(), s.lastWaiter
 	if s.nested.Len()+len(r.within) > WaitersMax {
-		r.within = r.within[:min(r.converts, 1)] // only what it converts stays: a deadlock may not be found, but it has its place
+		r.within = r.within[:min(r.converts, 1)] // keep only the converted grant; a deadlock might go undetected
 	}
-	w := &waiter{request: r, hash: hash, wants: slices.Clone(wants), since: s.now}
-	for i := range w.wants {
-		w.wants[i].Name = s.useLock(&w.wants[i]).name
+	w := &waiter{request: r, hash: hash, specs: slices.Clone(specs), since: s.now}
+	for i := range w.specs {
+		w.specs[i].Name = s.useLock(&w.specs[i]).name
 	}
 	switch {
 	case wait > 0:
@@ -76,17 +77,17 @@ func (s *State) park(r request, wants []LockSpec, wait Duration, hash uint64) Re
 		w.deadline, w.try = s.now.Add(GuardWait), true
 	}
 	s.noteWait(ChangeQueued, w, StatusOK)
-	place := s.enqueue(w)
-	for i := range w.wants {
-		if l := s.lock(w.wants[i].Name); l.shown && w.converts == 0 { // its hold has a key already
+	position := s.enqueue(w)
+	for i := range w.specs {
+		if l := s.lock(w.specs[i].Name); l.shown && w.converts == 0 { // a conversion's hold already has a key
 			s.addPlaceholder(l, w.holder, w.turn, 0)
 		}
 	}
-	return Result{Status: StatusQueued, Position: place}
+	return Result{Status: StatusQueued, Position: position}
 }
 
 // enqueue adds w to its tables and returns its position in the longest queue.
-func (s *State) enqueue(w *waiter) (place uint32) {
+func (s *State) enqueue(w *waiter) (position uint32) {
 	if w.deadline > 0 {
 		w.timer = s.timers.add(w.deadline, timerWait, uint64(w.turn), w.sender)
 		w.timer.seq = w.seq
@@ -96,35 +97,35 @@ func (s *State) enqueue(w *waiter) (place uint32) {
 		s.onBehalf.ReplaceOrInsert(w)
 	}
 	s.nest(w)
-	s.quotas.Add(w.identity, quota.Waiters, len(w.wants))
+	s.quotas.Add(w.identity, quota.Waiters, len(w.specs))
 	if ss := s.session(w.sender); ss != nil {
-		s.own(ss).waiting += uint32(len(w.wants))
+		s.own(ss).waiting += uint32(len(w.specs))
 	}
-	s.steps += changeSteps * (1 + len(w.wants) + len(w.within))
-	w.entries = make([]queueEntry, len(w.wants))
+	s.steps += changeSteps * (1 + len(w.specs) + len(w.within))
+	w.entries = make([]queueEntry, len(w.specs))
 	for i := range w.entries {
-		w.entries[i] = queueEntry{waiter: w, want: &w.wants[i]}
+		w.entries[i] = queueEntry{waiter: w, spec: &w.specs[i]}
 		s.queues.ReplaceOrInsert(&w.entries[i])
 		s.ownerQueues.ReplaceOrInsert(&w.entries[i])
-		l := s.ownLock(s.lock(w.wants[i].Name))
-		if !s.reenters(l, &w.holder, w.wants[i].Mode) {
+		l := s.ownLock(s.lock(w.specs[i].Name))
+		if !s.reenters(l, &w.holder, w.specs[i].Mode) {
 			s.lines.ReplaceOrInsert(&w.entries[i])
 		}
 		l.waiting++
-		place = max(place, l.waiting)
+		position = max(position, l.waiting)
 	}
 	if w.converts != 0 {
-		return s.placeOf(w)
+		return s.positionOf(w)
 	}
-	return place
+	return position
 }
 
 // withdraw removes a waiter from its queues.
 func (s *State) withdraw(w *waiter, why Status) {
 	s.noteWait(ChangeLeft, w, why)
 	if s.placeholders.Len() > 0 {
-		for i := range w.wants {
-			s.removePlaceholder(w.wants[i].Name, w.holder, w.turn)
+		for i := range w.specs {
+			s.removePlaceholder(w.specs[i].Name, w.holder, w.turn)
 		}
 	}
 	s.dequeue(w)
@@ -140,27 +141,26 @@ func (s *State) dequeue(w *waiter) {
 		s.nested.Delete(nestedWait{ref, w})
 	}
 	s.timers.remove(w.timer)
-	s.quotas.Add(w.identity, quota.Waiters, -len(w.wants))
+	s.quotas.Add(w.identity, quota.Waiters, -len(w.specs))
 	if ss := s.session(w.sender); ss != nil {
-		s.own(ss).waiting -= uint32(len(w.wants))
+		s.own(ss).waiting -= uint32(len(w.specs))
 	}
-	s.steps += changeSteps * (1 + len(w.wants) + len(w.within))
+	s.steps += changeSteps * (1 + len(w.specs) + len(w.within))
 	for i := range w.entries {
 		s.queues.Delete(&w.entries[i])
 		s.ownerQueues.Delete(&w.entries[i])
 		s.lines.Delete(&w.entries[i])
-		l := s.ownLock(s.lock(w.wants[i].Name))
+		l := s.ownLock(s.lock(w.specs[i].Name))
 		l.waiting--
 	}
 }
 
-// endWait ends the wait of w, which has left its queues, with r. That is an event and, until
-// the acquire is settled, its answer, too. Otherwise, once the event is
-// acknowledged, a late copy of the acquire would look new, and would get a grant that the
-// client does not know.
+// endWait completes w, which has left its queues, with r. The result becomes an event and, until
+// the acquire is settled, also its stored response. Otherwise a delayed duplicate would look new
+// once the event is acknowledged, and would get a grant unknown to the client.
 func (s *State) endWait(w *waiter, r Result) {
-	if w.isPlace() {
-		s.awaited = true // it was granted: nothing else ends the wait of a place but its key
+	if w.isEtcdKey() {
+		s.awaited = true // it was granted: only deleting the key ends such a wait otherwise
 		return
 	}
 	ss := s.session(w.sender)
@@ -174,40 +174,40 @@ func (s *State) endWait(w *waiter, r Result) {
 	}
 }
 
-// walkQueue visits the queue of a name from its head until visit returns false. A walk
-// within another walk needs its own probe, since the tree still uses that of the first.
+// walkQueue visits a name's queue from its head until visit returns false. A nested walk needs its
+// own probe, since the tree still uses the outer one.
 func (s *State) walkQueue(p *queueProbe, name string, visit func(*queueEntry) bool) {
-	p.want.Name, p.waiter.turn, p.waiter.converts = name, 0, 1
-	p.entry = queueEntry{waiter: &p.waiter, want: &p.want}
+	p.spec.Name, p.waiter.turn, p.waiter.converts = name, 0, 1
+	p.entry = queueEntry{waiter: &p.waiter, spec: &p.spec}
 	s.queues.AscendGreaterOrEqual(&p.entry, func(e *queueEntry) bool {
-		return e.want.Name == name && visit(e)
+		return e.spec.Name == name && visit(e)
 	})
 }
 
-// queuedAgain answers a repeat of an acquire that still waits.
+// queuedAgain responds to a retry of an acquire that is still waiting.
 func (s *State) queuedAgain(w *waiter) Result {
-	return Result{Status: StatusQueued, At: s.now, Index: s.applied, Position: s.placeOf(w)}
+	return Result{Status: StatusQueued, At: s.now, Index: s.applied, Position: s.positionOf(w)}
 }
 
-// placeOf is the position of w in the longest of its queues, from 1, or somewhat more if that would take too
-// long to find out: clients may ask all the time. Before a conversion there are only others of the same
-// grant, which end with it.
-func (s *State) placeOf(w *waiter) (longest uint32) {
+// positionOf returns w's 1-based position in the longest of its queues. Clients can ask constantly,
+// so it returns an upper bound when counting would take too long. A conversion is always first:
+// only conversions of the same grant can precede it, and they end with it.
+func (s *State) positionOf(w *waiter) (longest uint32) {
 	if w.converts != 0 {
 		return 1
 	}
 	visits := 0
-	for i := range w.wants {
-		place, found := uint32(0), false
-		s.walkQueue(&s.probe.outer, w.wants[i].Name, func(e *queueEntry) bool {
-			place, found = place+1, e.waiter == w
+	for i := range w.specs {
+		position, found := uint32(0), false
+		s.walkQueue(&s.probe.outer, w.specs[i].Name, func(e *queueEntry) bool {
+			position, found = position+1, e.waiter == w
 			visits++
-			return !found && visits < placeVisitsMax
+			return !found && visits < positionVisitsMax
 		})
 		if !found {
-			place = s.lock(w.wants[i].Name).waiting
+			position = s.lock(w.specs[i].Name).waiting
 		}
-		longest = max(longest, place)
+		longest = max(longest, position)
 	}
 	s.steps += visits
 	return longest

@@ -2,8 +2,8 @@ package fsm
 
 import "slices"
 
-// WaitChain says what keeps a lock from becoming free: what a holder of it waits for, who has that, what he waits for, and so on, up to somebody who waits
-// for nothing. It is empty if no holder waits.
+// WaitChain explains what keeps a lock held: what one of its holders waits for, who holds that, and
+// so on, up to a holder that is not waiting. It is empty if no holder is waiting.
 func (v *View) WaitChain(name string) (links []Link) {
 	l, ok := v.locks.Get(&lock{name: name})
 	if !ok {
@@ -14,7 +14,7 @@ func (v *View) WaitChain(name string) (links []Link) {
 	l.holders.each(nil, func(g *grant) bool {
 		at = v.waitOf(g)
 		seenHolders++
-		return at == nil && seenHolders < whyMax
+		return at == nil && seenHolders < waitChainHoldersMax
 	})
 	for seen := []*waiter(nil); at != nil && len(links) < linksMax && !slices.Contains(seen, at); {
 		seen = append(seen, at)
@@ -27,10 +27,10 @@ func (v *View) WaitChain(name string) (links []Link) {
 	return links
 }
 
-// waitOf is a waiter that keeps a grant from being released; nil if there is none.
+// waitOf returns a waiter that keeps a grant from being released, or nil.
 func (c *content) waitOf(g *grant) (blocked *waiter) {
 	h := g.holder()
-	first := queueEntry{waiter: &waiter{request: request{holder: h}}, want: &LockSpec{}}
+	first := queueEntry{waiter: &waiter{request: request{holder: h}}, spec: &LockSpec{}}
 	c.ownerQueues.AscendGreaterOrEqual(&first, func(e *queueEntry) bool {
 		if e.waiter.holder == h {
 			blocked = e.waiter
@@ -48,40 +48,40 @@ func (c *content) waitOf(g *grant) (blocked *waiter) {
 	return blocked
 }
 
-// reason is why a waiter is not granted: somebody who has one of its names or, if none is held, is before it in a queue. next is for whom that one waits;
-// nil if he does not.
+// reason returns why a waiter is not granted: a holder of one of its names or, failing that, a
+// waiter ahead of it. next is that party's own wait, or nil.
 func (v *View) reason(w *waiter) (link Link, next *waiter) {
-	for i := range w.wants {
-		want := &w.wants[i]
-		l, ok := v.locks.Get(&lock{name: want.Name})
-		if !ok || l.fits(want.Mode, want.Permits, want.Limit) {
+	for i := range w.specs {
+		spec := &w.specs[i]
+		l, ok := v.locks.Get(&lock{name: spec.Name})
+		if !ok || l.fits(spec.Mode, spec.Permits, spec.Limit) {
 			continue
 		}
 		seen := 0
 		l.holders.each(nil, func(g *grant) bool {
-			if seen++; seen > whyMax {
+			if seen++; seen > waitChainHoldersMax {
 				return false
 			}
 			if g.holder() == w.holder && l.kind == KindLock {
 				return true
 			}
-			link = Link{Name: want.Name, Mode: want.Mode, Waiter: v.party(w.holder), Blocker: v.party(g.holder()), Has: g.mode, Since: g.since}
+			link = Link{Name: spec.Name, Mode: spec.Mode, Waiter: v.party(w.holder), Blocker: v.party(g.holder()), Has: g.mode, Since: g.since}
 			next = v.waitOf(g)
-			return next == nil // somebody who waits explains more
+			return next == nil // prefer a holder that is waiting
 		})
 		if link.Name != "" {
 			return link, next
 		}
 	}
-	for i := range w.wants {
-		name := w.wants[i].Name
+	for i := range w.specs {
+		name := w.specs[i].Name
 		for e := range from(v.queues, firstOf(name)) {
-			if e.want.Name != name || !e.waiter.before(&w.request) {
+			if e.spec.Name != name || !e.waiter.before(&w.request) {
 				break
 			}
 			ahead := e.waiter
 			return Link{
-				Name: name, Mode: w.wants[i].Mode, Waiter: v.party(w.holder), Blocker: v.party(ahead.holder), Has: e.want.Mode, Waits: true, Since: ahead.since,
+				Name: name, Mode: w.specs[i].Mode, Waiter: v.party(w.holder), Blocker: v.party(ahead.holder), Has: e.spec.Mode, Waits: true, Since: ahead.since,
 			}, ahead
 		}
 	}

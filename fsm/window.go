@@ -8,32 +8,32 @@ import (
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
-// An answer is the answer to a command, kept until the client's mark passes it.
+// A storedResponse is a command's result, kept until the client's mark passes it.
 type answer struct {
 	seq    Seq
-	hash   uint64 // of the command; hashBurnt matches any
+	hash   uint64 // of the command; hashAbandoned matches any
 	result Result
 }
 
-// hashBurnt marks a seq that was abandoned before its command arrived: any command with
-// that seq gets StatusAbandoned.
-const hashBurnt = 0
+// hashAbandoned marks a seq that was abandoned before its command arrived. Any command with that
+// seq gets StatusAbandoned.
+const hashAbandoned = 0
 
-// A window has WindowSize slots. A command's slot is its seq modulo WindowSize, and a client uses a slot again once it
-// needs nothing more of the command that had it. So a slot has one answer, and a command without an answer delays no
-// other: the seq of later ones may be any number higher.
+// A window stores a session's responses in WindowSize slots. A command's slot is its seq modulo
+// WindowSize, and the client reuses a slot once it is done with the previous command in it. An
+// outstanding command therefore blocks no other: later seqs can be arbitrarily higher.
 //
-// It is a ring, indexed by seq modulo its size, which grows with the number of answers. Answers below the mark are
-// overwritten later, so that moving the mark costs nothing.
+// The window is a ring, indexed by seq modulo its size, that grows on demand. Responses below the
+// mark are overwritten lazily, so advancing the mark is free.
 //
-// The ring consists of pieces: after a View, only the pieces that change are copied. A full window
-// has 170 KB, and an entry can have commands of thousands of sessions.
+// The ring is split into pieces, so that only the modified ones are copied after a View. A full
+// window takes 170 KB, and an entry can touch thousands of sessions.
 type window struct {
-	pieces [][]answer // the size of the ring is a power of two, at most WindowSize
-	own    uint64     // the pieces that are in no View, one bit each
+	pieces [][]answer // the ring's size is a power of two, at most WindowSize
+	own    uint64     // a bit for each piece that is not in a View
 }
 
-// pieceSize is the number of answers in each piece, unless the ring is smaller.
+// pieceSize is the number of responses per piece, unless the ring is smaller.
 const pieceSize = WindowSize / 64
 
 func (w window) clone() window { return window{pieces: slices.Clone(w.pieces)} }
@@ -45,7 +45,7 @@ func (w *window) size() int {
 	return len(w.pieces) * len(w.pieces[0])
 }
 
-// at is the place of the answer with this seq, and the piece that has it. The ring must not be empty.
+// at returns the ring element for seq, and the index of its piece. The ring must not be empty.
 func (w *window) at(seq Seq) (a *answer, piece int) {
 	i := int(seq & Seq(w.size()-1))
 	return &w.pieces[i/pieceSize][i%pieceSize], i / pieceSize
@@ -58,7 +58,7 @@ func (w *window) get(seq Seq) *answer {
 	return nil
 }
 
-// latest is the answer in the slot of seq, or nil.
+// latest returns the response in seq's slot, or nil.
 func (w *window) latest(seq Seq) *answer {
 	if len(w.pieces) == 0 {
 		return nil
@@ -71,15 +71,15 @@ func (w *window) latest(seq Seq) *answer {
 
 func sameSlot(a, b Seq) bool { return (a-b)%WindowSize == 0 }
 
-// isSettled reports whether the client needs nothing more of the command seq: its mark has passed it, or a later
-// command has its slot.
+// isSettled reports whether the client is done with command seq: the mark has passed it, or a later
+// command has taken its slot.
 func (ss *session) isSettled(seq Seq) bool {
 	later := ss.window.latest(seq)
 	return seq < ss.mark || later != nil && later.seq > seq
 }
 
-// put stores a, which must not be settled, in place of an earlier answer in its slot. It grows the ring while the
-// answer of another slot that is still needed is in a's place.
+// put stores a, which must not be settled, replacing any earlier response in its slot. It grows the
+// ring until a no longer collides with another slot's live response.
 func (w *window) put(a answer, mark Seq) {
 	if len(w.pieces) == 0 {
 		*w = newWindow(2)
@@ -99,13 +99,13 @@ func (w *window) put(a answer, mark Seq) {
 	}
 }
 
-// answersFree is how many places for answers belong to a session. Its identity is charged for more.
-const answersFree = 8
+// freeSlots is how many window slots a session gets for free. Its identity is charged for the rest.
+const freeSlots = 8
 
-func (w *window) charged() int { return max(0, w.size()-answersFree) }
+func (w *window) charged() int { return max(0, w.size()-freeSlots) }
 
-// keep stores an answer that is not settled. If that makes the ring larger, the identity is charged
-// for the new places, and each of them costs a step: one command can add a thousand.
+// keep stores an unsettled response. If the ring grows, the identity is charged for the new slots,
+// and each costs a step, since one command can add a thousand.
 func (s *State) keep(ss *session, a answer) {
 	charged := ss.window.charged()
 	ss.window.put(a, ss.mark)
@@ -114,7 +114,7 @@ func (s *State) keep(ss *session, a answer) {
 	s.steps += added
 }
 
-// forget replaces the window by one for the answers that are still needed.
+// forget shrinks the window to the responses that are still needed.
 func (s *State) forget(ss *session) {
 	kept := ss.window.kept(ss.mark)
 	s.quotas.Add(ss.identity, quota.Responses, -ss.window.charged())
@@ -124,7 +124,7 @@ func (s *State) forget(ss *session) {
 	}
 }
 
-// newWindow returns a window with space for this number of answers, a power of two.
+// newWindow returns a window with room for size responses. size must be a power of two.
 func newWindow(size int) window {
 	ring, w := make([]answer, size), window{own: math.MaxUint64}
 	for ; len(ring) > pieceSize; ring = ring[pieceSize:] {
@@ -147,7 +147,7 @@ func (w *window) grow(mark Seq) {
 	}
 }
 
-// kept lists the answers at and above mark, in order.
+// kept returns the responses at or above mark, in order.
 func (w *window) kept(mark Seq) []answer {
 	var all []answer
 	for _, piece := range w.pieces {
@@ -161,13 +161,13 @@ func (w *window) kept(mark Seq) []answer {
 	return all
 }
 
-// known finds the answer to an earlier command of a session: the one that is kept, that the acquire still
-// waits, or how its wait has ended.
+// known finds the response to a session's earlier command: that it is still waiting, its stored
+// result, or how its wait ended.
 func (s *State) known(ss *session, seq Seq) (answer, bool) {
 	if seq > ss.lastSeq {
 		return answer{}, false
 	}
-	if w := s.waiter(ss.id, seq); w != nil { // the window only has its first answer
+	if w := s.waiter(ss.id, seq); w != nil { // the window has only its initial position
 		return answer{seq, w.hash, s.queuedAgain(w)}, true
 	}
 	//fault:retry-executes-again false
@@ -175,15 +175,15 @@ func (s *State) known(ss *session, seq Seq) (answer, bool) {
 		return *a, true
 	}
 	if e := s.endOfWait(ss, seq); e != nil {
-		return answer{seq, hashBurnt, e.result}, true
+		return answer{seq, hashAbandoned, e.result}, true
 	}
 	return answer{}, false
 }
 
-// earlierAnswer finds the earlier answer to c, or the reason why c must not be executed.
-func (s *State) earlierAnswer(ss *session, c *Command, hash uint64) (Result, bool) {
+// earlierResponse returns the earlier response to c, or the reason why c must not execute.
+func (s *State) earlierResponse(ss *session, c *Command, hash uint64) (Result, bool) {
 	switch a, found := s.known(ss, c.Seq); {
-	case found && a.hash != hash && a.hash != hashBurnt:
+	case found && a.hash != hash && a.hash != hashAbandoned:
 		return Result{Status: StatusSeqReused}, true
 	case !found && ss.isSettled(c.Seq):
 		return Result{Status: StatusOldSeq, At: s.now, Index: s.applied}, true

@@ -2,33 +2,32 @@ package fsm
 
 import "cmp"
 
-// Clients of a Redis server have no session, and see a name as a key with a value. As long as there
-// is a key, its name is held exclusively, and any client that may write the key may end that. What a value
-// means is not known here. A node reads the keys that a client's command is about, works out what
-// the command makes of them, and sends that as an OpWrite. It has effect only if the keys are still
-// as they were; else the node begins anew.
+// Redis clients have no session, and see a name as a key with a value. The name is held exclusively
+// while the key exists, and any client that may write the key can end that hold. Values are opaque
+// here. A node reads the keys that a Redis command touches, computes the result, and sends it as an
+// OpWrite. The write takes effect only if the keys are unchanged; otherwise the node starts over.
 
-// A Write is what an OpWrite does with one key.
+// A Write is what an OpWrite does to one key.
 type Write struct {
 	Name string
-	// Token is the key's, which is new with each value, and must still be this. A WritePut can also
-	// take the place of a lock that was acquired for nobody's session (see holdBefore), and has its
-	// token. 0: there must be no key, and nobody may hold the name or wait for it.
+	// Token is the token that the key must still have; each new value gets a new one. A WritePut
+	// can also replace a sessionless lock (see holdBefore), and then names that lock's token. 0
+	// requires that the key does not exist and the name has no holders or waiters.
 	Token Token
-	// Until must still be the end of the key, if Timed.
+	// Until is the expiry that the key must still have, if Timed is set.
 	Until Instant
 	Timed bool
 	Kind  WriteKind
-	Value string // WritePut: any bytes; WriteMessage: what is said
-	// TTL is for how long the key lives from now on, for WritePut and WriteEnd: 0 is forever, and
-	// KeepTTL leaves its end.
+	Value string // WritePut: any bytes; WriteMessage: the message
+	// TTL is the key's TTL from now, for WritePut and WriteEnd. 0 means no expiry, and KeepTTL
+	// keeps the current one.
 	TTL Duration
-	// Chained: an earlier Write of the same command has changed the key, and this one changes the
-	// result. It has no condition of its own (no Token, not Timed), because nothing can happen in
-	// between. So a node can commit several clients' scripts in one command.
+	// Chained means that this Write modifies the result of an earlier one in the same command. It
+	// has no condition (no Token, not Timed), because nothing can intervene. This lets a node
+	// commit several clients' scripts in one command.
 	Chained bool
-	// Identity is whose key a WritePut makes, if it is not Command.Identity: a node can commit the
-	// writes of several clients together.
+	// Identity, if set, overrides Command.Identity for a WritePut, since a node can batch several
+	// clients' writes.
 	Identity string
 }
 
@@ -36,18 +35,18 @@ type Write struct {
 type WriteKind uint8
 
 const (
-	WriteNothing WriteKind = iota // the key must only be as it was; Token can also be that of the first hold of another client
-	WritePut                      // it has Value
+	WriteNothing WriteKind = iota // only checks the condition; Token can also be that of any first hold
+	WritePut                      // sets Value
 	WriteDelete
-	WriteEnd     // it has another end
-	WriteMessage // Name is no key, but a channel, on which Value is said: see ChangeMessage
+	WriteEnd     // sets the expiry
+	WriteMessage // publishes Value on the channel Name: see ChangeMessage
 	writeEnd
 )
 
-// KeepTTL leaves the end of a key as it is.
+// KeepTTL keeps a key's current expiry.
 const KeepTTL Duration = -1
 
-// writeOverhead is the size of what a Write has beside its texts, at most.
+// writeOverhead bounds a Write's encoded size apart from its strings.
 const writeOverhead = 40
 
 func (c *Command) codeWrites(x *coder[string]) {
@@ -87,10 +86,10 @@ func (c *Command) validateWrites() Result {
 	for i := range c.Writes {
 		size += len(c.Writes[i].Name) + len(c.Writes[i].Value) + len(c.Writes[i].Identity) + writeOverhead
 	}
-	if len(c.Writes) == 0 || len(c.Writes) > WritesMax || size > KeyspaceSizeMax { // a larger one would find no entry, and all commands wait behind it
+	if len(c.Writes) == 0 || len(c.Writes) > WritesMax || size > KeyspaceSizeMax { // an oversized command would block the log
 		return invalid(LimitKeyspace)
 	}
-	names := map[string]WriteKind(nil) // what the last Write of each does
+	names := map[string]WriteKind(nil) // the last Write to each name
 	if len(c.Writes) > 1 {
 		names = make(map[string]WriteKind, len(c.Writes))
 	}
@@ -106,7 +105,7 @@ func (c *Command) validateWrites() Result {
 			return Result{Status: StatusInvalid, Limit: LimitValue, Position: at}
 		case w.TTL < KeepTTL || w.TTL > KeyTTLMax:
 			return Result{Status: StatusInvalid, Limit: LimitMaxHold, Position: at}
-		case w.Kind == WriteMessage && len(w.Name) > ChannelSizeMax: // nobody could read it in the log
+		case w.Kind == WriteMessage && len(w.Name) > ChannelSizeMax: // it could not be decoded from the log
 			return Result{Status: StatusInvalid, Limit: LimitName, Position: at}
 		case w.Kind == WriteMessage:
 			continue
@@ -127,8 +126,8 @@ func (w *Write) needsKey() bool {
 	return w.Kind == WriteDelete || w.Kind == WriteEnd || w.TTL == KeepTTL
 }
 
-// follows reports whether a chained Write can follow one of this kind for the same key.
-// WriteNothing is none that it can follow: that does not say whose the key is.
+// follows reports whether a chained Write can follow one of this kind for the same key. It cannot
+// follow WriteNothing, which does not establish who owns the key.
 func (w *Write) follows(before WriteKind) bool {
 	switch {
 	case w.Kind == WriteNothing, w.Kind == WriteMessage, w.Token != 0, w.Timed:
@@ -139,8 +138,8 @@ func (w *Write) follows(before WriteKind) bool {
 	return before == WritePut || before == WriteEnd
 }
 
-// write is OpWrite. If a key is not as it was, the status is StatusBusy, and nothing was done.
-// Token and Rest of the result are those of the keys that have a new value.
+// write executes OpWrite. If a key has changed, the status is StatusBusy and nothing is written.
+// The result's Token and Rest belong to the keys that got a new value.
 func (s *State) write(c *Command) Result {
 	s.steps += 2 * len(c.Writes)
 	if name := s.reservedForOther(c); name != "" {
@@ -166,9 +165,9 @@ func (s *State) write(c *Command) Result {
 	result := Result{Status: StatusOK}
 	var rest []byte
 	for i := range c.Writes {
-		s.asking = s.quotas.Identify(cmp.Or(c.Writes[i].Identity, c.Identity))
+		s.chargedTo = s.quotas.Identify(cmp.Or(c.Writes[i].Identity, c.Identity))
 		if kept != nil && kept[i] {
-			s.asking = s.holdBefore(&c.Writes[i]).identity
+			s.chargedTo = s.holdBefore(&c.Writes[i]).identity
 		}
 		switch token := s.writeKey(&c.Writes[i]); {
 		case token == 0:
@@ -182,15 +181,15 @@ func (s *State) write(c *Command) Result {
 	return result
 }
 
-// valued is the size of the value of a key.
-func (g *grant) valued() int {
+// valueSize returns the size of a Redis key's value, or 0 for other grants.
+func (g *grant) valueSize() int {
 	if g.kind != holderValue {
 		return 0
 	}
 	return len(g.owner)
 }
 
-// keyHold is the hold of a key; nil if there is none.
+// keyHold returns a Redis key's hold, or nil.
 func (s *State) keyHold(name string) *grant {
 	if l := s.lock(name); l != nil && l.holders.one != nil && l.holders.one.kind == holderValue {
 		return l.holders.one
@@ -198,9 +197,9 @@ func (s *State) keyHold(name string) *grant {
 	return nil
 }
 
-// holdBefore is the hold that a Write changes; nil if there is none. A key can also take the place
-// of an exclusive lock that a node has acquired for somebody without a session: nobody else can
-// have the name between the two, however many wait. So a key can wait in the queue, too.
+// holdBefore returns the hold that a Write changes, or nil. A key can also atomically replace an
+// exclusive lock that a node acquired for a sessionless client, however many others are waiting.
+// That is how a Redis client waits in the queue.
 func (s *State) holdBefore(w *Write) *grant {
 	g := s.keyHold(w.Name)
 	if g != nil || w.Kind != WritePut {
@@ -218,7 +217,7 @@ func (s *State) holdBefore(w *Write) *grant {
 	return g
 }
 
-// firstHold is the first of a name, as a View lists them, whoever has it; nil if there is none.
+// firstHold returns a name's first hold of any kind, in View order, or nil.
 func (s *State) firstHold(name string) (first *grant) {
 	if l := s.lock(name); l != nil {
 		l.holders.each(nil, func(g *grant) bool { first = g; return false })
@@ -256,9 +255,9 @@ func (s *State) checkWrite(w *Write) Result {
 	return Result{}
 }
 
-// checkChained checks a Write of a key that the command has changed before. If that has deleted the
-// key, the next waiter gets the lock, but only after the whole command: so nobody must wait when
-// the key gets a new value.
+// checkChained checks a Write to a key that the command has already changed. If that change deleted
+// the key, the next waiter is due to get the lock after the command, so the key can be set again
+// only if there are no waiters.
 func (s *State) checkChained(w *Write) Result {
 	if w.Kind != WritePut {
 		return Result{}
@@ -272,35 +271,35 @@ func (s *State) checkChained(w *Write) Result {
 	return Result{}
 }
 
-// writeKey does what a Write says, which checkWrite has admitted. The token is that of a new value, else 0.
+// writeKey performs a Write that checkWrite has accepted. It returns the new value's token, or 0.
 func (s *State) writeKey(w *Write) Token {
 	if w.Kind == WriteMessage {
 		s.noteMessage(w)
 		return 0
 	}
 	g := s.holdBefore(w)
-	life := w.TTL
-	if g != nil && life == KeepTTL {
-		if life = 0; g.until != 0 {
-			life = max(g.until.Sub(s.now), 1) // it may be overdue: an entry ends only so many
+	ttl := w.TTL
+	if g != nil && ttl == KeepTTL {
+		if ttl = 0; g.until != 0 {
+			ttl = max(g.until.Sub(s.now), 1) // it can be overdue: see SweepMax
 		}
 	}
 	switch {
 	case w.Kind == WriteDelete:
 		s.endGrant(g, StatusOK)
 	case w.Kind == WriteEnd, w.Kind == WritePut && g != nil && g.kind == holderValue && g.owner == w.Value:
-		s.moveEnd(g, s.endAfter(life), nil)
+		s.moveEnd(g, s.endAfter(ttl), nil)
 	case w.Kind == WritePut:
 		next := holder{ReservedSession, holderValue, w.Value}
 		if g != nil {
 			s.endValue(g, next)
 		}
-		return s.grantAll([]LockSpec{{Name: w.Name, Kind: KindLock, Mode: Exclusive}}, &request{holder: next, identity: s.asking, maxHold: life}, nil, 0).Token
+		return s.grantAll([]LockSpec{{Name: w.Name, Kind: KindLock, Mode: Exclusive}}, &request{holder: next, identity: s.chargedTo, maxHold: ttl}, nil, 0).Token
 	}
 	return 0
 }
 
-// endAfter is the deadline of a grant that is held for d from now; 0, which is never, if d is 0.
+// endAfter returns the deadline d from now, or 0 (never) if d is 0.
 func (s *State) endAfter(d Duration) Instant {
 	if d == 0 {
 		return 0

@@ -6,30 +6,29 @@ import (
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
-// A writtenKey is a key as the Writes of a command have left it so far.
+// A writtenKey is a key's state after a command's Writes so far.
 type writtenKey struct {
-	keys     int // 1, or 0 if there is none
+	keys     int // 1 if the key exists, otherwise 0
 	identity string
 	value    string
-	isLock   bool // it is the lock that the key replaces: see holdBefore
+	isLock   bool // it is a lock that the key replaces: see holdBefore
 }
 
-// addedKeys is what the Writes of a command have added so far to what an identity has.
+// addedKeys is what a command's Writes have added to an identity's usage so far.
 type addedKeys struct{ keys, size int }
 
 func (a addedKeys) plus(k *writtenKey, times int) addedKeys {
 	return addedKeys{a.keys + times*k.keys, a.size + times*len(k.value)}
 }
 
-// checkWriteQuotas returns an error status if a key would exceed the quota of its client, together
-// with those before it.
+// checkWriteQuotas returns a rejection if a Write, together with those before it, would exceed its
+// client's quota.
 //
-// The client needs room for everything that then belongs to it. If it only needed room for the
-// difference, two clients that replace each other's values could use up what all share. But clients
-// also renew and release a lock that they share by writing its key again. So a value that is no
-// larger than the previous one is never refused: if its client has no room, it belongs to the
-// identity that the previous one belonged to. kept reports this for each Write; nil if there is
-// none.
+// The client needs room for everything that it will own. If it needed room only for the difference,
+// two clients that overwrite each other's values could exhaust the shared pool. But clients also
+// renew and release a shared lock by rewriting its key, so a value no larger than the previous one
+// is never rejected. If the writer has no room, the value stays charged to the previous identity.
+// kept marks those Writes, and is nil if there are none.
 func (s *State) checkWriteQuotas(c *Command) (kept []bool, refusal Result) {
 	keys, added := map[string]writtenKey(nil), map[string]addedKeys(nil) // by name; by identity
 	if len(c.Writes) > 1 {
@@ -48,7 +47,7 @@ func (s *State) checkWriteQuotas(c *Command) (kept []bool, refusal Result) {
 		if w.Kind == WritePut {
 			after = writtenKey{keys: 1, identity: cmp.Or(w.Identity, c.Identity), value: w.Value}
 			if before.keys == 1 && !before.isLock && before.value == after.value {
-				continue // only its end changes
+				continue // only its expiry changes
 			}
 			sum := added[after.identity].plus(&after, 1)
 			if before.identity == after.identity {
@@ -76,7 +75,7 @@ func (s *State) checkWriteQuotas(c *Command) (kept []bool, refusal Result) {
 	return kept, Result{}
 }
 
-// keyBefore is the key that the first Write of a name changes.
+// keyBefore returns a key's state before the command's first Write to it.
 func (s *State) keyBefore(w *Write) writtenKey {
 	if w.Token == 0 && !w.Chained {
 		return writtenKey{}

@@ -5,11 +5,11 @@ import (
 	"strconv"
 )
 
-// pairOverhead is what a pair takes in an answer besides its key and value.
+// pairOverhead is a pair's size in a response, apart from its key and value.
 const pairOverhead = 40
 
-// check tells whether the transaction can be run, and otherwise what is in its way. It finds the keys that
-// enter a queue.
+// check returns a rejection if the transaction cannot run. It also collects the keys that will join
+// a queue.
 func (x *execution) check() Response {
 	for i := range x.ops {
 		if code, name := x.checkOp(&x.ops[i]); code != OK {
@@ -26,8 +26,9 @@ func (x *execution) check() Response {
 	return x.checkSizes()
 }
 
-// isObstructed tells whether an operation puts a place in a queue where there is an ordinary key. Its client would not
-// notice that it has no place: also if the key exists already, it only looks whether that is the first in the queue.
+// isObstructed reports whether an operation puts a queue key where a plain key exists. The client
+// would not notice that it is not queued: even if the key already exists, it only checks whether
+// the key is first.
 func (x *execution) isObstructed(o *Op) bool {
 	if o.Kind != Put || o.Lease == 0 {
 		return false
@@ -44,13 +45,13 @@ func (x *execution) isObstructed(o *Op) bool {
 	return lockable || refusal != OK
 }
 
-// visitsTooMany tells whether the transaction would visit more keys and events than VisitsMax.
+// visitsTooMany reports whether the transaction would visit more than VisitsMax keys and events.
 func (x *execution) visitsTooMany() bool {
 	t, left := x.txn, VisitsMax
 	if x.visitsAtMost() <= left && !t.comparesValues() {
 		return false
 	}
-	count := func(i Interval, compared int) { // so many bytes of each value
+	count := func(i Interval, compared int) { // compared is in bytes per value
 		x.walk(i, func(p *Pair) bool {
 			more := min(len(p.Value), compared) / comparedStep
 			x.probes.steps += more
@@ -79,14 +80,15 @@ func (x *execution) visitsTooMany() bool {
 	return left < 0
 }
 
-// readsQueue reports whether an operation only reads the first key of a queue, as it is now or as the
-// transaction puts it.
+// readsQueue reports whether an operation reads only the first key of a queue, in a transaction
+// that deletes nothing.
 func (x *execution) readsQueue(o *Op) bool {
 	deletes := func(o Op) bool { return o.Kind == Delete }
 	return o.Kind == Get && readsQueue(o.Interval, &o.Range) && !slices.ContainsFunc(x.txn.Then, deletes) && !slices.ContainsFunc(x.txn.Else, deletes)
 }
 
-// visitsAtMost is how many keys and events the transaction would visit if each interval had all keys.
+// visitsAtMost returns how many keys and events the transaction would visit if every interval
+// covered all keys.
 func (x *execution) visitsAtMost() (visits int) {
 	count := func(i *Interval, at Revision) {
 		if visits++; i.End != "" {
@@ -107,7 +109,7 @@ func (x *execution) visitsAtMost() (visits int) {
 	return visits
 }
 
-// comparesValues reports whether the transaction may compare large values of many keys.
+// comparesValues reports whether the transaction might compare large values of many keys.
 func (t *Txn) comparesValues() bool {
 	sorts := func(o Op) bool { return o.Range.Sort == FieldValue && o.End != "" }
 	return slices.ContainsFunc(t.If, func(c Compare) bool { return len(c.Value) >= comparedStep && c.End != "" }) ||
@@ -174,7 +176,7 @@ func (x *execution) checkPut(o *Op) (Code, string) {
 	case !lockable:
 		return OK, ""
 	}
-	// Two keys of one revision would both be the first in the queue.
+	// Two keys created at the same revision would both be first in the queue.
 	if slices.ContainsFunc(x.enters, func(e entry) bool { return e.name == name }) {
 		return Duplicate, name
 	}
@@ -182,9 +184,9 @@ func (x *execution) checkPut(o *Op) (Code, string) {
 	return OK, ""
 }
 
-// checkSizes checks the limits of a transaction that changes something.
+// checkSizes checks the size limits of a transaction that writes.
 func (x *execution) checkSizes() Response {
-	attached, answer, writes := 0, 0, false
+	attached, response, writes := 0, 0, false
 	for i := range x.ops {
 		o := &x.ops[i]
 		switch {
@@ -199,19 +201,19 @@ func (x *execution) checkSizes() Response {
 		case o.Kind == Delete:
 			writes = true
 		}
-		answer += x.answerMax(o)
+		response += x.responseMax(o)
 	}
 	if excess, ok := x.checkQuotas(); !ok {
 		return Response{Code: Full, Name: excess.String()}
 	}
-	if writes && answer > ResponseSizeMax && x.answerSize() > ResponseSizeMax {
+	if writes && response > ResponseSizeMax && x.responseSize() > ResponseSizeMax {
 		return Response{Code: TooLarge}
 	}
 	return Response{}
 }
 
-// answerMax is more than an operation can answer, whatever is there.
-func (x *execution) answerMax(o *Op) int {
+// responseMax returns an upper bound on an operation's response size, whatever the state.
+func (x *execution) responseMax(o *Op) int {
 	switch {
 	case o.Kind != Get && !o.WithPrevious, o.Kind == Get && o.Range.CountOnly:
 		return 0
@@ -222,11 +224,11 @@ func (x *execution) answerMax(o *Op) int {
 	}
 }
 
-// answerSize is the size of what all operations answer, or somewhat more.
-func (x *execution) answerSize() (size int) {
+// responseSize returns a tight upper bound on the size of all operations' responses.
+func (x *execution) responseSize() (size int) {
 	for i := range x.ops {
 		o := &x.ops[i]
-		if x.answerMax(o) == 0 {
+		if x.responseMax(o) == 0 {
 			continue
 		}
 		largest, all := 0, 0
@@ -241,7 +243,7 @@ func (x *execution) answerSize() (size int) {
 				return true
 			})
 		}
-		for k := range x.ops { // it may read what was written before it
+		for k := range x.ops { // it can read an earlier put of this transaction
 			if put := &x.ops[k]; put.Kind == Put && o.Has(put.Key) {
 				add(len(put.Key) + len(put.Value))
 			}

@@ -2,7 +2,7 @@ package keyspace
 
 import "cmp"
 
-// Holds tells whether a comparison is true.
+// Holds reports whether a comparison is true.
 func (d *data) Holds(c *Compare) bool {
 	any, all := false, true
 	d.walk(c.Interval, func(p *Pair) bool {

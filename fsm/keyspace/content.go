@@ -5,12 +5,11 @@ import (
 	"strings"
 )
 
-// A snapshot of the keyspace is its pairs, its leases and its history, in the order of their keys, and a
-// Header.
+// A keyspace snapshot is a Header followed by the pairs, leases and history, each in key order.
 
-// A Header has what is not in a list.
+// A Header holds the keyspace's scalar fields.
 type Header struct {
-	Dropped Revision // of the last event that was dropped from the history
+	Dropped Revision // of the last event dropped from the history
 	Resumed int64    // machine time of the last election
 }
 
@@ -20,9 +19,9 @@ func (d *data) Pairs(visit func(*Pair) bool) { d.pairs.Ascend(visit) }
 // AllLeases visits all leases until visit returns false.
 func (v *View) AllLeases(visit func(*Lease) bool) { v.leases.Ascend(visit) }
 
-// Load adds a header, a pair, a lease or an event of a snapshot to the state. It returns false if the record
-// is invalid, or contradicts earlier ones. The header comes first, and events refer to the pairs before them. At the
-// end, Check finds what is wrong with the whole.
+// Load adds a snapshot's header, pair, lease or event to the state. It returns false if the record
+// is invalid or contradicts earlier ones. The header must come first, and pairs before events. Call
+// Check after the last record.
 func (s *State) Load(record any) bool {
 	switch r := record.(type) {
 	case Header:
@@ -64,8 +63,8 @@ func (e *Event) isValid() bool {
 		(before == nil || before.isValid() && before.Modified <= e.Revision && (p == nil || p.Key == before.Key))
 }
 
-// Check returns an error if the keyspace contradicts itself. latest is the present revision. It walks everything: for tests and
-// after Load.
+// Check returns an error if the keyspace is inconsistent. latest is the current revision. It walks
+// the whole state, and is meant for tests and for use after Load.
 func (s *State) Check(latest Revision) error {
 	attached, events := 0, 0
 	for p := range s.pairs.Ascend {
@@ -73,7 +72,7 @@ func (s *State) Check(latest Revision) error {
 			attached++
 		}
 		if p.Modified > latest || p.Lease != 0 && (s.lease(p.Lease) == nil || !s.attached.Has(p)) {
-			return fmt.Errorf("key %q is of a later revision, or of no lease", p.Key)
+			return fmt.Errorf("key %q has a future revision or an unknown lease", p.Key)
 		}
 	}
 	for e := range s.events.Ascend {
@@ -90,10 +89,10 @@ func (s *State) Check(latest Revision) error {
 	return s.checkCreations()
 }
 
-// Shared returns the pair of the state that is equal to p, or p, so that it is not in memory twice.
+// Shared returns the state's own pair if it equals p, and otherwise p, to avoid storing it twice.
 func (s *State) Shared(p *Pair) *Pair {
 	if now := s.get(p.Key); now != nil {
-		if p.Owner = now.Owner; *now == *p { // an event does not say whose it is
+		if p.Owner = now.Owner; *now == *p { // events do not record the owner
 			return now
 		}
 	}

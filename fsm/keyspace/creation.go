@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// A client that waits for a lock asks for the first key of its queue, or for the last one that was created
-// before its own. With thousands of waiters, these reads must not visit the whole queue. So all keys are also
-// in the order of their creation, by folder: the part of a key up to its last slash.
+// A waiting client asks for the first key in its queue, or for the last one created before its own.
+// With thousands of waiters, these reads must not scan the queue. All keys are therefore also
+// indexed by creation revision within their folder, the part of the key up to its last slash.
 
-// A creation is a key in this order. The first creation of a folder with more than folderWalkMax keys is its
-// head: that has no key, but the number of keys that follow.
+// A creation is an entry in that index. A folder with more than folderWalkMax keys starts with a
+// head entry, which holds the folder's key count instead of a key.
 type creation struct {
 	key    string // the folder itself if keys > 0
 	folder int32  // length of the folder in key
@@ -19,7 +19,7 @@ type creation struct {
 	at     Revision // 0 if keys > 0
 }
 
-// folderWalkMax: a folder with more keys is searched, not walked.
+// folderWalkMax is the most keys for which a folder is scanned rather than searched.
 const folderWalkMax = 16
 
 func (c creation) before(b creation) bool {
@@ -29,9 +29,9 @@ func (c creation) before(b creation) bool {
 	return c.at < b.at || c.at == b.at && c.key < b.key
 }
 
-func (c creation) isBeside(b creation) bool { return c.key[:c.folder] == b.key[:b.folder] }
+func (c creation) sameFolder(b creation) bool { return c.key[:c.folder] == b.key[:b.folder] }
 
-// noteCreation adds a key to the order (1), or removes it (-1).
+// noteCreation adds a key to the index (change is 1) or removes it (-1).
 func (s *State) noteCreation(p *Pair, change int32) {
 	c := creation{key: p.Key, folder: int32(strings.LastIndexByte(p.Key, '/') + 1), at: p.Created}
 	if change > 0 {
@@ -41,7 +41,7 @@ func (s *State) noteCreation(p *Pair, change int32) {
 	}
 	keys, head := int32(0), creation{}
 	s.created.AscendGreaterOrEqual(creation{key: p.Key[:c.folder], folder: c.folder}, func(b creation) bool {
-		if !b.isBeside(c) {
+		if !b.sameFolder(c) {
 			return false
 		}
 		if b.keys > 0 {
@@ -53,7 +53,7 @@ func (s *State) noteCreation(p *Pair, change int32) {
 	})
 	switch {
 	case keys > folderWalkMax:
-		if head.keys == 0 { // a part of p.Key would keep the rest of it in memory
+		if head.keys == 0 { // a substring would pin all of p.Key
 			head = creation{key: strings.Clone(p.Key[:c.folder]), folder: c.folder}
 		}
 		head.keys = keys
@@ -63,12 +63,12 @@ func (s *State) noteCreation(p *Pair, change int32) {
 	}
 }
 
-// checkCreations returns an error if the order lacks a key, or a head is wrong.
+// checkCreations returns an error if the index lacks a key or has a wrong count.
 func (d *data) checkCreations() error {
 	all, folder, head := 0, int32(0), creation{}
 	wrong := func() bool { return head.keys != folder && (head.keys > 0 || folder > folderWalkMax) }
 	for c := range d.created.Ascend {
-		if !c.isBeside(head) {
+		if !c.sameFolder(head) {
 			if wrong() {
 				break
 			}
@@ -89,21 +89,22 @@ func (d *data) checkCreations() error {
 type queueRead struct {
 	*data
 	*Range
-	left int // visits until it gives up
+	left int // remaining visits
 
 	first   creation
 	matches int
 	count   int64 // all keys of the queue
 }
 
-// readsQueue reports whether a Get only wants the first or last created key of a folder and all folders in it.
+// readsQueue reports whether a Get asks only for the first or last created key under a folder,
+// including its subfolders.
 func readsQueue(i Interval, r *Range) bool {
 	n := len(i.Key) - 1
 	return r.Limit == 1 && r.Sort == FieldCreated && r.Revision <= 0 && !r.CountOnly && r.ModifiedMin <= 0 && r.ModifiedMax == 0 &&
 		n >= 0 && i.Key[n] == '/' && len(i.End) == n+1 && i.End[:n] == i.Key[:n] && i.End[n] == '/'+1
 }
 
-// readQueue visits at most a number of keys; then left is negative.
+// readQueue visits at most visits keys. If it runs out, left is negative.
 func (d *data) readQueue(i Interval, r *Range, visits int) *queueRead {
 	q := &queueRead{data: d, Range: r, left: visits}
 	for from := (creation{key: i.Key, folder: int32(len(i.Key))}); from.key != ""; {
@@ -127,12 +128,12 @@ func (d *data) readQueue(i Interval, r *Range, visits int) *queueRead {
 	return q
 }
 
-// search visits the two keys of a folder that come first, so that it is known whether there are more. It
-// returns false if the read must end.
+// search visits a folder's first two keys in the requested order; the second shows whether there
+// are more. It returns false if the read must stop.
 func (q *queueRead) search(folder creation) bool {
 	visited, best, more := 0, Revision(0), true
 	visit := func(c creation) bool {
-		if !c.isBeside(folder) || c.keys > 0 || visited >= 2 && c.at != best {
+		if !c.sameFolder(folder) || c.keys > 0 || visited >= 2 && c.at != best {
 			return false
 		}
 		if visited++; visited == 1 {
@@ -153,7 +154,7 @@ func (q *queueRead) search(folder creation) bool {
 	return more
 }
 
-// visit returns false if the read must end.
+// visit returns false if the read must stop.
 func (q *queueRead) visit(c creation) bool {
 	if q.left--; q.left < 0 || q.probes != nil && !q.probes.step() {
 		return false
@@ -171,7 +172,7 @@ func (q *queueRead) visit(c creation) bool {
 	return true
 }
 
-// result is the answer to a Get at a revision.
+// result returns the response to the Get, at a revision.
 func (q *queueRead) result(at Revision) Result {
 	r := Result{Kind: Get, Revision: at, Count: q.count, More: q.matches > 1}
 	if q.matches > 0 {

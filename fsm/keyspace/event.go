@@ -2,19 +2,19 @@ package keyspace
 
 import "errors"
 
-// ErrCompacted: the history does not reach back to the requested revision. Read the keyspace, and follow
-// from there.
+// ErrCompacted means that the history no longer reaches the requested revision. Read the keyspace
+// again, and watch from there.
 var ErrCompacted = errors.New("keyspace: these changes are not kept any more")
 
-// An Event is a change of one key. It does not change itself.
+// An Event is a change to one key. It is immutable.
 type Event struct {
 	Revision Revision
 	Order    int   // among the events of one revision, from 0
 	Pair     *Pair // nil if the key was deleted
-	Before   *Pair // nil if the key was made
+	Before   *Pair // nil if the key was created
 }
 
-// Key is the key that has changed.
+// Key returns the key that changed.
 func (e *Event) Key() string {
 	if e.Pair != nil {
 		return e.Pair.Key
@@ -22,7 +22,7 @@ func (e *Event) Key() string {
 	return e.Before.Key
 }
 
-// eventSize is what an event needs besides its pair.
+// eventSize is an event's size apart from its pair.
 const eventSize = 64
 
 func (e *Event) size() int {
@@ -47,20 +47,20 @@ func (s *State) note(e *Event) {
 	}
 }
 
-// Forget notes that changes until a revision are not known here.
+// Forget marks the history up to a revision as unavailable.
 func (s *State) Forget(until Revision) { s.Dropped = until }
 
-// Changes returns the events since the last call of Reset, in order.
+// Changes returns the events since the last Reset, in order.
 func (s *State) Changes() []*Event { return s.changes }
 
-// Reset forgets the changes, and the steps of reads since the last request, which other nodes have not made.
-// It does not affect the state.
+// Reset clears the changes, and the steps of local reads since the last request, which other nodes
+// have not taken. It does not affect the state.
 func (s *State) Reset() { s.changes, s.probes.steps = s.changes[:0], 0 }
 
-// First is the first revision from which the history is complete.
+// First returns the first revision from which the history is complete.
 func (d *data) First() Revision { return d.Dropped + 1 }
 
-// Events calls visit for each event from a revision on, in order, until it returns false.
+// Events calls visit for each event at or after a revision, in order, until visit returns false.
 func (d *data) Events(from Revision, visit func(*Event) bool) {
 	d.events.AscendGreaterOrEqual(&Event{Revision: from}, func(e *Event) bool { return visit(e) })
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Has tells whether a key is in the interval.
+// Has reports whether a key is in the interval.
 func (i Interval) Has(key string) bool {
 	switch i.End {
 	case "":
@@ -18,10 +18,10 @@ func (i Interval) Has(key string) bool {
 	}
 }
 
-// ToTheEnd is the End of an Interval that has all keys from Key on.
+// ToTheEnd is the End of an Interval that covers all keys from Key on.
 const ToTheEnd = "\x00"
 
-// walk visits the pairs of an interval in the order of their keys, until visit returns false.
+// walk visits an interval's pairs in key order, until visit returns false.
 func (d *data) walk(i Interval, visit func(*Pair) bool) {
 	p := d.own()
 	switch i.End {
@@ -40,15 +40,15 @@ func (d *data) walk(i Interval, visit func(*Pair) bool) {
 	}
 }
 
-// step counts a key or an event that is visited. It returns false if the visits shall end.
+// step counts a visit to a key or an event. It returns false if the walk must stop.
 func (p *probes) step() bool {
 	p.steps++
 	return p.pause == nil || p.steps%pauseSteps != 0 || p.pause()
 }
 
-// walkAt is walk as of an earlier revision, which the history must reach.
+// walkAt is like walk at an earlier revision, which must still be in the history.
 func (d *data) walkAt(i Interval, at Revision, visit func(*Pair) bool) {
-	then := map[string]*Pair{} // the value of each key that has changed since; nil if it did not exist
+	then := map[string]*Pair{} // the old value of each key changed since; nil if it did not exist
 	p := d.own()
 	d.events.DescendGreaterThan(&Event{Revision: at + 1, Order: -1}, func(e *Event) bool {
 		if i.Has(e.Key()) {
@@ -72,7 +72,7 @@ func (d *data) walkAt(i Interval, at Revision, visit func(*Pair) bool) {
 			all = append(all, p)
 		}
 	}
-	slices.SortFunc(all, func(a, b *Pair) int { return cmp.Compare(a.Key, b.Key) }) // the map's order does not matter
+	slices.SortFunc(all, func(a, b *Pair) int { return cmp.Compare(a.Key, b.Key) }) // removes the map's order
 	for _, p := range all {
 		if !visit(p) {
 			return
@@ -80,7 +80,7 @@ func (d *data) walkAt(i Interval, at Revision, visit func(*Pair) bool) {
 	}
 }
 
-// Get answers a Get outside of a transaction. latest is the present revision.
+// Get runs a Get outside a transaction. latest is the current revision.
 func (d *data) Get(i Interval, r *Range, latest Revision) (Result, Code) {
 	if readsQueue(i, r) {
 		return d.readQueue(i, r, math.MaxInt).result(latest), OK
@@ -94,7 +94,7 @@ func (d *data) Get(i Interval, r *Range, latest Revision) (Result, Code) {
 		walk = func(i Interval, visit func(*Pair) bool) { d.walkAt(i, r.Revision, visit) }
 	}
 	var first *Pair
-	var found []*Pair // unless one is enough, as the first or last of a queue
+	var found []*Pair // unused if one pair is enough
 	one := r.Limit == 1 || i.End == ""
 	walk(i, func(p *Pair) bool {
 		result.Count++
@@ -130,7 +130,7 @@ func (d *data) Get(i Interval, r *Range, latest Revision) (Result, Code) {
 	return result, OK
 }
 
-// reaches tells whether a past state can still be read.
+// reaches returns OK if a past revision can still be read.
 func (d *data) reaches(at, latest Revision) Code {
 	switch {
 	case at > latest:
@@ -142,13 +142,13 @@ func (d *data) reaches(at, latest Revision) Code {
 	}
 }
 
-// has tells whether a pair is within the bounds of revisions.
+// has reports whether a pair is within the revision bounds.
 func (r *Range) has(p *Pair) bool {
 	return p.Modified >= r.ModifiedMin && (r.ModifiedMax == 0 || p.Modified <= r.ModifiedMax) &&
 		p.Created >= r.CreatedMin && (r.CreatedMax == 0 || p.Created <= r.CreatedMax)
 }
 
-// compare orders pairs as r wants them; 0 leaves them in the order of their keys.
+// compare orders pairs as r requests. Ties stay in key order.
 func (r *Range) compare(a, b *Pair) int {
 	if r.Order == Descending {
 		a, b = b, a

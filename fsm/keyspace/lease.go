@@ -6,23 +6,23 @@ import (
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
-// A Lease ends after its TTL unless it is renewed, and its keys with it. It does not change: a renewal
-// replaces it.
+// A Lease expires after its TTL unless it is renewed, and its keys are deleted with it. It is
+// immutable: a renewal replaces it.
 type Lease struct {
 	ID      LeaseID
 	TTL     int64 // seconds
 	End     int64 // machine time
 	Creator Identity
-	Owner   *quota.Identity // for its quota
-	Noted   int64           // the time in State.due, which is not later
+	Owner   *quota.Identity // charged for it
+	Noted   int64           // its time in State.due, which is never late
 }
 
-// leaseMark makes the ids that the keyspace chooses as long as etcd's. A key whose last part is the id of its lease is a place in a
-// queue. With a short id, that could be the name of a lock that is a single key: orders/17.
+// leaseMark makes generated lease IDs as long as etcd's. A key that ends with its lease's ID joins
+// a queue, and a short ID could match the name of a single-key lock such as orders/17.
 const leaseMark = 0x6a << 56
 
-// A deadline is a time at which a lease may have to end. It is not moved when the lease is renewed, but
-// when it is due.
+// A deadline is a time at which a lease might expire. It is moved when it is due, not on each
+// renewal.
 type deadline struct {
 	at int64
 	id LeaseID
@@ -30,7 +30,7 @@ type deadline struct {
 
 func (d deadline) before(e deadline) bool { return d.at < e.at || d.at == e.at && d.id < e.id }
 
-// after is the time at which a lease ends that is renewed now.
+// after returns the expiry of a lease that is renewed now.
 func after(now, ttl int64) int64 {
 	if span := ttl*1e9 + LeaseGrace; span < math.MaxInt64-now {
 		return now + span
@@ -38,10 +38,10 @@ func after(now, ttl int64) int64 {
 	return math.MaxInt64
 }
 
-// ends is when a lease ends: not before it had its full TTL after the last election.
+// ends returns a lease's expiry, which is at least its full TTL after the last election.
 func (d *data) ends(l *Lease) int64 { return max(l.End, after(d.Resumed, l.TTL)) }
 
-// LongestLease is the greatest TTL of all leases, in nanoseconds.
+// LongestLease returns the longest lease TTL, including the grace, in nanoseconds.
 func (s *State) LongestLease() (longest int64) {
 	for l := range s.leases.Ascend {
 		longest = max(longest, l.TTL*1e9+LeaseGrace)
@@ -49,8 +49,7 @@ func (s *State) LongestLease() (longest int64) {
 	return longest
 }
 
-// Resume gives all leases their full TTL again. There is a new leader: in the time before, nobody could
-// renew them.
+// Resume restores every lease's full TTL after an election, during which clients could not renew.
 func (s *State) Resume(now int64) {
 	if s.leases.Len() > 0 {
 		s.Resumed = now
@@ -64,8 +63,8 @@ func (d *data) lease(id LeaseID) *Lease {
 	return l
 }
 
-// leaseOf returns a lease if an identity may use it: renew and end it, and attach keys to it. For others there is no such
-// lease. Its id is no secret, since it is in keys.
+// leaseOf returns a lease if the identity may renew it, revoke it and attach keys to it. For other
+// identities it does not exist. Its ID is not a secret, since it appears in keys.
 func (d *data) leaseOf(by Identity, id LeaseID) *Lease {
 	l := d.lease(id)
 	if l == nil || by != 0 && l.Creator != by {
@@ -107,7 +106,7 @@ func (s *State) renew(all []Renewal, now int64) Response {
 	for i, one := range all {
 		r.Leases[i].ID = one.Lease
 		if l := s.leaseOf(one.By, one.Lease); l != nil {
-			if end := after(now, l.TTL); end != l.End { // it may be renewed already: see fsm.State.renewLeases
+			if end := after(now, l.TTL); end != l.End { // it might already be renewed: see fsm.State.renewLeases
 				later := *l
 				//fault:keepalive-ignored skip
 				later.End = end
@@ -119,8 +118,8 @@ func (s *State) renew(all []Renewal, now int64) Response {
 	return r
 }
 
-// look tells how long a lease lives, without the grace.
-func (d *data) look(id LeaseID, now int64) LeaseView {
+// timeToLive returns a lease's remaining TTL, without the grace.
+func (d *data) timeToLive(id LeaseID, now int64) LeaseView {
 	l := d.lease(id)
 	if l == nil {
 		return LeaseView{ID: id}
@@ -148,7 +147,7 @@ func (s *State) revoke(by Identity, id LeaseID, locks Locks) Response {
 	for _, p := range keys {
 		s.remove(p, at)
 	}
-	for _, p := range keys { // what the lock machine does to its own keys has later revisions
+	for _, p := range keys { // placeholder changes must get later revisions
 		leave(p, locks)
 	}
 	return Response{Revision: at}
@@ -161,7 +160,8 @@ func (d *data) walkLease(id LeaseID, visit func(*Pair) bool) {
 	d.attached.AscendGreaterOrEqual(from, func(p *Pair) bool { return p.Lease == id && visit(p) })
 }
 
-// NextEnd is when the first lease ends, or earlier if it was renewed: see CorrectEnd. It is never if there is none.
+// NextEnd returns when the first lease expires, or an earlier time if it was renewed (see
+// CorrectEnd). It returns math.MaxInt64 if there are no leases.
 func (s *State) NextEnd() int64 {
 	if first, any := s.due.Min(); any {
 		return first.at
@@ -169,7 +169,8 @@ func (s *State) NextEnd() int64 {
 	return math.MaxInt64
 }
 
-// CorrectEnd corrects NextEnd if that is the end of a lease before it was renewed. It returns false if not.
+// CorrectEnd reschedules the first deadline if its lease has since been renewed, and reports
+// whether it did.
 func (s *State) CorrectEnd() bool {
 	first, any := s.due.Min()
 	if !any {
@@ -188,7 +189,7 @@ func (s *State) CorrectEnd() bool {
 	return true
 }
 
-// Expire ends the first lease if it is due. It tells whether it was.
+// Expire revokes the first lease if it is due, and reports whether it was.
 func (s *State) Expire(now int64, locks Locks) bool {
 	for s.CorrectEnd() {
 	}

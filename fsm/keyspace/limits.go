@@ -2,79 +2,88 @@ package keyspace
 
 import "github.com/lockd-io/lockd/fsm/quota"
 
-// The limits of the keyspace. A request that would exceed one is refused, names it, and changes nothing.
+// Limits of the keyspace. A request that would exceed one changes nothing, and its response names
+// the limit.
 const (
-	// KeySizeMax: a lock's name, and an id.
+	// KeySizeMax fits a lock name and a lease ID.
 	KeySizeMax = 1 << 10
-	// ValueSizeMax: what a leader tells of itself.
+	// ValueSizeMax fits what an election's leader publishes about itself.
 	ValueSizeMax = 16 << 10
-	// LeasePairsMax: keys of one lease, which all end in one entry.
+	// LeasePairsMax bounds the keys of one lease, which are all deleted in one entry.
 	LeasePairsMax = 1 << 12
-	// RenewalsMax: leases of one renewal.
+	// RenewalsMax bounds the leases in one renewal.
 	RenewalsMax = 1 << 12
-	// OpsMax: comparisons, and operations of each branch of a transaction.
+	// OpsMax bounds a transaction's comparisons, and the operations in each branch.
 	OpsMax = 128
-	// DeletesMax: keys that one transaction deletes. Others wait meanwhile, for some ten milliseconds at most.
+	// DeletesMax bounds the keys that one transaction deletes, so that it blocks other clients for
+	// tens of milliseconds at most.
 	DeletesMax = 1 << 12
-	// ShownMax: holders and waiters that get a key in one transaction because it is the first to ask for their queue.
+	// ShownMax bounds the placeholders that one transaction creates by being the first to read a
+	// queue.
 	ShownMax = 1 << 12
-	// RequestSizeMax: size of the keys and values of one request. Entries of the log have less than twice as much.
+	// RequestSizeMax bounds the keys and values in one request. A log entry holds less than twice
+	// as much.
 	RequestSizeMax = 128 << 10
-	// ResponseSizeMax: size of the keys and values in one answer, which is kept until it is acknowledged.
+	// ResponseSizeMax bounds the keys and values in one response, which is kept until it is
+	// acknowledged.
 	ResponseSizeMax = 64 << 10
-	// ReadSizeMax: size of the keys and values in the answer of one View.Read. It is enough to read everything.
+	// ReadSizeMax bounds the keys and values in one View.Read response. It is enough to read
+	// everything.
 	ReadSizeMax = quota.PairBytesMax + quota.PairsMax*pairOverhead
-	// VisitsMax: keys and events that a transaction in the log may visit. All clients wait for it.
+	// VisitsMax bounds the keys and events that a logged transaction visits while every client
+	// waits.
 	VisitsMax = 1<<16 + 1<<10
-	// comparedStep: comparing so many bytes of a value takes as long as visiting a key.
+	// comparedStep is how many bytes of a value can be compared in the time of one visit.
 	comparedStep = 512
-	// EventsMax and EventBytesMax: the history, which clients need after they have lost a connection.
+	// EventsMax and EventBytesMax bound the history, which clients need after reconnecting.
 	EventsMax     = 1 << 16
 	EventBytesMax = 16 << 20
 
-	// TTLMin is etcd's with its standard settings.
+	// TTLMin is etcd's minimum with its default settings, in seconds.
 	TTLMin = 2
-	// TTLMax is etcd's, in seconds.
+	// TTLMax is etcd's maximum, in seconds.
 	TTLMax = 9_000_000_000
-	// LeaseGrace is how much longer than its TTL a lease lives, in nanoseconds.
+	// LeaseGrace is how long a lease outlives its TTL, in nanoseconds.
 	LeaseGrace = 500_000_000
 )
 
-// A Code says why a request was refused.
+// A Code says why a request was rejected.
 type Code uint8
 
-// The refusals.
+// The response codes.
 const (
 	OK Code = iota
-	// LeaseNotFound: there is no such lease (any more).
+	// LeaseNotFound: the lease has expired or never existed.
 	LeaseNotFound
-	// LeaseExists: another lease has this id.
+	// LeaseExists: another lease has this ID.
 	LeaseExists
-	// KeyNotFound: a put that keeps the value or the lease needs a key that exists.
+	// KeyNotFound: a put that keeps the value or the lease needs an existing key.
 	KeyNotFound
 	// FutureRevision: the requested revision has not been reached.
 	FutureRevision
-	// Compacted: the history does not reach back to the requested revision.
+	// Compacted: the history no longer reaches the requested revision.
 	Compacted
-	// ReadOnly: Response.Name is a key that stands for a holder or a waiter of another kind.
+	// ReadOnly: Response.Name is a placeholder.
 	ReadOnly
-	// Semaphore: Response.Name is a semaphore, which clients of etcd cannot use.
+	// Semaphore: Response.Name is a semaphore, which etcd clients cannot use.
 	Semaphore
-	// Guarded: Response.Name is also locked in another lock service, and only sessions can have it.
+	// Guarded: Response.Name is also locked in an external service, and only sessions can hold it.
 	Guarded
-	// TooLarge: the answer would be larger than ResponseSizeMax, or take more than VisitsMax.
+	// TooLarge: the response would exceed ResponseSizeMax, or the request VisitsMax.
 	TooLarge
 	// Full: Response.Name is a limit that would be exceeded.
 	Full
 	// Duplicate: Response.Name is a key that the transaction would put twice, or put and delete; or a lock that
 	// it would acquire twice.
 	Duplicate
-	// Ordinary: Response.Name is a key that was made without its lease, and is where a place in a queue would be.
+	// Ordinary: Response.Name is a plain key, created without its lease, where a queue key would
+	// go.
 	Ordinary
-	// Barred: Response.Name is a lock that the sender may not change, and the request would.
+	// Barred: Response.Name is a lock that the request would change, and the sender has no right
+	// to.
 	Barred
 	codeEnd
 )
 
-// Valid tells whether c is a known code.
+// Valid reports whether c is a known code.
 func (c Code) Valid() bool { return c < codeEnd }

@@ -5,14 +5,14 @@ import (
 	"strings"
 )
 
-// An entry is a new key that enters the queue of a lock.
+// An entry is a new key that joins a lock's queue.
 type entry struct {
 	name, key string
 	use       Use
 }
 
-// show has the state machine create the placeholders that the transaction may read, or that its new keys will
-// wait behind. It returns the name of a lock if there would be more than ShownMax.
+// show creates the placeholders that the transaction might read, or that its new keys will wait
+// behind. It returns a lock's name if that would take more than ShownMax.
 func (x *execution) show() (tooMany string) {
 	left := ShownMax
 	show := func(name string) {
@@ -41,24 +41,24 @@ func (x *execution) show() (tooMany string) {
 	return tooMany
 }
 
-// queue is the name of the lock in whose queue a range is; "" if there is none. That of NAME has the keys
-// below NAME/. A single key is none: no client knows the key of a placeholder before it was created, and any
-// other key there may have nothing to do with the lock.
+// queue returns the name of the lock whose queue, the keys under NAME/, contains the range, or "".
+// A single key never counts: no client knows a placeholder's key before it exists, and any other
+// key there might be unrelated to the lock.
 func (i *Interval) queue() string {
 	slash := strings.LastIndexByte(i.Key, '/')
 	if slash <= 0 || i.End == "" {
 		return ""
 	}
-	// '0' comes after '/', so "NAME0" is the end of all keys below NAME/.
+	// '0' follows '/', so "NAME0" is the end of the keys under NAME/.
 	if name := i.Key[:slash]; strings.HasPrefix(i.End, name) && i.End[slash:] <= "0" {
 		return name
 	}
 	return ""
 }
 
-// isConditional tells whether an operation puts a key with a lease in a transaction that asks about this key. So clients
-// acquire a lock that is a single key. It does not matter how they ask whether the key exists: there are many ways, and
-// after some of them they put it if the comparison does not hold.
+// isConditional reports whether an operation puts a leased key in a transaction that compares that
+// key, which is how clients acquire a single-key lock. Any comparison counts: clients test for
+// existence in many ways, and some put the key in the Else branch.
 func (x *execution) isConditional(o *Op) bool {
 	if o.Kind != Put || o.Lease == 0 {
 		return false
@@ -71,7 +71,7 @@ func (x *execution) isConditional(o *Op) bool {
 	return false
 }
 
-// use tells what a new key is to the lock machine, and the name of its lock.
+// use returns a new key's role, and the name of its lock.
 func (x *execution) use(o *Op) (Use, string) {
 	if o.Lease == 0 {
 		return Plain, ""
@@ -89,7 +89,7 @@ func (x *execution) use(o *Op) (Use, string) {
 	return Plain, ""
 }
 
-// Lock is the name of the lock that a key holds or waits for; "" if it is no place.
+// Lock returns the name of the lock that a key holds or waits for, or "" if it is not a lock key.
 func (p *Pair) Lock() string {
 	switch p.Use {
 	case Queued:

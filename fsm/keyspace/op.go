@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// runAll does all operations. Reads of the past come first: changes may drop it from the history.
+// runAll runs all operations. Historical reads come first, because writes can trim the history.
 func (x *execution) runAll() []Result {
 	all := make([]Result, len(x.ops))
 	past := func(o *Op) bool { return o.Kind == Get && o.Range.Revision > 0 }
@@ -24,7 +24,7 @@ func (x *execution) runAll() []Result {
 	return all
 }
 
-// run does one operation, which check has admitted.
+// run runs one operation that check has accepted.
 func (x *execution) run(o *Op) Result {
 	switch o.Kind {
 	case Put:
@@ -37,7 +37,7 @@ func (x *execution) run(o *Op) Result {
 	}
 }
 
-// latest is the revision that the transaction sees: its own once it has changed something.
+// latest returns the revision that the transaction sees, which is its own once it has written.
 func (x *execution) latest() Revision {
 	if x.at != 0 {
 		return x.at
@@ -45,7 +45,7 @@ func (x *execution) latest() Revision {
 	return x.locks.Latest()
 }
 
-// change is the revision of the transaction's changes.
+// change returns the revision of the transaction's writes.
 func (x *execution) change() Revision {
 	if x.at == 0 {
 		x.at = x.locks.Next()
@@ -75,7 +75,7 @@ func (x *execution) put(o *Op) Result {
 	}
 	p.Key = strings.Clone(o.Key)
 	if i := slices.IndexFunc(x.enters, func(e entry) bool { return e.key == o.Key }); i >= 0 {
-		x.enters[i].key, p.Use = p.Key, x.enters[i].use // the lock machine keeps the same string
+		x.enters[i].key, p.Use = p.Key, x.enters[i].use // package fsm shares the string
 	}
 	x.State.put(p, nil)
 	return result

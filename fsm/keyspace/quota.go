@@ -2,16 +2,15 @@ package keyspace
 
 import "github.com/lockd-io/lockd/fsm/quota"
 
-// checkQuotas returns the limit that the identity would exceed with the values that the transaction
-// puts.
+// checkQuotas returns the limit that the transaction's puts would make its identity exceed.
 //
-// It needs room for everything that then belongs to it. If it only needed room for the difference,
-// two identities that replace each other's values could use up what all share. But clients also
-// renew and release a lock that they share by writing its key again. So values that are no larger
-// than the previous ones are never refused: if there is no room for them, they belong to the
-// identities that the previous ones belonged to (see ownerOf).
+// The identity needs room for everything that it will own. If it needed room only for the
+// difference, two identities that overwrite each other's values could exhaust the shared pool. But
+// clients also renew and release a shared lock by rewriting its key, so values no larger than the
+// previous ones are never rejected. If there is no room, they stay charged to the previous
+// identities (see ownerOf).
 func (x *execution) checkQuotas() (e quota.Excess, ok bool) {
-	own, taken := added{}, added{} // what needs room, and what is no larger than another identity's value
+	own, taken := added{}, added{} // needs room; replaces another identity's value without growing it
 	for i := range x.ops {
 		o := &x.ops[i]
 		if o.Kind != Put {
@@ -41,7 +40,7 @@ func (x *execution) checkQuotas() (e quota.Excess, ok bool) {
 	return x.fits(own)
 }
 
-// added is what a transaction adds to what its identity has.
+// added is what a transaction adds to its identity's usage.
 type added struct{ pairs, size int }
 
 func (x *execution) fits(a added) (e quota.Excess, ok bool) {
@@ -54,7 +53,7 @@ func (x *execution) fits(a added) (e quota.Excess, ok bool) {
 	return quota.Excess{}, true
 }
 
-// ownerOf is the identity that a value belongs to which replaces an old one.
+// ownerOf returns the identity charged for p, which replaces old.
 func (x *execution) ownerOf(p, old *Pair) *quota.Identity {
 	if !x.takes && p.size() <= old.size() {
 		return old.Owner

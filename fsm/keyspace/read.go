@@ -1,19 +1,18 @@
 package keyspace
 
-// A transaction that only reads is answered from a View, apart from the log: it costs its own
-// client time, and no other. A transaction that writes can only read VisitsMax keys, because all
-// clients wait for it.
+// A read-only transaction runs on a View, outside the log, so it delays only its own client. A
+// transaction that writes can read only VisitsMax keys, because every client waits for it.
 
-// pauseSteps is how many keys a View.Read visits between two calls of pause: less than a tenth of a millisecond.
+// pauseSteps is how many keys View.Read visits between calls to pause: less than 0.1 ms of work.
 const pauseSteps = 1000
 
-// Reads reports whether the request is a transaction that only reads. View.Read answers it.
+// Reads reports whether the request is a read-only transaction, which View.Read can run.
 func (r *Request) Reads() bool { return r.Kind == Transact && r.Idempotent() }
 
-// Read answers a transaction that only reads. It calls pause after every thousand keys, and ends
-// with the error of that.
+// Read runs a read-only transaction. It calls pause after every thousand keys, and stops if that
+// returns an error.
 func (v *View) Read(t *Txn, pause func() error) (r Response, err error) {
-	d := v.data // others may read the same View
+	d := v.data // other goroutines might read the same View
 	d.probes = &probes{pause: func() bool { err = pause(); return err == nil }}
 	r = Response{Revision: v.Revision, Succeeded: true}
 	for i := range t.If {
@@ -39,9 +38,9 @@ func (v *View) Read(t *Txn, pause func() error) (r Response, err error) {
 	return r, err
 }
 
-// HiddenQueue returns a range of the transaction that is in the queue of a lock, if clients that hold or
-// await this lock have no keys there yet; else the zero value. Any request about that range through the log
-// gives them some.
+// HiddenQueue returns a range in the transaction that covers a lock's queue whose holders and
+// waiters have no placeholders yet, or the zero value. Any logged request for that range creates
+// them.
 func (v *View) HiddenQueue(t *Txn) Interval {
 	hides := func(i *Interval) bool {
 		name := i.queue()
@@ -62,12 +61,12 @@ func (v *View) HiddenQueue(t *Txn) Interval {
 	return Interval{}
 }
 
-// isFirstVisits is how many keys IsFirst visits, since no entry can be applied meanwhile. The
-// length of a queue does not matter for that, only the number of folders in it.
+// isFirstVisits bounds the keys that IsFirst visits while it blocks Apply. The cost depends on the
+// number of folders in a queue, not on its length.
 const isFirstVisits = 64
 
-// IsFirst reports whether no key of a queue was created at or before a revision, and how many others there
-// are. It is false for other intervals, and for queues in which that takes too long to find out.
+// IsFirst reports whether no key in a queue was created at or before a revision, and how many keys
+// the queue has. It reports false if the interval is not a queue, or the check would take too long.
 func (s *State) IsFirst(last Revision, i Interval) (others int64, first bool) {
 	d, r := s.data, Range{Limit: 1, Sort: FieldCreated}
 	if !readsQueue(i, &r) {

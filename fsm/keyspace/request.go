@@ -6,33 +6,34 @@ import (
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
-// A Revision numbers a change, and what is read after it. See the package comment.
+// A Revision numbers a change, and the state after it. See the package comment.
 type Revision int64
 
-// A LeaseID identifies a lease. 0 is none.
+// A LeaseID identifies a lease. 0 means none.
 type LeaseID int64
 
-// An Identity stands for a client, or a group of them, as the owner of leases: a hash of its name. 0 is nobody.
+// An Identity is the hashed name of the client, or group of clients, that owns a lease. 0 means
+// none.
 type Identity uint64
 
-// A Pair is a key with its value. It does not change: a later value is another Pair.
+// A Pair is a key and its value. It is immutable: a new value is a new Pair.
 type Pair struct {
 	Key, Value string
-	Created    Revision // when the key was made
+	Created    Revision // when the key was created
 	Modified   Revision // when it got this value
-	Version    int64    // number of values since it was made, from 1
+	Version    int64    // number of values since it was created, from 1
 	Lease      LeaseID
 	Use        Use
-	Owner      *quota.Identity // that has written the value
+	Owner      *quota.Identity // charged for the value
 }
 
-// A Use tells what a key is to the lock machine.
+// A Use is a key's role in locking.
 type Use uint8
 
 const (
 	// Plain is any key that is not a lock.
 	Plain Use = iota
-	// Queued is a place in the queue of the lock that the key's name begins with: NAME/ID.
+	// Queued is a key NAME/ID, which holds or waits for the lock NAME.
 	Queued
 	// Single holds the lock of its own name.
 	Single
@@ -41,7 +42,7 @@ const (
 	useEnd
 )
 
-// Size is how many bytes the pairs of the response have, about.
+// Size returns the approximate size of the response's pairs, in bytes.
 func (r *Response) Size() (size int) {
 	for i := range r.Results {
 		for k := range r.Results[i].Pairs {
@@ -53,18 +54,19 @@ func (r *Response) Size() (size int) {
 
 func (p *Pair) size() int { return len(p.Key) + len(p.Value) }
 
-// A Request is one request to the keyspace; Kind says which fields it has.
+// A Request is one keyspace request. Kind determines which fields are used.
 type Request struct {
 	Kind Kind
-	// By is whose the new lease is, for Grant. Revoke and Transact only find the leases of this identity, or all if it is 0.
+	// By owns the new lease of a Grant. Revoke and Transact see only this identity's leases, or all
+	// if it is 0.
 	By       Identity
 	Txn      Txn       // Transact
-	Lease    LeaseID   // Grant (0 has the keyspace choose), Revoke, Look
+	Lease    LeaseID   // Grant (0 generates an ID), Revoke, TimeToLive
 	TTL      int64     // Grant: seconds
 	Renewals []Renewal // Renew
 }
 
-// A Renewal is one lease of a Renew. By is as in Request: the leases can be of many clients.
+// A Renewal is one lease in a Renew, which can batch many clients' leases. By is as in Request.
 type Renewal struct {
 	Lease LeaseID
 	By    Identity
@@ -77,10 +79,10 @@ type Kind uint8
 const (
 	_          Kind = iota
 	Transact        // reads and writes
-	Grant           // makes a lease
+	Grant           // creates a lease
 	Revoke          // ends a lease, and deletes its keys
-	Renew           // gives leases their full TTL again
-	TimeToLive      // tells how long a lease lives
+	Renew           // restores the full TTL of leases
+	TimeToLive      // returns a lease's remaining TTL
 )
 
 // A Txn runs Then if all comparisons hold, otherwise Else.
@@ -89,11 +91,12 @@ type Txn struct {
 	Then, Else []Op
 }
 
-// An Interval is one key if End is "". If End is ToTheEnd, it is Key and all greater ones, else those
-// from Key to before End.
+// An Interval is the key range [Key, End). If End is "", it is the single key Key. If End is
+// ToTheEnd, it has no upper bound.
 type Interval struct{ Key, End string }
 
-// A Compare is true if it is for each key of an interval, or, if there is none, for a key whose numbers are all 0.
+// A Compare is true if it holds for every key in an interval or, if the interval is empty, for a
+// key whose numbers are all 0.
 type Compare struct {
 	Interval
 	Field    Field
@@ -102,7 +105,7 @@ type Compare struct {
 	Number   int64  // all others
 }
 
-// A Field is a field of a Pair. The numbers are those by which etcd sorts; FieldKey is not compared.
+// A Field is a field of a Pair. The values are etcd's sort targets. FieldKey cannot be compared.
 type Field uint8
 
 // The fields.
@@ -112,11 +115,11 @@ const (
 	FieldCreated
 	FieldModified
 	FieldValue
-	FieldLease // is not sorted by
+	FieldLease // cannot be sorted by
 	fieldEnd
 )
 
-// A Relation is that of a field to a given value. The numbers are etcd's.
+// A Relation compares a field with a given value. The values are etcd's.
 type Relation uint8
 
 // The relations.
@@ -130,20 +133,21 @@ const (
 
 // An Op is one operation of a transaction.
 type Op struct {
-	Interval // of a put only the Key
+	Interval // a put uses only Key
 	Kind     OpKind
 
 	Value        string // Put
 	Lease        LeaseID
 	KeepValue    bool // a put that only changes the lease
 	KeepLease    bool // a put that only changes the value
-	WithPrevious bool // Put, Delete: answer with the pairs that were there before
+	WithPrevious bool // Put, Delete: return the previous pairs
 
-	// Barred is for Put and Delete. The first so many bytes of Key are the name of a lock that the sender has no right to: the
-	// request is refused if it would change a place in that queue, or make one. 0 is none.
+	// Barred, for Put and Delete, is the length of a prefix of Key that names a lock to which the
+	// sender has no right. The request is rejected if it would create or change one of that lock's
+	// keys. 0 means none.
 	Barred int
-	// Own is for Put and Delete. Of locks whose names have at most so many bytes, the sender may change only
-	// places of its own: see State.owns. 0 is none.
+	// Own, for Put and Delete, restricts the sender to its own lock keys for locks whose names are
+	// at most this long: see execution.owns. 0 means no restriction.
 	Own int
 
 	Range Range
@@ -161,79 +165,78 @@ const (
 	opEnd
 )
 
-// A Range says what a Get answers.
+// A Range holds the options of a Get.
 type Range struct {
-	Limit     int64    // pairs at most; 0 or less is all
-	Revision  Revision // as of then; 0 or less is now
+	Limit     int64    // maximum number of pairs; 0 or less means all
+	Revision  Revision // read as of this revision; 0 or less means now
 	Sort      Field
 	Order     Order
 	KeysOnly  bool
 	CountOnly bool
 
-	ModifiedMin, ModifiedMax, CreatedMin, CreatedMax Revision // 0 is no bound
+	ModifiedMin, ModifiedMax, CreatedMin, CreatedMax Revision // 0 means unbounded
 }
 
-// An Order is that of a Get's answer. The numbers are etcd's.
+// An Order is the sort order of a Get. The values are etcd's.
 type Order uint8
 
 // The orders.
 const (
-	Unsorted Order = iota // by key; if another field is given, Ascending
+	Unsorted Order = iota // by key; means Ascending if another field is given
 	Ascending
 	Descending
 	orderEnd
 )
 
-// A Response answers a Request.
+// A Response is the result of a Request.
 type Response struct {
 	Code Code
-	Name string // what Code is about
-	// Revision is that of the request's own changes, or the latest one if it made none.
+	Name string // the subject of Code
+	// Revision is the revision of the request's writes, or the latest one if it wrote nothing.
 	Revision  Revision
 	Succeeded bool        // Transact: Then was run
 	Results   []Result    // Transact: one for each operation
-	Leases    []LeaseView // Grant, Look, Renew: in the order of the request; TTL is 0 if there is none
+	Leases    []LeaseView // Grant, TimeToLive, Renew: in request order; TTL is 0 if not found
 }
 
-// A Result answers one operation.
+// A Result is the result of one operation.
 type Result struct {
 	Kind     OpKind
-	Revision Revision // at which it was done
-	Pairs    []Pair   // Get: what was found; else what was there before, if asked for
-	Count    int64    // Get: keys of the interval, also those that were left out; Delete: deleted keys
-	More     bool     // Get: Limit has left out some
+	Revision Revision // at which it ran
+	Pairs    []Pair   // Get: the matches; otherwise the previous pairs, if requested
+	Count    int64    // Get: keys in the interval, including omitted ones; Delete: keys deleted
+	More     bool     // Get: Limit omitted some pairs
 }
 
 // A LeaseView is a lease at the time of a request.
 type LeaseView struct {
 	ID   LeaseID
 	TTL  int64 // in seconds; 0 if there is no such lease
-	Left int64 // whole seconds until its end
+	Left int64 // whole seconds until it expires
 }
 
-// Valid tells whether the comparison can be made.
+// Valid reports whether the comparison is well formed.
 func (c *Compare) Valid() bool {
 	return c.Key != "" && c.Field > FieldKey && c.Field < fieldEnd && c.Relation < relationEnd
 }
 
-// Valid tells whether the operation can be done.
+// Valid reports whether the operation is well formed.
 func (o *Op) Valid() bool {
 	return o.Key != "" && o.Kind > 0 && o.Kind < opEnd && o.Range.Sort < FieldLease && o.Range.Order < orderEnd &&
 		o.Barred >= 0 && o.Barred < len(o.Key) && o.Own >= 0 && o.Own <= len(o.Key) && (o.Barred == 0 && o.Own == 0 || o.Kind != Get) && (o.Kind != Put || o.End == "") && !(o.KeepValue && o.Value != "") && !(o.KeepLease && o.Lease != 0)
 }
 
-// bars tells whether the sender may not change a lock; "" is none.
+// bars reports whether the sender has no right to a lock.
 func (o *Op) bars(lock string) bool { return o.Barred > 0 && o.Key[:o.Barred] == lock }
 
-// protects reports whether an operation may not change a key because that is another identity's place in the
-// queue of a lock.
+// protects reports whether p is a lock key that the operation has no right to change.
 func (x *execution) protects(p *Pair, o *Op) bool {
 	lock := p.Lock()
 	return o.bars(lock) || lock != "" && len(lock) <= o.Own && !x.owns(p)
 }
 
-// owns reports whether a place is the sender's: a client that may end its lease may end it, too. Without a
-// lease, it belongs to the identity that has written it.
+// owns reports whether a lock key is the sender's. A client that may revoke its lease may also
+// delete it. A key without a lease belongs to the identity that wrote it.
 func (x *execution) owns(p *Pair) bool {
 	if p.Lease != 0 {
 		return x.leaseOf(x.by, p.Lease) != nil
@@ -241,28 +244,28 @@ func (x *execution) owns(p *Pair) bool {
 	return p.Owner == x.Asking
 }
 
-// Keeps tells whether the request keeps or frees what a client has, so that it must succeed also under
-// overload.
+// Keeps reports whether the request renews or frees what a client holds, and so must succeed even
+// under overload.
 func (r *Request) Keeps() bool {
 	deletes := func(o Op) bool { return o.Kind == Delete }
 	return r.Kind == Renew || r.Kind == Revoke || slices.ContainsFunc(r.Txn.Then, deletes)
 }
 
-// Idempotent tells whether the request may be executed twice. A second delete, for example, could delete what
-// another client has made after the first.
+// Idempotent reports whether the request can safely run twice. A second delete, for example, could
+// remove a key that another client created after the first.
 func (r *Request) Idempotent() bool {
 	writes := func(o Op) bool { return o.Kind != Get }
 	switch r.Kind {
 	case Transact:
 		return !slices.ContainsFunc(r.Txn.Then, writes) && !slices.ContainsFunc(r.Txn.Else, writes)
 	case Grant:
-		return r.Lease == 0 // the first one ends by itself
+		return r.Lease == 0 // the first lease just expires
 	default:
 		return r.Kind != Revoke
 	}
 }
 
-// Widest is an interval of the transaction that can have many keys; the zero value if there is none.
+// Widest returns one of the transaction's multi-key intervals, or the zero value if there is none.
 func (t *Txn) Widest() (i Interval) {
 	for k := range t.If {
 		if t.If[k].End != "" {

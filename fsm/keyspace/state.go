@@ -6,59 +6,59 @@ import (
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
-// Locks is the lock machine, as far as the keyspace needs it.
+// Locks is the keyspace's interface to the lock table.
 type Locks interface {
-	// Next returns a new revision, Latest the last one.
+	// Next allocates a revision, and Latest returns the last one.
 	Next() Revision
 	Latest() Revision
-	// Check tells whether a key can be a place in the queue of a name, and why a request for it is refused.
+	// Check reports whether a key can join a name's queue, or why a request for it is rejected.
 	Check(name string) (lockable bool, refusal Code)
-	// Enter puts a new key into the queue of a name. If it is granted the lock at once, its revision is also its
-	// token, unless another key of the transaction has that. Leave takes it out: it no longer holds the lock, or
-	// waits for it.
+	// Enter adds a new key to a name's queue. If the key gets the lock immediately, its revision is
+	// also its token, unless another key in the transaction has taken that. Leave ends the key's
+	// hold or wait.
 	Enter(name, key string, created Revision, another bool)
 	Leave(name, key string)
-	// ShowQueue has everybody who holds or waits for a name have a key below NAME/, and ShowHeld has the
-	// name itself exist as a key while the lock is in use. Both call State.AddPlaceholder.
-	// ShowQueue returns how many keys that are; if more than most, it makes none.
+	// ShowQueue gives every holder and waiter of a name a key under NAME/. It returns how many that
+	// takes, and creates none if that exceeds most. ShowHeld makes the name itself exist as a key
+	// while the lock is in use. Both call State.AddPlaceholder.
 	ShowQueue(name string, most int) (keys int)
 	ShowHeld(name string)
 }
 
-// State is the keyspace. Only one goroutine may use it at a time; others can read a View.
+// State is the keyspace. It is not safe for concurrent use; other goroutines read a View.
 type State struct {
 	data
 	due   *btree.BTreeG[deadline] // derived
-	large map[LeaseID]int         // derived: number of keys of each lease that has more than a few
+	large map[LeaseID]int         // derived: the key count of each lease with more than a few
 
 	quotas *quota.Table
-	// Asking is the identity that the next request is counted for; nil is the reserved one.
+	// Asking is the identity charged for the next request; nil is the reserved one.
 	Asking *quota.Identity
 
 	changes []*Event // since the last Reset; not part of the state
 }
 
-// data is what a View has, too. All elements are immutable.
+// data is the part of a State that a View shares. All elements are immutable.
 type data struct {
 	pairs    *btree.BTreeG[*Pair]  // by key
 	attached *btree.BTreeG[*Pair]  // those with a lease, by lease and key
-	leases   *btree.BTreeG[*Lease] // by id
+	leases   *btree.BTreeG[*Lease] // by ID
 	events   *btree.BTreeG[*Event] // by revision and order
 	created  *btree.BTreeG[creation]
 
 	Header
 	eventBytes int
 
-	probes *probes // nil in a View, which many can read at once
+	probes *probes // nil in a View, which has concurrent readers
 }
 
-// probes are reused as search keys, so that a look-up does not allocate. There is no walk within a walk.
+// probes are reusable search keys, so that a lookup does not allocate. Walks must not nest.
 type probes struct {
 	key, from, to Pair
 	lease         Lease
 
-	steps int         // keys and events that were visited
-	pause func() bool // of View.Read; else nil
+	steps int         // keys and events visited
+	pause func() bool // set by View.Read
 }
 
 // own returns the probes of a State, or new ones.
@@ -74,7 +74,7 @@ const treeDegree = 32
 // New returns an empty keyspace.
 func New() *State { return NewWith(quota.New(nil)) }
 
-// NewWith returns an empty keyspace that counts what belongs to each identity in a table.
+// NewWith returns an empty keyspace that charges identities in the given table.
 func NewWith(quotas *quota.Table) *State {
 	return &State{
 		quotas: quotas,
@@ -94,15 +94,15 @@ func NewWith(quotas *quota.Table) *State {
 	}
 }
 
-// Unused tells whether the keyspace is as New returns it.
+// Unused reports whether the keyspace is still in its initial state.
 func (s *State) Unused() bool {
 	return s.pairs.Len() == 0 && s.leases.Len() == 0 && s.events.Len() == 0 && s.Header == Header{}
 }
 
-// Sizes are the numbers of keys and of leases.
+// Sizes returns the numbers of keys and leases.
 func (s *State) Sizes() (pairs, leases int) { return s.pairs.Len(), s.leases.Len() }
 
-// Count calls count with what belongs to each identity.
+// Count calls count with each identity's usage.
 func (s *State) Count(count func(i *quota.Identity, r quota.Resource, n int)) {
 	for p := range s.pairs.Ascend {
 		count(p.Owner, quota.Pairs, 1)
@@ -113,7 +113,7 @@ func (s *State) Count(count func(i *quota.Identity, r quota.Resource, n int)) {
 	}
 }
 
-// charge counts a pair that now belongs to its owner (1), or no longer does (-1).
+// charge adds a pair to its owner's usage (times is 1) or removes it (-1).
 func (s *State) charge(p *Pair, times int) {
 	s.quotas.Add(p.Owner, quota.Pairs, times)
 	s.quotas.Add(p.Owner, quota.PairBytes, times*p.size())
@@ -121,36 +121,37 @@ func (s *State) charge(p *Pair, times int) {
 
 // Do runs a request at a machine time, in nanoseconds.
 func (s *State) Do(r *Request, now int64, locks Locks) Response {
-	var answer Response
+	var response Response
 	switch r.Kind {
 	case Transact:
-		answer = s.transact(r, locks)
+		response = s.transact(r, locks)
 	case Grant:
-		answer = s.grant(r, now, locks)
+		response = s.grant(r, now, locks)
 	case Revoke:
-		answer = s.revoke(r.By, r.Lease, locks)
+		response = s.revoke(r.By, r.Lease, locks)
 	case Renew:
-		answer = s.renew(r.Renewals, now)
+		response = s.renew(r.Renewals, now)
 	case TimeToLive:
-		answer.Leases = []LeaseView{s.look(r.Lease, now)}
+		response.Leases = []LeaseView{s.timeToLive(r.Lease, now)}
 	}
-	if answer.Revision == 0 {
-		answer.Revision = locks.Latest()
+	if response.Revision == 0 {
+		response.Revision = locks.Latest()
 	}
-	return answer
+	return response
 }
 
-// Steps is how many keys and events were visited since the last call; each changed key is ten.
+// Steps returns the cost since the last call: one per key or event visited, and ten per key
+// changed.
 func (s *State) Steps() int {
 	steps := s.probes.steps
 	s.probes.steps = 0
 	return steps
 }
 
-// changeSteps is what a changed key costs, compared with one that is visited.
+// changeSteps is the cost of changing a key, relative to visiting one.
 const changeSteps = 10
 
-// Pair returns a key with its value; nil if there is none.
+// Pair returns a key and its value, or nil.
 func (s *State) Pair(key string) *Pair { return s.get(key) }
 
 func (d *data) get(key string) *Pair {
@@ -192,10 +193,10 @@ func (s *State) attach(p *Pair) {
 	}
 }
 
-// few is how many keys of a lease are counted each time.
+// few is the most keys per lease that are counted on demand rather than cached.
 const few = 8
 
-// keysOf is the number of keys that a lease has.
+// keysOf returns the number of keys attached to a lease.
 func (s *State) keysOf(id LeaseID) int {
 	if n := s.large[id]; n > 0 {
 		return n
@@ -208,7 +209,7 @@ func (s *State) keysOf(id LeaseID) int {
 	return n
 }
 
-// count notes that a lease has got one more key, or one less.
+// count records that a lease has gained or lost a key.
 func (s *State) count(id LeaseID, change int) {
 	switch n := s.large[id]; {
 	case n > 0 && n+change > few:

@@ -5,30 +5,30 @@ import (
 	"strconv"
 )
 
-// An execution is a transaction that is being run.
+// An execution is a running transaction.
 type execution struct {
 	*State
 	txn   *Txn
-	by    Identity // whose leases it finds
+	by    Identity // whose leases it sees
 	ops   []Op     // Then or Else
 	locks Locks
-	at    Revision // of its changes; 0 before the first
+	at    Revision // of its writes; 0 before the first
 
-	deletes int // keys that it deletes, as far as they were counted
-	// takes reports whether values of other identities that it replaces by ones that are no larger
-	// belong to its own identity then.
+	deletes int // keys to delete, counted so far
+	// takes reports whether the transaction's identity has room to be charged for other identities'
+	// values that it overwrites without growing them.
 	takes bool
 
-	// The lock machine hears of these keys when all operations are done: what it does to its own keys has later
-	// revisions.
+	// The lock table learns of these keys after all operations, so that its placeholder changes get
+	// later revisions.
 	enters []entry
 	leaves []*Pair
 }
 
-// transact runs a transaction, or refuses it with nothing done.
+// transact runs a transaction, or rejects it without effect.
 func (s *State) transact(asked *Request, locks Locks) Response {
 	t := &asked.Txn
-	s.probes.steps += 4 * (len(t.Then) + len(t.Else)) // to look for duplicates
+	s.probes.steps += 4 * (len(t.Then) + len(t.Else)) // the duplicate check
 	x := &execution{State: s, txn: t, by: asked.By, locks: locks}
 	if key := cmp.Or(DuplicateKey(t.Then), DuplicateKey(t.Else)); key != "" {
 		return Response{Code: Duplicate, Name: key}
@@ -50,7 +50,7 @@ func (s *State) transact(asked *Request, locks Locks) Response {
 		return refusal
 	}
 	r.Results = x.runAll()
-	if x.at == 0 && r.Size() > ResponseSizeMax { // one that changes something was measured before
+	if x.at == 0 && r.Size() > ResponseSizeMax { // a writing transaction was measured in advance
 		return Response{Code: TooLarge}
 	}
 	r.Revision = x.at
@@ -63,8 +63,8 @@ func (s *State) transact(asked *Request, locks Locks) Response {
 	return r
 }
 
-// DuplicateKey returns a key that the operations put twice, or put and delete; "" if there is none. Each key
-// changes once in a revision.
+// DuplicateKey returns a key that the operations put twice, or put and delete, or "". A key can
+// change only once per revision.
 func DuplicateKey(ops []Op) string {
 	for i := range ops {
 		for k := range ops {

@@ -2,19 +2,21 @@ package keyspace
 
 import "math"
 
-// A View is the keyspace after one entry. It does not change, and any goroutine may read it.
+// A View is an immutable snapshot of the keyspace after one entry. Any goroutine may read it.
 type View struct {
 	data
 	Revision Revision // the latest
 	now      int64
 
-	// Hides reports whether a lock is held or awaited by clients that have no keys below its name yet: see HiddenQueue. nil: none is.
+	// Hides, if not nil, reports whether a lock has holders or waiters without placeholders: see
+	// HiddenQueue.
 	Hides func(name string) bool
-	// Recovering: nothing is granted yet after a restore from a backup, and clients may still hold what the keyspace does not show.
+	// Recovering is set during the grace period after a restore, when clients might still hold
+	// locks that the keyspace does not show.
 	Recovering bool
 }
 
-// View returns a view of the present state.
+// View returns a view of the current state.
 func (s *State) View(latest Revision, now int64) *View {
 	v := &View{data: s.data, Revision: latest, now: now}
 	v.probes = nil
@@ -23,19 +25,19 @@ func (s *State) View(latest Revision, now int64) *View {
 	return v
 }
 
-// Get answers a Get. The code is FutureRevision or Compacted if that revision cannot be read.
+// Get reads a range. The code is FutureRevision or Compacted if the revision cannot be read.
 func (v *View) Get(i Interval, r *Range) (Result, Code) { return v.data.Get(i, r, v.Revision) }
 
-// Lease tells how long a lease lives, and which keys it has, in order.
+// Lease returns a lease's remaining TTL, and its keys in order.
 func (v *View) Lease(id LeaseID) (view LeaseView, keys []string) {
 	v.walkLease(id, func(p *Pair) bool {
 		keys = append(keys, p.Key)
 		return true
 	})
-	return v.look(id, v.now), keys
+	return v.timeToLive(id, v.now), keys
 }
 
-// LeaseOf is the lease of a key, and when it ends. Both are 0 and never if the key has none.
+// LeaseOf returns a key's lease and its expiry, or 0 and math.MaxInt64 if the key has none.
 func (v *View) LeaseOf(key string) (id LeaseID, ends int64) {
 	if p := v.get(key); p != nil && p.Lease != 0 {
 		return p.Lease, v.ends(v.lease(p.Lease))
@@ -43,7 +45,7 @@ func (v *View) LeaseOf(key string) (id LeaseID, ends int64) {
 	return 0, math.MaxInt64
 }
 
-// Leases lists the leases, in the order of their ids.
+// Leases returns all lease IDs, in order.
 func (v *View) Leases() []LeaseID {
 	all := make([]LeaseID, 0, v.leases.Len())
 	for l := range v.leases.Ascend {
@@ -52,7 +54,8 @@ func (v *View) Leases() []LeaseID {
 	return all
 }
 
-// RemovalsFor returns requests that end the leases and keys of an identity. A key is only deleted as it is now.
+// RemovalsFor returns requests that revoke an identity's leases and delete its keys. Each key is
+// deleted only if it is unchanged.
 func (v *View) RemovalsFor(identity string) (all []Request) {
 	for l := range v.leases.Ascend {
 		if l.Owner.Title() == identity {

@@ -1,32 +1,33 @@
 package quota
 
-// The limits of the state machine that clients share. How much one identity may have follows from
-// them: see the package comment.
+// The cluster-wide limits that clients share. Each identity's quota follows from them: see the
+// package comment.
 const (
-	// SessionsMax: sessions of a cluster, of 1 KiB each.
+	// SessionsMax bounds sessions, of 1 KiB each.
 	SessionsMax = 1 << 20
-	// GrantsMax: grants, each name of an acquire counting as one, and keys of Redis clients. A
-	// grant, or a wait, can end with an event, which is kept until its session has acknowledged it.
-	// So events count, too.
+	// GrantsMax bounds grants (one per name of an acquire) and Redis keys. It also counts events,
+	// since a grant or a wait can end in one that is kept until it is acknowledged.
 	GrantsMax = 1 << 21
-	// WaitersMax: places in all queues; and as many times may waiters be within a grant.
+	// WaitersMax bounds the entries in all queues and, separately, their references to enclosing
+	// grants.
 	WaitersMax = 1 << 20
-	// KeyBytesMax: the values of all keys of Redis clients. Each node has them in memory, and in its snapshots.
+	// KeyBytesMax bounds the values of all Redis keys, which every node keeps in memory and in
+	// snapshots.
 	KeyBytesMax = 256 << 20
-	// StoredBytesMax: the values of all locks, with their names. The reason is that of KeyBytesMax.
+	// StoredBytesMax bounds all stored values and their names, for the same reason.
 	StoredBytesMax = 64 << 20
-	// PairsMax: keys of etcd clients.
+	// PairsMax bounds etcd keys.
 	PairsMax = 1 << 20
-	// PairBytesMax: keys and values of etcd clients.
+	// PairBytesMax bounds the size of etcd keys and values.
 	PairBytesMax = 64 << 20
-	// LeasesMax: leases of etcd clients. Some leave one for each failed attempt, until its TTL has passed.
+	// LeasesMax bounds etcd leases. Some clients leak one per failed attempt, until it expires.
 	LeasesMax = 1 << 20
-	// ResponsesMax: places for answers that clients may need again, besides the few that belong to
-	// each session. They have at least 160 bytes each.
+	// ResponsesMax bounds window slots beyond each session's free ones. Each takes at least 160
+	// bytes.
 	ResponsesMax = 1 << 22
 
-	// reservePart of each resource is for nodes and operators: an operator who ends what a client has used up needs a
-	// session, and so does each node.
+	// 1/reservePart of each resource is reserved for nodes and operators. Each node needs a
+	// session, and so does an operator who evicts a client that has exhausted them.
 	reservePart = 64
 )
 
@@ -45,5 +46,5 @@ var limits = [resources]struct {
 	Responses:   {"answers kept for clients", ResponsesMax},
 }
 
-// Name is what there is a limit of.
+// Name returns the resource's human-readable name.
 func (r Resource) Name() string { return limits[r].name }

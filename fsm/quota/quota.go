@@ -1,19 +1,19 @@
-// Package quota counts what belongs to each identity, and decides whether it may have more.
+// Package quota tracks each identity's resource usage, and decides whether it may use more.
 //
-// All identities share one limit for each resource. An identity may have half of what the others
-// leave free, and less the fuller it is: of a quarter that is free, an eighth. So the first one can
-// use half of a resource. With n greedy ones, about 2/n stays free: no number of them that is
-// likely leaves another client without a lock, and nothing needs to be configured. (If each could
-// have half of what is free, 20 greedy ones would take everything.) The last part of each resource
-// is a reserve for nodes and operators, who have the reserved identity, nil.
+// All identities share one limit per resource. An identity's quota is f*f/2 of the limit, where f
+// is the fraction that the other identities leave free. The first one can use half of a resource.
+// With n greedy identities, about 2/n stays free, so no plausible number of them locks out another
+// client, and nothing needs configuring. (If each could take half of what is free, 20 would take
+// everything.) The last part of each resource is reserved for nodes and operators, whose identity
+// is nil.
 //
-//	capacity 1000, no reserve     a wants all: may have 500
-//	                              b wants all: may have 125, since a quarter of all is half of what is free
-//	                              c wants 5:   has 5
-//	                              a gives back 100, and may have 378 from now on
+//	limit 1000, no reserve   a wants everything: gets 500
+//	                         b wants everything: gets 125, a quarter of what is free
+//	                         c wants 5:          gets 5
+//	                         a releases 100, and its quota is now 378
 //
-// What an identity has is never taken away because others have more. The package is a part of the
-// state machine: it is deterministic, and only one goroutine may use a Table.
+// Usage is never revoked because other identities have grown. The package is part of the state
+// machine: it is deterministic, and a Table is not safe for concurrent use.
 package quota
 
 import (
@@ -22,10 +22,10 @@ import (
 	"github.com/google/btree"
 )
 
-// A Resource is something that clients can use up.
+// A Resource is something that clients can exhaust.
 type Resource uint8
 
-// The resources. Their limits, with the reasons for the numbers, are in limits.go.
+// The resources. limits.go has their limits, and the reasons for them.
 const (
 	Sessions Resource = iota
 	Grants
@@ -39,16 +39,16 @@ const (
 	resources
 )
 
-// An Identity is the party that a request is counted for: the name that the policy gives a client, or its address.
-// There may be a million grants of one identity, which share this object.
+// An Identity is the party charged for a request: the client's name in the policy, or its address.
+// A million grants can share one Identity.
 type Identity struct {
 	Name string
-	// Shared is what the user of the package keeps with each identity: see New.
+	// Shared is the caller's own data for the identity: see New.
 	Shared  any
-	account *Account // the latest version, for the Table alone; nil if the identity never had anything
+	account *Account // the latest version, private to the Table; nil if never used
 }
 
-// Title is the name of the identity; "" for the reserved one.
+// Title returns the identity's name, or "" for the reserved identity.
 func (i *Identity) Title() string {
 	if i == nil {
 		return ""
@@ -56,36 +56,36 @@ func (i *Identity) Title() string {
 	return i.Name
 }
 
-// Use is how much there is of each resource.
+// Use is an amount of each resource.
 type Use [resources]int
 
-// An Account is what an identity has. It does not change once it is in a clone.
+// An Account is an identity's usage. It is immutable once it is in a clone.
 type Account struct {
 	Use
 	Identity *Identity
 	era      uint64
 }
 
-// Accounts are those that are not empty, by the name of the identity.
+// Accounts is the set of non-empty accounts, ordered by name.
 type Accounts = btree.BTreeG[*Account]
 
-// idleMax is how many identities without anything are remembered. A client that locks and unlocks, and has nothing
-// else, needs no new one each time then.
+// idleMax is how many identities with empty accounts are cached, so that a client that only locks
+// and unlocks does not allocate a new one each time.
 const idleMax = 256
 
-// A Table has the accounts of all identities.
+// A Table holds the accounts of all identities.
 type Table struct {
-	total    Use // of the reserved identity, too
+	total    Use // including the reserved identity
 	accounts *Accounts
 	era      uint64
 	share    func(*Identity) any
 
 	byName map[string]*Identity // never iterated
-	idle   [idleMax]*Identity   // a ring; some may be in use again
+	idle   [idleMax]*Identity   // a ring; some might be in use again
 	next   int
 }
 
-// New returns an empty table. share makes the Shared of each identity; nil leaves it out.
+// New returns an empty table. share, if not nil, creates each identity's Shared.
 func New(share func(*Identity) any) *Table {
 	return &Table{
 		accounts: btree.NewG(32, func(a, b *Account) bool { return a.Identity.Name < b.Identity.Name }),
@@ -93,7 +93,8 @@ func New(share func(*Identity) any) *Table {
 	}
 }
 
-// Identify returns the identity with a name; nil, the reserved one, for "". The name is copied if it is new.
+// Identify returns the identity with a name, or nil (the reserved identity) for "". It copies a new
+// name.
 func (t *Table) Identify(name string) *Identity {
 	if name == "" {
 		return nil
@@ -108,7 +109,7 @@ func (t *Table) Identify(name string) *Identity {
 	return i
 }
 
-// Add counts n more of a resource, which now belong to an identity; less than 0 no longer do.
+// Add charges an identity for n more of a resource. A negative n is a refund.
 func (t *Table) Add(i *Identity, r Resource, n int) {
 	t.total[r] += n
 	if i == nil || n == 0 {
@@ -118,7 +119,7 @@ func (t *Table) Add(i *Identity, r Resource, n int) {
 		i.account = &Account{Identity: i, era: t.era}
 	}
 	empty := i.account.Use == Use{}
-	if i.account.era != t.era { // it may be in a clone
+	if i.account.era != t.era { // it might be in a clone
 		a := *i.account
 		if a.era, i.account = t.era, &a; !empty {
 			t.accounts.ReplaceOrInsert(&a)
@@ -136,7 +137,7 @@ func (t *Table) Add(i *Identity, r Resource, n int) {
 	}
 }
 
-// rest remembers an identity that has nothing, in the place of another one.
+// rest caches an identity whose account is empty, evicting the oldest one.
 func (t *Table) rest(i *Identity) {
 	at := &t.idle[t.next%idleMax]
 	t.next++
@@ -146,15 +147,16 @@ func (t *Table) rest(i *Identity) {
 	*at = i
 }
 
-// An Excess says which limit a request would exceed, and whose. The zero value is none.
+// An Excess describes the limit that a request would exceed.
 type Excess struct {
 	Resource Resource
-	Identity string // whose quota it is; "" if the limit is that of all together
-	Used     int    // what the identity, or all together, would have
-	Allowed  int    // what it may have now
+	Identity string // whose quota it is; "" for the cluster-wide limit
+	Used     int    // the usage that the request would cause
+	Allowed  int    // the current quota or limit
 }
 
-// Check returns the limit that an identity would exceed with n more of a resource. ok is true if there is none.
+// Check reports whether an identity may use n more of a resource and, if not, which limit it would
+// exceed.
 func (t *Table) Check(i *Identity, r Resource, n int) (e Excess, ok bool) {
 	total := t.total[r] + n
 	if i == nil {
@@ -165,7 +167,7 @@ func (t *Table) Check(i *Identity, r Resource, n int) (e Excess, ok bool) {
 	return Excess{Resource: r, Identity: i.Name, Used: own, Allowed: allowed}, own <= allowed
 }
 
-// Used is how much of a resource an identity has.
+// Used returns an identity's usage of a resource.
 func (t *Table) Used(i *Identity, r Resource) int {
 	if i.account == nil {
 		return 0
@@ -173,14 +175,14 @@ func (t *Table) Used(i *Identity, r Resource) int {
 	return i.account.Use[r]
 }
 
-// Share is how much of a resource one identity may have if there is a limit for all, and the others have so much.
+// Share returns one identity's quota, given the other identities' usage and the cluster-wide limit.
 func Share(others, limit int) int {
 	limit -= limit / reservePart
 	free := max(0, limit-others)
 	return min(free, max(free*free/limit/2, 1))
 }
 
-// String is a short text for people.
+// String returns a short, human-readable description.
 func (e Excess) String() string {
 	l := limits[e.Resource]
 	if e.Identity == "" {
@@ -189,16 +191,16 @@ func (e Excess) String() string {
 	return fmt.Sprintf("%s: %s has its whole quota, %d now", l.name, e.Identity, e.Allowed)
 }
 
-// Totals is how much there is of each resource, with what the reserved identity has.
+// Totals returns the usage of all identities, including the reserved one.
 func (t *Table) Totals() Use { return t.total }
 
-// A Quota says how much of a resource an identity has, and how much it may have now.
+// A Quota is an identity's usage of a resource, and its current allowance.
 type Quota struct {
 	Resource      string
 	Used, Allowed int
 }
 
-// Quotas lists what the identity of an account has, if all together have total.
+// Quotas returns the account's quota for each resource that it uses, given the total usage.
 func (a *Account) Quotas(total *Use) (all []Quota) {
 	for r, used := range a.Use {
 		if used > 0 {
@@ -208,10 +210,10 @@ func (a *Account) Quotas(total *Use) (all []Quota) {
 	return all
 }
 
-// Total is how much of a resource all identities have, with the reserved one.
+// Total returns the usage of one resource by all identities, including the reserved one.
 func (t *Table) Total(r Resource) int { return t.total[r] }
 
-// Fullest is how much is used, in percent, of the resource that is used most, and the limit.
+// Fullest returns the limit that is closest to exhaustion, and its usage in percent.
 func (t *Table) Fullest() (percent int, limit string) {
 	for r, used := range t.total {
 		if p := used * 100 / limits[r].max; p > percent {
@@ -221,17 +223,17 @@ func (t *Table) Fullest() (percent int, limit string) {
 	return percent, limit
 }
 
-// Peek returns the accounts until the next change.
+// Peek returns the accounts, valid until the next change.
 func (t *Table) Peek() *Accounts { return t.accounts }
 
-// Accounts returns the accounts as they are now.
+// Accounts returns an immutable snapshot of the accounts.
 func (t *Table) Accounts() *Accounts {
 	t.era++
 	return t.accounts.Clone()
 }
 
-// Wrong returns the first account whose counts are not those in used, which a walk of the whole state has
-// found. wrong is false if there is none.
+// Wrong returns the first account that differs from used, the usage found by walking the whole
+// state. wrong is false if all match.
 func (t *Table) Wrong(used map[*Identity]*Use) (name string, wrong bool) {
 	all := Use{}
 	for i, u := range used {

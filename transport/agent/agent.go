@@ -72,7 +72,7 @@ type Request struct {
 	// request with a key continues when its ctx has ended, and its Wait must have a limit: repeat
 	// it to learn the result. If the machine does not answer, it is given up soon after that. If
 	// the key is Kept, it is used up when the grant has ended, or when somebody else had the lock:
-	// for fsm.MemoryTime, a copy then gets StatusNotHeld.
+	// for fsm.TombstoneTTL, a copy then gets StatusNotHeld.
 	Key fsm.Nonce
 	// Expires, unless zero, is the machine time after which a request that has not reached the machine has no effect
 	// (StatusLate), because its client has given up.
