@@ -27,7 +27,7 @@ func (s *State) abandon(ss *session, target Seq) Result {
 	}
 	//fault:acquire-after-abandon false
 	if !ss.isSettled(target) {
-		s.keep(ss, answer{seq: target, hash: hashAbandoned, result: burnt})
+		s.keep(ss, storedResponse{seq: target, hash: hashAbandoned, result: burnt})
 	}
 	return r
 }

@@ -128,7 +128,7 @@ func (s *State) sequenced(c *Command, slot int, malformed Result) {
 		if result.Status == StatusDeadlock {
 			result.Body = "" // up to 16 KB per slot, so a retry gets the status without the cycle
 		}
-		s.keep(ss, answer{seq: c.Seq, hash: hash, result: result})
+		s.keep(ss, storedResponse{seq: c.Seq, hash: hash, result: result})
 	}
 	if ss.window.charged() > charged && ss.incarnation < IncarnationMax {
 		// A rejection would need a slot too, so fence the session instead. Its locks stay held

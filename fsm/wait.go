@@ -170,7 +170,7 @@ func (s *State) endWait(w *waiter, r Result) {
 	ss = s.own(ss)
 	r = s.addEvent(ss, OutcomeGranted, w.seq, r)
 	if !ss.isSettled(w.seq) {
-		s.keep(ss, answer{seq: w.seq, hash: w.hash, result: r})
+		s.keep(ss, storedResponse{seq: w.seq, hash: w.hash, result: r})
 	}
 }
 

@@ -29,7 +29,7 @@ func TestWaitEndedBelowMarkIsNoAnswer(t *testing.T) {
 	ss := s.own(s.session(r.Session))
 	ss.mark = 10
 	for seq := ss.mark; seq < ss.mark+WindowSize; seq++ {
-		ss.window.put(answer{seq: seq, hash: 1}, ss.mark)
+		ss.window.put(storedResponse{seq: seq, hash: 1}, ss.mark)
 	}
 	s.endWait(&waiter{request: request{sender: r.Session, seq: 3}}, Result{Status: StatusTimeout})
 	ss = s.session(r.Session)

@@ -9,7 +9,7 @@ import (
 )
 
 // A storedResponse is a command's result, kept until the client's mark passes it.
-type answer struct {
+type storedResponse struct {
 	seq    Seq
 	hash   uint64 // of the command; hashAbandoned matches any
 	result Result
@@ -29,8 +29,8 @@ const hashAbandoned = 0
 // The ring is split into pieces, so that only the modified ones are copied after a View. A full
 // window takes 170 KB, and an entry can touch thousands of sessions.
 type window struct {
-	pieces [][]answer // the ring's size is a power of two, at most WindowSize
-	own    uint64     // a bit for each piece that is not in a View
+	pieces [][]storedResponse // the ring's size is a power of two, at most WindowSize
+	own    uint64             // a bit for each piece that is not in a View
 }
 
 // pieceSize is the number of responses per piece, unless the ring is smaller.
@@ -46,12 +46,12 @@ func (w *window) size() int {
 }
 
 // at returns the ring element for seq, and the index of its piece. The ring must not be empty.
-func (w *window) at(seq Seq) (a *answer, piece int) {
+func (w *window) at(seq Seq) (a *storedResponse, piece int) {
 	i := int(seq & Seq(w.size()-1))
 	return &w.pieces[i/pieceSize][i%pieceSize], i / pieceSize
 }
 
-func (w *window) get(seq Seq) *answer {
+func (w *window) get(seq Seq) *storedResponse {
 	if a := w.latest(seq); a != nil && a.seq == seq {
 		return a
 	}
@@ -59,7 +59,7 @@ func (w *window) get(seq Seq) *answer {
 }
 
 // latest returns the response in seq's slot, or nil.
-func (w *window) latest(seq Seq) *answer {
+func (w *window) latest(seq Seq) *storedResponse {
 	if len(w.pieces) == 0 {
 		return nil
 	}
@@ -80,7 +80,7 @@ func (ss *session) isSettled(seq Seq) bool {
 
 // put stores a, which must not be settled, replacing any earlier response in its slot. It grows the
 // ring until a no longer collides with another slot's live response.
-func (w *window) put(a answer, mark Seq) {
+func (w *window) put(a storedResponse, mark Seq) {
 	if len(w.pieces) == 0 {
 		*w = newWindow(2)
 	}
@@ -106,7 +106,7 @@ func (w *window) charged() int { return max(0, w.size()-freeSlots) }
 
 // keep stores an unsettled response. If the ring grows, the identity is charged for the new slots,
 // and each costs a step, since one command can add a thousand.
-func (s *State) keep(ss *session, a answer) {
+func (s *State) keep(ss *session, a storedResponse) {
 	charged := ss.window.charged()
 	ss.window.put(a, ss.mark)
 	added := ss.window.charged() - charged
@@ -126,7 +126,7 @@ func (s *State) forget(ss *session) {
 
 // newWindow returns a window with room for size responses. size must be a power of two.
 func newWindow(size int) window {
-	ring, w := make([]answer, size), window{own: math.MaxUint64}
+	ring, w := make([]storedResponse, size), window{own: math.MaxUint64}
 	for ; len(ring) > pieceSize; ring = ring[pieceSize:] {
 		w.pieces = append(w.pieces, ring[:pieceSize:pieceSize])
 	}
@@ -148,8 +148,8 @@ func (w *window) grow(mark Seq) {
 }
 
 // kept returns the responses at or above mark, in order.
-func (w *window) kept(mark Seq) []answer {
-	var all []answer
+func (w *window) kept(mark Seq) []storedResponse {
+	var all []storedResponse
 	for _, piece := range w.pieces {
 		for _, a := range piece {
 			if a.seq >= mark && a.seq > 0 {
@@ -157,27 +157,27 @@ func (w *window) kept(mark Seq) []answer {
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b answer) int { return cmp.Compare(a.seq, b.seq) })
+	slices.SortFunc(all, func(a, b storedResponse) int { return cmp.Compare(a.seq, b.seq) })
 	return all
 }
 
 // known finds the response to a session's earlier command: that it is still waiting, its stored
 // result, or how its wait ended.
-func (s *State) known(ss *session, seq Seq) (answer, bool) {
+func (s *State) known(ss *session, seq Seq) (storedResponse, bool) {
 	if seq > ss.lastSeq {
-		return answer{}, false
+		return storedResponse{}, false
 	}
 	if w := s.waiter(ss.id, seq); w != nil { // the window has only its initial position
-		return answer{seq, w.hash, s.queuedAgain(w)}, true
+		return storedResponse{seq, w.hash, s.queuedAgain(w)}, true
 	}
 	//fault:retry-executes-again false
 	if a := ss.window.get(seq); a != nil && seq >= ss.mark {
 		return *a, true
 	}
 	if e := s.endOfWait(ss, seq); e != nil {
-		return answer{seq, hashAbandoned, e.result}, true
+		return storedResponse{seq, hashAbandoned, e.result}, true
 	}
-	return answer{}, false
+	return storedResponse{}, false
 }
 
 // earlierResponse returns the earlier response to c, or the reason why c must not execute.
