@@ -15,7 +15,7 @@ export PATH := $(PATH):$(CACHE)/etcd
 # The detector has each process sleep for a second before it exits, and tests start hundreds.
 GORACE      = atexit_sleep_ms=10 suppressions=$(CURDIR)/.ci/races
 
-.PHONY: help run test test-rest test-race test-system test-with jepsen faults fuzz bench lint proto deps release bin/lockd
+.PHONY: help run test test-rest test-race test-system test-with jepsen faults mutants fuzz bench lint proto deps release bin/lockd
 help:
 	@awk -F ' *[:=].*## ' '/^[a-z/-]+ *[:=].*## / { \
 	  sub("/all$$", "", $$1); sub("/", " WITH=", $$1); printf "make %-37s %s\n", $$1, $$2 }' Makefile
@@ -54,6 +54,8 @@ test-system: deps/etcd ## real processes, kills and pauses (root): go test -tags
 	@mkdir -p bin
 	$(GO) test -tags system -count=1 -parallel 5 -timeout 40m -v ./jepsen/systemtest/... | tee bin/system.log || { .ci/failures bin/system.log; exit 1; }
 
+mutants: ## gremlins' mutants of the packages PKG, or of the lines that differ from main; fails if under 90 % are killed: HELP=1
+	@$(GO) run ./jepsen/faults mutants $(flags)
 
 fuzz: ## every fuzz target for FUZZTIME (1m)
 	@for p in $$($(GO) list ./...); do \

@@ -1,11 +1,13 @@
 // Command faults tests the tests: it builds them with bugs, and checks that they fail. The source
 // tree is not changed. See "Mutation tests" in docs/testing.md.
 //
-//	go run ./jepsen/faults planted   the faults that are marked by hand: see overlay.Fault
+//	go run ./jepsen/faults planted              the faults that are marked by hand: see overlay.Fault
+//	go run ./jepsen/faults mutants -pkg ./fsm   the mutants that gremlins generates
 package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -13,6 +15,7 @@ import (
 	"regexp"
 	"runtime"
 	"syscall"
+	"time"
 )
 
 func main() {
@@ -26,17 +29,35 @@ func main() {
 }
 
 func run(ctx context.Context, args []string) error {
-	if len(args) == 0 || args[0] != "planted" {
-		return fmt.Errorf("usage: faults planted [flags]")
+	if len(args) == 0 || args[0] != "planted" && args[0] != "mutants" {
+		return errors.New("usage: faults planted|mutants [flags]")
 	}
 	r := &runner{out: os.Stdout}
+	var o mutantOptions
 	flags := flag.NewFlagSet(args[0], flag.ExitOnError)
-	flags.TextVar(&r.only, "only", regexp.MustCompile(""), "select faults by name with this `regexp`")
+	all := regexp.MustCompile("")
+	flags.TextVar(&r.only, "only", all, "select faults by name, or mutants by FILE:LINE:, with this `regexp`")
 	flags.IntVar(&r.parallel, "parallel", runtime.NumCPU(), "run `n` tests at a time")
+	if args[0] == "mutants" {
+		flags.StringVar(&o.pkg, "pkg", "", "mutate these `packages` (default: the lines that differ from main)")
+		flags.StringVar(&o.diff, "diff", "", "mutate only the lines that differ from this `commit`")
+		flags.StringVar(&o.tests, "tests", "", "also run the tests of these `packages`, given as ./DIR")
+		flags.TextVar(&o.run, "run", all, "run only the tests that match this `regexp`")
+		flags.TextVar(&o.skip, "skip", regexp.MustCompile("^$"), "leave out the tests that match this `regexp`")
+		flags.DurationVar(&o.slow, "slow", 30*time.Second, "leave out the tests that take longer")
+		flags.DurationVar(&o.budget, "budget", 5*time.Second, "CPU time of the tests to try for each mutant")
+		flags.StringVar(&r.args, "args", "", "`flags` for the test binaries")
+		flags.IntVar(&o.sample, "sample", 0, "test `n` random mutants of each package")
+		flags.BoolVar(&o.more, "more", false, "also swap && and ||, += and -=, break and continue")
+		flags.BoolVar(&o.list, "list", false, "only count the mutants")
+	}
 	_ = flags.Parse(args[1:]) // exits on error
 	if err := r.open("."); err != nil {
 		return err
 	}
 	defer r.close()
-	return r.planted(ctx)
+	if args[0] == "planted" {
+		return r.planted(ctx)
+	}
+	return r.mutants(ctx, &o)
 }

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -20,6 +21,7 @@ import (
 type runner struct {
 	only     regexp.Regexp
 	parallel int
+	args     string // for the test binaries
 	out      io.Writer
 
 	root     string
@@ -34,23 +36,29 @@ func (r *runner) open(root string) (err error) {
 	if r.root, err = filepath.Abs(root); err != nil {
 		return err
 	}
-	// A mutant can allocate without end, or send signals to the wrong processes. A PID namespace also
-	// ends the servers that a killed test leaves behind, even in process groups of their own.
-	r.sandbox = []string{"sh", "-c", `ulimit -d 2000000 2>/dev/null; "$@"; exit $?`, "sh"}
-	unshare := []string{"unshare", "--pid", "--fork", "--kill-child", "--mount-proc"}
-	if os.Getuid() != 0 {
-		unshare = append(unshare, "--map-current-user")
-	}
-	if exec.Command(unshare[0], append(unshare[1:], "true")...).Run() == nil {
-		r.sandbox = append(unshare, r.sandbox...)
-	} else {
-		fmt.Fprintln(r.out, "warning: no PID namespace: a mutant of code that sends signals can kill other processes")
-	}
+	r.sandbox = r.findSandbox()
 	r.scratch, err = os.MkdirTemp("", "f") // short, because tests create Unix sockets below it
 	if err != nil {
 		return err
 	}
 	return os.Chmod(r.scratch, 0o755) // some tests run as another user
+}
+
+// findSandbox returns the command to run tests under. A mutant can allocate without end, write into
+// the source tree, or send signals to the wrong processes. The PID namespace also ends the servers
+// that a killed test leaves behind, even those in process groups of their own.
+func (r *runner) findSandbox() []string {
+	const limited = `ulimit -d 2000000 2>/dev/null; "$@"; exit $?` // the shell stays, to reap orphans
+	sandbox := []string{"unshare", "--pid", "--fork", "--kill-child", "--mount-proc"}
+	if os.Getuid() != 0 {
+		sandbox = append(sandbox, "--map-current-user", "--keep-caps")
+	}
+	sandbox = append(sandbox, "sh", "-c", `mount -o bind,ro "$0" "$0" && cd "$PWD" || exit; `+limited, r.root)
+	if exec.Command(sandbox[0], append(sandbox[1:], "true")...).Run() == nil {
+		return sandbox
+	}
+	fmt.Fprintln(r.out, "warning: no namespaces: mutants can change the source tree and kill other processes")
+	return []string{"sh", "-c", limited, "sh"}
 }
 
 func (r *runner) close() { _ = os.RemoveAll(r.scratch) }
@@ -90,10 +98,10 @@ func (r *runner) activate(ctx context.Context, pkg string, i int) (binary string
 
 // A result describes one run of a test.
 type result struct {
-	err      error // nil if the test passed
-	timedOut bool
-	took     time.Duration
-	output   string
+	err       error // nil if the test passed
+	timedOut  bool
+	took, cpu time.Duration
+	output    string
 }
 
 // baselineTimeout limits a test that runs without a mutant.
@@ -109,7 +117,8 @@ func (r *runner) test(ctx context.Context, binary string, t overlay.Test, timeou
 	_ = os.Chmod(tmp, 0o777)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	args := append(r.sandbox[1:len(r.sandbox):len(r.sandbox)], binary, "-test.failfast", "-test.run=^"+t.Name+"$")
+	args := slices.Concat(r.sandbox[1:], []string{binary, "-test.failfast", "-test.run=^" + t.Name + "$"},
+		strings.Fields(r.args))
 	cmd := exec.CommandContext(ctx, r.sandbox[0], args...)
 	cmd.Dir = filepath.Join(r.root, t.Package)
 	cmd.Env = append(os.Environ(), "TMPDIR="+tmp, "SHRINK=1ms", "RAPID_NOFAILFILE=1") // any counterexample will do
@@ -122,7 +131,11 @@ func (r *runner) test(ctx context.Context, binary string, t overlay.Test, timeou
 	if errors.Is(err, exec.ErrWaitDelay) {
 		err = nil
 	}
-	return result{err, err != nil && ctx.Err() != nil, time.Since(start), string(output)}
+	got := result{err: err, timedOut: err != nil && ctx.Err() != nil, took: time.Since(start), output: string(output)}
+	if state := cmd.ProcessState; state != nil {
+		got.cpu = state.UserTime() + state.SystemTime()
+	}
+	return got
 }
 
 // A head keeps the start of the output. A mutant can print without end.

@@ -1,0 +1,134 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+const sample = `package p
+
+const limit = 2 + 3
+
+func Clamp(n int) (int, error) {
+	//fault:forced false
+	if n > limit { //mutant:equivalent >= both branches return the limit
+		//fault:zero return
+		return limit, nil
+	}
+	return n, nil
+}
+
+func Count(n int) (count int) {
+	for i := 0; i != n; i++ {
+		//fault:doubled twice
+		//fault:skipped skip
+		count++
+	}
+	return count
+}
+
+func Untested(s string, n int) (string, int) { return s + s, n * n }
+`
+
+const sampleTests = `package p
+
+import "testing"
+
+//fault:forced
+//fault:zero
+//fault:skipped
+func TestClamp(t *testing.T) {
+	if n, _ := Clamp(9); n != 5 {
+		t.Fail()
+	}
+}
+
+//fault:doubled
+//fault:skipped
+func TestCount(t *testing.T) {
+	if Count(3) != 3 {
+		t.Fail()
+	}
+}
+
+//fault:zero
+func TestRed(t *testing.T) { Untested("", 0); t.Fail() }
+`
+
+// sampleRunner returns a runner for a module with the sample package, and what it prints.
+func sampleRunner(t *testing.T) (*runner, *strings.Builder) {
+	t.Helper()
+	root, out := t.TempDir(), new(strings.Builder)
+	if err := os.Mkdir(filepath.Join(root, "p"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for name, text := range map[string]string{"go.mod": "module m\ngo 1.26\n", "p/p.go": sample, "p/p_test.go": sampleTests} {
+		if err := os.WriteFile(filepath.Join(root, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r := &runner{out: out, only: *regexp.MustCompile(""), parallel: 1}
+	if err := r.open(root); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(r.close)
+	return r, out
+}
+
+func wantFailure(t *testing.T, err error, out string, patterns ...string) {
+	t.Helper()
+	if err == nil {
+		t.Error("no error")
+	}
+	for _, pattern := range patterns {
+		if !regexp.MustCompile(pattern).MatchString(out) {
+			t.Errorf("no match for %q in:\n%s", pattern, out)
+		}
+	}
+}
+
+// A test detects a fault only if it passes without the fault and fails with it.
+func TestPlanted(t *testing.T) {
+	t.Parallel()
+	r, out := sampleRunner(t)
+	err := r.planted(t.Context())
+	wantFailure(t, err, out.String(),
+		"forced .* TestClamp: detected", "zero .* TestClamp: detected",
+		"doubled .* TestCount: detected", "skipped .* TestCount: detected",
+		"skipped .* TestClamp: NOT DETECTED: the test passes",
+		"zero .* TestRed: NOT DETECTED: the test fails without")
+}
+
+// Failures and endless loops kill a mutant. Compiler errors and tests that always fail do not.
+func TestScore(t *testing.T) {
+	t.Parallel()
+	r, out := sampleRunner(t)
+	mutants, err := parseReport([]byte(`{"files": [{"file_name": "testdata/p/p.go", "mutations": [
+		{"type": "ARITHMETIC_BASE", "line": 3, "column": 17},
+		{"type": "CONDITIONALS_BOUNDARY", "line": 7, "column": 7},
+		{"type": "CONDITIONALS_NEGATION", "line": 7, "column": 7},
+		{"type": "INCREMENT_DECREMENT", "line": 15, "column": 23},
+		{"type": "ARITHMETIC_BASE", "line": 23, "column": 57},
+		{"type": "ARITHMETIC_BASE", "line": 23, "column": 64}]}]}`), map[string][]byte{"testdata/p/p.go": []byte(sample)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = r.score(t.Context(), "./p", mutants, &mutantOptions{
+		run: r.only, skip: *regexp.MustCompile("^$"), slow: time.Minute, budget: time.Minute,
+	})
+	wantFailure(t, err, out.String(),
+		"leaving out TestRed", "p/p.go:7:7: > to >= is equivalent: both", `p/p.go:23:64: \* to / survived 0 of 0 tests`,
+		"75.0 % killed: 3 killed, 1 survived; not counted: 1 equivalent, 1 do not compile")
+}
+
+func TestChangedLines(t *testing.T) {
+	got := changedLines("--- a.go\n+++ a.go\n@@ -1 +1 @@\n-x\n+y\n@@ -5,2 +4,0 @@\n@@ -9,0 +8,2 @@ func f() {\n")
+	if want := map[string][]int{"a.go": {1, 8, 9}}; !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
