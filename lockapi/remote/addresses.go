@@ -15,7 +15,7 @@ import (
 type addressBook struct {
 	mu              sync.Mutex        // guards the fields below
 	given           []string          // passed to Open
-	learnt          []string          // advertised by nodes
+	learned         []string          // advertised by nodes
 	nodes           map[string]string // node ID -> the address at which it responded
 	avoided         map[string]avoidance
 	failed          map[string]error // given address -> last dial error
@@ -45,11 +45,11 @@ func newAddressBook(endpoints []string) *addressBook {
 func (b *addressBook) candidates(now time.Time) []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	given, learnt := slices.Clone(b.given), slices.Clone(b.learnt)
-	for _, s := range [][]string{given, learnt} {
+	given, learned := slices.Clone(b.given), slices.Clone(b.learned)
+	for _, s := range [][]string{given, learned} {
 		rand.Shuffle(len(s), func(i, j int) { s[i], s[j] = s[j], s[i] })
 	}
-	all := append(given, learnt...)
+	all := append(given, learned...)
 	slices.SortStableFunc(all, func(x, y string) int { return b.rank(x, now) - b.rank(y, now) })
 	return slices.Compact(all)
 }
@@ -132,10 +132,10 @@ func (b *addressBook) learn(address string, h *lockdv1.Hello) bool {
 	if h.GetNode() != "" {
 		b.nodes[h.GetNode()] = address
 	}
-	b.learnt = b.learnt[:0]
+	b.learned = b.learned[:0]
 	for _, a := range h.GetAddresses() {
-		if len(b.given)+len(b.learnt) < endpointsMax && !slices.Contains(b.given, a) && !slices.Contains(b.learnt, a) {
-			b.learnt = append(b.learnt, a)
+		if len(b.given)+len(b.learned) < endpointsMax && !slices.Contains(b.given, a) && !slices.Contains(b.learned, a) {
+			b.learned = append(b.learned, a)
 		}
 	}
 	return true

@@ -60,7 +60,7 @@ func Open(endpoints []string, o Options) (*Backend, error) {
 		return nil, err
 	}
 	b := newBackend(newAddressBook(endpoints), o)
-	b.work.Go(b.askEndpoints)
+	b.work.Go(b.pollEndpoints)
 	return b, nil
 }
 

@@ -87,10 +87,10 @@ func TestUnsupportedAfterUnknown(t *testing.T) {
 }
 
 // A command that is repeated within urgentWithin is urgent.
-func TestRepeatIsUrgent(t *testing.T) {
+func TestEarlyRetryIsUrgent(t *testing.T) {
 	for _, soon := range []bool{true, false} {
 		b, l := idleBackend()
-		l.progress.checkPlanned = true
+		l.progress.checkScheduled = true
 		c := openCommand(1)
 		a, err := b.start(&c)
 		if err != nil {

@@ -74,7 +74,7 @@ func (b *addressBook) setAddresses(endpoint string, addresses []string) {
 }
 
 // endpointsToPoll returns the endpoints whose cluster is unknown or differs from the client's.
-func (b *addressBook) endpointsToAsk() []string {
+func (b *addressBook) endpointsToPoll() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var all []string
@@ -182,9 +182,9 @@ func opensOrResumes(op fsm.Op) bool { return op == fsm.OpOpen || op == fsm.OpRes
 
 // pollEndpoints polls, with backoff, the endpoints whose cluster is unknown or differs from the
 // client's.
-func (b *Backend) askEndpoints() {
-	for pause := askMin; wait.For(b.ctx, nil, pause); pause = min(2*pause, askMax) {
-		endpoints := b.book.endpointsToAsk()
+func (b *Backend) pollEndpoints() {
+	for pause := pollMin; wait.For(b.ctx, nil, pause); pause = min(2*pause, pollMax) {
+		endpoints := b.book.endpointsToPoll()
 		if len(endpoints) == 0 {
 			continue // an endpoint may join another cluster later
 		}

@@ -126,7 +126,7 @@ func (r *race) handle(done dialResult) bool {
 	if errors.Is(done.err, backend.ErrOverloaded) {
 		r.overload = done.err
 	}
-	return r.best != nil && !r.betterMayAnswer(r.best)
+	return r.best != nil && !r.betterMayRespond(r.best)
 }
 
 // finish ends the race and returns the best link.
@@ -218,7 +218,7 @@ func (r *race) compare(endpoint string, l *link) bool {
 	} else {
 		l.close()
 	}
-	return r.score(r.best) == scoreMax || !r.betterMayAnswer(r.best)
+	return r.score(r.best) == scoreMax || !r.betterMayRespond(r.best)
 }
 
 // scoreMax is the score of a node that no other can beat.
@@ -248,7 +248,7 @@ func (r *race) score(l *link) int {
 // betterMayRespond reports whether a better node than l may still respond in this race. That is
 // either the leader named by l, which it dials immediately, or, if l names no other leader or is
 // draining, any node that has not responded yet.
-func (r *race) betterMayAnswer(l *link) bool {
+func (r *race) betterMayRespond(l *link) bool {
 	h := l.hello.Load()
 	leader := r.b.book.leader(h)
 	named := leader != "" && leader != l.address

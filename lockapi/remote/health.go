@@ -29,8 +29,8 @@ type linkHealth struct {
 func (b *Backend) check(l *link, h *linkHealth) (sessions int) {
 	waiting, sessions := b.waiting(l)
 	pongs, received := l.pongs.Load(), l.received.Load()
-	answered := received-pongs != h.received-h.pongs
-	if answered {
+	responded := received-pongs != h.received-h.pongs
+	if responded {
 		h.took, h.waited = h.waited, 0
 	} else if waiting {
 		h.waited++
@@ -60,7 +60,7 @@ func (b *Backend) check(l *link, h *linkHealth) (sessions int) {
 // giveUps returns the backoff level to keep after a response, so that the next response may take
 // twice as long.
 func (h *linkHealth) giveUps() (n int) {
-	for answerChecks<<n < 2*h.took && n < silenceDoublings {
+	for responseChecks<<n < 2*h.took && n < silenceDoublings {
 		n++
 	}
 	return n

@@ -40,7 +40,7 @@ func TestGrantWhenNodeHangs(t *testing.T) {
 
 // After a slow response, the next one may take twice as long before the link is abandoned. A fast
 // response resets that.
-func TestPatienceAfterASlowAnswer(t *testing.T) {
+func TestTimeoutAfterSlowResponse(t *testing.T) {
 	for took, want := range map[int]int{0: 0, 8: 0, 9: 1, 16: 1, 17: 2, 500: silenceDoublings} {
 		if got := (&linkHealth{took: took}).giveUps(); got != want {
 			t.Errorf("after %d checks: %d, want %d", took, got, want)

@@ -205,7 +205,7 @@ func TestForbiddenAfterItWasSent(t *testing.T) {
 	w := newWorld(t, 1)
 	b := w.open(Options{}, 0)
 	u := w.user(b, 1)
-	w.nodes[0].setFault(notAnswering, nil)
+	w.nodes[0].setFault(notResponding, nil)
 	before := w.nodes[0].commands()
 	failed := make(chan error, 1)
 	c := u.acquire("x")

@@ -62,7 +62,7 @@ func TestEventsOfAnotherIncarnation(t *testing.T) {
 }
 
 // A late response to an earlier resume or attach does not change the incarnation, nor the number of the last attach, and its reader ends.
-func TestLateAnswerKeepsIncarnation(t *testing.T) {
+func TestLateResponseKeepsIncarnation(t *testing.T) {
 	b, l := idleBackend()
 	resume := fsm.Command{Op: fsm.OpResume, Session: 7, Secret: fsm.Secret{1}}
 	attach := fsm.Command{Op: fsm.OpAttach, Session: 7, Incarnation: 2, Seq: 5, Secret: fsm.Secret{1}}

@@ -8,8 +8,8 @@ const (
 	// resolvedMax limits the addresses tried for one host name.
 	resolvedMax = 32
 	// pollMin and pollMax bound the backoff for polling endpoints whose cluster is unknown.
-	askMin = 5 * time.Second
-	askMax = time.Minute
+	pollMin = 5 * time.Second
+	pollMax = time.Minute
 	// sessionsKept is the session count at which unused sessions are removed.
 	sessionsKept = 1 << 14
 	// opensMax limits concurrent opens; see waitToOpen.
@@ -38,7 +38,7 @@ const (
 	silenceDoublings = 4
 	// responseChecks is how many checks (four seconds) may pass with only pongs received while a
 	// response is due. It doubles like silentChecks.
-	answerChecks = 16
+	responseChecks = 16
 	// One more silent check is allowed per sessionsPerCheck sessions, up to extraChecksMax (two
 	// seconds).
 	sessionsPerCheck = 4096

@@ -31,17 +31,17 @@ type link struct {
 	ctx      context.Context // ends with the stream
 	cancel   context.CancelFunc
 
-	born     time.Time                     // when useLink was called
-	hello    atomic.Pointer[lockdv1.Hello] // the latest from the node
-	changed  chan struct{}                 // capacity 1: hello, suspect or outdated has changed
-	received atomic.Uint64                 // frames and pongs
-	answered atomic.Bool                   // the state machine has responded to a command
-	suspect  atomic.Bool                   // see markSuspect
-	outdated atomic.Bool                   // see isOutdated
-	kept     atomic.Bool                   // see keep
-	pinging  atomic.Bool                   // a health check is in flight
-	pongs    atomic.Uint64                 // responses to health checks
-	broken   chan struct{}                 // closed when the stream has ended
+	established time.Time                     // when useLink was called
+	hello       atomic.Pointer[lockdv1.Hello] // the latest from the node
+	changed     chan struct{}                 // capacity 1: hello, suspect or outdated has changed
+	received    atomic.Uint64                 // frames and pongs
+	responded   atomic.Bool                   // the state machine has responded to a command
+	suspect     atomic.Bool                   // see markSuspect
+	outdated    atomic.Bool                   // see isOutdated
+	kept        atomic.Bool                   // see keep
+	pinging     atomic.Bool                   // a health check is in flight
+	pongs       atomic.Uint64                 // responses to health checks
+	broken      chan struct{}                 // closed when the stream has ended
 
 	// Backend.mu guards the fields below.
 	out      *wire.Packer
@@ -141,7 +141,7 @@ func (l *link) close() {
 // useLink makes l the current link. It reattaches the sessions in use and resends pending commands.
 // A session's commands are sent once it is attached.
 func (b *Backend) useLink(l *link) {
-	l.born = time.Now()
+	l.established = time.Now()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.link = l

@@ -20,7 +20,7 @@ func (b *Backend) run() {
 	for {
 		next := b.maintain(l, &giveUps)
 		if next == nil {
-			if failures++; l == nil || l.answered.Load() {
+			if failures++; l == nil || l.responded.Load() {
 				failures = 0
 			}
 			if next = b.connect(l, failures); next != nil && next == l {
@@ -70,10 +70,10 @@ func (b *Backend) maintain(l *link, giveUps *int) (better *link) {
 		case <-l.changed:
 		case <-ticker.C:
 			sessions = b.check(l, &health)
-			if l.answered.Load() && health.leaderless == 0 {
+			if l.responded.Load() && health.leaderless == 0 {
 				*giveUps = health.giveUps()
 			}
-			if health.silent == 0 && time.Since(l.born) > stableAfter {
+			if health.silent == 0 && time.Since(l.established) > stableAfter {
 				b.book.stopAvoiding(l.address)
 			}
 		}
@@ -103,11 +103,11 @@ func (l *link) giveUpReason(h *linkHealth, giveUps, sessions int) string {
 	switch {
 	case l.hello.Load().GetDraining():
 		return errDraining.Error()
-	case l.suspect.Load() && time.Since(l.born) >= suspectAfter:
+	case l.suspect.Load() && time.Since(l.established) >= suspectAfter:
 		return "a command is stuck"
 	case h.silent >= silentChecks<<min(giveUps, silenceDoublings)+int(extraSilence(sessions)/checkInterval):
 		return "the node is silent"
-	case h.waited >= answerChecks<<min(giveUps, silenceDoublings):
+	case h.waited >= responseChecks<<min(giveUps, silenceDoublings):
 		return "the node does not respond to commands"
 	case h.leaderless >= leaderlessChecks<<min(giveUps, silenceDoublings):
 		return "the node has no leader"

@@ -129,7 +129,7 @@ func TestRefusalAfterUnknown(t *testing.T) {
 		until(t, "connected to the leader", func() bool { return b.connectedTo() == "n0" })
 		refused := second.commands()
 		second.setFault(refusingAcquires, refusal) // first: the client soon leaves a node that does not answer
-		first.setFault(notAnswering, nil)
+		first.setFault(notResponding, nil)
 		c, before := u.acquire("x"), first.commands()
 		ctx, cancel := context.WithCancel(context.Background())
 		failed := make(chan error)

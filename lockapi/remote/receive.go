@@ -94,12 +94,12 @@ func (b *Backend) handleReattach(l *link, sent pendingAttach, o *wire.Outcome, o
 	case sent.incarnation != s.incarnation: // resumed since; only the old incarnation is fenced
 		b.reattachIfNeeded(s, l)
 	case status == fsm.StatusOK:
-		l.answered.Store(true)
+		l.responded.Store(true)
 		b.markAttached(s, l)
 	case sent.secret != s.secret: // attached with the right secret since
 		b.markAttached(s, s.attachedOn)
 	case status == fsm.StatusSessionGone, status == fsm.StatusFenced, status == fsm.StatusBadSecret:
-		l.answered.Store(true)
+		l.responded.Store(true)
 		b.endSession(s, &o.Result, out)
 	default: // perhaps a limit on this node
 		b.log.Warn("remote: the node cannot attach a session",

@@ -47,16 +47,16 @@ func TestAcquireAndRelease(t *testing.T) {
 	}
 }
 
-// TestLostAnswers: commands that were executed, but not answered, are resent on the next
+// TestLostResponses: commands that were executed, but not answered, are resent on the next
 // link, and take effect once.
-func TestLostAnswers(t *testing.T) {
+func TestLostResponses(t *testing.T) {
 	w := newWorld(t, 1)
 	n := w.nodes[0]
 	b := w.open(Options{}, 0)
 	u := w.user(b, 1)
 	u.attach()
 	for round := range 3 {
-		n.setFault(notAnswering, nil)
+		n.setFault(notResponding, nil)
 		before := n.commands()
 		const many = 20
 		var results [many]fsm.Result
@@ -204,9 +204,9 @@ func TestSilentServers(t *testing.T) {
 	}
 }
 
-// TestRepeatedCommand: a node does not respond a command. When a second caller sends the same
+// TestRetriedCommand: a node does not respond a command. When a second caller sends the same
 // command, it goes to another node, and both callers get the response.
-func TestRepeatedCommand(t *testing.T) {
+func TestRetriedCommand(t *testing.T) {
 	w := newWorld(t, 2)
 	b := w.open(Options{}, 0, 1)
 	u := w.user(b, 1)
@@ -249,7 +249,7 @@ func TestContextEnds(t *testing.T) {
 	n := w.nodes[0]
 
 	// The command was sent, and may have taken effect.
-	n.setFault(notAnswering, nil)
+	n.setFault(notResponding, nil)
 	before := n.commands()
 	c := u.acquire("x")
 	ctx, cancel := context.WithCancel(context.Background())

@@ -19,9 +19,9 @@ const overtakenBy = 500 * time.Millisecond
 // in a burst, they complete in turn, and callers retry the slow ones. Replacing the link would only
 // send them all to the next node, where they would take just as long.
 type progress struct {
-	answeredUpTo time.Duration    // when the latest command that got a response was sent
-	overdue      []overdueCommand // pending commands that a caller has retried
-	checkPlanned bool             // checkOverdue will run
+	respondedUpTo  time.Duration    // when the latest command that got a response was sent
+	overdue        []overdueCommand // pending commands that a caller has retried
+	checkScheduled bool             // checkOverdue will run
 }
 
 // An overdueCommand is a pending command that a caller has retried.
@@ -46,11 +46,11 @@ func (l *link) now() linkTime { return linkTime{clock(), l.received.Load()} }
 
 // noteResponse records that a got a response on l.
 func (l *link) noteResponse(a *call) {
-	if !l.answered.Load() { // a load is much cheaper than a store
-		l.answered.Store(true)
+	if !l.responded.Load() { // a load is much cheaper than a store
+		l.responded.Store(true)
 	}
 	if a.State.sentOn == l {
-		l.progress.answeredUpTo = max(l.progress.answeredUpTo, a.State.sentAt.at)
+		l.progress.respondedUpTo = max(l.progress.respondedUpTo, a.State.sentAt.at)
 	}
 }
 
@@ -58,7 +58,7 @@ func (l *link) noteResponse(a *call) {
 // got responses, or it is urgent and nothing has been received since it was sent.
 func (b *Backend) isStuck(l *link, a *call, urgent bool) bool {
 	now := l.now()
-	return l.progress.answeredUpTo-a.State.sentAt.at > overtakenBy+extraSilence(len(b.sessions)) ||
+	return l.progress.respondedUpTo-a.State.sentAt.at > overtakenBy+extraSilence(len(b.sessions)) ||
 		urgent && now.received == a.State.sentAt.received && now.at-a.State.sentAt.at >= suspectAfter
 }
 
@@ -74,14 +74,14 @@ func (b *Backend) noteRetry(a *call) {
 
 // checkOverdueLater runs checkOverdue after suspectAfter.
 func (b *Backend) checkOverdueLater(l *link) {
-	if l.progress.checkPlanned {
+	if l.progress.checkScheduled {
 		return
 	}
-	l.progress.checkPlanned = true
+	l.progress.checkScheduled = true
 	time.AfterFunc(suspectAfter, func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		l.progress.checkPlanned = false
+		l.progress.checkScheduled = false
 		b.checkOverdue(l)
 	})
 }

@@ -62,7 +62,7 @@ func TestIsStuck(t *testing.T) {
 		{"nothing received, and urgent", 300 * time.Millisecond, 12 * time.Second, 0, true, true},
 		{"nothing received yet, and urgent", 100 * time.Millisecond, 12 * time.Second, 0, true, false},
 	} {
-		l := &link{progress: progress{answeredUpTo: now - test.answered}}
+		l := &link{progress: progress{respondedUpTo: now - test.answered}}
 		a := &call{State: callState{sentOn: l, sentAt: linkTime{at: now - test.ago}}}
 		l.received.Store(test.received)
 		if got := new(Backend).isStuck(l, a, test.urgent); got != test.stuck {

@@ -79,11 +79,11 @@ func (w *Web) send(ctx context.Context, method, endpoint, path string, header ht
 		transport = w.transport.Clone()
 		transport.ResponseHeaderTimeout = changeTimeout
 	}
-	answer, err := transport.RoundTrip(r)
+	response, err := transport.RoundTrip(r)
 	if err != nil {
 		return nil, reason(certs.Explain(err))
 	}
-	return answer, nil
+	return response, nil
 }
 
 // Close stops watching the TLS files.

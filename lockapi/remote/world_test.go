@@ -105,7 +105,7 @@ type fault int
 const (
 	healthy          fault = iota
 	ignoring               // does not execute commands, and never answers
-	notAnswering           // executes commands, and never answers
+	notResponding          // executes commands, and never answers
 	refusingAcquires       // refuses only acquires with its failure
 	ignoringAcquires       // ignores only acquires
 	slow                   // executes one command every 10 ms
@@ -144,7 +144,7 @@ func (n *node) Submit(c fsm.Command, answer func(fsm.Key, fsm.Result, error)) {
 		answer(c.Key(), fsm.Result{}, failure)
 	case f == slow:
 		n.runSlowly(func() { n.Backend.Submit(c, answer) })
-	case f == notAnswering:
+	case f == notResponding:
 		n.Backend.Submit(c, func(fsm.Key, fsm.Result, error) {})
 	case f == healthy, f == refusingAcquires, f == ignoringAcquires && c.Op != fsm.OpAcquire:
 		n.Backend.Submit(c, answer)

@@ -12,7 +12,7 @@ import (
 
 // Hold implements lockdv1.OperatorServer.
 func (s *operatorServer) Hold(ctx context.Context, r *lockdv1.HoldRequest) (*lockdv1.HoldResponse, error) {
-	ctx, cancel := inTime(ctx)
+	ctx, cancel := withMargin(ctx)
 	defer cancel()
 	held, lock, err := s.service.Hold(ctx, s.service.Guard.CallerOf(ctx), admin.Hold{
 		Name: r.GetName(), By: personOf(r.GetBy()), Why: r.GetWhy(), Life: fsm.Duration(r.GetLifeNanos()), Wait: time.Duration(r.GetWaitNanos()),
@@ -25,7 +25,7 @@ func (s *operatorServer) Hold(ctx context.Context, r *lockdv1.HoldRequest) (*loc
 
 // Free implements lockdv1.OperatorServer.
 func (s *operatorServer) Free(ctx context.Context, r *lockdv1.FreeRequest) (*lockdv1.FreeResponse, error) {
-	ctx, cancel := inTime(ctx)
+	ctx, cancel := withMargin(ctx)
 	defer cancel()
 	freed, lock, err := s.service.Free(ctx, s.service.Guard.CallerOf(ctx), admin.Free{Name: r.GetName(), By: personOf(r.GetBy()), Force: r.GetForce()})
 	if err != nil {

@@ -27,22 +27,22 @@ type operatorServer struct {
 
 // deadlineMargin is how long before the client's deadline a change is abandoned, so that the client
 // learns how far it got.
-const answerTime = 500 * time.Millisecond
+const deadlineMargin = 500 * time.Millisecond
 
 // withMargin returns a context that ends shortly before the client's deadline.
-func inTime(ctx context.Context) (context.Context, context.CancelFunc) {
+func withMargin(ctx context.Context) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		return ctx, func() {}
 	}
-	return context.WithDeadline(ctx, deadline.Add(-min(answerTime, time.Until(deadline)/4)))
+	return context.WithDeadline(ctx, deadline.Add(-min(deadlineMargin, time.Until(deadline)/4)))
 }
 
 // ChangeMembers implements lockdv1.OperatorServer.
 func (s *operatorServer) ChangeMembers(r *lockdv1.ChangeMembersRequest, to grpc.ServerStreamingServer[lockdv1.Progress]) error {
 	o, err := s.service.Operator()
 	if err == nil {
-		ctx, cancel := inTime(to.Context())
+		ctx, cancel := withMargin(to.Context())
 		defer cancel()
 		err = o.ChangeMembers(ctx, admin.MemberChange{
 			Action: admin.MemberAction(r.GetAction()), ID: r.GetId(), Address: r.GetAddress(), Old: r.GetOld(),
@@ -77,11 +77,11 @@ func (s *operatorServer) Finalize(ctx context.Context, r *lockdv1.FinalizeReques
 	if err != nil {
 		return nil, operatorError(err)
 	}
-	answer := &lockdv1.FinalizeResponse{Level: uint32(u.Level), Latest: uint32(u.Latest)}
+	response := &lockdv1.FinalizeResponse{Level: uint32(u.Level), Latest: uint32(u.Latest)}
 	for _, n := range u.Nodes {
-		answer.Nodes = append(answer.Nodes, &lockdv1.NodeLevel{Id: n.ID, Latest: uint32(n.Latest)})
+		response.Nodes = append(response.Nodes, &lockdv1.NodeLevel{Id: n.ID, Latest: uint32(n.Latest)})
 	}
-	return answer, nil
+	return response, nil
 }
 
 // SaveSnapshot implements lockdv1.OperatorServer.

@@ -326,7 +326,7 @@ func (s delayedAttach) Attach(ctx context.Context, a backend.Attachment) (<-chan
 
 // Two attaches of a session on one stream are answered in reverse order, as can happen when a
 // client resumes a session during another call. The session still receives its events.
-func TestAttachAnswersOutOfOrder(t *testing.T) {
+func TestAttachResponsesOutOfOrder(t *testing.T) {
 	m := newMachine()
 	b := delayedAttach{m, make(chan struct{})}
 	_, conn := serve(t, b, service.Options{})

@@ -87,7 +87,7 @@ func (s *stream) submit(commands *wire.CommandReader) error {
 		case err == nil:
 			s.conn.Submit(c)
 		case errors.Is(err, fsm.ErrLevel):
-			s.Answer(c.Key(), fsm.Result{Status: fsm.StatusLevel}, nil)
+			s.Respond(c.Key(), fsm.Result{Status: fsm.StatusLevel}, nil)
 		default:
 			return status.Error(codes.InvalidArgument, err.Error())
 		}
@@ -117,8 +117,8 @@ func (s *stream) waitForCapacity() (int, error) {
 	return InFlightMax - int(s.received-s.responded), nil
 }
 
-// Answer implements service.Receiver.
-func (s *stream) Answer(k fsm.Key, r fsm.Result, err error) {
+// Respond implements service.Receiver.
+func (s *stream) Respond(k fsm.Key, r fsm.Result, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.responded++

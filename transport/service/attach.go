@@ -13,11 +13,11 @@ func (conn *Conn) attach(c *fsm.Command, addsSession bool) {
 	k, id, s := c.Key(), c.Session, &attachedSession{}
 	cancel := conn.service.subscribe(backend.Attachment{
 		Session: c.Session, Incarnation: c.Incarnation, Renewal: c.Seq, Seen: c.Seen, Secret: c.Secret, Identity: c.Identity,
-	}, func(o *fsm.Outcome) bool { return conn.event(o, s) }, func(err error) { conn.attachAnswered(k, id, addsSession, s, err) })
+	}, func(o *fsm.Outcome) bool { return conn.event(o, s) }, func(err error) { conn.handleAttachResponse(k, id, addsSession, s, err) })
 
 	conn.mu.Lock()
 	s.cancel = cancel
-	ended := s.answered && conn.sessions[id] != s // refused, replaced or closed in the meantime
+	ended := s.completed && conn.sessions[id] != s // refused, replaced or closed in the meantime
 	conn.mu.Unlock()
 	if ended {
 		cancel()
@@ -25,21 +25,21 @@ func (conn *Conn) attach(c *fsm.Command, addsSession bool) {
 }
 
 // handleAttachResponse handles the backend's response to the attach of s.
-func (conn *Conn) attachAnswered(k fsm.Key, id fsm.SessionID, addsSession bool, s *attachedSession, err error) {
+func (conn *Conn) handleAttachResponse(k fsm.Key, id fsm.SessionID, addsSession bool, s *attachedSession, err error) {
 	defer conn.service.Panics.Contain(protocol, conn.end)
 	conn.mu.Lock()
 	conn.doneLocked(addsSession)
 	if conn.attaching[id]--; conn.attaching[id] == 0 {
 		delete(conn.attaching, id)
 	}
-	s.answered = true
+	s.completed = true
 	if conn.closed {
 		cancel := s.cancel
 		conn.mu.Unlock()
 		callCancel(cancel)
 		return
 	}
-	conn.receiver.Answer(k, fsm.Result{Status: fsm.StatusOK}, err)
+	conn.receiver.Respond(k, fsm.Result{Status: fsm.StatusOK}, err)
 	if err != nil {
 		conn.mu.Unlock()
 		return
@@ -76,7 +76,7 @@ func (conn *Conn) event(o *fsm.Outcome, s *attachedSession) bool {
 	switch {
 	case conn.closed:
 		return true
-	case s.answered:
+	case s.completed:
 		return conn.deliverLocked(o, s)
 	case len(s.earlyEvents) >= earlyEventsMax && o.Kind != fsm.OutcomeEnded:
 		return false

@@ -20,7 +20,7 @@ var ErrNotAttached = errors.New("service: this connection has not presented the 
 type Receiver interface {
 	// Respond is called once per command, with the result of the backend's Do, ErrNotAttached, an
 	// *access.Denied or an *OverloadError.
-	Answer(k fsm.Key, r fsm.Result, err error)
+	Respond(k fsm.Key, r fsm.Result, err error)
 	// Event is called for each event of an attached session, after the response to the attach. It
 	// may be called twice for an event while the session is being reattached. It returns false if
 	// it has no room, and the event is then redelivered with the next renewal. The end of a session
@@ -57,7 +57,7 @@ type attachedSession struct {
 	// cancel ends the event subscription. It is nil if the session was opened on this connection
 	// and never attached.
 	cancel      func()
-	answered    bool          // the attach has completed
+	completed   bool          // the attach has completed
 	earlyEvents []fsm.Outcome // buffered until then
 }
 
@@ -65,7 +65,7 @@ type attachedSession struct {
 // a time.
 func (s *Service) NewConn(who *access.Caller, r Receiver, sessionsMax int) *Conn {
 	conn := &Conn{service: s, who: who, receiver: r, end: r.End, sessionsMax: sessionsMax, sessions: make(map[fsm.SessionID]*attachedSession), attaching: make(map[fsm.SessionID]int), account: s.Usage.Of(who.IdentityOrAddress())}
-	conn.respond = func(k fsm.Key, r fsm.Result, err error) { conn.answered(0, false, k, &r, err) }
+	conn.respond = func(k fsm.Key, r fsm.Result, err error) { conn.handleResponse(0, false, k, &r, err) }
 	return conn
 }
 
@@ -103,7 +103,7 @@ func (conn *Conn) Submit(c *fsm.Command) {
 	case fsm.OpAttach:
 		conn.attach(c, addsSession)
 	case fsm.OpOpen, fsm.OpResume, fsm.OpClose:
-		conn.service.submit(*c, func(k fsm.Key, r fsm.Result, err error) { conn.answered(op, addsSession, k, &r, err) })
+		conn.service.submit(*c, func(k fsm.Key, r fsm.Result, err error) { conn.handleResponse(op, addsSession, k, &r, err) })
 	default:
 		conn.service.submit(*c, conn.respond)
 	}
@@ -122,7 +122,7 @@ func (conn *Conn) accept(c *fsm.Command) (addsSession, ok bool) {
 	case conn.closed:
 		return false, false
 	case err != nil || r.Status != 0:
-		conn.receiver.Answer(c.Key(), r, err)
+		conn.receiver.Respond(c.Key(), r, err)
 		return false, false
 	}
 	if c.Op == fsm.OpAttach {
@@ -160,7 +160,7 @@ func (conn *Conn) check(c *fsm.Command) (fsm.Result, error) {
 }
 
 // handleResponse handles the backend's response to a command. op is 0 if it does not matter.
-func (conn *Conn) answered(op fsm.Op, addsSession bool, k fsm.Key, r *fsm.Result, err error) {
+func (conn *Conn) handleResponse(op fsm.Op, addsSession bool, k fsm.Key, r *fsm.Result, err error) {
 	defer conn.service.Panics.Contain(protocol, conn.end) // runs on one of the node's goroutines
 	conn.mu.Lock()
 	defer conn.mu.Unlock()
@@ -180,7 +180,7 @@ func (conn *Conn) answered(op fsm.Op, addsSession bool, k fsm.Key, r *fsm.Result
 			}
 		}
 	}
-	conn.receiver.Answer(k, conn.who.Redact(*r), err)
+	conn.receiver.Respond(k, conn.who.Redact(*r), err)
 }
 
 // doneLocked counts a command as no longer in flight.

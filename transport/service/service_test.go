@@ -31,7 +31,7 @@ type delayingBackend struct {
 }
 
 type subscription struct {
-	onEvent      func(*fsm.Outcome) bool
+	onEvent  func(*fsm.Outcome) bool
 	canceled bool
 }
 
@@ -84,7 +84,7 @@ type recorder struct {
 
 func (l *recorder) End() { l.ended = true }
 
-func (l *recorder) Answer(k fsm.Key, r fsm.Result, err error) {
+func (l *recorder) Respond(k fsm.Key, r fsm.Result, err error) {
 	if l.fails {
 		panic("a bug that this test has planted")
 	}
@@ -232,7 +232,7 @@ func TestCommandsNeedTheSecret(t *testing.T) {
 
 // Events that arrive before the response to their attach are delivered after it. A second attach ends
 // the first subscription, and the end of the connection ends the last.
-func TestEventsFollowTheAnswer(t *testing.T) {
+func TestEventsFollowTheResponse(t *testing.T) {
 	s, b := newService(t)
 	l := &recorder{}
 	sp := s.NewConn(anyone(s), l, 9)
