@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package examples_test runs the example programs as their readers would, and checks what they print.
+// Package examples_test runs the example programs as a reader would, and checks their output.
 package examples_test
 
 import (
@@ -23,8 +23,8 @@ import (
 	_ "github.com/lockd-io/lockd/lockapi/remote"
 )
 
-// patience is how long a test waits for what must happen.
-const patience = time.Minute
+// waitTimeout bounds every wait for an expected event.
+const waitTimeout = time.Minute
 
 // binaries is the directory of the built programs. TestMain sets it.
 var binaries string
@@ -54,7 +54,7 @@ func buildAndRun(m *testing.M) int {
 type process struct {
 	t      *testing.T
 	cmd    *exec.Cmd
-	lines  *bufio.Scanner // of its standard output
+	lines  *bufio.Scanner // standard output
 	stderr bytes.Buffer
 }
 
@@ -80,10 +80,10 @@ func start(t *testing.T, name string, args ...string) *process {
 
 func (p *process) kill() { _ = p.cmd.Process.Kill() }
 
-// await reads up to the line that begins with want, and returns its rest.
+// await reads up to the line that starts with want, and returns the rest of that line.
 func (p *process) await(want string) string {
 	p.t.Helper()
-	defer time.AfterFunc(patience, p.kill).Stop()
+	defer time.AfterFunc(waitTimeout, p.kill).Stop()
 	var before []string
 	for p.lines.Scan() {
 		if rest, found := strings.CutPrefix(p.lines.Text(), want); found {
@@ -96,9 +96,9 @@ func (p *process) await(want string) string {
 	return ""
 }
 
-// end waits for the end of the process, and returns the rest of its output.
+// end waits for the process to exit and returns its remaining output.
 func (p *process) end() (lines []string, err error) {
-	defer time.AfterFunc(patience, p.kill).Stop()
+	defer time.AfterFunc(waitTimeout, p.kill).Stop()
 	for p.lines.Scan() {
 		lines = append(lines, p.lines.Text())
 	}
@@ -129,7 +129,7 @@ func serve(t *testing.T) (node *process, url string) {
 	return node, "lockd://" + node.await("serving on ")
 }
 
-// everywhere runs a test with the processes of one machine, and with the clients of a cluster.
+// everywhere runs a test with host-local locks and with a cluster.
 func everywhere(t *testing.T, test func(t *testing.T, url string)) {
 	t.Parallel()
 	t.Run("local", func(t *testing.T) {
@@ -143,7 +143,7 @@ func everywhere(t *testing.T, test func(t *testing.T, url string)) {
 	})
 }
 
-// open returns a client of the test's own.
+// open returns a client for the test itself.
 func open(t *testing.T, url string) *lockapi.Client {
 	t.Helper()
 	client, err := lockapi.Open(t.Context(), url, lockapi.Options{})
@@ -151,7 +151,7 @@ func open(t *testing.T, url string) *lockapi.Client {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		defer cancel()
 		if err := client.Close(ctx); err != nil {
 			t.Error(err)
@@ -173,7 +173,7 @@ func hold(t *testing.T, client *lockapi.Client, name string) *lockapi.Grant {
 // awaitWaits waits until n acquires wait for the lock.
 func awaitWaits(t *testing.T, client *lockapi.Client, name string, n uint32) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(10 * time.Millisecond) {
 		view, err := client.Inspect(t.Context(), name)
 		switch {
 		case err != nil:
@@ -201,7 +201,7 @@ func wantFile(t *testing.T, path, want string) {
 	}
 }
 
-// TestReadme: README.md lists every example, with a command that is also in the program's comment.
+// README.md lists every example, with a command that also appears in the program's comment.
 func TestReadme(t *testing.T) {
 	readme, err := os.ReadFile("README.md")
 	if err != nil {
@@ -233,7 +233,7 @@ func TestReadme(t *testing.T) {
 	}
 }
 
-// Three processes start together. One writes the report, and the others find it.
+// Three processes start together. One writes the report, and the other two find it.
 func TestNightly(t *testing.T) {
 	everywhere(t, func(t *testing.T, url string) {
 		file, client := filepath.Join(t.TempDir(), "report"), open(t, url)
@@ -246,7 +246,7 @@ func TestNightly(t *testing.T) {
 			lines = append(lines, p.success()...)
 		}
 		slices.Sort(lines)
-		found := "somebody else has written " + file
+		found := "another process has written " + file
 		if want := []string{found, found, "working on " + file, "wrote " + file}; !slices.Equal(lines, want) {
 			t.Errorf("%q", lines)
 		}
@@ -262,7 +262,7 @@ func TestNightlyAlone(t *testing.T) {
 	wantFile(t, file, "42 orders\n")
 }
 
-// A process waits for both printers, takes the one that becomes free, and leaves the queue of the other.
+// A process waits for both printers, takes the one that becomes free, and leaves the other's queue.
 func TestPrinter(t *testing.T) {
 	everywhere(t, func(t *testing.T, url string) {
 		client := open(t, url)
@@ -277,7 +277,7 @@ func TestPrinter(t *testing.T) {
 		if lines, err := p.end(); err == nil || !strings.Contains(p.stderr.String(), "interrupt") {
 			t.Errorf("%v after %d pages: %s", err, len(lines), &p.stderr)
 		}
-		release(t, hold(t, client, "printer/right")) // at once
+		release(t, hold(t, client, "printer/right")) // granted immediately
 	})
 }
 
@@ -293,7 +293,7 @@ func TestPrinterLost(t *testing.T) {
 	}
 }
 
-// Two machines back up at once, one of them twice. Each backup has its own number.
+// Two hosts back up concurrently, one of them twice. Each backup gets its own number.
 func TestBackup(t *testing.T) {
 	t.Parallel()
 	_, cluster := serve(t)
@@ -313,7 +313,7 @@ func TestBackup(t *testing.T) {
 	wantFile(t, archive, "backup 1\nbackup 2\nbackup 3\n")
 }
 
-// One leads; when it ends, the next does.
+// One process leads; when it exits, the next takes over.
 func TestScheduler(t *testing.T) {
 	everywhere(t, func(t *testing.T, url string) {
 		anna := start(t, "scheduler", url, "anna")
@@ -332,7 +332,7 @@ func TestScheduler(t *testing.T) {
 	})
 }
 
-// A node that serves clients ends when it is told to.
+// A node that serves clients exits on a signal.
 func TestServe(t *testing.T) {
 	t.Parallel()
 	node, _ := serve(t)

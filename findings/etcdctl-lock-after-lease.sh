@@ -1,17 +1,19 @@
 #!/usr/bin/env bash
 # etcdctl 3.7.1: `etcdctl lock NAME -- COMMAND` does not notice that it has lost the lock.
 #
-# With a command, lock waits for that alone. If its lease ends meanwhile (here somebody revokes
-# it; a machine that was suspended has the same effect), the next in the queue runs its command
-# beside the first, and the first exits with 0. Without a command, lock says "session expired".
+# Given a command, lock waits only for that command. If the lease ends meanwhile (this script
+# revokes it; suspending the host has the same effect), the next waiter runs its command alongside
+# the first, and the first exits with 0. Without a command, lock reports "session expired".
 #
-# Why it matters: a cron job under etcdctl lock can run twice at a time, and neither run reports
-# it. What the command writes has to carry ETCD_LOCK_REV, and be refused if that is too old. Or
-# use `lockd run`, also with locks in etcd: it ends the command before the lock can be lost.
+# Why it matters: a cron job under etcdctl lock can run twice concurrently, and neither run reports
+# it. The command's writes must carry ETCD_LOCK_REV, and the resource must reject stale revisions.
+# Alternatively, use `lockd run`, which also works with etcd: it terminates the command before the
+# lock can be lost.
 #
-# Seen (go 1.26.8): "first begins", "second runs", "first ends, exit code 0".
+# Observed (go 1.26.8): "first begins", "second runs", "first ends, exit code 0".
 #
-# Needs Go, and builds etcd, which takes minutes the first time. Exits with 0 while it is so.
+# Needs Go. Builds etcd, which takes minutes the first time. Exits with 0 if the behavior
+# reproduces.
 set -euo pipefail
 dir=$(mktemp -d)
 trap 'kill $(jobs -p) 2>/dev/null || true; wait; rm -rf "$dir"' EXIT
@@ -70,6 +72,6 @@ touch done
 wait "$first"
 cat said
 diff <(printf '%s\n' "first begins" "second runs" "first ends, exit code 0") said || {
-	echo "this has changed"
+	echo "not reproduced"
 	exit 1
 }

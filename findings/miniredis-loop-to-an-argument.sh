@@ -1,16 +1,19 @@
 #!/usr/bin/env bash
-# alicebob/miniredis 2.41.0 (gopher-lua 1.1.1): a loop whose limit is an argument of the script is refused.
+# alicebob/miniredis 2.41.0 (gopher-lua 1.1.1): a loop whose limit is a script argument fails.
 #
-# ARGV and KEYS are texts. The Lua of a Redis server (5.1) takes a text that looks like a number for the limits of a numeric "for";
-# gopher-lua, which runs the scripts of miniredis and other stand-ins written in Go, does not.
+# ARGV and KEYS are strings. Redis's Lua (5.1) coerces numeric strings in the bounds of a numeric
+# "for". gopher-lua, which runs scripts in miniredis and other Redis substitutes written in Go, does
+# not.
 #
-# Why it matters: clients rely on it. Redisson 4.7 renews the locks of readers by a script with a loop from 1 to a count in ARGV. Tested with
-# such a stand-in, the renewal fails, and the lock ends under a reader that works. A program that embeds gopher-lua has to convert
-# the three numbers itself; tonumber(ARGV[1]) in the script helps, too.
+# Why it matters: clients rely on the coercion. Redisson 4.7 renews read locks with a script that
+# loops from 1 to a count in ARGV. Against such a substitute the renewal fails, and the lock expires
+# under an active reader. A program that embeds gopher-lua must convert the three bounds itself;
+# tonumber(ARGV[1]) in the script also works.
 #
-# Seen (go 1.26.8): "for statement limit must be a number". redis-server 7.0.15 answers 6 to the same command.
+# Observed (go 1.26.8): "for statement limit must be a number". redis-server 7.0.15 returns 6 for
+# the same command.
 #
-# Needs Go. Exits with 0 while it is so.
+# Needs Go. Exits with 0 if the behavior reproduces.
 set -euo pipefail
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT

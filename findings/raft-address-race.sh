@@ -1,20 +1,20 @@
 #!/usr/bin/env bash
-# hashicorp/raft 1.7.3: a peer's address is changed under a lock, and read without it.
+# hashicorp/raft 1.7.3: a peer's address is written under a lock and read without it.
 #
-# A leader that is told a new address of a voter (AddVoter with the id of one that there is)
-# replaces followerReplication.peer under peerLock (startStopReplication). The goroutine that replicates
-# to that voter reads the same struct without the lock when an append is answered
-# (updateLastAppended), and when it logs an error. The id that it wants is the same before and
-# after, so the commit index is right; a logged address may be half of each.
+# When a voter's address changes (AddVoter with an existing ID), the leader replaces
+# followerReplication.peer under peerLock (startStopReplication). That voter's replication goroutine
+# reads the struct without the lock when an append succeeds (updateLastAppended) and when it logs an
+# error. The ID that it needs does not change, so the commit index is correct, but a logged address
+# can be torn.
 #
-# Why it matters: whoever moves members under load and tests with -race has tests that fail now
-# and then, in a stack without a line of his own. Go's detector takes
-# GORACE="suppressions=FILE" with a line race:github.com/hashicorp/raft.(*Raft).startStopReplication.
+# Why it matters: tests that move members under load fail intermittently with -race, with a stack
+# that contains no application code. To suppress the report, set GORACE="suppressions=FILE" with the
+# line race:github.com/hashicorp/raft.(*Raft).startStopReplication.
 #
-# Seen (go 1.26.8): "WARNING: DATA RACE ... Read at ... raft.updateLastAppended() ...
-# Previous write at ... raft.(*Raft).startStopReplication()", within a second.
+# Observed (go 1.26.8): "WARNING: DATA RACE ... Read at ... raft.updateLastAppended() ... Previous
+# write at ... raft.(*Raft).startStopReplication()", within a second.
 #
-# Needs Go, and a C compiler for the detector. Exits with 0 while it is so.
+# Needs Go, and a C compiler for the race detector. Exits with 0 if the behavior reproduces.
 set -euo pipefail
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
@@ -58,7 +58,7 @@ func main() {
 	at, one := raft.NewInmemTransport("one")
 	to, two := raft.NewInmemTransport("two")
 	one.Connect(to, two)
-	one.Connect("two, elsewhere", two) // the same node, by another address
+	one.Connect("two, elsewhere", two) // the same node at another address
 	two.Connect(at, one)
 	leader := node("1", one)
 	node("2", two)
@@ -90,6 +90,6 @@ if grep -q 'DATA RACE' seen.log && grep -q 'raft.updateLastAppended' seen.log; t
   echo "as described"
 else
   cat seen.log
-  echo "not seen any more: is a newer raft all right?"
+  echo "not reproduced: fixed in a newer raft?"
   exit 1
 fi

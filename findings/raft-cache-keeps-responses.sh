@@ -1,19 +1,18 @@
 #!/usr/bin/env bash
-# hashicorp/raft 1.7.3: raft.LogCache keeps what Apply has returned for its last entries.
+# hashicorp/raft 1.7.3: raft.LogCache retains the Apply results of its cached entries.
 #
-# A leader hands the store pointers to the raft.Log within each logFuture (dispatchLogs), and
-# NewLogCache keeps those pointers. A pointer into a struct keeps all of it: the future, its
-# response, and whatever the response refers to, until as many entries as the cache has room
-# for have come after it.
+# The leader passes the store pointers to the raft.Log inside each logFuture (dispatchLogs), and
+# NewLogCache keeps those pointers. An interior pointer keeps the whole struct alive: the future,
+# its response, and everything the response refers to, until the entry is evicted.
 #
-# Why it matters: a machine whose Apply returns more than a word (rows, a list of outcomes)
-# has a leader that uses much more memory than its followers, and a heap profile that names
-# the machine. The remedy is to empty the response once it is read.
+# Why it matters: if Apply returns more than a word (rows, a list of outcomes), the leader uses far
+# more memory than its followers, and the heap profile blames the state machine. The workaround is
+# to clear the response after reading it.
 #
-# Seen (go 1.26.8): 100 entries whose responses have 1 MiB each, read and dropped: 100 MiB are
-# live with a cache of 512 entries, next to nothing without one.
+# Observed (go 1.26.8): after 100 entries with 1 MiB responses that were read and dropped, 100 MiB
+# are live with a 512-entry cache, and almost nothing without one.
 #
-# Needs Go. Exits with 0 while it is so.
+# Needs Go. Exits with 0 if the behavior reproduces.
 set -euo pipefail
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
@@ -45,7 +44,7 @@ func (machine) Apply(*raft.Log) any                 { return make([]byte, 1<<20)
 func (machine) Snapshot() (raft.FSMSnapshot, error) { return nil, io.EOF }
 func (machine) Restore(r io.ReadCloser) error       { return r.Close() }
 
-// kept is how many MiB are live after 100 entries whose responses nobody refers to.
+// kept returns the live MiB after 100 entries whose responses are unreferenced.
 func kept(cached bool) uint64 {
 	at, transport := raft.NewInmemTransport("")
 	c := raft.DefaultConfig()
@@ -81,7 +80,7 @@ func kept(cached bool) uint64 {
 	return m.HeapAlloc >> 20
 }
 
-// discarding copies entries, as a store on a disk does.
+// discarding copies entries, as an on-disk store does.
 type discarding struct{ *raft.InmemStore }
 
 func (d discarding) StoreLog(l *raft.Log) error { return d.StoreLogs([]*raft.Log{l}) }
@@ -99,7 +98,7 @@ func main() {
 	without, with := kept(false), kept(true)
 	fmt.Printf("live after 100 responses of 1 MiB: %d MiB without a cache, %d MiB with one\n", without, with)
 	if without > 20 || with < 90 {
-		fmt.Println("this has changed")
+		fmt.Println("not reproduced")
 		os.Exit(1)
 	}
 }

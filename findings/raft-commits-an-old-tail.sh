@@ -1,17 +1,19 @@
 #!/usr/bin/env bash
 # hashicorp/raft 1.7.3: a follower can apply an entry that was never committed.
 #
-# A request to append entries says how far the leader has committed. In Raft a follower takes that for committed up to the last entry of the request
-# (Ongaro's thesis, figure 3.1): only so far it knows that its log is the leader's. Here it goes to the end of its own log, which may still have
-# entries of a leader that was deposed.
+# AppendEntries carries the leader's commit index. In Raft, a follower caps it at the last entry of
+# the request (Ongaro's thesis, figure 3.1), because only that prefix is known to match the leader's
+# log. This library caps it at the end of the follower's own log, which can still contain entries
+# from a deposed leader.
 #
-# Why it matters: a leader sends such a request when it reads its last entry, waits because an attempt has failed, and then reads how far it has
-# committed (replicateTo); or when the follower could not remove the old entries, for want of space, and gets older and older ones. The nodes
-# then have different states. A transport can prevent it: it bounds the number by the entries of the request.
+# Why it matters: a leader sends such a request when it reads its last index, backs off after a
+# failed attempt, and only then reads its commit index (replicateTo); or when a follower that is out
+# of space cannot truncate its log and is sent ever older entries. The nodes' states then diverge. A
+# transport can prevent this by capping the commit index at the request's last entry.
 #
-# Seen (go 1.26.8): "the follower has applied: lost".
+# Observed (go 1.26.8): "the follower has applied: lost".
 #
-# Needs Go. Exits with 0 while it is so.
+# Needs Go. Exits with 0 if the behavior reproduces.
 set -euo pipefail
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
@@ -48,7 +50,7 @@ func must(err error) {
 }
 
 func main() {
-	// A follower of two leaders, whose part this program plays.
+	// A follower of two successive leaders, both simulated by this program.
 	_, way := raft.NewInmemTransport("follower")
 	_, leader := raft.NewInmemTransport("leader")
 	leader.Connect("follower", way)
@@ -65,16 +67,17 @@ func main() {
 	must(err)
 	send := func(q raft.AppendEntriesRequest) {
 		q.RPCHeader = raft.RPCHeader{ProtocolVersion: 3, ID: []byte("leader"), Addr: []byte("leader")}
-		q.PrevLogEntry, q.PrevLogTerm = 1, 1 // the members
+		q.PrevLogEntry, q.PrevLogTerm = 1, 1 // the configuration entry
 		var a raft.AppendEntriesResponse
 		if must(leader.AppendEntries("follower", "follower", &q, &a)); !a.Success {
 			log.Fatalf("refused: %+v", a)
 		}
 	}
 
-	// The leader of term 2 writes an entry, and is deposed before anybody else has it.
+	// The leader of term 2 writes an entry and is deposed before any other server stores it.
 	send(raft.AppendEntriesRequest{Term: 2, LeaderCommitIndex: 1, Entries: []*raft.Log{{Index: 2, Term: 2, Data: []byte("lost")}}})
-	// That of term 3 has committed another entry in its place with the third server. It has not sent it to this one yet.
+	// The leader of term 3 has committed a different entry at that index with the third server, but
+	// has not sent it to this follower yet.
 	send(raft.AppendEntriesRequest{Term: 3, LeaderCommitIndex: 2})
 	select {
 	case what := <-machine:
@@ -87,6 +90,6 @@ END
 go mod tidy >tidy.log 2>&1 || { cat tidy.log; exit 1; }
 go run . 2>&1 | tee seen.log
 if ! grep -q 'applied: lost' seen.log; then
-  echo "not seen any more: is a newer raft all right?"
+  echo "not reproduced: fixed in a newer raft?"
   exit 1
 fi

@@ -1,17 +1,20 @@
 #!/usr/bin/env bash
-# hashicorp/raft 1.7.3: a majority that runs on sound disks may never elect a leader after the members have changed.
+# hashicorp/raft 1.7.3: after a membership change, a healthy quorum might never elect a leader.
 #
-# A node refuses its vote to a candidate that is no voter in the newest configuration that this node has (requestVote, requestPreVote). In
-# Raft it votes for any candidate whose log is as complete as its own, since it may be the one that has not heard of the change (Ongaro's
-# thesis, 4.1). Here server 3 is away while server 4 becomes a voter and server 2 is removed. Then server 1 is lost. Of the voters 1, 3 and 4
-# two are left: 3 cannot lead, because its log is older, and refuses 4, because it does not know it.
+# A node denies its vote to a candidate that is not a voter in the node's latest configuration
+# (requestVote, requestPreVote). In Raft it votes for any candidate whose log is at least as up to
+# date, because the node itself might have missed the change (Ongaro's thesis, 4.1). Here server 3
+# is down while server 4 becomes a voter and server 2 is removed. Then server 1 fails. Two of the
+# voters 1, 3 and 4 remain: 3 cannot win because its log is behind, and it rejects 4 as unknown.
 #
-# Why it matters: members are replaced when a node has just failed, which is when others may be behind. No restart helps, only the return of
-# server 1. A transport can prevent it: it names a known voter in the ID of a vote request. Address, term and log stay the candidate's.
+# Why it matters: members are replaced right after a failure, which is when other nodes are likely
+# to lag. Restarts do not help; only the return of server 1 does. A transport can prevent this by
+# putting a known voter's ID in the vote request, while keeping the candidate's address, term and
+# log position.
 #
-# Seen (go 1.26.8): no leader in 15 s. With server 3 there all the time, it takes less than 3 s.
+# Observed (go 1.26.8): no leader in 15 s. If server 3 stays up, the election takes under 3 s.
 #
-# Needs Go. Exits with 0 while it is so.
+# Needs Go. Exits with 0 if the behavior reproduces.
 set -euo pipefail
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
@@ -85,7 +88,8 @@ func leader(within time.Duration, all ...server) (server, bool) {
 	return server{}, false
 }
 
-// try says how long the last two voters take to elect a leader; away is for server 3, while the members change.
+// try returns how long the last two voters take to elect a leader. If away is set, server 3 is down
+// during the membership change.
 func try(away bool) time.Duration {
 	one, two, three, four := start("1"), start("2"), start("3"), start("4")
 	must(one.BootstrapCluster(raft.Configuration{Servers: []raft.Server{{ID: "1", Address: "1"}}}).Error())
@@ -95,7 +99,7 @@ func try(away bool) time.Duration {
 	must(one.AddVoter("3", "3", 0, 0).Error())
 	must(one.Barrier(0).Error())
 	if away {
-		time.Sleep(time.Second) // it gets all that there was until now
+		time.Sleep(time.Second) // let it catch up
 		three.way.DisconnectAll()
 		one.way.Disconnect("3")
 		two.way.Disconnect("3")
@@ -107,7 +111,7 @@ func try(away bool) time.Duration {
 	must(one.AddVoter("4", "4", 0, 0).Error())
 	must(one.RemoveServer("2", 0, 0).Error())
 	must(one.Barrier(0).Error())
-	for _, s := range []server{one, two} { // lost, and removed
+	for _, s := range []server{one, two} { // one has failed, and two was removed
 		s.way.DisconnectAll()
 		three.way.Disconnect(s.way.LocalAddr())
 		four.way.Disconnect(s.way.LocalAddr())
@@ -121,8 +125,8 @@ func try(away bool) time.Duration {
 
 func main() {
 	knows, new := try(false), try(true)
-	fmt.Println("server 3 has heard of server 4:", knows.Round(100*time.Millisecond))
-	fmt.Println("server 3 has not:", new.Round(100*time.Millisecond))
+	fmt.Println("server 3 knows of server 4:", knows.Round(100*time.Millisecond))
+	fmt.Println("server 3 does not:", new.Round(100*time.Millisecond))
 	if knows < 10*time.Second && new >= 15*time.Second {
 		fmt.Println("as described")
 	}
@@ -131,6 +135,6 @@ END
 go mod tidy >tidy.log 2>&1 || { cat tidy.log; exit 1; }
 go run . 2>&1 | tee seen.log
 if ! grep -q 'as described' seen.log; then
-  echo "not seen any more: is a newer raft all right?"
+  echo "not reproduced: fixed in a newer raft?"
   exit 1
 fi

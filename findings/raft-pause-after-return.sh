@@ -1,19 +1,19 @@
 #!/usr/bin/env bash
-# hashicorp/raft 1.7.3: a follower that is back gets no entries for up to ten seconds more.
+# hashicorp/raft 1.7.3: a follower that comes back can get no entries for up to ten more seconds.
 #
-# A leader doubles the pause between its attempts to replicate to a follower that does not answer, up
-# to 10.24 s (replicateTo, backoff). Heartbeats have a pause of their own, and are soon answered
-# again. That does not end the pause for entries, in which the follower is not counted.
+# The leader doubles its backoff between attempts to replicate to an unresponsive follower, up to
+# 10.24 s (replicateTo, backoff). Heartbeats have their own backoff and soon succeed again, but that
+# does not reset the replication backoff, during which the follower does not count toward commits.
 #
-# Why it matters: with three nodes, one of them back and another one failing right after it, a majority
-# runs, there is a leader, and nothing is committed. Restarting nodes one after the other does this
-# if the script only waits until a node answers. A transport can prevent it: it lets an attempt wait
-# until a heartbeat is answered, instead of having it fail again and again.
+# Why it matters: if one of three nodes returns and another fails right after, there is a quorum and
+# a leader, yet nothing commits. A rolling restart causes this if it waits only until each node
+# responds. A transport can prevent it by blocking an attempt until a heartbeat succeeds, instead of
+# failing it repeatedly.
 #
-# Seen (go 1.26.8): a follower is away for 13 s and back for one; then the other one goes, and the
-# next Apply takes 7.5 s.
+# Observed (go 1.26.8): a follower is down for 13 s and back for one; then the other follower fails,
+# and the next Apply takes 7.5 s.
 #
-# Needs Go. Exits with 0 while it is so.
+# Needs Go. Exits with 0 if the behavior reproduces.
 set -euo pipefail
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
@@ -51,7 +51,7 @@ func main() {
 		_, ways[id] = raft.NewInmemTransport(raft.ServerAddress(id))
 		members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id)})
 	}
-	// connect joins a node with the others, or separates it from them.
+	// connect connects a node to its peers, or partitions it from them.
 	connect := func(id string, joined bool) {
 		for _, other := range ids {
 			if other == id {
@@ -101,14 +101,14 @@ func main() {
 		}
 		return time.Since(began)
 	}
-	fmt.Println("all are there:", apply().Round(time.Millisecond))
+	fmt.Println("all nodes up:", apply().Round(time.Millisecond))
 	connect(followers[0], false)
 	time.Sleep(13 * time.Second)
 	connect(followers[0], true)
 	time.Sleep(time.Second)
 	connect(followers[1], false)
 	took := apply()
-	fmt.Println("one is back, and another one has gone:", took.Round(100*time.Millisecond))
+	fmt.Println("one back, another down:", took.Round(100*time.Millisecond))
 	if took > 3*time.Second {
 		fmt.Println("as described")
 	}
@@ -117,6 +117,6 @@ END
 go mod tidy >tidy.log 2>&1 || { cat tidy.log; exit 1; }
 go run . 2>&1 | tee seen.log
 if ! grep -q 'as described' seen.log; then
-  echo "not seen any more: is a newer raft all right?"
+  echo "not reproduced: fixed in a newer raft?"
   exit 1
 fi

@@ -1,16 +1,19 @@
 #!/usr/bin/env bash
-# hashicorp/raft 1.7.3: VerifyLeader can be satisfied by an answer that a follower gave before it was called.
+# hashicorp/raft 1.7.3: VerifyLeader can be satisfied by a response that a follower sent before the
+# call.
 #
-# VerifyLeader is meant for reads: it asks the followers whether they still follow this leader. But it counts the next answer to any heartbeat, also to
-# one that was sent before. Between that answer and the call, the follower may have voted for another leader, and that one may have acknowledged writes.
-# A read after VerifyLeader then shows the state from before them.
+# VerifyLeader is meant for reads: it confirms that a quorum still follows this leader. But it
+# counts the next response to any heartbeat, even one sent earlier. Between that response and the
+# call, the follower might have voted for a new leader, which might have acknowledged writes. A read
+# after VerifyLeader then misses those writes.
 #
-# Why it matters: usually the leader's lease ends before there can be another leader. It does not if the leader's process stands still, with such an
-# answer unread in its socket, and goes on later. Who needs linearizable reads has to number the questions, or reads by an entry in the log.
+# Why it matters: the leader's lease normally expires before a new leader can be elected, but not if
+# the leader's process is paused with such a response unread in its socket. Linearizable reads must
+# either number their heartbeats or go through the log.
 #
-# Seen (go 1.26.8): "confirmed by the old answer: true".
+# Observed (go 1.26.8): "confirmed by the stale response: true".
 #
-# Needs Go. Exits with 0 while it is so.
+# Needs Go. Exits with 0 if the behavior reproduces.
 set -euo pipefail
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
@@ -48,12 +51,12 @@ func must(err error) {
 }
 
 var (
-	delay   atomic.Bool           // the next answer to a heartbeat is long on its way
+	delay   atomic.Bool           // delay the next heartbeat response
 	delayed = make(chan raft.RPC) // that heartbeat
-	later   atomic.Bool           // the follower has voted for another leader, and this one does not reach it any more
+	later   atomic.Bool           // the follower has voted for a new leader and is unreachable from this one
 )
 
-// follow plays a server that follows whoever asks.
+// follow simulates a server that follows any leader.
 func follow(requests <-chan raft.RPC) {
 	for r := range requests {
 		switch q := r.Command.(type) {
@@ -65,7 +68,7 @@ func follow(requests <-chan raft.RPC) {
 			heartbeat := q.PrevLogEntry == 0 && len(q.Entries) == 0
 			switch {
 			case later.Load():
-				// cut off from this leader
+				// partitioned from this leader
 			case heartbeat && delay.CompareAndSwap(true, false):
 				delayed <- r
 			default:
@@ -96,17 +99,17 @@ func main() {
 	must(r.Barrier(time.Minute).Error())
 
 	delay.Store(true)
-	heartbeat := <-delayed // the follower has answered it; after that it votes for another leader
+	heartbeat := <-delayed // the follower has responded, and then votes for a new leader
 	later.Store(true)
 	verified := r.VerifyLeader()
-	time.Sleep(50 * time.Millisecond) // raft has taken the question
+	time.Sleep(50 * time.Millisecond) // raft has registered the request
 	heartbeat.Respond(&raft.AppendEntriesResponse{Term: r.CurrentTerm(), Success: true}, nil)
-	fmt.Println("confirmed by the old answer:", verified.Error() == nil)
+	fmt.Println("confirmed by the stale response:", verified.Error() == nil)
 }
 END
 go mod tidy >tidy.log 2>&1 || { cat tidy.log; exit 1; }
 go run . 2>&1 | tee seen.log
-if ! grep -q 'old answer: true' seen.log; then
-  echo "not seen any more: is a newer raft all right?"
+if ! grep -q 'stale response: true' seen.log; then
+  echo "not reproduced: fixed in a newer raft?"
   exit 1
 fi

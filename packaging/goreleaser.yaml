@@ -1,4 +1,5 @@
-# What `make release` builds. The same commit gives the same bytes: so every time is that of the commit, and every owner root.
+# What `make release` builds. Builds are reproducible: every timestamp is the commit's, and every
+# file is owned by root.
 version: 2
 project_name: lockd
 dist: bin/release
@@ -10,7 +11,7 @@ builds:
   - main: ./cmd/lockd
     env: [CGO_ENABLED=0]
     flags: [-trimpath, -buildvcs=true]
-    tags: [grpcnotrace] # its pages would keep 10 MB of methods that nobody calls
+    tags: [grpcnotrace] # gRPC's trace pages would link 10 MB of unused methods
     ldflags: [-s -w]
     mod_timestamp: "{{ .CommitTimestamp }}"
     goos: [linux, darwin, freebsd, windows]
@@ -47,7 +48,7 @@ nfpms:
       for shell scripts, Go programs, and the lock clients of Redis and etcd.
     mtime: "{{ .CommitDate }}"
     recommends: [systemd]
-    rpm: {buildhost: reproducible} # not the name of the machine
+    rpm: {buildhost: reproducible} # instead of the host name
     contents:
       - {src: packaging/lockd.service, dst: /usr/lib/systemd/system/lockd.service}
       - {src: packaging/sysusers.conf, dst: /usr/lib/sysusers.d/lockd.conf}

@@ -1,27 +1,29 @@
-# /etc/lockd/lockd.yaml: the flags of `lockd serve`, without their dashes. Each can
-# also be given in the environment (LOCKD_NODE_ID) and on the command line, which wins.
+# /etc/lockd/lockd.yaml: the flags of `lockd serve`, without their dashes. Each can also be set in
+# the environment (LOCKD_NODE_ID) or on the command line, which takes precedence.
 
-# The name of this node in its cluster, for ever; another one on each machine.
+# This node's permanent ID. It must be unique within the cluster.
 node-id: n1
-# Its own, made private; another one needs ReadWritePaths= in the unit.
+# Private to this node. A different path needs ReadWritePaths= in the unit.
 data-dir: /var/lib/lockd
 
-# Where others reach this node. Gossip has the port above, TCP and UDP.
+# The address at which peers reach this node. Gossip uses the next port, over TCP and UDP.
 listen: 10.0.0.1:7600
 
-# The nodes that form the cluster: the same list and number on each of them.
+# The nodes that bootstrap the cluster. Use the same list and count on each of them.
 join: [10.0.0.1:7600, 10.0.0.2:7600, 10.0.0.3:7600]
 bootstrap-expect: 3
 
-# The secret that all nodes share: (umask 077; openssl rand -base64 32 > /etc/lockd/key),
-# once, copied to all, readable by the user lockd alone.
+# The cluster's shared secret. Create it once, copy it to every node, and make it readable only by
+# the lockd user:
+#   (umask 077; openssl rand -base64 32 > /etc/lockd/key)
 gossip-key-file: /etc/lockd/key
 
-# TLS for nodes and clients, with files from `lockd cert node`, readable by the user lockd.
-# On a network that you trust, `insecure: true` does without.
+# TLS for nodes and clients, with files from `lockd cert node` that the lockd user can read. On a
+# trusted network, `insecure: true` disables TLS.
 tls-ca: /etc/lockd/ca.pem
 tls-cert: /etc/lockd/cert.pem
 tls-key: /etc/lockd/key.pem
 
-# Who may do what, the same on all nodes. Without it, every client with a certificate may do everything.
+# The access policy, identical on all nodes. Without one, any client with a certificate has full
+# access.
 # policy: /etc/lockd/policy.yaml

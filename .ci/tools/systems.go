@@ -1,5 +1,5 @@
-// Command systems checks that every package compiles on the systems that it is given, as windows. It only checks the types: to compile all that is
-// imported takes minutes for each.
+// Command systems checks that every package compiles for the given operating systems, such as
+// windows. It only type-checks, because compiling all dependencies takes minutes per system.
 package main
 
 import (

@@ -1,10 +1,11 @@
-// Command backup adds the data of this machine to an archive that several machines share. It needs
-// two locks, or none: one against other programs of this machine, which would change the data, and
-// one against other machines, which would write the archive. Each is at its own lock service:
+// Command backup adds this host's data to an archive that several hosts share. It needs two locks,
+// or neither: one excludes local programs that would change the data, and one excludes other hosts
+// that would write the archive. They live in different lock services:
 //
 //	go run ./examples/backup local:///run/locks lockd://127.0.0.1:7600 /tmp/archive
 //
-// Run it in two terminals at once, with another directory for another machine ("make run" starts a cluster).
+// Run it in two terminals, using a different local directory to simulate another host ("make run"
+// starts a cluster).
 package main
 
 import (
@@ -38,7 +39,7 @@ func main() {
 		log.Fatal(err)
 	}
 	if err := backup(ctx, machine, cluster, os.Args[3]); err != nil {
-		log.Fatal(err) // what is held is released when the process has ended, after 10 s at the latest
+		log.Fatal(err) // held locks are released within 10 s of the process exiting
 	}
 	if err := errors.Join(machine.Close(ctx), cluster.Close(ctx)); err != nil {
 		log.Fatal(err)
@@ -47,7 +48,7 @@ func main() {
 
 func backup(ctx context.Context, machine, cluster *lockapi.Client, archive string) error {
 	locks := manager.New()
-	if err := errors.Join( // services are asked in the order of their names, so that programs cannot deadlock
+	if err := errors.Join( // services are locked in name order, so programs cannot deadlock
 		locks.Register("data", manager.Service{Name: "1 machine", Client: machine}, lockapi.Exclusive("data")),
 		locks.Register("archive", manager.Service{Name: "2 cluster", Client: cluster}, lockapi.Exclusive("archive")),
 	); err != nil {
@@ -64,10 +65,10 @@ func backup(ctx context.Context, machine, cluster *lockapi.Client, archive strin
 	number := 1 + bytes.Count(content, []byte("\n"))
 	fmt.Println("writing backup", number)
 	select {
-	case <-time.After(time.Second): // stands for work that takes a while
+	case <-time.After(time.Second): // simulates slow work
 	case <-hold.Context().Done():
 	}
-	if !hold.Valid() { // one of the locks is lost
+	if !hold.Valid() { // one of the locks was lost
 		return lockapi.ErrLost
 	}
 	file, err := os.OpenFile(archive, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
@@ -75,5 +76,5 @@ func backup(ctx context.Context, machine, cluster *lockapi.Client, archive strin
 		return err
 	}
 	_, err = fmt.Fprintf(file, "backup %d\n", number)
-	return errors.Join(err, file.Close(), hold.Release(ctx)) // lockapi.ErrLost if a lock was lost before the release
+	return errors.Join(err, file.Close(), hold.Release(ctx)) // lockapi.ErrLost if a lock was lost first
 }

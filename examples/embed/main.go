@@ -1,5 +1,5 @@
-// Command embed embeds a node. Three processes of it form a cluster, and take turns at incrementing
-// the number in a file, up to 75. Run each in its own terminal:
+// Command embed embeds a node. Three instances form a cluster and take turns incrementing the
+// number in a file, up to 75. Run each in its own terminal:
 //
 //	go run ./examples/embed n1 /tmp/n1 127.0.0.1:7710 127.0.0.1:7710 /tmp/counter
 //	go run ./examples/embed n2 /tmp/n2 127.0.0.1:7720 127.0.0.1:7710 /tmp/counter
@@ -33,11 +33,11 @@ func main() {
 		text, _ := os.ReadFile(os.Args[5])
 		n, _ := strconv.Atoi(string(text)) // 0 if there is no file yet
 		must(os.WriteFile(os.Args[5], []byte(strconv.Itoa(n+1)), 0o600))
-		must(grant.Release(context.Background())) // an error if the lock was lost before
+		must(grant.Release(context.Background())) // fails if the lock was lost
 	}
 	log.Print("done; Ctrl-C stops the node")
 	interrupt, _ := signal.NotifyContext(context.Background(), os.Interrupt)
-	<-interrupt.Done() // it stays a node until then: the others need a majority
+	<-interrupt.Done() // keep running: the other nodes need a quorum
 }
 
 func must(err error) {

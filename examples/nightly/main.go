@@ -1,11 +1,11 @@
-// Command nightly writes a report once, however many processes are started for it: the first
-// writes it, the others wait and then find it. The URL selects who shares the lock:
+// Command nightly writes a report exactly once, however many instances start: the first writes it,
+// and the rest wait and then find it. The URL selects the scope of the lock:
 //
-//	go run ./examples/nightly mem://demo /tmp/report.1              # this process alone, for tests
-//	go run ./examples/nightly local:///run/locks /tmp/report.2      # the processes of one machine (Linux)
-//	go run ./examples/nightly lockd://127.0.0.1:7600 /tmp/report.3  # all clients of a cluster ("make run" starts one)
+//	go run ./examples/nightly mem://demo /tmp/report.1              # this process, for tests
+//	go run ./examples/nightly local:///run/locks /tmp/report.2      # this host (Linux)
+//	go run ./examples/nightly lockd://127.0.0.1:7600 /tmp/report.3  # a cluster ("make run")
 //
-// Run one of the last two in two terminals at once.
+// Run one of the last two in two terminals simultaneously.
 package main
 
 import (
@@ -26,7 +26,7 @@ func main() {
 	if len(os.Args) != 3 {
 		log.Fatal("usage: nightly URL FILE")
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute) // to get the lock, and to release it
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute) // covers the acquire and the release
 	defer cancel()
 	client, err := lockapi.Open(ctx, os.Args[1], lockapi.Options{})
 	if err != nil {
@@ -37,17 +37,17 @@ func main() {
 		log.Fatal(err)
 	}
 	if err := write(grant, os.Args[2]); err != nil {
-		log.Fatal(err) // the lock is released when the process has ended, after 10 s at the latest
+		log.Fatal(err) // the lock is released within 10 s of the process exiting
 	}
 	if err := errors.Join(grant.Release(ctx), client.Close(ctx)); err != nil {
 		log.Fatal(err)
 	}
 }
 
-// write writes the report to the file, unless somebody else has.
+// write writes the report to the file, unless another process already has.
 func write(grant *lockapi.Grant, file string) error {
 	if _, err := os.Stat(file); err == nil {
-		fmt.Println("somebody else has written", file)
+		fmt.Println("another process has written", file)
 		return nil
 	}
 	fmt.Println("working on", file)
@@ -58,8 +58,9 @@ func write(grant *lockapi.Grant, file string) error {
 	if err := os.WriteFile(file+".new", []byte(text), 0o644); err != nil {
 		return err
 	}
-	// If the process is paused right after this check, it replaces the report of another. Here that
-	// does no harm. Where it does, the resource must check the token: see ../payment.
+	// If the process is paused right after this check, it can overwrite another process's report.
+	// That is harmless here. Where it is not, the resource must check the fencing token: see
+	// ../payment.
 	if !grant.Valid() {
 		return lockapi.ErrLost
 	}
@@ -70,7 +71,7 @@ func write(grant *lockapi.Grant, file string) error {
 	return nil
 }
 
-// report stands for work that takes a while. It ends early if ctx does, because the lock is lost.
+// report simulates slow work. It stops early if ctx ends, which means that the lock was lost.
 func report(ctx context.Context) (string, error) {
 	select {
 	case <-time.After(time.Second):

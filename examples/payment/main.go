@@ -1,10 +1,10 @@
-// Command payment stores a clerk's decision on a payment. If a clerk is away, or the process is paused,
-// another clerk gets the lock after 5 s, and decides. When the first continues, the database refuses its
-// decision, because the row has seen the higher token of the second:
+// Command payment stores a clerk's decision on a payment. If the clerk walks away or the process is
+// paused, another clerk gets the lock after 5 s and decides. When the first resumes, the database
+// rejects its decision, because the row has seen the second clerk's higher fencing token:
 //
 //	cd examples/payment && go run . local:///run/locks /tmp/payments.db anna
 //
-// Instead of an answer, press Ctrl-Z. Decide as berta in another terminal. Then continue anna with "fg".
+// At the prompt, press Ctrl-Z. Decide as berta in another terminal, then resume anna with "fg".
 package main
 
 import (
@@ -15,7 +15,7 @@ import (
 	"os"
 	"time"
 
-	_ "modernc.org/sqlite" // why this is a module of its own
+	_ "modernc.org/sqlite" // the reason this is a separate module
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/fence"
@@ -36,7 +36,7 @@ func main() {
 	must(err)
 	client, err := lockapi.Open(ctx, os.Args[1], lockapi.Options{})
 	must(err)
-	const reserved = 5 * time.Second // then the next clerk may decide, whatever this one does
+	const reserved = 5 * time.Second // after this, the next clerk may decide regardless
 	grant, err := client.Mutex("payment/7").WithMaxHold(reserved).Acquire(ctx)
 	must(err)
 
@@ -44,20 +44,20 @@ func main() {
 	var decision string
 	_, err = fmt.Scanln(&decision)
 	must(err)
-	// A check of grant.Valid() is not enough: the process can be paused right after it.
+	// Checking grant.Valid() is not enough: the process can be paused right after the check.
 	must(store(ctx, db, grant.Token, decision+" by "+os.Args[3]))
 	fmt.Println("stored:", decision)
 	must(client.Close(ctx)) // releases the lock
 }
 
-// store changes the row, unless it has seen a higher token: then the error is fence.ErrStale.
+// store updates the row. It returns fence.ErrStale if the row has seen a higher token.
 func store(ctx context.Context, db *sql.DB, token lockapi.Token, decision string) error {
 	tx, err := db.BeginTx(ctx, nil)
 	if err != nil {
 		return err
 	}
 	defer tx.Rollback() // has no effect after Commit
-	// Claim comes first, also in a transaction that only reads what you decide by.
+	// Call Claim first, even in a transaction that only reads the data that a decision is based on.
 	if err := (fence.Table{Name: "payments", Key: "id"}).Claim(ctx, tx, 7, token); err != nil {
 		return err
 	}

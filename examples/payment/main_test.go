@@ -21,7 +21,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/fence"
 )
 
-// clerkVar makes the test binary the program.
+// clerkVar makes the test binary run main.
 const clerkVar = "PAYMENT_TEST_CLERK"
 
 func TestMain(m *testing.M) {
@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// A clerk is a running program that has asked for a decision.
+// A clerk is a running program that has prompted for a decision.
 type clerk struct {
 	*exec.Cmd
 	answer io.Writer
@@ -64,7 +64,7 @@ func start(t *testing.T, url, database, name string) *clerk {
 	return c
 }
 
-// decide answers, and waits for the end of the program.
+// decide enters a decision and waits for the program to exit.
 func (c *clerk) decide(t *testing.T, decision string) (output string, err error) {
 	t.Helper()
 	if _, err := io.WriteString(c.answer, decision+"\n"); err != nil {
@@ -74,8 +74,8 @@ func (c *clerk) decide(t *testing.T, decision string) (output string, err error)
 	return string(rest), c.Wait()
 }
 
-// pause stops a clerk. In some microseconds of its life a process keeps all others from the directory, as long as
-// it is stopped then; so that is tried again until the directory can be used.
+// pause stops a clerk. A process that is stopped during the few microseconds in which it locks the
+// directory blocks all other processes, so pause retries until the directory is usable.
 func (c *clerk) pause(t *testing.T, locks *lockapi.Client) {
 	t.Helper()
 	for {
@@ -97,7 +97,8 @@ func (c *clerk) pause(t *testing.T, locks *lockapi.Client) {
 	}
 }
 
-// Anna is paused with the lock, berta decides, and anna continues: the row keeps what berta decided.
+// Anna is paused while holding the lock, berta decides, and anna resumes: the row keeps berta's
+// decision.
 func TestPausedClerk(t *testing.T) {
 	url, database := "local://"+t.TempDir(), filepath.Join(t.TempDir(), "payments.db")
 	locks, err := lockapi.Open(t.Context(), url, lockapi.Options{})

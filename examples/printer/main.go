@@ -1,10 +1,10 @@
-// Command printer prints on whichever of two printers is free first, and meanwhile shows its place
-// in both queues. Run it in three terminals at once:
+// Command printer prints on whichever of two printers becomes free first, and shows its position in
+// both queues while it waits. Run it in three terminals simultaneously:
 //
-//	go run ./examples/printer local:///run/locks 20           # 20 pages; the processes of one machine (Linux)
+//	go run ./examples/printer local:///run/locks 20           # 20 pages; this host (Linux)
 //	go run ./examples/printer lockd://127.0.0.1:7600 20       # all clients of a cluster
 //
-// Ctrl-C leaves the queues, or stops printing.
+// Ctrl-C leaves the queues or stops printing.
 package main
 
 import (
@@ -38,20 +38,20 @@ func main() {
 	err = printOnAny(ctx, client, pages)
 	closing, cancel := context.WithTimeout(context.Background(), 5*time.Second) // ctx may have ended
 	defer cancel()
-	_ = client.Close(closing) // if the service answers, nothing of this process is left in the queues
+	_ = client.Close(closing) // removes this process from the queues, if the service responds
 	if err != nil {
 		log.Fatal(err)
 	}
 }
 
-// printOnAny waits for both printers, and uses the first that it gets.
+// printOnAny waits for both printers and uses the first one granted.
 func printOnAny(ctx context.Context, client *lockapi.Client, pages int) error {
 	left := client.Mutex("printer/left").AcquireAsync(ctx)
 	right := client.Mutex("printer/right").AcquireAsync(ctx)
 	for {
 		select {
 		case <-left.Done():
-			right.Cancel() // leaves the queue; if this printer was granted, too, it is released
+			right.Cancel() // leaves the queue, or releases the printer if it was granted too
 			return printOn(ctx, left, pages)
 		case <-right.Done():
 			left.Cancel()
@@ -73,7 +73,7 @@ func printOn(ctx context.Context, granted *lockapi.Pending, pages int) error {
 		select {
 		case <-time.After(time.Second / 2):
 			fmt.Printf("%s: page %d of %d\n", grant.Name, page+1, pages)
-		case <-grant.Context().Done(): // lost: somebody else may print by now
+		case <-grant.Context().Done(): // lock lost: another process might be printing
 			return context.Cause(grant.Context())
 		case <-ctx.Done():
 			return context.Cause(ctx)

@@ -1,10 +1,11 @@
-// Command scheduler starts a job every second, in only one of its processes: the leader. The others
-// show who leads, and wait to replace it. Run it in several terminals, each with its own name:
+// Command scheduler starts a job every second in only one of its instances: the leader. The other
+// instances show the current leader and wait to replace it. Run it in several terminals, each with
+// its own name:
 //
-//	go run ./examples/scheduler local:///run/locks anna        # the processes of one machine (Linux)
+//	go run ./examples/scheduler local:///run/locks anna        # this host (Linux)
 //	go run ./examples/scheduler lockd://127.0.0.1:7600 anna    # all clients of a cluster
 //
-// After Ctrl-C the next one leads at once; after a crash, within 10 s.
+// The next candidate takes over immediately after Ctrl-C, and within 10 s after a crash.
 package main
 
 import (
@@ -35,26 +36,27 @@ func main() {
 	go func() {
 		for leader, err := range election.Observe(ctx, client, "scheduler", time.Second) {
 			if err == nil {
-				fmt.Printf("the leader is %q\n", leader.Candidate) // "" is nobody
+				fmt.Printf("the leader is %q\n", leader.Candidate) // "" means no leader
 			}
 		}
 	}()
 	err = election.New(client, "scheduler", os.Args[2]).Run(ctx, schedule)
 	closing, cancel := context.WithTimeout(context.Background(), 5*time.Second) // ctx has ended
 	defer cancel()
-	_ = client.Close(closing) // the next one leads at once
+	_ = client.Close(closing) // the next candidate takes over immediately
 	if err != nil && ctx.Err() == nil {
 		log.Fatal(err)
 	}
 }
 
-// schedule runs while this process leads. Its context ends with the leadership, and with the process.
+// schedule runs while this process leads. Its context ends when leadership is lost or the process
+// stops.
 func schedule(ctx context.Context, token lockapi.Token) error {
 	fmt.Println("leading with token", token)
 	for job := 1; ; job++ {
 		select {
 		case <-time.After(time.Second):
-			fmt.Println("job", job) // send the token along, so that the resource can reject an earlier leader
+			fmt.Println("job", job) // pass the token along, so the resource can reject a stale leader
 		case <-ctx.Done():
 			fmt.Println("no longer leading:", context.Cause(ctx))
 			return nil

@@ -32,7 +32,7 @@ func main() {
 	grpc := rpc.New(clients, rpc.Options{})
 	http, err := web.New(clients, web.Options{})
 	must(err)
-	forGRPC, forHTTP := port.Listener(transport.GRPC), port.Listener(transport.HTTP) // from here on clients are not refused
+	forGRPC, forHTTP := port.Listener(transport.GRPC), port.Listener(transport.HTTP) // accepts clients from here on
 	go func() { must(grpc.Serve(forGRPC)) }()
 	go func() { must(http.Serve(forHTTP)) }()
 	fmt.Println("serving on", port.Addr())
@@ -43,7 +43,7 @@ func main() {
 	}
 	ctx := context.Background()
 	_ = clients.Close(ctx)
-	_ = grpc.Shutdown(ctx) // clients go to other nodes
+	_ = grpc.Shutdown(ctx) // clients fail over to other nodes
 	_ = http.Shutdown(ctx)
 	must(node.Stop(ctx))
 	must(port.Close())

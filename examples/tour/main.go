@@ -1,5 +1,4 @@
-// Command tour shows what two clients see of each other's locks. What it prints is the same with every
-// backend:
+// Command tour shows how two clients' locks interact. Its output is the same with every backend:
 //
 //	go run ./examples/tour mem://demo
 //	go run ./examples/tour local:///run/locks
@@ -36,49 +35,49 @@ func main() {
 		_ = bob.Close(ctx)
 	}()
 
-	fmt.Println("A mutex has one owner, and the next one gets a greater token:")
-	first := say("anna acquires")(anna.Mutex("tour/mutex").Acquire(ctx))
-	say("bob tries")(bob.Mutex("tour/mutex").TryAcquire(ctx))
+	fmt.Println("A mutex has one owner, and the next owner gets a higher token:")
+	first := report("anna acquires")(anna.Mutex("tour/mutex").Acquire(ctx))
+	report("bob tries")(bob.Mutex("tour/mutex").TryAcquire(ctx))
 	waiting := bob.Mutex("tour/mutex").AcquireAsync(ctx)
 	release(ctx, first)
-	second := say("anna has released; bob, who waits, acquires")(waiting.Result())
-	fmt.Println("  his token is greater:", second.Token > first.Token)
-	say("bob's other goroutine tries")(bob.Mutex("tour/mutex").TryAcquire(ctx))
+	second := report("anna has released; bob was waiting and acquires")(waiting.Result())
+	fmt.Println("  bob's token is higher:", second.Token > first.Token)
+	report("bob's other goroutine tries")(bob.Mutex("tour/mutex").TryAcquire(ctx))
 	release(ctx, second)
 
-	fmt.Println("An owner can enter its mutex again:")
+	fmt.Println("A mutex is reentrant for its owner:")
 	mine := anna.Mutex("tour/mutex").WithOwner("anna")
-	outer := say("anna acquires")(mine.Acquire(ctx))
-	inner := say("anna acquires again")(mine.Acquire(ctx))
+	outer := report("anna acquires")(mine.Acquire(ctx))
+	inner := report("anna acquires again")(mine.Acquire(ctx))
 	release(ctx, outer)
-	say("she has released one of the two; bob tries")(bob.Mutex("tour/mutex").TryAcquire(ctx))
+	report("anna releases one of the two; bob tries")(bob.Mutex("tour/mutex").TryAcquire(ctx))
 	release(ctx, inner)
 
 	fmt.Println("Readers share a lock, a writer does not:")
-	one := say("anna reads")(anna.RWMutex("tour/rw").RAcquire(ctx))
-	two := say("bob reads")(bob.RWMutex("tour/rw").RAcquire(ctx))
-	say("anna tries to write")(anna.RWMutex("tour/rw").TryAcquire(ctx))
+	one := report("anna reads")(anna.RWMutex("tour/rw").RAcquire(ctx))
+	two := report("bob reads")(bob.RWMutex("tour/rw").RAcquire(ctx))
+	report("anna tries to write")(anna.RWMutex("tour/rw").TryAcquire(ctx))
 	release(ctx, one, two)
 
 	fmt.Println("A semaphore has a number of permits:")
-	most := say("anna takes 2 of 3")(anna.Semaphore("tour/permits", 3).Acquire(ctx, 2))
-	say("bob tries to take 2")(bob.Semaphore("tour/permits", 3).TryAcquire(ctx, 2))
-	last := say("bob takes 1")(bob.Semaphore("tour/permits", 3).Acquire(ctx, 1))
+	most := report("anna takes 2 of 3")(anna.Semaphore("tour/permits", 3).Acquire(ctx, 2))
+	report("bob tries to take 2")(bob.Semaphore("tour/permits", 3).TryAcquire(ctx, 2))
+	last := report("bob takes 1")(bob.Semaphore("tour/permits", 3).Acquire(ctx, 1))
 	release(ctx, most, last)
 
 	fmt.Println("Several locks are acquired together, or not at all:")
-	b := say("anna acquires b")(anna.Mutex("tour/b").Acquire(ctx))
-	say("bob tries to acquire a and b")(bob.All(lockapi.Exclusive("tour/a"), lockapi.Exclusive("tour/b")).TryAcquire(ctx))
-	a := say("anna acquires a, which is still free")(anna.Mutex("tour/a").TryAcquire(ctx))
+	b := report("anna acquires b")(anna.Mutex("tour/b").Acquire(ctx))
+	report("bob tries to acquire a and b")(bob.All(lockapi.Exclusive("tour/a"), lockapi.Exclusive("tour/b")).TryAcquire(ctx))
+	a := report("anna acquires a, which is still free")(anna.Mutex("tour/a").TryAcquire(ctx))
 	release(ctx, a, b)
 
-	fmt.Println("A wait that is given up leaves nothing behind:")
-	held := say("anna acquires")(anna.Mutex("tour/mutex").Acquire(ctx))
+	fmt.Println("A canceled wait leaves nothing behind:")
+	held := report("anna acquires")(anna.Mutex("tour/mutex").Acquire(ctx))
 	short, stop := context.WithTimeout(ctx, 100*time.Millisecond)
 	defer stop()
-	say("bob waits for 100 ms")(bob.Mutex("tour/mutex").Acquire(short))
+	report("bob waits for 100 ms")(bob.Mutex("tour/mutex").Acquire(short))
 	release(ctx, held)
-	release(ctx, say("anna acquires again")(anna.Mutex("tour/mutex").TryAcquire(ctx)))
+	release(ctx, report("anna acquires again")(anna.Mutex("tour/mutex").TryAcquire(ctx)))
 }
 
 func open(ctx context.Context) *lockapi.Client {
@@ -89,16 +88,16 @@ func open(ctx context.Context) *lockapi.Client {
 	return client
 }
 
-// say prints what became of an acquire.
-func say(what string) func(*lockapi.Grant, error) *lockapi.Grant {
+// report prints the outcome of an acquire.
+func report(what string) func(*lockapi.Grant, error) *lockapi.Grant {
 	return func(g *lockapi.Grant, err error) *lockapi.Grant {
 		switch {
 		case err == nil:
 			fmt.Printf("  %s: granted\n", what)
 		case errors.Is(err, context.DeadlineExceeded):
-			fmt.Printf("  %s: in vain\n", what)
+			fmt.Printf("  %s: timed out\n", what)
 		case errors.Is(err, lockapi.ErrNotAcquired):
-			fmt.Printf("  %s: somebody else holds it\n", what)
+			fmt.Printf("  %s: held by another owner\n", what)
 		default:
 			log.Fatalf("%s: %v", what, err)
 		}

@@ -1,4 +1,4 @@
-# Machines are emptied one node of the cluster at a time: two of three have to run.
+# Drain at most one lockd node at a time: a quorum is two of three.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -1,4 +1,5 @@
-# A client: it runs a command while it holds the lock "hello". The secret has the files of `lockd cert client`.
+# An example client that runs a command while holding the lock "hello". The secret contains the
+# files from `lockd cert client`.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -16,7 +17,7 @@ spec:
           image: ghcr.io/lockd-io/lockd:1.0.0
           args: [run, hello, --, lockd, version]
           env:
-            - {name: LOCKD_ENDPOINTS, value: "lockd.lockd:7600"} # the service, and its namespace
+            - {name: LOCKD_ENDPOINTS, value: "lockd.lockd:7600"} # service.namespace
             - {name: LOCKD_CA, value: /secret/ca.pem}
             - {name: LOCKD_CERT, value: /secret/cert.pem}
             - {name: LOCKD_KEY, value: /secret/key.pem}

@@ -1,5 +1,6 @@
-// Package kubernetes checks the manifests: the types of Kubernetes know every field, what belongs together fits, and a node accepts
-// the arguments of the pods, with the files that the commands of docs/kubernetes.md make.
+// Package kubernetes checks the manifests: Kubernetes' types know every field, cross-references
+// match, and a node accepts the pods' arguments with the files that the commands in
+// docs/kubernetes.md create.
 package kubernetes
 
 import (
@@ -30,7 +31,7 @@ type manifests struct {
 func (m *manifests) pod() *corev1.PodSpec         { return &m.nodes.Spec.Template.Spec }
 func (m *manifests) container() *corev1.Container { return &m.pod().Containers[0] }
 
-// decode refuses fields that Kubernetes does not know.
+// decode rejects fields that Kubernetes does not know.
 func decode(t *testing.T, text []byte) runtime.Object {
 	t.Helper()
 	scheme := runtime.NewScheme()
@@ -75,7 +76,7 @@ func read(t *testing.T) *manifests {
 	return m
 }
 
-// Every selector means the pods of the nodes.
+// Every selector matches the node pods.
 func TestSelectors(t *testing.T) {
 	m := read(t)
 	selectors := map[string]*metav1.LabelSelector{"nodes": m.nodes.Spec.Selector, "disruption": m.disruption.Spec.Selector}
@@ -99,7 +100,7 @@ func TestSelectors(t *testing.T) {
 	}
 }
 
-// Services and probes use ports that the container has.
+// Services and probes use ports that the container exposes.
 func TestPorts(t *testing.T) {
 	m := read(t)
 	has := func(name string, number int32, protocol corev1.Protocol) bool {
@@ -124,7 +125,7 @@ func TestPorts(t *testing.T) {
 	}
 }
 
-// Each mount has its volume, and what must survive the pod is on a disk that does.
+// Each mount has a volume, and data that must outlive the pod is on a persistent one.
 func TestVolumes(t *testing.T) {
 	m := read(t)
 	job, is := decode(t, file(t, "job.yaml")).(*batchv1.Job)

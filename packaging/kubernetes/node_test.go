@@ -19,13 +19,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// kubectl stands for the real one: it keeps the files of a secret in a directory of its name.
+// kubectl is a fake that stores a secret's files in a directory named after it.
 const kubectl = `#!/bin/sh
 case "$*" in "create secret generic "*) cp -r "${5#--from-file=}" "$SECRETS/$4" ;; esac
 `
 
-// follow runs the commands of docs/kubernetes.md up to the first that needs a cluster, and those that make
-// the client's secret. It returns the directory of secrets.
+// follow runs the commands in docs/kubernetes.md up to the first that needs a cluster, plus those
+// that create the client's secret. It returns the directory of secrets.
 func follow(t *testing.T) string {
 	t.Helper()
 	bin, secrets := t.TempDir(), t.TempDir()
@@ -58,8 +58,8 @@ func TestCommandsOfThePage(t *testing.T) {
 	t.Run("job", func(t *testing.T) { checkJob(t, secrets) })
 }
 
-// A node starts with the arguments of a pod and the secret of the page, and the probes get the answers that Kubernetes
-// wants: alive, but without the other nodes not ready. As the kubelet, they have no certificate.
+// A node starts with a pod's arguments and the documented secret. Without its peers it is live but
+// not ready. Like the kubelet, the probes have no certificate.
 func checkNodes(t *testing.T, secrets string) {
 	m := read(t)
 	mounted := filepath.Join(secrets, m.pod().Volumes[0].Secret.SecretName) + "/"
@@ -81,9 +81,9 @@ func checkNodes(t *testing.T, secrets string) {
 		go func() { ended <- node.Wait() }()
 		alive := 0
 		for wait := time.Now().Add(20 * time.Second); alive != http.StatusOK && len(ended) == 0 && time.Now().Before(wait); time.Sleep(50 * time.Millisecond) {
-			alive = answer(m.container().LivenessProbe, port)
+			alive = probeStatus(m.container().LivenessProbe, port)
 		}
-		started, ready := answer(m.container().StartupProbe, port), answer(m.container().ReadinessProbe, port)
+		started, ready := probeStatus(m.container().StartupProbe, port), probeStatus(m.container().ReadinessProbe, port)
 		_ = node.Process.Signal(syscall.SIGTERM)
 		err := <-ended
 		if alive != http.StatusOK || started != http.StatusOK || ready != http.StatusServiceUnavailable || err != nil || strings.Contains(log.String(), "WARN") {
@@ -92,7 +92,7 @@ func checkNodes(t *testing.T, secrets string) {
 	}
 }
 
-// The job finds the files of its secret. Nobody answers it here.
+// The job finds its secret's files. No node responds to it here.
 func checkJob(t *testing.T, secrets string) {
 	pod := decode(t, file(t, "job.yaml")).(*batchv1.Job).Spec.Template.Spec
 	args := pod.Containers[0].Args
@@ -108,8 +108,8 @@ func checkJob(t *testing.T, secrets string) {
 	}
 }
 
-// answer is the status that a probe gets, or 0.
-func answer(p *corev1.Probe, port string) int {
+// probeStatus returns the HTTP status of a probe, or 0.
+func probeStatus(p *corev1.Probe, port string) int {
 	client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}}
 	response, err := client.Get(strings.ToLower(string(p.HTTPGet.Scheme)) + "://127.0.0.1" + port + p.HTTPGet.Path)
 	if err != nil {
@@ -120,7 +120,7 @@ func answer(p *corev1.Probe, port string) int {
 	return response.StatusCode
 }
 
-// freePort returns :PORT, with the next port free, too.
+// freePort returns :PORT such that the next port is free too.
 func freePort(t *testing.T) string {
 	t.Helper()
 	for {

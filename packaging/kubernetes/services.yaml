@@ -1,4 +1,4 @@
-# lockd is for clients: any node that is ready. From it they learn the names of the others.
+# lockd routes clients to any ready node, from which they discover the other nodes.
 apiVersion: v1
 kind: Service
 metadata:
@@ -9,8 +9,8 @@ spec:
   ports:
     - {name: lockd, port: 7600, targetPort: lockd}
 ---
-# lockd-nodes gives each pod a name that stays when its address changes. Nodes find each
-# other by these names before any of them can be ready.
+# lockd-nodes gives each pod a stable DNS name. Nodes use these names to find each other before any
+# of them is ready.
 apiVersion: v1
 kind: Service
 metadata:

@@ -5,8 +5,8 @@ metadata:
   labels: {app: lockd}
 spec:
   serviceName: lockd-nodes
-  # A node is ready when a majority runs, so the first ones cannot wait for each other.
-  # Updates still replace one pod at a time.
+  # A node is ready only with a quorum, so the first pods must start in parallel. Updates still
+  # replace one pod at a time.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app: lockd}
@@ -14,7 +14,7 @@ spec:
     metadata:
       labels: {app: lockd}
     spec:
-      # A node that stops hands over within seconds; the rest is for a slow disk.
+      # A stopping node transfers leadership within seconds; the rest allows for a slow disk.
       terminationGracePeriodSeconds: 30
       automountServiceAccountToken: false
       securityContext:
@@ -24,7 +24,7 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      # Never two nodes on one machine, and as many zones as there are.
+      # At most one node per host, spread across all zones.
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -46,8 +46,8 @@ spec:
             - --listen=:7600
             - --advertise=$(POD_NAME).lockd-nodes.$(POD_NAMESPACE).svc:7600
             - --join=lockd-0.lockd-nodes:7600,lockd-1.lockd-nodes:7600,lockd-2.lockd-nodes:7600
-            - --bootstrap-expect=3 # of the first start, also when there are more
-            - --data-dir=/data/node # not /data itself, whose mode is Kubernetes' own
+            - --bootstrap-expect=3 # applies to the first start only; keep it when scaling up
+            - --data-dir=/data/node # not /data itself, whose mode Kubernetes controls
             - --gossip-key-file=/secret/key
             - --tls-ca=/secret/ca.pem
             - --tls-cert=/secret/$(POD_NAME).pem
@@ -61,7 +61,7 @@ spec:
             - {name: lockd, containerPort: 7600}
             - {name: gossip, containerPort: 7601}
             - {name: gossip-udp, containerPort: 7601, protocol: UDP}
-          # These need no certificate. A node without a majority is alive, and not ready.
+          # Probes need no certificate. A node without a quorum is live but not ready.
           startupProbe: # a large state takes a while to load
             httpGet: {path: /healthz, port: lockd, scheme: HTTPS}
             periodSeconds: 2
@@ -76,7 +76,7 @@ spec:
             failureThreshold: 6
           resources:
             requests: {cpu: 250m, memory: 256Mi}
-            limits: {memory: 2Gi} # none for the processor: a node that is held up loses the lead
+            limits: {memory: 2Gi} # no CPU limit: a throttled leader loses leadership
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

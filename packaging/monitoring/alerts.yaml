@@ -1,4 +1,5 @@
-# Alerts for Prometheus: docs/metrics.md says what each metric is, and docs/operating.md what to do. The job is called lockd.
+# Prometheus alerts for a job named lockd. See docs/metrics.md for the metrics and docs/operating.md
+# for what to do.
 groups:
   - name: lockd
     rules:
@@ -7,52 +8,52 @@ groups:
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: No lock is granted, and none ends, because the nodes have no leader
-          description: "`lockd status` says which nodes are there. Most of them must run, and reach each other."
+          summary: The cluster has no leader, so locks are neither granted nor expired
+          description: "Run `lockd status` to see which nodes are up. A quorum must be running and connected."
       - alert: LockdNodeDown
         expr: up{job="lockd"} == 0 or lockd_ready == 0
         for: 2m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} does not serve"
-          description: "GET /readyz on that node says why. One more that fails may leave the cluster without a majority."
+          summary: "{{ $labels.instance }} is not ready"
+          description: "GET /readyz on that node gives the reason. One more failure could cost the cluster its quorum."
       - alert: LockdDiskLow
         expr: lockd_disk_low == 1
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has no room on its disk"
-          description: Make room, or move its data directory, before it stops.
+          summary: "{{ $labels.instance }} is running out of disk space"
+          description: Free up space or move the data directory before the node stops.
       - alert: LockdDiskSlow
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(lockd_log_write_seconds_bucket[5m]))) > 0.1
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} takes {{ $value | humanizeDuration }} for a write to its disk"
-          description: Each lock waits for such writes, and a leader stops if one takes too long.
+          summary: "{{ $labels.instance }} takes {{ $value | humanizeDuration }} per disk write"
+          description: Every lock operation waits for these writes, and a leader stops if one takes too long.
       - alert: LockdLeaderChanges
         expr: increase(lockd_leader_changes_total[1h]) > 5
         labels: {severity: ticket}
         annotations:
-          summary: The leader has changed {{ $value | humanize }} times within an hour
-          description: A disk, a processor or the network stalls for longer than the heartbeat timeout.
+          summary: The leader changed {{ $value | humanize }} times within an hour
+          description: A disk, CPU or network stall is exceeding the heartbeat timeout.
       - alert: LockdOverloaded
         expr: rate(lockd_pending_refused_total[5m]) + rate(lockd_inbox_refused_total[5m]) > 0
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} refuses commands, because too many are under way"
-          description: Clients wait and try again.
+          summary: "{{ $labels.instance }} is rejecting commands because too many are in flight"
+          description: Clients back off and retry.
       - alert: LockdTimeNotCounted
         expr: rate(lockd_machine_time_uncounted_seconds_total[10m]) > 0.01
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: Locks of dead clients end too late
-          description: The leader has too little processor time, or its disk stalls.
+          summary: Dead clients' locks are expiring late
+          description: The leader is short of CPU time, or its disk is stalling.
       - alert: LockdCertificateEnds
         expr: (lockd_certificate_expiry_timestamp_seconds > 0) - time() < 14 * 86400
         labels: {severity: ticket}
         annotations:
-          summary: "The certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
-          description: From then on, no other node talks to it. `lockd cert node` issues another; it is read without a restart.
+          summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: Peers will then reject the node. Issue a new certificate with `lockd cert node`; it is reloaded without a restart.

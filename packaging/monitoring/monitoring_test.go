@@ -1,4 +1,5 @@
-// Package monitoring checks the alerts and the dashboard: Prometheus can read each expression, and lockd has the metrics.
+// Package monitoring checks the alerts and the dashboard: Prometheus can parse every expression,
+// and lockd exports the metrics.
 package monitoring
 
 import (
@@ -14,7 +15,8 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 )
 
-// check reads an expression, and looks for its metrics in docs/metrics.md, which another test compares to what a node has.
+// check parses an expression and looks up its metrics in docs/metrics.md, which another test
+// compares with a running node.
 func check(t *testing.T, known, expression string) {
 	t.Helper()
 	expression = strings.ReplaceAll(expression, "$__rate_interval", "1m")

@@ -1,10 +1,11 @@
-# Three nodes on one machine, to try lockd and to develop with it, once `docker load` has the image:
+# Three nodes on one host, for evaluation and development. Load the image with `docker load`, then:
 #
 #   docker compose up --wait
 #   docker compose exec n1 lockd hold demo --for 1h
 #
-# Programs of this project use n1:7600,n2:7600,n3:7600. Nobody else but this machine reaches the nodes, so they do without TLS.
-# In production, each node has a machine of its own, and a certificate: see docs/install.md.
+# Services in this Compose project use n1:7600,n2:7600,n3:7600. The nodes are reachable only from
+# this host, so they run without TLS. In production, give each node its own host and a certificate:
+# see docs/install.md.
 name: lockd
 
 x-node: &node
@@ -35,7 +36,7 @@ services:
     <<: *node
     environment: {<<: *settings, LOCKD_NODE_ID: n3, LOCKD_ADVERTISE: "n3:7600"}
     volumes: ["n3:/data", "key:/key:ro"]
-  # Makes the secret that the nodes share, unless there is one. Any random text will do.
+  # Creates the nodes' shared secret unless it exists. Any random string will do.
   key:
     image: *image
     command: [token, /data/key]

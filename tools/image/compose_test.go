@@ -10,15 +10,15 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// A service is what compose.yaml says of a container, as far as it is more than what every container has here.
+// A service is the part of a compose.yaml service that differs between containers.
 type service struct {
 	Command     []string
 	Environment map[string]string
 	Volumes     []string
 }
 
-// testCompose runs compose.yaml: containers that reach each other by their names, in a network that they have for themselves. Then one
-// loses its volume, and comes back as docs/operating.md says.
+// testCompose runs compose.yaml: containers that reach each other by name on a private network. One
+// then loses its volume and recovers as docs/operating.md describes.
 func (i *unpacked) testCompose(t *testing.T) {
 	text, err := os.ReadFile("compose.yaml")
 	if err != nil {
@@ -53,8 +53,8 @@ func (i *unpacked) testCompose(t *testing.T) {
 		return i.start(t, o)
 	}
 	for range 2 { // `up` starts it each time
-		if code, said := start("key").wait(t); code != 0 {
-			t.Fatalf("the key: %d, %s", code, said)
+		if code, output := start("key").wait(t); code != 0 {
+			t.Fatalf("the key: %d, %s", code, output)
 		}
 	}
 	nodes := map[string]*container{}
@@ -65,7 +65,7 @@ func (i *unpacked) testCompose(t *testing.T) {
 		nodes[name].awaitReady(t)
 	}
 	nodes["n1"].must(t, "lockd", "hold", "demo", "--for", "1h")
-	token := tokenOf(t, nodes["n2"], "demo")
+	token := holderToken(t, nodes["n2"], "demo")
 
 	t.Log("n3 loses its volume")
 	if code, _ := nodes["n3"].stop(t); code != 0 {
@@ -74,12 +74,12 @@ func (i *unpacked) testCompose(t *testing.T) {
 	volumes["n3"] = i.volume(t)
 	nodes["n3"] = start("n3")
 	await(t, "it says what to do", func() (string, bool) {
-		said, _ := nodes["n3"].exec("lockd", "serve", "--probe")
-		return said, strings.Contains(said, "lockd members replace")
+		output, _ := nodes["n3"].exec("lockd", "serve", "--probe")
+		return output, strings.Contains(output, "lockd members replace")
 	})
 	t.Log(nodes["n1"].must(t, "lockd", "members", "replace", "n3", "n3", "n3:7600"))
 	nodes["n3"].awaitReady(t)
-	if now := tokenOf(t, nodes["n3"], "demo"); now != token {
+	if now := holderToken(t, nodes["n3"], "demo"); now != token {
 		t.Errorf("the lock has token %d, not %d", now, token)
 	}
 	for _, name := range names {
@@ -89,7 +89,8 @@ func (i *unpacked) testCompose(t *testing.T) {
 	}
 }
 
-// connect makes a network namespace for each name, and one with a switch between them. hosts is a file with their addresses.
+// connect creates a network namespace per name, and one with a bridge between them. hosts is a file
+// with their addresses.
 func connect(t *testing.T, names []string) (networks map[string]string, hosts string) {
 	t.Helper()
 	ip := func(args ...string) { t.Helper(); command(t, "ip", args...) }

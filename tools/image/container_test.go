@@ -15,31 +15,32 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 )
 
-// memory is the limit of each container. It is one of the process (RLIMIT_DATA), not of a control group, since a test may be unable to make
-// one, or have no right to: then a container engine runs it. It is stricter: it also counts what is reserved and not used.
+// memory is each container's limit. It is a process limit (RLIMIT_DATA) rather than a cgroup limit,
+// because a test that itself runs in a container might be unable to create cgroups. It is stricter,
+// since it also counts reserved but unused memory.
 const memory = 128 << 20
 
-// An unpacked image can be run.
+// unpacked is an image that is ready to run.
 type unpacked struct {
 	config v1.Config
 	root   string // directory
 }
 
-// A container is run by crun as an engine would, with the least that there is: a root that cannot be written, no capabilities, no way to more
-// rights, the user of the image, and little memory.
+// A container is run by crun as an engine would run it, with minimal privileges: a read-only root,
+// no capabilities, no privilege escalation, the image's user, and little memory.
 type container struct {
 	id    string
 	user  string
 	crun  *exec.Cmd
-	log   bytes.Buffer  // complete when crun has ended
-	ended chan struct{} // closed when crun has ended
+	log   bytes.Buffer  // complete once crun has exited
+	ended chan struct{} // closed when crun exits
 }
 
 type options struct {
-	command []string          // instead of that of the image
-	env     []string          // in addition
-	volumes map[string]string // from the path in the container to the directory
-	network string            // the name of a namespace; "" is a new one with nothing but loopback
+	command []string          // overrides the image's
+	env     []string          // added to the image's
+	volumes map[string]string // host directory, by container path
+	network string            // namespace name; "" means a new one with only loopback
 }
 
 func (i *unpacked) start(t *testing.T, o options) *container {
@@ -58,7 +59,7 @@ func (i *unpacked) start(t *testing.T, o options) *container {
 	if err := c.crun.Start(); err != nil {
 		t.Fatal(err)
 	}
-	go func() { _ = c.crun.Wait(); close(c.ended) }() // wait looks at the exit code
+	go func() { _ = c.crun.Wait(); close(c.ended) }() // wait checks the exit code
 	t.Cleanup(func() {
 		_ = crun("delete", "--force", c.id).Run()
 		<-c.ended
@@ -75,7 +76,7 @@ func (i *unpacked) spec(o options) *specs.Spec {
 		command = i.config.Cmd
 	}
 	var uid, gid uint32
-	_, _ = fmt.Sscanf(i.config.User, "%d:%d", &uid, &gid) // root, if it has another form, which a test notices
+	_, _ = fmt.Sscanf(i.config.User, "%d:%d", &uid, &gid) // any other form means root, which a test catches
 	s := &specs.Spec{
 		Version:  "1.0.0",
 		Hostname: "container",
@@ -99,44 +100,44 @@ func (i *unpacked) spec(o options) *specs.Spec {
 	return s
 }
 
-// crun is a command that neither sees nor changes the control groups of this machine.
+// crun returns a command that can neither see nor change the host's cgroups.
 func crun(args ...string) *exec.Cmd {
 	const script = `mount -t tmpfs none /sys/fs/cgroup && exec crun --cgroup-manager=disabled "$@"`
 	return exec.Command("unshare", append([]string{"--mount", "sh", "-c", script, "sh"}, args...)...)
 }
 
 // exec runs a command in the container, as `docker exec` does.
-func (c *container) exec(command ...string) (said string, err error) {
+func (c *container) exec(command ...string) (output string, err error) {
 	out, err := crun(append([]string{"exec", "--user=" + c.user, c.id}, command...)...).CombinedOutput()
 	return strings.TrimSpace(string(out)), err
 }
 
-// must is exec for a command that has to succeed.
+// must is exec for a command that must succeed.
 func (c *container) must(t *testing.T, command ...string) string {
 	t.Helper()
-	said, err := c.exec(command...)
+	output, err := c.exec(command...)
 	if err != nil {
-		t.Fatalf("%s: %v\n%s", strings.Join(command, " "), err, said)
+		t.Fatalf("%s: %v\n%s", strings.Join(command, " "), err, output)
 	}
-	return said
+	return output
 }
 
-// awaitReady asks as the health check in compose.yaml does.
+// awaitReady polls the health check of compose.yaml.
 func (c *container) awaitReady(t *testing.T) {
 	t.Helper()
 	await(t, "the node is ready", func() (string, bool) {
 		select {
 		case <-c.ended:
-			t.Fatal("it has ended")
+			t.Fatal("the container exited")
 		default:
 		}
-		said, err := c.exec("lockd", "serve", "--probe")
-		return said, err == nil
+		output, err := c.exec("lockd", "serve", "--probe")
+		return output, err == nil
 	})
 }
 
-// stop ends the container as `docker stop` does, and returns its exit code and all that it has said.
-func (c *container) stop(t *testing.T) (code int, said string) {
+// stop stops the container as `docker stop` does, and returns its exit code and output.
+func (c *container) stop(t *testing.T) (code int, output string) {
 	t.Helper()
 	if out, err := crun("kill", c.id, "TERM").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -144,18 +145,19 @@ func (c *container) stop(t *testing.T) (code int, said string) {
 	return c.wait(t)
 }
 
-// wait returns the exit code of the program, and all that it has said. An engine kills what has not ended after ten seconds.
-func (c *container) wait(t *testing.T) (code int, said string) {
+// wait returns the program's exit code and output. Engines kill a program that has not exited after
+// ten seconds.
+func (c *container) wait(t *testing.T) (code int, output string) {
 	t.Helper()
 	select {
 	case <-c.ended:
 	case <-time.After(10 * time.Second):
-		t.Fatal("it does not end")
+		t.Fatal("the container did not exit")
 	}
 	return c.crun.ProcessState.ExitCode(), c.log.String()
 }
 
-// await waits until a condition is true. now is what is so instead, for the message.
+// await waits for a condition. now describes the current state, for the failure message.
 func await(t *testing.T, condition string, holds func() (now string, yes bool)) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {

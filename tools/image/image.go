@@ -16,8 +16,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// user is nobody's number on a usual system, and the one that images without a shell have by custom. It is a number so that an engine can
-// see that it is not root's (runAsNonRoot of Kubernetes).
+// user is the UID that distroless images conventionally use; typical hosts leave it unassigned. It
+// is numeric so that an engine can verify that it is not root (Kubernetes' runAsNonRoot).
 const user = 65532
 
 //go:embed lockd.yaml
@@ -51,14 +51,14 @@ func (r *release) config() v1.Config {
 		User:       id,
 		Entrypoint: []string{"/usr/bin/lockd"},
 		Cmd:        []string{"serve"},
-		// In the environment, since --probe and a command of the user's own need it, too.
+		// Set in the environment because --probe and custom commands need it too.
 		Env:          []string{"PATH=/usr/bin", "LOCKD_CONFIG=/etc/lockd/lockd.yaml"},
 		ExposedPorts: map[string]struct{}{"7600/tcp": {}, "7601/tcp": {}, "7601/udp": {}},
 		Volumes:      map[string]struct{}{"/data": {}},
 		WorkingDir:   "/data",
 		Labels: map[string]string{
 			"org.opencontainers.image.title":         "lockd",
-			"org.opencontainers.image.description":   "locks that many machines agree on",
+			"org.opencontainers.image.description":   "a distributed lock service",
 			"org.opencontainers.image.url":           "https://github.com/lockd-io/lockd",
 			"org.opencontainers.image.source":        "https://github.com/lockd-io/lockd",
 			"org.opencontainers.image.documentation": "https://github.com/lockd-io/lockd/blob/main/docs/install.md#containers",
@@ -76,7 +76,7 @@ func (r *release) layer() ([]byte, error) {
 	var layer bytes.Buffer
 	w := tar.NewWriter(&layer)
 	for _, entry := range []struct {
-		name string // of a folder, if it ends with a slash
+		name string // a trailing slash means a directory
 		mode int64
 		user int
 		text []byte

@@ -17,7 +17,7 @@ import (
 func TestImage(t *testing.T) {
 	archives := []string{pack(t, runtime.GOARCH, "../..", "./cmd/lockd")}
 	for _, other := range []string{"amd64", "arm64"} {
-		if other != runtime.GOARCH { // it does not run here, so that any program will do
+		if other != runtime.GOARCH { // never runs here, so any program will do
 			archives = append(archives, pack(t, other, ".", "."))
 		}
 	}
@@ -35,13 +35,13 @@ func TestImage(t *testing.T) {
 	i := unpack(t, file)
 	t.Run("alone", i.testAlone)
 	t.Run("without settings", i.testWithoutSettings)
-	t.Run("volume of another", i.testVolumeOfAnother)
+	t.Run("root-owned volume", i.testRootOwnedVolume)
 	t.Run("memory", i.testMemory)
-	t.Run("settings of a machine", i.testSettingsOfAMachine)
+	t.Run("host settings", i.testHostSettings)
 	t.Run("compose", i.testCompose)
 }
 
-// pack builds a program, and returns an archive with it like those of a release.
+// pack builds a program and returns an archive laid out like a release's.
 func pack(t *testing.T, architecture, module, program string) string {
 	t.Helper()
 	dir, name := t.TempDir(), "lockd_0.0.0_linux_"+architecture
@@ -50,14 +50,14 @@ func pack(t *testing.T, architecture, module, program string) string {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	for _, licence := range []string{"LICENSE", "LICENSES"} {
-		command(t, "cp", "../../LICENSE", filepath.Join(dir, name, licence))
+	for _, license := range []string{"LICENSE", "LICENSES"} {
+		command(t, "cp", "../../LICENSE", filepath.Join(dir, name, license))
 	}
 	command(t, "tar", "-czf", filepath.Join(dir, name+".tar.gz"), "-C", dir, name)
 	return filepath.Join(dir, name+".tar.gz")
 }
 
-// testFormats has the library of Podman read both tables of contents, for each platform.
+// testFormats has Podman's library read both manifests for each platform.
 func testFormats(t *testing.T, file string) {
 	for _, architecture := range []string{"amd64", "arm64"} {
 		for _, from := range []string{"oci-archive:" + file, "docker-archive:" + file + ":localhost/lockd:0.0.0-" + architecture} {
@@ -66,7 +66,7 @@ func testFormats(t *testing.T, file string) {
 	}
 }
 
-// unpack unpacks the image for this machine.
+// unpack unpacks the image for the host's platform.
 func unpack(t *testing.T, file string) *unpacked {
 	t.Helper()
 	dir := t.TempDir()
@@ -102,7 +102,7 @@ func unpack(t *testing.T, file string) *unpacked {
 		t.Fatal(err)
 	}
 	i := &unpacked{config: config.Config, root: t.TempDir()}
-	for _, mountPoint := range []string{"proc", "dev", "sys", "key"} { // an engine makes them, too
+	for _, mountPoint := range []string{"proc", "dev", "sys", "key"} { // an engine creates these too
 		if err := os.Mkdir(filepath.Join(i.root, mountPoint), 0o755); err != nil {
 			t.Fatal(err)
 		}
@@ -115,14 +115,14 @@ func unpack(t *testing.T, file string) *unpacked {
 	return i
 }
 
-// command runs a program that has to succeed.
+// command runs a program that must succeed.
 func command(t *testing.T, name string, args ...string) string {
 	t.Helper()
-	var said bytes.Buffer
+	var output bytes.Buffer
 	c := exec.Command(name, args...)
-	c.Stdout, c.Stderr = &said, &said
+	c.Stdout, c.Stderr = &output, &output
 	if err := c.Run(); err != nil {
-		t.Fatalf("%v: %v\n%s", c.Args, err, &said)
+		t.Fatalf("%v: %v\n%s", c.Args, err, &output)
 	}
-	return said.String()
+	return output.String()
 }

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pid is the number of the first process, seen from here.
+// pid returns the host PID of the container's init process.
 func (c *container) pid(t *testing.T) string {
 	t.Helper()
 	out, err := crun("state", c.id).Output()
@@ -28,7 +28,8 @@ func (c *container) pid(t *testing.T) string {
 	return strconv.Itoa(state.Pid)
 }
 
-// lock takes locks with Redis clients, which need no process each as lockd does, and do not give them up when they leave.
+// lock acquires locks over the Redis protocol, which needs no process per lock and keeps them after
+// a disconnect.
 func (c *container) lock(t *testing.T, locks int) {
 	t.Helper()
 	const clients = 50
@@ -55,9 +56,9 @@ func (c *container) lock(t *testing.T, locks int) {
 	all.Wait()
 }
 
-// dialInside connects to an address in the network of a process.
+// dialInside connects to an address in a process's network namespace.
 func dialInside(pid, address string) (net.Conn, error) {
-	runtime.LockOSThread() // for ever: the thread ends with its goroutine, since it is in another network
+	runtime.LockOSThread() // never unlocked: the thread changes namespace, so it must exit with the goroutine
 	network, err := os.Open("/proc/" + pid + "/ns/net")
 	if err != nil {
 		return nil, err
@@ -69,8 +70,8 @@ func dialInside(pid, address string) (net.Conn, error) {
 	return net.Dial("tcp", address)
 }
 
-// tokenOf returns the token of the only holder of a lock.
-func tokenOf(t *testing.T, c *container, name string) int {
+// holderToken returns the token of the only holder of a lock.
+func holderToken(t *testing.T, c *container, name string) int {
 	t.Helper()
 	var lock struct{ Holders []struct{ Token string } }
 	text := c.must(t, "lockd", "show", "--json", name)

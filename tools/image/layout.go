@@ -32,9 +32,10 @@ func blob(digest v1.Hash) string { return "blobs/" + digest.Algorithm + "/" + di
 
 // write writes the images of several platforms under one name.
 //
-// There are two tables of contents. Podman, containerd, skopeo, and Docker with the image store of containerd read index.json: it has one
-// entry, since Podman refuses more, and that lists the platforms. Docker's older store reads manifest.json alone, where a name has one
-// platform: so the names there end with it. `docker save` writes both, too.
+// Like `docker save`, it writes two manifests. Podman, containerd, skopeo, and Docker with the
+// containerd image store read index.json. It has a single entry, because Podman rejects more, and
+// that entry lists the platforms. Docker's older store reads only manifest.json, which allows one
+// platform per name, so the names there have the platform as a suffix.
 func write(to io.Writer, name string, at time.Time, images []v1.Image) error {
 	a := &archive{tar.NewWriter(to), at}
 	platforms := v1.ImageIndex(empty.Index)
@@ -62,7 +63,7 @@ func write(to io.Writer, name string, at time.Time, images []v1.Image) error {
 	}
 	index, err := mutate.AppendManifests(empty.Index, mutate.IndexAddendum{Add: platforms, Descriptor: v1.Descriptor{Annotations: map[string]string{
 		"io.containerd.image.name":          name, // for Docker and containerd
-		"org.opencontainers.image.ref.name": name, // for all others
+		"org.opencontainers.image.ref.name": name, // for all other engines
 	}}}).RawManifest()
 	if err != nil {
 		return err
@@ -82,7 +83,7 @@ func write(to io.Writer, name string, at time.Time, images []v1.Image) error {
 	return a.Close()
 }
 
-// addImage adds what an image is made of, and returns its entry for manifest.json.
+// addImage adds an image's blobs and returns its entry for manifest.json.
 func (a *archive) addImage(image v1.Image) (*tarball.Descriptor, error) {
 	manifest, err := image.Manifest()
 	if err != nil {

@@ -1,11 +1,12 @@
-// Command image makes the container image of a release from its archives, one for each platform:
+// Command image builds a release's container image from its archives, one per platform:
 //
 //	image lockd_1.0.0_image.tar lockd_1.0.0_linux_amd64.tar.gz lockd_1.0.0_linux_arm64.tar.gz
 //
-// The image has the program of the archive, its licences and lockd.yaml, and nothing else: no shell, and no user but a number. The same
-// archives give the same bytes.
+// The image contains only the binary, its licenses and lockd.yaml: no shell and no user database.
+// The output is reproducible.
 //
-// release.go reads an archive, image.go makes the image of one platform, and layout.go writes all of them into a file that engines load.
+// release.go reads an archive, image.go builds one platform's image, and layout.go writes all of
+// them to a file that container engines can load.
 package main
 
 import (
@@ -26,7 +27,7 @@ func main() {
 	}
 }
 
-// build writes the image of the releases in archives, which have the same version.
+// build writes the image for the given archives, which must have the same version.
 func build(to string, archives []string) error {
 	var images []v1.Image
 	var r *release

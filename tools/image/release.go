@@ -14,15 +14,16 @@ import (
 	"time"
 )
 
-// A release is what an archive for one platform has.
+// A release is the content of one platform's archive.
 type release struct {
 	version, architecture string
-	commit                string    // "" if the program was not built from a commit
-	time                  time.Time // of the commit
+	commit                string    // "" if the binary was not built from a commit
+	time                  time.Time // commit time
 	files                 map[string][]byte
 }
 
-// readRelease reads an archive. Everything is in one folder, lockd_VERSION_linux_ARCHITECTURE.
+// readRelease reads an archive, whose files are all in the directory
+// lockd_VERSION_linux_ARCHITECTURE.
 func readRelease(archive string) (*release, error) {
 	file, err := os.Open(archive)
 	if err != nil {
@@ -49,7 +50,7 @@ func readRelease(archive string) (*release, error) {
 		if name == "lockd" {
 			parts := strings.Split(strings.TrimSuffix(folder, "/"), "_")
 			if len(parts) != 4 || parts[2] != "linux" {
-				return nil, fmt.Errorf("%s: the folder is not lockd_VERSION_linux_ARCHITECTURE", header.Name)
+				return nil, fmt.Errorf("%s: the directory is not lockd_VERSION_linux_ARCHITECTURE", header.Name)
 			}
 			r.version, r.time = parts[1], header.ModTime.UTC()
 		}
@@ -57,7 +58,7 @@ func readRelease(archive string) (*release, error) {
 	return r, r.readProgram()
 }
 
-// readProgram asks the program itself what it is for, and made from.
+// readProgram reads the architecture and commit from the binary's build information.
 func (r *release) readProgram() error {
 	info, err := buildinfo.Read(bytes.NewReader(r.files["lockd"]))
 	if err != nil {

@@ -7,16 +7,16 @@ import (
 	"testing"
 )
 
-// testSettingsOfAMachine: /etc/lockd as docs/install.md makes it for a package, mounted into a container, which needs nothing else than its data
-// elsewhere. The health check works with TLS, too.
-func (i *unpacked) testSettingsOfAMachine(t *testing.T) {
-	networks, hosts := connect(t, []string{"n1"}) // at 10.0.0.1, which lockd.yaml has, too
+// testHostSettings mounts /etc/lockd, as docs/install.md sets it up for a package, into a
+// container. Only the data directory needs to change, and the health check works with TLS.
+func (i *unpacked) testHostSettings(t *testing.T) {
+	networks, hosts := connect(t, []string{"n1"}) // at 10.0.0.1, as in lockd.yaml
 	work := i.volume(t)
 	issue := func(args ...string) {
 		t.Helper()
 		c := i.start(t, options{command: append([]string{"cert"}, args...), volumes: map[string]string{"/data": work}})
-		if code, said := c.wait(t); code != 0 {
-			t.Fatalf("%d, %s", code, said)
+		if code, output := c.wait(t); code != 0 {
+			t.Fatalf("%d, %s", code, output)
 		}
 	}
 	issue("ca", "--out", "ca")
@@ -34,11 +34,11 @@ func (i *unpacked) testSettingsOfAMachine(t *testing.T) {
 	})
 	c.awaitReady(t)
 	client := []string{"lockd", "ls", "--endpoints", "10.0.0.1:7600", "--ca", "/etc/lockd/ca.pem"}
-	if said, err := c.exec(client...); err == nil {
-		t.Errorf("a client without a certificate: %s", said)
+	if output, err := c.exec(client...); err == nil {
+		t.Errorf("a client without a certificate: %s", output)
 	}
 	c.must(t, append(client, "--cert", "/etc/lockd/ops/cert.pem", "--key", "/etc/lockd/ops/key.pem")...)
-	if code, said := c.stop(t); code != 0 || strings.Contains(said, "level=ERROR") {
+	if code, output := c.stop(t); code != 0 || strings.Contains(output, "level=ERROR") {
 		t.Errorf("exit code %d", code)
 	}
 }

@@ -7,16 +7,17 @@ import (
 	"strings"
 )
 
-// The picture has two terminals side by side, and one below them. All sizes are pixels.
+// The picture has two terminals side by side and one below them. All sizes are in pixels.
 const (
-	letter  = 7.8 // width of one at this size of the font
+	letter  = 7.8 // character width at this font size
 	row     = 19
 	margin  = 14
 	columns = 100
-	rows    = 3 // of the upper terminals
+	rows    = 3 // in the upper terminals
 )
 
-// style lets each line appear when it did. Who wants no motion sees all of them.
+// style reveals each line at its recorded time, or all lines immediately if the viewer prefers
+// reduced motion.
 const style = `
 svg { font: 13px ui-monospace, SFMono-Regular, Menlo, Consolas, "Liberation Mono", monospace; }
 .frame { fill: #10151c; stroke: #303a46; }
@@ -41,7 +42,7 @@ func draw(to io.Writer, lines []line) error {
 	last := terminals[2]
 	var b strings.Builder
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="-1 -1 %d %d" role="img">`, width+2, last.y+last.h+2)
-	fmt.Fprintf(&b, "\n<title>Two commands want one lock. The leader of the cluster is killed: the lock stays, and the second command gets it when the first is done.</title>\n<style>%s</style>\n", style)
+	fmt.Fprintf(&b, "\n<title>Two commands contend for one lock. The cluster leader is killed, but the lock survives and passes to the second command when the first finishes.</title>\n<style>%s</style>\n", style)
 	for _, t := range terminals {
 		fmt.Fprintf(&b, `<rect class="frame" x="%d" y="%d" width="%d" height="%d" rx="7"/>`+"\n", t.x, t.y, t.w, t.h)
 	}

@@ -1,5 +1,5 @@
-// Command recording makes docs/recording.svg, the picture of the README, from what really happens: two commands want one lock, the leader of the
-// cluster is killed meanwhile, and the lock stays.
+// Command recording generates docs/recording.svg, the README's animation, from a real run: two
+// commands contend for one lock, the cluster's leader is killed, and the lock survives.
 //
 //	go run ./tools/recording bin/lockd >docs/recording.svg
 package main
@@ -17,11 +17,11 @@ import (
 	"time"
 )
 
-// report is the command that must not run twice at a time.
+// report is the command that must not run concurrently with itself.
 const report = "#!/bin/sh\necho \"report with token $LOCKD_TOKEN\"\nsleep 5\necho \"report is done\"\n"
 
-// A studio has a cluster, and writes down what its terminals show.
-type studio struct {
+// A recorder runs a cluster and records the output of its terminals.
+type recorder struct {
 	dir   string
 	env   []string
 	nodes map[string]*exec.Cmd
@@ -31,7 +31,7 @@ type studio struct {
 	lines []line
 }
 
-// A line has appeared in a terminal.
+// A line is one line of terminal output or input.
 type line struct {
 	terminal int
 	at       time.Duration
@@ -48,7 +48,7 @@ func main() {
 	dir, err := os.MkdirTemp("", "recording")
 	check(err)
 	defer os.RemoveAll(dir)
-	s := &studio{dir: dir, nodes: make(map[string]*exec.Cmd)}
+	s := &recorder{dir: dir, nodes: make(map[string]*exec.Cmd)}
 	defer s.close()
 	s.open(program)
 	s.play()
@@ -62,7 +62,7 @@ func check(err error) {
 }
 
 // open starts three nodes, and waits for a leader.
-func (s *studio) open(program string) {
+func (s *recorder) open(program string) {
 	check(os.Symlink(program, filepath.Join(s.dir, "lockd")))
 	check(os.WriteFile(filepath.Join(s.dir, "report.sh"), []byte(report), 0o755))
 	var addresses []string
@@ -82,14 +82,14 @@ func (s *studio) open(program string) {
 	}
 }
 
-func (s *studio) close() {
+func (s *recorder) close() {
 	for _, node := range s.nodes {
 		_ = node.Process.Kill()
 		_ = node.Wait()
 	}
 }
 
-func (s *studio) leader() string {
+func (s *recorder) leader() string {
 	var status struct{ Leader string }
 	out, err := s.shell("lockd status --json").Output()
 	if err == nil {
@@ -101,14 +101,14 @@ func (s *studio) leader() string {
 	return status.Leader
 }
 
-func (s *studio) shell(command string) *exec.Cmd {
+func (s *recorder) shell(command string) *exec.Cmd {
 	c := exec.Command("sh", "-c", command)
 	c.Dir, c.Env = s.dir, s.env
 	return c
 }
 
-// play is the story.
-func (s *studio) play() {
+// play runs the scenario.
+func (s *recorder) play() {
 	leader := s.leader()
 	s.env = append(s.env, fmt.Sprint("LEADER=", s.nodes[leader].Process.Pid))
 	s.began = time.Now()
@@ -125,7 +125,7 @@ func (s *studio) play() {
 }
 
 // run executes a command in a terminal.
-func (s *studio) run(terminal int, command string) {
+func (s *recorder) run(terminal int, command string) {
 	s.note(line{terminal: terminal, text: "$ " + command, typed: true})
 	c := s.shell(command)
 	out, err := c.StdoutPipe()
@@ -138,7 +138,7 @@ func (s *studio) run(terminal int, command string) {
 	check(c.Wait())
 }
 
-func (s *studio) note(l line) {
+func (s *recorder) note(l line) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l.at = time.Since(s.began)

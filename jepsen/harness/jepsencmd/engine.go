@@ -19,10 +19,11 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// ownWork is the time between reading and writing the resource, if that is in this process.
+// ownWork is the delay between reading and writing an in-process resource.
 const ownWork = 100 * time.Microsecond
 
-// engine runs the applications, and checks when they believed to hold the lock.
+// engine runs the application workload and checks the intervals in which its clients considered
+// their leases valid.
 func (f *jepsenFlags) engine(ctx context.Context, stderr io.Writer) (_ jepsenResult, err error) {
 	record := history.NewRecorder()
 	e := workload.Engine{
@@ -52,13 +53,13 @@ func (f *jepsenFlags) engine(ctx context.Context, stderr io.Writer) (_ jepsenRes
 		}
 	}
 	stop := f.progress(record, stderr)
-	beliefs, wrong := e.Run(ctx)
+	beliefs, runErr := e.Run(ctx)
 	stop()
 	tally, err := e.Resource.Tally()
 	if err != nil {
 		return jepsenResult{}, fmt.Errorf("the resource: %w", err)
 	}
-	r := f.engineResult(beliefs, tally, wrong)
+	r := f.engineResult(beliefs, tally, runErr)
 	r.Began = record.Began()
 	if len(beliefs) > 0 {
 		last := slices.MaxFunc(beliefs, func(a, b history.Belief) int { return cmp.Compare(a.To, b.To) })
@@ -67,7 +68,7 @@ func (f *jepsenFlags) engine(ctx context.Context, stderr io.Writer) (_ jepsenRes
 	return r, nil
 }
 
-func (f *jepsenFlags) engineResult(beliefs []history.Belief, tally workload.Tally, wrong error) jepsenResult {
+func (f *jepsenFlags) engineResult(beliefs []history.Belief, tally workload.Tally, runErr error) jepsenResult {
 	r := jepsenResult{
 		Verdict: verdict.Pass.String(), Seed: f.load.Seed, Operations: len(beliefs), Groups: 1, Findings: []string{},
 		Outcomes: map[string]int{"held": len(beliefs), "write ok": tally.Taken, "write overtaken": tally.Refused, "writes of the twin lost": tally.TwinLost()},
@@ -78,19 +79,19 @@ func (f *jepsenFlags) engineResult(beliefs []history.Belief, tally workload.Tall
 	if lost := tally.Lost(); lost > 0 {
 		r.Findings = append(r.Findings, fmt.Sprintf("the fenced resource lost %d of %d writes", lost, tally.Taken))
 	}
-	if wrong != nil {
-		r.Findings = append(r.Findings, wrong.Error())
+	if runErr != nil {
+		r.Findings = append(r.Findings, runErr.Error())
 	}
 	switch {
 	case len(r.Findings) > 0:
 		r.Verdict = verdict.Violated.String()
 	case len(beliefs) == 0:
-		r.Verdict, r.Findings = verdict.Undecided.String(), []string{"nobody ever held the lock"}
+		r.Verdict, r.Findings = verdict.Undecided.String(), []string{"no client ever held the lock"}
 	}
 	return r
 }
 
-// create makes a file in --out.
+// create creates a file in --out.
 func (f *jepsenFlags) create(name string) (*os.File, error) {
 	if err := os.MkdirAll(f.out, 0o700); err != nil {
 		return nil, err

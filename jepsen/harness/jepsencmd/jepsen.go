@@ -1,6 +1,7 @@
-// Package jepsencmd has "lockd jepsen", which tests whether a running cluster keeps its guarantees.
+// Package jepsencmd implements "lockd jepsen", which tests whether a running cluster keeps its
+// guarantees.
 //
-// Its flags choose a load of package workload; package verdict decides about the history that this leaves.
+// Its flags select a load from package workload, and package verdict checks the resulting history.
 package jepsencmd
 
 import (
@@ -23,8 +24,8 @@ import (
 	"github.com/lockd-io/lockd/jepsen/workload"
 )
 
-// backendCount is how often jepsen opens the service of --backend: clients send some commands
-// through two of these backends.
+// backendCount is the number of backends opened for --backend. Clients send some commands through
+// two of them.
 const backendCount = 3
 
 type jepsenFlags struct {
@@ -35,33 +36,36 @@ type jepsenFlags struct {
 	out        string
 	searchTime time.Duration
 	asJSON     bool
-	resource   string // of the workload engine; "" is one of its own
+	resource   string // address of the engine workload's resource; "" means in process
 	first      int
 }
 
+// Command returns the jepsen subcommand.
 func Command() *cobra.Command {
 	var f jepsenFlags
 	command := &cobra.Command{
 		Use:   "jepsen",
 		Short: "Test whether a running cluster keeps its guarantees",
-		Long: `jepsen tests a running cluster. Its clients contend for few names, do not release what
-they hold, disappear, send commands twice through two nodes, and let their sessions
-expire. It records every call and every answer in a history, and checks that the history
-is linearizable: that there is an order of the calls in which a lock service as in
-docs/guarantees.md gives these answers. It also compares each answer with the log
-position that the service reports for it. --workload engine is different: applications
-with the Go client take turns at a resource; no two may believe to hold the lock at the
-same time, and no write may be lost.
+		Long: `jepsen tests a running cluster. Its clients contend for a few names, abandon
+locks, disappear, send duplicate commands through two nodes, and let their
+sessions expire. It records every call and response, and checks that the history
+is linearizable: that some order of the calls yields these responses under
+docs/guarantees.md. It also checks each response against the log position that
+the service reports for it.
 
-jepsen injects no faults itself: kill or disconnect nodes while it runs. With --endpoints,
-some clients stay with one node; with --backend, it also tests services that have none.
-Its names begin with --prefix; locks that it leaves end with their sessions, within twice
---ttl.
+--workload engine is different: applications using the Go client take turns at a
+resource. No two may consider their leases valid at the same time, and no write
+may be lost.
 
-It exits with 0 if there is such an order, with 1 if there is none or none was found in
-time. With --out it saves the history, as JSON lines and as EDN for Jepsen's own
-checkers, and a picture of the part that has no order. Ctrl-C ends the test early and
-checks the history so far.`,
+jepsen injects no faults itself: kill or partition nodes while it runs. With
+--endpoints, some clients are pinned to one node; with --backend, it also tests
+services without nodes. Its lock names start with --prefix. Any locks that it
+leaves behind expire with their sessions, within twice --ttl.
+
+It exits with 0 if the history is linearizable, and with 1 if it is not or the
+search timed out. --out saves the history, as JSON lines and as EDN for Jepsen's
+own checkers, and a visualization of any part that is not linearizable. Ctrl-C
+ends the test early and checks the history so far.`,
 		Example: `  lockd jepsen
   lockd jepsen --endpoints 10.0.0.1:7600,10.0.0.2:7600 --workload rwlock --time 5m --out /tmp/history
   lockd jepsen --json | jq .verdict`,
@@ -74,12 +78,12 @@ checks the history so far.`,
 	flags.StringVar(&f.workload, "workload", "mixed", "kind of calls: "+strings.Join(workload.Workloads(), ", "))
 	flags.DurationVar(&f.load.Time, "time", 30*time.Second, "how long the clients run")
 	flags.IntVar(&f.load.Clients, "clients", 8, "number of concurrent clients")
-	flags.DurationVar(&f.load.TTL, "ttl", time.Second, "TTL of sessions, each between half and twice this; short, so that many expire")
+	flags.DurationVar(&f.load.TTL, "ttl", time.Second, "base session TTL; each session uses half to twice this, so keep it short")
 	flags.DurationVar(&f.load.Wait, "wait", 200*time.Millisecond, "how long acquires wait")
-	flags.DurationVar(&f.load.Timeout, "patience", 3*time.Second, "how long clients wait for an answer")
-	flags.Uint64Var(&f.load.Seed, "seed", 0, "random seed of what clients do (default: a random one)")
-	flags.StringVar(&f.prefix, "prefix", "", "prefix of the lock names (default: jepsen/ and a random word)")
-	f.judging(flags)
+	flags.DurationVar(&f.load.Timeout, "patience", 3*time.Second, "how long clients wait for a response")
+	flags.Uint64Var(&f.load.Seed, "seed", 0, "random seed for the clients (default: random)")
+	flags.StringVar(&f.prefix, "prefix", "", "prefix of the lock names (default: jepsen/ and a random string)")
+	f.addCheckFlags(flags)
 	flags.StringVar(&f.resource, "resource", "", "with --workload engine, use the resource at `ADDRESS`, which several processes can share (see lockd jepsen resource)")
 	flags.IntVar(&f.first, "first-client", 1, "number of the first client; processes that share a resource need different numbers")
 	f.AddFlags(command)
@@ -87,10 +91,10 @@ checks the history so far.`,
 	return command
 }
 
-// judging adds the flags of all commands that check a history.
-func (f *jepsenFlags) judging(flags *pflag.FlagSet) {
-	flags.StringVar(&f.out, "out", "", "write the history to `DIR`, and a picture of the part that has no order")
-	flags.DurationVar(&f.searchTime, "search-time", 2*time.Minute, "how long to search for an order of each group of names")
+// addCheckFlags adds the flags of all commands that check a history.
+func (f *jepsenFlags) addCheckFlags(flags *pflag.FlagSet) {
+	flags.StringVar(&f.out, "out", "", "write the history to `DIR`, and a visualization of any part that is not linearizable")
+	flags.DurationVar(&f.searchTime, "search-time", 2*time.Minute, "time limit of the linearizability search, per group of names")
 	flags.BoolVar(&f.asJSON, "json", false, "one JSON object")
 }
 
@@ -115,7 +119,7 @@ func (f *jepsenFlags) check() error {
 		return err
 	}
 	if f.load.Seed == 0 {
-		f.load.Seed = mathrand.Uint64N(1<<53) + 1 // as JSON has numbers
+		f.load.Seed = mathrand.Uint64N(1<<53) + 1 // fits in a JSON number
 	}
 	return nil
 }
@@ -124,7 +128,7 @@ func (f *jepsenFlags) run(ctx context.Context, stdout, stderr io.Writer) error {
 	if err := f.check(); err != nil {
 		return err
 	}
-	if f.out != "" { // check it before there is a history to save
+	if f.out != "" { // fail before there is a history to lose
 		if err := os.MkdirAll(f.out, 0o700); err != nil {
 			return cli.Usagef("--out: %w", err)
 		}
@@ -132,15 +136,15 @@ func (f *jepsenFlags) run(ctx context.Context, stdout, stderr io.Writer) error {
 	if err := f.CheckReachable(ctx); err != nil {
 		return err
 	}
-	ctx, came := cli.Interruptible(ctx)
-	result, err := f.judged(ctx, stderr)
+	ctx, received := cli.Interruptible(ctx)
+	result, err := f.runWorkload(ctx, stderr)
 	if err != nil {
 		return err
 	}
 	if err := printJepsen(stdout, result, f.asJSON); err != nil {
 		return err
 	}
-	if sig := came(); sig != nil && result.Verdict == verdict.Pass.String() {
+	if sig := received(); sig != nil && result.Verdict == verdict.Pass.String() {
 		return cli.SignalError(sig, false)
 	}
 	if result.Verdict != verdict.Pass.String() {
@@ -149,8 +153,8 @@ func (f *jepsenFlags) run(ctx context.Context, stdout, stderr io.Writer) error {
 	return nil
 }
 
-// judged runs the clients, or the applications, and checks their history.
-func (f *jepsenFlags) judged(ctx context.Context, stderr io.Writer) (jepsenResult, error) {
+// runWorkload runs the workload and checks its history.
+func (f *jepsenFlags) runWorkload(ctx context.Context, stderr io.Writer) (jepsenResult, error) {
 	if f.workload == workload.EngineName {
 		return f.engine(ctx, stderr)
 	}
@@ -159,40 +163,40 @@ func (f *jepsenFlags) judged(ctx context.Context, stderr io.Writer) (jepsenResul
 		return jepsenResult{}, err
 	}
 	defer close()
-	// The calls for one name in two TTLs are few enough to find an order.
+	// Two TTLs' worth of calls per name is few enough for the linearizability search.
 	f.load.RenameEvery = 2 * f.load.TTL
 	record := history.NewRecorder()
 	stop := f.progress(record, stderr)
-	told := f.load.Run(ctx, record)
-	if told == nil {
-		told = f.load.AwaitNoHolders(ctx)
+	loadErr := f.load.Run(ctx, record)
+	if loadErr == nil {
+		loadErr = f.load.AwaitNoHolders(ctx)
 	}
 	stop()
 	h := record.History()
-	result, judged := f.judge(h, told)
+	result, judged := f.judge(h, loadErr)
 	result.Began = record.Began()
-	if err := f.keep(h, judged); err != nil {
+	if err := f.save(h, judged); err != nil {
 		return result, fmt.Errorf("--out: %w", err)
 	}
 	return result, nil
 }
 
-// openBackends opens one backend that may use all endpoints, and one for each endpoint. With
-// --backend, it opens that backendCount times.
+// openBackends opens one backend for all endpoints and one per endpoint. With --backend, it opens
+// that URL backendCount times.
 func (f *jepsenFlags) openBackends(ctx context.Context) (close func(), err error) {
 	close = func() {
 		for _, b := range f.load.Backends {
 			b.Close()
 		}
 	}
-	ways := [][]string{nil} // all endpoints
+	routes := [][]string{nil} // all endpoints
 	for _, endpoint := range f.Endpoints() {
-		ways = append(ways, []string{endpoint})
+		routes = append(routes, []string{endpoint})
 	}
 	if f.Endpoints() == nil {
-		ways = make([][]string, backendCount)
+		routes = make([][]string, backendCount)
 	}
-	for _, endpoints := range ways {
+	for _, endpoints := range routes {
 		b, err := f.Open(ctx, endpoints...)
 		if err != nil {
 			close()
@@ -200,6 +204,6 @@ func (f *jepsenFlags) openBackends(ctx context.Context) (close func(), err error
 		}
 		f.load.Backends = append(f.load.Backends, b)
 	}
-	f.load.Pinned = min(len(ways)-1, f.load.Clients/2)
+	f.load.Pinned = min(len(routes)-1, f.load.Clients/2)
 	return close, nil
 }

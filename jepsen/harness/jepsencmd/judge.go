@@ -18,7 +18,7 @@ import (
 
 type judgeFlags struct {
 	jepsenFlags
-	lock history.Lock // for a history in EDN
+	lock history.Lock // applies to EDN histories
 }
 
 func newJudge() *cobra.Command {
@@ -26,21 +26,23 @@ func newJudge() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "judge FILE",
 		Short: "Check a recorded history, of any lock service",
-		Long: `judge checks whether a recorded history is linearizable. It needs no running service.
+		Long: `judge checks whether a recorded history is linearizable. It needs no running
+service.
 
-FILE can be EDN, as Jepsen records it: maps with :process, :type and :f (:acquire,
-:release), and with :client and :fence if there are any. Any other FILE has one JSON
-operation per line, as jepsen --out saves it:
+FILE can be EDN, as Jepsen records it: maps with :process, :type and :f
+(:acquire, :release), and optionally :client and :fence. Otherwise FILE has one
+JSON operation per line, as jepsen --out saves it:
 
-  {"client":1,"kind":"acquire","session":7,"wants":[{"name":"x","mode":"exclusive"}],
+  {"client":1,"kind":"acquire","session":7,
+   "wants":[{"name":"x","mode":"exclusive"}],
    "call":10,"return":25,"status":"ok"}
 
-(on one line; times are nanoseconds of one clock). Leave out what the service does not
-report: tokens, numbers of grants, positions, TTLs. See jepsen/README.md for all fields.
-"-" is standard input.
+(on one line; times are nanoseconds on a single clock). Omit what the service
+does not report: tokens, grant IDs, positions, TTLs. See jepsen/README.md for
+all fields. "-" is standard input.
 
-It exits with 0 if the history is linearizable, with 1 if it is not, if that was not
-found out in time, or if FILE is not a history.`,
+It exits with 0 if the history is linearizable, and with 1 if it is not, the
+search timed out, or FILE is not a history.`,
 		Example: `  lockd jepsen --out /tmp/history; lockd jepsen judge /tmp/history/history.jsonl
   lockd jepsen judge store/latest/history.edn --reentrant
   lockd jepsen judge --permits 2 --out /tmp/picture semaphore.edn`,
@@ -53,7 +55,7 @@ found out in time, or if FILE is not a history.`,
 	flags.BoolVar(&f.lock.Reentrant, "reentrant", false, "EDN: the holder of the lock may acquire it again")
 	flags.Uint32Var(&f.lock.Limit, "permits", 0, "EDN: the lock is a semaphore with this many permits, and each acquire takes one")
 	flags.BoolVar(&f.lock.Keyed, "keyed", false, "EDN: values are [name value], and each name is a lock")
-	f.judging(flags)
+	f.addCheckFlags(flags)
 	return command
 }
 
@@ -69,7 +71,7 @@ func (f *judgeFlags) run(path string, stdin io.Reader, stdout io.Writer) error {
 		return cli.Error(cli.ExitFailure, fmt.Errorf("%s: %w", path, err))
 	}
 	result, judged := f.judge(h, nil)
-	if err := f.keep(h, judged); err != nil {
+	if err := f.save(h, judged); err != nil {
 		return fmt.Errorf("--out: %w", err)
 	}
 	if err := printJepsen(stdout, result, f.asJSON); err != nil {
@@ -88,7 +90,7 @@ func (f *judgeFlags) checkOverwrite(path string) error {
 	}
 	given, err := os.Stat(path)
 	if err != nil {
-		return nil // reading it gives the error
+		return nil // reading it will report the error
 	}
 	for _, name := range []string{"history.jsonl", "history.edn", "history.html"} {
 		if there, err := os.Stat(filepath.Join(f.out, name)); err == nil && os.SameFile(given, there) {
@@ -137,14 +139,13 @@ func (f *judgeFlags) read(path string, stdin io.Reader) (history.History, error)
 	}
 }
 
-// firstBytes are the first bytes of a file, without white space. In EDN, commas are white
-// space, too.
+// firstBytes returns the start of a file without whitespace, which in EDN includes commas.
 func firstBytes(in *bufio.Reader) string {
 	start, _ := in.Peek(64)
 	return strings.Join(strings.FieldsFunc(string(start), func(r rune) bool { return strings.ContainsRune(" \t\r\n,", r) }), "")
 }
 
-// isEDN tells whether a file is EDN, not JSON lines: it starts with a vector, a map with a
+// isEDN reports whether a file is EDN rather than JSON lines: it starts with a vector, a map with a
 // keyword, or a comment.
 func isEDN(start string) bool {
 	return strings.HasPrefix(start, "[") || strings.HasPrefix(start, ";") || strings.HasPrefix(start, "{:")

@@ -15,13 +15,13 @@ func newJepsenResource() *cobra.Command {
 	return &cobra.Command{
 		Use:   "resource ADDRESS",
 		Short: "Serve a resource for several jepsen --workload engine",
-		Long: `resource serves a resource that several processes use: "lockd jepsen --workload engine
---resource ADDRESS". So you can pause or kill one of them while it holds the lock. They
-need the same --prefix, and each its own --first-client.
+		Long: `resource serves a resource that several "lockd jepsen --workload engine
+--resource ADDRESS" processes share, so that you can pause or kill one while it
+holds the lock. They need the same --prefix and distinct --first-client numbers.
 
-The resource checks fencing tokens; a second one, its twin, does not. When it is
-interrupted it prints how many updates each has lost, and exits with 1 if the one that
-checks tokens has lost any.`,
+The resource checks fencing tokens; its twin does not. When interrupted, the
+command prints how many updates each has lost, and exits with 1 if the fenced
+one has lost any.`,
 		Example: `  lockd jepsen resource /tmp/resource &
   lockd jepsen --workload engine --resource /tmp/resource --prefix try/ --first-client 1 --ttl 2s &
   lockd jepsen --workload engine --resource /tmp/resource --prefix try/ --first-client 101 --ttl 2s &

@@ -17,23 +17,23 @@ import (
 	"github.com/lockd-io/lockd/jepsen/verdict"
 )
 
-// A jepsenResult is the result of jepsen, as scripts read it.
+// A jepsenResult is the output of lockd jepsen --json.
 type jepsenResult struct {
 	Verdict    string         `json:"verdict"`
-	Seed       uint64         `json:"seed,omitzero"`  // unknown of a recorded history
-	Began      time.Time      `json:"began,omitzero"` // the history's time 0; unknown of a recorded history
+	Seed       uint64         `json:"seed,omitzero"`  // unknown for a recorded history
+	Began      time.Time      `json:"began,omitzero"` // the history's time 0; unknown for a recorded history
 	Operations int            `json:"operations"`
-	Groups     int            `json:"groups"`    // of names; each is checked separately
-	Searched   int            `json:"searched"`  // operations that an order was searched for
-	Shown      int            `json:"shown"`     // of these, operations whose order was only found by their log positions
+	Groups     int            `json:"groups"`    // name groups, each checked separately
+	Searched   int            `json:"searched"`  // operations in the linearizability search
+	Shown      int            `json:"shown"`     // of these, the ones ordered only by their log positions
 	Witnessed  int            `json:"witnessed"` // operations that reported their log position
-	Expired    int            `json:"expired"`   // sessions that were not closed, including those that had yet to expire
+	Expired    int            `json:"expired"`   // sessions not closed, including those yet to expire
 	Outcomes   map[string]int `json:"outcomes"`
-	Idle       float64        `json:"idle_seconds,omitempty"` // --workload engine: how long nobody had held the lock at the end
+	Idle       float64        `json:"idle_seconds,omitempty"` // engine workload: time since the last hold ended
 	Findings   []string       `json:"findings"`
 }
 
-func (f *jepsenFlags) judge(h history.History, told error) (jepsenResult, verdict.Linear) {
+func (f *jepsenFlags) judge(h history.History, loadErr error) (jepsenResult, verdict.Linear) {
 	judged, witness := verdict.Linearizable(h, f.searchTime), verdict.Witnessed(h)
 	if witness.Verdict == verdict.Violated {
 		judged.Verdict = verdict.Violated
@@ -48,13 +48,13 @@ func (f *jepsenFlags) judge(h history.History, told error) (jepsenResult, verdic
 		}
 		r.Outcomes[what]++
 	}
-	if told != nil {
+	if loadErr != nil {
 		judged.Verdict = verdict.Violated
-		r.Findings = append(r.Findings, told.Error())
+		r.Findings = append(r.Findings, loadErr.Error())
 	}
 	if len(h) == 0 {
 		judged.Verdict = verdict.Undecided
-		r.Findings = append(r.Findings, "no call was answered")
+		r.Findings = append(r.Findings, "no call got a response")
 	}
 	for _, finding := range judged.Findings {
 		r.Findings = append(r.Findings, finding.String())
@@ -63,8 +63,8 @@ func (f *jepsenFlags) judge(h history.History, told error) (jepsenResult, verdic
 	return r, judged
 }
 
-// keep saves the history, and the picture if there is one, in --out.
-func (f *jepsenFlags) keep(h history.History, judged verdict.Linear) error {
+// save writes the history, and its visualization if there is one, in --out.
+func (f *jepsenFlags) save(h history.History, judged verdict.Linear) error {
 	if f.out == "" {
 		return nil
 	}
@@ -77,7 +77,7 @@ func (f *jepsenFlags) keep(h history.History, judged verdict.Linear) error {
 		},
 	} {
 		if name == "history.html" && !judged.Drawn() {
-			_ = os.Remove(filepath.Join(f.out, name)) // of an earlier run
+			_ = os.Remove(filepath.Join(f.out, name)) // left by an earlier run
 			continue
 		}
 		file, err := f.create(name)
@@ -91,7 +91,7 @@ func (f *jepsenFlags) keep(h history.History, judged verdict.Linear) error {
 	return nil
 }
 
-// progress shows the progress at a terminal.
+// progress shows a progress line on a terminal.
 func (f *jepsenFlags) progress(record *history.Recorder, stderr io.Writer) (stop func()) {
 	if f.asJSON {
 		return func() {}

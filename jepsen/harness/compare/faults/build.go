@@ -10,11 +10,12 @@ import (
 	"github.com/lockd-io/lockd/jepsen/faults/overlay"
 )
 
-// etcdModule has the server of etcd.
+// etcdModule is the module that builds the etcd server.
 const etcdModule = "jepsen/systemtest/etcdclients/etcd"
 
-// build builds lockd and etcd with a time of day that can be stepped like that of libfaketime, which does not
-// reach programs in Go: time.Now adds the seconds that the file says. A program that is there already is not built again.
+// build builds lockd and etcd with a wall clock that can be stepped. libfaketime has no effect on
+// Go programs, so time.Now is patched to add the offset from libfaketime's file. Binaries that
+// already exist in dir are reused.
 func build(root, dir string) (lockd, etcd string, err error) {
 	goroot, err := exec.Command("go", "env", "GOROOT").Output()
 	if err != nil {
@@ -42,7 +43,7 @@ func build(root, dir string) (lockd, etcd string, err error) {
 	return filepath.Join(dir, "lockd"), filepath.Join(dir, "etcd"), nil
 }
 
-// followClockFile is for package time.
+// followClockFile is injected into package time.
 const followClockFile = `
 var secondsAhead atomic.Int64
 

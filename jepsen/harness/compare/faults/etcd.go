@@ -23,11 +23,12 @@ func etcdConfig(addresses []string) clientv3.Config {
 	return config
 }
 
-// etcdClients is how many connections the clients of etcd share: each has one stream for all keep-alives.
+// etcdClients is the number of shared connections. Each has one stream for all keep-alives.
 const etcdClients = 4
 
-// etcdLocker locks with the Mutex of etcd's library for Go, each time with a lease of its own. Half of them try, and half
-// wait for waitMax. A lease is kept alive for a random time, so that some end while their client waits, or has the lock.
+// etcdLocker uses concurrency.Mutex with a new lease per acquire. Half of the acquires only try,
+// and half wait up to waitMax. Each lease is kept alive for a random time, so some expire while
+// their client waits for or holds the lock.
 func etcdLocker(addresses []string, waitMax time.Duration) (locker, error) {
 	var clients []*clientv3.Client
 	for range etcdClients {
@@ -41,7 +42,7 @@ func etcdLocker(addresses []string, waitMax time.Duration) (locker, error) {
 		client := clients[rand.IntN(len(clients))]
 		alive, stopKeepAlive := context.WithTimeout(context.Background(), time.Duration(rand.Int64N(int64(ttl))))
 		session, err := harness.EtcdSession(ctx, alive, client, ttl)
-		if err != nil { // there may be a lease, but nothing is locked
+		if err != nil { // a lease might exist, but nothing is locked
 			stopKeepAlive()
 			return workload.Lease{}, fmt.Errorf("%w: %w", lockapi.ErrUnavailable, err)
 		}
@@ -64,16 +65,17 @@ func etcdLocker(addresses []string, waitMax time.Duration) (locker, error) {
 	}, nil
 }
 
-// A etcdWaiter client of etcd has a key in the queue of a lock, with a lease of its own.
+// An etcdWaiter has a key in a lock's queue, attached to its own lease.
 type etcdWaiter struct {
 	client        *clientv3.Client
 	session       *concurrency.Session
 	mutex         *concurrency.Mutex
-	stopKeepAlive func() // ends the keep-alives
+	stopKeepAlive func()
 }
 
-// withdraw revokes the lease of a client that did not get the lock. Without its lease, the key is gone, or will never be
-// there. Only if that is not answered, it may have the lock.
+// withdraw revokes the lease of a client that did not get the lock. Without the lease, its key is
+// deleted or can never be created. The client might hold the lock only if the revocation gets no
+// response.
 func (q *etcdWaiter) withdraw(cause error) error {
 	ctx, done := context.WithTimeout(context.Background(), time.Second)
 	defer done()
@@ -88,8 +90,8 @@ func (q *etcdWaiter) withdraw(cause error) error {
 	}
 }
 
-// unlock deletes the key. Mutex.Unlock does the same, but does not tell whether it was there. The lease remains until its
-// end.
+// unlock deletes the key. Unlike Mutex.Unlock, it reports whether the key existed. The lease
+// remains until it expires.
 func (q *etcdWaiter) unlock(ctx context.Context) error {
 	q.stopKeepAlive()
 	response, err := q.client.Txn(ctx).If(q.mutex.IsOwner()).Then(clientv3.OpDelete(q.mutex.Key())).Commit()
@@ -99,8 +101,8 @@ func (q *etcdWaiter) unlock(ctx context.Context) error {
 	return err
 }
 
-// revoke ends the lease, and with it the lock. If there is no lease, the outcome is unknown: the library repeats the call
-// if the answer is lost, and then the first may have ended it.
+// revoke ends the lease, and with it the lock. If the lease is not found, the outcome is unknown:
+// the library retries after a lost response, so the first attempt might have revoked it.
 func (q *etcdWaiter) revoke(ctx context.Context) error {
 	q.stopKeepAlive()
 	_, err := q.client.Revoke(ctx, q.session.Lease())

@@ -10,21 +10,21 @@ import (
 	"github.com/lockd-io/lockd/jepsen/workload"
 )
 
-// A journal is a resource that remembers what happened to it, in order. The times are those of this
-// process, whose clock nobody steps.
+// A journal is a resource that records its accesses in order. Timestamps come from this process,
+// whose clock is never stepped.
 type journal struct {
 	began time.Time
 
 	mu       sync.Mutex // guards the fields below
 	resource workload.Resource
 	events   []event
-	lost     []int // events that overwrote what others had written
+	lost     []int // indexes of writes that overwrote another client's update
 }
 
-// An event is a read or a write, or a fault, which has a text.
+// An event is a read, a write or, if it has a text, a fault.
 type event struct {
 	at    time.Duration
-	hold  int // whose; see holdsMax
+	hold  int // identifies the client too; see holdsMax
 	write bool
 	value int
 	text  string
@@ -35,7 +35,7 @@ func (j *journal) add(e event) {
 	j.events = append(j.events, e)
 }
 
-// fault notes what is done to servers or clients now.
+// fault records an injected fault.
 func (j *journal) fault(text string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -53,7 +53,7 @@ func (j *journal) Read(by workload.ReadRequest) (workload.ReadResult, error) {
 func (j *journal) Write(w workload.WriteRequest) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	before, _ := j.resource.Tally() // of this process: no error
+	before, _ := j.resource.Tally() // in process, so it cannot fail
 	if w.Unfenced != before.Unfenced+1 {
 		j.lost = append(j.lost, len(j.events))
 	}
@@ -63,15 +63,14 @@ func (j *journal) Write(w workload.WriteRequest) error {
 
 func (j *journal) Tally() (workload.Tally, error) { return j.resource.Tally() }
 
-// isBroken tells whether an update was lost.
+// isBroken reports whether an update was lost.
 func (j *journal) isBroken() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return len(j.lost) > 0
 }
 
-// story returns the shortest history in which an update was lost, a line for each event; nil if none
-// was.
+// story returns the shortest history of a lost update, one line per event, or nil if none was lost.
 func (j *journal) story() (shortest []string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -89,8 +88,8 @@ func (j *journal) story() (shortest []string) {
 	return shortest
 }
 
-// explain returns the events that show how the write at an index undid that of another client: when each
-// of the two got the lock, what they read and wrote last, and the faults since shortly before.
+// explain returns the events that show how the write at index at overwrote another client's: both
+// clients' acquires, their last reads and writes, and the faults from shortly before on.
 func (j *journal) explain(at int) (chosen []event) {
 	late := j.events[at]
 	read := j.lastOf(late.hold, at, false)
@@ -102,7 +101,7 @@ func (j *journal) explain(at int) (chosen []event) {
 		}
 	}
 	if read < 0 || other < 0 {
-		return nil // it was based on a number from before an earlier loss
+		return nil // based on a value from before an earlier loss
 	}
 	with := j.events[other].hold
 	indexes := []int{j.firstOf(late.hold), read, j.firstOf(with), j.lastOf(with, other, false), other, at}
@@ -133,9 +132,9 @@ func (j *journal) lastOf(hold, before int, write bool) int {
 	return -1
 }
 
-// tell puts events into words, with the time since the first.
+// describeEvents formats events, with times relative to the first.
 func describeEvents(events []event) (lines []string) {
-	known, writer := make(map[int]bool), 0 // who has written last
+	known, writer := make(map[int]bool), 0 // writer is the last client that wrote
 	for i, e := range events {
 		what, client := e.text, fmt.Sprintf("client %d", e.hold/holdsMax)
 		switch {

@@ -9,7 +9,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/workload"
 )
 
-// update reads the number for a client, and returns what writes it.
+// update reads the counter for a client and returns a function that writes it back incremented.
 func update(t *testing.T, j *journal, client int) (write func()) {
 	t.Helper()
 	seen, err := j.Read(workload.ReadRequest{Client: client * holdsMax})
@@ -34,7 +34,7 @@ func TestJournalWithoutLoss(t *testing.T) {
 	}
 }
 
-// Of two losses the story tells the shorter one, with the fault.
+// With two losses, the story is the shorter one and includes the fault.
 func TestJournalWithLoss(t *testing.T) {
 	j := &journal{began: time.Now()}
 	slow := update(t, j, 1)

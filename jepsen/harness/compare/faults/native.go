@@ -9,13 +9,13 @@ import (
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
-// runWithNative runs the clients of leases, and as many native clients of lockd (gRPC and sessions) that want the same names,
-// now and then shared.
+// runWithNative runs the clients of leases alongside as many native lockd clients, which contend
+// for the same names, sometimes in shared mode.
 func runWithNative(ctx context.Context, leases *workload.Leases, nodes []string) (h history.History, err error) {
 	record := history.NewRecorder()
 	native := workload.Load{
 		Seed: leases.Seed, Clients: leases.Clients, Pinned: leases.Clients / 2, Time: leases.Time, TTL: leases.TTL, Wait: leases.Wait, Timeout: leases.TTL,
-		RenameEvery: 2 * leases.TTL, Rest: leases.TTL / 200, // otherwise they would have the locks nearly all the time
+		RenameEvery: 2 * leases.TTL, Rest: leases.TTL / 200, // or they would hold the locks almost constantly
 	}
 	for _, name := range leases.Names {
 		native.Names = append(native.Names, workload.Name{Name: name, Shared: true})
@@ -35,8 +35,9 @@ func runWithNative(ctx context.Context, leases *workload.Leases, nodes []string)
 	return renumber(record.History()), err
 }
 
-// renumber gives the clients and sessions of two loads numbers that differ. Only native operations name a node. What those
-// tell of other clients, or of their order among all, is left out: sessions and positions are only known of native ones.
+// renumber makes the client and session numbers of the two loads distinct. Only native operations
+// name a node. It drops what they report about other clients and about the global order, because
+// sessions and positions are known only for native operations.
 func renumber(all history.History) (h history.History) {
 	for _, o := range all {
 		o.Client, o.Session = 2*o.Client, 2*o.Session

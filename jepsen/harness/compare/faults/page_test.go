@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// What a page says is kept if it is read and written again.
+// A page's results survive being read and written again.
 func TestPageRoundTrip(t *testing.T) {
 	written, err := os.ReadFile("../../../../docs/comparison.md")
 	if err != nil {

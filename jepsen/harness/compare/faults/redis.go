@@ -54,9 +54,9 @@ func redlockLocker(addresses []string) locker {
 	}
 }
 
-// keyLocker locks by a value that nobody else has, as the documentation of Redis says, or in another wording. The
-// addresses are of one Redis server, or of the nodes of a lockd cluster; then each command goes to
-// any of them, and each lock has a fencing token.
+// keyLocker locks by setting a key to a unique value, using a random scriptSet. The addresses are
+// one Redis server or, if fenced, the nodes of a lockd cluster; then each command goes to a random
+// node and each lock has a fencing token.
 func keyLocker(addresses []string, fenced bool) locker {
 	var servers []*redis.Client
 	for _, address := range addresses {
@@ -88,7 +88,7 @@ func keyLocker(addresses []string, fenced bool) locker {
 		}
 		lease.Unlock = func(ctx context.Context) error { return own(ctx, scripts.unlock) }
 		lease.Renew = func(ctx context.Context) error { return own(ctx, scripts.renew, ttl.Milliseconds()) }
-		if fenced { // without an answer it has the lock, and no token
+		if fenced { // without a response, the client holds the lock but has no token
 			text, _ := server().Do(ctx, "LOCKD.FENCE", name, value).Text()
 			lease.Token, _ = strconv.ParseUint(text, 10, 64)
 		}
@@ -96,16 +96,15 @@ func keyLocker(addresses []string, fenced bool) locker {
 	}
 }
 
-// connect makes a client that does not repeat commands by itself: the repeated SET NX of a lock would find
-// it taken.
+// connect returns a client that never retries: a retried SET NX would find its own lock held.
 func connect(address string) *redis.Client {
 	return redis.NewClient(&redis.Options{
 		Addr: address, MaxRetries: -1, ContextTimeoutEnabled: true, DialTimeout: time.Second, DialerRetries: 1, PoolSize: 50,
 	})
 }
 
-// classify returns ErrUnavailable if a command surely had no effect: nobody was reached, or the server
-// refused it.
+// classify wraps err in ErrUnavailable if the command definitely had no effect: the dial failed, or
+// the server rejected it.
 func classify(err error) error {
 	var dialed *net.OpError
 	var refused redis.Error

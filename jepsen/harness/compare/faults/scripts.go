@@ -2,17 +2,18 @@ package main
 
 import "github.com/redis/go-redis/v9"
 
-// A scriptSet is how somebody has written a lock in Lua. All of one name may be mixed, because each key is held by whoever has made it. The first argument is the
-// value, the second the time to live in milliseconds; 1 is yes.
+// A scriptSet is one way to write a lock in Lua. The sets can be mixed on one name, because the key
+// always belongs to its creator. The arguments are the value and the TTL in milliseconds; the
+// result 1 means success.
 type scriptSet struct{ lock, unlock, renew *redis.Script }
 
 var scriptSets = []scriptSet{
-	// The documentation of Redis. Without a script it is SET NX PX.
+	// From the Redis documentation. The lock is SET NX PX.
 	{
 		unlock: redis.NewScript(`if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end`),
 		renew:  redis.NewScript(`if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("pexpire",KEYS[1],ARGV[2]) else return 0 end`),
 	},
-	// Locals, other sides, other commands.
+	// Local variables, swapped operands, different commands.
 	{
 		lock: redis.NewScript(`
 			local key, owner, ttl = KEYS[1], ARGV[1], tonumber(ARGV[2])
@@ -26,7 +27,7 @@ var scriptSets = []scriptSet{
 			return 1`),
 		renew: redis.NewScript(`return ARGV[1] == redis.call('get', KEYS[1]) and redis.call('set', KEYS[1], ARGV[1], 'XX', 'PX', ARGV[2]) and 1 or 0`),
 	},
-	// A hash of owners and of how often each has entered.
+	// A hash of owners and their reentry counts.
 	{
 		lock: redis.NewScript(`
 			if redis.call('exists', KEYS[1]) == 1 and redis.call('hexists', KEYS[1], ARGV[1]) == 0 then return 0 end

@@ -12,21 +12,21 @@ import (
 )
 
 const (
-	// processesMax is how many processes can use a page.
+	// processesMax is the number of processes that can share a page.
 	processesMax = 64
-	// pageSize has room for all of a page.
+	// pageSize is at least the size of a page struct.
 	pageSize = 1 << 16
 )
 
-// A page is memory that the processes of a contest share. native/locks.c has the same layout.
+// A page is the shared memory of a contest. native/locks.c has the same layout.
 type page struct {
 	stop atomic.Uint32
 	_    [60]byte
 
-	// These change only under the lock, and without atomic increments: if two processes hold it at a
-	// time, some are lost.
+	// These are updated under the lock, without atomic increments, so overlapping holders lose
+	// updates.
 	last, entered, handoffs atomic.Uint64
-	_                       [4096 - 64 - 24]byte // with the mutex of native/locks.c
+	_                       [4096 - 64 - 24]byte // includes the mutex of native/locks.c
 
 	processes [processesMax]struct {
 		cycles atomic.Uint64
@@ -34,7 +34,7 @@ type page struct {
 	}
 }
 
-// openPage maps the page of a directory, and makes it if there is none.
+// openPage maps a directory's page, creating it if necessary.
 func openPage(dir string) (*page, error) {
 	file, err := os.OpenFile(filepath.Join(dir, "page"), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -67,7 +67,8 @@ func (p *page) enter(slot uint64) {
 
 var errNoExclusion = errors.New("several processes held the lock at a time")
 
-// check tells whether the lock excluded others. All processes have ended.
+// check returns an error if the lock failed to provide mutual exclusion. All processes must have
+// exited.
 func (p *page) check() error {
 	cycles := uint64(0)
 	for i := range p.processes {
