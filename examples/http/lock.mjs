@@ -10,7 +10,7 @@ class Lost extends Error {}
 /** The cluster has answered, and says why not. */
 class Refused extends Error {}
 
-/** Runs work(lock) while nobody else has the lock. lock.token grows with each holder. */
+/** Runs work(lock) while holding the lock. lock.token is its fencing token. */
 export async function withLock (nodes, name, work) {
   const secret = randomBytes(32).toString('hex')
 
