@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// A workload has a machine with many sessions, which hold many names, and the next entry.
+// A workload has a state machine with many sessions, which hold many names, and the next entry.
 type workload struct {
 	s     *State
 	index Index
@@ -255,8 +255,8 @@ func BenchmarkEntry(b *testing.B) {
 	})
 }
 
-// BenchmarkDeadlock is what it takes to see that a request closes no circle, though somebody wants what its owner has: behind 9,000 others in one
-// queue, and among 1,000 waiters for 100 names.
+// BenchmarkDeadlock measures finding that a request closes no cycle although its owner's lock has
+// waiters: behind 9,000 others in one queue, and among 1,000 waiters for 100 names.
 func BenchmarkDeadlock(b *testing.B) {
 	for _, size := range []struct{ names, waiters int }{{1, 9000}, {100, 1000}} {
 		b.Run(fmt.Sprintf("%d names, %d waiters", size.names, size.waiters), func(b *testing.B) {

@@ -6,8 +6,9 @@ import (
 	"testing"
 )
 
-// TestGlance: what is read in pieces is the same as in the lists, whatever the size of a piece, and nothing comes twice.
-func TestGlance(t *testing.T) {
+// TestBriefViewPages: paged reads return the same as the full lists, without duplicates, at any
+// page size.
+func TestBriefViewPages(t *testing.T) {
 	s := exampleState(t)
 	v := s.PeekAt(Instant(Hour))
 	if x := v.Summary("x", 1); len(x.Holders) != 1 || len(x.Waiters) != 1 || x.Holds != 1 || x.Waits != 4 || x.Waiters[0].Waiting != Hour-2*Second {

@@ -20,7 +20,7 @@ func newFollower() *follower {
 // apply applies changes. It fails if one contradicts those before.
 func (f *follower) apply(changes []Change) error {
 	for _, c := range changes {
-		c.Label, c.Within = "", GrantRef{} // which tests of their own have
+		c.Label, c.Within = "", GrantRef{} // covered by other tests
 		grant, wait := fmt.Sprintf("%d %q", c.Grant, c.Name), fmt.Sprintf("%d %q", c.Turn, c.Name)
 		_, held := f.held[grant]
 		_, waits := f.waiting[wait]
@@ -43,7 +43,7 @@ func (f *follower) apply(changes []Change) error {
 	return nil
 }
 
-// compare fails if the state has want holders or waiters than the changes say.
+// compare fails if the state's holders or waiters differ from what the changes say.
 func (f *follower) compare(s *State) error {
 	want := newFollower()
 	s.grants.Ascend(func(g *grant) bool {
@@ -86,7 +86,7 @@ func TestChangesNeedWatch(t *testing.T) {
 	}
 }
 
-// Changes have the label of whose they are, also those by which a session ends.
+// Changes carry their session's label, even those that end the session.
 func TestChangesHaveLabels(t *testing.T) {
 	s := New()
 	s.Watch(true)
@@ -110,7 +110,7 @@ func TestChangesHaveLabels(t *testing.T) {
 	}
 }
 
-// Changes say within which grant a lock was asked for, whether or not it had to be waited for.
+// Changes name the enclosing grant, whether or not the request had to wait.
 func TestChangesWithinAGrant(t *testing.T) {
 	s := New()
 	s.Watch(true)

@@ -8,10 +8,10 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestClientProtocol runs clients that follow the protocol, on a network that delays, repeats,
-// reorders and loses messages. When every command has been answered, the machine has exactly the
-// grants that the clients know of. When they have released those, nothing is held and nobody
-// waits. The test does not use the model, only what a client can see.
+// TestClientProtocol runs well-behaved clients on a network that delays, duplicates, reorders and
+// loses messages. Once every command has completed, the state has exactly the grants that the
+// clients know of. Once they have released those, no holders or waiters remain. The test uses only
+// what a client can see, not the model.
 func TestClientProtocol(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := newNetwork(t)
@@ -25,7 +25,7 @@ func TestClientProtocol(t *testing.T) {
 				c.abandon(seq)
 			}
 		})
-		n.drain() // a grant that was to be converted is there again
+		n.drain() // undoing an upgrade restores the old grant
 		n.compareGrants()
 		n.each(func(c *client, seq Seq, a *clientAcquire) {
 			if !a.done {
@@ -39,13 +39,13 @@ func TestClientProtocol(t *testing.T) {
 	})
 }
 
-// A network has the messages between the clients and the machine.
+// A network has the messages between the clients and the state machine.
 type network struct {
 	t        *rapid.T
 	s        *State
 	index    Index
 	clients  []*client
-	commands []Command // to the machine
+	commands []Command // to the state machine
 	outcomes []Outcome // to the clients
 }
 
@@ -55,7 +55,7 @@ type client struct {
 	session     SessionID
 	next        Seq
 	lastRenewal Seq
-	unanswered  map[Seq]Command // sent again unchanged until they are answered
+	outstanding  map[Seq]Command // retried unchanged until they complete
 	parked      map[Seq]bool
 	acquires    map[Seq]*clientAcquire
 	events      map[EventID]bool
@@ -67,10 +67,10 @@ type clientAcquire struct {
 	command  Command
 	grant    GrantID
 	released GrantID        // released after the abandon
-	abandon  Seq            // seq of the abandon; then only the answer to that counts
-	done     bool           // it holds nothing, or its release is sent until it is answered
-	converts *clientAcquire // whose place it is to take
-	changing bool           // another one is to take its place: it cannot be used before that has ended
+	abandon  Seq            // seq of the abandon; then only the response to that counts
+	done     bool           // it holds nothing, or its release is being retried
+	converts *clientAcquire // the acquire that it converts
+	changing bool           // unusable until its pending conversion ends
 }
 
 func newNetwork(t *rapid.T) *network {
@@ -78,7 +78,7 @@ func newNetwork(t *rapid.T) *network {
 	for i := range 3 {
 		n.apply(Command{Op: OpOpen, Nonce: Nonce{Lo: uint64(i)}, TTL: TTLMax})
 		n.clients = append(n.clients, &client{
-			network: n, session: SessionID(i + 1), next: 1, unanswered: map[Seq]Command{},
+			network: n, session: SessionID(i + 1), next: 1, outstanding: map[Seq]Command{},
 			parked: map[Seq]bool{}, acquires: map[Seq]*clientAcquire{}, events: map[EventID]bool{},
 		})
 	}
@@ -122,9 +122,9 @@ func (n *network) step() {
 	case 4:
 		c.renew()
 	case 5:
-		for _, seq := range slices.Sorted(maps.Keys(c.unanswered)) {
+		for _, seq := range slices.Sorted(maps.Keys(c.outstanding)) {
 			if rare(n.t, "again", 3) {
-				n.commands = append(n.commands, c.unanswered[seq])
+				n.commands = append(n.commands, c.outstanding[seq])
 			}
 		}
 	case 6, 7, 8:
@@ -134,7 +134,7 @@ func (n *network) step() {
 	}
 }
 
-// deliverCommand delivers a random command, and keeps a copy of it if copied is true.
+// deliverCommand delivers a random command, and keeps a duplicate in flight if copied is true.
 func (n *network) deliverCommand(copied bool) {
 	if len(n.commands) == 0 {
 		return
@@ -160,12 +160,12 @@ func (n *network) deliverOutcome(lost bool) {
 	}
 }
 
-// drain sends everything again until all is answered and acknowledged.
+// drain resends everything until all commands have completed and are acknowledged.
 func (n *network) drain() {
 	for round := 0; ; round++ {
 		for _, c := range n.clients {
-			for _, seq := range slices.Sorted(maps.Keys(c.unanswered)) {
-				n.commands = append(n.commands, c.unanswered[seq])
+			for _, seq := range slices.Sorted(maps.Keys(c.outstanding)) {
+				n.commands = append(n.commands, c.outstanding[seq])
 			}
 			c.renew()
 		}
@@ -175,7 +175,7 @@ func (n *network) drain() {
 		for len(n.outcomes) > 0 {
 			n.deliverOutcome(false)
 		}
-		if !slices.ContainsFunc(n.clients, func(c *client) bool { return len(c.unanswered) > 0 }) && round > 0 {
+		if !slices.ContainsFunc(n.clients, func(c *client) bool { return len(c.outstanding) > 0 }) && round > 0 {
 			return
 		}
 		if round > 20 {
@@ -184,8 +184,7 @@ func (n *network) drain() {
 	}
 }
 
-// compareGrants compares the grants that the clients know of with those of the machine, for each
-// session that they belong to.
+// compareGrants compares the grants that the clients know of with the state's, session by session.
 func (n *network) compareGrants() {
 	known, granted := map[SessionID][]GrantID{}, map[SessionID][]GrantID{}
 	for _, c := range n.clients {
@@ -206,10 +205,10 @@ func (n *network) compareGrants() {
 	}
 }
 
-// held tells whether the client has the grant, and may use it.
+// held reports whether the client has the grant, and may use it.
 func (a *clientAcquire) held() bool { return a.grant != 0 && !a.done && a.abandon == 0 && !a.changing }
 
-// downgrades tells whether it is a downgrade, which cannot be undone.
+// downgrades reports whether it is a downgrade, which cannot be undone.
 func (a *clientAcquire) downgrades() bool {
 	return a.converts != nil && a.command.Specs[0].Mode == Shared
 }
@@ -225,13 +224,13 @@ func (a *clientAcquire) holder() SessionID {
 func (c *client) send(m Command) Seq {
 	m.Session, m.Incarnation, m.Seq, m.Seen = c.session, 1, c.next, c.seen
 	m.Mark = c.next
-	for seq := range c.unanswered {
+	for seq := range c.outstanding {
 		if !c.parked[seq] {
 			m.Mark = min(m.Mark, seq)
 		}
 	}
 	c.next++
-	c.unanswered[m.Seq] = m
+	c.outstanding[m.Seq] = m
 	c.network.commands = append(c.network.commands, m)
 	return m.Seq
 }
@@ -252,10 +251,10 @@ func (c *client) acquire() {
 		m.Behalf, m.For = BehalfAnother, to
 	}
 	seq := c.send(m)
-	c.acquires[seq] = &clientAcquire{command: c.unanswered[seq]}
+	c.acquires[seq] = &clientAcquire{command: c.outstanding[seq]}
 }
 
-// convert sends a request that is to take the place of a grant.
+// convert sends a request that converts a grant.
 func (c *client) convert(of *clientAcquire) {
 	m := Command{
 		Op: OpAcquire, Wait: choose(c.network.t, "wait", Forever, Forever, 0), Converts: of.grant, Specs: slices.Clone(of.command.Specs),
@@ -267,7 +266,7 @@ func (c *client) convert(of *clientAcquire) {
 	}
 	seq := c.send(m)
 	of.changing = true
-	c.acquires[seq] = &clientAcquire{command: c.unanswered[seq], converts: of}
+	c.acquires[seq] = &clientAcquire{command: c.outstanding[seq], converts: of}
 }
 
 // want returns a random want for a name; p is a semaphore.
@@ -333,28 +332,28 @@ func (c *client) receive(o *Outcome) {
 	if o.Kind != OutcomeResponse {
 		c.network.t.Fatalf("s%d: %+v", c.session, o)
 	}
-	m, open := c.unanswered[o.Key.Seq]
+	m, open := c.outstanding[o.Key.Seq]
 	if o.Key.Class != ClassSeq || !open {
 		return
 	}
 	switch {
 	case m.Op == OpAcquire && o.Result.Status == StatusQueued:
-		delete(c.unanswered, m.Seq)
+		delete(c.outstanding, m.Seq)
 		c.parked[m.Seq] = true
 	case m.Op == OpAcquire:
-		delete(c.unanswered, m.Seq)
+		delete(c.outstanding, m.Seq)
 		c.acquireEnded(m.Seq, &o.Result)
 	case m.Op == OpRelease && m.Behalf != BehalfSelf && o.Result.Status == StatusNotHeld: // the abandon has released it
-		delete(c.unanswered, m.Seq)
+		delete(c.outstanding, m.Seq)
 	case o.Result.Status != StatusOK:
 		c.network.t.Fatalf("s%d#%d %v: %v", c.session, m.Seq, m.Op, o.Result.Status)
 	case m.Op == OpAbandon:
-		delete(c.unanswered, m.Seq)
+		delete(c.outstanding, m.Seq)
 		a := c.acquires[m.Target]
 		a.done = true
-		delete(c.unanswered, m.Target) // an answer does not matter any more
+		delete(c.outstanding, m.Target) // the response no longer matters
 	default:
-		delete(c.unanswered, m.Seq)
+		delete(c.outstanding, m.Seq)
 	}
 }
 
@@ -362,7 +361,7 @@ func (c *client) receive(o *Outcome) {
 // answer to the abandon counts.
 func (c *client) acquireEnded(seq Seq, r *Result) {
 	a := c.acquires[seq]
-	// The machine finds a grant on behalf of another session only by the answer and the
+	// The state machine finds a grant on behalf of another session only by the response and the
 	// event. A renewal that acknowledges them may arrive before the abandon.
 	if a.command.Behalf != BehalfSelf && a.abandon != 0 && r.Status == StatusOK && a.released != r.Grant {
 		a.released = r.Grant
@@ -371,7 +370,7 @@ func (c *client) acquireEnded(seq Seq, r *Result) {
 	if a.done || a.abandon != 0 || a.grant != 0 {
 		return
 	}
-	delete(c.unanswered, seq)
+	delete(c.outstanding, seq)
 	if a.converts != nil {
 		a.converts.changing, a.converts.done = false, r.Status == StatusOK
 	}

@@ -82,7 +82,7 @@ func decodeCommand(src []byte, c *Command) (n int, err error) {
 	return len(src) - len(x.in), nil
 }
 
-// TestCommandsRoundTrip: a decoded command encodes to the same bytes, and a truncated one is refused.
+// TestCommandsRoundTrip: a decoded command encodes to the same bytes, and a truncated one is rejected.
 func TestCommandsRoundTrip(t *testing.T) {
 	frame := []byte{}
 	all := slices.Clone(collect(t).commands)
@@ -158,7 +158,7 @@ func TestSum(t *testing.T) {
 	}
 }
 
-// TestCommandIsStrict: commands with an unknown op or behalf are refused. Those that must prove a
+// TestCommandIsStrict: commands with an unknown op or behalf are rejected. Those that must prove a
 // session have a secret, others have none.
 func TestCommandIsStrict(t *testing.T) {
 	c := Command{Op: OpRelease, Session: 1, Incarnation: 1, Seq: 1, Grant: 1}
@@ -196,7 +196,7 @@ func TestCommandsDecodeBounded(t *testing.T) {
 	}
 }
 
-// TestOutcomesRoundTrip: a decoded outcome encodes to the same bytes, and a truncated one is refused.
+// TestOutcomesRoundTrip: a decoded outcome encodes to the same bytes, and a truncated one is rejected.
 func TestOutcomesRoundTrip(t *testing.T) {
 	for _, b := range collect(t).outcomes {
 		var o Outcome
@@ -215,7 +215,7 @@ func TestOutcomesRoundTrip(t *testing.T) {
 	}
 }
 
-// TestOutcomeHasOneForm: other encodings of the same outcome are refused.
+// TestOutcomeHasOneForm: other encodings of the same outcome are rejected.
 func TestOutcomeHasOneForm(t *testing.T) {
 	o := Outcome{Kind: OutcomeResponse, Key: Key{Class: ClassSeq, Session: 1, Incarnation: 1, Seq: 1}, Result: Result{Status: StatusOK}}
 	good := AppendOutcome(nil, &o)
@@ -247,7 +247,7 @@ func TestOutcomeHasOneForm(t *testing.T) {
 }
 
 // TestEntriesRoundTrip: a decoded entry encodes to the same bytes. An entry that was cut off, or of
-// which one bit has changed, is refused.
+// which one bit has changed, is rejected.
 func TestEntriesRoundTrip(t *testing.T) {
 	var e Entry
 	for _, b := range collect(t).entries {
@@ -270,7 +270,7 @@ func TestEntriesRoundTrip(t *testing.T) {
 	}
 }
 
-// TestEntryIsStrict: an invalid entry is refused even if its checksum is right.
+// TestEntryIsStrict: an invalid entry is rejected even if its checksum is right.
 func TestEntryIsStrict(t *testing.T) {
 	read := Command{Op: OpRead, Nonce: Nonce{1, 2}}
 	build := func(commands []Command, count int, now Instant) []byte {
@@ -284,7 +284,7 @@ func TestEntryIsStrict(t *testing.T) {
 	if err := DecodeEntry(build([]Command{read, read}, 2, 9), &e); err != nil {
 		t.Fatal(err)
 	}
-	dropEmptyWants(&e)
+	dropEmptySpecs(&e)
 	if want := (Entry{Term: 3, Now: 9, Check: Check{4, 5}, Commands: []Command{read, read}}); !reflect.DeepEqual(e, want) {
 		t.Fatalf("%+v", e)
 	}
@@ -312,7 +312,7 @@ func fixChecksum(b []byte) []byte {
 }
 
 // TestSnapshotsRoundTrip: a restored state writes the same snapshot. A snapshot that was cut off, that
-// is followed by something, or of which one bit has changed, is refused.
+// is followed by something, or of which one bit has changed, is rejected.
 func TestSnapshotsRoundTrip(t *testing.T) {
 	for n, b := range collect(t).snapshots {
 		s, err := Restore(bytes.NewReader(b))
@@ -359,7 +359,7 @@ func rewriteRecords(b []byte, change func([][]byte) [][]byte) []byte {
 	return fixChecksum(append(out, 0, 0, 0, 0))
 }
 
-// TestSnapshotIsStrict: a snapshot with a wrong content is refused even if its checksum is right, as
+// TestSnapshotIsStrict: a snapshot with a wrong content is rejected even if its checksum is right, as
 // a bug in the writer would produce it.
 func TestSnapshotIsStrict(t *testing.T) {
 	b := snapshot(t, exampleState(t))
@@ -401,8 +401,8 @@ func TestSnapshotIsStrict(t *testing.T) {
 	refused("a record above the size limit", func(all [][]byte) [][]byte { return append(all, make([]byte, recordSizeMax+1)) })
 }
 
-// TestRestoreNeedsAMark: a session without a mark is refused. Restore once looped for ever on it,
-// looking for a free place in the window.
+// TestRestoreNeedsAMark: a session without a mark is rejected. Restore once looped forever on it,
+// searching for a free slot in the window.
 func TestRestoreNeedsAMark(t *testing.T) {
 	s := exampleState(t)
 	s.session(1).mark = 0

@@ -21,7 +21,7 @@ func newRig(t testing.TB, sessions int) *rig {
 	return r
 }
 
-// do applies an entry, checks the state and its snapshot, and returns the first answer.
+// do applies an entry, checks the state and its snapshot, and returns the first response.
 func (r *rig) do(all ...Command) Result {
 	r.t.Helper()
 	for i := range all {
@@ -43,7 +43,7 @@ func acquireOf(id SessionID, mode Mode, converts GrantID) Command {
 	return Command{Op: OpAcquire, Session: id, Specs: []LockSpec{{Name: "x", Kind: KindLock, Mode: mode}}, Converts: converts, Wait: Forever}
 }
 
-// TestPermitsAreNotConverted: whoever holds a semaphore is neither a reader nor a writer.
+// TestPermitsAreNotConverted: a semaphore's holder is neither a reader nor a writer.
 func TestPermitsAreNotConverted(t *testing.T) {
 	r := newRig(t, 1)
 	c := acquireOf(1, Counted, 0)
@@ -54,7 +54,8 @@ func TestPermitsAreNotConverted(t *testing.T) {
 	}
 }
 
-// TestConversionEndsKey: the request with the key of a grant is over when another grant takes its place, and stays so if that is undone.
+// TestConversionEndsKey: converting a grant retires its idempotency key, even if the conversion is
+// undone.
 func TestConversionEndsKey(t *testing.T) {
 	for _, key := range []Nonce{{Lo: 1}, Nonce{Lo: 1}.Remembered()} {
 		r := newRig(t, 3)
@@ -77,7 +78,7 @@ func TestConversionEndsKey(t *testing.T) {
 	}
 }
 
-// TestConversionWithinMany: the grant that is converted is one more within which the request is.
+// TestConversionWithinMany: the converted grant counts as one more enclosing grant.
 func TestConversionWithinMany(t *testing.T) {
 	r := newRig(t, 2)
 	r.do(acquireOf(1, Shared, 0))
@@ -91,7 +92,8 @@ func TestConversionWithinMany(t *testing.T) {
 	}
 }
 
-// TestConversionWakesItsOwner: it waits for the lock in another mode, behind somebody else. When it has that mode, it enters again.
+// TestConversionWakesItsOwner: the owner also waits for the lock in the new mode, behind another
+// waiter. After the conversion, that wait becomes a re-entry.
 func TestConversionWakesItsOwner(t *testing.T) {
 	r := newRig(t, 3)
 	r.do(acquireOf(3, Exclusive, 0))
@@ -107,7 +109,8 @@ func TestConversionWakesItsOwner(t *testing.T) {
 	}
 }
 
-// TestConversionWithManyWithin: so many wait within a grant that to convert it would take long, for each of its conversions in an entry.
+// TestConversionWithManyWithin: a grant has so many nested waits that moving them on every
+// conversion in an entry would take too long.
 func TestConversionWithManyWithin(t *testing.T) {
 	r := newRig(t, 2)
 	r.do(acquireOf(1, Exclusive, 0))
@@ -126,7 +129,8 @@ func TestConversionWithManyWithin(t *testing.T) {
 	}
 }
 
-// TestReleaseDuringConversion: a client without an answer to its upgrade releases what it had before. Nothing is left when the upgrade is withdrawn.
+// TestReleaseDuringConversion: a client that got no response to its upgrade releases the original
+// grant. Nothing remains when the upgrade is abandoned.
 func TestReleaseDuringConversion(t *testing.T) {
 	r := newRig(t, 2)
 	request := func(c Command) Command {

@@ -5,8 +5,9 @@ import (
 	"testing"
 )
 
-// All clients wait for an entry. So the search for deadlocks has a limit for all its requests together, and is there again for the next entry.
-func TestForesightIsForAnEntry(t *testing.T) {
+// Every client waits for an entry, so all of its requests share one deadlock search budget. The
+// next entry gets a new one.
+func TestSearchBudgetIsPerEntry(t *testing.T) {
 	p := newLockers(t, 0)
 	const waiting = 200
 	acquire := func(id SessionID, owner, name string) Command {
@@ -33,8 +34,9 @@ func TestForesightIsForAnEntry(t *testing.T) {
 	}
 }
 
-// A deadlock that was found is told, also if there is no time left to say who is in it. Otherwise, the request counts as unchecked.
-func TestDeadlockIsToldWithoutItsCircle(t *testing.T) {
+// A detected deadlock is reported even if no budget is left to trace its cycle. An unfinished
+// search counts as unchecked.
+func TestDeadlockIsReportedWithoutItsCycle(t *testing.T) {
 	told := 0
 	for readers := 2000; readers < 5000; readers += 100 {
 		p := newLockers(t, 0)
@@ -58,8 +60,9 @@ func TestDeadlockIsToldWithoutItsCircle(t *testing.T) {
 	}
 }
 
-// That limit counts also what tells that a request is in no circle, which can be thousands of names.
-func TestForesightCountsNamesWithin(t *testing.T) {
+// The budget also covers the quick check that a request is in no cycle, which can visit thousands
+// of names.
+func TestSearchBudgetCountsEnclosingNames(t *testing.T) {
 	p := newLockers(t, 0)
 	c := Command{Op: OpAcquire, Owner: "o"}
 	for i := range SpecsMax {
@@ -74,7 +77,8 @@ func TestForesightCountsNamesWithin(t *testing.T) {
 	}
 }
 
-// A wait can be within many grants. Who waits may not take more memory for that than others for their places in queues.
+// A wait can have many enclosing grants. Those references must not take more memory than queue
+// entries can.
 func TestNestedWaitsHaveALimit(t *testing.T) {
 	p := newLockers(t, 0)
 	owners := 0

@@ -11,14 +11,14 @@ import (
 
 var programsOfLocks = flag.Int("programs-of-locks", 200, "how many random programs TestDeadlocksAreFound runs")
 
-// lockers are owners that take and release locks at random, as programs with errors do.
+// lockers are owners that acquire and release locks at random, as buggy programs do.
 type lockers struct {
 	t   *testing.T
 	r   *rand.Rand
 	s   *State
 	seq Seq
 	log []string
-	// choosy: they do not need all names of a request.
+	// choosy: requests need only some of their names.
 	choosy bool
 }
 
@@ -32,7 +32,7 @@ func newLockers(t *testing.T, seed uint64) *lockers {
 	return p
 }
 
-// apply applies a command alone, and returns its answer.
+// apply applies a command alone, and returns its response.
 func apply(s *State, c Command) Result {
 	return s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []Command{c}})[0].Result
 }
@@ -91,7 +91,7 @@ func (p *lockers) acquire() Command {
 
 // convert makes c an upgrade or a downgrade of a grant, if it only has locks. An owner does nothing else meanwhile.
 func (p *lockers) convert(c *Command, g *grant) bool {
-	c.Converts, c.Need, c.Specs, c.Owner, c.Detect = g.id, 0, nil, g.owner, true // two upgrades are refused at any rate
+	c.Converts, c.Need, c.Specs, c.Owner, c.Detect = g.id, 0, nil, g.owner, true // a second upgrade is always rejected
 	mode := Exclusive + Mode(p.r.IntN(4)/3)
 	by := g.holder()
 	p.s.waitsOf(&by, func(*waiter) bool { c.Converts = 0; return false })
@@ -104,7 +104,7 @@ func (p *lockers) convert(c *Command, g *grant) bool {
 	return c.Converts != 0
 }
 
-// holderOf is who has what c gets.
+// holderOf returns the holder of c's grant.
 func holderOf(c *Command) holder {
 	if c.Behalf != BehalfSelf {
 		return holder{session: c.For, owner: c.Owner}
@@ -117,8 +117,9 @@ func (p *lockers) grants() (all []*grant) {
 	return all
 }
 
-// ends plays to its end what follows if everybody who does not wait releases what he has, in a random order. It tells whether the request c
-// is granted. If free, its own wait keeps nobody from releasing.
+// ends makes every holder that is not waiting release its grants, in random order, until nothing
+// changes. It reports whether request c is granted. If free is set, c's own wait keeps nothing
+// held.
 func (p *lockers) ends(c Command, free bool) bool {
 	s := restored(p.t, p.s)
 	c.Detect = false
@@ -141,10 +142,10 @@ func (p *lockers) ends(c Command, free bool) bool {
 			return false
 		}
 		g := can[p.r.IntN(len(can))]
-		anew := g.id == c.Converts
+		plain := g.id == c.Converts
 		s.endGrant(g, StatusOK)
 		s.handOver()
-		if anew { // it is free to release that, too
+		if plain { // it is free to release that, too
 			c.Converts, c.Seq = 0, c.Seq+1
 			if apply(s, c).Status != StatusQueued {
 				return true
@@ -154,8 +155,9 @@ func (p *lockers) ends(c Command, free bool) bool {
 	return true
 }
 
-// dependsOnOrder tells whether the order of releases can decide if a request is granted when its owner releases everything: that owner would enter a lock again, if it
-// still had it then. Such a request waits for its own owner at any rate.
+// dependsOnOrder reports whether the order of releases can decide if a request is granted once its
+// owner releases everything: the owner would re-enter a lock if it still held it. Such a request
+// waits for its own owner in any case.
 func (p *lockers) dependsOnOrder(c *Command) bool {
 	by := holderOf(c)
 	waits := false
@@ -165,7 +167,7 @@ func (p *lockers) dependsOnOrder(c *Command) bool {
 	})
 }
 
-// keeps tells whether a grant is kept because somebody waits.
+// keeps reports whether a wait keeps a grant held.
 func keeps(s *State, g *grant, c Command, free bool) (kept bool) {
 	s.parked.Ascend(func(w *waiter) bool {
 		asked := w.sender == c.Session && w.seq == c.Seq
@@ -177,7 +179,8 @@ func keeps(s *State, g *grant, c Command, free bool) (kept bool) {
 	return kept
 }
 
-// Of random programs, exactly the requests are refused that would wait for ever because of what their own owner holds.
+// In random programs, exactly those requests are rejected that would wait forever because of what
+// their own owner holds.
 func TestDeadlocksAreFound(t *testing.T) {
 	programs := *programsOfLocks
 	found, waited := 0, 0
@@ -220,8 +223,9 @@ func TestDeadlocksAreFound(t *testing.T) {
 	}
 }
 
-// A request that does not need all its names can be granted others than a forecast has chosen. Then a deadlock may be missed, but none is reported that is none.
-func TestNoFalseAlarmOfTheChoosy(t *testing.T) {
+// A request that needs only some of its names can get different ones than the search assumed. A
+// deadlock can then be missed, but a false one is never reported.
+func TestNoFalseDeadlocksWithNeed(t *testing.T) {
 	found := 0
 	for seed := range uint64(*programsOfLocks) {
 		p := newLockers(t, seed)
@@ -248,7 +252,8 @@ func TestNoFalseAlarmOfTheChoosy(t *testing.T) {
 	}
 }
 
-// checkLinks checks that a circle is one: it begins with the request, and each blocker is the next that waits, or keeps a lock until that has ended.
+// checkLinks checks that a cycle is valid: it starts with the request, and each blocker is the next
+// waiter or keeps a lock until that wait ends.
 func checkLinks(t *testing.T, c *Command, body string) {
 	links, ok := DecodeLinks(body)
 	if !ok || links[0].Waiter.Session != holderOf(c).session || !slices.ContainsFunc(c.Specs, func(w LockSpec) bool { return w.Name == links[0].Name }) {
@@ -261,7 +266,7 @@ func checkLinks(t *testing.T, c *Command, body string) {
 	}
 }
 
-// A search that would take too long is given up: the request waits, and is counted.
+// A search that would take too long is abandoned: the request waits, and is counted.
 func TestSearchIsLimited(t *testing.T) {
 	s := New()
 	seq := Seq(0)

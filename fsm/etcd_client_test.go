@@ -8,21 +8,21 @@ import (
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
-// An etcdClient acts as the lock clients of etcd do: it only looks at answers and at events, and does not
-// know that there is a lock machine. next is what it does when it is its turn.
+// An etcdClient behaves like etcd's lock clients: it sees only responses and events, and knows
+// nothing of the lock table. next is its next step.
 type etcdClient struct {
 	m    *mixture
 	name string // of its lock
 	kind etcdKind
 	next func()
-	busy bool // its request is unanswered
+	busy bool // its request is in flight
 
 	lease keyspace.LeaseID
 	alive Instant // when its lease ends, as far as it knows
 	key   string
-	made  keyspace.Revision // when the key was made
+	made  keyspace.Revision // when the key was created
 	holds bool              // it considers itself the holder
-	ahead string            // the key that must go before it looks again
+	ahead string            // the key whose deletion it waits for
 	from  keyspace.Revision // events that it has not seen
 }
 
@@ -38,7 +38,7 @@ const (
 
 const etcdTTL = 3
 
-// do sends a request. then gets the answer, later.
+// do sends a request. then gets the response, later.
 func (c *etcdClient) do(r *keyspace.Request, then func(*keyspace.Response)) {
 	c.busy = true
 	c.m.send(r, func(a *keyspace.Response) {
@@ -47,10 +47,10 @@ func (c *etcdClient) do(r *keyspace.Request, then func(*keyspace.Response)) {
 	})
 }
 
-// believes tells whether the client acts as the holder.
+// believes reports whether the client acts as the holder.
 func (c *etcdClient) believes() bool { return c.holds && c.m.s.Now() < c.alive }
 
-// restart begins anew with another lease. The old one ends by itself.
+// restart starts over with a new lease. The old one expires.
 func (c *etcdClient) restart() {
 	c.holds, c.lease = false, 0
 	c.next = c.begin
@@ -83,7 +83,7 @@ func (c *etcdClient) renew() {
 	})
 }
 
-// end is when the client thinks that its lease ends: it counts from the answer, unless that is late.
+// end is when the client thinks that its lease ends: it counts from the response, unless that is late.
 func (c *etcdClient) end(sent Instant) Instant {
 	return min(c.m.clock, sent.Add(keyspace.LeaseGrace)).Add(etcdTTL * Second)
 }
@@ -179,7 +179,8 @@ func (c *etcdClient) checkOwn() {
 	})
 }
 
-// waysToAsk are ways to ask whether a key exists. With some the answer is yes if it does.
+// waysToAsk are comparisons that test whether a key exists. Some hold if it does, and some if it
+// does not.
 var waysToAsk = []struct {
 	ask    keyspace.Compare
 	exists bool

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestOtherFormats: an entry and a snapshot of another build are rejected by their version, whatever follows it, and
-// never as damaged.
+// TestOtherFormats: another build's entry or snapshot is rejected by its version, whatever follows,
+// and never as corrupt.
 func TestOtherFormats(t *testing.T) {
 	for _, version := range []byte{FormatVersion - 1, FormatVersion + 1} {
 		check := func(what string, err error) {

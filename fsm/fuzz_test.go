@@ -119,7 +119,7 @@ func FuzzRestore(f *testing.F) {
 		b = fixChecksum(bytes.Clone(b))
 		var s *State
 		var err error
-		// One answer far from the others makes its session allocate a whole window.
+		// One response far from the others makes its session allocate a whole window.
 		checkAllocation(t, len(b), 4000, func() { s, err = Restore(bytes.NewReader(b)) })
 		if err != nil {
 			return

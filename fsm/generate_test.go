@@ -74,8 +74,8 @@ func (h *harness) randomEntry() *Entry {
 	return e
 }
 
-// randomMirror adds commands about guarded names: mostly what a mirror would say about the keys of those
-// who wait and hold, and sometimes what is late, or of another turn.
+// randomMirror adds commands about guarded names: mostly what a mirror would report for the current
+// holders and waiters, and sometimes a stale report or one for another turn.
 func (h *harness) randomMirror(e *Entry) {
 	t := h.t
 	if rare(t, "guard", 20) || len(h.model.guarded) == 0 && rare(t, "guard again", 3) {
@@ -247,7 +247,7 @@ func (h *harness) randomOp(s *sender, c *Command) {
 // randomAcquire chooses the fields of an acquire.
 func (h *harness) randomAcquire(c *Command) {
 	t := h.t
-	c.Specs = h.randomWants()
+	c.Specs = h.randomSpecs()
 	c.Owner = choose(t, "owner", "", "", "o")
 	c.Wait = choose(t, "wait", Forever, Forever, Forever, 4*Second, 4*Second, Second, 1, 0)
 	c.MaxHold = choose(t, "max", 0, 0, 0, 4*Second, Second, 1)
@@ -370,8 +370,8 @@ func (h *harness) randomExpiry(c *Command) {
 	}
 }
 
-// randomWants chooses names. There are few, so that many conflict.
-func (h *harness) randomWants() (all []LockSpec) {
+// randomSpecs chooses names. There are few, so that many conflict.
+func (h *harness) randomSpecs() (all []LockSpec) {
 	t := h.t
 	for range choose(t, "names", 1, 1, 1, 1, 2, 2, 3, 4) {
 		want := choose(t, "name",
@@ -391,7 +391,7 @@ func (h *harness) randomWants() (all []LockSpec) {
 	return all
 }
 
-// randomBehalf sometimes makes c a command on behalf of nobody or of another session, and tells
+// randomBehalf sometimes makes c a command for a sessionless client or another session, and reports
 // whether it did.
 func (h *harness) randomBehalf(c *Command) bool {
 	t := h.t

@@ -1,7 +1,7 @@
 package fsm
 
-// A wakeup identifies waiters that might now be grantable: those in a changed name's queue or, if
-// entered is set, those of an owner that now holds the name and can re-enter it.
+// A wakeup identifies waiters that might now be grantable: a changed name's queue or, if entered is
+// set, the waits of an owner that now holds the name and can re-enter it.
 type wakeup struct {
 	name    string
 	entered bool

@@ -6,8 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-// TestShownValues: people see a short value as it is, and the start of a long one, without a part of a character. A node
-// still has the whole value.
+// TestShownValues: views show a short value unchanged, and truncate a long one without splitting a
+// character. A node still has the whole value.
 func TestShownValues(t *testing.T) {
 	long := func(unit string) string { return strings.Repeat(unit, ValueSizeMax/len(unit)) }
 	for value, want := range map[string]string{

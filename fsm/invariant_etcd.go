@@ -37,7 +37,7 @@ func (c *checker) etcdKeys() {
 	}
 }
 
-// shownQueue compares the order of a lock's holders and waiters with that of their keys.
+// shownQueue checks that a lock's holders and waiters are in the same order as their keys.
 func (c *checker) shownQueue(l *lock, placeholders *int) bool {
 	s, held, last, ok, placed := c.s, keyspace.Revision(0), keyspace.Revision(0), true, false
 	created := func(h holder, turn WaiterID) keyspace.Revision {

@@ -43,8 +43,8 @@ func TestManyDeletesRestore(t *testing.T) {
 	restored(t, s)
 }
 
-// TestLargeAnswersRestore fills the window of a session with the largest answers.
-func TestLargeAnswersRestore(t *testing.T) {
+// TestLargeResponsesRestore fills the window of a session with the largest responses.
+func TestLargeResponsesRestore(t *testing.T) {
 	s := keyspaceState(t)
 	ops := []keyspace.Op{}
 	for i := range 3 {
@@ -63,9 +63,9 @@ func TestLargeAnswersRestore(t *testing.T) {
 	restored(t, s)
 }
 
-// TestLeaseIsNoName has the machine choose the id of a lease, and uses it as the name of a lock that is a single key.
-// The key must not be a place in the queue of another lock, or others could have its own.
-func TestLeaseIsNoName(t *testing.T) {
+// TestLeaseIDIsNotALockName lets the keyspace generate a lease ID, and uses it in the name of a single-key
+// lock. The key must not join another lock's queue, or other clients could acquire its own lock.
+func TestLeaseIDIsNotALockName(t *testing.T) {
 	s := keyspaceState(t)
 	number := s.LastToken() + 1
 	name := fmt.Sprintf("/locks/%d", number)
@@ -86,7 +86,7 @@ func TestLeaseIsNoName(t *testing.T) {
 }
 
 // TestHistoryIsInOrder deletes a key whose hold has a placeholder, and makes another key in the same transaction. The
-// lock machine deletes the placeholder, at a later revision.
+// state machine deletes the placeholder, at a later revision.
 func TestHistoryIsInOrder(t *testing.T) {
 	s, seq := New(), Seq(0)
 	apply := func(c Command) {

@@ -27,7 +27,7 @@ func TestRaise(t *testing.T) {
 		{open, StatusOK, LevelBasic},
 		{write, StatusLevel, LevelBasic},
 		{Command{Op: OpLevel, Nonce: Nonce{Lo: 3}, Level: LevelFirst}, StatusOK, LevelFirst},
-		{write, StatusLevel, LevelFirst}, // a repeat gets the first answer
+		{write, StatusLevel, LevelFirst}, // a retry gets the first response
 		{next, StatusOK, LevelFirst},
 		{Command{Op: OpLevel, Nonce: Nonce{Lo: 4}, Level: LevelLatest}, StatusOK, LevelLatest},
 		{Command{Op: OpLevel, Nonce: Nonce{Lo: 5}, Level: LevelFirst}, StatusOK, LevelLatest},
@@ -97,8 +97,8 @@ func TestLaterLevel(t *testing.T) {
 	check("snapshot", err)
 }
 
-// TestRaiseInUse raises the level of a state that is in use, with locks, semaphores and waits of before. Both the state and one that was restored go on as the
-// model predicts.
+// TestRaiseInUse raises the level of a state that already has locks, semaphores and waits. Both it
+// and a restored copy continue as the model predicts.
 func TestRaiseInUse(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h := newHarnessAt(t, LevelBasic)

@@ -11,11 +11,11 @@ import (
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
-// TestMixture has clients of etcd compete with sessions and values for the same names. After each entry
-// nobody but one may consider itself the exclusive holder of a name; the revisions that clients of etcd see
-// and the tokens of the others must have the order in which they held it; events must lead from one set of
-// keys to the next; and a replica, which is sometimes restored, must be equal. At the end the others leave, and each
-// client that still waits must get its lock.
+// TestMixture makes etcd clients compete with sessions and Redis keys for the same names. After
+// each entry, at most one client may consider itself a name's exclusive holder; etcd revisions and
+// tokens must follow the order in which the name was held; events must lead from one set of keys to
+// the next; and a replica, which is sometimes restored, must be equal. At the end all other clients
+// leave, and every waiting etcd client must get its lock.
 func TestMixture(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newMixture(t)
@@ -26,7 +26,7 @@ func TestMixture(t *testing.T) {
 	})
 }
 
-// A mixture has the machine, a replica, and all who send commands.
+// A mixture has the state machine, a replica, and all who send commands.
 type mixture struct {
 	t       *rapid.T
 	s       *State
@@ -37,15 +37,15 @@ type mixture struct {
 	index   Index
 	term    Term
 	clock   Instant
-	natives []*native // the first sends the requests of the clients of etcd
+	natives []*native // the first sends the requests of the etcd clients
 	clients []*etcdClient
 
 	answers map[int]func(*keyspace.Response) // by the position in the entry
-	late    []func()                         // answers that are under way
+	late    []func()                         // responses in flight
 	keys    map[string]*keyspace.Pair        // as the events tell them
 	last    keyspace.Revision                // of all events
-	tokens  map[string]Token                 // by name: the greatest of those who held it without a key
-	seen    map[string]keyspace.Revision     // by name: the greatest revision that a client has seen as its holder
+	tokens  map[string]Token                 // by name: the highest token of a holder without a key
+	seen    map[string]keyspace.Revision     // by name: the highest revision that a client has seen as its holder
 	nonces  uint64
 	guarded bool
 }
@@ -107,7 +107,7 @@ func (m *mixture) send(r *keyspace.Request, then func(*keyspace.Response)) {
 	m.e.Commands = append(m.e.Commands, c)
 }
 
-// step applies an entry with some commands of everybody.
+// step applies an entry with commands from every kind of client.
 func (m *mixture) step() {
 	t := m.t
 	m.clock += Instant(choose(t, "time", 0, 0, 0, 300*Millisecond, 300*Millisecond, Second, 2*Second, 5*Second))
@@ -147,7 +147,7 @@ func (m *mixture) nativeCommand(n *native) Command {
 		return m.conversion(n)
 	case 0, 1, 2:
 		c := n.command(OpAcquire)
-		c.Specs, c.Owner = m.h.randomWants(), choose(t, "owner", "", "o")
+		c.Specs, c.Owner = m.h.randomSpecs(), choose(t, "owner", "", "o")
 		c.Wait, c.MaxHold = choose(t, "wait", Forever, Forever, 4*Second, 0), choose(t, "max", 0, 0, Second)
 		if c.Detect = rare(t, "detect", 2); c.Detect {
 			for _, g := range m.s.grantsOf(n.id) {
@@ -164,7 +164,7 @@ func (m *mixture) nativeCommand(n *native) Command {
 		c := n.command(OpRelease)
 		if all := m.s.grantsOf(n.id); len(all) > 0 {
 			c.Grant = all[pick(t, "grant", len(all))].id
-		} else if all := m.s.grantsOf(ReservedSession); len(all) > 0 { // perhaps that of a key, which must stay
+		} else if all := m.s.grantsOf(ReservedSession); len(all) > 0 { // possibly a key's, which must survive
 			g := all[pick(t, "grant", len(all))]
 			c.Grant, c.Behalf, c.Specs = g.id, BehalfNobody, []LockSpec{{Name: g.name}}
 		}
@@ -256,7 +256,7 @@ func (m *mixture) intrude() {
 	m.send(r, func(*keyspace.Response) {})
 }
 
-// apply applies the entry to the machine and its replica, delivers the answers, and checks everything.
+// apply applies the entry to the state machine and its replica, delivers the responses, and checks everything.
 func (m *mixture) apply() {
 	t := m.t
 	m.index++
@@ -330,7 +330,7 @@ func (m *mixture) follow() {
 	}
 }
 
-// checkTokens notes new tokens, which must be greater than what earlier holders have seen.
+// checkTokens notes new tokens, which must be higher than what earlier holders have seen.
 func (m *mixture) checkTokens() {
 	m.s.grants.Ascend(func(g *grant) bool {
 		if g.kind != holderKey && g.token > m.tokens[g.name] {
@@ -354,7 +354,7 @@ func (m *mixture) acquired(c *etcdClient, at keyspace.Revision) {
 	m.seen[c.name] = at
 }
 
-// checkHolders checks that nobody else holds what a client of etcd considers its own.
+// checkHolders checks that no other client holds a lock that an etcd client considers its own.
 func (m *mixture) checkHolders() {
 	holder := map[string]*etcdClient{}
 	for _, c := range m.clients {
@@ -384,7 +384,7 @@ func (m *mixture) text() string {
 	return text
 }
 
-// finish has everybody but the clients of etcd leave. Each of these must get its lock then.
+// finish makes all but the etcd clients leave. Each of those must then get its lock.
 func (m *mixture) finish() {
 	m.e.Commands = append(m.e.Commands, Command{Op: OpGuard, Nonce: Nonce{Hi: 1}})
 	for _, n := range m.natives[1:] {

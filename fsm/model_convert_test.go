@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// convertible refuses a conversion that can never be granted. It has the owner of its grant afterwards.
+// convertible rejects a conversion that can never be granted. It has the owner of its grant afterwards.
 func (m *model) convertible(w *modelWaiter) Result {
 	g := m.grant(w.converts)
 	switch {
@@ -33,7 +33,7 @@ func (m *model) canConvert(w *modelWaiter, want *LockSpec) bool {
 	return own[0].named(want.Name).Mode == want.Mode || len(own) == 1 && (want.Mode == Shared || len(m.holders(want.Name)) == 1)
 }
 
-// opposed tells whether another conversion waits for one of the names.
+// opposed reports whether another conversion waits for one of the names.
 func (m *model) opposed(w *modelWaiter) bool {
 	return w.converts != 0 && slices.ContainsFunc(m.waiters, func(o *modelWaiter) bool {
 		return o.converts != 0 && o.converts != w.converts && slices.ContainsFunc(w.wants, func(want LockSpec) bool { return o.want(want.Name) != nil })
@@ -80,7 +80,8 @@ func (m *model) exchange(old, by *modelGrant) {
 	m.endConversions(old, by.key)
 }
 
-// void ends a grant whose client never had it. After an upgrade, the client has what it had before, with the deadline of now.
+// void ends a grant that its client never received. Undoing an upgrade restores the previous grant,
+// with the current deadline.
 func (m *model) void(g *modelGrant) {
 	if g.former == nil {
 		m.undoGrant(g)
@@ -98,8 +99,9 @@ func (m *model) void(g *modelGrant) {
 	m.exchange(g, &back)
 }
 
-// renounce leaves nothing of an upgrade if that is undone, since the client has released what was before.
-func (m *model) renounce(c *Command, to SessionID) {
+// releaseConverted makes undoing an upgrade leave nothing, since the client has released the original
+// grant.
+func (m *model) releaseConverted(c *Command, to SessionID) {
 	all := m.holders(c.Specs[0].Name)
 	if len(all) != 1 || all[0].session != to || all[0].former == nil || all[0].former.id != c.Grant || all[0].proof != c.Proof {
 		return
@@ -111,7 +113,7 @@ func (m *model) renounce(c *Command, to SessionID) {
 	}
 }
 
-// endConversions refuses the conversions of a grant that has ended, except for copies of the one with the key by, which has replaced it.
+// endConversions rejects the conversions of a grant that has ended, except for copies of the one with the key by, which has replaced it.
 func (m *model) endConversions(g *modelGrant, by Nonce) {
 	for _, w := range slices.Clone(m.waiters) {
 		if w.converts == g.id && w.session == g.session && (by == Nonce{} || w.key != by) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// force takes a name from all who hold it, from one session, or from the hold with a token.
+// force ends all holds of a name, one session's holds, or the hold with a token.
 func (m *model) force(c *Command) Result {
 	name := c.Specs[0].Name
 	held := slices.DeleteFunc(m.holders(name), func(g *modelGrant) bool {

@@ -34,7 +34,7 @@ func (m *model) hold(name string, id SessionID, owner string) []*modelGrant {
 	})
 }
 
-// queue returns the waiters for a name: first those who convert what they have.
+// queue returns a name's waiters, conversions first.
 func (m *model) queue(name string) []*modelWaiter {
 	var converters, others []*modelWaiter
 	for _, w := range m.waiters {
@@ -58,8 +58,7 @@ func (w *modelWaiter) want(name string) *LockSpec {
 	return nil
 }
 
-// declaration has the kind with which a name is in use. It is nil if nobody holds
-// the name or waits for it.
+// declaration returns the spec with which a name is in use, or nil if the name is idle.
 func (m *model) declaration(name string) *LockSpec {
 	for _, g := range m.holders(name) {
 		return &g.named(name).LockSpec
@@ -70,7 +69,7 @@ func (m *model) declaration(name string) *LockSpec {
 	return nil
 }
 
-// compatible tells whether w can be held together with what is held: shared with shared, exclusive
+// compatible reports whether w can be held together with what is held: shared with shared, exclusive
 // with nothing, permits up to the smallest limit.
 func (m *model) compatible(w *LockSpec) bool { return compatibleWith(w, m.holders(w.Name)) }
 
@@ -86,15 +85,15 @@ func compatibleWith(w *LockSpec, holders []*modelGrant) bool {
 	return taken <= limit && len(limits) <= LimitsMax
 }
 
-// canReenter tells whether the owner holds the name in the wanted mode, and gets another grant.
+// canReenter reports whether the owner holds the name in the wanted mode, and gets another grant.
 func (m *model) canReenter(id SessionID, owner string, w *LockSpec) bool {
 	own := m.hold(w.Name, id, owner)
 	return len(own) > 0 && own[0].named(w.Name).Mode == w.Mode && len(own) < ReentryMax
 }
 
-// canGrant tells whether one name can be granted to an owner with this turn: either as a
-// re-entry, or if w is compatible and nobody waits before it. Earlier waiters do not count if
-// they can re-enter the name, since they only wait for another one.
+// canGrant reports whether one name can be granted to an owner with this turn: either as a
+// re-entry, or if w is compatible and first in line. Earlier waiters that can re-enter the name do
+// not count, since they wait only for another one.
 func (m *model) canGrant(id SessionID, owner string, w *LockSpec, turn WaiterID) bool {
 	if len(m.hold(w.Name, id, owner)) > 0 {
 		return m.canReenter(id, owner, w)
@@ -107,12 +106,12 @@ func (m *model) canGrant(id SessionID, owner string, w *LockSpec, turn WaiterID)
 	return m.compatible(w)
 }
 
-// canGrantEnough tells whether as many names of a waiter can be granted as it needs.
+// canGrantEnough reports whether as many names of a waiter can be granted as it needs.
 func (m *model) canGrantEnough(w *modelWaiter) bool {
 	return !m.awaitsKey(w) && len(m.available(w)) >= w.needs()
 }
 
-// available lists the names of a waiter that can be granted, by their places in its wants.
+// available returns the indexes of a waiter's names that can be granted.
 func (m *model) available(w *modelWaiter) (places []int) {
 	for i := range w.wants {
 		if w.converts != 0 && m.canConvert(w, &w.wants[i]) || w.converts == 0 && m.canGrant(w.session, w.owner, &w.wants[i], w.turn) {
@@ -159,7 +158,7 @@ func (m *model) acquire(ss *modelSession, to SessionID, c *Command, content stri
 	}
 	if blocked == 0 && !m.awaitsKey(w) {
 		r := m.grantAll(w)
-		m.answerCopies(w)
+		m.completeDuplicates(w)
 		return r
 	}
 	m.lastWaiter = w.turn
@@ -186,7 +185,7 @@ func (m *model) never(w *modelWaiter) Result {
 	return Result{}
 }
 
-// conflict refuses a want whose kind or mode contradicts how the name is used.
+// conflict rejects a want whose kind or mode contradicts how the name is used.
 func (m *model) conflict(to SessionID, owner string, w *LockSpec) Result {
 	is, own := m.declaration(w.Name), m.hold(w.Name, to, owner)
 	switch {
@@ -276,8 +275,8 @@ func (m *model) grantAll(w *modelWaiter) Result {
 	return r
 }
 
-// answerCopies ends the waits that have the same key as w, which was granted.
-func (m *model) answerCopies(w *modelWaiter) {
+// completeDuplicates ends the waits that have the same key as w, which was granted.
+func (m *model) completeDuplicates(w *modelWaiter) {
 	for _, c := range slices.Clone(m.waiters) {
 		if w.key != (Nonce{}) && c.key == w.key && c.session == w.session {
 			m.withdraw(c)
@@ -304,7 +303,8 @@ func (m *model) endGrant(g *modelGrant) {
 	m.undoGrant(g)
 }
 
-// endWithMinHold ends a grant. A name that nobody else of its owner has, and whose MinHold is not over, then belongs to nobody.
+// endWithMinHold ends a grant. A name whose MinHold has not ended, and that the owner holds by no
+// other grant, passes to an ownerless hold.
 func (m *model) endWithMinHold(g *modelGrant) {
 	m.grants = slices.DeleteFunc(m.grants, func(other *modelGrant) bool { return other == g })
 	defer m.endConversions(g, Nonce{})
@@ -385,7 +385,7 @@ func (m *model) handOver() {
 				}
 			}
 			m.endWait(w, m.grantAll(w))
-			m.answerCopies(w)
+			m.completeDuplicates(w)
 		}
 	}
 }

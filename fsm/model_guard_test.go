@@ -33,14 +33,14 @@ func (m *model) refusedPlace(wants []LockSpec, self bool) uint32 {
 	return 0
 }
 
-// awaitsKey tells whether one of the names is guarded, and not held by the owner already.
+// awaitsKey reports whether one of the names is guarded, and not held by the owner already.
 func (m *model) awaitsKey(w *modelWaiter) bool {
 	return slices.ContainsFunc(w.wants, func(want LockSpec) bool {
 		return m.guards(want.Name) && len(m.hold(want.Name, w.session, w.owner)) == 0
 	})
 }
 
-// setEnd sets the grant's end: its own, or that of its key if that is earlier.
+// setEnd sets the grant's deadline: its own, or its key's if that is earlier.
 func (g *modelGrant) setEnd() {
 	if g.until = g.own; g.guard.turn != 0 && (g.own == 0 || g.guard.until < g.own) {
 		g.until = g.guard.until
@@ -83,7 +83,7 @@ func (m *model) refuse(w *modelWaiter, why Status) {
 	m.endWait(w, Result{Status: why})
 }
 
-// confirm handles the news about the key of a turn.
+// confirm handles a mirror's report about a turn's key.
 func (m *model) confirm(c *Command) Status {
 	name, until := c.Specs[0].Name, c.Since+Instant(c.MaxHold)
 	if c.Since > m.now {
@@ -116,8 +116,8 @@ func (m *model) confirm(c *Command) Status {
 	return StatusOK
 }
 
-// nobodyMayHold tells whether a waiter would have got a guarded name if the mirror had said anything.
-func (m *model) nobodyMayHold(w *modelWaiter) bool {
+// mightBeFree reports whether a waiter would have got a guarded name if the mirror had said anything.
+func (m *model) mightBeFree(w *modelWaiter) bool {
 	name := w.wants[0].Name
 	return m.guards(name) && !w.denied && len(m.holders(name)) == 0 && m.queue(name)[0] == w
 }

@@ -19,7 +19,7 @@ func (m *model) open(c *Command) Result {
 	m.lastSession++
 	m.sessions[m.lastSession] = &modelSession{
 		id: m.lastSession, incarnation: 1, nonce: c.Nonce, secret: c.Secret, ttl: c.TTL, mark: 1,
-		deadline: m.now + Instant(c.TTL), answers: map[Seq]modelAnswer{}, done: map[Seq]bool{},
+		deadline: m.now + Instant(c.TTL), answers: map[Seq]modelResponse{}, done: map[Seq]bool{},
 	}
 	return Result{Status: StatusOK, Session: m.lastSession}
 }
@@ -78,8 +78,8 @@ func (ss *modelSession) isSettled(seq Seq) bool {
 	return seq < ss.mark
 }
 
-// answer returns an answer that is still needed.
-func (ss *modelSession) answer(seq Seq) (a modelAnswer, answered bool) {
+// answer returns a response that is still needed.
+func (ss *modelSession) answer(seq Seq) (a modelResponse, answered bool) {
 	a, answered = ss.answers[seq]
 	return a, answered && !ss.isSettled(seq)
 }
@@ -88,7 +88,7 @@ func (ss *modelSession) answer(seq Seq) (a modelAnswer, answered bool) {
 func (m *model) endWait(w *modelWaiter, r Result) {
 	ss := m.sessions[w.sender]
 	m.addEvent(ss, OutcomeGranted, w.seq, r)
-	ss.answers[w.seq] = modelAnswer{w.content, r}
+	ss.answers[w.seq] = modelResponse{w.content, r}
 }
 
 // abandon withdraws an acquire that waits, releases one that was granted, and makes sure that one
@@ -96,7 +96,7 @@ func (m *model) endWait(w *modelWaiter, r Result) {
 func (m *model) abandon(ss *modelSession, target Seq) Result {
 	answer, abandoned := Result{Status: StatusOK}, Result{Status: StatusAbandoned}
 	if w := m.waiter(ss.id, target); w != nil {
-		if m.nobodyMayHold(w) {
+		if m.mightBeFree(w) {
 			answer.Status = StatusUnconfirmed
 		}
 		m.withdraw(w)
@@ -110,12 +110,12 @@ func (m *model) abandon(ss *modelSession, target Seq) Result {
 		}
 		e.Result = abandoned
 	}
-	ss.answers[target], ss.done[target] = modelAnswer{result: abandoned}, true
+	ss.answers[target], ss.done[target] = modelResponse{result: abandoned}, true
 	return answer
 }
 
 // grantOfAcquire returns the grant of an acquire, or nil. A grant on behalf of another session is
-// only found while the answer or the event is kept.
+// only found while the response or the event is kept.
 func (m *model) grantOfAcquire(ss *modelSession, seq Seq) *modelGrant {
 	for _, g := range m.grants {
 		if g.session == ss.id && g.seq == seq {

@@ -14,7 +14,7 @@ type modelValue struct {
 	at    Instant
 }
 
-// store lets only the holder of a lock write its value, while the grant lasts that he shows.
+// store lets only a lock's holder write its value, while the grant that it presents lasts.
 func (m *model) store(c *Command) Result {
 	refusal := Result{Status: StatusNotHeld}
 	for _, ref := range c.Within {
@@ -48,7 +48,7 @@ func (m *model) printValues(b *strings.Builder) {
 	}
 }
 
-// printValuesOf prints the values of a View like printValues those of the model.
+// printValuesOf prints a View's values as printValues prints the model's.
 func printValuesOf(b *strings.Builder, v *View) {
 	for s := range v.stored.Ascend {
 		shown := v.Lock(s.name).Stored
@@ -56,7 +56,8 @@ func printValuesOf(b *strings.Builder, v *View) {
 	}
 }
 
-// randomStore makes c an OpStore: mostly by a holder, sometimes by one of before, or by somebody who has no proof.
+// randomStore makes c an OpStore: mostly from a holder, sometimes from an earlier one or without a
+// proof.
 func (h *harness) randomStore(s *sender, c *Command) {
 	t := h.t
 	c.Op, c.Body = OpStore, choose(t, "value", "v", "w", "longer", "")

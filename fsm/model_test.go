@@ -7,9 +7,9 @@ import (
 	"slices"
 )
 
-// A model is the reference model of the machine: it predicts every outcome. It implements the
+// A model is the reference model of the state machine: it predicts every outcome. It implements the
 // rules of the documentation in the simplest way, with lists that are searched from end to end,
-// and it keeps all answers.
+// and it keeps all responses.
 type model struct {
 	level       Level
 	now         Instant
@@ -36,7 +36,7 @@ type modelSession struct {
 	deadline    Instant
 	mark        Seq
 	lastSeq     Seq
-	answers     map[Seq]modelAnswer
+	answers     map[Seq]modelResponse
 	done        map[Seq]bool // executed, or abandoned before that
 	events      []Outcome    // not acknowledged
 	lastEvent   EventID
@@ -44,8 +44,8 @@ type modelSession struct {
 	seen        EventID
 }
 
-// A modelAnswer is the answer to a numbered command that was executed or abandoned.
-type modelAnswer struct {
+// A modelResponse is the response to a numbered command that was executed or abandoned.
+type modelResponse struct {
 	content string // "" matches any command: the seq was abandoned
 	result  Result
 }
@@ -60,7 +60,7 @@ type modelGrant struct {
 	until   Instant
 	own     Instant // the end of its MaxHold
 	guard   modelKey
-	kept    bool          // it is left of a MinHold
+	kept    bool          // the remainder of a MinHold
 	names   []grantedName // in the order of the acquire
 	former  *modelGrant   // which it has upgraded
 }
@@ -136,7 +136,7 @@ func (m *model) apply(term Term, e *Entry) []Outcome {
 
 func (m *model) renew(ss *modelSession) { ss.deadline = max(ss.deadline, m.now+Instant(ss.ttl)) }
 
-// refusal is the status with which the session refuses c, or 0.
+// refusal is the status with which the session rejects c, or 0.
 func (m *model) refusal(c *Command) Status {
 	switch ss := m.sessions[c.Session]; {
 	case ss == nil:
@@ -167,7 +167,7 @@ func (m *model) expireOne() bool {
 	}
 	for _, w := range m.waiters {
 		offer(due{w.deadline, 1, uint64(w.turn)}, func() {
-			if m.nobodyMayHold(w) {
+			if m.mightBeFree(w) {
 				m.refuse(w, StatusUnconfirmed)
 			} else {
 				m.refuse(w, StatusTimeout)
@@ -274,7 +274,7 @@ func (m *model) applyNumbered(ss *modelSession, c *Command, answer func(Result))
 		}
 		ss.done[c.Seq] = true
 		if m.outcomes[slot].Result = r; r.Status != StatusQueued {
-			ss.answers[c.Seq] = modelAnswer{content, r}
+			ss.answers[c.Seq] = modelResponse{content, r}
 		}
 	}
 }
@@ -296,7 +296,7 @@ func contentOf(c *Command) string {
 	return fmt.Sprint(c.Op, c.Specs, c.Need, c.Converts, c.Owner, c.Wait, c.MaxHold, c.MinHold, c.Void, c.Grant, c.Target, c.Behalf, c.For, c.Nonce, c.Proof, c.Expires)
 }
 
-// malformed refuses invalid commands, as far as the tests generate them.
+// malformed rejects invalid commands, as far as the tests generate them.
 func malformed(c *Command) Result {
 	switch {
 	case c.Mark > c.Seq, c.Op == OpAbandon && (c.Target == 0 || c.Target >= c.Seq),
@@ -346,7 +346,7 @@ func (m *model) execute(ss *modelSession, c *Command, content string) Result {
 	g := m.grant(c.Grant)
 	if g == nil || g.session != to || g.proof != c.Proof || c.Behalf != BehalfSelf && (g.named(c.Specs[0].Name) == nil || g.byValue() || g.kept) {
 		if c.Op == OpRelease && c.Behalf != BehalfSelf {
-			m.renounce(c, to)
+			m.releaseConverted(c, to)
 		}
 		return Result{Status: StatusNotHeld}
 	}

@@ -46,7 +46,7 @@ func (m *model) printName(b *strings.Builder, name string) {
 			n.Mode, n.Permits, n.token, count, g.guard.turn, g.guard.since))
 		i += count
 	}
-	limit := Permits(0) // without a hold, it is that of an earlier one
+	limit := Permits(0) // without a hold, it is left from an earlier one
 	for i, g := range grants {
 		if of := g.named(name).Limit; i == 0 || of < limit {
 			limit = of

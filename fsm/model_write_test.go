@@ -8,7 +8,7 @@ import (
 // ofValue is the owner of a key's hold in the model: no session can choose it.
 func ofValue(value string) string { return "\x00" + value }
 
-// kind is what the machine sorts by first among those without a session.
+// kind is what the state machine sorts by first among those without a session.
 func (g *modelGrant) kind() holderKind {
 	switch {
 	case g.kept:
@@ -32,7 +32,7 @@ func (m *model) key(name string) *modelGrant {
 	return nil
 }
 
-// before returns what a write changes, or nil: a key, or for a new value a lock of nobody's session.
+// before returns what a write changes, or nil: a key or, for a new value, a sessionless lock.
 func (m *model) before(w *Write) *modelGrant {
 	if key := m.key(w.Name); key != nil || w.Kind != WritePut {
 		return key

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// A machine takes the numbers that it is given, and goes on counting when there are none.
+// A state uses the IDs and tokens that it is given, and continues counting when they run out.
 func TestNumbering(t *testing.T) {
 	s := New()
 	apply := func(c Command) Result {

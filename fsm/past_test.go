@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// What is left of a lost cluster is caution: as long as the longest belief, not the last one, and for ever where no clock ends it.
+// The grace period after a lost cluster lasts as long as the longest lease, not the last one, and
+// forever for a hold that never expires.
 func TestPastHolds(t *testing.T) {
 	s := New()
 	acquire := func(name, value string, hold Duration) Command {
@@ -17,7 +18,7 @@ func TestPastHolds(t *testing.T) {
 	}
 	s.Apply(1, 1, &Entry{Term: 1, Commands: []Command{{Op: OpOpen, Nonce: Nonce{Hi: 1}, TTL: 10 * Second}, acquire("a", "first", 60*Second), acquire("b", "second", 20*Second)}})
 	if longest := s.LongestLease(); longest != 60*Second {
-		t.Errorf("the longest belief is %v", longest)
+		t.Errorf("the longest localLease is %v", longest)
 	}
 	if list, all := s.Lasting(60*Second, 10); all != 0 || list != nil {
 		t.Errorf("%v of %d", list, all)
@@ -28,11 +29,12 @@ func TestPastHolds(t *testing.T) {
 	}
 	s.Apply(3, 1, &Entry{Term: 1, Now: Instant(55 * Second)})
 	if longest := s.LongestLease(); longest != 60*Second {
-		t.Errorf("its client may have extended the lock that ends in 5 s, but the longest belief is %v", longest)
+		t.Errorf("its client may have extended the lock that ends in 5 s, but the longest localLease is %v", longest)
 	}
 }
 
-// The value of a Redis client may look like the owner of another kind of holder. It is still that of a client, which believes in its lock.
+// A Redis client's value can look like another kind of holder's owner. It still belongs to a client
+// that relies on its lock.
 func TestPastHoldsOfAnyValue(t *testing.T) {
 	for _, value := range []string{"kept", "\x00kept", "min hold of grant 1", "a", "a\x00"} {
 		s := New()
@@ -54,11 +56,11 @@ func TestPastSessions(t *testing.T) {
 	open := func(n uint64, ttl Duration) Command { return Command{Op: OpOpen, Nonce: Nonce{Hi: n}, TTL: ttl} }
 	s.Apply(1, 1, &Entry{Term: 1, Commands: []Command{open(1, 10*Second), open(2, 40*Second), open(3, 20*Second)}})
 	if longest := s.LongestLease(); longest != 40*Second {
-		t.Errorf("the longest belief is %v", longest)
+		t.Errorf("the longest localLease is %v", longest)
 	}
 }
 
-// Clients of the lost cluster may still send its numbers. None of them comes again.
+// The lost cluster's clients might still send its IDs, so none is reused.
 func TestPastNumbers(t *testing.T) {
 	open := func(n uint64) Command { return Command{Op: OpOpen, Nonce: Nonce{Hi: n}, TTL: 10 * Second} }
 	acquire := func(id SessionID) Command {
@@ -81,7 +83,8 @@ func TestPastNumbers(t *testing.T) {
 	}
 }
 
-// One backup is restored twice: into a cluster that was lost, too, and into the next. That begins above the numbers that the first one gave.
+// One backup is restored twice: into a cluster that is also lost, and into the next. That one
+// starts above the IDs that the first issued.
 func TestPastOfSeveralClusters(t *testing.T) {
 	old := New()
 	first, second := old.Past(2), old.Past(3)
@@ -91,7 +94,8 @@ func TestPastOfSeveralClusters(t *testing.T) {
 	}
 }
 
-// Two operators restore two backups at the same time. The parts of the second one are no parts of the first.
+// Two operators restore two backups concurrently. The second one's parts are not mixed into the
+// first.
 func TestPartsOfOneBackup(t *testing.T) {
 	s := New()
 	part := func(backup, n uint64) Status {
@@ -105,7 +109,7 @@ func TestPartsOfOneBackup(t *testing.T) {
 	}
 }
 
-// A cluster that was restored again and again knows the last ones before it.
+// A cluster that was restored many times remembers its most recent predecessors.
 func TestPastClusters(t *testing.T) {
 	past := Past{}
 	for i := range 2 * clustersMax {
@@ -116,7 +120,8 @@ func TestPastClusters(t *testing.T) {
 	}
 }
 
-// An entry ends only so many locks. One that is overdue is extended by nearly nothing in the same entry, and that is in a snapshot.
+// An entry expires a limited number of locks. An overdue one is extended by almost nothing in the
+// same entry, and survives a snapshot.
 func TestOverdueHoldInASnapshot(t *testing.T) {
 	s := New()
 	write := func(n int, w Write) Command {

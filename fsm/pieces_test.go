@@ -89,7 +89,7 @@ func (p *pieces) applyOnce(term Term, e *Entry) {
 	}
 }
 
-// TestEndedInPieces: a session that has ended is unknown at once, and gets nothing that becomes free. What it holds stays held until it is released.
+// TestEndedInPieces: a session that has ended is unknown immediately, and gets nothing that becomes free. What it holds stays held until it is released.
 func TestEndedInPieces(t *testing.T) {
 	r := newRig(t, 3)
 	r.s.budget = stepLimits{backlog: 1, command: 15, waits: 1, commands: 100}
@@ -115,7 +115,7 @@ func TestEndedInPieces(t *testing.T) {
 	if got := r.do(acquire(3, "of1/c", 0)); got.Status != StatusBusy {
 		t.Errorf("a lock of the session: %v", got.Status)
 	}
-	// It is no deadlock that session 3 waits for session 1, which waited for c behind nobody else.
+	// It is not a deadlock that session 3 waits for session 1, which was first in line for c.
 	if got := r.do(acquire(3, "of1/b", Forever)); got.Status != StatusQueued && got.Status != StatusOK {
 		t.Errorf("an acquire of a lock of the session: %v", got.Status)
 	}
@@ -132,9 +132,9 @@ func TestEndedInPieces(t *testing.T) {
 	}
 }
 
-// TestBacklogIsNoCommandsCost: what an entry ends for a session that has gone, with keys that showed its locks to etcd
-// clients, is not charged to the entry's first command.
-func TestBacklogIsNoCommandsCost(t *testing.T) {
+// TestBacklogIsNotChargedToCommands: cleaning up an ended session, including its placeholders, is not
+// charged to the entry's first command.
+func TestBacklogIsNotChargedToCommands(t *testing.T) {
 	c := newCosts()
 	c.s.budget = stepLimits{backlog: 200, command: 15, waits: 1, commands: 100}
 	for _, w := range names(SpecsMax, Exclusive) {

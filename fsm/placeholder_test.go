@@ -7,7 +7,8 @@ import (
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
-// TestPlaceholderKeepsNoEntry: the strings of a decoded entry are parts of one text of up to EntrySizeMax. What outlives the entry must not keep that.
+// TestPlaceholderKeepsNoEntry: a decoded entry's strings alias one buffer of up to EntrySizeMax,
+// which nothing that outlives the entry may pin.
 func TestPlaceholderKeepsNoEntry(t *testing.T) {
 	s := New()
 	var decoded Entry

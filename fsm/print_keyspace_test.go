@@ -42,7 +42,7 @@ var codes = [...]string{
 	"answer too large", "full", "duplicate", "ordinary key", "barred",
 }
 
-// response is the answer of the keyspace in short.
+// response is the response of the keyspace in short.
 func response(body string) string {
 	a, err := DecodeKeyspaceResponse(body)
 	if err != nil {

@@ -174,7 +174,7 @@ func printOutcome(b *strings.Builder, s *State, commands []Command, o *Outcome) 
 	b.WriteByte('\n')
 }
 
-// commandLabel identifies a command in the line of its answer.
+// commandLabel identifies a command in the line of its response.
 func commandLabel(c *Command) string {
 	switch k := c.Key(); {
 	case c.Op == OpAttach || c.Op == OpResume:

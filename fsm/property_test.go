@@ -15,7 +15,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestProperties applies random entries to the machine. After each entry it checks that
+// TestProperties applies random entries to the state machine. After each entry it checks that
 // the invariants hold; that the reference model predicted every outcome, and has the same
 // holders and waiters; that tokens increase; that a replica, which is sometimes restored from
 // its own snapshot, has the same outcomes and the same snapshot; that earlier Views have not
@@ -34,7 +34,7 @@ func TestProperties(t *testing.T) {
 	})
 }
 
-// A harness has the machine, a replica, the reference model and the senders of commands.
+// A harness has the state machine, a replica, the reference model and the senders of commands.
 type harness struct {
 	t          *rapid.T
 	s          *State
@@ -100,7 +100,7 @@ func (h *harness) step() *Entry {
 	return e
 }
 
-// compareOutcomes compares the outcomes of an entry with those of the model.
+// compareOutcomes compares an entry's outcomes with the model's.
 func (h *harness) compareOutcomes(e *Entry, out, predicted []Outcome) {
 	same := len(out) == len(predicted)
 	for i := range out {
@@ -133,7 +133,7 @@ func (h *harness) checkTime(i int, o *Outcome) {
 }
 
 // checkTokens checks I3 without the model: a token always belongs to the same hold, and the
-// token of a new hold is greater than all earlier tokens.
+// token of a new hold is higher than all earlier tokens.
 func (h *harness) checkTokens() {
 	newest := h.lastToken
 	page, _ := h.s.View().Locks("", "", 1<<30)
@@ -178,7 +178,7 @@ func (h *harness) replicate(e *Entry, out []Outcome) {
 	}
 }
 
-// checkQueries compares what the machine answers outside Apply with the model.
+// checkQueries compares the state's query methods with the model.
 func (h *harness) checkQueries() {
 	s := h.senders[pick(h.t, "asked", len(h.senders))]
 	all, ok := h.s.Undelivered(s.session, EventsResentMax)

@@ -63,8 +63,9 @@ func TestKeptEventsCount(t *testing.T) {
 	}
 }
 
-// TestKeptDeadlocksAreSmall: a refusal says at length who is in the cycle. A client that acknowledges none of them must not fill the
-// memory of all nodes. A retry gets the refusal without that.
+// TestKeptDeadlocksAreSmall: a deadlock rejection describes the whole cycle. A client that
+// acknowledges none of them must not fill every node's memory, so a retry gets the status without
+// the cycle.
 func TestKeptDeadlocksAreSmall(t *testing.T) {
 	p := newLockers(t, 0)
 	long := strings.Repeat("n", NameSizeMax-1)
@@ -85,10 +86,11 @@ func TestKeptDeadlocksAreSmall(t *testing.T) {
 	}
 }
 
-// TestKeptAnswersCount: two commands whose answers are not acknowledged make a session keep places for WindowSize answers. One
-// identity must not fill the memory of all nodes with such sessions. The one that needs too much is fenced, and keeps its locks
-// until its TTL has passed, as its client still relies on them.
-func TestKeptAnswersCount(t *testing.T) {
+// TestKeptResponsesCount: two unacknowledged responses can make a session allocate WindowSize
+// slots. One identity must not fill every node's memory with such sessions. The one that exceeds
+// the quota is fenced, but keeps its locks until its TTL expires, since its client still relies on
+// them.
+func TestKeptResponsesCount(t *testing.T) {
 	s := New()
 	apply := func(c Command) Status {
 		out := s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Now: s.now.Add(Millisecond), Commands: []Command{c}})

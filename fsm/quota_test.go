@@ -10,7 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
-// Operators are told of the limit that will be reached first.
+// Operators see the limit that will be reached first.
 func TestFullest(t *testing.T) {
 	s := New()
 	if percent, limit := s.Fullest(); percent != 0 || limit != "" {
@@ -23,8 +23,8 @@ func TestFullest(t *testing.T) {
 	}
 }
 
-// TestQuotas: greedy clients use up each resource that there is a limit of, in every way. Another client, a node and an operator still get
-// what they need, and the greedy ones learn whose quota it is.
+// TestQuotas: greedy clients exhaust each limited resource, in every possible way. Another client,
+// a node and an operator still get what they need, and the rejections name the greedy identity.
 func TestQuotas(t *testing.T) {
 	for name, c := range map[string]struct {
 		resource quota.Resource
@@ -105,9 +105,9 @@ func TestQuotas(t *testing.T) {
 	}
 }
 
-// TestChainedWritesAreNoNewKeys: a node commits the scripts of several clients in one command. Keys that they
+// TestChainedWritesAddNoKeys: a node commits the scripts of several clients in one command. Keys that they
 // set again are no more keys, and what one client adds does not count for another.
-func TestChainedWritesAreNoNewKeys(t *testing.T) {
+func TestChainedWritesAddNoKeys(t *testing.T) {
 	set := func(name, by string, token Token) Write {
 		return Write{Name: name, Kind: WritePut, Value: "v", Identity: by, Token: token}
 	}

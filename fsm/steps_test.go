@@ -31,7 +31,7 @@ func newCosts() *costs {
 	return c
 }
 
-// do applies an entry and returns its first answer.
+// do applies an entry and returns its first response.
 func (c *costs) do(all ...Command) Result {
 	for i := range all {
 		c.number(&all[i])
@@ -324,7 +324,7 @@ func (c *costs) large(n int) {
 }
 
 // TestEntriesAreBounded fills an entry with each costly command, and applies what is left of it. In the end,
-// everything expires at once. No entry may cost much more than StepsMax: what its last command does itself
+// everything expires immediately. No entry may cost much more than StepsMax: what its last command does itself
 // comes on top.
 func TestEntriesAreBounded(t *testing.T) {
 	var tested [opEnd]bool
@@ -433,8 +433,8 @@ func TestReadsDoNotCount(t *testing.T) {
 	}
 }
 
-// TestOldAcquiresCount: each of three sessions asks what has become of an acquire that it has forgotten, and
-// all that it has is looked through.
+// TestOldAcquiresCount: three sessions each retry an acquire whose response is gone, which scans
+// all their grants and events.
 func TestOldAcquiresCount(t *testing.T) {
 	c := newCosts()
 	var all []Command

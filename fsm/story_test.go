@@ -46,7 +46,7 @@ func ParseWith(
 func TestStories(t *testing.T) { runStories(t, false) }
 
 // TestStoriesAcrossRestore runs each storybook again. It encodes and decodes every entry, and
-// restores the machine from its snapshot after each. The output must be the same.
+// restores the state machine from its snapshot after each. The output must be the same.
 //
 //fault:snapshot-drops-waiters
 //fault:snapshot-drops-grants
@@ -214,7 +214,7 @@ func reencode(t testing.TB, e *Entry) {
 	if err := DecodeEntry(encodeEntry(e), &decoded); err != nil {
 		t.Fatalf("decode entry: %v", err)
 	}
-	dropEmptyWants(&decoded)
+	dropEmptySpecs(&decoded)
 	if !reflect.DeepEqual(*e, decoded) {
 		t.Fatalf("entry\n%+v\ndecoded as\n%+v", *e, decoded)
 	}
@@ -229,8 +229,8 @@ func encodeEntry(e *Entry) []byte {
 	return SealEntry(b, e.Term, e.Now, e.Check, len(e.Commands))
 }
 
-// dropEmptyWants makes a decoded entry comparable with the one that was encoded.
-func dropEmptyWants(e *Entry) {
+// dropEmptySpecs makes a decoded entry comparable with the one that was encoded.
+func dropEmptySpecs(e *Entry) {
 	e.raw, e.ends = nil, nil
 	for i := range e.Commands {
 		if len(e.Commands[i].Specs) == 0 {

@@ -2,9 +2,9 @@ package fsm
 
 import "testing"
 
-// A busy client numbers a thousand requests a second. Each is remembered for the whole time, and they are not forgotten all at once: that
-// would keep every other command waiting.
-func TestManyMemories(t *testing.T) {
+// A busy client uses a thousand idempotency keys per second. Each is remembered for the full TTL,
+// and they are removed incrementally, so that no command waits for the cleanup.
+func TestManyTombstones(t *testing.T) {
 	s := New()
 	of := func(i uint64) idempotencyKey { return idempotencyKey{ReservedSession, Nonce{Lo: i}.Remembered()} }
 	const requests = 299_000

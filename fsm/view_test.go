@@ -153,8 +153,8 @@ func TestChain(t *testing.T) {
 	}
 }
 
-// changeEachField changes every field of a value, one after the other, including nested ones. The
-// changes stay. It calls visit after each with the name of the field.
+// changeEachField changes every field of a value in turn, including nested ones, and keeps the
+// changes. It calls visit with the field's name after each.
 func changeEachField(name string, v reflect.Value, visit func(field string)) {
 	switch {
 	case v.Kind() == reflect.Struct:
@@ -197,7 +197,7 @@ func TestHashCoversOutcome(t *testing.T) {
 }
 
 // TestCommandHashCoversContent: the hash of a command covers what it asks for and on whose behalf,
-// since a repeat must be equal in that. It does not cover the sender or what is acknowledged.
+// since a retry must be equal in that. It does not cover the sender or what is acknowledged.
 func TestCommandHashCoversContent(t *testing.T) {
 	c := Command{Behalf: BehalfAnother, Specs: []LockSpec{{}}, Writes: []Write{{}}, Within: []GrantRef{{}}, Past: &Past{Clusters: []string{""}}}
 	covered, before := 0, c.hash()
@@ -205,7 +205,7 @@ func TestCommandHashCoversContent(t *testing.T) {
 		now := c.hash()
 		switch field, _, _ := strings.Cut(field[1:], "."); field {
 		case "Session", "Incarnation", "Seq", "Mark", "Seen", "Secret", "TTL", "Label", "Identity", "Turn", "Since", "Past", "Level",
-			"Detect", "Within": // a node may leave them out, see Fit
+			"Detect", "Within": // they only affect deadlock detection
 			if now != before {
 				t.Errorf("%s is in the hash", field)
 			}
@@ -254,7 +254,7 @@ func TestInstantAddSaturates(t *testing.T) {
 	}
 }
 
-// TestDeadlineAtGreatestInstant: a deadline that was limited to the greatest Instant still counts.
+// TestDeadlineAtGreatestInstant: a deadline that was limited to the highest Instant still counts.
 func TestDeadlineAtGreatestInstant(t *testing.T) {
 	s := New()
 	s.Apply(1, 1, &Entry{Term: 1, Now: math.MaxInt64 - 1, Commands: []Command{
@@ -305,9 +305,9 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// TestEventsRepeated: a renewal repeats at most EventsResentMax events. The others are repeated when
-// the first ones are acknowledged.
-func TestEventsRepeated(t *testing.T) {
+// TestEventsResent: a renewal resends at most EventsResentMax events. The rest follow once the
+// first ones are acknowledged.
+func TestEventsResent(t *testing.T) {
 	s := New()
 	e := Entry{Term: 1, Commands: []Command{{Op: OpOpen, TTL: Hour}}}
 	const losses = EventsResentMax + 44
@@ -337,9 +337,10 @@ func TestEventsRepeated(t *testing.T) {
 	}
 }
 
-// TestEventsAreRepeatedOnce: a client sends many renewals at a time, and acknowledges nothing. Its events are
-// repeated once in each entry, and again for an attach: its listener gets nothing that came before.
-func TestEventsAreRepeatedOnce(t *testing.T) {
+// TestEventsAreResentOnce: a client sends many renewals at a time, and acknowledges nothing. Its
+// events are resent once per entry, and again for an attach, whose listener missed earlier
+// outcomes.
+func TestEventsAreResentOnce(t *testing.T) {
 	c := newCosts()
 	for i := range 100 {
 		c.do(Command{Op: OpAcquire, Session: 2, Mark: 1, MaxHold: Second, Specs: names(1, Exclusive)})

@@ -21,9 +21,9 @@ func TestEventsCountAsWaits(t *testing.T) {
 	}
 }
 
-// TestWaitEndedBelowMarkIsNoAnswer: the end of a wait is an event, and also an answer in the window
-// if the mark has not passed the acquire. If it has, a full window must not grow for it.
-func TestWaitEndedBelowMarkIsNoAnswer(t *testing.T) {
+// TestWaitEndedBelowMarkTakesNoSlot: the end of a wait is an event, and also a response in the
+// window unless the mark has passed the acquire. If it has, a full window must not grow for it.
+func TestWaitEndedBelowMarkTakesNoSlot(t *testing.T) {
 	s := New()
 	r := s.Apply(1, 1, &Entry{Term: 1, Commands: []Command{{Op: OpOpen, Nonce: Nonce{Hi: 1}, TTL: Hour}}})[0].Result
 	ss := s.own(s.session(r.Session))

@@ -6,11 +6,11 @@ import (
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
-// TestSlotsAreUsedAgain: command 1 of a session gets no answer for a long time, and later ones do not wait for it.
-// A client uses a slot again when it needs nothing more of the command before. A late copy of that has no effect
-// then, even if the mark has not passed it: not if it had an answer, if it never arrived, or if its wait has
-// ended.
-func TestSlotsAreUsedAgain(t *testing.T) {
+// TestSlotsAreReused: a session's command 1 stays outstanding for a long time, and later ones do
+// not wait for it. A client reuses a slot when it is done with the previous command in it. That
+// command's delayed duplicate then has no effect, even above the mark, whether it completed, never
+// arrived, or waited.
+func TestSlotsAreReused(t *testing.T) {
 	c := newCosts()
 	holds := c.do(Command{Op: OpAcquire, Session: 2, Specs: []LockSpec{{Name: "held", Kind: KindLock, Mode: Exclusive}}}).Grant
 	numbered := func(seq Seq, name string) Command {

@@ -7,8 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestQueueReads compares reads of the first or last key of a queue with those of a naive keyspace: large and
-// small folders, some in others, and keys of one revision.
+// TestQueueReads checks reads of a queue's first or last key against a naive keyspace, with large,
+// small and nested folders, and keys of the same revision.
 func TestQueueReads(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s, n, c := New(), newNaive(), new(counter)
@@ -81,8 +81,8 @@ func TestManyQueueReads(t *testing.T) {
 	}
 }
 
-// TestIsFirstGivesUp: in a queue whose keys are all in folders of their own, the first one is not searched for, because
-// entries would wait for that.
+// TestIsFirstGivesUp: IsFirst does not search a queue whose keys each have their own folder,
+// because that would block Apply.
 func TestIsFirstGivesUp(t *testing.T) {
 	s, c := New(), new(counter)
 	for i := range 200 {

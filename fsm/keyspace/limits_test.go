@@ -17,7 +17,7 @@ func then(ops ...Op) *Request { return &Request{Kind: Transact, Txn: Txn{Then: o
 
 var all = Op{Interval: Interval{"\x00", "\x00"}, Kind: Get}
 
-// want runs a request, and fails if it is answered with another code or name.
+// want runs a request, and fails if the response has a different code or name.
 func want(t *testing.T, s *State, c *counter, r *Request, code Code, name string) Response {
 	t.Helper()
 	before, pairs := *c, s.pairs.Len()
@@ -63,7 +63,7 @@ func TestBytes(t *testing.T) {
 	old.Range.Revision = c.Latest() + 1
 	want(t, s, c, then(old), FutureRevision, "")
 
-	// An answer that is too large prevents the changes with which it was asked for.
+	// A transaction whose response would be too large writes nothing.
 	want(t, s, c, then(all), TooLarge, "")
 	want(t, s, c, then(put("x", "", 0), all), TooLarge, "")
 	remove := Op{Interval: all.Interval, Kind: Delete, WithPrevious: true}
@@ -99,7 +99,8 @@ func TestKeysOfOneLease(t *testing.T) {
 	}
 }
 
-// A cluster that takes the place of a lost one waits for the longest lease, which is neither the first nor the last.
+// A cluster that replaces a lost one waits for the longest lease, which is neither the first nor
+// the last.
 func TestLongestLease(t *testing.T) {
 	s, c := New(), new(counter)
 	for i, ttl := range []int64{20, 60, 30} {
@@ -110,7 +111,7 @@ func TestLongestLease(t *testing.T) {
 	}
 }
 
-// TestNumbers fills the keyspace with the greatest number of keys and leases.
+// TestNumbers fills the keyspace with the highest number of keys and leases.
 func TestNumbers(t *testing.T) {
 	s, c := New(), new(counter)
 	*c = 1

@@ -21,8 +21,8 @@ func (c *counter) Leave(string, string)                 {}
 func (c *counter) ShowQueue(string, int) int            { return 0 }
 func (c *counter) ShowHeld(string)                      {}
 
-// TestAgainstNaive runs random requests, and compares every answer with that of a naive implementation. The
-// events must lead to the same keys.
+// TestAgainstNaive runs random requests, and compares every response with a naive implementation's.
+// The events must lead to the same keys.
 func TestAgainstNaive(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s, n, c := New(), newNaive(), new(counter)
@@ -36,14 +36,14 @@ func TestAgainstNaive(t *testing.T) {
 			}
 			n.expire()
 			r := randomRequest(t, n)
-			if r.Reads() { // a View answers the same as the log
+			if r.Reads() { // a View gives the same response as the log
 				read, err := s.View(c.Latest(), n.now).Read(&r.Txn, nil)
 				if logged := s.Do(r, n.now, c); err != nil || fmt.Sprintf("%+v", read) != fmt.Sprintf("%+v", logged) {
 					t.Fatalf("%+v is answered %v\n%+v by a view, and\n%+v in the log", r, err, read, logged)
 				}
 			}
 			got, want := s.Do(r, n.now, c), n.do(r)
-			got.Name = "" // is for people
+			got.Name = "" // only a human-readable message
 			if fmt.Sprintf("%+v", got) != fmt.Sprintf("%+v", want) {
 				t.Fatalf("%+v is answered\n%+v, not\n%+v", r, got, want)
 			}

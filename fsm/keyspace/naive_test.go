@@ -64,7 +64,7 @@ func (n *naive) expire() {
 	}
 }
 
-// known tells whether there is a lease for an identity.
+// known reports whether there is a lease for an identity.
 func (n *naive) known(by Identity, id LeaseID) bool {
 	l, known := n.leases[id]
 	return known && (by == 0 || by == l.of)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestGreedy: whatever greedy identities take, one after the other, a modest one gets what it needs.
+// TestGreedy: whatever greedy identities take in turn, a modest one gets what it needs.
 func TestGreedy(t *testing.T) {
 	for r := range resources {
 		q, most := New(nil), 0

@@ -30,7 +30,7 @@ func (p *process) scheduleAction() {
 func (p *process) randomAction() {
 	sim := p.sim
 	switch sim.rng.IntN(30) {
-	case 0: // it crashes, and another process takes its place
+	case 0: // it crashes, and another process replaces it
 		p.alive = false
 		sim.logf("p%d of s%d.%d crashes", p.id, p.session, p.incarnation)
 		sim.after(sim.between(time.Millisecond, 1500*time.Millisecond), func() {
@@ -133,7 +133,7 @@ func (sim *simulation) randomWant(name string) fsm.LockSpec {
 	return fsm.LockSpec{Name: name, Kind: fsm.KindLock, Mode: pick(sim, fsm.Exclusive, fsm.Exclusive, fsm.Shared)}
 }
 
-// release stops believing in the grant, and then releases it.
+// release stops relying on the grant, and then releases it.
 func (p *process) release(a *acquire) {
 	a.done = true
 	p.releaseGrant(a, a.grant)
@@ -149,7 +149,7 @@ func (p *process) releaseGrant(a *acquire, g fsm.GrantID) {
 	p.send(c)
 }
 
-// close stops believing in all grants, and then closes the session.
+// close stops relying on all grants, and then closes the session.
 func (p *process) close() {
 	for _, a := range p.acquires {
 		a.done = true

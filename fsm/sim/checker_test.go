@@ -22,11 +22,11 @@ type historyChecker struct {
 	acquireOf    map[fsm.GrantID]commandID
 	grantOf      map[commandID]fsm.GrantID
 	keys         map[fsm.GrantID]fsm.Nonce
-	kept         map[fsm.Nonce]fsm.GrantID // of the keys that are Kept
-	refused      map[fsm.Nonce]bool        // those keys whose client was told that somebody else has the lock
+	kept         map[fsm.Nonce]fsm.GrantID // of the remembered keys
+	refused      map[fsm.Nonce]bool        // keys whose client was rejected the lock
 	holdOf       map[fsm.Token]string      // name, session and owner
 	lastToken    fsm.Token
-	deadlines    map[fsm.GrantID]fsm.Instant // the latest one that was answered
+	deadlines    map[fsm.GrantID]fsm.Instant // the latest one that completed
 	secrets      map[fsm.SessionID]fsm.Secret
 	resumes      map[fsm.Nonce]fsm.Incarnation // that the resume started
 	lastEvent    map[fsm.SessionID]fsm.EventID
@@ -124,7 +124,7 @@ func (h *historyChecker) checkAnswer(s *fsm.State, c *fsm.Command, o *fsm.Outcom
 	}
 }
 
-// checkNumbered checks that a command takes effect at most once, and always gets the same answer. Only the first one says who is in a deadlock.
+// checkNumbered checks that a command takes effect at most once, and always gets the same response. Only the first one says who is in a deadlock.
 func (h *historyChecker) checkNumbered(c *fsm.Command, r *fsm.Result) {
 	if r.Status == fsm.StatusDeadlock {
 		kept := *r
@@ -190,7 +190,7 @@ func (h *historyChecker) checkDeadline(r *fsm.Result) {
 	h.deadlines[r.Grant] = r.Until
 }
 
-// checkWaitEnd checks the event for the end of a wait, which is the answer to its acquire from then on.
+// checkWaitEnd checks the event for the end of a wait, which is the response to its acquire from then on.
 func (h *historyChecker) checkWaitEnd(n commandID, r *fsm.Result) {
 	if r.Status == fsm.StatusAbandoned {
 		return // the event of an earlier entry, abandoned since
@@ -208,7 +208,7 @@ func (h *historyChecker) checkWaitEnd(n commandID, r *fsm.Result) {
 	}
 }
 
-// refuse notes that the client of an acquire was told that somebody else has the lock.
+// refuse records that an acquire's client was rejected the lock.
 func (h *historyChecker) refuse(c *fsm.Command) {
 	if c.Nonce == c.Nonce.Remembered() {
 		h.refused[c.Nonce] = true
@@ -221,7 +221,7 @@ func (h *historyChecker) checkGrant(n commandID, c *fsm.Command, r *fsm.Result) 
 	if by, known := h.acquireOf[r.Grant]; known && (c.Nonce == (fsm.Nonce{}) || h.keys[r.Grant] != c.Nonce) {
 		h.sim.fail("grant %d belongs to %v and %v", r.Grant, by, n)
 	} else if known {
-		return // a repeat with the same key
+		return // a retry with the same key
 	}
 	if g, known := h.grantOf[n]; known {
 		h.sim.fail("%v has the grants %d and %d", n, g, r.Grant)

@@ -1,10 +1,10 @@
-// Package sim simulates a cluster of lock machines in one thread, with simulated time.
-// Replicas lag, restart and install each other's snapshots; leaders change; and clients
-// follow the client protocol over a network that delays, repeats and loses messages.
-// Everything follows from a seed.
+// Package sim simulates a cluster of state machines on one goroutine, in simulated time. Replicas
+// lag, restart and install each other's snapshots; leaders change; and clients follow the client
+// protocol over a network that delays, duplicates and loses messages. Everything follows from a
+// seed.
 //
 //	make test-with WITH=sim
 //	go test ./fsm/sim -run TestSimulation -seed 4711
 //
-// The package only has tests. They use nothing but the exported API of package fsm.
+// The package contains only tests, which use nothing but package fsm's exported API.
 package sim

@@ -6,9 +6,9 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// An httpClient has no session. Processes acquire for it, on behalf of nobody and with a key. If it
-// gets no answer, it repeats the request with the same key through another process. Half of the keys
-// are Kept: nonce is random.
+// An httpClient has no session. Processes acquire on its behalf, with an idempotency key. If it
+// gets no response, it retries with the same key through another process. Half of the keys are
+// remembered, since nonce is random.
 type httpClient struct {
 	sim     *simulation
 	id      int
@@ -70,7 +70,7 @@ func (sim *simulation) pickProcess() *process {
 	return p
 }
 
-// receiveGrant handles the answer to the request with this key, which was first sent at the local
+// receiveGrant handles the response to the request with this key, which was first sent at the local
 // time sent.
 func (c *httpClient) receiveGrant(key fsm.Nonce, sent time.Duration, r *fsm.Result) {
 	if c.key != key || c.grant != 0 {
@@ -79,11 +79,11 @@ func (c *httpClient) receiveGrant(key fsm.Nonce, sent time.Duration, r *fsm.Resu
 	c.grant = r.Grant
 	c.until = sent + slow(r.Until-r.At) - marginMin
 	if c.believes() {
-		c.sim.checkBeliefs()
+		c.sim.checkLocalLeases()
 	}
 }
 
-// receiveOver handles the answer that the grant of the request with this key has ended.
+// receiveOver handles the response that the grant of the request with this key has ended.
 func (c *httpClient) receiveOver(key fsm.Nonce) {
 	if c.key == key && c.grant == 0 {
 		c.key = fsm.Nonce{}

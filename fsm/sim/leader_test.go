@@ -124,7 +124,7 @@ func (l *leader) seal(stamp fsm.Instant, commands ...fsm.Command) []byte {
 }
 
 // append commits an entry. It sometimes skips an index, since a Raft log also has entries that are
-// not for the machine.
+// not for the state machine.
 func (sim *simulation) append(term fsm.Term, entry []byte) {
 	index := fsm.Index(1)
 	if len(sim.log) > 0 {

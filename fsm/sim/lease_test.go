@@ -13,36 +13,36 @@ const (
 	driftShare  = 1024
 )
 
-// A belief is what a process can know about machine time. A command that was first sent at local
-// time t, and applied at machine time A, was not applied before t. So what is due at machine time
-// U does not happen before t + (U - A). See package lockapi.
-type belief struct {
+// A localLease is what a process can know about machine time. A command first sent at local time t,
+// and applied at machine time A, was not applied before t. So what is due at machine time U does
+// not happen before t + (U - A). See package lockapi.
+type localLease struct {
 	margin time.Duration
 	known  bool
-	offset time.Duration // the greatest t - slow(A)
+	offset time.Duration // the highest t - slow(A)
 	ends   fsm.Instant   // the session's deadline, as far as it was acknowledged
 }
 
 func slow(i fsm.Instant) time.Duration { return time.Duration(i - i/driftShare) }
 
-func (b *belief) credit(sent time.Duration, at fsm.Instant, ttl fsm.Duration) {
+func (b *localLease) credit(sent time.Duration, at fsm.Instant, ttl fsm.Duration) {
 	if offset := sent - slow(at); !b.known || offset > b.offset {
 		b.known, b.offset = true, offset
 	}
 	b.ends = max(b.ends, at.Add(ttl))
 }
 
-func (b *belief) until(u fsm.Instant) time.Duration { return b.offset + slow(u) - b.margin }
+func (b *localLease) until(u fsm.Instant) time.Duration { return b.offset + slow(u) - b.margin }
 
-// believes tells whether the process believes at this moment that it holds the grant.
+// believes reports whether the process currently considers itself the grant's holder.
 func (p *process) believes(a *acquire) bool {
 	now := p.localTime()
 	return a.grant != 0 && !a.done && !a.abandoned && a.httpClient == nil && a.forProcess == nil && p.known &&
 		now < p.until(p.ends) && (a.until == 0 || now < p.until(a.until))
 }
 
-// releaseExpired releases the grants that the process can no longer believe in. It runs before the
-// process does anything else, so it never believes in them again.
+// releaseExpired releases the grants whose local lease has expired. It runs before the process does
+// anything else, so the process never relies on them again.
 func (p *process) releaseExpired() {
 	for _, a := range p.acquires {
 		if a.grant != 0 && !a.done && a.httpClient == nil && a.forProcess == nil && !a.abandoned && !p.believes(a) {
@@ -91,21 +91,22 @@ func (sim *simulation) believedHolds() []believedHold {
 	return all
 }
 
-// checkProcess checks the beliefs of all after p has received something, if p believes it holds a lock.
+// checkProcess checks all local leases after p has received something, if p considers itself a
+// holder.
 func (sim *simulation) checkProcess(p *process) {
 	if !p.alive || p.replaced {
 		return
 	}
 	for _, a := range p.acquires {
 		if p.believes(a) {
-			sim.checkBeliefs()
+			sim.checkLocalLeases()
 			return
 		}
 	}
 }
 
-// checkBeliefs fails if two believe they hold locks that exclude each other.
-func (sim *simulation) checkBeliefs() {
+// checkLocalLeases fails if two clients consider themselves holders of conflicting locks.
+func (sim *simulation) checkLocalLeases() {
 	all := sim.believedHolds()
 	for i, a := range all {
 		taken := uint64(a.want.Permits)

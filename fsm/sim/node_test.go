@@ -7,7 +7,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A node has a replica of the machine, and forwards the commands of processes to the leader.
+// A node has a replica of the state machine, and forwards the commands of processes to the leader.
 type node struct {
 	sim     *simulation
 	id      int
@@ -20,7 +20,7 @@ type node struct {
 	entry   fsm.Entry
 }
 
-// A request is a command that a process sent through this node, and that is not answered yet.
+// A request is an outstanding command that a process sent through this node.
 type request struct {
 	key fsm.Key
 	op  fsm.Op
@@ -115,7 +115,7 @@ func (n *node) snapshot() {
 }
 
 // install replaces the state by another node's newer snapshot. The node does not apply the entries
-// in between, so it looks up the answers to its requests in the new state. It does not do so for
+// in between, so it looks up the responses to its requests in the new state. It does not do so for
 // acquires: see fsm.State.Lookup.
 func (n *node) install(from *node) {
 	if !n.up || from.savedAt <= n.applied {
@@ -136,7 +136,7 @@ func (n *node) install(from *node) {
 	n.pending = left
 }
 
-// checkChain compares the hash chain with that of the first replica at this entry.
+// checkChain compares the hash chain with the first replica's at this entry.
 func (n *node) checkChain() {
 	if r := &n.sim.log[n.applied-1]; n.state.Chain() != r.chain {
 		n.sim.fail("node %d has the hash chain %v, another node %v", n.id, n.state.Chain(), r.chain)
@@ -165,7 +165,7 @@ func (n *node) apply() {
 	}
 }
 
-// deliver sends an outcome on. Answers go to the processes that wait for them, from this node or,
+// deliver sends an outcome on. Responses go to the processes that wait for them, from this node or,
 // if it leads, through the others. Events go to the processes of the session. A lost event is
 // repeated after a renewal.
 func (n *node) deliver(o fsm.Outcome) {

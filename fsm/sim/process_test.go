@@ -7,8 +7,8 @@ import (
 )
 
 // A process is a client with one incarnation of a session. It follows the client protocol: it
-// numbers its commands, sends each one unchanged until it is answered, acknowledges events, and
-// stops believing in a grant before the machine can end it.
+// numbers its commands, retries each unchanged until it gets a response, acknowledges events, and
+// stops relying on a grant before the state machine can end it.
 type process struct {
 	sim         *simulation
 	id          int
@@ -24,7 +24,7 @@ type process struct {
 	closing     bool
 
 	next       fsm.Seq
-	unanswered []*outgoing
+	outstanding []*outgoing
 	acquires   []*acquire
 
 	seen        fsm.EventID
@@ -34,10 +34,10 @@ type process struct {
 	lastRenewal fsm.Seq
 	renewalSent map[fsm.Seq]time.Duration // local time of the first sending
 
-	belief
+	localLease
 }
 
-// An outgoing command is sent until it is answered.
+// An outgoing command is resent until it gets a response.
 type outgoing struct {
 	command   fsm.Command
 	firstSent time.Duration     // in local time
@@ -49,15 +49,15 @@ type acquire struct {
 	command    fsm.Command
 	grant      fsm.GrantID
 	until      fsm.Instant
-	abandoned  bool        // then only the answer to the abandon counts
-	done       bool        // not held, or not believed to be held any more
+	abandoned  bool        // then only the response to the abandon counts
+	done       bool        // not held, or its local lease has expired
 	released   fsm.GrantID // released after the abandon
 	httpClient *httpClient // that the acquire is for, if any
 	forProcess *process    // that the acquire is for, if for another
 }
 
-// startProcess starts a process. It opens a session, or resumes that of another process, which may
-// still be alive.
+// startProcess starts a process. It opens a session, or resumes the session of another process,
+// which might still be alive.
 func (sim *simulation) startProcess(before *process) *process {
 	p := &process{
 		sim: sim, id: len(sim.processes), alive: true, clock: sim.clock(), nonce: sim.nonce(), next: 1,
@@ -77,8 +77,8 @@ func (sim *simulation) startProcess(before *process) *process {
 	}
 	first.Secret = p.secret
 	p.margin = max(time.Duration(p.ttl)/marginShare, marginMin)
-	p.unanswered = append(p.unanswered, &outgoing{command: first, firstSent: p.localTime()})
-	p.transmit(p.unanswered[0])
+	p.outstanding = append(p.outstanding, &outgoing{command: first, firstSent: p.localTime()})
+	p.transmit(p.outstanding[0])
 	p.scheduleAction()
 	p.scheduleRenewal()
 	return p
@@ -88,19 +88,19 @@ func (p *process) localTime() time.Duration { return p.clock.read(p.sim.now) }
 
 func (p *process) active() bool { return p.alive && p.incarnation > 0 }
 
-// transmit sends a command to a random node, and again later if it is not answered.
+// transmit sends a command to a random node, and retries it later if there is no response.
 func (p *process) transmit(o *outgoing) {
 	n, c := p.sim.nodes[p.sim.rng.IntN(len(p.sim.nodes))], o.command
 	p.sim.send(func() { n.submit(c, p) })
 	p.sim.after(p.sim.between(200*time.Millisecond, 800*time.Millisecond), func() { p.resend(o) })
 }
 
-// resend sends a command again, unless it is answered.
+// resend retries a command, unless it has completed.
 func (p *process) resend(o *outgoing) {
 	if !p.alive {
 		return
 	}
-	for _, other := range p.unanswered {
+	for _, other := range p.outstanding {
 		if other == o {
 			p.transmit(o)
 			return
@@ -108,26 +108,26 @@ func (p *process) resend(o *outgoing) {
 	}
 }
 
-// send numbers a command and sends it. Its mark is the first unanswered number.
+// send numbers a command and sends it. Its mark is the first outstanding number.
 func (p *process) send(c fsm.Command) *outgoing {
 	c.Session, c.Incarnation, c.Seq, c.Seen, c.Mark = p.session, p.incarnation, p.next, p.seen, p.next
-	for _, o := range p.unanswered {
+	for _, o := range p.outstanding {
 		c.Mark = min(c.Mark, o.command.Seq)
 	}
 	p.next++
 	o := &outgoing{command: c, firstSent: p.localTime()}
-	p.unanswered = append(p.unanswered, o)
+	p.outstanding = append(p.outstanding, o)
 	p.sim.logf("p%d s%d.%d#%d %s %v wait %d max %d g%d #%d", p.id, c.Session, c.Incarnation, c.Seq, c.Op, c.Specs,
 		c.Wait, c.MaxHold, c.Grant, c.Target)
 	p.transmit(o)
 	return o
 }
 
-// takeUnanswered removes a command from the unanswered ones. It returns nil if it is not there.
-func (p *process) takeUnanswered(seq fsm.Seq) *outgoing {
-	for i, o := range p.unanswered {
+// takeOutstanding removes a command from the outstanding ones. It returns nil if it is not there.
+func (p *process) takeOutstanding(seq fsm.Seq) *outgoing {
+	for i, o := range p.outstanding {
 		if o.command.Seq == seq {
-			p.unanswered = append(p.unanswered[:i:i], p.unanswered[i+1:]...)
+			p.outstanding = append(p.outstanding[:i:i], p.outstanding[i+1:]...)
 			return o
 		}
 	}
@@ -181,7 +181,7 @@ func (p *process) receive(o fsm.Outcome) {
 			p.credit(sent, o.Result.At, p.ttl)
 		}
 	default:
-		p.receiveAnswer(&o)
+		p.receiveResponse(&o)
 	}
 	p.sim.checkProcess(p)
 }
@@ -200,7 +200,7 @@ func (p *process) receiveEvent(o *fsm.Outcome) {
 		p.loseGrant(o.Result.Grant)
 		return
 	}
-	p.takeUnanswered(o.Key.Seq)
+	p.takeOutstanding(o.Key.Seq)
 	p.acquireEnded(o.Key.Seq, &o.Result)
 }
 
@@ -213,7 +213,7 @@ func (p *process) loseGrant(g fsm.GrantID) {
 	}
 }
 
-// accepted tells whether the session accepted the command. If not, the process stops, and the
+// accepted reports whether the session accepted the command. If not, the process stops, and the
 // refusal must be right.
 func (p *process) accepted(r *fsm.Result) bool {
 	switch r.Status {
@@ -234,7 +234,7 @@ func (p *process) accepted(r *fsm.Result) bool {
 	return false
 }
 
-// stop ends the process. A new one takes its place later.
+// stop ends the process. A new one replaces it later.
 func (p *process) stop(why fsm.Status) {
 	p.sim.logf("p%d of s%d.%d stops: %v", p.id, p.session, p.incarnation, why)
 	p.alive = false

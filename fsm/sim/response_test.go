@@ -2,7 +2,7 @@ package sim
 
 import "github.com/lockd-io/lockd/fsm"
 
-// receiveSession handles the answer to an open, a resume or an attach.
+// receiveSession handles the response to an open, a resume or an attach.
 func (p *process) receiveSession(o *fsm.Outcome) {
 	r := &o.Result
 	if uint64(o.Key.Session) != p.nonce.Hi { // an attach; its nonce has the number of the renewal
@@ -11,15 +11,15 @@ func (p *process) receiveSession(o *fsm.Outcome) {
 		}
 		return
 	}
-	if len(p.unanswered) == 0 || p.active() || !p.accepted(r) {
+	if len(p.outstanding) == 0 || p.active() || !p.accepted(r) {
 		return
 	}
-	first := p.unanswered[0]
+	first := p.outstanding[0]
 	if first.command.Op == fsm.OpResume {
 		p.resume(first, r)
 		return
 	}
-	p.unanswered = nil
+	p.outstanding = nil
 	p.session, p.incarnation = r.Session, 1
 	p.credit(first.firstSent, r.At, p.ttl)
 }
@@ -36,18 +36,18 @@ func (p *process) resume(first *outgoing, r *fsm.Result) {
 			p.stop(fsm.StatusFenced) // the session has ended or was resumed again
 			return
 		}
-		p.unanswered = nil
+		p.outstanding = nil
 		p.incarnation, p.next, p.seen = r.Incarnation, fsm.Seq(r.Value), page.Seen
 		p.credit(first.firstSent, r.At, p.ttl)
 		p.sim.logf("p%d resumes s%d.%d with %d grants and %d waits", p.id, p.session, p.incarnation, len(page.Grants), len(page.Waits))
 		p.adopt(&page)
 		return
 	}
-	// No node has applied the resume yet. It is sent again, and gets the same answer.
+	// No node has applied the resume yet. It is sent again, and gets the same response.
 }
 
-// adopt takes over the grants and waits of a page. It ignores grants that others acquired for the
-// session: they may still withdraw them, until the session is told.
+// adopt takes over a page's grants and waits. It ignores grants that other processes acquired for
+// the session, since they might still withdraw them until the session is notified.
 func (p *process) adopt(page *fsm.SessionView) {
 	for _, g := range page.Grants {
 		if g.Seq == 0 {
@@ -65,9 +65,9 @@ func (p *process) adopt(page *fsm.SessionView) {
 	}
 }
 
-// receiveAnswer handles the answer to a numbered command.
-func (p *process) receiveAnswer(o *fsm.Outcome) {
-	sent := p.takeUnanswered(o.Key.Seq)
+// receiveResponse handles the response to a numbered command.
+func (p *process) receiveResponse(o *fsm.Outcome) {
+	sent := p.takeOutstanding(o.Key.Seq)
 	if sent == nil {
 		return
 	}
@@ -107,9 +107,9 @@ func (p *process) receiveAnswer(o *fsm.Outcome) {
 	}
 }
 
-// acquireEnded records the result of an acquire, once. If the acquire was abandoned, only the answer
+// acquireEnded records the result of an acquire, once. If the acquire was abandoned, only the response
 // to the abandon counts. But a grant on behalf of another session is released as well: the
-// machine finds it only by the answer and the event, and a renewal that acknowledges them may
+// state machine finds it only by the response and the event, and a renewal that acknowledges them may
 // arrive before the abandon.
 func (p *process) acquireEnded(seq fsm.Seq, r *fsm.Result) {
 	a := p.pickAcquire(func(a *acquire) bool { return a.command.Seq == seq })
@@ -130,7 +130,7 @@ func (p *process) acquireEnded(seq fsm.Seq, r *fsm.Result) {
 		p.deliverGrant(a, r)
 	case fsm.StatusBusy, fsm.StatusTimeout, fsm.StatusDeadlock, fsm.StatusModeConflict, fsm.StatusNobody:
 		a.done = true
-	case fsm.StatusNotHeld: // a late copy; historyChecker checks that it is one
+	case fsm.StatusNotHeld: // a delayed duplicate; historyChecker checks that it is one
 		a.done = true
 		if from := a.httpClient; from != nil {
 			p.sim.send(func() { p.sim.httpClients[from.id].receiveOver(from.key) })

@@ -26,7 +26,7 @@ var (
 // snapshots and hash chains at equal indexes; that the invariants hold after every entry; what
 // historyChecker checks of every outcome; and that no two processes believe at the same time, by
 // their own clocks, that they hold locks which exclude each other. When the network is repaired
-// and everything is released, nothing may be held and nobody may wait. When all processes have
+// and everything is released, nothing may be held and no waiter may remain. When all processes have
 // closed, there may be no session.
 //
 //fault:second-holder
@@ -151,13 +151,13 @@ func (sim *simulation) view() *fsm.View {
 	return newest.state.View()
 }
 
-// idle tells whether no process waits for an answer, for a lock, or holds one.
+// idle reports whether no process waits for a response, for a lock, or holds one.
 func (sim *simulation) idle() bool {
 	for _, p := range sim.processes {
 		if !p.alive {
 			continue
 		}
-		if !p.active() || len(p.unanswered) > 0 || p.pickAcquire(func(a *acquire) bool { return !a.done }) != nil {
+		if !p.active() || len(p.outstanding) > 0 || p.pickAcquire(func(a *acquire) bool { return !a.done }) != nil {
 			return false
 		}
 	}

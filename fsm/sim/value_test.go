@@ -7,9 +7,9 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A program is a client like those of Redis servers: it has no session, and locks by a key. Each lock that it wants has another value.
-// Processes send its commands, and read the key for it, perhaps from an old state; if it gets no answer to a write, it goes on as if the
-// write had failed.
+// A program is like a Redis client: it has no session, and locks with a key, using a new value each
+// time. Processes send its commands and read the key for it, possibly from a stale state. If a
+// write gets no response, it continues as if the write had failed.
 type program struct {
 	sim   *simulation
 	id    int
@@ -60,7 +60,7 @@ func (b *program) write(w fsm.Write, answered func(sent time.Duration, r *fsm.Re
 	p.send(fsm.Command{Op: fsm.OpWrite, Writes: []fsm.Write{w}}).answered = func(r *fsm.Result) {
 		if b.value == value && r.Status == fsm.StatusOK {
 			answered(sent, r)
-			b.sim.checkBeliefs()
+			b.sim.checkLocalLeases()
 		}
 	}
 }
@@ -84,7 +84,8 @@ func (b *program) extend() {
 	b.until = min(b.until, b.localTime()+slow(fsm.Instant(life))-marginMin) // it may end earlier from now on
 }
 
-// release stops believing in the lock, and then deletes the key. If the command is lost, its end comes.
+// release stops relying on the lock, and then deletes the key. If the command is lost, the key
+// expires.
 func (b *program) release() {
 	if b.token != 0 {
 		b.write(fsm.Write{Kind: fsm.WriteDelete, Token: b.token}, func(time.Duration, *fsm.Result) {})

@@ -31,12 +31,12 @@ func request(t testing.TB, words []string) string {
 		for _, id := range rest {
 			r.Renewals = append(r.Renewals, keyspace.Renewal{Lease: lease(t, id), By: r.By})
 		}
-	case "lock": // as etcd's own library
+	case "lock": // like etcd's own library
 		slash := strings.LastIndexByte(rest[0], '/')
 		first := "first:" + rest[0][:slash+1]
 		words = []string{"if", "created:" + rest[0] + "=0", "then", "put:" + rest[0] + "@" + rest[0][slash+1:], first, "else", "get:" + rest[0], first}
 		r.Kind, r.Txn = keyspace.Transact, txn(t, words)
-	case "single": // as those for Python
+	case "single": // like the Python clients
 		r.Kind, r.Txn = keyspace.Transact, txn(t, []string{"if", "created:" + rest[0] + "=0", "then", "put:" + rest[0] + "=mine@" + rest[1], "else", "get:" + rest[0]})
 	default:
 		r.Kind, r.Txn = keyspace.Transact, txn(t, words)
@@ -120,7 +120,7 @@ func interval(text string) keyspace.Interval {
 	return keyspace.Interval{Key: key, End: end}
 }
 
-// revision parses a revision as it is printed: that of a token, or 0.
+// revision parses a revision as it is printed: as a token, or 0.
 func revision(t testing.TB, word string) keyspace.Revision {
 	if word == "0" {
 		return 0

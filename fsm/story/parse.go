@@ -33,7 +33,7 @@ func lines(t testing.TB, input string) []string {
 	return all
 }
 
-// opNamed finds the operations by their names: a book can have a hundred thousand commands.
+// opNamed indexes the ops by name, since a storybook can have a hundred thousand commands.
 var opNamed = func() map[string]fsm.Op {
 	all := make(map[string]fsm.Op)
 	for op := range fsm.Op(math.MaxUint8) {
@@ -81,8 +81,8 @@ func Command(t testing.TB, line string) fsm.Command {
 	return c
 }
 
-// parseWrites parses keys, each with what must be true of it and what becomes of it: x token=t3 put=v life=10s y token=t4 delete.
-// x chained put=w changes x once more.
+// parseWrites parses keys, each with its condition and its change: "x token=t3 put=v life=10s y
+// token=t4 delete". "x chained put=w" changes x again.
 func parseWrites(t testing.TB, c *fsm.Command, words []string) {
 	for _, word := range words {
 		key, value, option := strings.Cut(word, "=")
@@ -137,7 +137,7 @@ func parseSubject(t testing.TB, c *fsm.Command, subject string) {
 	case fsm.OpRead, fsm.OpTakeover:
 		c.Nonce = nonce(subject)
 	case fsm.OpRecover:
-		subject, lost, _ := strings.Cut(subject, "/") // the clusters whose place is taken
+		subject, lost, _ := strings.Cut(subject, "/") // the clusters that it replaces
 		c.Nonce, c.MaxHold, c.Past = fsm.Nonce{Hi: nonce(subject).Lo}, fsm.Forever, new(fsm.Past)
 		if lost != "" {
 			c.Past.Clusters = strings.Split(lost, ",")
@@ -222,7 +222,7 @@ func parseOption(t testing.TB, c *fsm.Command, key, value string) {
 	case "limit":
 		setEach(c, value, func(w *fsm.LockSpec, v string) { w.Limit = fsm.Permits(Number(t, v, "")) })
 	case "for":
-		if c.Behalf = fsm.BehalfNobody; value != "nobody" {
+		if c.Behalf = fsm.BehalfNobody; value != "none" {
 			c.Behalf, c.For = fsm.BehalfAnother, fsm.SessionID(Number(t, value, "s"))
 		}
 	case "key":
@@ -240,7 +240,7 @@ func parseOption(t testing.TB, c *fsm.Command, key, value string) {
 	}
 }
 
-// parseRareOption parses the options of OpForce and OpRecover, and those about copies that come late and about deadlocks.
+// parseRareOption parses the options for OpForce, OpRecover, delayed duplicates and deadlocks.
 func parseRareOption(t testing.TB, c *fsm.Command, key, value string) {
 	switch key {
 	case "of":
