@@ -29,7 +29,7 @@ func TestBriefViewPages(t *testing.T) {
 		for after, more := "", true; more; more = after != "" {
 			after = v.Queues(after, limit, func(name string, waits Duration) {
 				if l := waited[0]; l.Name != name || l.Waiters[0].Waiting != waits {
-					t.Errorf("%d at a time: somebody has waited for %s for %v, want %+v", limit, name, waits, l)
+					t.Errorf("%d at a time: a waiter has waited for %s for %v, want %+v", limit, name, waits, l)
 				}
 				waited = waited[1:]
 			})

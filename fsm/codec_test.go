@@ -129,7 +129,7 @@ func TestCommandsRoundTrip(t *testing.T) {
 
 // TestSum: two commands have the same sum if they only differ in what they acknowledge and from
 // which address they come. The sum in
-// an entry is the same as that of the command alone.
+// an entry is the same as the command's own.
 func TestSum(t *testing.T) {
 	sums := map[uint32]string{}
 	for _, b := range collect(t).commands {

@@ -27,13 +27,13 @@ type Party struct {
 // String describes the link in a sentence.
 func (l Link) String() string {
 	if l.Name == "" {
-		return "others are in the way, at a lock that you may not see"
+		return "blocked at a lock that you have no right to read"
 	}
 	how := map[Mode]string{Exclusive: "", Shared: " (shared)", Counted: " (permits)"}
 	if l.Waits {
-		return fmt.Sprintf("%s waits for %q%s, and %s%s is before it in the queue", l.Waiter, l.Name, how[l.Mode], l.Blocker, how[l.Has])
+		return fmt.Sprintf("%s waits for %q%s, and %s%s is ahead of it in the queue", l.Waiter, l.Name, how[l.Mode], l.Blocker, how[l.Has])
 	}
-	return fmt.Sprintf("%s waits for %q%s, which %s has%s", l.Waiter, l.Name, how[l.Mode], l.Blocker, how[l.Has])
+	return fmt.Sprintf("%s waits for %q%s, held by %s%s", l.Waiter, l.Name, how[l.Mode], l.Blocker, how[l.Has])
 }
 
 // String names a party by its label and owner, or by its session.

@@ -52,7 +52,7 @@ func TestDeadlockIsReportedWithoutItsCycle(t *testing.T) {
 		if acquire(1, "me", "book", Exclusive) == StatusDeadlock {
 			told++
 		} else if p.s.Unchecked() == 0 {
-			t.Fatalf("with %d readers, nobody is told, and nothing is counted", readers)
+			t.Fatalf("with %d readers, no deadlock is reported or counted", readers)
 		}
 	}
 	if told == 0 {

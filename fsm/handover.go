@@ -34,7 +34,7 @@ func (s *State) grantQueue(name string) {
 	for l := s.lock(name); l != nil; l = s.lock(name) {
 		w := s.next(l)
 		if w == nil {
-			if l.holds == 0 && l.waiting == 0 {
+			if l.isIdle() {
 				s.deleteLock(l)
 			}
 			return

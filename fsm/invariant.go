@@ -74,7 +74,7 @@ func (c *checker) lock(l *lock) bool {
 	if !ValidName(l.name) || l.kind != KindLock && l.kind != KindSemaphore {
 		return c.broken("I1: lock %q of kind %d", l.name, l.kind)
 	}
-	if l.holds == 0 && l.waiting == 0 && !c.s.postponed[wakeup{name: l.name}] {
+	if l.isIdle() && !c.s.postponed[wakeup{name: l.name}] {
 		return c.broken("I2: %q is idle and not forgotten", l.name)
 	}
 	counted := lock{name: l.name, kind: l.kind, limit: l.limit, tally: tally{waiting: l.waiting}}

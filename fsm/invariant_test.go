@@ -27,7 +27,7 @@ func exampleState(t testing.TB) *State {
 		"s3#2 acquire x wait=forever",
 		"s1#4 acquire sem permits=2 limit=4\ns2#2 acquire sem,z permits=2,0 limit=4,0",
 		"s4#1 acquire sem permits=1 limit=4 wait=forever\ns4#2 acquire x for=s1 secret=a owner=q wait=forever\n" +
-			"s4#3 acquire w for=nobody key=k max=60s\ns4#4 acquire x for=nobody key=j max=60s wait=forever",
+			"s4#3 acquire w for=none key=k max=60s\ns4#4 acquire x for=none key=j max=60s wait=forever",
 		"guard g\ns3#3 acquire g wait=forever",
 		"confirm g turn=6 since=7s max=60s\ns3#4 acquire g max=30s\ns2#3 acquire g wait=forever",
 	} {

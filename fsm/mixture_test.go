@@ -155,7 +155,7 @@ func (m *mixture) nativeCommand(n *native) Command {
 			}
 			c.Within = c.Within[:min(len(c.Within), WithinMax)]
 		}
-		if rare(t, "for nobody", 5) {
+		if rare(t, "for none", 5) {
 			c.Behalf, c.MaxHold = BehalfNobody, 4*Second
 			c.Nonce = choose(t, "key", Nonce{}, Nonce{Lo: 1}, Nonce{Lo: 2}.Remembered(), Nonce{Lo: 3}.Remembered())
 		}
@@ -189,7 +189,7 @@ func (m *mixture) nativeCommand(n *native) Command {
 func (m *mixture) conversion(n *native) Command {
 	t := m.t
 	all := m.s.grantsOf(n.id)
-	if len(all) == 0 || rare(t, "of nobody", 6) {
+	if len(all) == 0 || rare(t, "sessionless", 6) {
 		all = m.s.grantsOf(ReservedSession)
 	}
 	if len(all) == 0 || rare(t, "give up", 4) {

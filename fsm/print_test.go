@@ -150,7 +150,7 @@ func behalf(session, sender SessionID) string {
 	case sender:
 		return ""
 	case ReservedSession:
-		return " for nobody"
+		return " for none"
 	}
 	return fmt.Sprintf(" for s%d", session)
 }

@@ -43,14 +43,6 @@ type WaitView struct {
 	Deadline Instant // when the wait times out; 0 means never
 }
 
-// LabelOf returns a session's label, or "" if the session is not open.
-func (v *View) LabelOf(id SessionID) string {
-	if ss, found := v.sessions.Get(&session{id: id}); found {
-		return ss.label
-	}
-	return ""
-}
-
 // Session returns a page of up to limit items: the session's grants with IDs above afterGrant, then
 // its waits with seqs above afterWait. more reports whether others follow. found is false if there
 // is no such session.

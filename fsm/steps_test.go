@@ -387,7 +387,7 @@ func TestEntriesAreBounded(t *testing.T) {
 	}
 	for op := Op(1); op < opEnd; op++ {
 		if !tested[op] {
-			t.Errorf("nobody has looked for the state in which %v costs most", op)
+			t.Errorf("no case covers the state in which %v costs most", op)
 		}
 	}
 }

@@ -34,7 +34,7 @@ func TestWaitEndedBelowMarkTakesNoSlot(t *testing.T) {
 	s.endWait(&waiter{request: request{sender: r.Session, seq: 3}}, Result{Status: StatusTimeout})
 	ss = s.session(r.Session)
 	if n := ss.window.size(); n != WindowSize || ss.window.get(3) != nil {
-		t.Errorf("a ring of %d answers, %d at most; it has that of the wait: %t", n, WindowSize, ss.window.get(3) != nil)
+		t.Errorf("a ring of %d responses, %d at most; it includes the wait: %t", n, WindowSize, ss.window.get(3) != nil)
 	}
 	if len(ss.events) != 1 || ss.events[0].seq != 3 {
 		t.Errorf("events %+v", ss.events)

@@ -4,7 +4,7 @@ import "errors"
 
 // ErrCompacted means that the history no longer reaches the requested revision. Read the keyspace
 // again, and watch from there.
-var ErrCompacted = errors.New("keyspace: these changes are not kept any more")
+var ErrCompacted = errors.New("keyspace: the requested revision has been compacted")
 
 // An Event is a change to one key. It is immutable.
 type Event struct {

@@ -21,9 +21,6 @@ const (
 	// ShownMax bounds the placeholders that one transaction creates by being the first to read a
 	// queue.
 	ShownMax = 1 << 12
-	// RequestSizeMax bounds the keys and values in one request. A log entry holds less than twice
-	// as much.
-	RequestSizeMax = 128 << 10
 	// ResponseSizeMax bounds the keys and values in one response, which is kept until it is
 	// acknowledged.
 	ResponseSizeMax = 64 << 10

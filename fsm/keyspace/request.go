@@ -264,20 +264,3 @@ func (r *Request) Idempotent() bool {
 		return r.Kind != Revoke
 	}
 }
-
-// Widest returns one of the transaction's multi-key intervals, or the zero value if there is none.
-func (t *Txn) Widest() (i Interval) {
-	for k := range t.If {
-		if t.If[k].End != "" {
-			return t.If[k].Interval
-		}
-	}
-	for _, ops := range [][]Op{t.Then, t.Else} {
-		for k := range ops {
-			if ops[k].End != "" {
-				return ops[k].Interval
-			}
-		}
-	}
-	return Interval{}
-}

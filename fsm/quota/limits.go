@@ -43,7 +43,7 @@ var limits = [resources]struct {
 	Pairs:       {"etcd clients' keys", PairsMax},
 	PairBytes:   {"bytes of etcd clients' keys and values", PairBytesMax},
 	Leases:      {"etcd clients' leases", LeasesMax},
-	Responses:   {"answers kept for clients", ResponsesMax},
+	Responses:   {"responses kept for clients", ResponsesMax},
 }
 
 // Name returns the resource's human-readable name.

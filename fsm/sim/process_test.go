@@ -223,7 +223,7 @@ func (p *process) accepted(r *fsm.Result) bool {
 		}
 	case fsm.StatusSessionGone:
 		if !p.sim.checker.ended[p.session] {
-			p.sim.fail("p%d is told that session %d is gone, but it has not ended", p.id, p.session)
+			p.sim.fail("p%d got session_gone for session %d, but it has not ended", p.id, p.session)
 		}
 	case fsm.StatusSeqReused, fsm.StatusBadSecret, fsm.StatusInvalid, fsm.StatusLevel, fsm.StatusLimit:
 		p.sim.fail("p%d follows the protocol, but is refused with %v", p.id, r.Status)
