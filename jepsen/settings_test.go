@@ -5,8 +5,8 @@ package jepsen_test
 import (
 	"testing"
 
+	"github.com/lockd-io/lockd/jepsen/frozen"
 	"github.com/lockd-io/lockd/jepsen/rig"
-	"github.com/lockd-io/lockd/jepsen/systemtest/older"
 )
 
 // A setting is a cluster that is not as usual, with faults that no other has. Its clients have the workload "mixed", unless it has its own.
@@ -18,7 +18,7 @@ type setting struct {
 var settings = []setting{
 	{"certificates", func(_ *testing.T, r *rig.Rig, _ string) error { return r.Encrypt() }},
 	{"versions", func(t *testing.T, r *rig.Rig, _ string) error {
-		r.FoundWith(older.Build(t))
+		r.FoundWith(frozen.Build(t))
 		return nil
 	}},
 	{together, prepareTogether},

@@ -58,7 +58,7 @@ var layers = []layer{
 	{50, "jepsen/rig", []string{"golang.org/x/sys/unix"}},
 	{50, "jepsen/systemtest/console", []string{"golang.org/x/sys/unix"}},
 	// Both who plants faults under tests and who plants them under the suite.
-	{55, "jepsen/systemtest/older", nil},
+	{55, "jepsen/frozen", nil},
 	{50, "jepsen/faults/overlay", nil},
 	{30, "jepsen/verdict", []string{"github.com/anishathalye/porcupine"}},
 	{20, "jepsen/model", nil},

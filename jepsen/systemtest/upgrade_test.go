@@ -11,7 +11,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/older"
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/frozen"
 )
 
 // change stops a node and starts it again as another build.
@@ -61,12 +62,12 @@ func (c *cluster) workers(programs ...string) (turns func() int, stop func()) {
 	}
 }
 
-// A cluster of an older build is upgraded node by node, goes back, is upgraded again, and the upgrade is finalized, while clients of
-// both builds work. None of them fails, and a lock is held through all of it. Then the older build cannot take part any more, and a new node
-// of it says why.
+// A cluster of the frozen build is upgraded to this one node by node, rolled back, upgraded to a
+// build with one more feature level, and finalized, while old and new clients work. No client
+// fails, and one lock stays held throughout. Afterwards the frozen build is rejected, and says why.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	first := older.Build(t)
+	first, next := frozen.Build(t), frozen.BuildNext(t)
 	c := prepareCluster(t, "--snapshot-interval", "1s", "--trailing-logs", "16")
 	for _, n := range c.nodes {
 		n.program = first
@@ -76,39 +77,38 @@ func TestRollingUpgrade(t *testing.T) {
 		awaitReady(t, n.process)
 	}
 	holder, token, release := c.holdingRun("kept", "30s")
-	// The cluster does not know deadlocks before the upgrade is finalized. A nested run works all the same.
-	nested := func() (string, error) {
-		return lockd(t.Context(), "run", "--endpoints", c.endpoints(), "outer", "--", binary, "run", "--endpoints", c.endpoints(), "--wait", "1s", "outer", "--", "true")
+	useNextLevel := func() (string, error) {
+		return lockd(t.Context(), "run", "--endpoints", c.endpoints(), fsm.NextLevelName, "--", "true")
 	}
-	if out, err := nested(); !strings.Contains(fmt.Sprint(err, out), "not acquired") {
-		t.Errorf("a nested run before the upgrade: %v %s", err, out)
-	}
-	turns, stop := c.workers(binary, first)
-	for _, program := range []string{binary, first, binary} {
+	turns, stop := c.workers(next, first)
+	for _, program := range []string{binary, first, next} {
 		for _, n := range c.nodes {
 			before := turns()
 			n.change(program)
 			eventually(t, fmt.Sprintf("work goes on beside %s as %s", n.id, program), func() bool { return turns() > before+4 })
 		}
 	}
+	if out, err := useNextLevel(); !strings.Contains(fmt.Sprint(err, out), "lockd upgrade finalize") {
+		t.Errorf("a feature of the new level, before finalize: %v %s", err, out)
+	}
 	last := c.nodes[2]
 	last.change(first)
-	if out, err := lockd(t.Context(), "upgrade", "finalize", "--endpoints", c.nodes[0].listen); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("n3 runs a build that only knows level %d", older.Level)) {
+	if out, err := lockd(t.Context(), "upgrade", "finalize", "--endpoints", c.nodes[0].listen); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("n3 runs a build that only knows level %d", fsm.LevelFirst)) {
 		t.Errorf("finalize with an older node: %v\n%s", err, out)
 	}
 	if out, _ := lockd(t.Context(), "doctor", "--endpoints", c.endpoints()); !strings.Contains(out, "the nodes run different versions: n1, n2 ") {
 		t.Errorf("the doctor does not say that a node is older:\n%s", out)
 	}
-	last.change(binary)
+	last.change(next)
 	if out, _ := lockd(t.Context(), "doctor", "--endpoints", c.endpoints()); !strings.Contains(out, "lockd upgrade finalize") {
 		t.Errorf("the doctor does not say that the upgrade is not finished:\n%s", out)
 	}
 	out, err := lockd(t.Context(), "upgrade", "finalize", "--endpoints", c.endpoints())
-	if err != nil || !strings.Contains(out, fmt.Sprintf("at feature level %d", older.Level+1)) {
+	if err != nil || !strings.Contains(out, fmt.Sprintf("at feature level %d", fsm.LevelLatest+1)) {
 		t.Fatalf("finalize: %v\n%s", err, out)
 	}
-	if out, err := nested(); !strings.Contains(fmt.Sprint(err, out), "deadlock") {
-		t.Errorf("a nested run after the upgrade: %v %s", err, out)
+	if out, err := useNextLevel(); err != nil {
+		t.Errorf("a feature of the new level, after finalize: %v %s", err, out)
 	}
 	last.signal(syscall.SIGTERM)
 	last.wait(t)
@@ -117,12 +117,12 @@ func TestRollingUpgrade(t *testing.T) {
 	if last.wait(t) == 0 {
 		t.Errorf("an older node goes on:\n%s", tail(last.log.String(), 30))
 	}
-	last.program = binary
+	last.program = next
 	last.boot()
 	awaitReady(t, last.process)
 	address := fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1)[0])
 	empty := start(t, exec.Command(first, "serve", "--node-id", "n4", "--data-dir", filepath.Join(t.TempDir(), "n4"), "--listen", address, "--join", c.endpoints()))
-	if code := empty.wait(t); code != 70 || !strings.Contains(empty.log.String(), fmt.Sprintf("this build of lockd only knows level %d: install", older.Level)) {
+	if code := empty.wait(t); code != 70 || !strings.Contains(empty.log.String(), fmt.Sprintf("this build of lockd only knows level %d: install", fsm.LevelFirst)) {
 		t.Errorf("a new node of the first build exits %d:\n%s", code, tail(empty.log.String(), 30))
 	}
 	stop()
@@ -132,5 +132,39 @@ func TestRollingUpgrade(t *testing.T) {
 	release()
 	if code := holder.wait(t); code != 0 {
 		t.Errorf("the holder exits %d:\n%s", code, holder.log.String())
+	}
+}
+
+// A cluster of this build restores a backup that the frozen build saved from its own cluster.
+func TestRestoreBackupOfFrozenBuild(t *testing.T) {
+	t.Parallel()
+	first, c := frozen.Build(t), prepareCluster(t)
+	for _, n := range c.nodes {
+		n.program = first
+	}
+	c.bootAll()
+	for _, n := range c.nodes {
+		awaitReady(t, n.process)
+	}
+	holder, before, _ := c.holdingRun("x", "30s")
+	backup := filepath.Join(t.TempDir(), "backup")
+	if out, err := exec.Command(first, "snapshot", "save", backup, "--endpoints", c.endpoints()).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	holder.kill()
+	for _, n := range c.nodes {
+		n.kill()
+		n.program = binary
+		if err := os.RemoveAll(n.dataDir()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.awaitBackup()
+	restore := []string{"snapshot", "restore", backup, "--epoch", "2", "--clients-stopped", "--endpoints", c.endpoints()}
+	if out, err := lockd(t.Context(), restore...); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	if _, token, _ := c.holdingRun("x", "30s"); token <= before {
+		t.Errorf("token %d after %d", token, before)
 	}
 }

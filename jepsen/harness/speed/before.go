@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/frozen"
 	"github.com/lockd-io/lockd/jepsen/harness"
 )
 
@@ -60,7 +61,7 @@ func before(ctx context.Context, e *harness.Env) error {
 		return fmt.Errorf("%s: %w", *file, err)
 	}
 	*commit = cmp.Or(*commit, base.commit)
-	binary, err := buildCommit(ctx, *commit, e.Dir)
+	binary, err := frozen.BuildCommit(ctx, *commit)
 	if err != nil {
 		return err
 	}
