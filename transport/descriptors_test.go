@@ -98,7 +98,7 @@ func TestSilentConnectionsLeaveDescriptors(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 	_ = p.Close()
-	for _, message := range []string{"the limit of open files is low", "near its limit of open files"} {
+	for _, message := range []string{"the open file limit restricts", "near its open file limit"} {
 		if strings.Count(log.String(), message) != 1 {
 			t.Errorf("%q is not logged once:\n%s", message, &log)
 		}

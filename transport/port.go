@@ -68,7 +68,7 @@ type Port struct {
 func Listen(address string, o Options) (*Port, error) {
 	listener, err := listen(address)
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return nil, fmt.Errorf("transport: %w: stop the process that uses the port, or choose another port", err)
+		return nil, fmt.Errorf("transport: %w: stop the process that uses it, or listen on another port", err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("transport: %w", err)

@@ -66,7 +66,7 @@ func TestServeLog(t *testing.T) {
 		}
 		endProgram(t, node, sig)
 		text := log.String()
-		if at := strings.Index(text, "the limit of open files is low"); at >= 0 { // it depends on who runs the test
+		if at := strings.Index(text, "the open file limit restricts"); at >= 0 { // it depends on who runs the test
 			begin, end := strings.LastIndex(text[:at], "\n")+1, at+strings.Index(text[at:], "\n")+1
 			text = text[:begin] + text[end:]
 		}

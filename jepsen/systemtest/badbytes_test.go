@@ -91,7 +91,7 @@ func badBytes(t *testing.T, c *cluster) []refusal {
 		{"random bytes", sendBytes(n.listen, noise), "closed", silent},
 		{"nothing", sendBytesAndClose(n.listen, nil), "closed", silent},
 		{"TLS, which is not spoken", sendBytes(n.listen, []byte("\x16\x03\x01\x00\x05hello")), "closed", "protocol version"},
-		{"a Redis command about data", sendBytesAndClose(n.listen, []byte("*3\r\n$5\r\nPFADD\r\n$1\r\na\r\n$1\r\nb\r\n")), "closed", "lockd serves what lock clients need"},
+		{"a Redis command about data", sendBytesAndClose(n.listen, []byte("*3\r\n$5\r\nPFADD\r\n$1\r\na\r\n$1\r\nb\r\n")), "closed", "lockd supports only lock commands"},
 		{"a Redis command without its words", sendBytesAndClose(n.listen, []byte("*1\r\n$3\r\nSET\r\n")), "closed", "wrong number of arguments"},
 		{"a Redis command of a gigabyte", sendBytes(n.listen, []byte("*1\r\n$1000000000\r\n")), "closed", "invalid bulk length"},
 		{"Redis arrays in an array", sendBytes(n.listen, []byte("*1\r\n*1\r\n$4\r\nPING\r\n")), "closed", "expected '$'"},
@@ -110,8 +110,8 @@ func badBytes(t *testing.T, c *cluster) []refusal {
 		{"a node's stream that ends", sendBytesAndClose(n.listen, []byte("LKD1R\x00\x04abc")), "closed", silent},
 		{"a node's stream of no kind", sendBytes(n.listen, []byte("LKD1X")), "closed", silent},
 		{"random bytes for gossip", sendBytes(gossip, noise), "closed", silent},
-		{"a node with another key", c.rejectedNode("another cluster's, 0123456789"), "not admitted", "give both the same key"},
-		{"a node without a key", c.rejectedNode(""), "not admitted", "give both the same key"},
+		{"a node with another key", c.rejectedNode("another cluster's, 0123456789"), "not admitted", "give both nodes the same key"},
+		{"a node without a key", c.rejectedNode(""), "not admitted", "give both nodes the same key"},
 	}
 }
 
@@ -129,7 +129,7 @@ func (c *cluster) rejectedNode(key string) func(*testing.T) (string, string) {
 			args = append(args, "--gossip-key-file", file)
 		}
 		p := start(t, exec.Command(binary, args...))
-		line := awaitLine(t, p, "not a member yet", "the peer has another cluster key")
+		line := awaitLine(t, p, "not a member yet", "the peer has a different cluster key")
 		var s status
 		eventually(t, "the cluster's status", func() bool { return query(&s, "status", "--endpoints", c.endpoints()) == nil })
 		if len(s.Nodes) != 3 {

@@ -28,7 +28,7 @@ func TestFewDescriptors(t *testing.T) {
 	c.bootAll()
 	for _, n := range c.nodes {
 		awaitReady(t, n.process)
-		if n.logged("the limit of open files is low") != 1 {
+		if n.logged("the open file limit restricts") != 1 {
 			t.Errorf("%s does not say that it may have few files open", n.id)
 		}
 		openIdleConnections(t, n.listen)
@@ -84,7 +84,7 @@ func TestFewDescriptors(t *testing.T) {
 		t.Errorf("a new client: %q, %v", out, err)
 	}
 	for _, n := range c.nodes {
-		if n.logged("near its limit of open files") == 0 || n.logged("cannot accept") > 0 {
+		if n.logged("near its open file limit") == 0 || n.logged("cannot accept") > 0 {
 			t.Errorf("%s was not crowded, or ran out of files:\n%s", n.id, n.log.String())
 		}
 	}

@@ -114,7 +114,7 @@ func TestTLSRefusesNodes(t *testing.T) {
 		{"another authority", tlsArgs(foreign), true, "unknown authority"},
 		{"another authority, which it does not check", tlsArgs(certs.Files{CA: bothAuthorities(t, c.authority, another), Cert: foreign.Cert, Key: foreign.Key}), true, "unknown certificate authority"},
 		{"plain text", nil, true, "the peer requires TLS"},
-		{"another cluster key", append(tlsArgs(right), "--gossip-key-file", wrongKey), true, "another cluster key"},
+		{"another cluster key", append(tlsArgs(right), "--gossip-key-file", wrongKey), true, "different cluster key"},
 		{"all is right", tlsArgs(right), true, "is in cluster"},
 	}
 	var all []*process // mostly they wait
@@ -184,7 +184,7 @@ func TestTLSClients(t *testing.T) {
 		{"curl in clear", []string{"curl", "-sS", "http://" + at + "/v1/status"}, "this port needs TLS", false},
 		{"redis-cli in clear", []string{"redis-cli", "-h", host, "-p", port, "ping"}, "this port needs TLS", false},
 		{"etcdctl in clear", []string{"etcdctl", "--endpoints", "http://" + at, "lease", "grant", "60"}, "this port needs TLS", true},
-		{"another authority's certificate", lockd("--cert", foreign.Cert, "--key", foreign.Key), "does not know the authority", true},
+		{"another authority's certificate", lockd("--cert", foreign.Cert, "--key", foreign.Key), "does not trust the CA", true},
 		{"another authority", lockd("--ca", foreign.CA), "unknown authority", true},
 		{"expired", lockd(clientArgs(old)...), "has expired", true},
 		{"not valid yet", lockd(clientArgs(early)...), "not valid yet", true},

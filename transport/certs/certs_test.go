@@ -62,7 +62,7 @@ func TestOpenNode(t *testing.T) {
 		"key of another":     {Files{right.CA, right.Cert, second.Key}, "n1.example", "does not match"},
 		"no key":             {Files{right.CA, right.Cert, ""}, "n1.example", "all three"},
 		"no file":            {Files{right.CA + "x", right.Cert, right.Key}, "n1.example", "no such file"},
-		"key as certificate": {Files{right.Key, right.Cert, right.Key}, "n1.example", "no certificate in PEM"},
+		"key as certificate": {Files{right.Key, right.Cert, right.Key}, "n1.example", "no PEM certificate"},
 	} {
 		got, err := OpenNode(nil, c.files, "n1", c.host)
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {

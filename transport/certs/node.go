@@ -42,7 +42,7 @@ func (m *material) checkNode(id, host string) error {
 	own, now := chain[0], time.Now()
 	switch {
 	case now.After(own.NotAfter):
-		return fmt.Errorf("it expired at %s: issue a new one", stamp(own.NotAfter))
+		return fmt.Errorf("it has expired (at %s): issue a new one", stamp(own.NotAfter))
 	case now.Before(own.NotBefore):
 		return fmt.Errorf("it is not valid before %s, and this host's clock says %s", stamp(own.NotBefore), stamp(now))
 	}
@@ -100,7 +100,7 @@ func (c *Credentials) Expiring(now time.Time) (text string, step int) {
 	case step == 0:
 		return "", 0
 	case left <= 0:
-		return fmt.Sprintf("the certificate or its chain expired at %s: clients and nodes refuse this one", stamp(until)), step
+		return fmt.Sprintf("the certificate or its chain has expired (at %s): clients and nodes refuse this one", stamp(until)), step
 	default:
 		return fmt.Sprintf("the certificate or its chain expires at %s", stamp(until)), step
 	}

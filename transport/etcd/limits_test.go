@@ -45,8 +45,8 @@ func TestRefusals(t *testing.T) {
 		err        error
 	}{
 		{"no key", "etcdserver: key is not provided", codes.InvalidArgument, ranged(&pb.RangeRequest{})},
-		{"a long key", "lockd: keys have at most 1024 bytes", codes.InvalidArgument, txn(&pb.TxnRequest{Success: []*pb.RequestOp{put(long)}})},
-		{"a long end", "lockd: keys have at most 1024 bytes", codes.InvalidArgument, ranged(&pb.RangeRequest{Key: key, RangeEnd: long})},
+		{"a long key", "lockd: keys are limited to 1024 bytes", codes.InvalidArgument, txn(&pb.TxnRequest{Success: []*pb.RequestOp{put(long)}})},
+		{"a long end", "lockd: keys are limited to 1024 bytes", codes.InvalidArgument, ranged(&pb.RangeRequest{Key: key, RangeEnd: long})},
 		{"a long value", "lockd: values are limited to 16384 bytes", codes.InvalidArgument, func() error { _, err := kv.Put(ctx, &pb.PutRequest{Key: key, Value: long}); return err }()},
 		{"a large request", "etcdserver: request is too large", codes.InvalidArgument, txn(&pb.TxnRequest{Success: large})},
 		{"an unknown order", "etcdserver: invalid sort option", codes.InvalidArgument, ranged(&pb.RangeRequest{Key: key, SortOrder: 256})},

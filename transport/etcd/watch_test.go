@@ -180,8 +180,8 @@ func TestWatchStream(t *testing.T) {
 		{create(&pb.WatchCreateRequest{Key: []byte("b"), RangeEnd: []byte("a")}), "-1 created=true canceled=true mvcc: watcher range is empty"},
 		{create(&pb.WatchCreateRequest{Key: []byte("a"), StartRevision: -1}), "-1 created=true canceled=true etcdserver: mvcc: required revision has been compacted"},
 		{create(&pb.WatchCreateRequest{}), "3 created=true canceled=false "},
-		{create(&pb.WatchCreateRequest{Key: make([]byte, keyspace.KeySizeMax+1)}), "-1 created=true canceled=true lockd: keys have at most 1024 bytes"},
-		{create(&pb.WatchCreateRequest{Key: []byte("a"), RangeEnd: bytes.Repeat([]byte("b"), keyspace.KeySizeMax+1)}), "-1 created=true canceled=true lockd: keys have at most 1024 bytes"},
+		{create(&pb.WatchCreateRequest{Key: make([]byte, keyspace.KeySizeMax+1)}), "-1 created=true canceled=true lockd: keys are limited to 1024 bytes"},
+		{create(&pb.WatchCreateRequest{Key: []byte("a"), RangeEnd: bytes.Repeat([]byte("b"), keyspace.KeySizeMax+1)}), "-1 created=true canceled=true lockd: keys are limited to 1024 bytes"},
 		{cancel(1), "1 created=false canceled=true "},
 		{&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}}, "-1 created=false canceled=false "},
 	} {

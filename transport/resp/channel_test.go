@@ -23,7 +23,7 @@ func TestNodeChannels(t *testing.T) {
 			for _, line := range lines {
 				got = c.ask(line)
 			}
-			if !strings.Contains(got, "only nodes publish on the channel") {
+			if !strings.Contains(got, "only nodes can publish on channel") {
 				t.Errorf("%s: %s", lines, got)
 			}
 		}

@@ -684,7 +684,7 @@ func TestStatusSaysWhatIsWrong(t *testing.T) {
 		configs := testConfigs(t, 2)
 		configs[1].ClusterKey = []byte("fedcba9876543210")
 		startNode(t, configs[0], nodeTweaks{})
-		untilStatus(t, startNode(t, configs[1], nodeTweaks{}), "another cluster key")
+		untilStatus(t, startNode(t, configs[1], nodeTweaks{}), "different cluster key")
 	})
 	t.Run("nobody there", func(t *testing.T) {
 		configs := testConfigs(t, 2)

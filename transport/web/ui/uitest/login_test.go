@@ -41,7 +41,7 @@ func TestLogin(t *testing.T) {
 		b.until("the question for a token", `document.querySelector('#login').open`)
 		b.do(chromedp.SendKeys(chromedp.CSS("#token"), try+"\r"))
 		if try == "wrong" {
-			b.until("the refusal", `document.querySelector('#login .error').textContent.includes('does not know this token')`)
+			b.until("the refusal", `document.querySelector('#login .error').textContent.includes('token is not in the node')`)
 		}
 	}
 	b.until("the lock", `document.querySelector('#locks tbody').innerText.includes('app/1')`)
