@@ -67,7 +67,8 @@ func sampleRunner(t *testing.T) (*runner, *strings.Builder) {
 	if err := os.Mkdir(filepath.Join(root, "p"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	for name, text := range map[string]string{"go.mod": "module m\ngo 1.26\n", "p/p.go": sample, "p/p_test.go": sampleTests} {
+	files := map[string]string{"go.mod": "module m\ngo 1.26\n", "p/p.go": sample, "p/p_test.go": sampleTests}
+	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(root, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -114,15 +115,16 @@ func TestScore(t *testing.T) {
 		{"type": "CONDITIONALS_NEGATION", "line": 7, "column": 7},
 		{"type": "INCREMENT_DECREMENT", "line": 15, "column": 23},
 		{"type": "ARITHMETIC_BASE", "line": 23, "column": 57},
-		{"type": "ARITHMETIC_BASE", "line": 23, "column": 64}]}]}`), map[string][]byte{"testdata/p/p.go": []byte(sample)})
+		{"type": "ARITHMETIC_BASE", "line": 23, "column": 64}
+	]}]}`), map[string][]byte{"testdata/p/p.go": []byte(sample)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	err = r.score(t.Context(), "./p", mutants, &mutantOptions{
-		run: r.only, skip: *regexp.MustCompile("^$"), slow: time.Minute, budget: time.Minute,
+		run: r.only, skip: *regexp.MustCompile("^$"), slow: time.Minute,
 	})
 	wantFailure(t, err, out.String(),
-		"leaving out TestRed", "p/p.go:7:7: > to >= is equivalent: both", `p/p.go:23:64: \* to / survived 0 of 0 tests`,
+		"leaving out TestRed", "p/p.go:7:7: > to >= is equivalent: both", `p/p.go:23:64: \* to / survived 0 tests`,
 		"75.0 % killed: 3 killed, 1 survived; not counted: 1 equivalent, 1 do not compile")
 }
 

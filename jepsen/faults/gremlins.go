@@ -81,7 +81,8 @@ func (r *runner) generate(ctx context.Context, files []string, more bool) ([]mut
 	if more {
 		args = append(args, "--invert-assignments", "--invert-logical", "--invert-loopctrl")
 	}
-	if out, err := command(ctx, module, gremlins, args...); err != nil || strings.Contains(out, "No results to report") {
+	out, err := command(ctx, module, gremlins, args...)
+	if err != nil || strings.Contains(out, "No results to report") {
 		return nil, err
 	}
 	report, err := os.ReadFile(filepath.Join(module, "report.json"))
@@ -131,8 +132,8 @@ func parseReport(data []byte, texts map[string][]byte) (all []mutant, err error)
 	return all, nil
 }
 
-// equivalence returns the REASON of a comment "//mutant:equivalent OPERATOR REASON" at the end of the
-// last line or directly above it. OPERATOR is the one that the mutant inserts.
+// equivalence returns the REASON of a comment "//mutant:equivalent OPERATOR REASON" at the end of
+// the last line or directly above it. OPERATOR is the one that the mutant inserts.
 func equivalence(lines []string, operator string) string {
 	for i, line := range slices.Backward(lines) {
 		if i < len(lines)-1 && !strings.HasPrefix(strings.TrimSpace(line), "//") {

@@ -1,7 +1,7 @@
 // Command faults tests the tests: it builds them with bugs, and checks that they fail. The source
 // tree is not changed. See "Mutation tests" in docs/testing.md.
 //
-//	go run ./jepsen/faults planted              the faults that are marked by hand: see overlay.Fault
+//	go run ./jepsen/faults planted              the marked faults: see overlay.Fault
 //	go run ./jepsen/faults mutants -pkg ./fsm   the mutants that gremlins generates
 package main
 
@@ -45,7 +45,6 @@ func run(ctx context.Context, args []string) error {
 		flags.TextVar(&o.run, "run", all, "run only the tests that match this `regexp`")
 		flags.TextVar(&o.skip, "skip", regexp.MustCompile("^$"), "leave out the tests that match this `regexp`")
 		flags.DurationVar(&o.slow, "slow", 30*time.Second, "leave out the tests that take longer")
-		flags.DurationVar(&o.budget, "budget", 5*time.Second, "CPU time of the tests to try for each mutant")
 		flags.StringVar(&r.args, "args", "", "`flags` for the test binaries")
 		flags.IntVar(&o.sample, "sample", 0, "test `n` random mutants of each package")
 		flags.BoolVar(&o.more, "more", false, "also swap && and ||, += and -=, break and continue")

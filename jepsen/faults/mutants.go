@@ -27,7 +27,7 @@ type mutantOptions struct {
 	pkg, diff, tests string
 	run, skip        regexp.Regexp
 	sample           int
-	slow, budget     time.Duration
+	slow             time.Duration
 	more, list       bool
 }
 
@@ -62,13 +62,15 @@ func (r *runner) mutants(ctx context.Context, o *mutantOptions) error {
 // selectMutants returns the mutants to test, by package.
 func (r *runner) selectMutants(ctx context.Context, o *mutantOptions) (map[string][]mutant, error) {
 	const goFiles = "-f={{range .GoFiles}}{{$.Dir}}/{{.}}\n{{end}}" // only those for this system
-	listed, err := command(ctx, r.root, "go", append([]string{"list", "-find", goFiles}, strings.Fields(cmp.Or(o.pkg, "./..."))...)...)
+	args := append([]string{"list", "-find", goFiles}, strings.Fields(cmp.Or(o.pkg, "./..."))...)
+	listed, err := command(ctx, r.root, "go", args...)
 	if err != nil {
 		return nil, err
 	}
 	var changed map[string][]int
 	if o.pkg == "" || o.diff != "" {
-		diff, err := command(ctx, r.root, "git", "diff", "--unified=0", "--no-prefix", "--merge-base", cmp.Or(o.diff, "main"))
+		base := cmp.Or(o.diff, "main")
+		diff, err := command(ctx, r.root, "git", "diff", "--unified=0", "--no-prefix", "--merge-base", base)
 		if err != nil {
 			return nil, err
 		}
@@ -115,7 +117,8 @@ func (r *runner) trace(ctx context.Context, pkg string, o *mutantOptions) ([]*tr
 	})
 	tests, errs := make([]*tracedTest, len(names)), make([]error, len(names))
 	r.each(ctx, len(names), func(i int) {
-		t, binary := overlay.Test{Package: pkg, Name: names[i]}, filepath.Join(r.scratch, fmt.Sprint("trace", i, ".test"))
+		t := overlay.Test{Package: pkg, Name: names[i]}
+		binary := filepath.Join(r.scratch, fmt.Sprint("trace", i, ".test"))
 		if errs[i] = overlay.Select(r.binaries[pkg], binary, overlay.Trace); errs[i] != nil {
 			return
 		}
@@ -132,18 +135,10 @@ func (r *runner) trace(ctx context.Context, pkg string, o *mutantOptions) ([]*tr
 	return slices.DeleteFunc(tests, func(t *tracedTest) bool { return t == nil }), errors.Join(errs...)
 }
 
-// prioritize returns the tests to try for a mutant in file: first those that are cheap or have
-// killed other mutants there, until their CPU time exceeds the budget. Unlike elapsed time, CPU time
-// hardly depends on the machine's load.
-func prioritize(tests []*tracedTest, file string, budget time.Duration) []*tracedTest {
-	cost := func(t *tracedTest) time.Duration { return (t.cpu + t.took/10) / time.Duration(1+10*t.kills[file]) }
-	slices.SortFunc(tests, func(a, b *tracedTest) int { return cmp.Compare(cost(a), cost(b)) })
-	for i, t := range tests {
-		if budget -= t.cpu; budget < 0 {
-			return tests[:i+1]
-		}
-	}
-	return tests
+// cost orders the tests for a mutant in file: first those that are cheap or have killed other
+// mutants there. CPU time counts most, because it hardly depends on the machine's load.
+func (t *tracedTest) cost(file string) time.Duration {
+	return (t.cpu + t.took/10) / time.Duration(1+10*t.kills[file])
 }
 
 // score tests the mutants of a package and prints those that are not killed. It returns an error if
@@ -175,9 +170,9 @@ func (r *runner) score(ctx context.Context, pkg string, mutants []mutant, o *mut
 		m, alone := &mutants[i], r.schemata.Alone(i)
 		reaching := slices.DeleteFunc(slices.Clone(tests), func(t *tracedTest) bool { return !alone && !t.reached[i] })
 		mu.Lock()
-		candidates := prioritize(reaching, m.File, o.budget)
+		slices.SortFunc(reaching, func(a, b *tracedTest) int { return cmp.Compare(a.cost(m.File), b.cost(m.File)) })
 		mu.Unlock()
-		killer, err := r.kill(ctx, i, candidates)
+		killer, err := r.kill(ctx, i, reaching)
 		mu.Lock()
 		defer mu.Unlock()
 		switch {
@@ -194,15 +189,15 @@ func (r *runner) score(ctx context.Context, pkg string, mutants []mutant, o *mut
 			fmt.Fprintf(r.out, "%s is equivalent: %s\n", m, m.equivalent)
 		default:
 			survived++
-			fmt.Fprintf(r.out, "%s survived %d of %d tests: %s\n", m, len(candidates), len(reaching), m.source)
+			fmt.Fprintf(r.out, "%s survived %d tests: %s\n", m, len(reaching), m.source)
 		}
 	})
 	score := 100.0
 	if survived > 0 {
 		score = 100 * float64(killed) / float64(killed+survived)
 	}
-	fmt.Fprintf(r.out, "%s: %.1f %% killed: %d killed, %d survived; not counted: %d equivalent, %d do not compile; %v\n",
-		pkg, score, killed, survived, equivalent, invalid, time.Since(start).Round(time.Second))
+	fmt.Fprintf(r.out, "%s: %.1f %% killed: %d killed, %d survived; not counted: %d equivalent, %d do not compile\n",
+		pkg, score, killed, survived, equivalent, invalid)
 	if score < scoreMin {
 		errs = append(errs, fmt.Errorf("%s: fewer than %d %% of the mutants were killed", pkg, scoreMin))
 	}

@@ -20,7 +20,9 @@ func (r *runner) planted(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	maps.DeleteFunc(faults, func(name string, f *overlay.Fault) bool { return len(f.Tests) == 0 || !r.only.MatchString(name) })
+	maps.DeleteFunc(faults, func(name string, f *overlay.Fault) bool {
+		return len(f.Tests) == 0 || !r.only.MatchString(name)
+	})
 	if len(faults) == 0 {
 		return fmt.Errorf("no fault with a test matches %q", &r.only)
 	}
@@ -32,7 +34,9 @@ func (r *runner) planted(ctx context.Context) error {
 		mutants = append(mutants, faults[name].Mutant)
 		for _, t := range faults[name].Tests {
 			packages[t.Package] = true
-			baselines[t] = sync.OnceValue(func() result { return r.test(ctx, r.binaries[t.Package], t, baselineTimeout) })
+			baselines[t] = sync.OnceValue(func() result {
+				return r.test(ctx, r.binaries[t.Package], t, baselineTimeout)
+			})
 		}
 	}
 	if err := r.build(ctx, mutants, slices.Sorted(maps.Keys(packages))); err != nil {

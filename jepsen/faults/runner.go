@@ -148,7 +148,8 @@ func (h *head) Write(p []byte) (int, error) {
 
 // detects reports whether a test, which takes the time baseline without a mutant, fails with the
 // mutant in binary. Tests also fail or time out on a busy machine, so a failure counts only if it
-// happens twice, and a timeout only if the test then passes in a third of the time without the mutant.
+// happens twice, and a timeout only if the test then passes in a third of the time without the
+// mutant.
 func (r *runner) detects(ctx context.Context, binary string, t overlay.Test, baseline time.Duration) bool {
 	timeout := 2*time.Second + 5*baseline
 	for failures := 0; ctx.Err() == nil && timeout < 5*baselineTimeout; {

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"slices"
 	"strings"
 )
 
@@ -147,7 +146,9 @@ func (f *source) plant(action string, stmt ast.Stmt, results *ast.FieldList) (ta
 		var zeros []string
 		for i := 0; results != nil && i < len(results.List); i++ {
 			field := results.List[i]
-			zeros = append(zeros, slices.Repeat([]string{"*new(" + f.textOf(field.Type) + ")"}, max(1, len(field.Names)))...)
+			for range max(1, len(field.Names)) {
+				zeros = append(zeros, "*new("+f.textOf(field.Type)+")")
+			}
 		}
 		return stmt, "return " + strings.Join(zeros, ", ") + "; ", ""
 	}

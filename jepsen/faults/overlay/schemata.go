@@ -28,7 +28,8 @@ type Mutant []Edit
 
 // Schemata builds one program that contains many mutants ("mutant schemata": Untch, Offutt and
 // Harrold, 1993). A function has a copy for each mutant of its body, and starts with a switch that
-// calls the copy of the selected mutant. Without a selection, the program behaves like the original.
+// calls the copy of the selected mutant. Without a selection, the program behaves like the
+// original.
 type Schemata struct {
 	// Invalid has the compiler error of each mutant that Build has left out, by index.
 	Invalid map[int]string
@@ -143,13 +144,15 @@ func (s *Schemata) combined() map[string]string {
 				indexes += fmt.Sprint(i, " ")
 				clones.WriteString(f.clone(fn, clone, edits[fn][i]))
 			}
-			once := "reached" + strings.Fields(indexes)[0] + "_" + fmt.Sprint(fn.Pos())
+			once := fmt.Sprintf("reached%s_%d", strings.Fields(indexes)[0], fn.Pos())
 			fmt.Fprintf(&clones, "var %s mutantOnce\n", once)
-			switches = append(switches, Edit{Start: f.offset(fn.Pos()), End: f.offset(fn.Body.Lbrace) + 1, New: fmt.Sprintf(
-				"%s{ switch selectedMutant { %s case %d: mutantsReached(&%s, %q) };", signature, cases, Trace, once, indexes)})
+			cases += fmt.Sprintf("case %d: mutantsReached(&%s, %q)", Trace, once, indexes)
+			head := signature + "{ switch selectedMutant { " + cases + " };"
+			switches = append(switches, Edit{name, f.offset(fn.Pos()), f.offset(fn.Body.Lbrace) + 1, head})
 		}
 		texts[name] = f.edited(0, len(f.text), switches) + clones.String()
-		texts[path.Dir(name)+"/mutant_selector.go"] = fmt.Sprintf(selectorFile, f.parsed.Name, selector(None), len(selectorPrefix))
+		texts[path.Dir(name)+"/mutant_selector.go"] =
+			fmt.Sprintf(selectorFile, f.parsed.Name, selector(None), len(selectorPrefix))
 	}
 	return texts
 }
