@@ -127,6 +127,7 @@ func (b *Backend) withdraw(ticket pending.Ticket, cause error) error {
 		return nil
 	}
 	kind := backend.ErrUnavailable
+	//fault:unknown-reported-as-failure false
 	if a.State.mayHaveEffect() {
 		kind = backend.ErrUnknown
 	}
