@@ -80,7 +80,7 @@ func ExampleMutex_TryAcquire() {
 	_ = first.Release(ctx)
 	// Output:
 	// <nil>
-	// lockapi: acquire "nightly": not acquired: somebody else holds it
+	// lockapi: acquire "nightly": not acquired: held by another client
 }
 
 func ExampleMutex_WithOwner() {

@@ -20,7 +20,7 @@ var (
 	// waits for it, and the acquire does not wait, or no longer. The lock is not held and
 	// the queue is as before the call. If there is no answer, the error is another one: so
 	// with this one you may rely on the holder to do the work.
-	ErrNotAcquired = errors.New("not acquired: somebody else holds it")
+	ErrNotAcquired = errors.New("not acquired: held by another client")
 	// ErrDeadlock: the acquire would wait for ever, because others wait for what its own owner holds. The lock is not held, and the queue is as before the
 	// call. Release what you hold, and begin again; better, let everybody acquire these locks in the same order. errors.As with *DeadlockError says who waits
 	// for whom.

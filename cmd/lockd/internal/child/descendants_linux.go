@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// descendants are the live processes of the command: the descendants of this process
-// that have not left its session.
+// descendants returns the command's live processes: this process's descendants that are still in
+// its session.
 func (p *process) descendants() []processInfo {
 	live, _ := p.search()
 	return live
@@ -18,8 +18,8 @@ func (p *process) descendants() []processInfo {
 
 // search returns the command's live processes and its zombies.
 //
-// It can miss a live process: one that was started during the search, by a parent that then
-// ended. That parent stays a zombie until the runner reaps it, so a later search finds it.
+// It can miss a process that was forked during the scan by a parent that then exited. That parent
+// remains a zombie until the runner reaps it, so a later scan notices.
 func (p *process) search() (live, zombies []processInfo) {
 	all := processesAndZombies()
 	self := os.Getpid()
@@ -27,8 +27,8 @@ func (p *process) search() (live, zombies []processInfo) {
 		if r.session != all[self].session || r.pid == self {
 			continue
 		}
-		// If a parent has ended while /proc was read, its children are missed, unless
-		// they are in the command's group.
+		// If a parent exited during the scan, its children are found only if they are in the
+		// command's group.
 		up := r
 		for range len(all) {
 			if up.parent == self || up.parent == 0 {
@@ -46,19 +46,19 @@ func (p *process) search() (live, zombies []processInfo) {
 	return live, zombies
 }
 
-// newZombies returns how many of these have ended since its last call. Each may have left a
-// process that the search has missed.
+// newZombies returns how many zombies have appeared since its last call. Each might have left a
+// child that the scan missed.
 func (p *process) newZombies(zombies []processInfo) int {
 	before := p.zombies
 	p.zombies = len(zombies)
 	return max(p.zombies-before, 0)
 }
 
-// killAll sends SIGKILL to all processes of the command. left is how many may have been alive,
-// refused how many of them this user may not kill. Call it until none is left: processes
-// whose parents die by it may only be found by the next call.
+// killAll sends SIGKILL to all of the command's processes. left is how many might have been alive,
+// and refused is how many this user lacks permission to kill. Call it until none is left, because
+// orphans might be found only by the next call.
 func (p *process) killAll() (left, refused int) {
-	err := p.signalGroup(unix.SIGKILL) // all at once, so that none can start another
+	err := p.signalGroup(unix.SIGKILL) // atomically, so that none can fork
 	live, zombies := p.search()
 	for _, r := range live {
 		left++
@@ -66,7 +66,8 @@ func (p *process) killAll() (left, refused int) {
 			refused++
 		}
 	}
-	// Their groups have what they have started meanwhile. 0 is a group outside of this container.
+	// Kill their groups too, to catch processes forked since the scan. Group 0 is outside this
+	// container.
 	done := map[int]bool{0: true, 1: true, unix.Getpgrp(): true, p.pid: true}
 	for _, r := range slices.Concat(live, zombies) {
 		if !done[r.group] {
@@ -75,12 +76,12 @@ func (p *process) killAll() (left, refused int) {
 		}
 	}
 	if errors.Is(err, unix.EPERM) && left == 0 && !p.hasEnded() {
-		return 1, 1 // /proc does not show processes of other users
+		return 1, 1 // /proc hides other users' processes
 	}
 	return left + p.newZombies(zombies), refused
 }
 
-// countAlive is how many processes of the command may be alive.
+// countAlive returns how many of the command's processes might be alive.
 func (p *process) countAlive() int {
 	live, zombies := p.search()
 	return len(live) + p.newZombies(zombies)
@@ -91,19 +92,18 @@ func (p *process) terminateAll() (left int) {
 	all := p.descendants()
 	for _, r := range all {
 		_ = p.send(r.pid, unix.SIGTERM)
-		_ = p.send(r.pid, unix.SIGCONT) // a stopped process cannot end
+		_ = p.send(r.pid, unix.SIGCONT) // a stopped process cannot exit
 	}
 	return len(all)
 }
 
-// refusedTimeout is for processes that this user may not stop, but that the terminal may
-// be stopping. stoppingTimeout is for processes that got SIGSTOP and are not stopped yet:
-// they no longer run their program, but may be in a system call.
+// refusedTimeout is the wait for processes that this user cannot stop but the terminal might.
+// stoppingTimeout is the wait for processes that were sent SIGSTOP and have not stopped yet: they
+// run no more user code, but can be in a system call.
 const refusedTimeout, stoppingTimeout = 250 * time.Millisecond, 2 * time.Second
 
-// stopAll stops all processes of the command, and tells whether all are stopped. Those in
-// groups of their own that were stopped before, as jobs of a shell, stay stopped after
-// continueAll.
+// stopAll stops all of the command's processes and reports whether it succeeded. Processes in their
+// own groups that were already stopped, such as a shell's jobs, stay stopped after continueAll.
 func (p *process) stopAll() bool {
 	for start := time.Now(); ; time.Sleep(time.Millisecond) {
 		_ = p.signalGroup(unix.SIGSTOP)

@@ -1,7 +1,7 @@
-// Package child runs a command while a grant is valid, and ends it before the
-// lock can have another holder, as far as the operating system allows.
+// Package child runs a command while a grant is valid, and terminates it before the lock can have
+// another holder, as far as the operating system allows.
 //
-// # When a grant runs out
+// # Lease expiry
 //
 // By the runner's own clock:
 //
@@ -10,76 +10,66 @@
 //	  SIGTERM   SIGKILL       the service may expire the session
 //	            ValidUntil    (the grant keeps a margin)
 //
-// A renewal moves both times, but only until SIGTERM is sent: then the command is
-// ended even if the grant is renewed after all. If validity is already past at a
-// check (after the machine slept, say), SIGKILL is sent at once.
+// A renewal postpones both signals. Once SIGTERM is sent, the command is terminated even if a
+// renewal then succeeds. If a check finds the lease already expired, for example after system
+// sleep, SIGKILL is sent immediately.
 //
-// # If the runner is killed or stopped
+// # The guard
 //
-// A runner that was killed by SIGKILL, or stopped until the grant has run out, cannot
-// end the command. So it has a guard: a second process of the same program, in a
-// session of its own. The runner tells it through a pipe until when the command may
-// run. The guard kills all processes of the command then, or at once when the pipe
-// is closed. It finds processes that have lost their parent by a mark in the
-// environment, which they inherit (Command.Mark). If the guard is killed too, the
-// kernel still kills the command itself together with the runner, where it can.
+// A runner that is killed or stopped cannot terminate the command. It therefore starts a guard: a
+// second process of the same program, in its own session. The runner sends the guard the lease's
+// deadline through a pipe. The guard kills the command's processes at that deadline, or when the
+// pipe closes. It recognizes orphans by a mark in their environment (Command.Mark). If the guard is
+// killed too, the parent-death signal still kills the command itself, on systems that have one.
 //
 // # Process groups
 //
-// The command always leads a process group of its own, which is not a job of the
-// shell. If it were in the runner's group, a shell's fg would continue both at
-// once, and a command whose lock was lost while the job was stopped would run
-// beside the next holder until the runner has checked the grant. As it is, only the
-// runner continues the command, and checks the grant first.
+// The command always leads its own process group, which is not a job of the shell. If it shared the
+// runner's group, fg would resume both together, and a command whose lock was lost while it was
+// stopped would run alongside the next holder. Instead, only the runner resumes the command, after
+// checking the grant.
 //
-// The terminal is the controlling one (/dev/tty), whatever the command's
-// standard input is. Which group is in the foreground depends on the shell's job:
+// Which group is in the foreground of the controlling terminal (/dev/tty) depends on the shell's
+// job:
 //
-//   - The runner is alone in its group, as when it is typed by itself: the
-//     command's group is in the foreground from the start. It gets what is typed,
-//     and the signals of Ctrl-C and Ctrl-Z.
-//   - Others share the runner's group (a pager behind a pipe, the shell of a
-//     script): it stays in the foreground. Otherwise the kernel would stop the pager
-//     when it reads a key, and Ctrl-C would not end the script. The runner forwards
-//     the signals of Ctrl-C and the like. If the command uses the terminal all the
-//     same, to ask for a password, the kernel stops it (SIGTTIN, SIGTTOU); the
-//     runner then puts it into the foreground and continues it, and takes the
-//     terminal back when another process of its group needs it in the same way.
-//   - The runner's group is in the background: it stops like any background job
-//     that uses the terminal, and the shell says so.
+//   - If the runner is alone in its group, the command's group is in the foreground from the start,
+//     and receives input, Ctrl-C and Ctrl-Z.
+//   - If other processes share the runner's group (a pager in a pipeline, a script's shell), that
+//     group stays in the foreground. Otherwise the kernel would stop the pager when it reads a key,
+//     and Ctrl-C would not end the script. The runner forwards terminal signals. If the command
+//     uses the terminal anyway, to prompt for a password, the kernel stops it with SIGTTIN or
+//     SIGTTOU. The runner then moves it to the foreground, and reclaims the terminal when its own
+//     group needs it.
+//   - If the runner's group is in the background, it stops like any background job that uses the
+//     terminal.
 //
-// # Stopping and continuing
+// # Job control
 //
-// Before the runner is stopped by a signal that can be caught (SIGTSTP,
-// SIGTTIN, SIGTTOU), it stops all processes of the command: by SIGTSTP, so that an
-// editor can restore the terminal, then by SIGSTOP. If one cannot be stopped, the
-// runner does not stop either. A stopped runner does not renew the grant; when it is
-// continued, it first checks the grant.
+// Before the runner stops on SIGTSTP, SIGTTIN or SIGTTOU, it stops the command's processes: first
+// with SIGTSTP, so that an editor can restore the terminal, then with SIGSTOP. If one cannot be
+// stopped, the runner does not stop either. A stopped runner does not renew, so it checks the grant
+// when it resumes.
 //
 // # Signals
 //
-// All signals that end a program by default, and SIGWINCH and SIGCONT, are forwarded
-// to the command's group. Exceptions are SIGPIPE, SIGURG, SIGPROF and SIGCHLD, which
-// the runner causes itself, and 32 to 34, which belong to the C library.
+// The runner forwards SIGWINCH, SIGCONT and every signal whose default action is to terminate,
+// except SIGPIPE, SIGURG, SIGPROF and SIGCHLD, which it causes itself, and 32 to 34, which belong
+// to the C library.
 //
-// If such a signal ends the command, or the command ends after one, its remaining
-// processes are ended before Run returns: by SIGTERM, and by SIGKILL a grace later.
-// The same if the command had the terminal and failed, for then only the command
-// knows what was typed. A command that ends by itself may leave processes running,
-// without the lock.
+// If the command exits on or after such a signal, its remaining processes get SIGTERM, and SIGKILL
+// after the grace period, before Run returns. The same applies if the command had the terminal and
+// failed, because the runner cannot know what was typed. A command that exits normally can leave
+// processes running without the lock.
 //
-// # Which processes belong to a command
+// # The command's processes
 //
-// On Linux, all its descendants in its session, also those with a process group of
-// their own, as timeout(1) and the jobs of a shell have. The runner is a subreaper
-// (it becomes the parent of orphans), so it finds those that have lost their parent,
-// too. A process that opens a session of its own (setsid, as daemons do) no longer
-// belongs to it. On other systems, it is the command's process group.
+// On Linux, these are all its descendants in its session, including those in their own process
+// groups, such as timeout(1) and shell jobs. The runner is a subreaper, so it finds orphans too. A
+// process that calls setsid, as daemons do, no longer counts. On other systems, they are the
+// members of the command's process group.
 //
-// # What it does not do
+// # Limits
 //
-// It does not kill processes that have left the session, nor those that a command has
-// left when it ended by itself while the grant was valid. It cannot kill processes of
-// another user, for example of sudo, and warns at once. Fencing tokens are for that
-// case, and for grants that an operator has released by force.
+// The runner cannot kill another user's processes, such as sudo's, and warns up front. Fencing
+// tokens cover that case, and forced releases.
 package child

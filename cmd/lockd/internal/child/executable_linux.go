@@ -7,9 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Privileged says why an executable runs with other privileges than this user's: it is
-// "set-uid", "set-gid" or "given capabilities"; "" if it does not. The kernel then drops
-// its parent death signal, and may not let this user kill it.
+// Privileged returns "set-uid", "set-gid" or "given capabilities" if an executable runs with
+// different privileges than this user's, and "" otherwise. The kernel clears the parent-death
+// signal of such a program, and might not let this user kill it.
 func Privileged(path string) string {
 	info, err := os.Stat(path)
 	if err != nil || os.Geteuid() == 0 || ignoresPrivileges(path) {
@@ -31,8 +31,8 @@ func Privileged(path string) string {
 	return ""
 }
 
-// ignoresPrivileges tells whether the kernel ignores the set-uid bit and the like of an
-// executable, because of its file system or of this process.
+// ignoresPrivileges reports whether the kernel ignores an executable's set-uid bit and
+// capabilities, because of a nosuid mount or no_new_privs.
 func ignoresPrivileges(path string) bool {
 	var fs unix.Statfs_t
 	if unix.Statfs(path, &fs) == nil && fs.Flags&unix.ST_NOSUID != 0 {
@@ -49,12 +49,12 @@ const (
 	allMin      = 128 << 10
 	allMax      = 6 << 20
 	pointerSize = 8
-	// interpreterRoom is for what a script's first line adds.
+	// interpreterRoom allows for the arguments that a shebang line adds.
 	interpreterRoom = 4 << 10
 )
 
-// Check returns the error of a command whose arguments and environment are too large to be
-// started, or nil. So that is known before a lock is acquired.
+// Check returns an error if a command's arguments and environment are too large for execve, so that
+// this is known before a lock is acquired.
 func Check(path string, args, environment []string) error {
 	all := 2*len(path) + interpreterRoom
 	for _, strings := range [][]string{args, environment} {

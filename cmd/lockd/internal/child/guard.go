@@ -17,9 +17,8 @@ import (
 
 const guardName = "lockd-guard"
 
-// A guard is the process that ends the command when the runner cannot: see the package comment. It
-// has a session of its own, so that signals to the runner's group or from its terminal
-// do not reach it.
+// A guard is the process that kills the command when the runner cannot (see the package comment).
+// It has its own session, so signals to the runner's group or from its terminal do not reach it.
 type guard struct {
 	process *os.Process
 	pipe    *os.File
@@ -29,15 +28,15 @@ type guard struct {
 
 // A guardUpdate is what the runner sends to its guard.
 type guardUpdate struct {
-	Until int64 // the end of validity, by guardClock: then the command must be dead
+	Until int64 // the end of the lease, by guardClock
 	Group int64 // the command's process group, once it has one
 }
 
 const (
-	// guardUpdateMin is by how much the end of validity must change to be sent again.
+	// guardUpdateMin is the smallest change of the deadline that is sent to the guard.
 	guardUpdateMin = int64(10 * time.Millisecond)
-	// guardDelay is how much later than the runner the guard acts, since it may not have
-	// heard of a renewal yet. It is half of the smallest margin that a grant keeps.
+	// guardDelay is how long after the runner the guard acts, because a renewal might not have
+	// reached it yet. It is half of the smallest margin of a lease.
 	guardDelay = int64(100 * time.Millisecond)
 )
 
@@ -63,7 +62,7 @@ func (g *guard) start(mark string) error {
 	defer read.Close()
 	session, _ := unix.Getsid(0) // never fails for this process
 	g.process, err = os.StartProcess(path, []string{guardName, strconv.Itoa(session), mark}, &os.ProcAttr{
-		// All three: a Go program needs them to start, and there may be no /dev/null.
+		// A Go program needs all three to start, and /dev/null might not exist.
 		Dir: "/", Env: []string{}, Files: []*os.File{read, read, read}, Sys: &syscall.SysProcAttr{Setsid: true},
 	})
 	if err != nil {
@@ -74,15 +73,14 @@ func (g *guard) start(mark string) error {
 	return nil
 }
 
-// fail warns that there is no guard (any more).
+// fail warns that no guard is running.
 func (g *guard) fail(err error) {
 	if g.warn != nil {
 		g.warn(fmt.Sprintf("no lockd-guard is running: if lockd run is killed by SIGKILL, the command's processes may keep running: %v", err))
 	}
 }
 
-// update tells the guard until when the command may run, and its group once it has
-// started.
+// update sends the guard the deadline, and the command's group once it has started.
 func (g *guard) update(until time.Time, group int) {
 	if g == nil || g.pipe == nil {
 		return
@@ -93,13 +91,12 @@ func (g *guard) update(until time.Time, group int) {
 	}
 	g.last = u
 	if err := g.write(u); err != nil {
-		g.stop() // a guard that was stopped and continued would use an outdated update
+		g.stop() // a guard that resumes later would act on a stale deadline
 		g.fail(err)
 	}
 }
 
-// write does not block if the guard does not read. The kernel writes so few bytes
-// atomically.
+// write sends an update without blocking. Pipe writes this small are atomic.
 func (g *guard) write(u guardUpdate) error {
 	text, err := binary.Append(nil, binary.LittleEndian, u)
 	if err != nil {
@@ -116,8 +113,8 @@ func (g *guard) write(u guardUpdate) error {
 	return errors.Join(failed, err)
 }
 
-// stop ends the guard and reaps it: it has inherited the runner's descriptors, for
-// example a lock of flock(1), and a later parent may never reap it.
+// stop kills and reaps the guard. It has inherited the runner's descriptors, such as a flock(1)
+// lock, and a later parent might never reap it.
 func (g *guard) stop() {
 	if g == nil || g.pipe == nil {
 		return
@@ -128,21 +125,20 @@ func (g *guard) stop() {
 	g.pipe = nil
 }
 
-// IsGuard tells whether this process was started as a guard: main must then call Guard
-// and return.
+// IsGuard reports whether this process was started as a guard. If so, main must call Guard and
+// return.
 func IsGuard() bool { return len(os.Args) == 3 && os.Args[0] == guardName }
 
-// Guard does the work of a guard. It returns when the runner has ended and all processes
-// of its command are dead.
+// Guard runs the guard. It returns once the runner has exited and the command's processes are dead.
 func Guard() {
-	signal.Ignore(unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM) // it ends when the runner does
+	signal.Ignore(unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM) // it exits when the runner does
 	session, err := strconv.Atoi(os.Args[1])
 	if err != nil {
 		return
 	}
 	var last guardUpdate
 	for {
-		// Read all updates before the clock: this process may have been stopped.
+		// Drain the updates before reading the clock, because this process might have been stopped.
 		for awaitUpdate(last.Until) {
 			if binary.Read(os.Stdin, binary.LittleEndian, &last) != nil {
 				killCommand(int(last.Group), session, os.Args[2])
@@ -156,9 +152,9 @@ func Guard() {
 	}
 }
 
-// awaitUpdate waits until there is an update, or the pipe is closed, and returns true. It
-// returns false at the end of validity, if there is one, and after checkIntervalMax, since
-// the timeout stops while the machine sleeps.
+// awaitUpdate returns true when an update arrives or the pipe closes. It returns false at the
+// deadline, if there is one, or after checkIntervalMax, because poll's timeout stops during system
+// sleep.
 func awaitUpdate(until int64) bool {
 	wait := -1
 	if until > 0 {
@@ -171,11 +167,11 @@ func awaitUpdate(until int64) bool {
 
 // killCommand kills the command's group and its other processes until none is left.
 func killCommand(group, session int, mark string) {
-	for pause, none := pollMin, 0; none < emptyLooks; pause = min(2*pause, pollMax) {
+	for pause, none := pollMin, 0; none < emptyScans; pause = min(2*pause, pollMax) {
 		none++
-		all := commandProcesses(group, session, mark) // before the group ends, and the parents with it
+		all := commandProcesses(group, session, mark) // scan first: killing the group loses the parent links
 		if group > 1 && errors.Is(unix.Kill(-group, unix.SIGKILL), unix.ESRCH) {
-			group = 0 // another group may get this number now
+			group = 0 // the ID can now be reused
 		}
 		for _, pid := range all {
 			if unix.Kill(pid, unix.SIGKILL) == nil {

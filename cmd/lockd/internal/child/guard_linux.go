@@ -11,7 +11,7 @@ import (
 // ownPath works even if the program's file was replaced or removed.
 func ownPath() (string, error) { return "/proc/self/exe", nil }
 
-// guardClock is the same for all processes, and does not stop while the machine sleeps.
+// guardClock is shared by all processes, and keeps running during system sleep.
 func guardClock() int64 {
 	var t unix.Timespec
 	if unix.ClockGettime(unix.CLOCK_BOOTTIME, &t) != nil {
@@ -20,9 +20,8 @@ func guardClock() int64 {
 	return t.Nano()
 }
 
-// commandProcesses are the processes of a command, as far as they can be found without
-// its runner: its group, those that have inherited the mark in their environment, and the
-// descendants of both.
+// commandProcesses finds a command's processes without its runner: its group, processes with the
+// mark in their environment, and the descendants of both.
 func commandProcesses(group, session int, mark string) (pids []int) {
 	all := processTable()
 	delete(all, os.Getpid())
@@ -51,10 +50,10 @@ func commandProcesses(group, session int, mark string) (pids []int) {
 	return pids
 }
 
-// hasMark tells whether a process has the mark in its environment. Once its parents have
-// ended, nothing else shows where it comes from.
+// hasMark reports whether a process has the mark in its environment. Nothing else identifies an
+// orphan.
 func hasMark(pid int, mark string) bool {
-	if mark == "" { // every process has that
+	if mark == "" { // it would match every process
 		return false
 	}
 	environment, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/environ")

@@ -8,10 +8,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// stopTimeout is for a command that restores the terminal before it stops.
+// stopTimeout is how long a command may take to restore the terminal before it stops.
 const stopTimeout = 250 * time.Millisecond
 
-// commandStopped handles that a signal has stopped the command.
+// commandStopped reacts to the command being stopped by a signal.
 func (s *supervisor) commandStopped(by unix.Signal) {
 	at := s.terminal.foreground()
 	ours := at == s.runnerGroup || at == s.process.pid
@@ -28,14 +28,13 @@ func (s *supervisor) commandStopped(by unix.Signal) {
 	case by == unix.SIGTSTP && ours:
 		s.suspend(by)
 	default:
-		// Some process has sent the signal, and may continue the command at any time:
-		// the runner must be running then. It takes the terminal, so that signals which
-		// are typed meanwhile reach it.
-		s.terminal.takeBack(s.runnerGroup, s.process.pid)
+		// Another process sent the signal and can resume the command at any time, so the runner
+		// must keep running. It reclaims the terminal so that typed signals reach it.
+		s.terminal.reclaim(s.runnerGroup, s.process.pid)
 	}
 }
 
-// jobSignal handles a signal of job control that came to the runner's group.
+// jobSignal handles a job-control signal sent to the runner's group.
 func (s *supervisor) jobSignal(sig unix.Signal) {
 	switch {
 	case sig == unix.SIGWINCH:
@@ -45,7 +44,7 @@ func (s *supervisor) jobSignal(sig unix.Signal) {
 	case sig != unix.SIGTSTP && s.terminal.foreground() == s.process.pid:
 		// Another process of the group needs the terminal, which the command has.
 		s.terminal.forCommand = false
-		s.terminal.takeBack(s.runnerGroup, s.process.pid)
+		s.terminal.reclaim(s.runnerGroup, s.process.pid)
 		signalOthers(s.runnerGroup, unix.SIGCONT)
 	default:
 		s.askToStop()
@@ -53,17 +52,17 @@ func (s *supervisor) jobSignal(sig unix.Signal) {
 	}
 }
 
-// suspend stops the command and then the runner, by a signal that one of them got, so
-// that the shell shows its prompt. It returns when they were continued. The session may
-// expire meanwhile, so it checks the grant before it continues the command.
+// suspend stops the command and then the runner, so that the shell shows its prompt, and returns
+// when they resume. The session can expire meanwhile, so it checks the grant before resuming the
+// command.
 func (s *supervisor) suspend(by unix.Signal) {
 	if s.process.hasEnded() {
 		return
 	}
 	typed := s.terminal.foreground() == s.process.pid
-	s.terminal.takeBack(s.runnerGroup, s.process.pid)
+	s.terminal.reclaim(s.runnerGroup, s.process.pid)
 	if s.lost() || !s.process.stopAll() {
-		s.resume() // the runner goes on: the command must be ended, or cannot be stopped
+		s.resume() // the command must be terminated, or cannot be stopped
 		return
 	}
 	if typed || by != unix.SIGTSTP {
@@ -86,8 +85,8 @@ func (s *supervisor) askToStop() {
 	}
 }
 
-// resume checks the grant and then continues the command, in the foreground if the
-// runner's group has that.
+// resume checks the grant and then resumes the command, giving it the terminal if it should have
+// it.
 func (s *supervisor) resume() {
 	s.checkGrant()
 	if s.killed() {
@@ -102,5 +101,5 @@ func (s *supervisor) resume() {
 // restoreTerminal gives the terminal back to the runner when the command has ended.
 func (s *supervisor) restoreTerminal() {
 	s.process.reapOrphans()
-	s.terminal.takeBack(s.runnerGroup, s.process.pid)
+	s.terminal.reclaim(s.runnerGroup, s.process.pid)
 }

@@ -12,7 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Here only the command's group is known to belong to it: there is no /proc. Nor are there subreapers or a parent death signal.
+// These systems have no /proc, subreapers or parent-death signal, so only the command's process
+// group is known to belong to it.
 
 func dieWithParent() *syscall.SysProcAttr     { return &syscall.SysProcAttr{} }
 func becomeSubreaper()                        {}
@@ -23,15 +24,15 @@ func ownPath() (string, error)                { return os.Executable() }
 func ignored(unix.Signal) bool                { return false }
 func disableCoreDump()                        {}
 func (p *process) reapOrphans()               {}
-func (p *process) reap()                      {} // awaitChange has done it
+func (p *process) reap()                      {} // awaitChange has reaped it
 func (p *process) stopAll() bool              { return p.signalGroup(unix.SIGSTOP) == nil }
 func (p *process) continueAll()               { _ = p.signalGroup(unix.SIGCONT) }
 
 // Check returns nil: the limits are unknown here.
 func Check(string, []string, []string) error { return nil }
 
-// Privileged says why an executable runs with other privileges than this user's: it is
-// "set-uid" or "set-gid"; "" if it does not.
+// Privileged returns "set-uid" or "set-gid" if an executable runs with different privileges than
+// this user's, and "" otherwise.
 func Privileged(path string) string {
 	info, err := os.Stat(path)
 	switch {
@@ -92,12 +93,11 @@ func (p *process) terminateAll() (left int) {
 	return p.countAlive()
 }
 
-// guardClock is the time of day: no other clock is the same for all processes on every
-// system.
+// guardClock is wall-clock time, the only clock that all processes share on every system.
 func guardClock() int64 { return time.Now().UnixNano() }
 
-// raiseDefault sends this process a signal, with the default action as far as Go can:
-// stops use SIGSTOP, and SIGQUIT has no effect.
+// raiseDefault raises a signal with its default action, as far as Go allows: stop signals become
+// SIGSTOP, and SIGQUIT has no effect.
 func raiseDefault(sig unix.Signal) {
 	switch sig {
 	case unix.SIGTSTP, unix.SIGTTIN, unix.SIGTTOU:
@@ -110,9 +110,8 @@ func raiseDefault(sig unix.Signal) {
 	_ = unix.Kill(os.Getpid(), sig)
 }
 
-// withoutTTOU runs do, for which the kernel would stop this process (SIGTTOU) if it
-// were in the background. The mask of one thread cannot be set here, so the signal is
-// ignored from the first call on.
+// withoutTTOU calls do, which would raise SIGTTOU in a background process. A thread's signal mask
+// cannot be set here, so the signal stays ignored afterwards.
 func withoutTTOU(do func()) {
 	signal.Ignore(syscall.SIGTTOU)
 	do()

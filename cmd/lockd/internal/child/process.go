@@ -9,12 +9,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A process is the started command, which leads the group with its pid. Until reap,
-// the pid belongs to the command even if it has ended, so signals never reach another
-// group.
+// A process is the running command, which leads its process group. Its pid cannot be reused until
+// reap, so signals never reach an unrelated group.
 type process struct {
 	pid           int
-	stopped       chan unix.Signal // a signal stopped it; the latest one
+	stopped       chan unix.Signal // the latest signal that stopped it
 	ended         chan struct{}    // closed when it has ended
 	status        unix.WaitStatus  // once ended
 	stoppedPIDs   []int            // see stopAll

@@ -38,7 +38,7 @@ func (p *process) awaitChange() (by unix.Signal, stopped bool) {
 	}
 }
 
-// statusOf is the status that wait(2) gives for an end.
+// statusOf converts a child's siginfo to a wait(2) status.
 func statusOf(info *unix.Siginfo) unix.WaitStatus {
 	status := unix.WaitStatus((*childInfo)(unsafe.Pointer(info)).status)
 	if info.Code == cldExited {
@@ -47,7 +47,8 @@ func statusOf(info *unix.Siginfo) unix.WaitStatus {
 	return status
 }
 
-// stopSignal is false if the command was continued or killed meanwhile.
+// stopSignal returns the signal that stopped the command, or false if it has since been resumed or
+// killed.
 func (p *process) stopSignal() (unix.Signal, bool) {
 	var info unix.Siginfo
 	err := unix.Waitid(unix.P_PID, p.pid, &info, unix.WSTOPPED|unix.WNOHANG, nil)

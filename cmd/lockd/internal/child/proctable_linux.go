@@ -22,7 +22,7 @@ type processInfo struct {
 // threadsField is the number of threads in /proc/PID/stat, counted after the name.
 const threadsField = 17
 
-// processTable has all live processes, by pid. It is empty if /proc does not show them.
+// processTable returns all live processes by pid. It is empty without /proc.
 func processTable() map[int]processInfo {
 	all := processesAndZombies()
 	maps.DeleteFunc(all, func(_ int, r processInfo) bool { return r.zombie })
@@ -51,7 +51,7 @@ func processesAndZombies() map[int]processInfo {
 			continue
 		}
 		r := processInfo{pid: pid, state: f[0][0]}
-		// A zombie with more threads has only lost its first one, and still runs.
+		// A zombie with several threads has lost only its main thread, and is still running.
 		r.zombie = f[0][0] == 'Z' && string(f[threadsField]) == "1"
 		for i, field := range []*int{&r.parent, &r.group, &r.session} {
 			*field, _ = strconv.Atoi(string(f[i+1]))
@@ -61,8 +61,8 @@ func processesAndZombies() map[int]processInfo {
 	return all
 }
 
-// youngestFirst orders the pids among names by the age of their processes, since the youngest may end while the others are
-// read. Each new process gets the next free pid after last, and after the greatest one they begin again.
+// youngestFirst returns the pids among names, newest first, because short-lived processes can exit
+// while the rest are read. Pids are allocated upward from last, and wrap around.
 func youngestFirst(names []string, last int) (pids []int) {
 	for _, name := range names {
 		if pid, err := strconv.Atoi(name); err == nil {
@@ -71,14 +71,14 @@ func youngestFirst(names []string, last int) (pids []int) {
 	}
 	slices.SortFunc(pids, func(a, b int) int {
 		if (a > last) != (b > last) {
-			return cmp.Compare(a, b) // the greater one is from before the pids began again
+			return cmp.Compare(a, b) // the higher pid predates the wraparound
 		}
 		return cmp.Compare(b, a)
 	})
 	return pids
 }
 
-// lastPID is the pid of the youngest process, or the greatest number if that is unknown.
+// lastPID returns the most recently allocated pid, or math.MaxInt if that is unknown.
 func lastPID() int {
 	load, _ := os.ReadFile("/proc/loadavg")
 	if f := bytes.Fields(load); len(f) > 0 {
@@ -89,8 +89,7 @@ func lastPID() int {
 	return math.MaxInt
 }
 
-// aloneInGroup tells whether this process is the only one in its group; false if that is
-// unknown.
+// aloneInGroup reports whether this process is known to be the only one in its group.
 func aloneInGroup(group int) bool {
 	all := processTable()
 	for _, r := range all {
@@ -110,8 +109,8 @@ func signalOthers(group int, sig unix.Signal) {
 	}
 }
 
-// ownChildren are the children that this process has before it starts a command: a shell
-// may have started them, and then become the runner by exec.
+// ownChildren returns the children that this process has before it starts a command. A shell might
+// have started them and then exec'd the runner.
 func ownChildren() map[int]bool {
 	others := map[int]bool{}
 	for _, r := range processesAndZombies() {

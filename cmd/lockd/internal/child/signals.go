@@ -16,10 +16,10 @@ const signalMax = 64
 // stopSignals stop a program by default, and can be caught.
 var stopSignals = [...]syscall.Signal{unix.SIGTSTP, unix.SIGTTIN, unix.SIGTTOU}
 
-// Notify asks for the signals that end a program by default, to forward them to a
-// command. Signals that were ignored when the runner was started, as under nohup, stay
-// ignored. SIGQUIT is ignored if SIGINT is: a shell without job control has its
-// background commands ignore both, and Go reports only SIGINT.
+// Notify subscribes to the signals that terminate a program by default, so that they can be
+// forwarded. Signals that were ignored at startup, as under nohup, stay ignored. SIGQUIT is ignored
+// if SIGINT is: a shell without job control ignores both in background commands, and Go reports
+// only SIGINT.
 func Notify(signals chan<- os.Signal) {
 	if signal.Ignored(unix.SIGINT) {
 		signal.Ignore(unix.SIGQUIT)
@@ -35,7 +35,7 @@ func isForwarded(sig syscall.Signal) bool {
 	switch sig {
 	case unix.SIGKILL, unix.SIGSTOP: // cannot be caught
 		return false
-	case unix.SIGCHLD, unix.SIGCONT, unix.SIGWINCH: // end no program
+	case unix.SIGCHLD, unix.SIGCONT, unix.SIGWINCH: // do not terminate
 		return false
 	case unix.SIGPIPE, unix.SIGURG, unix.SIGPROF: // caused by the runner's connections and the Go runtime
 		return false
@@ -45,8 +45,7 @@ func isForwarded(sig syscall.Signal) bool {
 	return !slices.Contains(stopSignals[:], sig)
 }
 
-// needsContinue tells whether a stopped command is continued after a signal, so that it
-// can handle it.
+// needsContinue reports whether a stopped command must be resumed to handle sig.
 func needsContinue(sig unix.Signal) bool {
 	switch sig {
 	case unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGABRT, unix.SIGTERM:
@@ -55,8 +54,7 @@ func needsContinue(sig unix.Signal) bool {
 	return false
 }
 
-// jobSignals asks for the signals of job control and of the window's size while there is
-// a command. stop restores the defaults.
+// jobSignals subscribes to job-control signals and SIGWINCH. stop restores the defaults.
 func jobSignals() (signals <-chan os.Signal, stop func()) {
 	c := make(chan os.Signal, 16)
 	signal.Notify(c, unix.SIGCONT, unix.SIGWINCH)
@@ -68,9 +66,9 @@ func jobSignals() (signals <-chan os.Signal, stop func()) {
 	return c, func() { signal.Stop(c) }
 }
 
-// ExitBySignal ends this process by a signal, without a core dump. If the signal came
-// from the terminal, the rest of the process group gets it first, as the kernel would
-// have sent it. ExitBySignal returns if the signal does not end processes here.
+// ExitBySignal terminates this process with a signal, without a core dump. If the signal came from
+// the terminal, the rest of the process group gets it first, as it would have from the kernel.
+// ExitBySignal returns only if the signal does not terminate processes on this system.
 func ExitBySignal(sig unix.Signal, fromTerminal bool) {
 	disableCoreDump()
 	if fromTerminal {

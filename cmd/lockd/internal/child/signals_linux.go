@@ -26,9 +26,8 @@ func setDisposition(sig unix.Signal, now *disposition) (before disposition) {
 	return before
 }
 
-// raiseDefault sends this process a signal, with the default action. It returns when the
-// process was continued, or if the signal had no effect: the kernel does not stop a
-// group that no shell could continue.
+// raiseDefault raises a signal with its default action. It returns when the process is resumed, or
+// if the signal had no effect: the kernel does not stop an orphaned process group.
 func raiseDefault(sig unix.Signal) {
 	runtime.LockOSThread() // the signal reaches this thread before Tgkill returns
 	defer runtime.UnlockOSThread()
@@ -37,8 +36,7 @@ func raiseDefault(sig unix.Signal) {
 	setDisposition(sig, &before)
 }
 
-// ignored tells whether this process ignores a signal. It is for signals that the Go
-// runtime does not catch by itself.
+// ignored reports whether this process ignores a signal that the Go runtime does not catch itself.
 func ignored(sig unix.Signal) bool {
 	status, err := os.ReadFile("/proc/self/status")
 	if err != nil {
@@ -50,15 +48,15 @@ func ignored(sig unix.Signal) bool {
 	return err == nil && set>>(sig-1)&1 == 1
 }
 
-// disableCoreDump is for SIGQUIT: a core dump of the runner is of no use.
+// disableCoreDump prevents a useless core dump of the runner on SIGQUIT.
 func disableCoreDump() {
 	_ = unix.Setrlimit(unix.RLIMIT_CORE, &unix.Rlimit{})
 	_ = unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) // for core patterns that are pipes, which ignore the limit
 }
 
-// withoutTTOU runs do, for which the kernel would stop this process (SIGTTOU) if it
-// were in the background. The signal is blocked in this thread, not ignored: the runner
-// needs it to learn that others of its group use the terminal.
+// withoutTTOU calls do, which would raise SIGTTOU in a background process. The signal is blocked in
+// this thread rather than ignored, because the runner needs it to learn that other processes in its
+// group use the terminal.
 func withoutTTOU(do func()) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

@@ -11,19 +11,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// checkIntervalMax is the longest time between two checks of the grant. Timers stop
-// while the machine sleeps, so a single long one would fire too late.
+// checkIntervalMax is the longest interval between checks of the grant. Timers stop during system
+// sleep, so a single long one would fire too late.
 const checkIntervalMax = 250 * time.Millisecond
 
-// checkIntervalMin is the shortest. A check comes before a quarter of the remaining
-// validity has passed, so that the guard hears of a renewal in time.
+// checkIntervalMin is the shortest. Each check happens within a quarter of the remaining lease, so
+// that the guard learns of renewals in time.
 const checkIntervalMin = 10 * time.Millisecond
 
-// Run starts the command, and returns when it has ended, with all its processes that
-// must not outlive it. An error means that it was not started. Only one goroutine at
-// a time may call Run. Meanwhile every new child of this process is taken for one of
-// the command's, and Run changes how this process handles orphans, SIGWINCH, SIGCONT
-// and the signals that stop a process.
+// Run starts the command, and returns once it and the processes that must not outlive it have
+// ended. An error means that it was not started.
+//
+// Run must not be called concurrently. It treats every new child of this process as the command's,
+// makes this process a subreaper, and handles SIGWINCH, SIGCONT and the stop signals.
 func Run(grant Grant, c Command) (Result, error) {
 	t := openTerminal()
 	defer t.close()
@@ -41,7 +41,7 @@ func Run(grant Grant, c Command) (Result, error) {
 	g.update(until, 0)
 	p, err := start(c, t)
 	if err != nil {
-		t.takeBack(own, noGroup) // the command's group may have had it for a moment
+		t.reclaim(own, noGroup) // the command's group may have had it for a moment
 		return Result{}, err
 	}
 	s := &supervisor{grant: grant, grace: c.Grace, warn: c.Warn, process: p, terminal: t, runnerGroup: own, jobSignals: job, signals: c.Signals, guard: g}
@@ -49,7 +49,7 @@ func Run(grant Grant, c Command) (Result, error) {
 	return s.supervise(), nil
 }
 
-// A supervisor ends a process when its grant runs out. One goroutine uses it.
+// A supervisor terminates a process when its lease expires. Only one goroutine uses it.
 type supervisor struct {
 	grant       Grant
 	grace       time.Duration
@@ -61,10 +61,10 @@ type supervisor struct {
 	jobSignals  <-chan os.Signal
 	guard       *guard
 
-	terminating bool                 // SIGTERM is sent because the grant runs out
+	terminating bool                 // SIGTERM was sent because the lease is expiring
 	killAt      time.Time            // once terminating
-	refused     bool                 // this user may not kill one of the command's processes
-	forwarded   map[unix.Signal]bool // signals that came, of those that end a program by default
+	refused     bool                 // this user cannot kill one of the command's processes
+	forwarded   map[unix.Signal]bool // the terminating signals that were received
 	warned      bool                 // see warnOnce
 }
 
@@ -95,7 +95,7 @@ func (s *supervisor) supervise() Result {
 	return Result{Lost: true, StillRunning: true}
 }
 
-// forward sends a signal that came to the command's group.
+// forward sends a received signal to the command's group.
 func (s *supervisor) forward(sig unix.Signal) {
 	s.forwarded[sig] = true
 	s.signal(sig)
@@ -104,8 +104,8 @@ func (s *supervisor) forward(sig unix.Signal) {
 	}
 }
 
-// forwardRest forwards the signals that have come already. A service manager signals all processes of a service: then the command may have ended by
-// itself before the runner reads that.
+// forwardRest forwards the signals that are still queued. A service manager signals every process
+// of a service, so the command can exit before the runner sees its own signal.
 func (s *supervisor) forwardRest() {
 	for {
 		select {
@@ -124,7 +124,7 @@ func (s *supervisor) signal(sig unix.Signal) {
 	}
 }
 
-// warnOnce warns of the first failure: the next ones have the same cause.
+// warnOnce reports only the first failure, because later ones have the same cause.
 func (s *supervisor) warnOnce(text string) {
 	if s.warn != nil && !s.warned {
 		s.warned = true
@@ -132,7 +132,7 @@ func (s *supervisor) warnOnce(text string) {
 	}
 }
 
-// checkGrant ends the command if it is time to, and returns when to check again.
+// checkGrant terminates the command if the lease is expiring, and returns when to check again.
 func (s *supervisor) checkGrant() time.Duration {
 	until := s.grant.ValidUntil()
 	if s.terminating && s.killAt.Before(until) {
@@ -150,13 +150,13 @@ func (s *supervisor) checkGrant() time.Duration {
 	case !s.terminating:
 		s.terminating, s.killAt = true, until
 		s.signal(unix.SIGTERM)
-		s.signal(unix.SIGCONT) // a stopped command cannot end
+		s.signal(unix.SIGCONT) // a stopped command cannot exit
 	}
 	return min(left, checkIntervalMax)
 }
 
-// kill kills all processes of the command that this user may kill. more tells that
-// there may be others, which are not dead or not found yet.
+// kill kills every process of the command that this user can kill. more reports that some might
+// still be alive.
 func (s *supervisor) kill() (more bool) {
 	s.terminating = true
 	s.killAt = time.Time{}
@@ -165,24 +165,24 @@ func (s *supervisor) kill() (more bool) {
 	return left > refused
 }
 
-// killed tells whether the command was killed, and must not be continued.
+// killed reports whether the command was killed, and so must not be resumed.
 func (s *supervisor) killed() bool { return s.terminating && s.killAt.IsZero() }
 
-// lost tells whether the grant is not valid, or so close to its end that the command
-// got SIGTERM.
+// lost reports whether the lease has expired, or is so close to expiry that the command was sent
+// SIGTERM.
 func (s *supervisor) lost() bool {
 	return s.terminating || s.grant.Context().Err() != nil || time.Until(s.grant.ValidUntil()) <= 0
 }
 
-// result is for when the command has ended. If the grant is not valid now, it counts as
-// lost: whether the command ended before that is unknown.
+// result describes the ended command. If the lease has expired by now, the grant counts as lost,
+// because the command might have outlived it.
 func (s *supervisor) result() Result {
 	s.forwardRest()
 	status := s.process.status
 	had := s.terminal.foreground() == s.process.pid
 	byUser := len(s.forwarded) > 0 || status.Signaled() || had && status != 0
 	if !s.lost() && byUser {
-		s.endRest()
+		s.terminateRemaining()
 	}
 	result := Result{Code: exitCode(status), Lost: s.lost()}
 	if result.Lost {
@@ -200,29 +200,28 @@ func (s *supervisor) result() Result {
 	return result
 }
 
-// pollMin and pollMax are the shortest and longest time between two searches for
-// remaining processes.
+// pollMin and pollMax bound the interval between scans for remaining processes.
 const pollMin, pollMax = time.Millisecond, 20 * time.Millisecond
 
-// emptyLooks is how many searches in a row must find no process: one search can miss a
-// process whose parent has started it meanwhile and then ended.
-const emptyLooks = 6
+// emptyScans is how many consecutive scans must find no process. One scan can miss a process whose
+// parent forks it and exits meanwhile.
+const emptyScans = 6
 
-// endRest ends the remaining processes of a command that was ended by a signal, while
-// the grant is valid: they must not run beside the next holder. It waits for those that
-// this user may not kill.
-func (s *supervisor) endRest() {
+// terminateRemaining terminates the processes left by a command that died of a signal, so that they
+// do not run alongside the next holder. While the lease lasts, it waits for those that this user
+// cannot kill.
+func (s *supervisor) terminateRemaining() {
 	killAt := time.Now().Add(s.grace)
 	left, refused := s.process.terminateAll(), 0
 	for pause, none := pollMin, 0; !s.lost(); pause = min(2*pause, pollMax) {
 		if none++; left > 0 {
 			none = 0
 		}
-		if none == emptyLooks {
+		if none == emptyScans {
 			return
 		}
 		select {
-		case <-s.signals: // a second signal: kill at once
+		case <-s.signals: // a second signal: kill immediately
 			killAt = time.Now()
 		case <-time.After(pause):
 		}
@@ -236,9 +235,9 @@ func (s *supervisor) endRest() {
 	}
 }
 
-// killAll kills until no process is left that this user may kill.
+// killAll repeats kill until no killable process is left.
 func (s *supervisor) killAll() {
-	for pause, none := pollMin, 0; none < emptyLooks; pause = min(2*pause, pollMax) {
+	for pause, none := pollMin, 0; none < emptyScans; pause = min(2*pause, pollMax) {
 		if none++; s.kill() {
 			none = 0
 		}

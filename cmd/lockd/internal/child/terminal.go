@@ -12,15 +12,14 @@ import (
 // foreground may read from it, and gets the signals of Ctrl-C and the like.
 type terminal struct {
 	fd int // -1: there is none
-	// forCommand: the command's group, not the runner's, is to be in the foreground.
+	// forCommand is set if the command's group, not the runner's, should be in the foreground.
 	forCommand bool
 }
 
-// noGroup stands for the foreground group if there is no terminal (any more).
+// noGroup is the foreground group if there is no terminal.
 const noGroup = -1
 
-// openTerminal opens the terminal by its name: programs that ask for a password do so,
-// too, whatever their standard input is.
+// openTerminal opens /dev/tty, as password prompts do regardless of standard input.
 func openTerminal() *terminal {
 	for {
 		fd, err := unix.Open("/dev/tty", unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC, 0)
@@ -65,10 +64,9 @@ func (t *terminal) giveToCommand(own, command int) {
 	}
 }
 
-// takeBack puts the runner's group into the foreground if the command's is there, or one
-// that has ended: the command may have been a shell that gave the terminal to a job. It
-// changes nothing if another group is there.
-func (t *terminal) takeBack(own, command int) {
+// reclaim moves the runner's group to the foreground if the terminal belongs to the command's group
+// or to a dead one. The command might have been a shell that gave the terminal to a job.
+func (t *terminal) reclaim(own, command int) {
 	at := t.foreground()
 	if at > 0 && (at == command || at != own && errors.Is(unix.Kill(-at, 0), unix.ESRCH)) {
 		t.setForeground(own)

@@ -11,13 +11,14 @@ import (
 	"syscall"
 )
 
-// Check refuses every command: Windows, for one, has no process groups that could be ended, whatever they do, before somebody else has the lock.
+// Check rejects every command. Windows, for example, has no process groups that can reliably be
+// killed before the lock has another holder.
 func Check(string, []string, []string) error {
-	return fmt.Errorf("lockd run cannot end a command and all that it has started on %s, so the command might run beside the next holder: "+
-		"use it on Linux (WSL is one), or lock in the program itself, by the Go client or over HTTP", runtime.GOOS)
+	return fmt.Errorf("lockd run cannot terminate a process tree on %s, so the command could outlive its lock: "+
+		"use Linux or WSL, or lock from within the program, with the Go client or HTTP", runtime.GOOS)
 }
 
-// Since Check refuses, nothing is run.
+// Check rejects every command, so these are never reached.
 
 func Run(Grant, Command) (Result, error) { return Result{}, errors.ErrUnsupported }
 func Notify(signals chan<- os.Signal)    { signal.Notify(signals, os.Interrupt) }

@@ -19,17 +19,17 @@ import (
 const (
 	// contactTimeout is how long run looks for a node with a leader before it gives up.
 	contactTimeout = 30 * time.Second
-	// contactTimeoutMin is for a shorter --wait: even --wait 0 needs an answer.
+	// contactTimeoutMin applies when --wait is shorter: even --wait 0 needs a response.
 	contactTimeoutMin = time.Second
-	// tryTimeout is how long to wait for the answer to a try, which does not wait in the queue: with --wait 0, run must not
-	// wait for an unavailable service either, or for the next leader if one has failed since contact.
+	// tryTimeout bounds an acquire that does not queue. With --wait 0, run must not wait for an
+	// unavailable service or an election either.
 	tryTimeout = contactTimeoutMin
-	// quietMax is after which time run tells the user why it is waiting.
+	// quietMax is how long run waits before it explains the wait.
 	quietMax = 2 * time.Second
 )
 
-// openInTime opens the lock service. That of one machine waits while another process opens or cleans its directory,
-// which may stand still.
+// openInTime opens the lock service with a timeout. The local backend blocks while another process,
+// which might be paused, opens or cleans its directory.
 func (f *runFlags) openInTime(ctx context.Context, signals <-chan os.Signal) (backend.Backend, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.contactLimit())
 	defer cancel()
@@ -44,7 +44,7 @@ func (f *runFlags) openInTime(ctx context.Context, signals <-chan os.Signal) (ba
 	return b, err
 }
 
-// acquire waits for the lock until --wait has passed or a signal comes.
+// acquire waits for the lock until --wait elapses or a signal arrives.
 func (f *runFlags) acquire(ctx context.Context, b backend.Backend, client *lockapi.Client, signals <-chan os.Signal, stderr io.Writer) (*lockapi.Grant, error) {
 	start := time.Now()
 	ctx, done := cancelOnSignal(ctx, signals)
@@ -57,7 +57,7 @@ func (f *runFlags) acquire(ctx context.Context, b backend.Backend, client *locka
 	return grant, err
 }
 
-// reportWait tells a user at a terminal, once, what run is waiting for.
+// reportWait prints once, if stderr is a terminal, what run is waiting for.
 func (f *runFlags) reportWait(ctx context.Context, b backend.Backend, stderr io.Writer) (stop func()) {
 	return cli.Tell(ctx, stderr, func(ctx context.Context) {
 		select {
@@ -71,23 +71,24 @@ func (f *runFlags) reportWait(ctx context.Context, b backend.Backend, stderr io.
 	})
 }
 
-// waitReason is why run has not got its locks yet.
+// waitReason explains why the locks have not been granted yet.
 func (f *runFlags) waitReason(ctx context.Context, b backend.Backend) string {
 	name, by, queued, err := f.heldBy(ctx, b)
 	switch {
 	case err != nil:
-		return fmt.Sprintf("no answer yet from %s: %v", f, err)
+		return fmt.Sprintf("no response yet from %s: %v", f, err)
 	case by != "" && len(f.request.names) == 1:
 		return "held by " + by
 	case by != "":
 		return fmt.Sprintf("%q is held by %s", name, by)
 	case queued:
-		return "others are ahead in the queue"
+		return "other clients are ahead in the queue"
 	}
-	return "the service grants no locks yet" + f.statusHint() // as in a cluster that awaits its backup
+	return "the service is not granting locks yet" + f.statusHint() // as in a cluster that awaits its backup
 }
 
-// heldBy says who has the first of the locks that others have, as cli.Holding does; "" if nobody has one. queued tells whether somebody waits for one.
+// heldBy returns the first requested lock that is held and its holder, formatted by cli.Holding. If
+// none is held, by is "" and queued reports whether any has waiters.
 func (f *runFlags) heldBy(ctx context.Context, b backend.Backend) (name, by string, queued bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, tryTimeout)
 	defer cancel()
@@ -111,7 +112,7 @@ func (f *runFlags) acquireUntil(ctx context.Context, b backend.Backend, client *
 		return nil, err
 	}
 	ctx = cli.Within(ctx)
-	locks := f.request.of(client).WithMinHold(f.least).WithMaxWaiters(int(f.queue))
+	locks := f.request.lock(client).WithMinHold(f.minHold).WithMaxWaiters(int(f.maxWaiters))
 	if !f.wait.set {
 		grant, err := locks.Acquire(ctx)
 		return grant, f.acquireError(err, 0)
@@ -125,13 +126,13 @@ func (f *runFlags) acquireUntil(ctx context.Context, b backend.Backend, client *
 	grant, err := acquire(ctx)
 	if errors.Is(err, lockapi.ErrNotAcquired) && !f.quiet {
 		if name, by, _, _ := f.heldBy(context.WithoutCancel(ctx), b); by != "" { // it may be free by now
-			return nil, cli.Error(cli.ExitNotAcquired, fmt.Errorf("%q: not acquired: somebody else holds it (--wait %v): %s", name, f.wait.value, by))
+			return nil, cli.Error(cli.ExitNotAcquired, fmt.Errorf("%q: not acquired: held by another client (--wait %v): %s", name, f.wait.value, by))
 		}
 	}
 	return grant, f.acquireError(err, within)
 }
 
-// contactLimit is how long to look for a node with a leader.
+// contactLimit returns how long to look for a node with a leader.
 func (f *runFlags) contactLimit() time.Duration {
 	if f.wait.set {
 		return max(contactTimeoutMin, min(contactTimeout, f.wait.value))
@@ -139,7 +140,7 @@ func (f *runFlags) contactLimit() time.Duration {
 	return contactTimeout
 }
 
-// contact checks that there is a node with a leader. Once there was one, run keeps trying.
+// contact checks that a node with a leader is reachable. After that, run retries indefinitely.
 func (f *runFlags) contact(ctx context.Context, client *lockapi.Client) error {
 	limit := f.contactLimit()
 	ctx, cancel := context.WithTimeout(ctx, limit)
@@ -154,9 +155,9 @@ func (f *runFlags) contact(ctx context.Context, client *lockapi.Client) error {
 	return err
 }
 
-// acquireError adds the exit code to the error of an acquire that had the time within. No
-// answer does not mean that somebody else holds the lock: on that exit code, a script may
-// leave its work to the holder.
+// acquireError attaches the exit code to the error of an acquire whose timeout was within. A
+// missing response must not be reported as "held": on that exit code, a script might leave its work
+// to a holder that does not exist.
 func (f *runFlags) acquireError(err error, within time.Duration) error {
 	var conflict *lockapi.ConflictError
 	var deadlock *lockapi.DeadlockError
@@ -168,20 +169,20 @@ func (f *runFlags) acquireError(err error, within time.Duration) error {
 	case errors.Is(err, lockapi.ErrNotAcquired) && f.quiet:
 		return cli.Error(cli.ExitNotAcquired, nil)
 	case errors.Is(err, lockapi.ErrNotAcquired) && !f.wait.set:
-		return cli.Error(cli.ExitNotAcquired, fmt.Errorf("%s: not acquired: others wait for it already, and at most %d may (--max-waiters)", f.request, f.queue))
+		return cli.Error(cli.ExitNotAcquired, fmt.Errorf("%s: not acquired: the queue is full (--max-waiters %d)", f.request, f.maxWaiters))
 	case errors.Is(err, lockapi.ErrNotAcquired):
-		return cli.Error(cli.ExitNotAcquired, fmt.Errorf("%s: not acquired: somebody else holds it (--wait %v)", f.request, f.wait.value))
+		return cli.Error(cli.ExitNotAcquired, fmt.Errorf("%s: not acquired: held by another client (--wait %v)", f.request, f.wait.value))
 	case errors.Is(err, lockapi.ErrUnavailable):
 		return fmt.Errorf("%s: %w", f.request, err)
 	case errors.Is(err, context.DeadlineExceeded):
-		return cli.Error(cli.ExitUnavailable, fmt.Errorf("%s: not acquired: no answer within %v, so who holds it is unknown%s", f.request, within, f.statusHint()))
+		return cli.Error(cli.ExitUnavailable, fmt.Errorf("%s: not acquired: no response within %v, so the holder is unknown%s", f.request, within, f.statusHint()))
 	case errors.Is(err, lockapi.ErrUnknown): // with --at-least
 		return cli.Error(cli.ExitUnavailable, fmt.Errorf("%s: %w", f.request, err))
 	}
 	return err
 }
 
-// statusHint says how to learn more about a service that does not answer; "" if there is no way.
+// statusHint suggests how to diagnose an unresponsive service, or returns "".
 func (f *runFlags) statusHint() string {
 	if strings.HasPrefix(f.String(), remote.Scheme+":") {
 		return "; run lockd status"
@@ -189,8 +190,8 @@ func (f *runFlags) statusHint() string {
 	return ""
 }
 
-// cancelOnSignal returns a context that ends when a signal comes. done must be called; it
-// returns the signal that came, if any.
+// cancelOnSignal returns a context that is canceled by a signal. The caller must call the returned
+// function, which reports the signal, if any.
 func cancelOnSignal(ctx context.Context, signals <-chan os.Signal) (context.Context, func() os.Signal) {
 	ctx, cancel := context.WithCancel(ctx)
 	came := make(chan os.Signal, 1)

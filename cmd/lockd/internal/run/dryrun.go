@@ -13,7 +13,7 @@ import (
 	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
-// dryRun says what the run would meet, and runs nothing.
+// dryRun reports whether the locks are free, without acquiring them.
 func (f *runFlags) dryRun(ctx context.Context, out io.Writer) error {
 	ctx, cancel := context.WithTimeout(ctx, f.contactLimit())
 	defer cancel()
@@ -26,11 +26,11 @@ func (f *runFlags) dryRun(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return cli.Usagef("%w", err)
 	}
-	p, err := f.request.of(client).DryRun(ctx)
+	p, err := f.request.lock(client).DryRun(ctx)
 	switch {
 	case err != nil:
 		return f.acquireError(err, f.contactLimit())
-	case p.Free && f.request.need > 0 && int(f.request.need) < len(f.request.names): // others of them may be held
+	case p.Free && f.request.need > 0 && int(f.request.need) < len(f.request.names): // the other names might be held
 		_, err := fmt.Fprintf(out, "%s: enough of them are free (--need %d)\n", f.request, f.request.need)
 		return err
 	case p.Free:
@@ -42,11 +42,11 @@ func (f *runFlags) dryRun(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return f.acquireError(err, f.contactLimit())
 	}
-	lock, by := view.Locks[0], "others are ahead in the queue"
+	lock, by := view.Locks[0], "other clients are ahead in the queue"
 	if len(lock.Holders) > 0 {
 		by = "held by " + cli.Holding(&lock.Holders[0], time.Now())
 	}
-	fmt.Fprintf(out, "%q: %s\nplace in the queue: %d\n", p.Lock.Name, by, p.Position)
+	fmt.Fprintf(out, "%q: %s\nposition in the queue: %d\n", p.Lock.Name, by, p.Position)
 	for _, sentence := range jsondoc.NewLock(lock).Blocked {
 		fmt.Fprintln(out, cli.Printable(sentence))
 	}

@@ -16,20 +16,19 @@ import (
 // A lockRequest is what run acquires: all names in the same mode.
 type lockRequest struct {
 	names          []string
-	need           uint32 // how many of names are enough; 0 is all
+	need           uint32 // how many of the names to acquire; 0 means all
 	shared         bool
 	permits, limit uint32
 }
 
-// check returns an error if the flags contradict each other. permits and limit tell which
-// numbers were given, on the command line or in the environment: --permits 0 is an
-// error, no --permits means a lock.
+// check rejects contradictory flags. permits and limit report which of the two were set: --permits
+// 0 is an error, whereas no --permits means a lock.
 func (r *lockRequest) check(permits, limit bool) error {
 	switch {
 	case r.shared && (permits || limit):
 		return cli.Usagef("--shared is for locks, --permits and --limit are for semaphores: use one or the other")
 	case permits && !limit:
-		return cli.Usagef("--permits %d needs --limit, the number of permits that the semaphore has in total", r.permits)
+		return cli.Usagef("--permits %d needs --limit, the semaphore's total number of permits", r.permits)
 	case limit && !permits:
 		return cli.Usagef("--limit %d needs --permits, the number of permits to hold", r.limit)
 	case permits && r.permits == 0:
@@ -52,31 +51,31 @@ func (r *lockRequest) check(permits, limit bool) error {
 	return nil
 }
 
-// wants are the names with their mode, for lockapi.
-func (r *lockRequest) wants() []lockapi.LockSpec {
-	var wants []lockapi.LockSpec
+// specs returns the names with their mode.
+func (r *lockRequest) specs() []lockapi.LockSpec {
+	var specs []lockapi.LockSpec
 	for _, name := range r.names {
 		switch {
 		case r.permits > 0:
-			wants = append(wants, lockapi.Permits(name, int(r.permits), int(r.limit)))
+			specs = append(specs, lockapi.Permits(name, int(r.permits), int(r.limit)))
 		case r.shared:
-			wants = append(wants, lockapi.Shared(name))
+			specs = append(specs, lockapi.Shared(name))
 		default:
-			wants = append(wants, lockapi.Exclusive(name))
+			specs = append(specs, lockapi.Exclusive(name))
 		}
 	}
-	return wants
+	return specs
 }
 
-// of is what lockapi acquires.
-func (r *lockRequest) of(client *lockapi.Client) *lockapi.All {
+// lock returns the handle that acquires the request.
+func (r *lockRequest) lock(client *lockapi.Client) *lockapi.All {
 	if r.need > 0 {
-		return client.Some(int(r.need), r.wants()...)
+		return client.Some(int(r.need), r.specs()...)
 	}
-	return client.All(r.wants()...)
+	return client.All(r.specs()...)
 }
 
-// String has the names, for messages.
+// String formats the names for messages.
 func (r lockRequest) String() string {
 	const named = 3
 	var quoted []string
@@ -97,7 +96,7 @@ type heldName struct {
 	Permits uint32        `json:"permits,omitempty"`
 }
 
-// held are the names for LOCKD_GRANTS, in the order of the command line.
+// held returns the entries of LOCKD_GRANTS, in command-line order.
 func (r *lockRequest) held(tokenOf func(name string) lockapi.Token) []heldName {
 	mode := "exclusive"
 	switch {
@@ -108,14 +107,14 @@ func (r *lockRequest) held(tokenOf func(name string) lockapi.Token) []heldName {
 	}
 	var all []heldName
 	for _, name := range r.names {
-		if token := tokenOf(name); token != 0 { // with --need, some may not be held
+		if token := tokenOf(name); token != 0 { // with --need, only some are held
 			all = append(all, heldName{name, token, mode, r.permits})
 		}
 	}
 	return all
 }
 
-// chainSizeMax is more than the value of cli.WithinVariable has.
+// chainSizeMax is an upper bound on the length of cli.WithinVariable's value.
 const chainSizeMax = fsm.WithinMax * len("18446744073709551615:18446744073709551615:0123456789abcdef ")
 
 // Variables returns the names of the variables that run sets for its command.
@@ -123,13 +122,14 @@ func Variables() []string {
 	return []string{"LOCKD_NAME", "LOCKD_TOKEN", "LOCKD_GRANTS", cli.WithinVariable}
 }
 
-// environment is the command's: that of this process, and the variables about its locks. chain is for nested runs.
+// environment returns this process's environment plus the variables that describe the locks. chain
+// identifies them to nested runs.
 func environment(held []heldName, chain string) []string {
 	own := []string{
 		"LOCKD_NAME=" + held[0].Name, "LOCKD_TOKEN=" + held[0].Token.String(), "LOCKD_GRANTS=" + plainJSON(held), cli.WithinVariable + "=" + chain,
 	}
-	// If a variable is there twice, some programs use the first: in a nested run, that
-	// would be the outer run's token.
+	// Some programs use the first of two variables with the same name. In a nested run, that would
+	// be the outer run's token.
 	inherited := slices.DeleteFunc(os.Environ(), func(v string) bool {
 		key, _, _ := strings.Cut(v, "=")
 		return slices.Contains(Variables(), key)
@@ -137,7 +137,7 @@ func environment(held []heldName, chain string) []string {
 	return append(inherited, own...)
 }
 
-// plainJSON is JSON in which <, > and & are not escaped for HTML.
+// plainJSON encodes v without escaping <, > and & for HTML.
 func plainJSON(v any) string {
 	var text strings.Builder
 	encoder := json.NewEncoder(&text)

@@ -1,7 +1,7 @@
-// Package run has "lockd run", which runs a command while it holds locks.
+// Package run implements "lockd run", which runs a command while holding locks.
 //
-// Package child runs the command itself. This one acquires the locks before (acquire.go), tells the command about them by its environment
-// (request.go), and releases them afterwards.
+// It acquires the locks (acquire.go), describes them in the command's environment (request.go), and
+// releases them afterwards. Package child supervises the command.
 package run
 
 import (
@@ -24,8 +24,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// closeTimeoutLost is for closing the client after the lock was lost: most likely there
-// is nothing to release.
+// closeTimeoutLost bounds closing the client after the lock was lost, when there is probably
+// nothing to release.
 const closeTimeoutLost = time.Second
 
 func run(ctx context.Context, f *runFlags, stderr io.Writer) error {
@@ -43,7 +43,7 @@ func run(ctx context.Context, f *runFlags, stderr io.Writer) error {
 	if caveat := b.Capabilities().Caveat; caveat != "" {
 		fmt.Fprintf(stderr, "lockd: warning: %s\n", caveat)
 	}
-	// Who reads lists wants to know what has the lock: that is never lockd.
+	// Label the session with the command's name, which says more in listings than "lockd".
 	client, err := lockapi.New(b, lockapi.Options{TTL: f.ttl, Label: session.LabelFor(f.args[0]), WaitInDeadlocks: f.onDeadlock.waits})
 	if err != nil {
 		return cli.Usagef("%w", err)
@@ -60,7 +60,7 @@ func run(ctx context.Context, f *runFlags, stderr io.Writer) error {
 		Warn: func(text string) { fmt.Fprintf(stderr, "lockd: %s: %s\n", f.request, text) },
 	})
 	for len(signals) > 0 {
-		<-signals // they were for the command, and must not interrupt the release
+		<-signals // meant for the command; they must not interrupt the release
 	}
 	switch {
 	case err != nil:
@@ -72,7 +72,7 @@ func run(ctx context.Context, f *runFlags, stderr io.Writer) error {
 		return lost
 	}
 	if err := closeClient(client, f.ttl, signals); err != nil {
-		fmt.Fprintf(stderr, "lockd: %s: cannot release: the lock is held until its TTL has passed: %v\n", f.request, err)
+		fmt.Fprintf(stderr, "lockd: %s: cannot release: the lock will expire after its TTL: %v\n", f.request, err)
 	}
 	if result.Signal != 0 {
 		return cli.SignalError(result.Signal, result.FromTerminal)
@@ -83,7 +83,7 @@ func run(ctx context.Context, f *runFlags, stderr io.Writer) error {
 	return nil
 }
 
-// commandOutcome says what happened to a command after its lock was lost.
+// commandOutcome describes what happened to a command after its lock was lost.
 func commandOutcome(result child.Result) string {
 	switch {
 	case result.NotStarted:
@@ -94,7 +94,7 @@ func commandOutcome(result child.Result) string {
 	return "was ended"
 }
 
-// lossReason says why a grant was lost, or was about to be.
+// lossReason explains why a grant was lost, or was about to be.
 func lossReason(grant *lockapi.Grant) string {
 	if cause := context.Cause(grant.Context()); cause != nil {
 		return strings.TrimPrefix(cause.Error(), lockapi.ErrLost.Error()+": ")
@@ -102,8 +102,8 @@ func lossReason(grant *lockapi.Grant) string {
 	return "it could not be renewed in time"
 }
 
-// closeClient closes the client, which releases the lock. It gives up after the timeout or
-// when a signal comes; the lock is then held until the TTL has passed.
+// closeClient closes the client, which releases the lock. It gives up on a timeout or a signal, and
+// the lock then expires after its TTL.
 func closeClient(client *lockapi.Client, timeout time.Duration, signals <-chan os.Signal) error {
 	ctx, stop := context.WithTimeout(context.Background(), timeout)
 	defer stop()
@@ -112,7 +112,7 @@ func closeClient(client *lockapi.Client, timeout time.Duration, signals <-chan o
 	return client.Close(ctx)
 }
 
-// lookPath finds a command, also in an environment without PATH, as C programs do.
+// lookPath finds a command. Like execvp, it falls back to default directories if PATH is unset.
 func lookPath(command string) (string, error) {
 	if _, set := os.LookupEnv("PATH"); !set && !strings.ContainsRune(command, filepath.Separator) {
 		for _, dir := range []string{"/bin", "/usr/bin"} {
@@ -124,13 +124,13 @@ func lookPath(command string) (string, error) {
 	return exec.LookPath(command)
 }
 
-// notExecuted adds the exit code that shells use, and says how to run the command.
+// notExecuted attaches the exit code that a shell would use, and a hint.
 func (f *runFlags) notExecuted(err error) error {
 	switch _, there := os.Stat(f.path); {
 	case errors.Is(err, exec.ErrNotFound) && strings.ContainsAny(f.args[0], " \t"):
 		err = fmt.Errorf("%w; to run a shell command line, use sh -c '...'", err)
 	case errors.Is(err, syscall.ENOEXEC):
-		err = fmt.Errorf("%w; a script needs a first line such as #!/bin/sh", err)
+		err = fmt.Errorf("%w; a script needs a shebang line such as #!/bin/sh", err)
 	case errors.Is(err, fs.ErrNotExist) && f.path != "" && there == nil:
 		err = fmt.Errorf("%w; the interpreter in its first line does not exist", err)
 	}
