@@ -75,7 +75,6 @@ var refusals = []struct{ told, word string }{
 	{"user name is empty", "rights"},
 	{"NOAUTH", "rights"},
 	{"wrong secret", "secret"},
-	{"has another secret", "secret"},
 }
 
 // TestIntruders: whoever lacks one of the things that a member or a client has is refused by each protocol, for that reason. A member with

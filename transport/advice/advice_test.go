@@ -236,7 +236,7 @@ func TestLongCycle(t *testing.T) {
 			t.Errorf("%q", got)
 		}
 		if got := found(a, some); !slices.Equal(got, []string{"a b"}) {
-			t.Errorf("who may not read c: %q", got)
+			t.Errorf("without access to c: %q", got)
 		}
 		text := a.Advice(all).Orders[1].Text
 		if want := `one (o) held "a" when it requested "b"; two (o) held "b" when it requested "c"; three (o) held "c" when it requested "a". If`; !strings.HasPrefix(text, want) {

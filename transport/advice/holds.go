@@ -33,7 +33,7 @@ type holds struct {
 	ended    *hold // the last hold to end; a conversion inherits its nesting
 }
 
-// An followUp identifies a grant that is not a new request: it completes a wait or a conversion.
+// A followUp identifies a grant that is not a new request: it completes a wait or a conversion.
 type followUp struct {
 	at   fsm.Index
 	by   owner

@@ -74,7 +74,7 @@ func newFailingServer(t *testing.T, err error) (ts *testServer, log *logtest.Buf
 	return &testServer{Server: s, t: t, timeout: 100 * time.Millisecond}, log
 }
 
-// A client that is rejected for overload is told when to retry, rounded up to whole seconds.
+// A client that is rejected for overload learns when to retry, rounded up to whole seconds.
 func TestOverload(t *testing.T) {
 	for _, c := range []struct {
 		after time.Duration
@@ -146,7 +146,7 @@ func TestKeyOfAnotherClient(t *testing.T) {
 		return n
 	}
 	if first := nonceOf("one"); first != nonceOf("one") || first == nonceOf("two") {
-		t.Error("a key is not that of its client alone")
+		t.Error("two clients share a key")
 	}
 }
 

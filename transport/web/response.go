@@ -151,7 +151,7 @@ func outcome(wants []fsm.LockSpec, result fsm.Result, err error) error {
 	switch {
 	case errors.Is(err, backend.ErrUnknown): // first: err may also wrap the rejection of a retry
 		return newHTTPError(http.StatusGatewayTimeout,
-			"the request may or may not have been executed: retry with the same "+headerKey+", or read the lock: "+err.Error())
+			"the request might have been executed: retry with the same "+headerKey+", or read the lock: "+err.Error())
 	case errors.Is(err, backend.ErrOverloaded):
 		return err
 	case errors.Is(err, backend.ErrNotAcquired):

@@ -213,7 +213,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, to *route, subjec
 	return to.serve(s, w, r, subject)
 }
 
-// run waits for a short request's turn among those of its client. The next request starts when
+// run waits for a short request's turn among its client's requests. The next request starts when
 // leave is called, or as soon as this one writes to w, because the client may read slowly. run also
 // records the arrival time in r's context.
 func (s *Server) run(w *http.ResponseWriter, r **http.Request) (leave func()) {

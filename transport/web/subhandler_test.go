@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// A fakeSubHandler serves all paths below /guest/; those that end in wait may wait.
+// A fakeSubHandler serves all paths below /guest/; paths that end in wait can block.
 type fakeSubHandler struct{ http.HandlerFunc }
 
 func (fakeSubHandler) Has(path string) bool   { return strings.HasPrefix(path, "/guest/") }

@@ -239,7 +239,7 @@ func TestRoot(t *testing.T) {
 		t.Errorf("%s", w.Body)
 	}
 	n.err = lockapi.ErrClosed
-	if w := get(h, "/"); w.Code != http.StatusOK || !strings.Contains(w.Body.String(), "not known: closed") {
+	if w := get(h, "/"); w.Code != http.StatusOK || !strings.Contains(w.Body.String(), "unknown: closed") {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
 	for _, path := range []string{"/x", "/v1", "/v2/locks", "/metrics", "/v1/", "/v1/locks/", "//", "/v1//locks", "/healthz/"} {

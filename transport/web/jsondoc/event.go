@@ -8,7 +8,7 @@ import (
 
 // Event is the JSON of an fsm.Change, as in GET /v1/events and `lockd watch --json`.
 type Event struct {
-	Index   fsm.Index     `json:"index"` // of the entry in the log, which is the same on all nodes
+	Index   fsm.Index     `json:"index"` // log index, the same on all nodes
 	AtMS    int64         `json:"at_ms"` // machine time
 	What    string        `json:"what"`  // granted, extended, ended, queued, left
 	Why     string        `json:"why,omitempty"`
@@ -22,7 +22,7 @@ type Event struct {
 	Token   fsm.Token     `json:"token,omitempty,string"`
 }
 
-// NewEvent returns the document of an event, for encoding/json. Why a hold or a wait is over is left out if it was released, or granted.
+// NewEvent converts a change to its JSON form. Why is omitted for a normal release or a granted wait.
 func NewEvent(e *fsm.Change) Event {
 	d := Event{
 		Index: e.Index, AtMS: int64(e.At) / int64(fsm.Millisecond), What: e.Kind.String(), Name: e.Name, Session: e.Session, Label: e.Label,

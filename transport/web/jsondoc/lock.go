@@ -15,27 +15,26 @@ type Lock struct {
 	Name  string      `json:"name"`
 	Kind  string      `json:"kind"`  // lock, semaphore; empty if it is free
 	Limit fsm.Permits `json:"limit"` // 0 unless a semaphore
-	// HolderCount and WaiterCount are the total numbers; the lists have the first thousand
-	// of each.
+	// HolderCount and WaiterCount are totals. Each list has at most 1,000 entries.
 	HolderCount uint32   `json:"holder_count"`
 	WaiterCount uint32   `json:"waiter_count"`
 	Holders     []Holder `json:"holders"`
 	Waiters     []Waiter `json:"waiters"`
-	// Blocked is what keeps it from becoming free, if a holder waits for something else: a sentence for each who waits.
+	// Blocked has one sentence for each holder that is itself waiting for another lock.
 	Blocked []string `json:"blocked,omitempty"`
-	// Stored is its value, if it has one, also while it is free.
+	// Stored is the lock's value, if any, even while the lock is free.
 	Stored *Stored `json:"stored,omitempty"`
 }
 
-// Stored is the value of a lock: see Grant.Store. All is 0 or absent if there is none.
+// Stored is the value of a lock: see Grant.Store. It is zero if there is none.
 type Stored struct {
 	Value  string    `json:"value,omitempty"`        // if it is UTF-8
-	Base64 []byte    `json:"value_base64,omitempty"` // else
-	Token  fsm.Token `json:"token,string"`           // of the hold that has stored it
+	Base64 []byte    `json:"value_base64,omitempty"` // otherwise
+	Token  fsm.Token `json:"token,string"`           // of the hold that stored it
 	AgeMS  int64     `json:"age_ms"`
 }
 
-// NewStored returns the document of a value, for encoding/json.
+// NewStored converts a value to its JSON form.
 func NewStored(v fsm.Stored) Stored {
 	d := Stored{Value: v.Value, Token: v.Token, AgeMS: millis(v.Age)}
 	if !utf8.ValidString(v.Value) {
@@ -48,19 +47,19 @@ func NewStored(v fsm.Stored) Stored {
 type Holder struct {
 	Session     fsm.SessionID `json:"session,string"`
 	Label       string        `json:"label"`
-	Identity    string        `json:"identity,omitempty"` // of the client: its name in the policy, or its address
+	Identity    string        `json:"identity,omitempty"` // the client's policy name, or its address
 	Owner       string        `json:"owner"`              // "" unless the program gave one
 	Mode        string        `json:"mode"`               // exclusive, shared, permits
 	Permits     fsm.Permits   `json:"permits"`
 	Count       uint32        `json:"count"` // grants of the hold
 	Token       fsm.Token     `json:"token,string"`
 	HeldMS      int64         `json:"held_ms"`
-	ExpiresInMS *int64        `json:"expires_in_ms"` // without a renewal; 0 if overdue, null if it does not end by itself
-	Who         string        `json:"who,omitempty"` // a person who holds it by hand, or a run of Terraform: see Note
+	ExpiresInMS *int64        `json:"expires_in_ms"` // unless renewed; 0 if overdue, null if never
+	Who         string        `json:"who,omitempty"` // the person or Terraform run; see Note
 	Why         string        `json:"why,omitempty"`
 }
 
-// Waiter is one place in a lock's queue.
+// Waiter is one entry in a lock's queue.
 type Waiter struct {
 	Session   fsm.SessionID `json:"session,string"`
 	Label     string        `json:"label"`
@@ -71,7 +70,7 @@ type Waiter struct {
 	WaitingMS int64         `json:"waiting_ms"`
 }
 
-// NewLock returns the document of a lock, for encoding/json.
+// NewLock converts a lock to its JSON form.
 func NewLock(v fsm.LockView) Lock {
 	d := Lock{
 		Name: v.Name, Kind: backend.KindName(v.Kind), Limit: v.Limit, HolderCount: v.Holds, WaiterCount: v.Waits,
@@ -105,7 +104,7 @@ func NewLock(v fsm.LockView) Lock {
 	return d
 }
 
-// expiry is when a hold ends by itself; nil is never.
+// expiry returns the time until a hold expires, or nil if it never does.
 func expiry(h *fsm.HolderView) *int64 {
 	if !h.Ends() {
 		return nil
@@ -114,5 +113,5 @@ func expiry(h *fsm.HolderView) *int64 {
 	return &left
 }
 
-// millis rounds down; a negative duration, which is overdue, is 0.
+// millis rounds down, and clamps a negative duration to 0.
 func millis(d fsm.Duration) int64 { return int64(max(d, 0) / fsm.Millisecond) }

@@ -160,7 +160,7 @@ func TestPageHasOnlyWhatMayBeRead(t *testing.T) {
 			t.Error(diff)
 		}
 		if p := next(t, chosen); p.Chosen != nil {
-			t.Errorf("a chosen lock that he may not read: %+v", p.Chosen)
+			t.Errorf("a chosen lock that the viewer cannot read: %+v", p.Chosen)
 		}
 	})
 }
@@ -235,7 +235,7 @@ func TestEndsWithTheLastViewer(t *testing.T) {
 			time.Sleep(lingerTime / 2)
 			one = watch(t, b, who, "")
 			if p := next(t, one); p.Seconds == 0 {
-				t.Error("it has begun anew")
+				t.Error("the board restarted")
 			}
 			one.Close()
 			time.Sleep(lingerTime + time.Second)
