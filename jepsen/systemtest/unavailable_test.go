@@ -54,7 +54,7 @@ func TestUnavailableIsNotHeld(t *testing.T) {
 		}
 	}
 	for _, p := range []*process{c.run("--wait", "0", "job", "--", "true"), waits} {
-		if code := p.wait(t); code != 69 || strings.Contains(p.log.String(), "somebody else") {
+		if code := p.wait(t); code != 69 || strings.Contains(p.log.String(), "held by another") {
 			t.Errorf("%v exits with %d: %s", p.cmd.Args[3:], code, p.log.String())
 		}
 	}

@@ -40,6 +40,7 @@ type runFlags struct {
 
 const runHelp = `Acquire the named locks, run COMMAND, and release them when it exits.
 
+Examples:
   lockd run deploy -- ./deploy.sh
   lockd run --wait 0 --at-least 5m --quiet nightly -- ./report.sh  # for cron
   lockd run --permits 1 --limit 3 downloads -- ./fetch.sh          # 3 at a time

@@ -59,7 +59,7 @@ func TestServiceStopsAnswering(t *testing.T) {
 				f := runFlags{wait: optionalDuration{test.wait, true}, request: lockRequest{names: []string{"a"}}}
 				start := time.Now()
 				_, err = f.acquire(t.Context(), silentBackend{b, test.from}, client, nil, io.Discard)
-				if code := cli.ExitCode(cli.WithExitCode(err)); code != test.code || strings.Contains(err.Error(), "somebody else") {
+				if code := cli.ExitCode(cli.WithExitCode(err)); code != test.code || strings.Contains(err.Error(), "held by another") {
 					t.Errorf("exit %d, not %d: %v", code, test.code, err)
 				}
 				if took := time.Since(start); took > max(tryTimeout, test.wait)+time.Second {
