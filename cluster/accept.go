@@ -47,28 +47,30 @@ func (n *Node) receive(raw net.Conn) {
 	}
 }
 
-// answer answers a request of another node of this cluster. A statement is nil if this node does not know.
-func (n *Node) answer(ctx context.Context, who member.Ref, q peers.Request) (verdict peers.Refusal, said *peers.Statement) {
+// answer responds to a control request from another member. The caller fills in Reply.From.
+func (n *Node) answer(ctx context.Context, who member.Ref, q peers.Request) (r peers.Reply) {
 	switch q.Kind {
 	case peers.RequestChange:
-		verdict = n.takeStep(ctx, q)
+		r.Refusal = n.members.ExecuteStep(ctx, q)
 	case peers.RequestMember:
-		verdict = n.tellRemoved(ctx, who)
+		r.Refusal = n.members.ConfirmMember(ctx, who)
 	case peers.RequestRemoved:
-		n.askWhetherRemoved(ctx)
+		n.members.CheckRemoved(ctx)
 	case peers.RequestLeaderGone:
-		said = n.leaderGone()
+		r = n.members.ConfirmLeaderExit()
 	case peers.RequestHealth:
-		said = n.ownHealth()
+		r.Health = n.ownHealth()
 	case peers.RequestDigest:
-		if digest, known := n.machine.DigestAt(q.Said.Index); known {
-			said = &peers.Statement{Check: fsm.Check{Index: q.Said.Index, Hash: digest}}
+		digest, known := n.machine.DigestAt(q.Check.Index)
+		if !known {
+			return peers.Reply{Refusal: peers.Refusal{Code: peers.RefusedNow, Reason: "has no digest for that entry"}}
 		}
+		r.Check = fsm.Check{Index: q.Check.Index, Hash: digest}
 	case peers.RequestCompare:
-		own := n.machine.Compare(who.ID, q.Said.Check)
-		said = &peers.Statement{Check: own.Check, Witness: own.Witness}
+		own := n.machine.Compare(who.ID, q.Check)
+		r.Check, r.Witness = own.Check, own.Witness
 	}
-	return verdict, said
+	return r
 }
 
 // certificateInterval is how often a node looks how long its certificate is still valid.

@@ -35,7 +35,7 @@ func (n *Node) watchDisk(ctx context.Context) {
 		if now.Low != before.Low || now.Full != before.Full {
 			n.diskChanged(now)
 		}
-		if now.Low && n.raft.State() == raft.Leader && !n.onlyVoter() && time.Since(transferred) > transferInterval {
+		if now.Low && n.raft.State() == raft.Leader && !n.members.OnlyVoter() && time.Since(transferred) > transferInterval {
 			transferred = time.Now()
 			if err := n.Transfer(ctx); err != nil {
 				n.cfg.Logger.Warn("this node leads on, though its disk is nearly full", "error", err)

@@ -58,7 +58,7 @@ func TestDiskThatWasTakenOutHasNoVote(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	a, b, c := w.nodes["a"], w.nodes["b"], w.nodes["c"]
 	taken := w.replacedTwice(a, b, c)
-	w.until("a to know its members", func() bool { return a.isMember(c.self()) })
+	w.until("a to know its members", func() bool { return a.members.IsMember(c.members.Self()) })
 	w.kill(a)
 	w.ready(c)
 	p := w.open(c, time.Minute)
@@ -94,7 +94,7 @@ func TestMajorityAfterReplacements(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	a, b, c := w.nodes["a"], w.nodes["b"], w.nodes["c"]
 	w.replacedTwice(a, b, c)
-	w.until("a to know its members", func() bool { return a.isMember(c.self()) })
+	w.until("a to know its members", func() bool { return a.members.IsMember(c.members.Self()) })
 	for _, n := range w.all() {
 		w.kill(n)
 	}

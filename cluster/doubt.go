@@ -40,7 +40,7 @@ func (n *Node) otherVoters() machine.Voters {
 }
 
 func (n *Node) voterIDs() (ids []string) {
-	for _, m := range n.voters() {
+	for _, m := range n.members.Voters() {
 		ids = append(ids, m.ID)
 	}
 	return ids
@@ -48,26 +48,12 @@ func (n *Node) voterIDs() (ids []string) {
 
 // askVoter tells another voter what this node says about its outcomes, and asks what that one says.
 func (n *Node) askVoter(ctx context.Context, id string, own fsm.Check) (machine.Statement, error) {
-	said, err := n.askState(ctx, id, peers.RequestCompare, own)
-	return machine.Statement{Check: said.Check, Witness: said.Witness}, err
+	r, err := n.peers.Query(ctx, id, peers.RequestCompare, own)
+	return machine.Statement{Check: r.Check, Witness: r.Witness}, err
 }
 
 // askDigest asks another voter for the digest of its state after an entry.
 func (n *Node) askDigest(ctx context.Context, id string, at fsm.Index) (uint64, error) {
-	said, err := n.askState(ctx, id, peers.RequestDigest, fsm.Check{Index: at})
-	return said.Hash, err
-}
-
-func (n *Node) askState(ctx context.Context, id string, kind peers.RequestKind, own fsm.Check) (peers.Statement, error) {
-	at, _ := n.peers.Locate(id)
-	r, err := n.peers.Ask(ctx, at.Address, peers.Request{
-		Kind: kind, Said: &peers.Statement{Check: own},
-	})
-	switch {
-	case err != nil:
-		return peers.Statement{}, err
-	case r.From.ID != id || r.From.Cluster != n.identity.ClusterID() || r.Said == nil:
-		return peers.Statement{}, fmt.Errorf("cluster: node %s at %s does not compare its state: %s", r.From.ID, at.Address, r.Refusal.Reason)
-	}
-	return *r.Said, nil
+	r, err := n.peers.Query(ctx, id, peers.RequestDigest, fsm.Check{Index: at})
+	return r.Check.Hash, err
 }

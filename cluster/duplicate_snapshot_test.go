@@ -67,8 +67,8 @@ func TestEntriesAfterASnapshotComeAgain(t *testing.T) {
 	if before < installed || before >= uint64(first.Index) {
 		t.Fatalf("its snapshot goes up to %d", before)
 	}
-	at, _ := leader.member(behind.id)
-	self, _ := leader.member(leader.id)
+	at, _ := leader.members.Member(behind.id)
+	self, _ := leader.members.Member(leader.id)
 	q := &raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(self.Server()), Addr: []byte(self.Raft())},
 		Term:      leader.raft.CurrentTerm(), PrevLogEntry: before, PrevLogTerm: leader.raft.CurrentTerm(),

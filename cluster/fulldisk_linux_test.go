@@ -11,12 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
-	"github.com/lockd-io/lockd/cluster/raftlog"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -133,19 +131,4 @@ func TestFailedDiskStopsTheNode(t *testing.T) {
 		}
 		return false
 	})
-}
-
-// A fullLog is a change of the members that did not fit into the leader's log.
-type fullLog struct{ raft.IndexFuture }
-
-func (fullLog) Error() error { return raftlog.ErrFull }
-
-// raft goes by a change of the members that it could not write. Such a leader stops, and has the old ones when it starts again.
-func TestUnwrittenChangeStopsTheLeader(t *testing.T) {
-	w := newTestCluster(t, 1, nil)
-	c := w.leader()
-	if err := c.result(fullLog{}); !errors.Is(err, raftlog.ErrFull) {
-		t.Error(err)
-	}
-	w.wantStopped(c, raftlog.ErrFull)
 }

@@ -77,8 +77,8 @@ func TestLateJoinerFindsTheCluster(t *testing.T) {
 			heard := late.gossip.Addresses()
 			return slices.Contains(heard, addresses[0]) && slices.Contains(heard, addresses[1]) && slices.Contains(heard, addresses[2])
 		})
-		if late.identity.ClusterID().Known() || len(a.members()) != 3 {
-			t.Errorf("%s is a member that nobody added: %+v", late.cfg.ID, a.members())
+		if late.identity.ClusterID().Known() || len(a.members.Members()) != 3 {
+			t.Errorf("%s is a member that nobody added: %+v", late.cfg.ID, a.members.Members())
 		}
 	}
 	clustertest.Eventually(t, "d to be admitted", func() bool {

@@ -22,8 +22,8 @@ func (n *Node) Health(ctx context.Context) []admin.NodeHealth {
 			continue
 		}
 		polls.Go(func() {
-			if said, err := n.askState(ctx, m.ID, peers.RequestHealth, fsm.Check{}); err == nil && said.Health != nil {
-				h := *said.Health
+			if r, err := n.peers.Query(ctx, m.ID, peers.RequestHealth, fsm.Check{}); err == nil && r.Health != nil {
+				h := *r.Health
 				// The member responded after this node had applied status.AppliedIndex.
 				h.ID, h.Responded, h.Behind = m.ID, true, uint64(max(status.AppliedIndex, h.Applied)-h.Applied)
 				all[i] = h
@@ -31,7 +31,7 @@ func (n *Node) Health(ctx context.Context) []admin.NodeHealth {
 		})
 	}
 	polls.Wait()
-	own := n.ownHealth().Health
+	own := n.ownHealth()
 	for _, h := range all {
 		own.Behind = max(own.Behind, uint64(max(h.Applied, own.Applied)-own.Applied))
 	}
@@ -41,12 +41,12 @@ func (n *Node) Health(ctx context.Context) []admin.NodeHealth {
 	return all
 }
 
-func (n *Node) ownHealth() *peers.Statement {
+func (n *Node) ownHealth() *admin.NodeHealth {
 	status, _ := n.Status(n.ctx) // never fails
 	space := n.storage.Space()
-	return &peers.Statement{Health: &admin.NodeHealth{
+	return &admin.NodeHealth{
 		ID: status.Node, Responded: true, Term: status.Term, Applied: status.AppliedIndex,
 		DiskFree: space.Free, DiskSize: space.Size, DiskLow: space.Low,
 		Waiting: status.Waiting, Condition: status.Condition,
-	}}
+	}
 }

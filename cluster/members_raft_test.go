@@ -54,7 +54,7 @@ func TestRemovedWhileDown(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	c := w.follower()
 	w.kill(c)
-	w.until("the leader to miss it", func() bool { n, _ := w.leader().memberNodes().Find(c.id); return !n.Alive })
+	w.until("the leader to miss it", func() bool { n, _ := w.leader().members.Nodes().Find(c.id); return !n.Alive })
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.RemoveMember, ID: c.id})
 	w.restart(c)
 	w.wantStoppedBecause(c, "was removed")
@@ -70,8 +70,8 @@ func TestGrowFromOneNode(t *testing.T) {
 			cancel() // it waits for the node
 		}
 	})
-	if !errors.Is(err, backend.ErrRefused) || len(a.memberNodes()) != 1 {
-		t.Errorf("%v; %+v", err, a.memberNodes())
+	if !errors.Is(err, backend.ErrRefused) || len(a.members.Nodes()) != 1 {
+		t.Errorf("%v; %+v", err, a.members.Nodes())
 	}
 	for _, id := range []string{"b", "c"} {
 		n := w.add(id)

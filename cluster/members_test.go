@@ -36,7 +36,7 @@ func (w *testCluster) add(id string) *testNode {
 
 // isVoter tells whether a node has a vote, as far as another one knows.
 func (c *testNode) isVoter(id string) bool {
-	m, _ := c.member(id)
+	m, _ := c.members.Member(id)
 	return m.Voter
 }
 
@@ -171,7 +171,7 @@ func TestNonVoter(t *testing.T) {
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.AddMember, ID: "d", Address: d.address, NonVoter: true})
 	w.ready(d)
 	w.grants(d)
-	if m, _ := w.leader().member("d"); m != (member.Member{Place: member.Place{Ref: d.self(), Address: d.address}}) {
+	if m, _ := w.leader().members.Member("d"); m != (member.Member{Place: member.Place{Ref: d.members.Self(), Address: d.address}}) {
 		t.Fatalf("it is %+v", m)
 	}
 	w.mustChange(d, admin.MemberChange{Action: admin.PromoteMember, ID: "d"})
@@ -189,7 +189,7 @@ func TestRefusedChanges(t *testing.T) {
 	b := w.follower()
 	w.kill(b)
 	leader := w.leader()
-	w.until("the leader to miss it", func() bool { n, _ := leader.memberNodes().Find(b.id); return !n.Alive })
+	w.until("the leader to miss it", func() bool { n, _ := leader.members.Nodes().Find(b.id); return !n.Alive })
 	rest := slices.DeleteFunc(w.all(), func(n *testNode) bool { return n == leader })[0]
 	for _, c := range []struct {
 		change admin.MemberChange
@@ -203,12 +203,12 @@ func TestRefusedChanges(t *testing.T) {
 		{admin.MemberChange{Action: admin.AddMember, ID: "d", Address: other.leader().address}, "another cluster"},
 		{admin.MemberChange{Action: admin.AddMember, ID: "d", Address: rest.address}, "two cannot have one address"},
 	} {
-		before := leader.members()
+		before := leader.members.Members()
 		_, err := w.change(rest, c.change)
 		if err == nil || !strings.Contains(err.Error(), c.why) || !errors.Is(err, backend.ErrRefused) && !errors.Is(err, lockapi.ErrInvalid) {
 			t.Errorf("%+v: %v, want %q", c.change, err, c.why)
 		}
-		if !slices.Equal(leader.members(), before) {
+		if !slices.Equal(leader.members.Members(), before) {
 			t.Errorf("%+v changed the members", c.change)
 		}
 	}
@@ -218,12 +218,17 @@ func TestRefusedChanges(t *testing.T) {
 func TestMemberThatIsNeededStays(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	leader, slow := w.withStuckDisk()
-	for _, m := range leader.memberNodes() {
+	for _, m := range leader.members.Nodes() {
 		if m.ID == leader.id || m.ID == slow.id {
 			continue
 		}
 		for _, action := range []planner.Action{planner.Remove, planner.Demote} {
-			verdict := leader.checkStep(t.Context(), planner.Step{Do: action, ID: m.ID})
+			q := peers.Request{Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Do: action, ID: m.ID}}
+			var verdict peers.Refusal
+			w.until("the change lock", func() bool {
+				verdict = leader.members.ExecuteStep(t.Context(), q)
+				return verdict.Code != peers.RefusedNow
+			})
 			if verdict.Code != peers.RefusedContacts || !strings.Contains(verdict.Reason, "1 of 2 voters") {
 				t.Errorf("%s: %v", action, verdict)
 			}
@@ -242,7 +247,7 @@ func TestAutopilot(t *testing.T) {
 	}
 	w.kill(dead)
 	w.until("the spare to have its place", func() bool {
-		n := w.leader().memberNodes()
+		n := w.leader().members.Nodes()
 		spare, _ := n.Find("d")
 		_, there := n.Find(dead.id)
 		return spare.Voter && !there
@@ -259,46 +264,11 @@ func TestAutopilotLeavesWhoIsBack(t *testing.T) {
 	if back == leader {
 		back = w.nodes["b"]
 	}
-	w.until("it to be alive", func() bool { n, _ := leader.memberNodes().Find(back.id); return n.Alive })
-	leader.changeForDead(t.Context(), back.id, admin.MemberChange{Action: admin.PromoteMember, ID: "d"})
-	leader.changeForDead(t.Context(), back.id, admin.MemberChange{Action: admin.RemoveMember, ID: back.id})
-	if !leader.isMember(back.self()) || leader.isVoter("d") {
-		t.Errorf("%+v", leader.memberNodes())
-	}
-}
-
-func TestDeathWatch(t *testing.T) {
-	// a leads. Capital letters are voters, and a dash is before those that are dead.
-	nodes := func(text string) (all planner.Nodes) {
-		for _, id := range strings.Fields(text) {
-			name := strings.ToLower(strings.TrimPrefix(id, "-"))
-			all = append(all, planner.Node{Ref: member.Ref{ID: name}, Voter: !strings.Contains(id, name), Alive: id[0] != '-'})
-		}
-		return all
-	}
-	w := &deathWatch{alive: make(map[string]time.Duration), since: 10 * time.Second, looked: 10 * time.Second}
-	for _, c := range []struct {
-		at         time.Duration
-		now, wants string
-	}{
-		{11 * time.Second, "A -B C s", ""}, // it has just begun to lead
-		{20 * time.Second, "A B C s", ""},
-		{22 * time.Second, "A -B C s", ""},
-		{24 * time.Second, "A -B C s", ""},
-		{25 * time.Second, "A -B C -s", ""}, // the spare is dead, too
-		{26 * time.Second, "A -B C s", "promote s"},
-		{27 * time.Second, "A -B C S", "remove b"}, // also if another leader has begun it
-		{28 * time.Second, "A C S", ""},
-		// This process was paused, and has heard from the spare first.
-		{40 * time.Second, "A -B C s", ""},
-	} {
-		got := ""
-		if dead, change := w.next(nodes(c.now), c.at, 5*time.Second); dead != "" {
-			got = string(change.Action) + " " + change.ID
-		}
-		if got != c.wants {
-			t.Errorf("at %v, %s: %q, want %q", c.at, c.now, got, c.wants)
-		}
+	w.until("it to be alive", func() bool { n, _ := leader.members.Nodes().Find(back.id); return n.Alive })
+	leader.members.Replace(t.Context(), back.id, admin.MemberChange{Action: admin.PromoteMember, ID: "d"})
+	leader.members.Replace(t.Context(), back.id, admin.MemberChange{Action: admin.RemoveMember, ID: back.id})
+	if !leader.members.IsMember(back.members.Self()) || leader.isVoter("d") {
+		t.Errorf("%+v", leader.members.Nodes())
 	}
 }
 
@@ -349,7 +319,7 @@ func TestBackup(t *testing.T) {
 func TestFounderWithoutAVote(t *testing.T) {
 	at := []string{clustertest.Address(t), clustertest.Address(t), clustertest.Address(t)}
 	a := openGossiping(t, gossipTestKey, "a", at[0], 3)
-	if _, taken := a.turns.take(fsm.Nonce{Hi: 1}, "the operator's change", a.now()); !taken {
+	if _, taken := a.members.Lock.Acquire(fsm.Nonce{Hi: 1}, "the operator's change", a.now()); !taken {
 		t.Fatal("no turn")
 	}
 	b := openGossiping(t, gossipTestKey, "b", at[1], 3, at[0])
@@ -358,15 +328,15 @@ func TestFounderWithoutAVote(t *testing.T) {
 	if err := c.Close(); err != nil {
 		t.Fatal(err)
 	}
-	joining := member.Place{Ref: b.self(), Address: b.address}
-	if err := a.raft.AddNonvoter(joining.Server(), joining.Raft(), 0, voterTimeout).Error(); err != nil {
+	joining := member.Place{Ref: b.members.Self(), Address: b.address}
+	if err := a.raft.AddNonvoter(joining.Server(), joining.Raft(), 0, testTimeout).Error(); err != nil {
 		t.Fatal(err)
 	}
-	a.turns.end(false, a.now())
+	a.members.Lock.Release(false, a.now())
 	clustertest.Eventually(t, "a to have looked at b", func() bool {
 		return a.identity.Record().ToAdd[1].Added || strings.Contains(a.driver.Status(), "no vote yet")
 	})
 	if !a.forming() {
-		t.Errorf("clients are served by %+v", a.members())
+		t.Errorf("clients are served by %+v", a.members.Members())
 	}
 }

@@ -89,7 +89,7 @@ func (n *Node) Metrics() Metrics {
 		CommitIndex: fsm.Index(n.commitIndex()), Proposals: n.counters.proposals.read(),
 		LogWrites: n.counters.logWrites.read(), WriteTime: n.writeTime(),
 		InboxRefused: n.counters.inboxRefused.Load(), ProposalsRefused: n.counters.proposalsRetried.Load(),
-		Streams: n.server.Count(), Voters: len(n.voters()),
+		Streams: n.server.Count(), Voters: len(n.members.Voters()),
 	}
 	if n.gossip != nil {
 		m.GossipMembers = len(n.gossip.Members())

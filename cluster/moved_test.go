@@ -30,7 +30,7 @@ func (w *testCluster) waitForAddresses() {
 	w.until("all addresses to be committed", func() bool {
 		for _, c := range w.all() {
 			for _, other := range w.all() {
-				if at, known := c.member(other.id); !known || at.Address != other.address {
+				if at, known := c.members.Member(other.id); !known || at.Address != other.address {
 					return false
 				}
 			}
@@ -57,7 +57,7 @@ func TestMemberMoves(t *testing.T) {
 		w.move(c, "", true)
 		w.ready(c)
 		w.waitForAddresses()
-		if at, _ := c.member(c.id); at.Move != 1 {
+		if at, _ := c.members.Member(c.id); at.Move != 1 {
 			t.Errorf("%s has moved %d times", c.id, at.Move)
 		}
 		w.kill(c)
@@ -230,7 +230,7 @@ func TestMoveIsKnownLater(t *testing.T) {
 	w.move(b, "", true)
 	w.until("b's address to be committed", func() bool {
 		// a shows it as soon as it proposes it; what b has in its log, too, is committed.
-		at, _ := b.member("b")
+		at, _ := b.members.Member("b")
 		return at.Address == b.address && a.Ready() == nil && b.Ready() == nil
 	})
 	w.kill(a)
@@ -246,7 +246,7 @@ func (w *testCluster) waitForAddressesAmong(some ...*testNode) {
 	w.until("addresses to be committed", func() bool {
 		for _, c := range some {
 			for _, other := range some {
-				if at, known := c.member(other.id); !known || at.Address != other.address {
+				if at, known := c.members.Member(other.id); !known || at.Address != other.address {
 					return false
 				}
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/storage"
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/links/rafttransport"
+	"github.com/lockd-io/lockd/cluster/internal/membership"
 	"github.com/lockd-io/lockd/cluster/internal/membership/bootstrap"
 	"github.com/lockd-io/lockd/cluster/internal/membership/gossip"
 	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
@@ -41,6 +42,7 @@ type Node struct {
 	raftTransport *rafttransport.Transport
 	raft          *raft.Raft
 	started       atomic.Pointer[raft.Raft] // same as raft; for callbacks that raft makes while it starts
+	members       *membership.Manager
 	driver        *bootstrap.Driver
 	gossip        *gossip.Gossip // nil if gossip is off
 	listener      net.Listener
@@ -57,16 +59,9 @@ type Node struct {
 	logReads, stateReads reads                          // through the log; by this node as a confirmed leader
 	caughtUp             atomic.Pointer[leader.Leader]  // the leader with which this node has caught up
 	stopping             atomic.Bool                    // see Stop
-	leaving              atomic.Bool                    // see answerThenLeave
-	listed               atomic.Bool                    // see wasMember
-	lastRollCall         atomic.Pointer[rollCall]       // see noMajority
-	leaderMayBeGone      chan struct{}                  // capacity 1; see succeedLeaders
 	counters             counters
-	writes               writeTimes             // see avoidSlowLeader
-	formed               atomic.Bool            // see forming
-	addressMismatch      atomic.Pointer[string] // not nil: this node is not where the cluster has it; says so
-	turns                turns
-	rounds               rounds
+	writes               writeTimes  // see avoidSlowLeader
+	formed               atomic.Bool // see forming
 	calls                sync.Pool
 
 	ctx         context.Context // ends with Close, or when the node fails
@@ -118,7 +113,7 @@ func openNode(cfg Config, hooks testHooks) (*Node, error) {
 	cfg = cfg.withDefaults()
 	n := &Node{
 		cfg: cfg, hooks: hooks, startedAt: time.Now(), port: cfg.Port, calls: sync.Pool{New: newCall},
-		leadershipChanges: make(chan bool), leaderMayBeGone: make(chan struct{}, 1), opened: make(chan struct{}), raftStopped: make(chan struct{}), done: make(chan struct{}),
+		leadershipChanges: make(chan bool), opened: make(chan struct{}), raftStopped: make(chan struct{}), done: make(chan struct{}),
 	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	err := n.open()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -155,10 +156,10 @@ func TestReadyNeedsALeader(t *testing.T) {
 			w.kill(c)
 		}
 	}
-	w.until("the leader to be missed", func() bool { return errors.Is(alone.Ready(), errNoLeader) })
+	w.until("the leader to be missed", func() bool { return errors.Is(alone.Ready(), leader.ErrNoLeader) })
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
 	defer cancel()
-	if err := alone.WaitReady(ctx); !errors.Is(err, errNoLeader) || !errors.Is(err, context.DeadlineExceeded) {
+	if err := alone.WaitReady(ctx); !errors.Is(err, leader.ErrNoLeader) || !errors.Is(err, context.DeadlineExceeded) {
 		t.Error(err)
 	}
 }

@@ -21,6 +21,16 @@ import (
 
 var _ admin.Operator = (*Node)(nil)
 
+// ChangeMembers implements admin.Operator. It works on any node, leader or not.
+func (n *Node) ChangeMembers(ctx context.Context, c admin.MemberChange, progress func(string)) error {
+	return n.members.Change(ctx, c, progress)
+}
+
+// Transfer transfers leadership to another voter if this node leads, which spares the cluster an
+// election timeout. It returns nil once another node leads, or immediately if this node is a
+// follower or the only voter. After an error this node might still be the leader.
+func (n *Node) Transfer(ctx context.Context) error { return n.members.Transfer(ctx, "") }
+
 // ForceRelease implements admin.Operator.
 func (n *Node) ForceRelease(ctx context.Context, name string, of fsm.SessionID, token fsm.Token) (admin.Forced, error) {
 	expires, r := n.Expiry(), fsm.Result{}
@@ -39,7 +49,7 @@ func (n *Node) ForceRelease(ctx context.Context, name string, of fsm.SessionID, 
 
 // SaveSnapshot implements admin.Operator.
 func (n *Node) SaveSnapshot(ctx context.Context, to io.Writer) error {
-	reading, done := n.whileMajority(ctx)
+	reading, done := n.members.WithQuorum(ctx)
 	state, err := n.readThroughLog(reading)
 	done()
 	if why := context.Cause(reading); err != nil && errors.Is(why, backend.ErrRefused) {

@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/storage"
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/links/rafttransport"
+	"github.com/lockd-io/lockd/cluster/internal/membership"
 	"github.com/lockd-io/lockd/cluster/internal/membership/bootstrap"
 	"github.com/lockd-io/lockd/cluster/internal/membership/gossip"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
@@ -51,7 +52,7 @@ func (n *Node) openPorts() (err error) {
 	}
 	n.gossip, err = gossip.New(n.port.Addr(), gossip.Options{
 		ID: n.cfg.ID, Address: n.address, ClusterKey: n.cfg.ClusterKey, Join: n.cfg.Join,
-		Known: n.memberAddresses, Logger: n.cfg.Logger,
+		Known: func() []string { return n.members.Addresses() }, Logger: n.cfg.Logger,
 	})
 	if err == nil {
 		n.closers = append(n.closers, n.gossip.Close)
@@ -74,6 +75,7 @@ func (n *Node) openDisk(writeTimeout time.Duration) (err error) {
 }
 
 func (n *Node) makeParts(writeTimeout time.Duration) {
+	table, self := membership.Table{Raft: n.started.Load}, n.identity.Record().Ref
 	n.pending = forward.New(n.now)
 	n.subs = machine.NewSubscriptions()
 	n.machine = machine.New(machine.Options{
@@ -83,18 +85,19 @@ func (n *Node) makeParts(writeTimeout time.Duration) {
 	n.peers = peers.New(peers.Options{
 		Identity: n.identity, Address: n.address, Key: n.cfg.ClusterKey, Credentials: n.port.Credentials(),
 		Knows: n.hooks.knows, Level: n.machine.Level, OldAddressTimeout: n.hooks.oldAddressTimeout,
-		Member: func(id string) (member.Place, bool) { m, known := n.member(id); return m.Place, known }, Moved: n.cfg.Moved,
+		Member: func(id string) (member.Place, bool) { m, known := table.Member(id); return m.Place, known }, Moved: n.cfg.Moved,
 		CloseStreams: func(of member.Ref, except fsm.Nonce) { n.raftTransport.CloseStreams(of, except) }, Fail: n.fail, Logger: n.cfg.Logger,
 	})
 	n.raftTransport = rafttransport.New(rafttransport.Options{
-		Self: member.Place{Ref: n.self(), Address: n.address}, Locate: n.locate, Configuration: n.configuration,
+		Self: member.Place{Ref: self, Address: n.address}, Locate: n.locate, Configuration: table.Configuration,
 		Dial: func(ctx context.Context, to member.Place) (*transport.Conn, error) {
 			return n.peers.DialAt(ctx, transport.KindRaft, to)
 		},
 		DiskLow: func() bool { return n.storage.Space().Low }, DiskFull: func() bool { return n.storage.Space().Full },
 		DiskStalled: n.storage.Stalled,
-		Misplaced:   n.misplaced, Lost: n.lostStream,
-		HasEntry: n.storage.HasEntry, Leader: n.leaderOfTerm, SnapshotIndex: n.storage.SnapshotIndex, CommitIndex: n.commitIndex, Leads: n.leads,
+		Misplaced:   func() bool { return n.members.Misplaced() },
+		Lost:        func(id raft.ServerID) { n.members.StreamLost(id) },
+		HasEntry:    n.storage.HasEntry, Leader: n.leaderOfTerm, SnapshotIndex: n.storage.SnapshotIndex, CommitIndex: n.commitIndex, Leads: n.leads,
 		LastIndex: n.lastIndex, Entry: n.storage.Entry, StoredByOthers: n.storage.StoredByOthers,
 		Timeout: writeTimeout + n.cfg.HeartbeatTimeout, HeartbeatTimeout: n.cfg.HeartbeatTimeout, Logger: n.cfg.Logger,
 		VoteTimeout: storage.HangTimeout(writeTimeout) + n.cfg.HeartbeatTimeout, SetElectionTimeout: n.setElectionTimeout,
@@ -102,7 +105,7 @@ func (n *Node) makeParts(writeTimeout time.Duration) {
 	n.closers = append(n.closers, n.raftTransport.Close)
 	n.leadership = leader.NewLeadership(n.ctx, n.cfg.ID, n.address, n.raftLeader)
 	n.server = forward.NewServer(forward.ServerOptions{
-		Self: n.cfg.ID, Now: n.now, HeartbeatTimeout: n.cfg.HeartbeatTimeout, IsMember: n.isServer, Propose: n.proposeFor, Level: n.machine.Level, Time: n.leadingTime, Read: n.readForOther,
+		Self: n.cfg.ID, Now: n.now, HeartbeatTimeout: n.cfg.HeartbeatTimeout, IsMember: table.IsServer, Propose: n.proposeFor, Level: n.machine.Level, Time: n.leadingTime, Read: n.readForOther,
 	})
 	n.leadership.NewProposer, n.leadership.OnEnd = n.newProposer, n.leadershipLost
 	n.link = forward.NewLink(forward.Options{
@@ -112,6 +115,14 @@ func (n *Node) makeParts(writeTimeout time.Duration) {
 			return n.peers.Dial(ctx, transport.KindForward, address)
 		},
 		Now: n.now, HeartbeatTimeout: n.cfg.HeartbeatTimeout, Log: n.cfg.Logger.Info,
+	})
+	n.members = membership.New(n.ctx, membership.Options{
+		ID: n.cfg.ID, Address: n.address, Join: n.cfg.Join, Moved: n.cfg.Moved,
+		ReplaceDeadAfter: n.cfg.ReplaceDeadAfter, HeartbeatTimeout: n.cfg.HeartbeatTimeout,
+		Table: table, Identity: n.identity, Peers: n.peers, Transport: n.raftTransport,
+		Leadership: n.leadership, Server: n.server, Link: n.link, Hints: n.hints, Applied: n.machine.AppliedIndex,
+		Barrier: func(ctx context.Context) error { _, err := n.readThroughLog(ctx); return err },
+		Now:     n.now, Fail: n.fail, Logger: n.cfg.Logger,
 	})
 }
 
@@ -135,10 +146,11 @@ func (n *Node) startRaft() (err error) {
 		ID: n.cfg.ID, Seeds: n.cfg.Join, Expect: n.cfg.BootstrapExpect, Alone: n.cfg.BootstrapAlone, Await: n.cfg.AwaitBackup,
 		Identity: n.identity, Peers: n.peers, Hints: n.hints, Logger: n.cfg.Logger,
 		Hooks: bootstrap.Hooks{
-			Bootstrap: n.bootstrap, Begin: n.begin, AskLeader: n.askLeader, Member: n.isMember, Votes: n.votes, Answer: n.answer,
+			Bootstrap: n.members.Bootstrap, Begin: n.begin, AskLeader: n.members.AskLeader,
+			Member: n.members.IsMember, Votes: n.members.IsVoter, Answer: n.answer,
 		},
 	})
-	if err := n.refuseTwin(); err != nil {
+	if err := n.members.RejectDuplicate(); err != nil {
 		return err
 	}
 	n.listener = n.port.NodeListener()
@@ -157,9 +169,19 @@ func (n *Node) leaderOfTerm() (term uint64, id raft.ServerID, at raft.ServerAddr
 	return term, id, at
 }
 
-func (n *Node) misplaced() bool {
-	at, known := n.member(n.cfg.ID)
-	return !n.cfg.Moved && known && at.Ref == n.self() && at.Address != n.address
+// locate returns the address at which Raft can reach a server.
+func (n *Node) locate(id raft.ServerID) (at member.Place, known bool) {
+	who := member.ParseRef(string(id))
+	at, known = n.peers.Locate(who.ID)
+	return at, known && at.Ref == who
+}
+
+// hints returns the addresses learned by gossip, or nil if gossip is disabled.
+func (n *Node) hints() []string {
+	if n.gossip == nil {
+		return nil
+	}
+	return n.gossip.Addresses()
 }
 
 func (n *Node) commitIndex() uint64 {
@@ -200,14 +222,14 @@ func (n *Node) setElectionTimeout(d time.Duration) {
 
 func (n *Node) raftOptions() storage.RaftOptions {
 	return storage.RaftOptions{
-		Self: n.self().Server(), HeartbeatTimeout: n.cfg.HeartbeatTimeout, TrailingLogs: n.cfg.TrailingLogs, SnapshotInterval: n.cfg.SnapshotInterval,
+		Self: n.members.Self().Server(), HeartbeatTimeout: n.cfg.HeartbeatTimeout, TrailingLogs: n.cfg.TrailingLogs, SnapshotInterval: n.cfg.SnapshotInterval,
 		Notify: n.leadershipChanges, Logger: n.cfg.Logger,
 	}
 }
 
 // start starts the background goroutines. All of them end with n.ctx.
 func (n *Node) start() {
-	n.background.Go(func() { n.leadership.Run(n.routeCommands, n.catchUp, n.watchAddresses, n.replaceDead) })
+	n.background.Go(func() { n.leadership.Run(n.routeCommands, n.catchUp, n.members.CheckAddresses, n.members.ReplaceDead) })
 	n.background.Go(func() { n.link.Maintain(n.ctx) })
 	n.background.Go(func() { n.watchArrivals(n.ctx) })
 	n.background.Go(func() { n.takeSnapshots(n.ctx) })
@@ -216,7 +238,7 @@ func (n *Node) start() {
 	n.background.Go(func() { n.watchDisk(n.ctx) })
 	n.background.Go(func() { n.avoidSlowLeader(n.ctx) })
 	n.background.Go(func() { n.watchCertificate(n.ctx) })
-	n.background.Go(func() { n.succeedLeaders(n.ctx) })
+	n.background.Go(func() { n.members.CampaignOnLeaderExit(n.ctx) })
 	if n.cfg.AutoFinalize {
 		n.background.Go(func() { n.autoFinalize(n.ctx) })
 	}

@@ -25,9 +25,6 @@ const (
 	readyMin, readyMax = 5 * time.Millisecond, 100 * time.Millisecond
 )
 
-// errNoLeader: commands wait, no lock is granted, no session expires.
-var errNoLeader = errors.New("no leader is known")
-
 // errStopping: this node takes no more commands; the others do.
 var errStopping = fmt.Errorf("cluster: the node is shutting down: %w", backend.ErrClosed)
 
@@ -49,6 +46,17 @@ func (n *Node) catchUp(ctx context.Context, current *leader.Leader) {
 			return
 		}
 	}
+}
+
+// forming reports whether this node must not serve clients yet. A bootstrap node starts as the only
+// voter, so until it has added a quorum of the initial members, anything it acknowledged would be on
+// one disk only. It adds no member before the log has the cluster's first entries (see begin). The
+// grace period after a restore counts as forming too.
+func (n *Node) forming() bool {
+	if !n.formed.Load() && n.identity.Record().Formed() {
+		n.formed.Store(true) // permanent; later calls avoid the identity's lock
+	}
+	return !n.formed.Load() || n.machine.Quiet()
 }
 
 // awaitFormed waits until this node is not forming, for formingRead at most. Then it has to read again: the time by which a quiet time ends
@@ -84,9 +92,9 @@ func (n *Node) Ready() error {
 		return fmt.Errorf("cluster: node %s is catching up with its leader %s", n.cfg.ID, current.ID)
 	}
 	if why := n.outside(); why != "" {
-		return fmt.Errorf("cluster: %w: %s", errNoLeader, why)
+		return fmt.Errorf("cluster: %w: %s", leader.ErrNoLeader, why)
 	}
-	return fmt.Errorf("cluster: %w", errNoLeader)
+	return fmt.Errorf("cluster: %w", leader.ErrNoLeader)
 }
 
 // lacksBackup returns why a cluster that takes the place of a lost one grants nothing yet, or nil.
@@ -105,10 +113,7 @@ func (n *Node) outside() string {
 	if waits := n.driver.Status(); waits != "" {
 		return waits
 	}
-	if why := n.addressMismatch.Load(); why != nil && n.leadership.Current().ID == "" {
-		return "this node " + *why
-	}
-	return n.noMajority()
+	return n.members.NoLeaderReason()
 }
 
 // WaitReady returns when Ready is nil, when the node has stopped (with Err, or backend.ErrClosed),
@@ -162,7 +167,7 @@ func (n *Node) Status(context.Context) (admin.Status, error) {
 	if id := n.identity.ClusterID(); id.Known() {
 		s.ClusterID = id.String()
 	}
-	for _, m := range n.memberNodes() {
+	for _, m := range n.members.Nodes() {
 		s.Nodes = append(s.Nodes, admin.NodeStatus{ID: m.ID, Address: m.Address, Voter: m.Voter, Alive: m.Alive})
 	}
 	slices.SortFunc(s.Nodes, func(a, b admin.NodeStatus) int { return strings.Compare(a.ID, b.ID) })

@@ -105,7 +105,7 @@ func (n *Node) writeTime() time.Duration {
 func (n *Node) avoidSlowLeader(ctx context.Context) {
 	var disk slowDisk
 	for wait.For(ctx, nil, slowDiskInterval) {
-		if n.leadership.Current().Proposer == nil || n.stopping.Load() || n.turns.busy(n.now()) {
+		if n.leadership.Current().Proposer == nil || n.stopping.Load() || n.members.Lock.Held(n.now()) {
 			disk.slow = false
 			continue
 		}
@@ -115,7 +115,7 @@ func (n *Node) avoidSlowLeader(ctx context.Context) {
 			continue
 		}
 		others, known := make(map[string]time.Duration), n.server.WriteTimes()
-		for _, m := range n.successors() {
+		for _, m := range n.members.Successors() {
 			others[m.ID] = known[m.ID]
 		}
 		to := disk.successor(n.now(), own, others)
@@ -124,7 +124,7 @@ func (n *Node) avoidSlowLeader(ctx context.Context) {
 		}
 		log := n.cfg.Logger.With("write_time", own, "to", to, "its_write_time", others[to])
 		log.Warn("the disk of this node is slow: another one is to lead")
-		if err := n.transfer(ctx, to); err != nil {
+		if err := n.members.Transfer(ctx, to); err != nil {
 			log.Warn("this node continues to lead, though its disk is slow", "error", err)
 		}
 	}

@@ -16,7 +16,7 @@ func TestSlowDiskDoesNotLead(t *testing.T) {
 		c.writeTime.Store(int64(5 * time.Millisecond))
 	}
 	follower.writeTime.Store(int64(time.Millisecond))
-	if _, taken := slow.turns.take(fsm.Nonce{Hi: 1}, "a change", slow.now()); !taken {
+	if _, taken := slow.members.Lock.Acquire(fsm.Nonce{Hi: 1}, "a change", slow.now()); !taken {
 		t.Fatal("there is a change already")
 	}
 	slow.writeTime.Store(int64(time.Second))
@@ -24,7 +24,7 @@ func TestSlowDiskDoesNotLead(t *testing.T) {
 	if w.leader() != slow {
 		t.Error("it transferred the leadership during a change of the members")
 	}
-	slow.turns.end(false, slow.now())
+	slow.members.Lock.Release(false, slow.now())
 	w.until("the fastest node to lead", func() bool { return w.leader() == follower })
 }
 

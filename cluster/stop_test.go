@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/membership"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/remote"
@@ -36,14 +36,14 @@ func TestTransferSkipsDeadVoters(t *testing.T) {
 		return true
 	})
 	var dead *testNode
-	for _, m := range leader.members() {
+	for _, m := range leader.members.Members() {
 		if c := w.nodes[m.ID]; c != leader {
 			dead = c
 			break
 		}
 	}
 	w.kill(dead)
-	w.until("its silence to be noticed", func() bool { return len(leader.successors()) == 1 || leader.raft.State() != raft.Leader })
+	w.until("its silence to be noticed", func() bool { return len(leader.members.Successors()) == 1 || leader.raft.State() != raft.Leader })
 	ctx, cancel := w.context()
 	defer cancel()
 	w.until("another leader", func() bool {
@@ -71,7 +71,7 @@ func TestTransferToANodeThatLags(t *testing.T) {
 	leader, slow := w.withStuckDisk()
 	ctx, cancel := w.context()
 	defer cancel()
-	if err := leader.transfer(ctx, slow.id); !errors.Is(err, errNoSuccessor) && leader.raft.State() == raft.Leader {
+	if err := leader.members.Transfer(ctx, slow.id); !errors.Is(err, membership.ErrNoSuccessor) && leader.raft.State() == raft.Leader {
 		t.Error(err)
 	}
 }
@@ -84,28 +84,11 @@ func TestTransferWithoutASuccessor(t *testing.T) {
 			w.kill(c)
 		}
 	}
-	w.until("silence", func() bool { return len(leader.successors()) == 0 })
+	w.until("silence", func() bool { return len(leader.members.Successors()) == 0 })
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 	defer cancel()
 	if err := leader.Transfer(ctx); err == nil && leader.raft.State() == raft.Leader {
 		t.Error("no error without a successor")
-	}
-}
-
-// The voter that has applied most comes first. Silent nodes and nodes that are not voters are left
-// out.
-func TestSuccessors(t *testing.T) {
-	var voters []member.Member
-	for _, id := range []string{"a", "b", "c", "d"} {
-		voters = append(voters, member.Member{Place: member.Place{Ref: member.Ref{ID: id}}})
-	}
-	for first, applied := range map[string]map[string]fsm.Index{
-		"b": {"a": 9, "b": 7, "c": 3, "stranger": 1 << 40}, "c": {"b": 3, "c": 7},
-	} {
-		got := successorsOf("a", slices.Clone(voters), applied)
-		if len(got) != 2 || got[0].ID != first {
-			t.Errorf("%v; want %s first", got, first)
-		}
 	}
 }
 
@@ -142,7 +125,7 @@ func TestStopAnswersPendingCommands(t *testing.T) {
 	if err := <-stopped; err != nil {
 		t.Error(err)
 	}
-	if got := len(leader.members()); got != 3 || !leader.isVoter(stops.id) {
+	if got := len(leader.members.Members()); got != 3 || !leader.isVoter(stops.id) {
 		t.Errorf("%d members", got)
 	}
 }

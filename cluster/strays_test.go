@@ -75,7 +75,7 @@ func TestFounderKeepsNewAddresses(t *testing.T) {
 	w.kill(founder)
 	w.restart(founder)
 	w.until("the founder owes nobody", func() bool { return len(founder.identity.Record().ToAdd) == 0 })
-	if at, _ := w.nodes["c"].member("b"); at.Address != b.address || b.Err() != nil {
+	if at, _ := w.nodes["c"].members.Member("b"); at.Address != b.address || b.Err() != nil {
 		t.Errorf("b is at %s, the membership has it at %s; %v", b.address, at.Address, b.Err())
 	}
 }

@@ -48,7 +48,7 @@ func (n *Node) Finalize(ctx context.Context, dryRun bool) (admin.Upgrade, error)
 func (n *Node) upgrade(ctx context.Context) admin.Upgrade {
 	u := admin.Upgrade{Level: n.machine.Level(), Latest: n.machine.Level()}
 	var asked sync.WaitGroup
-	members := n.memberNodes()
+	members := n.members.Nodes()
 	u.Nodes = make([]admin.NodeLevel, len(members))
 	for i, m := range members {
 		u.Nodes[i] = admin.NodeLevel{ID: m.ID, Latest: n.peers.Knows}

@@ -69,7 +69,7 @@ var layers = []layer{
 	// A node, and within it what it is made of. Parts of the same level do not import each
 	// other: the node connects them.
 	{40, "cluster", []string{"github.com/hashicorp/raft"}},
-	{38, "cluster/internal/membership", nil},
+	{38, "cluster/internal/membership", []string{"github.com/hashicorp/raft"}},
 	{38, "cluster/internal/replication", nil},
 	{38, "cluster/internal/links", nil},
 	{38, "cluster/internal/disk", nil},

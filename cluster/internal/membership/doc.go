@@ -1,9 +1,19 @@
-// Package membership groups the packages that decide which nodes belong to the cluster, and at
-// which addresses:
+// Package membership decides which nodes belong to the cluster, at which addresses, and which of
+// them should take over from the leader.
 //
-//   - member defines member IDs and addresses.
-//   - bootstrap lets an empty node form a cluster or join an existing one.
-//   - gossip spreads node addresses. What it reports is only a hint.
-//   - planner computes the Raft configuration changes that add, remove or replace a member
-//     without losing quorum.
+// Raft's configuration is the only record of the members; [Table] reads it. A [Manager] changes it:
+//
+//   - change.go runs an operator's change as a series of steps, on the node that received it.
+//   - step.go executes one step on the leader.
+//   - autopilot.go replaces dead voters with spares.
+//   - addresses.go commits this node's new address, and detects other clusters.
+//   - poll.go asks the other nodes whether this one was removed, and detects quorum loss.
+//   - transfer.go transfers leadership; failover.go campaigns when the leader's process exits.
+//
+// The subpackages are:
+//
+//   - member, which defines member IDs and addresses;
+//   - planner, which computes the steps of a change so that none of them loses quorum;
+//   - bootstrap, which lets an empty node form a cluster or join an existing one;
+//   - gossip, which spreads node addresses as hints.
 package membership

@@ -43,22 +43,18 @@ type Request struct {
 	Step   *planner.Step `json:"step,omitempty"`
 	Change fsm.Nonce     `json:"change,omitzero"`
 	Keep   bool          `json:"keep,omitempty"`
-	Said   *Statement    `json:"said,omitempty"` // to be compared
-}
-
-// A Statement is a node's hash of all outcomes up to an entry, or the digest of its state after it.
-// Witness is as in package machine. For RequestLeaderGone it has only the index of the last entry, for RequestHealth only Health.
-type Statement struct {
-	fsm.Check
-	Witness bool              `json:"witness,omitempty"`
-	Health  *admin.NodeHealth `json:"health,omitempty"`
+	Check  fsm.Check     `json:"check,omitzero"` // see Reply.Check
 }
 
 // A Reply is the answer to a Request.
 type Reply struct {
-	From    Report     `json:"from"`
-	Refusal Refusal    `json:"refusal,omitzero"`
-	Said    *Statement `json:"said,omitempty"`
+	From    Report  `json:"from"`
+	Refusal Refusal `json:"refusal,omitzero"`
+	// Check is the responder's hash of outcomes (RequestCompare), its state digest (RequestDigest),
+	// or the index of its last log entry (RequestLeaderGone).
+	Check   fsm.Check         `json:"check,omitzero"`
+	Witness bool              `json:"witness,omitempty"` // see machine.Statement
+	Health  *admin.NodeHealth `json:"health,omitempty"`
 }
 
 // A refusalCode says what the refused node should do.

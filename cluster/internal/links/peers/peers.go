@@ -221,6 +221,21 @@ func (p *Peers) Ask(ctx context.Context, address string, q Request) (Reply, erro
 	return p.ask(ctx, address, q)
 }
 
+// Query sends a request about its state to the member with the given ID. It returns an error if the
+// member refuses, or if another node responds at its address.
+func (p *Peers) Query(ctx context.Context, id string, kind RequestKind, check fsm.Check) (Reply, error) {
+	at, _ := p.Locate(id)
+	r, err := p.Ask(ctx, at.Address, Request{Kind: kind, Check: check})
+	switch {
+	case err != nil:
+		return Reply{}, err
+	case r.From.ID != id || r.From.Cluster != p.Identity.ClusterID() || r.Refusal != (Refusal{}):
+		return Reply{}, fmt.Errorf("cluster: node %s at %s does not compare its state: %s",
+			r.From.ID, at.Address, r.Refusal.Reason)
+	}
+	return r, nil
+}
+
 func (p *Peers) ask(ctx context.Context, address string, q Request) (Reply, error) {
 	c, err := p.Dial(ctx, transport.KindControl, address)
 	if err != nil {

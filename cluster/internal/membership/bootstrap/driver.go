@@ -40,7 +40,7 @@ type Hooks struct {
 	// Votes tells whether a member has a vote in that configuration.
 	Votes func(who member.Ref) bool
 	// Answer answers what a driver does not know: how members are changed, what state this node has, and whether its leader is gone.
-	Answer func(ctx context.Context, who member.Ref, q peers.Request) (peers.Refusal, *peers.Statement)
+	Answer func(ctx context.Context, who member.Ref, q peers.Request) peers.Reply
 }
 
 type Options struct {

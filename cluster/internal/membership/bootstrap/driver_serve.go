@@ -22,17 +22,21 @@ func (d *Driver) Serve(ctx context.Context, c *transport.Conn) {
 }
 
 func (d *Driver) handle(ctx context.Context, peer transport.Identity, q peers.Request) peers.Reply {
-	var said *peers.Statement
-	ofMembers, verdict := d.check(ctx, peer, q)
-	if ofMembers && verdict == (peers.Refusal{}) {
-		verdict, said = d.Hooks.Answer(ctx, member.RefOf(peer), q)
+	var r peers.Reply
+	ofMembers, refusal := d.check(ctx, peer, q)
+	switch {
+	case refusal != (peers.Refusal{}):
+		r.Refusal = refusal
+	case ofMembers:
+		r = d.Hooks.Answer(ctx, member.RefOf(peer), q)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !ofMembers && verdict == (peers.Refusal{}) {
-		verdict = d.answer(q)
+	if !ofMembers && refusal == (peers.Refusal{}) {
+		r.Refusal = d.answer(q)
 	}
-	return peers.Reply{From: d.report(), Refusal: verdict, Said: said}
+	r.From = d.report()
+	return r
 }
 
 // check refuses a request to which the peer has no right. ofMembers: only nodes of this cluster have it.
@@ -57,7 +61,7 @@ func (d *Driver) check(ctx context.Context, peer transport.Identity, q peers.Req
 		}
 		return true, d.checkAsker(ctx, peer, q)
 	case peers.RequestCompare, peers.RequestDigest, peers.RequestLeaderGone, peers.RequestHealth:
-		if q.Said == nil || !ofCluster || !d.Hooks.Member(member.RefOf(peer)) {
+		if !ofCluster || !d.Hooks.Member(member.RefOf(peer)) {
 			return true, peers.Refusal{Code: peers.RefusedNow, Reason: "compares its state only with that of members"}
 		}
 		return true, peers.Refusal{}

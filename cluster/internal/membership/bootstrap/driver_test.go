@@ -171,11 +171,11 @@ func startNode(t *testing.T, cfg nodeConfig, tweaks nodeTweaks) *testNode {
 			}
 			return r.Refusal
 		},
-		Answer: func(_ context.Context, _ member.Ref, q peers.Request) (peers.Refusal, *peers.Statement) {
+		Answer: func(_ context.Context, _ member.Ref, q peers.Request) peers.Reply {
 			if q.Kind == peers.RequestChange {
-				return n.found(tweaks, q), nil
+				return peers.Reply{Refusal: n.found(tweaks, q)}
 			}
-			return peers.Refusal{}, new(peers.Statement)
+			return peers.Reply{}
 		},
 		Member: func(who member.Ref) bool {
 			at, known := n.member(who.ID)
@@ -749,8 +749,8 @@ func TestDriverRefusesStrangers(t *testing.T) {
 		{peers.Request{Kind: peers.RequestChange, Step: &planner.Step{Do: planner.Remove, ID: "n1"}}, "for nodes of its cluster"},
 		{peers.Request{Kind: peers.RequestMember}, "for nodes of its cluster"},
 		{peers.Request{Kind: peers.RequestRemoved}, "for nodes of its cluster"},
-		{peers.Request{Kind: peers.RequestCompare, Said: new(peers.Statement)}, "only with that of members"},
-		{peers.Request{Kind: peers.RequestDigest, Said: new(peers.Statement)}, "only with that of members"},
+		{peers.Request{Kind: peers.RequestCompare}, "only with that of members"},
+		{peers.Request{Kind: peers.RequestDigest}, "only with that of members"},
 	} {
 		tc.q.From = p.SelfReport()
 		r, err := p.Ask(t.Context(), a.peers.Address, tc.q)
@@ -771,7 +771,7 @@ func TestDriverRefusesStrangers(t *testing.T) {
 	}
 
 	// Nor does it count when states are compared, as long as it is no member: it is of the cluster, and no voter.
-	r, err = p.Ask(t.Context(), a.peers.Address, peers.Request{Kind: peers.RequestCompare, From: p.SelfReport(), Said: new(peers.Statement)})
+	r, err = p.Ask(t.Context(), a.peers.Address, peers.Request{Kind: peers.RequestCompare, From: p.SelfReport()})
 	if err != nil || !strings.Contains(r.Refusal.Reason, "only with that of members") {
 		t.Error(r.Refusal, err)
 	}
@@ -832,8 +832,8 @@ func TestEmptyNodeChangesNoMembers(t *testing.T) {
 			{Kind: peers.RequestMember},
 			{Kind: peers.RequestRemoved},
 			{Kind: peers.RequestChange, Step: &planner.Step{Do: planner.Move, ID: "x", Instance: next.Instance, Address: "127.0.0.1:1"}},
-			{Kind: peers.RequestCompare, Said: new(peers.Statement)},
-			{Kind: peers.RequestDigest, Said: new(peers.Statement)},
+			{Kind: peers.RequestCompare},
+			{Kind: peers.RequestDigest},
 		} {
 			q.From = p.SelfReport()
 			if r, err := p.Ask(t.Context(), empty.peers.Address, q); err != nil || r.Refusal == (peers.Refusal{}) {

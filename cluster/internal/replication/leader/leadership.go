@@ -2,6 +2,7 @@ package leader
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -13,6 +14,10 @@ import (
 // takeoverRetryAfter is how long to wait before a new takeover, if a proposer has ended although
 // raft still says that this node leads.
 const takeoverRetryAfter = 50 * time.Millisecond
+
+// ErrNoLeader means that this node knows no leader. Commands wait, no lock is granted and no
+// session expires.
+var ErrNoLeader = errors.New("no leader is known")
 
 // A Leader is an immutable record of who leads, as far as this node knows. Each change creates a
 // new value, so comparing pointers shows whether the leader has changed in between.

@@ -2,12 +2,10 @@ package cluster
 
 import (
 	"errors"
-	"net"
 	"slices"
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -61,16 +59,7 @@ func TestBrokenConnectionsDeposeNobody(t *testing.T) {
 func TestRefusedByAFirewall(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	l, follower := w.leaderAndFollower()
-	closed, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := closed.Addr().String()
-	closed.Close()
-	if !follower.isGone(t.Context(), &leader.Leader{ID: l.id, Address: address}) {
-		t.Error("a refused connection does not count as the end of the leader's process")
-	}
-	if follower.isNext(t.Context(), follower.leadership.Current()) {
+	if follower.members.ShouldCampaign(t.Context(), follower.leadership.Current()) {
 		t.Error("a follower campaigns although another voter reaches the leader")
 	}
 	if err := errors.Join(l.Err(), follower.Err()); err != nil {

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,29 +18,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
 )
-
-// A step keeps others out however long it takes. So does a change that is half done, for a while between two steps.
-func TestTurns(t *testing.T) {
-	var c turns
-	take := func(change uint64, now time.Duration, want bool) {
-		t.Helper()
-		if other, taken := c.take(fsm.Nonce{Hi: change}, map[uint64]string{1: "one", 2: "two"}[change], now); taken != want || !want && other != "one" {
-			t.Errorf("at %v: %q, %t", now, other, taken)
-		}
-	}
-	take(1, 0, true)
-	take(2, time.Hour, false) // the step is still under way
-	take(1, time.Hour, true)  // it was asked for again
-	c.end(false, time.Hour)
-	take(2, 2*time.Hour, false)
-	c.end(false, 2*time.Hour)
-	take(2, 2*time.Hour, true)
-	c.end(false, 2*time.Hour)
-	take(1, 2*time.Hour, true)
-	c.end(true, 2*time.Hour)
-	take(2, 2*time.Hour+keptFor/2, false) // its next step will come
-	take(2, 2*time.Hour+keptFor, true)    // its node was lost
-}
 
 // Whoever waits for a node that nobody has started yet keeps nobody else from changing the members.
 func TestWaitingChangeBlocksNobody(t *testing.T) {
@@ -64,14 +42,14 @@ func TestWaitingChangeBlocksNobody(t *testing.T) {
 func TestMoveOfARemovedMember(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	moved := w.follower()
-	at, _ := w.leader().member(moved.id)
+	at, _ := w.leader().members.Member(moved.id)
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.RemoveMember, ID: moved.id})
 	q := peers.Request{Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Do: planner.Move, ID: at.ID, Instance: at.Instance, Address: clustertest.Address(t)}}
 	w.until("the leader to answer", func() bool {
-		verdict := w.leader().takeStep(t.Context(), q)
+		verdict := w.leader().members.ExecuteStep(t.Context(), q)
 		return verdict.Code != peers.RefusedNotLeader && verdict.Code != peers.RefusedNow
 	})
-	if _, back := w.leader().member(moved.id); back {
+	if _, back := w.leader().members.Member(moved.id); back {
 		t.Error("it has its vote again")
 	}
 }
@@ -81,10 +59,10 @@ func TestMoveOfAMemberWithoutAVote(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	moved := w.follower()
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.DemoteMember, ID: moved.id})
-	before, _ := w.leader().member(moved.id)
+	before, _ := w.leader().members.Member(moved.id)
 	to := clustertest.Address(t)
-	w.takeStep(peers.Request{Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Do: planner.Move, ID: moved.id, Instance: before.Instance, Address: to}})
-	if at, _ := w.leader().member(moved.id); at.Voter || at.Address != to || at.Move != before.Move+1 {
+	w.executeStep(peers.Request{Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Do: planner.Move, ID: moved.id, Instance: before.Instance, Address: to}})
+	if at, _ := w.leader().members.Member(moved.id); at.Voter || at.Address != to || at.Move != before.Move+1 {
 		t.Errorf("%+v, and was %+v", at, before)
 	}
 }
@@ -98,7 +76,7 @@ func TestStepThatMayBeTaken(t *testing.T) {
 	ctx, cancel := w.context()
 	defer cancel()
 	q := peers.Request{Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Do: planner.Demote, ID: asked.id}}
-	err := asked.haveTaken(ctx, q, true, func(text string) {
+	err := asked.members.RequestStep(ctx, q, true, func(text string) {
 		if strings.Contains(text, "does not answer") {
 			cancel()
 		}
@@ -112,12 +90,12 @@ func TestStepThatMayBeTaken(t *testing.T) {
 func TestDeposedLeaderRemovesNobody(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	stranger := member.Ref{ID: "new"}
-	w.until("a leader with a majority says so", func() bool { return w.leader().tellRemoved(t.Context(), stranger).Final() })
+	w.until("a leader with a majority says so", func() bool { return w.leader().members.ConfirmMember(t.Context(), stranger).Final() })
 	leader := w.leader()
 	w.partition(leader)
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond) // however long it is, there is no majority
 	defer cancel()
-	if verdict := leader.tellRemoved(ctx, stranger); verdict.Final() {
+	if verdict := leader.members.ConfirmMember(ctx, stranger); verdict.Final() {
 		t.Errorf("a leader without one says %+v", verdict)
 	}
 }
@@ -126,12 +104,56 @@ func TestDeposedLeaderRemovesNobody(t *testing.T) {
 func TestRemovedWithoutAnAnswer(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	gone := w.follower()
-	defer gone.answerThenLeave()()
+	defer gone.members.DeferExit()()
 	q := peers.Request{Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Do: planner.Remove, ID: gone.id}}
-	w.takeStep(q)
+	w.executeStep(q)
 	ctx, cancel := w.context()
 	defer cancel()
-	if err := gone.haveTaken(ctx, q, true, func(string) {}); err != nil {
+	if err := gone.members.RequestStep(ctx, q, true, func(string) {}); err != nil {
 		t.Error(err)
+	}
+}
+
+// executeStep has the leader take a step of a change. It may have to wait until the founder has made its last change.
+func (w *testCluster) executeStep(q peers.Request) {
+	w.t.Helper()
+	w.until("a step", func() bool {
+		verdict := w.leader().members.ExecuteStep(w.t.Context(), q)
+		if verdict.Code == peers.RefusedStep {
+			w.t.Fatal(verdict.Reason)
+		}
+		return verdict == peers.Refusal{}
+	})
+}
+
+// Between the steps of its removal, a node was elected again.
+func TestLeaderHandsOverAgain(t *testing.T) {
+	w := newTestCluster(t, 3, longHeartbeat)
+	leader := w.leader()
+	q := peers.Request{Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Do: planner.Remove, ID: leader.id}}
+	w.executeStep(q)
+	w.wantStoppedBecause(leader, "was removed")
+}
+
+// A step that would lose the majority now is refused if it is the first. A later one waits until others are back.
+func TestHalfDoneChangeWaits(t *testing.T) {
+	w := newTestCluster(t, 3, nil)
+	leader, c := w.leaderAndFollower()
+	w.kill(c)
+	w.until("the leader to miss it", func() bool { n, _ := leader.members.Nodes().Find(c.id); return !n.Alive })
+	rest := slices.DeleteFunc(w.all(), func(n *testNode) bool { return n == leader })[0]
+	q := peers.Request{Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Do: planner.Demote, ID: rest.id}}
+	if err := leader.members.RequestStep(t.Context(), q, true, func(string) {}); !errors.Is(err, backend.ErrRefused) || !leader.isVoter(rest.id) {
+		t.Errorf("the first step: %v", err)
+	}
+	done, waits := make(chan error, 1), make(chan string, 99)
+	ctx, cancel := w.context()
+	defer cancel()
+	go func() { done <- leader.members.RequestStep(ctx, q, false, func(text string) { waits <- text }) }()
+	for !strings.Contains(<-waits, "no majority") { // there may be an election first
+	}
+	w.restart(c)
+	if err := <-done; err != nil || w.leader().isVoter(rest.id) {
+		t.Errorf("a later step: %v", err)
 	}
 }

@@ -1,0 +1,145 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/links/peers"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
+	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport"
+)
+
+const (
+	// searchInterval is how often a member probes the Join and gossip addresses of non-members for
+	// other clusters.
+	searchInterval = 10 * time.Second
+	// moveRetryInterval is how often a member that has moved announces its new address.
+	moveRetryInterval = 500 * time.Millisecond
+)
+
+// CheckAddresses is the leader.Dependent that periodically checks this node's place in the cluster.
+// Without a leader, it asks whether this node was removed. If this node has moved, it has the new
+// address committed; otherwise it searches for nodes that have formed another cluster by mistake.
+func (m *Manager) CheckAddresses(ctx context.Context, current *leader.Leader) {
+	for ctx.Err() == nil {
+		at, known := m.Member(m.ID)
+		every := moveRetryInterval
+		if current.ID == "" && m.wasMember() {
+			m.CheckRemoved(ctx)
+		}
+		switch {
+		case !known || at.Ref != m.Self():
+		case at.Address != m.Address:
+			m.reportMove(ctx, current, at.Place)
+		default:
+			m.mismatch.Store(nil)
+			m.findOtherClusters(ctx)
+			every = searchInterval
+		}
+		wait.For(ctx, nil, every)
+	}
+}
+
+// RejectDuplicate returns an error if this node is the only voter, has a new address, and also
+// responds at its old one: one of the two processes then runs on a copy of the other's data
+// directory. In a larger cluster the other members detect that. It must be called before this node
+// accepts connections, so that the responder cannot be this process.
+func (m *Manager) RejectDuplicate() error {
+	at, known := m.Member(m.ID)
+	if !known || at.Ref != m.Self() || at.Address == m.Address || !m.OnlyVoter() {
+		return nil
+	}
+	if _, err := m.Peers.AskOldAddress(m.ctx, at.Address); !errors.Is(err, transport.ErrSelf) {
+		return nil
+	}
+	return fmt.Errorf("cluster: node %s still runs at %s, and this is a copy of its data directory, which lacks what it has granted since. "+
+		"To move the node, stop it, and copy the directory again; for another cluster, begin with an empty one", m.ID, at.Address)
+}
+
+// reportMove asks the leader to commit this node's new address. If there is no leader, the
+// preceding poll has announced the address, so that the members can elect one. Without Config.Moved
+// they refuse this node, and it stops.
+func (m *Manager) reportMove(ctx context.Context, current *leader.Leader, at member.Place) {
+	why := fmt.Sprintf("is a member of its cluster at %s, and has moved to %s", at.Address, m.Address)
+	if !m.Moved {
+		why = fmt.Sprintf("is a member of its cluster at %s, but advertises %s: if it has moved and nothing runs at the old address any more, start it with --moved", at.Address, m.Address)
+	}
+	if before := m.mismatch.Swap(&why); before == nil {
+		m.Logger.Warn("the cluster has another address for this node", "status", why)
+	}
+	if current.ID == "" {
+		return
+	}
+	if current.ID != m.ID {
+		m.pollMembers(ctx, []string{current.Address})
+	}
+	if !m.Moved {
+		return // this is the only voter, or it is about to be refused
+	}
+	ctx, cancel := context.WithTimeout(ctx, peers.AddMemberTimeout)
+	defer cancel()
+	step := planner.Step{Do: planner.Move, ID: at.ID, Instance: at.Instance, Address: m.Address}
+	if refusal := m.AskLeader(ctx, peers.Request{Kind: peers.RequestChange, Step: &step, Change: backend.NewNonce()}); refusal != (peers.Refusal{}) {
+		m.Logger.Info("new address not committed yet", "why", refusal.Reason)
+	}
+}
+
+// otherAddresses returns every address at which another node might run: the members', the resolved
+// Join addresses, and the gossip hints.
+func (m *Manager) otherAddresses(ctx context.Context) []string {
+	ctx, cancel := context.WithTimeout(ctx, peers.ControlTimeout)
+	defer cancel()
+	all := slices.Concat(m.Addresses(), m.Hints())
+	for _, address := range m.Join {
+		all = append(all, member.Resolve(ctx, address)...)
+	}
+	slices.Sort(all)
+	all = slices.Compact(all)
+	return slices.DeleteFunc(all, func(a string) bool { return a == m.Address })
+}
+
+// findOtherClusters probes the addresses at which this node expects its own cluster. If another
+// cluster responds, both sides log an error: nodes that were meant to form one cluster have formed
+// two, which can grant the same lock twice.
+func (m *Manager) findOtherClusters(ctx context.Context) {
+	members := m.Addresses()
+	var calls sync.WaitGroup
+	for _, address := range m.otherAddresses(ctx) {
+		if !slices.Contains(members, address) {
+			calls.Go(func() {
+				_, err := m.Peers.Ask(ctx, address, peers.Request{Kind: peers.RequestWho})
+				var refused *transport.RefusedError
+				if errors.As(err, &refused) && refused.Peer.Cluster != m.Identity.ClusterID() && member.ClusterID(refused.Peer.Cluster).Known() {
+					m.Peers.LogOtherCluster(address, refused.Peer)
+				}
+			})
+		}
+	}
+	calls.Wait()
+}
+
+// Addresses returns the addresses of the other members.
+func (m *Manager) Addresses() (all []string) {
+	for _, node := range m.Members() {
+		if node.ID != m.ID {
+			at, _ := m.Peers.Locate(node.ID)
+			all = append(all, at.Address)
+		}
+	}
+	return all
+}
+
+// Misplaced reports whether this node runs at another address than the cluster has for it, without
+// the operator's confirmation. It might be running on a copy of a member's data directory.
+func (m *Manager) Misplaced() bool {
+	at, known := m.Member(m.ID)
+	return !m.Moved && known && at.Ref == m.Self() && at.Address != m.Address
+}

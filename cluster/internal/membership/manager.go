@@ -1,0 +1,110 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/cluster/internal/links/peers"
+	"github.com/lockd-io/lockd/cluster/internal/links/rafttransport"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
+	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
+	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
+	"github.com/lockd-io/lockd/fsm"
+)
+
+// Options connect a Manager to its node.
+type Options struct {
+	ID               string
+	Address          string   // advertised to other nodes
+	Join             []string // see cluster.Config, as for the next three
+	Moved            bool
+	ReplaceDeadAfter time.Duration
+	HeartbeatTimeout time.Duration
+
+	Table
+	Identity   *datadir.Identity
+	Peers      *peers.Peers
+	Transport  *rafttransport.Transport
+	Leadership *leader.Leadership
+	Server     *forward.Server // on the leader, knows which nodes are alive
+	Link       *forward.Link   // on a follower, knows what the leader reported about that
+
+	Hints   func() []string  // addresses learned by gossip
+	Applied func() fsm.Index // the last entry that this node has applied
+	// Barrier commits an entry and waits until this node has applied it. After it succeeds, every
+	// earlier configuration change is committed and in the Table.
+	Barrier func(context.Context) error
+	Now     func() time.Duration // monotonic
+	Fail    func(error)          // stops the node permanently; does not block
+	Logger  *slog.Logger
+}
+
+// A Manager changes the membership on behalf of one node. It is safe for concurrent use.
+type Manager struct {
+	Options
+	Lock ChangeLock // used while this node leads
+
+	ctx          context.Context // the node's
+	rounds       catchUpRounds
+	leaderExited chan struct{}              // capacity 1; see StreamLost
+	lastPoll     atomic.Pointer[memberPoll] // see quorumLoss
+	mismatch     atomic.Pointer[string]     // non-nil while the cluster has another address for this node
+	leaving      atomic.Bool                // see DeferExit
+	joined       atomic.Bool                // see wasMember
+}
+
+// New returns a Manager for a node that runs until ctx is canceled.
+func New(ctx context.Context, o Options) *Manager {
+	return &Manager{Options: o, ctx: ctx, leaderExited: make(chan struct{}, 1)}
+}
+
+// Self identifies this node and its data directory.
+func (m *Manager) Self() member.Ref { return m.Identity.Record().Ref }
+
+// OnlyVoter reports whether no other node is a voter.
+func (m *Manager) OnlyVoter() bool {
+	return !slices.ContainsFunc(m.Voters(), func(v member.Member) bool { return v.ID != m.ID })
+}
+
+// Nodes returns the members, with their liveness as the leader last reported it.
+func (m *Manager) Nodes() (all planner.Nodes) {
+	current := m.Leadership.Current()
+	alive := m.Link.Alive()
+	if current.Proposer != nil {
+		alive = m.Server.Alive()
+	}
+	for _, n := range m.Members() {
+		all = append(all, planner.Node{
+			Ref: n.Ref, Address: n.Address, Voter: n.Voter, Leader: n.ID == current.ID,
+			Alive: n.ID == m.ID || n.ID == current.ID || slices.Contains(alive, n.ID),
+		})
+	}
+	return all
+}
+
+// Bootstrap creates a cluster with this node as its only member. It is idempotent.
+func (m *Manager) Bootstrap() error {
+	at := member.Place{Ref: m.Self(), Address: m.Address}
+	self := raft.Server{Suffrage: raft.Voter, ID: at.Server(), Address: at.Raft()}
+	err := m.Raft().BootstrapCluster(raft.Configuration{Servers: []raft.Server{self}}).Error()
+	if errors.Is(err, raft.ErrCantBootstrap) {
+		return nil
+	}
+	return err
+}
+
+// NoLeaderReason explains why this node has no leader, or returns "" if it knows no reason.
+func (m *Manager) NoLeaderReason() string {
+	if why := m.mismatch.Load(); why != nil && m.Leadership.Current().ID == "" {
+		return "this node " + *why
+	}
+	return m.quorumLoss()
+}

@@ -1,0 +1,146 @@
+package membership
+
+import (
+	"errors"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
+	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
+	"github.com/lockd-io/lockd/cluster/raftlog"
+	"github.com/lockd-io/lockd/fsm"
+)
+
+// A member gets the entries in rounds. It is caught up after a short one, or when it lacks nothing.
+func TestCaughtUp(t *testing.T) {
+	const short = time.Second
+	var r catchUpRounds
+	for i, look := range []struct {
+		applied, last fsm.Index
+		at            time.Duration
+		want          bool
+	}{
+		{0, 5000, 0, false},
+		{4999, 6000, time.Second, false}, // 1,001 are missing, and one of the first round
+		{5000, 7000, 5 * time.Second, false},
+		{6999, 7100, 5*time.Second + short, false},
+		{7000, 7200, 6*time.Second + 1, false}, // that round was too long
+		{7200, 7300, 6*time.Second + short, true},
+		{7300, 7300, time.Hour, true},
+	} {
+		if got := r.caughtUp("a", look.applied, look.last, look.at, short); got != look.want {
+			t.Errorf("look %d: %t", i, got)
+		}
+	}
+}
+
+// A step keeps others out however long it takes. So does a change that is half done, for a while between two steps.
+func TestChangeLock(t *testing.T) {
+	var c ChangeLock
+	take := func(change uint64, now time.Duration, want bool) {
+		t.Helper()
+		if other, taken := c.Acquire(fsm.Nonce{Hi: change}, map[uint64]string{1: "one", 2: "two"}[change], now); taken != want || !want && other != "one" {
+			t.Errorf("at %v: %q, %t", now, other, taken)
+		}
+	}
+	take(1, 0, true)
+	take(2, time.Hour, false) // the step is still under way
+	take(1, time.Hour, true)  // it was asked for again
+	c.Release(false, time.Hour)
+	take(2, 2*time.Hour, false)
+	c.Release(false, 2*time.Hour)
+	take(2, 2*time.Hour, true)
+	c.Release(false, 2*time.Hour)
+	take(1, 2*time.Hour, true)
+	c.Release(true, 2*time.Hour)
+	take(2, 2*time.Hour+lockRetention/2, false) // its next step will come
+	take(2, 2*time.Hour+lockRetention, true)    // its node was lost
+}
+
+func TestFailureDetector(t *testing.T) {
+	// a leads. Capital letters are voters, and a dash is before those that are dead.
+	nodes := func(text string) (all planner.Nodes) {
+		for _, id := range strings.Fields(text) {
+			name := strings.ToLower(strings.TrimPrefix(id, "-"))
+			all = append(all, planner.Node{Ref: member.Ref{ID: name}, Voter: !strings.Contains(id, name), Alive: id[0] != '-'})
+		}
+		return all
+	}
+	w := &failureDetector{alive: make(map[string]time.Duration), since: 10 * time.Second, checked: 10 * time.Second}
+	for _, c := range []struct {
+		at         time.Duration
+		now, wants string
+	}{
+		{11 * time.Second, "A -B C s", ""}, // it has just begun to lead
+		{20 * time.Second, "A B C s", ""},
+		{22 * time.Second, "A -B C s", ""},
+		{24 * time.Second, "A -B C s", ""},
+		{25 * time.Second, "A -B C -s", ""}, // the spare is dead, too
+		{26 * time.Second, "A -B C s", "promote s"},
+		{27 * time.Second, "A -B C S", "remove b"}, // also if another leader has begun it
+		{28 * time.Second, "A C S", ""},
+		// This process was paused, and has heard from the spare first.
+		{40 * time.Second, "A -B C s", ""},
+	} {
+		got := ""
+		if dead, change := w.next(nodes(c.now), c.at, 5*time.Second); dead != "" {
+			got = string(change.Action) + " " + change.ID
+		}
+		if got != c.wants {
+			t.Errorf("at %v, %s: %q, want %q", c.at, c.now, got, c.wants)
+		}
+	}
+}
+
+// The voter that has applied most comes first. Silent nodes and nodes that are not voters are left
+// out.
+func TestSuccessors(t *testing.T) {
+	var voters []member.Member
+	for _, id := range []string{"a", "b", "c", "d"} {
+		voters = append(voters, member.Member{Place: member.Place{Ref: member.Ref{ID: id}}})
+	}
+	for first, applied := range map[string]map[string]fsm.Index{
+		"b": {"a": 9, "b": 7, "c": 3, "stranger": 1 << 40}, "c": {"b": 3, "c": 7},
+	} {
+		got := rankSuccessors("a", slices.Clone(voters), applied)
+		if len(got) != 2 || got[0].ID != first {
+			t.Errorf("%v; want %s first", got, first)
+		}
+	}
+}
+
+// A fullLog is a change of the members that did not fit into the leader's log.
+type fullLog struct{ raft.IndexFuture }
+
+func (fullLog) Error() error { return raftlog.ErrFull }
+
+// raft goes by a change of the members that it could not write. Such a leader stops, and has the old ones when it starts again.
+func TestUnwrittenChangeStopsTheLeader(t *testing.T) {
+	var failure error
+	m := New(t.Context(), Options{Fail: func(err error) { failure = err }})
+	if err := m.await(fullLog{}); !errors.Is(err, raftlog.ErrFull) || !errors.Is(failure, raftlog.ErrFull) {
+		t.Errorf("await returned %v, and the node failed with %v", err, failure)
+	}
+}
+
+// A refused connection means that the leader's process has exited; an accepted one does not.
+func TestHasExited(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	current := &leader.Leader{ID: "a", Address: l.Addr().String()}
+	if New(t.Context(), Options{HeartbeatTimeout: 20 * time.Millisecond}).hasExited(t.Context(), current) {
+		t.Error("a leader that accepts connections counts as exited")
+	}
+	l.Close()
+	if !New(t.Context(), Options{HeartbeatTimeout: time.Minute}).hasExited(t.Context(), current) {
+		t.Error("a leader that refuses connections does not count as exited")
+	}
+}

@@ -1,0 +1,193 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/cluster/internal/links/peers"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
+	"github.com/lockd-io/lockd/cluster/raftlog"
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport"
+)
+
+// livenessTimeouts is how many heartbeat timeouts a change is retried while it fails because nodes
+// appear to be down.
+const livenessTimeouts = 5
+
+// enqueueTimeout bounds how long Raft's main loop can take to accept a configuration change.
+const enqueueTimeout = 5 * time.Second
+
+// ExecuteStep executes one step of a change if this node leads. It is idempotent. A zero Refusal
+// means that the step is committed.
+func (m *Manager) ExecuteStep(ctx context.Context, q peers.Request) (refusal peers.Refusal) {
+	notLeader := peers.Refusal{Code: peers.RefusedNotLeader, Reason: "waits for the new leader"}
+	s := *q.Step
+	if m.Leadership.Current().Proposer == nil {
+		return notLeader
+	}
+	if other, ok := m.Lock.Acquire(q.Change, s.String(), m.Now()); !ok {
+		return peers.Refusal{Code: peers.RefusedNow, Reason: "waits for another change of the members: " + other}
+	}
+	defer func() { m.Lock.Release(q.Keep && refusal.Code != peers.RefusedStep, m.Now()) }()
+	if s.Done(m.Nodes()) {
+		if err := m.Barrier(ctx); err != nil { // it might not be committed yet
+			return peers.Refusal{Code: peers.RefusedNow, Reason: err.Error()}
+		}
+		if !s.Done(m.Nodes()) { // a new leader has overwritten it
+			return notLeader
+		}
+		return peers.Refusal{}
+	}
+	if refusal := m.checkStep(ctx, s); refusal != (peers.Refusal{}) {
+		return refusal
+	}
+	refusal, err := m.applyStep(ctx, s)
+	switch {
+	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipLost), errors.Is(err, raft.ErrLeadershipTransferInProgress):
+		return notLeader
+	case err != nil:
+		return peers.Refusal{Code: peers.RefusedDoubt, Reason: err.Error()}
+	}
+	return refusal
+}
+
+// checkStep refuses a step that is not safe to execute now.
+func (m *Manager) checkStep(ctx context.Context, s planner.Step) peers.Refusal {
+	if s.ID == m.ID && (s.Do == planner.Remove || s.Do == planner.Demote) { // re-elected since its transfer
+		if err := m.Transfer(ctx, ""); err != nil {
+			return peers.Refusal{Code: peers.RefusedNow, Reason: err.Error()}
+		}
+		return peers.Refusal{Code: peers.RefusedNotLeader, Reason: "has handed over the leadership again"}
+	}
+	now := m.Nodes()
+	if s.Address == "" { // only then does it matter who is caught up, and asking starts a round
+		now = m.writableNodes()
+	}
+	err := s.Check(now)
+	if err == nil {
+		return peers.Refusal{}
+	}
+	// The requesting node adds the prefix again.
+	refusal := refusedStep("%s", strings.TrimPrefix(err.Error(), backend.ErrRefused.Error()+": "))
+	if planner.IsPassing(err) {
+		refusal.Code = peers.RefusedContacts
+	}
+	return refusal
+}
+
+// writableNodes is Nodes, but a voter counts as alive only if it is storing entries. A voter with a
+// full disk still responds, yet a quorum that depends on it cannot commit anything, not even
+// another configuration change.
+func (m *Manager) writableNodes() planner.Nodes {
+	all := m.Nodes()
+	for i := range all {
+		node := &all[i]
+		node.Alive = node.Alive && (!node.Voter || node.ID == m.ID || m.isCaughtUp(node.ID))
+	}
+	return all
+}
+
+func refusedStep(format string, args ...any) peers.Refusal {
+	return peers.Refusal{Code: peers.RefusedStep, Reason: fmt.Sprintf(format, args...)}
+}
+
+// applyStep applies a checked step. Raft also reports success for a change that has no effect, so
+// callers compare the members themselves.
+func (m *Manager) applyStep(ctx context.Context, s planner.Step) (peers.Refusal, error) {
+	node, known := m.Member(s.ID)
+	if !known && s.Address == "" && s.Do != planner.Transfer {
+		return peers.Refusal{Code: peers.RefusedNow, Reason: fmt.Sprintf("no longer has a member %s", s.ID)}, nil
+	}
+	switch s.Do {
+	case planner.Join:
+		return m.join(ctx, s)
+	case planner.Found, planner.Move:
+		add, at := m.Raft().AddVoter, member.Place{Ref: member.Ref{ID: s.ID, Instance: s.Instance}, Address: s.Address}
+		if s.Do == planner.Move {
+			at.Move = node.Move + 1
+			if !node.Voter {
+				add = m.Raft().AddNonvoter
+			}
+		}
+		return peers.Refusal{}, m.await(add(at.Server(), at.Raft(), 0, enqueueTimeout))
+	case planner.CatchUp:
+		return m.catchUpStatus(s.ID), nil
+	case planner.Promote:
+		return peers.Refusal{}, m.await(m.Raft().AddVoter(node.Server(), node.Raft(), 0, enqueueTimeout))
+	case planner.Demote:
+		return peers.Refusal{}, m.await(m.Raft().DemoteVoter(node.Server(), 0, enqueueTimeout))
+	case planner.Remove:
+		return peers.Refusal{}, m.removeMember(ctx, node)
+	case planner.Transfer:
+		return peers.Refusal{}, m.Transfer(ctx, s.ID)
+	}
+	return refusedStep("does not know the step %q: it may run an older version", s.Do), nil
+}
+
+// await waits for a configuration change. If the log has no space for the entry, Raft still uses
+// the new configuration until it restarts (appendConfigurationEntry, hashicorp/raft v1.7.3), so the
+// node must stop.
+func (m *Manager) await(change raft.IndexFuture) error {
+	err := change.Error()
+	if errors.Is(err, raftlog.ErrFull) {
+		m.Fail(fmt.Errorf("the disk is full, and a change of the members could not be written: make room, and start this node again: %w", err))
+	}
+	return err
+}
+
+// join adds the node at the step's address, with its current data directory, as a non-voter.
+func (m *Manager) join(ctx context.Context, s planner.Step) (peers.Refusal, error) {
+	found, err := m.Peers.Ask(ctx, s.Address, peers.Request{Kind: peers.RequestWho})
+	other := new(transport.RefusedError)
+	switch {
+	case errors.Is(err, transport.ErrCluster), errors.As(err, &other):
+		return refusedStep("the node at %s belongs to another cluster: %v", s.Address, err), nil
+	case errors.Is(err, transport.ErrKey):
+		return refusedStep("the node at %s has another cluster key (--gossip-key-file)", s.Address), nil
+	case errors.Is(err, transport.ErrSelf):
+		return refusedStep("%s is the leader's own address", s.Address), nil
+	case err != nil:
+		return peers.Refusal{Code: peers.RefusedNow, Reason: fmt.Sprintf("waits until node %s answers at %s: is it running, with a member in --join?", s.ID, s.Address)}, nil
+	case found.From.ID != s.ID:
+		return refusedStep("the node at %s is called %s, not %s", s.Address, found.From.ID, s.ID), nil
+	case found.From.Address != s.Address:
+		return refusedStep("the node at %s advertises %s: give that address", s.Address, found.From.Address), nil
+	}
+	if older := m.Peers.CheckLevel(found.From.Level); older != (peers.Refusal{}) {
+		return refusedStep("cannot add node %s: it %s", s.ID, older.Reason), nil
+	}
+	who := member.Place{Ref: found.From.Ref, Address: s.Address}
+	admitted, err := m.Peers.Ask(ctx, s.Address, peers.Request{Kind: peers.RequestAdmit, Member: who.Ref})
+	if err != nil {
+		return peers.Refusal{}, err
+	}
+	if admitted.Refusal != (peers.Refusal{}) {
+		return refusedStep("node %s %s", s.ID, admitted.Refusal.Reason), nil
+	}
+	// Without a fresh snapshot, the new node would replay every entry since the last one.
+	if err := m.Raft().Snapshot().Error(); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+		m.Logger.Warn("no snapshot taken for a new node", "node", s.ID, "error", err)
+	}
+	return peers.Refusal{}, m.await(m.Raft().AddNonvoter(who.Server(), who.Raft(), 0, enqueueTimeout))
+}
+
+func (m *Manager) removeMember(ctx context.Context, node member.Member) error {
+	at, _ := m.Peers.Locate(node.ID)
+	_, alive := m.Server.Applied()[node.ID]
+	if err := m.await(m.Raft().RemoveServer(node.Server(), 0, enqueueTimeout)); err != nil {
+		return err
+	}
+	m.Transport.CloseStreams(node.Ref, fsm.Nonce{})
+	if alive { // or its clients would keep their locks from others for a heartbeat timeout
+		_, _ = m.Peers.Ask(ctx, at.Address, peers.Request{Kind: peers.RequestRemoved})
+	}
+	return nil
+}

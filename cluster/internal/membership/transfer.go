@@ -1,0 +1,110 @@
+package membership
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/wait"
+)
+
+// successorTimeouts is how many heartbeat timeouts a transfer waits to find a successor, and then
+// for the successor to win its election.
+const successorTimeouts = 3
+
+// transferPause is the time between two searches for a successor.
+const transferPause = 20 * time.Millisecond
+
+// ErrNoSuccessor means that no other voter is both reachable and caught up.
+var ErrNoSuccessor = errors.New("no other voter answers and has the data")
+
+// Transfer transfers leadership to the voter with ID to, or to any if to is empty. It tries the
+// Successors in turn: Raft itself would choose the follower that it has sent the most entries, and
+// if that one is dead, Raft can refuse entries forever (raft#696).
+//
+// Transfer returns nil once another node leads, or immediately if this node is a follower or the
+// only voter. After an error this node might still be the leader.
+func (m *Manager) Transfer(ctx context.Context, to string) error {
+	var last error = ErrNoSuccessor
+	for start := m.Now(); ctx.Err() == nil; {
+		successors := slices.DeleteFunc(m.Successors(), func(node member.Member) bool { return to != "" && node.ID != to })
+		for _, successor := range successors {
+			if m.Raft().State() != raft.Leader || m.OnlyVoter() {
+				return nil
+			}
+			if last = m.tryTransfer(ctx, successor); last == nil {
+				return nil
+			}
+			m.Logger.Info("leadership not handed over", "to", successor.ID, "error", last)
+		}
+		if m.Raft().State() != raft.Leader || m.OnlyVoter() {
+			return nil
+		}
+		// A new leader might have had no contact with its followers yet.
+		if len(successors) > 0 || m.Now()-start > successorTimeouts*m.HeartbeatTimeout {
+			return fmt.Errorf("cluster: handing over the leadership: %w", last)
+		}
+		wait.For(ctx, nil, transferPause)
+	}
+	return fmt.Errorf("cluster: handing over the leadership: %w: %w", context.Cause(ctx), last)
+}
+
+// Successors returns the other voters that are reachable and caught up, the most advanced first. A
+// voter that is not receiving entries would not take over, and a second request to it could block
+// Raft, which then refuses every entry (raft#696).
+func (m *Manager) Successors() []member.Member {
+	return slices.DeleteFunc(rankSuccessors(m.ID, m.Voters(), m.Server.Applied()), func(node member.Member) bool { return !m.isCaughtUp(node.ID) })
+}
+
+// rankSuccessors returns the voters in applied other than the leader, highest applied index first.
+func rankSuccessors(leader string, voters []member.Member, applied map[string]fsm.Index) []member.Member {
+	successors := slices.DeleteFunc(voters, func(node member.Member) bool {
+		_, alive := applied[node.ID]
+		return !alive || node.ID == leader
+	})
+	slices.SortStableFunc(successors, func(a, b member.Member) int { return cmp.Compare(applied[b.ID], applied[a.ID]) })
+	return successors
+}
+
+// tryTransfer transfers leadership to one node and waits until this node no longer leads.
+func (m *Manager) tryTransfer(ctx context.Context, successor member.Member) error {
+	ended := m.Transport.Hurry(successor.Server())
+	done := make(chan error, 1)
+	go func() {
+		err := m.Raft().LeadershipTransferToServer(successor.Server(), successor.Raft()).Error()
+		ended()
+		done <- err
+	}()
+	var err error
+	select {
+	case err = <-done: // Raft bounds this by an election timeout
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	if errors.Is(err, raft.ErrNotLeader) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, successorTimeouts*m.HeartbeatTimeout)
+	defer cancel()
+	for ctx.Err() == nil {
+		current := m.Leadership.Current()
+		if current.ID != "" && current.ID != m.ID {
+			return nil
+		}
+		wait.For(ctx, current.Changed, time.Second)
+	}
+	if m.Raft().State() == raft.Leader {
+		return fmt.Errorf("node %s did not take over", successor.ID)
+	}
+	return nil
+}
