@@ -231,7 +231,7 @@ func TestRetriedCommand(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	wg.Go(func() { _, _ = b.Do(ctx, c) })
 	until(t, "the command is sent", func() bool { return w.nodes[1].commands() > before })
-	c.Owner = "somebody else"
+	c.Owner = "other"
 	if _, err := b.Do(ctx, c); !is(err, lockapi.ErrInvalid) {
 		t.Error(err)
 	}

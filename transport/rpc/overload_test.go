@@ -69,11 +69,11 @@ func TestResume(t *testing.T) {
 		}
 		next = acquire(id, 2, "z")
 		next.Incarnation, next.MaxHold = 2, fsm.Hour
-		nobody, another := next, next
-		nobody.Behalf = fsm.BehalfNobody
+		sessionless, another := next, next
+		sessionless.Behalf = fsm.BehalfNobody
 		another.Behalf, another.For = fsm.BehalfAnother, id+1
 		own := fsm.Command{Op: fsm.OpRelease, Session: id, Incarnation: 2, Seq: 2, Own: true}
-		for _, command := range []fsm.Command{nobody, another, own} {
+		for _, command := range []fsm.Command{sessionless, another, own} {
 			before := m.reached(command.Op)
 			if o := c.do(command); o.Result.Status != fsm.StatusLevel || m.reached(command.Op) != before {
 				t.Errorf("%+v reached the backend: %+v", command, o)

@@ -38,7 +38,7 @@ func (s *Service) Hold(ctx context.Context, who *access.Caller, h admin.Hold) (h
 	if err == nil && (!fsm.ValidText(h.Why, noteTextMax) || !fsm.ValidName(h.Name)) {
 		err = fmt.Errorf("%w: a name has 1 to %d bytes, and a reason at most %d", backend.ErrInvalid, fsm.NameSizeMax, noteTextMax)
 	}
-	nobody := agent.Beneficiary{Identity: who.IdentityOrAddress(), Proof: backend.NewNonce().Lo}
+	sessionless := agent.Beneficiary{Identity: who.IdentityOrAddress(), Proof: backend.NewNonce().Lo}
 	for end := time.Now().Add(h.Wait); err == nil; {
 		expires := s.Expiry(ctx) // the sender may have given up on an update and sent another
 		if lock, err = s.lock(ctx, who, h.Name); err != nil {
@@ -50,7 +50,7 @@ func (s *Service) Hold(ctx context.Context, who *access.Caller, h admin.Hold) (h
 				next.Info, next.Before = h.Why, has.Before+time.Duration(lock.Holders[0].Held)
 			}
 		} else {
-			if claimed, err = s.claim(ctx, nobody, h.Name, by.Who, max(0, time.Until(end))); err != nil {
+			if claimed, err = s.claim(ctx, sessionless, h.Name, by.Who, max(0, time.Until(end))); err != nil {
 				break
 			}
 			expires = 0 // the claim expires soon enough
@@ -69,7 +69,7 @@ func (s *Service) Hold(ctx context.Context, who *access.Caller, h admin.Hold) (h
 			err = backend.ErrorOf(r)
 		}
 		if err != nil && claimed.Grant != 0 && !errors.Is(err, backend.ErrUnknown) {
-			_, _ = s.Agent.Release(ctx, nobody, h.Name, claimed.Grant) // if this fails, the claim expires
+			_, _ = s.Agent.Release(ctx, sessionless, h.Name, claimed.Grant) // if this fails, the claim expires
 		}
 	}
 	return false, lock, err

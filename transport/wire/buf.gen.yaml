@@ -1,6 +1,5 @@
-# `make proto`, or `go generate` here. The generator of messages is that of the
-# root module, so that it is always of the same release as the runtime that the
-# generated code is linked with; the others are pinned in .ci/tools/go.mod.
+# Used by `make proto`. protoc-gen-go comes from the root module, so that it always matches the
+# protobuf runtime. The other tools are pinned in .ci/tools/go.mod.
 version: v2
 clean: true
 plugins:

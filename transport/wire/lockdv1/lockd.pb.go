@@ -140,27 +140,27 @@ type Status int32
 const (
 	Status_STATUS_UNSPECIFIED    Status = 0
 	Status_STATUS_OK             Status = 1
-	Status_STATUS_QUEUED         Status = 2  // the acquire waits; its result follows as GRANTED
+	Status_STATUS_QUEUED         Status = 2  // the acquire is waiting
 	Status_STATUS_BUSY           Status = 3  // not available, and the acquire does not wait
 	Status_STATUS_TIMEOUT        Status = 4  // the wait ended before the grant
-	Status_STATUS_ABANDONED      Status = 5  // cancelled by ABANDON
+	Status_STATUS_ABANDONED      Status = 5  // canceled by the client
 	Status_STATUS_NOT_HELD       Status = 6  // the session has no such grant
 	Status_STATUS_MAX_HOLD       Status = 7  // a loss: the grant's own deadline passed
 	Status_STATUS_FORCED         Status = 8  // a loss: an operator released it
 	Status_STATUS_SESSION_GONE   Status = 9  // the session does not exist, or has ended
 	Status_STATUS_FENCED         Status = 10 // the session has a later incarnation
-	Status_STATUS_OLD_SEQ        Status = 11 // below mark, or number seq + 1024 was used; nothing was done
+	Status_STATUS_OLD_SEQ        Status = 11 // the sequence number is too old; nothing was done
 	Status_STATUS_SEQ_REUSED     Status = 12 // the seq was used for another command; the session is closed
 	Status_STATUS_BAD_SECRET     Status = 13 // wrong secret; nothing was done
-	Status_STATUS_LIMIT          Status = 14 // a limit was exceeded: limit says which, value is the requested value
-	Status_STATUS_INVALID        Status = 15 // invalid command; limit may say which field
+	Status_STATUS_LIMIT          Status = 14 // a limit was exceeded
+	Status_STATUS_INVALID        Status = 15 // invalid command
 	Status_STATUS_KIND_CONFLICT  Status = 16 // the name is in use as the other kind
 	Status_STATUS_MODE_CONFLICT  Status = 17 // the owner already holds the name in another mode
 	Status_STATUS_LEVEL          Status = 18 // the cluster does not support this (yet)
-	Status_STATUS_LIMIT_CONFLICT Status = 19 // the semaphore has another limit, which is in value
-	Status_STATUS_NOBODY         Status = 20 // the session on whose behalf it is does not exist, or its secret is wrong
-	Status_STATUS_GUARDED        Status = 21 // the name is guarded: it can only be acquired alone, exclusively, and by a session for itself
-	Status_STATUS_UNCONFIRMED    Status = 22 // the wait for a guarded name has ended; nobody has said whether another client has it
+	Status_STATUS_LIMIT_CONFLICT Status = 19 // the semaphore has a different limit
+	Status_STATUS_NOBODY         Status = 20 // the beneficiary session does not exist, or its secret is wrong
+	Status_STATUS_GUARDED        Status = 21 // a guarded name can only be acquired alone, exclusively, by a session for itself
+	Status_STATUS_UNCONFIRMED    Status = 22 // the wait for a guarded name ended without confirmation from the mirror
 	Status_STATUS_DEADLOCK       Status = 24 // the acquire would wait forever
 )
 
@@ -247,25 +247,24 @@ func (Status) EnumDescriptor() ([]byte, []int) {
 	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{2}
 }
 
-// Refusal is the reason why a node has not sent a command to the lock machine, or has no answer
-// from it.
+// Refusal is why a node did not submit a command to the state machine, or has no response from it.
 type Refusal int32
 
 const (
 	Refusal_REFUSAL_UNSPECIFIED Refusal = 0
-	// The stream has not shown the session's secret. The command was not executed. Attach the session,
-	// then send the command again.
+	// The stream has not presented the session's secret. The command was not executed. Attach the
+	// session, then resend the command.
 	Refusal_REFUSAL_NOT_ATTACHED Refusal = 1
-	// This node cannot execute commands now, and has not executed this one. Send it again, to another
-	// node or later.
+	// This node cannot execute commands now and has not executed this one. Resend it later, or to
+	// another node.
 	Refusal_REFUSAL_UNAVAILABLE Refusal = 2
-	// The command may or may not have been executed. Send it again, unchanged.
+	// The command may or may not have been executed. Resend it unchanged.
 	Refusal_REFUSAL_UNKNOWN Refusal = 3
-	// The node is overloaded and has not executed the command. The field overload says which limit was
-	// reached and when to try again. Add a random time to that.
+	// The node is overloaded and has not executed the command. Refused.overload says which limit was
+	// reached and when to retry. Add jitter.
 	Refusal_REFUSAL_OVERLOADED Refusal = 4
-	// The policy of the cluster does not allow this to the client. The command was not executed. The field
-	// reason says which right is missing.
+	// The cluster's policy denies the command, which was not executed. Refused.reason names the
+	// missing right.
 	Refusal_REFUSAL_FORBIDDEN Refusal = 5
 )
 
@@ -316,16 +315,16 @@ func (Refusal) EnumDescriptor() ([]byte, []int) {
 	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{3}
 }
 
-// EventKind is what became of a name.
+// EventKind is what happened to a name.
 type EventKind int32
 
 const (
 	EventKind_EVENT_KIND_UNSPECIFIED EventKind = 0
-	EventKind_EVENT_KIND_GRANTED     EventKind = 1 // somebody holds it, or entered once more
-	EventKind_EVENT_KIND_ENDED       EventKind = 2 // a grant of it is over
+	EventKind_EVENT_KIND_GRANTED     EventKind = 1 // acquired or re-entered
+	EventKind_EVENT_KIND_ENDED       EventKind = 2 // a grant has ended
 	EventKind_EVENT_KIND_EXTENDED    EventKind = 3 // a grant's own deadline has moved
-	EventKind_EVENT_KIND_QUEUED      EventKind = 4 // somebody waits for it
-	EventKind_EVENT_KIND_LEFT        EventKind = 5 // somebody does not wait any more
+	EventKind_EVENT_KIND_QUEUED      EventKind = 4 // an acquire started waiting
+	EventKind_EVENT_KIND_LEFT        EventKind = 5 // an acquire stopped waiting
 )
 
 // Enum value maps for EventKind.
@@ -490,13 +489,14 @@ type Hello struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId     string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`             // empty until the cluster is formed
 	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`                                        // the node that sends this
-	Leader        string                 `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"`                                    // a node id; empty if no leader is known
+	Leader        string                 `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"`                                    // a node ID; empty if no leader is known
 	LeaderAddress string                 `protobuf:"bytes,4,opt,name=leader_address,json=leaderAddress,proto3" json:"leader_address,omitempty"` // HOST:PORT; empty if unknown
 	Addresses     []string               `protobuf:"bytes,5,rep,name=addresses,proto3" json:"addresses,omitempty"`                              // of all nodes, HOST:PORT
 	Draining      bool                   `protobuf:"varint,6,opt,name=draining,proto3" json:"draining,omitempty"`                               // the node is shutting down, or its disk has stalled: use another node
-	// Clusters whose place this one has taken, with their backups; the latest first. Their clients continue here, with new sessions.
+	// The clusters that this one has replaced by restoring their backups, latest first. Their clients
+	// continue here with new sessions.
 	Predecessors  []string `protobuf:"bytes,7,rep,name=predecessors,proto3" json:"predecessors,omitempty"`
-	AwaitsBackup  bool     `protobuf:"varint,8,opt,name=awaits_backup,json=awaitsBackup,proto3" json:"awaits_backup,omitempty"` // the cluster is to take the place of a lost one, and grants nothing before it has its backup
+	AwaitsBackup  bool     `protobuf:"varint,8,opt,name=awaits_backup,json=awaitsBackup,proto3" json:"awaits_backup,omitempty"` // the cluster replaces a lost one and grants nothing until it is restored
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -717,8 +717,8 @@ func (x *GrantRef) GetGrant() uint64 {
 	return 0
 }
 
-// Overload describes why a node has refused something because of overload. It is also the detail of
-// the gRPC error RESOURCE_EXHAUSTED.
+// Overload describes a refusal due to overload. It is also the detail of the gRPC error
+// RESOURCE_EXHAUSTED.
 type Overload struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	What          string                 `protobuf:"bytes,1,opt,name=what,proto3" json:"what,omitempty"`                                        // the limit that was reached, and its value
@@ -865,17 +865,18 @@ func (x *Refused) GetReason() string {
 	return ""
 }
 
-// Link is a part of a deadlock: the waiter wants a name that the blocker has, or wanted before. The blocker is the next link's waiter, or keeps the name until
-// that has ended. If the client may not read the name, only waits may be set.
+// Link is one edge in a chain of waits: the waiter wants a name that the blocker holds or requested
+// earlier. The blocker is the next link's waiter, or keeps the name until that wait ends. If the
+// client must not read the name, only waits can be set.
 type Link struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Mode          Mode                   `protobuf:"varint,2,opt,name=mode,proto3,enum=lockd.v1.Mode" json:"mode,omitempty"` // in which the waiter wants it
+	Mode          Mode                   `protobuf:"varint,2,opt,name=mode,proto3,enum=lockd.v1.Mode" json:"mode,omitempty"` // requested by the waiter
 	Waiter        *Party                 `protobuf:"bytes,3,opt,name=waiter,proto3" json:"waiter,omitempty"`
 	Blocker       *Party                 `protobuf:"bytes,4,opt,name=blocker,proto3" json:"blocker,omitempty"`
-	Has           Mode                   `protobuf:"varint,5,opt,name=has,proto3,enum=lockd.v1.Mode" json:"has,omitempty"`              // in which the blocker has or wants it
-	Waits         bool                   `protobuf:"varint,6,opt,name=waits,proto3" json:"waits,omitempty"`                             // the blocker does not have it: it is ahead in the queue
-	SinceNanos    int64                  `protobuf:"varint,7,opt,name=since_nanos,json=sinceNanos,proto3" json:"since_nanos,omitempty"` // the machine time since when it has it, or waits
+	Has           Mode                   `protobuf:"varint,5,opt,name=has,proto3,enum=lockd.v1.Mode" json:"has,omitempty"`              // held or requested by the blocker
+	Waits         bool                   `protobuf:"varint,6,opt,name=waits,proto3" json:"waits,omitempty"`                             // the blocker is ahead in the queue rather than holding the name
+	SinceNanos    int64                  `protobuf:"varint,7,opt,name=since_nanos,json=sinceNanos,proto3" json:"since_nanos,omitempty"` // the machine time since which the blocker has held or waited
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -959,7 +960,7 @@ func (x *Link) GetSinceNanos() int64 {
 	return 0
 }
 
-// Party is who holds a lock, or waits for it.
+// Party is a holder or a waiter.
 type Party struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Session       uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"` // 0 if it has none
@@ -1020,11 +1021,11 @@ func (x *Party) GetOwner() string {
 	return ""
 }
 
-// WatchRequest says which events are wanted.
+// WatchRequest selects events.
 type WatchRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"` // of the names; empty means all
-	After         uint64                 `protobuf:"varint,2,opt,name=after,proto3" json:"after,omitempty"`  // an index of Events: begin after it; 0 means now
+	After         uint64                 `protobuf:"varint,2,opt,name=after,proto3" json:"after,omitempty"`  // start after this Events.index; 0 means now
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1073,12 +1074,12 @@ func (x *WatchRequest) GetAfter() uint64 {
 	return 0
 }
 
-// Events are what happened to locks.
+// Events is a batch of lock events.
 type Events struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`  // go on after this log entry: all events up to it were sent, unless more is set
+	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`  // resume after this log entry; all events up to it were sent unless more is set
 	Events        []*Event               `protobuf:"bytes,2,rep,name=events,proto3" json:"events,omitempty"` // in order
-	More          bool                   `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`    // the next message has more events of the same entries: do not go on after the index yet
+	More          bool                   `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`    // the next message has more events from the same entries; do not resume yet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1134,7 +1135,7 @@ func (x *Events) GetMore() bool {
 	return false
 }
 
-// Event is what became of one name.
+// Event is one change to one name.
 type Event struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`                    // of the log entry, the same on all nodes
@@ -1142,17 +1143,17 @@ type Event struct {
 	Kind          EventKind              `protobuf:"varint,3,opt,name=kind,proto3,enum=lockd.v1.EventKind" json:"kind,omitempty"`
 	Why           Status                 `protobuf:"varint,4,opt,name=why,proto3,enum=lockd.v1.Status" json:"why,omitempty"` // ENDED, LEFT: OK if it was released, or granted
 	Name          string                 `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
-	Session       uint64                 `protobuf:"varint,6,opt,name=session,proto3" json:"session,omitempty"` // whose it is; 0 if it has none
+	Session       uint64                 `protobuf:"varint,6,opt,name=session,proto3" json:"session,omitempty"` // 0 if there is no session
 	Label         string                 `protobuf:"bytes,7,opt,name=label,proto3" json:"label,omitempty"`      // of the session
 	Owner         string                 `protobuf:"bytes,8,opt,name=owner,proto3" json:"owner,omitempty"`
 	Mode          Mode                   `protobuf:"varint,9,opt,name=mode,proto3,enum=lockd.v1.Mode" json:"mode,omitempty"`
 	Permits       uint32                 `protobuf:"varint,10,opt,name=permits,proto3" json:"permits,omitempty"`
-	Grant         uint64                 `protobuf:"varint,11,opt,name=grant,proto3" json:"grant,omitempty"`                             // not of a wait
-	Token         uint64                 `protobuf:"varint,12,opt,name=token,proto3" json:"token,omitempty"`                             // likewise
+	Grant         uint64                 `protobuf:"varint,11,opt,name=grant,proto3" json:"grant,omitempty"`                             // 0 for a wait
+	Token         uint64                 `protobuf:"varint,12,opt,name=token,proto3" json:"token,omitempty"`                             // 0 for a wait
 	UntilNanos    int64                  `protobuf:"varint,13,opt,name=until_nanos,json=untilNanos,proto3" json:"until_nanos,omitempty"` // when max_hold ends the grant; 0 means never
-	Turn          uint64                 `protobuf:"varint,14,opt,name=turn,proto3" json:"turn,omitempty"`                               // of a wait: its place in the order of all waits
-	ByValue       bool                   `protobuf:"varint,15,opt,name=by_value,json=byValue,proto3" json:"by_value,omitempty"`          // it is a key of a Redis client, and the owner its value
-	Within        *GrantRef              `protobuf:"bytes,16,opt,name=within,proto3" json:"within,omitempty"`                            // GRANTED, QUEUED: the innermost grant within which it was asked for, without the proof; not set if the client has named none
+	Turn          uint64                 `protobuf:"varint,14,opt,name=turn,proto3" json:"turn,omitempty"`                               // a wait's position in the global order of waits
+	ByValue       bool                   `protobuf:"varint,15,opt,name=by_value,json=byValue,proto3" json:"by_value,omitempty"`          // a Redis key, whose value is the owner
+	Within        *GrantRef              `protobuf:"bytes,16,opt,name=within,proto3" json:"within,omitempty"`                            // GRANTED, QUEUED: the innermost enclosing grant, if the client named one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1307,11 +1308,11 @@ type InspectRequest struct {
 	Prefix        string                 `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	After         string                 `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`                        // names greater than this one
 	PageSize      uint32                 `protobuf:"varint,4,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"` // at most 1000; 0 means 100
-	Stale         bool                   `protobuf:"varint,5,opt,name=stale,proto3" json:"stale,omitempty"`                       // answer from this node's state, without asking the leader
+	Stale         bool                   `protobuf:"varint,5,opt,name=stale,proto3" json:"stale,omitempty"`                       // read this node's state without contacting the leader
 	Session       uint64                 `protobuf:"varint,6,opt,name=session,proto3" json:"session,omitempty"`
 	Secret        []byte                 `protobuf:"bytes,7,opt,name=secret,proto3" json:"secret,omitempty"`                            // the secret of the session, which is required
-	AfterGrant    uint64                 `protobuf:"varint,8,opt,name=after_grant,json=afterGrant,proto3" json:"after_grant,omitempty"` // only grants of the session with greater numbers
-	AfterWait     uint64                 `protobuf:"varint,9,opt,name=after_wait,json=afterWait,proto3" json:"after_wait,omitempty"`    // only its waits with greater seqs
+	AfterGrant    uint64                 `protobuf:"varint,8,opt,name=after_grant,json=afterGrant,proto3" json:"after_grant,omitempty"` // only grants with higher IDs
+	AfterWait     uint64                 `protobuf:"varint,9,opt,name=after_wait,json=afterWait,proto3" json:"after_wait,omitempty"`    // only waits with higher sequence numbers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1588,7 +1589,7 @@ func (x *Session) GetWaits() []*SessionWait {
 	return nil
 }
 
-// SessionGrant is one grant, which may be of several names.
+// SessionGrant is one grant, which may cover several names.
 type SessionGrant struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Grant         uint64                 `protobuf:"varint,1,opt,name=grant,proto3" json:"grant,omitempty"`
@@ -1839,15 +1840,16 @@ func (x *SessionWait) GetConverts() uint64 {
 type Lock struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Name    string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Kind    Kind                   `protobuf:"varint,2,opt,name=kind,proto3,enum=lockd.v1.Kind" json:"kind,omitempty"` // unspecified if nobody holds or waits for the name
-	Limit   uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`                  // of a semaphore: the smallest that its holders have asked for; otherwise 0
+	Kind    Kind                   `protobuf:"varint,2,opt,name=kind,proto3,enum=lockd.v1.Kind" json:"kind,omitempty"` // unspecified if the name is idle
+	Limit   uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`                  // the lowest limit among a semaphore's holders; otherwise 0
 	Holders []*Holder              `protobuf:"bytes,4,rep,name=holders,proto3" json:"holders,omitempty"`               // the first thousand
 	Waiters []*Waiter              `protobuf:"bytes,5,rep,name=waiters,proto3" json:"waiters,omitempty"`               // the first thousand
-	Holds   uint32                 `protobuf:"varint,6,opt,name=holds,proto3" json:"holds,omitempty"`                  // all of them
-	Waits   uint32                 `protobuf:"varint,7,opt,name=waits,proto3" json:"waits,omitempty"`                  // all of them
-	// What keeps it from becoming free, if a holder waits for something else: what that is, who has it, what he waits for, and so on. Only if one name was asked for.
+	Holds   uint32                 `protobuf:"varint,6,opt,name=holds,proto3" json:"holds,omitempty"`                  // total
+	Waits   uint32                 `protobuf:"varint,7,opt,name=waits,proto3" json:"waits,omitempty"`                  // total
+	// The chain of waits that keeps the lock from being released, if a holder is waiting for
+	// something else. Only set for a query by name.
 	Why           []*Link `protobuf:"bytes,8,rep,name=why,proto3" json:"why,omitempty"`
-	Stored        *Stored `protobuf:"bytes,9,opt,name=stored,proto3" json:"stored,omitempty"` // its value, if it has one, also while it is free. Only if one name was asked for.
+	Stored        *Stored `protobuf:"bytes,9,opt,name=stored,proto3" json:"stored,omitempty"` // the lock's value, even while it is free; only set for a query by name
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1945,7 +1947,7 @@ func (x *Lock) GetStored() *Stored {
 	return nil
 }
 
-// Stored is the value of a lock, which a holder has left for others.
+// Stored is the value that a holder has stored with a lock.
 type Stored struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Value         []byte                 `protobuf:"bytes,1,opt,name=value,proto3" json:"value,omitempty"`
@@ -2018,7 +2020,7 @@ type Holder struct {
 	Token         uint64                 `protobuf:"varint,7,opt,name=token,proto3" json:"token,omitempty"`
 	HeldNanos     int64                  `protobuf:"varint,8,opt,name=held_nanos,json=heldNanos,proto3" json:"held_nanos,omitempty"`          // time since the first grant
 	ExpiresNanos  int64                  `protobuf:"varint,9,opt,name=expires_nanos,json=expiresNanos,proto3" json:"expires_nanos,omitempty"` // remaining time until the session or max_hold ends it
-	Identity      string                 `protobuf:"bytes,10,opt,name=identity,proto3" json:"identity,omitempty"`                             // whose quotas it counts for: a name in the policy, or the address of a client
+	Identity      string                 `protobuf:"bytes,10,opt,name=identity,proto3" json:"identity,omitempty"`                             // whose quotas it counts against: a name in the policy, or a client address
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2257,16 +2259,16 @@ func (*StatusRequest) Descriptor() ([]byte, []int) {
 type StatusResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId     string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`     // the node that answers
-	Leader        string                 `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"` // a node id; empty if there is none
+	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`     // the responding node
+	Leader        string                 `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"` // a node ID; empty if there is no leader
 	Term          uint64                 `protobuf:"varint,4,opt,name=term,proto3" json:"term,omitempty"`
 	AppliedIndex  uint64                 `protobuf:"varint,5,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
 	Level         uint32                 `protobuf:"varint,6,opt,name=level,proto3" json:"level,omitempty"`
 	Members       []*Member              `protobuf:"bytes,7,rep,name=members,proto3" json:"members,omitempty"`
-	Waiting       string                 `protobuf:"bytes,8,opt,name=waiting,proto3" json:"waiting,omitempty"`                                 // what the node waits for, if it is not a member yet
+	Waiting       string                 `protobuf:"bytes,8,opt,name=waiting,proto3" json:"waiting,omitempty"`                                 // what the node is waiting for, if it is not a member yet
 	Predecessors  []string               `protobuf:"bytes,9,rep,name=predecessors,proto3" json:"predecessors,omitempty"`                       // as in Hello
 	AwaitsBackup  bool                   `protobuf:"varint,10,opt,name=awaits_backup,json=awaitsBackup,proto3" json:"awaits_backup,omitempty"` // as in Hello
-	Condition     *Condition             `protobuf:"bytes,11,opt,name=condition,proto3" json:"condition,omitempty"`                            // of the node that answers
+	Condition     *Condition             `protobuf:"bytes,11,opt,name=condition,proto3" json:"condition,omitempty"`                            // the responding node's
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2378,20 +2380,20 @@ func (x *StatusResponse) GetCondition() *Condition {
 	return nil
 }
 
-// Condition is what a node knows of itself.
+// Condition is a node's report on itself.
 type Condition struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
 	Build             string                 `protobuf:"bytes,1,opt,name=build,proto3" json:"build,omitempty"`                                                   // the version of lockd
-	Latest            uint32                 `protobuf:"varint,2,opt,name=latest,proto3" json:"latest,omitempty"`                                                // the highest feature level that it knows
+	Latest            uint32                 `protobuf:"varint,2,opt,name=latest,proto3" json:"latest,omitempty"`                                                // the highest feature level that it supports
 	ClockNanos        int64                  `protobuf:"varint,3,opt,name=clock_nanos,json=clockNanos,proto3" json:"clock_nanos,omitempty"`                      // time since the node was started, by its own clock
-	Disk              string                 `protobuf:"bytes,4,opt,name=disk,proto3" json:"disk,omitempty"`                                                     // what its disk lacks, and what to do; else empty
-	Certificate       string                 `protobuf:"bytes,5,opt,name=certificate,proto3" json:"certificate,omitempty"`                                       // that it ends soon or has ended, and what to do; else empty
-	Descriptors       uint32                 `protobuf:"varint,6,opt,name=descriptors,proto3" json:"descriptors,omitempty"`                                      // how many files it may have open; 0 if there is no limit
-	DescriptorsWanted uint32                 `protobuf:"varint,7,opt,name=descriptors_wanted,json=descriptorsWanted,proto3" json:"descriptors_wanted,omitempty"` // how many it needs to serve as many clients as it could
+	Disk              string                 `protobuf:"bytes,4,opt,name=disk,proto3" json:"disk,omitempty"`                                                     // a disk problem and its remedy, or empty
+	Certificate       string                 `protobuf:"bytes,5,opt,name=certificate,proto3" json:"certificate,omitempty"`                                       // a warning that the certificate expires soon or has expired, or empty
+	Descriptors       uint32                 `protobuf:"varint,6,opt,name=descriptors,proto3" json:"descriptors,omitempty"`                                      // the open file limit; 0 if there is none
+	DescriptorsWanted uint32                 `protobuf:"varint,7,opt,name=descriptors_wanted,json=descriptorsWanted,proto3" json:"descriptors_wanted,omitempty"` // the limit needed to serve the maximum number of clients
 	Policy            string                 `protobuf:"bytes,8,opt,name=policy,proto3" json:"policy,omitempty"`                                                 // a hash of the policy in force; empty without one
-	Size              string                 `protobuf:"bytes,9,opt,name=size,proto3" json:"size,omitempty"`                                                     // that a limit of all locks or sessions is near, and what to do; else empty
-	Files             string                 `protobuf:"bytes,11,opt,name=files,proto3" json:"files,omitempty"`                                                  // a changed file is invalid, so that its earlier content stays in force, and where the mistake is; else empty
-	WriteNanos        int64                  `protobuf:"varint,10,opt,name=write_nanos,json=writeNanos,proto3" json:"write_nanos,omitempty"`                     // how long a write to its log takes at present, fsync included; 0 if that is not known
+	Size              string                 `protobuf:"bytes,9,opt,name=size,proto3" json:"size,omitempty"`                                                     // a warning that the lock or session limit is near, or empty
+	Files             string                 `protobuf:"bytes,11,opt,name=files,proto3" json:"files,omitempty"`                                                  // the error in a changed file whose previous content stays in force, or empty
+	WriteNanos        int64                  `protobuf:"varint,10,opt,name=write_nanos,json=writeNanos,proto3" json:"write_nanos,omitempty"`                     // current log write latency, including fsync; 0 if unknown
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2579,7 +2581,7 @@ type ChangeMembersRequest struct {
 	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`                              // the node; empty for a transfer to any voter
 	Address       string                 `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`                    // add, replace: where the node runs, HOST:PORT
 	Old           string                 `protobuf:"bytes,4,opt,name=old,proto3" json:"old,omitempty"`                            // replace: the node that is removed
-	NonVoter      bool                   `protobuf:"varint,5,opt,name=non_voter,json=nonVoter,proto3" json:"non_voter,omitempty"` // add: do not give it a vote
+	NonVoter      bool                   `protobuf:"varint,5,opt,name=non_voter,json=nonVoter,proto3" json:"non_voter,omitempty"` // add: as a non-voter
 	DryRun        bool                   `protobuf:"varint,6,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`       // only say what would be done
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2702,11 +2704,11 @@ func (x *Progress) GetText() string {
 	return ""
 }
 
-// ForceReleaseRequest says whose holds end.
+// ForceReleaseRequest selects the holds to end.
 type ForceReleaseRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Session       uint64                 `protobuf:"varint,2,opt,name=session,proto3" json:"session,omitempty"` // only those of this session; 0 is all
+	Session       uint64                 `protobuf:"varint,2,opt,name=session,proto3" json:"session,omitempty"` // only this session's; 0 means all
 	Token         uint64                 `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`     // only the hold with this token; 0 is any
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2763,11 +2765,11 @@ func (x *ForceReleaseRequest) GetToken() uint64 {
 	return 0
 }
 
-// ForceReleaseResponse says what has ended.
+// ForceReleaseResponse reports what was ended.
 type ForceReleaseResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Grants        uint32                 `protobuf:"varint,1,opt,name=grants,proto3" json:"grants,omitempty"`
-	Token         uint64                 `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"` // the greatest token that is dead now
+	Token         uint64                 `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"` // the highest token that was revoked
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2816,10 +2818,10 @@ func (x *ForceReleaseResponse) GetToken() uint64 {
 	return 0
 }
 
-// Person is who holds a lock by hand.
+// Person identifies the holder of a manual lock.
 type Person struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	As            string                 `protobuf:"bytes,1,opt,name=as,proto3" json:"as,omitempty"`     // the name that the person gives; empty for the identity in the cluster's policy or, without one, user
+	As            string                 `protobuf:"bytes,1,opt,name=as,proto3" json:"as,omitempty"`     // a self-declared name; defaults to the policy identity, or to user
 	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"` // USER@HOST
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2869,14 +2871,14 @@ func (x *Person) GetUser() string {
 	return ""
 }
 
-// HoldRequest says what a person wants to hold.
+// HoldRequest describes a manual hold.
 type HoldRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	By            *Person                `protobuf:"bytes,2,opt,name=by,proto3" json:"by,omitempty"`
-	Why           string                 `protobuf:"bytes,3,opt,name=why,proto3" json:"why,omitempty"`                               // empty for no reason, or that of before
-	LifeNanos     int64                  `protobuf:"varint,4,opt,name=life_nanos,json=lifeNanos,proto3" json:"life_nanos,omitempty"` // from now on; 0 is until it is freed; -1 leaves the end as it is, if the person has the lock, and else is 0
-	WaitNanos     int64                  `protobuf:"varint,5,opt,name=wait_nanos,json=waitNanos,proto3" json:"wait_nanos,omitempty"` // for others; 0 does not wait
+	Why           string                 `protobuf:"bytes,3,opt,name=why,proto3" json:"why,omitempty"`                               // the reason; empty keeps the previous one
+	LifeNanos     int64                  `protobuf:"varint,4,opt,name=life_nanos,json=lifeNanos,proto3" json:"life_nanos,omitempty"` // from now; 0 means until freed; -1 keeps the expiry of an existing hold
+	WaitNanos     int64                  `protobuf:"varint,5,opt,name=wait_nanos,json=waitNanos,proto3" json:"wait_nanos,omitempty"` // how long to wait for the lock; 0 does not wait
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2946,10 +2948,10 @@ func (x *HoldRequest) GetWaitNanos() int64 {
 	return 0
 }
 
-// HoldResponse says who has the lock.
+// HoldResponse reports who holds the lock.
 type HoldResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Held          bool                   `protobuf:"varint,1,opt,name=held,proto3" json:"held,omitempty"` // by the person who has asked; else somebody else has it, or others wait for it
+	Held          bool                   `protobuf:"varint,1,opt,name=held,proto3" json:"held,omitempty"` // false if another client holds the lock or is waiting for it
 	Lock          *Lock                  `protobuf:"bytes,2,opt,name=lock,proto3" json:"lock,omitempty"`  // as it is now
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2999,12 +3001,12 @@ func (x *HoldResponse) GetLock() *Lock {
 	return nil
 }
 
-// FreeRequest says what a person wants to free.
+// FreeRequest selects the manual hold to end.
 type FreeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	By            *Person                `protobuf:"bytes,2,opt,name=by,proto3" json:"by,omitempty"`
-	Force         bool                   `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"` // also the lock of another person, which needs the right to release
+	Force         bool                   `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"` // even if another person holds it; requires the right to release
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3063,7 +3065,7 @@ func (x *FreeRequest) GetForce() bool {
 // FreeResponse says what was freed.
 type FreeResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Freed         bool                   `protobuf:"varint,1,opt,name=freed,proto3" json:"freed,omitempty"` // else nobody has the lock by hand, or another person
+	Freed         bool                   `protobuf:"varint,1,opt,name=freed,proto3" json:"freed,omitempty"` // false if the lock is not held manually, or is held by another person
 	Lock          *Lock                  `protobuf:"bytes,2,opt,name=lock,proto3" json:"lock,omitempty"`    // as it was before
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3113,10 +3115,10 @@ func (x *FreeResponse) GetLock() *Lock {
 	return nil
 }
 
-// FinalizeRequest says whether to end the upgrade.
+// FinalizeRequest asks to complete an upgrade.
 type FinalizeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	DryRun        bool                   `protobuf:"varint,1,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // only say how far it is
+	DryRun        bool                   `protobuf:"varint,1,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // only report its progress
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3158,11 +3160,11 @@ func (x *FinalizeRequest) GetDryRun() bool {
 	return false
 }
 
-// FinalizeResponse says how far the upgrade is.
+// FinalizeResponse reports the progress of an upgrade.
 type FinalizeResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Level         uint32                 `protobuf:"varint,1,opt,name=level,proto3" json:"level,omitempty"`   // the feature level of the cluster now
-	Latest        uint32                 `protobuf:"varint,2,opt,name=latest,proto3" json:"latest,omitempty"` // the highest one that any node knows
+	Latest        uint32                 `protobuf:"varint,2,opt,name=latest,proto3" json:"latest,omitempty"` // the highest level that any node supports
 	Nodes         []*NodeLevel           `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3219,11 +3221,11 @@ func (x *FinalizeResponse) GetNodes() []*NodeLevel {
 	return nil
 }
 
-// NodeLevel says which feature levels a node knows.
+// NodeLevel reports which feature levels a node supports.
 type NodeLevel struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Latest        uint32                 `protobuf:"varint,2,opt,name=latest,proto3" json:"latest,omitempty"` // the highest one; 0 if the node does not answer
+	Latest        uint32                 `protobuf:"varint,2,opt,name=latest,proto3" json:"latest,omitempty"` // the highest one; 0 if the node does not respond
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3357,12 +3359,12 @@ func (x *SnapshotPart) GetData() []byte {
 // RestoreSnapshotRequest is the next part of a backup.
 type RestoreSnapshotRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
-	Epoch           uint32                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`                                         // first message: of the new cluster; greater than any that the service has ever had
-	ClientsStopped  bool                   `protobuf:"varint,2,opt,name=clients_stopped,json=clientsStopped,proto3" json:"clients_stopped,omitempty"` // first message: no client of the old cluster runs, so that locks can be granted at once
+	Epoch           uint32                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`                                         // first message: the new cluster's epoch, higher than any used before
+	ClientsStopped  bool                   `protobuf:"varint,2,opt,name=clients_stopped,json=clientsStopped,proto3" json:"clients_stopped,omitempty"` // first message: all old clients have stopped, so there is no grace period
 	Data            []byte                 `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
-	SkipEpochs      bool                   `protobuf:"varint,4,opt,name=skip_epochs,json=skipEpochs,proto3" json:"skip_epochs,omitempty"`                  // first message: the epoch need not be the one after that of the backup
-	NoBackup        bool                   `protobuf:"varint,5,opt,name=no_backup,json=noBackup,proto3" json:"no_backup,omitempty"`                        // first message: there is no backup. The cluster, which waits for one, is a new one
-	LongestTtlNanos int64                  `protobuf:"varint,6,opt,name=longest_ttl_nanos,json=longestTtlNanos,proto3" json:"longest_ttl_nanos,omitempty"` // first message: of any client, if that is more than the backup knows
+	SkipEpochs      bool                   `protobuf:"varint,4,opt,name=skip_epochs,json=skipEpochs,proto3" json:"skip_epochs,omitempty"`                  // first message: the epoch need not directly follow the backup's
+	NoBackup        bool                   `protobuf:"varint,5,opt,name=no_backup,json=noBackup,proto3" json:"no_backup,omitempty"`                        // first message: there is no backup; a waiting cluster starts empty
+	LongestTtlNanos int64                  `protobuf:"varint,6,opt,name=longest_ttl_nanos,json=longestTtlNanos,proto3" json:"longest_ttl_nanos,omitempty"` // first message: the longest client TTL, if the backup does not record it
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -3443,8 +3445,8 @@ func (x *RestoreSnapshotRequest) GetLongestTtlNanos() int64 {
 type RestoreSnapshotResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Epoch         uint32                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	QuietNanos    int64                  `protobuf:"varint,2,opt,name=quiet_nanos,json=quietNanos,proto3" json:"quiet_nanos,omitempty"` // nothing is granted for so long
-	Keys          uint32                 `protobuf:"varint,3,opt,name=keys,proto3" json:"keys,omitempty"`                               // of etcd's clients, without a lease
+	QuietNanos    int64                  `protobuf:"varint,2,opt,name=quiet_nanos,json=quietNanos,proto3" json:"quiet_nanos,omitempty"` // the grace period, during which nothing is granted
+	Keys          uint32                 `protobuf:"varint,3,opt,name=keys,proto3" json:"keys,omitempty"`                               // etcd keys without a lease
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
