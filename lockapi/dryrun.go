@@ -31,9 +31,9 @@ func (a *All) DryRun(ctx context.Context) (DryRunResult, error) {
 		case err != nil:
 			return DryRunResult{}, err
 		case v.Kind != 0 && v.Kind != s.Kind:
-			return DryRunResult{}, q.wrapError(&backend.ConflictError{Want: s, Kind: v.Kind})
+			return DryRunResult{}, q.wrapError(&backend.ConflictError{Spec: s, Kind: v.Kind})
 		case v.Kind == fsm.KindSemaphore && v.Limit != s.Limit && !q.engine.Capabilities().Resizing:
-			return DryRunResult{}, q.wrapError(&backend.ConflictError{Want: s, Kind: v.Kind, Limit: v.Limit})
+			return DryRunResult{}, q.wrapError(&backend.ConflictError{Spec: s, Kind: v.Kind, Limit: v.Limit})
 		}
 		l, spec := publicLock(v), publicSpec(s)
 		if l.WaiterCount == 0 && l.admits(spec) || q.reenters(&l, spec) {

@@ -151,7 +151,7 @@ func (e opError) As(target any) bool {
 		c, ok := errors.AsType[*backend.ConflictError](e.err)
 		if ok {
 			semaphore := c.Kind == fsm.KindSemaphore
-			*target = &ConflictError{publicSpec(c.Want), semaphore, publicMode(c.Mode), int(c.Limit), detail{c}}
+			*target = &ConflictError{publicSpec(c.Spec), semaphore, publicMode(c.Mode), int(c.Limit), detail{c}}
 		}
 		return ok
 	case **LimitError:
@@ -163,7 +163,7 @@ func (e opError) As(target any) bool {
 	case **DeadlockError:
 		d, ok := errors.AsType[*backend.DeadlockError](e.err)
 		if ok {
-			*target = &DeadlockError{convertAll(d.Circle, publicDependency), detail{d}}
+			*target = &DeadlockError{convertAll(d.Cycle, publicDependency), detail{d}}
 		}
 		return ok
 	}

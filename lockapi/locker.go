@@ -7,34 +7,33 @@ import (
 	"time"
 )
 
-// unlockTimeout is how long Unlock waits for the service to answer.
+// unlockTimeout is how long Unlock waits for a response.
 const unlockTimeout = time.Second
 
-// Locker returns m as a sync.Locker, for code that wants one. Prefer Acquire, which can return
-// an error, and whose grant has a Context and a fencing Token.
+// Locker returns m as a sync.Locker, for code that requires one. Prefer Acquire, which can return
+// an error, and whose grant has a context and a fencing token.
 //
-// Lock waits until the lock is granted, also while the service does not answer. If an error
-// shows that this is useless (ErrInvalid, ErrConflict, ErrLimit, ErrUnsupported, ErrFenced,
-// ErrClosed and so on), it panics with that error, because it must not return without the lock.
-// So close the client only when nobody uses its Lockers any more.
+// Lock waits until the lock is granted, even while the service is unreachable. It must not return
+// without the lock, so it panics on a permanent error (ErrInvalid, ErrConflict, ErrLimit,
+// ErrUnsupported, ErrFenced, ErrClosed and so on). Close the client only when its Lockers are no
+// longer in use.
 //
-// The lock may be lost before Unlock: see ErrLost. The code between Lock and Unlock does not
-// learn that, so lost is called with the cause as soon as the client knows: ErrLost, or ErrClosed
-// if the client was closed. It must see to it that the work stops or is repeated: it may end the
-// process, or cancel a context. It is called once for each Lock whose lock was lost, on any
-// goroutine, and before Unlock returns; it must not call Unlock. If lost is nil, Locker panics.
+// The lock can be lost before Unlock, and the code in between cannot tell. So lost is called as
+// soon as the client finds out, with ErrLost, or ErrClosed if the client was closed. It must stop
+// the work or have it redone, for example by canceling a context or exiting the process. It is
+// called once per lost Lock, on any goroutine, before Unlock returns, and must not call Unlock.
+// Locker panics if lost is nil.
 //
-// Unlock releases the lock. If the service does not answer within a second, Unlock returns and
-// the client continues in the background. If the Locker is not locked, it panics with
-// ErrNotHeld. Any goroutine may unlock a Locker; another Locker of the same name is another
-// owner.
+// Unlock releases the lock. If the service does not respond within a second, Unlock returns and the
+// client continues in the background. It panics with ErrNotHeld if the Locker is not locked. Any
+// goroutine can unlock a Locker; another Locker for the same name is another owner.
 func (m *Mutex) Locker(lost func(error)) sync.Locker { return newLocker(&m.q, lost) }
 
-// Locker returns the writing side of m as a sync.Locker: see Mutex.Locker.
+// Locker returns the write side of m as a sync.Locker: see Mutex.Locker.
 func (m *RWMutex) Locker(lost func(error)) sync.Locker { return newLocker(&m.q, lost) }
 
-// RLocker returns the reading side of m as a sync.Locker: see Mutex.Locker. It can be locked
-// several times at once, as that of a sync.RWMutex.
+// RLocker returns the read side of m as a sync.Locker: see Mutex.Locker. As with sync.RWMutex, it
+// can be locked several times concurrently.
 func (m *RWMutex) RLocker(lost func(error)) sync.Locker { return newLocker(m.shared(), lost) }
 
 // A locker keeps the grants of Lock for Unlock.
@@ -43,14 +42,14 @@ type locker struct {
 	lost    func(error)
 
 	mu   sync.Mutex    // guards held
-	held []*lockerHold // in the order of their Locks
+	held []*lockerHold // oldest first
 }
 
 // A lockerHold is the result of one Lock.
 type lockerHold struct {
-	grant   *Grant
-	told    sync.Once   // of the loss
-	unwatch func() bool // stops the goroutine that waits for a loss
+	grant    *Grant
+	notified sync.Once   // reports the loss
+	unwatch  func() bool // stops the goroutine that waits for a loss
 }
 
 func newLocker(q *request, lost func(error)) *locker {
@@ -63,7 +62,7 @@ func newLocker(q *request, lost func(error)) *locker {
 // Lock implements sync.Locker.
 func (l *locker) Lock() {
 	g, err := l.request.acquire(context.Background(), true)
-	for errors.Is(err, ErrLost) { // before it could be used
+	for errors.Is(err, ErrLost) { // lost before it could be used
 		g, err = l.request.acquire(context.Background(), true)
 	}
 	if err != nil {
@@ -71,14 +70,14 @@ func (l *locker) Lock() {
 	}
 	h := &lockerHold{grant: g}
 	ctx := g.Context()
-	h.unwatch = context.AfterFunc(ctx, func() { l.tell(h, context.Cause(ctx)) })
+	h.unwatch = context.AfterFunc(ctx, func() { l.notify(h, context.Cause(ctx)) })
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.held = append(l.held, h)
 }
 
-// tell calls lost, unless it was called for h. It returns when that call has returned.
-func (l *locker) tell(h *lockerHold, cause error) { h.told.Do(func() { l.lost(cause) }) }
+// notify calls lost at most once for h, and returns when that call has returned.
+func (l *locker) notify(h *lockerHold, cause error) { h.notified.Do(func() { l.lost(cause) }) }
 
 // Unlock implements sync.Locker.
 func (l *locker) Unlock() {
@@ -88,15 +87,15 @@ func (l *locker) Unlock() {
 	defer cancel()
 	err := h.grant.Release(ctx)
 	switch cause := context.Cause(h.grant.Context()); {
-	case !errors.Is(cause, context.Canceled): // it had ended before Release
-		l.tell(h, cause)
-	case errors.Is(err, ErrLost) && !errors.Is(err, ErrClosed): // only the service knew that
-		l.tell(h, err)
+	case !errors.Is(cause, context.Canceled): // ended before Release
+		l.notify(h, cause)
+	case errors.Is(err, ErrLost) && !errors.Is(err, ErrClosed): // only the service knew
+		l.notify(h, err)
 	}
 }
 
-// oldest removes the oldest hold. If there are several, their holders are equal, and a MaxHold
-// ends the oldest first: the others keep those that last longest.
+// oldest removes and returns the oldest hold. Readers are interchangeable, and a max hold ends the
+// oldest first, so the remaining readers keep the grants that last longest.
 func (l *locker) oldest() *lockerHold {
 	l.mu.Lock()
 	defer l.mu.Unlock()

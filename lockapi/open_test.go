@@ -195,7 +195,7 @@ func TestErrorOf(t *testing.T) {
 		}
 	}
 	err := backend.ErrorOf(fsm.Result{Status: fsm.StatusLimit, Limit: fsm.LimitReentry, Value: 1025})
-	var limit *lockapi.LimitError
+	var limit *backend.LimitError
 	if !errors.Is(err, lockapi.ErrLimit) || !errors.As(err, &limit) || limit.Value != 1025 || !strings.Contains(err.Error(), "1025") {
 		t.Errorf("limit: %v", err)
 	}

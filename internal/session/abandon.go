@@ -10,13 +10,13 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// withdrawTimeout is how long a call whose context has ended waits for the answer that the
-// acquire is withdrawn, before it returns ErrUnknown.
+// withdrawTimeout is how long a call whose context has ended waits for the withdrawal to be
+// confirmed before it returns ErrUnknown.
 const withdrawTimeout = 100 * time.Millisecond
 
-// withdraw withdraws an acquire whose ctx has ended, so that neither a hold nor a place in
-// the queue remains, and returns its error. An answer that has just come is used.
-func (s *Session) withdraw(ctx context.Context, a *acquiring, why error) error {
+// withdraw cancels an acquire whose ctx has ended, so that neither a hold nor a queue position
+// remains, and returns its error. It uses a response that has just arrived.
+func (s *Session) withdraw(ctx context.Context, a *pendingAcquire, why error) error {
 	s.mu.Lock()
 	a.withdrawn = make(chan struct{})
 	switch {
@@ -32,14 +32,14 @@ func (s *Session) withdraw(ctx context.Context, a *acquiring, why error) error {
 	case a.grant == nil && a.result.Status != fsm.StatusOK:
 		close(a.withdrawn)
 		s.unlock()
-		return refused(a)
-	case a.grant == nil: // it was acquired on behalf of another session
+		return rejection(a)
+	case a.grant == nil: // granted to another session
 		a.jobs++
-		s.drop(drop{grant: a.result.Grant, part: a})
+		s.releaseLater(backgroundRelease{grant: a.result.Grant, withdraws: a})
 	case a.grant.cause == nil:
 		s.finish(a.grant, context.Canceled)
 		a.jobs++
-		s.drop(drop{grant: a.grant.id, part: a})
+		s.releaseLater(backgroundRelease{grant: a.grant.id, withdraws: a})
 	default:
 		close(a.withdrawn)
 		s.unlock()
@@ -60,7 +60,7 @@ func (s *Session) withdraw(ctx context.Context, a *acquiring, why error) error {
 	case <-a.withdrawn:
 		return s.withdrawnError(a, cause)
 	case <-s.ctx.Done():
-		if errors.Is(s.cause(), backend.ErrSessionGone) && a.cmd.Behalf == fsm.BehalfSelf { // the acquire ended with it
+		if errors.Is(s.cause(), backend.ErrSessionGone) && a.cmd.Behalf == fsm.BehalfSelf { // it ended with the session
 			return s.withdrawnError(a, cause)
 		}
 		return fmt.Errorf("%w: %w", backend.ErrUnknown, cause)
@@ -69,25 +69,25 @@ func (s *Session) withdraw(ctx context.Context, a *acquiring, why error) error {
 	}
 }
 
-// forget withdraws an acquire for which nobody waits. mu is held.
-func (s *Session) forget(a *acquiring) {
+// forget withdraws an acquire that has no caller. mu must be held.
+func (s *Session) forget(a *pendingAcquire) {
 	a.abandoned, a.withdrawn = true, make(chan struct{})
 	a.jobs++
 	//fault:canceled-acquire-stays skip
 	s.spawn(func() { s.abandon(a) })
 }
 
-// withdrawUnanswered withdraws, before the session closes, the acquires with a MinHold whose grants may be on their way: they would keep the
-// names from others, although the application has never had them.
+// withdrawUnanswered withdraws acquires with a MinHold before the session closes. Their grants
+// might be in flight, and would block other clients although the application never received them.
 func (s *Session) withdrawUnanswered(ctx context.Context) {
-	var all []*acquiring
+	var all []*pendingAcquire
 	s.mu.Lock()
 	for _, a := range s.acquires {
 		if a.cmd.MinHold != 0 && a.cmd.Behalf == fsm.BehalfSelf && !a.abandoned {
-			// Whoever waits for a goes on with it.
-			twin := &acquiring{cmd: a.cmd, resumed: a.resumed}
-			all = append(all, twin)
-			s.forget(twin)
+			// Withdraw a copy, because a caller is still using a.
+			duplicate := &pendingAcquire{cmd: a.cmd, resumed: a.resumed}
+			all = append(all, duplicate)
+			s.forget(duplicate)
 		}
 	}
 	s.unlock()
@@ -100,11 +100,11 @@ func (s *Session) withdrawUnanswered(ctx context.Context) {
 	}
 }
 
-// withdrawnError is the error of an acquire that was withdrawn because of cause. It is
-// ErrNotAcquired only if the machine has answered that somebody else holds the lock: the
-// acquire was in the queue, and not only for the key of a guarded name, or was refused. Otherwise there may be no holder, to which an
-// application could leave its work.
-func (s *Session) withdrawnError(a *acquiring, cause error) error {
+// withdrawnError returns the error of an acquire that was withdrawn because of cause. It is
+// ErrNotAcquired only if the service responded that another owner holds the lock: the acquire was
+// rejected, or was queued for more than the key of a guarded name. Otherwise there might be no
+// holder to which the application could leave its work.
+func (s *Session) withdrawnError(a *pendingAcquire, cause error) error {
 	s.mu.Lock()
 	defer s.unlock()
 	rejected := a.settled && a.grant == nil
@@ -117,7 +117,7 @@ func (s *Session) withdrawnError(a *acquiring, cause error) error {
 	return cause
 }
 
-// unsentError is the error of a command that was not sent: why, and ctx's if that has ended.
+// unsentError returns the error of a command that was not sent: why, plus ctx's error if any.
 func unsentError(ctx context.Context, why error) error {
 	err := ctx.Err()
 	switch full := new(backend.OverloadError); {
@@ -133,29 +133,29 @@ func unsentError(ctx context.Context, why error) error {
 	return fmt.Errorf("%w: %w", backend.ErrUnavailable, err)
 }
 
-// abandon withdraws an acquire that is not answered, or waits in the queue. The acquire's
-// number is not settled before, so that the machine still has its answer.
-func (s *Session) abandon(a *acquiring) {
+// abandon withdraws an acquire that is queued or has no response. Its sequence number stays
+// unsettled until then, so that the state machine keeps its result.
+func (s *Session) abandon(a *pendingAcquire) {
 	defer func() {
 		s.mu.Lock()
 		a.jobDone()
 		s.unlock()
 	}()
-	// The identity is only for the window: it is not sent.
+	// Identity is used only for the window; it is not sent.
 	c := fsm.Command{Op: fsm.OpAbandon, Target: a.cmd.Seq, Identity: a.cmd.Identity}
-	sent, ok := s.issueAtOnce(&c)
+	sent, ok := s.tryIssue(&c)
 	if !ok && !a.resumed {
-		// The window is full, perhaps with acquires like this one. If all waited for
-		// room, there would never be any. The answer to this one makes room.
+		// The window is full, possibly with acquires like this one. If they all waited for a slot,
+		// none would ever become free. The response to this acquire frees one.
 		r, err := s.doHedged(s.ctx, &a.cmd)
 		if err == nil {
-			s.answered(a, r)
+			s.handleResponse(a, r)
 			if r.Status != fsm.StatusQueued {
 				return
 			}
 		} else {
-			// The policy forbids the name by now, so there will be no answer. The machine also finds what the session
-			// has got without it.
+			// The policy now denies the name, so no response will come. The state machine can find
+			// what the session was granted without it.
 			s.settleCommand(&a.cmd)
 		}
 	}

@@ -11,45 +11,44 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// An acquiring is an acquire in flight, until its final answer, or until it is withdrawn.
-// session.mu guards its fields except cmd and pending.
-type acquiring struct {
+// A pendingAcquire tracks an acquire until its final result or its withdrawal. Session.mu guards
+// all fields except cmd and observer.
+type pendingAcquire struct {
 	cmd  fsm.Command
-	want [1]fsm.LockSpec // cmd.Wants, if there is only one
+	want [1]fsm.LockSpec // backs cmd.Specs for a single lock
 	sent time.Duration
-	// within are the grants under which the application acquires.
+	// within are the grants in which the acquire is nested.
 	within []fsm.GrantRef
-	// pending, if not nil, is told when the acquire waits, and waits itself until the acquire
-	// is withdrawn, however long that takes. It does not change.
+	// observer is Request.Observer.
 	observer Observer
 
-	keyed   bool // it is a flight of an Agent
-	resumed bool // an earlier process has sent it
-	parked  bool // it waits in the queue
-	settled bool // it has its final answer
+	keyed   bool // carries its client's idempotency key: see AcquireFor
+	resumed bool // sent by an earlier process
+	parked  bool // has joined the queue
+	settled bool // has its final result
 
 	abandoned bool
-	uncertain bool // it was withdrawn, and nobody may have held the name that it waited for
+	uncertain bool // withdrawn while the lock possibly had no holder
 
-	done   chan struct{} // closed when settled; nil if nobody waits for that
-	grant  *Grant        // if it was granted to this session
-	result *fsm.Result   // otherwise: it is large
+	done   chan struct{} // closed when settled; nil until a caller waits
+	grant  *Grant        // set if granted to this session
+	result *fsm.Result   // set otherwise; a pointer because it is large
 
-	jobs      int           // pending commands that withdraw it
-	withdrawn chan struct{} // closed when it has neither a hold nor a place
+	jobs      int           // withdrawal commands in flight
+	withdrawn chan struct{} // closed when neither a hold nor a queue position remains
 }
 
-// jobDone records that one of the commands that withdraw a is answered.
-func (a *acquiring) jobDone() {
+// jobDone records the response to one of the commands that withdraw a.
+func (a *pendingAcquire) jobDone() {
 	if a.jobs--; a.jobs == 0 {
 		close(a.withdrawn)
 	}
 }
 
-func newAcquiring(ctx context.Context, c *Client, q *Request, wait bool) *acquiring {
-	a := &acquiring{cmd: fsm.Command{
+func newPendingAcquire(ctx context.Context, c *Client, q *Request, wait bool) *pendingAcquire {
+	a := &pendingAcquire{cmd: fsm.Command{
 		Op: fsm.OpAcquire, Specs: q.Specs, Owner: q.Owner, MaxHold: fsm.Duration(q.MaxHold), MinHold: fsm.Duration(q.MinHold),
-		Wait: waitOf(ctx, wait),
+		Wait: waitLimit(ctx, wait),
 	}, observer: q.Observer}
 	a.nest(ctx, c, q.Owner != "")
 	a.cmd.MaxWaiters, a.cmd.Need = uint32(q.MaxWaiters), uint32(q.Need)
@@ -60,14 +59,14 @@ func newAcquiring(ctx context.Context, c *Client, q *Request, wait bool) *acquir
 	return a
 }
 
-// waitOf is how long the machine has an acquire wait.
-func waitOf(ctx context.Context, wait bool) fsm.Duration {
+// waitLimit returns how long the state machine should keep an acquire queued.
+func waitLimit(ctx context.Context, wait bool) fsm.Duration {
 	if !wait {
 		return 0
 	}
 	if end, ok := ctx.Deadline(); ok {
-		// ctx ends first, since machine time is never ahead. This is for clients that
-		// die before they can withdraw: then the machine removes their place.
+		// ctx ends first, because machine time is never ahead. The limit removes the waiter if the
+		// client dies before it can withdraw.
 		if left := max(fsm.Duration(time.Until(end)), 1); left <= fsm.WaitMax {
 			return left
 		}
@@ -75,41 +74,42 @@ func waitOf(ctx context.Context, wait bool) fsm.Duration {
 	return fsm.Forever
 }
 
-// acquire is Acquire within one session. On ErrSessionGone, try it with another.
+// acquire runs one attempt in this session. After ErrSessionGone, retry in the next.
 func (s *Session) acquire(ctx context.Context, q *Request, wait bool) (*Grant, error) {
 	if q.MaxHold != 0 {
 		if err := checkMaxHold(q.MaxHold, s.ttl); err != nil {
 			return nil, err
 		}
 	}
-	a := newAcquiring(ctx, s.client, q, wait)
+	a := newPendingAcquire(ctx, s.client, q, wait)
 	g, err := s.send(ctx, a)
-	if s.keptFrom(a, err) {
-		err = fmt.Errorf("%w: its session has ended, and it may have been granted just before", backend.ErrUnknown)
+	if s.mayHaveLeftMinHold(a, err) {
+		err = fmt.Errorf("%w: the session ended, and the lock might have been granted just before", backend.ErrUnknown)
 	}
 	return g, err
 }
 
-// send sends the acquire, and returns when it has ended.
-func (s *Session) send(ctx context.Context, a *acquiring) (*Grant, error) {
-	if g, err := s.ask(ctx, a, retryUnavailable); g != nil || err != nil {
+// send sends the acquire and waits for its final result.
+func (s *Session) send(ctx context.Context, a *pendingAcquire) (*Grant, error) {
+	if g, err := s.submit(ctx, a, retryUnavailable); g != nil || err != nil {
 		return g, err
 	}
 	if a.observer != nil {
-		a.observer.Queued(&Waiting{session: s, acquiring: a})
+		a.observer.Queued(&Waiting{session: s, acquire: a})
 	}
-	return s.outcome(ctx, a)
+	return s.awaitGrant(ctx, a)
 }
 
-// keptFrom tells whether an acquire of a session that has ended may have left a MinHold, for which the next one would wait in vain. It has not if the
-// session ended within its TTL: the acquire would have renewed it.
-func (s *Session) keptFrom(a *acquiring, err error) bool {
+// mayHaveLeftMinHold reports whether an acquire whose session has ended might have left a MinHold
+// behind, which a retry would wait for in vain. That is impossible if the session ended within a
+// TTL of the acquire, because the acquire would have renewed it.
+func (s *Session) mayHaveLeftMinHold(a *pendingAcquire, err error) bool {
 	return a.cmd.MinHold != 0 && errors.Is(err, backend.ErrSessionGone) && s.now()-a.sent >= s.ttl
 }
 
-// ask sends the acquire until it is answered. It returns neither a grant nor an error if the
-// acquire waits, or its grant is not valid yet: see outcome.
-func (s *Session) ask(ctx context.Context, a *acquiring, retry retryPolicy) (*Grant, error) {
+// submit sends the acquire until there is a response. It returns neither a grant nor an error if
+// the acquire is queued or its grant is not valid yet: see awaitGrant.
+func (s *Session) submit(ctx context.Context, a *pendingAcquire, retry retryPolicy) (*Grant, error) {
 	if _, err := s.issue(ctx, &a.cmd, a, Ordinary); err != nil {
 		if ended := ctx.Err(); ended != nil && errors.Is(err, ended) {
 			err = unsentError(ctx, err)
@@ -121,7 +121,7 @@ func (s *Session) ask(ctx context.Context, a *acquiring, retry retryPolicy) (*Gr
 	release()
 	switch {
 	case err == nil:
-		return s.answered(a, r), nil
+		return s.handleResponse(a, r), nil
 	case s.cause() != nil:
 		return nil, s.cause()
 	case a.keyed:
@@ -131,8 +131,8 @@ func (s *Session) ask(ctx context.Context, a *acquiring, retry retryPolicy) (*Gr
 	}
 }
 
-// generatedOwner is unique among the acquires for the session: also among those of other
-// incarnations, and of Agents.
+// generatedOwner returns an owner that is unique among the session's acquires, including those of
+// other incarnations and of agents.
 func (s *Session) generatedOwner(c *fsm.Command) string {
 	owner, by := append(make([]byte, 0, 48), backend.OwnerPrefix...), uint64(c.Incarnation)
 	if c.Behalf != fsm.BehalfSelf {
@@ -142,8 +142,8 @@ func (s *Session) generatedOwner(c *fsm.Command) string {
 	return string(strconv.AppendUint(owner, uint64(c.Seq), 10))
 }
 
-// answered handles the answer to an acquire. It returns the grant if that is valid now.
-func (s *Session) answered(a *acquiring, r fsm.Result) *Grant {
+// handleResponse processes the response to an acquire, and returns the grant if it is valid now.
+func (s *Session) handleResponse(a *pendingAcquire, r fsm.Result) *Grant {
 	s.mu.Lock()
 	now := s.now()
 	s.credit(a.sent, now, r)
@@ -157,9 +157,9 @@ func (s *Session) answered(a *acquiring, r fsm.Result) *Grant {
 	return g
 }
 
-// settle handles an answer or an event about the acquire: it waits in the queue, or has
-// ended; only the first end counts. mu is held.
-func (s *Session) settle(a *acquiring, r fsm.Result) {
+// settle records a response or an event for the acquire, which is now queued or finished. Only the
+// first final result counts. mu must be held.
+func (s *Session) settle(a *pendingAcquire, r fsm.Result) {
 	if a.settled {
 		return
 	}
@@ -183,11 +183,11 @@ func (s *Session) settle(a *acquiring, r fsm.Result) {
 	}
 }
 
-// granted adds the grant to the session, before events about it can come.
-func (s *Session) granted(a *acquiring, r fsm.Result) {
+// granted adds the grant to the session before any event about it can be handled.
+func (s *Session) granted(a *pendingAcquire, r fsm.Result) {
 	if a.abandoned {
 		a.jobs++
-		s.drop(drop{grant: r.Grant, part: a})
+		s.releaseLater(backgroundRelease{grant: r.Grant, withdraws: a})
 		return
 	}
 	if a.cmd.Behalf != fsm.BehalfSelf {
@@ -207,9 +207,9 @@ func (s *Session) granted(a *acquiring, r fsm.Result) {
 	}
 }
 
-// outcome waits until the acquire has ended and its grant is valid.
-func (s *Session) outcome(ctx context.Context, a *acquiring) (*Grant, error) {
-	asked := time.Duration(-1) // when a renewal was first asked for
+// awaitGrant waits until the acquire has failed or its grant is valid.
+func (s *Session) awaitGrant(ctx context.Context, a *pendingAcquire) (*Grant, error) {
+	asked := time.Duration(-1) // when a renewal was first requested
 	for {
 		s.mu.Lock()
 		switch {
@@ -218,7 +218,7 @@ func (s *Session) outcome(ctx context.Context, a *acquiring) (*Grant, error) {
 			return nil, s.cause()
 		case a.settled && a.grant == nil:
 			s.unlock()
-			return nil, refused(a)
+			return nil, rejection(a)
 		case a.settled && a.grant.cause != nil:
 			s.unlock()
 			return nil, a.grant.cause
@@ -234,8 +234,8 @@ func (s *Session) outcome(ctx context.Context, a *acquiring) (*Grant, error) {
 				asked = now
 			}
 			if s.deadlinePassed(a.grant, now, asked) {
-				s.finish(a.grant, fmt.Errorf("%w: its max hold had passed before the answer came", backend.ErrLost))
-				s.drop(drop{grant: a.grant.id})
+				s.finish(a.grant, fmt.Errorf("%w: its max hold expired before the response arrived", backend.ErrLost))
+				s.releaseLater(backgroundRelease{grant: a.grant.id})
 				s.unlock()
 				return nil, a.grant.cause
 			}
@@ -263,14 +263,14 @@ func (s *Session) outcome(ctx context.Context, a *acquiring) (*Grant, error) {
 	}
 }
 
-// refused is the error of an acquire that ended without a grant.
-func refused(a *acquiring) error {
+// rejection returns the error of an acquire that ended without a grant.
+func rejection(a *pendingAcquire) error {
 	err := backend.Refusal(a.cmd.Specs, *a.result)
 	if a.result.Status == fsm.StatusTimeout || a.result.Status == fsm.StatusUnconfirmed && a.cmd.Wait != 0 {
 		return fmt.Errorf("%w: %w", err, context.DeadlineExceeded)
 	}
 	if err == nil {
-		err = backend.ErrUnknown // a status that no acquire ends with
+		err = backend.ErrUnknown // not a final status of an acquire
 	}
 	return err
 }

@@ -2,62 +2,62 @@ package session
 
 import "github.com/lockd-io/lockd/fsm"
 
-// droppersMax is how many background releases of a session run at a time.
-const droppersMax = 32
+// backgroundReleasesMax limits how many background releases a session has in flight.
+const backgroundReleasesMax = 32
 
-// A drop is a grant that the session holds and the application does not have.
-type drop struct {
-	grant  fsm.GrantID
-	lapsed bool
-	had    bool       // the application had it, so that its MinHold counts
-	part   *acquiring // the acquire that it withdraws, if any
+// A backgroundRelease is a grant that the session holds but the application does not.
+type backgroundRelease struct {
+	grant     fsm.GrantID
+	expired   bool
+	used      bool            // the application held it, so its MinHold applies
+	withdraws *pendingAcquire // the acquire that it withdraws, if any
 }
 
-// command releases the grant, on behalf of whom it was acquired for, and with what proves the right to it.
-func (d *drop) command() fsm.Command {
-	c := fsm.Command{Op: fsm.OpRelease, Grant: d.grant, Void: !d.had}
-	if d.part != nil && d.part.cmd.Behalf != fsm.BehalfSelf {
-		of := &d.part.cmd
+// command returns the release, with the beneficiary and credentials of the original acquire.
+func (d *backgroundRelease) command() fsm.Command {
+	c := fsm.Command{Op: fsm.OpRelease, Grant: d.grant, Void: !d.used}
+	if d.withdraws != nil && d.withdraws.cmd.Behalf != fsm.BehalfSelf {
+		of := &d.withdraws.cmd
 		c.Behalf, c.For, c.Secret, c.Proof = of.Behalf, of.For, of.Secret, of.Proof
 		c.Identity, c.Specs = of.Identity, of.Specs[:1]
 	}
 	return c
 }
 
-func (s *Session) releaseDropped() {
+func (s *Session) runBackgroundReleases() {
 	s.mu.Lock()
-	for len(s.drops) > 0 && s.over == nil {
-		d := s.drops[0]
-		s.drops = s.drops[1:]
+	for len(s.releases) > 0 && s.over == nil {
+		d := s.releases[0]
+		s.releases = s.releases[1:]
 		s.unlock()
 		c := d.command()
-		_, _ = s.complete(&c, 0) // an error means that the session has ended
+		_, _ = s.complete(&c, 0) // fails only if the session has ended
 		s.mu.Lock()
-		if d.part != nil {
-			d.part.jobDone()
+		if d.withdraws != nil {
+			d.withdraws.jobDone()
 		}
-		if d.lapsed {
-			if s.lapsed--; s.lapsed == 0 {
+		if d.expired {
+			if s.expired--; s.expired == 0 {
 				s.issueWaiting()
 				s.wakeRenewals()
 			}
 		}
 	}
-	s.droppers--
+	s.releasers--
 	s.unlock()
 }
 
-// drop releases a grant in the background, until that is answered. mu is held.
-func (s *Session) drop(d drop) {
+// releaseLater releases a grant in the background, retrying until it succeeds. mu must be held.
+func (s *Session) releaseLater(d backgroundRelease) {
 	if s.over != nil {
 		return
 	}
-	if d.lapsed {
-		s.lapsed++
+	if d.expired {
+		s.expired++
 	}
-	s.drops = append(s.drops, d)
-	if s.droppers < droppersMax {
-		s.droppers++
-		s.spawn(s.releaseDropped)
+	s.releases = append(s.releases, d)
+	if s.releasers < backgroundReleasesMax {
+		s.releasers++
+		s.spawn(s.runBackgroundReleases)
 	}
 }

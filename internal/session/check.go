@@ -11,13 +11,13 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Validate checks the request before anything is sent. (The machine checks it, too.)
+// Validate checks a request before it is sent. The state machine checks it again.
 func (c *Client) Validate(q *Request) error {
 	if q.Specs == nil {
 		if err := checkSpec(q.Spec); err != nil {
 			return err
 		}
-	} else if err := checkWants(q.Specs); err != nil {
+	} else if err := checkSpecs(q.Specs); err != nil {
 		return err
 	}
 	switch {
@@ -53,27 +53,26 @@ func (c *Client) checkMinHold(q *Request) error {
 	return nil
 }
 
-func checkWants(wants []fsm.LockSpec) error {
-	switch n := len(wants); {
+func checkSpecs(specs []fsm.LockSpec) error {
+	switch n := len(specs); {
 	case n == 0:
 		return fmt.Errorf("%w: no names (%s)", backend.ErrInvalid, fsm.LimitSpecs)
 	case n > fsm.SpecsMax:
 		return fmt.Errorf("%w: %d names (%s)", backend.ErrInvalid, n, fsm.LimitSpecs)
 	}
-	for i := range wants {
-		if err := checkSpec(wants[i]); err != nil {
-			return fmt.Errorf("%w: name %d of %d", err, i+1, len(wants))
+	for i := range specs {
+		if err := checkSpec(specs[i]); err != nil {
+			return fmt.Errorf("%w: name %d of %d", err, i+1, len(specs))
 		}
 		for k := range i {
-			if wants[k].Name == wants[i].Name {
-				return fmt.Errorf("%w: names %d and %d are both %q (%s)", backend.ErrInvalid, k+1, i+1, wants[i].Name, fsm.LimitSpecs)
+			if specs[k].Name == specs[i].Name {
+				return fmt.Errorf("%w: names %d and %d are both %q (%s)", backend.ErrInvalid, k+1, i+1, specs[i].Name, fsm.LimitSpecs)
 			}
 		}
 	}
 	return nil
 }
 
-// checkSpec validates a lock specification.
 func checkSpec(w fsm.LockSpec) error {
 	if err := CheckName(w.Name); err != nil {
 		return err
@@ -105,7 +104,7 @@ func CheckName(name string) error {
 	return fmt.Errorf("%w: %s (%s)", backend.ErrInvalid, why, fsm.LimitName)
 }
 
-// CheckPermits checks the number of permits and the limit.
+// CheckPermits validates a number of permits and a semaphore's limit.
 func CheckPermits(n, limit int64) error {
 	switch {
 	case limit < 1 || limit > backend.PermitsMax:
@@ -118,7 +117,7 @@ func CheckPermits(n, limit int64) error {
 	return nil
 }
 
-// checkMaxHold checks a MaxHold for a session with this TTL.
+// checkMaxHold validates a MaxHold for a session with the given TTL.
 func checkMaxHold(d, ttl time.Duration) error {
 	switch margin := marginOf(ttl); {
 	case d < 0 || fsm.Duration(d) > fsm.MaxHoldMax:
@@ -129,8 +128,8 @@ func checkMaxHold(d, ttl time.Duration) error {
 	return nil
 }
 
-// ttlMin is a lower bound of the TTL of the next acquire's session: a resumed one has that
-// of the earlier process.
+// ttlMin returns a lower bound for the TTL of the next acquire's session. A resumed session keeps
+// the TTL of the earlier process.
 func (c *Client) ttlMin() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,25 +13,22 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A Client has a session with the service, renews it, and holds what is acquired
-// through it. Any number of goroutines may use it; a process needs only one.
-//
-// The first acquire opens the session. If the session is lost, all grants are lost, and
-// the next acquire opens another.
+// A Client opens a session on first use, and a new one whenever the last has ended. It is safe for
+// concurrent use.
 type Client struct {
 	backend      backend.Backend
 	config       Config               // with defaults
 	now          func() time.Duration // monotonic; should keep running while the host sleeps
-	capabilities backend.Capabilities // of the backend; they do not change
+	capabilities backend.Capabilities // read once
 	warnings     warningQueue
 
-	mu          sync.Mutex // guards the fields below; never held while the Backend is called
+	mu          sync.Mutex // guards the fields below; never held across a backend call
 	current     *Session   // nil before the first acquire
-	savedRecord record     // what this client has written to its session file, or read from it
-	resumeNonce fsm.Nonce  // the same for all tries to resume
+	savedRecord record     // what this client last wrote to or read from its session file
+	resumeNonce fsm.Nonce  // the same for every attempt to resume
 	closing     bool
 	closed      chan struct{} // closed when Close is done
-	err         error         // of Close; read after closed
+	err         error         // result of Close; read only after closed
 	tasks       sync.WaitGroup
 }
 
@@ -52,7 +49,7 @@ func NewClient(b backend.Backend, o Config) (*Client, error) {
 	}
 	c.config, c.warnings.call = o.withDefaults(), o.OnWarning
 	if caveat := c.capabilities.Caveat; caveat != "" {
-		c.config.Logger.Warn("locks may exclude fewer than expected", "cause", caveat)
+		c.config.Logger.Warn("mutual exclusion might be weaker than expected", "cause", caveat)
 	}
 	return c, nil
 }
@@ -67,8 +64,7 @@ func (c *Client) unsupported(feature string) error {
 	return fmt.Errorf("%w: backend %q does not support %s", backend.ErrUnsupported, c.capabilities.Backend, feature)
 }
 
-// SessionID is the number of the session, as lists show it; 0 while there is none. It changes
-// when a session is lost.
+// SessionID returns the ID of the current session, or 0 if none is open.
 func (c *Client) SessionID() fsm.SessionID {
 	c.mu.Lock()
 	s := c.current
@@ -76,23 +72,17 @@ func (c *Client) SessionID() fsm.SessionID {
 	if s == nil {
 		return 0
 	}
-	return s.number()
+	return s.currentID()
 }
 
-// Close closes the session, which releases its locks and withdraws its waits, and removes
-// the session file. All grants end before the command is sent, and waiting acquires return
-// ErrClosed. If ctx ends first, or the service does not answer for a TTL, the error is
-// ErrUnknown and that of a context: the client is closed nevertheless, and the session
-// ends with its TTL at the latest. When ctx ends, also before the call, Close still waits for a
-// tenth of a second. So it can be deferred with the context of the work. A second Close waits
-// for the first and returns the same error.
+// Close ends all grants, closes the session and removes the session file. See lockapi.Client.Close.
 func (c *Client) Close(ctx context.Context) error {
 	c.mu.Lock()
 	first := !c.closing
 	c.closing = true
 	s := c.current
 	c.mu.Unlock()
-	ctx, cancel := lingering(ctx) // many defer Close with a context that ends before it, with which nothing would be sent
+	ctx, cancel := withGracePeriod(ctx) // a deferred Close often gets an ended context, which would send nothing
 	defer cancel()
 	if !first {
 		select {
@@ -116,8 +106,8 @@ func (c *Client) Close(ctx context.Context) error {
 	return c.err
 }
 
-// Go runs f, which must end with the session, in a goroutine that Close waits for. It returns
-// false, and does nothing, if the client was closed.
+// Go runs f in a goroutine that Close waits for; f must return when the session ends. If the client
+// is closed, Go does nothing and returns false.
 func (c *Client) Go(f func()) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -127,15 +117,15 @@ func (c *Client) Go(f func()) bool {
 	return !c.closing
 }
 
-// Session returns an open session, and opens one if there is none. If ctx ends first,
-// nothing was sent for the caller.
+// Session returns the open session, opening one if necessary. If ctx ends first, nothing was sent
+// for the caller.
 func (c *Client) Session(ctx context.Context) (*Session, error) {
 	s, err := c.currentSession()
 	if err != nil {
 		return nil, err
 	}
 	select {
-	case <-s.opened: // nearly always, and this takes no lock of the other channels
+	case <-s.opened: // fast path: takes no lock on the other channels
 		return s, nil
 	default:
 	}
@@ -149,7 +139,8 @@ func (c *Client) Session(ctx context.Context) (*Session, error) {
 	}
 }
 
-// unreached is the error if ctx has ended before there was a session. Some backends know why.
+// unreached returns the error for a ctx that ended before a session was open. Some backends can
+// tell why.
 func (c *Client) unreached(ctx context.Context) error {
 	if b, ok := c.backend.(interface{ Reach(context.Context) error }); ok {
 		if err := b.Reach(ctx); errors.Is(err, backend.ErrUnavailable) {
@@ -159,7 +150,7 @@ func (c *Client) unreached(ctx context.Context) error {
 	return fmt.Errorf("%w: %w", backend.ErrUnavailable, ctx.Err())
 }
 
-// currentSession returns the current session, which may not be open yet, or a new one.
+// currentSession returns the current session, which might not be open yet, or starts a new one.
 func (c *Client) currentSession() (*Session, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -167,7 +158,7 @@ func (c *Client) currentSession() (*Session, error) {
 		return nil, backend.ErrClosed
 	}
 	if c.current != nil {
-		switch cause := c.current.cause(); { // read only once, since it may change
+		switch cause := c.current.cause(); { // read once, because it can change
 		case cause == nil:
 			return c.current, nil
 		case errors.Is(cause, backend.ErrFenced):
@@ -176,7 +167,7 @@ func (c *Client) currentSession() (*Session, error) {
 	}
 	rest := time.Duration(0)
 	if last := c.current; last != nil {
-		// Do not open sessions at a high rate if they end at once.
+		// Limit the rate at which short-lived sessions are replaced.
 		rest = min(max(0, c.config.TTL/renewShare-(c.now()-last.born)), reopenPauseMax)
 	}
 	c.current = newSession(c)
@@ -185,14 +176,15 @@ func (c *Client) currentSession() (*Session, error) {
 	return s, nil
 }
 
-// fenced tells whether another process has resumed the session. It asks the session, so
-// that it is true as soon as grants end.
-func (c *Client) fenced() bool { // under mu
+// fenced reports whether another process has resumed the session. It consults the session so that
+// it is true as soon as the grants end. mu must be held.
+func (c *Client) fenced() bool {
 	return c.current != nil && errors.Is(c.current.cause(), backend.ErrFenced)
 }
 
-// lingering returns a context that ends withdrawTimeout after ctx, with ctx's error as its cause. Call cancel.
-func lingering(ctx context.Context) (longer context.Context, cancel func()) {
+// withGracePeriod returns a context that ends withdrawTimeout after ctx, with ctx's error as its
+// cause. The caller must call cancel.
+func withGracePeriod(ctx context.Context) (longer context.Context, cancel func()) {
 	longer, end := context.WithCancelCause(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {
 		time.AfterFunc(withdrawTimeout, func() { end(ctx.Err()) })

@@ -8,10 +8,10 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// afterAll is greater than the number of any grant or wait.
+// afterAll is higher than any grant ID or sequence number.
 const afterAll = math.MaxUint64 - 1
 
-// readContents reads what the session holds and waits for, in pages.
+// readContents reads the session's waits and then its grants, page by page.
 func (s *Session) readContents(left *fsm.SessionView) error {
 	q := backend.Query{Session: s.id, Secret: s.secret, Limit: backend.PageMax, AfterGrant: afterAll}
 	for _, of := range [...]string{"waits", "grants"} {
@@ -25,7 +25,7 @@ func (s *Session) readContents(left *fsm.SessionView) error {
 				return fmt.Errorf("%w: the backend cannot list what a session holds", backend.ErrUnsupported)
 			}
 			if v.More && len(page.Grants)+len(page.Waits) == 0 {
-				return fmt.Errorf("%w: the backend has returned an empty page", backend.ErrUnsupported)
+				return fmt.Errorf("%w: the backend returned an empty page", backend.ErrUnsupported)
 			}
 			grants, waits := append(left.Grants, page.Grants...), append(left.Waits, page.Waits...)
 			if of == "waits" {

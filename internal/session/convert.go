@@ -9,12 +9,12 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// conversion is the command that holds the names in another mode.
-func (g *Grant) conversion(to fsm.Mode) (*acquiring, error) {
+// conversion returns the acquire that converts g's locks to another mode.
+func (g *Grant) conversion(to fsm.Mode) (*pendingAcquire, error) {
 	if c := g.session.client; !c.capabilities.Conversions {
 		return nil, c.unsupported("upgrades and downgrades")
 	}
-	a := &acquiring{cmd: fsm.Command{Op: fsm.OpAcquire, Owner: g.owner, Converts: g.id}, within: g.within}
+	a := &pendingAcquire{cmd: fsm.Command{Op: fsm.OpAcquire, Owner: g.owner, Converts: g.id}, within: g.within}
 	for _, held := range g.Held() {
 		if held.Kind != fsm.KindLock {
 			return nil, fmt.Errorf("%w: %q has permits, which are neither shared nor exclusive", backend.ErrInvalid, held.Name)
@@ -29,15 +29,15 @@ func (g *Grant) conversion(to fsm.Mode) (*acquiring, error) {
 func (g *Grant) Upgrade(ctx context.Context, wait bool) (*Grant, error) {
 	a, err := g.conversion(fsm.Exclusive)
 	if err == nil {
-		err = g.decided(ctx)
+		err = g.awaitDecided(ctx)
 	}
 	if err == nil {
-		err = g.gone()
+		err = g.endedError()
 	}
 	if err != nil {
 		return nil, err
 	}
-	a.cmd.Wait = waitOf(ctx, wait)
+	a.cmd.Wait = waitLimit(ctx, wait)
 	a.nest(ctx, g.session.client, true)
 	a.within = g.within
 	s := g.session
@@ -56,35 +56,38 @@ func (g *Grant) Upgrade(ctx context.Context, wait bool) (*Grant, error) {
 		if !errors.Is(g.cause, context.Canceled) { // unless it was released meanwhile
 			err = g.cause
 		}
-	case errors.Is(err, backend.ErrLost): // after it was granted
+	case errors.Is(err, backend.ErrLost): // lost after it was granted
 		s.finish(g, err)
 	case a.withdrawn != nil:
-		g.doubt(a)
+		g.upgradeAbandoned(a)
 	}
 	return next, err
 }
 
-// An upgradeState tells when the service may not know a grant, because an upgrade has taken its place. session.mu guards it.
+// An upgradeState tracks when the service might not know a grant because an upgrade has replaced
+// it. Session.mu guards it.
 type upgradeState struct {
-	running   int             // upgrades that are under way, or not withdrawn yet
-	known     fsm.Seq         // the answers to earlier commands do not tell whether the service has the grant
-	undecided <-chan struct{} // closed when the last upgrade that was given up is withdrawn; nil after that
+	running   int             // upgrades in flight or not yet withdrawn
+	known     fsm.Seq         // responses to earlier commands do not show whether the grant exists
+	undecided <-chan struct{} // closed when the last abandoned upgrade is withdrawn, then nil
 }
 
-// upgraded is called when an upgrade of g is over. mu is held.
+// upgraded records that an upgrade of g has finished. mu must be held.
 func (g *Grant) upgraded() {
 	g.upgrades.running--
 	g.upgrades.known = g.session.window.next
 }
 
-// misses tells whether an answer shows that the service has lost g. mu is held.
-func (g *Grant) misses(c *fsm.Command, r fsm.Result) bool {
+// provesLoss reports whether a response shows that the service no longer has g. mu must be held.
+func (g *Grant) provesLoss(c *fsm.Command, r fsm.Result) bool {
 	return r.Status == fsm.StatusNotHeld && g.upgrades.running == 0 && c.Seq >= g.upgrades.known
 }
 
-// doubt is called when an upgrade of g was given up. It may have been granted, and until it is withdrawn, the service does not know g. A release meanwhile had no
-// effect then, and comes again. And if an operator has ended the upgrade, only the service knows that g has ended, too. mu is held.
-func (g *Grant) doubt(upgrade *acquiring) {
+// upgradeAbandoned handles an upgrade of g whose caller gave up. It might have been granted, in
+// which case the service does not know g until it is withdrawn. A release in the meantime has no
+// effect and must be repeated. And if an operator has ended the upgrade, only the service knows
+// that g has ended too. mu must be held.
+func (g *Grant) upgradeAbandoned(upgrade *pendingAcquire) {
 	s := g.session
 	withdrawn := upgrade.withdrawn
 	g.upgrades.undecided = withdrawn
@@ -102,11 +105,11 @@ func (g *Grant) doubt(upgrade *acquiring) {
 		}
 		ended := g.cause != nil
 		if ended && !g.release.waits {
-			s.drop(drop{grant: g.id, had: true})
+			s.releaseLater(backgroundRelease{grant: g.id, used: true})
 		}
 		s.unlock()
 		if !ended {
-			c := fsm.Command{Op: fsm.OpExtend, Grant: g.id, MaxHold: 1} // which only asks whether it is there
+			c := fsm.Command{Op: fsm.OpExtend, Grant: g.id, MaxHold: 1} // only probes whether the grant exists
 			if r, err := s.complete(&c, 0); err == nil {
 				_ = g.extended(&c, 0, r)
 			}
@@ -114,8 +117,8 @@ func (g *Grant) doubt(upgrade *acquiring) {
 	})
 }
 
-// decided waits until the service knows g, if an upgrade of it is in doubt.
-func (g *Grant) decided(ctx context.Context) error {
+// awaitDecided waits until any abandoned upgrade of g is withdrawn, so that the service knows g.
+func (g *Grant) awaitDecided(ctx context.Context) error {
 	g.session.mu.Lock()
 	undecided := g.upgrades.undecided
 	g.session.unlock()
@@ -139,12 +142,12 @@ func (g *Grant) Downgrade(ctx context.Context) (*Grant, error) {
 		return nil, err
 	}
 	s := g.session
-	_ = g.decided(ctx) // if ctx ends, so does g
+	_ = g.awaitDecided(ctx) // if ctx ends, so does g
 	s.mu.Lock()
-	s.lapse(s.now())
+	s.expire(s.now())
 	if cause := g.cause; cause != nil {
 		s.unlock()
-		return nil, g.gone()
+		return nil, g.endedError()
 	}
 	g.superseded()
 	s.unlock()
@@ -153,12 +156,12 @@ func (g *Grant) Downgrade(ctx context.Context) (*Grant, error) {
 		return next, nil
 	}
 	s.mu.Lock()
-	s.drop(drop{grant: g.id, had: true}) // if it was not converted
+	s.releaseLater(backgroundRelease{grant: g.id, used: true}) // in case it was not converted
 	s.unlock()
 	return nil, err
 }
 
-// superseded ends a grant whose place another one takes. mu is held.
+// superseded ends a grant that a conversion replaces. mu must be held.
 func (g *Grant) superseded() {
 	if g.cause == nil {
 		g.release.begun, g.release.over = true, true

@@ -18,8 +18,8 @@ import (
 // If ctx ends, the acquire is withdrawn, unless it is keyed. A keyed acquire carries its client's
 // idempotency key, and ctx limits only how long it is sent without a response.
 func (s *Session) AcquireFor(ctx context.Context, c fsm.Command, keyed bool) (fsm.Result, error) {
-	a := &acquiring{cmd: c, keyed: keyed}
-	if _, err := s.ask(ctx, a, failFast); err != nil {
+	a := &pendingAcquire{cmd: c, keyed: keyed}
+	if _, err := s.submit(ctx, a, failFast); err != nil {
 		if a.cmd.Seq == 0 { // never numbered, so never sent
 			return fsm.Result{}, err
 		}
@@ -64,7 +64,7 @@ func unknownIfClosed(err error) error {
 // might have received the grant through a retry. No duplicate of the command takes effect after its
 // Expires, or once the session's mark has passed it. giveUp returns nil if the acquire got a
 // response after all.
-func (s *Session) giveUp(ctx context.Context, a *acquiring, why error) error {
+func (s *Session) giveUp(ctx context.Context, a *pendingAcquire, why error) error {
 	s.mu.Lock()
 	defer s.unlock()
 	if a.settled || a.parked {

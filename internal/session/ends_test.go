@@ -20,7 +20,7 @@ func TestAllGrantsLapseAtOnce(t *testing.T) {
 		heap.Push(&s.guards, g)
 		held, guarded = append(held, h), append(guarded, g)
 	}
-	s.lapse(5 * time.Second)
+	s.expire(5 * time.Second)
 	for what, all := range map[string][]*Grant{"with a MaxHold": held, "of guarded names": guarded} {
 		if all[0].cause == nil || all[1].cause == nil || all[2].cause != nil {
 			t.Errorf("grants %s, of which two are over: %v, %v, %v", what, all[0].cause, all[1].cause, all[2].cause)
@@ -60,10 +60,10 @@ func TestEarlyLossIsRemembered(t *testing.T) {
 
 // A command that was applied at the machine time from which a key counts may have been sent long after: it says nothing about the end.
 func TestBeliefOfTheSameTime(t *testing.T) {
-	var b belief
+	var b localLease
 	const since = fsm.Instant(5 * fsm.Second)
 	b.credit(time.Hour, since)
-	if until, known := b.untilOf(since, since.Add(30*fsm.Second)); known {
+	if until, known := b.guardedUntil(since, since.Add(30*fsm.Second)); known {
 		t.Errorf("the client believes until %v", until)
 	}
 }

@@ -11,14 +11,14 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// An earlyLoss is the loss of a grant that the client does not know yet.
+// An earlyLoss is a loss event for a grant that the client has not received yet.
 type earlyLoss struct {
 	cause error
-	event fsm.EventID // that of the loss
-	next  fsm.Seq     // acquires from this one on were sent later
+	event fsm.EventID // the loss event
+	next  fsm.Seq     // acquires from this number on were sent after it
 }
 
-// attach retries until it is attached to the session's events. An error is final.
+// attach subscribes to the session's events, retrying as necessary. An error is permanent.
 func (s *Session) attach() (<-chan fsm.Outcome, error) {
 	for n := 0; ; n++ {
 		events, err := s.attachOnce()
@@ -27,7 +27,7 @@ func (s *Session) attach() (<-chan fsm.Outcome, error) {
 			return events, nil
 		case s.ctx.Err() != nil:
 			return nil, s.cause()
-		case final(err), s.isShutOut(err):
+		case isPermanent(err), s.deniedByPolicy(err):
 			return nil, err
 		}
 		if !wait.For(s.ctx, nil, min(backend.PauseAfter(err, n), s.ttl/renewShare)) {
@@ -36,7 +36,7 @@ func (s *Session) attach() (<-chan fsm.Outcome, error) {
 	}
 }
 
-// attachOnce gives up after a third of the TTL: the node may be stuck.
+// attachOnce gives up after a third of the TTL, because the node might be stuck.
 func (s *Session) attachOnce() (<-chan fsm.Outcome, error) {
 	s.mu.Lock()
 	s.renewals.last++
@@ -49,7 +49,7 @@ func (s *Session) attachOnce() (<-chan fsm.Outcome, error) {
 	limit := time.AfterFunc(s.ttl/renewShare, cancel)
 	events, err := s.backend.Attach(ctx, a)
 	if !limit.Stop() && err == nil {
-		err = fmt.Errorf("%w: the attach took too long", backend.ErrUnknown)
+		err = fmt.Errorf("%w: attach timed out", backend.ErrUnknown)
 	}
 	if err != nil {
 		cancel()
@@ -58,8 +58,8 @@ func (s *Session) attachOnce() (<-chan fsm.Outcome, error) {
 	return events, nil
 }
 
-// final tells whether a retry is useless.
-func final(err error) bool {
+// isPermanent reports whether retrying after err is pointless.
+func isPermanent(err error) bool {
 	for _, kind := range [...]error{backend.ErrSessionGone, backend.ErrFenced, backend.ErrDenied, backend.ErrClosed, backend.ErrInvalid, backend.ErrLimit, backend.ErrUnsupported} {
 		if errors.Is(err, kind) {
 			return true
@@ -74,8 +74,8 @@ func (s *Session) listen(events <-chan fsm.Outcome) {
 		for o := range events {
 			n = 0
 			s.handleEvent(&o)
-			if n := len(events); n > 0 && n+2 >= cap(events) { // one place may be reserved for the end of the session
-				s.wantRenewal() // events may have been dropped
+			if n := len(events); n > 0 && n+2 >= cap(events) { // one slot can be reserved for OutcomeEnded
+				s.wantRenewal() // events might have been dropped
 			}
 		}
 		if !wait.For(s.ctx, nil, backend.PauseAfter(nil, n)) {
@@ -89,21 +89,21 @@ func (s *Session) listen(events <-chan fsm.Outcome) {
 	}
 }
 
-// handleEvent handles one event. Events may come twice or out of order; each counts once.
+// handleEvent handles an event exactly once, although events can be duplicated or reordered.
 func (s *Session) handleEvent(o *fsm.Outcome) {
-	if o.Key.Session != s.number() || o.Key.Incarnation != s.incarnation {
+	if o.Key.Session != s.currentID() || o.Key.Incarnation != s.incarnation {
 		return
 	}
 	if o.Kind == fsm.OutcomeEnded {
 		err := backend.ErrorOf(o.Result)
-		if err == nil { // this session has closed itself
+		if err == nil { // the session closed itself
 			err = backend.ErrSessionGone
 		}
 		s.end(err)
 		return
 	}
 	s.mu.Lock()
-	fresh, gap := s.note(o.Event)
+	fresh, gap := s.recordEvent(o.Event)
 	if fresh && s.over == nil {
 		switch o.Kind {
 		case fsm.OutcomeGranted:
@@ -118,9 +118,8 @@ func (s *Session) handleEvent(o *fsm.Outcome) {
 	}
 }
 
-// note records an event. It tells whether the event is new, and whether an earlier one is
-// missing.
-func (s *Session) note(e fsm.EventID) (fresh, gap bool) {
+// recordEvent reports whether the event is new, and whether an earlier one is missing.
+func (s *Session) recordEvent(e fsm.EventID) (fresh, gap bool) {
 	if _, again := s.ahead[e]; again || e <= s.seen {
 		return false, false
 	}
@@ -129,7 +128,7 @@ func (s *Session) note(e fsm.EventID) (fresh, gap bool) {
 		return true, true
 	}
 	for s.seen = e; len(s.ahead) > 0; s.seen++ {
-		if _, heard := s.ahead[s.seen+1]; !heard {
+		if _, arrived := s.ahead[s.seen+1]; !arrived {
 			break
 		}
 		delete(s.ahead, s.seen+1)
@@ -137,14 +136,14 @@ func (s *Session) note(e fsm.EventID) (fresh, gap bool) {
 	return true, len(s.ahead) > 0
 }
 
-// handleGranted handles the end of a waiting acquire.
+// handleGranted handles the final result of a queued acquire.
 //
-// A grant without an acquire is released. The machine should have done so with the abandon;
-// this makes sure that the lock is not held until the session ends.
+// A grant without a pending acquire is released. The state machine should have done that when the
+// acquire was abandoned; this ensures that the lock does not stay held until the session ends.
 //
-// There are two exceptions. One is a grant that is held already, because of an answer. The
-// other is a grant from before the session was resumed: it was found then, or has ended, or
-// this version does not know its kind.
+// There are three exceptions: a grant that a response has already delivered, a grant for another
+// party, and a grant from before the session was resumed, which was adopted then, has ended, or is
+// of a kind that this version does not know.
 func (s *Session) handleGranted(o *fsm.Outcome) {
 	if a := s.acquires[o.Key.Seq]; a != nil {
 		s.settle(a, o.Result)
@@ -154,22 +153,22 @@ func (s *Session) handleGranted(o *fsm.Outcome) {
 		return
 	}
 	if o.Result.Status == fsm.StatusOK && s.grants[o.Result.Grant] == nil && !s.delegate {
-		s.drop(drop{grant: o.Result.Grant})
+		s.releaseLater(backgroundRelease{grant: o.Result.Grant})
 	}
 }
 
 func (s *Session) handleLoss(o *fsm.Outcome) {
 	why := "an operator released it, or the service has lost it"
 	if o.Result.Status == fsm.StatusMaxHold {
-		why = "its max hold has passed"
+		why = "its max hold expired"
 	}
 	cause := fmt.Errorf("%w: %s", backend.ErrLost, why)
 	if g := s.grants[o.Result.Grant]; g != nil {
 		s.finish(g, cause)
 		return
 	}
-	// The loss may have overtaken the grant, which must not count as valid when it comes: as
-	// the answer to an acquire that is not settled yet, or as an event that is still missing.
+	// The loss might have overtaken its grant, which must not count as valid when it arrives,
+	// either in the response to an unsettled acquire or in an event that is still missing.
 	for id, l := range s.lostEarly {
 		if s.seen >= l.event && s.window.mark >= l.next {
 			delete(s.lostEarly, id)

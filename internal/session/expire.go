@@ -8,42 +8,41 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// lapse ends the grants that the client no longer believes in at the local time now, and
-// releases them: the session may still be open (machine time stops while there is no
-// leader), and then nobody else would release them. A lapsed grant never becomes valid
-// again. mu is held.
-func (s *Session) lapse(now time.Duration) {
+// expire ends the grants whose local lease has run out at local time now. It also releases them:
+// the session might still be open, because machine time stops while there is no leader, and then
+// nothing else would. An expired grant never becomes valid again. mu must be held.
+func (s *Session) expire(now time.Duration) {
 	//fault:local-lease-never-expires false
-	if s.held > 0 && now >= s.belief.sessionUntil() {
+	if s.held > 0 && now >= s.lease.sessionUntil() {
 		cause := fmt.Errorf("%w: the session was not renewed in time", backend.ErrLost)
 		s.warnLost(cause)
 		for _, g := range s.grants {
 			if g.confirmed {
-				s.lapseOne(g, cause)
+				s.expireGrant(g, cause)
 			}
 		}
 	}
-	for len(s.maxHolds) > 0 && now >= s.belief.until(s.maxHolds[0].until) {
-		s.lapseOne(s.maxHolds[0], fmt.Errorf("%w: its max hold has passed", backend.ErrLost))
+	for len(s.maxHolds) > 0 && now >= s.lease.until(s.maxHolds[0].until) {
+		s.expireGrant(s.maxHolds[0], fmt.Errorf("%w: its max hold expired", backend.ErrLost))
 	}
 	for len(s.guards.grantHeap) > 0 && now >= s.guards.grantHeap[0].ends {
-		s.lapseOne(s.guards.grantHeap[0], fmt.Errorf("%w: its key in the other lock service was not confirmed in time", backend.ErrLost))
+		s.expireGrant(s.guards.grantHeap[0], fmt.Errorf("%w: its key in the other lock service was not confirmed in time", backend.ErrLost))
 	}
 }
 
-func (s *Session) lapseOne(g *Grant, cause error) {
+func (s *Session) expireGrant(g *Grant, cause error) {
 	s.finish(g, cause)
-	s.drop(drop{grant: g.id, lapsed: true, had: true})
+	s.releaseLater(backgroundRelease{grant: g.id, expired: true, used: true})
 }
 
-// nextLapse is when lapse will end a grant.
-func (s *Session) nextLapse() (at time.Duration, any bool) {
+// nextExpiry returns when expire will next end a grant.
+func (s *Session) nextExpiry() (at time.Duration, ok bool) {
 	if s.held == 0 {
 		return 0, false
 	}
-	at = s.belief.sessionUntil()
+	at = s.lease.sessionUntil()
 	if len(s.maxHolds) > 0 {
-		at = min(at, s.belief.until(s.maxHolds[0].until))
+		at = min(at, s.lease.until(s.maxHolds[0].until))
 	}
 	if len(s.guards.grantHeap) > 0 {
 		at = min(at, s.guards.grantHeap[0].ends)
@@ -58,22 +57,20 @@ func (h grantHeap) Len() int           { return len(h) }
 func (h grantHeap) Less(i, k int) bool { return h[i].until < h[k].until }
 func (h grantHeap) Swap(i, k int) {
 	h[i], h[k] = h[k], h[i]
-	h[i].place, h[k].place = i, k
+	h[i].heapIndex, h[k].heapIndex = i, k
 }
 
-// Push and Pop are for package heap.
 func (h *grantHeap) Push(g any) {
-	g.(*Grant).place = len(*h)
+	g.(*Grant).heapIndex = len(*h)
 	*h = append(*h, g.(*Grant))
 }
 
-// Pop removes the last.
 func (h *grantHeap) Pop() any {
 	last := len(*h) - 1
 	g := (*h)[last]
 	(*h)[last] = nil
 	*h = (*h)[:last]
-	g.place = -1
+	g.heapIndex = -1
 	return g
 }
 

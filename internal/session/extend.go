@@ -9,12 +9,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Extend moves the end of the grant's MaxHold to d from now, but never to an earlier time.
-// It does nothing if the grant has no MaxHold. d has the same limits as in WithMaxHold.
-//
-// On success the grant is valid. The error is ErrLost if the grant was lost, ErrNotHeld if
-// it was released, or ctx's and ErrUnknown if ctx ended first: the grant may have been
-// extended or not.
+// Extend moves the end of the grant's MaxHold to d from now. See lockapi.Grant.Extend.
 func (g *Grant) Extend(ctx context.Context, d time.Duration) error {
 	if err := checkMaxHold(d, g.session.ttl); err != nil {
 		return err
@@ -24,17 +19,17 @@ func (g *Grant) Extend(ctx context.Context, d time.Duration) error {
 
 func (g *Grant) extend(ctx context.Context, d time.Duration) error {
 	s := g.session
-	if err := g.decided(ctx); err != nil {
+	if err := g.awaitDecided(ctx); err != nil {
 		return err
 	}
-	if gone := g.gone(); gone != nil {
+	if gone := g.endedError(); gone != nil {
 		return gone
 	}
 	c := fsm.Command{Op: fsm.OpExtend, Grant: g.id, MaxHold: fsm.Duration(d)}
 	sent, err := s.issue(ctx, &c, nil, Ordinary)
 	switch {
 	case err != nil && ctx.Err() == nil:
-		return g.gone() // the session is over
+		return g.endedError() // the session has ended
 	case err != nil:
 		return err
 	}
@@ -48,7 +43,7 @@ func (g *Grant) extend(ctx context.Context, d time.Duration) error {
 		s.settleCommand(&c)
 		return err
 	case ctx.Err() == nil:
-		return g.gone() // the session is over
+		return g.endedError() // the session has ended
 	}
 	s.mu.Lock()
 	s.spawn(func() {
@@ -60,20 +55,20 @@ func (g *Grant) extend(ctx context.Context, d time.Duration) error {
 	return fmt.Errorf("%w: %w", backend.ErrUnknown, ctx.Err())
 }
 
-// extended handles the answer. mu is not held.
+// extended handles the response to an extension. mu must not be held.
 func (g *Grant) extended(c *fsm.Command, sent time.Duration, r fsm.Result) error {
 	s := g.session
 	s.finishCommand(c, sent, r)
 	s.mu.Lock()
 	switch {
 	case g.cause != nil:
-	case g.misses(c, r):
+	case g.provesLoss(c, r):
 		s.finish(g, fmt.Errorf("%w: the service no longer has the grant", backend.ErrLost))
 	case r.Status == fsm.StatusOK:
-		s.learnEnd(g, r.Until, r.Since)
+		s.updateDeadline(g, r.Until, r.Since)
 	}
 	s.unlock()
-	if gone := g.gone(); gone != nil {
+	if gone := g.endedError(); gone != nil {
 		return gone
 	}
 	return backend.ErrorOf(r)

@@ -8,25 +8,24 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// Grants of guarded names end by themselves, unless a mirror confirms again and again that the name's
-// key in another lock service is still there. The client does not see the mirror: it asks the machine
-// until when the grant is confirmed (Grant.keep). An end that it has learnt does not move when later
-// commands are answered: see belief.untilOf.
+// A grant of a guarded name expires unless a mirror keeps confirming that the name's key still
+// exists in the other lock service. The client does not talk to the mirror: it polls the state
+// machine for the confirmed deadline (Grant.pollDeadline). Responses to later commands do not move
+// a deadline that it has already learned: see localLease.guardedUntil.
 
 const (
-	// keepShare: the client asks again after this share of the time that is left.
-	keepShare = 3
-	// keepPauseMin is the shortest pause between two questions.
-	keepPauseMin = 100 * time.Millisecond
+	// pollShare: the client polls again after 1/pollShare of the remaining time.
+	pollShare = 3
+	// pollIntervalMin is the shortest time between two polls.
+	pollIntervalMin = 100 * time.Millisecond
 )
 
-// guardHeap has grants of guarded names, in the order of their ends.
+// guardHeap orders the grants of guarded names by deadline.
 type guardHeap struct{ grantHeap }
 
-// Less is for package heap.
 func (h guardHeap) Less(i, k int) bool { return h.grantHeap[i].ends < h.grantHeap[k].ends }
 
-// heapOf is the heap that has the grant while it is held.
+// heapOf returns the heap that contains the grant while it is held.
 func (s *Session) heapOf(g *Grant) heap.Interface {
 	if g.since != 0 {
 		return &s.guards
@@ -34,32 +33,33 @@ func (s *Session) heapOf(g *Grant) heap.Interface {
 	return &s.maxHolds
 }
 
-// ownEnd is the local time at which the grant ends even if the session does not; false if there is
-// none. It is 0 if a guarded grant has an end that this process cannot know. mu is held.
-func (s *Session) ownEnd(g *Grant) (at time.Duration, any bool) {
+// ownDeadline returns the local time at which the grant ends even if the session continues, or
+// false if there is none. It is 0 for a guarded grant whose deadline this process cannot know. mu
+// must be held.
+func (s *Session) ownDeadline(g *Grant) (at time.Duration, ok bool) {
 	switch {
 	case g.since != 0:
 		return g.ends, true
 	case g.until != 0:
-		return s.belief.until(g.until), true
+		return s.lease.until(g.until), true
 	}
 	return 0, false
 }
 
-// learnEnd uses the news of when the grant ends, which may be older than what is known. mu is held.
-func (s *Session) learnEnd(g *Grant, until, since fsm.Instant) {
-	ends, known := s.belief.untilOf(since, until)
+// updateDeadline applies a reported deadline, unless the report is stale. mu must be held.
+func (s *Session) updateDeadline(g *Grant, until, since fsm.Instant) {
+	ends, known := s.lease.guardedUntil(since, until)
 	switch {
 	case g.since == 0 && since == 0: // not guarded
-		if g.place < 0 || until <= g.until {
+		if g.heapIndex < 0 || until <= g.until {
 			return
 		}
 		g.until = until
-	case g.since == 0: // no longer guarded, and this is older news
+	case g.since == 0: // no longer guarded, and this report is stale
 		return
 	case since == 0: // no longer guarded
-		if g.place >= 0 {
-			heap.Remove(&s.guards, g.place)
+		if g.heapIndex >= 0 {
+			heap.Remove(&s.guards, g.heapIndex)
 		}
 		if g.until, g.since = until, 0; until != 0 && g.confirmed {
 			heap.Push(&s.maxHolds, g)
@@ -70,13 +70,13 @@ func (s *Session) learnEnd(g *Grant, until, since fsm.Instant) {
 	default:
 		g.ends = ends
 	}
-	if g.place >= 0 {
-		heap.Fix(s.heapOf(g), g.place)
+	if g.heapIndex >= 0 {
+		heap.Fix(s.heapOf(g), g.heapIndex)
 	}
 }
 
-// keep asks until when the grant is confirmed, until it has ended.
-func (g *Grant) keep() {
+// pollDeadline polls for the grant's confirmed deadline until the grant ends.
+func (g *Grant) pollDeadline() {
 	s := g.session
 	for {
 		s.mu.Lock()
@@ -85,33 +85,34 @@ func (g *Grant) keep() {
 		if over {
 			return
 		}
-		timer := time.NewTimer(max(left/keepShare, keepPauseMin))
+		timer := time.NewTimer(max(left/pollShare, pollIntervalMin))
 		select {
 		case <-timer.C:
 		case <-g.over:
 		case <-s.ctx.Done():
 		}
 		timer.Stop()
-		g.askEnd()
+		g.queryDeadline()
 	}
 }
 
-// askEnd asks when the grant ends. An error needs no action: the grant has ended, or ends in time.
-func (g *Grant) askEnd() { _ = g.extend(g.session.ctx, 1) } // 1 ns moves no end
+// queryDeadline fetches the grant's deadline. Errors need no handling: the grant has ended, or will
+// expire on time.
+func (g *Grant) queryDeadline() { _ = g.extend(g.session.ctx, 1) } // 1 ns extends nothing
 
-// learnEnds waits until the ends of resumed grants are known. The client counts them from its own
-// commands, so they must have been confirmed since it resumed the session.
-func (s *Session) learnEnds(grants []*Grant) {
+// awaitDeadlines waits until the deadlines of resumed grants are known. The client measures them
+// from its own commands, so each must have been confirmed since the session was resumed.
+func (s *Session) awaitDeadlines(grants []*Grant) {
 	for _, g := range grants {
-		for s.isUnknown(g) {
-			if g.askEnd(); s.isUnknown(g) && !wait.For(s.ctx, nil, min(s.ttl/doubtShare, keepPauseMin)) {
+		for s.deadlineUnknown(g) {
+			if g.queryDeadline(); s.deadlineUnknown(g) && !wait.For(s.ctx, nil, min(s.ttl/hedgeShare, pollIntervalMin)) {
 				return
 			}
 		}
 	}
 }
 
-func (s *Session) isUnknown(g *Grant) bool {
+func (s *Session) deadlineUnknown(g *Grant) bool {
 	s.mu.Lock()
 	defer s.unlock()
 	return g.cause == nil && g.since != 0 && g.ends == 0

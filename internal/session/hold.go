@@ -8,7 +8,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// finish ends a grant; unlock then ends its context. mu is held.
+// finish ends a grant; unlock then cancels its context. mu must be held.
 func (s *Session) finish(g *Grant, cause error) {
 	if g.cause != nil {
 		return
@@ -20,8 +20,8 @@ func (s *Session) finish(g *Grant, cause error) {
 			s.endWarning(Warning{Kind: WarnAverted})
 		}
 	}
-	if g.place >= 0 {
-		heap.Remove(s.heapOf(g), g.place)
+	if g.heapIndex >= 0 {
+		heap.Remove(s.heapOf(g), g.heapIndex)
 	}
 	if g.over != nil {
 		close(g.over)
@@ -31,7 +31,7 @@ func (s *Session) finish(g *Grant, cause error) {
 	}
 }
 
-// hold marks the grant as held by the application, if it is valid now.
+// hold hands the grant to the application if it is valid now, and reports whether it did.
 func (s *Session) hold(g *Grant, now time.Duration) bool {
 	if now >= s.validUntil(g) {
 		return false
@@ -40,30 +40,31 @@ func (s *Session) hold(g *Grant, now time.Duration) bool {
 	s.held++
 	if g.since != 0 {
 		g.over = make(chan struct{})
-		s.spawn(g.keep)
+		s.spawn(g.pollDeadline)
 	}
 	if g.until != 0 {
 		heap.Push(s.heapOf(g), g)
 	}
 	if s.validUntil(g) < s.renewals.nextCheck {
-		s.wakeRenewals() // or the grant's context would end too late
+		s.wakeRenewals() // otherwise the grant's context would be canceled late
 	}
 	return true
 }
 
 func (s *Session) validUntil(g *Grant) time.Duration {
-	until := s.belief.sessionUntil()
-	if own, any := s.ownEnd(g); any {
+	until := s.lease.sessionUntil()
+	if own, ok := s.ownDeadline(g); ok {
 		until = min(until, own)
 	}
 	return until
 }
 
-// deadlinePassed tells whether the grant's MaxHold has passed, which no renewal can change:
-// a command that was sent after asked has shown that. The end of a guarded grant does not move.
+// deadlinePassed reports whether the grant's MaxHold has expired beyond what a renewal could
+// change, as shown by a command that was sent after asked. A guarded grant's deadline does not
+// move.
 func (s *Session) deadlinePassed(g *Grant, now, asked time.Duration) bool {
 	if g.since != 0 {
 		return now >= g.ends
 	}
-	return g.until != 0 && s.creditedSent >= asked && now >= s.belief.until(g.until)
+	return g.until != 0 && s.creditedSent >= asked && now >= s.lease.until(g.until)
 }

@@ -9,11 +9,12 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// reservedNumbers is how many numbers of the window are reserved for urgent commands, so that
-// releases and withdrawals do not wait for the answers to acquires, unless they alternate (canIssue).
+// reservedNumbers is how many slots of the window are reserved for urgent commands, so that
+// releases and withdrawals do not wait behind acquires (but see canIssue).
 const reservedNumbers = 128
 
-// A rank is the priority of a command when the window is full.
+// A Priority decides which command gets the next sequence number when the window is full. Releases
+// and withdrawals are Urgent.
 type Priority uint8
 
 const (
@@ -21,22 +22,23 @@ const (
 	Urgent
 )
 
-// A seqWaiter is a command that waits for a number. The identities take turns: a client of a node that sends
-// thousands of commands at a time does not keep others waiting. A client that is no agent has one identity.
+// A seqWaiter is a command that waits for a sequence number. Identities are served round-robin, so
+// one client that floods a node does not delay the others. An application's own commands all have
+// the empty identity.
 type seqWaiter struct {
 	identity string
 	ready    chan struct{} // closed when seq is set
 	seq      fsm.Seq
 }
 
-// issue gives c the session's next number, and returns the time, which is before c is first
-// sent. If c is the acquire a, its outcome may come from then on. issue waits while the
-// window is full; an ordinary command also waits until lapsed grants are released. The
-// error is ctx's or the cause of the session's end; then c has no number.
-func (s *Session) issue(ctx context.Context, c *fsm.Command, a *acquiring, r Priority) (time.Duration, error) {
+// issue assigns c the next sequence number, and returns a time before c is first sent. If c is the
+// command of a, its result can arrive from then on. issue waits while the window is full, and an
+// ordinary command also waits until expired grants are released. On error, which is ctx's or the
+// cause of the session's end, c has no number.
+func (s *Session) issue(ctx context.Context, c *fsm.Command, a *pendingAcquire, r Priority) (time.Duration, error) {
 	s.mu.Lock()
 	now := s.now()
-	s.lapse(now)
+	s.expire(now)
 	if err := s.issueError(r); err != nil {
 		s.unlock()
 		return 0, err
@@ -44,7 +46,7 @@ func (s *Session) issue(ctx context.Context, c *fsm.Command, a *acquiring, r Pri
 	if queue := s.queueOf(r); !s.canIssueTo(c.Identity, r) {
 		t := queue.Add(c.Identity, seqWaiter{identity: c.Identity, ready: make(chan struct{})})
 		s.unlock()
-		if err := s.awaitTurn(ctx, t, queue); err != nil {
+		if err := s.awaitSeq(ctx, t, queue); err != nil {
 			return 0, err
 		}
 		s.mu.Lock()
@@ -64,9 +66,9 @@ func (s *Session) issue(ctx context.Context, c *fsm.Command, a *acquiring, r Pri
 	return now, nil
 }
 
-// awaitTurn returns when t has got its number, or with an error when ctx or the session has
-// ended; then t has left the queue.
-func (s *Session) awaitTurn(ctx context.Context, t *wait.Turn[seqWaiter], queue *wait.Turns[seqWaiter]) error {
+// awaitSeq waits until t has a sequence number. If ctx or the session ends first, it removes t from
+// the queue and returns an error.
+func (s *Session) awaitSeq(ctx context.Context, t *wait.Turn[seqWaiter], queue *wait.Turns[seqWaiter]) error {
 	var err error
 	select {
 	case <-t.Value.ready:
@@ -78,23 +80,23 @@ func (s *Session) awaitTurn(ctx context.Context, t *wait.Turn[seqWaiter], queue 
 	}
 	s.mu.Lock()
 	if t.Value.seq != 0 {
-		s.settleSeq(t.Value.seq) // it came too late, and is not used
+		s.settleSeq(t.Value.seq) // assigned too late; never used
 	} else {
 		queue.Remove(t)
-		s.issueWaiting() // urgent ones may have waited for it
+		s.issueWaiting() // urgent commands might have been waiting behind it
 	}
 	s.unlock()
 	return err
 }
 
-// issueAtOnce is issue for an urgent command; ok is false if it would have to wait.
-func (s *Session) issueAtOnce(c *fsm.Command) (sent time.Duration, ok bool) {
+// tryIssue is issue for an urgent command, but returns false instead of waiting.
+func (s *Session) tryIssue(c *fsm.Command) (sent time.Duration, ok bool) {
 	s.mu.Lock()
 	defer s.unlock()
 	return s.now(), s.stampUrgent(c)
 }
 
-// stampUrgent gives an urgent command its number, unless it would have to wait for one. mu is held.
+// stampUrgent numbers an urgent command unless it would have to wait. mu must be held.
 func (s *Session) stampUrgent(c *fsm.Command) (ok bool) {
 	if s.over != nil || !s.canIssueTo(c.Identity, Urgent) {
 		return false
@@ -117,7 +119,7 @@ func (s *Session) queueOf(r Priority) *wait.Turns[seqWaiter] {
 	return &s.ordinary
 }
 
-// reserve is how many numbers stay free when a command of this rank gets one.
+// reserve returns how many slots a command of this priority must leave free.
 func (r Priority) reserve() int {
 	if r == Urgent {
 		return 0
@@ -125,27 +127,27 @@ func (r Priority) reserve() int {
 	return reservedNumbers
 }
 
-// canIssue reports whether a command of this rank may get a number now. An urgent one may use the reserved
-// numbers. But if ordinary ones wait and urgent ones never stop coming, as from a client that only sends
-// releases, they alternate: otherwise no client could acquire anything.
+// canIssue reports whether a command of this priority can get a number now. Urgent commands can use
+// the reserved slots. But if ordinary commands wait while urgent ones keep arriving, as from a
+// client that only sends releases, the two alternate: otherwise no client could acquire anything.
 func (s *Session) canIssue(r Priority) bool {
 	if r == Urgent {
-		return s.window.free(0) > 0 && (s.advance > 0 || s.lapsed > 0 || !s.ordinary.HasAny(s.allowed(Ordinary)))
+		return s.window.free(0) > 0 && (s.advance > 0 || s.expired > 0 || !s.ordinary.HasAny(s.allowed(Ordinary)))
 	}
-	return s.lapsed == 0 && s.window.free(reservedNumbers) > 0
+	return s.expired == 0 && s.window.free(reservedNumbers) > 0
 }
 
-// canIssueTo is canIssue for a new command of an identity, which does not overtake its earlier ones.
+// canIssueTo is canIssue for a new command, which must not overtake its identity's earlier ones.
 func (s *Session) canIssueTo(identity string, r Priority) bool {
 	return !s.queueOf(r).Has(identity) && s.window.allows(identity, r.reserve()) && s.canIssue(r)
 }
 
-// allowed returns whether an identity may have another number for a command of this rank.
+// allowed returns a predicate: can an identity have another slot at this priority?
 func (s *Session) allowed(r Priority) func(identity string) bool {
 	return func(identity string) bool { return s.window.allows(identity, r.reserve()) }
 }
 
-// take gives a command of this rank and identity the next number.
+// take returns the next sequence number for a command of this priority and identity.
 func (s *Session) take(r Priority, identity string) fsm.Seq {
 	switch {
 	case !s.ordinary.HasAny(s.allowed(Ordinary)):
@@ -158,7 +160,7 @@ func (s *Session) take(r Priority, identity string) fsm.Seq {
 	return s.window.take(identity)
 }
 
-// issueWaiting gives numbers to waiting commands, as far as there are any.
+// issueWaiting numbers waiting commands for as long as slots are free.
 func (s *Session) issueWaiting() {
 	if s.ordinary.IsEmpty() && s.urgent.IsEmpty() {
 		return
@@ -175,20 +177,20 @@ func (s *Session) issueWaiting() {
 	}
 }
 
-// stamp sets the header of c. It does not change when c is sent again.
+// stamp sets c's header, which stays the same for every retry.
 func (s *Session) stamp(c *fsm.Command, seq fsm.Seq) {
 	c.Session, c.Incarnation, c.Seq = s.id, s.incarnation, seq
 	c.Mark, c.Seen = s.window.mark, s.seen
 }
 
-// settleSeq records that the answer to the command seq is no longer needed.
+// settleSeq records that the result of command seq is no longer needed.
 func (s *Session) settleSeq(seq fsm.Seq) {
 	s.window.settle(seq)
 	s.issueWaiting()
 }
 
-// settleCommand settles a command that has a number and was not sent, or is given up: no copy of it has effect
-// once the session's mark has passed it.
+// settleCommand settles a numbered command that was not sent or has been given up. No duplicate of
+// it takes effect once the session's mark has passed it.
 func (s *Session) settleCommand(c *fsm.Command) {
 	s.mu.Lock()
 	s.settleSeq(c.Seq)

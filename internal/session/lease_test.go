@@ -22,7 +22,7 @@ func TestBeliefNeverOutlivesTheService(t *testing.T) {
 		local := func(real time.Duration) time.Duration {
 			return real + real/1_000_000*time.Duration(drift)
 		}
-		b := belief{margin: marginOf(ttl)}
+		b := localLease{margin: marginOf(ttl)}
 		var real time.Duration
 		var machine fsm.Instant // at real
 		var serviceEnds fsm.Instant
@@ -72,7 +72,7 @@ func TestBeliefEndsBeforeTheKey(t *testing.T) {
 		local := func(real time.Duration) time.Duration {
 			return real + real/1_000_000*time.Duration(drift)
 		}
-		var b belief
+		var b localLease
 		var real time.Duration
 		var machine fsm.Instant
 		command := func() {
@@ -96,7 +96,7 @@ func TestBeliefEndsBeforeTheKey(t *testing.T) {
 		for range rapid.IntRange(0, 50).Draw(t, "after") {
 			command()
 		}
-		if until, known := b.untilOf(since, since.Add(fsm.Duration(lives))); known && until > local(expires) {
+		if until, known := b.guardedUntil(since, since.Add(fsm.Duration(lives))); known && until > local(expires) {
 			t.Fatalf("the key expires at %v of the client's clock, which believes until %v", local(expires), until)
 		}
 	})
@@ -105,7 +105,7 @@ func TestBeliefEndsBeforeTheKey(t *testing.T) {
 // A pair that is a week old must not count for ever against a slow clock.
 func TestBeliefForgetsOldPairs(t *testing.T) {
 	const ttl = 10 * time.Second
-	b := belief{margin: marginOf(ttl)}
+	b := localLease{margin: marginOf(ttl)}
 	// The client's clock loses 100 parts in a million on the machine's.
 	for machine := time.Duration(0); machine < 7*24*time.Hour; machine += ttl / 3 {
 		at := fsm.Instant(machine)
@@ -119,7 +119,7 @@ func TestBeliefForgetsOldPairs(t *testing.T) {
 }
 
 func TestBeliefUsesTheBestPair(t *testing.T) {
-	b := belief{margin: time.Second}
+	b := localLease{margin: time.Second}
 	const at = fsm.Instant(fsm.Second)
 	b.credit(10*time.Second, at)
 	b.renewed(at, 10*time.Second)
@@ -140,7 +140,7 @@ func TestBeliefUsesTheBestPair(t *testing.T) {
 // A delayed answer does not move the belief back: neither the end of the session, nor the
 // offset of the clocks.
 func TestBeliefDoesNotMoveBack(t *testing.T) {
-	b := belief{margin: marginOf(10 * time.Second)}
+	b := localLease{margin: marginOf(10 * time.Second)}
 	b.credit(5*time.Second, fsm.Instant(5*fsm.Second))
 	b.renewed(fsm.Instant(5*fsm.Second), 10*time.Second)
 	until := b.sessionUntil()

@@ -7,15 +7,14 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Whoever acquires a lock while he holds another one may wait for himself: for somebody who waits for what he holds. The machine finds that at once if
-// it knows that both acquires belong together. They do if they have the same owner (WithOwner), or if the second one is within the first: its context comes
-// from Grant.Context, or from Within.
+// A client that acquires one lock while holding another can deadlock with a client that does the
+// reverse. The state machine detects that immediately if it knows that the two acquires belong
+// together: they have the same explicit owner, or the second is nested in the first, because its
+// context derives from Grant.Context or Within.
 
 type withinKey struct{}
 
-// Within returns a context for work that is done while other grants are held, and that ends before they are released. An acquire with it that would
-// wait for ever, because of those grants, gets ErrDeadlock. Grant.Context is within its grant already: this is for other processes, with what Grant.Chain has
-// returned there.
+// Within returns a context whose acquires are nested in the grants of chain.
 func Within(ctx context.Context, chain []fsm.GrantRef) context.Context {
 	if len(chain) == 0 {
 		return ctx
@@ -23,13 +22,15 @@ func Within(ctx context.Context, chain []fsm.GrantRef) context.Context {
 	return context.WithValue(ctx, withinKey{}, backend.TrimChain(chain))
 }
 
-// Chain names the grant for Within, and before it those within which it was acquired.
+// Chain returns references to the grants in which g is nested, followed by one to g.
 func (g *Grant) Chain() []fsm.GrantRef {
 	return append(g.within[:len(g.within):len(g.within)], backend.Ref(g.session.id, g.session.secret, g.id))
 }
 
-// nest says in an acquire to what it belongs. holds: its owner may have other locks. A service that does not know deadlocks is not told, but locks of another one can follow.
-func (a *acquiring) nest(ctx context.Context, in *Client, holds bool) {
+// nest records in which grants the acquire is nested, and enables deadlock detection if its owner
+// might hold other locks. A backend without deadlock detection is not told, but the chain is kept,
+// because locks from another backend can be nested further in.
+func (a *pendingAcquire) nest(ctx context.Context, in *Client, holds bool) {
 	a.within, _ = ctx.Value(withinKey{}).([]fsm.GrantRef)
 	if !in.capabilities.Deadlocks {
 		return

@@ -9,28 +9,22 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A releaseState is the state of a Release. session.mu guards it.
+// A releaseState tracks a Release. Session.mu guards it.
 type releaseState struct {
 	begun bool
-	waits bool // it is sent when no upgrade is in doubt
+	waits bool // deferred until an abandoned upgrade is withdrawn
 	over  bool
 	err   error         // the result
-	done  chan struct{} // closed when over; nil if nobody waits for it
+	done  chan struct{} // closed when over; nil until a caller waits
 }
 
-// Release ends the grant. The lock is free when the last grant of the hold has ended.
-// Whatever Release returns, the grant is no longer valid, and the client keeps releasing it
-// in the background until the service has answered or the session has ended.
-//
-// The error is nil if the grant was released, by this call or an earlier one. ErrLost means
-// that it had ended before: the next holder may have worked at the same time as you. If ctx
-// ends first, the error is ctx's and ErrUnknown; another Release then waits for the same
-// answer. If ctx has ended before the call, Release still waits for a tenth of a second.
+// Release ends the grant, and retries in the background if ctx ends before the response. See
+// lockapi.Grant.Release.
 func (g *Grant) Release(ctx context.Context) error {
 	s := g.session
 	s.mu.Lock()
 	now := s.now()
-	s.lapse(now)
+	s.expire(now)
 	first, cause := g.cause == nil, g.cause
 	c := fsm.Command{Op: fsm.OpRelease, Grant: g.id, Void: g.unused}
 	if first {
@@ -51,13 +45,13 @@ func (g *Grant) Release(ctx context.Context) error {
 	return g.awaitRelease(ctx)
 }
 
-// sendRelease releases the grant in this goroutine until ctx ends, and then in the
-// background. If c has its number already, it got that at the time sent.
+// sendRelease sends the release from this goroutine until ctx ends, and then from a background
+// goroutine. If c already has a sequence number, sent is when it was assigned.
 func (g *Grant) sendRelease(ctx context.Context, c *fsm.Command, sent time.Duration) {
 	s := g.session
 	var err error
 	if c.Seq == 0 {
-		sent, err = time.Duration(0), g.decided(ctx)
+		sent, err = time.Duration(0), g.awaitDecided(ctx)
 		if err == nil {
 			sent, err = s.issue(ctx, c, nil, Urgent)
 		}
@@ -75,9 +69,9 @@ func (g *Grant) sendRelease(ctx context.Context, c *fsm.Command, sent time.Durat
 	}
 	s.mu.Lock()
 	over := s.over
-	if later := *c; over == nil { // a copy, so that c need not be on the heap
+	if later := *c; over == nil { // a copy keeps c off the heap
 		s.spawn(func() {
-			_ = g.decided(s.ctx)
+			_ = g.awaitDecided(s.ctx)
 			r, err := s.complete(&later, sent)
 			g.released(r, err)
 		})
@@ -88,7 +82,7 @@ func (g *Grant) sendRelease(ctx context.Context, c *fsm.Command, sent time.Durat
 	}
 }
 
-// released records the result of the release: the answer r, or the end of the session.
+// released records the result of the release: the response r, or the end of the session.
 func (g *Grant) released(r fsm.Result, over error) {
 	s := g.session
 	s.mu.Lock()

@@ -9,44 +9,44 @@ import (
 )
 
 const (
-	// renewShare: a session renews after this share of its TTL, so that two
-	// renewals may fail.
+	// renewShare: a session renews after 1/renewShare of its TTL, so it survives two failed
+	// renewals.
 	renewShare = 3
-	// renewJitter: renewals are moved randomly by up to one part in renewJitter, so that
-	// clients which started together do not renew together.
+	// renewJitter: renewals are shifted randomly by up to one part in renewJitter, so that clients
+	// that started together do not renew together.
 	renewJitter = 10
-	// renewTogether: renewals of one process are sent at multiples of this part of the TTL,
-	// so that those of many sessions share a message.
+	// renewTogether: renewals are aligned to multiples of TTL/renewTogether, so that a process's
+	// sessions share one message.
 	renewTogether = 40
-	// missedAfter: a session that has missed events renews again after this time, since
-	// each renewal repeats only some of them.
+	// missedAfter is how soon a session that has missed events renews again. Each renewal
+	// redelivers only some of them.
 	missedAfter = 100 * time.Millisecond
 )
 
-// renewals is the state of a session's renewals, including those by attaching.
+// renewals tracks a session's renewals, including those that an attach performs.
 type renewals struct {
-	last     fsm.Seq       // number of the last
+	last     fsm.Seq       // sequence number of the last renewal
 	sent     time.Duration // when the last renewal was first sent
-	underWay int
+	inFlight int
 	wanted   bool // send one soon
-	// told is the number of the session's last event, from the answer to a renewal. If the
-	// last events were lost, there is no gap that would show it.
-	told fsm.EventID
+	// lastEvent is the ID of the session's last event, according to a renewal's response. If the
+	// last events were lost, no gap would reveal it.
+	lastEvent fsm.EventID
 
-	nextCheck time.Duration // when renewUntilEnd looks again for grants that end
+	nextCheck time.Duration // when renewUntilEnd next checks for expired grants
 
-	ctx  context.Context // of those in flight
+	ctx  context.Context // shared by the renewals in flight
 	stop func()          // cancels ctx; nil while there is none
 }
 
-// renewAt is when to renew after a renewal at now.
+// renewAt returns when to renew next after a renewal at now.
 func renewAt(now, ttl time.Duration) time.Duration {
 	d := ttl / renewShare
 	at := now + d - d/renewJitter + rand.N(2*d/renewJitter)
 	return at - at%(ttl/renewTogether)
 }
 
-// wantRenewal asks for a new renewal. If one was sent recently, its answer is awaited first.
+// wantRenewal requests a renewal. If one was sent recently, its response is awaited first.
 func (s *Session) wantRenewal() {
 	s.mu.Lock()
 	s.renewals.wanted = true
@@ -54,7 +54,6 @@ func (s *Session) wantRenewal() {
 	s.wakeRenewals()
 }
 
-// wakeRenewals wakes renewUntilEnd.
 func (s *Session) wakeRenewals() {
 	select {
 	case s.wake <- struct{}{}:
@@ -62,7 +61,7 @@ func (s *Session) wakeRenewals() {
 	}
 }
 
-// renewUntilEnd runs until the session ends: it renews the session, warns, and ends lapsed grants.
+// renewUntilEnd renews the session, sends warnings and expires grants until the session ends.
 func (s *Session) renewUntilEnd() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -70,34 +69,34 @@ func (s *Session) renewUntilEnd() {
 	for {
 		s.mu.Lock()
 		now := s.now()
-		s.lapse(now)
-		s.watch(now)
-		if s.renewals.told > s.seen && s.renewals.underWay == 0 {
+		s.expire(now)
+		s.warnIfDue(now)
+		if s.renewals.lastEvent > s.seen && s.renewals.inFlight == 0 {
 			next = min(next, s.renewals.sent+missedAfter)
 		}
-		busy := s.renewals.underWay > 0 && now-s.renewals.sent < s.ttl/doubtShare
-		// Lapsed grants are released before any other command of the session. The
-		// release renews it.
-		if s.lapsed == 0 && (now >= next || s.renewals.wanted && !busy) {
+		busy := s.renewals.inFlight > 0 && now-s.renewals.sent < s.ttl/hedgeShare
+		// Expired grants are released before the session sends anything else. The release renews
+		// it.
+		if s.expired == 0 && (now >= next || s.renewals.wanted && !busy) {
 			s.startRenewal(now)
 			next = renewAt(now, s.life)
 		}
-		nap := s.life / doubtShare // timers may stop while the machine sleeps
+		sleep := s.life / hedgeShare // timers can stop while the host sleeps
 		if len(s.maxHolds)+s.guards.Len() > 0 {
-			nap = min(nap, s.ttl/doubtShare)
+			sleep = min(sleep, s.ttl/hedgeShare)
 		}
-		if s.lapsed == 0 {
-			nap = min(nap, next-now)
+		if s.expired == 0 {
+			sleep = min(sleep, next-now)
 		}
-		if until, any := s.nextLapse(); any {
-			nap = min(nap, until-now)
+		if until, ok := s.nextExpiry(); ok {
+			sleep = min(sleep, until-now)
 		}
-		if at, any := s.warnAt(); any {
-			nap = min(nap, at-now)
+		if at, ok := s.warnAt(); ok {
+			sleep = min(sleep, at-now)
 		}
-		s.renewals.nextCheck = now + nap
+		s.renewals.nextCheck = now + sleep
 		s.unlock()
-		timer.Reset(max(nap, 0))
+		timer.Reset(max(sleep, 0))
 		select {
 		case <-timer.C:
 		case <-s.wake:
@@ -110,7 +109,7 @@ func (s *Session) renewUntilEnd() {
 func (s *Session) startRenewal(now time.Duration) {
 	s.renewals.last++
 	s.renewals.sent = now
-	s.renewals.underWay++
+	s.renewals.inFlight++
 	s.renewals.wanted = false
 	if s.renewals.stop == nil {
 		s.renewals.ctx, s.renewals.stop = context.WithCancel(s.ctx)
@@ -123,19 +122,19 @@ func (s *Session) startRenewal(now time.Duration) {
 	s.spawn(func() { s.renew(ctx, &c, now) })
 }
 
-// renew sends one renewal until it is answered. The belief counts from the time at which it
-// was first sent, so after a TTL the answer would be useless.
+// renew retries one renewal until there is a response. The lease counts from the first attempt, so
+// a response after more than a TTL would be useless.
 func (s *Session) renew(ctx context.Context, c *fsm.Command, sent time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, s.ttl)
 	r, err := s.doHedged(ctx, c)
 	cancel()
 	s.mu.Lock()
-	s.renewals.underWay--
+	s.renewals.inFlight--
 	if err == nil {
 		s.credit(sent, s.now(), r)
-		s.renewals.told = max(s.renewals.told, fsm.EventID(r.Value))
+		s.renewals.lastEvent = max(s.renewals.lastEvent, fsm.EventID(r.Value))
 	}
-	again := s.renewals.wanted || s.renewals.told > s.seen
+	again := s.renewals.wanted || s.renewals.lastEvent > s.seen
 	s.unlock()
 	if err == nil {
 		s.endIfGone(r)

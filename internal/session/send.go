@@ -11,9 +11,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// doubtShare: a command that is not answered within this share of the TTL is sent a second
-// time, so that the session is not lost because one node is stuck.
-const doubtShare = 6
+// hedgeShare: a command without a response after 1/hedgeShare of the TTL is sent a second time, so
+// that one stuck node does not cost the session.
+const hedgeShare = 6
 
 // A retryPolicy says which rejections do retries. Once a command might have taken effect, do always
 // retries it.
@@ -25,15 +25,16 @@ const (
 	failFast                                // ErrUnavailable, except for overload
 )
 
-// A neverSentError is the error of a command that certainly has no effect.
+// A neverSentError is the error of a command that certainly had no effect.
 type neverSentError struct{ error }
 
 func (e neverSentError) Unwrap() error { return e.error }
 
 func neverSent(err error) bool { return errors.As(err, new(neverSentError)) }
 
-// do sends c, always exactly the same, until it is answered or ctx ends. Unless persistent,
-// it also returns if the backend refuses to send c. So it always does for an acquire that the policy forbids.
+// do sends c, unchanged, until there is a response or ctx ends. It is the client's only retry loop
+// for commands. It also returns on a rejection that retry does not cover, and always on an acquire
+// that the access policy denies.
 func (s *Session) do(ctx context.Context, c *fsm.Command, retry retryPolicy) (fsm.Result, error) {
 	sent := false
 	for n := 0; ; n++ {
@@ -42,18 +43,19 @@ func (s *Session) do(ctx context.Context, c *fsm.Command, retry retryPolicy) (fs
 			return r, nil
 		}
 		unavailable := errors.Is(err, backend.ErrUnavailable)
-		refused := !unavailable && !errors.Is(err, backend.ErrUnknown) && ctx.Err() == nil
-		sent = sent || !unavailable && !refused
+		rejected := !unavailable && !errors.Is(err, backend.ErrUnknown) && ctx.Err() == nil
+		sent = sent || !unavailable && !rejected
 		switch {
-		case ctx.Err() == nil && (endsSessionError(err) || c.Op != fsm.OpAcquire && s.isShutOut(err)):
+		case ctx.Err() == nil && (endsSessionError(err) || c.Op != fsm.OpAcquire && s.deniedByPolicy(err)):
 			s.end(err)
 			return r, s.cause()
 		case c.Op == fsm.OpAcquire && errors.Is(err, backend.ErrForbidden) && !errors.Is(err, backend.ErrUnknown):
-			// If it was sent before the policy forbade it, it may have taken effect: the caller withdraws it.
+			// An earlier attempt might have taken effect before the policy changed: the caller
+			// withdraws it.
 		case retry == failFast && !sent && errors.Is(err, backend.ErrOverloaded):
-			// The caller of the agent decides whether to retry.
+			// The command's own client decides whether to retry.
 		case ctx.Err() == nil && (retry == retryAlways || unavailable || sent):
-			if wait.For(ctx, nil, s.pauseAfter(c, err, n)) {
+			if wait.For(ctx, nil, s.retryDelay(c, err, n)) {
 				continue
 			}
 		}
@@ -64,63 +66,64 @@ func (s *Session) do(ctx context.Context, c *fsm.Command, retry retryPolicy) (fs
 	}
 }
 
-// endsSessionError tells whether an error of the backend means that it will answer no other
-// command of the session.
+// endsSessionError reports whether err means that the backend will accept no further command from
+// the session.
 func endsSessionError(err error) bool {
 	return errors.Is(err, backend.ErrClosed) || errors.Is(err, backend.ErrSessionGone) || errors.Is(err, backend.ErrFenced) || errors.Is(err, backend.ErrDenied)
 }
 
-// isShutOut tells whether err says that the policy does not let the client use its session, and the client does not believe in
-// that, or not yet. Nobody would tell it then that the session has expired, so it must not wait for that. While it does
-// believe, the right may still come back in time.
+// deniedByPolicy reports whether the access policy denies the session and its local lease has
+// expired or not yet started. The client would never be notified that the session has expired, so
+// it must not wait for that. While the lease is valid, the right can still be restored in time.
 //
-// It may also have stopped believing because there was no leader. Machine time stood still then, and the session lives on. So one
-// refusal, perhaps by a node that has an old policy, is not enough: only when there was no answer for a whole life of the
-// session since the first refusal has it expired.
-func (s *Session) isShutOut(err error) bool {
+// The lease might also have expired because there was no leader. Machine time stopped then, and the
+// session is still open. So one denial, perhaps from a node with an outdated policy, is not enough:
+// the session has certainly expired only after a full lifetime without a response since the first
+// denial.
+func (s *Session) deniedByPolicy(err error) bool {
 	if !errors.Is(err, backend.ErrForbidden) {
 		return false
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.now()
-	if s.refusedSince == 0 {
-		s.refusedSince = now
+	if s.deniedSince == 0 {
+		s.deniedSince = now
 	}
-	return now >= s.belief.sessionUntil() && (!s.belief.known || now-s.refusedSince >= s.life)
+	return now >= s.lease.sessionUntil() && (!s.lease.known || now-s.deniedSince >= s.life)
 }
 
-// doHedged is a persistent do with a hedged request: if there is no answer in time, it sends the
-// same command a second time, which backends do through another node if they can. The first
-// answer counts.
+// doHedged is do with retryAlways and a hedged request: if no response arrives in time, it sends
+// the command again concurrently, which a backend routes through another node if it can. The first
+// response wins.
 func (s *Session) doHedged(ctx context.Context, c *fsm.Command) (fsm.Result, error) {
-	type answer struct {
+	type response struct {
 		r   fsm.Result
 		err error
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	beside := make(chan answer, 1)
-	doubt := time.AfterFunc(s.ttl/doubtShare, func() {
+	hedged := make(chan response, 1)
+	hedge := time.AfterFunc(s.ttl/hedgeShare, func() {
 		r, err := s.do(ctx, c, retryAlways)
 		if err == nil {
-			cancel() // do not wait for the first
+			cancel() // do not wait for the first attempt
 		}
-		beside <- answer{r, err}
+		hedged <- response{r, err}
 	})
 	r, err := s.do(ctx, c, retryAlways)
-	if doubt.Stop() {
+	if hedge.Stop() {
 		return r, err
 	}
 	cancel()
-	if second := <-beside; err != nil {
+	if second := <-hedged; err != nil {
 		return second.r, second.err
 	}
 	return r, err
 }
 
-// complete numbers an urgent command, if it has no number yet, and sends it until it is
-// answered. The error is the cause of the session's end.
+// complete numbers an urgent command if necessary, and sends it until there is a response. The
+// error is the cause of the session's end.
 func (s *Session) complete(c *fsm.Command, sent time.Duration) (fsm.Result, error) {
 	if c.Seq == 0 {
 		var err error
@@ -136,7 +139,7 @@ func (s *Session) complete(c *fsm.Command, sent time.Duration) (fsm.Result, erro
 	return r, nil
 }
 
-// finishCommand handles the answer to a numbered command other than an acquire that may wait.
+// finishCommand handles the response to a numbered command that cannot be queued.
 func (s *Session) finishCommand(c *fsm.Command, sent time.Duration, r fsm.Result) {
 	s.mu.Lock()
 	s.credit(sent, s.now(), r)
@@ -145,15 +148,14 @@ func (s *Session) finishCommand(c *fsm.Command, sent time.Duration, r fsm.Result
 	s.endIfGone(r)
 }
 
-// endIfGone ends the session if an answer says that it has ended.
+// endIfGone ends the session if the response says that it has ended.
 func (s *Session) endIfGone(r fsm.Result) {
 	if EndsSession(r.Status) {
 		s.end(backend.ErrorOf(r))
 	}
 }
 
-// EndsSession tells whether a status means that the session has ended, at least for this
-// client.
+// EndsSession reports whether status means that the session has ended, at least for this client.
 func EndsSession(status fsm.Status) bool {
 	switch status {
 	case fsm.StatusSessionGone, fsm.StatusSeqReused, fsm.StatusFenced, fsm.StatusBadSecret:
@@ -163,20 +165,20 @@ func EndsSession(status fsm.Status) bool {
 	}
 }
 
-// credit updates the belief by an answer that came now: its command was applied at r.At, not
-// before sent, and renewed the session for its whole TTL. Grants that had lapsed before it
-// came stay ended. mu is held.
+// credit extends the local lease by a response that arrived at now. Its command was applied at
+// r.At, no earlier than sent, and renewed the session for a full TTL. Grants that expired before
+// the response arrived stay expired. mu must be held.
 func (s *Session) credit(sent, now time.Duration, r fsm.Result) {
 	switch r.Status {
 	case fsm.StatusOK, fsm.StatusQueued, fsm.StatusBusy, fsm.StatusNotHeld, fsm.StatusUnconfirmed:
 	default:
-		return // perhaps the machine has not applied it
+		return // the command might not have been applied
 	}
-	s.lapse(now)
-	s.belief.credit(sent, r.At)
-	s.belief.renewed(r.At, s.life)
+	s.expire(now)
+	s.lease.credit(sent, r.At)
+	s.lease.renewed(r.At, s.life)
 	s.creditedSent = max(s.creditedSent, sent)
-	s.refusedSince = 0
+	s.deniedSince = 0
 	s.checkAverted(now)
 	if s.credited != nil {
 		close(s.credited)
@@ -184,19 +186,19 @@ func (s *Session) credit(sent, now time.Duration, r fsm.Result) {
 	}
 }
 
-// pauseAfter is PauseAfter, but shorter for renewals: a session must not expire because an
-// overloaded node has asked it to wait.
-func (s *Session) pauseAfter(c *fsm.Command, err error, n int) time.Duration {
+// retryDelay is backend.PauseAfter, but capped for renewals: a session must not expire because an
+// overloaded node asked it to back off.
+func (s *Session) retryDelay(c *fsm.Command, err error, n int) time.Duration {
 	d := backend.PauseAfter(err, n)
 	if c.Op == fsm.OpRenew {
-		d = min(d, s.ttl/doubtShare)
+		d = min(d, s.ttl/hedgeShare)
 	}
 	return d
 }
 
-// command sends c until it is answered, within one session. sent reports whether c may take effect
-// although there is an error, or may have done so before the session ended. over is called when c
-// is no longer under way, perhaps later.
+// command sends c within this session until there is a response. sent reports whether c might take
+// effect despite the error, or might have done so before the session ended. over is called once c
+// is no longer in flight, which can be after command returns.
 func (s *Session) command(ctx context.Context, c *fsm.Command, p Priority, retry retryPolicy, over func()) (r fsm.Result, sent bool, err error) {
 	continues := false
 	defer func() {
@@ -224,8 +226,8 @@ func (s *Session) command(ctx context.Context, c *fsm.Command, p Priority, retry
 	case s.cause() != nil:
 		return r, true, s.cause()
 	}
-	// The client has given up, and may have sent the command again. No copy takes effect after Expires, or once
-	// the session's mark has passed it.
+	// The client has given up and might have retried. No duplicate takes effect after Expires, or
+	// once the session's mark has passed it.
 	if c.Expires != 0 {
 		s.settleCommand(c)
 		return r, true, fmt.Errorf("%w: %w", backend.ErrUnknown, ctx.Err())

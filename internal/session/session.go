@@ -14,22 +14,19 @@ import (
 )
 
 const (
-	// reopenPauseMax is the longest pause before opening a session if the last one ended soon
-	// after it was opened.
+	// reopenPauseMax is the longest delay before replacing a session that ended soon after it
+	// opened.
 	reopenPauseMax = 500 * time.Millisecond
 )
 
-// A session is the client's side of one session of the machine, from Open to its end. Its
-// files: issue.go numbers commands, send.go sends them until they are answered, acquire.go,
-// abandon.go and release.go have the commands, event.go handles events, renew.go renews the
-// session, lapse.go ends grants that the client no longer believes in.
+// A Session is the client's side of one session, from OpOpen to its end.
 type Session struct {
 	client  *Client
 	backend backend.Backend
 	now     func() time.Duration
 	born    time.Duration
 	secret  fsm.Secret
-	// ttl, life and incarnation are set before opened is closed, and not changed after.
+	// ttl, life and incarnation are immutable once opened is closed.
 	ttl         time.Duration
 	life        time.Duration // how long the session lasts without a renewal
 	incarnation fsm.Incarnation
@@ -39,44 +36,44 @@ type Session struct {
 	wake        chan struct{} // capacity 1: wakes renewUntilEnd
 	tasks       sync.WaitGroup
 
-	// mu guards the fields below, and those of its grants, acquirings and turns. It is never
-	// held while a Backend, a context or a logger is called, and is released by unlock. If
-	// both are needed, Client.mu is locked first.
+	// mu guards the fields below, and the session's grants, pending acquires and seqWaiters. It is
+	// never held across a call to a backend, a context or a logger; release it with unlock. Lock
+	// order: Client.mu, then mu.
 	mu       sync.Mutex
 	id       fsm.SessionID // 0 until opened
-	over     error         // why the session has ended
-	closing  bool          // by Client.Close
-	delegate bool          // it has acquired on behalf of others, so not every grant in an event is its own
-	belief   belief
+	over     error         // why the session ended
+	closing  bool          // set by Client.Close
+	delegate bool          // has acquired for others, so a grant in an event need not be its own
+	lease    localLease
 	ended    []ending // unlock cancels their contexts
 
 	window   window
 	urgent   wait.Turns[seqWaiter] // releases and withdrawals
 	ordinary wait.Turns[seqWaiter] // all other commands
-	advance  int                   // how many urgent commands may get numbers before the next ordinary one, if one waits
+	advance  int                   // urgent commands that may go before the next waiting ordinary one
 
-	acquires map[fsm.Seq]*acquiring   // unanswered, parked, or being abandoned
-	grants   map[fsm.GrantID]*Grant   // that have not ended
-	storing  map[string]chan struct{} // names of which a value is under way; closed when it is over
-	held     int                      // number of those that the application has
-	warned   bool                     // OnWarning was called with WarnEndangered
-	maxHolds grantHeap                // those that the application has and that have a MaxHold
-	guards   guardHeap                // those that the application has and that are of guarded names
+	acquires map[fsm.Seq]*pendingAcquire // in flight, queued, or being withdrawn
+	grants   map[fsm.GrantID]*Grant      // those that have not ended
+	storing  map[string]chan struct{}    // names with a Store in flight; closed when it finishes
+	held     int                         // number of grants that the application holds
+	warned   bool                        // OnWarning was called with WarnEndangered
+	maxHolds grantHeap                   // held grants with a MaxHold
+	guards   guardHeap                   // held grants of guarded names
 
-	drops    []drop // grants to be released in the background
-	droppers int    // goroutines that release them
-	lapsed   int    // drops of lapsed grants that are not answered yet
+	releases  []backgroundRelease // grants to release in the background
+	releasers int                 // goroutines that release them
+	expired   int                 // releases of expired grants without a response yet
 
-	seen      fsm.EventID               // all events up to this one have come
-	ahead     map[fsm.EventID]struct{}  // later events that have come
-	lostEarly map[fsm.GrantID]earlyLoss // losses that have overtaken their grant
-	foundAt   fsm.Index                 // the state that was read when the session was resumed; else 0
+	seen      fsm.EventID               // every event up to this one has arrived
+	ahead     map[fsm.EventID]struct{}  // later events that have arrived
+	lostEarly map[fsm.GrantID]earlyLoss // losses that overtook their grant
+	foundAt   fsm.Index                 // index of the state read on resume, or 0
 	renewals  renewals
-	credited  chan struct{} // closed at the next credit; nil if nobody waits for it
-	// creditedSent is the latest time at which a credited command was first sent.
+	credited  chan struct{} // closed at the next credit; nil until a caller waits
+	// creditedSent is the latest first-send time of a credited command.
 	creditedSent time.Duration
-	// refusedSince is when the policy first refused the session after its last credit; 0 if it has not.
-	refusedSince time.Duration
+	// deniedSince is when the policy first denied the session after its last credit, or 0.
+	deniedSince time.Duration
 }
 
 func newSession(c *Client) *Session {
@@ -85,32 +82,30 @@ func newSession(c *Client) *Session {
 		client: c, backend: c.backend, now: c.now, ttl: c.config.TTL, incarnation: 1,
 		born: c.now(), ctx: ctx, cancel: cancel,
 		opened: make(chan struct{}), wake: make(chan struct{}, 1),
-		life:      c.lifeOf(c.config.TTL),
-		belief:    belief{margin: marginOf(c.config.TTL)},
+		life:      c.lifetime(c.config.TTL),
+		lease:     localLease{margin: marginOf(c.config.TTL)},
 		window:    newWindow(1),
-		acquires:  make(map[fsm.Seq]*acquiring),
+		acquires:  make(map[fsm.Seq]*pendingAcquire),
 		grants:    make(map[fsm.GrantID]*Grant),
 		storing:   make(map[string]chan struct{}),
 		ahead:     make(map[fsm.EventID]struct{}),
 		lostEarly: make(map[fsm.GrantID]earlyLoss),
 	}
-	fillRandom(s.secret[:])
+	_, _ = rand.Read(s.secret[:]) // never fails
 	return s
 }
 
-// lifeOf is how long a new session lasts without a renewal: as long as possible, if it ends with its
-// process anyway.
-func (c *Client) lifeOf(ttl time.Duration) time.Duration {
+// lifetime returns how long a new session lasts without a renewal: the maximum, if sessions end
+// with their process anyway.
+func (c *Client) lifetime(ttl time.Duration) time.Duration {
 	if c.capabilities.Expiry {
 		return ttl
 	}
 	return time.Duration(fsm.TTLMax)
 }
 
-func fillRandom(b []byte) { _, _ = rand.Read(b) } // rand.Read never returns an error
-
-// run opens the session, attaches to its events and renews it. It returns when the session and
-// all its goroutines have ended.
+// run opens the session, attaches to its events and renews it. It returns when the session and all
+// its goroutines have ended.
 func (s *Session) run(rest time.Duration) {
 	defer s.tasks.Wait()
 	if !wait.For(s.ctx, nil, rest) {
@@ -121,7 +116,7 @@ func (s *Session) run(rest time.Duration) {
 		return
 	}
 	close(s.opened)
-	s.client.config.Logger.Info("session opened", "session", s.number(), "ttl", s.ttl)
+	s.client.config.Logger.Info("session opened", "session", s.currentID(), "ttl", s.ttl)
 	s.renewUntilEnd()
 }
 
@@ -140,7 +135,7 @@ func (s *Session) begin() error {
 	return s.follow()
 }
 
-// follow attaches to the session's events, and handles them in the background.
+// follow attaches to the session's events and handles them in the background.
 func (s *Session) follow() error {
 	events, err := s.attach()
 	if err != nil {
@@ -152,7 +147,7 @@ func (s *Session) follow() error {
 	return nil
 }
 
-// closeUnused closes a session that cannot be used. If that fails, it expires.
+// closeUnused closes a session that cannot be used. If that fails, the session expires.
 func (s *Session) closeUnused() {
 	ctx, cancel := context.WithTimeout(s.ctx, s.ttl)
 	defer cancel()
@@ -163,7 +158,7 @@ func (s *Session) closeUnused() {
 	_, _ = s.do(ctx, &c, retryUnavailable)
 }
 
-// open sends OpOpen until it is answered.
+// open sends OpOpen until there is a response.
 func (s *Session) open() error {
 	c := fsm.Command{
 		Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: s.secret,
@@ -184,60 +179,59 @@ func (s *Session) open() error {
 	return nil
 }
 
-// number is the session's id; 0 before it has one.
-func (s *Session) number() fsm.SessionID {
+// currentID returns the session's ID, or 0 before it is open.
+func (s *Session) currentID() fsm.SessionID {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.id
 }
 
-// cause is why the session has ended; nil while it is open.
+// cause returns why the session ended, or nil while it is open.
 func (s *Session) cause() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.over
 }
 
-// An ending is a grant that has ended, with the context that must be cancelled.
+// An ending is an ended grant whose context must still be canceled.
 type ending struct {
 	grant  *Grant
 	cancel context.CancelCauseFunc // nil if there is no context
 }
 
-// unlock releases mu, and then cancels the contexts of grants that have ended. That may run
-// code of the application.
+// unlock releases mu and then cancels the contexts of ended grants, which can run application code.
 func (s *Session) unlock() {
 	ended, stop := s.ended, s.renewals.stop
 	s.ended = nil
-	if s.lapsed == 0 {
+	if s.expired == 0 {
 		stop = nil
 	} else {
 		s.renewals.stop = nil
 	}
 	s.mu.Unlock()
-	if stop != nil { // the release of lapsed grants comes first, and renews the session
+	if stop != nil { // releasing expired grants comes first, and renews the session
 		stop()
 	}
-	for _, e := range ended { // all contexts before any log
+	for _, e := range ended { // cancel every context before logging
 		if e.cancel != nil {
 			e.cancel(e.grant.cause)
 		}
 	}
 	for _, e := range ended {
 		if g := e.grant; errors.Is(g.cause, backend.ErrLost) {
-			s.client.config.Logger.Warn("grant lost", "name", g.want.Name, "token", g.token, "cause", g.cause)
+			s.client.config.Logger.Warn("grant lost", "name", g.spec.Name, "token", g.token, "cause", g.cause)
 		}
 	}
 }
 
-// spawn runs f in a goroutine, unless the session has ended. mu is held.
+// spawn runs f in a goroutine unless the session has ended. mu must be held.
 func (s *Session) spawn(f func()) {
 	if s.over == nil {
 		s.tasks.Go(f)
 	}
 }
 
-// end ends the session, which loses its grants. Only the first call has an effect.
+// end ends the session and all its grants. Only the first call has an effect.
 func (s *Session) end(cause error) {
 	s.mu.Lock()
 	if s.over != nil {
@@ -253,13 +247,13 @@ func (s *Session) end(cause error) {
 	s.unlock()
 	s.cancel(cause)
 	if !awaited && !errors.Is(cause, backend.ErrClosed) {
-		s.client.config.Logger.Warn("session ended", "session", s.number(), "cause", cause)
+		s.client.config.Logger.Warn("session ended", "session", s.currentID(), "cause", cause)
 	}
 }
 
-// close closes the session. Its grants end first, because others may get the locks as soon
-// as the command is sent. It waits for an answer for no longer than the session's TTL: a session that
-// nobody renews ends by itself.
+// close closes the session. Its grants end first, because other clients can get the locks as soon
+// as the command is sent. It waits for the response for at most a TTL, after which the session
+// expires anyway.
 func (s *Session) close(ctx context.Context) error {
 	defer s.end(backend.ErrClosed)
 	ctx, cancel := context.WithTimeout(ctx, s.ttl)
@@ -274,7 +268,7 @@ func (s *Session) close(ctx context.Context) error {
 	select {
 	case <-s.opened:
 	default:
-		return nil // it was never used, and expires
+		return nil // never used; it will expire
 	}
 	s.withdrawUnanswered(ctx)
 	c := fsm.Command{Op: fsm.OpClose}
@@ -290,7 +284,7 @@ func (s *Session) close(ctx context.Context) error {
 	switch over := s.cause(); {
 	case over == nil && err != nil:
 		return fmt.Errorf("%w: %w", backend.ErrUnknown, context.Cause(ctx))
-	case over == nil, errors.Is(over, backend.ErrSessionGone): // by the answer, or by an event that came before
+	case over == nil, errors.Is(over, backend.ErrSessionGone): // from the response or an earlier event
 		return s.client.removeSessionFile(s)
 	default:
 		return nil

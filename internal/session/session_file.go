@@ -14,26 +14,24 @@ import (
 	"github.com/lockd-io/lockd/internal/durable"
 )
 
-// ErrSessionFile: the session file cannot be used. It cannot be read or written, is damaged,
-// is not a session file, or has the session of another process. It was not changed. The
-// error says which, and what to do.
+// ErrSessionFile means the session file is inaccessible, is corrupt, or belongs to another process.
+// The file is unchanged.
 var ErrSessionFile = errors.New("session file")
 
 const (
 	sessionFileFormat  = "lockd session"
 	sessionFileVersion = 1
-	// sessionFileSizeMax: a longer file is not a session file.
+	// sessionFileSizeMax: a larger file is not a session file.
 	sessionFileSizeMax = 4 << 10
 )
 
-// A record is the content of a session file: the session and its secret. Whoever can read it
-// can act for the session.
+// A record is the content of a session file. It suffices to act for the session.
 type record struct {
 	session fsm.SessionID
 	secret  fsm.Secret
 }
 
-// recordText is the JSON in the file (docs/formats.md).
+// recordText is the file's JSON format (docs/formats.md).
 type recordText struct {
 	Format  string        `json:"format"`
 	Version int           `json:"version"`
@@ -41,8 +39,8 @@ type recordText struct {
 	Secret  string        `json:"secret"`
 }
 
-// readRecord reads a session file. The error is ErrSessionFile, and fs.ErrNotExist
-// if there is none.
+// readRecord reads a session file. The error matches ErrSessionFile, and also fs.ErrNotExist if the
+// file is missing.
 func readRecord(path string) (record, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -84,8 +82,8 @@ func parseRecord(data []byte) (record, error) {
 	return r, nil
 }
 
-// write writes r to path, atomically and durably. It replaces ours, but no other content:
-// two processes with the same file would use each other's sessions.
+// write saves r at path, atomically and durably. It overwrites ours but nothing else, because two
+// processes sharing a file would take over each other's sessions.
 func (r record) write(path string, ours record) error {
 	if err := checkOwnFile(path, ours); err != nil {
 		return err
@@ -97,7 +95,7 @@ func (r record) write(path string, ours record) error {
 	}
 	publish := os.Rename
 	if ours == (record{}) {
-		publish = os.Link // unlike Rename, it fails if another process was faster
+		publish = os.Link // unlike Rename, fails if another process got there first
 	}
 	if err := durable.Write(path, append(data, '\n'), 0o600, publish); err != nil {
 		return fmt.Errorf("%w: %w", ErrSessionFile, err)
@@ -105,7 +103,7 @@ func (r record) write(path string, ours record) error {
 	return nil
 }
 
-// checkOwnFile returns an error unless there is no file at path, or its content is ours.
+// checkOwnFile returns an error unless the file is missing or contains ours.
 func checkOwnFile(path string, ours record) error {
 	there, err := readRecord(path)
 	switch {
@@ -126,7 +124,7 @@ func checkOwnFile(path string, ours record) error {
 func (r record) remove(path string) error {
 	there, err := readRecord(path)
 	if err != nil || there != r {
-		return nil // it was removed, or belongs to another process
+		return nil // already removed, or another process's
 	}
 	if err := os.Remove(path); err != nil {
 		return fmt.Errorf("%w: %w", ErrSessionFile, err)
@@ -134,8 +132,8 @@ func (r record) remove(path string) error {
 	return nil
 }
 
-// checkSessionFile returns an error if the session file belongs to another session. It is called
-// before a session is opened.
+// checkSessionFile returns an error if the file belongs to another session. It runs before a
+// session is opened.
 func (c *Client) checkSessionFile() error {
 	if c.config.SessionFile == "" {
 		return nil
@@ -143,12 +141,12 @@ func (c *Client) checkSessionFile() error {
 	return checkOwnFile(c.config.SessionFile, c.recorded())
 }
 
-// writeSessionFile saves the session, before anything is acquired with it.
+// writeSessionFile saves the session before its first acquire.
 func (c *Client) writeSessionFile(s *Session) error {
 	if c.config.SessionFile == "" {
 		return nil
 	}
-	r := record{session: s.number(), secret: s.secret}
+	r := record{session: s.currentID(), secret: s.secret}
 	if err := r.write(c.config.SessionFile, c.recorded()); err != nil {
 		return err
 	}
@@ -156,12 +154,12 @@ func (c *Client) writeSessionFile(s *Session) error {
 	return nil
 }
 
-// removeSessionFile removes the file of a session that was closed.
+// removeSessionFile removes the file of a closed session.
 func (c *Client) removeSessionFile(s *Session) error {
 	if c.config.SessionFile == "" {
 		return nil
 	}
-	return record{session: s.number(), secret: s.secret}.remove(c.config.SessionFile)
+	return record{session: s.currentID(), secret: s.secret}.remove(c.config.SessionFile)
 }
 
 func (c *Client) recorded() record {

@@ -12,13 +12,13 @@ import (
 // Store stores the value of the grant's first lock.
 func (g *Grant) Store(ctx context.Context, value string) error {
 	s := g.session
-	if gone := g.gone(); gone != nil {
+	if gone := g.endedError(); gone != nil {
 		return gone
 	}
-	if g.want.Mode != fsm.Exclusive {
+	if g.spec.Mode != fsm.Exclusive {
 		return errNotExclusive
 	}
-	r, sent, err := s.store(ctx, g.want.Name, value, g.Chain()[len(g.within):])
+	r, sent, err := s.store(ctx, g.spec.Name, value, g.Chain()[len(g.within):])
 	if err == nil && r.Status == fsm.StatusOK {
 		return nil
 	}
@@ -29,14 +29,13 @@ func (g *Grant) Store(ctx context.Context, value string) error {
 		}
 		s.unlock()
 	}
-	if gone := g.gone(); gone != nil {
+	if gone := g.endedError(); gone != nil {
 		err = gone
 	}
 	return storeError(r, sent, err)
 }
 
-// Store stores the value of a lock that is held by a grant within which ctx is: Grant.Context, or Within for what another process holds. See
-// Grant.Store. The error is ErrNotHeld if there is no such grant, or it has ended.
+// Store stores the value of a lock that is held by a grant in which ctx is nested.
 func (c *Client) Store(ctx context.Context, name, value string) error {
 	within, _ := ctx.Value(withinKey{}).([]fsm.GrantRef)
 	s, err := c.Session(ctx)
@@ -48,8 +47,7 @@ func (c *Client) Store(ctx context.Context, name, value string) error {
 	return storeError(r, sent, err)
 }
 
-// errNotExclusive is for holders who cannot store.
-var errNotExclusive = fmt.Errorf("%w: only who holds a lock exclusively can store its value", backend.ErrConflict)
+var errNotExclusive = fmt.Errorf("%w: only the exclusive holder can store a lock's value", backend.ErrConflict)
 
 // CheckValue checks that the backend can store value under name.
 func (c *Client) CheckValue(name, value string) error {
@@ -65,12 +63,13 @@ func (c *Client) CheckValue(name, value string) error {
 	return nil
 }
 
-// store sends one value after the other. sent: it may have taken effect, also if there is an error.
+// store sends the values for one name in order. sent reports whether the value might have been
+// stored despite an error.
 func (s *Session) store(ctx context.Context, name, value string, within []fsm.GrantRef) (r fsm.Result, sent bool, err error) {
 	if err := s.client.CheckValue(name, value); err != nil {
 		return r, false, err
 	}
-	over, err := s.storeTurn(ctx, name)
+	over, err := s.awaitEarlierStore(ctx, name)
 	if err != nil {
 		return r, false, err
 	}
@@ -78,9 +77,10 @@ func (s *Session) store(ctx context.Context, name, value string, within []fsm.Gr
 	return s.command(ctx, &c, Ordinary, retryUnavailable, over)
 }
 
-// storeTurn waits until no earlier value of the lock is under way. One whose outcome is unknown could otherwise take effect after the next, and bring
-// back the past. over ends the turn.
-func (s *Session) storeTurn(ctx context.Context, name string) (over func(), err error) {
+// awaitEarlierStore waits until no earlier value for the lock is in flight. Otherwise a Store whose
+// outcome is unknown could take effect after the next one and restore an old value. Call over to
+// let the next Store proceed.
+func (s *Session) awaitEarlierStore(ctx context.Context, name string) (over func(), err error) {
 	for {
 		s.mu.Lock()
 		before := s.storing[name]
@@ -104,7 +104,8 @@ func (s *Session) storeTurn(ctx context.Context, name string) (over func(), err 
 	}
 }
 
-// storeError is the error of an OpStore with this answer, or without one. sent: it may have taken effect.
+// storeError returns the error of an OpStore, given its response or its failure. sent reports
+// whether it might have taken effect.
 func storeError(r fsm.Result, sent bool, err error) error {
 	switch {
 	case err != nil && sent && !errors.Is(err, backend.ErrUnknown):

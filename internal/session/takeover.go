@@ -10,32 +10,31 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// runResumed is live for a resumed session.
+// runResumed is run for a resumed session.
 func (s *Session) runResumed(ctx context.Context, nonce fsm.Nonce, done chan<- resumeResult) {
 	defer s.tasks.Wait()
-	stop := context.AfterFunc(ctx, func() { s.end(errResumeCancelled) })
+	stop := context.AfterFunc(ctx, func() { s.end(errResumeCanceled) })
 	found, err := s.takeOver(nonce)
 	if !stop() || err != nil {
-		s.end(cmp.Or(err, errResumeCancelled))
+		s.end(cmp.Or(err, errResumeCanceled))
 		err = s.cause()
 		done <- resumeResult{err: err}
 		return
 	}
 	s.client.record(record{session: s.id, secret: s.secret})
 	close(s.opened)
-	s.client.config.Logger.Info("session resumed", "session", s.number(), "incarnation", s.incarnation,
+	s.client.config.Logger.Info("session resumed", "session", s.currentID(), "incarnation", s.incarnation,
 		"grants", len(found.Grants), "waits", len(found.Waits))
 	done <- resumeResult{resumed: found}
 	s.renewUntilEnd()
 }
 
-// takeOver raises the incarnation, which fences the earlier process, and reads what the
-// session holds and waits for.
+// takeOver increments the incarnation, which fences the earlier process, and reads what the session
+// holds and waits for.
 //
-// It reads the waits first, then the grants. The only change in between can be that waits
-// are granted, since the earlier process is fenced. So an acquire that is granted between
-// the two is in both. For one that is granted later there is an event, which is repeated
-// until it is acknowledged, and its wait is known.
+// It reads the waits before the grants. With the earlier process fenced, the only possible change
+// in between is that a wait is granted, and then it appears in both. A wait that is granted later
+// is known, and produces an event that is redelivered until it is acknowledged.
 func (s *Session) takeOver(nonce fsm.Nonce) (*Resumed, error) {
 	c := fsm.Command{Op: fsm.OpResume, Session: s.id, Secret: s.secret, Nonce: nonce}
 	sent := s.now()
@@ -54,7 +53,7 @@ func (s *Session) takeOver(nonce fsm.Nonce) (*Resumed, error) {
 	if s.incarnation, s.life = r.Incarnation, time.Duration(left.TTL); s.client.capabilities.Expiry {
 		s.ttl = s.life
 	}
-	s.belief.margin = marginOf(s.ttl)
+	s.lease.margin = marginOf(s.ttl)
 	s.window, s.seen = newWindow(fsm.Seq(r.Value)), left.Seen
 	s.credit(sent, s.now(), r)
 	grants, waits := s.adopt(&left)
@@ -65,21 +64,21 @@ func (s *Session) takeOver(nonce fsm.Nonce) (*Resumed, error) {
 	if err := s.refresh(); err != nil {
 		return nil, err
 	}
-	s.learnEnds(grants)
+	s.awaitDeadlines(grants)
 	return s.confirmGrants(grants, waits), nil
 }
 
-// adopt adds the grants and waits that were read to the session. mu is held.
+// adopt adds the grants and waits that were read to the session. mu must be held.
 func (s *Session) adopt(left *fsm.SessionView) (grants []*Grant, waits []*Waiting) {
 	granted := make(map[fsm.Seq]bool)
-	depth := make(map[holdOf]uint32)
+	depth := make(map[holdKey]uint32)
 	for i := range left.Grants {
 		v := &left.Grants[i]
 		if len(v.Names) == 0 {
-			continue // a newer machine may have such grants
+			continue // a newer state machine might have such grants
 		}
 		first := v.Names[0]
-		at := holdOf{first.Name, v.Owner}
+		at := holdKey{first.Name, v.Owner}
 		if depth[at]++; first.Kind == fsm.KindSemaphore {
 			depth[at] = 1
 		}
@@ -93,26 +92,26 @@ func (s *Session) adopt(left *fsm.SessionView) (grants []*Grant, waits []*Waitin
 		if granted[v.Seq] {
 			continue
 		}
-		a := &acquiring{resumed: true, parked: true, cmd: fsm.Command{
+		a := &pendingAcquire{resumed: true, parked: true, cmd: fsm.Command{
 			Op: fsm.OpAcquire, Session: s.id, Seq: v.Seq, Specs: v.Specs, Owner: v.Owner, MaxHold: v.MaxHold, MinHold: v.MinHold,
 			Need: v.Need, Converts: v.Converts,
 		}}
 		s.acquires[v.Seq] = a
-		waits = append(waits, &Waiting{session: s, acquiring: a})
+		waits = append(waits, &Waiting{session: s, acquire: a})
 	}
 	return grants, waits
 }
 
-// A holdOf identifies the hold of a grant, which may be one of several.
-type holdOf struct{ name, owner string }
+// A holdKey identifies a hold, which can have several grants.
+type holdKey struct{ name, owner string }
 
-// refresh renews the session if the client does not believe in it: reading its contents may
-// have taken that long. Nothing else renews it yet.
+// refresh renews the session if its local lease expired while its contents were being read. Nothing
+// else renews it yet.
 func (s *Session) refresh() error {
 	for {
 		s.mu.Lock()
 		now := s.now()
-		enough := now < s.belief.sessionUntil()
+		enough := now < s.lease.sessionUntil()
 		var c fsm.Command
 		if !enough {
 			s.renewals.last++
@@ -136,30 +135,30 @@ func (s *Session) refresh() error {
 	}
 }
 
-// confirmGrants returns the valid grants for the application, and releases the others.
+// confirmGrants returns the valid grants to the application and releases the others.
 func (s *Session) confirmGrants(grants []*Grant, waits []*Waiting) *Resumed {
 	s.mu.Lock()
 	defer s.unlock()
 	now := s.now()
 	found := &Resumed{}
 	for _, w := range waits {
-		if w.acquiring.cmd.Converts == 0 {
+		if w.acquire.cmd.Converts == 0 {
 			found.Waits = append(found.Waits, w)
 		} else {
-			s.forget(w.acquiring) // whoever wanted to convert a grant has gone; the grant is there
-			if g := s.grants[w.acquiring.cmd.Converts]; g != nil {
-				g.doubt(w.acquiring)
+			s.forget(w.acquire) // the conversion's caller is gone, but its grant remains
+			if g := s.grants[w.acquire.cmd.Converts]; g != nil {
+				g.upgradeAbandoned(w.acquire)
 			}
 		}
 	}
 	for _, g := range grants {
 		switch {
-		case g.cause != nil: // it was lost meanwhile
+		case g.cause != nil: // lost in the meantime
 		case s.hold(g, now):
 			found.Grants = append(found.Grants, g)
 		default:
-			s.finish(g, fmt.Errorf("%w: its max hold had passed before the session was resumed", backend.ErrLost))
-			s.drop(drop{grant: g.id, had: true})
+			s.finish(g, fmt.Errorf("%w: its max hold expired before the session was resumed", backend.ErrLost))
+			s.releaseLater(backgroundRelease{grant: g.id, used: true})
 		}
 	}
 	return found

@@ -23,45 +23,45 @@ const (
 	WarnLost       = "lost"
 )
 
-// warnShare: without Options.WarnBefore, a client warns when this share of its TTL, without
-// the margin, is left. One renewal has then failed, and others were sent.
+// warnShare: by default, the client warns when 1/warnShare of the TTL less the margin is left. By
+// then one renewal has failed and further ones have been sent.
 const warnShare = 3
 
-// warnMost is the longest WarnBefore that causes no warning between two renewals.
-func warnMost(ttl time.Duration) time.Duration {
+// warnBeforeMax returns the longest WarnBefore that causes no warning between two renewals.
+func warnBeforeMax(ttl time.Duration) time.Duration {
 	longest := ttl/renewShare + ttl/renewShare/renewJitter
-	return ttl - marginOf(ttl) - longest - ttl/(4*renewShare) // with some time for the answer
+	return ttl - marginOf(ttl) - longest - ttl/(4*renewShare) // leave time for the response
 }
 
-// warnBefore is how long before the end of a session with this TTL to warn.
+// warnBefore returns how long before the end of a session with this TTL to warn.
 func (o *Config) warnBefore(ttl time.Duration) time.Duration {
 	before := o.WarnBefore
 	if before == 0 {
 		before = (ttl - marginOf(ttl)) / warnShare
 	}
-	return min(before, warnMost(ttl)) // a session that was resumed may have another TTL
+	return min(before, warnBeforeMax(ttl)) // a resumed session can have another TTL
 }
 
-// warnAt is when to warn of the end of the session; false if nothing is held, or after the
-// warning. mu is held.
-func (s *Session) warnAt() (at time.Duration, any bool) {
+// warnAt returns when to warn, or false if nothing is held or the warning was already sent. mu must
+// be held.
+func (s *Session) warnAt() (at time.Duration, ok bool) {
 	if s.held == 0 || s.warned || s.client.config.OnWarning == nil {
 		return 0, false
 	}
-	return s.belief.sessionUntil() - s.client.config.warnBefore(s.ttl), true
+	return s.lease.sessionUntil() - s.client.config.warnBefore(s.ttl), true
 }
 
-// watch warns if it is time to. mu is held.
-func (s *Session) watch(now time.Duration) {
-	if at, any := s.warnAt(); any && now >= at && now < s.belief.sessionUntil() {
+// warnIfDue sends WarnEndangered if it is due. mu must be held.
+func (s *Session) warnIfDue(now time.Duration) {
+	if at, ok := s.warnAt(); ok && now >= at && now < s.lease.sessionUntil() {
 		s.warned = true
 		s.client.warnings.add(Warning{
-			Kind: WarnEndangered, Grants: s.heldGrants(), Until: s.wallTime(s.belief.sessionUntil()),
+			Kind: WarnEndangered, Grants: s.heldGrants(), Until: s.wallTime(s.lease.sessionUntil()),
 		})
 	}
 }
 
-// endWarning sends w if there was a warning before. mu is held.
+// endWarning sends w if a warning is outstanding. mu must be held.
 func (s *Session) endWarning(w Warning) {
 	if s.warned {
 		s.warned = false
@@ -69,26 +69,26 @@ func (s *Session) endWarning(w Warning) {
 	}
 }
 
-// checkAverted ends a warning if the session was renewed for long enough. mu is held.
+// checkAverted ends a warning if the lease has been extended far enough. mu must be held.
 func (s *Session) checkAverted(now time.Duration) {
-	if s.warned && now < s.belief.sessionUntil()-s.client.config.warnBefore(s.ttl) {
+	if s.warned && now < s.lease.sessionUntil()-s.client.config.warnBefore(s.ttl) {
 		s.endWarning(Warning{Kind: WarnAverted, Grants: s.heldGrants()})
 	}
 }
 
-// warnLost sends WarnLost, if there was a warning before. Call it before finishing the grants.
-// mu is held.
+// warnLost sends WarnLost if a warning is outstanding. Call it before finishing the grants. mu must
+// be held.
 func (s *Session) warnLost(cause error) {
 	switch {
 	case !s.warned:
-	case errors.Is(cause, backend.ErrClosed): // the application has closed the client
+	case errors.Is(cause, backend.ErrClosed): // the application closed the client
 		s.warned = false
 	default:
 		s.endWarning(Warning{Kind: WarnLost, Grants: s.heldGrants(), Cause: cause})
 	}
 }
 
-// heldGrants are the grants that the application has.
+// heldGrants returns the grants that the application holds.
 func (s *Session) heldGrants() []*Grant {
 	all := make([]*Grant, 0, s.held)
 	for _, g := range s.grants {
@@ -99,9 +99,9 @@ func (s *Session) heldGrants() []*Grant {
 	return all
 }
 
-// A warningQueue calls the application with warnings: in order, one at a time, without
-// holding a mutex. Its goroutine runs only while there are warnings, and nobody waits for it,
-// so that the application may do anything, even close the client.
+// A warningQueue delivers warnings in order, one at a time, without holding a mutex. Its goroutine
+// runs only while warnings are queued, and nothing waits for it, so the callback can do anything,
+// even close the client.
 type warningQueue struct {
 	call func(Warning)
 
@@ -110,7 +110,7 @@ type warningQueue struct {
 	running bool
 }
 
-// add does not block.
+// add never blocks.
 func (h *warningQueue) add(w Warning) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

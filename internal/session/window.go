@@ -2,48 +2,48 @@ package session
 
 import "github.com/lockd-io/lockd/fsm"
 
-// A window numbers a session's commands, and has the mark: all commands below it are settled, that is answered,
-// parked or abandoned. A number is used only when the last one in its slot (modulo fsm.WindowSize) is settled,
-// because the state machine keeps one answer for each slot. So an unanswered command takes one slot, and the
-// others' numbers pass it.
+// A window assigns a session's sequence numbers and maintains the mark: every command below the
+// mark is settled, that is, finished, queued or abandoned. The state machine keeps one result per
+// slot (the number modulo fsm.WindowSize), so a number is used only if the previous one in its slot
+// is settled. A command without a response thus occupies one slot, and later numbers skip it.
 //
-// An Agent's commands belong to identities. Each may have only a part of the slots, so that a client whose
-// commands take long, or are dropped because they cost too much, leaves some to the others.
+// An agent's commands belong to identities. Each identity gets only a share of the slots, so that a
+// client whose commands are slow, or are dropped as too expensive, leaves room for the others.
 type window struct {
 	next  fsm.Seq        // the next number, unless its slot is in use
-	mark  fsm.Seq        // the lowest that is not settled
-	inUse int            // slots
-	ring  []use          // by seq modulo its size: a power of two, which grows with the numbers that are not settled
-	has   map[string]int // how many of them each identity has
+	mark  fsm.Seq        // the lowest unsettled number
+	inUse int            // occupied slots
+	ring  []slot         // indexed by seq modulo its size, a power of two that grows on demand
+	has   map[string]int // occupied slots per identity
 }
 
-// A use is a number that is not settled, and the identity that has it. The zero value is none.
-type use struct {
+// A slot is an unsettled number and its identity. The zero value is a free slot.
+type slot struct {
 	seq      fsm.Seq
 	identity string
 }
 
-// newWindow starts with the number first.
+// newWindow returns a window whose first number is first.
 func newWindow(first fsm.Seq) window { return window{next: first, mark: first} }
 
-// free is how many numbers there are if reserve numbers must stay free.
+// free returns how many slots are available if reserve slots must stay free.
 func (w *window) free(reserve int) int { return max(0, fsm.WindowSize-reserve-w.inUse) }
 
-// allows reports whether an identity may have another number as far as its part of the slots is concerned: it may
-// have three times as many as stay free. So the first one that wants all gets three quarters, the next one three
-// quarters of the rest, and nothing needs to be taken back when others come. A session's own commands have no
-// identity, and no such limit.
+// allows reports whether an identity is within its share: three times the number of free slots. The
+// first identity that wants everything gets three quarters, the next three quarters of the rest,
+// and nothing has to be taken back when more arrive. A session's own commands have no identity and
+// no such limit.
 func (w *window) allows(identity string, reserve int) bool {
 	return identity == "" || w.has[identity] < 3*max(1, w.free(reserve))
 }
 
-// take returns the next number. One must be free.
+// take returns the next number. A slot must be free.
 func (w *window) take(identity string) fsm.Seq {
 	for {
 		u := w.at(w.next)
 		switch {
 		case u.seq == 0:
-			*u = use{w.next, identity}
+			*u = slot{w.next, identity}
 			w.inUse++
 			if identity != "" {
 				if w.has == nil {
@@ -53,7 +53,7 @@ func (w *window) take(identity string) fsm.Seq {
 			}
 			w.next++
 			return u.seq
-		case (w.next-u.seq)%fsm.WindowSize == 0: // it has the slot
+		case (w.next-u.seq)%fsm.WindowSize == 0: // u occupies this number's slot
 			w.next++
 		default:
 			w.grow()
@@ -61,17 +61,17 @@ func (w *window) take(identity string) fsm.Seq {
 	}
 }
 
-// at is the place of a number in the ring.
-func (w *window) at(seq fsm.Seq) *use {
+// at returns the ring entry for a number.
+func (w *window) at(seq fsm.Seq) *slot {
 	if len(w.ring) == 0 {
-		w.ring = make([]use, 4)
+		w.ring = make([]slot, 4)
 	}
 	return &w.ring[seq&fsm.Seq(len(w.ring)-1)]
 }
 
 func (w *window) grow() {
 	old := w.ring
-	w.ring = make([]use, 2*len(old))
+	w.ring = make([]slot, 2*len(old))
 	for _, u := range old {
 		if u.seq != 0 {
 			*w.at(u.seq) = u
@@ -79,8 +79,7 @@ func (w *window) grow() {
 	}
 }
 
-// settle records that the answer to the command seq is no longer needed. It may be called
-// more than once.
+// settle records that the result of command seq is no longer needed. It is idempotent.
 func (w *window) settle(seq fsm.Seq) {
 	u := w.at(seq)
 	if seq == 0 || u.seq != seq {
@@ -91,7 +90,7 @@ func (w *window) settle(seq fsm.Seq) {
 			delete(w.has, u.identity)
 		}
 	}
-	*u = use{}
+	*u = slot{}
 	w.inUse--
 	for w.mark < w.next && w.at(w.mark).seq != w.mark {
 		w.mark++

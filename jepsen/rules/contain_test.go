@@ -17,6 +17,7 @@ var uncontained = map[string]string{
 	"transport/etcd.feed.add":                     "it contains each step",
 	"transport/etcd.renewals.add":                 "the request is contained",
 	"transport/reload.Open":                       "it reads files of the node",
+	"transport/agent.Agent.startKeyed":            "it runs the agent's shared session, not a connection's code",
 	"transport/resp.Server.Shutdown":              "the node stops",
 	"transport/resp.Server.Serve":                 "it contains the reading, and has to clean up after it",
 	"transport/resp.Server.tellLeaders":           "it tells connections what the node knows",

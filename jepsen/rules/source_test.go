@@ -24,11 +24,11 @@ var longFunctions = map[string]string{}
 
 // mutableVariables may be package variables although they change.
 var mutableVariables = map[string]string{
-	"clustertest.addresses": "ports that tests of one process have used",
-	"clustertest.parallel":  "tests that run in parallel, which testing does not tell",
-	"lockapi.schemes":       "the scheme table of Open, as in database/sql",
-	"story.books":           "files that go:embed includes",
-	"ui.files":              "files that go:embed includes",
+	"clustertest.addresses":   "ports that tests of one process have used",
+	"clustertest.parallel":    "tests that run in parallel, which testing does not tell",
+	"lockapi/backend.schemes": "the scheme table of Open, as in database/sql",
+	"story.books":             "files that go:embed includes",
+	"ui.files":                "files that go:embed includes",
 }
 
 // TestSize keeps a file to one idea and a function to one screen.

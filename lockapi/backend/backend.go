@@ -1,4 +1,13 @@
-// Package backend defines the contract between lockapi and the services that keep locks.
+// Package backend defines the contract between lockapi and the services that keep locks. It is for
+// implementors; applications use lockapi.
+//
+// A Backend puts the commands of package fsm in order and returns their results. To add one,
+// implement the interface, call Register from an init function, and run backendtest.Run against it.
+// The package also has what implementations share: errors and their mapping from statuses
+// (ErrorOf), queries (Query.Of), secrets (HashSecret) and backoff (PauseAfter).
+//
+// The client never calls a Backend while it holds a mutex, retries each command until there is a
+// response, and never has more commands in flight than fsm.WindowSize.
 package backend
 
 import (
@@ -8,99 +17,95 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A Backend puts commands in order and returns their results. It is for implementors;
-// applications use Client. backendtest.Run tests this contract.
-//
-// All methods may be called from any number of goroutines.
+// A Backend puts commands in order and returns their results. All methods must be safe for
+// concurrent use.
 type Backend interface {
-	// Do returns the result of c once c has taken effect. If the machine refuses c, that
-	// is a Result with its Status, and a nil error.
+	// Do returns c's result once c has taken effect. If the state machine rejects c, the result's
+	// Status says so and the error is nil.
 	//
-	// The error is ErrUnknown if c may or may not have taken effect: send exactly the
-	// same c again, until there is an answer. If the caller sends a c again while another
-	// call still waits for its answer, it suspects that a node is stuck: a backend that
-	// knows another node sends c there, too. Any other error means that c has no effect:
-	// it was not sent, or refused. An *OverloadError says when to retry.
+	// ErrUnknown means that c might or might not have taken effect: send exactly the same c again
+	// until there is a response. A caller that sends c again while another call for it is still
+	// waiting suspects a stuck node, so a backend that knows another node also sends c there. Any
+	// other error means that c was not sent or was rejected, and has no effect. An *OverloadError
+	// says when to retry.
 	//
-	// The backend hashes c.Secret (Command.HasSecret) before c is written to a log or
-	// sent to another node. It may wait for Ends(ctx) instead of ctx.Done(), which is
-	// cheaper.
+	// The backend hashes c.Secret (Command.HasSecret) before it writes c to a log or sends it to
+	// another node. Waiting on Ends(ctx) is cheaper than on ctx.Done().
 	Do(ctx context.Context, c fsm.Command) (fsm.Result, error)
 
-	// Attach proves with the secret that the caller may act for a session, and delivers
-	// its events: first those that it has not acknowledged, then new ones. An event may
-	// come more than once (Outcome.Event numbers them). If the reader was too slow for
-	// one, it comes again with the next renewal. The channel is closed after
-	// OutcomeEnded, or when ctx ends or the backend is closed. Any number of readers may
-	// attach to one incarnation of a session, and each gets all events: an Attach that
-	// was GivenOwners up may be executed late, and must not replace its successor. An Attach of
-	// a later incarnation ends them.
+	// Attach authenticates the caller with the session's secret and delivers the session's events:
+	// first the unacknowledged ones, then new ones. Events can be duplicated (Outcome.Event numbers
+	// them). An event that a slow reader missed is redelivered with the next renewal. The channel
+	// is closed after OutcomeEnded, when ctx ends, or when the backend is closed.
 	//
-	// If the machine refuses, the error is ErrorOf of the Status.
+	// Any number of readers can attach to one incarnation of a session, and each gets every event,
+	// because an abandoned Attach can execute late and must not displace its successor. Attaching
+	// to a later incarnation ends them all.
+	//
+	// If the state machine rejects the attach, the error is ErrorOf the result.
 	Attach(ctx context.Context, a Attachment) (<-chan fsm.Outcome, error)
 
-	// Inspect reads locks, or a session. It is linearizable (it shows every change that
-	// was acknowledged before the call) unless q.Stale.
+	// Inspect reads locks or a session. Unless q.Stale is set, it is linearizable: it reflects
+	// every change acknowledged before the call.
 	Inspect(ctx context.Context, q Query) (View, error)
 
-	// Capabilities says what this backend guarantees. It does not change: a Client asks for it once.
+	// Capabilities returns what the backend guarantees. The result must not change.
 	Capabilities() Capabilities
 
-	// Close stops the backend. Sessions stay open until their TTL has passed.
+	// Close stops the backend. Sessions stay open until they expire.
 	Close() error
 }
 
-// An Attachment says which session to attach to, and proves the right to.
+// An Attachment identifies and authenticates a session for Attach.
 type Attachment struct {
 	Session     fsm.SessionID
 	Incarnation fsm.Incarnation
-	// Renewal numbers the attach among the session's renewals.
+	// Renewal is the attach's sequence number among the session's renewals.
 	Renewal fsm.Seq
-	// Seen is the last event up to which the client has all.
+	// Seen is the event up to which the client has received everything.
 	Seen   fsm.EventID
 	Secret fsm.Secret
-	// Identity is Command.Identity of the attach.
+	// Identity is the attach's Command.Identity.
 	Identity string
 }
 
-// A Query asks for one lock, for a page of locks, or for a page of what a session holds.
+// A Query asks for one lock, a page of locks, or a page of a session's contents.
 type Query struct {
-	// Name asks for one lock. If it is empty, Prefix, After and Limit ask for a page of
-	// locks, sorted by name.
+	// Name selects one lock. If it is empty, Prefix, After and Limit select a page of locks, sorted
+	// by name.
 	Name   string
 	Prefix string
-	After  string // names greater than this one
-	Limit  int    // 0 is 100; at most 1,000
-	// Session, unless 0, asks for what that session holds and waits for: its grants after
-	// AfterGrant, sorted by number, then its waits after AfterWait; at most Limit of them.
-	// Secret must be that of the session, or the error is ErrDenied: everybody may see who
-	// holds a name, but not the numbers of grants. The error is ErrSessionGone if there is
-	// no such session.
+	After  string // only names that sort after this one
+	Limit  int    // 0 means 100; at most PageMax
+	// Session, if nonzero, selects that session's contents: its grants after AfterGrant, sorted by
+	// ID, then its waits after AfterWait, up to Limit in total. Secret must be the session's, or
+	// the error is ErrDenied: holders are public, but grant IDs are not. The error is
+	// ErrSessionGone if there is no such session.
 	Session    fsm.SessionID
 	Secret     fsm.Secret
 	AfterGrant fsm.GrantID
 	AfterWait  fsm.Seq
-	// Stale reads the state of the node that answers, without asking the leader. It has at least what that
-	// node has replied before.
+	// Stale reads the responding node's state without asking the leader. It still reflects every
+	// earlier response from that node.
 	Stale bool
-	// Optimistic is for Stale: the state can even be older than that, because a command will check it when it
+	// Optimistic lets a Stale read be even older, because a command will verify the result when it
 	// takes effect.
 	Optimistic bool
-	// Brief is for Name: one holder and one waiter are enough, without what they wait for and the value of
-	// the lock. Only a node's own view knows it.
+	// Brief limits a query by Name to one holder and one waiter, without the wait chain or the
+	// lock's value. Only a node's own view supports it.
 	Brief bool
 }
 
 // A View is the result of a Query.
 type View struct {
-	Index fsm.Index   // the last entry that was applied
-	At    fsm.Instant // the machine time
+	Index fsm.Index   // the last applied entry
+	At    fsm.Instant // machine time
 	Locks []fsm.LockView
-	More  bool // there is another page
-	// Session is the result if the query was for a session; else nil.
+	More  bool // another page follows
+	// Session is set only for a query by session.
 	Session *fsm.SessionView
 }
 
-// DefaultTTL is longer than an election. A client renews after a third of it, so that two
-// renewals may fail.
+// DefaultTTL outlasts a leader election. A client renews after a third of it, so it survives two
+// failed renewals.
 const DefaultTTL = 10 * time.Second

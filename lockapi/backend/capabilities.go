@@ -5,55 +5,55 @@ import (
 	"strings"
 )
 
-// Capabilities are the guarantees of a backend: what code that uses it may rely on. In
-// Options.Require, they are the guarantees without which an application must not start.
+// Capabilities lists the guarantees of a backend. In lockapi.Options.Require, it lists those
+// without which an application must not start.
 type Capabilities struct {
-	Backend    string // the scheme that opens it
-	Fair       bool   // waits are granted first come, first served
+	Backend    string // the URL scheme that opens it
+	Fair       bool   // waiters are served in FIFO order
 	Fencing    bool   // tokens always increase
-	Shared     bool   // readers can share a lock: RWMutex.RAcquire, Shared
-	Semaphores bool   // names can have permits: Semaphore, Permits
-	Atomic     bool   // several names are acquired together or not at all: All
-	// Expiry: a client that no longer renews loses its locks after its TTL. Without it, they
-	// last as long as the client's process, also while that is stopped.
+	Shared     bool   // readers can share a lock: RWMutex
+	Semaphores bool   // locks can have permits: Semaphore
+	Atomic     bool   // several locks can be acquired atomically: All
+	// Expiry: a client that stops renewing loses its locks after its TTL. Without it, locks last as
+	// long as the client's process, even while that is paused.
 	Expiry bool
-	// MinHold: names can stay held for a time after their holder has released them, or died.
+	// MinHold: a lock can stay unavailable after its holder has released it or died.
 	MinHold bool
-	// Deadlocks: an acquire that would wait for ever because of what its own owner holds gets ErrDeadlock at once.
+	// Deadlocks: an acquire that would complete a cycle fails immediately with ErrDeadlock.
 	Deadlocks bool
-	// Conversions: readers can become writers, and the reverse: Grant.Upgrade, Grant.Downgrade.
+	// Conversions: Grant.Upgrade and Grant.Downgrade are supported.
 	Conversions bool
-	// Choice: an acquire can need only some of its names: Client.Some.
+	// Choice: Client.Some is supported.
 	Choice bool
-	// Resizing: the users of a semaphore can ask for different limits at the same time: see Semaphore.
+	// Resizing: a semaphore's users can state different limits at the same time.
 	Resizing bool
-	// Values: the holder of a lock can store a value with it, which outlives the hold: Grant.Store.
+	// Values: Grant.Store and Client.Load are supported.
 	Values bool
-	// Events: Client.Watch tells what happens to locks.
+	// Events: Client.Watch is supported.
 	Events bool
 	// Survives is the worst failure that grants survive.
 	Survives Survival
-	// Caveat is a reason why this very service may exclude fewer than its users expect; "" if none is known. New logs
-	// it. It has no effect in Options.Require.
+	// Caveat, if set, is a reason why this particular service might provide weaker mutual exclusion
+	// than its users expect. lockapi.New logs it. It is ignored in Options.Require.
 	Caveat string
 }
 
-// A Survival is a failure that grants survive. A greater one includes those before it.
+// A Survival is a class of failures that grants survive. Each value includes the lower ones.
 type Survival uint8
 
 const (
 	_ Survival = iota
-	// SurvivesClient: grants are in the memory of one process. They survive the end of the
-	// client that has acquired them, until their TTL, and end with the process.
+	// SurvivesClient: grants live in one process's memory. They survive their client until their
+	// TTL, and end with that process.
 	SurvivesClient
-	// SurvivesProcess: the processes of one host share the locks. Grants survive the end of
-	// any of these processes, and end with the host.
+	// SurvivesProcess: the processes of one host share the locks. Grants survive the exit of any of
+	// them, and end with the host.
 	SurvivesProcess
 	// SurvivesMinority: grants survive the failure of any minority of the service's nodes.
 	SurvivesMinority
 )
 
-// String names the failure.
+// String describes the failure.
 func (s Survival) String() string {
 	switch s {
 	case SurvivesClient:
@@ -66,7 +66,7 @@ func (s Survival) String() string {
 	return fmt.Sprintf("Survival(%d)", uint8(s))
 }
 
-// Check returns ErrUnsupported if c lacks anything that is required, with all that it lacks.
+// Check returns an ErrUnsupported that lists every required capability that c lacks, or nil.
 func (c Capabilities) Check(required Capabilities) error {
 	var lacks []string
 	for _, feature := range []struct {
@@ -78,14 +78,14 @@ func (c Capabilities) Check(required Capabilities) error {
 		{"shared locks", required.Shared, c.Shared},
 		{"semaphores", required.Semaphores, c.Semaphores},
 		{"atomic acquires of several names", required.Atomic, c.Atomic},
-		{"locks that end with the TTL of a client that no longer renews", required.Expiry, c.Expiry},
-		{"locks with a minimal hold", required.MinHold, c.MinHold},
-		{"a detection of deadlocks", required.Deadlocks, c.Deadlocks},
-		{"readers that become writers", required.Conversions, c.Conversions},
-		{"acquires that need only some of their names", required.Choice, c.Choice},
-		{"semaphores whose limit can change", required.Resizing, c.Resizing},
-		{"values of locks", required.Values, c.Values},
-		{"a watch of what happens", required.Events, c.Events},
+		{"lease expiry", required.Expiry, c.Expiry},
+		{"min holds", required.MinHold, c.MinHold},
+		{"deadlock detection", required.Deadlocks, c.Deadlocks},
+		{"upgrades and downgrades", required.Conversions, c.Conversions},
+		{"acquires of only some of several locks", required.Choice, c.Choice},
+		{"resizable semaphores", required.Resizing, c.Resizing},
+		{"lock values", required.Values, c.Values},
+		{"watches", required.Events, c.Events},
 		{"grants that survive " + required.Survives.String(), required.Survives > c.Survives, false},
 	} {
 		if feature.required && !feature.here {

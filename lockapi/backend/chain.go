@@ -7,8 +7,8 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// FormatChain is a chain as text, for the environment of a process. Whoever has it can make others believe that he works under these grants, and store the values of their
-// locks (Client.Store), and do nothing else.
+// FormatChain encodes a chain of nested grants, for a child process's environment. The string lets
+// its bearer claim to work under these grants and store their locks' values, and nothing else.
 func FormatChain(chain []fsm.GrantRef) string {
 	words := make([]string, len(chain))
 	for i, ref := range chain {
@@ -17,7 +17,7 @@ func FormatChain(chain []fsm.GrantRef) string {
 	return strings.Join(words, " ")
 }
 
-// ParseChain reads what FormatChain has written, for Within or an AgentRequest. It leaves out everything else.
+// ParseChain decodes the output of FormatChain, skipping anything malformed.
 func ParseChain(text string) (chain []fsm.GrantRef) {
 	for word := range strings.FieldsSeq(text) {
 		var ref fsm.GrantRef
@@ -28,7 +28,7 @@ func ParseChain(text string) (chain []fsm.GrantRef) {
 	return TrimChain(chain)
 }
 
-// TrimChain are the grants of a chain that the machine can know.
+// TrimChain returns the innermost grants of a chain, as many as a command can carry.
 func TrimChain(chain []fsm.GrantRef) []fsm.GrantRef { return chain[max(0, len(chain)-fsm.WithinMax):] }
 
 // Ref returns a reference to a grant of the session with the given ID and secret.

@@ -6,10 +6,9 @@ import (
 	"sync/atomic"
 )
 
-// Ends returns two channels: ctx ends when the first of them is closed. The second may be nil.
-// A Client's contexts end with the caller's context and with the session. A backend that
-// waits for both channels saves the Client from merging them, which costs more than the rest
-// of a call.
+// Ends returns two channels, the second of which can be nil; ctx has ended once either is closed.
+// The client's contexts end with the caller's context or with the session. A backend that selects
+// on both channels saves the client from merging them, which costs more than the rest of a call.
 func Ends(ctx context.Context) (first, second <-chan struct{}) {
 	if j, ok := ctx.(*joinedContext); ok {
 		return j.Context.Done(), j.session.Done()
@@ -17,26 +16,27 @@ func Ends(ctx context.Context) (first, second <-chan struct{}) {
 	return ctx.Done(), nil
 }
 
-// A joinedContext ends with the caller's context and with the session. Its values and its
-// deadline are the caller's.
+// A joinedContext ends with the caller's context or with the session. Its values and deadline are
+// the caller's.
 type joinedContext struct {
 	context.Context
 	session  context.Context
 	released atomic.Bool
 
-	once   sync.Once // for the fields below, which only Done needs
+	once   sync.Once // initializes the fields below, which only Done needs
 	done   <-chan struct{}
 	cancel func()
 }
 
-// closedChannel is Done of a context that was released before anybody needed it.
+// closedChannel is the Done channel of a context that was released before Done was called.
 var closedChannel = func() <-chan struct{} {
 	c := make(chan struct{})
 	close(c)
 	return c
 }()
 
-// Join returns a context that ends with ctx and with session: see Ends. Call release.
+// Join returns a context that ends with ctx or with session: see Ends. The caller must call
+// release.
 func Join(ctx, session context.Context) (joined context.Context, release func()) {
 	if ctx.Done() == nil {
 		return session, func() {}

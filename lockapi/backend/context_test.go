@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestJoinedContext: the context of a call ends with that of its caller and with the session,
-// whether a backend merges them or not, and has an error then.
+// A joined context ends, with an error, when the caller's context or the session does, whether or
+// not the backend merges the two.
 func TestJoinedContext(t *testing.T) {
 	for _, merged := range []bool{false, true} {
 		for _, which := range []string{"caller", "session", "release"} {
@@ -45,7 +45,7 @@ func TestJoinedContext(t *testing.T) {
 				case <-first:
 				case <-second:
 				case <-time.After(10 * time.Second):
-					t.Fatal("it goes on")
+					t.Fatal("it has not ended")
 				}
 				if within.Err() == nil || context.Cause(within) == nil {
 					t.Error("it has ended, and has no error")

@@ -6,23 +6,24 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A DeadlockError is the ErrDeadlock of an acquire that would have closed a circle of waits.
+// A DeadlockError is the ErrDeadlock of an acquire that would have completed a cycle of waits.
 type DeadlockError struct {
-	// Circle begins with the refused acquire, and ends with what its own owner holds, or has within. It is empty if the service has not told it. Names that the
-	// client may not read are "".
-	Circle []fsm.Link
+	// Cycle starts with the rejected acquire and ends with a lock that its owner holds or is nested
+	// in. It is empty if the service did not report it. Names that the client has no right to read
+	// are empty.
+	Cycle []fsm.Link
 }
 
-// Error names the circle, a line for each link.
+// Error lists the cycle, one link per line.
 func (e *DeadlockError) Error() string {
 	text := ErrDeadlock.Error()
-	for _, l := range e.Circle {
+	for _, l := range e.Cycle {
 		text += "\n  " + l.String()
 	}
 	return text
 }
 
-// GivenOwners returns links with the owners that programs gave, and no others.
+// GivenOwners returns a copy of links without generated owners.
 func GivenOwners(links []fsm.Link) []fsm.Link {
 	all := slices.Clone(links)
 	for i := range all {
@@ -31,5 +32,5 @@ func GivenOwners(links []fsm.Link) []fsm.Link {
 	return all
 }
 
-// Is makes a DeadlockError an ErrDeadlock.
+// Is matches ErrDeadlock.
 func (e *DeadlockError) Is(target error) bool { return target == ErrDeadlock }

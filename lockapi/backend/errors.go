@@ -7,59 +7,44 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// The errors of this package. errors.Is finds the kind, errors.As the detail.
+// The errors of backends. lockapi exports the same values, and documents what an application should
+// do about each.
 var (
-	// ErrUnknown: the command may or may not have taken effect. Repeat exactly the same
-	// command to find out; Client does so until its context ends.
-	ErrUnknown = errors.New("outcome unknown: the command may or may not have taken effect")
-	// ErrLost: the grant ended before Release (its session or MaxHold ran out, or an
-	// operator released it). The next holder may have worked at the same time as you:
-	// check the token at the resource.
+	// ErrUnknown: the command might or might not have taken effect. Retry it unchanged to find out.
+	ErrUnknown = errors.New("outcome unknown: the command might or might not have taken effect")
+	// ErrLost: the grant ended before it was released.
 	ErrLost = errors.New("lost: the grant ended before it was released; check the token at the resource")
-	// ErrNotAcquired: the service has answered that somebody else holds the lock or
-	// waits for it, and the acquire does not wait, or no longer. The lock is not held and
-	// the queue is as before the call. If there is no answer, the error is another one: so
-	// with this one you may rely on the holder to do the work.
+	// ErrNotAcquired: the service responded that another owner holds the lock or waits for it.
+	// Never use it for a missing response.
 	ErrNotAcquired = errors.New("not acquired: held by another client")
-	// ErrDeadlock: the acquire would wait for ever, because others wait for what its own owner holds. The lock is not held, and the queue is as before the
-	// call. Release what you hold, and begin again; better, let everybody acquire these locks in the same order. errors.As with *DeadlockError says who waits
-	// for whom.
-	ErrDeadlock = errors.New("deadlock: this would wait for ever; release what you hold, and begin again")
-	// ErrNotHeld: there is no such grant, and nothing was changed.
-	ErrNotHeld = errors.New("not held: there is no such grant (any more); nothing was changed")
-	// ErrSessionGone: the session has ended, and with it all that it held. A Client opens
-	// a new one for its next acquire.
-	ErrSessionGone = errors.New("session gone: it expired, was closed, or an operator has ended it")
-	// ErrFenced: another process has resumed this session (Client.Resume). All grants are
-	// lost, and this process must stop.
+	// ErrDeadlock: the acquire would complete a cycle of waits. See DeadlockError.
+	ErrDeadlock = errors.New("deadlock: this acquire would wait forever; release your locks and start over")
+	// ErrNotHeld: there is no such grant.
+	ErrNotHeld = errors.New("not held: no such grant; nothing was changed")
+	// ErrSessionGone: the session has ended, and its grants with it.
+	ErrSessionGone = errors.New("session gone: it expired, was closed, or was ended by an operator")
+	// ErrFenced: another process has resumed the session.
 	ErrFenced = errors.New("fenced: another process has taken over the session")
-	// ErrDenied: the secret is not that of the session. For a command on behalf of another
-	// session, it also means that there is no such session.
+	// ErrDenied: the session's secret is wrong. For a command on behalf of another session, it can
+	// also mean that the session does not exist.
 	ErrDenied = errors.New("denied: wrong secret for the session")
-	// ErrForbidden: the policy of the cluster does not allow it to this client, or does not know the client.
-	// Nothing was changed. Whoever runs the cluster can give the right, or a token. A session that may not be
-	// renewed until it expires ends with this error, and so do the acquires that wait in it.
-	ErrForbidden = errors.New("forbidden by the policy of the cluster")
-	// ErrLimit: a limit would be exceeded. errors.As with *LimitError says which. Nothing
-	// was changed.
+	// ErrForbidden: the access policy denies the request or does not know the client.
+	ErrForbidden = errors.New("forbidden by the cluster's access policy")
+	// ErrLimit: a limit or a quota would be exceeded. See LimitError.
 	ErrLimit = errors.New("limit exceeded")
-	// ErrInvalid: the request is malformed. Nothing was changed.
+	// ErrInvalid: the request is malformed.
 	ErrInvalid = errors.New("invalid request")
-	// ErrConflict: the name is of another kind, its owner holds it in another mode, or the
-	// semaphore has another limit. errors.As with *ConflictError says which. Nothing was
-	// changed.
-	ErrConflict = errors.New("conflicts with how the name is used now")
-	// ErrUnsupported: the backend, or the cluster's feature level, does not support this.
+	// ErrConflict: the name is in use in an incompatible way. See ConflictError.
+	ErrConflict = errors.New("conflicts with the name's current use")
+	// ErrUnsupported: the backend, or the cluster's feature level, lacks the feature.
 	ErrUnsupported = errors.New("not supported here")
-	// ErrUnavailable: the command was not sent, because no node with a leader was found
-	// (or earlier commands of the client were not answered); or it was refused because of
-	// overload (then it is ErrOverloaded, too). Or it had no effect, because the Redis server
-	// that guards the name has not answered. Who holds the lock is unknown.
+	// ErrUnavailable: the command had no effect, and can be sent again.
 	ErrUnavailable = errors.New("unavailable: the command was not sent")
-	// ErrRefused: the cluster does not allow this change of itself (Operator) now; the text says why, and what to do. Nothing was changed.
+	// ErrRefused: the cluster rejects an operator's change for now. The message says why, and what
+	// to do. Nothing changed.
 	ErrRefused = errors.New("refused")
-	// ErrTooLate: the service does not have these events any more (Client.Watch). Read the locks, and watch from now on.
-	ErrTooLate = errors.New("too late: these events are not kept any more; read the locks, and go on from now")
+	// ErrTooLate: the events that a watch needs have been discarded.
+	ErrTooLate = errors.New("too late: these events were discarded; read the locks again and watch from now on")
 	// ErrClosed: the client or backend was closed.
 	ErrClosed = errors.New("closed")
 )
@@ -67,11 +52,11 @@ var (
 // A LimitError names the limit that a request would exceed.
 type LimitError struct {
 	Limit fsm.LimitID
-	Value uint64 // what was asked for, with what there is already
-	// Identity is whose quota was reached: the client's name in the policy, or its address. It is "" if the limit is not
-	// shared, or if all clients together have reached it.
+	Value uint64 // the total that the request would have reached
+	// Identity is whose quota is exhausted: the client's name in the policy, or its address. It is
+	// empty if the limit is not per client, or if all clients together have reached it.
 	Identity string
-	Allowed  uint64 // what the identity may have now: as much as is free for all
+	Allowed  uint64 // the identity's current quota: as much as is still free
 }
 
 func (e *LimitError) Error() string {
@@ -82,37 +67,36 @@ func (e *LimitError) Error() string {
 		"release or close what it does not need: lockd sessions --identity %[1]s", e.Identity, e.Limit, e.Allowed, e.Value)
 }
 
-// Result is the result of which the error is ErrorOf.
+// Result returns the result for which ErrorOf returns e.
 func (e *LimitError) Result() fsm.Result {
 	return fsm.Result{Status: fsm.StatusLimit, Limit: e.Limit, Value: e.Value, Count: uint32(e.Allowed), Body: e.Identity}
 }
 
-// Is makes a LimitError an ErrLimit.
+// Is matches ErrLimit.
 func (e *LimitError) Is(target error) bool { return target == ErrLimit }
 
-// ErrUnconfirmed is the ErrUnavailable of an acquire that waited for the key of a guarded name.
+// ErrUnconfirmed is the ErrUnavailable of an acquire that waited in vain for the key of a guarded
+// name.
 var ErrUnconfirmed error = unconfirmedError{}
 
-// An unconfirmedError is the ErrUnavailable of an acquire that has waited for the key of a guarded name.
 type unconfirmedError struct{}
 
 func (unconfirmedError) Error() string {
-	return "unavailable: the Redis server that also locks this name has not answered in time; the lock was not acquired, and who holds it is unknown"
+	return "unavailable: the Redis server that guards this name did not respond in time; the lock was not acquired, and its holder is unknown"
 }
 
 func (unconfirmedError) Is(target error) bool { return target == ErrUnavailable }
 
-// A lateError is the ErrUnavailable of a request that was not executed in time.
+// A lateError is the ErrUnavailable of a request that expired before it was executed.
 type lateError struct{}
 
 func (lateError) Error() string {
-	return "unavailable: the request came too late to be executed, because its node was stopped, cut off from the others or overloaded; nothing was done: send it again"
+	return "unavailable: the request expired before it was executed, because its node was paused, partitioned or overloaded; nothing was done: retry it"
 }
 
 func (lateError) Is(target error) bool { return target == ErrUnavailable }
 
-// ErrorOf is the error for a status of the machine. It is nil for StatusOK and
-// StatusQueued.
+// ErrorOf returns the error for a result's status, or nil for StatusOK and StatusQueued.
 func ErrorOf(r fsm.Result) error {
 	switch r.Status {
 	case fsm.StatusOK, fsm.StatusQueued:
@@ -121,7 +105,7 @@ func ErrorOf(r fsm.Result) error {
 		return ErrNotAcquired
 	case fsm.StatusDeadlock:
 		links, _ := fsm.DecodeLinks(r.Body)
-		return &DeadlockError{Circle: GivenOwners(links)}
+		return &DeadlockError{Cycle: GivenOwners(links)}
 	case fsm.StatusNotHeld:
 		return ErrNotHeld
 	case fsm.StatusMaxHold, fsm.StatusForced:
@@ -144,7 +128,7 @@ func ErrorOf(r fsm.Result) error {
 	case fsm.StatusLimitConflict:
 		return &ConflictError{Kind: fsm.KindSemaphore, Limit: fsm.Permits(r.Value)}
 	case fsm.StatusGuarded:
-		return fmt.Errorf("%w: this name also excludes clients of Redis (--guard), so it can only be acquired exclusively, alone, and with lockapi or lockd run", ErrUnsupported)
+		return fmt.Errorf("%w: this name also excludes Redis clients (--guard), so it can only be acquired exclusively, alone, and with lockapi or lockd run", ErrUnsupported)
 	case fsm.StatusUnconfirmed:
 		return unconfirmedError{}
 	case fsm.StatusLate:

@@ -20,8 +20,8 @@ var schemes struct {
 	openers map[string]Opener
 }
 
-// Register makes a backend available to Open under a scheme. Packages of
-// backends call it from init; a second registration of a scheme panics.
+// Register makes a backend available to Open under a URL scheme. Call it from an init function. It
+// panics if the scheme is already registered.
 func Register(scheme string, open Opener) {
 	schemes.mu.Lock()
 	defer schemes.mu.Unlock()
@@ -34,14 +34,13 @@ func Register(scheme string, open Opener) {
 	schemes.openers[scheme] = open
 }
 
-// Open returns the backend that rawURL names, for tools that read locks without a
-// session, or use more of a backend than a Client does. It is what Open uses, with the same
-// errors. The caller closes it, after the clients that use it (New).
+// Open returns the backend that rawURL names, for tools that need more than a lockapi.Client
+// offers. Its errors are those of lockapi.Open. Close the backend after the clients that use it.
 func Open(ctx context.Context, rawURL string) (Backend, error) {
 	u, err := parseURL(rawURL)
 	if err != nil {
 		if detail := new(url.Error); errors.As(err, &detail) {
-			err = detail.Err // without the URL, which may have a password
+			err = detail.Err // omit the URL, which can contain a password
 		}
 		return nil, fmt.Errorf("lockapi: open: %w: %w", ErrInvalid, err)
 	}
@@ -79,5 +78,5 @@ func opener(scheme string) (Opener, error) {
 	return nil, fmt.Errorf("lockapi: open: %w: no backend for %s://, only for: %s%s", ErrUnsupported, scheme, strings.Join(known, ", "), hint)
 }
 
-// packages are those of this module that register a scheme.
+// packages maps this module's schemes to the packages that register them.
 var packages = map[string]string{"local": "local", "lockd": "remote", "mem": "mem", "redis": "redis", "rediss": "redis", "etcd": "etcd", "etcds": "etcd"}

@@ -6,28 +6,23 @@ import (
 	"time"
 )
 
-// ErrOverloaded: refused before anything was done, because a queue of a node is full.
-// errors.As with *OverloadError says which, and when to retry. It is ErrUnavailable, too:
-// the command has no effect, and may be sent again. (If a limit of the lock machine is
-// reached, the error is ErrLimit.)
+// ErrOverloaded means a node rejected the command because a queue was full: see OverloadError. The
+// error also matches ErrUnavailable. The state machine's own limits cause ErrLimit instead.
 var ErrOverloaded = errors.New("overloaded: refused before anything was done")
 
-// An OverloadError is a refusal by an overloaded node. The command has no effect, now or
-// later.
+// An OverloadError is a rejection by an overloaded node. The command will never take effect.
 type OverloadError struct {
-	// What is full, with its limit: "commands under way: 8192".
+	// What names the full queue and its limit: "commands in flight: 8192".
 	What string
-	// RetryAfter is how long to wait before a retry; 0 is unknown. Add a random part, so
-	// that clients which were refused together do not return together. A Client does both
-	// by itself.
+	// RetryAfter is how long to wait before retrying, or 0 if unknown. Add jitter, so that clients
+	// that were rejected together do not return together. A lockapi.Client does both.
 	RetryAfter time.Duration
 }
 
-// overloadRetryAfter is about the time in which a full queue is processed.
+// overloadRetryAfter is roughly how long a full queue takes to drain.
 const overloadRetryAfter = time.Second
 
-// Overloaded is the error of a backend or a server whose queue is full, with the queue's
-// limit.
+// Overloaded returns the error for a full queue with the given limit.
 func Overloaded(what string, limit int) *OverloadError {
 	return &OverloadError{What: fmt.Sprintf("%s: %d", what, limit), RetryAfter: overloadRetryAfter}
 }
@@ -44,7 +39,7 @@ func (e *OverloadError) Error() string {
 	return fmt.Sprintf("%v (%s); try again %s", ErrOverloaded, what, when)
 }
 
-// Is makes an OverloadError an ErrOverloaded, and with that an ErrUnavailable.
+// Is matches ErrOverloaded and ErrUnavailable.
 func (e *OverloadError) Is(target error) bool {
 	return target == ErrOverloaded || target == ErrUnavailable
 }

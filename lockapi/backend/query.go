@@ -12,7 +12,7 @@ import (
 const (
 	// pageDefault is the page size if Limit is 0.
 	pageDefault = 100
-	// PageMax keeps an answer within the maximal size of a message.
+	// PageMax is the largest page size, which keeps a response within the message size limit.
 	PageMax = 1000
 )
 
@@ -30,8 +30,8 @@ func (q Query) Validate() error {
 	return nil
 }
 
-// Of answers the query from a view of the machine, for backends that have one. The error
-// is ErrInvalid, or for a session ErrSessionGone or ErrDenied.
+// Of runs the query against a view of the state machine. The error is ErrInvalid or, for a session,
+// ErrSessionGone or ErrDenied.
 func (q Query) Of(v *fsm.View) (View, error) {
 	if err := q.Validate(); err != nil {
 		return View{}, err
@@ -60,13 +60,13 @@ func (q Query) Of(v *fsm.View) (View, error) {
 	return found, nil
 }
 
-// OfBrief answers a Brief query of one name.
+// OfBrief runs a Brief query for one name.
 func (q Query) OfBrief(v fsm.BriefView) View {
 	return View{Index: v.Applied(), At: v.Now(), Locks: []fsm.LockView{v.Summary(q.Name, 1)}}
 }
 
-// Page returns those names that the query asks for, sorted, for backends whose names are not in a
-// machine. It may change the slice.
+// Page returns the sorted page of names that the query selects, for backends without a state
+// machine. It can modify names.
 func (q Query) Page(names []string) (page []string, more bool) {
 	names = slices.DeleteFunc(names, func(name string) bool { return name <= q.After || !strings.HasPrefix(name, q.Prefix) })
 	slices.Sort(names)

@@ -9,18 +9,20 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A service that knows who its clients are binds the secret of a session to that identity. The client does not know how, and still has to prove its
-// grants (fsm.GrantRef) by what it has. So a bound secret carries that proof, and keeps it when it is hashed:
+// A service that authenticates its clients binds each session's secret to an identity. The client
+// does not know the binding, but must still prove its grants (fsm.GrantRef) from the plain secret.
+// So a bound secret carries that proof, and keeps it when hashed:
 //
 //	mark (8 bytes), proof (8 bytes), hash of the identity and the secret (16 bytes)
 
-// boundMark begins all bound secrets. No client chooses it by chance.
+// boundMark starts every bound secret. A random secret will not start with it by chance.
 const boundMark = "lockd id"
 
 const proofSize = 8
 
-// BindSecret returns the secret of a session that belongs to an identity: for another one it is wrong. Clients that are not known have no identity (""),
-// and their secrets stay as they are. But none of them can show what BindSecret returns for somebody else, which is easy to compute from a stolen secret.
+// BindSecret binds a secret to an identity, so that it is wrong for any other. The secret of an
+// anonymous client (empty identity) stays as it is, unless it looks bound: otherwise an attacker
+// could compute the bound form of a stolen secret and present that.
 func BindSecret(secret fsm.Secret, identity string) fsm.Secret {
 	if identity == "" && !isBound(&secret) {
 		return secret
@@ -35,7 +37,8 @@ func BindSecret(secret fsm.Secret, identity string) fsm.Secret {
 
 func isBound(secret *fsm.Secret) bool { return strings.HasPrefix(string(secret[:]), boundMark) }
 
-// HashSecret returns what logs, states and messages between nodes have of a secret: its SHA-256, with the proof of a bound one.
+// HashSecret returns the form of a secret that logs, states and inter-node messages contain: its
+// SHA-256, with the proof of a bound secret preserved.
 func HashSecret(secret fsm.Secret) fsm.Secret {
 	hash := fsm.Secret(sha256.Sum256(secret[:]))
 	if isBound(&secret) {
@@ -44,7 +47,7 @@ func HashSecret(secret fsm.Secret) fsm.Secret {
 	return hash
 }
 
-// NewNonce returns a unique number for a command.
+// NewNonce returns a random nonce for a command.
 func NewNonce() fsm.Nonce {
 	var b [16]byte
 	_, _ = rand.Read(b[:]) // never fails

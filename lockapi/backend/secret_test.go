@@ -8,8 +8,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// TestBoundSecrets: for another identity the secret is wrong, and who has stolen it cannot show what is bound to its owner. But its proof stays
-// that which the client knows.
+// A bound secret is wrong for any other identity, and a thief cannot present the bound form. Its
+// proof remains the one that the client knows.
 func TestBoundSecrets(t *testing.T) {
 	secret := fsm.Secret{1, 2, 3}
 	plain := backend.HashSecret(secret)

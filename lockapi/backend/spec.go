@@ -7,35 +7,31 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// PermitsMax is the greatest number of permits that the machine can store.
+// PermitsMax is the largest number of permits that the state machine can store.
 const PermitsMax = math.MaxUint32
 
-// Exclusive is a name to be held exclusively, as by a Mutex. It is for Client.All.
+// Exclusive returns the specification of an exclusive lock.
 func Exclusive(name string) fsm.LockSpec {
 	return fsm.LockSpec{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}
 }
 
-// Shared is a name to be held together with other readers, as by RWMutex.RAcquire. It is
-// for Client.All.
+// Shared returns the specification of a read lock.
 func Shared(name string) fsm.LockSpec {
 	return fsm.LockSpec{Name: name, Kind: fsm.KindLock, Mode: fsm.Shared}
 }
 
-// Permits are n permits of a semaphore with this limit, as by Semaphore.Acquire. It is for
-// Client.All.
+// Permits returns the specification of n permits of a semaphore with the given limit.
 func Permits(name string, n, limit int) fsm.LockSpec {
 	return fsm.LockSpec{Name: name, Kind: fsm.KindSemaphore, Mode: fsm.Counted, Permits: permits(n), Limit: permits(limit)}
 }
 
-// permits converts n for the machine. A value out of range becomes 0, which is refused, or
-// the greatest number.
+// permits clamps n to the state machine's range. It rejects 0.
 func permits(n int) fsm.Permits { return fsm.Permits(max(0, min(int64(n), PermitsMax))) }
 
 // OwnerPrefix starts the owners that the client generates.
 const OwnerPrefix = "~"
 
-// GivenOwner is the owner that a program gave; "" if it gave none and the client has
-// generated one.
+// GivenOwner returns owner if the application set it, and "" if the client generated it.
 func GivenOwner(owner string) string {
 	if strings.HasPrefix(owner, OwnerPrefix) {
 		return ""
@@ -43,8 +39,7 @@ func GivenOwner(owner string) string {
 	return owner
 }
 
-// KindName is a kind in documents. It is empty for a free name, and for an unknown kind of a
-// newer version.
+// KindName returns the name of a kind, or "" for a free name or an unknown kind.
 func KindName(k fsm.Kind) string {
 	switch k {
 	case fsm.KindLock:
@@ -55,7 +50,7 @@ func KindName(k fsm.Kind) string {
 	return ""
 }
 
-// ModeName is a mode in documents; "" for one of a newer version.
+// ModeName returns the name of a mode, or "" for an unknown mode.
 func ModeName(m fsm.Mode) string {
 	switch m {
 	case fsm.Exclusive:

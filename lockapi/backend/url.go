@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// parseURL is url.Parse for URLs that may have several hosts: HOST:PORT,HOST:PORT. It
-// parses each host separately, since url.Parse allows the brackets of IPv6 only around a
-// single one. The URL's Host is the list.
+// parseURL is url.Parse for URLs with several hosts: HOST:PORT,HOST:PORT. It parses each host
+// separately, because url.Parse accepts IPv6 brackets only around a single host. The result's Host
+// is the whole list.
 func parseURL(raw string) (*url.URL, error) {
 	scheme, rest, found := strings.Cut(raw, "://")
 	if !found {

@@ -15,67 +15,68 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// An Agent acquires, releases and extends on behalf of others, as a node does for its HTTP
-// clients. Its own session numbers the commands, waits in queues and gets the events of
-// waits. The grants belong to the beneficiaries, and stay when the agent's session ends; the
-// agent does not check their validity. Any number of goroutines may use it; a node needs only
-// one.
+// An Agent sends commands on behalf of other parties. Its own session numbers the commands, waits
+// in queues and receives the resulting events. The grants belong to the beneficiaries and outlive
+// the agent's session; the agent does not track their validity. It is safe for concurrent use, and
+// a node needs only one.
 //
-// The first command opens the session, and if that ends, the next command opens another. A
-// command is sent again, exactly the same, until it is answered. If the session ends before,
-// the command is repeated with the next session, and the machine recognizes it by its key.
+// The first command opens the session, and if that ends, the next command opens another. A command
+// is retried unchanged until there is a response. If the session ends first, the command is
+// repeated in the next session, and the state machine recognizes it by its key.
 //
 // Only a backend inside a node lets a session act for others.
 type Agent struct {
 	client *session.Client
 
-	mu      sync.Mutex            // guards the fields below
-	flights map[flightKey]*flight // acquires with a key of the caller's
-	flying  map[string]int        // how many of them each identity has; none is 0
-	closing bool
-	running sync.WaitGroup // flights
+	mu          sync.Mutex                   // guards the fields below
+	keyed       map[requestKey]*keyedRequest // acquires that carry their client's key
+	perIdentity map[string]int               // their number per identity; no zero entries
+	closing     bool
+	running     sync.WaitGroup // goroutines of keyed acquires
 }
 
-// A Beneficiary is whom a command is for: a session, with its secret, or nobody, which is the
-// zero value. Grants that belong to nobody end with their MaxHold.
+// A Beneficiary is the party that a command is for: a session with its secret, or no session, which
+// is the zero value. Grants without a session end with their MaxHold.
 type Beneficiary struct {
 	Session fsm.SessionID
 	Secret  fsm.Secret
-	// Identity is whom the command is counted for, and whom a grant without a session belongs to: see fsm.Command.
+	// Identity is whose quota the command counts against, and who owns a grant without a session:
+	// see fsm.Command.
 	Identity string
-	// Proof is for nobody. A grant without a session can only be changed by a Beneficiary with the
-	// same Proof as that of its acquire: a random number that its client keeps secret. An upgrade
-	// or a downgrade keeps it.
+	// Proof protects a grant without a session: only a Beneficiary with the acquire's Proof can
+	// change it. It is a random number that the client keeps secret, and it survives upgrades and
+	// downgrades.
 	Proof uint64
-	// Own is for the release of a grant that belongs to nobody: it must have been made for Identity. See fsm.Command.
+	// Own restricts the release of a grant without a session to grants acquired for Identity. See
+	// fsm.Command.
 	Own bool
 }
 
-// An Request says what an Agent acquires.
+// A Request describes an acquire.
 type Request struct {
 	For     Beneficiary
 	Specs   []fsm.LockSpec
-	Owner   string        // "" is a unique one
-	Wait    time.Duration // 0 does not wait; less than 0 waits until ctx ends
-	MaxHold time.Duration // 0 is no limit, which only a session may have
-	MinHold time.Duration // see Mutex.WithMinHold
-	// MaxWaiters: see Mutex.WithMaxWaiters.
+	Owner   string        // empty generates a unique owner
+	Wait    time.Duration // 0 does not wait; negative waits until ctx ends
+	MaxHold time.Duration // 0 means no limit, which requires a session
+	MinHold time.Duration // see lockapi.Mutex.WithMinHold
+	// MaxWaiters limits the queue: see lockapi.Mutex.WithMaxWaiters.
 	MaxWaiters uint32
-	// Converts is a grant of the beneficiary whose place the new one takes: see Grant.Upgrade.
-	// MaxHold and MinHold must be 0: they stay as they are.
+	// Converts is a grant of the beneficiary that the new one replaces: see lockapi.Grant.Upgrade.
+	// MaxHold and MinHold must be 0, and carry over.
 	Converts fsm.GrantID
-	// Within are grants that are kept until this request has ended: if it would wait forever
-	// because of them, the status is StatusDeadlock.
+	// Within are grants that stay held until this request ends. If it would wait forever because of
+	// them, the status is StatusDeadlock.
 	Within []fsm.GrantRef
-	// Key, unless zero, is the beneficiary's own number of this request. A request with the same
-	// key, also through another agent, gets the grant of the first one, while that is held. So a
-	// request with a key continues when its ctx has ended, and its Wait must have a limit: repeat
-	// it to learn the result. If the machine does not answer, it is given up soon after that. If
-	// the key is Kept, it is used up when the grant has ended, or when somebody else had the lock:
-	// for fsm.TombstoneTTL, a copy then gets StatusNotHeld.
+	// Key, if set, is the beneficiary's idempotency key. A request with the same key, even through
+	// another agent, gets the first request's grant while that is held. A keyed request therefore
+	// continues after its ctx has ended, and its Wait must be finite: retry it to get the result.
+	// Without a response from the state machine, it is given up soon after Wait. Unless the key is
+	// transient, it is used up once the grant has ended or the lock was found busy: for
+	// fsm.TombstoneTTL, a retry then gets StatusNotHeld.
 	Key fsm.Nonce
-	// Expires, unless zero, is the machine time after which a request that has not reached the machine has no effect
-	// (StatusLate), because its client has given up.
+	// Expires, if set, is the machine time at which the client gives up. A request that reaches the
+	// state machine later has no effect (StatusLate).
 	Expires fsm.Instant
 }
 
@@ -93,53 +94,52 @@ func New(b backend.Backend, o Options) (*Agent, error) {
 	if err != nil {
 		return nil, fmt.Errorf("agent: %w", err)
 	}
-	return &Agent{client: c, flights: make(map[flightKey]*flight), flying: make(map[string]int)}, nil
+	return &Agent{client: c, keyed: make(map[requestKey]*keyedRequest), perIdentity: make(map[string]int)}, nil
 }
 
-// Acquire returns the final result of the request: it was granted (Release and Extend take
-// its Grant), or refused (Refusal gives the error). The status is never StatusQueued.
+// Acquire returns the request's final result: a grant for Release and Extend, or a rejection, whose
+// error backend.Refusal returns. The status is never StatusQueued.
 //
-// If ctx ends, or the agent is closed, the error says what is known:
+// If ctx ends or the agent is closed, the error says what is known:
 //
-//   - ErrNotAcquired: it was in the queue, and is withdrawn.
-//   - ctx's error alone: there was no answer, and it is withdrawn.
-//   - ErrUnavailable: it was not sent. If that is because of overload, the error is
-//     ErrOverloaded, too, and comes at once.
-//   - ErrUnknown: it may still be granted. A grant that nobody uses ends with its MaxHold
-//     or its session.
+//   - ErrNotAcquired: the acquire was queued and has been withdrawn.
+//   - only ctx's error: there was no response, and the acquire has been withdrawn.
+//   - ErrUnavailable: it was not sent. On overload, Acquire fails immediately, and the error also
+//     matches ErrOverloaded.
+//   - ErrUnknown: it might still be granted. An unused grant ends with its MaxHold or its session.
 //
-// Unless it has a Key, an acquire whose ctx has ended is withdrawn in the background, while
-// the agent's session is open.
+// An acquire without a Key whose ctx has ended is withdrawn in the background, for as long as the
+// agent's session is open.
 func (a *Agent) Acquire(ctx context.Context, r Request) (fsm.Result, error) {
 	if r.Key != (fsm.Nonce{}) {
 		return a.join(ctx, r)
 	}
-	r.Key = backend.NewNonce().Transient() // so that it can be repeated with another session
+	r.Key = backend.NewNonce().Transient() // lets it be repeated in another session
 	return a.acquire(ctx, &r, false)
 }
 
-// acquire is Acquire. keyed: the request has its client's own key, and ctx limits only how long it
-// is sent without an answer.
+// acquire implements Acquire. If keyed, the request carries its client's key, and ctx limits only
+// how long it is sent without a response.
 func (a *Agent) acquire(ctx context.Context, q *Request, keyed bool) (fsm.Result, error) {
 	c := a.client
 	began := c.Now()
-	for doubt := false; ; doubt = true { // after the first session, which may have granted it
+	for uncertain := false; ; uncertain = true { // an earlier session might have been granted the lock
 		s, err := c.Session(ctx)
 		var r fsm.Result
 		if err == nil {
 			wait := fsm.Forever
-			if q.Wait >= 0 { // what is left of it now: opening the session may have taken long
+			if q.Wait >= 0 { // only the remainder: opening the session can take a while
 				wait = fsm.Duration(max(0, q.Wait-(c.Now()-began)))
 			}
 			r, err = s.AcquireFor(ctx, q.command(wait), keyed)
 		}
 		switch {
-		case err == nil && r.Status == fsm.StatusBusy && q.Wait > 0: // it has waited with an earlier session
+		case err == nil && r.Status == fsm.StatusBusy && q.Wait > 0: // it waited in an earlier session
 			r.Status = fsm.StatusTimeout
 			return r, nil
-		case err == nil && r.Status == fsm.StatusLate && doubt:
+		case err == nil && r.Status == fsm.StatusLate && uncertain:
 			return r, wrapAcquireError(q.Specs, backend.ErrUnknown)
-		case err != nil && doubt && !errors.Is(err, backend.ErrSessionGone) && !errors.Is(err, backend.ErrUnknown):
+		case err != nil && uncertain && !errors.Is(err, backend.ErrSessionGone) && !errors.Is(err, backend.ErrUnknown):
 			return r, wrapAcquireError(q.Specs, fmt.Errorf("%w: %w", backend.ErrUnknown, err))
 		case !errors.Is(err, backend.ErrSessionGone):
 			return r, wrapAcquireError(q.Specs, err)
@@ -167,7 +167,7 @@ func (q *Request) command(wait fsm.Duration) fsm.Command {
 		MinHold: fsm.Duration(q.MinHold), Nonce: q.Key, Expires: q.Expires,
 		Within: q.Within, Detect: (q.Within != nil || q.Converts != 0) && wait != 0, MaxWaiters: q.MaxWaiters, Converts: q.Converts,
 	}
-	q.For.of(&c)
+	q.For.apply(&c)
 	return c
 }
 
@@ -179,8 +179,8 @@ func (b *Beneficiary) Ref(g fsm.GrantID) fsm.GrantRef {
 	return backend.Ref(b.Session, b.Secret, g)
 }
 
-// of makes c a command on the beneficiary's behalf.
-func (b *Beneficiary) of(c *fsm.Command) {
+// apply makes c a command on the beneficiary's behalf.
+func (b *Beneficiary) apply(c *fsm.Command) {
 	c.Behalf, c.Identity, c.Proof = fsm.BehalfNobody, b.Identity, b.Proof
 	if b.Session != fsm.ReservedSession {
 		c.Behalf, c.For, c.Secret, c.Proof = fsm.BehalfAnother, b.Session, b.Secret, 0
@@ -189,49 +189,50 @@ func (b *Beneficiary) of(c *fsm.Command) {
 	}
 }
 
-// Release releases a grant of the beneficiary. name must be one of its names. The status is
-// StatusNotHeld if the grant had ended before. If ctx ends first, the error is ctx's and
-// either ErrUnknown, and the agent continues, or ErrUnavailable, and nothing was done.
+// Release releases a grant of the beneficiary; name must be one of its locks. The status is
+// StatusNotHeld if the grant had already ended. If ctx ends first, the error matches ctx's and
+// either ErrUnknown (the agent keeps trying) or ErrUnavailable (nothing was done).
 func (a *Agent) Release(ctx context.Context, to Beneficiary, name string, g fsm.GrantID) (fsm.Result, error) {
 	c := fsm.Command{Op: fsm.OpRelease, Grant: g, Specs: []fsm.LockSpec{{Name: name}}}
-	to.of(&c)
+	to.apply(&c)
 	r, err := a.do(ctx, c, session.Urgent)
 	return r, wrapError("release", name, err)
 }
 
-// Extend moves the end of a grant's MaxHold to d from now, but never to an earlier time. name
-// must be one of its names. Status and errors are as for Release.
+// Extend moves the end of a grant's MaxHold to d from now, but never earlier. Its arguments, status
+// and errors are as for Release.
 func (a *Agent) Extend(ctx context.Context, to Beneficiary, name string, g fsm.GrantID, d time.Duration) (fsm.Result, error) {
 	c := fsm.Command{Op: fsm.OpExtend, Grant: g, Specs: []fsm.LockSpec{{Name: name}}, MaxHold: fsm.Duration(d)}
-	to.of(&c)
+	to.apply(&c)
 	r, err := a.do(ctx, c, session.Ordinary)
 	return r, wrapError("extend", name, err)
 }
 
-// do sends a command until it is answered, if necessary with several sessions.
+// do sends a command until there is a response, across sessions if necessary.
 func (a *Agent) do(ctx context.Context, c fsm.Command, priority session.Priority) (fsm.Result, error) {
-	for doubt := false; ; {
+	for uncertain := false; ; {
 		s, err := a.client.Session(ctx)
 		var r fsm.Result
 		if err == nil {
 			var sent bool
 			r, sent, err = s.DoFor(ctx, c, priority)
-			doubt = doubt || sent
+			uncertain = uncertain || sent
 		}
 		gone := errors.Is(err, backend.ErrSessionGone) || err == nil && session.EndsSession(r.Status)
 		switch {
-		case gone && doubt && !isRepeatable(&c):
-			return r, fmt.Errorf("%w: the session of its sender has ended", backend.ErrUnknown)
-		case err == nil && doubt && (r.Status == fsm.StatusNotHeld || r.Status == fsm.StatusBusy):
-			// The same command may have released it, or written the key, with an earlier session.
-			return r, fmt.Errorf("%w: it is not as it was", backend.ErrUnknown)
-		case err == nil && doubt && r.Status == fsm.StatusLate:
-			return r, fmt.Errorf("%w: it could not be repeated in time", backend.ErrUnknown)
-		case gone: // repeat it with the next one
+		case gone && uncertain && !isRepeatable(&c):
+			return r, fmt.Errorf("%w: the node's own session ended", backend.ErrUnknown)
+		case err == nil && uncertain && (r.Status == fsm.StatusNotHeld || r.Status == fsm.StatusBusy):
+			// The same command might have released the grant, or written the key, in an earlier
+			// session.
+			return r, fmt.Errorf("%w: an earlier attempt might have changed it", backend.ErrUnknown)
+		case err == nil && uncertain && r.Status == fsm.StatusLate:
+			return r, fmt.Errorf("%w: it could not be retried in time", backend.ErrUnknown)
+		case gone: // repeat it in the next session
 		case err == nil:
 			return r, nil
 		default:
-			if doubt && !errors.Is(err, backend.ErrUnknown) {
+			if uncertain && !errors.Is(err, backend.ErrUnknown) {
 				err = fmt.Errorf("%w: %w", backend.ErrUnknown, err)
 			}
 			return fsm.Result{}, err
@@ -239,9 +240,9 @@ func (a *Agent) do(ctx context.Context, c fsm.Command, priority session.Priority
 	}
 }
 
-// Close withdraws waiting acquires and closes the agent's session; grants stay. Acquires in
-// flight return ErrClosed, and ErrUnknown if they were sent. Its errors are those of
-// Client.Close.
+// Close withdraws waiting acquires and closes the agent's session; grants remain. Acquires in
+// flight return ErrClosed, plus ErrUnknown if they were sent. The errors are those of
+// lockapi.Client.Close.
 func (a *Agent) Close(ctx context.Context) error {
 	a.mu.Lock()
 	a.closing = true

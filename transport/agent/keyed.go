@@ -11,42 +11,43 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// flightsMax is how many acquires with keys an agent has in flight, of which each identity has a quota. They
-// continue without their callers, so nothing else limits their number.
-const flightsMax = 1 << 14
+// keyedRequestsMax limits an agent's keyed acquires in flight; each identity gets a quota. They
+// continue without their callers, so nothing else bounds their number.
+const keyedRequestsMax = 1 << 14
 
-// flightTimeout is how long a flight is sent without an answer of the machine, in addition to its wait. Machine time stands still while there is
-// no leader, so nothing else would end a flight before the next one, who would then give a lock to nobody. Callers over HTTP wait for 10 s.
-const flightTimeout = 9 * time.Second
+// keyedRequestTimeout is how long, beyond its wait, a keyed acquire is sent without a response.
+// Machine time stops while there is no leader, so nothing else would end it before the next leader
+// grants the lock to a caller that has left. HTTP callers wait for 10 s.
+const keyedRequestTimeout = 9 * time.Second
 
-// A flightKey is a beneficiary with its own number of a request.
-type flightKey struct {
+// A requestKey is an idempotency key within a beneficiary's session.
+type requestKey struct {
 	session fsm.SessionID
 	key     fsm.Nonce
 }
 
-// A flight is an acquire with a key. It continues if its callers give up: a client without an
-// answer repeats the request, and finds the flight here, or its grant in the machine. If the
-// flight were withdrawn with the first connection, that could release a grant which a second
-// connection has already got.
-type flight struct {
+// A keyedRequest is an acquire with an idempotency key. It continues when its callers give up: a
+// client that got no response retries, and finds either the request here or its grant in the state
+// machine. Withdrawing it when the first connection closes could release a grant that a second
+// connection has already received.
+type keyedRequest struct {
 	request Request
 	done    chan struct{} // closed when result and err are set
 	result  fsm.Result
 	err     error
 }
 
-// join waits for the acquire with r's key, and starts it if there is none.
+// join waits for the acquire with r's key, starting it if necessary.
 func (a *Agent) join(ctx context.Context, r Request) (fsm.Result, error) {
 	if r.Wait < 0 {
 		return fsm.Result{}, wrapAcquireError(r.Specs, fmt.Errorf("%w: an acquire with a key continues without its caller, so its wait must have a limit", backend.ErrInvalid))
 	}
-	f, err := a.flight(r)
+	f, err := a.startKeyed(r)
 	if err != nil {
 		return fsm.Result{}, wrapAcquireError(r.Specs, err)
 	}
 	if !f.request.same(&r) {
-		return fsm.Result{Status: fsm.StatusInvalid}, nil // the key of another request; the machine answers the same
+		return fsm.Result{Status: fsm.StatusInvalid}, nil // another request has this key; the state machine would say the same
 	}
 	select {
 	case <-f.done:
@@ -56,32 +57,32 @@ func (a *Agent) join(ctx context.Context, r Request) (fsm.Result, error) {
 	}
 }
 
-func (a *Agent) flight(r Request) (*flight, error) {
-	at := flightKey{r.For.Session, r.Key}
+func (a *Agent) startKeyed(r Request) (*keyedRequest, error) {
+	at := requestKey{r.For.Session, r.Key}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	f, by := a.flights[at], r.For.Identity
-	own := a.flying[by]
+	f, by := a.keyed[at], r.For.Identity
+	own := a.perIdentity[by]
 	switch {
 	case f != nil:
 		return f, nil
 	case a.closing:
 		return nil, backend.ErrClosed
-	case own >= quota.Share(len(a.flights)-own, flightsMax):
+	case own >= quota.Share(len(a.keyed)-own, keyedRequestsMax):
 		return nil, &backend.OverloadError{What: fmt.Sprintf("acquires with keys at this node: %s has its whole quota, %d: wait until some have ended", by, own), RetryAfter: time.Second}
 	}
 	r.Specs = slices.Clone(r.Specs)
-	f = &flight{request: r, done: make(chan struct{})}
-	a.flights[at] = f
-	a.flying[by]++
+	f = &keyedRequest{request: r, done: make(chan struct{})}
+	a.keyed[at] = f
+	a.perIdentity[by]++
 	a.running.Go(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), r.Wait+flightTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), r.Wait+keyedRequestTimeout)
 		defer cancel()
 		f.result, f.err = a.acquire(ctx, &f.request, true)
 		a.mu.Lock()
-		delete(a.flights, at)
-		if a.flying[by]--; a.flying[by] == 0 {
-			delete(a.flying, by)
+		delete(a.keyed, at)
+		if a.perIdentity[by]--; a.perIdentity[by] == 0 {
+			delete(a.perIdentity, by)
 		}
 		a.mu.Unlock()
 		close(f.done)
@@ -89,8 +90,8 @@ func (a *Agent) flight(r Request) (*flight, error) {
 	return f, nil
 }
 
-// same reports whether two requests are equal, except for the time that they wait, and the identity: a client
-// may repeat one from another address.
+// same reports whether two requests are equal apart from their wait and their identity: a client
+// can retry from another address.
 func (q *Request) same(r *Request) bool {
 	return q.For.Session == r.For.Session && q.For.Secret == r.For.Secret && q.For.Proof == r.For.Proof && q.Owner == r.Owner && q.MaxHold == r.MaxHold && q.MinHold == r.MinHold && q.Converts == r.Converts && slices.Equal(q.Specs, r.Specs)
 }

@@ -10,22 +10,22 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// An acquire with a key continues when its caller has gone. One identity that abandons thousands of them
-// leaves room for others.
+// A keyed acquire outlives its caller. An identity that abandons thousands of them must leave room
+// for others.
 func TestAbandonedKeysHaveAQuota(t *testing.T) {
-	a := &Agent{flights: make(map[flightKey]*flight), flying: make(map[string]int)}
-	for i := range uint64(flightsMax / 2) {
-		a.flights[flightKey{key: fsm.Nonce{Lo: i + 1}}] = nil
-		a.flying["mallory"]++
+	a := &Agent{keyed: make(map[requestKey]*keyedRequest), perIdentity: make(map[string]int)}
+	for i := range uint64(keyedRequestsMax / 2) {
+		a.keyed[requestKey{key: fsm.Nonce{Lo: i + 1}}] = nil
+		a.perIdentity["mallory"]++
 	}
-	_, err := a.flight(Request{For: Beneficiary{Identity: "mallory"}, Key: fsm.Nonce{Hi: 1}})
+	_, err := a.startKeyed(Request{For: Beneficiary{Identity: "mallory"}, Key: fsm.Nonce{Hi: 1}})
 	if !errors.Is(err, backend.ErrOverloaded) || !strings.Contains(err.Error(), "mallory has its whole quota") {
 		t.Errorf("%v", err)
 	}
 }
 
-// Two requests with one key are one if everything in them is the same but the wait. Whoever knows the key and the number of a session,
-// but not its secret, does not get the answer.
+// Two requests with one key are the same if only their wait differs. A client that knows the key
+// and the session ID, but not the secret, does not get the result.
 func TestSameRequest(t *testing.T) {
 	one := Request{For: Beneficiary{Session: 7, Secret: fsm.Secret{1}}, Specs: []fsm.LockSpec{backend.Exclusive("x")}, Owner: "o", MaxHold: time.Minute}
 	for what, change := range map[string]func(*Request){

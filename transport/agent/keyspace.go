@@ -10,13 +10,14 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Keyspace sends a request for an etcd client with this identity. It takes effect at most once: if that cannot be told, because
-// this agent's own session has ended meanwhile, the error is ErrUnknown.
+// Keyspace sends a request for the etcd client with the given identity. It takes effect at most
+// once. If the agent's session ends and leaves the outcome open, the error is ErrUnknown.
 //
-// Unless expires is 0, the request has no effect after that machine time: the error is ErrUnavailable then.
+// If expires is nonzero, the request has no effect after that machine time, and the error is
+// ErrUnavailable.
 //
-// If ctx ends first, the error is ctx's and either ErrUnknown, and the agent continues unless the request expires, or
-// ErrUnavailable, and nothing was done.
+// If ctx ends first, the error matches ctx's and either ErrUnknown (the agent keeps trying, unless
+// expires is set) or ErrUnavailable (nothing was done).
 func (a *Agent) Keyspace(ctx context.Context, identity string, r *keyspace.Request, expires fsm.Instant) (*keyspace.Response, error) {
 	c := fsm.Command{Op: fsm.OpKeyspace, Body: string(fsm.AppendKeyspaceRequest(nil, r)), Expires: expires, Identity: identity}
 	priority := session.Ordinary

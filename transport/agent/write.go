@@ -8,17 +8,17 @@ import (
 	"github.com/lockd-io/lockd/internal/session"
 )
 
-// Write writes keys for a client of Redis with this identity: see fsm.Write. The status is StatusBusy, and nothing was done, if a key is not as the writes expect.
-// They take effect at most once: if that cannot be told, because this agent's own session has ended meanwhile, the error is ErrUnknown.
-//
-// Unless expires is 0, they have no effect after that machine time (StatusLate). If ctx ends first, the error is ctx's and either ErrUnknown, and the
-// agent continues unless the writes expire, or ErrUnavailable, and nothing was done.
+// Write writes keys for the Redis client with the given identity: see fsm.Write. If a key does not
+// match what the writes expect, the status is StatusBusy and nothing is written. The writes take
+// effect at most once, and not after machine time expires, if nonzero (StatusLate). The errors are
+// as for Keyspace.
 func (a *Agent) Write(ctx context.Context, identity string, writes []fsm.Write, expires fsm.Instant) (fsm.Result, error) {
 	return a.write(ctx, fsm.Command{Op: fsm.OpWrite, Writes: writes, Expires: expires, Identity: identity})
 }
 
-// WriteAgain is Write after a StatusBusy. If the status is StatusBusy once more, the next call for these keys comes before the writes of other agents. It must follow
-// soon, even if there is nothing left to change: with a write that does nothing.
+// WriteAgain retries a Write that got StatusBusy. If it gets StatusBusy again, the next call for
+// these keys has priority over other agents' writes. That call must follow soon; if nothing is left
+// to change, send a no-op write.
 func (a *Agent) WriteAgain(ctx context.Context, identity string, writes []fsm.Write, expires fsm.Instant) (fsm.Result, error) {
 	return a.write(ctx, fsm.Command{Op: fsm.OpWrite, Writes: writes, Expires: expires, Identity: identity, Reserve: true})
 }
@@ -38,14 +38,15 @@ func (a *Agent) write(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	return r, nil
 }
 
-// isRepeatable tells whether a command may be executed again with another session. A key that was written is not as it was.
+// isRepeatable reports whether a command can safely be executed again in another session. A write
+// can, because its precondition no longer holds once it has succeeded.
 func isRepeatable(c *fsm.Command) bool {
 	switch c.Op {
 	case fsm.OpKeyspace:
 		r, _ := fsm.DecodeKeyspaceRequest(c.Body)
 		return r.Idempotent()
 	case fsm.OpForce, fsm.OpStore:
-		return false // by then, somebody else may hold the lock, or have stored another value
+		return false // by then, another client might hold the lock or have stored a value
 	}
 	return true
 }
