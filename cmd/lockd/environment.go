@@ -16,8 +16,8 @@ import (
 	"github.com/lockd-io/lockd/internal/cli"
 )
 
-// fromEnvironment sets the flags that are not on the command line from LOCKD_*, and then
-// from the file that --config names.
+// fromEnvironment fills in the flags that the command line does not set: first from LOCKD_*
+// variables, then from the --config file.
 func fromEnvironment(command *cobra.Command, _ []string) error {
 	for _, name := range unknownVariables(command.Root(), os.Environ()) {
 		fmt.Fprintf(command.ErrOrStderr(), "lockd: warning: %s is set, but no command has a flag of that name\n", name)
@@ -31,9 +31,8 @@ func fromEnvironment(command *cobra.Command, _ []string) error {
 	return nil
 }
 
-// unknownVariables are the LOCKD_* variables that no command knows, most likely typing
-// errors. Those that run sets are known, and those that Kubernetes sets for a service
-// called lockd.
+// unknownVariables returns the LOCKD_* variables that match no flag, which are probably typos. It
+// ignores those that run sets, and those that Kubernetes sets for a service named lockd.
 func unknownVariables(root *cobra.Command, environment []string) []string {
 	known := make(map[string]bool)
 	for _, name := range run.Variables() {
@@ -53,8 +52,7 @@ func unknownVariables(root *cobra.Command, environment []string) []string {
 	return unknown
 }
 
-// fromFile sets the flags that are not set yet from a YAML file. Its keys are the names
-// of flags.
+// fromFile fills in unset flags from a YAML file whose keys are flag names.
 func fromFile(flags *pflag.FlagSet, path string) error {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -82,7 +80,7 @@ func fromFile(flags *pflag.FlagSet, path string) error {
 	return errors.Join(wrong...)
 }
 
-// flagText is a YAML value as one would write it on the command line.
+// flagText converts a YAML value to its command-line form.
 func flagText(n *yaml.Node) (string, error) {
 	switch n.Kind {
 	case yaml.ScalarNode:

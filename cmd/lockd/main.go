@@ -1,20 +1,20 @@
-// Command lockd is the lock service and its command line client.
+// Command lockd is the lock server and its command-line client.
 //
 //	lockd dev                              run a cluster in one process, to try it
 //	lockd serve --node-id n1 ...           run one node of a real cluster
 //	lockd run NAME -- COMMAND [ARG...]     run COMMAND while holding the lock NAME
-//	lockd hold NAME, free NAME             hold a lock by hand, without a process
-//	lockd value NAME                       the value that a holder leaves with a lock
+//	lockd hold NAME, free NAME             hold a lock manually, without a process
+//	lockd value NAME                       read or store a lock's value
 //	lockd ls, show, status, members        show locks and nodes
-//	lockd top                              show them in a terminal, live
-//	lockd watch [PREFIX]                   print who gets locks, waits for them and loses them
-//	lockd doctor                           say what is wrong with a cluster
-//	lockd advise                           say what will go wrong with locks one day
+//	lockd top                              show them live in a terminal
+//	lockd watch [PREFIX]                   stream lock events
+//	lockd doctor                           diagnose a cluster
+//	lockd advise                           find lock-order inversions and long waits
 //	lockd cert                             issue certificates for nodes and clients
-//	lockd bench                            measure how fast locks are
-//	lockd jepsen                           test the guarantees of a cluster
+//	lockd bench                            measure throughput and latency
+//	lockd jepsen                           check a cluster's guarantees
 //
-// Each has --help with examples, and is in a package of internal. This package puts them together.
+// Each subcommand is implemented in its own package. This package only registers them.
 package main
 
 import (
@@ -45,35 +45,35 @@ func main() {
 		child.Guard()
 		return
 	}
-	logging.Disable() // of the Redis library, which writes to stderr in a format of its own
+	logging.Disable() // go-redis would log to stderr in its own format
 	os.Exit(execute(os.Args[1:], os.Stdout, os.Stderr))
 }
 
 func execute(args []string, stdout, stderr io.Writer) int {
-	// If nobody reads what is said here, a node must stop nevertheless, and run must end its command.
-	said := logqueue.NewWriter(stderr)
-	defer said.Flush()
+	// A blocked stderr must not keep a node from stopping, or run from terminating its command.
+	queued := logqueue.NewWriter(stderr)
+	defer queued.Flush()
 	root := newRoot()
 	root.SetArgs(args)
 	root.SetOut(stdout)
-	root.SetErr(said)
+	root.SetErr(queued)
 	command, err := root.ExecuteContextC(context.Background())
-	return cli.End(command.CommandPath(), err, said, child.ExitBySignal)
+	return cli.End(command.CommandPath(), err, queued, child.ExitBySignal)
 }
 
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "lockd",
 		Short: "A distributed lock service",
-		Long: `lockd is a distributed lock service, and its command line client.
+		Long: `lockd is a distributed lock service and its command-line client.
 
 Every flag can also be set in the environment: --node-id is LOCKD_NODE_ID.
 A flag on the command line takes precedence.`,
 		Example: `  lockd dev                        # a cluster in this terminal
   lockd run demo -- sleep 10       # in another: hold "demo" for ten seconds
   lockd ls                         # who holds what
-  lockd hold demo --for 2h         # by hand, without a process; lockd free demo
-  lockd doctor                     # what is wrong with the cluster
+  lockd hold demo --for 2h         # manually, without a process; lockd free demo
+  lockd doctor                     # diagnose the cluster
   source <(lockd completion bash)  # or zsh, fish, powershell: see its --help`,
 		Version:           thisBuild().String(),
 		SilenceErrors:     true,
@@ -87,7 +87,7 @@ A flag on the command line takes precedence.`,
 	return root
 }
 
-// walk calls visit with a command and all beneath it.
+// walk calls visit for a command and all its subcommands.
 func walk(command *cobra.Command, visit func(*cobra.Command)) {
 	visit(command)
 	for _, sub := range command.Commands() {

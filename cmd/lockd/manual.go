@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// newManual prints lockd(1), for packages: what --help says of each command.
+// newManual returns the hidden command that prints lockd(1), built from every command's help.
 func newManual() *cobra.Command {
 	return &cobra.Command{
 		Use: "manual", Short: "Print the manual page", Hidden: true,

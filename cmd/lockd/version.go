@@ -28,12 +28,11 @@ func newVersion() *cobra.Command {
 			return cli.WithExitCode(err)
 		},
 	}
-	command.Flags().BoolVar(&asJSON, "json", false, "one JSON object")
+	command.Flags().BoolVar(&asJSON, "json", false, "print a JSON object")
 	return command
 }
 
-// A build says from what and for which system this program was built, as recorded by
-// the go command.
+// A build describes this program's source and target, as recorded by the go command.
 type build struct {
 	Version  string `json:"version"`            // of the module
 	Revision string `json:"revision,omitempty"` // "" if it was not built in a repository

@@ -12,18 +12,18 @@ import (
 	"github.com/lockd-io/lockd/transport/access"
 )
 
-// accessFlags are the flags about who may do what.
+// accessFlags configure authorization and auditing.
 type accessFlags struct {
 	policy string // file; "" is none
 	audit  string // file; "-" is stderr
 }
 
 func (f *accessFlags) add(flags *pflag.FlagSet) {
-	flags.StringVar(&f.policy, "policy", "", "clients may do what the YAML `FILE` allows, and nothing else; changes of it take effect at once")
-	flags.StringVar(&f.audit, "audit-log", "-", "append what was refused, and what operators did, to `FILE`; - is stderr")
+	flags.StringVar(&f.policy, "policy", "", "authorize clients by the YAML policy in `FILE`, which is reloaded when it changes")
+	flags.StringVar(&f.audit, "audit-log", "-", "append denied requests and operator actions to `FILE`; - is stderr")
 }
 
-// open returns the guard that the flags ask for. Call close when nobody uses it any more.
+// open returns the configured guard. Call close when it is no longer used.
 func (f *accessFlags) open(logger *slog.Logger, stderr io.Writer) (guard *access.Guard, close func(), err error) {
 	audit, err := access.OpenAudit(f.audit, stderr, logger)
 	if err != nil {
@@ -37,8 +37,8 @@ func (f *accessFlags) open(logger *slog.Logger, stderr io.Writer) (guard *access
 	return guard, func() { guard.Close(); audit.Close() }, nil
 }
 
-// readPassword returns what checks the password of Redis clients, or nil if path is "". As with a Redis
-// server that has only a password, the user is "default".
+// readPassword returns a function that checks Redis clients' password, or nil if path is "". As
+// with Redis's requirepass, the user is "default".
 func readPassword(path string, logger *slog.Logger) (check func(user, password string) bool, err error) {
 	if path == "" {
 		return nil, nil

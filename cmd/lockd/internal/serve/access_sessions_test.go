@@ -108,7 +108,7 @@ func (s *guardedServer) backend(t *testing.T, token string) *remote.Backend {
 }
 
 // post sends JSON with a token and the secret of a session. A node that stood still takes requests for too old at first: then it sends it again.
-func (s *guardedServer) post(t *testing.T, token, path, secret, body string, want int) (answer map[string]any) {
+func (s *guardedServer) post(t *testing.T, token, path, secret, body string, want int) (response map[string]any) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+s.address()+path, strings.NewReader(body))
 	if err != nil {
@@ -125,15 +125,15 @@ func (s *guardedServer) post(t *testing.T, token, path, secret, body string, wan
 	defer got.Body.Close()
 	text, err := io.ReadAll(got.Body)
 	if err == nil {
-		err = json.Unmarshal(text, &answer)
+		err = json.Unmarshal(text, &response)
 	}
-	if err == nil && answer["code"] == fsm.StatusLate.String() {
+	if err == nil && response["code"] == fsm.StatusLate.String() {
 		return s.post(t, token, path, secret, body, want)
 	}
 	if err != nil || got.StatusCode != want {
 		t.Errorf("%s as %s: %s %s, %v; want %d", path, token, got.Status, text, err, want)
 	}
-	return answer
+	return response
 }
 
 // TestReferencesOfIdentities: also who has an identity can say what he does within his grants, here in another session. He waits for himself otherwise.

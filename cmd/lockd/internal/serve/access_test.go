@@ -331,17 +331,17 @@ func (s *guardedServer) request(t *testing.T, n *access.Need, token, name string
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
 	r.Close = true
-	answer, err := http.DefaultClient.Do(r)
+	response, err := http.DefaultClient.Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusUnauthorized && answer.StatusCode != http.StatusForbidden {
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusUnauthorized && response.StatusCode != http.StatusForbidden {
 		return ""
 	}
 	var why struct{ Error, Code string }
-	if err := json.NewDecoder(answer.Body).Decode(&why); err != nil || answer.StatusCode == http.StatusUnauthorized && token != "" && why.Code != "secret" {
-		t.Errorf("%s as %q: %s, %v", n.Action, token, answer.Status, err)
+	if err := json.NewDecoder(response.Body).Decode(&why); err != nil || response.StatusCode == http.StatusUnauthorized && token != "" && why.Code != "secret" {
+		t.Errorf("%s as %q: %s, %v", n.Action, token, response.Status, err)
 	}
 	if why.Code == "secret" { // it lacks that of the session
 		return ""
@@ -374,11 +374,11 @@ func (s *guardedServer) redis(t *testing.T, n *access.Need, token, name string) 
 		if _, err := io.WriteString(nc, text); err != nil {
 			t.Fatal(err)
 		}
-		answer, err := answers.ReadString('\n')
+		response, err := answers.ReadString('\n')
 		if err != nil {
 			t.Fatalf("%q: %v", words, err)
 		}
-		return answer
+		return response
 	}
 	if token != "" {
 		if got := ask("AUTH", "any", token); got != "+OK\r\n" {

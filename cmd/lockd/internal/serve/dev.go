@@ -41,34 +41,34 @@ func Dev() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "dev",
 		Short: "Run a three-node cluster in this process, to try lockd",
-		Long: `dev runs a three-node cluster in this process, on ports 7600, 7610 and 7620 of
-loopback. Its data is in a temporary directory that is removed at the end,
+		Long: `dev runs a three-node cluster in this process, on loopback ports 7600, 7610 and
+7620. Its data is in a temporary directory that is removed on exit,
 unless --dir names one.
 
 When a leader is elected, it prints "ready endpoints=...". Ctrl-C stops it.`,
 		Example: `  lockd dev
-  lockd dev --dir ./data                   # keeps locks and tokens; needs the same --listen next time
-  lockd dev --listen 127.0.0.1:9000        # on 9000, 9010 and 9020`,
+  lockd dev --dir ./data            # keeps locks and tokens across restarts
+  lockd dev --listen 127.0.0.1:9000 # on 9000, 9010 and 9020`,
 		RunE: func(command *cobra.Command, _ []string) error {
 			return cli.WithExitCode(dev(command.Context(), &f, command.OutOrStdout(), command.ErrOrStderr()))
 		},
 	}
 	flags := command.Flags()
-	flags.StringVar(&f.dir, "dir", "", "data directory, which is kept at the end (default: a temporary one)")
+	flags.StringVar(&f.dir, "dir", "", "data directory to keep on exit (default: a temporary one)")
 	flags.StringVar(&f.listen, "listen", cli.EndpointDefault, "listen on `HOST:PORT`; the other nodes use PORT+10 and PORT+20")
 	f.log.add(command, "error")
 	return command
 }
 
-// dev runs the cluster until a signal comes, or a node stops because of an error.
+// dev runs the cluster until a signal arrives or a node fails.
 func dev(ctx context.Context, f *devFlags, stdout, stderr io.Writer) (err error) {
 	logger, level, err := f.log.logger(stderr)
 	if err != nil {
 		return err
 	}
 	defer logqueue.Flush(logger)
-	said := logqueue.NewWriter(stdout)
-	defer said.Flush()
+	out := logqueue.NewWriter(stdout)
+	defer out.Flush()
 	if !onLoopback(f.listen) {
 		return cli.Usagef("--listen %s: dev listens on loopback only; use lockd serve for other addresses", f.listen)
 	}
@@ -118,7 +118,7 @@ func dev(ctx context.Context, f *devFlags, stdout, stderr io.Writer) (err error)
 		}
 	}
 	if err == nil {
-		printReady(said, addresses)
+		printReady(out, addresses)
 	}
 	<-running.Done()
 	if ctx.Err() != nil {
@@ -127,7 +127,7 @@ func dev(ctx context.Context, f *devFlags, stdout, stderr io.Writer) (err error)
 	return cli.Error(cli.ExitSoftware, context.Cause(running))
 }
 
-// checkDevDir returns an error if a directory has other files than those of lockd dev.
+// checkDevDir returns an error if dir contains files that lockd dev did not create.
 func checkDevDir(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -147,8 +147,8 @@ func checkDevDir(dir string) error {
 	return nil
 }
 
-// checkAddresses returns an error if the cluster in --dir was created at other addresses:
-// its nodes would look for each other there, and never be ready.
+// checkAddresses returns an error if the cluster in --dir was created at other addresses. Its nodes
+// would look for each other there and never become ready.
 func checkAddresses(ctx context.Context, nodes []*server, addresses []string) error {
 	for i, s := range nodes {
 		status, err := s.node.Status(ctx)
@@ -176,8 +176,8 @@ func printReady(w io.Writer, addresses []string) {
 	fmt.Fprintf(w, "Ctrl-C stops the cluster.\nready endpoints=%s\n", strings.Join(addresses, ","))
 }
 
-// devPorts listens on the three ports, so that all addresses are known before the first
-// node starts. With port 0 each gets a free one.
+// devPorts opens the three ports, so that all addresses are known before the first node starts.
+// Port 0 picks free ones.
 func devPorts(first string) (ports []*transport.Port, addresses []string, err error) {
 	host, number, err := splitListen(first)
 	if err != nil {
@@ -202,7 +202,7 @@ func devPorts(first string) (ports []*transport.Port, addresses []string, err er
 	return ports, addresses, nil
 }
 
-// closeAll closes nodes, all at once, and ports that have no node yet.
+// closeAll closes the nodes concurrently, and the ports that have no node yet.
 func closeAll(nodes []*server, ports []*transport.Port) error {
 	for _, p := range ports {
 		_ = p.Close() // it was not used

@@ -23,9 +23,9 @@ type serveFlags struct {
 	journal      string // file; "" writes none
 	log          logFlags
 	mirror       mirrorFlags
-	passwordFile string // of Redis clients; "" is none
+	passwordFile string // for Redis clients; "" requires none
 	access       accessFlags
-	asks         bool // whether the node that runs is ready, instead of running one
+	probeOnly    bool // check a running node's readiness instead of starting one
 }
 
 func Command() *cobra.Command {
@@ -33,29 +33,25 @@ func Command() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "serve --node-id ID --data-dir DIR --listen HOST:PORT",
 		Short: "Run one node of a cluster",
-		Long: `serve runs one node. A cluster of three nodes survives the loss of one, a cluster of
-five the loss of two. All protocols use the same port; --join takes that port, too.
+		Long: `Run one node. Three nodes tolerate one failure, and five tolerate two.
+All protocols share one port. --join takes that port, and may include this node.
 
-It prints "ready node=ID listen=HOST:PORT" when it has caught up with the leader. On
-SIGTERM, SIGINT or SIGHUP it transfers the leadership, lets its clients move to other
-nodes, and stops; it remains a member of the cluster. Signals that are ignored when it
-starts, as under nohup, stay ignored. A node that stops because of an error exits with
-70 and says why.
+The node prints "ready node=ID listen=HOST:PORT" once it has caught up with the
+leader. On SIGTERM, SIGINT or SIGHUP it transfers leadership, drains its clients
+and exits, but remains a member. If it fails, it logs why and exits with 70.
 
-An address other than loopback needs --gossip-key-file, with a key that all nodes share:
-at least 16 random bytes, for example from "openssl rand -base64 32". It also needs TLS:
---tls-ca, --tls-cert and --tls-key, with files from "lockd cert" or your own authority.
-All protocols of the port are then encrypted, for nodes and clients. Changed files are
-read again by themselves. --insecure does without TLS, in a network that you trust.
---join may include the node itself, so that it can be the same on all nodes.
+Off loopback, a node needs two things:
+  - --gossip-key-file, with a key that all nodes share (at least 16 random
+    bytes, for example from "openssl rand -base64 32");
+  - --tls-ca, --tls-cert and --tls-key, from "lockd cert" or your own CA, which
+    are reloaded when they change. On a trusted network, --insecure skips TLS.
 
-A member is tied to the address that it advertises, so that a copy of its data
-directory cannot vote, too. If that is a DNS name, its IP address may change. Otherwise,
-to move a member, start it once with --moved at its new address. Do so only if the
-process at the old address is gone for good: if not, there can be two leaders.
+A member is bound to the address that it advertises. To change that address,
+start it once with --moved, but only if the process at the old address is
+permanently gone. Otherwise there can be two leaders.
 
-Every flag can also be set as LOCKD_* in the environment or as a key of the YAML file.`,
-		Example: `  # on each of three machines, with its own id and address
+Every flag can also be set as a LOCKD_* variable or as a key in the YAML file.`,
+		Example: `  # on each of three hosts, with its own ID and address
   lockd serve --node-id n1 --data-dir /var/lib/lockd --listen 10.0.0.1:7600 \
     --join 10.0.0.1:7600,10.0.0.2:7600,10.0.0.3:7600 --bootstrap-expect 3 \
     --gossip-key-file /etc/lockd/key --tls-ca /etc/lockd/ca.pem \
@@ -68,37 +64,37 @@ Every flag can also be set as LOCKD_* in the environment or as a key of the YAML
 	}
 	flags := command.Flags()
 	flags.SortFlags = false
-	flags.StringVar(&f.config.ID, "node-id", "", "name of the node, unique in its cluster; it cannot be changed")
-	flags.StringVar(&f.config.DataDir, "data-dir", "", "data directory of this node alone, empty or missing at first; its mode becomes 0700")
+	flags.StringVar(&f.config.ID, "node-id", "", "permanent name of this node, unique in its cluster")
+	flags.StringVar(&f.config.DataDir, "data-dir", "", "this node's own data directory; initially empty or missing")
 	flags.StringVar(&f.config.Listen, "listen", "", "listen on `HOST:PORT`")
-	flags.StringVar(&f.config.Advertise, "advertise", "", "nodes and clients connect to `HOST:PORT` (default: --listen)")
-	flags.StringSliceVar(&f.config.Join, "join", nil, "find other nodes at `HOST:PORT,...`; one that answers is enough")
-	flags.IntVar(&f.config.BootstrapExpect, "bootstrap-expect", 0, "form a new cluster of this many empty nodes")
-	flags.BoolVar(&f.config.BootstrapAlone, "bootstrap-alone", false, "with --bootstrap-expect 1: form the cluster even if nodes in --join do not answer")
-	flags.BoolVar(&f.config.AwaitBackup, "await-backup", false, "the new cluster takes the place of a lost one: it grants nothing before its backup was restored (see lockd snapshot restore)")
-	flags.BoolVar(&f.config.AutoFinalize, "auto-finalize", false, "end an upgrade of the cluster as soon as all nodes run this version (see lockd upgrade)")
-	flags.BoolVar(&f.config.Moved, "moved", false, "this member has a new address, and its process at the old one is gone for good")
-	flags.DurationVar(&f.config.ReplaceDeadAfter, "replace-dead-after", 0, "replace a voter that is dead for this long, if there is a spare: a member without a vote (default: never)")
-	flags.StringVar(&f.keyFile, "gossip-key-file", "", "file with the key that all nodes share")
+	flags.StringVar(&f.config.Advertise, "advertise", "", "`HOST:PORT` at which peers and clients reach this node (default: --listen)")
+	flags.StringSliceVar(&f.config.Join, "join", nil, "find other nodes at `HOST:PORT,...`; one reachable node is enough")
+	flags.IntVar(&f.config.BootstrapExpect, "bootstrap-expect", 0, "bootstrap a new cluster of this many nodes")
+	flags.BoolVar(&f.config.BootstrapAlone, "bootstrap-alone", false, "with --bootstrap-expect 1: bootstrap even if nodes in --join do not respond")
+	flags.BoolVar(&f.config.AwaitBackup, "await-backup", false, "grant nothing until a lost cluster's backup is restored (see lockd snapshot restore)")
+	flags.BoolVar(&f.config.AutoFinalize, "auto-finalize", false, "finalize an upgrade as soon as all nodes run this version (see lockd upgrade)")
+	flags.BoolVar(&f.config.Moved, "moved", false, "confirm that this member has moved, and will never run at its old address again")
+	flags.DurationVar(&f.config.ReplaceDeadAfter, "replace-dead-after", 0, "replace a voter with a non-voter after it has been dead this long (default: never)")
+	flags.StringVar(&f.keyFile, "gossip-key-file", "", "file with the cluster key, which all nodes share")
 	f.addTLS(flags)
-	flags.BoolVar(&f.config.NoGossip, "no-gossip", false, "do not use gossip, which needs the next port (PORT+1): find nodes only by --join")
-	flags.StringVar(&f.pprof, "pprof", "", "serve profiles of this process on `HOST:PORT`, which must be loopback")
+	flags.BoolVar(&f.config.NoGossip, "no-gossip", false, "disable gossip (on PORT+1), and find nodes only through --join")
+	flags.StringVar(&f.pprof, "pprof", "", "serve Go profiles on `HOST:PORT`, which must be loopback")
 	flags.String("config", "", "read flags from a YAML `FILE`")
-	flags.BoolVar(&f.asks, "probe", false, "run nothing: ask the node that runs here with the same settings whether it is ready, and exit with 69 if not")
+	flags.BoolVar(&f.probeOnly, "probe", false, "only check whether the node with these settings is ready; exit with 69 if not")
 	flags.DurationVar(&f.config.HeartbeatTimeout, "heartbeat-timeout", 0,
-		"nodes elect another leader after this time without a heartbeat; the same on all nodes (default 700ms)")
+		"start an election after this long without a heartbeat; must match on all nodes (default 700ms)")
 	flags.Int64Var(&f.config.SnapshotBytes, "snapshot-bytes", 0, "bytes of log between snapshots (default 64 MiB)")
 	flags.DurationVar(&f.config.SnapshotInterval, "snapshot-interval", 0, "take a snapshot at least this often if anything has changed")
 	flags.Uint64Var(&f.config.TrailingLogs, "trailing-logs", 0, "log entries to keep after a snapshot (default 1024)")
 	flags.StringVar(&f.journal, "journal", "", "append a hash of each state to this `FILE`, outside --data-dir, to compare nodes")
-	flags.StringVar(&f.passwordFile, "redis-password-file", "", "Redis clients must know the password in `FILE` (other protocols do not ask for it)")
+	flags.StringVar(&f.passwordFile, "redis-password-file", "", "require the password in `FILE` from Redis clients (and no other protocol)")
 	f.access.add(flags)
 	f.mirror.add(flags)
 	f.log.add(command, "info")
 	return command
 }
 
-// check checks the flags as far as cluster.Open does not.
+// check validates the flags that cluster.Open does not.
 func (f *serveFlags) check() error {
 	var missing []string
 	for _, required := range []struct{ flag, value string }{
@@ -146,7 +142,7 @@ func splitListen(address string) (host string, port uint64, err error) {
 	return host, port, nil
 }
 
-// inFlags turns the error of a bad configuration into one that names the flags.
+// inFlags rewrites a configuration error in terms of flags.
 func inFlags(err error) error {
 	bad, is := errors.AsType[*cluster.ConfigError](err)
 	if !is {
@@ -154,13 +150,13 @@ func inFlags(err error) error {
 	}
 	wrong := make([]string, len(bad.Fields))
 	for i, f := range bad.Fields {
-		wrong[i] = strings.TrimSuffix("--"+flagOf(f.Field)+" "+f.Value, " ") + ": " + f.Problem
+		wrong[i] = strings.TrimSuffix("--"+flagName(f.Field)+" "+f.Value, " ") + ": " + f.Problem
 	}
 	return cli.Usagef("%s", strings.Join(wrong, "\n"))
 }
 
-// flagOf is the flag that sets a field of cluster.Config.
-func flagOf(field string) string {
+// flagName returns the flag that sets a field of cluster.Config.
+func flagName(field string) string {
 	switch field {
 	case "ID":
 		return "node-id"

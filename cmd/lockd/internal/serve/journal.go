@@ -15,7 +15,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// insideDir tells whether a file is in a directory or below it. Neither need exist.
+// insideDir reports whether file is inside dir. Neither has to exist.
 func insideDir(file, dir string) bool {
 	if file == "" {
 		return false
@@ -28,7 +28,7 @@ func insideDir(file, dir string) bool {
 func checkJournal(path string) error {
 	info, err := os.Stat(path)
 	if err != nil || !info.Mode().IsRegular() {
-		return nil // opening it gives the error
+		return nil // the open will report any error
 	}
 	file, err := os.Open(path)
 	if err != nil {
@@ -44,15 +44,16 @@ func checkJournal(path string) error {
 }
 
 const (
-	// journalQueue is how many entries wait for the file.
+	// journalQueue is how many entries can wait to be written.
 	journalQueue = 1024
-	// journalPause is how long the node waits, once, for a file that cannot be written. Longer than that, a journal on a disk that hangs
-	// would keep the node from serving, and a leader keeps the whole cluster.
+	// journalPause is how long the node waits, once, for a blocked file. Waiting longer would let a
+	// hung disk stall the node, and with a leader the whole cluster.
 	journalPause = time.Second
 )
 
-// openJournal makes the node append a hash of each of its states to a file, unless path is "". Each is written as soon as possible, but
-// not flushed to the disk. After an error, which is logged, nothing more is written. Call stop after the node was closed.
+// openJournal makes the node append the hash of each state to a file, unless path is "". Entries
+// are written promptly but not fsynced. The first error is logged and ends the journal. Call stop
+// after closing the node.
 func openJournal(path string, c *cluster.Config) (stop func(), err error) {
 	if path == "" {
 		return func() {}, nil
@@ -80,7 +81,7 @@ type journal struct {
 	log     *slog.Logger
 }
 
-// add waits for journalPause at most. Only one goroutine calls it.
+// add queues an entry, blocking for at most journalPause. Only one goroutine calls it.
 func (j *journal) add(at fsm.Check) {
 	if j.ended.Load() {
 		return
@@ -102,7 +103,7 @@ func (j *journal) add(at fsm.Check) {
 
 func (j *journal) end(why error) {
 	if !j.ended.Swap(true) {
-		j.log.Error("cannot write the journal: it ends here", "error", why)
+		j.log.Error("cannot write the journal; no longer writing it", "error", why)
 	}
 }
 
@@ -130,7 +131,7 @@ func (j *journal) write(entry history.Entry) {
 	}
 }
 
-// close writes what is waiting, for journalPause at most.
+// close writes the queued entries, waiting at most journalPause.
 func (j *journal) close() {
 	close(j.stop)
 	select {

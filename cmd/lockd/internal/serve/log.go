@@ -17,11 +17,11 @@ func (l *logFlags) add(command *cobra.Command, level string) {
 	flags.StringVar(&l.level, "log-level", level, "lowest level to log: debug, info, warn or error")
 	flags.StringVar(&l.format, "log-format", "text", "log format: text or json")
 	for flag, values := range map[string][]string{"log-level": {"debug", "info", "warn", "error"}, "log-format": {"text", "json"}} {
-		_ = command.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)) // there is such a flag
+		_ = command.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)) // fails only for an unknown flag
 	}
 }
 
-// logger returns a logger to w, which never waits for it, and its level. Flush it at the end.
+// logger returns a non-blocking logger that writes to w, and its level. Flush it before exiting.
 func (l *logFlags) logger(w io.Writer) (*slog.Logger, *slog.LevelVar, error) {
 	level := new(slog.LevelVar)
 	if err := level.UnmarshalText([]byte(l.level)); err != nil {

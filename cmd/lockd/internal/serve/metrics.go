@@ -21,21 +21,22 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/script"
 )
 
-// counts are the counters of a node and its port. Their packages do not depend on Prometheus: tags name the metric of each field.
+// counts holds the counters of a node and its port. Struct tags name each field's metric, so that
+// their packages need not depend on Prometheus.
 type counts struct {
 	cluster.Metrics
 	Port    transport.Stats
 	Mirror  mirror.Metrics
 	Advice  advice.Counts
 	Scripts script.Counts
-	Watches int       `gauge:"lockd_etcd_watches" help:"Watches of clients of etcd at this node."`
-	Until   time.Time `gauge:"lockd_certificate_expiry_timestamp_seconds" help:"When the certificate of this node expires, or one that vouches for it."` // zero without TLS
+	Watches int       `gauge:"lockd_etcd_watches" help:"etcd watches at this node."`
+	Until   time.Time `gauge:"lockd_certificate_expiry_timestamp_seconds" help:"Earliest expiry in this node's certificate chain."` // zero without TLS
 
 	Findings []findings.Count `gauge:"lockd_findings,check severity" help:"Current findings of each check, as this node sees the cluster."`
 }
 
-// metricsHandler answers GET /metrics: a server's counters, and those of the Go runtime and
-// the process. read is called once per request.
+// metricsHandler serves GET /metrics: the server's counters, plus the Go runtime's and the
+// process's. It calls read once per request.
 func metricsHandler(read func() counts) http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(nodeCollector{read, seriesOf(reflect.TypeFor[counts](), nil, make(map[string]*prometheus.Desc))},
@@ -43,8 +44,8 @@ func metricsHandler(read func() counts) http.Handler {
 	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
 }
 
-// A series is what one field of counts shows. Fields of the same metric have different values of its label. An array has one for each element that
-// is not zero.
+// A series is the time series of one field of counts. Fields of the same metric differ in their
+// label value. An array has one series per nonzero element.
 type series struct {
 	field []int // index, for FieldByIndex
 	desc  *prometheus.Desc
@@ -53,14 +54,15 @@ type series struct {
 	value []string             // of the label; nil for an array, or without a label
 }
 
-// elements names the elements of an array, by the label.
+// elements maps a label to the function that names an array's elements.
 var elements = map[string]func(int) string{
 	"op":     func(i int) string { return fsm.Op(i).String() },
 	"status": func(i int) string { return fsm.Status(i).String() },
 	"state":  func(i int) string { return mirror.State(i).String() },
 }
 
-// seriesOf lists the fields of t, which is the field of counts at this index, and those of the structs in it. A metric has the help of its first field.
+// seriesOf lists the series of t, the struct at index at in counts, recursively. A metric takes its
+// help from its first field.
 func seriesOf(t reflect.Type, at []int, descs map[string]*prometheus.Desc) (all []series) {
 	for f := range t.Fields() {
 		s := series{field: append(slices.Clone(at), f.Index...), kind: prometheus.GaugeValue}
@@ -122,7 +124,7 @@ func (c nodeCollector) Collect(to chan<- prometheus.Metric) {
 	}
 }
 
-// number is a field's value: times in seconds, and 1 for true.
+// number converts a field to a sample: times to seconds, and true to 1.
 func number(v reflect.Value) float64 {
 	switch x := v.Interface().(type) {
 	case time.Duration:

@@ -12,10 +12,10 @@ import (
 type mirrorFlags struct{ options mirror.Options }
 
 func (f *mirrorFlags) add(flags *pflag.FlagSet) {
-	flags.StringVar(&f.options.URL, "mirror", "", "write locks to the Redis server at `URL`, redis://HOST:PORT/DB; the same on all nodes")
-	flags.StringSliceVar(&f.options.Publish, "publish", nil, "with --mirror: who holds names that begin with `PREFIX,...`")
-	flags.StringSliceVar(&f.options.Guard, "guard", nil, "with --mirror: names that begin with `PREFIX,...` also exclude lock clients of Redis (SET NX PX)")
-	flags.DurationVar(&f.options.Hold, "guard-hold", 0, "clients keep guarded locks for this time when Redis does not answer (default 30s)")
+	flags.StringVar(&f.options.URL, "mirror", "", "mirror locks to the Redis server at `URL` (redis://HOST:PORT/DB); must match on all nodes")
+	flags.StringSliceVar(&f.options.Publish, "publish", nil, "with --mirror: publish the holders of names that start with `PREFIX,...`")
+	flags.StringSliceVar(&f.options.Guard, "guard", nil, "with --mirror: make names that start with `PREFIX,...` exclude Redis lock clients too (SET NX PX)")
+	flags.DurationVar(&f.options.Hold, "guard-hold", 0, "how long clients keep guarded locks while Redis is unreachable (default 30s)")
 }
 
 func (f *mirrorFlags) check() error {
@@ -32,7 +32,8 @@ func (f *mirrorFlags) check() error {
 	return nil
 }
 
-// startMirror mirrors locks to Redis until the server is closed. Without a URL it only logs if it should.
+// startMirror mirrors locks to Redis until the server is closed. Without a URL, it only warns if
+// the cluster needs a mirror.
 func (s *server) startMirror(o mirror.Options) error {
 	if o.URL == "" {
 		go s.warnOfNoMirror()
@@ -48,7 +49,7 @@ func (s *server) startMirror(o mirror.Options) error {
 	return nil
 }
 
-// stopMirror ends the mirror, if there is one. Another node continues with it.
+// stopMirror stops the mirror, if there is one. The next leader takes over.
 func (s *server) stopMirror() error {
 	if m := s.mirror.Swap(nil); m != nil {
 		return m.Close()
@@ -56,15 +57,16 @@ func (s *server) stopMirror() error {
 	return nil
 }
 
-// warnOfNoMirror logs an error whenever this node leads and cannot grant guarded names, until the node has stopped.
+// warnOfNoMirror logs an error whenever this node becomes leader and cannot grant guarded names. It
+// returns when the node stops.
 func (s *server) warnOfNoMirror() {
 	for {
 		changed := s.node.LeaderChanges()
-		if s.node.WaitReady(context.Background()) != nil { // a new leader may not have applied all entries
+		if s.node.WaitReady(context.Background()) != nil { // a new leader might not have applied all entries yet
 			return
 		}
 		if guarded := s.node.Guarded(); len(guarded) > 0 && s.node.Metrics().Leader {
-			s.log.Error("this node leads and has no --mirror, so nobody gets the names that other nodes guard: "+
+			s.log.Error("this node leads and has no --mirror, so guarded names cannot be granted: "+
 				"restart it with their --mirror and --guard; to guard nothing, with --mirror alone", "guarded", guarded)
 		}
 		select {

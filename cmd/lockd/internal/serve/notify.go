@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// A notifier tells systemd when this process is ready (Type=notify) and stopping, by
-// datagrams to the socket that NOTIFY_SOCKET names: see sd_notify(3). nil tells nobody.
+// A notifier reports readiness and shutdown to systemd through NOTIFY_SOCKET; see sd_notify(3). A
+// nil notifier does nothing.
 //
-// It does not support the watchdog: a node ends by itself if its disk hangs or its state is
-// damaged, and killing one that is only slow would cause an election.
+// It does not support the watchdog. A node exits by itself if its disk hangs or its state is
+// corrupt, and killing one that is merely slow would cause an election.
 type notifier struct{ conn *net.UnixConn }
 
 // newNotifier connects to systemd's socket, if any, and removes the variable, so that child
@@ -22,7 +22,7 @@ func newNotifier() (*notifier, error) {
 		return nil, nil
 	}
 	_ = os.Unsetenv("NOTIFY_SOCKET")
-	if !strings.HasPrefix(path, "/") && !strings.HasPrefix(path, "@") { // an abstract one: net knows the @
+	if !strings.HasPrefix(path, "/") && !strings.HasPrefix(path, "@") { // @ marks an abstract socket
 		return nil, fmt.Errorf("NOTIFY_SOCKET=%s: not the path of a socket; only systemd should set it", path)
 	}
 	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: path, Net: "unixgram"})

@@ -15,11 +15,11 @@ import (
 	"github.com/lockd-io/lockd/internal/cli"
 )
 
-// probeTimeout is less than the time that engines of containers give a health check by default.
+// probeTimeout is shorter than container engines' default health check timeout.
 const probeTimeout = 5 * time.Second
 
-// probe asks the node that runs on this machine with the same flags whether it is ready, and returns an error if not. It reads no more
-// than that takes: an image without a shell and curl has no other way to ask, and only the node's own settings say where, and with which
+// probe returns an error unless the local node with the same flags is ready. It exists because the
+// container image has no shell or curl, and only the node's own settings have its address and
 // certificates.
 func (f *serveFlags) probe(ctx context.Context, out io.Writer) error {
 	if _, _, err := splitListen(f.config.Listen); err != nil {
@@ -29,7 +29,8 @@ func (f *serveFlags) probe(ctx context.Context, out io.Writer) error {
 	if err := f.openCredentials(); err != nil {
 		return err
 	}
-	// By the name in the certificate, but at the address on which it listens: others may be unable to reach it, and it is ready nevertheless.
+	// Verify the advertised name, but dial the listen address. The node can be ready even if it is
+	// unreachable from outside.
 	node := cmp.Or(f.config.Advertise, f.config.Listen)
 	transport := &http.Transport{DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, network, f.config.Listen)
@@ -47,16 +48,16 @@ func (f *serveFlags) probe(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return cli.Usagef("%w", err)
 	}
-	answer, err := transport.RoundTrip(request)
+	response, err := transport.RoundTrip(request)
 	if err != nil {
 		return cli.Error(cli.ExitUnavailable, err)
 	}
-	defer answer.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(answer.Body, 1<<10))
+	defer response.Body.Close()
+	text, err := io.ReadAll(io.LimitReader(response.Body, 1<<10))
 	if err != nil {
 		return cli.Error(cli.ExitUnavailable, err)
 	}
-	if answer.StatusCode != http.StatusOK {
+	if response.StatusCode != http.StatusOK {
 		return cli.Error(cli.ExitUnavailable, errors.New(strings.TrimSpace(string(text))))
 	}
 	_, err = fmt.Fprintf(out, "%s", text)

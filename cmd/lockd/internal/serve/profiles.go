@@ -10,11 +10,11 @@ import (
 	"github.com/lockd-io/lockd/internal/cli"
 )
 
-// profileHeaderTimeout can be short: clients are on this machine.
+// profileHeaderTimeout can be short, because clients are on this host.
 const profileHeaderTimeout = 5 * time.Second
 
-// serveProfiles serves /debug/pprof/ on an address of its own until stop, and nothing if
-// that is "". It must be on loopback: a profile reveals names, and slows the process down.
+// serveProfiles serves /debug/pprof/ on its own address, unless that is "". The address must be
+// loopback, because profiles reveal names and slow the process down.
 func serveProfiles(address string, logger *slog.Logger) (stop func(), err error) {
 	if address == "" {
 		return func() {}, nil

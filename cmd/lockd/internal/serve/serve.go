@@ -1,6 +1,7 @@
-// Package serve has the commands that run nodes: "lockd serve" one, "lockd dev" a whole cluster.
+// Package serve implements "lockd serve", which runs one node, and "lockd dev", which runs a whole
+// cluster.
 //
-// A server (server.go) is a node and the protocols of its port. Everything else here is what its flags ask for.
+// A server (server.go) is a node plus the protocols on its port. The other files implement flags.
 package serve
 
 import (
@@ -16,9 +17,10 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// serve runs a node until a signal comes, or the node stops because of an error. With --probe it only asks one.
+// serve runs a node until a signal arrives or the node fails. With --probe, it only checks
+// readiness.
 func serve(command *cobra.Command, f *serveFlags) error {
-	if f.asks {
+	if f.probeOnly {
 		return f.probe(command.Context(), command.OutOrStdout())
 	}
 	logger, _, err := f.log.logger(command.ErrOrStderr())
@@ -26,8 +28,8 @@ func serve(command *cobra.Command, f *serveFlags) error {
 		return err
 	}
 	defer logqueue.Flush(logger)
-	said := logqueue.NewWriter(command.OutOrStdout())
-	defer said.Flush()
+	out := logqueue.NewWriter(command.OutOrStdout())
+	defer out.Flush()
 	f.config.Logger = logger.With("node", f.config.ID)
 	if err := f.check(); err != nil {
 		return err
@@ -64,8 +66,8 @@ func serve(command *cobra.Command, f *serveFlags) error {
 	defer manager.close()
 	ctx, _ := cli.Interruptible(command.Context())
 	port, err := transport.Listen(f.config.Listen, transport.Options{Logger: f.config.Logger, Credentials: f.config.Credentials})
-	if errors.Is(err, syscall.EADDRNOTAVAIL) { // not exit code 64: a machine that is starting may get the address soon
-		return fmt.Errorf("%w: this machine does not have the address in --listen; if only others use it, give it in --advertise", err)
+	if errors.Is(err, syscall.EADDRNOTAVAIL) { // not exit code 64: a booting host might get the address soon
+		return fmt.Errorf("%w: this host does not have the --listen address; if it is an external address, use --advertise", err)
 	}
 	if err != nil {
 		return err
@@ -79,14 +81,14 @@ func serve(command *cobra.Command, f *serveFlags) error {
 	}
 	s.log.Info("started", "version", command.Root().Version, "listen", s.address(), "data_dir", f.config.DataDir)
 	if err := s.node.WaitReady(ctx); err == nil {
-		fmt.Fprintf(said, "ready node=%s listen=%s\n", f.config.ID, s.address())
+		fmt.Fprintf(out, "ready node=%s listen=%s\n", f.config.ID, s.address())
 		manager.notify("READY=1")
 	}
-	return s.untilEnd(ctx, manager)
+	return s.wait(ctx, manager)
 }
 
-// untilEnd returns when ctx has ended and the server was stopped, or when its node has stopped because of an error.
-func (s *server) untilEnd(ctx context.Context, manager *notifier) error {
+// wait stops the server when ctx ends, or returns the error if the node fails first.
+func (s *server) wait(ctx context.Context, manager *notifier) error {
 	select {
 	case <-ctx.Done():
 		manager.notify("STOPPING=1")

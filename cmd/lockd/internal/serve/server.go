@@ -25,19 +25,19 @@ import (
 	"github.com/lockd-io/lockd/transport/web/overview"
 )
 
-// drainTimeout is how long a stopping server waits for its clients to move to other
-// nodes. They do so at once, unless they are stopped themselves.
+// drainTimeout is how long a stopping server waits for its clients to move to other nodes. Running
+// clients move immediately.
 const drainTimeout = 5 * time.Second
 
 // A protocolServer serves one protocol on the port.
 type protocolServer interface {
-	// Serve takes connections until Shutdown, and is nil then.
+	// Serve accepts connections until Shutdown, and then returns nil.
 	Serve(net.Listener) error
-	// Shutdown lets clients finish or go elsewhere; what is open when ctx ends is closed.
+	// Shutdown drains connections, and closes those that remain when ctx ends.
 	Shutdown(context.Context) error
 }
 
-// A server is one node and all that is served on its port.
+// A server is one node and the protocols served on its port.
 type server struct {
 	port      *transport.Port
 	node      *cluster.Node
@@ -52,9 +52,9 @@ type server struct {
 	log       *slog.Logger
 }
 
-// startServer starts a node and serves it on a port, which it owns from then on. On an
-// error nothing is left running. c.Logger must already name the node. guard decides what clients
-// may do; nil lets all do everything. password checks that of Redis clients; nil asks for none.
+// startServer starts a node and serves it on port, which it then owns. On error, nothing is left
+// running. c.Logger must already name the node. A nil guard allows everything, and a nil password
+// lets Redis clients in without one.
 func startServer(port *transport.Port, c cluster.Config, guard *access.Guard, password func(user, password string) bool) (*server, error) {
 	s := &server{port: port, log: c.Logger}
 	c.Port = port
@@ -106,8 +106,8 @@ func (s *server) counts() counts {
 	return c
 }
 
-// hosts are the names by which HTTP clients may call the node: those in its addresses, and those in its certificate, which no foreign page can
-// have, such as that of a service before it.
+// hosts returns the Host headers that HTTP clients may use: the names in the node's addresses and
+// in its certificate, such as a load balancer's. DNS rebinding cannot produce these.
 func hosts(c cluster.Config) []string {
 	var names []string
 	for _, address := range []string{c.Advertise, c.Listen} {
@@ -125,7 +125,7 @@ func hosts(c cluster.Config) []string {
 	return names
 }
 
-// serve has a protocol spoken on the port.
+// serve starts serving a protocol on the port.
 func (s *server) serve(p transport.Protocol, ps protocolServer) {
 	s.protocols = append(s.protocols, ps)
 	listener := s.port.Listener(p)
@@ -138,25 +138,24 @@ func (s *server) serve(p transport.Protocol, ps protocolServer) {
 
 func (s *server) address() string { return s.port.Addr().String() }
 
-// stop transfers the leadership, lets clients move to other nodes, and stops the node. It
-// remains a member of the cluster.
+// stop transfers leadership, drains clients and stops the node, which remains a member.
 func (s *server) stop() error {
 	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
 	if err := s.node.Transfer(ctx); err != nil {
-		s.log.Warn("cannot transfer the leadership: the other nodes will elect a leader", "error", err)
+		s.log.Warn("cannot transfer leadership: the other nodes will elect a leader", "error", err)
 	}
 	mirrored := make(chan error, 1)
-	go func() { mirrored <- s.stopMirror() }() // a Redis that does not answer may delay it
-	s.silence(ctx)
+	go func() { mirrored <- s.stopMirror() }() // an unresponsive Redis can delay it
+	s.drain(ctx)
 	err := <-mirrored
-	_ = s.node.Stop(ctx) // close has its error
+	_ = s.node.Stop(ctx) // close returns the same error
 	return errors.Join(err, s.close())
 }
 
-// silence ends everything that is said to clients. Who waits for a lock through the
-// service's own session is told so first, or his request would not end.
-func (s *server) silence(ctx context.Context) {
+// drain shuts down the client protocols. It first fails the waits in the service's own session,
+// whose requests would otherwise never end.
+func (s *server) drain(ctx context.Context) {
 	if s.etcd != nil {
 		s.etcd.Close(ctx)
 	}
@@ -179,10 +178,10 @@ func (s *server) silence(ctx context.Context) {
 	s.protocols = nil
 }
 
-// close ends the node at once.
+// close stops the node immediately.
 func (s *server) close() error {
 	now, cancel := context.WithCancel(context.Background())
 	cancel()
-	s.silence(now)
+	s.drain(now)
 	return errors.Join(s.stopMirror(), s.node.Close(), s.port.Close())
 }

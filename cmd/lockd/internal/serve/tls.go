@@ -15,14 +15,14 @@ import (
 )
 
 func (f *serveFlags) addTLS(flags *pflag.FlagSet) {
-	flags.StringVar(&f.tls.CA, "tls-ca", "", "TLS: `FILE` with the authorities that sign the certificates of nodes and clients")
-	flags.StringVar(&f.tls.Cert, "tls-cert", "", "TLS: `FILE` with the certificate of this node")
-	flags.StringVar(&f.tls.Key, "tls-key", "", "TLS: `FILE` with the key of the certificate")
+	flags.StringVar(&f.tls.CA, "tls-ca", "", "`FILE` with the CA certificates for nodes and clients")
+	flags.StringVar(&f.tls.Cert, "tls-cert", "", "`FILE` with this node's TLS certificate")
+	flags.StringVar(&f.tls.Key, "tls-key", "", "`FILE` with this node's TLS key")
 	flags.BoolVar(&f.insecure, "insecure", false, "allow addresses other than loopback without TLS")
 }
 
-// openCredentials reads the certificate, if there is to be TLS, and checks that it is right for this
-// node and the address that it advertises.
+// openCredentials loads the TLS certificate, if any, and checks that it is valid for this node and
+// its advertised address.
 func (f *serveFlags) openCredentials() error {
 	if !f.tls.Given() {
 		return nil
@@ -33,7 +33,7 @@ func (f *serveFlags) openCredentials() error {
 		return cli.Usagef("%s: not HOST:PORT", address)
 	}
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		host = "" // --advertise is missing, which cluster.Open says
+		host = "" // cluster.Open reports the missing --advertise
 	}
 	warnReadable(f.tls.Key, f.config.Logger)
 	f.config.Credentials, err = certs.OpenNode(f.config.Logger, f.tls, f.config.ID, host)
@@ -43,7 +43,7 @@ func (f *serveFlags) openCredentials() error {
 	return nil
 }
 
-// checkOffLoopback returns an error if others could reach this node, and it is not protected.
+// checkOffLoopback returns an error if the node is reachable from other hosts but unprotected.
 func (f *serveFlags) checkOffLoopback() error {
 	for _, address := range []string{f.config.Listen, f.config.Advertise} {
 		if address == "" || onLoopback(address) {
@@ -60,8 +60,8 @@ func (f *serveFlags) checkOffLoopback() error {
 	return nil
 }
 
-// onLoopback tells whether only this machine can reach an address. It is true for an
-// invalid address, which fails later.
+// onLoopback reports whether only this host can reach an address. It returns true for an invalid
+// address, which is rejected later.
 func onLoopback(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil || host == "localhost" {
@@ -74,11 +74,11 @@ func onLoopback(address string) bool {
 // warnReadable logs a warning if other users can read a file with a secret.
 func warnReadable(path string, logger *slog.Logger) {
 	if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o007 != 0 {
-		logger.Warn("other users of this machine can read the key: run chmod 600 on the file", "file", path)
+		logger.Warn("other users on this host can read the key: run chmod 600 on the file", "file", path)
 	}
 }
 
-// readKey reads the key, and removes white space around it.
+// readKey reads a key and trims surrounding white space.
 func readKey(path string, logger *slog.Logger) ([]byte, error) {
 	warnReadable(path, logger)
 	key, err := os.ReadFile(path)
