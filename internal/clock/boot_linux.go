@@ -6,32 +6,32 @@ import (
 )
 
 const (
-	// askEvery is the longest time between two system calls.
-	askEvery = 50 * time.Millisecond
-	// askJitter is by how much two readings of a clock may differ because the process was
-	// not running in between.
-	askJitter = time.Millisecond
-	// askTries is how often to repeat readings with such a pause.
-	askTries = 4
+	// resyncInterval is the longest time between two system calls.
+	resyncInterval = 50 * time.Millisecond
+	// readJitter is how much two clock readings can differ because the process was descheduled in
+	// between.
+	readJitter = time.Millisecond
+	// resyncTries is how often to repeat readings that such a pause has spoiled.
+	resyncTries = 4
 )
 
-// A bootClock is the time since boot, including sleep, without a system call for each
-// reading: an acquire and its release read the clock six times. It uses the clocks that the
-// kernel maps into the process. While a machine sleeps, its monotonic clock stops and its
-// time of day does not, so a sleep changes their difference. Whenever that has changed, also
-// because somebody has set the time of day, and at least every askEvery, bootClock asks the
-// system.
+// A bootClock measures the time since boot, including suspend, without a system call per reading:
+// an acquire and its release read the clock six times. It uses the clocks that the kernel maps into
+// the process (vDSO). While the host is suspended, the monotonic clock stops and the wall clock
+// does not, so a suspend changes their difference. bootClock makes the system call whenever that
+// difference has changed, even if only because the wall clock was set, and at least every
+// resyncInterval.
 type bootClock struct {
 	read func() (wall, monotonic time.Duration)
 	boot func() time.Duration
 	last atomic.Pointer[bootReading]
 }
 
-// A bootReading is the result of asking the system.
+// A bootReading is the result of one system call.
 type bootReading struct {
 	asked time.Duration // monotonic
-	drift time.Duration // wall less monotonic
-	slept time.Duration // since boot less monotonic
+	drift time.Duration // wall minus monotonic
+	slept time.Duration // time since boot minus monotonic
 }
 
 func newBootClock(read func() (wall, monotonic time.Duration), boot func() time.Duration) *bootClock {
@@ -40,11 +40,11 @@ func newBootClock(read func() (wall, monotonic time.Duration), boot func() time.
 	return c
 }
 
-// now may be called from any goroutine. It never goes back by more than askJitter.
+// now is safe for concurrent use. It never goes back by more than readJitter.
 func (c *bootClock) now() time.Duration {
 	wall, monotonic := c.read()
 	last := c.last.Load()
-	if monotonic-last.asked >= askEvery || (wall-monotonic-last.drift).Abs() > askJitter {
+	if monotonic-last.asked >= resyncInterval || (wall-monotonic-last.drift).Abs() > readJitter {
 		last = c.ask(last)
 		monotonic = last.asked
 	}
@@ -53,23 +53,23 @@ func (c *bootClock) now() time.Duration {
 
 func (c *bootClock) ask(last *bootReading) *bootReading {
 	var next bootReading
-	for range askTries {
+	for range resyncTries {
 		wall, monotonic := c.read()
 		boot := c.boot()
 		_, after := c.read()
 		next = bootReading{asked: monotonic, drift: wall - monotonic, slept: boot - monotonic}
-		if after-monotonic < askJitter {
+		if after-monotonic < readJitter {
 			break
 		}
 	}
-	if last != nil && (next.slept-last.slept).Abs() < askJitter {
-		next.slept = last.slept // no sleep: the readings only were not simultaneous
+	if last != nil && (next.slept-last.slept).Abs() < readJitter {
+		next.slept = last.slept // no suspend: the readings were just not simultaneous
 	}
 	c.last.Store(&next)
 	return &next
 }
 
-// mappedClocks are the time of day and the monotonic time of the process.
+// mappedClocks returns the wall-clock time and the process's monotonic time.
 func mappedClocks() func() (wall, monotonic time.Duration) {
 	start := time.Now()
 	return func() (wall, monotonic time.Duration) {

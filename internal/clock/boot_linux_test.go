@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// A fakeMachine has the clocks of a machine that can sleep.
+// A fakeMachine has the clocks of a host that can be suspended.
 type fakeMachine struct {
 	wall, monotonic, boot time.Duration
 	asked                 int
-	pause                 time.Duration // of the process, while it asks
+	pause                 time.Duration // of the process, during the system call
 }
 
 func (m *fakeMachine) run(d time.Duration) {
@@ -30,7 +30,7 @@ func (m *fakeMachine) clock() *bootClock {
 
 func (m *fakeMachine) want(t *testing.T, c *bootClock) {
 	t.Helper()
-	if got := c.now(); (got - m.boot).Abs() > askJitter {
+	if got := c.now(); (got - m.boot).Abs() > readJitter {
 		t.Fatalf("the clock says %v, it is %v", got, m.boot)
 	}
 }
@@ -46,22 +46,22 @@ func TestBootClock(t *testing.T) {
 	if m.asked != 1 {
 		t.Fatalf("asked %d times in ten milliseconds", m.asked)
 	}
-	m.sleep(2 * askJitter)
+	m.sleep(2 * readJitter)
 	m.want(t, c) // however soon after a reading
 	m.sleep(9 * time.Hour)
 	m.want(t, c)
-	m.wall -= 9 * time.Hour // somebody sets the time of day
+	m.wall -= 9 * time.Hour // the wall clock is set back
 	m.want(t, c)
 	m.run(time.Millisecond)
 	m.want(t, c)
 
-	// A sleep that a change of the time of day hides is noticed a little later.
+	// A suspend that a wall-clock step hides is noticed slightly later.
 	m.sleep(time.Hour)
 	m.wall -= time.Hour
-	m.run(askEvery)
+	m.run(resyncInterval)
 	m.want(t, c)
 
-	// The process is paused while it asks.
+	// The process is paused during the system call.
 	m.sleep(time.Minute)
 	m.pause = time.Minute
 	m.want(t, c)
@@ -69,14 +69,14 @@ func TestBootClock(t *testing.T) {
 	m.want(t, c)
 }
 
-// Readings are not quite simultaneous: the clock must not go back because of that.
+// Readings are not quite simultaneous, which must not make the clock go back.
 func TestBootClockDoesNotFall(t *testing.T) {
 	m := &fakeMachine{}
 	c := m.clock()
 	last := c.now()
 	for i := range 1000 {
-		m.run(askEvery / 3)
-		m.boot += time.Duration(i%3-1) * askJitter / 3
+		m.run(resyncInterval / 3)
+		m.boot += time.Duration(i%3-1) * readJitter / 3
 		if now := c.now(); now < last {
 			t.Fatalf("%v after %v", now, last)
 		} else {
@@ -85,17 +85,17 @@ func TestBootClockDoesNotFall(t *testing.T) {
 	}
 }
 
-// The real one agrees with the system.
+// The real clock agrees with the system.
 func TestSystemClockRuns(t *testing.T) {
 	clock := System()
 	first := clock()
 	start := time.Now()
-	for time.Since(start) < 2*askEvery {
+	for time.Since(start) < 2*resyncInterval {
 		if now := clock(); now < first {
 			t.Fatal("fell")
 		}
 	}
-	if passed := clock() - first; passed < 2*askEvery-askJitter {
+	if passed := clock() - first; passed < 2*resyncInterval-readJitter {
 		t.Fatal(passed)
 	}
 }

@@ -7,10 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// System returns the clock of this process: the time since boot, including the time in which the
-// machine slept. Processes of one machine agree on it, to about a millisecond. All clients of the
-// process share one clock: if each had its own and read it rarely, every reading would need a system
-// call.
+// System returns the process's clock: the time since boot, including suspend. Processes on one host
+// agree on it to about a millisecond. All clients in a process share one clock, because a clock
+// that is rarely read needs a system call for every reading.
 var System = sync.OnceValue(func() func() time.Duration {
 	var first unix.Timespec
 	if unix.ClockGettime(unix.CLOCK_BOOTTIME, &first) != nil {
@@ -18,7 +17,7 @@ var System = sync.OnceValue(func() func() time.Duration {
 	}
 	return newBootClock(mappedClocks(), func() time.Duration {
 		var now unix.Timespec
-		_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &now) // it has worked above
+		_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &now) // it succeeded above
 		return time.Duration(now.Nano())
 	}).now
 })

@@ -1,4 +1,4 @@
-// Package durable writes files that are whole and on the disk, or not there.
+// Package durable writes files atomically and durably.
 package durable
 
 import (
@@ -8,8 +8,9 @@ import (
 	"path/filepath"
 )
 
-// Write writes a new file and publishes it at path: by os.Rename, which replaces a file that is there,
-// or by os.Link, which fails then. After an error the file at path may be the old or the new one.
+// Write writes and fsyncs a temporary file, then publishes it at path with os.Rename, which
+// replaces an existing file, or os.Link, which fails if there is one. After an error, path has
+// either the old or the new content.
 func Write(path string, data []byte, perm fs.FileMode, publish func(from, to string) error) error {
 	dir, base := filepath.Split(path)
 	if dir == "" {
@@ -30,7 +31,7 @@ func Write(path string, data []byte, perm fs.FileMode, publish func(from, to str
 	return SyncDirectory(dir)
 }
 
-// SyncDirectory makes the names in a directory durable, if the operating system can.
+// SyncDirectory fsyncs a directory, where the operating system supports that.
 func SyncDirectory(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {

@@ -1,17 +1,17 @@
-// Package logqueue lets code log that must not wait for the log.
+// Package logqueue makes logging non-blocking.
 //
-// A log can stand still: nobody reads the pipe any more, Ctrl-S has stopped the terminal, or the
-// lines go over the network that has just failed. Whoever logs then waits, perhaps for ever. If
-// that is the goroutine that renews a session, its locks are lost while their holders work on. If
-// it is the one that leads a cluster, the others follow a leader that does nothing.
+// A log can stall: the pipe is no longer read, Ctrl-S has stopped the terminal, or the network that
+// carries it has just failed. A goroutine that logs then blocks, perhaps forever. If it renews a
+// session, the locks are lost while their holders keep working. If it leads a cluster, the other
+// nodes follow a leader that does nothing.
 //
-// So each logger that lockd is given goes through New once, where it enters:
+// So every logger that lockd receives is wrapped by New, once, on entry:
 //
-//	Info, Warn, ... → a queue of at most linesMax → one goroutine → the handler that was given
+//	Info, Warn, ... → a queue of at most linesMax → one goroutine → the original handler
 //
-// The lines keep their order, and the time and place of their call. If the queue is full, further
-// lines are dropped and counted, and where they are missing, the log says how many. The goroutine
-// runs only while there are lines to write, so nothing has to be closed.
+// Records keep their order, time and source location. When the queue is full, further records are
+// dropped and counted, and the log reports how many at the gap. The goroutine runs only while there
+// are records to write, so there is nothing to close.
 //
-// Writer is the same for lines of plain text.
+// Writer does the same for lines of plain text.
 package logqueue

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 )
 
-// A handler gives records to a queue.
+// A handler passes records to a queue.
 type handler struct {
 	to    slog.Handler
 	queue *queue
@@ -13,11 +13,11 @@ type handler struct {
 
 var _ slog.Handler = (*handler)(nil)
 
-// New returns a logger that never waits, and logs to l. If l is nil, it logs nothing; if New has
-// made l, it is l.
+// New returns a non-blocking logger that writes to l. If l is nil, it logs nothing; if l came from
+// New, New returns l.
 //
-// The values of a record must not change after the call. A slog.LogValuer is resolved in the
-// call. The handler of l must not wait in Enabled, WithAttrs and WithGroup, which are not queued.
+// A record's values must not change after the call; a slog.LogValuer is resolved during the call.
+// l's handler must not block in Enabled, WithAttrs or WithGroup, which are not queued.
 func New(l *slog.Logger) *slog.Logger {
 	if l == nil || l.Handler() == slog.DiscardHandler {
 		return slog.New(slog.DiscardHandler)
@@ -28,7 +28,7 @@ func New(l *slog.Logger) *slog.Logger {
 	return slog.New(&handler{l.Handler(), new(queue)})
 }
 
-// queueOf is the queue of a logger that New has made, or of one derived from it; else nil.
+// queueOf returns the queue of a logger that came from New or derives from one, or nil.
 func queueOf(l *slog.Logger) *queue {
 	if h, ok := l.Handler().(*handler); ok {
 		return h.queue
@@ -36,15 +36,15 @@ func queueOf(l *slog.Logger) *queue {
 	return nil
 }
 
-// Flush waits until everything is written that was logged by l, or by others with the same queue. It
-// gives up after a second. Call it before the process ends, and where the log must not be used any more.
+// Flush waits, for at most a second, until l's queue is empty. Call it before the process exits,
+// and wherever the underlying log must no longer be used.
 func Flush(l *slog.Logger) {
 	if q := queueOf(l); q != nil {
 		q.flush()
 	}
 }
 
-// Dropped is how many lines were dropped in the queue of l, because the log could not be written.
+// Dropped returns how many records l's queue has dropped because the log stalled.
 func Dropped(l *slog.Logger) uint64 {
 	q := queueOf(l)
 	if q == nil {
@@ -60,7 +60,7 @@ func (h *handler) Enabled(ctx context.Context, level slog.Level) bool {
 	return h.to.Enabled(ctx, level)
 }
 
-// Handle implements slog.Handler. It does not wait.
+// Handle implements slog.Handler. It never blocks.
 func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 	now := slog.NewRecord(r.Time, r.Level, r.Message, r.PC)
 	r.Attrs(func(a slog.Attr) bool {
@@ -71,7 +71,7 @@ func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 	return nil
 }
 
-// resolved is a with the values that it has now.
+// resolved returns a with its current values.
 func resolved(a slog.Attr) slog.Attr {
 	a.Value = a.Value.Resolve()
 	if a.Value.Kind() == slog.KindGroup {

@@ -8,11 +8,11 @@ import (
 )
 
 const (
-	// linesMax is how many lines wait. lockd logs changes, not activity: so many are the log
-	// of minutes of trouble.
+	// linesMax is the queue's capacity. lockd logs transitions, not activity, so this covers
+	// minutes of trouble.
 	linesMax = 1024
-	// flushMax is how long Flush waits: a slow log gets the last lines, and one that cannot be
-	// written does not keep a process from ending.
+	// flushMax is how long Flush waits: a slow log gets the last lines, and a stalled one does not
+	// keep the process from exiting.
 	flushMax = time.Second
 )
 
@@ -21,27 +21,28 @@ type line struct {
 	to      slog.Handler
 	ctx     context.Context
 	record  slog.Record
-	missing int // not 0: this line stands for as many that were dropped; record is the first
+	missing int // if nonzero, stands for that many dropped lines; record is the first
 }
 
-// report says how many lines are missing. Its level is one at which the handler takes records.
+// report returns a record that says how many lines were dropped, at a level that the handler
+// accepts.
 func (l *line) report() slog.Record {
 	r := slog.NewRecord(time.Now(), max(l.record.Level, slog.LevelWarn), "lines are missing here, because the log could not be written", 0)
 	r.Add("lines", l.missing)
 	return r
 }
 
-// A queue has the lines that are not written yet.
+// A queue holds the lines that have not been written yet.
 type queue struct {
 	mu      sync.Mutex    // guards the fields below; never held while a handler is called
-	lines   []line        // at most linesMax, and one that stands for those that were dropped
-	dropped uint64        // how many there were
-	writing bool          // there is a goroutine that writes
-	stuck   bool          // a flush has waited in vain, and no line was written since
-	idle    chan struct{} // closed when it ends; nil if nobody waits for that
+	lines   []line        // at most linesMax, plus one marker for dropped lines
+	dropped uint64        // total number of dropped lines
+	writing bool          // the writer goroutine is running
+	stuck   bool          // a flush timed out, and nothing has been written since
+	idle    chan struct{} // closed when the writer exits; nil until a flush waits
 }
 
-// add does not wait.
+// add never blocks.
 func (q *queue) add(l line) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -60,7 +61,7 @@ func (q *queue) add(l line) {
 	}
 }
 
-// write writes until there are no lines.
+// write writes until the queue is empty.
 func (q *queue) write() {
 	for l, any := q.next(); any; l, any = q.next() {
 		if l.missing > 0 {
@@ -70,7 +71,7 @@ func (q *queue) write() {
 	}
 }
 
-// next removes the first line. If there is none, the goroutine must end.
+// next dequeues a line. If there is none, the goroutine must exit.
 func (q *queue) next() (l line, any bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -88,8 +89,9 @@ func (q *queue) next() (l line, any bool) {
 	return line{}, false
 }
 
-// flush waits until nothing is left to write, for flushMax at most. If that was in vain, the next ones do not wait, unless a line was written:
-// all parts of a node flush the same log when they end.
+// flush waits, for at most flushMax, until the queue is empty. After a timeout, later flushes
+// return immediately until a line is written: every part of a node flushes the same log on
+// shutdown.
 func (q *queue) flush() {
 	q.mu.Lock()
 	if !q.writing || q.stuck {

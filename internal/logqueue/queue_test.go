@@ -18,11 +18,11 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// A pipe is a log that stands still while it is full.
+// A pipe is a log that stalls while it is full.
 type pipe struct {
 	mu    sync.Mutex // guards lines
 	lines []string
-	full  chan struct{} // closed when somebody reads
+	full  chan struct{} // closed when a reader arrives
 }
 
 func (p *pipe) Write(text []byte) (int, error) {
@@ -42,8 +42,8 @@ func text(p *pipe) *slog.Logger {
 	}})))
 }
 
-// Nobody reads the log for a while: nobody waits for it, the lines that have room come in order, and the others are counted where they
-// are missing, also at the end.
+// While the log stalls, logging does not block. Queued lines arrive in order, and dropped ones are
+// counted at the gap, even at the end.
 func TestFullLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &pipe{full: make(chan struct{})}
@@ -86,7 +86,7 @@ func TestFullLog(t *testing.T) {
 	})
 }
 
-// What slog expects of a handler, with attributes, groups and values that are resolved.
+// The handler meets slog's contract for attributes, groups and resolved values.
 func TestHandler(t *testing.T) {
 	var out bytes.Buffer
 	l := New(slog.New(slog.NewJSONHandler(&out, nil)))
@@ -111,7 +111,7 @@ type counter struct{ n int }
 
 func (c *counter) LogValue() slog.Value { return slog.IntValue(c.n) }
 
-// A value is logged as it was in the call, though it changes before it is written.
+// A value is logged as it was during the call, even if it changes before it is written.
 func TestValuesOfTheCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &pipe{full: make(chan struct{})}
@@ -142,7 +142,7 @@ func TestNew(t *testing.T) {
 	}
 }
 
-// Where lines of plain text are missing, there is a line that says how many.
+// Dropped lines of plain text are replaced by a line that counts them.
 func TestFullWriter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &pipe{full: make(chan struct{})}

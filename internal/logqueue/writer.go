@@ -6,10 +6,10 @@ import (
 	"log/slog"
 )
 
-// A Writer writes lines to another writer, and never waits for it. Each Write is a line, which is
-// dropped if too many wait.
+// A Writer writes lines to another writer without blocking. Each Write is one line, which is
+// dropped if the queue is full.
 type Writer struct {
-	To io.Writer // it may wait
+	To io.Writer // may block
 
 	lines handler
 }
@@ -19,15 +19,15 @@ var _ io.Writer = (*Writer)(nil)
 // NewWriter returns a Writer to w.
 func NewWriter(w io.Writer) *Writer { return &Writer{w, handler{plain{w}, new(queue)}} }
 
-// Write implements io.Writer. There is never an error.
+// Write implements io.Writer. It never fails.
 func (w *Writer) Write(text []byte) (int, error) {
 	return len(text), w.lines.Handle(context.Background(), slog.Record{Message: string(text)})
 }
 
-// Flush waits until everything is written. It gives up after a second.
+// Flush waits, for at most a second, until everything is written.
 func (w *Writer) Flush() { w.lines.queue.flush() }
 
-// plain writes the messages of records as they are.
+// plain writes each record's message verbatim.
 type plain struct{ io.Writer }
 
 func (p plain) Enabled(context.Context, slog.Level) bool { return true }

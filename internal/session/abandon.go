@@ -111,7 +111,7 @@ func (s *Session) withdrawnError(a *pendingAcquire, cause error) error {
 	if a.uncertain || rejected && a.result.Status == fsm.StatusUnconfirmed {
 		return fmt.Errorf("%w: %w", backend.ErrUnconfirmed, cause)
 	}
-	if a.parked || rejected && errors.Is(backend.ErrorOf(*a.result), backend.ErrNotAcquired) {
+	if a.queued || rejected && errors.Is(backend.ErrorOf(*a.result), backend.ErrNotAcquired) {
 		return fmt.Errorf("%w: %w", backend.ErrNotAcquired, cause)
 	}
 	return cause

@@ -15,7 +15,7 @@ import (
 // all fields except cmd and observer.
 type pendingAcquire struct {
 	cmd  fsm.Command
-	want [1]fsm.LockSpec // backs cmd.Specs for a single lock
+	spec [1]fsm.LockSpec // backs cmd.Specs for a single lock
 	sent time.Duration
 	// within are the grants in which the acquire is nested.
 	within []fsm.GrantRef
@@ -24,7 +24,7 @@ type pendingAcquire struct {
 
 	keyed   bool // carries its client's idempotency key: see AcquireFor
 	resumed bool // sent by an earlier process
-	parked  bool // has joined the queue
+	queued  bool // has joined the queue
 	settled bool // has its final result
 
 	abandoned bool
@@ -53,8 +53,8 @@ func newPendingAcquire(ctx context.Context, c *Client, q *Request, wait bool) *p
 	a.nest(ctx, c, q.Owner != "")
 	a.cmd.MaxWaiters, a.cmd.Need = uint32(q.MaxWaiters), uint32(q.Need)
 	if q.Specs == nil {
-		a.want[0] = q.Spec
-		a.cmd.Specs = a.want[:]
+		a.spec[0] = q.Spec
+		a.cmd.Specs = a.spec[:]
 	}
 	return a
 }
@@ -164,7 +164,7 @@ func (s *Session) settle(a *pendingAcquire, r fsm.Result) {
 		return
 	}
 	if r.Status == fsm.StatusQueued {
-		a.parked = true
+		a.queued = true
 		s.settleSeq(a.cmd.Seq)
 		return
 	}

@@ -67,7 +67,7 @@ func unknownIfClosed(err error) error {
 func (s *Session) giveUp(ctx context.Context, a *pendingAcquire, why error) error {
 	s.mu.Lock()
 	defer s.unlock()
-	if a.settled || a.parked {
+	if a.settled || a.queued {
 		return nil
 	}
 	delete(s.acquires, a.cmd.Seq)

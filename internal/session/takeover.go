@@ -92,7 +92,7 @@ func (s *Session) adopt(left *fsm.SessionView) (grants []*Grant, waits []*Waitin
 		if granted[v.Seq] {
 			continue
 		}
-		a := &pendingAcquire{resumed: true, parked: true, cmd: fsm.Command{
+		a := &pendingAcquire{resumed: true, queued: true, cmd: fsm.Command{
 			Op: fsm.OpAcquire, Session: s.id, Seq: v.Seq, Specs: v.Specs, Owner: v.Owner, MaxHold: v.MaxHold, MinHold: v.MinHold,
 			Need: v.Need, Converts: v.Converts,
 		}}

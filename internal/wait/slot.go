@@ -5,17 +5,17 @@ import (
 	"sync"
 )
 
-// A Slot is for tasks that run one at a time. Identities take turns, however many tasks they have. The zero value
-// is free. All methods are safe for concurrent use.
+// A Slot admits one task at a time, serving identities round-robin however many tasks each has. The
+// zero value is free. It is safe for concurrent use.
 type Slot struct {
 	mu      sync.Mutex // guards the fields below
 	busy    bool
-	waiting Turns[chan struct{}] // closed when it is the turn of a task
+	waiting Turns[chan struct{}] // closed when the task is admitted
 	may     func(identity string) bool
 }
 
-// Restrict has only tasks of identities enter for which may returns true, until it is called again. may must not
-// block; nil is for all.
+// Restrict admits only the identities for which may returns true, until the next call. may must not
+// block; nil admits all.
 func (s *Slot) Restrict(may func(identity string) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -24,8 +24,8 @@ func (s *Slot) Restrict(may func(identity string) bool) {
 	}
 }
 
-// Enter waits for the turn of a task. After it, Leave must be called. The error is that of ctx, and then the task
-// has no turn.
+// Enter waits until the task is admitted; the caller must then call Leave. If ctx ends first, Enter
+// returns its error and the task is not admitted.
 func (s *Slot) Enter(ctx context.Context, identity string) error {
 	s.mu.Lock()
 	t := s.waiting.Add(identity, make(chan struct{}))
@@ -41,7 +41,7 @@ func (s *Slot) Enter(ctx context.Context, identity string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	select {
-	case <-t.Value: // too late: the next one has it
+	case <-t.Value: // admitted too late: pass the slot on
 		s.next()
 	default:
 		s.waiting.Remove(t)
@@ -49,7 +49,7 @@ func (s *Slot) Enter(ctx context.Context, identity string) error {
 	return ctx.Err()
 }
 
-// Leave ends the turn of a task.
+// Leave frees the slot.
 func (s *Slot) Leave() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -7,12 +7,12 @@ import (
 	"testing/synctest"
 )
 
-// One task has its turn at a time, and identities take turns. Those that may not enter now keep their places.
+// One task runs at a time, and identities alternate. Restricted identities keep their positions.
 func TestSlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var (
 			s     Slot
-			order []string // only the task whose turn it is appends
+			order []string // only the admitted task appends
 		)
 		enter := func(ctx context.Context, identity string) {
 			go func() {

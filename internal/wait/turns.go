@@ -2,62 +2,63 @@ package wait
 
 import "container/list"
 
-// Turns is a queue in which identities take turns. An identity that adds thousands of values delays the next
-// value of another identity by one, or not at all if its own was the latest that left. The zero value is
-// empty. It is not safe for concurrent use.
+// Turns is a queue that serves identities round-robin. An identity that adds thousands of values
+// delays another identity's next value by one, or not at all if it was served last. The zero value
+// is empty. It is not safe for concurrent use.
 type Turns[T any] struct {
 	order  list.List // of *line[T], none of them empty
 	lines  map[string]*line[T]
-	latest string // the identity whose value left last
+	latest string // the identity that was served last
 }
 
-// A Turn is the position of a value in the queue.
+// A Turn is a value's entry in the queue.
 type Turn[T any] struct {
-	Value T
-	line  *line[T]
-	place *list.Element // in line
+	Value   T
+	line    *line[T]
+	element *list.Element // in line
 }
 
-// A line has the values of one identity, in the order of their arrival.
+// A line holds one identity's values in FIFO order.
 type line[T any] struct {
 	identity string
 	waiting  list.List     // of *Turn[T]
-	place    *list.Element // in Turns.order
+	element  *list.Element // in Turns.order
 }
 
-// Add adds a value of an identity.
+// Add enqueues a value for an identity.
 func (q *Turns[T]) Add(identity string, value T) *Turn[T] {
 	l := q.lines[identity]
 	if l == nil {
 		l = &line[T]{identity: identity}
-		l.place = q.order.PushBack(l)
+		l.element = q.order.PushBack(l)
 		if q.lines == nil {
 			q.lines = make(map[string]*line[T])
 		}
 		q.lines[identity] = l
 	}
 	t := &Turn[T]{Value: value, line: l}
-	t.place = l.waiting.PushBack(t)
+	t.element = l.waiting.PushBack(t)
 	return t
 }
 
-// IsEmpty reports whether no value waits.
+// IsEmpty reports whether the queue is empty.
 func (q *Turns[T]) IsEmpty() bool { return q.order.Len() == 0 }
 
-// Has reports whether a value of an identity waits.
+// Has reports whether the identity has a queued value.
 func (q *Turns[T]) Has(identity string) bool { return q.lines[identity] != nil }
 
-// HasAny reports whether a value waits of an identity that may have a turn. If may is nil, all may.
+// HasAny reports whether an identity that may accepts has a queued value. A nil may accepts all.
 func (q *Turns[T]) HasAny(may func(identity string) bool) bool { return q.first(may) != nil }
 
-// Next removes and returns the next value of the identities that may have a turn now, or nil. If may is nil, all may.
+// Next dequeues the next value among the identities that may accepts, or returns nil. A nil may
+// accepts all.
 func (q *Turns[T]) Next(may func(identity string) bool) *Turn[T] {
 	l := q.first(may)
 	if l == nil {
 		return nil
 	}
-	if before := q.lines[q.latest]; before != nil && before != l { // now, because others may have come since its turn began
-		q.order.MoveToBack(before.place)
+	if before := q.lines[q.latest]; before != nil && before != l { // only now: others might have arrived since it was served
+		q.order.MoveToBack(before.element)
 	}
 	q.latest = l.identity
 	t := l.waiting.Front().Value.(*Turn[T])
@@ -65,7 +66,7 @@ func (q *Turns[T]) Next(may func(identity string) bool) *Turn[T] {
 	return t
 }
 
-// first returns the first line of an identity that may have a turn; that of the latest one only if there is no other.
+// first returns the first line that may accepts. The identity that was served last comes last.
 func (q *Turns[T]) first(may func(identity string) bool) (latest *line[T]) {
 	for e := q.order.Front(); e != nil; e = e.Next() {
 		switch l := e.Value.(*line[T]); {
@@ -79,11 +80,11 @@ func (q *Turns[T]) first(may func(identity string) bool) (latest *line[T]) {
 	return latest
 }
 
-// Remove removes a value that still waits.
+// Remove removes a value that is still queued.
 func (q *Turns[T]) Remove(t *Turn[T]) {
 	l := t.line
-	if l.waiting.Remove(t.place); l.waiting.Len() == 0 {
-		q.order.Remove(l.place)
+	if l.waiting.Remove(t.element); l.waiting.Len() == 0 {
+		q.order.Remove(l.element)
 		delete(q.lines, l.identity)
 	}
 }

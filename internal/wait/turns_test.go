@@ -6,8 +6,8 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// The value of an identity that comes last waits for one of each other identity, even if one of them has
-// been served just before.
+// A newly arrived identity waits for one value of each other identity, even one that was just
+// served.
 func TestTurns(t *testing.T) {
 	var q wait.Turns[string]
 	q.Add("a", "a0")
@@ -26,7 +26,7 @@ func TestTurns(t *testing.T) {
 	}
 }
 
-// Identities that may not have a turn now keep their places, and do not hold up the others.
+// Identities that are not eligible keep their positions and do not block the others.
 func TestTurnsOfSome(t *testing.T) {
 	var q wait.Turns[string]
 	for _, value := range []string{"a1", "a2", "b1", "b2", "c1", "c2"} {

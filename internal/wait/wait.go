@@ -1,4 +1,5 @@
-// Package wait waits for a time, a change, the end of a context, or a turn. It is for the parts of lockd.
+// Package wait provides small blocking primitives: interruptible sleeps, backoff, fair queues and a
+// goroutine pool.
 package wait
 
 import (
@@ -19,14 +20,14 @@ func For(ctx context.Context, changed <-chan struct{}, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
-// Backoff is the pause after the n-th failure, counted from 0: least, then twice as long each time, up to most. Half of it is random.
+// Backoff returns the delay after failure n, counted from 0. It starts at least and doubles up to
+// most; half of it is jitter.
 func Backoff(n int, least, most time.Duration) time.Duration {
 	d := min(least<<min(n, 16), most)
 	return d/2 + rand.N(d/2)
 }
 
-// Until returns a context that ends with ctx, or when changed is closed. done must be called to
-// release it.
+// Until returns a context that ends with ctx or when changed is closed. The caller must call done.
 func Until(ctx context.Context, changed <-chan struct{}) (_ context.Context, done func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	over := make(chan struct{})

@@ -1,6 +1,7 @@
 package wait
 
-// Wake signals on a channel of capacity 1, on which one goroutine waits. It does not block: one signal is as good as several.
+// Wake signals the goroutine that waits on a channel of capacity 1. It never blocks: signals
+// coalesce.
 func Wake(signal chan<- struct{}) {
 	select {
 	case signal <- struct{}{}:

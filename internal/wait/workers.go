@@ -6,13 +6,13 @@ import (
 	"sync/atomic"
 )
 
-// idleDefault is how many goroutines of Workers wait if nothing else is said.
+// idleDefault is the default for Workers.Idle.
 const idleDefault = 16
 
-// Workers run functions, each in a goroutine. One that is done waits for the next function: the stack of a new goroutine would have to grow again, which takes
-// as long as sending a small message. The zero value is ready.
+// Workers runs each function in a goroutine, and reuses idle goroutines: growing a new goroutine's
+// stack takes as long as sending a small message. The zero value is ready to use.
 type Workers struct {
-	Idle int // so many goroutines wait at most; 0 is 16
+	Idle int // maximum number of idle goroutines; 0 means 16
 
 	begin, end sync.Once
 	next       chan func()
@@ -38,14 +38,14 @@ func (w *Workers) Go(f func()) {
 	w.all.Go(func() {
 		for f != nil {
 			f()
-			f = nil // while the goroutine waits, nothing else may need what f has used
+			f = nil // an idle goroutine must not keep f's captures alive
 			w.running.Done()
 			f = w.another()
 		}
 	})
 }
 
-// another waits for a function. It returns nil if the goroutine is not needed.
+// another waits for the next function. It returns nil if the goroutine is no longer needed.
 func (w *Workers) another() func() {
 	defer w.idle.Add(-1)
 	if w.idle.Add(1) > int64(cmp.Or(w.Idle, idleDefault)) {
@@ -59,7 +59,7 @@ func (w *Workers) another() func() {
 	}
 }
 
-// Wait waits until all functions have returned, and ends the goroutines.
+// Wait waits until all functions have returned, and stops the goroutines.
 func (w *Workers) Wait() {
 	w.open()
 	w.running.Wait()

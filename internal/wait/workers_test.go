@@ -8,7 +8,7 @@ import (
 	"weak"
 )
 
-// Each function runs once, also beside others that wait for it, and Wait leaves no goroutine.
+// Each function runs once, even alongside others that wait for it, and Wait leaves no goroutine.
 func TestWorkers(t *testing.T) {
 	w := Workers{Idle: 2}
 	var ran atomic.Int64
@@ -31,7 +31,8 @@ func TestWorkers(t *testing.T) {
 	}
 }
 
-// A goroutine that waits for a function does not keep what the last one has used: for the Redis protocol, that would be a command and its connection.
+// An idle goroutine does not retain what its last function captured, such as a Redis command and
+// its connection.
 func TestIdleWorkers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w Workers

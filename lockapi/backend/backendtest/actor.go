@@ -7,23 +7,23 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// renewalOfAttach is greater than the numbers of renewals in the books.
+// renewalOfAttach is higher than any renewal number in the storybooks.
 const renewalOfAttach = 1 << 32
 
-// An actor is a session of a storybook in its replay. Its commands have greater numbers here, because
-// there are extra ones; its events have lower numbers, because some do not come (see replay.lapse).
+// An actor is a storybook's session during a replay. Its sequence numbers are higher here because
+// of extra commands, and its event IDs lower because some events do not occur (see replay.expire).
 type actor struct {
 	incarnation fsm.Incarnation
-	last        fsm.Seq       // the greatest number of a command so far, in the book
-	extra       []fsm.Seq     // for each extra command, last before it
-	silent      []fsm.EventID // events in the book that do not come here
+	last        fsm.Seq       // the highest sequence number so far, in the book
+	extra       []fsm.Seq     // for each extra command, the value of last before it
+	silent      []fsm.EventID // events in the book that do not occur here
 
-	secret fsm.Secret
-	events <-chan fsm.Outcome
-	heard  fsm.EventID // the last event that has come here
+	secret   fsm.Secret
+	events   <-chan fsm.Outcome
+	received fsm.EventID // the last event received here
 }
 
-// seqHere returns the number here of a command of the book.
+// seqHere translates a sequence number from the book.
 func (a *actor) seqHere(book fsm.Seq) fsm.Seq {
 	here := book
 	for _, last := range a.extra {
@@ -34,8 +34,8 @@ func (a *actor) seqHere(book fsm.Seq) fsm.Seq {
 	return here
 }
 
-// eventHere returns the number here of an event of the book. If that does not come here, it is the number
-// of the last one before it.
+// eventHere translates an event ID from the book. An event that does not occur here maps to the
+// previous one.
 func (a *actor) eventHere(book fsm.EventID) fsm.EventID {
 	here := book
 	for _, silent := range a.silent {
@@ -66,26 +66,26 @@ func (r *replay) listen(id fsm.SessionID, incarnation fsm.Incarnation, secret fs
 	}
 }
 
-// hear waits for an event of the book, unless it is a repetition there.
+// receive waits for an event from the book, unless it is a duplicate there.
 func (r *replay) hear(want *fsm.Outcome) {
 	a := r.actors[want.Key.Session]
-	if want.Kind != fsm.OutcomeEnded && a.eventHere(want.Event) <= a.heard {
+	if want.Kind != fsm.OutcomeEnded && a.eventHere(want.Event) <= a.received {
 		return
 	}
-	r.seen = a.heard
+	r.seen = a.received
 	got := r.next(a.events)
 	same := got.Kind == want.Kind && got.Key.Session == r.sessions.here(want.Key.Session)
 	if same && want.Kind != fsm.OutcomeEnded {
 		waited := &fsm.Command{Session: want.Key.Session}
-		same = got.Event == a.heard+1 && got.Key.Seq == a.seqHere(want.Key.Seq) && r.sameResult(waited, want.Result, got.Result)
-		a.heard = got.Event
+		same = got.Event == a.received+1 && got.Key.Seq == a.seqHere(want.Key.Seq) && r.sameResult(waited, want.Result, got.Result)
+		a.received = got.Event
 	}
 	if !same {
 		r.t.Fatalf("%s: event %+v\nin the book %+v", r.at, got, want)
 	}
 }
 
-// commandHere returns a command of the book with the numbers, names and durations here.
+// commandHere translates a command's numbers, names and durations from the book.
 func (r *replay) commandHere(c *fsm.Command) fsm.Command {
 	here := *c
 	here.Session, here.Grant, here.Converts = r.sessions.here(c.Session), r.grants.here(c.Grant), r.grants.here(c.Converts)
@@ -113,7 +113,7 @@ func (r *replay) commandHere(c *fsm.Command) fsm.Command {
 	return here
 }
 
-// nameHere adds the prefix, in place of the first bytes if the name would be too long.
+// nameHere adds the prefix, overwriting the first bytes if the name would be too long.
 func (r *replay) nameHere(n string) string {
 	if !fsm.ValidName(n) {
 		return n
@@ -121,7 +121,7 @@ func (r *replay) nameHere(n string) string {
 	return r.prefix + n[max(0, len(r.prefix)+len(n)-fsm.NameSizeMax):]
 }
 
-// longer adds an hour, if the duration is valid and stays so.
+// longer adds an hour if the duration is valid and stays valid.
 func longer(d, least, most fsm.Duration) fsm.Duration {
 	if d < least || d > most-fsm.Hour {
 		return d

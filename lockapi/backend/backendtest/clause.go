@@ -42,8 +42,8 @@ func (n need) capabilities() lockapi.Capabilities {
 	}
 }
 
-// check tests the clause. A backend without a capability that the clause needs must refuse what
-// relies on it instead.
+// check tests the clause. A backend that lacks a required capability must instead reject the
+// requests that rely on it.
 func (c *clause) check(t *testing.T, b backend.Backend) {
 	required := lockapi.Options{Label: "backendtest", Require: c.needs.capabilities()}
 	if _, err := lockapi.New(b, required); errors.Is(err, lockapi.ErrUnsupported) {
@@ -53,8 +53,8 @@ func (c *clause) check(t *testing.T, b backend.Backend) {
 	c.holds(t, b)
 }
 
-// refuses wants ErrUnsupported from every kind of acquire that the backend does not support. (Who
-// relies on one of the other capabilities is refused by Options.Require.)
+// refuses expects ErrUnsupported from every kind of acquire that the backend does not support.
+// Options.Require covers the other capabilities.
 func refuses(t *testing.T, b backend.Backend, needs need) {
 	has, n := b.Capabilities(), name("unsupported")
 	u := newUser(t, b)
@@ -74,7 +74,7 @@ func refuses(t *testing.T, b backend.Backend, needs need) {
 	if needs&keeps != 0 {
 		u.refused(u.Mutex(n).WithMinHold(time.Second), lockapi.ErrUnsupported)
 	}
-	if needs&detects != 0 { // the same level of the state machine has both
+	if needs&detects != 0 { // both come with the same feature level
 		u.refused(u.Mutex(n).WithMaxWaiters(1), lockapi.ErrUnsupported)
 	}
 	if needs&tells != 0 {
@@ -87,7 +87,7 @@ func refuses(t *testing.T, b backend.Backend, needs need) {
 	if needs&chooses != 0 {
 		u.refused(u.Some(1, lockapi.Exclusive(n)), lockapi.ErrUnsupported)
 	}
-	g := u.take(u.Mutex(n)) // nothing of it is held
+	g := u.take(u.Mutex(n)) // the rejected acquires left nothing held
 	if _, err := g.TryUpgrade(u.ctx); needs&converts != 0 && !errors.Is(err, lockapi.ErrUnsupported) {
 		t.Errorf("upgrade: %v", err)
 	}

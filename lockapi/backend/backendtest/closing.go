@@ -31,8 +31,8 @@ func closeBackend(t *testing.T, b backend.Backend) {
 	}
 }
 
-// closeUnderWay closes a backend while goroutines use it. All calls must return.
-func closeUnderWay(t *testing.T, b backend.Backend) {
+// closeInFlight closes a backend while goroutines use it. All calls must return.
+func closeInFlight(t *testing.T, b backend.Backend) {
 	ctx := testContext(t)
 	var begun, over sync.WaitGroup
 	untilClosed := func(call func() error) {

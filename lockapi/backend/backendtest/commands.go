@@ -44,7 +44,7 @@ func repeat(t *testing.T, b backend.Backend) {
 		t.Errorf("again: %+v, first: %+v", again, first)
 	}
 	c = s.release(first.Grant)
-	c.Mark-- // so that the answer of the acquire is kept
+	c.Mark-- // keeps the acquire's result
 	s.want(s.do(c), fsm.StatusOK)
 	s.want(s.do(c), fsm.StatusOK) // not StatusNotHeld
 	s.want(s.do(s.release(first.Grant)), fsm.StatusNotHeld)

@@ -34,7 +34,7 @@ func downgrade(t *testing.T, b backend.Backend) {
 		t.Errorf("a second time: %v", err)
 	}
 	other.waits(writer, 1)
-	u.release(writes, reads) // the first is over, so that its release does nothing
+	u.release(writes, reads) // the first has ended, so releasing it does nothing
 	other.granted(writer)
 	pool := u.take(some{1, u.Semaphore(name("pool"), 2)})
 	if _, err := pool.Downgrade(u.ctx); !errors.Is(err, lockapi.ErrInvalid) || !pool.Valid() {
@@ -58,7 +58,7 @@ func upgrade(t *testing.T, b backend.Backend) {
 		}
 		done <- writes
 	}()
-	other.waits(writer, 2) // the upgrade is before it
+	other.waits(writer, 2) // behind the upgrade
 	other.release(one)
 	writes := <-done
 	if writes == nil || writes.Token <= one.Token || reads.Valid() {

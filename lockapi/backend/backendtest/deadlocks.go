@@ -17,7 +17,7 @@ func deadlockClauses() []clause {
 	}
 }
 
-// crossed are two grants, of a and b, and an acquire of b within the first one, which waits.
+// crossed returns grants for a and b, and a queued acquire of b that is nested in the first.
 func crossed(one, two *user, a, b string) (ga, gb *lockapi.Grant, waits *lockapi.Pending) {
 	ga, gb = one.take(one.Mutex(a)), two.take(two.Mutex(b))
 	waits = one.Mutex(b).AcquireAsync(ga.Context())
@@ -55,7 +55,7 @@ func waitsInDeadlock(t *testing.T, b backend.Backend) {
 	ga, gb, waits := crossed(one, two, n, m)
 	other := two.Mutex(n).AcquireAsync(gb.Context())
 	two.waits(other, 1)
-	one.release(ga) // its context ends, and the wait under it
+	one.release(ga) // cancels its context, and with it the nested wait
 	if _, err := waits.Result(); err == nil {
 		t.Error("the wait goes on after its grant has ended")
 	}

@@ -69,7 +69,8 @@ func acquireWithDeadline(t *testing.T, b backend.Backend) {
 		t.Errorf("acquire with a deadline: %v", err)
 	}
 	u.release(g)
-	// The other's wait may be withdrawn only now, since its acquire does not wait for that for long.
+	// The other user's wait might be withdrawn only now, because its acquire waits only briefly for
+	// the withdrawal.
 	if _, err := u.Mutex(n).Acquire(u.ctx); err != nil {
 		t.Errorf("after the other has given up: %v", err)
 	}

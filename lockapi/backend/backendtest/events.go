@@ -36,7 +36,7 @@ func eventsRepeat(t *testing.T, b backend.Backend) {
 		if o != first || o.Result.Grant != g.Grant {
 			t.Fatalf("%+v, then %+v", first, o)
 		}
-		if i == 2 { // a renewal repeats it on the same channel
+		if i == 2 { // a renewal redelivers it on the same channel
 			s.want(s.do(s.renew()), fsm.StatusOK)
 			if o := s.next(events); o != first {
 				t.Fatalf("%+v, with a renewal %+v", first, o)
@@ -49,7 +49,7 @@ func eventsRepeat(t *testing.T, b backend.Backend) {
 	events := s.attach(s.ctx)
 	s.want(s.do(s.acquire(name("again"), 0, fsm.Millisecond)), fsm.StatusOK)
 	o := s.next(events)
-	for o == first { // a repetition may have been on its way
+	for o == first { // a duplicate might have been in flight
 		o = s.next(events)
 	}
 	if o.Event != first.Event+1 {
@@ -75,7 +75,7 @@ func attachSecret(t *testing.T, b backend.Backend) {
 	if _, err := s.b.Attach(s.ctx, a); !errors.Is(err, lockapi.ErrFenced) {
 		t.Errorf("attach as another incarnation: %v", err)
 	}
-	// The refused attaches have not ended the first reader.
+	// The rejected attaches did not end the first reader.
 	s.want(s.do(s.acquire(name("secret"), 0, fsm.Millisecond)), fsm.StatusOK)
 	s.nextIs(events, fsm.OutcomeLoss, fsm.StatusMaxHold)
 }

@@ -85,7 +85,7 @@ func maxHold(t *testing.T, b backend.Backend) {
 			t.Errorf("extended from %d to %d", g.Until, r.Until)
 		}
 		s.want(s.do(s.release(g.Grant)), fsm.StatusOK)
-	case fsm.StatusNotHeld: // the grant ended before the extend came
+	case fsm.StatusNotHeld: // the grant ended before the extension arrived
 	default:
 		t.Errorf("extend: %+v", r)
 	}
@@ -97,7 +97,7 @@ func maxHoldLetsNextIn(t *testing.T, b backend.Backend) {
 	events := next.attach(next.ctx)
 	g := s.want(s.do(s.acquire(n, 0, 50*fsm.Millisecond)), fsm.StatusOK)
 	r := next.do(next.acquire(n, fsm.Forever, 0))
-	if r.Status == fsm.StatusQueued { // else the time was over before it asked
+	if r.Status == fsm.StatusQueued { // otherwise it had already expired
 		r = next.nextIs(events, fsm.OutcomeGranted, fsm.StatusOK).Result
 	}
 	if next.want(r, fsm.StatusOK); r.At < g.Until {
@@ -140,7 +140,7 @@ func maxHoldReachesApplication(t *testing.T, b backend.Backend) {
 	other := u.take(u.Mutex(name("other")))
 	hold := 1100 * time.Millisecond // 1 s is the margin
 	g, err := u.Mutex(n).WithMaxHold(hold).Acquire(u.ctx)
-	for errors.Is(err, lockapi.ErrLost) { // the answer took longer than that
+	for errors.Is(err, lockapi.ErrLost) { // the response took longer than that
 		hold *= 2
 		g, err = u.Mutex(n).WithMaxHold(hold).Acquire(u.ctx)
 	}
@@ -159,7 +159,7 @@ func maxHoldReachesApplication(t *testing.T, b backend.Backend) {
 	}
 }
 
-// deadline returns when a grant ends that is acquired for before and then extended by more.
+// deadline returns the end of a grant that is acquired for before and then extended by more.
 func deadline(t *testing.T, b backend.Backend, before, more fsm.Duration) (acquired, extended fsm.Result) {
 	t.Helper()
 	s := openSession(t, b, fsm.Hour)

@@ -86,7 +86,7 @@ func inspectPages(t *testing.T, b backend.Backend) {
 			t.Fatalf("pages %q, want %q", got, want)
 		}
 	}
-	// A stale read may be behind, but shows the same in the end.
+	// A stale read can lag, but eventually agrees.
 	for stale := 0; stale < len(want); {
 		v, err := s.b.Inspect(s.ctx, backend.Query{Prefix: prefix + "/", Stale: true})
 		if err != nil {

@@ -24,8 +24,8 @@ func limitClauses() []clause {
 	}
 }
 
-// withinLimit wants values that edit writes into an acquire to be accepted or refused. Nothing is
-// changed by a refusal.
+// withinLimit expects the acquire that edit builds to be accepted or rejected. A rejection changes
+// nothing.
 func withinLimit[T any](t *testing.T, b backend.Backend, limit fsm.LimitID, edit func(*fsm.Command, T), good, bad []T) {
 	t.Helper()
 	s := openSession(t, b, fsm.Hour)
@@ -77,11 +77,11 @@ func limitOfPermits(t *testing.T, b backend.Backend) {
 	}, []part{{1, 1}, {1<<32 - 1, 1<<32 - 1}, {1, 1<<32 - 1}}, []part{{0, 1}, {2, 1}, {0, 0}, {1, 0}})
 }
 
-// opens wants a session with this label and TTL to be opened, or refused because of a limit.
+// opens expects a session with this label and TTL to be opened, or rejected because of a limit.
 func opens(t *testing.T, b backend.Backend, label string, ttl fsm.Duration, refusal fsm.LimitID) {
 	t.Helper()
 	c := fsm.Command{Op: fsm.OpOpen, Nonce: nonce(), Secret: fsm.Secret{1}, TTL: ttl, Label: label}
-	r, err := patient{b}.Do(testContext(t), c)
+	r, err := retrying{b}.Do(testContext(t), c)
 	if err != nil || r.Limit != refusal || (r.Status == fsm.StatusOK) != (refusal == 0) {
 		t.Errorf("label %q, TTL %d: %+v, %v", label, ttl, r, err)
 	}
@@ -105,7 +105,7 @@ func limitOfTTL(t *testing.T, b backend.Backend) {
 	}
 }
 
-// atOnce sends all commands at the same time, and returns how many were answered with StatusOK.
+// concurrently sends all commands in parallel and returns how many got StatusOK.
 func (s *session) atOnce(commands []fsm.Command) int {
 	var done atomic.Int32
 	var wg sync.WaitGroup
@@ -141,8 +141,8 @@ func limitOfReentry(t *testing.T, b backend.Backend) {
 	}
 }
 
-// limitOfWindow fills the window, and uses a slot again: its earlier command has no effect after that, and the
-// others still have their answers.
+// limitOfWindow fills the window and reuses a slot. The slot's earlier command then has no effect,
+// and the other commands keep their results.
 func limitOfWindow(t *testing.T, b backend.Backend) {
 	s := openSession(t, b, fsm.Hour)
 	var commands []fsm.Command
@@ -150,7 +150,7 @@ func limitOfWindow(t *testing.T, b backend.Backend) {
 		commands = append(commands, s.acquire(name("window"), 0, 0))
 		commands[len(commands)-1].Mark = 1
 	}
-	for range 2 { // the second time, they are repeats
+	for range 2 { // the second round is all duplicates
 		if done := s.atOnce(commands); done != fsm.WindowSize {
 			t.Fatalf("%d of %d acquires were granted", done, fsm.WindowSize)
 		}

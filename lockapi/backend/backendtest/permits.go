@@ -65,7 +65,7 @@ func manyAreNotOvertaken(t *testing.T, b backend.Backend) {
 	n := name("many")
 	held := u.take(some{2, u.Semaphore(n, 3)})
 	many := other.queue(some{3, other.Semaphore(n, 3)}, 1)
-	u.busy(some{1, u.Semaphore(n, 3)}) // which is free
+	u.busy(some{1, u.Semaphore(n, 3)}) // although a permit is free
 	few := u.queue(some{1, u.Semaphore(n, 3)}, 2)
 	u.release(held)
 	all := other.granted(many)

@@ -63,8 +63,8 @@ func queue(t *testing.T, b backend.Backend) {
 	}
 }
 
-// startWaiting returns a session that waits for a name which another session holds. free releases
-// the name.
+// startWaiting returns a session that waits for a lock held by another session. free releases the
+// lock.
 func startWaiting(t *testing.T, b backend.Backend, n string, wait fsm.Duration) (s *session, events <-chan fsm.Outcome, c fsm.Command, free func()) {
 	t.Helper()
 	holder := openSession(t, b, fsm.Hour)
@@ -72,7 +72,7 @@ func startWaiting(t *testing.T, b backend.Backend, n string, wait fsm.Duration) 
 	s = openSession(t, b, fsm.Hour)
 	events = s.attach(s.ctx)
 	c = s.acquire(n, wait, 0)
-	if r := s.do(c); r.Status != fsm.StatusTimeout || wait == fsm.Forever { // the answer may come after a short wait
+	if r := s.do(c); r.Status != fsm.StatusTimeout || wait == fsm.Forever { // the response can arrive after a short wait has ended
 		s.want(r, fsm.StatusQueued)
 	}
 	return s, events, c, func() { holder.want(holder.do(holder.release(held.Grant)), fsm.StatusOK) }
@@ -115,7 +115,7 @@ func abandonGranted(t *testing.T, b backend.Backend) {
 	c = s.acquire(n, 0, 0)
 	s.want(s.do(c), fsm.StatusOK)
 	a := s.abandon(c.Seq)
-	a.Mark = c.Seq // so that the answer is kept
+	a.Mark = c.Seq // keeps the result
 	s.want(s.do(a), fsm.StatusOK)
 	if v := s.inspect(n); v.Kind != 0 {
 		t.Errorf("still held after the abandon of an answer: %+v", v)

@@ -57,7 +57,7 @@ func readersShare(t *testing.T, b backend.Backend) {
 	first, second, third := u.take(reading{u.RWMutex(n)}), u.take(reading{u.RWMutex(n)}), other.take(reading{other.RWMutex(n)})
 	other.busy(other.RWMutex(n))
 	u.release(first, second)
-	u.busy(u.Mutex(n)) // which is the same lock
+	u.busy(u.Mutex(n)) // the same lock
 	other.release(third)
 	u.take(u.RWMutex(n))
 }
@@ -84,7 +84,7 @@ func readersWaitBehindWriter(t *testing.T, b backend.Backend) {
 	u.waits(first, 1)
 	other.waits(second, 2)
 	other.release(writes)
-	u.granted(first) // together, so neither is released before
+	u.granted(first) // granted together: neither has been released
 	other.granted(second)
 }
 

@@ -11,12 +11,12 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A replay sends the commands of a storybook to a backend. The same session, grant or token has one number
-// in the book, and another in the backend: that is the number "here".
+// A replay sends a storybook's commands to a backend. A session, grant or token has one number in
+// the book and another in the backend, called the number "here".
 type replay struct {
 	*session // sends all commands, and waits for all events
 	machine  *fsm.State
-	at       string // the place in the book
+	at       string // the position in the book
 
 	prefix   string // of all names here
 	nonces   uint64 // the first half of all nonces here
@@ -24,25 +24,25 @@ type replay struct {
 	grants   numbers[fsm.GrantID]
 	tokens   numbers[fsm.Token]
 	actors   map[fsm.SessionID]*actor
-	answers  map[fsm.Key]fsm.Result // the last ones
+	results  map[fsm.Key]fsm.Result // the latest result for each key
 }
 
 func newReplay(t *testing.T, b backend.Backend) *replay {
 	level := fsm.LevelLatest
 	if !b.Capabilities().Resizing {
-		level = fsm.LevelBasic // which refuses another limit
+		level = fsm.LevelBasic // rejects a different limit
 	}
 	return &replay{
-		session: &session{t: t, b: patient{b}, ctx: testContext(t)}, machine: fsm.NewAt(level),
-		prefix: name("story") + "/", nonces: nonce().Hi, actors: make(map[fsm.SessionID]*actor), answers: make(map[fsm.Key]fsm.Result),
+		session: &session{t: t, b: retrying{b}, ctx: testContext(t)}, machine: fsm.NewAt(level),
+		prefix: name("story") + "/", nonces: nonce().Hi, actors: make(map[fsm.SessionID]*actor), results: make(map[fsm.Key]fsm.Result),
 		sessions: numbers[fsm.SessionID]{0: 0}, grants: numbers[fsm.GrantID]{0: 0}, tokens: numbers[fsm.Token]{0: 0},
 	}
 }
 
-// numbers maps the numbers of the book to those here.
+// numbers maps numbers in the book to numbers here.
 type numbers[N ~uint64] map[N]N
 
-// here returns a number here. If the book never got that number, it is one that nobody has.
+// here translates a number. One that the book never assigned maps to an unused number.
 func (m numbers[N]) here(book N) N {
 	if n, known := m[book]; known {
 		return n
@@ -50,8 +50,8 @@ func (m numbers[N]) here(book N) N {
 	return book + 1<<60
 }
 
-// match notes that n is the number here of one in the book. It returns false if that had another number
-// before, or if the order is not that of the book.
+// match records that n here corresponds to a number in the book. It returns false if that
+// contradicts an earlier match or the book's order.
 func (m numbers[N]) match(book, n N) bool {
 	for other, here := range m {
 		if (other < book) != (here < n) || (other == book) != (here == n) {
@@ -62,25 +62,25 @@ func (m numbers[N]) match(book, n N) bool {
 	return true
 }
 
-// entry replays an entry. outcomes are those of the machine.
+// entry replays an entry, given the state machine's outcomes.
 func (r *replay) entry(e *fsm.Entry, outcomes []fsm.Outcome) {
 	first := slices.IndexFunc(outcomes, func(o fsm.Outcome) bool { return o.Kind == fsm.OutcomeResponse })
 	if first < 0 {
 		first = len(outcomes)
 	}
-	r.lapse(outcomes[:first]) // time passes before the commands
+	r.expire(outcomes[:first]) // time passes before the commands
 	for _, o := range outcomes[first:] {
 		if o.Kind != fsm.OutcomeResponse {
 			r.hear(&o)
-		} else if c := &e.Commands[o.Pos]; c.Op.ClientMaySend() { // the others change nothing for clients
+		} else if c := &e.Commands[o.Pos]; c.Op.ClientMaySend() { // the other commands do not affect clients
 			r.send(c, o.Result)
 		}
 	}
 }
 
-// lapse replays what time has done: it closes sessions that have expired, releases grants whose max hold
-// has passed, and abandons waits that have timed out.
-func (r *replay) lapse(outcomes []fsm.Outcome) {
+// expire replays the effects of time: it closes expired sessions, releases grants whose max hold
+// has expired, and abandons waits that have timed out.
+func (r *replay) expire(outcomes []fsm.Outcome) {
 	var consequences []fsm.Outcome
 	for _, o := range outcomes {
 		a := r.actors[o.Key.Session]
@@ -110,7 +110,7 @@ func (r *replay) lapse(outcomes []fsm.Outcome) {
 	}
 }
 
-// send sends a command of the book, and compares the answer.
+// send sends a command from the book and compares the response.
 func (r *replay) send(c *fsm.Command, want fsm.Result) {
 	here := r.commandHere(c)
 	if c.Op == fsm.OpAttach {
@@ -125,12 +125,13 @@ func (r *replay) send(c *fsm.Command, want fsm.Result) {
 		return
 	}
 	got := r.do(here)
-	// A backend may refuse a malformed command before the machine sees it, which can have another reason.
+	// A backend can reject a malformed command before the state machine sees it, possibly for
+	// another reason.
 	malformed := got.Status == fsm.StatusInvalid && c.Validate(fsm.LevelLatest).Status == fsm.StatusInvalid
-	// The answer to the first copy of a command may come late, and be that of the second one.
-	before, sent := r.answers[here.Key()]
+	// A delayed response to the first attempt can be taken for the response to the duplicate.
+	before, sent := r.results[here.Key()]
 	again := sent && got.Index > 0 && got.Index == before.Index && got.Order == before.Order
-	r.answers[here.Key()] = got
+	r.results[here.Key()] = got
 	if !malformed && !again && !r.sameResult(c, want, got) {
 		r.t.Fatalf("%s: %v\nis answered %+v\nin the book %+v", r.at, c.Op, got, want)
 	}
@@ -142,11 +143,11 @@ func (r *replay) send(c *fsm.Command, want fsm.Result) {
 	}
 }
 
-// sameResult compares two answers to c, or two events of an acquire that has waited, without their times and
-// positions in the log.
+// sameResult compares two responses to c, or two events for a queued acquire, ignoring times and
+// log indexes.
 func (r *replay) sameResult(c *fsm.Command, want, got fsm.Result) bool {
 	if want.Status == fsm.StatusTimeout {
-		want.Status = fsm.StatusAbandoned // see lapse
+		want.Status = fsm.StatusAbandoned // see expire
 	}
 	switch a := r.actors[c.Session]; {
 	case a != nil && c.Op == fsm.OpRenew:
@@ -164,7 +165,7 @@ func (r *replay) sameResult(c *fsm.Command, want, got fsm.Result) bool {
 	return same
 }
 
-// compareLocks compares all locks of the book, without times.
+// compareLocks compares all the book's locks, ignoring times.
 func (r *replay) compareLocks() {
 	page, _ := r.machine.View().Locks("", "", 1000)
 	v, err := r.b.Inspect(r.ctx, backend.Query{Prefix: r.prefix, Limit: 1000})
@@ -176,7 +177,7 @@ func (r *replay) compareLocks() {
 		for k := range l.Holders {
 			h := &l.Holders[k]
 			h.Session, h.Token, h.Held, h.Expires = r.sessions.here(h.Session), r.tokens.here(h.Token), 0, 0
-			h.Identity = "" // the node of the backend knows the client by its address
+			h.Identity = "" // a node identifies the client by its address
 		}
 		for k := range l.Waiters {
 			w := &l.Waiters[k]

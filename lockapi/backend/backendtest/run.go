@@ -6,8 +6,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Run tests a backend. open returns a backend and closes it with t.Cleanup. Locks that are
-// already held there do not matter.
+// Run tests a backend. open returns a backend and closes it with t.Cleanup. The backend may already
+// have other locks.
 func Run(t *testing.T, open func(t *testing.T) backend.Backend) {
 	b := open(t)
 	for _, subject := range []struct {
@@ -46,5 +46,5 @@ func Run(t *testing.T, open func(t *testing.T) backend.Backend) {
 		})
 	}
 	t.Run("close", func(t *testing.T) { closeBackend(t, open(t)) })
-	t.Run("close while calls are under way", func(t *testing.T) { closeUnderWay(t, open(t)) })
+	t.Run("close while calls are under way", func(t *testing.T) { closeInFlight(t, open(t)) })
 }

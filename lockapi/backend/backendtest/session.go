@@ -13,7 +13,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// testTimeout is the time limit of each test. None comes near it, unless something hangs.
+// testTimeout limits each test. Only a hang comes near it.
 const testTimeout = time.Minute
 
 // testContext returns a context that ends after testTimeout, or with the test.
@@ -23,19 +23,19 @@ func testContext(t *testing.T) context.Context {
 	return ctx
 }
 
-// A patient backend repeats calls that cannot be answered now, as lockapi.Client does. The service behind a backend may elect a leader at any
-// time, above all on a busy machine.
-type patient struct{ backend.Backend }
+// A retrying backend retries transient failures, as lockapi.Client does. The service can hold an
+// election at any time, especially on a busy host.
+type retrying struct{ backend.Backend }
 
-func (p patient) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (p retrying) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	return answered(ctx, func() (fsm.Result, error) { return p.Backend.Do(ctx, c) })
 }
 
-func (p patient) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
+func (p retrying) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
 	return answered(ctx, func() (<-chan fsm.Outcome, error) { return p.Backend.Attach(ctx, a) })
 }
 
-func (p patient) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
+func (p retrying) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	return answered(ctx, func() (backend.View, error) { return p.Backend.Inspect(ctx, q) })
 }
 
@@ -49,10 +49,10 @@ func answered[T any](ctx context.Context, call func() (T, error)) (T, error) {
 	}
 }
 
-// A session sends commands as a test tells it, without the renewals of lockapi.Client.
+// A session sends exactly the commands that a test asks for, without lockapi.Client's renewals.
 type session struct {
 	t           *testing.T
-	b           patient
+	b           retrying
 	ctx         context.Context
 	open        fsm.Command
 	opened      fsm.Instant
@@ -67,7 +67,7 @@ type session struct {
 // openSession opens a session.
 func openSession(t *testing.T, b backend.Backend, ttl fsm.Duration) *session {
 	t.Helper()
-	s := &session{t: t, b: patient{b}, ctx: testContext(t), incarnation: 1}
+	s := &session{t: t, b: retrying{b}, ctx: testContext(t), incarnation: 1}
 	_, _ = rand.Read(s.secret[:])
 	s.open = fsm.Command{Op: fsm.OpOpen, Nonce: nonce(), Secret: s.secret, TTL: ttl, Label: "backendtest"}
 	r := s.do(s.open)
@@ -87,7 +87,7 @@ func nonce() fsm.Nonce {
 // name returns a name that no other test uses.
 func name(prefix string) string { return prefix + "/" + rand.Text() }
 
-// do returns the answer to c.
+// do returns the response to c.
 func (s *session) do(c fsm.Command) fsm.Result {
 	s.t.Helper()
 	r, err := s.b.Do(s.ctx, c)
@@ -97,7 +97,7 @@ func (s *session) do(c fsm.Command) fsm.Result {
 	return r
 }
 
-// numbered completes c with the session and its next number.
+// numbered fills in c's session and next sequence number.
 func (s *session) numbered(c fsm.Command) fsm.Command {
 	s.seq++
 	c.Session, c.Incarnation, c.Seq, c.Mark, c.Seen = s.id, s.incarnation, s.seq, s.seq, s.seen
@@ -137,7 +137,7 @@ func (s *session) hold(name string) fsm.Result {
 	return s.want(s.do(s.acquire(name, 0, 0)), fsm.StatusOK)
 }
 
-// want fails unless the answer has the status.
+// want fails the test unless the response has the status.
 func (s *session) want(r fsm.Result, status fsm.Status) fsm.Result {
 	s.t.Helper()
 	if r.Status != status {
@@ -161,7 +161,7 @@ func (s *session) attach(ctx context.Context) <-chan fsm.Outcome {
 	return events
 }
 
-// next returns the next event, and skips repeats of acknowledged ones.
+// next returns the next event, skipping duplicates of acknowledged ones.
 func (s *session) next(events <-chan fsm.Outcome) fsm.Outcome {
 	s.t.Helper()
 	for {

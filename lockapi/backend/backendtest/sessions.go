@@ -23,8 +23,8 @@ func sessionClauses() []clause {
 	}
 }
 
-// expiring returns a session that is not renewed, and has acquired a lock or waits for it. Its TTL is as short as the machine allows: on a busy
-// one, a session can end before it has done that.
+// expiring returns a session that is not renewed and holds or waits for a lock. Its TTL is as short
+// as the host allows: on a busy host, a session can expire before it gets that far.
 func expiring(t *testing.T, b backend.Backend, n string, wait fsm.Duration) (s *session, events <-chan fsm.Outcome, answer fsm.Result) {
 	t.Helper()
 	for ttl := fsm.TTLMin; ; ttl *= 2 {
@@ -49,7 +49,7 @@ func expiry(t *testing.T, b backend.Backend) {
 	r := next.do(next.acquire(n, fsm.Forever, 0))
 	s.nextIs(events, fsm.OutcomeEnded, fsm.StatusSessionGone)
 	s.wantEnd(events)
-	if r.Status == fsm.StatusQueued { // else the session had ended before
+	if r.Status == fsm.StatusQueued { // otherwise the session had already ended
 		r = next.nextIs(granted, fsm.OutcomeGranted, fsm.StatusOK).Result
 	}
 	if next.want(r, fsm.StatusOK); r.At < s.opened.Add(s.open.TTL) {
@@ -59,8 +59,8 @@ func expiry(t *testing.T, b backend.Backend) {
 	s.want(s.do(s.acquire(n, 0, 0)), fsm.StatusSessionGone)
 }
 
-// renewal renews a session again and again, until another session with the same TTL has ended
-// that was opened later and is not renewed.
+// renewal keeps renewing a session until another one expires that has the same TTL, was opened
+// later, and is not renewed.
 func renewal(t *testing.T, b backend.Backend) {
 	const ttl = 2 * fsm.Second
 	s := openSession(t, b, ttl)
@@ -70,7 +70,7 @@ func renewal(t *testing.T, b backend.Backend) {
 	other := openSession(t, b, ttl)
 	ended, err := other.b.Attach(other.ctx, other.attachment())
 	if late(g) || errors.Is(err, lockapi.ErrSessionGone) && late(other.do(other.renew())) {
-		renewal(t, b) // one of them had to end before its first renewal
+		renewal(t, b) // one of them expired before its first renewal: start over
 		return
 	}
 	if s.want(g, fsm.StatusOK); err != nil {
@@ -99,7 +99,7 @@ func renewal(t *testing.T, b backend.Backend) {
 		default:
 		}
 	}
-	renewal(t, b) // by machine time, the session was not renewed in time, so that it had to end
+	renewal(t, b) // the renewal was late in machine time: start over
 }
 
 func closeSession(t *testing.T, b backend.Backend) {
@@ -115,8 +115,7 @@ func closeSession(t *testing.T, b backend.Backend) {
 	s.want(s.do(s.renew()), fsm.StatusSessionGone)
 }
 
-// resumed returns the session as the process that resumed it knows it. r is the answer to its
-// OpResume.
+// resumed returns the session as the resuming process sees it. r is the response to its OpResume.
 func (s *session) resumed(r fsm.Result) *session {
 	return &session{
 		t: s.t, b: s.b, ctx: s.ctx, id: s.id, secret: s.secret, seen: s.seen,
@@ -150,8 +149,7 @@ func resume(t *testing.T, b backend.Backend) {
 		t.Errorf("attach of the earlier incarnation: %v", err)
 	}
 
-	// The resuming process gets the events since, with the numbers that the earlier process
-	// gave its commands.
+	// The resuming process gets the later events, with the earlier process's sequence numbers.
 	next := s.resumed(r)
 	holder.want(holder.do(holder.release(mine.Grant)), fsm.StatusOK)
 	events := next.attach(next.ctx)

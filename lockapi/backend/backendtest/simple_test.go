@@ -11,8 +11,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
-// A simple backend only has exclusive locks of one name, without tokens, whose sessions end when
-// they are closed.
+// A simple backend has only single exclusive locks, no tokens, and sessions that end when they are
+// closed.
 type simple struct{ backend.Backend }
 
 func (simple) Capabilities() lockapi.Capabilities {
@@ -31,7 +31,7 @@ func (b simple) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	return r, err
 }
 
-// A backend that lacks capabilities passes if it refuses what relies on them.
+// A backend that lacks capabilities passes if it rejects the requests that rely on them.
 func TestSimpleBackend(t *testing.T) {
 	backendtest.Run(t, func(t *testing.T) backend.Backend {
 		b := mem.New()

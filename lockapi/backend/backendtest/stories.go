@@ -12,22 +12,22 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// The storybooks of the lock machine (package story) are replayed through the backend. It must give the
-// answers and events of fsm.State, which are those in the books, as the tests of fsm see to. Numbers of
-// sessions, grants and tokens may differ, but must have the same order.
+// The state machine's storybooks (package story) are replayed through the backend. It must produce
+// the same responses and events as fsm.State, which fsm's tests check against the books. Session
+// IDs, grant IDs and tokens can differ, but must be in the same order.
 //
-// A backend has its own clock, so nothing in a replay ends by time: all durations are an hour longer.
-// What ends by time in a book, a command ends in the replay (see replay.lapse).
+// A backend has its own clock, so nothing expires during a replay: every duration is an hour
+// longer. What expires in a book is ended by a command instead (see replay.expire).
 //
-// Of the directives, only "entry" is replayed. The others look into the machine: wherever a book does
-// that, and at its end, all its locks are compared. What clients cannot send is left out, and
-// testdata/replayed.txt lists it.
+// Only the "entry" directive is replayed. The others inspect the state machine: there, and at the
+// end of a book, all its locks are compared. Commands that clients cannot send are skipped, and
+// listed in testdata/replayed.txt.
 
-// entryMax is the greatest number of commands in an entry that is replayed. They are sent one after the
-// other, and thousands would take too long.
+// entryMax limits the size of a replayed entry. Its commands are sent one at a time, and thousands
+// would take too long.
 const entryMax = 100
 
-// whyEnds says why a replay ends before an entry; "" if it goes on.
+// whyEnds returns why a replay stops before an entry, or "" if it continues.
 func whyEnds(e *fsm.Entry) string {
 	switch {
 	case slices.ContainsFunc(e.Commands, func(c fsm.Command) bool { return c.Behalf != fsm.BehalfSelf }):
@@ -48,7 +48,7 @@ func whyEnds(e *fsm.Entry) string {
 	return ""
 }
 
-// withoutClients are the books from which no client can send anything.
+// withoutClients lists the books that have no client commands.
 var withoutClients = []string{"awaits_backup", "etcd_absent", "etcd_lease", "etcd_mutex", "etcd_refusals", "etcd_rights", "etcd_single", "force", "guard", "recover", "sweep_limit"}
 
 // advancedBooks lists the storybooks whose features a backend supports all together or not at all.
@@ -89,7 +89,7 @@ func replayBook(text string) func(t *testing.T, b backend.Backend) {
 					index++
 					r.entry(&e, r.machine.Apply(index, term, &e))
 					ran := r.machine.Ran()
-					if e.Commands = e.Commands[ran:]; len(e.Commands) == 0 { // the rest would have cost too much
+					if e.Commands = e.Commands[ran:]; len(e.Commands) == 0 { // the rest would take too long
 						break
 					}
 				}

@@ -12,8 +12,8 @@ import (
 	"github.com/lockd-io/lockd/fsm/story"
 )
 
-// TestWhatIsReplayed lists in testdata/replayed.txt how much of each storybook is replayed through
-// backends, and why not more. The flag -rewrite updates the list.
+// TestWhatIsReplayed checks testdata/replayed.txt, which lists how much of each storybook is
+// replayed through backends, and why the rest is not. The flag -rewrite updates the file.
 func TestWhatIsReplayed(t *testing.T) {
 	datadriven.RunTest(t, "testdata/replayed.txt", func(t *testing.T, _ *datadriven.TestData) string {
 		var list strings.Builder

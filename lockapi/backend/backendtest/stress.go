@@ -47,8 +47,8 @@ func (u *user) under(l lock, do func(g *lockapi.Grant)) {
 	}
 }
 
-// goroutinesCount has counters that only the locks guard, so that the race detector sees a
-// mistake, too.
+// goroutinesCount uses counters that only the locks guard, so that the race detector also sees a
+// violation.
 func goroutinesCount(t *testing.T, b backend.Backend) {
 	const goroutines = 300
 	names, counters := [...]string{name("one"), name("two")}, [2]int{}

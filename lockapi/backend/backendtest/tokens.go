@@ -38,7 +38,7 @@ func tokens(t *testing.T, b backend.Backend) {
 	}
 }
 
-// rising fails the test unless the grants' tokens rise.
+// rising fails the test unless the grants' tokens increase.
 func rising(t *testing.T, grants ...*lockapi.Grant) {
 	t.Helper()
 	for i, g := range grants[1:] {

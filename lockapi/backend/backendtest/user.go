@@ -9,7 +9,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A user is a client that fails the test if something else happens than its methods say.
+// A user is a client whose methods fail the test on any unexpected outcome.
 type user struct {
 	*lockapi.Client
 	t   *testing.T
@@ -37,14 +37,14 @@ func newUserWith(t *testing.T, b backend.Backend, o lockapi.Options) *user {
 	return &user{Client: c, t: t, ctx: testContext(t)}
 }
 
-// A lock can be acquired: a Mutex, the writing side of an RWMutex, an All, a reading or some.
+// A lock is anything that can be acquired: a Mutex, an RWMutex, an All, a reading or a some.
 type lock interface {
 	Acquire(ctx context.Context) (*lockapi.Grant, error)
 	TryAcquire(ctx context.Context) (*lockapi.Grant, error)
 	AcquireAsync(ctx context.Context) *lockapi.Pending
 }
 
-// reading is the reading side of an RWMutex.
+// reading is the read side of an RWMutex.
 type reading struct{ of *lockapi.RWMutex }
 
 func (r reading) Acquire(ctx context.Context) (*lockapi.Grant, error) { return r.of.RAcquire(ctx) }
@@ -78,7 +78,7 @@ func (u *user) take(l lock) *lockapi.Grant {
 	return g
 }
 
-// refused wants this kind of error from an acquire that does not wait, and returns it.
+// refused expects this kind of error from TryAcquire, and returns it.
 func (u *user) refused(l lock, kind error) error {
 	u.t.Helper()
 	g, err := l.TryAcquire(u.ctx)
@@ -88,13 +88,13 @@ func (u *user) refused(l lock, kind error) error {
 	return err
 }
 
-// busy wants the lock to be held by somebody else.
+// busy expects another owner to hold the lock.
 func (u *user) busy(l lock) {
 	u.t.Helper()
 	u.refused(l, lockapi.ErrNotAcquired)
 }
 
-// queue starts an acquire, which must wait at this place.
+// queue starts an acquire, which must wait at this position.
 func (u *user) queue(l lock, place int) *lockapi.Pending {
 	u.t.Helper()
 	p := l.AcquireAsync(u.ctx)
@@ -102,8 +102,8 @@ func (u *user) queue(l lock, place int) *lockapi.Pending {
 	return p
 }
 
-// waits wants an acquire to wait at this place. An answer may be that of a moment before: on a busy machine, a node sends a command again,
-// and the second answer to it comes when the next one was asked for.
+// waits expects an acquire to wait at this position. A response can be slightly stale: on a busy
+// host, a node retries a command, and the second response arrives after the next query.
 func (u *user) waits(p *lockapi.Pending, place int) {
 	u.t.Helper()
 	for last := 0; ; {
@@ -117,7 +117,7 @@ func (u *user) waits(p *lockapi.Pending, place int) {
 	}
 }
 
-// granted returns the grant of an acquire that has waited.
+// granted returns the grant of a queued acquire.
 func (u *user) granted(p *lockapi.Pending) *lockapi.Grant {
 	u.t.Helper()
 	g, err := p.Result()
@@ -127,7 +127,7 @@ func (u *user) granted(p *lockapi.Pending) *lockapi.Grant {
 	return g
 }
 
-// withdraw ends an acquire that waits.
+// withdraw cancels a queued acquire.
 func (u *user) withdraw(p *lockapi.Pending) {
 	u.t.Helper()
 	p.Cancel()

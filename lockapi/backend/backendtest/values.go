@@ -21,7 +21,7 @@ func valueClauses() []clause {
 	}
 }
 
-// load wants a lock to have this value, stored by this hold.
+// load expects a lock to have this value, stored by this hold.
 func (u *user) load(name, value string, token lockapi.Token) {
 	u.t.Helper()
 	v, err := u.Load(u.ctx, name)
@@ -30,7 +30,7 @@ func (u *user) load(name, value string, token lockapi.Token) {
 	}
 }
 
-// store wants this error, or none.
+// store expects this error, or none.
 func (u *user) store(g *lockapi.Grant, value string, want error) {
 	u.t.Helper()
 	if err := g.Store(u.ctx, value); !errors.Is(err, want) {
@@ -62,7 +62,7 @@ func valueOfHolder(t *testing.T, b backend.Backend) {
 	u.store(u.take(some{1, u.Semaphore(m, 2)}), "v", lockapi.ErrConflict)
 	g := u.take(u.Mutex(name("held")))
 	for _, refused := range []error{
-		other.Store(other.ctx, g.Name, "v"), // it is not within the grant
+		other.Store(other.ctx, g.Name, "v"), // not nested in the grant
 		other.Store(lockapi.Within(other.ctx, fmt.Sprintf("%d:%d:0", u.Session(), backend.ParseChain(g.Chain())[0].Grant)), g.Name, "forged"),
 		u.Store(g.Context(), n, "v"), // another lock
 	} {

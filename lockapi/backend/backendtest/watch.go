@@ -19,7 +19,7 @@ func watchClauses() []clause {
 	}
 }
 
-// watched returns the next n events of the names with a prefix, and the index of each pair that has brought some.
+// watched returns the next n events under a prefix, and the index of each non-empty batch.
 func (u *user) watched(prefix string, after fsm.Index, n int, begun func()) (all []string, indexes []fsm.Index) {
 	u.t.Helper()
 	for events, err := range u.Watch(u.ctx, prefix, uint64(after)) {
@@ -41,7 +41,7 @@ func (u *user) watched(prefix string, after fsm.Index, n int, begun func()) (all
 	return all, indexes
 }
 
-// pass has a lock handed over from one user to the next, and another name used meanwhile.
+// pass hands a lock off from one user to the next, and uses another name in the meantime.
 func pass(one, two *user, prefix string) {
 	g := one.take(one.Mutex(prefix + "x"))
 	next := two.queue(two.Mutex(prefix+"x"), 1)
@@ -65,7 +65,7 @@ func watchAgain(t *testing.T, b backend.Backend) {
 	all, indexes := one.watched(prefix, 0, len(passed), func() { pass(one, two, prefix) })
 	for i := range all {
 		if i+1 < len(all) && indexes[i+1] == indexes[i] {
-			continue // not the last event of its pair
+			continue // not the last event of its batch
 		}
 		one.release(one.take(one.Mutex(prefix + "y")))
 		want := append(slices.Clone(all[i+1:]), "y granted backendtest")

@@ -2,10 +2,10 @@ package feed
 
 import "github.com/lockd-io/lockd/fsm"
 
-// A chunk is a part of a feed. It is reused.
+// A chunk is a reusable segment of a feed.
 type chunk struct {
 	records [chunkSize]record
-	details *[chunkSize]detail // of the records; nil until a change has one
+	details *[chunkSize]detail // parallel to the records; nil until a change needs one
 	size    int
 	text    int
 }
@@ -51,7 +51,7 @@ func (c *chunk) add(x *fsm.Change) {
 	c.size++
 }
 
-// change returns the change at a position, as it was added.
+// change returns the change at a position.
 func (c *chunk) change(i uint64) fsm.Change {
 	r := &c.records[i]
 	x := fsm.Change{
@@ -66,7 +66,7 @@ func (c *chunk) change(i uint64) fsm.Change {
 	return x
 }
 
-// reset empties the chunk. It keeps the room for details, so that a full feed does not allocate.
+// reset empties the chunk. It keeps the details array, so that a full feed does not allocate.
 func (c *chunk) reset() {
 	clear(c.records[:])
 	c.size, c.text = 0, 0

@@ -1,9 +1,10 @@
-// Package feed keeps the latest changes of a lock machine, for any number of followers, also for those who come later. Backends that have a machine in
-// this process use it.
+// Package feed retains a state machine's recent changes for any number of followers, including
+// those that arrive later. It is for backends that run the state machine in process.
 //
 //	changes.Add(at, state.Changes()) // after each entry
 //	...
 //	for events, err := range changes.Watch(ctx, "jobs/", after) {
 //
-// It never waits for a follower: one that is too slow gets backend.ErrTooLate. Its memory is limited (limits.go), whatever the changes are.
+// A feed never waits for a follower: one that falls behind gets backend.ErrTooLate. Its memory is
+// bounded (limits.go) for any changes.
 package feed

@@ -8,19 +8,20 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A Feed has the latest changes of a machine, in the order of its entries. The zero value is ready. All methods are safe for concurrent use.
+// A Feed holds a state machine's recent changes in log order. The zero value is ready to use. It is
+// safe for concurrent use.
 type Feed struct {
-	mu      sync.Mutex    // guards the fields below; held for some microseconds
-	chunks  []*chunk      // the oldest first; only the last one has room
-	first   uint64        // number of the oldest change; without any, that of the next
-	after   fsm.Index     // all changes of the entries after this one are here
+	mu      sync.Mutex    // guards the fields below; held for microseconds
+	chunks  []*chunk      // oldest first; only the last has room
+	first   uint64        // number of the oldest change, or of the next if there is none
+	after   fsm.Index     // every change after this entry is retained
 	applied fsm.Index     // the last entry
 	text    int           // bytes of names, owners and labels
-	changed chan struct{} // closed at the next change; nil while nobody waits
+	changed chan struct{} // closed at the next change; nil until a follower waits
 	closed  bool
 }
 
-// Add keeps the changes of an entry. Each entry must be added, also one without changes.
+// Add appends an entry's changes. Call it for every entry, even one without changes.
 func (f *Feed) Add(at fsm.Index, changes []fsm.Change) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -42,7 +43,7 @@ func (f *Feed) Add(at fsm.Index, changes []fsm.Change) {
 	f.wake()
 }
 
-// Reset says that the state was replaced, as of an entry, without changes: all followers are too late.
+// Reset records that the state was replaced as of an entry. Every follower gets ErrTooLate.
 func (f *Feed) Reset(applied fsm.Index) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -51,7 +52,7 @@ func (f *Feed) Reset(applied fsm.Index) {
 	f.wake()
 }
 
-// Close ends all followers, once they have read what there is.
+// Close ends all followers once they have read the remaining changes.
 func (f *Feed) Close() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -66,7 +67,7 @@ func (f *Feed) wake() {
 	}
 }
 
-// next is the number of the next change.
+// next returns the number of the next change.
 func (f *Feed) next() uint64 {
 	last := len(f.chunks) - 1
 	if last < 0 {
@@ -75,19 +76,19 @@ func (f *Feed) next() uint64 {
 	return f.first + uint64(last*chunkSize+f.chunks[last].size)
 }
 
-// change returns one that is kept.
+// change returns a retained change.
 func (f *Feed) change(number uint64) fsm.Change {
 	at := number - f.first
 	return f.chunks[at/chunkSize].change(at % chunkSize)
 }
 
-// entry returns the index of the entry that made a kept change.
+// entry returns the log index of a retained change.
 func (f *Feed) entry(number uint64) fsm.Index {
 	at := number - f.first
 	return f.chunks[at/chunkSize].records[at%chunkSize].index
 }
 
-// since is the number of the first change after an entry.
+// since returns the number of the first change after an entry.
 func (f *Feed) since(after fsm.Index) uint64 {
 	n := sort.Search(int(f.next()-f.first), func(i int) bool {
 		return f.entry(f.first+uint64(i)) > after
@@ -95,7 +96,8 @@ func (f *Feed) since(after fsm.Index) uint64 {
 	return f.first + uint64(n)
 }
 
-// room returns a chunk that is not full. It forgets the oldest ones if there are too many, or if their texts are too long.
+// room returns a chunk that is not full. It discards the oldest chunks if there are too many, or
+// their strings are too large.
 func (f *Feed) room() *chunk {
 	if last := len(f.chunks) - 1; last >= 0 && f.chunks[last].size < chunkSize {
 		return f.chunks[last]

@@ -34,11 +34,11 @@ func follow(t *testing.T, f *Feed, after fsm.Index) *Follower {
 	return r
 }
 
-// read wants the next changes to be those of entries first to last.
+// read expects the next changes to be those of entries first to last.
 func read(t *testing.T, r *Follower, first, last fsm.Index) {
 	t.Helper()
 	for at := first; at <= last; at++ {
-		got, err := r.Next(t.Context(), nil) // never a part of an entry
+		got, err := r.Next(t.Context(), nil) // never a partial entry
 		if err != nil || len(got) != 2 || got[0].Kind != fsm.ChangeGranted || got[1].Kind != fsm.ChangeEnded {
 			t.Fatalf("entry %d: %+v, %v", at, got, err)
 		}
@@ -50,7 +50,7 @@ func read(t *testing.T, r *Follower, first, last fsm.Index) {
 	}
 }
 
-// Changes are kept from the first entry on, whether or not somebody follows.
+// Changes are retained from the first entry on, even without followers.
 func TestFollow(t *testing.T) {
 	var f Feed
 	grow(&f, 4)
@@ -84,11 +84,11 @@ func TestFollow(t *testing.T) {
 	}
 }
 
-// A follower that is too slow gets an error, and delays nobody. So does who comes too late.
+// A follower that falls behind, or starts too late, gets an error and delays nothing.
 func TestTooLate(t *testing.T) {
 	var f Feed
 	now, cancel := context.WithCancel(t.Context())
-	cancel() // who should get an error waits for nothing
+	cancel() // a follower that should fail must not wait
 	grow(&f, 1)
 	slow := follow(t, &f, 0)
 	grow(&f, Size/2-1)
@@ -115,7 +115,7 @@ func TestTooLate(t *testing.T) {
 	read(t, r, 100_001, 100_002)
 }
 
-// Long texts are forgotten earlier, so that they do not fill the memory.
+// Changes with long strings are discarded earlier, to bound memory.
 func TestLongTexts(t *testing.T) {
 	var f Feed
 	value := strings.Repeat("x", fsm.ValueSizeMax)
@@ -131,7 +131,8 @@ func TestLongTexts(t *testing.T) {
 	}
 }
 
-// A watch begins at once, tells what happens to its names, and where to go on, also if that is to others; and it says now and then that it is alive.
+// A watch starts immediately, yields its names' events, advances its index past other names'
+// events, and sends heartbeats.
 func TestWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var f Feed
@@ -169,7 +170,7 @@ func TestWatch(t *testing.T) {
 	})
 }
 
-// An index of another log, such as that of a cluster before its backup was restored, does not let a watch wait for ever.
+// An index from another log, such as one from before a restore, does not make a watch wait forever.
 func TestWatchOfAnotherLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var f Feed

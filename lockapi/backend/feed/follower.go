@@ -7,15 +7,15 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A Follower reads changes in their order. It must not be used by several goroutines at once.
+// A Follower reads changes in order. It is not safe for concurrent use.
 type Follower struct {
 	feed  *Feed
 	at    uint64    // number of the next change to read
 	after fsm.Index // changes up to and including this entry are skipped
 }
 
-// Follow returns a Follower for the changes of all entries after the given one, or for those from now on if it is 0. The error is backend.ErrTooLate if
-// some of them are no longer kept, or backend.ErrClosed.
+// Follow returns a Follower for the changes after the given entry, or from now on if that is 0. The
+// error is backend.ErrTooLate if some of them have been discarded, or backend.ErrClosed.
 func (f *Feed) Follow(after fsm.Index) (*Follower, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -30,9 +30,10 @@ func (f *Feed) Follow(after fsm.Index) (*Follower, error) {
 	return &Follower{feed: f, at: f.since(after), after: after}, nil
 }
 
-// Next waits until there are changes, and appends them to dst: all those of at least one entry, so that a reader can continue after the Index of the
-// last one, and no more entries than fit into dst. The error is backend.ErrTooLate if changes were lost before they were read, because the follower was
-// too slow or the state was replaced; backend.ErrClosed when the feed has ended; or the cause of ctx.
+// Next waits for changes and appends them to dst. It appends only whole entries, so that a reader
+// can continue after the last Index: at least one, and more as far as they fit into dst. The error
+// is backend.ErrTooLate if unread changes were discarded because the follower fell behind or the
+// state was replaced, backend.ErrClosed if the feed is closed, or ctx's cause.
 func (r *Follower) Next(ctx context.Context, dst []fsm.Change) ([]fsm.Change, error) {
 	for {
 		all, changed, err := r.read(dst)
@@ -47,7 +48,8 @@ func (r *Follower) Next(ctx context.Context, dst []fsm.Change) ([]fsm.Change, er
 	}
 }
 
-// read returns a channel if there is nothing to read yet, which is closed when there may be.
+// read appends the available changes. If there are none, it returns a channel that is closed when
+// there might be.
 func (r *Follower) read(dst []fsm.Change) ([]fsm.Change, <-chan struct{}, error) {
 	f := r.feed
 	f.mu.Lock()
@@ -56,7 +58,7 @@ func (r *Follower) read(dst []fsm.Change) ([]fsm.Change, <-chan struct{}, error)
 		return dst, nil, backend.ErrTooLate
 	}
 	end := f.next()
-	// The reader may come from a node that was ahead of this one.
+	// The reader might come from a node that was ahead of this one.
 	for r.at < end && f.entry(r.at) <= r.after {
 		r.at++
 	}
@@ -86,5 +88,5 @@ func (r *Follower) read(dst []fsm.Change) ([]fsm.Change, <-chan struct{}, error)
 	return dst, nil, nil
 }
 
-// Close ends the reading, and lets go of the feed: from then on, Next returns backend.ErrClosed.
+// Close detaches the follower from the feed. From then on, Next returns backend.ErrClosed.
 func (r *Follower) Close() { r.feed = &Feed{closed: true} }

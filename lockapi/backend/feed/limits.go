@@ -3,18 +3,17 @@ package feed
 import "time"
 
 const (
-	// Size is how many changes are kept, unless their texts are too long: the last seconds of a
-	// busy cluster, or days of a quiet one. Without their strings they take 10 MB, or 5.6 MB
-	// if they are all about keys of Redis clients.
+	// Size is how many changes are retained, subject to textMax: the last few seconds of a busy
+	// cluster, or days of a quiet one. Without their strings they take 10 MB, or 5.6 MB if they all
+	// concern Redis keys.
 	Size = 1 << 16
-	// textMax is for their names, owners and labels, so that messages of Redis clients, of up to 32
-	// KiB, do not fill the memory: with more, the oldest go earlier. 65,536 changes with usual
-	// names stay far below.
+	// textMax bounds the total size of names, owners and labels, so that Redis messages of up to 32
+	// KiB each cannot exhaust memory. 65,536 changes with typical names stay far below it.
 	textMax = 16 << 20
-	// chunkSize is how many changes are forgotten together.
+	// chunkSize is how many changes are discarded together.
 	chunkSize = 256
-	// readAtOnce is how many changes a watch reads at a time, unless an entry has more.
-	readAtOnce = 1024
-	// heartbeat is how often a watch yields, also if nothing happens.
+	// readBatch is how many changes a watch reads at a time, unless one entry has more.
+	readBatch = 1024
+	// heartbeat is how often a watch yields even if nothing happens.
 	heartbeat = 10 * time.Second
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Watch is that of a backend.Watcher.
+// Watch implements backend.Watcher.Watch.
 func (f *Feed) Watch(ctx context.Context, prefix string, after fsm.Index) iter.Seq2[backend.Events, error] {
 	return func(yield func(backend.Events, error) bool) {
 		if err := f.watch(ctx, prefix, after, yield); err != nil {
@@ -18,13 +18,13 @@ func (f *Feed) Watch(ctx context.Context, prefix string, after fsm.Index) iter.S
 	}
 }
 
-// watch returns nil if the loop has ended, or the error that ended the watch.
+// watch returns nil if the consumer stopped, and otherwise the error that ended the watch.
 func (f *Feed) watch(ctx context.Context, prefix string, after fsm.Index, yield func(backend.Events, error) bool) error {
 	changes, err := f.Follow(after)
 	if err != nil {
 		return err
 	}
-	buffer := make([]fsm.Change, 0, readAtOnce)
+	buffer := make([]fsm.Change, 0, readBatch)
 	for told := (backend.Events{Index: changes.after}); yield(told, nil); told.Index = changes.after {
 		within, cancel := context.WithTimeout(ctx, heartbeat)
 		all, err := changes.Next(within, buffer[:0])
@@ -33,21 +33,21 @@ func (f *Feed) watch(ctx context.Context, prefix string, after fsm.Index, yield 
 		switch {
 		case err != nil && !silent:
 			return err
-		case err != nil && f.isBefore(changes.after): // for so long no node is behind: the index is of another log, such as before a restore
+		case err != nil && f.isBefore(changes.after): // no node lags this long: the index is from another log
 			return backend.ErrTooLate
 		}
-		told.All = nil // the reader may keep the last ones
+		told.All = nil // the reader can keep the last batch
 		for i := range all {
 			if c := &all[i]; c.Kind != fsm.ChangeMessage && strings.HasPrefix(c.Name, prefix) {
 				told.All = append(told.All, *c)
 			}
 		}
-		clear(all) // so that no text is kept
+		clear(all) // do not retain the strings
 	}
 	return nil
 }
 
-// isBefore tells whether an entry has not been added yet.
+// isBefore reports whether entry has not been added yet.
 func (f *Feed) isBefore(entry fsm.Index) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
