@@ -10,29 +10,29 @@ import (
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
-// Days for which certificates are valid by default.
+// Default validity of certificates, in days.
 const (
-	authorityDays = 3650
-	certDays      = 365
+	caDays   = 3650
+	certDays = 365
 )
 
-const certHelp = `cert makes the certificates with which nodes and clients use TLS. Whoever has an
-authority already can use that instead: docs/operating.md shows how.
+const certHelp = `Issue TLS certificates for nodes and clients. To use your own CA instead, see
+docs/access.md.
 
-  1. Make an authority, once, on a machine that is not a node:
-       lockd cert ca --out ca
-     ca/ca-key.pem is its key. Whoever has it can join the cluster: keep it safe.
-  2. Make a certificate for each node, with all names and addresses at which clients
-     reach it, and copy the directory to the node:
-       lockd cert node --ca ca --id n1 --host 10.0.0.1,n1.example --out n1
-       lockd serve --node-id n1 --tls-ca n1/ca.pem --tls-cert n1/cert.pem --tls-key n1/key.pem ...
-  3. Clients need ca.pem and a certificate, or with a policy a token:
-       lockd cert client --ca ca --name deploy --out deploy
-       lockd run --ca deploy/ca.pem --cert deploy/cert.pem --key deploy/key.pem ...
+1. Create a CA, once, on a host that is not a node. Keep ca/ca-key.pem secret.
+     lockd cert ca --out ca
+2. Issue a certificate for each node, listing every name and address at which
+   clients reach it, and copy the directory to the node:
+     lockd cert node --ca ca --id n1 --host 10.0.0.1,n1.example --out n1
+     lockd serve --node-id n1 --tls-ca n1/ca.pem --tls-cert n1/cert.pem \
+       --tls-key n1/key.pem ...
+3. Give each client ca.pem and a certificate (or, with a policy, a token):
+     lockd cert client --ca ca --name deploy --out deploy
+     lockd run --ca deploy/ca.pem --cert deploy/cert.pem --key deploy/key.pem ...
 
-Nothing is overwritten. To renew a certificate, make it in a new directory, and move its
-cert.pem and key.pem over the old ones: nodes and clients read them again within some
-seconds.`
+No file is ever overwritten. To renew a certificate, issue it into a new
+directory and move cert.pem and key.pem over the old ones. Nodes and clients
+reload them within seconds.`
 
 func newCert() *cobra.Command {
 	command := &cobra.Command{
@@ -40,7 +40,7 @@ func newCert() *cobra.Command {
 		Short: "Issue certificates for nodes and clients",
 		Long:  certHelp,
 		RunE:  func(command *cobra.Command, _ []string) error { return command.Help() },
-		// Not from the environment: LOCKD_CA is a file of clients, and LOCKD_NAME a lock.
+		// Ignore the environment, where LOCKD_CA is a client's file and LOCKD_NAME a lock.
 		PersistentPreRunE: func(*cobra.Command, []string) error { return nil },
 	}
 	command.AddCommand(newCertAuthority(), newCertNode(), newCertClient())
@@ -50,10 +50,10 @@ func newCert() *cobra.Command {
 func newCertAuthority() *cobra.Command {
 	return issuing(&cobra.Command{
 		Use:     "ca --out DIR",
-		Short:   "Make an authority, which signs certificates",
-		Long:    "ca makes an authority: DIR/ca.pem, which nodes and clients need, and DIR/ca-key.pem, which\nnobody else may get.",
+		Short:   "Create a certificate authority",
+		Long:    "Create a CA. Nodes and clients need DIR/ca.pem. Keep DIR/ca-key.pem secret.",
 		Example: "  lockd cert ca --out ca",
-	}, authorityDays, func(valid certs.Period) (saver, error) {
+	}, caDays, func(valid certs.Period) (saver, error) {
 		a, err := certs.NewCA(valid)
 		return a.Save, cli.WithExitCode(err)
 	})
@@ -64,9 +64,9 @@ func newCertNode() *cobra.Command {
 	var hosts []string
 	command := &cobra.Command{
 		Use:   "node --ca DIR --id ID --host HOST,... --out DIR",
-		Short: "Issue the certificate of a node",
-		Long: `node issues the certificate of the node with --node-id ID. HOST are the names and IP
-addresses at which clients reach it; that of --advertise must be among them.`,
+		Short: "Issue a node certificate",
+		Long: `Issue the certificate for the node with --node-id ID. --host lists the names and
+IP addresses at which clients reach it, and must include the --advertise host.`,
 		Example: "  lockd cert node --ca ca --id n1 --host 10.0.0.1,n1.example --out n1",
 	}
 	command.Flags().StringVar(&id, "id", "", "`ID` of the node: its --node-id")
@@ -80,8 +80,8 @@ func newCertClient() *cobra.Command {
 	var name string
 	command := &cobra.Command{
 		Use:     "client --ca DIR --name NAME --out DIR",
-		Short:   "Issue the certificate of a client",
-		Long:    "client issues the certificate by which nodes know a client as NAME.",
+		Short:   "Issue a client certificate",
+		Long:    "Issue a certificate that identifies a client as NAME.",
 		Example: "  lockd cert client --ca ca --name deploy --out deploy",
 	}
 	command.Flags().StringVar(&name, "name", "", "`NAME` of the client")
@@ -90,9 +90,9 @@ func newCertClient() *cobra.Command {
 	}, "name")
 }
 
-// signing has a command issue a certificate by the authority in --ca.
+// signing makes command issue a certificate signed by the CA in --ca.
 func signing(command *cobra.Command, issue func(*certs.CA, certs.Period) (certs.Pair, error), required ...string) *cobra.Command {
-	authority := command.Flags().String("ca", "", "`DIR` of the authority, from lockd cert ca")
+	authority := command.Flags().String("ca", "", "`DIR` of the CA, from lockd cert ca")
 	return issuing(command, certDays, func(valid certs.Period) (saver, error) {
 		a, err := certs.OpenCA(*authority)
 		if err != nil {
@@ -106,17 +106,17 @@ func signing(command *cobra.Command, issue func(*certs.CA, certs.Period) (certs.
 	}, append(required, "ca")...)
 }
 
-// A saver saves a certificate and what belongs to it in a directory.
+// A saver writes a certificate and its related files to a directory.
 type saver func(dir string) (certs.Files, error)
 
-// issuing has a command issue a certificate for --days, and save it in --out.
+// issuing makes command issue a certificate that is valid for --days, and save it in --out.
 func issuing(command *cobra.Command, usualDays int, issue func(certs.Period) (saver, error), required ...string) *cobra.Command {
 	flags := command.Flags()
 	flags.SortFlags = false
-	out := flags.String("out", "", "write the files to `DIR`, which is made if it is missing")
-	days := flags.Int("days", usualDays, "valid for so many days")
+	out := flags.String("out", "", "write the files to `DIR`, creating it if necessary")
+	days := flags.Int("days", usualDays, "validity in days")
 	for _, name := range append(required, "out") {
-		_ = command.MarkFlagRequired(name) // there is such a flag
+		_ = command.MarkFlagRequired(name) // fails only for an unknown flag
 	}
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		if *days < 1 {

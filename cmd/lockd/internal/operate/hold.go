@@ -23,38 +23,38 @@ import (
 
 const asHelp = `
 
-Who you are is what the policy of the cluster calls you or, without a policy, USER@HOST.
-Scripts give a name with --as, or LOCKD_AS.`
+You are identified by your name in the cluster's policy, or by USER@HOST if
+there is none. Scripts can set a name with --as or LOCKD_AS.`
 
-// A handFlags has the flags of commands that hold and free locks by hand.
-type handFlags struct {
+// holdFlags are the flags of hold and free.
+type holdFlags struct {
 	cli.Service
 	as     string
 	asJSON bool
 }
 
-func (f *handFlags) add(command *cobra.Command) {
+func (f *holdFlags) add(command *cobra.Command) {
 	f.AddFlags(command)
-	command.Flags().StringVar(&f.as, "as", "", "the `name` of who holds the lock (default: see above)")
-	command.Flags().BoolVar(&f.asJSON, "json", false, "one JSON object, as from lockd show")
+	command.Flags().StringVar(&f.as, "as", "", "the holder's `name` (default: see above)")
+	command.Flags().BoolVar(&f.asJSON, "json", false, "print one JSON object, as from lockd show")
 }
 
-// byHand holds and frees locks for people. A cluster does.
-type byHand interface {
+// manualHolder is a backend that supports manual holds. Only a cluster does.
+type manualHolder interface {
 	Hold(context.Context, admin.Hold) (held bool, lock fsm.LockView, err error)
 	Free(context.Context, admin.Free) (freed bool, lock fsm.LockView, err error)
 }
 
-// use runs do with a service that holds locks by hand, for a time that is longer than an election.
-func (f *handFlags) use(ctx context.Context, wait time.Duration, do func(context.Context, byHand) error) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, wait+releaseTimeout, errors.New("the cluster has not answered in time"))
+// use calls do with a backend that supports manual holds, and a timeout that outlasts an election.
+func (f *holdFlags) use(ctx context.Context, wait time.Duration, do func(context.Context, manualHolder) error) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, wait+releaseTimeout, errors.New("the cluster did not respond in time"))
 	defer cancel()
 	return f.Use(ctx, func(ctx context.Context, b backend.Backend) error {
-		cluster, ok := b.(byHand)
+		cluster, ok := b.(manualHolder)
 		if !ok {
 			instead := "lockd run NAME -- sleep 2h holds one as long as it runs"
 			if b.Capabilities().MinHold {
-				instead += ", and lockd run --at-least 2h NAME -- true for two hours, which nobody can end earlier"
+				instead += ", and lockd run --at-least 2h NAME -- true for exactly two hours"
 			}
 			return cli.Usagef("%s: locks there end with their process. Only a cluster (--endpoints) has others. Instead, %s", f, instead)
 		}
@@ -62,7 +62,7 @@ func (f *handFlags) use(ctx context.Context, wait time.Duration, do func(context
 	})
 }
 
-func (f *handFlags) person() admin.Person {
+func (f *holdFlags) person() admin.Person {
 	name := os.Getenv("SUDO_USER")
 	if own, err := user.Current(); name == "" && err == nil {
 		name = own.Username
@@ -71,41 +71,41 @@ func (f *handFlags) person() admin.Person {
 	if err != nil {
 		host = "unknown"
 	}
-	return admin.Person{As: f.as, User: cmp.Or(name, "somebody") + "@" + host}
+	return admin.Person{As: f.as, User: cmp.Or(name, "unknown") + "@" + host}
 }
 
-// lifeMin is the shortest time for which a person can hold a lock by hand. A shorter one would be over before the
-// command could say who holds it.
-const lifeMin = time.Second
+// holdMin is the shortest manual hold. A shorter one would expire before the command could report
+// it.
+const holdMin = time.Second
 
 func newHold() *cobra.Command {
-	var f handFlags
+	var f holdFlags
 	var h admin.Hold
 	var life time.Duration
 	command := &cobra.Command{
 		Use:   "hold NAME",
-		Short: "Hold a lock by hand, without a process",
-		Long: `hold holds the lock NAME for you, until you free it (lockd free NAME), or until the time
---for is over. No process has to run meanwhile. Whoever wants the lock, also by lockd run,
-waits, and is told who has it, since when, until when, and why.
+		Short: "Hold a lock manually, without a process",
+		Long: `Hold the lock NAME until you run "lockd free NAME" or --for elapses. No process
+needs to keep running. Clients that want the lock wait, and see who holds it,
+until when, and why.
 
-If you hold it already, hold changes what you give: the reason, or how long from now on.
---for 0 takes the end away.
+If you already hold the lock, this updates the reason or the expiry. --for 0
+removes the expiry.
 
-If somebody else has the lock, hold says who, and exits with 75. With --wait it waits in
-the queue, like everybody else.` + asHelp,
+If another client holds the lock, hold names it and exits with 75. With --wait,
+it joins the queue instead.` + asHelp,
 		Example: `  lockd hold deploy --for 2h --why "release freeze"
-  lockd hold deploy --for 4h                # it takes longer
-  lockd hold deploy --wait 30m              # as soon as the running deployment has ended
+  lockd hold deploy --for 4h             # extend it
+  lockd hold deploy --wait 30m           # after the running deployment
   lockd free deploy
-  lockd hold db/main --as "night shift"     # whoever is on duty frees it, with the same --as`,
+  lockd hold db/main --as "night shift"  # a colleague can free it with that --as`,
 		ValidArgsFunction: f.CompleteNames,
 		RunE: func(command *cobra.Command, args []string) error {
 			if life < 0 || h.Wait < 0 {
 				return cli.Usagef("--for and --wait must not be negative")
 			}
-			if life > 0 && life < lifeMin {
-				return cli.Usagef("--for %v: give at least %v, or 0 to hold the lock until you free it", life, lifeMin)
+			if life > 0 && life < holdMin {
+				return cli.Usagef("--for %v: give at least %v, or 0 to hold the lock until you free it", life, holdMin)
 			}
 			if !utf8.ValidString(h.Why + f.as) {
 				return cli.Usagef("--why and --as must be UTF-8")
@@ -114,11 +114,11 @@ the queue, like everybody else.` + asHelp,
 				h.Life = fsm.Duration(life)
 			}
 			h.Name, h.By = args[0], f.person()
-			return f.use(command.Context(), h.Wait, func(ctx context.Context, cluster byHand) error {
+			return f.use(command.Context(), h.Wait, func(ctx context.Context, cluster manualHolder) error {
 				held, lock, err := cluster.Hold(ctx, h)
 				switch {
 				case errors.Is(err, lockapi.ErrUnknown):
-					return fmt.Errorf("%w. You may have the lock: look with lockd show %s, or repeat this command", err, h.Name)
+					return fmt.Errorf("%w. You might hold the lock: check with lockd show %s, or retry this command", err, h.Name)
 				case err != nil:
 					return err
 				case !held:
@@ -137,14 +137,14 @@ the queue, like everybody else.` + asHelp,
 	f.add(command)
 	flags := command.Flags()
 	flags.DurationVar(&life, "for", 0, "free the lock after this time, such as 90m (default: until you free it)")
-	flags.StringVar(&h.Why, "why", "", "the `reason`, for those who want the lock")
-	flags.DurationVar(&h.Wait, "wait", 0, "wait for so long if somebody else has the lock")
+	flags.StringVar(&h.Why, "why", "", "the `reason`, shown to clients that want the lock")
+	flags.DurationVar(&h.Wait, "wait", 0, "how long to wait if another client holds the lock")
 	return command
 }
 
-// notMine is the error if a lock is not held by hand by who wants that.
+// notMine returns the error for a lock that is not the caller's manual hold.
 func notMine(lock *fsm.LockView, hint string) error {
-	who := "others wait for it"
+	who := "other clients are waiting for it"
 	if len(lock.Holders) > 0 {
 		who = "held by " + cli.Holding(&lock.Holders[0], time.Now())
 	}
@@ -152,43 +152,43 @@ func notMine(lock *fsm.LockView, hint string) error {
 }
 
 func printHeld(out io.Writer, lock *fsm.LockView) error {
-	if len(lock.Holders) == 0 { // somebody has freed it at once
+	if len(lock.Holders) == 0 { // freed immediately
 		return cli.Error(cli.ExitFailure, fmt.Errorf("%s was held, and is free again: "+
-			"another person has freed it, or the time --for has passed", cli.Printable(lock.Name)))
+			"another user freed it, or --for has elapsed", cli.Printable(lock.Name)))
 	}
 	h, more := &lock.Holders[0], ""
 	if !h.Ends() {
-		more = fmt.Sprintf("It has no end: lockd free %s\n", cli.Printable(lock.Name))
+		more = fmt.Sprintf("It does not expire; end it with lockd free %s\n", cli.Printable(lock.Name))
 	}
 	_, err := fmt.Fprintf(out, "%s is held by %s\n%s", cli.Printable(lock.Name), cli.Holding(h, time.Now()), more)
 	return err
 }
 
 func newFree() *cobra.Command {
-	var f handFlags
+	var f holdFlags
 	var force bool
 	command := &cobra.Command{
 		Use:   "free NAME",
-		Short: "Free a lock that is held by hand",
-		Long: `free frees the lock NAME that you hold by hand (lockd hold). The next in the queue gets it
-at once. The lock of another person needs --force and, if the cluster has a policy, the
-right to release. To take a lock away from a process, use lockd release.
+		Short: "Free a manually held lock",
+		Long: `Free the lock NAME that you took with "lockd hold". The next waiter gets it
+immediately. Freeing another user's lock needs --force and, with a policy, the
+right "release". To take a lock from a process, use "lockd release".
 
-It exits with 66 if nobody holds the lock, and with 75 if somebody else does. Then nothing
-was changed.` + asHelp,
+Exits with 66 if the lock is not held, and with 75 if another client holds it.
+In both cases nothing changes.` + asHelp,
 		Example: `  lockd free deploy
-  lockd free deploy --force                 # whoever holds it by hand`,
+  lockd free deploy --force                 # another user's manual hold`,
 		ValidArgsFunction: f.CompleteNames,
 		RunE: func(command *cobra.Command, args []string) error {
-			return f.use(command.Context(), 0, func(ctx context.Context, cluster byHand) error {
+			return f.use(command.Context(), 0, func(ctx context.Context, cluster manualHolder) error {
 				freed, lock, err := cluster.Free(ctx, admin.Free{Name: args[0], By: f.person(), Force: force})
 				switch {
 				case errors.Is(err, lockapi.ErrUnknown):
-					return fmt.Errorf("%w. The lock may be free: look with lockd show %s", err, args[0])
+					return fmt.Errorf("%w. The lock might be free: check with lockd show %s", err, args[0])
 				case err != nil:
 					return err
 				case !freed && len(lock.Holders) == 0:
-					return cli.Error(cli.ExitNotHeld, fmt.Errorf("nobody holds %q, so nothing was changed", args[0]))
+					return cli.Error(cli.ExitNotHeld, fmt.Errorf("%q is not held, so nothing was changed", args[0]))
 				case !freed:
 					return notMine(&lock, instead(&lock))
 				case f.asJSON:
@@ -200,14 +200,14 @@ was changed.` + asHelp,
 		},
 	}
 	f.add(command)
-	command.Flags().BoolVar(&force, "force", false, "also if another person holds it")
+	command.Flags().BoolVar(&force, "force", false, "free it even if another user holds it")
 	return command
 }
 
-// instead says how to free a lock that is not one's own.
+// instead suggests how to free another holder's lock.
 func instead(lock *fsm.LockView) string {
 	if n, ok := admin.NoteOf(&lock.Holders[0]); ok && n.Operation == admin.NoteByHand {
-		return "; --force frees it all the same"
+		return "; --force frees it anyway"
 	}
 	return "; to take it away, use lockd release --force"
 }

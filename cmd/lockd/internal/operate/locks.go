@@ -17,7 +17,7 @@ import (
 	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
-// pageSize is how many locks ls asks for at a time.
+// pageSize is how many locks ls requests at a time.
 const pageSize = 1000
 
 func newList() *cobra.Command {
@@ -25,10 +25,10 @@ func newList() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "ls [PREFIX]",
 		Short: "List the locks that are held or waited for",
-		Long:  "ls lists the locks that are held or waited for, by name." + readHelp + readLocalHelp,
+		Long:  "List the locks that are held or waited for, sorted by name." + readHelp + readLocalHelp,
 		Example: `  lockd ls
   lockd ls jobs/
-  lockd ls --backend local:///run/locks            # of this machine
+  lockd ls --backend local:///run/locks            # host-local locks
   lockd ls --json | jq -r 'select(.waiters != []) | .name'`,
 		ValidArgsFunction: l.CompleteNames,
 		RunE: func(command *cobra.Command, args []string) error {
@@ -41,7 +41,7 @@ func newList() *cobra.Command {
 			})
 		},
 	}
-	l.add(command, "one JSON object per line")
+	l.add(command, "print one JSON object per line")
 	return command
 }
 
@@ -71,8 +71,8 @@ func list(ctx context.Context, b backend.Backend, q backend.Query, asJSON bool, 
 	}
 }
 
-// printLock prints one lock on one line, with its first holder and the number of others.
-// Holds and Waits count all of them; the lists have at most fsm.ListedMax.
+// printLock prints a lock's first holder and the number of other holders. Holds and Waits are
+// totals; the lists are capped at fsm.ListedMax.
 func printLock(w io.Writer, lock fsm.LockView) {
 	holder, token, held := "-", "-", "-"
 	if len(lock.Holders) > 0 {
@@ -91,16 +91,16 @@ func newShow() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "show NAME",
 		Short: "Show who holds a lock and who waits for it",
-		Long: `show shows who holds a lock and who waits for it, in the order of the queue. MODE
-is exclusive, shared, or a number of a semaphore's permits. EXPIRES IN is when a hold
-ends unless its session, or the lease of a client of etcd, is renewed; - is never. If a
-person holds it by hand (lockd hold), the last line says since when, until when, and why.
-If a holder waits for another lock, the last lines say who has that, and so on: up to
-somebody who waits for nothing. With --why, show prints nothing else.
-If a holder has stored a value with it, show says so, and lockd value prints it.
-A free name is not an error: show says so and exits with 0; with --json its kind is "".` + readHelp + readLocalHelp,
+		Long: `Show a lock's holders, and its waiters in queue order.
+
+MODE is exclusive, shared, or a number of semaphore permits. EXPIRES IN is the
+time left unless the session or etcd lease is renewed; - means never. Further
+lines describe a manual hold, a stored value, and the chain of locks that the
+holder is itself waiting for. --why prints only that chain.
+
+A free lock is not an error: the exit code is 0, and its JSON kind is "".` + readHelp + readLocalHelp,
 		Example: `  lockd show deploy
-  lockd show deploy --backend local:///run/locks   # of this machine
+  lockd show deploy --backend local:///run/locks   # a host-local lock
   lockd show deploy --json | jq -r '.holders[0].token'`,
 		ValidArgsFunction: l.CompleteNames,
 		RunE: func(command *cobra.Command, args []string) error {
@@ -123,12 +123,12 @@ A free name is not an error: show says so and exits with 0; with --json its kind
 			})
 		},
 	}
-	l.add(command, "one JSON object")
-	command.Flags().BoolVar(&why, "why", false, "only say what keeps the lock from becoming free")
+	l.add(command, "print one JSON object")
+	command.Flags().BoolVar(&why, "why", false, "only show what the holder is waiting for")
 	return command
 }
 
-// showWhy says in any case something about a lock.
+// showWhy prints the holder and what it is waiting for.
 func showWhy(out io.Writer, lock *fsm.LockView) error {
 	if len(lock.Holders) == 0 {
 		_, err := fmt.Fprintf(out, "%s is free\n", cli.Printable(lock.Name))
@@ -140,7 +140,7 @@ func showWhy(out io.Writer, lock *fsm.LockView) error {
 	return printBlocked(out, lock)
 }
 
-// printBlocked says what the holders of a lock wait for.
+// printBlocked prints what a lock's holders are waiting for.
 func printBlocked(out io.Writer, lock *fsm.LockView) error {
 	for _, sentence := range jsondoc.NewLock(*lock).Blocked {
 		if _, err := fmt.Fprintln(out, cli.Printable(sentence)); err != nil {
@@ -184,7 +184,7 @@ func show(out io.Writer, lock fsm.LockView) error {
 	return printBlocked(out, &lock)
 }
 
-// printStored says that a lock has a value, which can have many lines.
+// printStored mentions a lock's value without printing it, since it can span many lines.
 func printStored(out io.Writer, lock *fsm.LockView) error {
 	v := &lock.Stored
 	if v.Value == "" {
@@ -194,7 +194,7 @@ func printStored(out io.Writer, lock *fsm.LockView) error {
 	return err
 }
 
-// expiry is when a hold ends by itself. One of a client of Redis may have no such time.
+// expiry formats the time until a hold expires. A Redis lock might never expire.
 func expiry(h *fsm.HolderView) string {
 	if !h.Ends() {
 		return "-"
@@ -202,7 +202,7 @@ func expiry(h *fsm.HolderView) string {
 	return formatDuration(h.Expires)
 }
 
-// mode is how a name is held or wanted, for people.
+// mode formats the mode of a hold or wait.
 func mode(m fsm.Mode, permits, limit fsm.Permits) string {
 	switch m {
 	case fsm.Exclusive:
@@ -215,14 +215,14 @@ func mode(m fsm.Mode, permits, limit fsm.Permits) string {
 	return "" // a mode of a newer version
 }
 
-// unlisted prints how many holders, or waiters, are not in the list.
+// unlisted prints how many holders or waiters were omitted.
 func unlisted(w io.Writer, what string, all uint32, listed int) {
 	if more := int(all) - listed; more > 0 {
 		fmt.Fprintf(w, "%s\t%d more\t\t\t\t\t\t\n", what, more)
 	}
 }
 
-// formatDuration rounds a duration for people: machine time is not more precise.
+// formatDuration rounds a duration to the precision of machine time.
 func formatDuration(d fsm.Duration) string {
 	return time.Duration(d).Round(100 * time.Millisecond).String()
 }

@@ -20,12 +20,13 @@ func newMembers() *cobra.Command {
 	var l readFlags
 	command := &cobra.Command{
 		Use:   "members",
-		Short: "List the nodes of the cluster, and change them",
-		Long: `members lists the nodes of the cluster as the leader sees it or, without one, as the
-first of --endpoints that answers. A node is alive if the leader has heard from it
-within an election timeout; without a leader, only the node that answers is shown as
-alive. If that node is not a member yet, members says what it is waiting for (with
---json, on standard error).` + readHelp,
+		Short: "List, add, remove and replace nodes",
+		Long: `List the cluster's nodes as the leader sees them. A node is alive if the leader
+has had contact with it within an election timeout.
+
+Without a leader, this shows the view of the first endpoint that responds, and
+only that node is marked alive. If it is not a member yet, the output says what
+it is waiting for (on standard error with --json).` + readHelp,
 		Example: `  lockd members
   lockd members add n4 10.0.0.4:7600
   lockd members --json | jq -r 'select(.alive | not) | .id'   # who is missing`,
@@ -42,7 +43,7 @@ alive. If that node is not a member yet, members says what it is waiting for (wi
 			})
 		},
 	}
-	l.add(command, "one JSON object per line")
+	l.add(command, "print one JSON object per line")
 	command.AddCommand(membersChanges()...)
 	return command
 }
@@ -66,7 +67,7 @@ func membersJSON(out io.Writer, s admin.Status) error {
 func printMembers(w io.Writer, s admin.Status) {
 	fmt.Fprintln(w, "NODE\tADDRESS\tROLE\tALIVE")
 	for _, n := range s.Nodes {
-		role := "no vote"
+		role := "non-voter"
 		switch {
 		case n.ID == s.Leader:
 			role = "leader"
@@ -77,16 +78,17 @@ func printMembers(w io.Writer, s admin.Status) {
 	}
 }
 
-// changeTimeout is for changes of the members. A new node may have to get gigabytes first.
+// changeTimeout bounds a membership change. A new node might have to copy gigabytes first.
 const changeTimeout = 10 * time.Minute
 
 const changeHelp = `
 
-It prints each step, and returns when all are done. Each leaves a majority of the
-voters alive, or is refused. If it is interrupted, give the same command again. With
---dry-run it only says what it would do.`
+Prints each step, and returns when all are done. A step that would lose quorum
+is rejected. If the command is interrupted, run it again. --dry-run only prints
+the steps.`
 
-// newMembersChange makes a command that changes the members. Its first word is the admin.MemberAction, and the words after it say what its arguments are.
+// newMembersChange returns a membership subcommand. The first word of use is the
+// admin.MemberAction, and the rest name its arguments.
 func newMembersChange(use, short, long, example string) *cobra.Command {
 	var f operatorFlags
 	var c admin.MemberChange
@@ -106,7 +108,7 @@ func newMembersChange(use, short, long, example string) *cobra.Command {
 					fmt.Fprintln(command.OutOrStdout(), "done")
 				}
 				if errors.Is(err, lockapi.ErrUnknown) {
-					return fmt.Errorf("%w. The last step may still be done: give the same command again to go on", err)
+					return fmt.Errorf("%w. The last step might still take effect: run the same command again to continue", err)
 				}
 				return err
 			})
@@ -116,33 +118,33 @@ func newMembersChange(use, short, long, example string) *cobra.Command {
 	command.Flags().BoolVar(&c.DryRun, "dry-run", false, "only print the steps")
 	switch c.Action {
 	case admin.AddMember:
-		command.Flags().BoolVar(&c.NonVoter, "non-voter", false, "do not give it a vote")
+		command.Flags().BoolVar(&c.NonVoter, "non-voter", false, "add it as a non-voter")
 	case admin.TransferLeadership:
-		command.Flags().StringVar(&c.ID, "to", "", "`ID` of the new leader (default: the voter with most data)")
+		command.Flags().StringVar(&c.ID, "to", "", "`ID` of the new leader (default: the most up-to-date voter)")
 	}
 	return command
 }
 
 func membersChanges() []*cobra.Command {
 	return []*cobra.Command{
-		newMembersChange("add ID HOST:PORT", "Add a node", `add makes a node a member of the cluster. Start the node before or meanwhile, with an
-empty data directory, and --join with the address of any member. It gets the data first,
-and then its vote; with --non-voter it gets none, but serves clients, and can replace a
-voter that dies (serve --replace-dead-after).`,
+		newMembersChange("add ID HOST:PORT", "Add a node", `Add a node to the cluster. Start it with an empty data directory and --join set
+to any member. It catches up first, and is then promoted to voter. With
+--non-voter it stays a non-voter, which serves clients and can replace a dead
+voter (serve --replace-dead-after).`,
 			`  lockd members add n4 10.0.0.4:7600`),
-		newMembersChange("remove ID", "Remove a node for good", `remove removes a node, which may be dead. If it runs, it stops when it hears of that, and
-clients move to other nodes. If it leads, it hands over first.`,
+		newMembersChange("remove ID", "Remove a node permanently", `Remove a node, which can be dead. A running node transfers leadership if it
+leads, redirects its clients, and exits.`,
 			`  lockd members remove n4`),
-		newMembersChange("promote ID", "Give a node a vote", `promote gives a node a vote, once it has all data.`, ""),
-		newMembersChange("demote ID", "Take a node's vote", `demote takes a node's vote. The node stays a member, has all data, and serves clients.`, ""),
-		newMembersChange("transfer", "Make another node the leader", `transfer hands the leadership to another voter. Clients notice a short delay. A node that
-is stopped (SIGTERM) does so by itself.`,
+		newMembersChange("promote ID", "Promote a non-voter to voter", `Promote a non-voter to voter, once it has caught up.`, ""),
+		newMembersChange("demote ID", "Demote a voter to non-voter", `Demote a voter. It keeps replicating the log and serving clients.`, ""),
+		newMembersChange("transfer", "Transfer leadership", `Transfer leadership to another voter. Clients see a short delay. A node does
+this by itself on SIGTERM.`,
 			`  lockd members transfer --to n2`),
-		newMembersChange("replace OLD ID HOST:PORT", "Replace a node, also a dead one", `replace adds the node ID and removes the node OLD. Start the new one as for "members add".
+		newMembersChange("replace OLD ID HOST:PORT", "Replace a node, even a dead one", `Add the node ID and remove the node OLD. Start the new node as for "members add".
 
-A node whose disk was lost or damaged comes back as a new node under its old name: stop
-it, empty its data directory, start it, and give its id twice.`,
-			`  lockd members replace n3 n4 10.0.0.4:7600   # another machine takes its place
-  lockd members replace n3 n3 10.0.0.3:7600   # the same one, with an empty disk`),
+To bring back a node whose disk was lost or corrupted, stop it, empty its data
+directory, start it, and pass its ID twice.`,
+			`  lockd members replace n3 n4 10.0.0.4:7600   # with another host
+  lockd members replace n3 n3 10.0.0.3:7600   # with itself, on an empty disk`),
 	}
 }

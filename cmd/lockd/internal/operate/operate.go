@@ -1,5 +1,5 @@
-// Package operate has the commands of whoever operates a cluster: those that show its locks and nodes, those that change it, and those that
-// make what clients and nodes need for access.
+// Package operate implements the operator's commands: inspecting locks and nodes, changing the
+// cluster, and issuing credentials.
 package operate
 
 import (
@@ -19,26 +19,26 @@ import (
 )
 
 const (
-	// readHelp ends the help of commands that only read.
+	// readHelp is appended to the help of read-only commands.
 	readHelp = `
 
-It exits with 69 if no node answers within 10 s, or if every endpoint refuses
+Exits with 69 if no node responds within 10 s, or if every endpoint refuses
 connections for 2 s.`
 	// readLocalHelp follows readHelp if the command works without a cluster.
-	readLocalHelp = ` The same code means that no process has used the directory
-of --backend local:///DIRECTORY for locks; nothing is made there.`
+	readLocalHelp = ` With --backend local:///DIRECTORY, 69 means that the
+directory has never been used for locks; this command does not create it.`
 )
 
 func Commands() []*cobra.Command {
 	return []*cobra.Command{
-		newList(), newShow(), newStatus(), newMembers(), // they only read
+		newList(), newShow(), newStatus(), newMembers(), // read-only
 		newValue(),
 		newHold(), newFree(), newRelease(), newSessions(), newSnapshot(), newUpgrade(),
 		newCert(), newToken(),
 	}
 }
 
-// A readFlags has the flags of commands that only read.
+// readFlags are the flags of read-only commands.
 type readFlags struct {
 	cli.Service
 	asJSON bool
@@ -50,7 +50,7 @@ func (l *readFlags) add(command *cobra.Command, form string) {
 	command.Flags().BoolVar(&l.asJSON, "json", false, form)
 }
 
-// status calls show with the status of the first node that answers.
+// status calls show with the status from the first node that responds.
 func (l *readFlags) status(ctx context.Context, show func(admin.Status) error) error {
 	return l.Read(ctx, func(ctx context.Context, b backend.Backend) error {
 		cluster, ok := b.(interface {
@@ -67,7 +67,7 @@ func (l *readFlags) status(ctx context.Context, show func(admin.Status) error) e
 	})
 }
 
-// An operatorFlags has the flags of commands that change the cluster itself.
+// operatorFlags are the flags of commands that change the cluster.
 type operatorFlags struct {
 	cli.Service
 	timeout time.Duration
@@ -75,10 +75,10 @@ type operatorFlags struct {
 
 func (f *operatorFlags) add(command *cobra.Command, timeout time.Duration) {
 	f.AddFlags(command)
-	command.Flags().DurationVar(&f.timeout, "timeout", timeout, "give up after this time; what was begun may still be done")
+	command.Flags().DurationVar(&f.timeout, "timeout", timeout, "give up after this time; a started change might still complete")
 }
 
-// operate runs f with the cluster, once that can be reached.
+// operate calls do once the cluster is reachable.
 func (f *operatorFlags) operate(ctx context.Context, do func(context.Context, admin.Operator) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, f.timeout, fmt.Errorf("not done within %v (--timeout)", f.timeout))
 	defer cancel()

@@ -21,15 +21,15 @@ func newRelease() *cobra.Command {
 	var session, token uint64
 	command := &cobra.Command{
 		Use:   "release --force NAME",
-		Short: "Take a lock away from its holder",
-		Long: `release takes a lock away from whoever holds it. The next in the queue gets it at once.
+		Short: "Revoke a lock from its holder",
+		Long: `Revoke a lock from its holder. The next waiter gets it immediately.
 
-The holder is told that it has lost the lock: a grant's context ends, "lockd run" kills its
-command. But it may need a moment, or be cut off, and still write meanwhile. Only a
-resource that checks the fencing token is safe: the holder's token is dead, the next one
-is greater. If the holder has acquired several names at once, it loses all of them.
+The holder is notified: its grant's context is canceled, and "lockd run" kills
+its command. It can still write until the notification arrives, so this is safe
+only if the resource checks fencing tokens. A holder that acquired several names
+in one request loses all of them.
 
-It exits with 1 if nobody holds the lock. Who did this is in the log of the cluster.`,
+Exits with 1 if the lock is not held. The release is recorded in the audit log.`,
 		Example: `  lockd show backup                     # who holds it, and since when
   lockd release --force backup
   lockd release --force backup --session 17
@@ -41,10 +41,10 @@ It exits with 1 if nobody holds the lock. Who did this is in the log of the clus
 			case !force:
 				return cli.Usagef("only the holder can release a lock. To take it away from the holder, give --force")
 			case session == 0 && command.Flags().Changed("session"):
-				return cli.Usagef("--session 0: give the number of a session. 0 stands for all holders without one; leave --session out to take %q from whoever holds it", name)
+				return cli.Usagef("--session 0: give a session ID; omit --session to release %q regardless of its holder", name)
 			}
 			if token == 0 && command.Flags().Changed("token") {
-				return cli.Usagef("--token 0: give the token of a hold, which lockd show has")
+				return cli.Usagef("--token 0: give the token of a hold (see lockd show)")
 			}
 			return f.operate(command.Context(), func(ctx context.Context, cluster admin.Operator) error {
 				ended, err := cluster.ForceRelease(ctx, name, fsm.SessionID(session), fsm.Token(token))
@@ -61,7 +61,7 @@ It exits with 1 if nobody holds the lock. Who did this is in the log of the clus
 				case ended.Grants == 0 && session != 0:
 					return cli.Error(cli.ExitFailure, fmt.Errorf("%q has no such hold (see lockd show), so nothing was changed", name))
 				case ended.Grants == 0:
-					return cli.Error(cli.ExitFailure, fmt.Errorf("nobody holds %q, so nothing was changed", name))
+					return cli.Error(cli.ExitFailure, fmt.Errorf("%q is not held, so nothing was changed", name))
 				case !asJSON:
 					fmt.Fprintf(command.OutOrStdout(), "released %s: tokens up to %s are dead\n", name, ended.Token)
 				}
@@ -72,10 +72,10 @@ It exits with 1 if nobody holds the lock. Who did this is in the log of the clus
 	f.add(command, releaseTimeout)
 	flags := command.Flags()
 	flags.BoolVar(&force, "force", false, "confirm that the holder is to lose the lock")
-	flags.Uint64Var(&session, "session", 0, "only if the session with this `number` holds it (see lockd show)")
+	flags.Uint64Var(&session, "session", 0, "only if the session with this `ID` holds it (see lockd show)")
 	flags.Uint64Var(&token, "token", 0, "only the hold with this `token` (see lockd show), never a later one")
 	// lockd run sets LOCKD_TOKEN to the token of its own lock.
 	flags.Lookup("token").Annotations = map[string][]string{cli.TypedOnly: {}}
-	flags.BoolVar(&asJSON, "json", false, "one JSON object")
+	flags.BoolVar(&asJSON, "json", false, "print one JSON object")
 	return command
 }

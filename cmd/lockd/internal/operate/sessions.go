@@ -22,7 +22,7 @@ import (
 	"github.com/lockd-io/lockd/transport/web"
 )
 
-// A sessionFlags says which sessions are meant.
+// sessionFlags select sessions.
 type sessionFlags struct {
 	cli.Service
 	client, identity string
@@ -34,7 +34,7 @@ func (f *sessionFlags) add(command *cobra.Command) {
 	flags := command.Flags()
 	flags.StringVar(&f.client, "client", "", "only sessions whose label contains this `text`, such as a host name")
 	flags.StringVar(&f.identity, "identity", "", "only what belongs to this `identity`: a name in the policy, or an address")
-	flags.BoolVar(&f.asJSON, "json", false, "one JSON object")
+	flags.BoolVar(&f.asJSON, "json", false, "print one JSON object")
 }
 
 // validate rejects an empty filter, such as an unset shell variable: it would select too much.
@@ -51,14 +51,14 @@ func newSessions() *cobra.Command {
 	var f sessionFlags
 	command := &cobra.Command{
 		Use:   "sessions",
-		Short: "List the sessions of clients, and end them",
-		Long: `sessions lists who uses the cluster: each client's session, what it holds and waits for,
-and how much of its quotas each identity uses. An identity is a name in the policy or, without
-one, the address of a client. Redis keys, etcd keys and leases, and HTTP locks without a session
-are counted for their identity, too. Such clients wait for locks in a session of their node
-("node n1"), which has no identity of its own (-).
+		Short: "List and end client sessions",
+		Long: `List each client's session, what it holds and waits for, and each identity's
+quota usage. An identity is a name in the policy or, without one, a client's
+address. Redis keys, etcd keys and leases, and HTTP locks without a session
+count against their identity too. Those clients wait in their node's session
+("node n1"), which has no identity (-).
 
-"lockd sessions end" ends sessions. Both need the right "admin".` + readHelp,
+"lockd sessions end" ends sessions. Both commands need the right "admin".` + readHelp,
 		Example: `  lockd sessions
   lockd sessions --client build-17
   lockd sessions --identity 10.1.2.3 --json`,
@@ -88,19 +88,19 @@ func newEndSessions() *cobra.Command {
 	var yes bool
 	command := &cobra.Command{
 		Use:   "end [SESSION...]",
-		Short: "End sessions, with all that they hold and wait for",
-		Long: `end ends the sessions with these numbers, or all sessions of a client or an identity. Their
-locks go to the next in the queue. The clients learn that they have lost their locks, but may
-still write for a moment: only a resource that checks fencing tokens is safe.
+		Short: "End sessions, releasing their locks and canceling their waits",
+		Long: `End the sessions with these IDs, or all sessions of a client or an identity.
+Their locks go to the next waiters. The clients are notified, but can still
+write briefly, so this is safe only if the resource checks fencing tokens.
 
-With --identity, and without --client, it also ends what the identity has without a session:
-Redis keys, etcd keys and leases, HTTP locks, and locks held by hand (lockd hold). A client that is still running can open new
-sessions: take its rights or its token away first.
+--identity without --client also ends the identity's Redis keys, etcd keys and
+leases, HTTP locks and manual holds. A running client can open new sessions, so
+revoke its rights or token first.
 
-Without --yes, --client and --identity only list what would end. Who did this is in the log of the
-cluster. It exits with 1 if there was nothing to end.
+--client and --identity only list what would end, unless you add --yes. They
+never select a node's own session ("node n1"): pass its ID.
 
---client and --identity never select a node's own session ("node n1"): give its number.`,
+Exits with 1 if there was nothing to end. The action is audited.`,
 		Example: `  lockd sessions end 1742
   lockd sessions end --client build-17
   lockd sessions end --identity 10.1.2.3 --yes`,
@@ -130,7 +130,7 @@ cluster. It exits with 1 if there was nothing to end.
 				ended := 0
 				for _, path := range paths {
 					n, err := end(ctx, w, path)
-					if err != nil && (len(args) > 0 || !errors.Is(err, lockapi.ErrSessionGone)) { // else it has ended since it was listed
+					if err != nil && (len(args) > 0 || !errors.Is(err, lockapi.ErrSessionGone)) { // a listed session can end on its own
 						return cli.Error(cli.ExitFailure, fmt.Errorf("%s: %w", what(path), err))
 					}
 					ended += n
@@ -140,7 +140,7 @@ cluster. It exits with 1 if there was nothing to end.
 		},
 	}
 	f.add(command)
-	command.Flags().BoolVar(&yes, "yes", false, "end all that --client or --identity finds")
+	command.Flags().BoolVar(&yes, "yes", false, "end everything that --client or --identity selects")
 	return command
 }
 
@@ -174,7 +174,7 @@ func (f *sessionFlags) preview(out io.Writer, all web.Clients) error {
 	return cmp.Or(err, cli.Usagef("nothing was ended: add --yes to end this"))
 }
 
-// report prints how much has ended. It returns an error if that is nothing.
+// report prints how many things were ended, and returns an error if none were.
 func (f *sessionFlags) report(out io.Writer, ended int) (err error) {
 	if f.asJSON {
 		err = printJSON(out, web.Ended{Ended: ended})
@@ -187,12 +187,12 @@ func (f *sessionFlags) report(out io.Writer, ended int) (err error) {
 	return err
 }
 
-// what says what a path of endsOf or ends is about, such as "session 17".
+// what describes the subject of a path from endsOf or ends, such as "session 17".
 func what(path string) string {
 	return strings.NewReplacer("/v1/sessions/", "session ", "/v1/identities/", "identity ", "/end", "").Replace(path)
 }
 
-// endsOf are the paths that end sessions with these numbers.
+// endsOf returns the paths that end the sessions with these IDs.
 func endsOf(ids []string) (paths []string, err error) {
 	for _, id := range ids {
 		if n, err := strconv.ParseUint(id, 10, 64); err != nil || n == 0 {
@@ -203,7 +203,7 @@ func endsOf(ids []string) (paths []string, err error) {
 	return paths, nil
 }
 
-// ends are the paths that end what was found.
+// ends returns the paths that end everything in all.
 func (f *sessionFlags) ends(all web.Clients) (paths []string) {
 	if f.client == "" {
 		return []string{"/v1/identities/" + url.PathEscape(f.identity) + "/end"}
@@ -248,7 +248,7 @@ func (f *sessionFlags) list(ctx context.Context, w *remote.Web) (all web.Clients
 	}
 }
 
-// end posts to the first node that answers, and returns how much has ended.
+// end posts to the first node that responds, and returns how many things were ended.
 func end(ctx context.Context, w *remote.Web, path string) (int, error) {
 	var failed []remote.EndpointError
 	for _, endpoint := range w.Endpoints() {
@@ -290,7 +290,7 @@ func printSessions(out io.Writer, all web.Clients) error {
 	return t.Flush()
 }
 
-// namesOf shows the first names, and how many there are.
+// namesOf formats the first names and their total.
 func namesOf(n uint32, first []string) string {
 	if n == 0 {
 		return "-"

@@ -21,17 +21,16 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
-// snapshotTimeout is for gigabytes over a slow network.
+// snapshotTimeout allows for gigabytes over a slow network.
 const snapshotTimeout = 10 * time.Minute
 
 func newSnapshot() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "snapshot",
 		Short: "Save, inspect and restore backups of the cluster",
-		Long: `A cluster of three nodes survives the loss of one, with all locks. A backup is for the loss
-of a majority. It does not bring locks back, since nothing that was held then is held now:
-it makes sure that a new cluster never gives a fencing token, or the number of a session,
-for a second time.`,
+		Long: `Backups are for recovering from the loss of a majority of the disks. A backup
+does not bring locks back. It ensures that the new cluster never reissues a
+fencing token or a session ID. See docs/operating.md for the procedure.`,
 	}
 	command.AddCommand(newSnapshotSave(), newSnapshotInspect(), newSnapshotRestore())
 	return command
@@ -43,14 +42,13 @@ func newSnapshotSave() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "save FILE",
 		Short: "Save a backup",
-		Long: `save writes a backup of the cluster's state, with everything that was acknowledged before.
-Any node can do it. FILE gets its name when it is complete and checked; an older one is
-replaced. Only its owner can read it, since it has the values of Redis clients' locks.
-With - it is written to standard output.
+		Long: `Save a backup that includes every acknowledged change. Any node can serve it.
+FILE is replaced atomically, and is readable only by its owner because it
+contains the values of Redis locks. With -, the backup goes to standard output.
 
-A cluster that has lost its majority for good cannot be asked. Then stop a node that is
-left, and save from its disk with --data-dir. Nothing is changed there. If there are
-several, use the backup with the greatest epoch, and of those the greatest entry.`,
+If the cluster has permanently lost quorum, stop a surviving node and save from
+its disk with --data-dir, which only reads. Among several such backups, use the
+highest epoch, and then the highest entry.`,
 		Example: `  lockd snapshot save /var/backups/lockd-$(date +%F)
   lockd snapshot save --data-dir /var/lib/lockd last-disk`,
 		RunE: func(command *cobra.Command, args []string) error {
@@ -69,12 +67,13 @@ several, use the backup with the greatest epoch, and of those the greatest entry
 		},
 	}
 	f.add(command, snapshotTimeout)
-	command.Flags().StringVar(&dir, "data-dir", "", "save from the data directory of a node that does not run")
+	command.Flags().StringVar(&dir, "data-dir", "", "save from the data directory of a stopped node")
 	command.Flags().Lookup("data-dir").Annotations = map[string][]string{cli.TypedOnly: {}}
 	return command
 }
 
-// saveBackup has a backup written to a file, checks it, and says what it has. With - it is only written to standard output.
+// saveBackup writes a backup to a file, verifies it and prints a summary. With "-", it only writes
+// it to standard output.
 func saveBackup(command *cobra.Command, path string, write func(io.Writer) error) error {
 	if path == "-" {
 		return write(command.OutOrStdout())
@@ -91,7 +90,7 @@ func saveBackup(command *cobra.Command, path string, write func(io.Writer) error
 	return nil
 }
 
-// saveFile writes a file that only its owner can read, and that has its name once it is complete.
+// saveFile atomically writes a file that only its owner can read.
 func saveFile(path string, write func(io.Writer) error) (err error) {
 	file, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*")
 	if err != nil {
@@ -112,7 +111,7 @@ func saveFile(path string, write func(io.Writer) error) (err error) {
 	if err := os.Rename(file.Name(), path); err != nil {
 		return err
 	}
-	return raftlog.SyncDir(filepath.Dir(path)) // or a power cut takes the name back
+	return raftlog.SyncDir(filepath.Dir(path)) // otherwise a power failure could undo the rename
 }
 
 func readBackup(path string) (backup.Origin, *fsm.State, error) {
@@ -131,7 +130,7 @@ func readBackup(path string) (backup.Origin, *fsm.State, error) {
 	return origin, state, nil
 }
 
-// A contents is what a backup has. Its JSON is what scripts read.
+// contents summarizes a backup. Scripts read its JSON.
 type contents struct {
 	backup.Origin
 	Index    fsm.Index     `json:"index"`
@@ -144,7 +143,7 @@ type contents struct {
 	Names    []prefixCount `json:"names"`
 }
 
-// A prefixCount says how many names in use begin with a prefix.
+// A prefixCount is the number of names in use under a prefix.
 type prefixCount struct {
 	Prefix string `json:"prefix"`
 	Names  int    `json:"names"`
@@ -154,10 +153,9 @@ func newSnapshotInspect() *cobra.Command {
 	var asJSON bool
 	command := &cobra.Command{
 		Use:   "inspect FILE",
-		Short: "Show what a backup has",
-		Long: `inspect checks a backup completely, and shows where it comes from and what it has: how many
-sessions, locks and keys, and the names by the part before their first slash. It needs no
-cluster.`,
+		Short: "Verify and summarize a backup",
+		Long: `Verify a backup, and show its origin, its sessions, locks and keys, and its lock
+names grouped by their first path segment. This needs no cluster.`,
 		RunE: func(command *cobra.Command, args []string) error {
 			origin, state, err := readBackup(args[0])
 			if err != nil {
@@ -170,7 +168,7 @@ cluster.`,
 			return c.print(command.OutOrStdout())
 		},
 	}
-	command.Flags().BoolVar(&asJSON, "json", false, "one JSON object")
+	command.Flags().BoolVar(&asJSON, "json", false, "print one JSON object")
 	return command
 }
 
@@ -198,12 +196,12 @@ func contentsOf(origin backup.Origin, state *fsm.State) contents {
 	return c
 }
 
-// listedPrefixes is how many prefixes people see.
+// listedPrefixes is how many prefixes the human-readable output shows.
 const listedPrefixes = 20
 
 func (c *contents) print(out io.Writer) error {
 	w := table(out)
-	fmt.Fprintf(w, "cluster\t%s\nsaved\t%s by %s\nentry\t%d\nfeature level\t%d\nepoch\t%d\nsessions\t%d\nlocks held\t%d\nwaiting\t%d\nkeys of etcd clients\t%d\n",
+	fmt.Fprintf(w, "cluster\t%s\nsaved\t%s by %s\nentry\t%d\nfeature level\t%d\nepoch\t%d\nsessions\t%d\nlocks held\t%d\nwaiting\t%d\netcd keys\t%d\n",
 		c.ClusterID, c.SavedAt.Format(time.DateTime), c.Node, c.Index, c.Level, c.Epoch, c.Sessions, c.Held, c.Waiting, c.Keys)
 	if len(c.Names) > 0 {
 		fmt.Fprintln(w, "\nPREFIX\tNAMES")
@@ -224,31 +222,28 @@ func newSnapshotRestore() *cobra.Command {
 	var epoch uint16
 	command := &cobra.Command{
 		Use:   "restore [FILE] --epoch N",
-		Short: "Let a new cluster take the place of a lost one",
-		Long: `restore takes over the numbers of a lost cluster, so that no fencing token comes again, and
-the keys that etcd's clients had written without a lease. All sessions and locks of the
-backup are over. Clients of the lost cluster continue in the new one, with new sessions.
+		Short: "Restore a lost cluster's backup into a new cluster",
+		Long: `Make a new cluster the successor of a lost one. Fencing tokens continue above
+the old ones, and lock values and etcd keys without a lease are restored.
+Sessions and locks are not; the old cluster's clients open new sessions.
 
-Form a new cluster first, with empty data directories and "lockd serve --await-backup":
-it grants nothing before it has the backup. Without that flag it grants locks to new
-clients while those of the lost cluster still work under theirs, and is then in use, so
-that this command refuses it.
+First bootstrap the new cluster from empty data directories with
+"lockd serve --await-backup". Without that flag it would grant locks while old
+clients still hold theirs, and restore rejects a cluster that is in use.
 
-After the restore, nothing is granted for as long as the longest TTL in the backup, and for
-at least 10 seconds, because clients may still believe that they hold their locks. If any
-client may have a longer TTL, give that with --longest-ttl. Some locks have no such end,
-above all those of Redis clients without an expiry: then restore is refused, and names them.
-Locks that were taken after the backup was saved are not known to it. If no client of the
-lost cluster runs any more, give --clients-stopped.
+After the restore, nothing is granted until the old leases must have expired:
+the longest TTL in the backup, --longest-ttl, or 10 seconds, whichever is
+longest. The backup does not know about locks taken after it was saved. If it
+contains locks that never expire, such as Redis keys without an expiry, restore
+fails and names them. Pass --clients-stopped once no old client is running.
 
---epoch is the first part of all new tokens. It must be greater than any that this
-service has ever had: one more than "lockd snapshot inspect FILE" shows, or, if a backup
-was restored since FILE was saved, than that restore has printed; then also give
---skip-epochs.
+--epoch is the high part of all new tokens, and must be higher than any epoch
+this service has used. Normally it is one more than "lockd snapshot inspect"
+shows. If another restore has happened since FILE was saved, use the epoch that
+it told you to use next, with --skip-epochs.
 
-Without any backup, give --no-backup and an epoch that is certainly greater. The epoch of
-a token is the token divided by 2^48, rounded down. Then restart all clients of the lost
-cluster: they cannot know that this one takes its place.`,
+Without any backup, pass --no-backup and an epoch that is certainly higher (a
+token's epoch is the token divided by 2^48), and restart all clients.`,
 		Example: `  lockd snapshot restore /var/backups/lockd-2026-12-01 --epoch 2
   lockd snapshot restore --no-backup --epoch 9`,
 		RunE: func(command *cobra.Command, args []string) error {
@@ -268,16 +263,16 @@ cluster: they cannot know that this one takes its place.`,
 		},
 	}
 	f.add(command, snapshotTimeout)
-	command.Flags().Uint16Var(&epoch, "epoch", 0, "epoch of the new tokens, greater than all earlier ones")
-	command.Flags().BoolVar(&o.SkipEpochs, "skip-epochs", false, "--epoch is not the one after that of the backup, because another restore had that")
-	command.Flags().BoolVar(&o.ClientsStopped, "clients-stopped", false, "no client of the old cluster runs any more: grant locks at once")
-	command.Flags().DurationVar(&o.LongestTTL, "longest-ttl", 0, "longest TTL of any client, if that is more than 10s and than the backup knows: grant nothing for so long")
+	command.Flags().Uint16Var(&epoch, "epoch", 0, "epoch of the new tokens, higher than all earlier ones")
+	command.Flags().BoolVar(&o.SkipEpochs, "skip-epochs", false, "allow an --epoch beyond the backup's next, because another restore used that")
+	command.Flags().BoolVar(&o.ClientsStopped, "clients-stopped", false, "assert that no client of the old cluster is running, and grant locks immediately")
+	command.Flags().DurationVar(&o.LongestTTL, "longest-ttl", 0, "longest TTL of any old client, if above 10s; nothing is granted for this long")
 	command.MarkFlagsMutuallyExclusive("clients-stopped", "longest-ttl")
-	command.Flags().BoolVar(&o.NoBackup, "no-backup", false, "there is no FILE: only take over the numbers, as far as --epoch tells them")
+	command.Flags().BoolVar(&o.NoBackup, "no-backup", false, "restore without a FILE, only setting the epoch")
 	return command
 }
 
-// chosenBackup opens and checks the backup, if there is one, and checks the options.
+// chosenBackup validates the options, and opens and verifies the backup if there is one.
 func chosenBackup(o admin.Restore, args []string) (file *os.File, origin backup.Origin, err error) {
 	switch {
 	case o.NoBackup && len(args) > 0:
@@ -302,7 +297,7 @@ func chosenBackup(o admin.Restore, args []string) (file *os.File, origin backup.
 // checkEpoch checks --epoch against the last epoch of the backup, as the cluster does.
 func checkEpoch(o admin.Restore, last fsm.Epoch) error {
 	const otherwise = "If no backup of this service was restored since this one was saved, give --epoch %d; " +
-		"else the number that the last restore has printed for the next time, with --skip-epochs"
+		"otherwise the epoch that the last restore told you to use next, with --skip-epochs"
 	switch {
 	case o.Epoch <= last:
 		return cli.Usagef("--epoch must be greater than %d, the epoch of the backup. "+otherwise, last, last+1)
@@ -312,20 +307,20 @@ func checkEpoch(o admin.Restore, last fsm.Epoch) error {
 	return nil
 }
 
-// printRestored says what was restored, and what nobody can know.
+// printRestored prints what was restored, and what the operator must check.
 func printRestored(out io.Writer, origin backup.Origin, done admin.Restored) {
 	if origin.ClusterID == "" {
 		fmt.Fprintln(out, "the cluster begins without a backup: restart all clients of the lost one, since they wait for that")
 	} else {
-		fmt.Fprintf(out, "restored the backup of cluster %s from %s: %d keys of etcd clients\n", origin.ClusterID, origin.SavedAt.Format(time.DateTime), done.Keys)
+		fmt.Fprintf(out, "restored the backup of cluster %s from %s: %d etcd keys\n", origin.ClusterID, origin.SavedAt.Format(time.DateTime), done.Keys)
 	}
 	if done.Quiet > 0 {
-		fmt.Fprintf(out, `locks are granted again in %v, when those of the lost cluster are over for their holders
-note: only locks in a backup are known. If clients have others, with a longer TTL or expiry than that, stop them now
+		fmt.Fprintf(out, `locks are granted again in %v, when the lost cluster's leases have expired
+note: if clients hold locks that are not in the backup and last longer than that, stop them now
 `, done.Quiet)
 	}
 	if done.Epoch > fsm.EpochExact {
 		fmt.Fprintf(out, "warning: tokens of epoch %d are above 2^53: programs that read them as floating-point numbers, as JavaScript does, cannot tell them apart\n", done.Epoch)
 	}
-	fmt.Fprintf(out, "note for the next time: the epoch is %d now, so that must be --epoch %d\n", done.Epoch, done.Epoch+1)
+	fmt.Fprintf(out, "note: the epoch is now %d, so the next restore must use --epoch %d\n", done.Epoch, done.Epoch+1)
 }

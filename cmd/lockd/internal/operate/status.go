@@ -15,9 +15,9 @@ func newStatus() *cobra.Command {
 	var l readFlags
 	command := &cobra.Command{
 		Use:   "status",
-		Short: "Show the nodes of the cluster and its leader",
-		Long: `status shows the cluster as the leader sees it or, without one, as the first of
---endpoints that answers.` + readHelp,
+		Short: "Show the cluster's leader and nodes",
+		Long: `Show the cluster as the leader sees it or, if there is no leader, as the first
+responding endpoint sees it.` + readHelp,
 		Example: `  lockd status
   lockd status --json | jq -r .leader`,
 		RunE: func(command *cobra.Command, _ []string) error {
@@ -29,7 +29,7 @@ func newStatus() *cobra.Command {
 			})
 		},
 	}
-	l.add(command, "one JSON object")
+	l.add(command, "print one JSON object")
 	return command
 }
 
@@ -44,7 +44,7 @@ func printStatus(out io.Writer, s admin.Status) error {
 	return w.Flush()
 }
 
-// printWaiting prints what the node that answers waits for before it is ready, if anything.
+// printWaiting prints what keeps the responding node from being ready, if anything.
 func printWaiting(out io.Writer, s admin.Status) {
 	if s.Waiting != "" {
 		fmt.Fprintf(out, "%s: %s\n", cli.Printable(s.Node), cli.PrintableLines(s.Waiting))

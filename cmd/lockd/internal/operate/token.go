@@ -17,12 +17,12 @@ import (
 func newToken() *cobra.Command {
 	return &cobra.Command{
 		Use:   "token [FILE]",
-		Short: "Make a token for a client, and its hash for the policy",
-		Long: `token makes a random token, by which a client is known, and prints it with its hash.
-The hash goes into the file of lockd serve --policy, the token to the client.
+		Short: "Generate a client token and its hash for the policy",
+		Long: `Generate a random client token, and print it with its hash. Put the hash in the
+policy (lockd serve --policy), and give the token to the client.
 
-With FILE, the token is written there, for --token-file, and only its hash is printed. If
-the file exists, its token stays, and the hash is that of it.`,
+With FILE, the token is written there for --token-file, and only the hash is
+printed. If FILE exists, its token is kept and its hash is printed.`,
 		Example: `  lockd token app.token
   lockd ls --token-file app.token`,
 		RunE: func(command *cobra.Command, args []string) error {
@@ -36,7 +36,7 @@ the file exists, its token stays, and the hash is that of it.`,
 	}
 }
 
-// tokenFile prints the hash of the token in a file, which it makes if there is none.
+// tokenFile prints the hash of the token in a file, creating the file if necessary.
 func tokenFile(path string, stdout io.Writer) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err == nil {
@@ -53,7 +53,7 @@ func tokenFile(path string, stdout io.Writer) error {
 	}
 	token := bytes.TrimSpace(text)
 	if len(token) == 0 {
-		return cli.Usagef("%s is empty: remove it, and a token is made", path)
+		return cli.Usagef("%s is empty: remove it, and a new token will be generated", path)
 	}
 	fmt.Fprintf(stdout, "sha256  %s\n", access.HashToken(string(token)))
 	return nil

@@ -11,27 +11,26 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
-// upgradeTimeout is longer than an election, and than the wait for a node that does not answer.
+// upgradeTimeout outlasts both an election and the wait for an unresponsive node.
 const upgradeTimeout = 15 * time.Second
 
 func newUpgrade() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "upgrade",
-		Short: "See how far an upgrade of the cluster is, and end it",
-		Long: `To upgrade a cluster, restart its nodes with the new version, one after the other. Until
-all of them run it, the cluster only does what the older version can do, too, and each
-node can go back to that. Then "lockd upgrade finalize" turns on what is new. After that
-there is no way back: nodes of the older version are refused.`,
+		Short: "Check and finalize a rolling upgrade",
+		Long: `To upgrade a cluster, restart its nodes on the new version, one at a time. You
+can roll any node back until you run "lockd upgrade finalize", which enables the
+new features. After that, nodes of the older version are rejected.`,
 		Example: `  lockd upgrade status
   lockd upgrade finalize`,
 		RunE: func(command *cobra.Command, _ []string) error { return command.Help() },
 	}
 	command.AddCommand(
-		upgradeCommand(&cobra.Command{Use: "status", Short: "Which feature levels the nodes know"}, true),
+		upgradeCommand(&cobra.Command{Use: "status", Short: "Show the feature level that each node supports"}, true),
 		upgradeCommand(&cobra.Command{
-			Use: "finalize", Short: "Turn on what is new; then there is no way back",
-			Long: `finalize raises the feature level of the cluster, if all nodes run the new version. Else it
-says which do not, exits with 1, and changes nothing.`,
+			Use: "finalize", Short: "Enable the new features; this cannot be undone",
+			Long: `Raise the cluster's feature level. If any node does not run the new version,
+finalize names it, changes nothing, and exits with 1.`,
 		}, false),
 	)
 	return command
@@ -41,9 +40,9 @@ func upgradeCommand(command *cobra.Command, readOnly bool) *cobra.Command {
 	var f operatorFlags
 	asJSON, dryRun := false, readOnly
 	f.add(command, upgradeTimeout)
-	command.Flags().BoolVar(&asJSON, "json", false, "one JSON object")
+	command.Flags().BoolVar(&asJSON, "json", false, "print one JSON object")
 	if !readOnly {
-		command.Flags().BoolVar(&dryRun, "dry-run", false, "only print how far the upgrade is")
+		command.Flags().BoolVar(&dryRun, "dry-run", false, "only print the upgrade's status")
 	}
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		return f.operate(command.Context(), func(ctx context.Context, cluster admin.Operator) error {
@@ -60,14 +59,14 @@ func upgradeCommand(command *cobra.Command, readOnly bool) *cobra.Command {
 	return command
 }
 
-// printUpgrade prints for people how far an upgrade is, and what to do next.
+// printUpgrade prints an upgrade's status and the next step.
 func printUpgrade(out io.Writer, u admin.Upgrade) error {
 	w := table(out)
 	fmt.Fprintln(w, "NODE\tKNOWS LEVEL")
 	for _, n := range u.Nodes {
 		knows := fmt.Sprint(n.Latest)
 		if n.Latest == 0 {
-			knows = "does not answer"
+			knows = "no response"
 		}
 		fmt.Fprintf(w, "%s\t%s\n", n.ID, knows)
 	}

@@ -22,25 +22,22 @@ func newValue() *cobra.Command {
 	var text, file string
 	command := &cobra.Command{
 		Use:   "value NAME",
-		Short: "Print or store the value that goes with a lock",
-		Long: `value prints the value of the lock NAME: what its holder has left there for others, such as
-the last checkpoint of a job, or the address of a leader. It outlives the holder, so that the
-next one finds it, also after a crash. Without a value, nothing is printed.
+		Short: "Print or store a lock's value",
+		Long: `Print the value stored with the lock NAME, such as a job's last checkpoint or a
+leader's address. The value outlives the holder that stored it.
 
-With --set or --from, value stores one, in place of the last. Only who holds the lock
-exclusively can do that: the COMMAND of lockd run NAME -- COMMAND, and what it starts. They
-know it by LOCKD_WITHIN in the environment. (Whoever has that can store the value, but not
-release the lock: it does not contain the secret of the holder.) They need the same
---endpoints or --backend as lockd run: set LOCKD_ENDPOINTS for all.
+--set or --from replaces the value. Only the exclusive holder can do that: the
+command of "lockd run NAME -- COMMAND" and its children, which inherit
+LOCKD_WITHIN. That variable allows storing, but not releasing the lock. They
+must use the same service as lockd run, so set LOCKD_ENDPOINTS for both.
 
-A value has at most 4096 bytes of any kind. Whoever may read the lock can read it, so it is
-no place for secrets. An empty one removes it. It is printed as it was stored, without a new
-line after it; only at a terminal one is added, and control characters are replaced.
+A value is at most 4096 arbitrary bytes, and an empty one deletes it. Any client
+that may read the lock can read it, so do not store secrets. It is printed
+verbatim; on a terminal, a newline is added and control characters are replaced.
 
-It exits with 66 if the lock is not held by the command around this one, or no longer: then
-nothing was changed.` + readHelp + readLocalHelp,
+Exits with 66, changing nothing, if no enclosing lockd run holds the lock.` + readHelp + readLocalHelp,
 		Example: `  lockd run import -- ./import.sh               # which contains
-      page=$(lockd value import)                #   where the last one has stopped
+      page=$(lockd value import)                #   where the last run stopped
       lockd value import --set "$page"          #   after each page
   lockd run --wait 0 leader -- sh -c 'lockd value leader --set "$(hostname):8080"; exec ./serve'
   curl "http://$(lockd value leader)/"
@@ -73,7 +70,7 @@ nothing was changed.` + readHelp + readLocalHelp,
 			})
 		},
 	}
-	l.add(command, "one JSON object, with the token of who has stored the value, and its age")
+	l.add(command, "print a JSON object, with the writer's token and the value's age")
 	flags := command.Flags()
 	flags.StringVar(&text, "set", "", "store `VALUE`")
 	flags.StringVar(&file, "from", "", "store the content of `FILE`; - is the standard input")
@@ -83,7 +80,7 @@ nothing was changed.` + readHelp + readLocalHelp,
 	return command
 }
 
-// readValue reads a value, or a little more than one can have.
+// readValue reads at most one byte more than a value can have.
 func readValue(stdin io.Reader, file string) (string, error) {
 	if file != "-" {
 		f, err := os.Open(file)
@@ -112,7 +109,7 @@ func printValue(ctx context.Context, client *lockapi.Client, name string, asJSON
 	return err
 }
 
-// storeValue stores a value within the lockd run around this command.
+// storeValue stores a value under the enclosing lockd run.
 func storeValue(ctx context.Context, client *lockapi.Client, name, value string) error {
 	err := client.Store(cli.Within(ctx), name, value)
 	switch {
@@ -120,7 +117,7 @@ func storeValue(ctx context.Context, client *lockapi.Client, name, value string)
 		return cli.Error(cli.ExitNotHeld, fmt.Errorf("%q is not held by a lockd run around this command, or no longer, so nothing was stored: "+
 			"use lockd run %s -- COMMAND, with the same --endpoints or --backend", name, cli.Printable(name)))
 	case errors.Is(err, lockapi.ErrUnknown):
-		return fmt.Errorf("%w. It may be stored: look with lockd value %s", err, name)
+		return fmt.Errorf("%w. It might be stored: check with lockd value %s", err, name)
 	}
 	return err
 }
