@@ -43,9 +43,9 @@ nfpms:
     section: net
     description: |-
       distributed lock service
-      One program that is a node of a replicated lock service, and its command
-      line client: locks with fencing tokens, readers and writers, semaphores,
-      for shell scripts, Go programs, and the lock clients of Redis and etcd.
+      A single binary that is both a node of a replicated lock service and its
+      command-line client. It provides mutexes, read-write locks and semaphores with
+      fencing tokens to shell scripts, Go programs, and Redis and etcd clients.
     mtime: "{{ .CommitDate }}"
     recommends: [systemd]
     rpm: {buildhost: reproducible} # instead of the host name

@@ -1,4 +1,4 @@
-/* A worker that uses a lock of the kernel or of libc: see worker.go, which does the same in Go.
+/* A worker for the kernel and libc locks. The function work in contest.go is the Go equivalent.
  * locks KIND DIRECTORY SLOT */
 #include <errno.h>
 #include <fcntl.h>
@@ -52,7 +52,7 @@ static void make_mutex(void)
 	must(pthread_mutex_init(&page->mutex, &a) == 0, "pthread_mutex_init");
 }
 
-/* No lock at all: what a log costs whose every record is written to its file. */
+/* No lock: the cost of a log that writes every record to its file. */
 enum { record_size = 112, log_size = 8 << 20 };
 static void append(void)
 {
@@ -62,7 +62,7 @@ static void append(void)
 	at = (at + record_size) % log_size;
 }
 
-/* For the test that this is noticed. */
+/* Lets a test check that missing exclusion is detected. */
 static void nothing(void) {}
 
 static const struct kind {
@@ -97,7 +97,7 @@ int main(int count, char **arguments)
 	must(file >= 0, "file");
 	uint64_t slot = strtoull(arguments[3], NULL, 10);
 	if (slot == 0)
-		make_mutex(); /* the others start later */
+		make_mutex(); /* the other workers start later */
 	for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
 		if (strcmp(kinds[i].name, arguments[1]) == 0) {
 			must(write(1, "ready\n", 6) == 6, "write");
