@@ -37,6 +37,7 @@ type Generator struct {
 	clients []*client
 	phase   atomic.Int32
 	stop    context.CancelFunc // ends the run
+	drain   time.Duration      // see drainTimeout
 	opened  time.Time          // origin of now
 	began   time.Duration      // start of the counting phase; set before the phase changes
 
@@ -61,6 +62,13 @@ func Measure(ctx context.Context, p Plan, dial Dial) (Summary, error) {
 		if err != nil {
 			return Summary{}, err
 		}
+		g.drain = time.Minute
+		if len(g.clients) > len(g.conns) { // some adapters open a session on a client's first acquire
+			err := Parallel(len(g.clients), func(i int) error { return g.clients[i].mutex.Cycle(ctx) })
+			if err != nil {
+				return Summary{}, errors.Join(err, g.close(ctx))
+			}
+		}
 		r, _ := g.Run(ctx, time.Now()) // a session that was not closed expires
 		if problem := cmp.Or(r.Violation, r.FirstError); problem != "" {
 			err = errors.New(problem)
@@ -74,10 +82,11 @@ func Measure(ctx context.Context, p Plan, dial Dial) (Summary, error) {
 // Open dials the streams of a valid plan and runs one cycle on each, which opens its session.
 // On error nothing is left open.
 func Open(ctx context.Context, p Plan, dial Dial) (*Generator, error) {
-	g := &Generator{plan: p, conns: make([]Conn, p.streams()), opened: time.Now(), Result: Result{
+	g := &Generator{plan: p, conns: make([]Conn, p.streams()), drain: drainTimeout, opened: time.Now()}
+	g.Result = Result{
 		Streams: p.streams(), Processes: 1, Contended: p.Contended,
 		Acquire: new(histogram), Cycle: new(histogram), Ends: newTimeline(p.Duration),
-	}}
+	}
 	err := Parallel(len(g.conns), func(i int) error {
 		conn, err := dial(ctx)
 		if err != nil {
@@ -138,7 +147,7 @@ func (g *Generator) Run(ctx context.Context, start time.Time) (Result, error) {
 			g.count(ctx)
 		}
 		g.phase.Store(finished)
-		late := time.AfterFunc(drainTimeout, cancel)
+		late := time.AfterFunc(g.drain, cancel)
 		running.Wait()
 		late.Stop()
 	}
@@ -207,7 +216,7 @@ func (g *Generator) runCycle(ctx context.Context, c *client) {
 
 func (g *Generator) recordError(ctx context.Context, err error) {
 	if ctx.Err() != nil {
-		err = fmt.Errorf("no response within %v after the run ended: %w", drainTimeout, err)
+		err = fmt.Errorf("no response within %v after the run ended: %w", g.drain, err)
 	}
 	g.mu.Lock()
 	if g.Errors++; g.Errors == 1 {

@@ -48,8 +48,9 @@ func (r *run) contest(kind string, n int) ([]float64, error) {
 		}
 	}
 	proceed(workers...)
-	time.Sleep(r.Duration / 10) // warm-up
-	began, handoffs, cpuTime, cycles := time.Now(), p.handoffs.Load(), pids(workers).CPUTime(), make([]float64, n)
+	time.Sleep(r.Duration / 10)        // warm-up
+	cpuTime := pids(workers).CPUTime() // slow, so it is read outside the counted interval
+	began, handoffs, cycles := time.Now(), p.handoffs.Load(), make([]float64, n)
 	for i := range cycles {
 		cycles[i] = float64(p.processes[i].cycles.Load())
 	}
@@ -59,9 +60,9 @@ func (r *run) contest(kind string, n int) ([]float64, error) {
 		cycles[i] = float64(p.processes[i].cycles.Load()) - cycles[i]
 		total += cycles[i]
 	}
-	elapsed := time.Since(began).Seconds()
+	elapsed, handoffs := time.Since(began).Seconds(), p.handoffs.Load()-handoffs
 	figures := []float64{1e6 * (pids(workers).CPUTime() - cpuTime) / total, total / elapsed,
-		float64(p.handoffs.Load()-handoffs) / elapsed, slices.Max(cycles) / slices.Min(cycles)}
+		float64(handoffs) / elapsed, slices.Max(cycles) / slices.Min(cycles)}
 	p.stop.Store(1)
 	if err := stop(workers); err != nil {
 		return nil, err
