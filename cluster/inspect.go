@@ -250,7 +250,7 @@ func (r *reads) join(read func() (*fsm.View, error)) *round {
 func (n *Node) sendRead() (view *fsm.View, err error) {
 	c := fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()}
 	answered := make(chan error, 1)
-	if _, err := n.submit(&c, &view, func(_ fsm.Result, err error) { answered <- err }); err != nil {
+	if _, err := n.submit(&c, &view, func(_ fsm.Key, _ fsm.Result, err error) { answered <- err }); err != nil {
 		return nil, err
 	}
 	err = <-answered

@@ -22,6 +22,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -62,7 +63,7 @@ type Node struct {
 	counters             counters
 	writes               writeTimes  // see avoidSlowLeader
 	formed               atomic.Bool // see forming
-	calls                sync.Pool
+	waiters              pending.Waiters
 
 	ctx         context.Context // ends with Close, or when the node fails
 	cancel      context.CancelFunc
@@ -112,7 +113,7 @@ func openNode(cfg Config, hooks testHooks) (*Node, error) {
 	}
 	cfg = cfg.withDefaults()
 	n := &Node{
-		cfg: cfg, hooks: hooks, startedAt: time.Now(), port: cfg.Port, calls: sync.Pool{New: newCall},
+		cfg: cfg, hooks: hooks, startedAt: time.Now(), port: cfg.Port,
 		leadershipChanges: make(chan bool), opened: make(chan struct{}), raftStopped: make(chan struct{}), done: make(chan struct{}),
 	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())

@@ -50,6 +50,14 @@ type caller struct {
 // Callers returns how many callers are waiting for c.
 func (c *Command[S]) Callers() int { return len(c.callers) }
 
+// Bytes returns c.Raw in a form that remains valid after c is removed.
+func (c *Command[S]) Bytes() []byte {
+	if cap(c.Raw) > spareSizeMax {
+		return c.Raw // never reused
+	}
+	return slices.Clone(c.Raw)
+}
+
 // A Ticket identifies one caller of a command. It remains safe to use after the response.
 type Ticket struct {
 	key fsm.Key

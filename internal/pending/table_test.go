@@ -49,12 +49,15 @@ func TestCallersShareACommand(t *testing.T) {
 func TestReuse(t *testing.T) {
 	var table Table[int]
 	old, ticket, _ := add(&table, release(1), nil)
-	raw := slices.Clone(old.Raw)
+	raw := old.Bytes()
 	old.State = 5
 	table.Withdraw(old, ticket)
 	c, _, _ := add(&table, release(1), nil)
 	if c != old || c.State != 0 || c.Callers() != 1 || !slices.Equal(c.Raw, raw) || table.Find(ticket) != nil {
 		t.Errorf("%+v", c)
+	}
+	if clear(c.Raw); slices.Equal(c.Raw, raw) {
+		t.Error("the result of Bytes was reused")
 	}
 }
 

@@ -2,135 +2,126 @@ package forward
 
 import (
 	"fmt"
+	"maps"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/pending"
 )
 
-// A pending command is answered in one of three ways, whichever comes first: by an outcome that
-// the leader returned, by this node applying the entry, or (except for acquires) by a snapshot
-// that was installed in place of the entry.
+// A pending command gets its response in one of three ways, whichever comes first: the leader returns
+// the outcome, this node applies the entry, or (except for acquires) a snapshot replaces the entry.
 
-// answers collects answers while PendingCommands is locked; they are delivered after unlocking.
-type answers struct {
-	callers []*caller
-	results []fsm.Result
-	err     error
+// A leaderResponse is a response from the leader that has been delivered. It is kept until this node
+// applies the entry and compares the results.
+type leaderResponse struct {
+	result fsm.Result
+	at     fsm.Index // the entry with the command
+	pos    int       // the command's position in it
+	sum    uint32
 }
 
-func (a *answers) add(c *caller, r fsm.Result) {
-	for ; c != nil; c = c.next {
-		a.callers = append(a.callers, c)
-		a.results = append(a.results, r)
-	}
-}
-
-// failAll replaces every answer by ErrUnknown: the node has failed, and its state cannot be
-// trusted.
-func (a *answers) failAll(why error) {
-	clear(a.results)
-	a.err = OutcomeUnknown(why)
-}
-
-// deliver calls every caller, and empties a for the next use.
-func (a *answers) deliver() {
-	for i, c := range a.callers {
-		a.callers[i] = nil
-		c.answer(a.results[i], a.err)
-	}
-	a.callers, a.results, a.err = a.callers[:0], a.results[:0], nil
-}
-
-// fromLeader handles outcomes that the leader returned. tags say which command each of them
-// answers, and in which entry. Waiting until this node applies the entry would be slower: raft
-// tells a follower that an entry is committed only with the next append, which an idle leader
-// sends up to 100 ms later. When this node applies the entry, Applied compares the results.
-func (p *PendingCommands) fromLeader(outcomes []fsm.Outcome, tags []tag, to *answers) {
+// fromLeader handles outcomes that the leader returned. tags identify each outcome's command and
+// entry. Without this path, a follower's slow disk would delay its clients.
+func (p *PendingCommands) fromLeader(outcomes []fsm.Outcome, tags []tag, out *pending.Responses) {
+	now := p.now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i := range outcomes {
-		o := &outcomes[i]
-		w := p.byKey[o.Key]
-		if o.Kind != fsm.OutcomeResponse || w == nil || w.answered || w.sum != tags[i].sum {
+		o, at := &outcomes[i], tags[i].at
+		w := p.table.Get(o.Key)
+		if o.Kind != fsm.OutcomeResponse || w == nil || w.State.sum != tags[i].sum {
 			continue
 		}
-		if at := tags[i].at; at > 0 && at <= max(w.after, p.applied) {
-			continue // the answer to an earlier copy: the own apply has answered that
+		if at > 0 && at <= max(w.State.after, p.applied) {
+			continue // the response to an earlier attempt, which has already been delivered
 		}
-		p.noteAnswer(w)
-		p.answeredAt = max(p.answeredAt, tags[i].at)
-		p.unlink(w)
-		if w.view != nil {
-			continue // the command is in the log: wait until it is applied here, without sending it again
+		p.noteResponse(w, now)
+		p.answeredAt = max(p.answeredAt, at)
+		if w.State.view != nil {
+			w.State.inLog = true
+			continue
 		}
-		to.add(w.callers, o.Result)
-		w.answered, w.result, w.at, w.pos, w.callers = true, o.Result, tags[i].at, o.Pos, nil
-		if w.at == 0 {
-			p.drop(w) // it never entered the log: no apply will follow
+		if at > 0 { // otherwise it never entered the log, and no apply will follow
+			p.unverified[o.Key] = leaderResponse{o.Result, at, o.Pos, w.State.sum}
 		}
+		p.table.Complete(w, &o.Result, nil, out)
 	}
 }
 
-// AnsweredAt is the latest entry whose outcome was delivered before this node may have applied it; 0 if there is none.
+// AnsweredAt returns the latest entry whose outcome may have been delivered before this node applied
+// it, or 0.
 func (p *PendingCommands) AnsweredAt() fsm.Index {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.answeredAt
 }
 
-// Applied implements machine.Callers. It handles the outcomes of an entry that this node has applied. sum returns the checksum
-// of the command at a position in the entry; view returns the state after it, for reads. Answer delivers the answers.
+// Applied implements machine.Callers. It collects the responses from an entry that this node has
+// applied, for Answer to deliver. sum returns the checksum of the command at a position in the
+// entry, and view returns the state after the entry, for reads.
 //
-// It returns an error if the leader returned a different result for the same position of the same
-// entry. Only these can be compared: copies of a command may be in several entries, or several
-// times in one, and their results may differ.
-func (p *PendingCommands) Applied(at fsm.Index, outcomes []fsm.Outcome, sum func(int) uint32, view func() *fsm.View) error {
+// It fails if the leader returned a different result for the same position in the same entry. Only
+// those can be compared: duplicates of a command may be in several entries, or several times in one,
+// with different results.
+func (p *PendingCommands) Applied(
+	at fsm.Index, outcomes []fsm.Outcome, sum func(int) uint32, view func() *fsm.View,
+) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.applied = at
-	if len(p.byKey) == 0 {
+	if p.size() == 0 {
 		return nil
 	}
+	now := p.now()
 	var frozen *fsm.View
 	for i := range outcomes {
 		o := &outcomes[i]
-		w := p.byKey[o.Key]
-		if o.Kind != fsm.OutcomeResponse || w == nil || w.sum != sum(o.Pos) {
+		if o.Kind != fsm.OutcomeResponse {
 			continue
 		}
-		if w.answered {
-			if at != w.at || o.Pos != w.pos {
-				continue
+		w := p.table.Get(o.Key)
+		if w == nil {
+			if err := p.verify(at, o, sum); err != nil {
+				return err
 			}
-			if w.result != o.Result {
-				return fmt.Errorf("the leader answered %v with %+v, here it is %+v", o.Key, w.result, o.Result)
-			}
-			p.drop(w)
 			continue
 		}
-		if at <= w.after {
-			continue // the answer to an earlier copy
+		if at <= w.State.after || w.State.sum != sum(o.Pos) {
+			continue // an earlier attempt, or another command with the same key
 		}
-		if w.view != nil {
+		if w.State.view != nil {
 			if frozen == nil {
 				frozen = view()
 			}
-			*w.view = frozen
+			*w.State.view = frozen
 		}
-		p.noteAnswer(w)
-		p.applyAnswers.add(w.callers, o.Result)
-		p.drop(w)
+		p.noteResponse(w, now)
+		p.table.Complete(w, &o.Result, nil, &p.found)
 	}
 	return nil
 }
 
-// Restored implements machine.Callers. It handles a snapshot that was installed in place of entries. This node never applies
-// those entries, so it looks up the answers in the new state. Commands that the state does not
-// know stay pending, and are sent again.
+// verify compares a local outcome with the leader's response, if there was one.
+func (p *PendingCommands) verify(at fsm.Index, o *fsm.Outcome, sum func(int) uint32) error {
+	leader, ok := p.unverified[o.Key]
+	if !ok || leader.at != at || leader.pos != o.Pos || leader.sum != sum(o.Pos) {
+		return nil
+	}
+	if leader.result != o.Result {
+		return fmt.Errorf("the leader answered %v with %+v, here it is %+v", o.Key, leader.result, o.Result)
+	}
+	delete(p.unverified, o.Key)
+	return nil
+}
+
+// Restored implements machine.Callers. This node never applies the entries that an installed snapshot
+// replaces, so Restored looks up the responses in the new state. Commands that it does not find stay
+// pending and are resent.
 //
-// Acquires always stay pending. Their sender assumes that the session was renewed at the time of
-// the answer. That is true for an answer from the log, since every command in an entry renews its
-// session, even a repeat. It is not true for an answer from the state: the wait may have ended
-// long after the session was last renewed. (Acquires by a value never wait, but are not told apart here.)
+// Acquires always stay pending. Their sender assumes that the session was renewed at the time in the
+// response. That holds for a response from the log, because every command in an entry renews its
+// session, even a duplicate. It does not hold for a response from the state: the wait may have ended
+// long after the last renewal. (Acquires by value never wait, but are not distinguished here.)
 func (p *PendingCommands) Restored(at fsm.Index, lookup func(fsm.Key) (fsm.Outcome, fsm.Found)) {
 	p.fromSnapshot(at, lookup)
 	p.resend(snapshotInstalled)
@@ -140,31 +131,25 @@ func (p *PendingCommands) fromSnapshot(at fsm.Index, lookup func(fsm.Key) (fsm.O
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.applied = at
-	for _, w := range p.byKey {
+	maps.DeleteFunc(p.unverified, func(_ fsm.Key, r leaderResponse) bool { return r.at <= at })
+	for w := range p.table.All() {
 		switch {
-		case w.answered:
-			if w.at <= at {
-				p.drop(w)
-			}
-		case w.view != nil:
-			if w.next == nil {
-				p.link(w) // the snapshot may have replaced its entry: read again
-			}
-		case w.op == fsm.OpAcquire:
+		case w.State.view != nil:
+			w.State.inLog = false // the snapshot may have replaced its entry, so read again
+		case w.Op == fsm.OpAcquire:
 		default:
-			if o, found := lookup(w.key); found != fsm.NotFound {
-				p.applyAnswers.add(w.callers, o.Result)
-				p.drop(w)
+			if o, found := lookup(w.Key); found != fsm.NotFound {
+				p.table.Complete(w, &o.Result, nil, &p.found)
 			}
 		}
 	}
 }
 
-// Answer implements machine.Callers. It delivers the answers that Applied or Restored has found;
-// if the node has failed, all of them are ErrUnknown.
+// Answer implements machine.Callers. It delivers the responses that Applied or Restored collected. If
+// the node has failed, its state cannot be trusted and they all become ErrUnknown.
 func (p *PendingCommands) Answer(failed error) {
 	if failed != nil {
-		p.applyAnswers.failAll(failed)
+		p.found.Fail(OutcomeUnknown(failed))
 	}
-	p.applyAnswers.deliver()
+	p.found.Deliver()
 }

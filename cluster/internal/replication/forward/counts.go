@@ -13,6 +13,6 @@ func (p *PendingCommands) Counts() pendingCounts {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return pendingCounts{
-		len(p.byKey), p.refused, p.resent[routeChanged], p.resent[leaderRefused], p.resent[answerOverdue], p.resent[snapshotInstalled],
+		p.size(), p.refused, p.resent[routeChanged], p.resent[leaderRefused], p.resent[answerOverdue], p.resent[snapshotInstalled],
 	}
 }

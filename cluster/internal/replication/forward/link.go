@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -38,7 +39,7 @@ type Link struct {
 	// Reused by the one goroutine that reads the stream.
 	outcomes []fsm.Outcome
 	tags     []tag
-	answers  answers
+	answers  pending.Responses
 }
 
 // Options configure a Link.
@@ -158,7 +159,7 @@ func (l *Link) handleFrame(kind transport.FrameType, body []byte) error {
 		// with the answer.
 		l.OnEvents(l.outcomes)
 		l.Pending.fromLeader(l.outcomes, l.tags, &l.answers)
-		l.answers.deliver()
+		l.answers.Deliver()
 	case frameRefused:
 		l.refused.Store(true)
 	case framePong:

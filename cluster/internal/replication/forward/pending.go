@@ -1,11 +1,11 @@
-// Package forward sends the commands of this node to the leader and returns the answers.
+// Package forward sends this node's commands to the leader and returns the responses.
 //
-// [PendingCommands] sends commands, and holds those that have no answer yet. [Link] tells it where the leader is: in
-// this node, with its inbox, or at the other end of a stream, where a [Server] puts them into the inbox.
+// [PendingCommands] holds each command until it has a response. [Link] tells it where the leader is:
+// either this node, with its inbox, or the other end of a stream, where a [Server] feeds the inbox.
 //
-// Invariants: a command that was sent is either answered or has an unknown outcome, never
-// "failed"; it is sent again until it is answered, and the lock machine recognizes repeats; every
-// answer comes from a committed entry.
+// Invariants: a command that was sent either gets a response or has an unknown outcome, and never
+// "fails". It is resent until it gets a response, and the state machine detects duplicates. Every
+// response comes from a committed entry.
 package forward
 
 import (
@@ -14,183 +14,124 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-const (
-	// pendingMax is how many commands may wait for their answers at one node. It bounds the
-	// memory that fills up while there is no leader: at about 400 bytes each, 400 MiB.
-	pendingMax = 1 << 20
-	// rawInline is the size up to which an encoded command is stored inside its pending, to save
-	// an allocation. Most commands fit.
-	rawInline = 96
-)
+// pendingMax is how many commands may be pending on one node. It bounds the memory that fills up
+// while there is no leader: about 300 MiB, at 300 bytes each.
+const pendingMax = 1 << 20
 
-// errKeyReused: the caller has used one sequence number for two commands. The lock machine would
-// end the session for that; here the second command is refused and not sent.
-var errKeyReused = fmt.Errorf("cluster: %w: another command with the same number is under way", backend.ErrInvalid)
-
-// A Sender sends an encoded command to the leader. Put does not block and does not keep raw. It
-// returns false if the command was certainly lost; after true, it may still get lost. So callers
-// wait for the answer and send again if there is none.
+// A Sender sends an encoded command to the leader. Put does not block or retain raw. It returns false
+// if the command was definitely dropped. It can still be lost after true, so callers resend it if
+// there is no response.
 type Sender interface {
 	Put(op fsm.Op, session fsm.SessionID, raw []byte) bool
 }
 
-// A caller waits for an answer. answer is called exactly once, by any goroutine, without locks
-// held, and must not block.
-type caller struct {
-	answer func(fsm.Result, error)
-	next   *caller
-}
+type command = pending.Command[commandState]
 
-// A pending is a command that waits for its answer. It was sent, or will be when there is a
-// leader. Several callers may wait for the same command.
-type pending struct {
-	key     fsm.Key
-	op      fsm.Op
-	session fsm.SessionID // its session, or 0
-	sum     uint32
-	raw     []byte // encoded; never changed
-	// sent: it was given to a Sender at least once. From then on its outcome is unknown until it
-	// is answered.
-	sent    bool
+type commandState struct {
+	session fsm.SessionID // or 0
 	sentAt  time.Duration
-	resends uint8 // how often it was sent again, at most resendDoublings
-	refused bool  // this node leads and has refused it; it is sent again soon
-	shared  bool  // a second caller has sent it too, and may have left since
+	sum     uint32 // fsm.Sum
+	sent    bool   // a Sender has seen it, so its outcome is unknown until there is a response
+	resends uint8  // at most resendDoublings
+	refused bool   // this node is the leader and dropped it; resend it soon
+	shared  bool   // a second caller has also sent it, and may have withdrawn since
+	inLog   bool   // a read that the leader has committed; do not resend it
 
-	// view is set by reads, which need the state after the command: only this node's own apply
-	// can answer them. The state is stored here before the callers are called.
+	// view is set for reads, which need the state after the command and so must wait for the local
+	// apply. The state is stored there before the callers are called.
 	view **fsm.View
 
-	// answered: the leader has answered it. It is kept until this node applies the entry and has
-	// compared the results.
-	answered bool
-	result   fsm.Result
-	at       fsm.Index // the entry with the answered command
-	pos      int       // position of the command in that entry
-
-	// after is the entry that has answered an earlier copy, and that this node may not have
-	// applied yet. This copy was sent later, so only a later entry answers it, and maybe otherwise:
-	// an acquire that waits is told its present place, and an open gets another session if the
-	// first has ended.
+	// after is the entry that responded to an earlier attempt, which this node might not have applied
+	// yet. Only a later entry responds to this attempt, possibly with a different result: a queued
+	// acquire gets its current position, and an open gets a new session if the first has ended.
 	after fsm.Index
-
-	callers    *caller
-	first      caller   // storage for the first caller, to save an allocation
-	prev, next *pending // in the ring of unanswered commands, or nil
-	inline     [rawInline]byte
 }
 
-// PendingCommands are the commands of this node that wait for an answer. The unanswered ones form
-// a ring in the order in which they were last sent.
+// PendingCommands holds this node's commands that are waiting for a response.
 type PendingCommands struct {
-	mu         sync.Mutex // guards all below; never held while sending or answering
-	byKey      map[fsm.Key]*pending
-	head       pending       // head of the ring
-	lastAnswer time.Duration // when the last answer came
-	answerTook time.Duration // how long its command was in flight
-	answeredAt fsm.Index     // the latest entry of which the leader has returned an outcome
-	applied    fsm.Index     // the last entry applied here
-	closed     error         // not nil: new commands are refused with it
-	refused    uint64        // commands refused because there were too many
-	resent     [resendReasons]uint64
-	route      Sender // where commands are sent now; nil if there is no leader
+	now     func() time.Duration
+	buffers sync.Pool         // of *[]byte, for encoding
+	found   pending.Responses // used by the goroutine that applies entries
 
-	now          func() time.Duration
-	applyAnswers answers // reused by the goroutine that applies entries
+	mu           sync.Mutex                  // guards the fields below; never held while sending or responding
+	table        pending.Table[commandState] // in the order in which commands were last sent
+	unverified   map[fsm.Key]leaderResponse
+	lastResponse time.Duration // when the last response arrived
+	lastLatency  time.Duration // how long its command was in flight
+	answeredAt   fsm.Index     // the latest entry for which the leader has returned an outcome
+	applied      fsm.Index     // the last entry applied locally
+	closed       error         // if not nil, new commands fail with it
+	refused      uint64        // commands rejected because there were too many
+	resent       [resendReasons]uint64
+	route        Sender // nil if there is no leader
 }
 
+// New returns an empty PendingCommands without a route.
 func New(now func() time.Duration) *PendingCommands {
-	p := &PendingCommands{byKey: make(map[fsm.Key]*pending), now: now}
-	p.head.prev, p.head.next = &p.head, &p.head
+	p := &PendingCommands{now: now, unverified: make(map[fsm.Key]leaderResponse)}
+	p.buffers.New = func() any { return new([]byte) }
 	return p
 }
 
-// A Ticket identifies one caller of a pending command.
-type Ticket struct {
-	pending *pending
-	caller  *caller
-	first   bool // this caller submitted the command first
-}
-
-// Submit registers a caller for c and sends c to the leader. c's slices must not change any more.
-// On an error nothing was registered or sent. The error is an OverloadError if too many commands
-// wait at this node, or if this node leads and its inbox is full. (Another leader with a full inbox
-// refuses the stream as a whole. Commands on it may have been accepted before, so they are sent
-// again.)
-func (p *PendingCommands) Submit(c *fsm.Command, view **fsm.View, answer func(fsm.Result, error)) (Ticket, error) {
-	at, to, err := p.add(c, view, answer)
-	if err != nil || to == nil || to.Put(at.pending.op, c.Session, at.pending.raw) {
-		return at, err
+// Submit registers a caller for c and sends c to the leader. After an error, nothing was registered
+// or sent. The error is an OverloadError if too many commands are pending on this node, or if this
+// node is the leader and its inbox is full. (A remote leader with a full inbox refuses the stream as
+// a whole. Its commands may have been accepted earlier, so they are resent.)
+func (p *PendingCommands) Submit(c *fsm.Command, view **fsm.View, respond pending.Func) (pending.Ticket, error) {
+	buffer := p.buffers.Get().(*[]byte)
+	defer p.buffers.Put(buffer)
+	*buffer = fsm.AppendCommand((*buffer)[:0], c)
+	ticket, to, err := p.add(c, *buffer, view, respond)
+	if err != nil {
+		return ticket, err
 	}
-	if own, ok := to.(interface{ Full() error }); ok && at.first {
-		if full := own.Full(); full != nil && p.retract(at) {
-			return Ticket{}, fmt.Errorf("cluster: %w", full)
+	if to == nil || to.Put(c.Op, c.Session, *buffer) {
+		return ticket, nil
+	}
+	if inbox, ok := to.(interface{ Full() error }); ok {
+		if full := inbox.Full(); full != nil && p.retract(ticket) {
+			return pending.Ticket{}, fmt.Errorf("cluster: %w", full)
 		}
 	}
-	p.noteRefused(at.pending)
-	return at, nil
+	p.noteRefused(c.Key())
+	return ticket, nil
 }
 
-func (p *PendingCommands) add(c *fsm.Command, view **fsm.View, answer func(fsm.Result, error)) (Ticket, Sender, error) {
-	var room [rawInline]byte
-	raw := fsm.AppendCommand(room[:0], c)
+// add registers a caller and returns where to send the command. SetRoute stores the new route before
+// it collects the commands to resend, so every command reaches the new route.
+func (p *PendingCommands) add(
+	c *fsm.Command, raw []byte, view **fsm.View, respond pending.Func,
+) (pending.Ticket, Sender, error) {
 	key, sum := c.Key(), fsm.Sum(raw)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed != nil {
-		return Ticket{}, nil, p.closed
+		return pending.Ticket{}, nil, p.closed
 	}
-	// SetRoute stores a new route first, and then collects the commands to send again. So every command goes to the new route.
-	to := p.route
-	w, after := p.byKey[key], fsm.Index(0)
-	if w != nil && w.answered {
-		after = w.at
-	} else if w != nil {
-		if w.sum != sum {
-			return Ticket{}, nil, errKeyReused
-		}
-		// A second caller, or the same one again because it doubts that the command arrived:
-		// send it once more.
-		extra := &caller{answer: answer, next: w.callers}
-		w.callers, w.shared = extra, true
-		w.sent = w.sent || to != nil
-		return Ticket{pending: w, caller: extra}, to, nil
-	}
-	if len(p.byKey) >= pendingMax {
+	if p.size() >= pendingMax && p.table.Get(key) == nil {
 		p.refused++
-		return Ticket{}, nil, fmt.Errorf("cluster: %w", backend.Overloaded("commands under way at this node", pendingMax))
+		full := backend.Overloaded("commands in flight on this node", pendingMax)
+		return pending.Ticket{}, nil, fmt.Errorf("cluster: %w", full)
 	}
-	w = &pending{key: key, op: c.Op, session: c.Session, sum: sum, view: view, after: after}
-	w.raw = append(w.inline[:0], raw...)
-	w.first.answer = answer
-	w.callers = &w.first
-	if to != nil {
-		w.sent, w.sentAt = true, p.now()
+	w, ticket, err := p.table.Add(key, c.Op, raw, respond)
+	if err != nil {
+		return ticket, nil, fmt.Errorf("cluster: %w", err)
 	}
-	p.byKey[key] = w
-	p.link(w)
-	return Ticket{w, w.callers, true}, to, nil
+	if w.Callers() > 1 {
+		w.State.shared = true // the caller suspects that the command was lost, so it is sent again
+	} else {
+		w.State = commandState{session: c.Session, sum: sum, view: view, sentAt: p.now()}
+		if earlier, ok := p.unverified[key]; ok {
+			w.State.after = earlier.at
+			delete(p.unverified, key)
+		}
+	}
+	w.State.sent = w.State.sent || p.route != nil
+	return ticket, p.route, nil
 }
 
-func (p *PendingCommands) link(w *pending) {
-	last := p.head.prev
-	last.next, w.prev, w.next, p.head.prev = w, last, &p.head, w
-}
-
-func (p *PendingCommands) unlink(w *pending) {
-	if w.next != nil {
-		w.prev.next, w.next.prev = w.next, w.prev
-		w.prev, w.next = nil, nil
-	}
-}
-
-func (p *PendingCommands) drop(w *pending) {
-	p.unlink(w)
-	w.callers = nil
-	if p.byKey[w.key] == w {
-		delete(p.byKey, w.key)
-	}
-}
+func (p *PendingCommands) size() int { return p.table.Len() + len(p.unverified) }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -19,7 +20,9 @@ type receivedAnswer struct {
 // A listener records its answers.
 type listener struct{ all []receivedAnswer }
 
-func (l *listener) answer(r fsm.Result, err error) { l.all = append(l.all, receivedAnswer{r, err}) }
+func (l *listener) answer(_ fsm.Key, r fsm.Result, err error) {
+	l.all = append(l.all, receivedAnswer{r, err})
+}
 
 // A recordingSender keeps the commands that it gets.
 type recordingSender struct {
@@ -45,7 +48,7 @@ type testPending struct {
 	*PendingCommands
 	t  *testing.T
 	at time.Duration
-	to answers
+	to pending.Responses
 }
 
 func newTestPending(t *testing.T) *testPending {
@@ -54,7 +57,7 @@ func newTestPending(t *testing.T) *testPending {
 	return b
 }
 
-func (b *testPending) ask(c *fsm.Command) (*listener, Ticket) {
+func (b *testPending) ask(c *fsm.Command) (*listener, pending.Ticket) {
 	b.t.Helper()
 	l := &listener{}
 	at, err := b.Submit(c, nil, l.answer)
@@ -74,7 +77,7 @@ func (b *testPending) leaderAt(at fsm.Index, pos int, c *fsm.Command, r fsm.Resu
 	o := answerTo(c, r)
 	o.Pos = pos
 	b.fromLeader([]fsm.Outcome{o}, []tag{{fsm.Sum(fsm.AppendCommand(nil, c)), at}}, &b.to)
-	b.to.deliver()
+	b.to.Deliver()
 }
 
 func (b *testPending) applyAt(at fsm.Index, pos int, c *fsm.Command, r fsm.Result) error {
@@ -116,7 +119,7 @@ func TestLeaderAnswersFirst(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.want(l, ok)
-	if len(b.byKey) != 0 {
+	if b.size() != 0 {
 		t.Error("the pending is kept after both agreed")
 	}
 }
@@ -190,11 +193,11 @@ func TestResultsOfDifferentEntriesAreNotCompared(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.want(l, second)
-	if len(b.byKey) != 1 {
+	if b.size() != 1 {
 		t.Fatal("forgotten before the entry that the leader spoke of was applied")
 	}
-	if err := b.apply(c, second); err != nil || len(b.byKey) != 0 {
-		t.Fatalf("err %v, %d kept", err, len(b.byKey))
+	if err := b.apply(c, second); err != nil || b.size() != 0 {
+		t.Fatalf("err %v, %d kept", err, b.size())
 	}
 }
 
@@ -216,8 +219,8 @@ func TestCopiesAreNoDivergence(t *testing.T) {
 		if err := b.applyAt(25, 0, c, first); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		if err := b.applyAt(leader.at, leader.pos, c, repeat); err != nil || len(b.byKey) != 0 {
-			t.Fatalf("%s: %v, %d kept", name, err, len(b.byKey))
+		if err := b.applyAt(leader.at, leader.pos, c, repeat); err != nil || b.size() != 0 {
+			t.Fatalf("%s: %v, %d kept", name, err, b.size())
 		}
 	}
 }
@@ -237,8 +240,8 @@ func TestLeaderAnswersWhatIsApplied(t *testing.T) {
 	b.want(again)
 	b.leader(c, then)
 	b.want(again, then)
-	if err := b.apply(c, then); err != nil || len(b.byKey) != 0 {
-		t.Errorf("%v; waits for an apply that was: %v", err, len(b.byKey) > 0)
+	if err := b.apply(c, then); err != nil || b.size() != 0 {
+		t.Errorf("%v; waits for an apply that was: %v", err, b.size() > 0)
 	}
 }
 
@@ -248,7 +251,7 @@ func TestLeaderRefuses(t *testing.T) {
 	refusal := fsm.Result{Status: fsm.StatusInvalid}
 	l, _ := b.ask(c)
 	b.leader(c, refusal)
-	if b.want(l, refusal); len(b.byKey) != 0 {
+	if b.want(l, refusal); b.size() != 0 {
 		t.Error("waits for an apply that never comes")
 	}
 }
@@ -391,7 +394,7 @@ func TestRefusalBeforeTheLogIsFinal(t *testing.T) {
 	no := fsm.Result{Status: fsm.StatusLevel}
 	b.leader(c, no)
 	b.want(l, no)
-	if len(b.byKey) != 0 {
+	if b.size() != 0 {
 		t.Error("waits for an apply that never comes")
 	}
 }
@@ -452,7 +455,7 @@ func TestAnswersFromSnapshot(t *testing.T) {
 	if len(s.sent) != 2 {
 		t.Errorf("sent %v; want the unknown one and the read", s.sent)
 	}
-	if b.byKey[kept.Key()] != nil {
+	if _, ok := b.unverified[kept.Key()]; ok {
 		t.Error("an answer of before the snapshot is kept")
 	}
 }
@@ -480,10 +483,12 @@ func TestCloseAnswersPendingCommands(t *testing.T) {
 
 func TestTooManyPendingCommands(t *testing.T) {
 	b := newTestPending(t)
-	for i := range pendingMax {
-		b.byKey[fsm.Key{Seq: fsm.Seq(i)}] = nil
+	b.ask(clustertest.Release(1, 2))
+	b.unverified = make(map[fsm.Key]leaderResponse, pendingMax)
+	for i := range pendingMax - 1 {
+		b.unverified[fsm.Key{Seq: fsm.Seq(i)}] = leaderResponse{}
 	}
-	_, err := b.Submit(clustertest.Release(1, 1), nil, func(fsm.Result, error) {})
+	_, err := b.Submit(clustertest.Release(1, 1), nil, func(fsm.Key, fsm.Result, error) {})
 	if !errors.Is(err, lockapi.ErrOverloaded) || errors.Is(err, lockapi.ErrUnknown) {
 		t.Errorf("got %v", err)
 	}
@@ -511,8 +516,8 @@ func TestAnswersOfAnotherCommandUnderTheSameNumber(t *testing.T) {
 	reused := fsm.Result{Status: fsm.StatusSeqReused, Index: 9, Order: 1}
 	b.leader(other, reused)
 	b.want(l, reused)
-	if err := b.apply(other, reused); err != nil || len(b.byKey) != 0 {
-		t.Fatalf("%v, %d left", err, len(b.byKey))
+	if err := b.apply(other, reused); err != nil || b.size() != 0 {
+		t.Fatalf("%v, %d left", err, b.size())
 	}
 }
 

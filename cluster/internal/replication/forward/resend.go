@@ -1,12 +1,16 @@
 package forward
 
-import "time"
+import (
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+)
 
 const (
-	// resendAfter is how long a command waits for its answer before it is sent again. A change of the route
-	// or a refusal does not wait for that, so only a client with too many costly commands is known to lose
-	// some: the leader drops them. A duplicate is one more entry, and delays all commands behind it by an
-	// fsync: so this is longer than several fsyncs of a slow disk.
+	// resendAfter is how long a command waits for its response before it is resent. A route change or
+	// a refusal resends immediately, so the only known cause is the leader dropping commands from a
+	// client that sends too many costly ones. A duplicate adds an entry and delays later commands by
+	// an fsync, so this is longer than several fsyncs on a slow disk.
 	resendAfter = 4 * time.Second
 	// resendDoublings is how often that time doubles, up to 16 s, so that a slow leader is not
 	// flooded with repeats.
@@ -42,71 +46,81 @@ func (p *PendingCommands) SetRoute(to Sender) {
 	}
 }
 
-// resend sends unanswered commands again: all of them, or for answerOverdue those that have waited
-// too long. It returns how many. Repeats do no harm.
+// resend resends all pending commands or, for answerOverdue, those that have waited too long. It
+// returns how many. Duplicates are harmless.
 func (p *PendingCommands) resend(why resendReason) int {
-	again, to := p.dueForResend(why)
-	for _, w := range again {
-		if !to.Put(w.op, w.session, w.raw) {
-			p.noteRefused(w)
+	due, to := p.dueForResend(why)
+	for _, c := range due {
+		if !to.Put(c.op, c.session, c.raw) {
+			p.noteRefused(c.key)
 		}
 	}
-	return len(again)
+	return len(due)
 }
 
-// noteRefused moves a command to the head of the ring, so that the next check sends it again.
-func (p *PendingCommands) noteRefused(w *pending) {
+// noteRefused moves a command to the front, so that the next check resends it.
+func (p *PendingCommands) noteRefused(k fsm.Key) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if w.next == nil {
-		return // it is answered
+	if w := p.table.Get(k); w != nil {
+		w.State.refused = true
+		p.table.MoveToFront(w)
 	}
-	p.unlink(w)
-	w.refused = true
-	first := p.head.next
-	first.prev, w.next, w.prev, p.head.next = w, first, &p.head, w
 }
 
-// noteAnswer is called for each answer. mu is held.
-func (p *PendingCommands) noteAnswer(to *pending) {
-	p.lastAnswer = p.now()
-	p.answerTook = p.lastAnswer - to.sentAt
+// noteResponse is called for each response. mu is held.
+func (p *PendingCommands) noteResponse(to *command, now time.Duration) {
+	p.lastResponse, p.lastLatency = now, now-to.State.sentAt
 }
 
-func (p *PendingCommands) dueForResend(why resendReason) ([]*pending, Sender) {
+// A dueCommand is a copy of a command, to be resent without holding mu.
+type dueCommand struct {
+	key     fsm.Key
+	op      fsm.Op
+	session fsm.SessionID
+	raw     []byte
+}
+
+func (p *PendingCommands) dueForResend(why resendReason) (due []dueCommand, to Sender) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	to := p.route
-	if to == nil {
+	if p.route == nil {
 		return nil, nil
 	}
 	now := p.now()
-	var again []*pending
-	for w := p.head.next; w != &p.head; w = w.next {
-		if why == answerOverdue && w.sent && !w.refused {
-			if now-w.sentAt < resendAfter {
+	for w := range p.table.All() {
+		s := &w.State
+		if s.inLog {
+			continue
+		}
+		if why == answerOverdue && s.sent && !s.refused {
+			if now-s.sentAt < resendAfter {
 				break // the rest were sent later
 			}
-			// Each copy is written to the log, which makes a slow disk slower. So what took a while is expected to take as long again.
-			timeout := max(resendAfter<<w.resends, min(2*p.answerTook, resendAfter<<resendDoublings))
-			if now-p.lastAnswer < resendAfter {
-				timeout *= 2 // others get answers: the leader is probably slow and has not lost it
-			}
-			if now-w.sentAt < timeout {
+			if now-s.sentAt < p.timeout(s, now) {
 				continue
 			}
 		}
-		again = append(again, w)
+		due = append(due, dueCommand{w.Key, w.Op, s.session, w.Bytes()})
 	}
-	for _, w := range again {
-		if w.sent {
-			w.resends = min(w.resends+1, resendDoublings)
+	for _, c := range due {
+		w := p.table.Get(c.key)
+		if w.State.sent {
+			w.State.resends = min(w.State.resends+1, resendDoublings)
 			p.resent[why]++
 		}
-		w.sent, w.sentAt = true, now
-		w.refused = false
-		p.unlink(w)
-		p.link(w)
+		w.State.sent, w.State.sentAt, w.State.refused = true, now, false
+		p.table.MoveToBack(w)
 	}
-	return again, to
+	return due, p.route
+}
+
+// timeout returns how long a command may wait before it is resent. Each duplicate is written to the
+// log, which makes a slow disk slower, so the timeout adapts to the last response.
+func (p *PendingCommands) timeout(s *commandState, now time.Duration) time.Duration {
+	timeout := max(resendAfter<<s.resends, min(2*p.lastLatency, resendAfter<<resendDoublings))
+	if now-p.lastResponse < resendAfter {
+		timeout *= 2 // other commands get responses, so the leader is probably just slow
+	}
+	return timeout
 }

@@ -5,44 +5,37 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// retract removes a command that was certainly not sent. It returns false and does nothing if
-// another caller has joined, or if the command was sent again meanwhile.
-func (p *PendingCommands) retract(at Ticket) bool {
+// retract removes a command that was definitely not sent. It does nothing and returns false if
+// another caller has joined or the command has been resent in the meantime.
+func (p *PendingCommands) retract(ticket pending.Ticket) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	w := at.pending
-	if w.shared || w.callers != at.caller || w.resends > 0 || w.answered {
+	w := p.table.Find(ticket)
+	if w == nil || w.State.shared || w.State.resends > 0 {
 		return false
 	}
-	p.drop(w)
+	p.table.Withdraw(w, ticket)
 	p.refused++
 	return true
 }
 
-// Withdraw removes a caller that has stopped waiting. withdrawn is false if the caller was already
-// answered or is being answered. sent tells whether the command was ever sent. Without callers, a
-// command is not sent again.
-func (p *PendingCommands) Withdraw(leaver Ticket) (sent, withdrawn bool) {
+// Withdraw removes a caller that has stopped waiting. withdrawn is false if its response has been or
+// is being delivered. sent reports whether the command was ever sent. A command without callers is
+// not resent.
+func (p *PendingCommands) Withdraw(ticket pending.Ticket) (sent, withdrawn bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	w := leaver.pending
+	w := p.table.Find(ticket)
 	if w == nil {
 		return false, false
 	}
-	for at := &w.callers; *at != nil; at = &(*at).next {
-		if *at != leaver.caller {
-			continue
-		}
-		*at = leaver.caller.next
-		if w.callers == nil {
-			p.drop(w)
-		}
-		return w.sent, true
-	}
-	return w.sent, false
+	sent = w.State.sent
+	p.table.Withdraw(w, ticket)
+	return sent, true
 }
 
 // drainEvery is the polling interval of Drain.
@@ -65,35 +58,30 @@ func (p *PendingCommands) Drain(ctx context.Context, why error, over <-chan stru
 }
 
 // unanswered counts the commands that have callers.
-func (p *PendingCommands) unanswered() (n int) {
+func (p *PendingCommands) unanswered() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, w := range p.byKey {
-		if w.callers != nil {
-			n++
-		}
-	}
-	return n
+	return p.table.Len()
 }
 
-// Close answers all callers with an error that wraps why: OutcomeUnknown if their command was sent. Others, and later commands, are
-// refused with why itself. It does not say that a command was not sent: the caller may have sent it before, and ask again.
+// Close fails all pending and future commands. The error is OutcomeUnknown(why) for commands that
+// were sent, and why itself for the others. That error does not claim that a command was never sent,
+// because its caller may be retrying it.
 func (p *PendingCommands) Close(why error) {
-	var sent, unsent answers
+	var out pending.Responses
 	p.mu.Lock()
 	if p.closed == nil {
 		p.closed = why
 	}
-	sent.err, unsent.err = OutcomeUnknown(why), p.closed
-	for _, w := range p.byKey {
-		if w.sent {
-			sent.add(w.callers, fsm.Result{})
-		} else {
-			unsent.add(w.callers, fsm.Result{})
+	unknown := OutcomeUnknown(why)
+	for w := range p.table.All() {
+		err := p.closed
+		if w.State.sent {
+			err = unknown
 		}
-		p.drop(w)
+		p.table.Complete(w, &fsm.Result{}, err, &out)
 	}
+	clear(p.unverified)
 	p.mu.Unlock()
-	sent.deliver()
-	unsent.deliver()
+	out.Deliver()
 }
