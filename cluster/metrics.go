@@ -30,7 +30,7 @@ type Metrics struct {
 	Entries         uint64                          `counter:"lockd_entries_total" help:"Applied log entries."`
 	EntryBytes      uint64                          `counter:"lockd_entry_bytes_total" help:"Size of the applied log entries."`
 	Commands        [machine.OpsCounted]uint64      `counter:"lockd_commands_total,op" help:"Commands in the applied log entries."`
-	Answers         [machine.StatusesCounted]uint64 `counter:"lockd_answers_total,status" help:"Answers to the commands."`
+	Answers         [machine.StatusesCounted]uint64 `counter:"lockd_responses_total,status" help:"Answers to the commands."`
 	ExpiredSessions uint64                          `counter:"lockd_expired_total,what=session" help:"Expired sessions, grants and waits."`
 	ExpiredGrants   uint64                          `counter:"lockd_expired_total,what=grant"`
 	ExpiredWaits    uint64                          `counter:"lockd_expired_total,what=wait"`

@@ -133,7 +133,7 @@ func TestReplacedValuesNeedRoom(t *testing.T) {
 			a, b := d.used("a"), d.used("b")
 			for _, name := range ofA {
 				if c.write(d, "b", name, value(1, "w")) {
-					t.Fatalf("b has its whole quota, and gets %q", name)
+					t.Fatalf("b has reached its quota, and gets %q", name)
 				}
 			}
 			if d.used("a") != a || d.used("b") != b {

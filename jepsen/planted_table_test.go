@@ -14,7 +14,7 @@ type plantedFault struct {
 	workload string
 	faults   string        // regexp of the rig's faults; "": a cluster on loopback without faults
 	clients  bool          // plant it in the clients, not in the nodes
-	patience time.Duration // the clients' --patience; 0: the default of the test
+	patience time.Duration // the clients' --timeout; 0: the default of the test
 	paused   bool          // the clients are two processes, of which one is paused now and then
 
 	mutant overlay.Mutant

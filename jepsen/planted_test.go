@@ -37,7 +37,7 @@ func (p *plantedFault) command() string {
 		text = fmt.Sprintf("make jepsen WORKLOAD=%s ONLY=\"%s\"", p.workload, strings.ReplaceAll(p.faults, "|", `\|`))
 	}
 	if p.patience > 0 {
-		text += fmt.Sprintf(" --patience %v", p.patience)
+		text += fmt.Sprintf(" --timeout %v", p.patience)
 	}
 	text = "`" + text + "`"
 	if p.paused {

@@ -151,7 +151,7 @@ func (run *trial) startClients() func(context.Context) clientResult {
 	}
 	var stdout, stderr bytes.Buffer
 	cmd := run.rig.Lockd(context.Background(), "jepsen", "--endpoints", run.rig.Endpoints(), "--workload", load, "--seed", fmt.Sprint(*seed),
-		"--time", lasts.String(), "--clients", fmt.Sprint(trialClients), "--ttl", ttl, "--wait", "100ms", "--patience", "2s", "--out", filepath.Join(run.dir, "history"), "--json")
+		"--time", lasts.String(), "--clients", fmt.Sprint(trialClients), "--ttl", ttl, "--wait", "100ms", "--timeout", "2s", "--out", filepath.Join(run.dir, "history"), "--json")
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C is passed on once the cluster has recovered
 	if err := cmd.Start(); err != nil {

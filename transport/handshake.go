@@ -13,7 +13,7 @@ import (
 
 // Roles in a proof: see Key.prove.
 const (
-	roleDialer   = "dialler"
+	roleDialer   = "dialer"
 	roleAcceptor = "acceptor"
 )
 

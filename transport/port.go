@@ -178,11 +178,11 @@ func (p *Port) Addr() net.Addr { return p.socket.Addr() }
 type Stats struct {
 	Accepted uint64 `counter:"lockd_connections_accepted_total" help:"Connections accepted from clients and nodes."`
 	// Evicted counts pending connections closed to make room for new ones.
-	Evicted uint64 `counter:"lockd_connections_closed_total,why=evicted" help:"Connections that were closed without being served."`
+	Evicted uint64 `counter:"lockd_connections_closed_total,reason=evicted" help:"Connections that were closed without being served."`
 	// Unknown counts connections whose protocol was unknown or not identified in time.
-	Unknown uint64 `counter:"lockd_connections_closed_total,why=unknown"`
+	Unknown uint64 `counter:"lockd_connections_closed_total,reason=unknown"`
 	// Refused counts connections that hit a limit or whose protocol has no listener.
-	Refused uint64 `counter:"lockd_connections_closed_total,why=refused"`
+	Refused uint64 `counter:"lockd_connections_closed_total,reason=refused"`
 	Panics  uint64 `counter:"lockd_panics_total" help:"Panics while serving a connection. Each one closed its connection and is a bug."`
 	Clients int    `gauge:"lockd_client_connections" help:"Open client connections."`
 }

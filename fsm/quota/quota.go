@@ -188,7 +188,7 @@ func (e Excess) String() string {
 	if e.Identity == "" {
 		return fmt.Sprintf("%s: %d", l.name, l.max)
 	}
-	return fmt.Sprintf("%s: %s has its whole quota, %d now", l.name, e.Identity, e.Allowed)
+	return fmt.Sprintf("%s: %s has reached its quota, %d now", l.name, e.Identity, e.Allowed)
 }
 
 // Totals returns the usage of all identities, including the reserved one.

@@ -98,7 +98,7 @@ func table() []row {
 		{"gRPC", Release, Named, []string{"/lockd.v1.Operator/ForceRelease"}},
 		{"gRPC", Acquire, Named, []string{"/lockd.v1.Operator/Hold"}},
 		{"gRPC", 0, Known, []string{"/lockd.v1.Operator/Free"}}, // one's own lock, like HTTP's release
-		{"gRPC", Acquire | Release, Named, []string{"/lockd.v1.Operator/Free of another"}},
+		{"gRPC", Acquire | Release, Named, []string{"/lockd.v1.Operator/Free (other holder)"}},
 		{"gRPC", Admin, Everywhere, []string{
 			"/lockd.v1.Operator/ChangeMembers", "/lockd.v1.Operator/Finalize", "/lockd.v1.Operator/SaveSnapshot", "/lockd.v1.Operator/RestoreSnapshot",
 		}},
@@ -111,7 +111,7 @@ func table() []row {
 		{"HTTP", Acquire, Named, []string{"POST /v1/locks/{name}/acquire", "POST /v1/locks/{name}/extend", "POST /v1/locks/{name}/store"}},
 		{"HTTP", Acquire, Named, []string{"LOCK /v1/terraform/{name}"}},
 		{"HTTP", 0, Known, []string{"POST /v1/locks/{name}/release", "UNLOCK /v1/terraform/{name}"}}, // a client that lost its right to a name can still release
-		{"HTTP", Acquire | Release, Named, []string{"UNLOCK /v1/terraform/{name} of another"}},
+		{"HTTP", Acquire | Release, Named, []string{"UNLOCK /v1/terraform/{name} (other holder)"}},
 		{"HTTP", Release, Named, []string{"POST /v1/locks/{name}/force-release"}},
 		{"HTTP", Admin, Everywhere, []string{"POST /v1/leader", "GET /v1/sessions", "POST /v1/sessions/{id}/end", "POST /v1/identities/{identity}/end"}},
 		{"HTTP", Acquire, Somewhere, []string{"POST /v1/sessions"}},
@@ -122,7 +122,7 @@ func table() []row {
 		{"etcd", Read, Named, []string{"/etcdserverpb.KV/Range"}},
 		{"etcd", Acquire, Named, []string{"/etcdserverpb.KV/Put", "/etcdserverpb.KV/DeleteRange"}},
 		{"etcd", Acquire | Release, Named, []string{
-			"/etcdserverpb.KV/Put of another", "/etcdserverpb.KV/DeleteRange of another", // if the key holds or waits for a lock
+			"/etcdserverpb.KV/Put (other holder)", "/etcdserverpb.KV/DeleteRange (other holder)", // if the key holds or waits for a lock
 			"/etcdserverpb.KV/DeleteRange of a range",
 		}},
 		{"etcd", 0, Known, []string{"/etcdserverpb.KV/Txn"}}, // plus what its operations need

@@ -69,7 +69,7 @@ func (a *Agent) startKeyed(r Request) (*keyedRequest, error) {
 	case a.closing:
 		return nil, backend.ErrClosed
 	case own >= quota.Share(len(a.keyed)-own, keyedRequestsMax):
-		return nil, &backend.OverloadError{What: fmt.Sprintf("acquires with keys at this node: %s has its whole quota, %d: wait until some have ended", by, own), RetryAfter: time.Second}
+		return nil, &backend.OverloadError{What: fmt.Sprintf("acquires with keys at this node: %s has reached its quota, %d: wait until some have ended", by, own), RetryAfter: time.Second}
 	}
 	r.Specs = slices.Clone(r.Specs)
 	f = &keyedRequest{request: r, done: make(chan struct{})}

@@ -19,7 +19,7 @@ func TestAbandonedKeysHaveAQuota(t *testing.T) {
 		a.perIdentity["mallory"]++
 	}
 	_, err := a.startKeyed(Request{For: Beneficiary{Identity: "mallory"}, Key: fsm.Nonce{Hi: 1}})
-	if !errors.Is(err, backend.ErrOverloaded) || !strings.Contains(err.Error(), "mallory has its whole quota") {
+	if !errors.Is(err, backend.ErrOverloaded) || !strings.Contains(err.Error(), "mallory has reached its quota") {
 		t.Errorf("%v", err)
 	}
 }

@@ -29,7 +29,7 @@ const (
 	actionTimeToLive  = "/etcdserverpb.Lease/LeaseTimeToLive"
 
 	// onOthers is appended to an action that changes another identity's key in a lock queue.
-	onOthers = " of another"
+	onOthers = " (other holder)"
 )
 
 // allow is the server's access.Gate. Watches are checked individually when they start.

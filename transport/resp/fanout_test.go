@@ -53,7 +53,7 @@ func TestSubscriptionsOfOneIdentity(t *testing.T) {
 			if got, want := s.hub.steps, c.limit*c.messages; got != want {
 				t.Errorf("an acquire takes %d steps, not %d", got, want)
 			}
-			want := fmt.Sprint("greedy has its whole quota, ", c.limit)
+			want := fmt.Sprint("greedy has reached its quota, ", c.limit)
 			if !strings.Contains(reply, want) {
 				t.Errorf("the last subscription: %s", reply)
 			}

@@ -33,7 +33,7 @@ func TestTooManyConnections(t *testing.T) {
 		}
 	}
 	refused := dial(t, port.Addr().String())
-	if got := refused.ask("PING"); !strings.HasPrefix(got, "-ERR max number of clients reached: ") || !strings.Contains(got, "connections at this node: 127.0.0.1 has its whole quota, 2") {
+	if got := refused.ask("PING"); !strings.HasPrefix(got, "-ERR max number of clients reached: ") || !strings.Contains(got, "connections at this node: 127.0.0.1 has reached its quota, 2") {
 		t.Error(got)
 	}
 	if got := refused.ask("PING"); got == "+PONG" {

@@ -43,7 +43,7 @@ func (a *audience) leave(c *conn) {
 
 // tooManySubscriptions is the error for an identity that has reached one of the limits.
 func tooManySubscriptions(to, identity string, limit int, advice string) error {
-	return fmt.Errorf("subscriptions to %s at this node: %s has its whole quota, %d: %s",
+	return fmt.Errorf("subscriptions to %s at this node: %s has reached its quota, %d: %s",
 		to, identity, limit, advice)
 }
 
@@ -122,7 +122,7 @@ func (s *topics) add(c *conn, identity, text string) error {
 	if t == nil {
 		t = &topic{audience: newAudience(), text: text, pattern: parsePattern(text)}
 		if own+t.pattern.cost() > quota.Share(others, similarPatternsMax) {
-			return fmt.Errorf("%s has its whole quota of patterns with the same suffix at this node: "+
+			return fmt.Errorf("%s has reached its quota of patterns with the same suffix at this node: "+
 				"end this one with :KEY, avoid metacharacters between two *, "+
 				"or subscribe to a channel", identity)
 		}

@@ -17,7 +17,7 @@ import (
 const (
 	// These are the actions in the rights table for Hold, and for Free on another person's lock.
 	holdByHand  = "/lockd.v1.Operator/Hold"
-	freeAnother = "/lockd.v1.Operator/Free of another"
+	freeAnother = "/lockd.v1.Operator/Free (other holder)"
 
 	// claimTime is how long a node may take between acquiring a lock for a person and writing the
 	// note, which are two log entries. If the node fails while waiting, it may still acquire the

@@ -157,7 +157,7 @@ func TestOverload(t *testing.T) {
 	for _, c := range []*fsm.Command{acquireCommand(id, 3), openCommand(2)} {
 		a.Submit(c)
 		full := new(lockapi.OverloadError)
-		if n := len(one.errs); n == 0 || !errors.As(one.errs[n-1], &full) || full.RetryAfter <= 0 || !strings.Contains(full.What, "commands without a response at this node: unknown address has its whole quota, 2") {
+		if n := len(one.errs); n == 0 || !errors.As(one.errs[n-1], &full) || full.RetryAfter <= 0 || !strings.Contains(full.What, "commands without a response at this node: unknown address has reached its quota, 2") {
 			t.Fatalf("%v", one.errs)
 		}
 	}

@@ -36,7 +36,7 @@ func TestGreedy(t *testing.T) {
 		takeAll(u.Of(fmt.Sprint("accomplice ", i)), Requests, Urgent)
 	}
 	err := greedy.Take(Requests, 1, Urgent)
-	for _, part := range []string{"requests and streams in progress at this node", "mallory has its whole quota, ", "cancel them"} {
+	for _, part := range []string{"requests and streams in progress at this node", "mallory has reached its quota, ", "cancel them"} {
 		if !errors.Is(err, lockapi.ErrOverloaded) || !strings.Contains(err.Error(), part) {
 			t.Errorf("%v", err)
 		}

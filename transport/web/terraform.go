@@ -20,7 +20,7 @@ const (
 	actionLockState = "LOCK /v1/terraform/{name}"
 	// actionForceUnlock is an UNLOCK without an ID, as "tofu force-unlock" sends, or with another
 	// identity's ID.
-	actionForceUnlock = "UNLOCK /v1/terraform/{name} of another"
+	actionForceUnlock = "UNLOCK /v1/terraform/{name} (other holder)"
 )
 
 // lockRetryDelay is the delay before LOCK retries a lock that was busy but has no holder.

@@ -80,7 +80,7 @@ ends the test early and checks the history so far.`,
 	flags.IntVar(&f.load.Clients, "clients", 8, "number of concurrent clients")
 	flags.DurationVar(&f.load.TTL, "ttl", time.Second, "base session TTL; each session uses half to twice this, so keep it short")
 	flags.DurationVar(&f.load.Wait, "wait", 200*time.Millisecond, "how long acquires wait")
-	flags.DurationVar(&f.load.Timeout, "patience", 3*time.Second, "how long clients wait for a response")
+	flags.DurationVar(&f.load.Timeout, "timeout", 3*time.Second, "how long clients wait for a response")
 	flags.Uint64Var(&f.load.Seed, "seed", 0, "random seed for the clients (default: random)")
 	flags.StringVar(&f.prefix, "prefix", "", "prefix of the lock names (default: jepsen/ and a random string)")
 	f.addCheckFlags(flags)
@@ -113,7 +113,7 @@ func (f *jepsenFlags) check() error {
 	case f.first < 1:
 		return cli.Usagef("--first-client %d: must be at least 1", f.first)
 	case f.load.Time <= 0 || f.load.Wait <= 0 || f.load.Timeout <= 0 || f.searchTime <= 0:
-		return cli.Usagef("--time, --wait, --patience and --search-time must each be longer than 0")
+		return cli.Usagef("--time, --wait, --timeout and --search-time must each be longer than 0")
 	}
 	if err := cli.CheckTTL(f.load.TTL); err != nil {
 		return err

@@ -9,14 +9,14 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// A welcome is the answer to the report that a dialler sends first on a raft or forward stream.
+// A welcome is the answer to the report that a dialer sends first on a raft or forward stream.
 type welcome struct {
 	Refusal
 	Level fsm.Level       `json:"level"`
 	Boot  member.Instance `json:"boot"`
 }
 
-// announce is the dialler's half: it sends its report and reads the answer.
+// announce is the dialer's half: it sends its report and reads the answer.
 func (p *Peers) announce(ctx context.Context, c *transport.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()

@@ -34,7 +34,7 @@ const (
 	RequestHealth     RequestKind = "health"  // how far have you applied the log, and how full is your disk?
 )
 
-// A Request is the one message on a control stream from the dialler.
+// A Request is the one message on a control stream from the dialer.
 type Request struct {
 	Kind   RequestKind `json:"kind"`
 	From   Report      `json:"from"`

@@ -36,7 +36,7 @@ import (
 // A peer whose disk was wiped has a new data directory. That is another server for raft, and has no vote
 // before it is added: see Check.
 //
-// So on raft and forward streams the dialler first announces its address and the number of its
+// So on raft and forward streams the dialer first announces its address and the number of its
 // process. The acceptor compares them, and calls back once for each process. A node that is refused
 // for one of these reasons stops and says why.
 type Peers struct {

@@ -193,7 +193,7 @@ func endsOwn(action string) bool {
 // call calls a method with a request that only has a name, and returns why it is forbidden.
 func (s *guardedServer) call(t *testing.T, n *access.Need, token, name string) string {
 	method, ofRange := strings.CutSuffix(n.Action, " of a range")
-	method, ofAnother := strings.CutSuffix(method, " of another")
+	method, ofAnother := strings.CutSuffix(method, " (other holder)")
 	if method == "/etcdserverpb.Watch/Watch" {
 		return s.watch(t, token, name)
 	}
@@ -313,7 +313,7 @@ func (s *guardedServer) watch(t *testing.T, token, name string) string {
 // request sends a request over HTTP, and returns why it is forbidden.
 func (s *guardedServer) request(t *testing.T, n *access.Need, token, name string) string {
 	method, path, _ := strings.Cut(n.Action, " ")
-	path, ofAnother := strings.CutSuffix(path, " of another")
+	path, ofAnother := strings.CutSuffix(path, " (other holder)")
 	path = strings.NewReplacer("{name}", url.PathEscape(name), "{id}", "1").Replace(path)
 	if path == "/v1/locks" || path == "/v1/events" {
 		path += "?prefix=" + url.QueryEscape(name)

@@ -76,11 +76,11 @@ func TestMetricsAreAsCounted(t *testing.T) {
 	text := exposition(t)
 	for _, line := range []string{
 		"lockd_leader 1", "lockd_ready 0", "lockd_raft_term 3", "lockd_machine_time_seconds 1.5",
-		`lockd_commands_total{op="acquire"} 7`, `lockd_answers_total{status="ok"} 5`, `lockd_resent_total{cause="route"} 0`,
+		`lockd_commands_total{op="acquire"} 7`, `lockd_responses_total{status="ok"} 5`, `lockd_resent_total{cause="route"} 0`,
 		`lockd_proposal_seconds_bucket{le="0.00025"} 2`, `lockd_proposal_seconds_bucket{le="0.001"} 3`,
 		"lockd_proposal_seconds_sum 0.003", "lockd_proposal_seconds_count 3",
-		"lockd_client_connections 4", "lockd_connections_accepted_total 9", `lockd_connections_closed_total{why="evicted"} 1`,
-		`lockd_connections_closed_total{why="unknown"} 2`, `lockd_connections_closed_total{why="refused"} 3`,
+		"lockd_client_connections 4", "lockd_connections_accepted_total 9", `lockd_connections_closed_total{reason="evicted"} 1`,
+		`lockd_connections_closed_total{reason="unknown"} 2`, `lockd_connections_closed_total{reason="refused"} 3`,
 		`lockd_findings{check="disk",severity="critical"} 2`, `lockd_findings{check="wait",severity="advice"} 0`,
 		`lockd_advice{kind="wait"} 2`, `lockd_script_workers_ended_total{reason="time"} 3`, "lockd_certificate_expiry_timestamp_seconds 1.8e+09",
 		"lockd_mirror_redis_up 1", `lockd_mirror_names{state="held"} 8`, `lockd_mirror_keys_total{what="lost"} 6`,
