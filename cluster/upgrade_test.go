@@ -1,3 +1,5 @@
+//go:build nextlevel
+
 package cluster
 
 import (
@@ -22,9 +24,6 @@ func (p *testSession) acquireAtLatest() fsm.Command {
 
 // newOlderCluster starts a cluster whose nodes announce only level 1.
 func newOlderCluster(t *testing.T, n int, tune func(*Config)) *testCluster {
-	if fsm.LevelLatest == fsm.LevelFirst {
-		t.Skip("needs a second feature level: make test runs it with -tags nextlevel")
-	}
 	return newTestClusterWith(t, n, tune, func(w *testCluster) { w.knows = fsm.LevelFirst })
 }
 

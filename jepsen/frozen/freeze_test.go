@@ -1,26 +1,23 @@
+//go:build freeze
+
 package frozen
 
 import (
 	"archive/zip"
 	"bytes"
-	"flag"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm"
 )
-
-var freeze = flag.Bool("freeze", false, "freeze the formats at HEAD: rewrite .ci/frozen and the golden files")
 
 // script runs twice, so that the snapshot and the log each contain every kind of hold. $a and $b
 // are its sessions, $p is a prefix, and $g is the latest grant.
@@ -55,10 +52,9 @@ func runScript(t *testing.T, n *cluster.Node, prefix string, session int) {
 
 // TestFreeze writes the golden files and names HEAD in .ci/frozen. It is not for changes of a
 // format: those need a feature level.
+//
+//	go test -tags freeze -run TestFreeze ./jepsen/frozen
 func TestFreeze(t *testing.T) {
-	if !*freeze {
-		t.Skip("runs only with -freeze")
-	}
 	root := must(moduleRoot(t.Context()))
 	if changed := must(run(t.Context(), root, "git", "status", "--porcelain", "--", "*.go", "go.mod")); changed != "" {
 		t.Fatalf("the files must be written by a commit; commit these first:\n%s", changed)
@@ -132,39 +128,4 @@ func writeStream(t *testing.T) {
 		}
 	}
 	check(os.WriteFile(streamFile, longest, 0o644))
-}
-
-const forwardPreamble = "LKD1F"
-
-// A recorder is a listener that keeps all bytes that its connections receive.
-type recorder struct {
-	net.Listener
-	mu    sync.Mutex // guards conns and their data
-	conns []*recordedConn
-}
-
-type recordedConn struct {
-	net.Conn
-	mu   *sync.Mutex
-	data []byte
-}
-
-func (r *recorder) Accept() (net.Conn, error) {
-	conn, err := r.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	c := &recordedConn{Conn: conn, mu: &r.mu}
-	r.conns = append(r.conns, c)
-	return c, nil
-}
-
-func (c *recordedConn) Read(b []byte) (int, error) {
-	n, err := c.Conn.Read(b)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.data = append(c.data, b[:n]...)
-	return n, err
 }

@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -182,4 +183,39 @@ func check(err error) {
 	if err != nil {
 		panic(err)
 	}
+}
+
+const forwardPreamble = "LKD1F"
+
+// A recorder is a listener that keeps all bytes that its connections receive.
+type recorder struct {
+	net.Listener
+	mu    sync.Mutex // guards conns and their data
+	conns []*recordedConn
+}
+
+type recordedConn struct {
+	net.Conn
+	mu   *sync.Mutex
+	data []byte
+}
+
+func (r *recorder) Accept() (net.Conn, error) {
+	conn, err := r.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	c := &recordedConn{Conn: conn, mu: &r.mu}
+	r.conns = append(r.conns, c)
+	return c, nil
+}
+
+func (c *recordedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.data = append(c.data, b[:n]...)
+	return n, err
 }

@@ -5,7 +5,9 @@ import (
 	"go/importer"
 	"go/token"
 	"go/types"
+	"slices"
 	"strconv"
+	"strings"
 	"testing"
 )
 
@@ -45,7 +47,10 @@ func TestMachineIsPure(t *testing.T) {
 // TestMachineHasNoMapOrder finds every range over a map in fsm, directly or
 // by package maps.
 func TestMachineHasNoMapOrder(t *testing.T) {
-	files := machine(t)
+	// level_next.go redeclares a constant of level_current.go, under a build tag.
+	files := slices.DeleteFunc(slices.Clone(machine(t)), func(f *source) bool {
+		return strings.HasSuffix(f.fset.Position(f.ast.Pos()).Filename, "level_next.go")
+	})
 	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}}
 	if len(files) == 0 {
 		t.Fatal("no files of fsm")
