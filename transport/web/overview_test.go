@@ -130,7 +130,7 @@ func TestOperatorsOverHTTP(t *testing.T) {
 		{path: "locks/a/force-release", body: `{"session":"7","token":"4"}`, code: 200, says: `"grants":1`, did: "release a of 7 with token 4"},
 		{path: "locks/a/force-release", body: `{"session":"x"}`, code: 400, says: "session ID"},
 		{path: "locks/a/force-release", body: "{}", origin: "http://evil.example", code: 403, says: "foreign_origin"},
-		{path: "locks/a/force-release", body: "{}", fails: lockapi.ErrUnknown, code: 504, says: "might have been executed", did: "release a of 0"},
+		{path: "locks/a/force-release", body: "{}", fails: lockapi.ErrUnknown, code: 504, says: "check the cluster before retrying", did: "release a of 0"},
 		{path: "locks/a/force-release", body: "{}", fails: errors.Join(lockapi.ErrUnavailable, context.DeadlineExceeded), code: 503, says: "not executed", did: "release a of 0"},
 		{path: "leader", body: `{"node":"b"}`, code: 200, says: `{"steps":["b leads"]}`, did: "transfer b"},
 		{path: "leader", body: "{}", fails: backend.ErrRefused, code: 409, says: "refused", did: "transfer "},
