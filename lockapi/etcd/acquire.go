@@ -8,14 +8,14 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// acquire does an OpAcquire that may need places in etcd: it takes them, and has the machine decide.
+// acquire executes an OpAcquire that may need queue keys: it creates them and applies the command.
 func (b *Backend) acquire(s *session, c *fsm.Command) (fsm.Result, error) {
 	b.mu.Lock()
 	t := b.enqueue(c)
 	b.mu.Unlock()
 	t.await()
 	b.mu.Lock()
-	if b.reenters(c) { // its owner has got all the names while it waited for its turn
+	if b.reenters(c) { // its owner got all the names while it waited for its turn
 		b.pass(t)
 		b.mu.Unlock()
 		return b.decide(c, true, 0)
@@ -28,10 +28,10 @@ func (b *Backend) acquire(s *session, c *fsm.Command) (fsm.Result, error) {
 	return b.settle(a, t)
 }
 
-// settle takes the places of an acquire, has the machine decide, and ends the turn.
+// settle creates an acquire's queue keys, applies the command and ends the turn.
 func (b *Backend) settle(a *acquire, t *turn) (answer fsm.Result, err error) {
 	taken, err := b.takeFresh(a)
-	for err == nil && a.places[0].created == 0 && b.machine.State.Admits(&a.command) { // who was in the way has left: it still needs a key
+	for err == nil && a.places[0].created == 0 && b.machine.State.Admits(&a.command) { // the blocker left; create the key
 		b.mu.Unlock()
 		taken, err = b.takeFresh(a)
 	}
@@ -48,7 +48,8 @@ func (b *Backend) settle(a *acquire, t *turn) (answer fsm.Result, err error) {
 	return answer, err
 }
 
-// takeFresh takes the places of an acquire, and compares the queues. b.mu is held then, also after an error.
+// takeFresh creates an acquire's queue keys and reconciles the queues. It returns with b.mu held,
+// even on error.
 func (b *Backend) takeFresh(a *acquire) (taking, error) {
 	taken, err := b.take(a)
 	if err == nil {
@@ -66,7 +67,8 @@ func (b *Backend) takeFresh(a *acquire) (taking, error) {
 	return taken, err
 }
 
-// before is the revision before which others are ahead of a place; without one, all are.
+// before returns the revision below which other keys are ahead of p. If p does not exist, all keys
+// are.
 func (p *place) before() int64 {
 	if p.created == 0 {
 		return math.MaxInt64
@@ -74,17 +76,19 @@ func (p *place) before() int64 {
 	return p.created
 }
 
-// A taking is what etcd has answered to an acquire: the queues, and a token for each name, if it has places there now.
+// An acquireReply is etcd's response to an acquire: the queues and, if its keys now exist, a token
+// per name.
 type taking struct {
 	queues []queueAt
 	tokens []fsm.Token
 }
 
-// take takes the places of an acquire. If it does not wait, it only takes them if it can be granted.
+// take creates an acquire's queue keys in one transaction. A non-waiting acquire creates them only
+// if it can be granted.
 func (b *Backend) take(a *acquire) (taking, error) {
 	put := b.asksFor(a)
 	if a.command.Wait == 0 {
-		for _, p := range a.places { // nobody is there
+		for _, p := range a.places { // require empty queues
 			from, to := b.queueOf(p.name)
 			put.conditions = append(put.conditions, clientv3.Compare(clientv3.CreateRevision(from).WithRange(to), "=", 0))
 		}
@@ -96,7 +100,7 @@ func (b *Backend) take(a *acquire) (taking, error) {
 		}
 		t := b.taken(a, r)
 		if a.places[0].created > 0 {
-			first := a.places[0].created // by an attempt whose answer was lost
+			first := a.places[0].created // by an attempt whose response was lost
 			if r.Succeeded {
 				first = r.Header.Revision
 			}
@@ -106,7 +110,7 @@ func (b *Backend) take(a *acquire) (taking, error) {
 		if free, err := b.admits(a, &t); err != nil || !free {
 			return t, err
 		}
-		// Nobody is in the way, if nobody has come since.
+		// The acquire is compatible with the queues, provided that no key has been added since.
 		put.conditions = put.conditions[:0]
 		for _, p := range a.places {
 			from, to := b.queueOf(p.name)
@@ -115,7 +119,7 @@ func (b *Backend) take(a *acquire) (taking, error) {
 	}
 }
 
-// asksFor puts the places of an acquire into their queues, and reads these.
+// enqueueTxn returns the transaction that creates an acquire's keys and reads their queues.
 func (b *Backend) asksFor(a *acquire) change {
 	var c change
 	for _, p := range a.places {
@@ -128,13 +132,14 @@ func (b *Backend) asksFor(a *acquire) change {
 	return c
 }
 
-// opLook reads the queue of a name.
+// opReadQueue returns the operation that reads a name's queue.
 func (b *Backend) opLook(name string) clientv3.Op {
 	from, to := b.queueOf(name)
 	return clientv3.OpGet(from, clientv3.WithRange(to), clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortAscend))
 }
 
-// taken reads the answer to asksFor. The places have their revisions then, if they are there.
+// parseReply parses the response to enqueueTxn and records the create revisions of the keys that
+// exist.
 func (b *Backend) taken(a *acquire, r *clientv3.TxnResponse) taking {
 	answers := r.Responses
 	if r.Succeeded {
@@ -151,7 +156,7 @@ func (b *Backend) taken(a *acquire, r *clientv3.TxnResponse) taking {
 	return t
 }
 
-// admits tells whether the machine would grant an acquire that has no places.
+// admits reports whether the state machine would grant an acquire that has no keys yet.
 func (b *Backend) admits(a *acquire, t *taking) (bool, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

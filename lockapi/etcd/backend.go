@@ -18,16 +18,16 @@ import (
 	"github.com/lockd-io/lockd/lockapi/internal/machine"
 )
 
-// Backend is one process that locks in etcd. It implements backend.Backend.
+// Backend is one process's connection to the locks in etcd. It implements backend.Backend.
 type Backend struct {
 	client  *clientv3.Client
 	leases  pb.LeaseClient
 	prefix  string
-	process string               // a random name, in the records of its sessions
-	now     func() time.Duration // also counts the time while the computer sleeps
-	ctx     context.Context      // ends with Close
+	process string               // random ID, stored in its session records
+	now     func() time.Duration // includes system suspend
+	ctx     context.Context      // canceled by Close
 	cancel  func()
-	trouble atomic.Pointer[error] // with etcd, if the last write has failed
+	trouble atomic.Pointer[error] // set if the last write failed
 
 	mu       machine.Mutex // guards the fields below; never held during a request to etcd
 	machine  *machine.Machine
@@ -35,7 +35,7 @@ type Backend struct {
 	calls    map[fsm.Key]*call
 	opened   map[fsm.Nonce]fsm.SessionID
 	sessions map[fsm.SessionID]*session
-	fenced   map[fsm.SessionID]bool // which other processes have resumed
+	fenced   map[fsm.SessionID]bool // resumed by other processes
 	last     uint64                 // see unique
 	names    map[string]*name
 	places   map[string]*place // by key
@@ -43,10 +43,10 @@ type Backend struct {
 	waits    map[fsm.WaiterID]*acquire
 	grants   map[fsm.GrantID]*acquire
 	holds    map[holdOf]*hold
-	issued   fsm.Token     // the greatest token
-	reached  fsm.Token     // a revision that etcd has
-	late     []fsm.Outcome // events that wait for that
-	caughtUp chan struct{} // closed when they are delivered; nil if there are none
+	issued   fsm.Token     // the highest token issued
+	reached  fsm.Token     // a revision that etcd has reached
+	late     []fsm.Outcome // events held back until reached catches up with issued
+	caughtUp chan struct{} // closed when late is delivered; nil if late is empty
 	leaving  []*place      // to be deleted by flush
 	ending   []*session    // to be ended by flush
 }
@@ -68,9 +68,9 @@ func newBackend(client *clientv3.Client, prefix string) *Backend {
 	return b
 }
 
-// A call is a command that is under way. It goes on if its caller has left, who asks again.
+// A call is a command in flight. It continues if its caller gives up, and a retry joins it.
 type call struct {
-	done   chan struct{} // closed when answer or err is there
+	done   chan struct{} // closed when result or err is set
 	answer fsm.Result
 	err    error
 }
@@ -113,7 +113,7 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	}
 }
 
-// run does a command.
+// run executes a command.
 func (b *Backend) run(under *call, c *fsm.Command, work func() (fsm.Result, error)) {
 	answer, err := work()
 	b.mu.Lock()
@@ -125,7 +125,7 @@ func (b *Backend) run(under *call, c *fsm.Command, work func() (fsm.Result, erro
 	close(under.done)
 }
 
-// plan says how to do a command, which etcd may have to do something for. b.mu is held.
+// plan returns the function that executes a command, including any requests to etcd. b.mu is held.
 func (b *Backend) plan(c *fsm.Command) func() (fsm.Result, error) {
 	valid, s := c.Validate(machine.Level).Status == 0, b.sessions[c.Session]
 	_, opened := b.opened[c.Nonce]
@@ -139,7 +139,8 @@ func (b *Backend) plan(c *fsm.Command) func() (fsm.Result, error) {
 	return func() (fsm.Result, error) { return b.decide(c, valid, next) }
 }
 
-// decide has the machine do a command, after which some holds may begin. An acquire needs places in etcd, unless its owner holds all the names.
+// decide applies a command that may start up to next holds. An acquire needs queue keys unless its
+// owner holds all the names.
 func (b *Backend) decide(c *fsm.Command, valid bool, next int) (answer fsm.Result, err error) {
 	var tokens []fsm.Token
 	if next > 0 {
@@ -179,7 +180,7 @@ func (b *Backend) Capabilities() backend.Capabilities {
 	}
 }
 
-// Close implements backend.Backend. The keys of sessions that are open stay until their leases end.
+// Close implements backend.Backend. The keys of open sessions remain until their leases expire.
 func (b *Backend) Close() error {
 	b.mu.Lock()
 	b.cancel()
@@ -188,13 +189,13 @@ func (b *Backend) Close() error {
 	b.readers.Close()
 	err := b.client.Close()
 	b.machine.Wait()
-	if errors.Is(err, context.Canceled) { // as each time but the first
+	if errors.Is(err, context.Canceled) { // already closed
 		err = nil
 	}
 	return err
 }
 
-// unknown is the error of a caller that has not waited for the answer.
+// unknown returns the error for a caller that stopped waiting for the response.
 func (b *Backend) unknown(err error) error {
 	return fmt.Errorf("etcd: %w: %w", backend.ErrUnknown, b.reason(err))
 }

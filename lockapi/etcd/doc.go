@@ -1,4 +1,4 @@
-// Package etcd keeps the locks of lockapi in etcd servers that are there already.
+// Package etcd is a lockapi backend that stores locks in an existing etcd cluster.
 //
 //	client, err := lockapi.Open(ctx, "etcd://10.0.0.1,10.0.0.2,10.0.0.3", lockapi.Options{})
 //
@@ -6,87 +6,47 @@
 //
 //	etcd://USER:PASSWORD@HOST:PORT,HOST:PORT,HOST:PORT?prefix=PREFIX
 //
-// One server that answers is enough; the others are for when it does not. The port is 2379 if there is none. With etcds:// connections
-// use TLS. So they do with ca, cert and key, which name files in PEM: for the authority that has signed the servers' certificates, and
-// for the client's own. prefix is put before the name of each lock, and before all other keys. A user needs the right to read and write
-// the keys with that prefix.
+// One reachable server is enough; list more for failover. The default port is 2379. etcds://
+// enables TLS, and so do ca, cert and key:
 //
-// It needs etcd 3.4 or later. A node of lockd is no server for this package, though it speaks etcd's API, and refuses its locks: the
-// URL of a node is lockd://HOST:PORT, for package remote.
+//	prefix     prepended to all keys; the user needs read and write permission on it
+//	ca         PEM file with the CA that issued the servers' certificates
+//	cert, key  PEM files with the client's certificate and private key
 //
-// # Keys
+// The servers must run etcd 3.4 or later. For a lockd node, use lockd://HOST:PORT and package
+// remote instead.
 //
-// Whoever holds a lock, or waits for it, has a place: a key in the queue of the lock,
+// # Guarantees
 //
-//	PREFIX NAME/LEASE.NUMBER
+//   - Locks are granted in FIFO order and survive the failure of a minority of the servers.
+//   - lockd shares its queues with etcdctl lock and with the Mutex of etcd's Go client, so they
+//     exclude each other. Their keys count as an exclusive lock, or as all permits of a semaphore.
+//   - Fencing tokens are etcd revisions, and increase with each holder.
+//   - A delayed release cannot free a newer hold.
+//   - A session is an etcd lease that outlives the client's local lease. If a process dies, its
+//     locks are free after 1.25 times its TTL (at least the TTL plus a second, in whole seconds),
+//     and never earlier. A new etcd leader restarts that period.
 //
-// with the lease of its session, and a value in JSON that says what it wants. The queue is in the order of the create revisions. Who holds
-// the lock follows from that alone: those at the head of the queue who can hold it together. So nobody writes that somebody holds a
-// lock now. An acquire of several names makes all its places in one transaction, and holds when it is at the head of all their queues.
+// # What breaks them
 //
-// This is the queue of etcdctl lock NAME and of the Mutex in etcd's Go client, whose keys are NAME/LEASE. So they and lockd exclude each other,
-// and wait for each other in turn. To lockd, such a key is an exclusive lock, and of a semaphore all the permits.
+//   - The process is paused: its lease expires and other clients get the locks. The client detects
+//     this by its own clock, but only the fencing token protects a write that follows the check.
+//   - Another client revokes the lease or deletes a key (etcdctl del). The holder detects a
+//     revocation immediately and a deletion at the next renewal. Until then there can be two
+//     holders.
+//   - etcd is restored from a backup: locks and tokens revert to the backup's revision. Stop all
+//     clients first.
+//   - Client.Resume is called while the previous process is still running: both consider the locks
+//     valid until that process notices. If another of its clients is waiting for one of these locks
+//     or has just got it, that client loses its session and all its locks.
 //
-// lockd:session:LEASE, after the prefix, has what another process must know to resume the session. lockd:token is written to draw a
-// token.
+// # Limitations
 //
-// # Transactions
-//
-//	acquire    makes the places, and reads the queues. One that does not wait has the condition that the queues are empty. If
-//	           they are not, but it could hold the lock with those who are there: that nobody has come since.
-//	hand over  when somebody has left the queue: reads it, and writes the first place of this process again, for a token.
-//	release    deletes the places.
-//
-// So an acquire of a free lock is one transaction, and its release another. All of them have the condition that the session's record is as
-// this process has seen it. After a lost answer the record is written again: then what was sent before can do nothing any more, and the
-// transaction can be repeated. No key is ever used again. So a late release cannot free a newer hold.
-//
-// # Who does what
-//
-// etcd has the queues. All else that a Backend promises (numbered commands with one answer, events, deadlines, re-entry by the owner) is done
-// by a lock machine in this process, package fsm. For each acquire it first hears of the places of other processes before it
-// in the queue. A session of the machine's own holds and waits for them. So the machine grants by its usual rules, and etcd sees the
-// same order.
-//
-// Of those in a process who wait for a name, only the first needs to know when somebody before it leaves. It watches the last place before it that
-// keeps it out, which is that of one other process: a release wakes one, not all. (For a semaphore, those are as many places as there can
-// be holders.)
-//
-// # Tokens
-//
-// A token is a revision of etcd, at which this process has written. Further names of an acquire get tokens by further writes. A lock that is
-// handed over gets its token then, so it is greater than all before.
-//
-// # Time
-//
-// A session is a lease. It lives for the session's TTL and a quarter, at least a second more: etcd counts whole seconds, and its shortest lease
-// is about two. A command is only answered if the lease was renewed so recently that it lives for another TTL. Since an answer makes the client
-// believe in its locks for a TTL, they outlast its belief, by its own clock. A renewal counts if the server can still read from a
-// majority after it.
-//
-// Each new leader of etcd begins all leases anew. So the locks of a process that dies are free after a TTL and a quarter, or, if the leader
-// dies, too, up to that much later. They are never free earlier.
-//
-// # What breaks it
-//
-//   - A pause of the process: its lease ends, and others get the locks. The client finds by its own clock that its grants are over.
-//     Between its check and its write only the fencing token protects.
-//   - Somebody deletes a place (etcdctl del), or revokes the lease. The client learns the latter at once, and the former with the next renewal; until then
-//     there can be two holders.
-//   - A restore of etcd from a backup: locks are as they were then, and tokens begin again at the backup's revision. Stop all clients before.
-//   - Client.Resume while the earlier process still lives: until that learns it, both believe in the locks. If another client of that process
-//     waits for one of them then, or has got it just before, it loses its session, and with it all its locks.
-//
-// # What there is not
-//
-// A lock with a MinHold is refused: all that a client has in etcd ends with its lease.
-//
-// Who has resumed a session has its locks with new, greater tokens, so that the resource refuses the earlier process. A lock that its owner had entered several
-// times is held once then, and the times of MaxHold and of waits begin anew.
-//
-// To other clients of etcd, the lock a and the locks whose names begin with a/ are one: etcdctl lock a waits for them all. To lockd they are
-// independent.
-//
-// Of the holders in other processes, Inspect does not show since when they hold, and of those who wait not since when they wait. A list reads the names of
-// all locks with its prefix.
+//   - MinHold is not supported, because all of a client's keys end with its lease.
+//   - A resumed session holds its locks with new, higher tokens, which fences the previous process.
+//     Reentry counts reset to one, and MaxHold and wait timeouts restart.
+//   - Other etcd clients treat the lock a and the locks under a/ as one: etcdctl lock a waits for
+//     them all. To lockd they are independent.
+//   - Inspect does not show how long other processes have been holding or waiting. A list reads all
+//     lock names with its prefix.
 package etcd

@@ -15,10 +15,10 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// opsMax is how many operations a server takes in one transaction, unless it is told otherwise.
+// opsMax is etcd's default limit of operations per transaction.
 const opsMax = 128
 
-// abandon has flush delete places. b.mu is held.
+// abandon queues keys for deletion by flush. b.mu is held.
 func (b *Backend) abandon(places ...*place) {
 	for _, p := range places {
 		if p.ended == 0 {
@@ -28,8 +28,8 @@ func (b *Backend) abandon(places ...*place) {
 	}
 }
 
-// flush deletes in etcd what has ended here. The result is closed when etcd has answered; it is nil if there was nothing. b.mu is
-// held.
+// flush deletes from etcd what has ended locally. It returns a channel that is closed when etcd has
+// responded, or nil if there was nothing to delete. b.mu is held.
 func (b *Backend) flush() <-chan struct{} {
 	if len(b.leaving)+len(b.ending) == 0 || b.ctx.Err() != nil {
 		return nil
@@ -40,7 +40,7 @@ func (b *Backend) flush() <-chan struct{} {
 		switch s := p.session; {
 		case s.end != nil:
 			s.left = append(s.left, p)
-		case s.over: // it is another process's
+		case s.over: // another process owns it
 			delete(b.places, p.key)
 		default:
 			places[s] = append(places[s], p)
@@ -63,7 +63,7 @@ func (b *Backend) flush() <-chan struct{} {
 	return done
 }
 
-// forget notes that places are not in etcd any more. b.mu is held.
+// forget records that keys no longer exist in etcd. b.mu is held.
 func (b *Backend) forget(places []*place) {
 	for _, p := range places {
 		delete(b.places, p.key)
@@ -71,7 +71,7 @@ func (b *Backend) forget(places []*place) {
 	}
 }
 
-// delete deletes places of a session.
+// delete deletes queue keys of a session.
 func (b *Backend) delete(s *session, places []*place) {
 	for len(places) > 0 {
 		some := places[:min(len(places), opsMax)]
@@ -98,8 +98,10 @@ func (b *Backend) await(done <-chan struct{}) {
 	}
 }
 
-// retire notes that a session has ended in the machine. If flush has to end its lease, that also delivers the event: a client that has
-// closed its session may exit then. But one that has lost it believes in its locks until it has the event. So that comes first. b.mu is held.
+// retire records that a session has ended in the state machine, and reports whether flush will
+// deliver the event. A client that closed its session may exit on the event, so the lease is
+// revoked first. A client that lost its session relies on its locks until the event, so the event
+// comes first. b.mu is held.
 func (b *Backend) retire(o *fsm.Outcome) bool {
 	s := b.sessions[o.Key.Session]
 	if s == nil {
@@ -126,7 +128,8 @@ func (b *Backend) retire(o *fsm.Outcome) bool {
 	return true
 }
 
-// revoke ends the lease of a session, and with it all its keys, unless another process has resumed the session.
+// revoke revokes a session's lease, and with it all its keys, unless another process has resumed
+// the session.
 func (b *Backend) revoke(s *session) {
 	_, err := try(b, func(ctx context.Context) (any, error) {
 		err := b.deleteRecord(ctx, s)
@@ -140,7 +143,7 @@ func (b *Backend) revoke(s *session) {
 	}
 }
 
-// deleteRecord deletes the record of a session, so that nobody can resume it any more.
+// deleteRecord deletes a session's record, so that it can no longer be resumed.
 func (b *Backend) deleteRecord(ctx context.Context, s *session) error {
 	key := b.recordOf(s.id)
 	for {
@@ -159,7 +162,7 @@ func (b *Backend) deleteRecord(ctx context.Context, s *session) error {
 	}
 }
 
-// lose ends a session whose client cannot rely on its places any more. b.mu is held.
+// lose ends a session whose client can no longer rely on its keys. b.mu is held.
 func (b *Backend) lose(s *session) {
 	if c, open := b.machine.State.CloseCommand(s.id); open && !s.over {
 		s.lost = true
@@ -168,7 +171,8 @@ func (b *Backend) lose(s *session) {
 	}
 }
 
-// fence ends what a session has here, since another process has resumed it. The machine answers that to its client. b.mu is held.
+// fence ends the local grants and waits of a session that another process has resumed. The state
+// machine reports that to its client. b.mu is held.
 func (b *Backend) fence(s *session) {
 	b.fenced[s.id] = true
 	b.yield(s)
@@ -190,8 +194,9 @@ func (b *Backend) fence(s *session) {
 	b.readers.EndBefore(s.id, c.Incarnation)
 }
 
-// yield ends the sessions that have passed s here, or would: another process has s now, and its places are still in the queues of etcd. Their
-// clients ask again with new sessions. The last in a queue is ended first, so that nobody gets the name from the one before him. b.mu is held.
+// yield ends the local sessions that have overtaken s, or would: another process now owns s, and
+// its keys are still queued in etcd. Their clients retry with new sessions. Sessions are ended from
+// the back of the queue, so that none gets the name from its predecessor. b.mu is held.
 func (b *Backend) yield(s *session) {
 	theirs := make(map[string][]*place)
 	for _, p := range b.places {
@@ -211,7 +216,7 @@ func (b *Backend) yield(s *session) {
 	}
 }
 
-// check ends a session here if the error of write says so.
+// check ends a session locally if the error from write requires it.
 func (b *Backend) check(s *session, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -223,19 +228,20 @@ func (b *Backend) check(s *session, err error) {
 	}
 }
 
-// watchSession watches the record of a session, so that its client learns at once that it is gone, also while it waits.
+// watchSession watches a session's record, so that its client learns of a deletion immediately,
+// even while waiting.
 func (b *Backend) watchSession(s *session) {
 	for over := false; !over; {
 		r, err := try(b, func(ctx context.Context) (*clientv3.GetResponse, error) { return b.client.Get(ctx, b.recordOf(s.id)) })
 		if err != nil {
 			return
 		}
-		b.check(s, b.look(s, r.Kvs)) // the watch has ended, and what came since may be compacted
+		b.check(s, b.look(s, r.Kvs)) // events since the last watch may have been compacted
 		over = b.watchRecord(s, r.Header.Revision+1)
 	}
 }
 
-// watchRecord returns when the session is over, or false when the watch has ended.
+// watchRecord returns true when the session ends, or false when the watch does.
 func (b *Backend) watchRecord(s *session, from int64) bool {
 	ctx, cancel := context.WithCancel(b.ctx)
 	defer cancel()

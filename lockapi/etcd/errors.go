@@ -12,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// codeOf is the code of an error of etcd's client.
+// codeOf returns the gRPC code of an etcd client error.
 func codeOf(err error) codes.Code {
 	if theirs := (rpctypes.EtcdError{}); errors.As(err, &theirs) {
 		return theirs.Code()
@@ -20,7 +20,7 @@ func codeOf(err error) codes.Code {
 	return status.Code(err)
 }
 
-// refused tells whether a server has refused a request, so that a repeat is useless.
+// refused reports whether a server rejected a request, so that a retry is pointless.
 func refused(err error) bool {
 	if badCertificate(err) {
 		return true
@@ -32,29 +32,29 @@ func refused(err error) bool {
 	return false
 }
 
-// badCertificate tells whether client and server do not accept each other's certificates. There is only a text that says so.
+// badCertificate reports whether the TLS handshake failed. Only the error string reveals that.
 func badCertificate(err error) bool {
 	return strings.Contains(err.Error(), "authentication handshake failed")
 }
 
-// failure is the error of a command that the machine has not seen.
+// failure returns the error for a command that did not reach the state machine.
 func (b *Backend) failure(err error) error {
 	switch {
 	case errors.Is(err, backend.ErrClosed) || b.ctx.Err() != nil:
 		return fmt.Errorf("etcd: %w", backend.ErrClosed)
 	case errors.Is(err, errGone) || errors.Is(err, errFenced) || errors.Is(err, rpctypes.ErrLeaseNotFound):
-		return fmt.Errorf("etcd: %w: %w", backend.ErrUnknown, err) // the machine will say so
+		return fmt.Errorf("etcd: %w: %w", backend.ErrUnknown, err) // the state machine will report it to the retry
 	case badCertificate(err):
 		return fmt.Errorf("etcd: %w; check ca, cert and key in the URL", err)
-	case strings.Contains(err.Error(), "this is a node of lockd"): // a node answers so to each acquire
+	case strings.Contains(err.Error(), "this is a node of lockd"): // a lockd node's response to every acquire
 		return fmt.Errorf("etcd: %w: %w", backend.ErrInvalid, err)
 	case refused(err):
-		return fmt.Errorf("etcd: %w; check the user and the password in the URL, and the user's rights", err)
+		return fmt.Errorf("etcd: %w; check the credentials in the URL and the user's permissions", err)
 	}
 	return fmt.Errorf("etcd: %w: %w", backend.ErrUnavailable, b.reason(err))
 }
 
-// reason adds the last trouble with etcd to the error of a context.
+// reason adds the last etcd error to a context error.
 func (b *Backend) reason(err error) error {
 	if trouble := b.trouble.Load(); trouble != nil && !errors.Is(err, *trouble) {
 		return fmt.Errorf("%w (%w)", err, *trouble)

@@ -6,21 +6,21 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// An acquire is an OpAcquire of this process, until it neither waits nor holds anything.
+// An acquire tracks a local OpAcquire until it no longer waits or holds anything.
 type acquire struct {
 	session  *session
 	command  fsm.Command
-	places   []*place // one for each of its wants; none if its owner had all of them
-	accepted bool     // the machine has granted or queued it
+	places   []*place // one per spec; none if its owner already held all the names
+	accepted bool     // the state machine has granted or queued it
 }
 
-// A seqOf identifies an acquire.
+// An acquireID identifies an acquire.
 type seqOf struct {
 	session fsm.SessionID
 	seq     fsm.Seq
 }
 
-// A holdOf identifies a hold of this process: those of a semaphore also by their grant.
+// A holdID identifies a local hold. grant is set only for semaphores.
 type holdOf struct {
 	session fsm.SessionID
 	owner   string
@@ -28,17 +28,17 @@ type holdOf struct {
 	grant   fsm.GrantID
 }
 
-// A hold keeps its places until its last grant ends.
+// A hold keeps its queue keys until its last grant ends.
 type hold struct {
 	mode   fsm.Mode
 	grants int
 	places []*place
 }
 
-// follow notes who of this process holds and waits, after an entry. What has ended is released in etcd by flush. a has
-// sent the entry's command, or is nil. b.mu is held.
+// follow updates the local holders and waiters after an entry; flush then releases the ended ones
+// in etcd. a is the entry's acquire, or nil. b.mu is held.
 func (b *Backend) follow(a *acquire) {
-	next, names := a, 0 // whose grants come next, and for how many names they have come
+	next, names := a, 0 // the acquire whose grants come next, and how many have come
 	var left []fsm.WaiterID
 	for _, c := range b.machine.State.Changes() {
 		if c.Session == b.machine.Own() {
@@ -93,7 +93,7 @@ func holdOfChange(c *fsm.Change) holdOf {
 	return h
 }
 
-// enter notes a grant.
+// enter records a grant.
 func (b *Backend) enter(a *acquire, c *fsm.Change) {
 	of := holdOfChange(c)
 	h := b.holds[of]
@@ -114,7 +114,7 @@ func (b *Backend) enter(a *acquire, c *fsm.Change) {
 	b.issued = max(b.issued, c.Token)
 }
 
-// leave notes the end of a grant.
+// leave records the end of a grant.
 func (b *Backend) leave(c *fsm.Change) {
 	if a := b.grants[c.Grant]; a != nil {
 		delete(b.acquires, a.seqOf())
@@ -133,7 +133,8 @@ func (b *Backend) leave(c *fsm.Change) {
 	n.wake()
 }
 
-// reenters tells whether the owner holds all that a command wants, so that nobody else need know about it.
+// reenters reports whether the owner already holds all of a command's names, so that etcd need not
+// be involved.
 func (b *Backend) reenters(c *fsm.Command) bool {
 	return !slices.ContainsFunc(c.Specs, func(w fsm.LockSpec) bool {
 		return w.Kind != fsm.KindLock || b.holds[holdOf{session: c.Session, owner: c.Owner, name: w.Name}] == nil

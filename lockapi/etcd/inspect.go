@@ -13,10 +13,11 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// keysAtOnce is how many keys a server sends in one answer to a list.
+// listPageSize is the number of keys per response when listing.
 const keysAtOnce = 10000
 
-// Inspect implements backend.Backend. It is linearizable, even if q.Stale. A session is only shown by the process that uses it.
+// Inspect implements backend.Backend. It is linearizable, even if q.Stale is set. A session is
+// visible only to the process that uses it.
 func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if err := ctx.Err(); err != nil {
 		return backend.View{}, fmt.Errorf("etcd: %w: %w", backend.ErrUnavailable, err)
@@ -56,7 +57,7 @@ func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 	return v, nil
 }
 
-// read returns what the machine has now.
+// read returns the state machine's current view.
 func (b *Backend) read(ctx context.Context) (*fsm.View, error) {
 	if err := b.lockFresh(ctx, 0); err != nil {
 		return nil, b.failure(err)
@@ -67,7 +68,7 @@ func (b *Backend) read(ctx context.Context) (*fsm.View, error) {
 	return b.machine.State.View(), nil
 }
 
-// page lists the names of one page, sorted.
+// page returns one page of names, sorted.
 func (b *Backend) page(ctx context.Context, q backend.Query) (names []string, more bool, err error) {
 	if q.Name != "" {
 		return []string{q.Name}, false, nil
@@ -112,7 +113,7 @@ func (b *Backend) readQueues(ctx context.Context, names []string) (all []queueAt
 	return all, nil
 }
 
-// othersIn tells whether another process is in a queue.
+// othersIn reports whether another process is in a queue.
 func (b *Backend) othersIn(q *queueAt) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -124,8 +125,8 @@ func (b *Backend) othersIn(q *queueAt) bool {
 	return false
 }
 
-// merge shows a queue in which there are other processes: a machine of its own finds out who holds the name. Of the holds of this
-// process, ours knows more.
+// merge describes a queue that includes other processes. A scratch state machine determines the
+// holders; ours supplies the details of local holds.
 func (b *Backend) merge(ctx context.Context, q *queueAt, ours fsm.LockView) fsm.LockView {
 	other := newObserver()
 	for _, kv := range q.places {
@@ -141,7 +142,7 @@ func (b *Backend) merge(ctx context.Context, q *queueAt, ours fsm.LockView) fsm.
 			*h = ours.Holders[known]
 			continue
 		}
-		h.Held = 0 // etcd does not know it
+		h.Held = 0 // not stored in etcd
 		if h.Session == noLease {
 			h.Session, h.Expires = 0, 0
 			continue
@@ -154,7 +155,7 @@ func (b *Backend) merge(ctx context.Context, q *queueAt, ours fsm.LockView) fsm.
 	return l
 }
 
-// leftOf is how long a lease still lives without a renewal; 0 if that is not known.
+// remainingTTL returns the time until a lease expires, or 0 if that is unknown.
 func (b *Backend) leftOf(ctx context.Context, id fsm.SessionID) fsm.Duration {
 	ctx, cancel := context.WithTimeout(ctx, tryTimeout)
 	defer cancel()

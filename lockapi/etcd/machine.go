@@ -4,13 +4,16 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// The machine has a session of its own, which stands for other processes: it holds and waits as their places do.
+// etcd stores the queues. Everything else that a Backend promises (exactly-once commands, events,
+// deadlines, reentry) comes from a state machine in this process. Before each acquire, the state
+// machine's own session acquires the name on behalf of the other processes that are ahead in the
+// queue. The state machine therefore grants by its usual rules, in etcd's order.
 
-// order applies a command of that session.
+// applyOwn applies a command of the state machine's own session.
 func (b *Backend) order(c fsm.Command) fsm.Result { return b.apply(nil, b.machine.Number(c)) }
 
-// apply applies a command, or none, as an entry, and delivers events to their readers. a is the command if that is an acquire.
-// b.mu is held.
+// apply applies an entry with at most one command and delivers its events. a is the command's
+// acquire, if any. b.mu is held.
 func (b *Backend) apply(a *acquire, command ...fsm.Command) fsm.Result {
 	answer, events := b.machine.Apply(command...)
 	b.follow(a)
@@ -23,7 +26,8 @@ func (b *Backend) apply(a *acquire, command ...fsm.Command) fsm.Result {
 	return answer.Result
 }
 
-// expire applies an empty entry, which is due. If somebody waits, he may be next, and gets a token first. b.mu is held.
+// expire applies an empty entry when a deadline is due. That may grant a waiter, so it draws a
+// token first if there is one. b.mu is held.
 func (b *Backend) expire() {
 	if len(b.waits) == 0 {
 		b.apply(nil)

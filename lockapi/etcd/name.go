@@ -12,28 +12,29 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A name is what this process knows of a lock. It is kept while anything is set.
+// A name is this process's state for a lock. It is dropped when idle.
 type name struct {
 	of      string
-	turn    *turn         // the last of those who ask etcd for a place, one after the other
-	others  []*otherPlace // places of other processes, in the order of the queue; at least all that are before one of ours
-	holds   int           // of this process
-	permits int64         // that these have
-	waits   []*acquire    // of this process, in the order of the queue
+	turn    *turn         // the last in the chain of requests to etcd
+	others  []*otherPlace // in queue order; includes all that are ahead of a local key
+	holds   int           // number of local holds
+	permits int64         // their permits
+	waits   []*acquire    // local waiters, in queue order
 	news    chan struct{}
-	watched bool // watch runs
+	watched bool // watch is running
 }
 
-// An otherPlace is a place of another process. The own session of the machine holds or waits for it.
+// A remoteWaiter is another process's queue key. The state machine's own session holds or waits on
+// its behalf.
 type otherPlace struct {
 	key     string
 	created int64
-	seen    int64 // the revision at which it was there
+	seen    int64 // the last revision at which it was seen
 	want    fsm.LockSpec
-	seq     fsm.Seq // of the acquire of that session
+	seq     fsm.Seq // of the own session's acquire
 }
 
-// nameOf returns what is known of a name, to be changed. b.mu is held.
+// nameOf returns the state of a name, creating it if needed. b.mu is held.
 func (b *Backend) nameOf(of string) *name {
 	n := b.names[of]
 	if n == nil {
@@ -43,7 +44,7 @@ func (b *Backend) nameOf(of string) *name {
 	return n
 }
 
-// tidy forgets names that this process neither has nor wants. b.mu is held.
+// tidy forgets names that this process neither holds nor waits for. b.mu is held.
 func (b *Backend) tidy(names ...string) {
 	for _, of := range names {
 		n := b.names[of]
@@ -65,14 +66,14 @@ func (n *name) wake() {
 	}
 }
 
-// A queueAt is the queue of a name at a revision, as etcd has it.
+// A queueAt is a name's queue in etcd at a revision.
 type queueAt struct {
 	name     string
 	revision int64
-	places   []*mvccpb.KeyValue // in the order of the queue
+	places   []*mvccpb.KeyValue // in queue order
 }
 
-// seenQueue leaves out what is in the queues of names that begin with this one and a slash.
+// seenQueue builds a name's queue from a range read, omitting the keys of names under name + "/".
 func (b *Backend) seenQueue(name string, revision int64, found []*mvccpb.KeyValue) queueAt {
 	return queueAt{name: name, revision: revision, places: slices.DeleteFunc(found, func(kv *mvccpb.KeyValue) bool {
 		of, queued := b.lockOf(string(kv.Key))
@@ -80,7 +81,7 @@ func (b *Backend) seenQueue(name string, revision int64, found []*mvccpb.KeyValu
 	})}
 }
 
-// createdOf is when a place was made; 0 if it is not there.
+// createdOf returns a key's create revision, or 0 if it is not in the queue.
 func (q *queueAt) createdOf(key string) int64 {
 	for _, kv := range q.places {
 		if string(kv.Key) == key {
@@ -90,9 +91,10 @@ func (q *queueAt) createdOf(key string) int64 {
 	return 0
 }
 
-// compare has the machine know which places of other processes are in a queue: those before the revision `before` are added, and, if
-// release, those who have left are released. That can grant the name to those of this process who wait: so watch does it
-// then, which has a token for them. After an error (there are too many places) nothing may be granted. b.mu is held.
+// compare reconciles the state machine with the other processes' keys in a queue. It adds the keys
+// created before the given revision and, if release is set, releases those that were deleted. A
+// release can grant the name to local waiters, so if there are any it is left to watch, which has a
+// token for them. After an error (too many keys) nothing must be granted. b.mu is held.
 func (b *Backend) compare(q *queueAt, before int64, release bool) error {
 	n := b.nameOf(q.name)
 	there := make(map[string]int64, len(q.places))
@@ -104,7 +106,7 @@ func (b *Backend) compare(q *queueAt, before int64, release bool) error {
 		switch {
 		case there[s.key] == s.created:
 			s.seen = max(s.seen, q.revision)
-			delete(there, s.key) // it is known
+			delete(there, s.key) // already known
 			return false
 		case s.created > q.revision || !release:
 			return false
@@ -125,11 +127,11 @@ func (b *Backend) compare(q *queueAt, before int64, release bool) error {
 	return nil
 }
 
-// addOther adds an otherPlace at the end of the machine's queue. One that is refused because of a conflict is not in the way: its own process
-// has found the same conflict, and deletes the place.
+// addOther appends a remoteWaiter to the state machine's queue. One that is rejected for a conflict
+// blocks nothing: its process finds the same conflict and deletes the key.
 func (b *Backend) addOther(n *name, q *queueAt, kv *mvccpb.KeyValue) error {
 	c, ours := contentOf(kv)
-	owner := sha256.Sum256(fmt.Appendf(nil, "%d %s", kv.Lease, c.Owner)) // who enters again is not in his own way
+	owner := sha256.Sum256(fmt.Appendf(nil, "%d %s", kv.Lease, c.Owner)) // a reentering owner does not block itself
 	if !ours {
 		owner = sha256.Sum256(kv.Key)
 	}

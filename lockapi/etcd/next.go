@@ -6,10 +6,10 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// When the machine ends a hold, it grants the name to the next of this process, unless another process is before it. So a token is drawn
-// first, if there may be such a next.
+// When the state machine ends a hold, it grants the name to the next local waiter, unless another
+// process is ahead. Tokens for such waiters are therefore drawn in advance.
 
-// grantsAfter is how many holds may begin when the machine does a command that is no acquire. b.mu is held.
+// grantsAfter returns how many holds a command other than an acquire may start. b.mu is held.
 func (b *Backend) grantsAfter(c *fsm.Command) (sum int) {
 	var a *acquire
 	switch c.Op {
@@ -32,7 +32,7 @@ func (b *Backend) grantsAfter(c *fsm.Command) (sum int) {
 	return sum
 }
 
-// nextGrants is how many holds may begin when the name is released.
+// nextGrants returns how many holds may start when the name is released.
 func (n *name) nextGrants() (sum int) {
 	free := fsm.Permits(0)
 	for i, a := range n.waits {

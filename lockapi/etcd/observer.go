@@ -12,10 +12,10 @@ import (
 // noLease is the session of keys without a lease.
 const noLease fsm.SessionID = 1
 
-// An observer is a machine that sees one queue from outside.
+// An observer is a scratch state machine that replays one queue.
 type observer struct {
 	state    *fsm.State
-	sessions map[fsm.SessionID]fsm.Seq // the last command of each
+	sessions map[fsm.SessionID]fsm.Seq // each session's last sequence number
 }
 
 func newObserver() *observer {
@@ -26,7 +26,7 @@ func (o *observer) apply(c fsm.Command) fsm.Result {
 	return o.state.Apply(o.state.Applied()+1, 1, &fsm.Entry{Term: 1, Commands: []fsm.Command{c}})[0].Result
 }
 
-// add adds the next place of the queue. A session has the number of its lease.
+// add adds the next key in the queue. Its lease ID is the session ID.
 func (o *observer) add(name string, kv *mvccpb.KeyValue) {
 	c, ours := contentOf(kv)
 	if !ours {
@@ -51,8 +51,8 @@ func (o *observer) add(name string, kv *mvccpb.KeyValue) {
 	})
 }
 
-// enterAs has somebody acquire a name for a place. Those who do not write what they want (not ours) also exclude the holders of a
-// semaphore: they want all its permits.
+// enterAs acquires a name on behalf of a queue key. Keys of non-lockd clients (ours is false) also
+// exclude semaphore holders, by requesting all permits.
 func enterAs(w fsm.LockSpec, ours bool, acquire func(fsm.LockSpec) fsm.Result) (fsm.LockSpec, fsm.Result) {
 	r := acquire(w)
 	if !ours && r.Status == fsm.StatusKindConflict {

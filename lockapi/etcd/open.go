@@ -29,15 +29,15 @@ func open(_ context.Context, u *url.URL) (backend.Backend, error) {
 	if err != nil {
 		return nil, fmt.Errorf("etcd: %w: %w", backend.ErrInvalid, err)
 	}
-	// With a user, New would ask the servers for a token, and fail if they do not answer now. So they seem to want none until it has
-	// returned; the first request gets one.
+	// With a user, New would fetch an auth token and fail if the servers are unreachable. Pretend
+	// that auth is disabled until New returns; the first request then fetches the token.
 	var opened atomic.Bool
 	config.DialOptions = append(config.DialOptions, grpc.WithChainUnaryInterceptor(
 		func(ctx context.Context, method string, request, reply any, c *grpc.ClientConn, invoke grpc.UnaryInvoker, o ...grpc.CallOption) error {
 			if !opened.Load() {
 				return rpctypes.ErrGRPCAuthNotEnabled
 			}
-			return invoke(ctx, method, request, reply, c, append(o, grpc.WaitForReady(false))...) // an error says why no server is ready
+			return invoke(ctx, method, request, reply, c, append(o, grpc.WaitForReady(false))...) // fail fast, with the cause
 		}))
 	client, err := clientv3.New(config)
 	if err != nil {
@@ -74,17 +74,17 @@ func configOf(u *url.URL) (c clientv3.Config, prefix string, err error) {
 	}
 	switch {
 	case u.Path != "" && u.Path != "/":
-		return c, "", fmt.Errorf("a path has no meaning here; for a prefix of all keys, write ?prefix=%s", strings.TrimPrefix(u.Path, "/")+"/")
+		return c, "", fmt.Errorf("unexpected path; to set a key prefix, use ?prefix=%s", strings.TrimPrefix(u.Path, "/")+"/")
 	case len(query) > 0:
-		return c, "", fmt.Errorf("unknown parameters: %s; there are prefix, ca, cert and key", query.Encode())
+		return c, "", fmt.Errorf("unknown parameters: %s; supported: prefix, ca, cert, key", query.Encode())
 	}
 	if u.User != nil {
 		c.Username = u.User.Username()
 		c.Password, _ = u.User.Password()
 	}
 	c.Logger = zap.NewNop()
-	c.MaxUnaryRetries = uint(len(c.Endpoints)) + 1 // this package tries again itself, and can then say what is wrong
-	// A server that is cut off does not close its connections.
+	c.MaxUnaryRetries = uint(len(c.Endpoints)) + 1 // this package retries, and can then report the cause
+	// A partitioned server does not close its connections.
 	c.DialKeepAliveTime, c.DialKeepAliveTimeout = 10*time.Second, 3*time.Second
 	return c, prefix, nil
 }

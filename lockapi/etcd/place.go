@@ -10,41 +10,46 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A place is a key of this process in the queue of a name. There is never another with the same key, so a late release cannot end
-// a newer hold.
+// A queueKey is a local holder's or waiter's key in a name's queue: PREFIX NAME/LEASE.NUMBER,
+// attached to its session's lease. Keys are never reused, so a delayed release cannot end a newer
+// hold.
+//
+// The queue is ordered by create revision, and the holders are the compatible keys at its head, so
+// a grant is never written down. A multi-name acquire creates all its keys in one transaction and
+// is granted when it heads all their queues.
 type place struct {
 	name    string
 	key     string
 	content content
 	session *session
-	created int64     // the revision; 0 until etcd has answered
-	granted fsm.Index // the machine's entry that has granted it; 0 before
-	ended   fsm.Index // the one after which it is deleted; 0 before
+	created int64     // create revision; 0 until etcd has responded
+	granted fsm.Index // the entry that granted it, or 0
+	ended   fsm.Index // the entry after which it is deleted, or 0
 }
 
-// passes tells whether p, which is behind q in the queue, is granted because q has ended here, or may be. Who has held the name beside q may
-// go on.
+// passes reports whether p, which is behind q in the queue, was or may be granted because q has
+// ended locally. A key that held the name alongside q does not pass it.
 func (p *place) passes(q *place) bool {
 	return q.created < p.created && (p.granted == 0 || q.ended > 0 && q.ended <= p.granted)
 }
 
-// A content is the value of a place, for other processes.
+// A content is the value of a queue key, which other processes read.
 type content struct {
-	Process string      `json:"process"`         // which uses the session
+	Process string      `json:"process"`         // the process that uses the session
 	Seq     fsm.Seq     `json:"seq"`             // of the acquire
-	Number  int         `json:"number"`          // of the name in the acquire, from 0
-	Names   int         `json:"names"`           // of the acquire
-	Owner   string      `json:"owner,omitempty"` // within the session, whose number is the key's lease
+	Number  int         `json:"number"`          // index of the name in the acquire
+	Names   int         `json:"names"`           // number of names in the acquire
+	Owner   string      `json:"owner,omitempty"` // within the session, whose ID is the key's lease
 	Label   string      `json:"label,omitempty"` // of the session
 	Mode    fsm.Mode    `json:"mode"`
 	Permits fsm.Permits `json:"permits,omitempty"`
 	Limit   fsm.Permits `json:"limit,omitempty"`
 
 	MaxHold fsm.Duration `json:"max_hold,omitempty"`
-	Token   fsm.Token    `json:"token,omitempty"` // if it is held, and the token is not the key's last revision
+	Token   fsm.Token    `json:"token,omitempty"` // if held, and different from the key's mod revision
 }
 
-// want is what the place is for.
+// want returns the spec that the key requests.
 func (c *content) want(name string) fsm.LockSpec {
 	w := fsm.LockSpec{Name: name, Kind: fsm.KindLock, Mode: c.Mode, Permits: c.Permits, Limit: c.Limit}
 	if c.Mode == fsm.Counted {
@@ -53,7 +58,7 @@ func (c *content) want(name string) fsm.LockSpec {
 	return w
 }
 
-// placesOf makes a place for each name that an acquire wants. b.mu is held.
+// newQueueKeys returns a queue key for each of an acquire's names. b.mu is held.
 func (b *Backend) placesOf(s *session, c *fsm.Command) []*place {
 	all, number := make([]*place, len(c.Specs)), b.unique()
 	for i, w := range c.Specs {
@@ -67,7 +72,7 @@ func (b *Backend) placesOf(s *session, c *fsm.Command) []*place {
 	return all
 }
 
-// lockOf is the name in whose queue a key is; false if it is in none.
+// lockOf returns the name whose queue contains a key, or false if there is none.
 func (b *Backend) lockOf(key string) (string, bool) {
 	end := strings.LastIndexByte(key, '/')
 	if end < len(b.prefix) || !strings.HasPrefix(key, b.prefix) {
@@ -77,20 +82,20 @@ func (b *Backend) lockOf(key string) (string, bool) {
 	return name, fsm.ValidName(name)
 }
 
-// queueOf is the interval of keys that contains the queue of a name. It also contains the queues of names that begin with
-// this one and a slash.
+// queueRange returns the key range that contains a name's queue. It also contains the queues of
+// names under name + "/".
 func (b *Backend) queueOf(name string) (from, to string) {
 	return b.prefix + name + "/", b.prefix + name + "0" // the byte after the slash
 }
 
-// isOurs tells whether a key is a place of this process, or was one when it was read. b.mu is held.
+// isOurs reports whether a key belongs to this process, or did when it was read. b.mu is held.
 func (b *Backend) isOurs(kv *mvccpb.KeyValue) bool {
 	c, _ := contentOf(kv)
 	return !b.fenced[fsm.SessionID(kv.Lease)] && (c.Process == b.process || b.places[string(kv.Key)] != nil)
 }
 
-// contentOf reads the value of a key. Whoever does not write such values wants the lock exclusively, as all other clients of
-// etcd do.
+// contentOf parses a key's value. Any other value comes from a plain etcd client, whose locks are
+// exclusive.
 func contentOf(kv *mvccpb.KeyValue) (c content, ours bool) {
 	if err := json.Unmarshal(kv.Value, &c); err != nil || c.Mode == 0 {
 		return content{Mode: fsm.Exclusive, Names: 1}, false

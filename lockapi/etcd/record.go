@@ -7,15 +7,15 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// recordKey begins the keys of sessions, after the prefix. There is no slash in them, so they are in no queue.
+// recordKey starts session keys, after the prefix. They contain no slash, so they are in no queue.
 const recordKey = "lockd:session:"
 
-// A record is what etcd has of a session, under the session's lease. All that a process writes for a session has the condition
-// that the record is as this process has seen it: so nothing that was delayed can happen after the session's end, or after
-// another process has resumed it.
+// A record is a session's state in etcd, attached to its lease. Every write for the session is
+// conditional on the record being unchanged, so a delayed write cannot take effect after the
+// session has ended or been resumed by another process.
 type record struct {
-	Process string       `json:"process"` // which uses the session
-	Secret  fsm.Secret   `json:"secret"`  // its hash
+	Process string       `json:"process"` // the process that uses the session
+	Secret  fsm.Secret   `json:"secret"`  // hashed
 	Label   string       `json:"label,omitempty"`
 	TTL     fsm.Duration `json:"ttl"`
 }
@@ -24,11 +24,11 @@ func (b *Backend) recordOf(id fsm.SessionID) string {
 	return fmt.Sprintf("%s%s%x", b.prefix, recordKey, uint64(id))
 }
 
-// textOf is the value of a key: a record, or the content of a place.
+// encodeValue encodes a record or a content.
 func textOf(value any) string {
 	text, err := json.Marshal(value)
 	if err != nil {
-		panic("etcd: " + err.Error()) // these types have no errors
+		panic("etcd: " + err.Error()) // these types always marshal
 	}
 	return string(text)
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// adopt does an OpResume of a session that was another process's: it writes this process into the record, which fences the other
-// one, and gives the machine what the session holds and waits for.
+// adopt executes an OpResume of another process's session. It writes this process into the record,
+// which fences the other one, and loads the session's holds and waits into the state machine.
 func (b *Backend) adopt(c *fsm.Command) (fsm.Result, error) {
 	s := &session{id: c.Session, secret: c.Secret}
 	_, err := try(b, func(ctx context.Context) (any, error) { return nil, b.takeRecord(ctx, s) })
@@ -47,7 +47,7 @@ func (b *Backend) adopt(c *fsm.Command) (fsm.Result, error) {
 		b.mu.Unlock()
 		return fsm.Result{}, err
 	}
-	if old, left := b.machine.State.CloseCommand(s.id); left { // it was this process's before
+	if old, left := b.machine.State.CloseCommand(s.id); left { // this process owned it earlier
 		b.apply(nil, old)
 	}
 	b.machine.State.NextSession(s.id)
@@ -71,7 +71,8 @@ func (b *Backend) adopt(c *fsm.Command) (fsm.Result, error) {
 	return b.apply(nil, *c), nil
 }
 
-// takeRecord makes this process the one that uses a session, and reads what the record says of it.
+// takeRecord makes this process the session's owner and reads the session's settings from its
+// record.
 func (b *Backend) takeRecord(ctx context.Context, s *session) error {
 	key := b.recordOf(s.id)
 	found, err := b.client.Get(ctx, key)
@@ -92,7 +93,7 @@ func (b *Backend) takeRecord(ctx context.Context, s *session) error {
 	same := clientv3.Compare(clientv3.ModRevision(key), "=", found.Kvs[0].ModRevision)
 	written, err := b.client.Txn(ctx).If(same).Then(clientv3.OpPut(key, textOf(r), clientv3.WithIgnoreLease())).Commit()
 	if err == nil && !written.Succeeded {
-		err = errors.New("others write the record of the session")
+		err = errors.New("session record modified concurrently")
 	}
 	if err == nil {
 		s.seen = written.Header.Revision
@@ -100,8 +101,8 @@ func (b *Backend) takeRecord(ctx context.Context, s *session) error {
 	return err
 }
 
-// placesUnder reads what a session holds and waits for, in the order in which it has asked. (Entering once more was known to
-// the earlier process alone.)
+// sessionAcquires reads a session's holds and waits, in request order. Reentries are lost: only the
+// previous process knew about them.
 func (b *Backend) placesUnder(s *session) ([]*acquire, error) {
 	lease, err := try(b, func(ctx context.Context) (*pb.LeaseTimeToLiveResponse, error) {
 		return b.leases.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: int64(s.id), Keys: true})
@@ -137,7 +138,7 @@ func (b *Backend) placesUnder(s *session) ([]*acquire, error) {
 	return found, nil
 }
 
-// collect adds a place to the acquire that has made it.
+// collect adds a queue key to the acquire that created it.
 func (b *Backend) collect(all map[fsm.Seq]*acquire, s *session, kv *mvccpb.KeyValue) {
 	name, queued := b.lockOf(string(kv.Key))
 	content, ours := contentOf(kv)
@@ -155,7 +156,8 @@ func (b *Backend) collect(all map[fsm.Seq]*acquire, s *session, kv *mvccpb.KeyVa
 	a.places = append(a.places, &place{name: name, key: string(kv.Key), session: s, content: content, created: kv.CreateRevision})
 }
 
-// recognize notes that places are this process's from now on, although the machine may know them as another process's. b.mu is held.
+// recognize marks keys as local, although the state machine may know them as another process's.
+// b.mu is held.
 func (b *Backend) recognize(found []*acquire) error {
 	known := func(p *place) int {
 		if n := b.names[p.name]; n != nil {
@@ -165,7 +167,7 @@ func (b *Backend) recognize(found []*acquire) error {
 	}
 	for _, a := range found {
 		for _, p := range a.places {
-			if known(p) >= 0 && len(b.names[p.name].waits) > 0 { // they would pass the session
+			if known(p) >= 0 && len(b.names[p.name].waits) > 0 { // they would overtake the session
 				return fmt.Errorf("%w: this process waits for %q behind the session that it resumes; resume it first", backend.ErrUnavailable, p.name)
 			}
 		}
@@ -183,7 +185,7 @@ func (b *Backend) recognize(found []*acquire) error {
 	return nil
 }
 
-// restore has the machine do an acquire again whose places are there.
+// restore reapplies an acquire whose keys already exist.
 func (b *Backend) restore(a *acquire) error {
 	b.mu.Lock()
 	t := b.enqueue(&a.command)

@@ -16,28 +16,32 @@ import (
 	"github.com/lockd-io/lockd/lockapi/internal/machine"
 )
 
-// A session is what this package knows of a session of the machine. Its number is that of its lease.
+// A session is this package's state for a state machine session. Its ID is its lease ID.
+//
+// A command gets a response only if the lease will live for another TTL. A response extends the
+// client's local lease by one TTL, so the etcd lease outlives it.
 type session struct {
 	id     fsm.SessionID
-	secret fsm.Secret // its hash
+	secret fsm.Secret // hashed
 	label  string
 	nonce  fsm.Nonce // of its OpOpen
 	ttl    time.Duration
 
 	// b.mu guards the fields below.
 	seen    int64         // the last revision of its record
-	over    bool          // it has ended, or another process has it
-	lost    bool          // it has ended without its client
-	life    time.Duration // of the lease, after each renewal
-	renewed time.Duration // when the lease was last renewed, or a moment before
-	end     *fsm.Outcome  // if the lease has to be ended; the client is told after that
-	left    []*place      // which end with the lease
+	over    bool          // ended, or resumed by another process
+	lost    bool          // ended without the client's request
+	life    time.Duration // the lease's TTL
+	renewed time.Duration // a time just before the last renewal
+	end     *fsm.Outcome  // set if the lease must be revoked; delivered afterwards
+	left    []*place      // keys that end with the lease
 }
 
-// spare is how much longer than the TTL a lease lives, at least a second: leases have whole seconds.
+// spare returns how much a lease outlives the TTL: at least a second, because leases count whole
+// seconds.
 func spare(ttl time.Duration) time.Duration { return max(ttl/4, time.Second) }
 
-// Fresh tells whether the lease lives for another TTL.
+// Fresh reports whether the lease will live for another TTL.
 func (s *session) Fresh(now time.Duration) bool { return s.over || now-s.renewed < s.life-s.ttl }
 
 // open opens a session: a lease with a record.
@@ -51,8 +55,8 @@ func (b *Backend) open(c *fsm.Command) (fsm.Result, error) {
 		s.renewed = b.now()
 		return b.leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: int64(s.id), TTL: seconds})
 	})
-	if errors.Is(rpctypes.Error(err), rpctypes.ErrLeaseExist) { // an answer was lost
-		return fsm.Result{}, backend.ErrUnavailable // the next try has another number; this lease ends by itself
+	if errors.Is(rpctypes.Error(err), rpctypes.ErrLeaseExist) { // a response was lost
+		return fsm.Result{}, backend.ErrUnavailable // the retry uses a new ID; this lease will expire
 	}
 	if err != nil {
 		return fsm.Result{}, err
@@ -78,23 +82,23 @@ func (b *Backend) open(c *fsm.Command) (fsm.Result, error) {
 	return answer, nil
 }
 
-// keep adds a session that the machine has opened for a nonce. b.mu is held.
+// keep adds a session that the state machine has opened for a nonce. b.mu is held.
 func (b *Backend) keep(s *session, nonce fsm.Nonce) {
 	s.nonce = nonce
 	b.sessions[s.id], b.opened[nonce] = s, s.id
 	b.machine.Go(func() { b.watchSession(s) })
 }
 
-// unique returns a number that no process has had, for a session or a place. It begins with the time, and greater ones are later in
-// this process. b.mu is held.
+// unique returns a number for a session or a queue key that no process has used. It starts with a
+// timestamp and increases within this process. b.mu is held.
 func (b *Backend) unique() uint64 {
 	const random = 21 // bits
 	b.last = max(b.last+1, uint64(time.Now().UnixMilli())<<random|rand.N(uint64(1<<random)))
 	return b.last
 }
 
-// lockFresh locks b.mu when the lease of a session lives for another TTL, so that the machine may renew the session, at this time. With an
-// error it does not.
+// lockFresh locks b.mu once the session's lease will live for another TTL, so that the state
+// machine may renew the session now. On error, b.mu is not locked.
 func (b *Backend) lockFresh(ctx context.Context, id fsm.SessionID) error {
 	return machine.LockFresh(ctx, b.machine, b.sessions, id, b.renew)
 }
@@ -120,8 +124,9 @@ func (b *Backend) renew(s *session) error {
 	return err
 }
 
-// keepAlive renews a lease, and returns its new life; 0 if there is no such lease. It counts only if the server that has answered
-// can still read from a majority afterwards: else another leader may have begun to count earlier.
+// keepAlive renews a lease and returns its new TTL, or 0 if it does not exist. The renewal counts
+// only if a quorum read succeeds afterwards in the same term; otherwise another leader may have
+// started its countdown earlier.
 func (b *Backend) keepAlive(ctx context.Context, id fsm.SessionID) (time.Duration, error) {
 	stream, err := b.leases.LeaseKeepAlive(ctx)
 	if err != nil {
@@ -140,7 +145,7 @@ func (b *Backend) keepAlive(ctx context.Context, id fsm.SessionID) (time.Duratio
 		return 0, err
 	}
 	if r.Header.RaftTerm != read.Header.RaftTerm {
-		return 0, fmt.Errorf("there was an election during the renewal: %w", backend.ErrUnavailable)
+		return 0, fmt.Errorf("leader changed during renewal: %w", backend.ErrUnavailable)
 	}
 	if read.Count == 0 {
 		return 0, nil

@@ -13,8 +13,8 @@ import (
 // tokenKey is the key that is written to draw a token, after the prefix. It is in no queue.
 const tokenKey = "lockd:token"
 
-// draw returns n tokens, of which revision is the first. A token is a revision of etcd that a write of this process has made: so
-// nobody else has it, and it is greater than all before.
+// draw returns n tokens, starting with revision. A token is the etcd revision of a write by this
+// process, so it is unique and higher than all earlier ones.
 func (b *Backend) draw(revision int64, n int) []fsm.Token {
 	tokens := make([]fsm.Token, max(n, 1))
 	tokens[0] = fsm.Token(revision)
@@ -27,7 +27,7 @@ func (b *Backend) draw(revision int64, n int) []fsm.Token {
 	return tokens
 }
 
-// with has the machine give these tokens to the holds that begin in do. b.mu is held.
+// withTokens has the state machine assign these tokens to the holds that start in do. b.mu is held.
 func (b *Backend) with(tokens []fsm.Token, do func()) {
 	for _, t := range tokens {
 		b.reached = max(b.reached, t)
@@ -37,8 +37,9 @@ func (b *Backend) with(tokens []fsm.Token, do func()) {
 	b.machine.State.UseTokens(nil, b.machine.Own())
 }
 
-// publish delivers an event. If more holds have begun than there were tokens, the machine has gone on counting. Then events wait until
-// etcd has reached the last token, so that whoever holds the name next has a greater one. b.mu is held.
+// publish delivers an event. If more holds started than there were tokens, the state machine kept
+// counting. Events are then held back until etcd reaches the last token, so that the next holder
+// gets a higher one. b.mu is held.
 func (b *Backend) publish(o *fsm.Outcome) {
 	switch {
 	case b.caughtUp != nil:
@@ -51,7 +52,7 @@ func (b *Backend) publish(o *fsm.Outcome) {
 	}
 }
 
-// catchUp writes to etcd until its revision is that of the last token.
+// catchUp writes to etcd until its revision reaches the last token.
 func (b *Backend) catchUp() {
 	for b.ctx.Err() == nil {
 		revision := fsm.Token(b.drawOne())

@@ -2,12 +2,12 @@ package etcd
 
 import "github.com/lockd-io/lockd/fsm"
 
-// A turn has a command ask etcd after those that want any of the same names: so the machine sees the places of this process in
-// the order that they have in etcd.
+// A turn orders a command's etcd request after earlier ones for any of the same names, so that the
+// state machine sees local keys in the same order as etcd.
 type turn struct {
 	names []string
-	ahead []*turn       // the last before it, of each name
-	over  chan struct{} // closed when the next may ask
+	ahead []*turn       // its predecessor for each name
+	over  chan struct{} // closed when its successors may proceed
 }
 
 // enqueue takes a turn for the names of a command. b.mu is held.
@@ -31,7 +31,7 @@ func (t *turn) await() {
 	t.ahead = nil
 }
 
-// pass ends a turn, which must have come. b.mu is held.
+// pass ends a turn, which must have been awaited. b.mu is held.
 func (b *Backend) pass(t *turn) {
 	close(t.over)
 	for _, of := range t.names {

@@ -8,8 +8,9 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// verify sees whether the places of a session are all there. If somebody else has deleted one, the client loses the grants that
-// need it. If it waited, the session ends: others may have passed it.
+// verify checks that all of a session's queue keys exist. If another client has deleted a holder's
+// key, the grants that depend on it are lost. If it was a waiter's key, the session ends, because
+// other waiters may have overtaken it.
 func (b *Backend) verify(s *session) error {
 	var places []*place
 	b.mu.Lock()
@@ -42,11 +43,11 @@ func (b *Backend) verify(s *session) error {
 	return nil
 }
 
-// miss notes that a place is not in etcd.
+// miss handles a queue key that is missing from etcd.
 func (b *Backend) miss(p *place) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if p.ended > 0 { // it has ended meanwhile
+	if p.ended > 0 { // ended in the meantime
 		return
 	}
 	for _, a := range b.waits {

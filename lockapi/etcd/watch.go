@@ -9,7 +9,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// queue adds a, which waits, to those of a name. b.mu is held.
+// queue adds a to a name's waiters. b.mu is held.
 func (b *Backend) queue(a *acquire, of string) {
 	n := b.nameOf(of)
 	n.waits = append(n.waits, a)
@@ -19,14 +19,14 @@ func (b *Backend) queue(a *acquire, of string) {
 	}
 }
 
-// unqueue takes a, which has left, out of them.
+// unqueue removes a from a name's waiters.
 func (b *Backend) unqueue(a *acquire, of string) {
 	n := b.nameOf(of)
 	n.waits = slices.DeleteFunc(n.waits, func(other *acquire) bool { return other == a })
 	n.wake()
 }
 
-// watch hands over a name, as long as anybody of this process waits for it.
+// watch performs handoffs of a name as long as it has local waiters.
 func (b *Backend) watch(of string, n *name) {
 	for {
 		b.mu.Lock()
@@ -48,7 +48,8 @@ func (b *Backend) watch(of string, n *name) {
 	}
 }
 
-// firstOf is the first who waits for a name that its owner does not hold. Nobody behind it can be granted before. b.mu is held.
+// firstWaiter returns the first waiter whose owner does not hold the name. No later waiter can be
+// granted before it. b.mu is held.
 func (b *Backend) firstOf(n *name) *acquire {
 	for _, a := range n.waits {
 		if !b.reenters(&fsm.Command{Session: a.session.id, Owner: a.command.Owner, Specs: []fsm.LockSpec{a.placeOf(n.of).content.want(n.of)}}) {
@@ -58,8 +59,9 @@ func (b *Backend) firstOf(n *name) *acquire {
 	return nil
 }
 
-// inTheWayOf lists the places of which one must be deleted before p can be granted: the last ones before p that keep it out by
-// themselves. So whoever leaves wakes one process, or, of a semaphore, as many as there may be holders.
+// blockersOf returns the keys of which one must be deleted before p can be granted: the nearest
+// predecessors that suffice to block it. A release therefore wakes one process or, for a semaphore,
+// at most as many as there can be holders.
 func (n *name) inTheWayOf(p *place) (all []otherPlace) {
 	free := int64(p.content.Limit) - int64(p.content.Permits) - n.permits
 	for _, s := range slices.Backward(n.others) {
@@ -77,7 +79,7 @@ func (n *name) inTheWayOf(p *place) (all []otherPlace) {
 	return all
 }
 
-// isOneGone waits until one of some places is deleted. It returns false if there is other news.
+// awaitDeletion waits until one of the keys is deleted. It returns false if it is woken first.
 func (b *Backend) isOneGone(places []otherPlace, news <-chan struct{}) bool {
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(b.ctx))
 	defer cancel()
@@ -106,7 +108,8 @@ func (b *Backend) isOneGone(places []otherPlace, news <-chan struct{}) bool {
 	}
 }
 
-// handOver has the machine see who has left the queue of a name, and grant it to a if nobody is in the way any more.
+// handOver releases the keys that have left a name's queue in the state machine, which grants a if
+// nothing blocks it.
 func (b *Backend) handOver(a *acquire, of string) {
 	p := a.placeOf(of)
 	r, err := b.write(a.session, change{
@@ -128,13 +131,13 @@ func (b *Backend) handOver(a *acquire, of string) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if p.ended > 0 || !r.Succeeded { // a waits no more, or somebody else has deleted its place
+	if p.ended > 0 || !r.Succeeded { // a stopped waiting, or another client deleted its key
 		if p.ended == 0 {
 			b.lose(a.session)
 		}
 		return
 	}
 	q := b.seenQueue(of, r.Header.Revision, r.Responses[1].GetResponseRange().Kvs)
-	b.with(tokens, func() { _ = b.compare(&q, 0, true) }) // it adds nobody
+	b.with(tokens, func() { _ = b.compare(&q, 0, true) }) // adds no keys, so it cannot fail
 	b.flush()
 }

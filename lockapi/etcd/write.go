@@ -13,15 +13,15 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// tryTimeout is for one attempt. A server answers in milliseconds, unless there is an election, or it is cut off: then
-// another one may answer.
+// tryTimeout bounds one attempt. A server responds within milliseconds unless there is an election
+// or it is partitioned, in which case another server may respond.
 const tryTimeout = 2 * time.Second
 
-// An outcast is an error that no other attempt would change: this process cannot use the session.
+// A permanentError means that this process cannot use the session, so a retry is pointless.
 type outcast string
 
 const (
-	errGone   outcast = "the session has ended" // in etcd or here
+	errGone   outcast = "the session has ended" // in etcd or locally
 	errFenced outcast = "another process has resumed the session"
 	errSecret outcast = "wrong secret"
 )
@@ -31,12 +31,13 @@ func (o outcast) Error() string { return string(o) }
 // A change is a transaction for a session.
 type change struct {
 	conditions []clientv3.Cmp
-	do         []clientv3.Op // may be repeated
+	do         []clientv3.Op // must be idempotent
 	otherwise  []clientv3.Op
 }
 
-// write runs a transaction as soon as a server answers, unless the session is not this process's any more. It may run more than
-// once; but none of its attempts can take effect after write has returned.
+// write runs a transaction, retrying until a server responds or this process no longer owns the
+// session. The transaction may run more than once, but no attempt can take effect after write
+// returns.
 func (b *Backend) write(s *session, c change) (*clientv3.TxnResponse, error) {
 	for n := 0; ; n++ {
 		b.mu.Lock()
@@ -58,7 +59,7 @@ func (b *Backend) write(s *session, c change) (*clientv3.TxnResponse, error) {
 			if err := b.retry(err, n); err != nil {
 				return nil, err
 			}
-			err = b.supersede(s, seen) // the attempt may still be under way
+			err = b.supersede(s, seen) // the attempt may still be in flight
 		case r.Succeeded:
 			return r, nil
 		default:
@@ -74,7 +75,8 @@ func (b *Backend) write(s *session, c change) (*clientv3.TxnResponse, error) {
 	}
 }
 
-// look notes the present record of a session, of which there is one unless found is empty.
+// checkRecord checks that the session's record exists and names this process, and records its
+// revision.
 func (b *Backend) look(s *session, found []*mvccpb.KeyValue) error {
 	if len(found) == 0 {
 		return errGone
@@ -92,7 +94,8 @@ func (b *Backend) look(s *session, found []*mvccpb.KeyValue) error {
 	return nil
 }
 
-// supersede writes the record of a session again, so that transactions which were sent before have no effect any more.
+// supersede rewrites a session's record, so that transactions sent earlier can no longer take
+// effect.
 func (b *Backend) supersede(s *session, seen int64) error {
 	key := b.recordOf(s.id)
 	r, err := try(b, func(ctx context.Context) (*clientv3.TxnResponse, error) {
@@ -106,7 +109,7 @@ func (b *Backend) supersede(s *session, seen int64) error {
 	return b.look(s, r.Responses[len(r.Responses)-1].GetResponseRange().Kvs)
 }
 
-// try asks until a server answers, or there must not be another attempt.
+// try retries ask until a server responds or the error is permanent.
 func try[T any](b *Backend, ask func(context.Context) (T, error)) (T, error) {
 	for n := 0; ; n++ {
 		ctx, cancel := context.WithTimeout(b.ctx, tryTimeout)
@@ -121,7 +124,8 @@ func try[T any](b *Backend, ask func(context.Context) (T, error)) (T, error) {
 	}
 }
 
-// retry waits before the next attempt after the n-th has failed. It returns an error if there must not be one.
+// retry backs off after the nth attempt has failed. It returns an error if there must be no further
+// attempt.
 func (b *Backend) retry(err error, n int) error {
 	if b.ctx.Err() != nil {
 		return backend.ErrClosed

@@ -12,41 +12,41 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// An acquire is what is known of an OpAcquire, until its client needs no answer about it any more.
+// An acquire tracks an OpAcquire until its client has acknowledged all its responses and events.
 type acquire struct {
 	session *session
 	seq     fsm.Seq
 	owner   string
 	wants   []fsm.LockSpec
-	gate    []fsm.LockSpec // what it wants from the machine, in place of wants
+	gate    []fsm.LockSpec // what the state machine is asked for instead of wants
 	minHold time.Duration
-	waits   bool // if it is refused
-	queues  bool // in Redis, while it waits
+	waits   bool // if Redis refuses it
+	queues  bool // it waits in the Redis queue
 
-	decided chan struct{} // closed when answer or err is there
+	decided chan struct{} // closed when result or err is set
 	answer  fsm.Result
 	err     error
-	over    chan struct{} // closed when it neither waits nor holds anything any more
-	wake    chan struct{} // capacity 1: it may get its names now
+	over    chan struct{} // closed when it no longer waits or holds anything
+	wake    chan struct{} // capacity 1: its names may be available
 
 	// b.mu guards the fields below.
-	accepted bool        // the machine has granted or queued it
-	shut     fsm.GrantID // this package's, if the gate is shut
+	accepted bool        // the state machine has granted or queued it
+	shut     fsm.GrantID // this package's grant of the gate, while blocked
 	grant    fsm.GrantID
-	least    time.Duration  // when its MinHold is over
-	entered  []*hold        // one for each of wants, which count it; nil if it has no name
-	held     []fsm.HeldView // what it has entered last
-	count    uint32         // of the first name's hold
+	least    time.Duration  // when its MinHold expires
+	entered  []*hold        // the hold for each of wants; nil if it holds nothing
+	held     []fsm.HeldView // the holds it last entered
+	count    uint32         // reentry count of the first hold
 	place    place
 	refusal  fsm.Result
-	definite bool // the refusal: it does not wait
-	lost     bool // its keys, and so the grant
-	// The answers and events that are about it: it is needed until the client has acknowledged them.
+	definite bool // the refusal is final: it does not wait
+	lost     bool // its keys were lost, and the grant with them
+	// Its latest response and event. The acquire is kept until the client acknowledges both.
 	last  fsm.Seq
 	event fsm.EventID
 }
 
-// stamp notes what a has entered, which is all that it wants.
+// stamp records the holds of a, which has entered all its names.
 func (a *acquire) stamp() {
 	a.held = a.held[:0]
 	for _, h := range a.entered {
@@ -55,13 +55,13 @@ func (a *acquire) stamp() {
 	a.count = uint32(a.entered[0].count)
 }
 
-// refuse notes why a cannot be granted now, because of one of its names.
+// refuse records which of a's names cannot be granted now, and why.
 func (a *acquire) refuse(want int, why fsm.Result) {
 	a.refusal = why
 	a.refusal.Position = uint32(want + 1)
 }
 
-// gateOf is the name in the machine that stands for the wants of one command.
+// gateOf returns the state machine lock that stands in for the specs of a command.
 func gateOf(c *fsm.Command) []fsm.LockSpec {
 	content := binary.LittleEndian.AppendUint64(nil, uint64(c.Session))
 	content = binary.LittleEndian.AppendUint64(content, uint64(c.Seq))
@@ -71,7 +71,7 @@ func gateOf(c *fsm.Command) []fsm.LockSpec {
 	return []fsm.LockSpec{{Name: fmt.Sprintf("%x", sha256.Sum256(content)), Kind: fsm.KindLock, Mode: fsm.Exclusive}}
 }
 
-// acquire does an OpAcquire, which is valid. The request to Redis goes on if ctx ends.
+// acquire executes a valid OpAcquire. The Redis request continues even if ctx is done.
 func (b *Backend) acquire(ctx context.Context, c fsm.Command, minHold time.Duration) (fsm.Result, error) {
 	inner := c
 	inner.Specs = gateOf(&c)
@@ -97,10 +97,10 @@ func (b *Backend) acquire(ctx context.Context, c fsm.Command, minHold time.Durat
 			return a.answer, a.err
 		}
 		if a.definite {
-			inner.Wait = 0 // as the first time
+			inner.Wait = 0 // as in the first attempt
 		}
 	}
-	answer, _, err := b.act(ctx, c.Session, inner) // a repeat, or of no session: the machine knows the answer
+	answer, _, err := b.act(ctx, c.Session, inner) // a retry, or no session: the state machine responds
 	return answer, err
 }
 
@@ -113,7 +113,7 @@ func (b *Backend) newAcquire(s *session, c *fsm.Command, gate []fsm.LockSpec, mi
 	return a
 }
 
-// decide asks Redis, and then has the machine answer.
+// decide sends the acquire to Redis and then applies it to the state machine.
 func (b *Backend) decide(a *acquire, c fsm.Command) {
 	defer close(a.decided)
 	err := b.take(a)
@@ -142,7 +142,7 @@ func (b *Backend) decide(a *acquire, c fsm.Command) {
 	}
 	if err != nil {
 		a.err = b.failure(err)
-		b.drop(a) // the client sends it again
+		b.drop(a) // the client will retry
 	}
 	b.flush()
 }

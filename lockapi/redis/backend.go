@@ -21,16 +21,16 @@ import (
 	"github.com/lockd-io/lockd/lockapi/internal/machine"
 )
 
-// Backend is one process that locks in Redis. It implements backend.Backend.
+// Backend is one process's connection to the locks in Redis. It implements backend.Backend.
 type Backend struct {
 	masters masters
-	news    []*news         // of each master
-	process string          // a random name, in all values
-	ctx     context.Context // ends with Close
+	news    []*news         // one per master
+	process string          // random ID, included in all values
+	ctx     context.Context // canceled by Close
 	cancel  func()
-	now     func() time.Duration // goes on while the machine sleeps, as the lives of keys do
-	asked   atomic.Uint64        // acquires that were sent to Redis
-	listen  sync.Once            // to what is handed over to this process
+	now     func() time.Duration // includes system suspend, like key TTLs
+	asked   atomic.Uint64        // number of acquires sent to Redis
+	listen  sync.Once            // subscribes to handoffs to this process
 
 	mu        machine.Mutex // guards the fields below; never held during a request to Redis
 	machine   *machine.Machine
@@ -38,11 +38,11 @@ type Backend struct {
 	sessions  map[fsm.SessionID]*session
 	names     map[string]*name
 	gates     map[string]*acquire
-	places    map[string]*acquire // of each id that can be handed a name, or holds it
+	places    map[string]*acquire // by ID, if it holds a name or can be handed one
 	grants    map[fsm.GrantID]*acquire
 	returning []*hold // to be released in Redis by flush
 	returned  chan struct{}
-	ended     []fsm.Outcome // ends of sessions, to be delivered after that: a client that has closed its session may exit
+	ended     []fsm.Outcome // session ends, delivered after the release because the client may then exit
 }
 
 var _ backend.Backend = (*Backend)(nil)
@@ -80,7 +80,7 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 		c.Secret = backend.HashSecret(c.Secret)
 	}
 	minHold := time.Duration(c.MinHold)
-	if minHold != 0 { // Redis keeps the names, not the machine
+	if minHold != 0 { // enforced by Redis, not by the state machine
 		if refusal := c.Validate(fsm.LevelLatest); refusal.Status != 0 {
 			return refusal, nil
 		}
@@ -109,7 +109,7 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	}
 }
 
-// supports tells whether the servers can do a valid command.
+// supports reports whether the servers can execute a valid command.
 func (b *Backend) supports(c *fsm.Command) bool {
 	has := b.Capabilities()
 	for i := range c.Specs {
@@ -126,11 +126,11 @@ func (b *Backend) supports(c *fsm.Command) bool {
 	return c.Behalf == fsm.BehalfSelf
 }
 
-// act has the machine do a command. released is closed when Redis has released what the command has ended; nil
-// is nothing.
+// execute applies a command to the state machine. released is closed when Redis has released the
+// holds that the command ended; it is nil if there are none.
 func (b *Backend) act(ctx context.Context, id fsm.SessionID, c fsm.Command) (answer fsm.Result, released <-chan struct{}, err error) {
 	if c.Op == fsm.OpClose {
-		id = 0 // its keys need no more life
+		id = 0 // its keys need no renewal
 	}
 	if err := b.lockFresh(ctx, id); err != nil {
 		return fsm.Result{}, nil, b.failure(err)
@@ -149,16 +149,16 @@ func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.
 	return b.readers.Attach(ctx, a, b.Do)
 }
 
-// Capabilities implements backend.Backend. Grants survive neither the loss of Redis' memory nor, for certain, a failover:
-// see the package comment.
+// Capabilities implements backend.Backend. Grants are lost with Redis's memory and may be lost in a
+// failover: see the package comment.
 func (b *Backend) Capabilities() backend.Capabilities {
 	c := backend.Capabilities{Backend: "redis", Fencing: true, Shared: true, Expiry: true, MinHold: true, Survives: backend.SurvivesClient}
-	c.Semaphores = len(b.masters) == 1 // three holders could each have one of two permits on another two of three servers
+	c.Semaphores = len(b.masters) == 1 // three holders could each get one of two permits on a quorum
 	c.Atomic = !b.masters[0].spread
 	return c
 }
 
-// Close implements backend.Backend. The keys of sessions that are open stay until their life ends.
+// Close implements backend.Backend. The keys of open sessions remain until they expire.
 func (b *Backend) Close() error {
 	b.mu.Lock()
 	first := b.ctx.Err() == nil
@@ -176,7 +176,7 @@ func (b *Backend) Close() error {
 	return err
 }
 
-// failure is the error of a command that the machine has not seen.
+// failure returns the error for a command that did not reach the state machine.
 func (b *Backend) failure(err error) error {
 	switch {
 	case errors.Is(err, backend.ErrClosed) || b.ctx.Err() != nil:
@@ -184,15 +184,15 @@ func (b *Backend) failure(err error) error {
 	case errors.Is(err, backend.ErrUnavailable):
 		return err
 	case strings.Contains(err.Error(), "a node of lockd"): // see identity
-		return fmt.Errorf("redis: %w: this is a node of lockd, not a Redis server: its URL begins with lockd://", backend.ErrInvalid)
+		return fmt.Errorf("redis: %w: the server is a lockd node, not Redis; use a lockd:// URL", backend.ErrInvalid)
 	}
 	for _, refusal := range []string{"WRONGPASS", "NOAUTH", "NOPERM"} {
 		if redis.HasErrorPrefix(err, refusal) {
-			return fmt.Errorf("redis: %w; check the user and the password in the URL, and the user's rights", err)
+			return fmt.Errorf("redis: %w; check the credentials in the URL and the user's permissions", err)
 		}
 	}
 	var theirs *net.OpError
-	if errors.As(err, new(*tls.CertificateVerificationError)) || errors.As(err, &theirs) && theirs.Op == "remote error" { // of TLS
+	if errors.As(err, new(*tls.CertificateVerificationError)) || errors.As(err, &theirs) && theirs.Op == "remote error" { // TLS alert
 		return fmt.Errorf("redis: %w; check ca, cert and key in the URL", err)
 	}
 	return fmt.Errorf("redis: %w: %w", backend.ErrUnavailable, err)

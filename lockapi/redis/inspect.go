@@ -11,8 +11,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Inspect implements backend.Backend. Who holds a name is read from Redis, even if q.Stale. Of other processes it
-// shows the label, or, if it is not lockd, the value of the key as the owner, and no waits. Lists have only the names that lockd holds.
+// Inspect implements backend.Backend. Holders are read from Redis, even if q.Stale is set. For
+// other processes it shows the label (for non-lockd clients, the key's value as the owner) and no
+// waiters. Lists include only names that lockd holds.
 func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if err := ctx.Err(); err != nil {
 		return backend.View{}, fmt.Errorf("redis: %w: %w", backend.ErrUnavailable, err)
@@ -61,7 +62,7 @@ func (b *Backend) inspectSession(ctx context.Context, q backend.Query) (backend.
 	return v, err
 }
 
-// page lists the names of one page, sorted.
+// page returns one page of names, sorted.
 func (b *Backend) page(ctx context.Context, q backend.Query) (names []string, more bool, err error) {
 	if q.Name != "" {
 		return []string{q.Name}, false, nil
@@ -80,7 +81,7 @@ func (b *Backend) page(ctx context.Context, q backend.Query) (names []string, mo
 	return names, more, nil
 }
 
-// view shows one name, of which Redis shows these parts. b.mu is held.
+// view describes a name, given its holders in Redis. b.mu is held.
 func (b *Backend) view(of string, parts []part) fsm.LockView {
 	l := fsm.LockView{Name: of}
 	n := b.names[of]
@@ -100,7 +101,7 @@ func (b *Backend) view(of string, parts []part) fsm.LockView {
 		if strings.HasPrefix(p.id, mark+b.process+":") {
 			at := slices.IndexFunc(n.holds, func(h *hold) bool { return h.id == p.id })
 			if at < 0 {
-				continue // it was released meanwhile
+				continue // released in the meantime
 			}
 			h := n.holds[at]
 			v.Session, v.Label, v.Owner, v.Count = h.session.id, h.session.label, h.owner, uint32(h.count)

@@ -12,15 +12,15 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A part is what somebody holds of a name, as Redis shows it.
+// A holder is one hold of a name, as stored in Redis.
 type part struct {
-	id    string // the value of the key, if that is not lockd's
+	id    string // for a non-lockd key, its value
 	want  fsm.LockSpec
-	token fsm.Token // 0 if the key is not lockd's
+	token fsm.Token // 0 for a non-lockd key
 	life  time.Duration
 }
 
-// look reads who holds some names, on a majority. Those that are free are not in the result.
+// readHolders returns the holders on which a quorum agrees. Free names are omitted.
 func (m masters) look(ctx context.Context, names []string) (map[string][]part, error) {
 	answers, err := ask(ctx, m, func(ctx context.Context, s *server) (map[string][]part, error) { return s.look(ctx, names) })
 	if err != nil {
@@ -39,7 +39,8 @@ func (m masters) look(ctx context.Context, names []string) (map[string][]part, e
 	return all, nil
 }
 
-// names lists the names with a prefix that lockd holds on any server, in no order, some more than once.
+// names lists the names with the prefix that lockd holds on any server, unordered and possibly with
+// duplicates.
 func (m masters) names(ctx context.Context, prefix string) (all []string, err error) {
 	answers, err := ask(ctx, m, func(ctx context.Context, s *server) ([]string, error) { return s.names(ctx, prefix) })
 	for _, names := range answers {
@@ -71,7 +72,7 @@ func (s *server) look(ctx context.Context, names []string) (map[string][]part, e
 		switch limit, shared := fields[limitField]; {
 		case shared:
 			all[name] = partsOf(name, limit, fields, clock.Val())
-		case values[i].Err() != redis.Nil: // a key of another type is a lock, too, without a value to show
+		case values[i].Err() != redis.Nil: // a key of another type also counts as a lock, with no value
 			p := part{id: values[i].Val(), life: life, want: fsm.LockSpec{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}}
 			if at := strings.LastIndexByte(p.id, ':') + 1; strings.HasPrefix(p.id, mark) {
 				_, _ = fmt.Sscan(p.id[at:], &p.token)
@@ -83,7 +84,7 @@ func (s *server) look(ctx context.Context, names []string) (map[string][]part, e
 	return all, nil
 }
 
-// errorOf returns the first error that is not about the content of a key.
+// firstError returns the first error that is not caused by a missing key or a key's type.
 func errorOf(commands []redis.Cmder) error {
 	for _, c := range commands {
 		if err := c.Err(); err != nil && err != redis.Nil && !redis.HasErrorPrefix(err, "WRONGTYPE") {
@@ -93,7 +94,7 @@ func errorOf(commands []redis.Cmder) error {
 	return nil
 }
 
-// partsOf reads the hash of a name that several can hold.
+// parseHolders parses the hash of a shared lock or a semaphore.
 func partsOf(name, limit string, fields map[string]string, now time.Time) []part {
 	want := fsm.LockSpec{Name: name, Kind: fsm.KindLock, Mode: fsm.Shared}
 	if limit != "0" {
@@ -118,7 +119,7 @@ func partsOf(name, limit string, fields map[string]string, now time.Time) []part
 	return all
 }
 
-// names lists the names with a prefix that lockd holds, in no order.
+// names lists the names with the prefix that lockd holds, unordered.
 func (s *server) names(ctx context.Context, prefix string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -139,7 +140,7 @@ func (s *server) names(ctx context.Context, prefix string) ([]string, error) {
 	return all, err
 }
 
-// scan lists the names of one Redis server.
+// scan lists the names on one Redis server.
 func (s *server) scan(ctx context.Context, one redis.Cmdable, pattern string) (all []string, err error) {
 	for cursor := uint64(0); ; {
 		keys, next, err := one.Scan(ctx, cursor, pattern, atOnce).Result()

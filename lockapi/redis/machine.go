@@ -4,18 +4,23 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// This package has a session of its own in the machine. It holds the gates of acquires that Redis refuses.
+// Redis decides who holds a name. Everything else that a Backend promises (exactly-once commands,
+// events, deadlines, session expiry) comes from a state machine in this process. There, each
+// acquire requests a unique lock, its gate. While Redis refuses a waiting acquire, this package's
+// own session holds the gate. Once the keys are set, it releases the gate and the state machine
+// grants the acquire. Every hold that the state machine ends is released in Redis.
 
-// order applies a command of that session.
+// applyOwn applies a command of this package's own session.
 func (b *Backend) order(c fsm.Command) fsm.Result { return b.apply(b.machine.Number(c)) }
 
-// shut closes the gate of a, so that the machine does not grant it, and tells whether it could.
+// block takes a's gate so that the state machine does not grant a, and reports whether it
+// succeeded.
 func (b *Backend) shut(a *acquire) bool {
 	a.shut = b.order(fsm.Command{Op: fsm.OpAcquire, Specs: a.gate}).Grant
 	return a.shut != 0
 }
 
-// open opens the gate of a, if it is shut: if a waits, the machine grants it.
+// unblock releases a's gate if it is blocked. If a is waiting, the state machine grants it.
 func (b *Backend) open(a *acquire) {
 	if shut := a.shut; shut != 0 {
 		a.shut = 0
@@ -23,7 +28,7 @@ func (b *Backend) open(a *acquire) {
 	}
 }
 
-// apply applies a command, or none, as an entry, and delivers events to their readers. b.mu is held.
+// apply applies an entry with at most one command and delivers its events. b.mu is held.
 func (b *Backend) apply(command ...fsm.Command) fsm.Result {
 	answer, events := b.machine.Apply(command...)
 	var left []*acquire
@@ -51,7 +56,8 @@ func (b *Backend) apply(command ...fsm.Command) fsm.Result {
 	return answer.Result
 }
 
-// follow does in Redis what the machine has done with an acquire. It tells whether that has left its queue without a grant.
+// follow carries a state machine change of a over to Redis. It reports whether a left its queue
+// without a grant.
 func (b *Backend) follow(a *acquire, change *fsm.Change) (left bool) {
 	switch change.Kind {
 	case fsm.ChangeGranted:
@@ -70,7 +76,7 @@ func (b *Backend) follow(a *acquire, change *fsm.Change) (left bool) {
 			return true
 		}
 	case fsm.ChangeEnded:
-		if change.Reason != fsm.StatusAbandoned { // else its client never had it
+		if change.Reason != fsm.StatusAbandoned { // otherwise the client never saw the grant
 			a.keep()
 		}
 		b.leave(a)

@@ -11,25 +11,27 @@ import (
 )
 
 const (
-	// patience is how long the other servers may take after a majority has answered. It is less than a session's spare time,
-	// however short its TTL. A request that is given up may still be done, and leave a key on that server until its life ends.
+	// stragglerTimeout is how long to wait for the remaining servers once a quorum has responded.
+	// It is less than any session's spare time. An abandoned request may still execute and leave a
+	// key on that server until it expires.
 	patience = 50 * time.Millisecond
-	// triesMax is for clients that ask several servers at the same time, and each get some of them, but nobody gets a majority.
+	// triesMax bounds the attempts after split votes, in which no client reaches a quorum.
 	triesMax = 4
-	// triesPause is the longest pause before the next try.
+	// triesPause is the maximum backoff between these attempts.
 	triesPause = 30 * time.Millisecond
 )
 
-// masters are independent Redis servers. Whoever has a name on a majority of them, holds it. One server is a majority
-// of one.
+// masters are independent Redis servers. A client holds a name if it has the key on a quorum of
+// them. A single server is its own quorum.
 type masters []*server
 
 func (m masters) majority() int { return len(m)/2 + 1 }
 
-// acquire takes all that is wanted for the life, or nothing. The error means that this is not known. One server
-// that is busy has who wait in its queue; several have no queues, since each could hand a name over to somebody else.
+// acquire takes all the names for the given TTL, or none. After an error the outcome is unknown. A
+// single server enqueues who if a name is busy. Redlock has no queues, because each server could
+// hand the name to a different waiter.
 //
-// If several servers refuse an id, it must not be used again: one of them may get its release late, long after the others, and
+// An id that Redlock has refused must not be reused: its release may reach one server late and
 // would delete the key of a later acquire.
 func (m masters) acquire(ctx context.Context, id string, wants []fsm.LockSpec, life time.Duration, who string) (t taking, err error) {
 	if len(m) == 1 {
@@ -37,8 +39,8 @@ func (m masters) acquire(ctx context.Context, id string, wants []fsm.LockSpec, l
 	}
 	t, err = m.take(ctx, id, wants, life, 0, "")
 	if err == nil && t.refusal.Status == 0 {
-		// Each server has chosen other tokens. All get the greatest, so that a majority knows it, and the tokens of the
-		// next holder, who needs one of these servers, are greater.
+		// Each server chose its own tokens. Write the highest to a quorum, so that the next holder,
+		// whose quorum overlaps this one, gets higher tokens.
 		t, err = m.take(ctx, id, wants, life, slices.Max(t.tokens), "")
 	}
 	if err != nil || t.refusal.Status == 0 {
@@ -54,7 +56,7 @@ func (m masters) acquire(ctx context.Context, id string, wants []fsm.LockSpec, l
 	return t, nil
 }
 
-// take asks all servers once. The tokens are the greatest that one has given.
+// take sends one request to every server and returns the highest tokens.
 func (m masters) take(ctx context.Context, id string, wants []fsm.LockSpec, life time.Duration, first fsm.Token, who string) (result taking, err error) {
 	answers, err := ask(ctx, m, func(ctx context.Context, s *server) (taking, error) {
 		return s.acquire(ctx, id, wants, life, first, who)
@@ -79,7 +81,7 @@ func (m masters) take(ctx context.Context, id string, wants []fsm.LockSpec, life
 	return result, nil
 }
 
-// renew gives the holds another life, and returns those that no majority has any more.
+// renew extends the holds and returns those that are no longer on a quorum.
 func (m masters) renew(ctx context.Context, holds []*hold, life time.Duration) (lost []*hold, err error) {
 	answers, err := ask(ctx, m, func(ctx context.Context, s *server) ([]*hold, error) { return s.renew(ctx, holds, life) })
 	if err != nil {
@@ -103,8 +105,9 @@ func (m masters) renew(ctx context.Context, holds []*hold, life time.Duration) (
 	return lost, nil
 }
 
-// restore gives holds back to those servers that miss them, so that the next failure does no harm. A majority must have
-// had them all the time: else they may have been somebody else's meanwhile.
+// restore recreates holds on the servers that lost them, so that they survive the next failure. A
+// quorum must have kept them throughout; otherwise another client may have held the name in
+// between.
 func (m masters) restore(ctx context.Context, answers map[*server][]*hold, holds map[*hold]int, life time.Duration) {
 	_, _ = ask(ctx, m, func(ctx context.Context, s *server) (any, error) {
 		for _, h := range answers[s] {
@@ -124,9 +127,10 @@ func (m masters) release(ctx context.Context, holds []*hold) error {
 	return err
 }
 
-// ask asks all servers at the same time. The error says which did not answer, if these are too many.
+// broadcast calls all servers concurrently. Without a quorum of responses, the error lists the
+// servers that failed.
 func ask[T any](ctx context.Context, m masters, question func(context.Context, *server) (T, error)) (map[*server]T, error) {
-	if len(m) == 1 { // every lock of most users: no goroutine, whose stack would have to grow first
+	if len(m) == 1 { // the common case: avoid a goroutine and its stack growth
 		value, err := question(ctx, m[0])
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", m[0].label, err)

@@ -10,39 +10,39 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A hold is what an owner in this process has of a name in Redis. Of a semaphore, each acquire has its own.
+// A hold is a local owner's hold of a name in Redis. Each semaphore acquire has its own.
 type hold struct {
 	want    fsm.LockSpec
 	id      string // in Redis
 	session *session
 	owner   string
 	token   fsm.Token
-	count   int // acquires that have entered
+	count   int // acquires that have entered it
 	since   fsm.Instant
-	renewed time.Duration // before the key was set or renewed
-	least   time.Duration // when the last MinHold of those that have entered and left is over
-	left    time.Duration // how much of that remained when the last acquire left: nobody gets the name for so long
+	renewed time.Duration // a time before the key was last set or renewed
+	least   time.Duration // when the last MinHold of its ended grants expires
+	left    time.Duration // MinHold remaining at the last release; the name stays locked that long
 }
 
-// A name is what this process knows of a lock. It is kept while anything is set.
+// A name is this process's state for a lock. It is dropped when idle.
 type name struct {
-	// asking is closed when the acquire of this name that is under way is answered, and returning when the last
-	// release is. Nobody asks before, so that a release cannot meet the next acquire, and hundreds of goroutines do not
-	// ask the same.
+	// asking is closed when the in-flight acquire completes, and returning when the last release
+	// does. Other acquires wait for both, so that a release cannot race with the next acquire and
+	// hundreds of goroutines do not send the same request.
 	asking, returning chan struct{}
 	holds             []*hold
 	refused           refused
-	placed            *acquire // waits in the queue of Redis, for this process
+	placed            *acquire // represents this process in the Redis queue
 	waits             []*acquire
 }
 
-// A refused want was not free when Redis was last asked for it.
+// A refused is a spec that was busy at the last request to Redis.
 type refused struct {
 	want fsm.LockSpec
-	at   time.Duration // before Redis was asked
+	at   time.Duration // a time before that request
 }
 
-// nameOf returns what is known of a name, to be changed. b.mu is held.
+// nameOf returns the state of a name, creating it if needed. b.mu is held.
 func (b *Backend) nameOf(of string) *name {
 	n := b.names[of]
 	if n == nil {
@@ -59,8 +59,8 @@ func (b *Backend) tidy(of string) {
 	}
 }
 
-// admits says what this process knows about a want of a: that the owner holds the name already, or that it cannot
-// get it now. If both are zero, Redis knows.
+// admits checks one of a's specs against local state. It returns the owner's existing hold, or a
+// refusal. If both are zero, Redis must decide.
 func (n *name) admits(a *acquire, w *fsm.LockSpec, began time.Duration) (own *hold, refusal fsm.Result) {
 	others := false
 	for _, h := range n.holds {
@@ -77,7 +77,7 @@ func (n *name) admits(a *acquire, w *fsm.LockSpec, began time.Duration) (own *ho
 		}
 	}
 	busy := n.refused.want == *w && n.refused.at > began
-	if a.queues { // another waits for this process, unless the name was handed over to a
+	if a.queues { // another acquire is queued for this process, and the name was not handed to a
 		busy = n.placed != nil && n.placed != a && !a.place.mine()
 	}
 	if others || busy {
@@ -86,8 +86,9 @@ func (n *name) admits(a *acquire, w *fsm.LockSpec, began time.Duration) (own *ho
 	return nil, fsm.Result{}
 }
 
-// take enters all names of a, or none: those that its owner holds already, and the others in Redis. If it could not,
-// a.entered is nil, and a.refusal says why. The error means that Redis has not answered.
+// take enters all of a's names or none, acquiring in Redis those that its owner does not hold yet.
+// If it is refused, a.entered is nil and a.refusal says why. An error means that Redis did not
+// respond.
 func (b *Backend) take(a *acquire) error {
 	began := b.now()
 	var patience <-chan time.Time
@@ -118,11 +119,11 @@ func (b *Backend) take(a *acquire) error {
 	}
 }
 
-// enter enters the names that the owner of a holds. If others are missing, it reserves them for a request. It
-// changes nothing if a must wait for another request, or is refused. b.mu is held.
+// enter enters the names that a's owner holds and reserves the missing ones for a request. It
+// changes nothing if a is refused or must wait for another request. b.mu is held.
 func (b *Backend) enter(a *acquire, began time.Duration) (missing []fsm.LockSpec, busy <-chan struct{}) {
 	if b.sessions[a.session.id] == nil {
-		return nil, nil // the machine will say why
+		return nil, nil // the state machine will report why
 	}
 	entered := make([]*hold, len(a.wants))
 	for i := range a.wants {
@@ -160,8 +161,8 @@ func (b *Backend) enter(a *acquire, began time.Duration) (missing []fsm.LockSpec
 	return missing, nil
 }
 
-// request asks Redis for some names, unless it has handed over the only one. It returns the id, and a time before the keys
-// were set. Each try has an id of its own.
+// request acquires names in Redis, unless the only name was already handed off to a. It returns the
+// id and a time before the keys were set. Each attempt uses a new id.
 func (b *Backend) request(a *acquire, missing []fsm.LockSpec) (id string, sent time.Duration, taken taking, err error) {
 	for try := 1; ; try++ {
 		b.mu.Lock()
@@ -186,7 +187,7 @@ func (b *Backend) request(a *acquire, missing []fsm.LockSpec) (id string, sent t
 	}
 }
 
-// ask gets the names that are missing, which are reserved.
+// acquireMissing acquires the missing names, which enter has reserved.
 func (b *Backend) ask(a *acquire, missing []fsm.LockSpec) error {
 	id, sent, taken, err := b.request(a, missing)
 	b.mu.Lock()
@@ -211,7 +212,7 @@ func (b *Backend) ask(a *acquire, missing []fsm.LockSpec) error {
 		for i := range missing {
 			got = append(got, &hold{want: missing[i], id: id, session: a.session, owner: a.owner, count: 1, since: b.machine.State.Now(), renewed: sent})
 		}
-		if err != nil || b.sessions[a.session.id] == nil || a.entered == nil { // they may be held, or for nobody
+		if err != nil || b.sessions[a.session.id] == nil || a.entered == nil { // the keys may be set but are not needed
 			b.giveBack(got)
 			b.leave(a)
 		} else {
@@ -231,7 +232,7 @@ func (b *Backend) ask(a *acquire, missing []fsm.LockSpec) error {
 	return err
 }
 
-// fill puts the holds that were missing, in their order, among those that a has entered.
+// fill inserts the missing holds, in order, into the gaps of a.entered.
 func (a *acquire) fill(missing []*hold) {
 	for i := range a.entered {
 		if a.entered[i] == nil {

@@ -8,22 +8,22 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// news is the subscription to a server's releases of those keys for which this process waits.
+// A subscription receives one server's release messages for the keys that this process waits for.
 type news struct {
 	server *server
 	pubsub *redis.PubSub
-	more   chan struct{} // capacity 1: changed has names
+	more   chan struct{} // capacity 1: changed is not empty
 
 	mu      sync.Mutex     // guards the fields below; never held during a request to Redis
-	readers map[string]int // of each name
-	changed []string       // names that may have the first reader, or none any more
+	readers map[string]int // count per name
+	changed []string       // names that may have gained their first reader or lost their last
 }
 
 func newNews(ctx context.Context, s *server) *news {
 	return &news{server: s, pubsub: s.client.Subscribe(ctx), more: make(chan struct{}, 1), readers: make(map[string]int)}
 }
 
-// follow adds a reader of a name, or takes one away.
+// follow adjusts the number of readers of a name.
 func (n *news) follow(name string, readers int) {
 	n.mu.Lock()
 	before := n.readers[name]
@@ -41,8 +41,8 @@ func (n *news) follow(name string, readers int) {
 	}
 }
 
-// subscribe keeps the subscription as it has to be, until ctx ends. If Redis does not answer, nobody waits for that
-// but this goroutine; go-redis subscribes again with its next connection.
+// subscribe keeps the subscribed channels up to date until ctx is done. An unresponsive Redis
+// blocks only this goroutine; go-redis resubscribes when it reconnects.
 func (n *news) subscribe(ctx context.Context) {
 	subscribed := make(map[string]bool)
 	for {
@@ -77,8 +77,8 @@ func (n *news) subscribe(ctx context.Context) {
 
 func (n *news) channel(name string) string { return channelOf + n.server.prefix + name }
 
-// run calls hear with each name of which there is a message. It is empty if the name may be free: it was released, or
-// messages before this one were not heard.
+// run calls hear for each message. An empty message means that the name may be free: it was
+// released, or earlier messages were missed.
 func (n *news) run(hear func(name, message string)) {
 	for message := range n.pubsub.ChannelWithSubscriptions() {
 		channel, text := "", ""

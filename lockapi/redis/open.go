@@ -32,7 +32,7 @@ func open(_ context.Context, u *url.URL) (backend.Backend, error) {
 	return newBackend(m), nil
 }
 
-// mastersOf makes a client for each server of a Redlock, or one for all else.
+// newMasters creates one client per Redlock server, or a single client in the other modes.
 func mastersOf(u url.URL) (masters, error) {
 	query, hosts := u.Query(), strings.Split(u.Host, ",")
 	prefix, mode := take(query, "prefix"), take(query, "mode")
@@ -41,7 +41,7 @@ func mastersOf(u url.URL) (masters, error) {
 		return nil, err
 	}
 	if strings.Contains(prefix, "{") && tagOf(prefix) == "" {
-		return nil, errors.New("prefix: has a brace, but no {TAG}")
+		return nil, errors.New("prefix: contains a brace but no {TAG}")
 	}
 	for key, values := range query {
 		for _, value := range values {
@@ -52,7 +52,7 @@ func mastersOf(u url.URL) (masters, error) {
 	}
 	query.Set("context_timeout_enabled", "true")
 	if !query.Has("dialer_retries") {
-		query.Set("dialer_retries", "1") // this package tries again itself, and can then say what is wrong
+		query.Set("dialer_retries", "1") // this package retries, and can then report the cause
 	}
 	var m masters
 	if mode != "redlock" {
@@ -63,32 +63,32 @@ func mastersOf(u url.URL) (masters, error) {
 		return append(m, newServer(client, prefix, u.Host, mode == "cluster" && tagOf(prefix) == "")), nil
 	}
 	if slices.Sort(hosts); len(hosts) < 3 || len(slices.Compact(slices.Clone(hosts))) < len(hosts) {
-		return nil, errors.New("mode=redlock needs three or more servers that are independent of each other: redis://HOST:PORT,HOST:PORT,HOST:PORT?mode=redlock")
+		return nil, errors.New("mode=redlock needs three or more independent servers: redis://HOST:PORT,HOST:PORT,HOST:PORT?mode=redlock")
 	}
 	for _, host := range hosts {
 		client, err := connect(u, "", []string{host}, query, security)
 		if err != nil {
-			return nil, err // the clients before it have no connections yet
+			return nil, err // the earlier clients have not connected yet
 		}
 		m = append(m, newServer(client, prefix, host, false))
 	}
 	return m, nil
 }
 
-// take takes a parameter that is not one of go-redis out of a query.
+// take removes and returns a query parameter that go-redis does not know.
 func take(query url.Values, key string) string {
 	value := query.Get(key)
 	query.Del(key)
 	return value
 }
 
-// identity is what a server is told of this package. A node of lockd refuses it: locks made of a node's keys would not exclude the node's other clients as
-// they should.
+// identity identifies this package to the server. A lockd node rejects it, because locks built on
+// the node's keys would not properly exclude its other clients.
 const identity = "lockapi/redis"
 
-// connect makes a client of one server, of those that sentinels watch, or of a cluster. It has go-redis read the rest of the URL.
+// connect creates a single-server, Sentinel or Cluster client. go-redis parses the rest of the URL.
 func connect(u url.URL, mode string, hosts []string, query url.Values, security *tls.Config) (redis.UniversalClient, error) {
-	// The server need not be one of a cloud that announces its maintenance.
+	// Only some cloud services support maintenance notifications.
 	quiet := &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
 	u.Host = hosts[0]
 	if mode != "" {
@@ -114,11 +114,11 @@ func connect(u url.URL, mode string, hosts []string, query url.Values, security 
 			return nil, err
 		}
 		o.MaintNotificationsConfig, o.IdentitySuffix = quiet, identity
-		o.ReadOnly, o.RouteByLatency, o.RouteRandomly = false, false, false // replicas do not know the latest locks
+		o.ReadOnly, o.RouteByLatency, o.RouteRandomly = false, false, false // replicas may lack the latest locks
 		secure(o.TLSConfig, security)
 		return redis.NewClusterClient(o), nil
 	case "sentinel":
-		// go-redis takes the user of such a URL for that of the sentinels.
+		// go-redis would use the URL's credentials for the sentinels.
 		password, _ := u.User.Password()
 		query.Set("username", u.User.Username())
 		query.Set("password", password)
@@ -129,7 +129,7 @@ func connect(u url.URL, mode string, hosts []string, query url.Values, security 
 			return nil, err
 		}
 		if o.MasterName == "" {
-			return nil, errors.New("mode=sentinel needs master_name=NAME, as the sentinels know it")
+			return nil, errors.New("mode=sentinel needs master_name=NAME, as configured in the sentinels")
 		}
 		o.RouteByLatency, o.RouteRandomly, o.ReplicaOnly, o.IdentitySuffix = false, false, false, identity
 		secure(o.TLSConfig, security)
@@ -138,10 +138,10 @@ func connect(u url.URL, mode string, hosts []string, query url.Values, security 
 	return nil, fmt.Errorf("mode=%s: must be redlock, sentinel or cluster", mode)
 }
 
-// secure gives c, which is nil without TLS, the certificates of another one.
+// secure copies the certificates from security to c, which is nil without TLS.
 func secure(c, security *tls.Config) {
 	if c != nil {
 		c.RootCAs, c.Certificates = security.RootCAs, security.Certificates
-		c.ServerName = "" // that of each connection: there can be several servers
+		c.ServerName = "" // set per connection: there can be several servers
 	}
 }

@@ -9,25 +9,44 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A place is that of an acquire in the queue which a name has in Redis. Whoever releases the name there hands it over to the
-// first of the queue, with its next token, and tells that process alone.
+// A position is an acquire's entry in a name's queue in Redis. Only waiters for a single exclusive
+// lock have one, and a process has at most one per lock; its other acquires wait locally.
+//
+// A release sets the key for the first waiter, with the next token, and publishes the handoff on
+// that process's channel, lockd:released:PREFIXlockd:PROCESS. A contended lock therefore costs two
+// requests per hold and is granted in FIFO order. Failures are handled as follows:
+//
+//   - The process has died: the message has no subscriber, so the next waiter gets the lock. A
+//     Cluster server does not know all subscribers, so there the dead process keeps the lock until
+//     the key expires, unless its position expired first.
+//   - The acquire was abandoned: its process releases the lock immediately.
+//   - The message is lost: the waiter polls within a second. Redis either confirms the handoff or
+//     extends the position.
+//   - The message arrives after its key has expired: Redis has since refused a request and returned
+//     the last token. A message without a higher token is ignored.
+//
+// Readers, semaphores and multi-name acquires listen on lockd:released:KEY and add the field
+// "others" to the queue. While that field exists there is no handoff: they and the first waiter are
+// notified and compete. With Redlock, all waiters are notified and compete.
 type place struct {
-	id     string        // in Redis; "" is no place
-	since  time.Duration // before the last request that was refused. A key that is handed over later lives longer than one set then.
-	last   fsm.Token     // that anybody had when it was refused
-	handed fsm.Token     // the name's, as the message says that hands it over
+	id     string        // in Redis; "" means not queued
+	since  time.Duration // before the last refused request; a key handed off later counts as set then
+	last   fsm.Token     // the highest token issued as of that refusal
+	handed fsm.Token     // the token in the handoff message
 }
 
-// mine tells whether the name was handed over after the last refusal. An older message is about a key that has ended since.
+// handedOff reports whether the name was handed off after the last refusal. An older message refers
+// to a key that has since expired.
 func (p *place) mine() bool { return p.id != "" && p.handed > p.last }
 
-// queues tells whether an acquire can have a place: Redis can only set the key of a name that is wanted alone, and by nobody
-// else at the same time.
+// queues reports whether an acquire can have a position. Redis can only hand off a single exclusive
+// lock.
 func (b *Backend) queues(c *fsm.Command) bool {
 	return c.Wait != 0 && len(b.masters) == 1 && len(c.Specs) == 1 && limitOf(&c.Specs[0]) < 0
 }
 
-// identify returns the place of a, or a new id, which may get one. From now on it can be handed the name. b.mu is held.
+// identify returns a's position, or a new id that may get one. From now on the name can be handed
+// off to a. b.mu is held.
 func (b *Backend) identify(a *acquire) place {
 	p := a.place
 	if p.id == "" {
@@ -39,11 +58,11 @@ func (b *Backend) identify(a *acquire) place {
 	return p
 }
 
-// stand notes that Redis has refused a request, so that a has a place now. b.mu is held.
+// recordPosition records that Redis refused a request and queued a. b.mu is held.
 func (b *Backend) stand(a *acquire, id string, sent time.Duration, t *taking) {
 	switch {
 	case !a.queues:
-	case a.isOver(): // before the answer, perhaps before the request
+	case a.isOver(): // it ended before the response, perhaps before the request
 		b.vacate(a)
 		b.giveBack([]*hold{{want: a.wants[0], id: id}})
 	default:
@@ -52,7 +71,7 @@ func (b *Backend) stand(a *acquire, id string, sent time.Duration, t *taking) {
 	}
 }
 
-// vacate notes that a has no place any more. b.mu is held.
+// clearPosition records that a is no longer queued. b.mu is held.
 func (b *Backend) vacate(a *acquire) {
 	a.place = place{}
 	if n := b.names[a.wants[0].Name]; n != nil && n.placed == a {
@@ -60,7 +79,7 @@ func (b *Backend) vacate(a *acquire) {
 	}
 }
 
-// resign gives up the place of a, if it has one, and what was handed over to it. b.mu is held.
+// leaveQueue gives up a's position, if any, and any lock that was handed off to it. b.mu is held.
 func (b *Backend) resign(a *acquire) {
 	if id := a.place.id; id != "" {
 		b.vacate(a)
@@ -68,10 +87,11 @@ func (b *Backend) resign(a *acquire) {
 	}
 }
 
-// own is the name of the channel on which this process is told what it is handed over.
+// own returns the name of the channel on which this process receives handoffs.
 func (b *Backend) own() string { return mark + b.process }
 
-// hear wakes those who may get a name now. A message is empty if it is for all who wait for the name.
+// onMessage wakes the waiters that may get a name now. An empty message is for all of the name's
+// waiters.
 func (b *Backend) hear(name, message string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -80,22 +100,22 @@ func (b *Backend) hear(name, message string) {
 		b.wake(name)
 	case message != "":
 		b.accept(message)
-	default: // of earlier messages, none was heard
+	default: // earlier messages were missed
 		for _, a := range b.places {
 			a.wakeUp()
 		}
 	}
 }
 
-// accept has an acquire take the name that is handed over to it, or try if the token is 0. If it has given up, the name is
-// released at once. b.mu is held.
+// accept wakes an acquire to take the name that was handed off to it, or to compete for it if the
+// token is 0. If the acquire was abandoned, the name is released immediately. b.mu is held.
 func (b *Backend) accept(message string) {
 	key, value, _ := strings.Cut(message, "\x00")
 	at := strings.LastIndexByte(value, ':') + 1
 	token, err := strconv.ParseUint(value[at:], 10, 64)
 	name, ours := strings.CutPrefix(key, b.masters[0].prefix)
 	if err != nil || !ours || name == "" {
-		return // lockd has not sent that
+		return // not sent by lockd
 	}
 	id := value[:at]
 	a := b.places[id]
@@ -104,7 +124,7 @@ func (b *Backend) accept(message string) {
 		b.flush()
 		return
 	}
-	if a.place.id == id { // else it had it already
+	if a.place.id == id { // otherwise it already holds the name
 		a.place.handed = max(a.place.handed, fsm.Token(token))
 		a.wakeUp()
 	}

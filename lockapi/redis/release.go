@@ -6,12 +6,13 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// leave ends what a has entered, and releases in Redis what nobody else has entered. b.mu is held.
+// leave exits a's holds and releases in Redis those that no other acquire has entered. b.mu is
+// held.
 func (b *Backend) leave(a *acquire) {
 	var ended []*hold
 	for _, h := range a.entered {
 		if h == nil {
-			continue // Redis is being asked for it
+			continue // its request is still in flight
 		}
 		if h.count--; h.count > 0 {
 			continue
@@ -26,14 +27,15 @@ func (b *Backend) leave(a *acquire) {
 	b.giveBack(ended)
 }
 
-// keep notes that the names of a stay held until its MinHold is over, although its grant has ended.
+// keep records that a's names stay held until its MinHold expires, although its grant has ended.
 func (a *acquire) keep() {
 	for _, h := range a.entered {
 		h.least = max(h.least, a.least)
 	}
 }
 
-// lengthen has the keys of a, which has all its names, live for its MinHold from now on, also if the process dies.
+// extendKeys makes the keys of a, which holds all its names, last for its MinHold from now, even if
+// the process dies.
 func (b *Backend) lengthen(a *acquire) error {
 	b.mu.Lock()
 	holds := slices.Clone(a.entered)
@@ -54,7 +56,8 @@ func (b *Backend) lengthen(a *acquire) error {
 	return err
 }
 
-// giveBack releases holds in Redis soon. Until then nobody in this process asks for their names. b.mu is held.
+// releaseLater queues holds for release in Redis. Until that completes, this process does not
+// request their names. b.mu is held.
 func (b *Backend) giveBack(holds []*hold) {
 	for _, h := range holds {
 		if b.returned == nil {
@@ -66,8 +69,8 @@ func (b *Backend) giveBack(holds []*hold) {
 	}
 }
 
-// flush sends what giveBack has collected. The result is closed when Redis has answered; it is nil if there
-// was nothing. b.mu is held.
+// flush sends the releases that releaseLater has queued. It returns a channel that is closed when
+// Redis has responded, or nil if there were none. b.mu is held.
 func (b *Backend) flush() <-chan struct{} {
 	holds, done, ended := b.returning, b.returned, b.ended
 	if done == nil || b.ctx.Err() != nil {
@@ -76,13 +79,14 @@ func (b *Backend) flush() <-chan struct{} {
 	b.returning, b.returned, b.ended = nil, nil, nil
 	b.machine.Go(func() {
 		for b.masters.release(b.ctx, holds) != nil && b.ctx.Err() == nil {
-			// The keys end by themselves if this takes too long; but the names may be another's then, whom the ids protect.
+			// The keys may expire meanwhile and go to another holder, which is safe because a
+			// release compares ids.
 			wait.For(b.ctx, nil, retryAfter)
 		}
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		for _, h := range holds {
-			if n := b.names[h.want.Name]; n != nil && n.returning == done { // else there is a later release
+			if n := b.names[h.want.Name]; n != nil && n.returning == done { // otherwise a later release is pending
 				n.returning = nil
 			}
 			b.wake(h.want.Name)

@@ -1,9 +1,22 @@
 package redis
 
-// Each script is atomic and can be repeated. The keys of acquireScript and releaseScript are those of the locks, then their queues in the
-// same order, and last the counter of tokens. Most of the time goes to redis.call: a lock that nobody else wants takes six to get and four to release.
+// The keys in Redis, all after the prefix:
+//
+//   - An exclusive lock is a string. Its value is the acquire's id, lockd:PROCESS:NUMBER:LABEL:,
+//     followed by the fencing token.
+//   - A shared lock or a semaphore is a hash that maps each id to its expiry by the server's clock,
+//     its permits and its token. The field lockd:limit is 0 for a shared lock.
+//   - lockd:queue:NAME is a hash with a field for each waiting process.
+//   - lockd:token is the token counter. A token is also at least the server's time in microseconds,
+//     so tokens increase even if the counter is lost.
+//
+// In a Redis Cluster, the queue and counter keys also contain a hash tag.
+//
+// Each script is atomic and idempotent. acquireScript and releaseScript take the lock keys, their
+// queues in the same order, and then the counter. redis.call dominates the cost: an uncontended
+// lock takes six calls to acquire and four to release.
 const (
-	// times lengthens the life of a key, and reads the server's clock, also in ms.
+	// times defines helpers that extend a key's TTL and read the server's clock.
 	times = `
 local function live(key, life)
   if redis.call('PTTL', key) < tonumber(life) then redis.call('PEXPIRE', key, life) end
@@ -14,9 +27,10 @@ local function look()
   now = clock[1] * 1000 + math.floor(clock[2] / 1000)
 end
 `
-	// acquireScript sets all locks, or none. ARGV: the id, the life in ms, the first token or 0; who enters the queue of a busy
-	// lock, which is the id, 'others' or nobody, and for how many ms; and for each lock its limit (limitOf) and the permits. It
-	// returns 0 and the tokens; or the number of the first lock that is in the way, why, the limit there, and the last token.
+	// acquireScript sets all locks or none. ARGV: the id; the TTL in ms; the first token or 0; what
+	// to enqueue for a busy lock (the id, 'others' or ''), and for how many ms; then each lock's
+	// limit (limitOf) and permits. It returns 0 and the tokens, or the index of the first
+	// conflicting lock, the reason, that lock's limit and the last token.
 	acquireScript = times + `
 look()
 local id, life, who, keys = ARGV[1], ARGV[2], ARGV[4], (#KEYS - 1) / 2
@@ -57,7 +71,7 @@ local function obstacle(i)
     return 'busy'
   end
 end
-local function enter(queue) -- or stay there
+local function enter(queue) -- or extend the entry
   local entry = redis.pcall('HGET', queue, who)
   if type(entry) == 'table' then return end -- the key is not a queue
   local since = entry and string.match(entry, '^%d+') or string.format('%.0f', clock[1] * 1000000 + clock[2])
@@ -81,7 +95,7 @@ for i = 1, keys do
   end
   if limit == '-1' then
     redis.call('SET', key, id .. tokens[i], 'PX', life)
-    if who == id then redis.pcall('HDEL', KEYS[keys + i], id) end -- else it could get back what it has lost, and never learn that
+    if who == id then redis.pcall('HDEL', KEYS[keys + i], id) end -- or it could regain a lost lock unnoticed
   else
     redis.call('HSET', key, 'lockd:limit', limit)
     redis.call('HSET', key, id, string.format('%.0f %s %s', now + life, permits, tokens[i]))
@@ -92,8 +106,9 @@ end
 redis.call('SET', KEYS[#KEYS], string.format('%.0f', last))
 return answer`
 
-	// renewScript returns the numbers of the keys where their id has nothing. ARGV: the life in ms, the ids. It never makes a life
-	// shorter: with a MinHold it can be longer.
+	// renewScript extends holds and returns the indexes of the keys that their ids no longer hold.
+	// ARGV: the TTL in ms, then the ids. It never shortens a TTL, which a MinHold may have
+	// extended.
 	renewScript = times + `
 look()
 local lost = {}
@@ -112,12 +127,14 @@ for i, key in ipairs(KEYS) do
 end
 return lost`
 
-	// releaseScript ends what the ids have at their locks, and their places in the queues. ARGV: the beginning of the channels'
-	// names, the prefix of all keys, 1 if the server does not know all who listen, the ids, and for each how many ms nobody gets the
-	// name: then the id of a hold of nobody's takes its place, with a token of its own.
+	// releaseScript removes the ids from their locks and queues. ARGV: the channel prefix; the key
+	// prefix; 1 if the server does not know all subscribers; the ids; then each id's remaining
+	// MinHold in ms. For that time a placeholder, lockd:nobody:PROCESS.NUMBER::, holds the name
+	// with its own token.
 	//
-	// A lock that is free then goes to the first of its queue who listens: a process that has died does not. If others wait,
-	// too, for whom the lock cannot be set here, they and the first are only told, and may all try.
+	// A lock that becomes free goes to the first waiter that is still subscribed, which skips dead
+	// processes. If there are also waiters that cannot receive a handoff, they and the first waiter
+	// are only notified, and compete.
 	releaseScript = times + `
 local channel, prefix, spread, keys = ARGV[1], ARGV[2], ARGV[3] == '1', (#KEYS - 1) / 2
 local function draw()

@@ -14,37 +14,38 @@ import (
 )
 
 const (
-	// mark begins all values and keys that are lockd's own. The scripts have it, too.
+	// mark is the prefix of lockd's own values and keys. The scripts repeat it.
 	mark = "lockd:"
-	// limitField is the field of a hash that has the limit of a semaphore; 0 is for readers.
+	// limitField is the hash field for a semaphore's limit; 0 means a shared lock.
 	limitField = mark + "limit"
-	// counterKey has the last token.
+	// counterKey stores the last token.
 	counterKey = mark + "token"
-	// someOthers wait in a queue if Redis cannot hand the name over to them. The scripts have it, too.
+	// someOthers is the queue field for waiters that cannot receive a handoff. The scripts repeat
+	// it.
 	someOthers = "others"
-	// nobody is in the place of a process in the id of what is left of a MinHold. The scripts have it, too.
+	// nobody replaces the process in the id of a MinHold placeholder. The scripts repeat it.
 	nobody = "nobody"
-	// queueKey begins the key of a queue.
+	// queueKey is the prefix of queue keys.
 	queueKey = mark + "queue"
-	// channelOf begins the channel on which the release of a key is published.
+	// channelPrefix is the prefix of the channels on which releases are published.
 	channelOf = mark + "released:"
-	// callTimeout is the time limit of a request with all its repeats.
+	// callTimeout bounds a request, including retries.
 	callTimeout = 5 * time.Second
-	// atOnce is the number of keys in one script, which blocks the server while it runs.
+	// batchMax bounds the keys per script, because a script blocks the server.
 	atOnce = 1000
 )
 
-// placeLife is how long a place in a queue lasts if its process does not ask again: more than the longest pause between two polls.
-// Only tests change it.
+// positionTTL is how long a queue position lasts unless its process polls again. It exceeds the
+// longest poll interval. Only tests change it.
 var placeLife = 3 * time.Second
 
-// A server is what decides alone who holds a name: a Redis server, or a cluster that gives each name to one of its
-// servers. Its methods take the names of locks, whose keys have a prefix.
+// A server decides on its own who holds a name: a single Redis server, or a Redis Cluster. Its
+// methods take lock names and add the key prefix.
 type server struct {
 	client redis.UniversalClient
 	prefix string
 	label  string // for errors
-	spread bool   // keys have different slots, and a script can only use those of one
+	spread bool   // keys are in different slots, and a script can use only one slot
 
 	acquiring, renewing, releasing *redis.Script
 }
@@ -56,7 +57,8 @@ func newServer(client redis.UniversalClient, prefix, label string, spread bool) 
 	}
 }
 
-// limitOf says how a name is wanted, for the scripts: alone, by readers, or as a semaphore with a limit.
+// limitOf encodes a spec's mode for the scripts: -1 for exclusive, 0 for shared, or a semaphore's
+// limit.
 func limitOf(w *fsm.LockSpec) int64 {
 	switch {
 	case w.Kind == fsm.KindSemaphore:
@@ -67,19 +69,19 @@ func limitOf(w *fsm.LockSpec) int64 {
 	return -1
 }
 
-// A taking is the answer to an acquire: a token for each name, or a refusal because of the name Place.
+// An acquireReply is a token for each name, or a refusal whose Position identifies the name.
 type taking struct {
 	tokens  []fsm.Token
 	refusal fsm.Result
-	last    fsm.Token // before the refusal
+	last    fsm.Token // the last token issued before the refusal
 }
 
-// refusals are the words of acquireScript.
+// refusals maps acquireScript's reasons to statuses.
 var refusals = map[any]fsm.Status{"busy": fsm.StatusBusy, "kind": fsm.StatusKindConflict, "limit": fsm.StatusLimitConflict}
 
-// acquire takes all that is wanted for the life, or nothing. It may be repeated with the same id. The names get the
-// tokens from first on, or, if that is 0, greater ones than all before. If a name is busy, who enters its queue:
-// the id, others or nobody ("").
+// acquire takes all the names for the given TTL, or none. It may be retried with the same id.
+// Tokens start at first or, if that is 0, above all earlier tokens. If a name is busy, who is
+// enqueued: the id, someOthers, or "" for nothing.
 func (s *server) acquire(ctx context.Context, id string, wants []fsm.LockSpec, life time.Duration, first fsm.Token, who string) (taking, error) {
 	c := call{arguments: []any{id, life.Milliseconds(), uint64(first), who, placeLife.Milliseconds()}}
 	for i := range wants {
@@ -114,8 +116,7 @@ func (s *server) acquire(ctx context.Context, id string, wants []fsm.LockSpec, l
 	return t, nil
 }
 
-// addOwn adds the keys that lockd has for those of a call, all of one slot: the queues, and the counter, which has the
-// last token.
+// addOwn appends the queue keys and the token counter to a call whose keys share a slot.
 func (s *server) addOwn(c *call) {
 	tag := ""
 	if s.spread {
@@ -127,7 +128,7 @@ func (s *server) addOwn(c *call) {
 	c.keys = append(c.keys, s.prefix+counterKey+tag)
 }
 
-// renew gives the holds another life, and returns those that are lost.
+// renew extends the holds and returns those that are lost.
 func (s *server) renew(ctx context.Context, holds []*hold, life time.Duration) (lost []*hold, err error) {
 	batches := s.batches(holds)
 	replies, err := s.run(ctx, s.renewing, callsOf(s.prefix, batches, life.Milliseconds())...)
@@ -146,11 +147,11 @@ func (s *server) renew(ctx context.Context, holds []*hold, life time.Duration) (
 	return lost, nil
 }
 
-// release ends the holds, and the places of their ids in the queues. The names go to those who wait for them, or to nobody for
-// the time that is left of a MinHold.
+// release ends the holds and their queue positions. Each name goes to its waiters, or stays locked
+// for its remaining MinHold.
 func (s *server) release(ctx context.Context, holds []*hold) error {
 	spread := 0
-	if _, cluster := s.client.(*redis.ClusterClient); cluster { // PUBLISH only counts who listens at the same server
+	if _, cluster := s.client.(*redis.ClusterClient); cluster { // PUBLISH counts only that server's subscribers
 		spread = 1
 	}
 	batches := s.batches(holds)
@@ -171,7 +172,7 @@ type call struct {
 	arguments []any
 }
 
-// batches splits holds into those that one script can change.
+// batches splits holds into groups that one script can handle.
 func (s *server) batches(holds []*hold) (all [][]*hold) {
 	slots := make(map[int][]*hold)
 	for _, h := range holds {
@@ -187,7 +188,8 @@ func (s *server) batches(holds []*hold) (all [][]*hold) {
 	return all
 }
 
-// callsOf returns a call for each batch, with the keys of the holds, and first and their ids as arguments.
+// batchCalls returns a call per batch, with the holds' keys, and first followed by their ids as
+// arguments.
 func callsOf(prefix string, batches [][]*hold, first ...any) []call {
 	calls := make([]call, len(batches))
 	for i, batch := range batches {
@@ -200,7 +202,8 @@ func callsOf(prefix string, batches [][]*hold, first ...any) []call {
 	return calls
 }
 
-// run runs a script for each call, all in one message. The script itself is only sent to a server that does not know it.
+// run runs a script once per call, in one pipeline. It sends the source only if the server has not
+// cached it.
 func (s *server) run(ctx context.Context, script *redis.Script, calls ...call) ([]*redis.Cmd, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()

@@ -10,18 +10,22 @@ import (
 	"github.com/lockd-io/lockd/lockapi/internal/machine"
 )
 
-// A session is what this package knows of a session of the machine.
+// A session is this package's state for a state machine session.
+//
+// Its keys live for the TTL plus a quarter. A command gets a response only if the keys were renewed
+// within that quarter. A response extends the client's local lease by one TTL, so the keys outlive
+// it.
 type session struct {
 	id    fsm.SessionID
 	label string
-	life  time.Duration // of its keys: the TTL and spare
+	life  time.Duration // TTL of its keys: the session's TTL plus spare
 	spare time.Duration
 
 	acquires map[fsm.Seq]*acquire
-	finished []*acquire // those that neither wait nor hold anything
+	finished []*acquire // acquires that no longer wait or hold anything
 	holds    map[*hold]struct{}
 
-	renewed time.Duration // the earliest of the holds
+	renewed time.Duration // the earliest renewal among holds
 }
 
 func newSession(id fsm.SessionID, c *fsm.Command) *session {
@@ -40,16 +44,16 @@ func (s *session) add(h *hold) {
 	s.holds[h] = struct{}{}
 }
 
-// Fresh tells whether all keys live for another TTL.
+// Fresh reports whether all keys will live for another TTL.
 func (s *session) Fresh(now time.Duration) bool { return len(s.holds) == 0 || now-s.renewed < s.spare }
 
-// lockFresh locks b.mu when the keys of a session live for another TTL, so that the machine may renew the
-// session, at this time. With an error it does not.
+// lockFresh locks b.mu once the session's keys will live for another TTL, so that the state machine
+// may renew the session now. On error, b.mu is not locked.
 func (b *Backend) lockFresh(ctx context.Context, id fsm.SessionID) error {
 	return machine.LockFresh(ctx, b.machine, b.sessions, id, b.renew)
 }
 
-// renew renews the holds of a session. What Redis has lost is lost to its client, too.
+// renew renews a session's holds. The client loses those that Redis has lost.
 func (b *Backend) renew(s *session) error {
 	b.mu.Lock()
 	holds := slices.Collect(maps.Keys(s.holds))
@@ -66,7 +70,7 @@ func (b *Backend) renew(s *session) error {
 	}
 	s.renewed = sent
 	for h := range s.holds {
-		if h.renewed < s.renewed { // set meanwhile
+		if h.renewed < s.renewed { // set in the meantime
 			s.renewed = h.renewed
 		}
 	}
@@ -77,7 +81,7 @@ func (b *Backend) renew(s *session) error {
 	return nil
 }
 
-// lose ends the grants that need any of these holds, whose keys are lost.
+// lose ends the grants that depend on holds whose keys are lost.
 func (b *Backend) lose(s *session, lost []*hold) {
 	gone := make(map[*hold]bool)
 	for _, h := range lost {
@@ -89,12 +93,12 @@ func (b *Backend) lose(s *session, lost []*hold) {
 		case a.grant != 0:
 			a.lost = true
 			b.machine.State.Lose(s.id, a.grant)
-		default: // it has the names, but not from the machine yet, and tries again if it may wait
+		default: // not yet granted by the state machine; it retries if it may wait
 			a.refuse(0, fsm.Result{Status: fsm.StatusBusy})
 			b.leave(a)
 		}
 	}
-	for b.machine.Due() { // all, before anybody extends or enters one again
+	for b.machine.Due() { // end them all before one is extended or reentered
 		b.apply()
 	}
 }
@@ -108,7 +112,7 @@ func (a *acquire) isOver() bool {
 	}
 }
 
-// finish notes that a neither waits nor holds anything. b.mu is held.
+// finish records that a no longer waits or holds anything. b.mu is held.
 func (b *Backend) finish(a *acquire) {
 	if a.isOver() {
 		return
@@ -118,7 +122,7 @@ func (b *Backend) finish(a *acquire) {
 	a.session.finished = append(a.session.finished, a)
 }
 
-// drop forgets an acquire, unless a repeat has taken its place.
+// drop forgets an acquire, unless a retry has replaced it.
 func (b *Backend) drop(a *acquire) {
 	if b.gates[a.gate[0].Name] == a {
 		delete(b.gates, a.gate[0].Name)
@@ -129,7 +133,7 @@ func (b *Backend) drop(a *acquire) {
 	}
 }
 
-// prune forgets what the client of a session has acknowledged with c.
+// prune forgets the acquires that the client acknowledges with c.
 func (b *Backend) prune(c *fsm.Command) {
 	s := b.sessions[c.Session]
 	if s == nil || len(s.finished) == 0 {

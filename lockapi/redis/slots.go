@@ -6,10 +6,10 @@ import (
 	"sync"
 )
 
-// slotsMax is the number of hash slots of a Redis Cluster, which gives each slot to one of its masters.
+// slotsMax is the number of hash slots in a Redis Cluster.
 const slotsMax = 16384
 
-// tagOf is the text in the first braces of a key, if there is any: keys with the same tag have the same slot.
+// tagOf returns a key's hash tag, if any. Keys with the same tag share a slot.
 func tagOf(key string) string {
 	_, after, _ := strings.Cut(key, "{")
 	tag, _, found := strings.Cut(after, "}")
@@ -19,7 +19,7 @@ func tagOf(key string) string {
 	return tag
 }
 
-// slotOf is the slot of a key.
+// slotOf returns a key's hash slot.
 func slotOf(key string) int {
 	if tag := tagOf(key); tag != "" {
 		key = tag
@@ -39,7 +39,7 @@ func slotOf(key string) int {
 	return int(sum) % slotsMax
 }
 
-// tags has a tag for each slot.
+// tags returns a hash tag for each slot.
 var tags = sync.OnceValue(func() []string {
 	all := make([]string, slotsMax)
 	for i, missing := 0, slotsMax; missing > 0; i++ {

@@ -8,7 +8,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// translate replaces what the machine says of a gate by what is true of the names behind it.
+// translate rewrites an outcome about a gate in terms of the names behind it.
 func (b *Backend) translate(o *fsm.Outcome) {
 	if o.Key.Class != fsm.ClassSeq || o.Kind == fsm.OutcomeEnded {
 		return
@@ -26,7 +26,7 @@ func (b *Backend) translate(o *fsm.Outcome) {
 	} else {
 		a.event = max(a.event, o.Event)
 	}
-	if o.Kind == fsm.OutcomeLoss && a.lost { // to the machine, its MaxHold has passed
+	if o.Kind == fsm.OutcomeLoss && a.lost { // the state machine reports an expired MaxHold
 		r.Status = fsm.StatusForced
 	}
 	switch {
@@ -34,14 +34,14 @@ func (b *Backend) translate(o *fsm.Outcome) {
 		why := a.refusal
 		why.At, why.Index, why.Order = r.At, r.Index, r.Order
 		*r = why
-	case r.Count > 0: // of an acquire
+	case r.Count > 0: // the result of an acquire
 		r.Token, r.Rest, r.Count = a.held[0].Token, restOf(a.held), a.count
 	default:
 		r.Token = a.sorted()[0].Token
 	}
 }
 
-// restOf encodes the tokens from the second on.
+// restOf encodes all tokens but the first.
 func restOf(held []fsm.HeldView) fsm.Tokens {
 	var rest []byte
 	for _, h := range held[1:] {
@@ -50,14 +50,14 @@ func restOf(held []fsm.HeldView) fsm.Tokens {
 	return fsm.Tokens(rest)
 }
 
-// sorted lists what a has, or had, in the order of names.
+// sorted returns a's current or last holds, sorted by name.
 func (a *acquire) sorted() []fsm.HeldView {
 	all := slices.Clone(a.held)
 	slices.SortFunc(all, func(a, b fsm.HeldView) int { return cmp.Compare(a.Name, b.Name) })
 	return all
 }
 
-// show replaces the gates in what a session holds and waits for.
+// show replaces the gates in a session's grants and waits with the names behind them.
 func (b *Backend) show(v *fsm.SessionView) {
 	for i := range v.Grants {
 		if a := b.grants[v.Grants[i].Grant]; a != nil {

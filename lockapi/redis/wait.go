@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// retryAfter is the pause between attempts to reach a server that does not answer.
+// retryAfter is the delay between attempts to reach an unresponsive server.
 const retryAfter = 100 * time.Millisecond
 
-// pollAfter is the shortest pause before the first of those who wait for a name asks Redis again; the longest
-// is twice that. It keeps the place in the queue. Apart from that, only the end of a key, clients that do not publish and lost
-// messages need it. Only tests change it.
+// pollAfter is the minimum poll interval of a name's first waiter; the maximum is twice that.
+// Polling keeps the queue position, and detects expired keys, lost messages and releases by clients
+// that do not publish. Only tests change it.
 var pollAfter = 500 * time.Millisecond
 
-// queue has a wait. b.mu is held.
+// queue starts waiting for a's names. b.mu is held.
 func (b *Backend) queue(a *acquire) {
 	for _, w := range a.wants {
 		n := b.nameOf(w.Name)
@@ -31,7 +31,7 @@ func (b *Backend) unqueue(a *acquire) {
 	}
 }
 
-// wait tries to take the names of a whenever one may have become free, until the machine has granted it or it is over.
+// wait tries to take a's names whenever one may have become free, until a is granted or ends.
 func (b *Backend) wait(a *acquire) {
 	if a.queues {
 		b.listen.Do(func() { b.news[0].follow(b.own(), 1) })
@@ -44,7 +44,7 @@ func (b *Backend) wait(a *acquire) {
 		}
 	}
 	if !b.hasPlace(a) {
-		a.wakeUp() // they may have become free before that
+		a.wakeUp() // they may have been released before the subscription
 	}
 	for {
 		poll := time.NewTimer(pollAfter + rand.N(pollAfter))
@@ -61,13 +61,14 @@ func (b *Backend) wait(a *acquire) {
 		if a.isOver() || b.ctx.Err() != nil {
 			return
 		}
-		if b.take(a) == nil && b.hand(a) { // without an answer, the next poll tries again
+		if b.take(a) == nil && b.hand(a) { // after an error, the next poll retries
 			return
 		}
 	}
 }
 
-// hand has the machine grant a, which has taken its names. It returns false if a must try again.
+// grantWaiter has the state machine grant a, which has taken its names. It returns false if a must
+// retry.
 func (b *Backend) hand(a *acquire) bool {
 	err := b.lockFresh(b.ctx, a.session.id)
 	if err != nil {
@@ -102,7 +103,7 @@ func (b *Backend) isFirst(a *acquire) bool {
 	return true
 }
 
-// wake wakes those who wait for a name. b.mu is held.
+// wake wakes a name's waiters. b.mu is held.
 func (b *Backend) wake(name string) {
 	if n := b.names[name]; n != nil {
 		for _, a := range n.waits {

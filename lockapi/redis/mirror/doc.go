@@ -1,45 +1,51 @@
-// Package mirror shows the locks of a cluster in a Redis server, and has them exclude the locks of
-// plain Redis clients there.
+// Package mirror publishes a cluster's locks in a Redis server and makes them mutually exclusive
+// with the locks of plain Redis clients.
 //
 //	m, err := mirror.Start(node, mirror.Options{
-//		URL: "redis://10.0.0.1:6379/0", Publish: []string{"jobs/"}, Guard: []string{"lock:"}, Follow: ...})
+//		URL: "redis://10.0.0.1:6379/0", Publish: []string{"jobs/"}, Guard: []string{"lock:"},
+//		Follow: ...})
 //	defer m.Close()
 //
-// It works on the node that leads; on the others it only listens. Nothing else of the cluster waits for Redis.
+// The mirror is active on the leader; on followers it only tracks changes. Nothing else in the
+// cluster waits for Redis.
 //
 // # Published names
 //
-// For a name below a prefix of Publish, the hash lockd:held:NAME says who holds it (publish.go). It is for readers:
-// nothing of the cluster depends on it, and it may be late.
+// For a name under a Publish prefix, the hash lockd:held:NAME describes its holder (publish.go).
+// The hash is informational: it may lag, and the cluster does not depend on it.
 //
 // # Guarded names
 //
-// A name below a prefix of Guard is only held while the key NAME in Redis, a plain string, has been set for it. That is
-// the key of clients that lock with SET NAME value NX PX, so they and the cluster exclude each other. Its value is
-// lockd:CLUSTER:TURN. A turn is the number that the lock machine gives to each acquire that waits, in the order of arrival.
+// A name under a Guard prefix is held only while the Redis string key NAME is set for it. Clients
+// that lock with SET NAME value NX PX use the same key, so they and the cluster exclude each other.
+// The value is lockd:CLUSTER:TURN, where a turn is the number that the state machine assigns to
+// each waiter, in arrival order.
 //
 //	client         acquires NAME
-//	lock machine   queues it, as turn 7
+//	state machine  queues it as turn 7
 //	mirror         sees that 7 is first in the queue; reads the machine time, S
-//	               SET NAME lockd:CLUSTER:7 PX K, if the key is free or that of a lower turn
+//	               SET NAME lockd:CLUSTER:7 PX K, if the key is free or has a lower turn
 //	               OpConfirm turn=7 since=S maxhold=L
-//	lock machine   grants NAME until S+L
+//	state machine  grants NAME until S+L
 //
-// What is safe, and why:
+// Why this is safe:
 //
-//   - S is read before the key is set. The client counts L from a command that it had sent before S, by its own clock.
-//     So it gives up the lock before the key can end, K > L after it was set, whatever happens to the cluster meanwhile.
-//   - Turns are never used again, and a queue is served in their order. If turn 7 is first in the queue, or holds the name,
-//     then all lower turns of that name have ended. Their keys may be replaced, and nothing else may.
-//   - A key is only deleted for a turn that has ended, by comparison.
+//   - S is read before the key is set. The client counts L on its own clock, from a command that it
+//     sent before S. The key expires K > L after it was set, so the client gives up the lock first,
+//     whatever happens to the cluster.
+//   - Turns are never reused, and a queue is served in turn order. If turn 7 is first in the queue
+//     or holds the name, all lower turns of that name have ended. Only their keys may be replaced.
+//   - A key is deleted only for a turn that has ended, by compare-and-delete.
 //
-// These also hold for a mirror that sees an old state, because its node was paused and another leads by now: what has ended
-// then has ended now. At worst it leaves the key of an ended turn, which the other mirror replaces, or which ends by itself.
+// The same holds for a deposed leader's mirror with stale state, because a turn that has ended
+// stays ended. At worst it leaves an ended turn's key, which expires or is replaced by the new
+// leader.
 //
 // # How it works
 //
-// Nothing is remembered but what the lock machine and Redis have. Each change marks a name. For a marked name, the mirror looks
-// at the state and does the one next step: set the key for the first in the queue, or delete it. All names that were marked
-// meanwhile share one script and one entry of the log. The keys of locks that are held are written again every second, and
-// confirmed when a third of L has passed. So a new leader begins with all names that are in use.
+// All state is in the state machine and in Redis. Each change marks a name. For a marked name, the
+// mirror reads the state and takes one step: it sets the key for the first waiter, or deletes it.
+// Names that are marked together share one script and one log entry. The keys of held locks are
+// refreshed every second, and confirmed after a third of L. A new leader therefore starts with all
+// names in use.
 package mirror

@@ -2,25 +2,26 @@ package mirror
 
 import "time"
 
-// gaps see that the clients of Redis get a name although the cluster has a queue for it. A key that is passed from one
-// client of the cluster to the next is never free, so it is left free for a moment from time to time.
+// gaps keep the cluster's queue from starving Redis clients. A key that passes from one cluster
+// client to the next is never free, so it is periodically left free for a moment.
 type gaps struct {
-	passing map[string]time.Time // since when the cluster has had the key without a break
-	ends    map[string]time.Time // of gaps: until when the key is left free
+	passing map[string]time.Time // since when the cluster has held the key continuously
+	ends    map[string]time.Time // when the current gap ends
 }
 
 func newGaps() gaps {
 	return gaps{passing: make(map[string]time.Time), ends: make(map[string]time.Time)}
 }
 
-// taken notes that the cluster has a key for its next client. The key was free, or that of the client before.
+// taken records that the cluster set a key for its next client. free is false if the previous
+// client had it.
 func (g *gaps) taken(name string, free bool) {
 	if _, known := g.passing[name]; free || !known {
 		g.passing[name] = time.Now()
 	}
 }
 
-// free tells whether to leave the key free, and whether that begins now.
+// free reports whether to leave the key free, and whether the gap begins now.
 func (g *gaps) free(name string) (free, begins bool) {
 	now := time.Now()
 	if end, begun := g.ends[name]; begun {
@@ -38,7 +39,7 @@ func (g *gaps) free(name string) (free, begins bool) {
 	return true, true
 }
 
-// forget is for a name that the cluster does not use any more.
+// forget drops a name that the cluster no longer uses.
 func (g *gaps) forget(name string) {
 	delete(g.passing, name)
 	delete(g.ends, name)

@@ -9,11 +9,11 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A guard has the keys of guarded names agree with the lock machine, while a node leads.
+// A guard keeps the keys of guarded names consistent with the state machine while the node leads.
 type guard struct {
 	*Mirror
-	own  string // how the values of this cluster begin
-	gaps gaps   // only look uses it
+	own  string // prefix of this cluster's values
+	gaps gaps   // used only by reconcile
 
 	mu     sync.Mutex // guards the field below
 	states map[string]State
@@ -23,15 +23,16 @@ func newGuard(m *Mirror, cluster string) *guard {
 	return &guard{Mirror: m, own: "lockd:" + cluster + ":", states: make(map[string]State), gaps: newGaps()}
 }
 
-// A task is a key that has to be set, for the first who waits for a name or for who holds it.
+// A task is a key to set for a name's holder or first waiter.
 type task struct {
 	key
 	held    bool
-	confirm bool           // the lock machine has to be told
-	untold  []fsm.WaiterID // who does not know yet that a client of Redis has the key, if one has it
+	confirm bool           // the state machine must be notified
+	untold  []fsm.WaiterID // waiters to notify if a Redis client holds the key
 }
 
-// look does for each name the one next step. After an error it can be called again with the same names.
+// reconcile takes the next step for each name. After an error it can be retried with the same
+// names.
 func (g *guard) look(ctx context.Context, names map[string]mark) error {
 	var tasks []task
 	var ended []key
@@ -40,7 +41,7 @@ func (g *guard) look(ctx context.Context, names map[string]mark) error {
 		if !isBelow(guarded, name) {
 			continue // not yet: see complete
 		}
-		// The state of this node has everything that has marked the name.
+		// The local state includes every change that marked the name.
 		v, err := g.node.Inspect(ctx, backend.Query{Name: name, Stale: true})
 		if err != nil {
 			return err
@@ -66,8 +67,8 @@ func (g *guard) look(ctx context.Context, names map[string]mark) error {
 	return err
 }
 
-// next returns the next step for a name: a key to set, or the turn whose key is deleted, with those of lower turns, or
-// neither.
+// next returns the next step for a name, if any: a key to set, or the highest turn whose key is to
+// be deleted.
 func (g *guard) next(name string, m mark, v *backend.View) (set *task, ended fsm.WaiterID) {
 	l := &v.Locks[0]
 	if len(l.Holders)+len(l.Waiters) == 0 {
@@ -110,7 +111,7 @@ func taskOf(l *fsm.LockView) task {
 	return t
 }
 
-// take sets the keys of the tasks, and tells the lock machine.
+// take sets the tasks' keys and notifies the state machine.
 func (g *guard) take(ctx context.Context, tasks []task) error {
 	if len(tasks) == 0 {
 		return nil
@@ -119,8 +120,9 @@ func (g *guard) take(ctx context.Context, tasks []task) error {
 	for i := range tasks {
 		keys[i] = tasks[i].key
 	}
-	// The client counts from a command that it sent before this machine time, so this must be before the keys are set. It is that of an entry: the next
-	// leader goes on from there, and what is due is seen also while nothing else happens.
+	// The client counts from a command that it sent before this machine time, so read it before
+	// setting the keys. Use the time of a log entry: the next leader resumes from there, and
+	// deadlines are seen even when the cluster is idle.
 	before, err := g.node.Do(ctx, fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()})
 	if err != nil {
 		return err
@@ -146,13 +148,13 @@ func (g *guard) take(ctx context.Context, tasks []task) error {
 	return nil
 }
 
-// got notes that a task has its key.
+// recordTaken records that a task's key is set.
 func (g *guard) got(t *task, answer int64) {
 	if t.held {
 		g.set(t.name, Held)
 		if answer != keyKept {
 			g.counters.lost.Add(1)
-			g.log.Warn("Redis had lost the key of a lock that is held. It is set again, but another client may have had it meanwhile", "name", t.name)
+			g.log.Warn("Redis lost the key of a held lock; restored it, but another client may have held it in between", "name", t.name)
 		}
 		return
 	}
@@ -163,11 +165,12 @@ func (g *guard) got(t *task, answer int64) {
 	}
 }
 
-// confirm tells the lock machine that a key was set. If the turn has ended meanwhile, that has marked the name.
+// confirm notifies the state machine that a key was set. If the turn has since ended, that change
+// has marked the name.
 func (g *guard) confirm(ctx context.Context, t *task, since fsm.Instant) {
 	r, err := g.tell(ctx, t.name, t.turn, since, g.options.Hold)
 	switch {
-	case err != nil: // another node leads, or this one stops
+	case err != nil: // lost leadership, or shutting down
 	case r.Status == fsm.StatusOK:
 		g.set(t.name, Held)
 	default:
@@ -175,23 +178,23 @@ func (g *guard) confirm(ctx context.Context, t *task, since fsm.Instant) {
 	}
 }
 
-// refuse tells those whom it concerns that another client has the key: the holder has lost the lock, and who did not want
-// to wait gets his answer. The others wait until the key is free, and know that somebody had it if their time is up before.
+// refuse reports that another client holds the key. The holder loses the lock, and non-waiting
+// acquires fail. Waiters keep waiting and, if they time out, learn that the lock was busy.
 func (g *guard) refuse(ctx context.Context, t *task, since fsm.Instant, told *sync.WaitGroup) {
 	g.set(t.name, Foreign)
 	if t.held {
 		g.counters.evicted.Add(1)
-		g.log.Warn("another client of Redis has the key of a lock that is held. The holder is told that it has lost the lock", "name", t.name)
+		g.log.Warn("another Redis client has the key of a held lock; revoking the lock", "name", t.name)
 		t.untold = append(t.untold, t.turn)
 	}
 	for _, turn := range t.untold {
-		told.Go(func() { _, _ = g.tell(ctx, t.name, turn, since, 0) }) // if it fails, the next look does it
+		told.Go(func() { _, _ = g.tell(ctx, t.name, turn, since, 0) }) // retried by the next reconcile
 	}
 	g.guarded.addLater(t.name, mark{turn: t.turn}, between(pollMin, pollMax))
 }
 
-// tell commits that the key of a turn was set after a machine time and lives for hold from then; with hold 0, that
-// another client has it.
+// commit commits that a turn's key was set after the machine time since and lasts for hold from
+// then. A zero hold means that another client has the key.
 func (g *guard) tell(ctx context.Context, name string, turn fsm.WaiterID, since fsm.Instant, hold time.Duration) (fsm.Result, error) {
 	return g.node.Do(ctx, fsm.Command{
 		Op: fsm.OpConfirm, Nonce: backend.NewNonce(), Specs: []fsm.LockSpec{{Name: name}}, Turn: turn, Since: since, MaxHold: fsm.Duration(hold),

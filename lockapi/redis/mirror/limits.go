@@ -7,36 +7,37 @@ import (
 )
 
 const (
-	// holdDefault is how long a client may believe in a guarded lock after the last contact with Redis. A Redis
-	// that restarts within two thirds of it costs no lock.
+	// holdDefault is how long a guarded lock stays valid after the last contact with Redis. No lock
+	// is lost if Redis restarts within two thirds of it.
 	holdDefault = 30 * time.Second
-	// holdMin leaves time for several checks, and for the client to ask for its new end.
+	// holdMin leaves time for several checks, and for the client to fetch its new deadline.
 	holdMin = 3 * time.Second
-	// holdMax is for how long clients remember when they sent their commands.
+	// holdMax is how long clients remember when they sent their commands.
 	holdMax = time.Duration(fsm.GuardHoldMax)
-	// checkPeriod: a key that was lost, as by a restart without persistence, is noticed within this time.
+	// checkPeriod bounds the time to detect a lost key, as after a restart without persistence.
 	checkPeriod = time.Second
-	// callTimeout is the time limit of one script. It is far below holdMin, so that there are several attempts.
+	// callTimeout bounds one script. It is far below holdMin to allow several attempts.
 	callTimeout = time.Second
-	// dialsMax is how many connections there may be to Redis. Far fewer are needed: see newServer.
+	// dialsMax is the connection pool size. Far fewer connections are needed: see newServer.
 	dialsMax = 10_000
-	// batchMax is the number of names in one script, which blocks Redis while it runs.
+	// batchMax bounds the names per script, because a script blocks Redis.
 	batchMax = 256
-	// prefixesMax is the number of prefixes of each kind.
+	// prefixesMax bounds the prefixes of each kind.
 	prefixesMax = 64
 
-	// A key that another client holds is tried again after a random time between these two, as Redis clients do.
+	// A key that another client holds is polled at random intervals in this range, as Redis clients
+	// do.
 	pollMin, pollMax = 25 * time.Millisecond, 100 * time.Millisecond
-	// After an error, the next attempt comes after a random time between these two.
+	// The backoff after an error is random in this range.
 	retryMin, retryMax = 50 * time.Millisecond, 300 * time.Millisecond
-	// passingMax is how long the cluster may pass a key from one of its clients to the next. Then it leaves the key free for
-	// gapLife, in which a Redis client that polls can get it.
+	// passingMax is how long the cluster may pass a key among its own clients. It then leaves the
+	// key free for gapLife, so that a polling Redis client can get it.
 	passingMax, gapLife = time.Second, 100 * time.Millisecond
 
-	// publishedLife is the life of a published hash. It is written again after a third of that.
+	// publishedLife is the TTL of a published hash, which is refreshed after a third of it.
 	publishedLife = time.Minute
 )
 
-// keyLife is the life of a key of a guarded name. When a leader fails, at most a second has passed since the
-// last write, so another one has more than half of hold to continue.
+// keyLife returns the TTL of a guarded name's key. When a leader fails, its last write is at most a
+// second old, so the next leader has more than half of hold to take over.
 func keyLife(hold time.Duration) time.Duration { return hold + hold/2 }

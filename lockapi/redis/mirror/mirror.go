@@ -16,7 +16,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A Node is what the mirror needs of a node. *cluster.Node is one.
+// A Node is the part of *cluster.Node that the mirror uses.
 type Node interface {
 	Do(context.Context, fsm.Command) (fsm.Result, error)
 	Inspect(context.Context, backend.Query) (backend.View, error)
@@ -24,39 +24,41 @@ type Node interface {
 	Leader() (id, address string)
 	// Guarded lists the prefixes of guarded names.
 	Guarded() []string
-	// LeaderChanges is closed when Leader has changed.
+	// LeaderChanges returns a channel that is closed when Leader changes.
 	LeaderChanges() <-chan struct{}
 }
 
-// Changes are what happens to locks, in the order of the log. Next appends the next ones to dst, and waits if
-// there are none. After an error other than ctx's, some were missed, or the node has stopped.
+// Changes is a stream of lock changes in log order. Next appends the next changes to dst, blocking
+// until there are some. An error other than ctx's means that changes were missed or the node has
+// stopped.
 type Changes interface {
 	Next(ctx context.Context, dst []fsm.Change) ([]fsm.Change, error)
 	Close()
 }
 
-// Options say what is mirrored, and where.
+// Options configure what is mirrored, and where.
 type Options struct {
-	// URL is that of the Redis server: redis://[USER:PASSWORD@]HOST:PORT/DB, or rediss://. It may have the parameters of
-	// go-redis.
+	// URL is the Redis server: redis://[USER:PASSWORD@]HOST:PORT/DB, or rediss://. It may include
+	// go-redis parameters.
 	URL string
-	// Publish has the prefixes of names whose holders are written to Redis.
+	// Publish lists the prefixes of names whose holders are written to Redis.
 	Publish []string
-	// Guard has the prefixes of names that also exclude the clients of Redis.
+	// Guard lists the prefixes of names that also exclude Redis clients.
 	Guard []string
-	// Hold is how long clients keep guarded locks when Redis does not answer; 3 s to 1 min; 0 is 30 s.
+	// Hold is how long clients keep guarded locks while Redis is unreachable: 3s to 1m, or 0 for
+	// 30s.
 	Hold time.Duration
-	// Follow returns the changes of the node's state from now on.
+	// Follow returns the node's state changes from now on.
 	Follow func() (Changes, error)
-	// Logger gets what an operator must know; nil logs nothing.
+	// Logger receives messages for operators; nil disables logging.
 	Logger *slog.Logger
 }
 
-// Check says what is wrong with the options. It does not connect.
+// Check validates the options. It does not connect.
 func (o *Options) Check() error {
 	var wrong []error
 	if s, err := newServer(o.URL); err != nil {
-		wrong = append(wrong, fmt.Errorf("the URL of Redis is not redis://HOST:PORT/DB: %w", err))
+		wrong = append(wrong, fmt.Errorf("invalid Redis URL, want redis://HOST:PORT/DB: %w", err))
 	} else {
 		_ = s.client.Close() // it has not connected
 	}
@@ -66,7 +68,7 @@ func (o *Options) Check() error {
 		}
 		for _, prefix := range prefixes {
 			if !fsm.ValidName(prefix) {
-				wrong = append(wrong, fmt.Errorf("prefix %q: must be the beginning of names (%s)", prefix, fsm.LimitName))
+				wrong = append(wrong, fmt.Errorf("prefix %q: must be a valid name prefix (%s)", prefix, fsm.LimitName))
 			}
 		}
 	}
@@ -76,13 +78,13 @@ func (o *Options) Check() error {
 	return errors.Join(wrong...)
 }
 
-// A Mirror shows the locks of a cluster in Redis while its node leads.
+// A Mirror mirrors a cluster's locks to Redis while its node leads.
 type Mirror struct {
 	node    Node
 	options Options
 	server  *server
 	log     *slog.Logger
-	self    string // id of the node
+	self    string // node ID
 
 	guarded, published *worklist
 	counters           counters
@@ -92,9 +94,9 @@ type Mirror struct {
 	running sync.WaitGroup
 }
 
-// Start mirrors the locks of a node until Close. An error says what is wrong with the options; that Redis does not answer is
-// none. If the node leads, it replaces the cluster's list of guarded prefixes by o.Guard: give all nodes the same options, and a new
-// cluster the prefixes in cluster.Config.Guard, too.
+// Start mirrors a node's locks until Close. It fails if the options are invalid, but not if Redis
+// is unreachable. When the node leads, it replaces the cluster's guarded prefixes with o.Guard.
+// Give all nodes the same options, and also set cluster.Config.Guard for a new cluster.
 func Start(node Node, o Options) (*Mirror, error) {
 	if err := o.Check(); err != nil {
 		return nil, fmt.Errorf("mirror: %w", err)
@@ -111,7 +113,7 @@ func Start(node Node, o Options) (*Mirror, error) {
 	}
 	m := &Mirror{node: node, options: o, log: o.Logger, self: status.Node, stop: stop}
 	m.guarded, m.published = newWorklist(o.Guard), newWorklist(o.Publish)
-	m.server, _ = newServer(o.URL) // Check has done the same
+	m.server, _ = newServer(o.URL) // validated by Check
 	m.server.contact.log = o.Logger
 	m.running.Go(func() { m.follow(ctx) })
 	m.running.Go(func() { m.run(ctx) })
@@ -119,8 +121,8 @@ func Start(node Node, o Options) (*Mirror, error) {
 	return m, nil
 }
 
-// Close stops the mirror. The keys of locks that are held live on for a while, so that another node can
-// continue.
+// Close stops the mirror. The keys of held locks remain for a while, so that another node can take
+// over.
 func (m *Mirror) Close() error {
 	m.stop()
 	m.running.Wait()
@@ -146,7 +148,7 @@ func (m *Mirror) run(ctx context.Context) {
 	}
 }
 
-// lead mirrors until the leader has changed. It may be late to see that: see the package comment.
+// lead mirrors until the leader changes. Noticing that late is safe: see the package comment.
 func (m *Mirror) lead(ctx context.Context, changed <-chan struct{}) {
 	ctx, done := wait.Until(ctx, changed)
 	defer done()
@@ -165,8 +167,8 @@ func (m *Mirror) lead(ctx context.Context, changed <-chan struct{}) {
 	all.Wait()
 }
 
-// prepare has the cluster guard the prefixes, and returns its id. It tries until ctx ends. It is not complete if the names that were guarded
-// before still are, and no others.
+// prepare commits the guarded prefixes and returns the cluster ID, retrying until ctx is done.
+// complete is false if the previous list of prefixes is still in effect.
 func (m *Mirror) prepare(ctx context.Context) (cluster string, complete bool, err error) {
 	for said := false; ; said = true {
 		r, err := m.guardNames(ctx)
@@ -175,7 +177,7 @@ func (m *Mirror) prepare(ctx context.Context) (cluster string, complete bool, er
 			return status.ClusterID, r.Status == fsm.StatusOK, err
 		}
 		if !said && ctx.Err() == nil {
-			m.log.Error("the cluster does not guard names yet, and mirrors nothing to Redis", "answer", r.Status, "error", err)
+			m.log.Error("cannot set the guarded prefixes; not mirroring to Redis yet", "status", r.Status, "error", err)
 		}
 		if !wait.For(ctx, nil, between(retryMin, retryMax)) {
 			return "", false, ctx.Err()
@@ -191,11 +193,11 @@ func (m *Mirror) guardNames(ctx context.Context) (fsm.Result, error) {
 	return m.node.Do(ctx, c)
 }
 
-// complete tries until all prefixes are guarded, and says so, or ctx ends.
+// complete retries until all prefixes are guarded or ctx is done, and logs the result.
 func (m *Mirror) complete(ctx context.Context, done bool) {
 	if !done {
-		m.log.Warn("the list of guarded names is still the one before, because a client of etcd waits for a name that is to be guarded. "+
-			"It is replaced when that client has the lock, or has ended", "guard", m.node.Guarded())
+		m.log.Warn("guarded prefixes not updated: an etcd client is waiting for a name under a new prefix; "+
+			"retrying until it gets the lock or leaves", "guard", m.node.Guarded())
 	}
 	for !done {
 		if !wait.For(ctx, nil, between(checkPeriod, 2*checkPeriod)) {
@@ -204,5 +206,5 @@ func (m *Mirror) complete(ctx context.Context, done bool) {
 		r, err := m.guardNames(ctx)
 		done = err == nil && r.Status == fsm.StatusOK
 	}
-	m.log.Info("this node mirrors locks to Redis", "redis", m.server.client.Options().Addr, "publish", m.options.Publish, "guard", m.options.Guard)
+	m.log.Info("mirroring locks to Redis", "redis", m.server.client.Options().Addr, "publish", m.options.Publish, "guard", m.options.Guard)
 }

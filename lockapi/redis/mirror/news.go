@@ -8,11 +8,11 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// hear marks guarded names of which Redis tells something, until ctx ends. That only saves time: what it misses is found
-// by the checks.
+// listen marks guarded names on keyspace notifications until ctx is done. It is only an
+// optimization: the periodic checks find whatever it misses.
 //
-// Redis publishes what happens to keys if notify-keyspace-events says so ("K$gx"). Otherwise the subscription still shows
-// that the connection was made anew. Then Redis may have restarted, and forgotten its keys.
+// Redis sends notifications if notify-keyspace-events includes "K$gx". Even without them, the
+// subscription reveals a reconnect, after which Redis may have restarted and lost its keys.
 func (m *Mirror) hear(ctx context.Context) {
 	if len(m.guarded.prefixes) == 0 {
 		return

@@ -6,7 +6,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// publish writes who holds the names. After an error it can be called again with the same names.
+// publish writes the holders of the names. After an error it can be retried with the same names.
 func (m *Mirror) publish(ctx context.Context, names map[string]mark) error {
 	notices := make([]notice, 0, len(names))
 	for name := range names {

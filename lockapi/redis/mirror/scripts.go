@@ -1,9 +1,10 @@
 package mirror
 
-// Each script is atomic and can be repeated: a lost answer does no harm.
+// Each script is atomic and idempotent, so a lost reply is harmless.
 
-// turnOf is the beginning of the scripts for keys. The turn of a value is a number if the cluster has written it. ARGV[1]
-// is how the values of the cluster begin. A key of another type, or another value, belongs to somebody else.
+// turnOf is the preamble of the key scripts. It returns a value's turn if this cluster wrote it.
+// ARGV[1] is the prefix of the cluster's values. Any other value or key type belongs to another
+// client.
 const turnOf = `
 local own = ARGV[1]
 local function turnOf(value)
@@ -13,17 +14,18 @@ local function turnOf(value)
 end
 `
 
-// What takeScript answers for each key.
+// The results of takeScript, one per key.
 const (
 	_         = iota
-	keyTaken  // it was free, and is set for the turn
-	keyPassed // it was that of a lower turn, and is set for the turn
-	keyKept   // it was set for the turn, and lives on
-	keyInUse  // somebody else has it; nothing was changed
+	keyTaken  // was free; now set for the turn
+	keyPassed // had a lower turn; now set for the turn
+	keyKept   // already set for the turn; TTL extended
+	keyInUse  // held by another client; unchanged
 )
 
-// takeScript sets keys for turns. ARGV: the beginning of values, the life in ms, the turns. A key that is there lives on for that long at least: a client may
-// still rely on a longer life. It is not written again, which a full Redis would refuse.
+// takeScript sets keys for turns. ARGV: the value prefix, the TTL in ms, the turns. An existing
+// key's TTL is never shortened, because a client may still rely on it. Nor is the key rewritten,
+// which Redis would refuse when out of memory.
 const takeScript = turnOf + `
 local answers = {}
 for i, key in ipairs(KEYS) do
@@ -46,8 +48,8 @@ for i, key in ipairs(KEYS) do
 end
 return answers`
 
-// dropScript deletes the keys of turns that have ended: those in ARGV, and lower ones. ARGV: the beginning of values, the
-// turns.
+// dropScript deletes the keys of ended turns: the given ones and all lower. ARGV: the value prefix,
+// the turns.
 const dropScript = turnOf + `
 local dropped = 0
 for i, key in ipairs(KEYS) do
@@ -58,9 +60,9 @@ for i, key in ipairs(KEYS) do
 end
 return dropped`
 
-// publishScript writes the hashes of names, unless they are from a later entry of the log. ARGV: the life in ms, and for
-// each key the index of the entry, the number of holders, and the label, owner and token of the latest. When nobody holds
-// the name, the token of the last holder stays.
+// publishScript writes the hashes of names, unless they reflect a later log entry. ARGV: the TTL in
+// ms, then for each key the entry's index, the number of holders, and the latest holder's label,
+// owner and token. A free name keeps its last holder's token.
 const publishScript = `
 local written = 0
 for i, key in ipairs(KEYS) do

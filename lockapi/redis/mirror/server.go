@@ -15,7 +15,7 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// publishedMark begins the keys of published names.
+// publishedMark is the key prefix of published names.
 const publishedMark = "lockd:held:"
 
 // A server is the Redis server, with the three scripts.
@@ -29,16 +29,16 @@ func newServer(address string) (*server, error) {
 	o, err := redis.ParseURL(address)
 	var bad *url.Error
 	if errors.As(err, &bad) {
-		return nil, bad.Err // without the URL, which may have a password
+		return nil, bad.Err // omit the URL, which may contain a password
 	}
 	if err != nil {
 		return nil, err
 	}
-	// The server need not be one of a cloud that announces its maintenance.
+	// Only some cloud services support maintenance notifications.
 	o.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
 	o.ContextTimeoutEnabled = true
-	// After as many failed dials as the pool has places, go-redis 9.24 tries only once a second. A Redis that has lost its keys must get
-	// them again at once when it is back.
+	// After PoolSize failed dials, go-redis 9.24 dials only once a second. A Redis that has lost
+	// its keys must get them back as soon as it is up.
 	o.PoolSize = max(o.PoolSize, dialsMax)
 	return &server{
 		client: redis.NewClient(o), taking: redis.NewScript(takeScript), dropping: redis.NewScript(dropScript),
@@ -46,7 +46,6 @@ func newServer(address string) (*server, error) {
 	}, nil
 }
 
-// run runs a script.
 func (s *server) run(ctx context.Context, script *redis.Script, keys []string, arguments []any) *redis.Cmd {
 	limited, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -55,7 +54,8 @@ func (s *server) run(ctx context.Context, script *redis.Script, keys []string, a
 	return answer
 }
 
-// watch asks every second whether Redis answers, until ctx ends. So that is known also while no name is in use.
+// watch pings Redis every second until ctx is done, so that its health is known even while no name
+// is in use.
 func (s *server) watch(ctx context.Context) {
 	for {
 		limited, cancel := context.WithTimeout(ctx, callTimeout)
@@ -67,14 +67,14 @@ func (s *server) watch(ctx context.Context) {
 	}
 }
 
-// A key is that of a guarded name, and a turn.
+// A key is a guarded name and a turn.
 type key struct {
 	name string
 	turn fsm.WaiterID
 }
 
-// take sets the keys, at least one, for their turns. own is how the values of the cluster begin. The answers are those of
-// takeScript. After an error, any of the keys may have been set, or may be set later.
+// take sets one or more keys for their turns and returns takeScript's results. own is the prefix of
+// the cluster's values. After an error, any of the keys may have been set, or may be set later.
 func (s *server) take(ctx context.Context, own string, life time.Duration, keys []key) ([]int64, error) {
 	names, words := arguments(keys, own, life.Milliseconds())
 	return s.run(ctx, s.taking, names, words).Int64Slice()
@@ -89,7 +89,7 @@ func (s *server) drop(ctx context.Context, own string, keys []key) (dropped int6
 	return s.run(ctx, s.dropping, names, words).Int64()
 }
 
-// arguments returns the names of the keys, and what a script is given: first, then the turns.
+// arguments returns the key names and the script arguments: first, followed by the turns.
 func arguments(keys []key, first ...any) (names []string, all []any) {
 	all = first
 	for _, k := range keys {
@@ -101,14 +101,14 @@ func arguments(keys []key, first ...any) (names []string, all []any) {
 // A notice is what is published about a name.
 type notice struct {
 	name    string
-	index   fsm.Index // of the state in which this is so
+	index   fsm.Index // of the state that it describes
 	holders uint32
-	label   string    // of the session that has got the name last
-	owner   string    // who that is within the session
-	token   fsm.Token // 0 if nobody holds it
+	label   string    // of the latest holder's session
+	owner   string    // the latest holder's owner
+	token   fsm.Token // 0 if the name is free
 }
 
-// publish writes notices, except where there is a later one.
+// publish writes notices, skipping those that are outdated.
 func (s *server) publish(ctx context.Context, notices []notice) (written int64, err error) {
 	if len(notices) == 0 {
 		return 0, nil

@@ -7,21 +7,22 @@ import (
 	"sync/atomic"
 )
 
-// A State is that of a guarded name that is in use.
+// A State is the mirroring state of a guarded name.
 type State uint8
 
 const (
-	// Free: nobody holds it or waits for it in the cluster.
+	// Free means that the name has no holder or waiter in the cluster.
 	Free State = iota
-	// Taking: the key is set for the first who waits, and the lock machine is told.
+	// Taking means that the key is set for the first waiter and is being confirmed.
 	Taking
-	// Held: a client of the cluster holds it, and has the key.
+	// Held means that a cluster client holds the name and the key.
 	Held
-	// Foreign: another client of Redis has the key.
+	// Foreign means that another Redis client holds the key.
 	Foreign
-	// Unguarded: it was granted before its prefix was guarded, so it has no key.
+	// Unguarded means that the name was granted before its prefix was guarded, so it has no key.
 	Unguarded
-	// Unreachable: Redis does not answer. Nobody gets the name, and its holder loses it after Options.Hold.
+	// Unreachable means that Redis does not respond. The name is not granted, and its holder loses
+	// it after Options.Hold.
 	Unreachable
 	stateEnd
 )
@@ -51,19 +52,20 @@ func (g *guard) count() (names [stateEnd]int) {
 	return names
 }
 
-// counters are those of Metrics.
+// counters back Metrics.
 type counters struct{ taken, deleted, lost, evicted, published atomic.Uint64 }
 
-// Metrics count what a mirror has done since Start. Each field has the type, name and label that it has in GET /metrics.
+// Metrics count a mirror's activity since Start. The field tags give the type, name and label in
+// GET /metrics.
 type Metrics struct {
-	Names     [stateEnd]int `gauge:"lockd_mirror_names,state" help:"Guarded names that are in use, on the leader."`
-	Up        bool          `gauge:"lockd_mirror_redis_up" help:"1 if the Redis server of --mirror has answered last time."`
-	Taken     uint64        `counter:"lockd_mirror_keys_total,what=taken" help:"What was done with the keys of guarded names."`
+	Names     [stateEnd]int `gauge:"lockd_mirror_names,state" help:"Guarded names in use, on the leader."`
+	Up        bool          `gauge:"lockd_mirror_redis_up" help:"1 if the last request to the --mirror Redis server succeeded."`
+	Taken     uint64        `counter:"lockd_mirror_keys_total,what=taken" help:"Operations on the Redis keys of guarded names."`
 	Deleted   uint64        `counter:"lockd_mirror_keys_total,what=deleted"`
 	Lost      uint64        `counter:"lockd_mirror_keys_total,what=lost"`
 	Evicted   uint64        `counter:"lockd_mirror_keys_total,what=evicted"`
-	Published uint64        `counter:"lockd_mirror_published_total" help:"Hashes of published names that were written to Redis."`
-	Errors    uint64        `counter:"lockd_mirror_errors_total" help:"Scripts that Redis did not answer."`
+	Published uint64        `counter:"lockd_mirror_published_total" help:"Hashes of published names written to Redis."`
+	Errors    uint64        `counter:"lockd_mirror_errors_total" help:"Failed requests to Redis."`
 }
 
 // Metrics returns the counters of m.
@@ -79,7 +81,7 @@ func (m *Mirror) Metrics() Metrics {
 	return all
 }
 
-// A contact knows whether Redis answers, and logs when that changes.
+// A contact tracks whether Redis is reachable, and logs changes.
 type contact struct {
 	log *slog.Logger
 
@@ -89,7 +91,7 @@ type contact struct {
 	errors uint64
 }
 
-// note notes the result of a call, which counts only if ctx has not ended.
+// note records the result of a call, unless ctx is done.
 func (c *contact) note(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
@@ -102,9 +104,9 @@ func (c *contact) note(ctx context.Context, err error) {
 	if up := err == nil; up != c.up || !c.tried {
 		c.up, c.tried = up, true
 		if up {
-			c.log.Info("Redis answers")
+			c.log.Info("Redis is reachable")
 		} else {
-			c.log.Error("Redis does not answer this node: while it leads, no guarded lock is granted, and those that are held will end", "error", err)
+			c.log.Error("Redis is unreachable: while this node leads, guarded locks are not granted and held ones will expire", "error", err)
 		}
 	}
 }

@@ -16,7 +16,7 @@ func (m *Mirror) follow(ctx context.Context) {
 	for {
 		changes, err := m.options.Follow()
 		if err != nil {
-			return // the node stops
+			return // the node is stopping
 		}
 		for err == nil {
 			var all []fsm.Change
@@ -41,7 +41,7 @@ func (m *Mirror) note(c *fsm.Change) {
 	}
 }
 
-// work has names looked at until ctx ends: those that are marked, and every period all that are in use.
+// work reconciles marked names, and all names in use once per period, until ctx is done.
 func (m *Mirror) work(ctx context.Context, w *worklist, period time.Duration, look func(context.Context, map[string]mark) error) {
 	if len(w.prefixes) == 0 {
 		return
@@ -74,7 +74,7 @@ func (m *Mirror) markAll(ctx context.Context, w *worklist) {
 		for more := true; more; {
 			page, err := m.node.Inspect(ctx, q)
 			if err != nil {
-				return // the node stops
+				return // the node is stopping
 			}
 			for i := range page.Locks {
 				q.After = page.Locks[i].Name

@@ -9,31 +9,31 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A mark is what is known about a name that needs a look.
+// A mark is what is known about a name that needs reconciling.
 type mark struct {
-	turn  fsm.WaiterID // the greatest that was seen: it waits, holds the name, or has ended
-	check bool         // also if nothing seems to have changed
+	turn  fsm.WaiterID // the highest seen; it is waiting, holding or ended
+	check bool         // check even if nothing seems to have changed
 }
 
 func (m mark) and(other mark) mark {
 	return mark{turn: max(m.turn, other.turn), check: m.check || other.check}
 }
 
-// A worklist has the names that need a look, each once.
+// A worklist is the set of names that need reconciling.
 type worklist struct {
 	prefixes []string
-	wake     chan struct{} // has an element if there may be names
+	wake     chan struct{} // signaled if there may be names
 
 	mu      sync.Mutex // guards the fields below
 	names   map[string]mark
-	earlier map[string]mark // were marked before the last age
+	earlier map[string]mark // marked before the last call to age
 }
 
 func newWorklist(prefixes []string) *worklist {
 	return &worklist{prefixes: prefixes, wake: make(chan struct{}, 1), names: make(map[string]mark)}
 }
 
-// covers tells whether a name is below one of the prefixes.
+// covers reports whether a name is under one of the prefixes.
 func (w *worklist) covers(name string) bool { return isBelow(w.prefixes, name) }
 
 func isBelow(prefixes []string, name string) bool {
@@ -55,12 +55,12 @@ func (w *worklist) signal() {
 	}
 }
 
-// addLater marks a name after a while.
+// addLater marks a name after a delay.
 func (w *worklist) addLater(name string, m mark, after time.Duration) {
 	time.AfterFunc(after, func() { w.add(name, m) })
 }
 
-// take removes and returns at most limit names. wake has an element if there are others.
+// take removes and returns at most limit names, and signals wake if more remain.
 func (w *worklist) take(limit int) map[string]mark {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -85,8 +85,8 @@ func (w *worklist) take(limit int) map[string]mark {
 	return some
 }
 
-// age removes the names that were marked before the last call. A node that does not lead calls it, so that it can
-// continue with the latest names if the leader fails, and does not collect names for ever.
+// age removes the names that were marked before the previous call. A follower calls it to bound the
+// list while keeping the recent names, which it needs if the leader fails.
 func (w *worklist) age() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

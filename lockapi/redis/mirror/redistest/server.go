@@ -1,6 +1,6 @@
 //go:build unix
 
-// Package redistest runs a redis-server for tests, which can kill and pause it.
+// Package redistest runs a redis-server that tests can kill and pause.
 package redistest
 
 import (
@@ -19,10 +19,10 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 )
 
-// patience bounds the wait for a server that starts.
+// startTimeout bounds the wait for a server to start.
 const patience = time.Minute
 
-// A Server is a redis-server on loopback, in a directory of its own, through its restarts.
+// A Server is a restartable redis-server on loopback, with its own directory.
 type Server struct {
 	// Address is its HOST:PORT.
 	Address string
@@ -36,7 +36,7 @@ type Server struct {
 	said    bytes.Buffer // read it only after Kill
 }
 
-// Start starts a server, which ends with the test. If persist, it keeps its keys when it is killed.
+// Start starts a server that stops when the test ends. If persist is set, its keys survive Kill.
 func Start(t *testing.T, persist bool) *Server {
 	t.Helper()
 	s := &Server{Address: freeAddress(t), t: t, dir: t.TempDir(), persist: persist}
@@ -49,8 +49,8 @@ func Start(t *testing.T, persist bool) *Server {
 	return s
 }
 
-// freeAddress is one that nobody listens on. Its port is below those that the kernel chooses, so that it is still free
-// when a server starts there, also for the second time.
+// freeAddress returns an unused address. Its port is below the ephemeral range, so that it is still
+// free when the server starts or restarts.
 func freeAddress(t *testing.T) string {
 	t.Helper()
 	for {
@@ -65,10 +65,10 @@ func freeAddress(t *testing.T) string {
 	}
 }
 
-// URL is that of its first database.
+// URL returns the URL of database 0.
 func (s *Server) URL() string { return "redis://" + s.Address + "/0" }
 
-// Restart starts the server after Kill, and waits until it answers.
+// Restart starts the server after Kill and waits until it responds.
 func (s *Server) Restart() {
 	s.t.Helper()
 	keep := "no"
@@ -84,7 +84,7 @@ func (s *Server) Restart() {
 	for began := time.Now(); s.Client.Ping(context.Background()).Err() != nil; time.Sleep(10 * time.Millisecond) {
 		if time.Since(began) > patience {
 			s.Kill()
-			s.t.Fatalf("redis-server on port %s does not answer:\n%s", port, s.said.String())
+			s.t.Fatalf("redis-server on port %s does not respond:\n%s", port, s.said.String())
 		}
 	}
 }
@@ -95,8 +95,8 @@ func (s *Server) Kill() {
 	_ = s.process.Wait() // it was killed
 }
 
-// Pause stops the process, which looks like a network that loses everything; Continue lets it go on.
+// Pause suspends the process until Continue. To clients this looks like a network partition.
 func (s *Server) Pause() { _ = s.process.Process.Signal(syscall.SIGSTOP) }
 
-// Continue ends a Pause.
+// Continue resumes the process after Pause.
 func (s *Server) Continue() { _ = s.process.Process.Signal(syscall.SIGCONT) }
