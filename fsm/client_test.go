@@ -55,7 +55,7 @@ type client struct {
 	session     SessionID
 	next        Seq
 	lastRenewal Seq
-	outstanding  map[Seq]Command // retried unchanged until they complete
+	outstanding map[Seq]Command // retried unchanged until they complete
 	parked      map[Seq]bool
 	acquires    map[Seq]*clientAcquire
 	events      map[EventID]bool

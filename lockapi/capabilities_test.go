@@ -8,18 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
-
-// limited is a backend that guarantees only what it says.
-type limited struct {
-	backend.Backend
-	has lockapi.Capabilities
-}
-
-func (l *limited) Capabilities() lockapi.Capabilities { return l.has }
 
 // Each capability that is required and missing is an error that names it.
 func TestRequiredCapabilities(t *testing.T) {
@@ -43,24 +36,24 @@ func TestRequiredCapabilities(t *testing.T) {
 		{lockapi.Capabilities{Backend: "most"}, `being "most"`},
 	} {
 		o := lockapi.Options{Require: test.require}
-		_, err := lockapi.New(&limited{machine, lockapi.Capabilities{Backend: "little", Survives: lockapi.SurvivesClient}}, o)
+		_, err := lockapi.New(&sessiontest.Limited{Backend: machine, Has: lockapi.Capabilities{Backend: "little", Survives: lockapi.SurvivesClient}}, o)
 		if !errors.Is(err, lockapi.ErrUnsupported) || !strings.Contains(err.Error(), test.says) || !strings.Contains(err.Error(), `"little"`) {
 			t.Errorf("%+v: %v", test.require, err)
 		}
-		if _, err := lockapi.New(&limited{machine, all}, o); err != nil {
+		if _, err := lockapi.New(&sessiontest.Limited{Backend: machine, Has: all}, o); err != nil {
 			t.Errorf("%+v: %v", test.require, err)
 		}
 	}
-	_, err := lockapi.New(&limited{machine, lockapi.Capabilities{}}, lockapi.Options{Require: all})
+	_, err := lockapi.New(&sessiontest.Limited{Backend: machine, Has: lockapi.Capabilities{}}, lockapi.Options{Require: all})
 	if err == nil || strings.Count(err.Error(), ", ") != 7 {
 		t.Errorf("not all that is missing: %v", err)
 	}
-	if _, err := lockapi.New(&limited{machine, lockapi.Capabilities{}}, lockapi.Options{}); err != nil {
+	if _, err := lockapi.New(&sessiontest.Limited{Backend: machine, Has: lockapi.Capabilities{}}, lockapi.Options{}); err != nil {
 		t.Errorf("nothing is required: %v", err)
 	}
 }
 
-// A backend that was opened for nothing is closed.
+// A backend that Open rejects is closed.
 func TestOpenWithoutRequiredCapability(t *testing.T) {
 	before := closes.Load()
 	o := lockapi.Options{Require: lockapi.Capabilities{Survives: lockapi.SurvivesMinority}}
@@ -75,7 +68,7 @@ func TestOpenWithoutRequiredCapability(t *testing.T) {
 // What a backend says about itself is in the log.
 func TestCaveatIsLogged(t *testing.T) {
 	var log strings.Builder
-	c, err := lockapi.New(&limited{has: lockapi.Capabilities{Caveat: "nobody else sees it"}}, lockapi.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	c, err := lockapi.New(&sessiontest.Limited{Has: lockapi.Capabilities{Caveat: "nobody else sees it"}}, lockapi.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +91,7 @@ func (a *asked) Capabilities() lockapi.Capabilities {
 	return a.Backend.Capabilities()
 }
 
-// A client asks its backend for its capabilities once, so that no acquire pays for finding them out.
+// A client reads its backend's capabilities once, so that acquires do not pay for it.
 func TestCapabilitiesAreReadOnce(t *testing.T) {
 	backend := &asked{Backend: mem.New()}
 	defer backend.Close()

@@ -5,8 +5,7 @@ import (
 	"fmt"
 )
 
-// A program waits for a lock and shows its place in the queue. It gives up when there is
-// something better to do.
+// A program waits for a lock and shows its position in the queue. It can give up at any time.
 func ExampleMutex_AcquireAsync() {
 	ctx := context.Background()
 	client := open()
@@ -14,7 +13,7 @@ func ExampleMutex_AcquireAsync() {
 	held, _ := client.Mutex("build").Acquire(ctx)
 
 	pending := client.Mutex("build").AcquireAsync(ctx)
-	defer pending.Cancel() // nothing, once Result has returned the grant
+	defer pending.Cancel() // a no-op once Result has returned the grant
 	place, err := pending.Position(ctx)
 	fmt.Println("place", place, err)
 	_ = held.Release(ctx)
@@ -27,7 +26,7 @@ func ExampleMutex_AcquireAsync() {
 			return
 		}
 		fmt.Println("granted", grant.Name, grant.Release(ctx))
-	case <-ctx.Done(): // or other news
+	case <-ctx.Done(): // or any other event
 	}
 	// Output:
 	// place 1 <nil>

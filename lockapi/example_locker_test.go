@@ -8,7 +8,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// A type that wants a sync.Locker. Its user must hear of a lost lock in another way.
+// Code that requires a sync.Locker must learn of a lost lock through the callback.
 func ExampleMutex_Locker() {
 	client := open()
 	defer client.Close(context.Background())
@@ -23,7 +23,7 @@ func ExampleMutex_Locker() {
 	// the lock is held: true
 }
 
-// A program that must not lose its locks with one machine says so, whatever URL it is given.
+// A program whose locks must survive the loss of a host says so, whatever URL it is given.
 func ExampleOptions_require() {
 	need := lockapi.Capabilities{Fencing: true, Survives: lockapi.SurvivesMinority}
 	_, err := lockapi.Open(context.Background(), "mem://examples", lockapi.Options{Require: need})

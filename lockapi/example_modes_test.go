@@ -8,7 +8,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// Readers share what a writer has alone.
+// Readers share a lock that a writer holds alone.
 func ExampleRWMutex() {
 	ctx := context.Background()
 	client := open()
@@ -43,7 +43,7 @@ func ExampleSemaphore() {
 	// true
 }
 
-// A reader finds out that something must be changed, and becomes the writer: what it has read is still true then.
+// A reader finds that something must change, and upgrades. What it has read is still current.
 func ExampleGrant_Upgrade() {
 	ctx := context.Background()
 	client := open()
@@ -51,12 +51,12 @@ func ExampleGrant_Upgrade() {
 
 	reads, _ := client.RWMutex("settings").RAcquire(ctx)
 	writes, err := reads.Upgrade(ctx)
-	if errors.Is(err, lockapi.ErrDeadlock) { // another reader wants the same, and waits for this one
+	if errors.Is(err, lockapi.ErrDeadlock) { // another reader is already waiting to upgrade
 		_ = reads.Release(ctx)
 		return
 	}
 	fmt.Println(writes.Token > reads.Token)
-	reads, _ = writes.Downgrade(ctx) // other readers come in, and no writer before this one has finished
+	reads, _ = writes.Downgrade(ctx) // admits other readers, but no writer until this one is done
 	fmt.Println(reads.Release(ctx))
 	// Output:
 	// true

@@ -37,7 +37,7 @@ func ExampleClient_Resume() {
 			for _, grant := range found.Grants {
 				fmt.Println("still held:", grant.Name)
 			}
-			for _, wait := range found.Waits { // or wait.Acquire: else this process would get a lock that it does not know of
+			for _, wait := range found.Waits { // or wait.Acquire; otherwise this process could get a lock unawares
 				if err := wait.Abandon(ctx); err != nil {
 					log.Fatal(err)
 				}
@@ -52,7 +52,7 @@ func ExampleClient_Resume() {
 	// It crashes before Close.
 	client := start()
 	fmt.Println(client.Close(ctx))
-	_ = crashes.Close(ctx) // fenced: it has nothing left to give back
+	_ = crashes.Close(ctx) // fenced: nothing is left to release
 	// Output:
 	// a fresh start
 	// still held: shard/7

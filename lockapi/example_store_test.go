@@ -8,7 +8,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// A job goes on where the last one has stopped, on whichever machine that was.
+// A job continues where the last one stopped, on whichever host that ran.
 func ExampleGrant_Store() {
 	ctx := context.Background()
 	client, err := lockapi.Open(ctx, "mem://examples", lockapi.Options{})

@@ -19,7 +19,7 @@ func open() *lockapi.Client {
 	return client
 }
 
-// The whole of it: acquire, work under the grant's context, release.
+// Acquire, work under the grant's context, and release.
 func Example() {
 	ctx := context.Background()
 	client, err := lockapi.Open(ctx, "mem://example", lockapi.Options{})
@@ -90,7 +90,7 @@ func ExampleMutex_WithOwner() {
 
 	m := client.Mutex("account/7").WithOwner("request 1234")
 	outer, _ := m.Acquire(ctx)
-	inner, _ := m.Acquire(ctx) // enters again instead of waiting for itself
+	inner, _ := m.Acquire(ctx) // reenters instead of waiting for itself
 	fmt.Println(inner.Count(), inner.Token == outer.Token)
 	_ = inner.Release(ctx)
 	fmt.Println(outer.Valid())
@@ -106,7 +106,7 @@ func ExampleMutex_WithMaxHold() {
 	defer client.Close(ctx)
 
 	grant, err := client.Mutex("batch").WithMaxHold(1200 * time.Millisecond).Acquire(ctx)
-	if err == nil { // else the answer came when the time was over
+	if err == nil { // otherwise the max hold expired before the response arrived
 		<-grant.Context().Done()
 		err = grant.Release(ctx)
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// A watch hears of all locks below a prefix, whoever has them.
+// A watch reports changes to all locks under a prefix, by any client.
 func ExampleClient_Watch() {
 	ctx := context.Background()
 	client := open()

@@ -9,11 +9,12 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
 // neverLost is for a Locker whose lock must not be lost.
-func (w *world) neverLost(err error) { w.t.Errorf("lost: %v", err) }
+func (w *world) neverLost(err error) { w.T.Errorf("lost: %v", err) }
 
 // recovered is the error with which f panics; nil if it does not.
 func recovered(f func()) (err error) {
@@ -25,8 +26,8 @@ func recovered(f func()) (err error) {
 // Lockers of two clients protect a variable, which the race detector would notice.
 func TestLockerExcludes(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		one, _ := w.client(lockapi.Options{})
-		two, _ := w.client(lockapi.Options{})
+		one, _ := w.Client(lockapi.Options{})
+		two, _ := w.Client(lockapi.Options{})
 		n := 0
 		var all sync.WaitGroup
 		for _, l := range []sync.Locker{one.Mutex("x").Locker(w.neverLost), two.RWMutex("x").Locker(w.neverLost)} {
@@ -44,45 +45,45 @@ func TestLockerExcludes(t *testing.T) {
 		if n != 200 {
 			t.Errorf("%d", n)
 		}
-		w.wantIdle("x")
+		w.WantIdle("x")
 	})
 }
 
 // A reading Locker can be locked several times, and keeps a writer out until all are unlocked.
 func TestRLocker(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, _ := w.client(lockapi.Options{})
+		c, _ := w.Client(lockapi.Options{})
 		readers := c.RWMutex("x").RLocker(w.neverLost)
 		readers.Lock()
 		readers.Lock()
-		writer := c.Mutex("x").AcquireAsync(w.ctx)
+		writer := c.Mutex("x").AcquireAsync(w.Ctx)
 		readers.Unlock()
 		w.wantPending(writer)
 		readers.Unlock()
-		w.release(w.granted(writer))
+		w.Release(w.Granted(writer))
 	})
 }
 
-// The lock is lost before Unlock. Its user is told once, before Unlock returns, whoever knows it
-// first.
-func TestLockerTellsOfTheLoss(t *testing.T) {
+// The lock is lost before Unlock. The callback runs once, before Unlock returns, whether the client
+// or the service notices first.
+func TestLockerReportsLoss(t *testing.T) {
 	for name, test := range map[string]struct {
-		lose func(w *world, c *lockapi.Client, l *line)
+		lose func(w *world, c *lockapi.Client, l *sessiontest.Line)
 		want error
 	}{
-		"the service does not answer": {func(_ *world, _ *lockapi.Client, l *line) {
-			l.cut()
+		"the service does not answer": {func(_ *world, _ *lockapi.Client, l *sessiontest.Line) {
+			l.Cut()
 			time.Sleep(2 * ttl)
-			l.heal()
+			l.Heal()
 		}, lockapi.ErrLost},
-		"the max hold passes": {func(*world, *lockapi.Client, *line) { time.Sleep(time.Minute) }, lockapi.ErrLost},
-		"the client is closed": {func(w *world, c *lockapi.Client, _ *line) {
-			if err := c.Close(w.ctx); err != nil {
-				w.t.Error(err)
+		"the max hold passes": {func(*world, *lockapi.Client, *sessiontest.Line) { time.Sleep(time.Minute) }, lockapi.ErrLost},
+		"the client is closed": {func(w *world, c *lockapi.Client, _ *sessiontest.Line) {
+			if err := c.Close(w.Ctx); err != nil {
+				w.T.Error(err)
 			}
 		}, lockapi.ErrClosed},
-		"only the service knows": {func(_ *world, _ *lockapi.Client, l *line) {
-			l.behave(func(_ context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
+		"only the service knows": {func(_ *world, _ *lockapi.Client, l *sessiontest.Line) {
+			l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 				r, err := pass()
 				if c.Op == fsm.OpRelease {
 					r.Status = fsm.StatusNotHeld
@@ -93,7 +94,7 @@ func TestLockerTellsOfTheLoss(t *testing.T) {
 	} {
 		for _, waits := range []bool{true, false} {
 			inWorld(t, func(t *testing.T, w *world) {
-				c, l := w.client(lockapi.Options{})
+				c, l := w.Client(lockapi.Options{})
 				var told []error
 				m := c.Mutex("x").WithMaxHold(time.Minute).Locker(func(err error) { told = append(told, err) })
 				m.Lock()
@@ -110,14 +111,14 @@ func TestLockerTellsOfTheLoss(t *testing.T) {
 	}
 }
 
-// The user of a Locker is told of a loss as soon as the client knows it, not only by Unlock.
-func TestLockerTellsAtOnce(t *testing.T) {
+// The callback runs as soon as the client knows of a loss, not only during Unlock.
+func TestLockerReportsLossImmediately(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
+		c, l := w.Client(lockapi.Options{})
 		told := make(chan error, 2)
 		m := c.Mutex("x").Locker(func(err error) { told <- err })
 		m.Lock()
-		l.cut()
+		l.Cut()
 		select {
 		case err := <-told:
 			if !errors.Is(err, lockapi.ErrLost) {
@@ -126,32 +127,32 @@ func TestLockerTellsAtOnce(t *testing.T) {
 		case <-time.After(ttl):
 			t.Error("others can get the lock, and nobody was told")
 		}
-		l.heal()
+		l.Heal()
 		m.Unlock()
 	})
 }
 
-// An outage during Unlock is no loss, and Unlock does not wait for its end.
-func TestUnlockWhenNobodyAnswers(t *testing.T) {
+// An outage during Unlock is not a loss, and Unlock does not wait for it to end.
+func TestUnlockWithoutResponse(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{TTL: time.Hour})
+		c, l := w.Client(lockapi.Options{TTL: time.Hour})
 		m := c.Mutex("x").Locker(w.neverLost)
 		m.Lock()
-		l.cut()
+		l.Cut()
 		m.Unlock()
-		if v := w.show("x"); len(v.Holders) != 1 {
+		if v := w.Show("x"); len(v.Holders) != 1 {
 			t.Errorf("%+v", v)
 		}
-		l.heal()
+		l.Heal()
 		time.Sleep(time.Minute)
-		w.wantIdle("x")
+		w.WantIdle("x")
 	})
 }
 
 // Lock never returns without the lock, and misuse panics.
 func TestLockerPanics(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, _ := w.client(lockapi.Options{})
+		c, _ := w.Client(lockapi.Options{})
 		m := c.Mutex("x").Locker(w.neverLost)
 		if err := recovered(m.Unlock); !errors.Is(err, lockapi.ErrNotHeld) {
 			t.Errorf("unlock: %v", err)
@@ -159,7 +160,7 @@ func TestLockerPanics(t *testing.T) {
 		if err := recovered(c.Mutex("").Locker(w.neverLost).Lock); !errors.Is(err, lockapi.ErrInvalid) {
 			t.Errorf("no name: %v", err)
 		}
-		if err := c.Close(w.ctx); err != nil {
+		if err := c.Close(w.Ctx); err != nil {
 			t.Error(err)
 		}
 		if err := recovered(m.Lock); !errors.Is(err, lockapi.ErrClosed) {

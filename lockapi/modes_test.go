@@ -11,94 +11,58 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// An acquiring is any handle's Acquire.
-type acquiring = func(context.Context) (*lockapi.Grant, error)
-
-// take is an acquire that must succeed.
-func (w *world) take(acquire acquiring) *lockapi.Grant {
-	w.t.Helper()
-	g, err := acquire(w.ctx)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	if !g.Valid() {
-		w.t.Fatalf("%q is not valid", g.Name)
-	}
-	return g
-}
-
-// taking is take in the background.
-func (w *world) taking(acquire acquiring) <-chan *lockapi.Grant {
-	taken := make(chan *lockapi.Grant, 1)
-	go func() {
-		defer close(taken)
-		g, err := acquire(w.ctx)
-		if err != nil {
-			w.t.Errorf("acquire: %v", err)
-			return
-		}
-		taken <- g
-	}()
-	synctest.Wait() // it waits, or has it
-	return taken
-}
-
 // still fails if the acquire no longer waits.
 func (w *world) still(taken <-chan *lockapi.Grant) {
-	w.t.Helper()
+	w.T.Helper()
 	synctest.Wait()
 	select {
 	case g := <-taken:
-		w.t.Fatalf("does not wait any more: %+v", g)
+		w.T.Fatalf("does not wait any more: %+v", g)
 	default:
 	}
-}
-
-// permitsOf is a semaphore's Acquire of n.
-func permitsOf(s *lockapi.Semaphore, n int) acquiring {
-	return func(ctx context.Context) (*lockapi.Grant, error) { return s.Acquire(ctx, n) }
 }
 
 // Readers share the lock; a writer waits for all of them. Later readers wait behind the writer,
 // and then get the lock together.
 func TestReadersAndWriters(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		one, _ := w.client(lockapi.Options{})
-		two, _ := w.client(lockapi.Options{})
+		one, _ := w.Client(lockapi.Options{})
+		two, _ := w.Client(lockapi.Options{})
 		m, other := one.RWMutex("x"), two.RWMutex("x")
-		r1, r2 := w.take(m.RAcquire), w.take(other.TryRAcquire)
+		r1, r2 := w.Take(m.RAcquire), w.Take(other.TryRAcquire)
 		if r1.Token == r2.Token {
 			t.Error("two readers have one token")
 		}
 		if _, err := two.Mutex("x").TryAcquire(t.Context()); !errors.Is(err, lockapi.ErrNotAcquired) {
 			t.Errorf("a Mutex beside readers: %v", err)
 		}
-		writer := w.taking(other.Acquire)
+		writer := w.Taking(other.Acquire)
 		if _, err := m.TryRAcquire(t.Context()); !errors.Is(err, lockapi.ErrNotAcquired) {
 			t.Errorf("a reader overtook the writer: %v", err)
 		}
-		r3, r4 := w.taking(m.RAcquire), w.taking(other.RAcquire)
-		w.release(r1)
+		r3, r4 := w.Taking(m.RAcquire), w.Taking(other.RAcquire)
+		w.Release(r1)
 		w.still(writer)
-		w.release(r2)
+		w.Release(r2)
 		wrote := <-writer
 		if held := wrote.Held(); len(held) != 1 || held[0].Mode != lockapi.ModeExclusive || held[0].Token != wrote.Token {
 			t.Errorf("held: %+v", held)
 		}
 		w.still(r3)
 		w.still(r4)
-		w.release(wrote)
+		w.Release(wrote)
 		g3, g4 := <-r3, <-r4
 		if g3 == nil || g4 == nil || !g3.Valid() || !g4.Valid() || min(g3.Token, g4.Token) <= wrote.Token {
 			t.Fatalf("readers after the writer: %+v, %+v", g3, g4)
 		}
-		w.release(g3)
-		w.release(g4)
-		w.wantIdle("x")
+		w.Release(g3)
+		w.Release(g4)
+		w.WantIdle("x")
 	})
 }
 
@@ -106,11 +70,11 @@ func TestReadersAndWriters(t *testing.T) {
 // writing.
 func TestReaderReentry(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, _ := w.client(lockapi.Options{})
+		c, _ := w.Client(lockapi.Options{})
 		mine := c.RWMutex("x").WithOwner("me")
-		outer := w.take(mine.RAcquire)
-		writer := w.taking(c.RWMutex("x").Acquire)
-		inner := w.take(mine.RAcquire)
+		outer := w.Take(mine.RAcquire)
+		writer := w.Taking(c.RWMutex("x").Acquire)
+		inner := w.Take(mine.RAcquire)
 		if inner.Token != outer.Token || inner.Count() != 2 {
 			t.Errorf("token %d and %d, count %d", outer.Token, inner.Token, inner.Count())
 		}
@@ -122,59 +86,59 @@ func TestReaderReentry(t *testing.T) {
 		if want := `the owner holds "x" in shared mode, and requested it in exclusive mode`; !strings.Contains(err.Error(), want) {
 			t.Errorf("%v does not say: %s", err, want)
 		}
-		w.release(inner)
+		w.Release(inner)
 		w.still(writer)
-		w.release(outer)
-		w.release(<-writer)
-		w.wantIdle("x")
+		w.Release(outer)
+		w.Release(<-writer)
+		w.WantIdle("x")
 	})
 }
 
-// Permits are counted and granted in order, and acquires are not re-entrant.
+// Permits are counted and granted in order, and acquires are not reentrant.
 func TestSemaphore(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		one, _ := w.client(lockapi.Options{})
-		two, _ := w.client(lockapi.Options{})
+		one, _ := w.Client(lockapi.Options{})
+		two, _ := w.Client(lockapi.Options{})
 		mine, other := one.Semaphore("pool", 5).WithOwner("me"), two.Semaphore("pool", 5)
-		a, b := w.take(permitsOf(mine, 2)), w.take(permitsOf(mine, 2))
+		a, b := w.Take(sessiontest.PermitsOf(mine, 2)), w.Take(sessiontest.PermitsOf(mine, 2))
 		if a.Token == b.Token || a.Count() != 1 || b.Count() != 1 {
 			t.Errorf("permits were entered again: %+v, %+v", a, b)
 		}
 		if _, err := other.TryAcquire(t.Context(), 2); !errors.Is(err, lockapi.ErrNotAcquired) {
 			t.Errorf("six of five: %v", err)
 		}
-		many := w.taking(permitsOf(other, 5))
+		many := w.Taking(sessiontest.PermitsOf(other, 5))
 		if _, err := other.TryAcquire(t.Context(), 1); !errors.Is(err, lockapi.ErrNotAcquired) {
 			t.Errorf("one permit overtook five: %v", err)
 		}
-		w.release(a)
+		w.Release(a)
 		w.still(many)
-		w.release(b)
+		w.Release(b)
 		g := <-many
 		if held := g.Held(); held[0].Permits != 5 || held[0].Limit != 5 || held[0].Mode != lockapi.ModePermits {
 			t.Errorf("held: %+v", held)
 		}
-		w.release(g)
-		w.wantIdle("pool")
-		short := w.take(permitsOf(other.WithMaxHold(2*time.Second), 5))
-		next := w.taking(permitsOf(mine, 5))
+		w.Release(g)
+		w.WantIdle("pool")
+		short := w.Take(sessiontest.PermitsOf(other.WithMaxHold(2*time.Second), 5))
+		next := w.Taking(sessiontest.PermitsOf(mine, 5))
 		<-short.Context().Done()
-		w.release(<-next)
+		w.Release(<-next)
 	})
 }
 
 // A name is a semaphore or a lock as long as it is in use.
 func TestSemaphoreIsNoLock(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, _ := w.client(lockapi.Options{})
-		g := w.take(permitsOf(c.Semaphore("pool", 8), 1))
+		c, _ := w.Client(lockapi.Options{})
+		g := w.Take(sessiontest.PermitsOf(c.Semaphore("pool", 8), 1))
 		_, err := c.Mutex("pool").TryAcquire(t.Context())
 		conflict := new(lockapi.ConflictError)
 		if !errors.As(err, &conflict) || !conflict.Semaphore || !strings.Contains(err.Error(), "is a semaphore now, and was requested as a lock") {
 			t.Errorf("a semaphore as a lock: %v", err)
 		}
-		w.release(g)
-		w.release(w.take(c.Mutex("pool").Acquire)) // idle: it is what it is used as
+		w.Release(g)
+		w.Release(w.Take(c.Mutex("pool").Acquire)) // idle, so it can change its kind
 	})
 }
 
@@ -182,19 +146,19 @@ func TestSemaphoreIsNoLock(t *testing.T) {
 // release frees them.
 func TestAll(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		one, _ := w.client(lockapi.Options{})
-		two, _ := w.client(lockapi.Options{})
-		held := w.take(two.Mutex("b").Acquire)
-		reading := w.take(two.RWMutex("c").RAcquire)
+		one, _ := w.Client(lockapi.Options{})
+		two, _ := w.Client(lockapi.Options{})
+		held := w.Take(two.Mutex("b").Acquire)
+		reading := w.Take(two.RWMutex("c").RAcquire)
 		all := one.All(lockapi.Exclusive("a"), lockapi.Exclusive("b"), lockapi.Shared("c"), lockapi.Permits("d", 2, 3))
 		if _, err := all.TryAcquire(t.Context()); !errors.Is(err, lockapi.ErrNotAcquired) || !strings.Contains(err.Error(), `"b": not acquired`) {
 			t.Errorf("try: %v", err)
 		}
-		taken := w.taking(all.Acquire)
-		if v := w.show("a"); len(v.Holders) != 0 || len(v.Waiters) != 1 {
+		taken := w.Taking(all.Acquire)
+		if v := w.Show("a"); len(v.Holders) != 0 || len(v.Waiters) != 1 {
 			t.Errorf("it holds before it has all: %+v", v)
 		}
-		w.release(held)
+		w.Release(held)
 		g := <-taken
 		if g == nil {
 			return
@@ -209,17 +173,17 @@ func TestAll(t *testing.T) {
 		if g.Token != g.TokenOf("a") || g.TokenOf("e") != 0 || g.Name != "a" {
 			t.Errorf("the first of %+v", g.Held())
 		}
-		w.release(g)
-		w.release(reading)
+		w.Release(g)
+		w.Release(reading)
 		for _, name := range []string{"a", "b", "c", "d"} {
-			w.wantIdle(name)
+			w.WantIdle(name)
 		}
 	})
 }
 
-// tokenOf is the token that the machine has for what a session holds of a name.
+// tokenOf is the token that the state machine has for what a session holds of a name.
 func (w *world) tokenOf(name string, id fsm.SessionID) fsm.Token {
-	for _, h := range w.show(name).Holders {
+	for _, h := range w.Show(name).Holders {
 		if h.Session == id {
 			return h.Token
 		}
@@ -227,86 +191,86 @@ func (w *world) tokenOf(name string, id fsm.SessionID) fsm.Token {
 	return 0
 }
 
-// Two acquires of the same names in another order do not deadlock; a cancelled acquire leaves
-// all queues; and a loss ends all names.
+// Two acquires of the same names in different orders do not deadlock, a canceled acquire leaves all
+// queues, and a loss ends all names.
 func TestAllLeavesNothing(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, _ := w.client(lockapi.Options{})
+		c, _ := w.Client(lockapi.Options{})
 		forth, back := c.All(lockapi.Exclusive("a"), lockapi.Exclusive("b")), c.All(lockapi.Exclusive("b"), lockapi.Exclusive("a"))
 		for range 20 {
-			g, other := w.taking(forth.Acquire), w.taking(back.Acquire)
-			w.release(<-g)
-			w.release(<-other)
+			g, other := w.Taking(forth.Acquire), w.Taking(back.Acquire)
+			w.Release(<-g)
+			w.Release(<-other)
 		}
-		held := w.take(c.Mutex("b").Acquire)
+		held := w.Take(c.Mutex("b").Acquire)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if _, err := forth.Acquire(ctx); !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, lockapi.ErrNotAcquired) {
 			t.Errorf("cancelled: %v", err)
 		}
-		w.wantIdle("a")
-		w.release(held)
-		g := w.take(forth.WithMaxHold(2 * time.Second).Acquire)
+		w.WantIdle("a")
+		w.Release(held)
+		g := w.Take(forth.WithMaxHold(2 * time.Second).Acquire)
 		ended := g.Context()
 		<-ended.Done()
 		if cause := context.Cause(ended); !errors.Is(cause, lockapi.ErrLost) {
 			t.Errorf("cause %v", cause)
 		}
-		w.wantIdle("a")
-		w.wantIdle("b")
+		w.WantIdle("a")
+		w.WantIdle("b")
 		mine := c.All(lockapi.Exclusive("a"), lockapi.Exclusive("b")).WithOwner("me")
-		outer := w.take(c.Mutex("b").WithOwner("me").Acquire)
-		both := w.take(mine.Acquire) // b is entered again
+		outer := w.Take(c.Mutex("b").WithOwner("me").Acquire)
+		both := w.Take(mine.Acquire) // b is entered again
 		if both.TokenOf("b") != outer.Token || both.TokenOf("a") == outer.Token {
 			t.Errorf("%+v after token %d", both.Held(), outer.Token)
 		}
-		w.release(both)
-		w.release(outer)
-		w.wantIdle("b")
+		w.Release(both)
+		w.Release(outer)
+		w.WantIdle("b")
 	})
 }
 
 // The error of one of several names says which, and why.
 func TestAllConflict(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, _ := w.client(lockapi.Options{})
-		g := w.take(permitsOf(c.Semaphore("pool", 8), 1))
+		c, _ := w.Client(lockapi.Options{})
+		g := w.Take(sessiontest.PermitsOf(c.Semaphore("pool", 8), 1))
 		_, err := c.All(lockapi.Exclusive("a"), lockapi.Exclusive("pool")).Acquire(t.Context())
 		conflict := new(lockapi.ConflictError)
 		if !errors.As(err, &conflict) || conflict.Spec.Name != "pool" || !conflict.Semaphore {
 			t.Errorf("%+v, %v", conflict, err)
 		}
-		w.release(g)
-		w.wantIdle("a")
+		w.Release(g)
+		w.WantIdle("a")
 	})
 }
 
-// Malformed requests are refused before anything is sent, and the errors say what is wrong.
+// Malformed requests are rejected before anything is sent, and the errors say what is wrong.
 func TestBadRequests(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
+		c, l := w.Client(lockapi.Options{})
 		many := make([]lockapi.LockSpec, fsm.SpecsMax+1)
 		for i := range many {
 			many[i] = lockapi.Exclusive(fmt.Sprint(i))
 		}
-		for want, acquire := range map[string]acquiring{
+		for want, acquire := range map[string]sessiontest.Acquiring{
 			"the name is empty":                        c.Mutex("").Acquire,
 			"the name has 513 bytes":                   c.RWMutex(strings.Repeat("n", 513)).RAcquire,
 			`the name "a\xff" is not UTF-8`:            c.Mutex("a\xff").TryAcquire,
 			`the name "a\x00" has a NUL byte`:          c.Mutex("a\x00").Acquire,
-			"0 permits: must be at least 1":            permitsOf(c.Semaphore("s", 3), 0),
-			"-1 permits: must be at least 1":           permitsOf(c.Semaphore("s", 3), -1),
-			"4 permits are more than the limit of 3":   permitsOf(c.Semaphore("s", 3), 4),
-			"a semaphore's limit must be 1 to":         permitsOf(c.Semaphore("s", 0), 1),
-			"must be 1 to 4294967295, not -5":          permitsOf(c.Semaphore("s", -5), 1),
-			"must be 1 to 4294967295, not 4294967296":  permitsOf(c.Semaphore("s", math.MaxUint32+1), 1),
+			"0 permits: must be at least 1":            sessiontest.PermitsOf(c.Semaphore("s", 3), 0),
+			"-1 permits: must be at least 1":           sessiontest.PermitsOf(c.Semaphore("s", 3), -1),
+			"4 permits are more than the limit of 3":   sessiontest.PermitsOf(c.Semaphore("s", 3), 4),
+			"a semaphore's limit must be 1 to":         sessiontest.PermitsOf(c.Semaphore("s", 0), 1),
+			"must be 1 to 4294967295, not -5":          sessiontest.PermitsOf(c.Semaphore("s", -5), 1),
+			"must be 1 to 4294967295, not 4294967296":  sessiontest.PermitsOf(c.Semaphore("s", math.MaxUint32+1), 1),
 			"no names (names per acquire":              c.All().Acquire,
 			"65 names (names per acquire":              c.All(many...).Acquire,
 			`names 1 and 3 are both "a"`:               c.All(lockapi.Exclusive("a"), lockapi.Shared("b"), lockapi.Permits("a", 1, 1)).Acquire,
 			"the name is empty (name":                  c.All(lockapi.Exclusive("a"), lockapi.Shared("")).TryAcquire,
 			"2 permits are more than the limit of 1":   c.All(lockapi.Permits("s", 2, 1)).Acquire,
 			`an owner must not begin with "~"`:         c.All(lockapi.Exclusive("a")).WithOwner("~1").Acquire,
-			"a max hold must be longer than 1s":        permitsOf(c.Semaphore("s", 1).WithMaxHold(time.Millisecond), 1),
+			"a max hold must be longer than 1s":        sessiontest.PermitsOf(c.Semaphore("s", 1).WithMaxHold(time.Millisecond), 1),
 			"invalid request (owner: at most 128":      c.RWMutex("a").WithOwner(strings.Repeat("o", 129)).RAcquire,
 			"invalid request (max hold: 0..8760h":      c.RWMutex("a").WithMaxHold(-1).Acquire,
 			`lockapi: acquire "0", "1", "2", and 62 m`: c.All(many...).TryAcquire,
@@ -316,25 +280,25 @@ func TestBadRequests(t *testing.T) {
 				t.Errorf("%v does not say: %s", err, want)
 			}
 		}
-		if n := len(l.sent()); n != 0 {
+		if n := len(l.Sent()); n != 0 {
 			t.Errorf("%d commands were sent", n)
 		}
-		w.release(w.take(c.All(many[:fsm.SpecsMax]...).Acquire)) // as many as there may be
+		w.Release(w.Take(c.All(many[:fsm.SpecsMax]...).Acquire)) // as many as there may be
 	})
 }
 
 // Close releases grants of all modes, and ends all waits.
 func TestCloseEndsEveryMode(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		other, _ := w.client(lockapi.Options{})
-		w.take(other.RWMutex("read").RAcquire)
-		c, _ := w.client(lockapi.Options{})
+		other, _ := w.Client(lockapi.Options{})
+		w.Take(other.RWMutex("read").RAcquire)
+		c, _ := w.Client(lockapi.Options{})
 		grants := []*lockapi.Grant{
-			w.take(c.RWMutex("read").RAcquire), w.take(permitsOf(c.Semaphore("pool", 3), 2)), w.take(c.Mutex("x").Acquire),
-			w.take(c.All(lockapi.Exclusive("a"), lockapi.Shared("b")).Acquire),
+			w.Take(c.RWMutex("read").RAcquire), w.Take(sessiontest.PermitsOf(c.Semaphore("pool", 3), 2)), w.Take(c.Mutex("x").Acquire),
+			w.Take(c.All(lockapi.Exclusive("a"), lockapi.Shared("b")).Acquire),
 		}
 		failed := make(chan error)
-		waits := []acquiring{c.RWMutex("read").Acquire, permitsOf(c.Semaphore("pool", 3), 3), c.All(lockapi.Exclusive("a"), lockapi.Exclusive("y")).Acquire}
+		waits := []sessiontest.Acquiring{c.RWMutex("read").Acquire, sessiontest.PermitsOf(c.Semaphore("pool", 3), 3), c.All(lockapi.Exclusive("a"), lockapi.Exclusive("y")).Acquire}
 		for _, acquire := range waits {
 			go func() {
 				_, err := acquire(t.Context())
@@ -356,15 +320,15 @@ func TestCloseEndsEveryMode(t *testing.T) {
 			}
 		}
 		for _, name := range []string{"pool", "x", "a", "b", "y"} {
-			w.wantIdle(name)
+			w.WantIdle(name)
 		}
-		if v := w.show("read"); len(v.Holders) != 1 || len(v.Waiters) != 0 {
+		if v := w.Show("read"); len(v.Holders) != 1 || len(v.Waiters) != 0 {
 			t.Errorf("what another holds: %+v", v)
 		}
 	})
 }
 
-// Each status with which the machine refuses an acquire has an error kind.
+// Each status with which the state machine rejects an acquire has an error kind.
 func TestRefusalKinds(t *testing.T) {
 	wants := []fsm.LockSpec{backend.Exclusive("a"), backend.Permits("s", 1, 2)}
 	for _, c := range []struct {

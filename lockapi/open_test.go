@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -100,14 +101,14 @@ func TestDefaults(t *testing.T) {
 func TestLog(t *testing.T) {
 	var log bytes.Buffer
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
-		g := w.acquire(c.Mutex("x"))
-		l.cut()
+		c, l := w.Client(lockapi.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		g := w.Acquire(c.Mutex("x"))
+		l.Cut()
 		<-g.Context().Done()
 		time.Sleep(ttl)
-		l.heal()
+		l.Heal()
 		time.Sleep(ttl)
-		w.release(w.acquire(c.Mutex("y")))
+		w.Release(w.Acquire(c.Mutex("y")))
 	})
 	text := log.String()
 	for _, want := range []string{`msg="session opened" session=1 `, `msg="grant lost" name=x token=`, `msg="session ended" session=1 `, `msg="session opened" session=2 `} {
@@ -120,19 +121,19 @@ func TestLog(t *testing.T) {
 	}
 }
 
-// The event of a session's end may come before the answer to its close: there is no
+// The event of a session's end may come before the response to its close: there is no
 // warning, and the session file is removed.
 func TestEndEventBeforeCloseAnswer(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "session")
 	var log bytes.Buffer
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{SessionFile: path, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-		w.acquire(c.Mutex("x"))
-		l.behave(func(ctx context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
+		c, l := w.Client(lockapi.Options{SessionFile: path, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		w.Acquire(c.Mutex("x"))
+		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			r, err := pass()
 			if c.Op == fsm.OpClose {
 				<-ctx.Done() // the session's end ends it
-				return fsm.Result{}, errLine
+				return fsm.Result{}, sessiontest.ErrLine
 			}
 			return r, err
 		}, nil)
@@ -148,15 +149,15 @@ func TestEndEventBeforeCloseAnswer(t *testing.T) {
 	}
 }
 
-// Inspect retries while there is no answer.
+// Inspect retries while there is no response.
 func TestInspectRetries(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		failing := &blind{Backend: w.machine.Another(), fails: 3}
+		failing := &blind{Backend: w.Machine.Another(), fails: 3}
 		c, err := lockapi.New(failing, lockapi.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.clients = append(w.clients, c)
+		w.Clients = append(w.Clients, c)
 		if _, err := c.Inspect(t.Context(), "x"); err != nil || failing.fails != 0 {
 			t.Errorf("%v with %d failures left", err, failing.fails)
 		}
@@ -186,7 +187,7 @@ func (b *blind) Inspect(ctx context.Context, q backend.Query) (backend.View, err
 	return b.Backend.Inspect(ctx, q)
 }
 
-// ErrorOf has an error for every status.
+// ErrorOf has an error forevery status.
 func TestErrorOf(t *testing.T) {
 	for status := fsm.StatusOK; status <= fsm.StatusLevel; status++ {
 		err := backend.ErrorOf(fsm.Result{Status: status, Limit: fsm.LimitName, Value: 7})

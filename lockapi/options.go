@@ -39,7 +39,7 @@ type Options struct {
 	SessionFile string
 
 	// WaitInDeadlocks disables ErrDeadlock: an acquire that completes a cycle waits until its
-	// context, or that of another acquire in the cycle, ends.
+	// context, or another acquire's in the cycle, ends.
 	WaitInDeadlocks bool
 
 	// OnWarning, if set, is called when the client will lose all its grants within WarnBefore

@@ -9,7 +9,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// This file translates the state machine's types into those of the API, so that the state machine
+// This file translates the state machine's types into the API's, so that the state machine
 // can change without breaking applications.
 
 func convertAll[From, To any](from []From, convert func(From) To) []To {

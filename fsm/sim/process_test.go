@@ -23,9 +23,9 @@ type process struct {
 	ttl         fsm.Duration
 	closing     bool
 
-	next       fsm.Seq
+	next        fsm.Seq
 	outstanding []*outgoing
-	acquires   []*acquire
+	acquires    []*acquire
 
 	seen        fsm.EventID
 	eventsAhead map[fsm.EventID]bool // received after a gap

@@ -9,8 +9,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A process was stopped, and goes on when several of its grants are over. The first look at the clock ends all of them, not one at a time.
-func TestAllGrantsLapseAtOnce(t *testing.T) {
+// A paused process resumes after several of its grants have expired. The first clock check ends all
+// of them.
+func TestAllGrantsExpireTogether(t *testing.T) {
 	s := &Session{over: backend.ErrClosed} // so it sends nothing
 	const seconds = fsm.Instant(fsm.Second)
 	var held, guarded []*Grant
@@ -28,8 +29,8 @@ func TestAllGrantsLapseAtOnce(t *testing.T) {
 	}
 }
 
-// The loss of a grant has overtaken the grant, which may still come: as an answer, or as an event. Other losses do not make the client
-// forget it.
+// A loss event has overtaken its grant, which can still arrive in a response or an event. Other
+// losses do not make the client forget it.
 func TestEarlyLossIsRemembered(t *testing.T) {
 	loss := func(g fsm.GrantID, e fsm.EventID) *fsm.Outcome {
 		return &fsm.Outcome{Kind: fsm.OutcomeLoss, Event: e, Result: fsm.Result{Grant: g, Status: fsm.StatusForced}}
@@ -58,8 +59,9 @@ func TestEarlyLossIsRemembered(t *testing.T) {
 	}
 }
 
-// A command that was applied at the machine time from which a key counts may have been sent long after: it says nothing about the end.
-func TestBeliefOfTheSameTime(t *testing.T) {
+// A command applied at the very machine time from which a key counts might have been sent much
+// later, so it says nothing about the key's deadline.
+func TestLeaseIgnoresSampleAtSameTime(t *testing.T) {
 	var b localLease
 	const since = fsm.Instant(5 * fsm.Second)
 	b.credit(time.Hour, since)

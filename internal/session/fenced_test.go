@@ -9,15 +9,15 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// nobody is a Backend that answers nothing.
-type nobody struct{ backend.Backend }
+// silent is a Backend that never responds.
+type silent struct{ backend.Backend }
 
-func (nobody) Capabilities() backend.Capabilities { return backend.Capabilities{Expiry: true} }
+func (silent) Capabilities() backend.Capabilities { return backend.Capabilities{Expiry: true} }
 
 // A client that is fenced at any time during an acquire opens no new session.
 func TestFencedClientOpensNoSession(t *testing.T) {
 	for range 5000 {
-		c, err := NewClient(nobody{}, Config{Logger: slog.New(slog.DiscardHandler)})
+		c, err := NewClient(silent{}, Config{Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,11 +11,10 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// TestBeliefNeverOutlivesTheService simulates random histories of one session: renewals that
-// are slow in either direction, lost answers, a machine whose time stops for a while, and a
-// client whose clock is wrong by as much as is allowed. The client must never believe in a
-// deadline that the machine has reached.
-func TestBeliefNeverOutlivesTheService(t *testing.T) {
+// This test simulates random histories of one session: renewals that are slow in either direction,
+// lost responses, pauses in machine time, and the largest allowed clock drift. The local lease must
+// never outlast a deadline that machine time has reached.
+func TestLeaseNeverOutlivesTheSession(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ttl := time.Duration(rapid.IntRange(500, 60_000).Draw(t, "ttl ms")) * time.Millisecond
 		drift := rapid.IntRange(-500, 500).Draw(t, "drift ppm")
@@ -29,7 +28,7 @@ func TestBeliefNeverOutlivesTheService(t *testing.T) {
 		step := func(label string, most time.Duration) {
 			d := time.Duration(rapid.Int64Range(0, int64(most)).Draw(t, label))
 			real += d
-			if !rapid.Bool().Draw(t, "stands still") {
+			if !rapid.Bool().Draw(t, "is paused") {
 				machine += fsm.Instant(d)
 			}
 		}
@@ -52,7 +51,7 @@ func TestBeliefNeverOutlivesTheService(t *testing.T) {
 				t.Fatalf("at machine time %d the client still believes in a session that ended at %d", machine, serviceEnds)
 			}
 		}
-		// There are no more renewals: the client's belief must end first.
+		// Without further renewals, the local lease must end first.
 		left := serviceEnds.Sub(machine)
 		real += time.Duration(left)
 		machine = serviceEnds
@@ -62,11 +61,10 @@ func TestBeliefNeverOutlivesTheService(t *testing.T) {
 	})
 }
 
-// TestBeliefEndsBeforeTheKey simulates keys in another lock service, which expire by real time while
-// machine time stands still. The machine time of the moment before the key is written, and how long the
-// key lives, are all that the client learns, after other answers. It must never believe in the key for
-// longer than it lives.
-func TestBeliefEndsBeforeTheKey(t *testing.T) {
+// This test simulates keys in another lock service, which expire in real time while machine time is
+// stopped. The client learns only the machine time just before the key was written and the key's
+// TTL, after other responses. Its lease must never outlast the key.
+func TestLeaseEndsBeforeTheKey(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		drift := rapid.IntRange(-500, 500).Draw(t, "drift ppm")
 		local := func(real time.Duration) time.Duration {
@@ -79,7 +77,7 @@ func TestBeliefEndsBeforeTheKey(t *testing.T) {
 			sent := local(real)
 			for _, step := range []string{"way there", "way back"} {
 				d := time.Duration(rapid.Int64Range(0, int64(10*time.Second)).Draw(t, step))
-				if real += d; !rapid.Bool().Draw(t, "stands still") {
+				if real += d; !rapid.Bool().Draw(t, "is paused") {
 					machine += fsm.Instant(d)
 				}
 				if step == "way there" {
@@ -102,11 +100,11 @@ func TestBeliefEndsBeforeTheKey(t *testing.T) {
 	})
 }
 
-// A pair that is a week old must not count for ever against a slow clock.
-func TestBeliefForgetsOldPairs(t *testing.T) {
+// A week-old sample must not dominate forever on a slow clock.
+func TestLeaseForgetsOldSamples(t *testing.T) {
 	const ttl = 10 * time.Second
 	b := localLease{margin: marginOf(ttl)}
-	// The client's clock loses 100 parts in a million on the machine's.
+	// The client's clock loses 100 parts in a million on the state machine's.
 	for machine := time.Duration(0); machine < 7*24*time.Hour; machine += ttl / 3 {
 		at := fsm.Instant(machine)
 		b.credit(machine-machine/10_000, at)
@@ -118,7 +116,7 @@ func TestBeliefForgetsOldPairs(t *testing.T) {
 	}
 }
 
-func TestBeliefUsesTheBestPair(t *testing.T) {
+func TestLeaseUsesTheBestSample(t *testing.T) {
 	b := localLease{margin: time.Second}
 	const at = fsm.Instant(fsm.Second)
 	b.credit(10*time.Second, at)
@@ -137,9 +135,8 @@ func TestBeliefUsesTheBestPair(t *testing.T) {
 	}
 }
 
-// A delayed answer does not move the belief back: neither the end of the session, nor the
-// offset of the clocks.
-func TestBeliefDoesNotMoveBack(t *testing.T) {
+// A delayed response moves back neither the session's deadline nor the clock offset.
+func TestLeaseDoesNotMoveBack(t *testing.T) {
 	b := localLease{margin: marginOf(10 * time.Second)}
 	b.credit(5*time.Second, fsm.Instant(5*fsm.Second))
 	b.renewed(fsm.Instant(5*fsm.Second), 10*time.Second)
@@ -237,7 +234,8 @@ func TestLabelIsCut(t *testing.T) {
 	}
 }
 
-// TestWallTimeIsNotLate: the process stands still before and after it reads its clock. What it says of a time is not later than that time.
+// The process is paused before and after it reads its clock. The wall-clock time that it reports is
+// never late.
 func TestWallTimeIsNotLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()

@@ -8,9 +8,9 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// Several processes start with the same file at once: one of them gets it, and the others get
+// Several processes start with the same file immediately: one of them gets it, and the others get
 // errors. None overwrites the file of another, or two would use each other's sessions.
-func TestOneFileForSeveralAtOnce(t *testing.T) {
+func TestConcurrentSessionFileWriters(t *testing.T) {
 	for range 20 {
 		path := filepath.Join(t.TempDir(), "session")
 		const processes = 8

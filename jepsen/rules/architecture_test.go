@@ -147,6 +147,7 @@ var layers = []layer{
 
 	// For tests alone.
 	{5, "jepsen/systemtest/logtest", nil},
+	{45, "jepsen/systemtest/sessiontest", nil},
 	{5, "jepsen/systemtest/leaktest", []string{"go.uber.org/goleak"}},
 	{5, "fsm/story", []string{"github.com/cockroachdb/datadriven"}},
 	// For those who run a cluster.

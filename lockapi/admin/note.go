@@ -9,19 +9,20 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// NoteByHand is the Operation of a lock that a person holds: see [Note].
+// NoteByHand is the Operation of a lock that a person holds manually: see [Note].
 const NoteByHand = "hold"
 
-// A Note is what a lock says of itself that belongs to no session: whose it is, and why. Such a lock is a key, and its value is a Note in JSON. Terraform
-// describes the locks of its states in the same form, and shows that of somebody else to its user.
+// A Note says who holds a lock that has no session, and why. Such a lock is a key whose value is a
+// Note in JSON. Terraform describes its state locks in the same format, and shows the holder's note
+// to a user who is locked out.
 type Note struct {
-	ID        string // of the run of Terraform; empty for a lock by hand, which nobody frees by an ID
-	Operation string // NoteByHand, or what Terraform does
-	Info      string // why
+	ID        string // the Terraform run; empty for a manual hold
+	Operation string // NoteByHand, or the Terraform operation
+	Info      string // the reason
 	Who       string
-	Identity  string        `json:",omitempty"` // in the cluster's policy, which has said so
-	Created   time.Time     // as the clock of the node had it, which accepted the request
-	Before    time.Duration `json:",omitempty"` // how long Who had the lock with earlier notes
+	Identity  string        `json:",omitempty"` // as authenticated by the access policy
+	Created   time.Time     // by the clock of the node that accepted the request
+	Before    time.Duration `json:",omitempty"` // how long Who held the lock under earlier notes
 }
 
 // NoteOf returns the note of a hold, if it has one.
@@ -33,16 +34,16 @@ func NoteOf(h *fsm.HolderView) (n Note, ok bool) {
 	return n, err == nil && n.Who != ""
 }
 
-// String is the note as the value of a key.
+// String encodes the note as a key's value.
 func (n *Note) String() string {
 	text, err := json.Marshal(n)
 	if err != nil {
-		panic("lockapi: " + err.Error()) // its time is a node's own
+		panic("lockapi: " + err.Error()) // Created comes from a node's clock, so it is in range
 	}
 	return string(text)
 }
 
-// Holder is who holds the lock, for people. It names an identity if that has called itself otherwise.
+// Holder returns the holder's name for display, with its identity if that differs.
 func (n *Note) Holder() string {
 	if n.Identity != "" && n.Identity != n.Who {
 		return n.Who + " (" + n.Identity + ")"
@@ -50,7 +51,7 @@ func (n *Note) Holder() string {
 	return n.Who
 }
 
-// Why is why; "" if that is not known.
+// Why returns the reason for the hold, if known.
 func (n *Note) Why() string {
 	if n.Operation == NoteByHand {
 		return n.Info
@@ -58,5 +59,6 @@ func (n *Note) Why() string {
 	return cmp.Or(n.Info, strings.Replace(n.Operation, "OperationType", "terraform ", 1))
 }
 
-// SamePerson tells whether two notes are of one person, who may change and free both locks.
+// SamePerson reports whether two notes belong to the same person, who can change and release both
+// locks.
 func (n *Note) SamePerson(as *Note) bool { return n.Who == as.Who && n.Identity == as.Identity }

@@ -21,7 +21,7 @@ func (a *Agent) EndWait(ctx context.Context, w fsm.SessionlessWait) (fsm.Result,
 	return r, wrapError("end wait of session", w.Session.String(), err)
 }
 
-// Force ends a lock's holds at an operator's request: all of them, or only those of the given
+// Force ends a lock's holds at an operator's request: all of them, or only the holds of the given
 // session or with the given token, if nonzero. Their holders get ErrLost, and the next waiter gets
 // the lock. The result has the number of ended grants (Value) and their highest token. The status
 // is StatusNotHeld if there were none.

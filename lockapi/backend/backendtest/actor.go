@@ -67,7 +67,7 @@ func (r *replay) listen(id fsm.SessionID, incarnation fsm.Incarnation, secret fs
 }
 
 // receive waits for an event from the book, unless it is a duplicate there.
-func (r *replay) hear(want *fsm.Outcome) {
+func (r *replay) receive(want *fsm.Outcome) {
 	a := r.actors[want.Key.Session]
 	if want.Kind != fsm.OutcomeEnded && a.eventHere(want.Event) <= a.received {
 		return

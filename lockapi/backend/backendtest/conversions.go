@@ -14,9 +14,9 @@ func conversionClauses() []clause {
 	return []clause{
 		{"a writer becomes a reader, and no writer gets in between", converts, downgrade},
 		{"a reader becomes a writer when the other readers have gone", converts, upgrade},
-		{"of two readers that want to write, one is told at once", converts, twoUpgrades},
-		{"whoever gives up an upgrade reads on", converts, upgradeGivenUp},
-		{"whoever holds several times converts nothing", converts, convertedTwice},
+		{"of two readers that want to write, one is notified at once", converts, twoUpgrades},
+		{"a client that gives up an upgrade reads on", converts, upgradeGivenUp},
+		{"a client that holds several times converts nothing", converts, convertedTwice},
 		{"several names are converted together", converts, convertSeveral},
 	}
 }

@@ -10,9 +10,9 @@ import (
 
 func deadlockClauses() []clause {
 	return []clause{
-		{"whoever closes a circle of waits is told, and the others go on", detects, deadlock},
+		{"a client that closes a circle of waits is notified, and the others go on", detects, deadlock},
 		{"an acquire within a grant of another session belongs to it", detects, deadlockOfProcesses},
-		{"whoever wants to can wait in a deadlock", detects, waitsInDeadlock},
+		{"a client that wants to can wait in a deadlock", detects, waitsInDeadlock},
 		{"an acquire does not wait if too many do", detects, maxWaiters},
 	}
 }

@@ -15,7 +15,7 @@ func inspectClauses() []clause {
 		{"inspect shows what was acknowledged", 0, inspectOne},
 		{"inspect pages through names", 0, inspectPages},
 		{"waiters are shown in their order", fair, inspectWaiters},
-		{"a name that nobody uses is in no list", 0, idleNames},
+		{"a name that no client uses is in no list", 0, idleNames},
 		{"the end of the list is empty", 0, inspectEnd},
 		{"machine time and index never go back", 0, inspectTime},
 	}

@@ -106,7 +106,7 @@ func limitOfTTL(t *testing.T, b backend.Backend) {
 }
 
 // concurrently sends all commands in parallel and returns how many got StatusOK.
-func (s *session) atOnce(commands []fsm.Command) int {
+func (s *session) concurrently(commands []fsm.Command) int {
 	var done atomic.Int32
 	var wg sync.WaitGroup
 	for _, c := range commands {
@@ -130,7 +130,7 @@ func limitOfReentry(t *testing.T, b backend.Backend) {
 		commands = append(commands, s.acquire(n, 0, 0))
 		commands[len(commands)-1].Mark = 1
 	}
-	if done := s.atOnce(commands); done != fsm.ReentryMax {
+	if done := s.concurrently(commands); done != fsm.ReentryMax {
 		t.Fatalf("%d of %d acquires were granted", done, fsm.ReentryMax)
 	}
 	if r := s.want(s.do(s.acquire(n, 0, 0)), fsm.StatusLimit); r.Limit != fsm.LimitReentry {
@@ -151,7 +151,7 @@ func limitOfWindow(t *testing.T, b backend.Backend) {
 		commands[len(commands)-1].Mark = 1
 	}
 	for range 2 { // the second round is all duplicates
-		if done := s.atOnce(commands); done != fsm.WindowSize {
+		if done := s.concurrently(commands); done != fsm.WindowSize {
 			t.Fatalf("%d of %d acquires were granted", done, fsm.WindowSize)
 		}
 	}

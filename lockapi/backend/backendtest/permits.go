@@ -18,7 +18,7 @@ func permitClauses() []clause {
 		{"one release can grant several acquires", semaphores | fair, oneReleaseGrantsSeveral},
 		{"an owner does not get the same permit again", semaphores, permitsAreNotReentrant},
 		{"another limit is refused while permits are held, or the smallest counts", semaphores, limitsDisagree},
-		{"the limit can change when nobody holds permits", semaphores, limitChanges},
+		{"the limit can change when no client holds permits", semaphores, limitChanges},
 		{"a name is either a lock or a semaphore", semaphores, kindsConflict},
 		{"a semaphore is locked when all permits are held", semaphores, allPermitsLocked},
 	}

@@ -22,7 +22,7 @@ func queueClauses() []clause {
 		{"the queues of two names are independent", fair, queuesAreIndependent},
 		{"a wait times out", 0, waitTimesOut},
 		{"the next moves up when a wait times out", fair, timeoutMovesQueue},
-		{"a repeated acquire is told its present place", fair, presentPlace},
+		{"a repeated acquire is notified its present place", fair, presentPlace},
 		{"an abandoned wait leaves the queue", 0, abandonWaiting},
 		{"an abandoned grant is released", 0, abandonGranted},
 		{"an abandoned command has no effect if it arrives later", 0, abandonBeforeArrival},

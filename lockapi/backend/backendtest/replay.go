@@ -71,7 +71,7 @@ func (r *replay) entry(e *fsm.Entry, outcomes []fsm.Outcome) {
 	r.expire(outcomes[:first]) // time passes before the commands
 	for _, o := range outcomes[first:] {
 		if o.Kind != fsm.OutcomeResponse {
-			r.hear(&o)
+			r.receive(&o)
 		} else if c := &e.Commands[o.Pos]; c.Op.ClientMaySend() { // the other commands do not affect clients
 			r.send(c, o.Result)
 		}
@@ -106,7 +106,7 @@ func (r *replay) expire(outcomes []fsm.Outcome) {
 		}
 	}
 	for _, o := range consequences {
-		r.hear(&o)
+		r.receive(&o)
 	}
 }
 

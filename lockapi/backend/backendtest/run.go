@@ -46,5 +46,5 @@ func Run(t *testing.T, open func(t *testing.T) backend.Backend) {
 		})
 	}
 	t.Run("close", func(t *testing.T) { closeBackend(t, open(t)) })
-	t.Run("close while calls are under way", func(t *testing.T) { closeInFlight(t, open(t)) })
+	t.Run("close while calls are in flight", func(t *testing.T) { closeInFlight(t, open(t)) })
 }

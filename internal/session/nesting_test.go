@@ -1,4 +1,4 @@
-package lockapi_test
+package session_test
 
 import (
 	"context"
@@ -6,16 +6,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
-// A lock of another service can be in between, which does not know deadlocks.
+// The chain can pass through a lock of another service that has no deadlock detection.
 func TestDeadlockThroughAnotherService(t *testing.T) {
 	client := func(has lockapi.Capabilities) *lockapi.Client {
 		b := mem.New()
 		t.Cleanup(func() { _ = b.Close() })
-		c, err := lockapi.New(&limited{b, has}, lockapi.Options{})
+		c, err := lockapi.New(&sessiontest.Limited{Backend: b, Has: has}, lockapi.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

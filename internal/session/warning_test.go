@@ -1,4 +1,4 @@
-package lockapi_test
+package session_test
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -19,7 +20,7 @@ type warned struct {
 }
 
 // warning returns a client that warns, and its warnings.
-func (w *world) warning(o lockapi.Options) (*lockapi.Client, *line, <-chan warned) {
+func (w *world) warning(o lockapi.Options) (*lockapi.Client, *sessiontest.Line, <-chan warned) {
 	heard := make(chan warned, 100)
 	o.OnWarning = func(said lockapi.Warning) {
 		valid := 0
@@ -30,119 +31,119 @@ func (w *world) warning(o lockapi.Options) (*lockapi.Client, *line, <-chan warne
 		}
 		heard <- warned{said, time.Now(), valid}
 	}
-	c, l := w.client(o)
+	c, l := w.Client(o)
 	return c, l, heard
 }
 
 // quiet fails if there is a warning.
 func (w *world) quiet(heard <-chan warned) {
-	w.t.Helper()
+	w.T.Helper()
 	synctest.Wait()
 	select {
 	case said := <-heard:
-		w.t.Errorf("warned of %v: %+v", said.Kind, said)
+		w.T.Errorf("warned of %v: %+v", said.Kind, said)
 	default:
 	}
 }
 
 func (w *world) hears(heard <-chan warned, kind lockapi.WarningKind, grants, valid int) warned {
-	w.t.Helper()
+	w.T.Helper()
 	select {
 	case said := <-heard:
 		if said.Kind != kind || len(said.Grants) != grants || said.valid != valid {
-			w.t.Errorf("warned of %v with %d grants, %d valid; want %v with %d, %d valid", said.Kind, len(said.Grants), said.valid, kind, grants, valid)
+			w.T.Errorf("warned of %v with %d grants, %d valid; want %v with %d, %d valid", said.Kind, len(said.Grants), said.valid, kind, grants, valid)
 		}
 		return said
 	case <-time.After(3 * ttl):
-		w.t.Fatalf("no word of %v", kind)
+		w.T.Fatalf("no word of %v", kind)
 		return warned{}
 	}
 }
 
-// The service does not answer: a warning comes WarnBefore before the loss, and then a
+// The service does not respond: a warning comes WarnBefore before the loss, and then a
 // second one: the service answers again, or everything is lost.
 func TestWarning(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		const before = 4 * time.Second
 		c, l, heard := w.warning(lockapi.Options{WarnBefore: before})
-		g, _ := w.take(c.Mutex("x").Acquire), w.take(c.RWMutex("y").RAcquire)
+		g, _ := w.Take(c.Mutex("x").Acquire), w.Take(c.RWMutex("y").RAcquire)
 		time.Sleep(time.Minute)
 		w.quiet(heard) // all is well
-		for range 5 {  // renewals come at times that are partly chance
-			l.cut()
+		for range 5 {  // renewal times include jitter
+			l.Cut()
 			said := w.hears(heard, lockapi.WarnEndangered, 2, 2)
 			if left := g.ValidUntil().Sub(said.at); !near(left, before) || !near(said.Until.Sub(said.at), before) {
 				t.Errorf("warned %v before the end, and said %v", left, said.Until.Sub(said.at))
 			}
 			time.Sleep(before / 2)
 			w.quiet(heard) // once is enough
-			l.heal()
+			l.Heal()
 			w.hears(heard, lockapi.WarnAverted, 2, 2)
 			time.Sleep(ttl)
 		}
 		time.Sleep(time.Minute)
 		w.quiet(heard)
 
-		l.cut()
+		l.Cut()
 		w.hears(heard, lockapi.WarnEndangered, 2, 2)
 		lost := w.hears(heard, lockapi.WarnLost, 2, 0)
 		if !errors.Is(lost.Cause, lockapi.ErrLost) || context.Cause(g.Context()) != lost.Cause {
 			t.Errorf("cause %v, of the grant %v", lost.Cause, context.Cause(g.Context()))
 		}
-		l.heal()
+		l.Heal()
 		time.Sleep(time.Minute)
 		w.quiet(heard)
 	})
 }
 
-// The danger ends because nothing is held any more, or with the session, or with Close,
-// which causes no warning.
+// A warning ends when nothing is held, when the session ends, or with Close, which sends no further
+// warning.
 func TestWarningEnds(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l, heard := w.warning(lockapi.Options{}) // 3 s of 10 s
-		l.cut()
+		l.Cut()
 		time.Sleep(2 * ttl)
 		w.quiet(heard) // it holds nothing
-		l.heal()
-		g := w.take(c.Mutex("x").Acquire)
-		l.cut()
+		l.Heal()
+		g := w.Take(c.Mutex("x").Acquire)
+		l.Cut()
 		said := w.hears(heard, lockapi.WarnEndangered, 1, 1)
-		if left := said.Until.Sub(said.at); !near(left, (ttl-marginOf(ttl))/3) {
+		if left := said.Until.Sub(said.at); !near(left, (ttl-sessiontest.MarginOf(ttl))/3) {
 			t.Errorf("warned %v before the end", left)
 		}
-		ended, cancel := context.WithCancel(w.ctx)
+		ended, cancel := context.WithCancel(w.Ctx)
 		cancel()
 		_ = g.Release(ended)
 		w.hears(heard, lockapi.WarnAverted, 0, 0)
-		l.heal()
+		l.Heal()
 
-		g = w.take(c.Mutex("x").Acquire)
-		l.cut()
+		g = w.Take(c.Mutex("x").Acquire)
+		l.Cut()
 		w.hears(heard, lockapi.WarnEndangered, 1, 1)
-		l.behave(func(context.Context, fsm.Command, pass) (fsm.Result, error) {
+		l.Behave(func(context.Context, fsm.Command, sessiontest.Pass) (fsm.Result, error) {
 			return fsm.Result{Status: fsm.StatusSessionGone}, nil
 		}, nil)
 		if lost := w.hears(heard, lockapi.WarnLost, 1, 0); !errors.Is(lost.Cause, lockapi.ErrSessionGone) {
 			t.Errorf("cause %v", lost.Cause)
 		}
-		l.heal()
-		w.release(w.take(c.Mutex("y").Acquire))
-		w.take(c.Mutex("y").Acquire)
-		l.cut()
+		l.Heal()
+		w.Release(w.Take(c.Mutex("y").Acquire))
+		w.Take(c.Mutex("y").Acquire)
+		l.Cut()
 		w.hears(heard, lockapi.WarnEndangered, 1, 1)
-		l.heal()
-		if err := c.Close(w.ctx); err != nil {
+		l.Heal()
+		if err := c.Close(w.Ctx); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
 		select {
-		case said := <-heard: // the answer to Close's command, or one before it, may be good news
+		case said := <-heard: // a response during or before Close can avert the warning
 			if said.Kind != lockapi.WarnAverted {
 				t.Errorf("%+v", said)
 			}
 		default:
 		}
-		time.Sleep(ttl) // the first session, which nobody closed
+		time.Sleep(ttl) // lets the first session, never closed, expire
 		_ = g
 	})
 }
@@ -152,8 +153,8 @@ func TestWarningCallback(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		var c *lockapi.Client
 		done := make(chan error, 2)
-		c, l := w.client(lockapi.Options{OnWarning: func(said lockapi.Warning) {
-			ctx, cancel := context.WithTimeout(w.ctx, time.Second)
+		c, l := w.Client(lockapi.Options{OnWarning: func(said lockapi.Warning) {
+			ctx, cancel := context.WithTimeout(w.Ctx, time.Second)
 			defer cancel()
 			for _, g := range said.Grants {
 				_ = g.Release(ctx)
@@ -162,17 +163,17 @@ func TestWarningCallback(t *testing.T) {
 				done <- c.Close(ctx)
 			}
 		}})
-		g := w.take(c.Mutex("x").Acquire)
-		l.cut()
+		g := w.Take(c.Mutex("x").Acquire)
+		l.Cut()
 		if err := <-done; !errors.Is(err, lockapi.ErrUnknown) {
 			t.Errorf("close: %v", err)
 		}
 		if g.Valid() {
 			t.Error("valid after close")
 		}
-		w.clients = nil
+		w.Clients = nil
 		time.Sleep(ttl)
-		w.wantIdle("x")
+		w.WantIdle("x")
 	})
 }
 
@@ -191,7 +192,7 @@ func TestWarningOptions(t *testing.T) {
 			t.Errorf("%v does not say: %s", err, c.want)
 		}
 	}
-	if _, err := lockapi.New(&limited{}, lockapi.Options{OnWarning: none, WarnBefore: 4 * time.Second}); err != nil {
+	if _, err := lockapi.New(&sessiontest.Limited{}, lockapi.Options{OnWarning: none, WarnBefore: 4 * time.Second}); err != nil {
 		t.Error(err)
 	}
 }

@@ -1,4 +1,4 @@
-package lockapi_test
+package session_test
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -23,54 +24,54 @@ func sessionFile(t *testing.T) string { return filepath.Join(t.TempDir(), "sessi
 
 // resume is Resume that must succeed.
 func (w *world) resume(c *lockapi.Client) *lockapi.Resumed {
-	w.t.Helper()
-	found, err := c.Resume(w.ctx)
+	w.T.Helper()
+	found, err := c.Resume(w.Ctx)
 	if err != nil {
-		w.t.Fatal(err)
+		w.T.Fatal(err)
 	}
 	for _, g := range found.Grants {
 		if !g.Valid() {
-			w.t.Errorf("%q was resumed and is not valid", g.Name)
+			w.T.Errorf("%q was resumed and is not valid", g.Name)
 		}
 	}
 	return found
 }
 
 func (w *world) wantFile(path string, there bool) {
-	w.t.Helper()
+	w.T.Helper()
 	info, err := os.Stat(path)
 	if (err == nil) != there {
-		w.t.Fatalf("session file: %v, want it there: %v", err, there)
+		w.T.Fatalf("session file: %v, want it there: %v", err, there)
 	}
 	if there && info.Mode().Perm() != 0o600 {
-		w.t.Errorf("mode %v", info.Mode())
+		w.T.Errorf("mode %v", info.Mode())
 	}
 	if left, _ := filepath.Glob(path + ".*"); len(left) > 0 {
-		w.t.Errorf("left beside: %v", left)
+		w.T.Errorf("left beside: %v", left)
 	}
 }
 
-// A process crashes with grants of all modes, with waits, and with a lost answer. The next one
+// A process crashes with grants of all modes, with waits, and with a lost response. The next one
 // resumes all of them.
 func TestResume(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		path := sessionFile(t)
-		other, _ := w.client(lockapi.Options{})
-		held, soon := w.take(other.Mutex("wanted").Acquire), w.take(other.Mutex("soon").Acquire)
-		old, l := w.client(filed(path))
-		kept := w.take(old.Mutex("kept").WithOwner("me").WithMaxHold(time.Hour).Acquire)
-		inner := w.take(old.Mutex("kept").WithOwner("me").Acquire)
-		all := w.take(old.All(lockapi.Shared("b"), lockapi.Permits("a", 2, 3)).Acquire)
+		other, _ := w.Client(lockapi.Options{})
+		held, soon := w.Take(other.Mutex("wanted").Acquire), w.Take(other.Mutex("soon").Acquire)
+		old, l := w.Client(filed(path))
+		kept := w.Take(old.Mutex("kept").WithOwner("me").WithMaxHold(time.Hour).Acquire)
+		inner := w.Take(old.Mutex("kept").WithOwner("me").Acquire)
+		all := w.Take(old.All(lockapi.Shared("b"), lockapi.Permits("a", 2, 3)).Acquire)
 		w.wantFile(path, true)
 		w.dying(old.Mutex("wanted").Acquire)
 		w.dying(old.Mutex("soon").Acquire)
-		l.behave(lostAnswer(fsm.OpAcquire), func(fsm.Outcome) bool { return false })
+		l.Behave(sessiontest.LostAnswer(fsm.OpAcquire), func(fsm.Outcome) bool { return false })
 		w.dying(old.Mutex("unheard").Acquire)
-		l.cut() // it is dead
-		w.release(soon)
+		l.Cut() // it is dead
+		w.Release(soon)
 		first := old.Session()
 
-		c, _ := w.client(filed(path))
+		c, _ := w.Client(filed(path))
 		found := w.resume(c)
 		if c.Session() != first {
 			t.Errorf("session %d, want %d", c.Session(), first)
@@ -92,24 +93,24 @@ func TestResume(t *testing.T) {
 			t.Fatalf("%+v", found.Waits)
 		}
 
-		again := w.take(c.Mutex("kept").WithOwner("me").Acquire) // the owner is who it was
+		again := w.Take(c.Mutex("kept").WithOwner("me").Acquire) // the owner is who it was
 		if again.Token != kept.Token || again.Count() != 3 {
 			t.Errorf("%+v", again)
 		}
-		if _, err := c.Mutex("unheard").TryAcquire(w.ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
+		if _, err := c.Mutex("unheard").TryAcquire(w.Ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
 			t.Errorf("a new acquire is the owner of an old one: %v", err)
 		}
-		taken := w.taking(found.Waits[0].Acquire)
-		if v := w.show("wanted"); len(v.Waiters) != 1 {
+		taken := w.Taking(found.Waits[0].Acquire)
+		if v := w.Show("wanted"); len(v.Waiters) != 1 {
 			t.Errorf("%+v", v.Waiters)
 		}
-		w.release(held)
-		w.release(<-taken)
-		if err := found.Waits[0].Abandon(w.ctx); !errors.Is(err, lockapi.ErrInvalid) {
+		w.Release(held)
+		w.Release(<-taken)
+		if err := found.Waits[0].Abandon(w.Ctx); !errors.Is(err, lockapi.ErrInvalid) {
 			t.Errorf("the wait is over: %v", err)
 		}
-		for range 3 * fsm.WindowSize { // the numbers go on where they were
-			w.release(w.take(c.Mutex("y").Acquire))
+		for range 3 * fsm.WindowSize { // sequence numbers continue where they left off
+			w.Release(w.Take(c.Mutex("y").Acquire))
 		}
 		time.Sleep(3 * ttl)
 		for _, g := range found.Grants {
@@ -117,20 +118,20 @@ func TestResume(t *testing.T) {
 				t.Errorf("%q is lost", g.Name)
 			}
 		}
-		if err := c.Close(w.ctx); err != nil {
+		if err := c.Close(w.Ctx); err != nil {
 			t.Fatal(err)
 		}
 		w.wantFile(path, false)
 		for _, name := range []string{"kept", "a", "b", "soon", "unheard", "wanted"} {
-			w.wantIdle(name)
+			w.WantIdle(name)
 		}
 	})
 }
 
 // dying starts an acquire whose result is not used.
-func (w *world) dying(acquire acquiring) {
-	ctx, cancel := context.WithCancel(w.ctx)
-	w.t.Cleanup(cancel)
+func (w *world) dying(acquire sessiontest.Acquiring) {
+	ctx, cancel := context.WithCancel(w.Ctx)
+	w.T.Cleanup(cancel)
 	go func() { _, _ = acquire(ctx) }()
 	synctest.Wait()
 }
@@ -140,23 +141,23 @@ func (w *world) dying(acquire acquiring) {
 func TestCloneIsFenced(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		path := sessionFile(t)
-		other, _ := w.client(lockapi.Options{})
-		blocking := w.take(other.Mutex("wanted").Acquire)
-		old, l := w.client(filed(path))
-		kept := w.take(old.Mutex("kept").Acquire)
+		other, _ := w.Client(lockapi.Options{})
+		blocking := w.Take(other.Mutex("wanted").Acquire)
+		old, l := w.Client(filed(path))
+		kept := w.Take(old.Mutex("kept").Acquire)
 		failed := make(chan error, 2)
 		acquire := func(name string) {
-			_, err := old.Mutex(name).Acquire(w.ctx)
+			_, err := old.Mutex(name).Acquire(w.Ctx)
 			failed <- err
 		}
 		go acquire("wanted")
 		synctest.Wait()
 		ended := kept.Context()
-		l.cut()
-		c, _ := w.client(filed(path))
+		l.Cut()
+		c, _ := w.Client(filed(path))
 		found := w.resume(c)
 		wakes := time.Now()
-		l.heal()
+		l.Heal()
 		select {
 		case <-ended.Done():
 		case <-time.After(ttl):
@@ -174,18 +175,18 @@ func TestCloneIsFenced(t *testing.T) {
 				t.Errorf("acquire: %v", err)
 			}
 		}
-		l.forget()
+		l.Forget()
 		time.Sleep(3 * ttl)
-		if n := len(l.sent()); n != 0 {
+		if n := len(l.Sent()); n != 0 {
 			t.Errorf("the clone said %d things", n)
 		}
-		if err := kept.Release(w.ctx); !errors.Is(err, lockapi.ErrFenced) || !errors.Is(err, lockapi.ErrLost) {
+		if err := kept.Release(w.Ctx); !errors.Is(err, lockapi.ErrFenced) || !errors.Is(err, lockapi.ErrLost) {
 			t.Errorf("release: %v", err)
 		}
-		if err := old.Close(w.ctx); err != nil {
+		if err := old.Close(w.Ctx); err != nil {
 			t.Errorf("close: %v", err)
 		}
-		if _, err := old.Resume(w.ctx); !errors.Is(err, lockapi.ErrClosed) {
+		if _, err := old.Resume(w.Ctx); !errors.Is(err, lockapi.ErrClosed) {
 			t.Errorf("resume: %v", err)
 		}
 		w.wantFile(path, true)
@@ -193,17 +194,17 @@ func TestCloneIsFenced(t *testing.T) {
 			t.Errorf("%+v", found)
 		}
 		// If several processes resume the session, the last one has it.
-		third, _ := w.client(filed(path))
+		third, _ := w.Client(filed(path))
 		last := w.resume(third)
 		<-found.Grants[0].Context().Done()
 		if !last.Grants[0].Valid() {
 			t.Error("the last one was fenced")
 		}
-		if _, err := c.Resume(w.ctx); !errors.Is(err, lockapi.ErrFenced) {
+		if _, err := c.Resume(w.Ctx); !errors.Is(err, lockapi.ErrFenced) {
 			t.Errorf("resume of the fenced: %v", err)
 		}
-		w.release(blocking)
-		w.release(w.take(last.Waits[0].Acquire))
+		w.Release(blocking)
+		w.Release(w.Take(last.Waits[0].Acquire))
 	})
 }
 
@@ -214,31 +215,31 @@ func TestEventsWhileResuming(t *testing.T) {
 		var reached atomic.Bool // set by whichever goroutine of the engine takes that step
 		inWorld(t, func(t *testing.T, w *world) {
 			path := sessionFile(t)
-			other, _ := w.client(lockapi.Options{})
-			blocking := w.take(other.Mutex("wanted").Acquire)
-			old, l := w.client(filed(path))
-			w.take(old.Mutex("kept").Acquire)
-			w.take(old.Mutex("gone").WithMaxHold(2 * time.Second).Acquire)
-			w.take(old.Mutex("going").WithMaxHold(4 * time.Second).Acquire)
+			other, _ := w.Client(lockapi.Options{})
+			blocking := w.Take(other.Mutex("wanted").Acquire)
+			old, l := w.Client(filed(path))
+			w.Take(old.Mutex("kept").Acquire)
+			w.Take(old.Mutex("gone").WithMaxHold(2 * time.Second).Acquire)
+			w.Take(old.Mutex("going").WithMaxHold(4 * time.Second).Acquire)
 			w.dying(old.Mutex("wanted").WithMaxHold(time.Minute).Acquire)
-			l.cut()
+			l.Cut()
 			time.Sleep(3 * time.Second) // and "gone" is
-			w.show("gone")
+			w.Show("gone")
 
-			c, l2 := w.client(filed(path))
+			c, l2 := w.Client(filed(path))
 			var n atomic.Int64
-			l2.before(func() {
+			l2.Before(func() {
 				if n.Add(1) == int64(step) {
 					reached.Store(true)
-					w.release(blocking)
+					w.Release(blocking)
 					time.Sleep(1500 * time.Millisecond) // and "going" is
-					w.show("going")
+					w.Show("going")
 				}
 			})
 			found := w.resume(c)
-			l2.before(nil)
+			l2.Before(nil)
 			if !reached.Load() {
-				w.release(blocking)
+				w.Release(blocking)
 				time.Sleep(1500 * time.Millisecond)
 			}
 			held := map[string]*lockapi.Grant{}
@@ -249,12 +250,12 @@ func TestEventsWhileResuming(t *testing.T) {
 				if held["wanted"] != nil {
 					t.Errorf("step %d: it is held and waited for", step)
 				}
-				g := w.take(found.Waits[0].Acquire)
+				g := w.Take(found.Waits[0].Acquire)
 				held[g.Name] = g
 			}
 			time.Sleep(ttl / 2) // an event that was missed has come again
 			for _, name := range []string{"kept", "wanted"} {
-				if g := held[name]; g == nil || !g.Valid() || w.show(name).Holders[0].Token != fsm.Token(g.Token) {
+				if g := held[name]; g == nil || !g.Valid() || w.Show(name).Holders[0].Token != fsm.Token(g.Token) {
 					t.Errorf("step %d: %q: %+v", step, name, held)
 				}
 			}
@@ -264,7 +265,7 @@ func TestEventsWhileResuming(t *testing.T) {
 			if g := held["going"]; g != nil && !errors.Is(context.Cause(g.Context()), lockapi.ErrLost) {
 				t.Errorf("step %d: %v", step, context.Cause(g.Context()))
 			}
-			if all := l2.executed(fsm.OpRenew); all[len(all)-1].Seen < 2 {
+			if all := l2.Executed(fsm.OpRenew); all[len(all)-1].Seen < 2 {
 				t.Errorf("step %d: events are not acknowledged: %+v", step, all[len(all)-1])
 			}
 		})
@@ -277,57 +278,57 @@ func TestEventsWhileResuming(t *testing.T) {
 	}
 }
 
-// Reading the session's contents takes so long that the belief in the session ends, though
-// it is still open. It is renewed then, and no grant is lost.
+// Reading the session's contents outlasts the local lease, although the session is still open. The
+// client renews it, and no grant is lost.
 func TestResumeReadsSlowly(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		path := sessionFile(t)
-		old, l := w.client(filed(path))
-		w.take(old.Mutex("x").Acquire)
-		l.cut()
-		slow := &slowly{line: &line{Backend: w.machine.Another()}, by: believes + 200*time.Millisecond}
-		c, err := lockapi.New(w.clocked(slow), lockapi.Options{TTL: ttl, Label: "slow", SessionFile: path})
+		old, l := w.Client(filed(path))
+		w.Take(old.Mutex("x").Acquire)
+		l.Cut()
+		slow := &slowly{Line: &sessiontest.Line{Backend: w.Machine.Another()}, by: believes + 200*time.Millisecond}
+		c, err := lockapi.New(w.Clocked(slow), lockapi.Options{TTL: ttl, Label: "slow", SessionFile: path})
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.clients = append(w.clients, c)
-		if found := w.resume(c); len(found.Grants) != 1 || !found.Grants[0].Valid() || len(w.show("x").Holders) != 1 {
+		w.Clients = append(w.Clients, c)
+		if found := w.resume(c); len(found.Grants) != 1 || !found.Grants[0].Valid() || len(w.Show("x").Holders) != 1 {
 			t.Errorf("%+v", found)
 		}
 	})
 }
 
-// A machine of a later version shows a grant that this version does not understand. The client
-// ignores it, also when its event is repeated.
+// A newer state machine shows a grant that this version does not understand. The client ignores it,
+// even when its event is redelivered.
 func TestUnknownGrantIsIgnored(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		path := sessionFile(t)
-		other, _ := w.client(lockapi.Options{})
-		held := w.take(other.Mutex("x").Acquire)
-		old, l := w.client(filed(path))
+		other, _ := w.Client(lockapi.Options{})
+		held := w.Take(other.Mutex("x").Acquire)
+		old, l := w.Client(filed(path))
 		w.dying(old.Mutex("x").Acquire)
-		l.cut()
-		w.release(held)
-		c, err := lockapi.New(w.clocked(&later{&line{Backend: w.machine.Another()}}), lockapi.Options{TTL: ttl, SessionFile: path})
+		l.Cut()
+		w.Release(held)
+		c, err := lockapi.New(w.Clocked(&later{&sessiontest.Line{Backend: w.Machine.Another()}}), lockapi.Options{TTL: ttl, SessionFile: path})
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.clients = append(w.clients, c)
+		w.Clients = append(w.Clients, c)
 		if found := w.resume(c); len(found.Grants) != 0 {
 			t.Errorf("%+v", found.Grants)
 		}
 		time.Sleep(3 * ttl)
-		if v := w.show("x"); len(v.Holders) != 1 || v.Holders[0].Session != fsm.SessionID(c.Session()) {
+		if v := w.Show("x"); len(v.Holders) != 1 || v.Holders[0].Session != fsm.SessionID(c.Session()) {
 			t.Errorf("it was given up: %+v", v.Holders)
 		}
 	})
 }
 
 // later shows grants without names.
-type later struct{ *line }
+type later struct{ *sessiontest.Line }
 
 func (l *later) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
-	v, err := l.line.Inspect(ctx, q)
+	v, err := l.Line.Inspect(ctx, q)
 	if v.Session != nil {
 		for i := range v.Session.Grants {
 			v.Session.Grants[i].Names = nil
@@ -338,12 +339,12 @@ func (l *later) Inspect(ctx context.Context, q backend.Query) (backend.View, err
 
 // slowly delays the first page.
 type slowly struct {
-	*line
+	*sessiontest.Line
 	by time.Duration
 }
 
 func (l *slowly) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
-	v, err := l.line.Inspect(ctx, q)
+	v, err := l.Line.Inspect(ctx, q)
 	time.Sleep(l.by)
 	l.by = 0
 	return v, err
@@ -361,7 +362,7 @@ func TestCrashAtEveryStep(t *testing.T) {
 				life := func() (acquired int) {
 					c, bury := w.mortal(filed(path), func() bool { n++; return n == step }, after)
 					defer bury()
-					ctx, cancel := context.WithTimeout(w.ctx, 3*time.Second)
+					ctx, cancel := context.WithTimeout(w.Ctx, 3*time.Second)
 					defer cancel()
 					found, err := c.Resume(ctx)
 					if err == nil {
@@ -379,8 +380,8 @@ func TestCrashAtEveryStep(t *testing.T) {
 				life()
 				life() // it resumes, and may die as well
 				ran = ran || n >= step
-				c, _ := w.client(filed(path))
-				found, err := c.Resume(w.ctx)
+				c, _ := w.Client(filed(path))
+				found, err := c.Resume(w.Ctx)
 				if err != nil {
 					t.Fatalf("step %d: %v", step, err)
 				}
@@ -391,16 +392,16 @@ func TestCrashAtEveryStep(t *testing.T) {
 							mine++
 						}
 					}
-					holders := w.show(name).Holders
+					holders := w.Show(name).Holders
 					if have := len(holders); have > 1 || have == 1 && (holders[0].Session != fsm.SessionID(c.Session()) || int(holders[0].Count) != mine) || have == 0 && mine > 0 {
 						t.Errorf("step %d: %+v, and %d grants were resumed", step, holders, mine)
 					}
 				}
 				for _, g := range found.Grants {
-					w.release(g)
+					w.Release(g)
 				}
-				w.wantIdle("a")
-				w.wantIdle("b")
+				w.WantIdle("a")
+				w.WantIdle("b")
 			})
 		}
 		if !ran {
@@ -412,54 +413,54 @@ func TestCrashAtEveryStep(t *testing.T) {
 	}
 }
 
-// Each reason why a resume fails has its error, and foreign files are not changed.
+// Each cause of a failed resume has its own error, and unrecognized files are left unchanged.
 func TestResumeErrors(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		plain, _ := w.client(lockapi.Options{})
-		if _, err := plain.Resume(w.ctx); !errors.Is(err, lockapi.ErrInvalid) {
+		plain, _ := w.Client(lockapi.Options{})
+		if _, err := plain.Resume(w.Ctx); !errors.Is(err, lockapi.ErrInvalid) {
 			t.Errorf("without a file: %v", err)
 		}
 		path := sessionFile(t)
-		c, l := w.client(filed(path))
-		if _, err := c.Resume(w.ctx); !errors.Is(err, fs.ErrNotExist) || !errors.Is(err, lockapi.ErrSessionFile) {
+		c, l := w.Client(filed(path))
+		if _, err := c.Resume(w.Ctx); !errors.Is(err, fs.ErrNotExist) || !errors.Is(err, lockapi.ErrSessionFile) {
 			t.Errorf("no file: %v", err)
 		}
-		w.take(c.Mutex("x").Acquire)
-		if _, err := c.Resume(w.ctx); !errors.Is(err, lockapi.ErrInvalid) {
+		w.Take(c.Mutex("x").Acquire)
+		if _, err := c.Resume(w.Ctx); !errors.Is(err, lockapi.ErrInvalid) {
 			t.Errorf("after an acquire: %v", err)
 		}
-		second, l2 := w.client(filed(path))
-		_, err := second.Mutex("y").TryAcquire(w.ctx)
-		if !errors.Is(err, lockapi.ErrSessionFile) || len(l2.sent()) != 0 {
-			t.Errorf("an acquire over the session of another process: %v, %d commands", err, len(l2.sent()))
+		second, l2 := w.Client(filed(path))
+		_, err := second.Mutex("y").TryAcquire(w.Ctx)
+		if !errors.Is(err, lockapi.ErrSessionFile) || len(l2.Sent()) != 0 {
+			t.Errorf("an acquire over the session of another process: %v, %d commands", err, len(l2.Sent()))
 		}
-		l2.cut()
-		short, cancel := context.WithTimeout(w.ctx, time.Second)
+		l2.Cut()
+		short, cancel := context.WithTimeout(w.Ctx, time.Second)
 		defer cancel()
 		if _, err := second.Resume(short); !errors.Is(err, lockapi.ErrUnknown) || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("nobody answers: %v", err)
 		}
-		l2.heal()
+		l2.Heal()
 		if found := w.resume(second); len(found.Grants) != 1 {
 			t.Errorf("%+v", found)
 		}
-		resumes := l2.sent(fsm.OpResume)
+		resumes := l2.Sent(fsm.OpResume)
 		for _, r := range resumes {
 			if r.Nonce != resumes[0].Nonce {
 				t.Error("a resume that was tried again is another one: a late copy would fence it")
 			}
 		}
-		l.cut()
-		l2.cut()
+		l.Cut()
+		l2.Cut()
 		time.Sleep(2 * ttl) // the session ends
-		third, _ := w.client(filed(path))
-		if _, err := third.Resume(w.ctx); !errors.Is(err, lockapi.ErrSessionGone) {
+		third, _ := w.Client(filed(path))
+		if _, err := third.Resume(w.Ctx); !errors.Is(err, lockapi.ErrSessionGone) {
 			t.Errorf("a session that has ended: %v", err)
 		}
 		w.wantFile(path, false)
-		w.release(w.take(third.Mutex("x").Acquire))
+		w.Release(w.Take(third.Mutex("x").Acquire))
 		w.wantFile(path, true)
-		if err := third.Close(w.ctx); err != nil {
+		if err := third.Close(w.Ctx); err != nil {
 			t.Error(err)
 		}
 		w.wantFile(path, false)
@@ -470,17 +471,17 @@ func TestResumeErrors(t *testing.T) {
 func TestCloseWhileResuming(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		path := sessionFile(t)
-		old, l := w.client(filed(path))
-		w.take(old.Mutex("x").Acquire)
-		l.cut()
-		c, l2 := w.client(filed(path))
-		l2.cut()
+		old, l := w.Client(filed(path))
+		w.Take(old.Mutex("x").Acquire)
+		l.Cut()
+		c, l2 := w.Client(filed(path))
+		l2.Cut()
 		failed := make(chan error, 2)
-		go func() { _, err := c.Resume(w.ctx); failed <- err }()
+		go func() { _, err := c.Resume(w.Ctx); failed <- err }()
 		synctest.Wait()
-		go func() { _, err := c.Mutex("y").Acquire(w.ctx); failed <- err }()
+		go func() { _, err := c.Mutex("y").Acquire(w.Ctx); failed <- err }()
 		synctest.Wait()
-		if err := c.Close(w.ctx); err != nil {
+		if err := c.Close(w.Ctx); err != nil {
 			t.Errorf("close: %v", err)
 		}
 		for range 2 {
@@ -488,7 +489,7 @@ func TestCloseWhileResuming(t *testing.T) {
 				t.Errorf("%v", err)
 			}
 		}
-		next, _ := w.client(filed(path))
+		next, _ := w.Client(filed(path))
 		if found := w.resume(next); len(found.Grants) != 1 {
 			t.Errorf("%+v", found)
 		}
@@ -500,51 +501,51 @@ func TestCloseWhileResuming(t *testing.T) {
 func TestResumedWaits(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		path := sessionFile(t)
-		other, _ := w.client(lockapi.Options{})
-		blocking := w.take(other.Mutex("x").Acquire)
-		old, l := w.client(filed(path))
-		short, cancel := context.WithTimeout(w.ctx, time.Minute)
+		other, _ := w.Client(lockapi.Options{})
+		blocking := w.Take(other.Mutex("x").Acquire)
+		old, l := w.Client(filed(path))
+		short, cancel := context.WithTimeout(w.Ctx, time.Minute)
 		defer cancel()
 		for range 4 {
 			w.dying(old.Mutex("x").Acquire)
 		}
 		go func() { _, _ = old.Mutex("x").Acquire(short) }()
 		synctest.Wait()
-		l.cut()
-		c, l2 := w.client(filed(path))
+		l.Cut()
+		c, l2 := w.Client(filed(path))
 		found := w.resume(c)
 		if len(found.Waits) != 5 {
 			t.Fatalf("%+v", found)
 		}
-		if err := found.Waits[0].Abandon(w.ctx); err != nil {
+		if err := found.Waits[0].Abandon(w.Ctx); err != nil {
 			t.Errorf("abandon: %v", err)
 		}
-		ctx, stop := context.WithTimeout(w.ctx, time.Second)
+		ctx, stop := context.WithTimeout(w.Ctx, time.Second)
 		defer stop()
 		if _, err := found.Waits[1].Acquire(ctx); !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, lockapi.ErrNotAcquired) {
 			t.Errorf("its context ends: %v", err)
 		}
-		if _, err := found.Waits[4].Acquire(w.ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
+		if _, err := found.Waits[4].Acquire(w.Ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
 			t.Errorf("its own time is over: %v", err)
 		}
-		if v := w.show("x"); len(v.Waiters) != 2 {
+		if v := w.Show("x"); len(v.Waiters) != 2 {
 			t.Errorf("%+v", v.Waiters)
 		}
-		l2.cut()
-		done, stop2 := context.WithTimeout(w.ctx, time.Second)
+		l2.Cut()
+		done, stop2 := context.WithTimeout(w.Ctx, time.Second)
 		defer stop2()
 		if err := found.Waits[2].Abandon(done); !errors.Is(err, lockapi.ErrUnknown) || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("abandon when nobody answers: %v", err)
 		}
-		taken := w.taking(found.Waits[3].Acquire)
+		taken := w.Taking(found.Waits[3].Acquire)
 		time.Sleep(2 * ttl) // and the session ends
-		l2.heal()
+		l2.Heal()
 		time.Sleep(ttl)
-		if v := w.show("x"); len(v.Waiters) != 1 || v.Waiters[0].Session != fsm.SessionID(c.Session()) {
+		if v := w.Show("x"); len(v.Waiters) != 1 || v.Waiters[0].Session != fsm.SessionID(c.Session()) {
 			t.Errorf("%+v", v.Waiters)
 		}
-		w.release(blocking)
-		w.release(<-taken)
+		w.Release(blocking)
+		w.Release(<-taken)
 		w.wantFile(path, true) // of the session after
 	})
 }

@@ -1,4 +1,4 @@
-package lockapi_test
+package session_test
 
 import (
 	"context"
@@ -8,33 +8,20 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/agent"
 )
 
-// wantSettled fails if a number of the client's session is not settled although it is no longer
-// needed: otherwise the window would fill up.
-func (w *world) wantSettled(c *lockapi.Client, l *line) {
-	w.t.Helper()
-	for range 2 {
-		w.release(w.acquire(c.Mutex("settled")))
-	}
-	all := l.executed(fsm.OpRelease)
-	if last := all[len(all)-1]; last.Seq-last.Mark > 2 {
-		w.t.Errorf("the mark stayed at %d while seq came to %d", last.Mark, last.Seq)
-	}
-	w.wantWindowKept(l)
-}
-
 // The number of a command that was not sent is settled: of an acquire, of an extension.
 func TestNeverSentIsSettled(t *testing.T) {
-	down := func(context.Context, fsm.Command, pass) (fsm.Result, error) {
+	down := func(context.Context, fsm.Command, sessiontest.Pass) (fsm.Result, error) {
 		return fsm.Result{}, lockapi.ErrUnavailable
 	}
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		held := w.take(c.Mutex("held").WithMaxHold(time.Hour).Acquire)
+		c, l := w.Client(lockapi.Options{})
+		held := w.Take(c.Mutex("held").WithMaxHold(time.Hour).Acquire)
 		for what, act := range map[string]func(context.Context) error{
 			"acquire": func(ctx context.Context) error {
 				_, err := c.Mutex("x").Acquire(ctx)
@@ -42,36 +29,36 @@ func TestNeverSentIsSettled(t *testing.T) {
 			},
 			"extend": func(ctx context.Context) error { return held.Extend(ctx, 2*time.Hour) },
 		} {
-			l.behave(down, nil)
+			l.Behave(down, nil)
 			for range 5 {
-				ctx, cancel := context.WithTimeout(w.ctx, 100*time.Millisecond)
+				ctx, cancel := context.WithTimeout(w.Ctx, 100*time.Millisecond)
 				if err := act(ctx); !errors.Is(err, lockapi.ErrUnavailable) || errors.Is(err, lockapi.ErrUnknown) {
 					t.Errorf("%s: %v", what, err)
 				}
 				cancel()
 			}
-			l.heal()
-			w.wantSettled(c, l)
+			l.Heal()
+			w.WantSettled(c, l)
 		}
 	})
 	inWorld(t, func(t *testing.T, w *world) {
-		a, l := w.agent()
-		held := w.gets(a, request(agent.Beneficiary{}, "x", 0), fsm.StatusOK)
-		l.behave(down, nil)
+		a, l := w.Agent()
+		held := w.Gets(a, sessiontest.Request(agent.Beneficiary{}, "x", 0), fsm.StatusOK)
+		l.Behave(down, nil)
 		for range 5 {
-			ctx, cancel := context.WithTimeout(w.ctx, 100*time.Millisecond)
+			ctx, cancel := context.WithTimeout(w.Ctx, 100*time.Millisecond)
 			if _, err := a.Release(ctx, agent.Beneficiary{}, "x", held.Grant); !errors.Is(err, lockapi.ErrUnavailable) {
 				t.Error(err)
 			}
 			cancel()
 		}
-		l.heal()
+		l.Heal()
 		for range 2 {
-			if _, err := a.Release(w.ctx, agent.Beneficiary{}, "x", held.Grant); err != nil {
+			if _, err := a.Release(w.Ctx, agent.Beneficiary{}, "x", held.Grant); err != nil {
 				t.Error(err)
 			}
 		}
-		all := l.executed(fsm.OpRelease)
+		all := l.Executed(fsm.OpRelease)
 		if last := all[len(all)-1]; last.Seq-last.Mark > 2 {
 			t.Errorf("the mark stayed at %d while seq came to %d", last.Mark, last.Seq)
 		}
@@ -82,23 +69,23 @@ func TestNeverSentIsSettled(t *testing.T) {
 // not used are settled.
 func TestNumberThatCameTooLate(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		w.release(w.acquire(c.Mutex("warm")))
+		c, l := w.Client(lockapi.Options{})
+		w.Release(w.Acquire(c.Mutex("warm")))
 		for range 5 {
 			open := make(chan struct{})
-			l.behave(func(ctx context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
+			l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 				if c.Op == fsm.OpAcquire {
 					<-open
 				}
 				return pass()
 			}, nil)
-			ctx, cancel := context.WithCancel(w.ctx)
+			ctx, cancel := context.WithCancel(w.Ctx)
 			ended := make(chan struct{})
 			const asked = 2 * fsm.WindowSize
 			for range asked {
 				go func() {
 					if g, err := c.RWMutex("x").RAcquire(ctx); err == nil {
-						w.release(g)
+						w.Release(g)
 					}
 					ended <- struct{}{}
 				}()
@@ -109,79 +96,79 @@ func TestNumberThatCameTooLate(t *testing.T) {
 			for range asked {
 				<-ended
 			}
-			l.heal()
+			l.Heal()
 			time.Sleep(time.Second)
 		}
-		w.wantSettled(c, l)
-		w.wantIdle("x")
+		w.WantSettled(c, l)
+		w.WantIdle("x")
 	})
 }
 
-// An acquire on behalf of another was granted, and the answer was lost. Its number is not
-// settled until its abandon is answered, since the machine finds the grant only by that
+// An acquire on behalf of another was granted, and the response was lost. Its number is not
+// settled until its abandon is answered, since the state machine finds the grant only by that
 // number.
 func TestAbandonedNumberStays(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		a, l := w.agent()
-		w.gets(a, request(agent.Beneficiary{}, "warm", 0), fsm.StatusOK)
+		a, l := w.Agent()
+		w.Gets(a, sessiontest.Request(agent.Beneficiary{}, "warm", 0), fsm.StatusOK)
 		open := make(chan struct{})
-		l.behave(func(ctx context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
+		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			switch {
 			case c.Op == fsm.OpAcquire && c.Specs[0].Name == "x":
 				_, _ = pass()
-				return hang(ctx)
+				return sessiontest.Hang(ctx)
 			case c.Op == fsm.OpAbandon:
 				select {
 				case <-open:
 				case <-ctx.Done():
-					return fsm.Result{}, errLine
+					return fsm.Result{}, sessiontest.ErrLine
 				}
 			}
 			return pass()
 		}, nil)
-		ctx, cancel := context.WithTimeout(w.ctx, time.Second)
+		ctx, cancel := context.WithTimeout(w.Ctx, time.Second)
 		defer cancel()
-		if _, err := a.Acquire(ctx, request(w.beneficiary(1), "x", 0)); !errors.Is(err, lockapi.ErrUnknown) {
+		if _, err := a.Acquire(ctx, sessiontest.Request(w.Beneficiary(1), "x", 0)); !errors.Is(err, lockapi.ErrUnknown) {
 			t.Error(err)
 		}
-		if v := w.show("x"); len(v.Holders) != 1 {
+		if v := w.Show("x"); len(v.Holders) != 1 {
 			t.Fatalf("it was to be granted: %+v", v)
 		}
 		for range 3 { // the mark moves as far as it may
-			w.gets(a, request(agent.Beneficiary{}, "warm", 0), fsm.StatusBusy)
+			w.Gets(a, sessiontest.Request(agent.Beneficiary{}, "warm", 0), fsm.StatusBusy)
 		}
 		close(open)
-		w.wantIdle("x")
+		w.WantIdle("x")
 	})
 }
 
 // A grant for which the client knows no acquire is released.
 func TestUnwantedGrantIsReleased(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		w.release(w.acquire(c.Mutex("warm")))
-		r, err := w.machine.Do(w.ctx, fsm.Command{
+		c, l := w.Client(lockapi.Options{})
+		w.Release(w.Acquire(c.Mutex("warm")))
+		r, err := w.Machine.Do(w.Ctx, fsm.Command{
 			Op: fsm.OpAcquire, Session: fsm.SessionID(c.Session()), Incarnation: 1, Seq: 900, Mark: 1, Owner: "o", Specs: []fsm.LockSpec{backend.Exclusive("x")},
 		})
 		if err != nil || r.Status != fsm.StatusOK {
 			t.Fatalf("%+v, %v", r, err)
 		}
-		l.inject(fsm.Outcome{
+		l.Inject(fsm.Outcome{
 			Kind: fsm.OutcomeGranted, Pos: -1, Event: 1, Result: r,
 			Key: fsm.Key{Class: fsm.ClassSeq, Session: fsm.SessionID(c.Session()), Incarnation: 1, Seq: 900},
 		})
-		w.wantIdle("x")
+		w.WantIdle("x")
 	})
 }
 
-// The answer with a grant comes while the client is being closed. The machine may grant the
-// lock to others at once, so Acquire must not return the grant.
+// The response with a grant comes while the client is being closed. The state machine may grant the
+// lock to others immediately, so Acquire must not return the grant.
 func TestGrantWhileClosing(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		w.release(w.acquire(c.Mutex("warm")))
+		c, l := w.Client(lockapi.Options{})
+		w.Release(w.Acquire(c.Mutex("warm")))
 		granted, closed := make(chan struct{}), make(chan struct{})
-		l.behave(func(_ context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
+		l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			r, err := pass()
 			switch c.Op {
 			case fsm.OpAcquire:
@@ -193,7 +180,7 @@ func TestGrantWhileClosing(t *testing.T) {
 		}, func(fsm.Outcome) bool { return false })
 		got := make(chan error)
 		go func() {
-			g, err := c.Mutex("x").Acquire(w.ctx)
+			g, err := c.Mutex("x").Acquire(w.Ctx)
 			if g != nil && g.Valid() {
 				t.Error("a grant of a client that is being closed is valid")
 			}
@@ -201,10 +188,10 @@ func TestGrantWhileClosing(t *testing.T) {
 		}()
 		synctest.Wait()
 		closing := make(chan error)
-		go func() { closing <- c.Close(w.ctx) }()
+		go func() { closing <- c.Close(w.Ctx) }()
 		synctest.Wait()
-		other, _ := w.client(lockapi.Options{})
-		next := w.acquire(other.Mutex("x"))
+		other, _ := w.Client(lockapi.Options{})
+		next := w.Acquire(other.Mutex("x"))
 		close(granted)
 		if err := <-got; !errors.Is(err, lockapi.ErrClosed) {
 			t.Errorf("acquire: %v", err)
@@ -213,7 +200,7 @@ func TestGrantWhileClosing(t *testing.T) {
 		if err := <-closing; err != nil {
 			t.Error(err)
 		}
-		w.release(next)
+		w.Release(next)
 	})
 }
 
@@ -221,18 +208,18 @@ func TestGrantWhileClosing(t *testing.T) {
 // they have the number of a wait here.
 func TestEventOfAnotherIncarnation(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		other, _ := w.client(lockapi.Options{})
-		held := w.acquire(other.Mutex("x"))
-		c, l := w.client(lockapi.Options{})
-		ctx, cancel := context.WithCancel(w.ctx)
+		other, _ := w.Client(lockapi.Options{})
+		held := w.Acquire(other.Mutex("x"))
+		c, l := w.Client(lockapi.Options{})
+		ctx, cancel := context.WithCancel(w.Ctx)
 		got := make(chan *lockapi.Grant)
 		go func() {
 			g, _ := c.Mutex("x").Acquire(ctx)
 			got <- g
 		}()
 		synctest.Wait()
-		asked := l.executed(fsm.OpAcquire)[0]
-		l.inject(fsm.Outcome{
+		asked := l.Executed(fsm.OpAcquire)[0]
+		l.Inject(fsm.Outcome{
 			Kind: fsm.OutcomeGranted, Pos: -1, Event: 1,
 			Key:    fsm.Key{Class: fsm.ClassSeq, Session: fsm.SessionID(c.Session()), Incarnation: 2, Seq: asked.Seq},
 			Result: fsm.Result{Status: fsm.StatusOK, Grant: 77, Token: 1 << 50, Count: 1},
@@ -242,6 +229,6 @@ func TestEventOfAnotherIncarnation(t *testing.T) {
 		if g := <-got; g != nil {
 			t.Errorf("it has another's grant: %+v", g)
 		}
-		w.release(held)
+		w.Release(held)
 	})
 }

@@ -1,4 +1,4 @@
-package lockapi_test
+package session_test
 
 import (
 	"context"
@@ -11,17 +11,18 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
 // A context ends while the acquire waits in the queue.
 //
 //fault:canceled-acquire-stays
-func TestCancelledWaitLeavesNoPlace(t *testing.T) {
+func TestCanceledWaitLeavesQueue(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		other, _ := w.client(lockapi.Options{})
-		held := w.acquire(other.Mutex("x"))
-		c, _ := w.client(lockapi.Options{})
+		other, _ := w.Client(lockapi.Options{})
+		held := w.Acquire(other.Mutex("x"))
+		c, _ := w.Client(lockapi.Options{})
 		ctx, cancel := context.WithCancel(t.Context())
 		failed := make(chan error)
 		go func() {
@@ -29,7 +30,7 @@ func TestCancelledWaitLeavesNoPlace(t *testing.T) {
 			failed <- err
 		}()
 		synctest.Wait()
-		if v := w.show("x"); len(v.Waiters) != 1 {
+		if v := w.Show("x"); len(v.Waiters) != 1 {
 			t.Fatalf("not waiting: %+v", v)
 		}
 		cancel()
@@ -37,21 +38,21 @@ func TestCancelledWaitLeavesNoPlace(t *testing.T) {
 		if !errors.Is(err, context.Canceled) || !errors.Is(err, lockapi.ErrNotAcquired) || errors.Is(err, lockapi.ErrUnknown) {
 			t.Errorf("error %v", err)
 		}
-		if v := w.show("x"); len(v.Waiters) != 0 {
+		if v := w.Show("x"); len(v.Waiters) != 0 {
 			t.Errorf("still waiting: %+v", v)
 		}
-		w.release(held)
-		w.wantIdle("x")
+		w.Release(held)
+		w.WantIdle("x")
 	})
 }
 
-// The machine ends the wait, too, so that a client that dies does not stay in the queue.
+// The state machine ends the wait, too, so that a client that dies does not stay in the queue.
 func TestMachineEndsWaitAtDeadline(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		other, _ := w.client(lockapi.Options{})
-		w.acquire(other.Mutex("x"))
-		c, l := w.client(lockapi.Options{})
-		w.release(w.acquire(c.Mutex("warm")))
+		other, _ := w.Client(lockapi.Options{})
+		w.Acquire(other.Mutex("x"))
+		c, l := w.Client(lockapi.Options{})
+		w.Release(w.Acquire(c.Mutex("warm")))
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
 		failed := make(chan error)
@@ -60,33 +61,25 @@ func TestMachineEndsWaitAtDeadline(t *testing.T) {
 			failed <- err
 		}()
 		synctest.Wait()
-		l.cut()
+		l.Cut()
 		start := time.Now()
 		err := <-failed
 		if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, lockapi.ErrUnknown) {
 			t.Errorf("error %v", err)
 		}
-		if d := time.Since(start); d != 2*time.Second+grace {
+		if d := time.Since(start); d != 2*time.Second+sessiontest.Grace {
 			t.Errorf("returned after %v", d)
 		}
-		w.wantNoWaiters("x")
+		w.WantNoWaiters("x")
 	})
-}
-
-func (w *world) wantNoWaiters(name string) {
-	w.t.Helper()
-	synctest.Wait()
-	if v := w.show(name); len(v.Waiters) > 0 {
-		w.t.Fatalf("somebody waits: %+v", v.Waiters)
-	}
 }
 
 // The service cannot be reached when the context ends. Whatever the state of the acquire, it
 // is withdrawn once the connection works again.
 func TestAbandonContinuesInBackground(t *testing.T) {
 	for name, c := range map[string]struct {
-		held bool // by somebody else, so that the acquire queues
-		pass bool // the acquire reaches the machine, its answer is lost
+		held bool // by another client, so that the acquire queues
+		pass bool // the acquire reaches the state machine, its response is lost
 	}{
 		"never arrived": {},
 		"granted":       {pass: true},
@@ -94,18 +87,18 @@ func TestAbandonContinuesInBackground(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
-				other, _ := w.client(lockapi.Options{})
-				c1, l := w.client(lockapi.Options{})
-				w.release(w.acquire(c1.Mutex("warm")))
+				other, _ := w.Client(lockapi.Options{})
+				c1, l := w.Client(lockapi.Options{})
+				w.Release(w.Acquire(c1.Mutex("warm")))
 				var held *lockapi.Grant
 				if c.held {
-					held = w.acquire(other.Mutex("x"))
+					held = w.Acquire(other.Mutex("x"))
 				}
-				l.behave(func(_ context.Context, cmd fsm.Command, pass pass) (fsm.Result, error) {
+				l.Behave(func(_ context.Context, cmd fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 					if c.pass && cmd.Op == fsm.OpAcquire {
 						_, _ = pass()
 					}
-					return fsm.Result{}, errLine
+					return fsm.Result{}, sessiontest.ErrLine
 				}, func(fsm.Outcome) bool { return false })
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 				defer cancel()
@@ -114,18 +107,18 @@ func TestAbandonContinuesInBackground(t *testing.T) {
 				if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, lockapi.ErrUnknown) {
 					t.Errorf("error %v", err)
 				}
-				if d := time.Since(start); d > time.Second+grace {
+				if d := time.Since(start); d > time.Second+sessiontest.Grace {
 					t.Errorf("returned after %v", d)
 				}
 				time.Sleep(time.Second)
 				session := c1.Session()
-				l.heal()
+				l.Heal()
 				time.Sleep(time.Second)
 				if held != nil {
-					w.wantNoWaiters("x")
-					w.release(held)
+					w.WantNoWaiters("x")
+					w.Release(held)
 				}
-				w.wantIdle("x")
+				w.WantIdle("x")
 				if c1.Session() != session {
 					t.Error("it cost the session")
 				}
@@ -134,17 +127,17 @@ func TestAbandonContinuesInBackground(t *testing.T) {
 	}
 }
 
-// The abandon overtakes its acquire, which reaches the machine after the client has forgotten
+// The abandon overtakes its acquire, which reaches the state machine after the client has forgotten
 // it.
 func TestAbandonOvertakesItsAcquire(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		w.release(w.acquire(c.Mutex("warm")))
-		var late atomic.Pointer[pass]
-		l.behave(func(ctx context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
+		c, l := w.Client(lockapi.Options{})
+		w.Release(w.Acquire(c.Mutex("warm")))
+		var late atomic.Pointer[sessiontest.Pass]
+		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			if c.Op == fsm.OpAcquire && c.Specs[0].Name == "x" {
 				late.Store(&pass)
-				return hang(ctx)
+				return sessiontest.Hang(ctx)
 			}
 			return pass()
 		}, nil)
@@ -158,19 +151,19 @@ func TestAbandonOvertakesItsAcquire(t *testing.T) {
 			if r, err := (*late.Load())(); err != nil || r.Status == fsm.StatusOK || r.Status == fsm.StatusQueued {
 				t.Errorf("the late acquire: %+v, %v", r, err)
 			}
-			w.wantIdle("x")
-			w.release(w.acquire(c.Mutex("later"))) // moves the mark
+			w.WantIdle("x")
+			w.Release(w.Acquire(c.Mutex("later"))) // moves the mark
 		}
 	})
 }
 
-// The grant is on its way as an event when the wait is given up, and the event
+// The grant is in flight as an event when the wait is given up, and the event
 // is acknowledged before the abandon arrives. Its MinHold does not count, since the application never had it.
 func TestGrantThatCrossesItsAbandon(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		other, _ := w.client(lockapi.Options{})
-		held := w.acquire(other.Mutex("x"))
-		c, l := w.client(lockapi.Options{})
+		other, _ := w.Client(lockapi.Options{})
+		held := w.Acquire(other.Mutex("x"))
+		c, l := w.Client(lockapi.Options{})
 		ctx, cancel := context.WithCancel(t.Context())
 		failed := make(chan error)
 		go func() {
@@ -179,7 +172,7 @@ func TestGrantThatCrossesItsAbandon(t *testing.T) {
 		}()
 		synctest.Wait()
 		open := make(chan struct{})
-		l.behave(func(ctx context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
+		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			if c.Op == fsm.OpAbandon {
 				<-open
 			}
@@ -189,24 +182,25 @@ func TestGrantThatCrossesItsAbandon(t *testing.T) {
 		if err := <-failed; !errors.Is(err, lockapi.ErrUnknown) {
 			t.Errorf("error %v", err)
 		}
-		w.release(held)
-		w.release(w.acquire(c.Mutex("y"))) // acknowledges
+		w.Release(held)
+		w.Release(w.Acquire(c.Mutex("y"))) // acknowledges
 		synctest.Wait()                    // until it has released the grant
 		close(open)
-		w.wantIdle("x")
+		w.WantIdle("x")
 	})
 }
 
-// The answer to an acquire with a MinHold is lost, and then its session. Another try would wait for what the first has left.
+// The response to an acquire with a MinHold is lost, and then so is its session. A retry would wait
+// for the min hold that the first attempt left behind.
 func TestMinHoldOfALostSession(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{TTL: 10 * time.Second})
-		w.release(w.acquire(c.Mutex("warm")))
-		l.behave(func(_ context.Context, cmd fsm.Command, pass pass) (fsm.Result, error) {
+		c, l := w.Client(lockapi.Options{TTL: 10 * time.Second})
+		w.Release(w.Acquire(c.Mutex("warm")))
+		l.Behave(func(_ context.Context, cmd fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			if cmd.Op == fsm.OpAcquire {
 				_, _ = pass()
 			}
-			return fsm.Result{}, errLine
+			return fsm.Result{}, sessiontest.ErrLine
 		}, func(fsm.Outcome) bool { return false })
 		failed := make(chan error)
 		go func() {
@@ -214,25 +208,26 @@ func TestMinHoldOfALostSession(t *testing.T) {
 			failed <- err
 		}()
 		synctest.Wait()
-		l.cut()
+		l.Cut()
 		time.Sleep(time.Minute)
-		l.heal()
+		l.Heal()
 		if err := <-failed; !errors.Is(err, lockapi.ErrUnknown) || errors.Is(err, lockapi.ErrNotAcquired) {
 			t.Errorf("error %v", err)
 		}
 	})
 }
 
-// A client closes while a grant is on its way to it. Nobody has had the lock, so that no MinHold keeps it from the next.
+// A client closes while a grant is in flight. The application never held the lock, so no MinHold
+// blocks the next client.
 func TestMinHoldOfAnUnansweredAcquire(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		w.release(w.acquire(c.Mutex("warm")))
-		l.behave(func(ctx context.Context, cmd fsm.Command, pass pass) (fsm.Result, error) {
+		c, l := w.Client(lockapi.Options{})
+		w.Release(w.Acquire(c.Mutex("warm")))
+		l.Behave(func(ctx context.Context, cmd fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			r, err := pass()
 			if cmd.Op == fsm.OpAcquire {
 				<-ctx.Done()
-				return fsm.Result{}, errLine
+				return fsm.Result{}, sessiontest.ErrLine
 			}
 			return r, err
 		}, nil)
@@ -248,66 +243,66 @@ func TestMinHoldOfAnUnansweredAcquire(t *testing.T) {
 		if err := <-failed; !errors.Is(err, lockapi.ErrClosed) {
 			t.Errorf("error %v", err)
 		}
-		next, _ := w.client(lockapi.Options{})
-		w.release(w.acquire(next.Mutex("x")))
+		next, _ := w.Client(lockapi.Options{})
+		w.Release(w.Acquire(next.Mutex("x")))
 	})
 }
 
-// An acquire that was not sent has another error than one that may have been.
+// An acquire that was not sent returns a different error from one that might have been.
 func TestNeverSent(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		down := func(context.Context, fsm.Command, pass) (fsm.Result, error) {
+		c, l := w.Client(lockapi.Options{})
+		down := func(context.Context, fsm.Command, sessiontest.Pass) (fsm.Result, error) {
 			return fsm.Result{}, lockapi.ErrUnavailable
 		}
 		for _, what := range []string{"no session", "with a session"} {
-			l.behave(down, nil)
+			l.Behave(down, nil)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			_, err := c.Mutex("x").Acquire(ctx)
 			cancel()
 			if !errors.Is(err, lockapi.ErrUnavailable) || !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, lockapi.ErrUnknown) {
 				t.Errorf("%s: %v", what, err)
 			}
-			l.heal()
-			w.release(w.acquire(c.Mutex("y")))
-			w.wantIdle("x")
+			l.Heal()
+			w.Release(w.Acquire(c.Mutex("y")))
+			w.WantIdle("x")
 		}
-		if n := len(l.sent(fsm.OpAbandon)); n != 0 {
+		if n := len(l.Sent(fsm.OpAbandon)); n != 0 {
 			t.Errorf("%d abandons of what was never sent", n)
 		}
-		// The client does not repeat what a backend refuses for good.
+		// The client does not retry a permanent rejection.
 		refusal := errors.New("no such thing here")
-		l.behave(func(context.Context, fsm.Command, pass) (fsm.Result, error) { return fsm.Result{}, refusal }, nil)
+		l.Behave(func(context.Context, fsm.Command, sessiontest.Pass) (fsm.Result, error) { return fsm.Result{}, refusal }, nil)
 		if _, err := c.Mutex("x").Acquire(t.Context()); !errors.Is(err, refusal) {
 			t.Errorf("refused by the backend: %v", err)
 		}
-		l.heal()
-		w.release(w.acquire(c.Mutex("y")))
+		l.Heal()
+		w.Release(w.Acquire(c.Mutex("y")))
 	})
 }
 
 func TestEndedContext(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
+		c, l := w.Client(lockapi.Options{})
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if _, err := c.Mutex("x").Acquire(ctx); !errors.Is(err, context.Canceled) || len(l.sent()) != 0 {
-			t.Errorf("%v after %d commands", err, len(l.sent()))
+		if _, err := c.Mutex("x").Acquire(ctx); !errors.Is(err, context.Canceled) || len(l.Sent()) != 0 {
+			t.Errorf("%v after %d commands", err, len(l.Sent()))
 		}
 		// But Release releases.
-		g := w.acquire(c.Mutex("x"))
+		g := w.Acquire(c.Mutex("x"))
 		if err := g.Release(ctx); err != nil {
 			t.Errorf("release with a context that has ended: %v", err)
 		}
-		w.wantIdle("x")
+		w.WantIdle("x")
 	})
 }
 
-func TestReleaseWhenNobodyAnswers(t *testing.T) {
+func TestReleaseWithoutResponse(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		g := w.acquire(c.Mutex("x"))
-		l.cut()
+		c, l := w.Client(lockapi.Options{})
+		g := w.Acquire(c.Mutex("x"))
+		l.Cut()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		start := time.Now()
@@ -315,24 +310,24 @@ func TestReleaseWhenNobodyAnswers(t *testing.T) {
 		if !errors.Is(err, lockapi.ErrUnknown) || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("release: %v", err)
 		}
-		if d := time.Since(start); d > time.Second+grace {
+		if d := time.Since(start); d > time.Second+sessiontest.Grace {
 			t.Errorf("returned after %v", d)
 		}
 		if g.Valid() {
 			t.Error("valid while it is being released")
 		}
 		var wg sync.WaitGroup
-		for range 3 { // who asks again waits for the same end
-			wg.Go(func() { w.release(g) })
+		for range 3 { // every further call waits for the same result
+			wg.Go(func() { w.Release(g) })
 		}
 		synctest.Wait()
-		l.heal()
+		l.Heal()
 		wg.Wait()
-		w.wantIdle("x")
-		if n := len(l.executed(fsm.OpRelease)); n != 1 {
+		w.WantIdle("x")
+		if n := len(l.Executed(fsm.OpRelease)); n != 1 {
 			t.Errorf("%d releases", n)
 		}
-		w.release(g)
+		w.Release(g)
 	})
 }
 
@@ -341,11 +336,11 @@ func TestReleaseWhenNobodyAnswers(t *testing.T) {
 func (w *world) holdMany(c *lockapi.Client) (releaseAll func()) {
 	grants := make([]*lockapi.Grant, fsm.WindowSize/8)
 	for i := range grants {
-		grants[i] = w.acquire(c.Mutex(fmt.Sprint("many/", i)))
+		grants[i] = w.Acquire(c.Mutex(fmt.Sprint("many/", i)))
 	}
 	return func() {
 		for _, g := range grants {
-			w.release(g)
+			w.Release(g)
 		}
 	}
 }
@@ -354,17 +349,17 @@ func (w *world) holdMany(c *lockapi.Client) (releaseAll func()) {
 // and is next. If the withdrawals waited behind it, no slot would ever become free.
 func TestAbandonBehindAWaitingAcquire(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
+		c, l := w.Client(lockapi.Options{})
 		releaseAll := w.holdMany(c)
-		l.loseAcquireResponses()
-		ctx, cancel := context.WithCancel(w.ctx)
+		l.LoseAcquireResponses()
+		ctx, cancel := context.WithCancel(w.Ctx)
 		var canceled, patient sync.WaitGroup
 		for range fsm.WindowSize {
 			canceled.Go(func() { _, _ = c.Mutex("x").Acquire(ctx) })
 		}
 		synctest.Wait()
 		patient.Go(func() {
-			ctx, cancel := context.WithTimeout(w.ctx, time.Minute)
+			ctx, cancel := context.WithTimeout(w.Ctx, time.Minute)
 			defer cancel()
 			if _, err := c.Mutex("y").Acquire(ctx); err != nil {
 				t.Error(err)
@@ -374,10 +369,10 @@ func TestAbandonBehindAWaitingAcquire(t *testing.T) {
 		releaseAll()
 		cancel()
 		canceled.Wait()
-		l.heal()
+		l.Heal()
 		patient.Wait()
 		time.Sleep(2 * time.Second)
-		w.wantIdle("x")
+		w.WantIdle("x")
 	})
 }
 
@@ -385,9 +380,9 @@ func TestAbandonBehindAWaitingAcquire(t *testing.T) {
 // must not wait for each other.
 func TestAbandonWithAFullWindow(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		w.release(w.acquire(c.Mutex("warm")))
-		l.cut()
+		c, l := w.Client(lockapi.Options{})
+		w.Release(w.Acquire(c.Mutex("warm")))
+		l.Cut()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		var wg sync.WaitGroup
@@ -400,23 +395,13 @@ func TestAbandonWithAFullWindow(t *testing.T) {
 		}
 		wg.Wait()
 		session := c.Session()
-		l.heal()
-		w.release(w.acquire(c.Mutex("y")))
+		l.Heal()
+		w.Release(w.Acquire(c.Mutex("y")))
 		time.Sleep(2 * time.Second)
-		w.wantIdle("x")
+		w.WantIdle("x")
 		if c.Session() != session {
 			t.Error("it cost the session")
 		}
-		w.wantWindowKept(l)
+		w.WantWindowKept(l)
 	})
-}
-
-// wantWindowKept fails if the client has used a number twice, or an invalid one.
-func (w *world) wantWindowKept(l *line) {
-	w.t.Helper()
-	for _, s := range l.executed() {
-		if s.result.Status == fsm.StatusSeqReused || s.result.Status == fsm.StatusInvalid {
-			w.t.Fatalf("command %+v: %+v", s.Command, s.result)
-		}
-	}
 }

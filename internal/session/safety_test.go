@@ -1,4 +1,4 @@
-package lockapi_test
+package session_test
 
 import (
 	"context"
@@ -10,48 +10,44 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// believes is how long a client counts on its session after it has sent the
-// command that was acknowledged last, if that was applied at once.
-var believes = ttl - ttl/driftShare - marginOf(ttl)
+// believes is how long the local lease lasts after the last acknowledged command was sent, if that
+// was applied immediately.
+var believes = ttl - ttl/sessiontest.DriftShare - sessiontest.MarginOf(ttl)
 
-// near tells whether a is b, but for what clocks may differ in a minute.
-func near(a, b time.Duration) bool { return max(a-b, b-a) <= time.Minute/driftShare }
+// near reports whether a equals b, allowing for a minute of clock drift.
+func near(a, b time.Duration) bool { return max(a-b, b-a) <= time.Minute/sessiontest.DriftShare }
 
-func hang(ctx context.Context) (fsm.Result, error) {
-	<-ctx.Done()
-	return fsm.Result{}, errors.Join(errLine, ctx.Err())
-}
-
-// A renewal is sent and applied at 3 s, its answer is slow, it is sent
-// again and again, and at 7 s the answer comes. The belief counts from 3 s.
-func TestBeliefCountsFromTheFirstSending(t *testing.T) {
+// A renewal is sent and applied at 3 s. Its response is slow, so it is retried until the response
+// arrives at 7 s. The local lease counts from 3 s.
+func TestLeaseCountsFromFirstAttempt(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		g := w.acquire(c.Mutex("x"))
+		c, l := w.Client(lockapi.Options{})
+		g := w.Acquire(c.Mutex("x"))
 		var mu sync.Mutex
-		var first said
-		l.behave(func(ctx context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
+		var first sessiontest.Said
+		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
 			case first.Seq == 0:
-				first = said{Command: c, at: time.Now()}
-				first.result, _ = pass()
-				return fsm.Result{}, errLine
-			case c.Seq != first.Seq || time.Since(first.at) < 4*time.Second:
-				return fsm.Result{}, errLine // later renewals do not help
+				first = sessiontest.Said{Command: c, At: time.Now()}
+				first.Result, _ = pass()
+				return fsm.Result{}, sessiontest.ErrLine
+			case c.Seq != first.Seq || time.Since(first.At) < 4*time.Second:
+				return fsm.Result{}, sessiontest.ErrLine // later renewals do not help
 			default:
-				return first.result, nil
+				return first.Result, nil
 			}
 		}, nil)
 		time.Sleep(8500 * time.Millisecond)
-		if got := g.ValidUntil().Sub(first.at); !near(got, believes) {
+		if got := g.ValidUntil().Sub(first.At); !near(got, believes) {
 			t.Errorf("valid until %v after the first sending, want %v", got, believes)
 		}
-		time.Sleep(time.Until(first.at.Add(believes + 20*time.Millisecond)))
+		time.Sleep(time.Until(first.At.Add(believes + 20*time.Millisecond)))
 		if g.Valid() {
 			t.Error("valid for longer than the service may hold it")
 		}
@@ -62,17 +58,17 @@ func TestBeliefCountsFromTheFirstSending(t *testing.T) {
 // second time, with its number, while the first hangs.
 func TestRenewalIsSentAgainWithItsNumber(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		g := w.acquire(c.Mutex("x"))
+		c, l := w.Client(lockapi.Options{})
+		g := w.Acquire(c.Mutex("x"))
 		var mu sync.Mutex
 		calls := map[fsm.Seq][]time.Time{}
-		l.behave(func(ctx context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
+		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			mu.Lock()
 			calls[c.Seq] = append(calls[c.Seq], time.Now())
 			n := len(calls[c.Seq])
 			mu.Unlock()
 			if n == 1 {
-				return hang(ctx) // the path is stuck
+				return sessiontest.Hang(ctx) // the path is stuck
 			}
 			return pass()
 		}, nil)
@@ -96,21 +92,22 @@ func TestRenewalIsSentAgainWithItsNumber(t *testing.T) {
 	})
 }
 
-// A grant comes late, and the contact ends just then. Its context ends as early as if the client had held something before.
+// A grant arrives late, and contact is lost just then. Its context ends as early as if the client
+// had already held a lock.
 func TestContextOfALateGrant(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		w.release(w.acquire(c.Mutex("warm")))
-		l.behave(func(ctx context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
+		c, l := w.Client(lockapi.Options{})
+		w.Release(w.Acquire(c.Mutex("warm")))
+		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			if c.Op != fsm.OpAcquire {
-				return hang(ctx)
+				return sessiontest.Hang(ctx)
 			}
 			r, err := pass()
 			time.Sleep(believes - ttl/100)
 			return r, err
 		}, nil)
 		sent := time.Now()
-		g := w.acquire(c.Mutex("x"))
+		g := w.Acquire(c.Mutex("x"))
 		<-g.Context().Done()
 		if d := time.Since(sent); !near(d, believes) {
 			t.Errorf("the context ended after %v, not after %v", d, believes)
@@ -118,17 +115,16 @@ func TestContextOfALateGrant(t *testing.T) {
 	})
 }
 
-// Nobody answers for longer than the client may believe, but the session
-// lives. The grant ends, does not come back, and is released before the client
-// says anything else.
-func TestLapsedGrantIsReleasedFirstAndNeverRevived(t *testing.T) {
+// The local lease expires, but the session survives. The grant ends, stays ended, and is released
+// before the client sends anything else.
+func TestExpiredGrantIsReleasedFirstAndNeverRevived(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		g := w.acquire(c.Mutex("x"))
-		kept := w.acquire(c.Mutex("kept"))
-		w.release(kept)
+		c, l := w.Client(lockapi.Options{})
+		g := w.Acquire(c.Mutex("x"))
+		kept := w.Acquire(c.Mutex("kept"))
+		w.Release(kept)
 		ctx, session := g.Context(), c.Session()
-		l.cut()
+		l.Cut()
 		cut := time.Now()
 		<-ctx.Done()
 		if cause := context.Cause(ctx); !errors.Is(cause, lockapi.ErrLost) {
@@ -137,23 +133,23 @@ func TestLapsedGrantIsReleasedFirstAndNeverRevived(t *testing.T) {
 		if d := time.Since(cut); !near(d, believes) {
 			t.Errorf("the context ended after %v, not after %v", d, believes)
 		}
-		if g.Valid() || len(w.show("x").Holders) != 1 {
+		if g.Valid() || len(w.Show("x").Holders) != 1 {
 			t.Error("the grant must have ended for the client and not for the service")
 		}
-		acquired := w.begin(c.Mutex("y"))
+		acquired := w.Begin(c.Mutex("y"))
 		synctest.Wait()
-		l.forget()
-		l.behave(func(ctx context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
+		l.Forget()
+		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			if c.Op == fsm.OpRelease { // whatever does not wait for it comes first
 				time.Sleep(800 * time.Millisecond)
 			}
 			if ctx.Err() != nil {
-				return fsm.Result{}, errLine
+				return fsm.Result{}, sessiontest.ErrLine
 			}
 			return pass()
 		}, nil)
-		w.release(<-acquired)
-		if first := l.executed()[0]; first.Op != fsm.OpRelease || first.result.Token != fsm.Token(g.Token) {
+		w.Release(<-acquired)
+		if first := l.Executed()[0]; first.Op != fsm.OpRelease || first.Result.Token != fsm.Token(g.Token) {
 			t.Errorf("after the contact came back: %+v", first)
 		}
 		if c.Session() != session {
@@ -168,26 +164,25 @@ func TestLapsedGrantIsReleasedFirstAndNeverRevived(t *testing.T) {
 		if err := g.Extend(t.Context(), time.Hour); !errors.Is(err, lockapi.ErrLost) {
 			t.Errorf("extend of a lapsed grant: %v", err)
 		}
-		w.wantIdle("x")
+		w.WantIdle("x")
 	})
 }
 
-// A process that was stopped learns it from the clock when it looks, not from
-// a timer: the first look must tell, and an answer that comes in with it does
-// not save the grant.
+// A paused process finds out from the clock, not from a timer: the first check must show it, and a
+// response that arrives at the same time does not save the grant.
 //
 //fault:local-lease-never-expires
-func TestValidLooksAtTheClock(t *testing.T) {
+func TestValidChecksTheClock(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		var ahead atomic.Int64 // the machine slept for so long; the engine's goroutines look as well
-		c, err := newClient(lockapi.Options{TTL: ttl, Label: "t"}, w.machine.Another(), func() time.Duration {
-			return w.now() + time.Duration(ahead.Load())
+		var ahead atomic.Int64 // how long the host slept; the engine's goroutines read it too
+		c, err := sessiontest.NewClient(lockapi.Options{TTL: ttl, Label: "t"}, w.Machine.Another(), func() time.Duration {
+			return w.Now() + time.Duration(ahead.Load())
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.clients = append(w.clients, c)
-		g := w.acquire(c.Mutex("x"))
+		w.Clients = append(w.Clients, c)
+		g := w.Acquire(c.Mutex("x"))
 		if !g.Valid() {
 			t.Fatal("not valid at first")
 		}
@@ -201,22 +196,21 @@ func TestValidLooksAtTheClock(t *testing.T) {
 	})
 }
 
-// The process sleeps past its belief, and the first thing that it hears when it
-// wakes is the answer to a renewal that it sent before. By that answer the
-// session lives, but nobody could say so in between: the grant has ended.
-func TestAnswerAfterTheBeliefDoesNotReviveIt(t *testing.T) {
+// The process sleeps past its local lease, and wakes to the response to an earlier renewal. The
+// session is still open, but that was unknown in between, so the grant has ended.
+func TestLateResponseDoesNotReviveGrant(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		l := &line{Backend: w.machine.Another()}
+		l := &sessiontest.Line{Backend: w.Machine.Another()}
 		var slept atomic.Int64
-		c, err := newClient(lockapi.Options{TTL: ttl, Label: "t"}, l, func() time.Duration {
-			return w.now() + time.Duration(slept.Load())
+		c, err := sessiontest.NewClient(lockapi.Options{TTL: ttl, Label: "t"}, l, func() time.Duration {
+			return w.Now() + time.Duration(slept.Load())
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.clients, w.lines = append(w.clients, c), append(w.lines, l)
-		g := w.acquire(c.Mutex("x"))
-		l.behave(func(_ context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
+		w.Clients, w.Lines = append(w.Clients, c), append(w.Lines, l)
+		g := w.Acquire(c.Mutex("x"))
+		l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			if c.Op == fsm.OpRenew {
 				slept.Store(int64(believes - ttl/5))
 			}
@@ -226,20 +220,20 @@ func TestAnswerAfterTheBeliefDoesNotReviveIt(t *testing.T) {
 		if g.Valid() || g.Context().Err() == nil {
 			t.Error("an answer revived the grant")
 		}
-		w.wantIdle("x")
+		w.WantIdle("x")
 	})
 }
 
-// Acquire's answer comes so late that the grant is not to be believed in: it
-// must renew first, and have an answer to that.
+// The response to an acquire arrives after the local lease would have expired. Acquire must first
+// renew, and get a response to that.
 func TestAcquireRenewsBeforeItSucceeds(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		w.release(w.acquire(c.Mutex("warm")))
+		c, l := w.Client(lockapi.Options{})
+		w.Release(w.Acquire(c.Mutex("warm")))
 		late := time.Now().Add(9500 * time.Millisecond)
 		open := late.Add(2 * time.Second)
-		l.behave(func(ctx context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
-			r, err := pass() // the session lives on at the machine
+		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+			r, err := pass() // the session lives on at the state machine
 			until := late
 			if c.Op == fsm.OpRenew {
 				until = open
@@ -250,34 +244,33 @@ func TestAcquireRenewsBeforeItSucceeds(t *testing.T) {
 			select {
 			case <-time.After(time.Until(until)):
 				if c.Op == fsm.OpRenew {
-					return fsm.Result{}, errLine
+					return fsm.Result{}, sessiontest.ErrLine
 				}
 				return r, err
 			case <-ctx.Done():
-				return fsm.Result{}, errLine
+				return fsm.Result{}, sessiontest.ErrLine
 			}
 		}, nil)
-		g := w.acquire(c.Mutex("x"))
+		g := w.Acquire(c.Mutex("x"))
 		if time.Now().Before(open) {
 			t.Errorf("a grant of %v ago, and nothing heard of the session since", time.Since(late)+9500*time.Millisecond)
 		}
-		if !g.Valid() || len(w.show("x").Holders) != 1 {
+		if !g.Valid() || len(w.Show("x").Holders) != 1 {
 			t.Error("not held")
 		}
 	})
 }
 
-// A grant with MaxHold comes after a wait of a minute, and its answer is
-// slow. The belief counts from what the machine said, not from when the wait
-// began (it would be born dead), nor from when it was heard (it would outlive
-// the hold).
+// A grant with a MaxHold comes after a one-minute wait, and its response is slow. The local
+// deadline counts from the reported machine time: not from the start of the wait (it would be
+// expired on arrival), nor from its arrival (it would outlive the hold).
 func TestMaxHoldAfterALongWait(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		other, _ := w.client(lockapi.Options{})
-		held := w.acquire(other.Mutex("x"))
-		c, l := w.client(lockapi.Options{})
+		other, _ := w.Client(lockapi.Options{})
+		held := w.Acquire(other.Mutex("x"))
+		c, l := w.Client(lockapi.Options{})
 		const slow = 3 * time.Second
-		l.behave(nil, func(o fsm.Outcome) bool {
+		l.Behave(nil, func(o fsm.Outcome) bool {
 			if o.Kind == fsm.OutcomeGranted {
 				time.Sleep(slow)
 			}
@@ -287,31 +280,31 @@ func TestMaxHoldAfterALongWait(t *testing.T) {
 		go func() {
 			time.Sleep(time.Minute)
 			granted = time.Now()
-			w.release(held)
+			w.Release(held)
 		}()
 		const maxHold = 8 * time.Second
-		g := w.acquire(c.Mutex("x").WithMaxHold(maxHold))
-		if got, most := g.ValidUntil().Sub(granted), maxHold-marginOf(ttl); got > most || got < most-ttl/2 {
+		g := w.Acquire(c.Mutex("x").WithMaxHold(maxHold))
+		if got, most := g.ValidUntil().Sub(granted), maxHold-sessiontest.MarginOf(ttl); got > most || got < most-ttl/2 {
 			t.Errorf("valid until %v after the grant, want just under %v", got, most)
 		}
 		ctx := g.Context()
 		<-ctx.Done()
-		if d := time.Since(granted); d > maxHold-marginOf(ttl) {
+		if d := time.Since(granted); d > maxHold-sessiontest.MarginOf(ttl) {
 			t.Errorf("the client stopped believing %v after the grant", d)
 		}
 		if !errors.Is(context.Cause(ctx), lockapi.ErrLost) {
 			t.Errorf("cause %v", context.Cause(ctx))
 		}
-		w.wantIdle("x") // the client releases what has lapsed
+		w.WantIdle("x") // the client releases expired grants
 	})
 }
 
-// A grant that was over before it was heard of is an error, and leaves nothing.
+// A grant that expired before it arrived is an error, and leaves nothing behind.
 func TestMaxHoldPassedBeforeTheAnswer(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		w.release(w.acquire(c.Mutex("warm")))
-		l.behave(func(_ context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
+		c, l := w.Client(lockapi.Options{})
+		w.Release(w.Acquire(c.Mutex("warm")))
+		l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			r, err := pass()
 			if c.Op == fsm.OpAcquire {
 				time.Sleep(2 * time.Second)
@@ -322,19 +315,19 @@ func TestMaxHoldPassedBeforeTheAnswer(t *testing.T) {
 		if !errors.Is(err, lockapi.ErrLost) || g != nil {
 			t.Errorf("%v, %v", g, err)
 		}
-		w.wantIdle("x")
+		w.WantIdle("x")
 	})
 }
 
 func TestExtend(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		g := w.acquire(c.Mutex("x").WithMaxHold(3 * time.Second))
+		c, l := w.Client(lockapi.Options{})
+		g := w.Acquire(c.Mutex("x").WithMaxHold(3 * time.Second))
 		time.Sleep(time.Second)
 		if err := g.Extend(t.Context(), time.Minute); err != nil {
 			t.Fatal(err)
 		}
-		if err := g.Extend(t.Context(), 2*time.Second); err != nil { // never nearer
+		if err := g.Extend(t.Context(), 2*time.Second); err != nil { // never earlier
 			t.Fatal(err)
 		}
 		time.Sleep(50 * time.Second)
@@ -344,9 +337,9 @@ func TestExtend(t *testing.T) {
 		// An answer that ctx does not wait for counts all the same.
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()
-		l.behave(func(ctx context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
-			if c.Op == fsm.OpExtend && ctx.Err() == nil && len(l.sent(fsm.OpExtend)) == 3 {
-				return hang(ctx)
+		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+			if c.Op == fsm.OpExtend && ctx.Err() == nil && len(l.Sent(fsm.OpExtend)) == 3 {
+				return sessiontest.Hang(ctx)
 			}
 			return pass()
 		}, nil)
@@ -357,14 +350,14 @@ func TestExtend(t *testing.T) {
 		if !g.Valid() {
 			t.Error("the second extension did not count")
 		}
-		if err := g.Extend(t.Context(), marginOf(ttl)); !errors.Is(err, lockapi.ErrInvalid) {
+		if err := g.Extend(t.Context(), sessiontest.MarginOf(ttl)); !errors.Is(err, lockapi.ErrInvalid) {
 			t.Errorf("extend by the margin: %v", err)
 		}
 		<-g.Context().Done()
 		if err := g.Extend(t.Context(), time.Minute); !errors.Is(err, lockapi.ErrLost) {
 			t.Errorf("extend after the end: %v", err)
 		}
-		forever := w.acquire(c.Mutex("x"))
+		forever := w.Acquire(c.Mutex("x"))
 		if err := forever.Extend(t.Context(), 2*time.Second); err != nil {
 			t.Fatal(err)
 		}
@@ -372,21 +365,21 @@ func TestExtend(t *testing.T) {
 		if !forever.Valid() {
 			t.Error("an extension gave a deadline to a grant that had none")
 		}
-		w.release(forever)
+		w.Release(forever)
 		if err := forever.Extend(t.Context(), time.Minute); !errors.Is(err, lockapi.ErrNotHeld) {
 			t.Errorf("extend after release: %v", err)
 		}
 	})
 }
 
-// The answers to two extensions come in the other order: the earlier end is not
-// believed in the place of the later one.
+// The responses to two extensions are reordered. The earlier deadline does not replace the later
+// one.
 func TestExtensionsOutOfOrder(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		g := w.take(c.Mutex("x").WithMaxHold(3 * time.Second).Acquire)
+		c, l := w.Client(lockapi.Options{})
+		g := w.Take(c.Mutex("x").WithMaxHold(3 * time.Second).Acquire)
 		open := make(chan struct{})
-		l.behave(func(_ context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
+		l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			r, err := pass()
 			if c.Op == fsm.OpExtend && c.MaxHold == fsm.Duration(5*time.Second) {
 				<-open
@@ -394,9 +387,9 @@ func TestExtensionsOutOfOrder(t *testing.T) {
 			return r, err
 		}, nil)
 		first := make(chan error)
-		go func() { first <- g.Extend(w.ctx, 5*time.Second) }()
+		go func() { first <- g.Extend(w.Ctx, 5*time.Second) }()
 		synctest.Wait()
-		if err := g.Extend(w.ctx, time.Hour); err != nil {
+		if err := g.Extend(w.Ctx, time.Hour); err != nil {
 			t.Fatal(err)
 		}
 		close(open)
@@ -407,26 +400,25 @@ func TestExtensionsOutOfOrder(t *testing.T) {
 		if !g.Valid() {
 			t.Error("the earlier end was believed")
 		}
-		w.release(g)
+		w.Release(g)
 	})
 }
 
-// The machine sleeps, and its timers with it. When it wakes the keeper looks at the
-// clock soon, whatever it was waiting for, and ends what is over: a holder that only
-// listens to its context must hear of it.
-func TestKeeperLooksAtTheClock(t *testing.T) {
+// The host sleeps, and its timers with it. Soon after it wakes, the renewal loop checks the clock
+// and ends expired grants, because a holder that only watches its context must find out.
+func TestRenewalLoopChecksTheClock(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		l := &line{Backend: w.machine.Another()}
+		l := &sessiontest.Line{Backend: w.Machine.Another()}
 		var slept atomic.Int64
-		c, err := newClient(lockapi.Options{TTL: ttl, Label: "t"}, l, func() time.Duration {
-			return w.now() + time.Duration(slept.Load())
+		c, err := sessiontest.NewClient(lockapi.Options{TTL: ttl, Label: "t"}, l, func() time.Duration {
+			return w.Now() + time.Duration(slept.Load())
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.clients, w.lines = append(w.clients, c), append(w.lines, l)
-		ended := w.acquire(c.Mutex("x")).Context()
-		for n := len(l.executed(fsm.OpRenew)); len(l.executed(fsm.OpRenew)) == n; { // the next is far
+		w.Clients, w.Lines = append(w.Clients, c), append(w.Lines, l)
+		ended := w.Acquire(c.Mutex("x")).Context()
+		for n := len(l.Executed(fsm.OpRenew)); len(l.Executed(fsm.OpRenew)) == n; { // the next is far
 			time.Sleep(10 * time.Millisecond)
 		}
 		slept.Store(int64(believes + 10*time.Millisecond))

@@ -1,4 +1,4 @@
-package lockapi_test
+package session_test
 
 import (
 	"context"
@@ -10,22 +10,24 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/agent"
 )
 
-// lateWithdrawal executes conversions and loses their answers. What withdraws them arrives when the result is called.
-func lateWithdrawal(l *line) (arrives func()) {
+// lateWithdrawal executes conversions and drops their responses. Their withdrawals arrive when the
+// returned function is called.
+func lateWithdrawal(l *sessiontest.Line) (arrives func()) {
 	open := make(chan struct{})
-	l.behave(func(ctx context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
+	l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 		switch {
 		case c.Converts != 0 && isOpen(open):
 			return pass()
 		case c.Converts != 0:
 			_, _ = pass()
 			<-ctx.Done()
-			return fsm.Result{}, errLine
+			return fsm.Result{}, sessiontest.ErrLine
 		case c.Op == fsm.OpAbandon:
 			<-open
 		}
@@ -43,15 +45,16 @@ func isOpen(c chan struct{}) bool {
 	}
 }
 
-// An upgrade was granted, and its caller has given up before the answer. Until that is withdrawn, the service does not know the grant of before.
+// An upgrade is granted, but its caller gives up before the response. Until it is withdrawn, the
+// service does not know the original grant.
 func TestUpgradeInDoubt(t *testing.T) {
 	for name, then := range map[string]func(t *testing.T, w *world, g *lockapi.Grant, arrives func()){
 		"released": func(t *testing.T, w *world, g *lockapi.Grant, arrives func()) {
 			time.AfterFunc(time.Second, arrives)
-			w.release(g)
+			w.Release(g)
 		},
 		"released in the background": func(t *testing.T, w *world, g *lockapi.Grant, arrives func()) {
-			ctx, cancel := context.WithCancel(w.ctx)
+			ctx, cancel := context.WithCancel(w.Ctx)
 			cancel()
 			if err := g.Release(ctx); !errors.Is(err, lockapi.ErrUnknown) {
 				t.Error(err)
@@ -60,13 +63,13 @@ func TestUpgradeInDoubt(t *testing.T) {
 		},
 		"extended": func(t *testing.T, w *world, g *lockapi.Grant, arrives func()) {
 			time.AfterFunc(time.Second, arrives)
-			if err := g.Extend(w.ctx, time.Minute); err != nil {
+			if err := g.Extend(w.Ctx, time.Minute); err != nil {
 				t.Error(err)
 			}
-			w.release(g)
+			w.Release(g)
 		},
 		"downgraded in vain": func(t *testing.T, w *world, g *lockapi.Grant, arrives func()) {
-			ctx, cancel := context.WithCancel(w.ctx)
+			ctx, cancel := context.WithCancel(w.Ctx)
 			cancel()
 			if _, err := g.Downgrade(ctx); err == nil || g.Valid() {
 				t.Error(err)
@@ -76,16 +79,16 @@ func TestUpgradeInDoubt(t *testing.T) {
 		},
 		"upgraded again": func(t *testing.T, w *world, g *lockapi.Grant, arrives func()) {
 			time.AfterFunc(time.Second, arrives)
-			next, err := g.Upgrade(w.ctx)
+			next, err := g.Upgrade(w.Ctx)
 			if err != nil {
 				t.Error(err)
 				return
 			}
-			w.release(next)
+			w.Release(next)
 		},
 		"forced": func(t *testing.T, w *world, g *lockapi.Grant, arrives func()) {
-			a, _ := w.agent()
-			if _, err := a.Force(w.ctx, "x", fsm.ReservedSession, 0, 0); err != nil {
+			a, _ := w.Agent()
+			if _, err := a.Force(w.Ctx, "x", fsm.ReservedSession, 0, 0); err != nil {
 				t.Error(err)
 			}
 			arrives()
@@ -97,13 +100,13 @@ func TestUpgradeInDoubt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
-				c, l := w.client(lockapi.Options{})
-				g, err := c.RWMutex("x").RAcquire(w.ctx)
+				c, l := w.Client(lockapi.Options{})
+				g, err := c.RWMutex("x").RAcquire(w.Ctx)
 				if err != nil {
 					t.Fatal(err)
 				}
 				arrives := lateWithdrawal(l)
-				ctx, cancel := context.WithTimeout(w.ctx, time.Second)
+				ctx, cancel := context.WithTimeout(w.Ctx, time.Second)
 				defer cancel()
 				if _, err := g.Upgrade(ctx); !errors.Is(err, lockapi.ErrUnknown) || !g.Valid() {
 					t.Errorf("%v", err)
@@ -111,56 +114,57 @@ func TestUpgradeInDoubt(t *testing.T) {
 				then(t, w, g, arrives)
 				time.Sleep(time.Second)
 				synctest.Wait()
-				w.wantIdle("x")
+				w.WantIdle("x")
 			})
 		})
 	}
 }
 
-// An upgrade was granted, and an operator has ended it before the answer came.
+// An upgrade was granted, and an operator has ended it before the response came.
 func TestUpgradeForcedBeforeItsAnswer(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		a, _ := w.agent()
-		g, err := c.RWMutex("x").RAcquire(w.ctx)
+		c, l := w.Client(lockapi.Options{})
+		a, _ := w.Agent()
+		g, err := c.RWMutex("x").RAcquire(w.Ctx)
 		if err != nil {
 			t.Fatal(err)
 		}
-		l.behave(func(ctx context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
+		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			r, err := pass()
 			if c.Converts != 0 {
-				if _, err := a.Force(w.ctx, "x", fsm.ReservedSession, 0, 0); err != nil {
+				if _, err := a.Force(w.Ctx, "x", fsm.ReservedSession, 0, 0); err != nil {
 					t.Error(err)
 				}
 				time.Sleep(time.Second)
 			}
 			return r, err
 		}, nil)
-		if _, err := g.Upgrade(w.ctx); !errors.Is(err, lockapi.ErrLost) || g.Valid() {
+		if _, err := g.Upgrade(w.Ctx); !errors.Is(err, lockapi.ErrLost) || g.Valid() {
 			t.Errorf("%v, valid %v", err, g.Valid())
 		}
 	})
 }
 
-// An upgrade was granted when an extension comes, whose caller does not know that yet. Nothing is lost.
+// An extension arrives after an upgrade was granted, but before the client knows that. Nothing is
+// lost.
 func TestExtendDuringUpgrade(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		g, err := c.RWMutex("x").WithMaxHold(time.Minute).RAcquire(w.ctx)
+		c, l := w.Client(lockapi.Options{})
+		g, err := c.RWMutex("x").WithMaxHold(time.Minute).RAcquire(w.Ctx)
 		if err != nil {
 			t.Fatal(err)
 		}
-		l.behave(func(ctx context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
+		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			r, err := pass()
 			if c.Converts != 0 {
-				if err := g.Extend(w.ctx, time.Hour); !errors.Is(err, lockapi.ErrNotHeld) {
+				if err := g.Extend(w.Ctx, time.Hour); !errors.Is(err, lockapi.ErrNotHeld) {
 					t.Error(err)
 				}
 			}
 			return r, err
 		}, nil)
 		work := g.Context()
-		next, err := g.Upgrade(w.ctx)
+		next, err := g.Upgrade(w.Ctx)
 		if err != nil || !next.Valid() || errors.Is(context.Cause(work), lockapi.ErrLost) {
 			t.Errorf("%v, %v", err, context.Cause(work))
 		}
@@ -171,60 +175,60 @@ func TestExtendDuringUpgrade(t *testing.T) {
 func TestResumeDuringUpgrade(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		saved := lockapi.Options{SessionFile: filepath.Join(t.TempDir(), "session")}
-		c, l := w.client(saved)
-		other, _ := w.client(lockapi.Options{})
-		g, err := c.RWMutex("x").RAcquire(w.ctx)
+		c, l := w.Client(saved)
+		other, _ := w.Client(lockapi.Options{})
+		g, err := c.RWMutex("x").RAcquire(w.Ctx)
 		if err != nil {
 			t.Fatal(err)
 		}
-		reads, err := other.RWMutex("x").RAcquire(w.ctx)
+		reads, err := other.RWMutex("x").RAcquire(w.Ctx)
 		if err != nil {
 			t.Fatal(err)
 		}
-		ctx, cancel := context.WithCancel(w.ctx)
+		ctx, cancel := context.WithCancel(w.Ctx)
 		defer cancel()
 		go func() { _, _ = g.Upgrade(ctx) }()
 		synctest.Wait()
-		l.cut()
-		next, line := w.client(saved)
-		line.behave(func(ctx context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
+		l.Cut()
+		next, line := w.Client(saved)
+		line.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			if c.Op == fsm.OpAbandon {
-				w.release(reads)
+				w.Release(reads)
 				time.Sleep(time.Second)
 			}
 			return pass()
 		}, func(fsm.Outcome) bool { return false })
-		found, err := next.Resume(w.ctx)
+		found, err := next.Resume(w.Ctx)
 		if err != nil || len(found.Grants) != 1 || len(found.Waits) != 0 {
 			t.Fatalf("%+v, %v", found, err)
 		}
 		time.Sleep(500 * time.Millisecond) // the upgrade is granted by then, and not yet given up
-		w.release(found.Grants[0])
+		w.Release(found.Grants[0])
 		time.Sleep(2 * time.Second)
-		w.wantIdle("x")
+		w.WantIdle("x")
 	})
 }
 
 // Two readers want to write, and use the same key. The second must not get the grant of the first.
 func TestUpgradeWithKeyOfAnother(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		a, _ := w.agent()
-		nobody := agent.Beneficiary{}
+		a, _ := w.Agent()
+		noSession := agent.Beneficiary{}
 		var reads [2]fsm.Result
 		for i := range reads {
-			q := request(nobody, "x", 0)
+			q := sessiontest.Request(noSession, "x", 0)
 			q.Specs = []fsm.LockSpec{backend.Shared("x")}
-			reads[i] = w.gets(a, q, fsm.StatusOK)
+			reads[i] = w.Gets(a, q, fsm.StatusOK)
 		}
-		upgrade := request(nobody, "x", time.Hour)
+		upgrade := sessiontest.Request(noSession, "x", time.Hour)
 		upgrade.MaxHold, upgrade.Key, upgrade.Converts = 0, fsm.Nonce{Lo: 1}, reads[0].Grant
-		first := w.asks(w.ctx, a, upgrade)
+		first := w.Asks(w.Ctx, a, upgrade)
 		synctest.Wait()
 		other := upgrade
 		other.Converts = reads[1].Grant
-		second := w.asks(w.ctx, a, other)
+		second := w.Asks(w.Ctx, a, other)
 		synctest.Wait()
-		if _, err := a.Release(w.ctx, nobody, "x", reads[1].Grant); err != nil {
+		if _, err := a.Release(w.Ctx, noSession, "x", reads[1].Grant); err != nil {
 			t.Error(err)
 		}
 		if got := <-first; got.Status != fsm.StatusOK {

@@ -1,4 +1,4 @@
-package lockapi_test
+package session_test
 
 import (
 	"errors"
@@ -12,7 +12,7 @@ import (
 
 // Files that are damaged, have a later version, or are not session files are neither used nor
 // overwritten, and the error says which.
-func TestForeignSessionFiles(t *testing.T) {
+func TestUnrecognizedSessionFiles(t *testing.T) {
 	secret := strings.Repeat("ab", 32)
 	for content, want := range map[string]string{
 		``:                            "it is damaged, or not a session file",
@@ -34,15 +34,15 @@ func TestForeignSessionFiles(t *testing.T) {
 			if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			c, l := w.client(filed(path))
-			_, resume := c.Resume(w.ctx)
-			_, acquire := c.Mutex("x").TryAcquire(w.ctx)
+			c, l := w.Client(filed(path))
+			_, resume := c.Resume(w.Ctx)
+			_, acquire := c.Mutex("x").TryAcquire(w.Ctx)
 			for what, err := range map[string]error{"resume": resume, "acquire": acquire} {
 				if !errors.Is(err, lockapi.ErrSessionFile) || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), path) {
 					t.Errorf("%s of %q: %v", what, content, err)
 				}
 			}
-			if n := len(l.sent()); n != 0 {
+			if n := len(l.Sent()); n != 0 {
 				t.Errorf("%q: %d commands were sent", content, n)
 			}
 			if now, err := os.ReadFile(path); err != nil || string(now) != content {
@@ -52,16 +52,16 @@ func TestForeignSessionFiles(t *testing.T) {
 	}
 }
 
-// A session that cannot be saved is closed and not used: after a crash, nobody could resume it.
+// A session that cannot be saved is closed unused, because it could not be resumed after a crash.
 func TestSessionFileCannotBeWritten(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		path := filepath.Join(t.TempDir(), "no such directory", "session")
-		c, l := w.client(filed(path))
-		_, err := c.Mutex("x").TryAcquire(w.ctx)
+		c, l := w.Client(filed(path))
+		_, err := c.Mutex("x").TryAcquire(w.Ctx)
 		if !errors.Is(err, lockapi.ErrSessionFile) || !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("%v", err)
 		}
-		for _, s := range l.executed() {
+		for _, s := range l.Executed() {
 			if s.Op.String() != "open" && s.Op.String() != "close" {
 				t.Errorf("%v was sent", s.Op)
 			}
@@ -69,12 +69,12 @@ func TestSessionFileCannotBeWritten(t *testing.T) {
 		if err := os.Mkdir(filepath.Dir(path), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		w.release(w.take(c.Mutex("x").Acquire))
+		w.Release(w.Take(c.Mutex("x").Acquire))
 		w.wantFile(path, true)
 		if err := os.WriteFile(path, []byte("mine now"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := c.Close(w.ctx); err != nil {
+		if err := c.Close(w.Ctx); err != nil {
 			t.Errorf("close: %v", err)
 		}
 		if now, err := os.ReadFile(path); err != nil || string(now) != "mine now" {

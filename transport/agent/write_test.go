@@ -1,4 +1,4 @@
-package lockapi_test
+package agent_test
 
 import (
 	"errors"
@@ -6,45 +6,46 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/transport/agent"
 )
 
-// The answer to a write or to an operator's release is lost, and then the agent's session. It is not executed a second time, and nobody is told that it
-// had no effect: the outcome is unknown.
+// The response to a write or a forced release is lost, and then so is the agent's session. The
+// command is neither executed again nor reported as failed: its outcome is unknown.
 func TestAgentWritesAtMostOnce(t *testing.T) {
 	for _, op := range []fsm.Op{fsm.OpWrite, fsm.OpForce} {
 		t.Run(op.String(), func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
-				a, l := w.agent()
-				b, _ := w.agent()
+				a, l := w.Agent()
+				b, _ := w.Agent()
 				put := func(by *agent.Agent, value string) fsm.Token {
-					r, err := by.Write(w.ctx, "", []fsm.Write{{Name: "x", Kind: fsm.WritePut, Value: value}}, 0)
+					r, err := by.Write(w.Ctx, "", []fsm.Write{{Name: "x", Kind: fsm.WritePut, Value: value}}, 0)
 					if err != nil || r.Status != fsm.StatusOK {
 						t.Fatalf("%+v, %v", r, err)
 					}
 					return r.Token
 				}
 				token := put(a, "one")
-				l.behave(lostAnswer(op), func(fsm.Outcome) bool { return false })
+				l.Behave(sessiontest.LostAnswer(op), func(fsm.Outcome) bool { return false })
 				done := make(chan error, 1)
 				go func() {
 					var err error
 					if op == fsm.OpForce {
-						_, err = a.Force(w.ctx, "x", fsm.ReservedSession, 0, 0)
+						_, err = a.Force(w.Ctx, "x", fsm.ReservedSession, 0, 0)
 					} else {
-						_, err = a.Write(w.ctx, "", []fsm.Write{{Name: "x", Token: token, Kind: fsm.WriteDelete}}, 0)
+						_, err = a.Write(w.Ctx, "", []fsm.Write{{Name: "x", Token: token, Kind: fsm.WriteDelete}}, 0)
 					}
 					done <- err
 				}()
 				time.Sleep(time.Second)
 				put(b, "two")
 				time.Sleep(2 * ttl)
-				l.heal()
+				l.Heal()
 				if err := <-done; !errors.Is(err, lockapi.ErrUnknown) {
 					t.Errorf("%v", err)
 				}
-				if v := w.show("x"); len(v.Holders) != 1 || v.Holders[0].Value != "two" {
+				if v := w.Show("x"); len(v.Holders) != 1 || v.Holders[0].Value != "two" {
 					t.Errorf("it was released twice: %+v", v)
 				}
 			})

@@ -1,4 +1,4 @@
-package lockapi_test
+package session_test
 
 import (
 	"context"
@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
 // One node receives an acquire and then fails. The others refuse it, and have certainly done
 // nothing. The first may have executed it, so the error is ErrUnknown, and the acquire is
 // withdrawn in the end.
-func TestRefusalAfterADoubt(t *testing.T) {
+func TestRejectionAfterUnknownOutcome(t *testing.T) {
 	for name, refusal := range map[string]error{
 		"unavailable": lockapi.ErrUnavailable,
 		"overloaded":  &lockapi.OverloadError{What: "a queue", RetryAfter: 10 * time.Millisecond},
@@ -22,13 +23,13 @@ func TestRefusalAfterADoubt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
-				c, l := w.client(lockapi.Options{})
-				w.release(w.acquire(c.Mutex("warm")))
+				c, l := w.Client(lockapi.Options{})
+				w.Release(w.Acquire(c.Mutex("warm")))
 				var taken atomic.Bool
-				l.behave(func(_ context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
+				l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 					if c.Op != fsm.OpRenew && !taken.Swap(true) {
 						_, _ = pass()
-						return fsm.Result{}, errLine
+						return fsm.Result{}, sessiontest.ErrLine
 					}
 					return fsm.Result{}, refusal
 				}, nil)
@@ -38,12 +39,12 @@ func TestRefusalAfterADoubt(t *testing.T) {
 				if g != nil || !errors.Is(err, lockapi.ErrUnknown) || errors.Is(err, lockapi.ErrNotAcquired) {
 					t.Errorf("%v, %v; one node has it", g, err)
 				}
-				if v := w.show("x"); len(v.Holders) != 1 {
+				if v := w.Show("x"); len(v.Holders) != 1 {
 					t.Errorf("nothing was to be in doubt: %+v", v)
 				}
-				l.heal()
+				l.Heal()
 				time.Sleep(time.Second)
-				w.wantIdle("x")
+				w.WantIdle("x")
 			})
 		})
 	}

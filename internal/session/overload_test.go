@@ -1,4 +1,4 @@
-package lockapi_test
+package session_test
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -50,30 +51,30 @@ func TestPauseAfter(t *testing.T) {
 // executed once.
 func TestOverloadDelaysRetries(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		w.release(w.acquire(c.Mutex("warm")))
-		l.forget()
+		c, l := w.Client(lockapi.Options{})
+		w.Release(w.Acquire(c.Mutex("warm")))
+		l.Forget()
 		full := time.Now().Add(8 * time.Second)
-		l.behave(func(_ context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
+		l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			if c.Op == fsm.OpAcquire && time.Now().Before(full) {
 				return fsm.Result{}, &lockapi.OverloadError{What: "a queue", RetryAfter: 3 * time.Second}
 			}
 			return pass()
 		}, nil)
-		w.release(w.acquire(c.Mutex("x")))
-		asked := l.sent(fsm.OpAcquire)
+		w.Release(w.Acquire(c.Mutex("x")))
+		asked := l.Sent(fsm.OpAcquire)
 		for i := range asked[1:] {
-			if apart := asked[i+1].at.Sub(asked[i].at); apart < 3*time.Second {
+			if apart := asked[i+1].At.Sub(asked[i].At); apart < 3*time.Second {
 				t.Errorf("asked again after %v", apart)
 			}
 		}
-		if len(l.executed(fsm.OpAcquire)) != 1 {
-			t.Errorf("executed %d times", len(l.executed(fsm.OpAcquire)))
+		if len(l.Executed(fsm.OpAcquire)) != 1 {
+			t.Errorf("executed %d times", len(l.Executed(fsm.OpAcquire)))
 		}
 		// A renewal does not wait until its session has expired.
-		g := w.take(c.Mutex("x").Acquire)
+		g := w.Take(c.Mutex("x").Acquire)
 		full = time.Now().Add(ttl / 2)
-		l.behave(func(_ context.Context, _ fsm.Command, pass pass) (fsm.Result, error) {
+		l.Behave(func(_ context.Context, _ fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			if time.Now().Before(full) {
 				return fsm.Result{}, &lockapi.OverloadError{What: "a queue", RetryAfter: time.Hour}
 			}

@@ -1,4 +1,4 @@
-package lockapi_test
+package session_test
 
 import (
 	"context"
@@ -12,15 +12,16 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// 5,000 goroutines at once, on names of their own and on one for all.
+// 5,000 concurrent goroutines, each with its own name and one shared name.
 func TestWindowIsNeverExceeded(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		l.behave(func(_ context.Context, _ fsm.Command, pass pass) (fsm.Result, error) {
+		c, l := w.Client(lockapi.Options{})
+		l.Behave(func(_ context.Context, _ fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			time.Sleep(time.Millisecond)
 			return pass()
 		}, nil)
@@ -28,75 +29,75 @@ func TestWindowIsNeverExceeded(t *testing.T) {
 		var wg sync.WaitGroup
 		for i := range 5000 {
 			wg.Go(func() {
-				own := w.acquire(c.Mutex(fmt.Sprint("own ", i)))
-				g := w.acquire(c.Mutex("shared"))
+				own := w.Acquire(c.Mutex(fmt.Sprint("own ", i)))
+				g := w.Acquire(c.Mutex("shared"))
 				if inside.Add(1) != 1 {
 					t.Error("two inside")
 				}
 				count.Add(1)
 				inside.Add(-1)
-				w.release(g)
-				w.release(own)
+				w.Release(g)
+				w.Release(own)
 			})
 		}
 		wg.Wait()
 		if count.Load() != 5000 {
 			t.Errorf("%d were inside", count.Load())
 		}
-		w.wantWindowKept(l)
-		w.wantIdle("shared")
+		w.WantWindowKept(l)
+		w.WantIdle("shared")
 	})
 }
 
-// One acquire waits for an hour while the session does 10,000 other
-// things. The window is not in its way, and it keeps its place.
+// One acquire waits for an hour while the session runs 10,000 other commands. It does not block the
+// window, and keeps its position.
 func TestALongWaitDoesNotHoldUpTheWindow(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		other, _ := w.client(lockapi.Options{})
-		held := w.acquire(other.Mutex("x"))
-		c, l := w.client(lockapi.Options{})
-		granted := w.begin(c.Mutex("x"))
+		other, _ := w.Client(lockapi.Options{})
+		held := w.Acquire(other.Mutex("x"))
+		c, l := w.Client(lockapi.Options{})
+		granted := w.Begin(c.Mutex("x"))
 		synctest.Wait()
 		session := c.Session()
 		for i := range 5000 {
-			w.release(w.acquire(c.Mutex("y")))
+			w.Release(w.Acquire(c.Mutex("y")))
 			if i%10 == 0 {
 				time.Sleep(7200 * time.Millisecond)
 			}
 		}
-		all := l.executed(fsm.OpRelease)
+		all := l.Executed(fsm.OpRelease)
 		if last := all[len(all)-1]; last.Seq-last.Mark > 2 {
 			t.Errorf("the mark stayed at %d while seq came to %d", last.Mark, last.Seq)
 		}
-		if v := w.show("x"); len(v.Waiters) != 1 || v.Waiters[0].Waiting < fsm.Hour {
+		if v := w.Show("x"); len(v.Waiters) != 1 || v.Waiters[0].Waiting < fsm.Hour {
 			t.Fatalf("waiters %+v", v.Waiters)
 		}
-		w.release(held)
-		w.release(<-granted)
+		w.Release(held)
+		w.Release(<-granted)
 		if c.Session() != session {
 			t.Error("it cost the session")
 		}
-		w.wantWindowKept(l)
+		w.WantWindowKept(l)
 	})
 }
 
-// The session ends while the line is down: what it held is lost, who waits
-// waits on under the next session.
+// The session ends during an outage: its grants are lost, and its waiters queue again in the next
+// session.
 func TestSessionEnds(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		other, _ := w.client(lockapi.Options{})
-		held := w.acquire(other.Mutex("wanted"))
-		c, l := w.client(lockapi.Options{})
-		g := w.acquire(c.Mutex("x"))
-		granted := w.begin(c.Mutex("wanted"))
+		other, _ := w.Client(lockapi.Options{})
+		held := w.Acquire(other.Mutex("wanted"))
+		c, l := w.Client(lockapi.Options{})
+		g := w.Acquire(c.Mutex("x"))
+		granted := w.Begin(c.Mutex("wanted"))
 		synctest.Wait()
 		first := c.Session()
-		l.cut()
+		l.Cut()
 		time.Sleep(2 * ttl)
-		w.wantIdle("x")
-		l.heal()
+		w.WantIdle("x")
+		l.Heal()
 		time.Sleep(ttl)
-		if v := w.show("wanted"); len(v.Waiters) != 1 || v.Waiters[0].Session == fsm.SessionID(first) || v.Waiters[0].Session != fsm.SessionID(c.Session()) {
+		if v := w.Show("wanted"); len(v.Waiters) != 1 || v.Waiters[0].Session == fsm.SessionID(first) || v.Waiters[0].Session != fsm.SessionID(c.Session()) {
 			t.Errorf("waiters %+v", v.Waiters)
 		}
 		if cause := context.Cause(g.Context()); !errors.Is(cause, lockapi.ErrLost) {
@@ -105,33 +106,33 @@ func TestSessionEnds(t *testing.T) {
 		if err := g.Release(t.Context()); !errors.Is(err, lockapi.ErrLost) {
 			t.Errorf("release: %v", err)
 		}
-		w.release(held)
-		w.release(<-granted)
+		w.Release(held)
+		w.Release(<-granted)
 	})
 }
 
-// The answer that grants is lost, and the session with it, before Acquire
+// The response that grants is lost, and the session with it, before Acquire
 // could return.
 func TestSessionEndsUnderAnUnansweredAcquire(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		w.release(w.acquire(c.Mutex("warm")))
+		c, l := w.Client(lockapi.Options{})
+		w.Release(w.Acquire(c.Mutex("warm")))
 		first := c.Session()
 		var lost atomic.Bool
-		l.behave(func(_ context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
+		l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			if c.Session == fsm.SessionID(first) && c.Op == fsm.OpAcquire && !lost.Swap(true) {
 				_, _ = pass()
 			}
-			if c.Session == fsm.SessionID(first) && w.now() < 2*ttl {
-				return fsm.Result{}, errLine
+			if c.Session == fsm.SessionID(first) && w.Now() < 2*ttl {
+				return fsm.Result{}, sessiontest.ErrLine
 			}
 			return pass()
 		}, nil)
-		g := w.acquire(c.Mutex("x"))
+		g := w.Acquire(c.Mutex("x"))
 		if c.Session() == first {
 			t.Error("the session should have ended")
 		}
-		if v := w.show("x"); len(v.Holders) != 1 || v.Holders[0].Token != fsm.Token(g.Token) {
+		if v := w.Show("x"); len(v.Holders) != 1 || v.Holders[0].Token != fsm.Token(g.Token) {
 			t.Errorf("holders %+v", v.Holders)
 		}
 	})
@@ -139,18 +140,18 @@ func TestSessionEndsUnderAnUnansweredAcquire(t *testing.T) {
 
 // A loss comes as an event, perhaps more than once; it counts once, and is
 // acknowledged.
-func TestLossIsHeardOnce(t *testing.T) {
+func TestLossIsHandledOnce(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		g, other := w.acquire(c.Mutex("x")), w.acquire(c.Mutex("y"))
+		c, l := w.Client(lockapi.Options{})
+		g, other := w.Acquire(c.Mutex("x")), w.Acquire(c.Mutex("y"))
 		loss := fsm.Outcome{
 			Kind: fsm.OutcomeLoss, Pos: -1, Event: 1,
 			Key:    fsm.Key{Class: fsm.ClassSeq, Session: fsm.SessionID(c.Session()), Incarnation: 1},
-			Result: fsm.Result{Status: fsm.StatusForced, Grant: l.grantOf(g), Token: fsm.Token(g.Token)},
+			Result: fsm.Result{Status: fsm.StatusForced, Grant: grantOf(l, g), Token: fsm.Token(g.Token)},
 		}
 		var heard atomic.Int32
 		context.AfterFunc(g.Context(), func() { heard.Add(1) })
-		l.inject(loss)
+		l.Inject(loss)
 		synctest.Wait()
 		if cause := context.Cause(g.Context()); !errors.Is(cause, lockapi.ErrLost) || heard.Load() != 1 {
 			t.Errorf("cause %v, heard %d times", cause, heard.Load())
@@ -158,55 +159,55 @@ func TestLossIsHeardOnce(t *testing.T) {
 		if g.Valid() || !other.Valid() {
 			t.Errorf("valid: %v, the other %v", g.Valid(), other.Valid())
 		}
-		// The same event with another content is not believed.
-		loss.Result.Grant = l.grantOf(other)
+		// A duplicate of the event with different content is ignored.
+		loss.Result.Grant = grantOf(l, other)
 		for range 3 {
-			l.inject(loss)
+			l.Inject(loss)
 		}
 		synctest.Wait()
-		w.release(w.acquire(c.Mutex("z")))
+		w.Release(w.Acquire(c.Mutex("z")))
 		if !other.Valid() {
 			t.Error("an event counted twice")
 		}
-		all := l.executed(fsm.OpAcquire)
+		all := l.Executed(fsm.OpAcquire)
 		if last := all[len(all)-1]; last.Seen != 1 {
 			t.Errorf("acknowledged up to %d", last.Seen)
 		}
-		// One that comes before its time is kept, and not acknowledged as if
-		// nothing were missing.
-		loss.Event, loss.Result.Grant = 3, l.grantOf(other)
-		l.inject(loss)
+		// An event that arrives early is kept, but not acknowledged while an earlier one is
+		// missing.
+		loss.Event, loss.Result.Grant = 3, grantOf(l, other)
+		l.Inject(loss)
 		synctest.Wait()
-		w.release(w.acquire(c.Mutex("z")))
-		all = l.executed(fsm.OpAcquire)
+		w.Release(w.Acquire(c.Mutex("z")))
+		all = l.Executed(fsm.OpAcquire)
 		if last := all[len(all)-1]; last.Seen != 1 || other.Valid() {
 			t.Errorf("acknowledged up to %d, the other valid: %v", last.Seen, other.Valid())
 		}
-		if len(l.sent(fsm.OpRenew)) == 0 {
+		if len(l.Sent(fsm.OpRenew)) == 0 {
 			t.Error("nobody asked for the missing event")
 		}
 	})
 }
 
-// grantOf is the machine's number of a grant.
-func (l *line) grantOf(g *lockapi.Grant) fsm.GrantID {
-	for _, s := range l.executed(fsm.OpAcquire) {
-		if s.result.Token == fsm.Token(g.Token) {
-			return s.result.Grant
+// grantOf is the state machine's number of a grant.
+func grantOf(l *sessiontest.Line, g *lockapi.Grant) fsm.GrantID {
+	for _, s := range l.Executed(fsm.OpAcquire) {
+		if s.Result.Token == fsm.Token(g.Token) {
+			return s.Result.Grant
 		}
 	}
 	return 0
 }
 
-// The loss overtakes the answer that grants.
+// The loss overtakes the response that grants.
 func TestLossBeforeItsGrant(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		w.release(w.acquire(c.Mutex("warm")))
-		l.behave(func(_ context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
+		c, l := w.Client(lockapi.Options{})
+		w.Release(w.Acquire(c.Mutex("warm")))
+		l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			r, err := pass()
 			if c.Op == fsm.OpAcquire {
-				l.inject(fsm.Outcome{
+				l.Inject(fsm.Outcome{
 					Kind: fsm.OutcomeLoss, Pos: -1, Event: 1,
 					Key:    fsm.Key{Class: fsm.ClassSeq, Session: c.Session, Incarnation: 1},
 					Result: fsm.Result{Status: fsm.StatusForced, Grant: r.Grant},
@@ -224,36 +225,36 @@ func TestLossBeforeItsGrant(t *testing.T) {
 // The end of a wait is dropped on the way: the next renewal brings it.
 func TestDroppedEventComesAgain(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		other, _ := w.client(lockapi.Options{})
-		held := w.acquire(other.Mutex("x"))
-		c, l := w.client(lockapi.Options{})
+		other, _ := w.Client(lockapi.Options{})
+		held := w.Acquire(other.Mutex("x"))
+		c, l := w.Client(lockapi.Options{})
 		var dropped atomic.Int32
-		l.behave(nil, func(o fsm.Outcome) bool { return dropped.Add(1) > 1 })
-		granted := w.begin(c.Mutex("x"))
+		l.Behave(nil, func(o fsm.Outcome) bool { return dropped.Add(1) > 1 })
+		granted := w.Begin(c.Mutex("x"))
 		synctest.Wait()
-		w.release(held)
-		w.release(<-granted)
-		w.wantIdle("x")
+		w.Release(held)
+		w.Release(<-granted)
+		w.WantIdle("x")
 	})
 }
 
-// Many waits end at once, and the backend has room for few events: the client
+// Many waits end immediately, and the backend has room for few events: the client
 // asks for the others as soon as it sees that, not with the renewal to come.
 func TestEventsThatFindNoRoom(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		const n = 100
-		other, _ := w.client(lockapi.Options{})
-		narrow := &narrow{Backend: w.machine.Another()}
-		c, err := lockapi.New(w.clocked(narrow), lockapi.Options{TTL: ttl, Label: "t"})
+		other, _ := w.Client(lockapi.Options{})
+		narrow := &narrow{Backend: w.Machine.Another()}
+		c, err := lockapi.New(w.Clocked(narrow), lockapi.Options{TTL: ttl, Label: "t"})
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.clients = append(w.clients, c)
+		w.Clients = append(w.Clients, c)
 		var waits []<-chan *lockapi.Grant
 		for i := range n {
 			name := fmt.Sprint(i)
-			w.acquire(other.Mutex(name))
-			waits = append(waits, w.begin(c.Mutex(name)))
+			w.Acquire(other.Mutex(name))
+			waits = append(waits, w.Begin(c.Mutex(name)))
 		}
 		synctest.Wait()
 		start := time.Now()
@@ -261,7 +262,7 @@ func TestEventsThatFindNoRoom(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, granted := range waits {
-			w.release(<-granted)
+			w.Release(<-granted)
 		}
 		if d := time.Since(start); d > ttl/6 {
 			t.Errorf("it took %v", d)
@@ -310,58 +311,58 @@ func (b *narrow) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.O
 	return out, nil
 }
 
-// The answer "queued" is lost, and the grant comes before it is asked for again.
+// The response "queued" is lost, and the grant comes before it is asked for again.
 func TestGrantBeforeTheAnswer(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		other, _ := w.client(lockapi.Options{})
-		held := w.acquire(other.Mutex("x"))
-		c, l := w.client(lockapi.Options{})
-		w.release(w.acquire(c.Mutex("warm")))
-		l.behave(func(_ context.Context, cmd fsm.Command, pass pass) (fsm.Result, error) {
+		other, _ := w.Client(lockapi.Options{})
+		held := w.Acquire(other.Mutex("x"))
+		c, l := w.Client(lockapi.Options{})
+		w.Release(w.Acquire(c.Mutex("warm")))
+		l.Behave(func(_ context.Context, cmd fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			r, err := pass()
 			if cmd.Op == fsm.OpAcquire && r.Status == fsm.StatusQueued && held.Valid() {
-				w.release(held)
+				w.Release(held)
 				time.Sleep(time.Second)
-				return fsm.Result{}, errLine
+				return fsm.Result{}, sessiontest.ErrLine
 			}
 			return r, err
 		}, nil)
-		g := w.acquire(c.Mutex("x"))
-		if v := w.show("x"); len(v.Holders) != 1 || v.Holders[0].Token != fsm.Token(g.Token) {
+		g := w.Acquire(c.Mutex("x"))
+		if v := w.Show("x"); len(v.Holders) != 1 || v.Holders[0].Token != fsm.Token(g.Token) {
 			t.Errorf("holders %+v", v.Holders)
 		}
-		w.release(g)
-		w.wantIdle("x")
+		w.Release(g)
+		w.WantIdle("x")
 	})
 }
 
 // The stream of events breaks: the client attaches again and misses nothing.
 func TestStreamBreaks(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		other, _ := w.client(lockapi.Options{})
-		held := w.acquire(other.Mutex("x"))
-		c, l := w.client(lockapi.Options{})
-		granted := w.begin(c.Mutex("x"))
+		other, _ := w.Client(lockapi.Options{})
+		held := w.Acquire(other.Mutex("x"))
+		c, l := w.Client(lockapi.Options{})
+		granted := w.Begin(c.Mutex("x"))
 		synctest.Wait()
-		l.hangUp()
-		w.release(held)
-		w.release(<-granted)
+		l.HangUp()
+		w.Release(held)
+		w.Release(<-granted)
 	})
 }
 
 func TestCloseEndsEverything(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		other, _ := w.client(lockapi.Options{})
-		w.acquire(other.Mutex("wanted"))
-		c, l := w.client(lockapi.Options{})
-		g := w.acquire(c.Mutex("x"))
+		other, _ := w.Client(lockapi.Options{})
+		w.Acquire(other.Mutex("wanted"))
+		c, l := w.Client(lockapi.Options{})
+		g := w.Acquire(c.Mutex("x"))
 		failed := make(chan error)
 		go func() {
 			_, err := c.Mutex("wanted").Acquire(t.Context())
 			failed <- err
 		}()
 		synctest.Wait()
-		l.behave(func(_ context.Context, c fsm.Command, pass pass) (fsm.Result, error) {
+		l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			if c.Op == fsm.OpClose && g.Valid() {
 				t.Error("the grant was valid when the session was closed")
 			}
@@ -379,8 +380,8 @@ func TestCloseEndsEverything(t *testing.T) {
 		if err := g.Release(t.Context()); !errors.Is(err, lockapi.ErrClosed) {
 			t.Errorf("release after close: %v", err)
 		}
-		w.wantIdle("x")
-		w.wantNoWaiters("wanted")
+		w.WantIdle("x")
+		w.WantNoWaiters("wanted")
 		if _, err := c.Mutex("x").Acquire(t.Context()); !errors.Is(err, lockapi.ErrClosed) {
 			t.Errorf("acquire after close: %v", err)
 		}
@@ -393,8 +394,8 @@ func TestCloseEndsEverything(t *testing.T) {
 // Close is deferred with a context that a signal has ended. It is sent nevertheless.
 func TestCloseWithEndedContext(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, _ := w.client(lockapi.Options{})
-		w.acquire(c.Mutex("x"))
+		c, _ := w.Client(lockapi.Options{})
+		w.Acquire(c.Mutex("x"))
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		for range 10 { // the later ones return the same
@@ -402,58 +403,58 @@ func TestCloseWithEndedContext(t *testing.T) {
 				t.Errorf("close: %v", err)
 			}
 		}
-		w.wantIdle("x")
+		w.WantIdle("x")
 	})
 }
 
-func TestCloseWhenNobodyAnswers(t *testing.T) {
+func TestCloseWithoutResponse(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		g := w.acquire(c.Mutex("x"))
-		l.cut()
-		w.clients = nil
+		c, l := w.Client(lockapi.Options{})
+		g := w.Acquire(c.Mutex("x"))
+		l.Cut()
+		w.Clients = nil
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		err := c.Close(ctx)
-		if !errors.Is(err, lockapi.ErrUnknown) || !errors.Is(err, context.DeadlineExceeded) || w.now() != time.Second+100*time.Millisecond {
-			t.Errorf("close: %v after %v", err, w.now())
+		if !errors.Is(err, lockapi.ErrUnknown) || !errors.Is(err, context.DeadlineExceeded) || w.Now() != time.Second+100*time.Millisecond {
+			t.Errorf("close: %v after %v", err, w.Now())
 		}
 		if g.Valid() {
 			t.Error("valid after close")
 		}
-		time.Sleep(ttl) // the backstop
-		w.wantIdle("x")
+		time.Sleep(ttl) // the TTL is the backstop
+		w.WantIdle("x")
 	})
 }
 
 // Close ends by itself if the service is gone, even with a context that never does.
 func TestCloseWithoutDeadline(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{TTL: 10 * time.Second})
-		w.acquire(c.Mutex("x"))
-		l.cut()
+		c, l := w.Client(lockapi.Options{TTL: 10 * time.Second})
+		w.Acquire(c.Mutex("x"))
+		l.Cut()
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel() // so that a Close that waits for ever fails here
-		closing := w.now()
+		defer cancel() // makes a Close that hangs fail here
+		closing := w.Now()
 		if err := c.Close(ctx); !errors.Is(err, lockapi.ErrUnknown) {
 			t.Errorf("%v", err)
 		}
-		if took := w.now() - closing; took > 10*time.Second {
+		if took := w.Now() - closing; took > 10*time.Second {
 			t.Errorf("it took %v", took)
 		}
-		w.clients = nil
+		w.Clients = nil
 	})
 }
 
 func TestCloseBeforeAnything(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		if err := c.Close(t.Context()); err != nil || len(l.sent()) != 0 {
+		c, l := w.Client(lockapi.Options{})
+		if err := c.Close(t.Context()); err != nil || len(l.Sent()) != 0 {
 			t.Errorf("%v", err)
 		}
 		// And while it opens.
-		c, l = w.client(lockapi.Options{})
-		l.cut()
+		c, l = w.Client(lockapi.Options{})
+		l.Cut()
 		failed := make(chan error)
 		go func() {
 			_, err := c.Mutex("x").Acquire(t.Context())
@@ -472,8 +473,8 @@ func TestCloseBeforeAnything(t *testing.T) {
 // A backend that was closed under the client is no reason to hang.
 func TestBackendCloses(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		g := w.acquire(c.Mutex("x"))
+		c, l := w.Client(lockapi.Options{})
+		g := w.Acquire(c.Mutex("x"))
 		if err := l.Backend.Close(); err != nil {
 			t.Fatal(err)
 		}
@@ -492,16 +493,16 @@ func TestBackendCloses(t *testing.T) {
 // Another process took the session over: this one must stop for good.
 func TestFenced(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.client(lockapi.Options{})
-		g := w.acquire(c.Mutex("x"))
-		l.behave(func(context.Context, fsm.Command, pass) (fsm.Result, error) {
+		c, l := w.Client(lockapi.Options{})
+		g := w.Acquire(c.Mutex("x"))
+		l.Behave(func(context.Context, fsm.Command, sessiontest.Pass) (fsm.Result, error) {
 			return fsm.Result{Status: fsm.StatusFenced}, nil
 		}, nil)
 		<-g.Context().Done()
 		if cause := context.Cause(g.Context()); !errors.Is(cause, lockapi.ErrFenced) || !errors.Is(cause, lockapi.ErrLost) {
 			t.Errorf("cause %v", cause)
 		}
-		l.heal()
+		l.Heal()
 		if _, err := c.Mutex("y").Acquire(t.Context()); !errors.Is(err, lockapi.ErrFenced) {
 			t.Errorf("acquire: %v", err)
 		}
@@ -519,11 +520,11 @@ func TestNoLockIsHeldOutside(t *testing.T) {
 				_, _ = g.Valid(), client.Load().Session()
 			}
 		}
-		c, l := w.client(lockapi.Options{Logger: slog.New(calling{back})})
+		c, l := w.Client(lockapi.Options{Logger: slog.New(calling{back})})
 		client.Store(c)
-		g := w.acquire(c.Mutex("x"))
+		g := w.Acquire(c.Mutex("x"))
 		held.Store(g)
-		l.behave(func(_ context.Context, _ fsm.Command, pass pass) (fsm.Result, error) {
+		l.Behave(func(_ context.Context, _ fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			back()
 			return pass()
 		}, func(fsm.Outcome) bool {
@@ -533,14 +534,14 @@ func TestNoLockIsHeldOutside(t *testing.T) {
 		done := make(chan struct{})
 		context.AfterFunc(g.Context(), func() { back(); close(done) })
 		time.Sleep(time.Minute)
-		l.cut()
+		l.Cut()
 		<-done
-		l.heal()
-		w.release(w.acquire(c.Mutex("y")))
+		l.Heal()
+		w.Release(w.Acquire(c.Mutex("y")))
 	})
 }
 
-// calling is a log that calls somebody.
+// calling is a log handler that calls a function.
 type calling struct{ call func() }
 
 func (c calling) Enabled(context.Context, slog.Level) bool  { c.call(); return true }

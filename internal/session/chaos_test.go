@@ -1,4 +1,4 @@
-package lockapi_test
+package session_test
 
 import (
 	"context"
@@ -10,16 +10,17 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
 // poolSize is the limit of the semaphores.
 const poolSize = 4
 
-// TestChaos runs clients with faulty connections and wrong clocks, which contend for the same
-// few locks and permits, for many virtual minutes. Two clients may only believe to hold a name
-// at the same time if it can be shared; tokens must increase; and when the connections work
-// again, no lock may remain held. A failure prints the seed.
+// TestChaos runs clients with faulty connections and drifting clocks, which contend for a few locks
+// and permits for many virtual minutes. Two clients must not consider the same lock valid unless it
+// is shared, tokens must increase, and no lock may remain held once the connections heal. A failure
+// prints the seed.
 func TestChaos(t *testing.T) {
 	for seed := range uint64(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -37,7 +38,7 @@ type chaos struct {
 
 	mu      sync.Mutex // guards the fields below
 	rng     *rand.Rand
-	holders map[string][]holding // those that were told so
+	holders map[string][]holding // grants that clients have received
 	granted int
 }
 
@@ -71,15 +72,15 @@ func (c *chaos) run(d time.Duration) {
 		}
 	}
 	wg.Wait()
-	for _, l := range c.w.lines {
-		l.heal()
+	for _, l := range c.w.Lines {
+		l.Heal()
 	}
 	time.Sleep(3 * ttl)
 	for name := range c.holders {
-		c.w.wantIdle(name)
+		c.w.WantIdle(name)
 	}
-	for _, l := range c.w.lines {
-		c.w.wantWindowKept(l)
+	for _, l := range c.w.Lines {
+		c.w.WantWindowKept(l)
 	}
 	if c.granted < 20 {
 		c.t.Errorf("only %d grants: nothing was tested", c.granted)
@@ -89,18 +90,18 @@ func (c *chaos) run(d time.Duration) {
 // client has a faulty line, and a clock that drifts by up to 500 ppm.
 func (c *chaos) client() *lockapi.Client {
 	w := c.w
-	l := &line{Backend: w.machine.Another()}
+	l := &sessiontest.Line{Backend: w.Machine.Another()}
 	drift := time.Duration(c.n(1001) - 500)
-	client, err := newClient(lockapi.Options{TTL: ttl, Label: "chaos"}, l, func() time.Duration {
-		now := w.now()
+	client, err := sessiontest.NewClient(lockapi.Options{TTL: ttl, Label: "chaos"}, l, func() time.Duration {
+		now := w.Now()
 		return now + now/1_000_000*drift
 	})
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	w.clients, w.lines = append(w.clients, client), append(w.lines, l)
+	w.Clients, w.Lines = append(w.Clients, client), append(w.Lines, l)
 	var mu sync.Mutex
-	var bad int // of ten messages, so many suffer
+	var bad int // how many messages in ten are affected
 	var until time.Time
 	mood := func() int {
 		mu.Lock()
@@ -110,7 +111,7 @@ func (c *chaos) client() *lockapi.Client {
 		}
 		return bad
 	}
-	l.behave(func(ctx context.Context, cmd fsm.Command, pass pass) (fsm.Result, error) {
+	l.Behave(func(ctx context.Context, cmd fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 		if c.n(10) >= mood() {
 			return pass()
 		}
@@ -118,27 +119,27 @@ func (c *chaos) client() *lockapi.Client {
 		switch c.n(5) {
 		case 0: // lost
 			wait()
-			return fsm.Result{}, errLine
+			return fsm.Result{}, sessiontest.ErrLine
 		case 1: // late, both ways
 			if !wait() {
-				return fsm.Result{}, errLine
+				return fsm.Result{}, sessiontest.ErrLine
 			}
 			r, err := pass()
 			if !wait() {
-				return fsm.Result{}, errLine
+				return fsm.Result{}, sessiontest.ErrLine
 			}
 			return r, err
-		case 2: // arrives, the answer is lost
+		case 2: // arrives, the response is lost
 			_, _ = pass()
 			wait()
-			return fsm.Result{}, errLine
+			return fsm.Result{}, sessiontest.ErrLine
 		case 3: // arrives long after the client gave up on it
 			go func() {
 				time.Sleep(c.some(ttl))
 				_, _ = pass()
 			}()
 			wait()
-			return fsm.Result{}, errLine
+			return fsm.Result{}, sessiontest.ErrLine
 		default: // never sent
 			wait()
 			return fsm.Result{}, lockapi.ErrUnavailable
@@ -163,13 +164,13 @@ func (c *chaos) sleep(ctx context.Context, d time.Duration) bool {
 }
 
 // handle returns a random lock, semaphore or All to acquire.
-func (c *chaos) handle(client *lockapi.Client, maxHold time.Duration) acquiring {
+func (c *chaos) handle(client *lockapi.Client, maxHold time.Duration) sessiontest.Acquiring {
 	lock, pool := fmt.Sprintf("lock %d", c.n(3)), fmt.Sprintf("pool %d", c.n(2))
 	switch c.n(5) {
 	case 0:
 		return client.RWMutex(lock).WithMaxHold(maxHold).RAcquire
 	case 1:
-		return permitsOf(client.Semaphore(pool, poolSize).WithMaxHold(maxHold), 1+c.n(poolSize))
+		return sessiontest.PermitsOf(client.Semaphore(pool, poolSize).WithMaxHold(maxHold), 1+c.n(poolSize))
 	case 2:
 		other := lockapi.Shared(fmt.Sprintf("other %d", c.n(2)))
 		return client.All(lockapi.Exclusive(lock), lockapi.Permits(pool, 1+c.n(poolSize), poolSize), other).WithMaxHold(maxHold).Acquire
@@ -183,7 +184,7 @@ func (c *chaos) work(ctx context.Context, client *lockapi.Client) {
 	maxHold := time.Duration(0)
 	bounded := c.n(3) == 0
 	if bounded {
-		maxHold = marginOf(ttl) + 1 + c.some(ttl)
+		maxHold = sessiontest.MarginOf(ttl) + 1 + c.some(ttl)
 	}
 	acquire := c.handle(client, maxHold)
 	ctx, cancel := context.WithTimeout(ctx, c.some(3*ttl))
@@ -201,7 +202,7 @@ func (c *chaos) work(ctx context.Context, client *lockapi.Client) {
 		c.sleep(g.Context(), c.some(ttl))
 	}
 	if c.n(4) == 0 {
-		_ = g.Extend(ctx, marginOf(ttl)+1+c.some(ttl))
+		_ = g.Extend(ctx, sessiontest.MarginOf(ttl)+1+c.some(ttl))
 		c.sleep(g.Context(), c.some(ttl))
 	}
 	if !bounded || c.n(5) > 0 {
@@ -214,7 +215,8 @@ func (c *chaos) work(ctx context.Context, client *lockapi.Client) {
 	}
 }
 
-// convert makes a reader of a writer, or the reverse, or gives up soon. It returns what is held then.
+// convert upgrades or downgrades a grant, or gives up quickly. It returns the grant that is held
+// afterwards.
 func (c *chaos) convert(ctx context.Context, g *lockapi.Grant) *lockapi.Grant {
 	ctx, cancel := context.WithTimeout(ctx, c.some(ttl))
 	defer cancel()
@@ -242,7 +244,8 @@ type holding struct {
 	grant *lockapi.Grant
 }
 
-// enter checks that the names of g can be held together with the grants of other clients. It has taken the place of before, if that is not nil.
+// enter checks that g's locks are compatible with other clients' grants. g replaces before, if that
+// is not nil.
 func (c *chaos) enter(g, before *lockapi.Grant) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -271,7 +274,7 @@ func (c *chaos) enter(g, before *lockapi.Grant) {
 	}
 }
 
-// allowed checks that an error is that of an ended context or of a lost lock.
+// allowed checks that an error comes from an ended context or a lost lock.
 func (c *chaos) allowed(ctx context.Context, err error) {
 	c.t.Helper()
 	if ctx.Err() == nil && !errors.Is(err, lockapi.ErrLost) && !errors.Is(err, context.DeadlineExceeded) {

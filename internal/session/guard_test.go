@@ -1,4 +1,4 @@
-package lockapi_test
+package session_test
 
 import (
 	"context"
@@ -10,11 +10,12 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// keyLives is for how long a mirror's confirmation counts in these tests.
+// keyLives is how long a mirror's confirmation lasts in these tests.
 const keyLives = 30 * time.Second
 
 // A mirror confirms the keys of guarded names, as if it had written them to another lock service.
@@ -27,14 +28,14 @@ type mirror struct {
 
 // guard guards the names, and confirms their keys every few seconds until the test ends.
 func (w *world) guard(names ...string) *mirror {
-	w.t.Helper()
+	w.T.Helper()
 	m := &mirror{w: w, names: names}
 	c := fsm.Command{Op: fsm.OpGuard, Nonce: backend.NewNonce()}
 	for _, name := range names {
 		c.Specs = append(c.Specs, fsm.LockSpec{Name: name})
 	}
 	m.do(c)
-	ctx, stop := context.WithCancel(w.ctx)
+	ctx, stop := context.WithCancel(w.Ctx)
 	var running sync.WaitGroup
 	m.stop = func() { stop(); running.Wait() }
 	running.Go(func() {
@@ -52,9 +53,9 @@ func (w *world) guard(names ...string) *mirror {
 }
 
 func (m *mirror) do(c fsm.Command) fsm.Result {
-	r, err := m.w.machine.Do(context.Background(), c)
+	r, err := m.w.Machine.Do(context.Background(), c)
 	if err != nil {
-		m.w.t.Error(err)
+		m.w.T.Error(err)
 	}
 	return r
 }
@@ -62,7 +63,7 @@ func (m *mirror) do(c fsm.Command) fsm.Result {
 // confirmAll confirms the holder of each name, or the first that waits.
 func (m *mirror) confirmAll() {
 	for _, name := range m.names {
-		l := m.w.show(name)
+		l := m.w.Show(name)
 		turn := fsm.WaiterID(0)
 		if len(l.Holders) > 0 {
 			turn = l.Holders[0].Turn
@@ -89,8 +90,8 @@ func TestGuardedGrantIsKept(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		m := w.guard("x")
 		defer m.stop()
-		c, _ := w.client(lockapi.Options{})
-		g := w.acquire(c.Mutex("x"))
+		c, _ := w.Client(lockapi.Options{})
+		g := w.Acquire(c.Mutex("x"))
 		time.Sleep(10 * time.Minute)
 		if !g.Valid() {
 			t.Fatal("lost although it was confirmed")
@@ -101,78 +102,78 @@ func TestGuardedGrantIsKept(t *testing.T) {
 		if held := time.Since(stopped); held >= keyLives || !errors.Is(context.Cause(g.Context()), lockapi.ErrLost) {
 			t.Errorf("ended after %v: %v", held, context.Cause(g.Context()))
 		}
-		if err := g.Release(w.ctx); !errors.Is(err, lockapi.ErrLost) {
+		if err := g.Release(w.Ctx); !errors.Is(err, lockapi.ErrLost) {
 			t.Error(err)
 		}
-		w.wantIdle("x")
+		w.WantIdle("x")
 	})
 }
 
 // long is the TTL of sessions that do not end in these tests.
 const long = 20 * time.Minute
 
-// Machine time stands still for a minute after a name was granted, and before the client hears of it.
-// The key has expired, although the grant has not: the client must not believe in it, whatever it
-// learns from later commands.
-func TestStandstillBeforeTheNews(t *testing.T) {
+// Machine time stops for a minute after a name is granted and before the client learns of it. The
+// key has expired, although the grant has not. The client must not consider it valid, whatever
+// later commands show.
+func TestClockStopsBeforeGrantArrives(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		m := w.guard("x")
 		defer m.stop()
 		m.off.Store(true)
-		c, l := w.client(lockapi.Options{TTL: long})
-		other := w.acquire(c.Mutex("other"))
+		c, l := w.Client(lockapi.Options{TTL: long})
+		other := w.Acquire(c.Mutex("other"))
 		news := make(chan fsm.Outcome, 1)
-		l.behave(nil, func(o fsm.Outcome) bool { news <- o; return false })
+		l.Behave(nil, func(o fsm.Outcome) bool { news <- o; return false })
 		got := make(chan error, 1)
 		go func() {
-			g, err := c.Mutex("x").Acquire(w.ctx)
+			g, err := c.Mutex("x").Acquire(w.Ctx)
 			if g != nil {
 				t.Error("the client believes in a grant whose key has expired")
-				w.release(g)
+				w.Release(g)
 			}
 			got <- err
 		}()
 		time.Sleep(time.Second)
-		if status := m.confirm("x", w.show("x").Waiters[0].Turn, keyLives); status != fsm.StatusOK {
+		if status := m.confirm("x", w.Show("x").Waiters[0].Turn, keyLives); status != fsm.StatusOK {
 			t.Fatal(status)
 		}
-		w.stall(time.Minute)
+		w.Stall(time.Minute)
 		time.Sleep(time.Second)
-		w.release(other)
-		w.release(w.acquire(c.Mutex("other")))
-		l.heal()
-		l.inject(<-news)
+		w.Release(other)
+		w.Release(w.Acquire(c.Mutex("other")))
+		l.Heal()
+		l.Inject(<-news)
 		if err := <-got; !errors.Is(err, lockapi.ErrLost) {
 			t.Errorf("acquire: %v", err)
 		}
-		w.wantIdle("x")
+		w.WantIdle("x")
 	})
 }
 
-// The same while the client holds the lock: its later commands show that machine time stood still, and
-// prolong grants that are not guarded.
-func TestStandstillWhileHeld(t *testing.T) {
+// The same while the client holds the lock: its later commands show that machine time stopped, and
+// extend only the grants that are not guarded.
+func TestClockStopsWhileHeld(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		m := w.guard("x")
 		defer m.stop()
-		c, _ := w.client(lockapi.Options{TTL: long})
+		c, _ := w.Client(lockapi.Options{TTL: long})
 		// It would end between the acquire of other and the end of the test.
-		plain := w.take(c.Mutex("plain").WithMaxHold(marginOf(long) + keyLives + 3*time.Second).Acquire)
-		g := w.acquire(c.Mutex("x")) // at 3 s, when the mirror looks for the first time
+		plain := w.Take(c.Mutex("plain").WithMaxHold(sessiontest.MarginOf(long) + keyLives + 3*time.Second).Acquire)
+		g := w.Acquire(c.Mutex("x")) // at 3 s, when the mirror first polls
 		m.off.Store(true)
-		w.stall(keyLives - 5*time.Second)
+		w.Stall(keyLives - 5*time.Second)
 		time.Sleep(3 * time.Second)
-		w.release(w.acquire(c.Mutex("other")))
+		w.Release(w.Acquire(c.Mutex("other")))
 		time.Sleep(3 * time.Second)
 		if !plain.Valid() {
-			t.Error("the end of a MaxHold stands still with machine time")
+			t.Error("the end of a MaxHold is paused with machine time")
 		}
 		if g.Valid() {
 			t.Error("the client believes in a grant whose key has expired")
-			w.release(g)
+			w.Release(g)
 		}
-		w.release(plain)
-		w.wantIdle("x")
+		w.Release(plain)
+		w.WantIdle("x")
 	})
 }
 
@@ -181,32 +182,32 @@ func TestTryGuarded(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		m := w.guard("x")
 		defer m.stop()
-		c, _ := w.client(lockapi.Options{})
-		w.release(w.take(c.Mutex("x").TryAcquire))
+		c, _ := w.Client(lockapi.Options{})
+		w.Release(w.Take(c.Mutex("x").TryAcquire))
 		m.off.Store(true)
-		if _, err := c.Mutex("x").TryAcquire(w.ctx); !errors.Is(err, lockapi.ErrUnavailable) || errors.Is(err, lockapi.ErrNotAcquired) {
+		if _, err := c.Mutex("x").TryAcquire(w.Ctx); !errors.Is(err, lockapi.ErrUnavailable) || errors.Is(err, lockapi.ErrNotAcquired) {
 			t.Errorf("no mirror: %v", err)
 		}
-		_, err := c.Mutex("x").Acquire(w.timeout(10 * time.Second))
+		_, err := c.Mutex("x").Acquire(w.Timeout(10 * time.Second))
 		if !errors.Is(err, lockapi.ErrUnavailable) || errors.Is(err, lockapi.ErrNotAcquired) || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("no mirror, and a wait with a limit: %v", err)
 		}
-		if _, err := c.RWMutex("x").RAcquire(w.ctx); !errors.Is(err, lockapi.ErrUnsupported) {
+		if _, err := c.RWMutex("x").RAcquire(w.Ctx); !errors.Is(err, lockapi.ErrUnsupported) {
 			t.Errorf("shared: %v", err)
 		}
 	})
 }
 
-// An acquire that is cancelled while it waits for a guarded name says that somebody else holds the lock only if
-// the mirror has said so.
+// An acquire that is canceled while it waits for a guarded name returns ErrNotAcquired only if the
+// mirror has reported another holder.
 func TestGuardedWaitEnds(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		m := w.guard("x")
 		defer m.stop()
 		m.off.Store(true)
-		c, _ := w.client(lockapi.Options{})
+		c, _ := w.Client(lockapi.Options{})
 		wait := func(whileItWaits func()) error {
-			ctx, stop := context.WithCancel(w.ctx)
+			ctx, stop := context.WithCancel(w.Ctx)
 			pending := c.Mutex("x").AcquireAsync(ctx)
 			time.Sleep(time.Second)
 			whileItWaits()
@@ -218,11 +219,11 @@ func TestGuardedWaitEnds(t *testing.T) {
 		if !errors.Is(err, lockapi.ErrUnavailable) || errors.Is(err, lockapi.ErrNotAcquired) || !errors.Is(err, context.Canceled) {
 			t.Errorf("no mirror: %v", err)
 		}
-		err = wait(func() { m.confirm("x", w.show("x").Waiters[0].Turn, 0) })
+		err = wait(func() { m.confirm("x", w.Show("x").Waiters[0].Turn, 0) })
 		if !errors.Is(err, lockapi.ErrNotAcquired) || errors.Is(err, lockapi.ErrUnavailable) || !errors.Is(err, context.Canceled) {
 			t.Errorf("another client has the key: %v", err)
 		}
-		w.wantIdle("x")
+		w.WantIdle("x")
 	})
 }
 
@@ -233,11 +234,11 @@ func TestResumeGuarded(t *testing.T) {
 		m := w.guard("x")
 		defer m.stop()
 		o := lockapi.Options{SessionFile: filepath.Join(t.TempDir(), "session")}
-		c, l := w.client(o)
-		token := w.acquire(c.Mutex("x")).Token
-		l.cut()
-		next, _ := w.client(o)
-		found, err := next.Resume(w.ctx)
+		c, l := w.Client(o)
+		token := w.Acquire(c.Mutex("x")).Token
+		l.Cut()
+		next, _ := w.Client(o)
+		found, err := next.Resume(w.Ctx)
 		if err != nil || len(found.Grants) != 1 || found.Grants[0].Token != token {
 			t.Fatalf("%+v, %v", found, err)
 		}
@@ -245,17 +246,17 @@ func TestResumeGuarded(t *testing.T) {
 		if !found.Grants[0].Valid() {
 			t.Error("lost although it was confirmed")
 		}
-		w.release(found.Grants[0])
+		w.Release(found.Grants[0])
 	})
 }
 
-// A name that is no longer guarded is held as others are.
+// A name that is no longer guarded is held like any other.
 func TestNoLongerGuarded(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		m := w.guard("x")
-		c, _ := w.client(lockapi.Options{})
-		g := w.acquire(c.Mutex("x").WithOwner("o"))
-		limited := w.take(c.Mutex("x").WithOwner("o").WithMaxHold(time.Minute).TryAcquire)
+		c, _ := w.Client(lockapi.Options{})
+		g := w.Acquire(c.Mutex("x").WithOwner("o"))
+		limited := w.Take(c.Mutex("x").WithOwner("o").WithMaxHold(time.Minute).TryAcquire)
 		m.stop()
 		m.do(fsm.Command{Op: fsm.OpGuard, Nonce: backend.NewNonce()})
 		time.Sleep(55 * time.Second)
@@ -266,6 +267,6 @@ func TestNoLongerGuarded(t *testing.T) {
 		if limited.Valid() {
 			t.Error("kept after its MaxHold")
 		}
-		w.release(g)
+		w.Release(g)
 	})
 }

@@ -1,4 +1,4 @@
-package lockapi_test
+package session_test
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -15,7 +16,7 @@ import (
 type mortal struct {
 	backend.Backend
 	crash func() bool // called once a step, until it is true
-	after bool        // the step is taken, and its answer not heard
+	after bool        // the step is executed, but its response is lost
 
 	mu   sync.Mutex // guards the field below
 	dead bool
@@ -23,12 +24,12 @@ type mortal struct {
 
 // mortal is a client that crashes. bury stops its goroutines.
 func (w *world) mortal(o lockapi.Options, crash func() bool, after bool) (c *lockapi.Client, bury func()) {
-	w.t.Helper()
-	m := &mortal{Backend: w.machine.Another(), crash: crash, after: after}
+	w.T.Helper()
+	m := &mortal{Backend: w.Machine.Another(), crash: crash, after: after}
 	o.TTL, o.Label = ttl, "mortal"
-	c, err := lockapi.New(w.clocked(m), o)
+	c, err := lockapi.New(w.Clocked(m), o)
 	if err != nil {
-		w.t.Fatal(err)
+		w.T.Fatal(err)
 	}
 	return c, func() {
 		m.mu.Lock()
@@ -40,7 +41,7 @@ func (w *world) mortal(o lockapi.Options, crash func() bool, after bool) (c *loc
 	}
 }
 
-// lives tells whether a step is executed, and whether its answer is received.
+// lives reports whether a step is executed, and whether its response is received.
 func (m *mortal) lives() (acts, hears bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -62,7 +63,7 @@ func (m *mortal) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 			return r, err
 		}
 	}
-	return hang(ctx)
+	return sessiontest.Hang(ctx)
 }
 
 func (m *mortal) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
@@ -74,13 +75,13 @@ func (m *mortal) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.O
 		}
 		if err == nil {
 			go func() {
-				for range in { // nobody hears it
+				for range in { // the events are lost
 				}
 			}()
 		}
 	}
 	<-ctx.Done()
-	return nil, errors.Join(errLine, ctx.Err())
+	return nil, errors.Join(sessiontest.ErrLine, ctx.Err())
 }
 
 func (m *mortal) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {

@@ -1,0 +1,224 @@
+package session_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// forbid makes the access policy deny these ops, or all ops.
+func forbid(l *sessiontest.Line, only ...fsm.Op) {
+	l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+		if len(only) == 0 || len(sessiontest.Ops([]sessiontest.Said{{Command: c}}, only...)) > 0 {
+			return fsm.Result{}, fmt.Errorf("%w: who are you?", lockapi.ErrForbidden)
+		}
+		return pass()
+	}, func(fsm.Outcome) bool { return false })
+}
+
+// A new policy does not know a client that holds one lock and waits for another. The client is
+// never notified that its session has expired.
+func TestForbiddenForLong(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		other, _ := w.Client(lockapi.Options{})
+		w.Acquire(other.Mutex("wanted"))
+		c, l := w.Client(lockapi.Options{})
+		held := w.Acquire(c.Mutex("x"))
+		failed := make(chan error)
+		go func() {
+			_, err := c.Mutex("wanted").Acquire(w.Ctx)
+			failed <- err
+		}()
+		synctest.Wait()
+		forbid(l)
+		if err := <-failed; !errors.Is(err, lockapi.ErrForbidden) {
+			t.Errorf("the acquire that waits: %v", err)
+		}
+		if cause := context.Cause(held.Context()); !errors.Is(cause, lockapi.ErrLost) {
+			t.Errorf("cause %v", cause)
+		}
+		for range 2 {
+			if _, err := c.Mutex("y").Acquire(w.Ctx); !errors.Is(err, lockapi.ErrForbidden) {
+				t.Errorf("another acquire: %v", err)
+			}
+		}
+		l.Heal()
+		w.Release(w.Acquire(c.Mutex("x")))
+	})
+}
+
+// A right that comes back within the TTL saves the session.
+func TestForbiddenForAWhile(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		other, _ := w.Client(lockapi.Options{})
+		first := w.Acquire(other.Mutex("wanted"))
+		c, l := w.Client(lockapi.Options{})
+		held := w.Acquire(c.Mutex("x"))
+		granted := w.Begin(c.Mutex("wanted"))
+		synctest.Wait()
+		forbid(l)
+		time.Sleep(ttl / 2)
+		if _, err := c.Mutex("y").Acquire(w.Ctx); !errors.Is(err, lockapi.ErrForbidden) {
+			t.Errorf("an acquire meanwhile: %v", err)
+		}
+		l.Heal()
+		time.Sleep(3 * ttl)
+		if !held.Valid() {
+			t.Errorf("lost: %v", context.Cause(held.Context()))
+		}
+		w.Release(first)
+		w.Release(<-granted)
+		w.Release(held)
+	})
+}
+
+// There was no leader for longer than the TTL. The first node that answers again has an old policy, which does not know the client.
+func TestForbiddenAfterAnOutage(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		other, _ := w.Client(lockapi.Options{})
+		w.Acquire(other.Mutex("wanted"))
+		c, l := w.Client(lockapi.Options{})
+		p := c.Mutex("wanted").AcquireAsync(w.Ctx)
+		w.WantPosition(p, 1)
+		before := c.Session()
+		refuseOne := func() {
+			refused := make(chan struct{})
+			once := sync.OnceFunc(func() { close(refused) })
+			l.Behave(func(context.Context, fsm.Command, sessiontest.Pass) (fsm.Result, error) {
+				l.Heal()
+				once()
+				return fsm.Result{}, lockapi.ErrForbidden
+			}, nil)
+			<-refused
+		}
+		refuseOne() // the next response resets this denial
+		time.Sleep(2 * ttl)
+		w.Stall(2 * ttl)
+		refuseOne()
+		g, err := p.Result() // the other client has given up its lock
+		if err != nil || c.Session() != before {
+			t.Errorf("the session has not lasted: %v", err)
+		}
+		w.Release(g)
+	})
+}
+
+// An acquire is executed, and its response lost. Then the policy forbids the name, so that it cannot be repeated.
+func TestForbiddenAfterItWasSent(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, l := w.Client(lockapi.Options{})
+		w.Release(w.Acquire(c.Mutex("before")))
+		l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+			if c.Op != fsm.OpAcquire {
+				return pass()
+			}
+			_, _ = pass()
+			forbid(l, fsm.OpAcquire)
+			return fsm.Result{}, sessiontest.ErrLine
+		}, nil)
+		if _, err := c.Mutex("x").Acquire(w.Ctx); !errors.Is(err, lockapi.ErrForbidden) || errors.Is(err, lockapi.ErrUnknown) {
+			t.Errorf("%v", err)
+		}
+		w.WantIdle("x")
+	})
+}
+
+// So many acquires are executed and lose their responses that the window has no room to withdraw
+// them all together. Then the policy denies their name. The client can still release its other
+// locks.
+func TestManyForbiddenAfterTheyWereSent(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, l := w.Client(lockapi.Options{})
+		held, releaseAll := w.Acquire(c.Mutex("held")), w.holdMany(c)
+		l.LoseAcquireResponses()
+		ctx, cancel := context.WithTimeout(w.Ctx, time.Minute)
+		defer cancel()
+		var asked sync.WaitGroup
+		for range fsm.WindowSize {
+			asked.Go(func() {
+				if _, err := c.RWMutex("x").RAcquire(ctx); !errors.Is(err, lockapi.ErrForbidden) {
+					t.Errorf("%v", err)
+				}
+			})
+		}
+		synctest.Wait()
+		releaseAll()
+		forbid(l, fsm.OpAcquire)
+		asked.Wait()
+		if err := held.Release(ctx); err != nil {
+			t.Error(err)
+			return
+		}
+		w.WantIdle("x")
+	})
+}
+
+// The policy denies a name for which an acquire waits. The acquire keeps its position, but cannot
+// read it.
+func TestForbiddenPosition(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		other, _ := w.Client(lockapi.Options{})
+		held := w.Acquire(other.Mutex("x"))
+		c, l := w.Client(lockapi.Options{})
+		p := c.Mutex("x").AcquireAsync(w.Ctx)
+		w.WantPosition(p, 1)
+		forbid(l, fsm.OpAcquire)
+		ctx, cancel := context.WithTimeout(w.Ctx, time.Minute)
+		defer cancel()
+		if _, err := p.Position(ctx); !errors.Is(err, lockapi.ErrForbidden) {
+			t.Errorf("%v", err)
+		}
+		l.Heal()
+		w.WantPosition(p, 1)
+		w.Release(held)
+		w.Release(w.Granted(p))
+	})
+}
+
+// A session is opened, and then the policy forbids to attach to it.
+func TestForbiddenAttach(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, l := w.Client(lockapi.Options{})
+		healthy := l.Backend
+		l.Backend = noAttach{healthy}
+		if _, err := c.Mutex("x").Acquire(w.Ctx); !errors.Is(err, lockapi.ErrForbidden) {
+			t.Errorf("%v", err)
+		}
+		l.Backend = healthy
+		w.Release(w.Acquire(c.Mutex("x")))
+	})
+}
+
+type noAttach struct{ backend.Backend }
+
+func (noAttach) Attach(context.Context, backend.Attachment) (<-chan fsm.Outcome, error) {
+	return nil, lockapi.ErrForbidden
+}
+
+// A resume that the policy forbids ends immediately, and can be tried again.
+func TestForbiddenResume(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		path := sessionFile(t)
+		old, dead := w.Client(filed(path))
+		w.Acquire(old.Mutex("x"))
+		dead.Cut()
+		c, l := w.Client(filed(path))
+		forbid(l)
+		if _, err := c.Resume(w.Ctx); !errors.Is(err, lockapi.ErrForbidden) {
+			t.Errorf("%v", err)
+		}
+		l.Heal()
+		if found := w.resume(c); len(found.Grants) != 1 {
+			t.Errorf("%+v", found)
+		}
+	})
+}

@@ -1,0 +1,120 @@
+package session_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/transport/agent"
+)
+
+// A value whose outcome is unknown cannot overwrite a later one, which waits until the first is no
+// longer in flight.
+func TestValuesDoNotComeBack(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, l := w.Client(lockapi.Options{})
+		g := w.Acquire(c.Mutex("x"))
+		arrives := make(chan struct{})
+		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+			if c.Body != "first" {
+				return pass()
+			}
+			late := make(chan fsm.Result, 1)
+			go func() { // it is in flight, whatever becomes of its sender
+				<-arrives
+				r, _ := pass()
+				late <- r
+			}()
+			select {
+			case r := <-late:
+				return r, nil
+			case <-ctx.Done():
+				return fsm.Result{}, errors.Join(sessiontest.ErrLine, ctx.Err())
+			}
+		}, nil)
+		ctx, cancel := context.WithTimeout(w.Ctx, time.Second)
+		defer cancel()
+		if err := g.Store(ctx, "first"); !errors.Is(err, lockapi.ErrUnknown) || !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("%v", err)
+		}
+		other := w.Acquire(c.Mutex("y"))
+		if err := other.Store(w.Ctx, "of another lock"); err != nil { // it does not wait
+			t.Error(err)
+		}
+		time.AfterFunc(time.Second, func() { close(arrives) })
+		if err := g.Store(w.Ctx, "second"); err != nil {
+			t.Error(err)
+		}
+		time.Sleep(time.Minute)
+		if v := w.Show("x").Stored; v.Value != "second" {
+			t.Errorf("%+v", v)
+		}
+	})
+}
+
+// A client that has lost the lock gets ErrLost, and learns whether the value might have been
+// stored.
+func TestStoreOfALostGrant(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, l := w.Client(lockapi.Options{})
+		g := w.Acquire(c.Mutex("x"))
+		l.Cut()
+		if err := g.Store(w.Ctx, "v"); !errors.Is(err, lockapi.ErrLost) || !errors.Is(err, lockapi.ErrUnknown) {
+			t.Errorf("it was sent: %v", err)
+		}
+		if err := g.Store(w.Ctx, "v"); !errors.Is(err, lockapi.ErrLost) || errors.Is(err, lockapi.ErrUnknown) {
+			t.Errorf("it was not sent: %v", err)
+		}
+		l.Heal()
+		time.Sleep(ttl)
+
+		g = w.Acquire(c.Mutex("x"))
+		a, _ := w.Agent()
+		l.Behave(nil, func(fsm.Outcome) bool { return false }) // the loss event is dropped
+		if r, err := a.Force(w.Ctx, "x", fsm.ReservedSession, 0, 0); err != nil || r.Status != fsm.StatusOK {
+			t.Fatal(r, err)
+		}
+		if err := g.Store(w.Ctx, "v"); !errors.Is(err, lockapi.ErrLost) || errors.Is(err, lockapi.ErrUnknown) || g.Valid() {
+			t.Errorf("the service no longer has it: %v, valid %v", err, g.Valid())
+		}
+		l.Heal()
+		if v := w.Show("x").Stored; v != (fsm.Stored{}) {
+			t.Errorf("%+v", v)
+		}
+	})
+}
+
+// The response to a value is lost, and then the session of the agent that has stored it. It is not stored again: there may be another one by then.
+func TestAgentStoresAtMostOnce(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		a, l := w.Agent()
+		b, _ := w.Agent()
+		noSession := agent.Beneficiary{}
+		grant := w.Gets(a, sessiontest.Request(noSession, "x", 0), fsm.StatusOK).Grant
+		l.Behave(sessiontest.LostAnswer(fsm.OpStore), func(fsm.Outcome) bool { return false })
+		done := make(chan error, 1)
+		go func() {
+			_, err := a.Store(w.Ctx, noSession, "x", grant, "one", 0)
+			done <- err
+		}()
+		time.Sleep(time.Second)
+		if r, err := b.Store(w.Ctx, noSession, "x", grant, "two", 0); err != nil || r.Status != fsm.StatusOK {
+			t.Errorf("%+v, %v", r, err)
+		}
+		time.Sleep(2 * ttl)
+		l.Heal()
+		if err := <-done; !errors.Is(err, lockapi.ErrUnknown) {
+			t.Errorf("%v", err)
+		}
+		if v := w.Show("x").Stored; v.Value != "two" {
+			t.Errorf("%+v", v)
+		}
+		if r, err := b.Store(w.Ctx, noSession, "x", grant, "late", 1); err != nil || r.Status != fsm.StatusLate {
+			t.Errorf("%+v, %v", r, err)
+		}
+	})
+}

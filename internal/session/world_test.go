@@ -1,0 +1,20 @@
+package session_test
+
+import (
+	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
+)
+
+const ttl = sessiontest.TTL
+
+// A world adds this package's helpers to the shared ones.
+type world struct{ *sessiontest.World }
+
+func inWorld(t *testing.T, f func(t *testing.T, w *world)) {
+	t.Helper()
+	sessiontest.InWorld(t, func(t *testing.T, w *sessiontest.World) { f(t, &world{w}) })
+}
+
+func TestMain(m *testing.M) { leaktest.Main(m) }

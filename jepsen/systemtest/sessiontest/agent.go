@@ -1,0 +1,89 @@
+package sessiontest
+
+import (
+	"context"
+	"sync"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/agent"
+)
+
+// Agent returns an agent, and its line to the state machine.
+func (w *World) Agent() (*agent.Agent, *Line) {
+	w.T.Helper()
+	l := &Line{Backend: w.Machine.Another()}
+	a, err := agent.New(w.Clocked(l), agent.Options{TTL: TTL, Label: "agent"})
+	if err != nil {
+		w.T.Fatal(err)
+	}
+	w.Agents, w.Lines = append(w.Agents, a), append(w.Lines, l)
+	return a, l
+}
+
+// Beneficiary is a session that sends no commands itself.
+func (w *World) Beneficiary(n byte) agent.Beneficiary {
+	w.T.Helper()
+	b := agent.Beneficiary{Secret: fsm.Secret{n, 1}}
+	r, err := w.Machine.Do(w.Ctx, fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 77, Lo: uint64(n)}, Secret: b.Secret, TTL: fsm.Hour})
+	if err != nil || r.Status != fsm.StatusOK {
+		w.T.Fatalf("%+v, %v", r, err)
+	}
+	b.Session = r.Session
+	return b
+}
+
+// Request is for one name, exclusively.
+func Request(to agent.Beneficiary, name string, wait time.Duration) agent.Request {
+	r := agent.Request{For: to, Specs: []fsm.LockSpec{backend.Exclusive(name)}, Wait: wait}
+	if to.Session == 0 {
+		r.MaxHold = time.Hour
+	}
+	return r
+}
+
+type Result struct {
+	fsm.Result
+	Err error
+}
+
+// Asks is Agent.Acquire in the background.
+func (w *World) Asks(ctx context.Context, a *agent.Agent, r agent.Request) <-chan Result {
+	answered := make(chan Result, 1)
+	go func() {
+		r, err := a.Acquire(ctx, r)
+		answered <- Result{r, err}
+	}()
+	synctest.Wait()
+	return answered
+}
+
+// NoSession is a beneficiary without a session, with a proof like an HTTP client's.
+var NoSession = agent.Beneficiary{Proof: 7}
+
+// Gets is Agent.Acquire, which must return the status.
+func (w *World) Gets(a *agent.Agent, r agent.Request, status fsm.Status) fsm.Result {
+	w.T.Helper()
+	got, err := a.Acquire(w.Ctx, r)
+	if err != nil || got.Status != status {
+		w.T.Fatalf("%+v, %v, want status %d", got, err, status)
+	}
+	return got
+}
+
+// LostAnswer executes the first command of an op, and no other; its response is lost.
+func LostAnswer(op fsm.Op) Doing {
+	var mu sync.Mutex
+	done := false
+	return func(_ context.Context, c fsm.Command, pass Pass) (fsm.Result, error) {
+		mu.Lock()
+		defer mu.Unlock()
+		if c.Op == op && !done {
+			done = true
+			_, _ = pass()
+		}
+		return fsm.Result{}, ErrLine
+	}
+}

@@ -1,0 +1,102 @@
+package lockapi_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+func TestHolders(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, l := w.Client(lockapi.Options{})
+		other, _ := w.Client(lockapi.Options{Label: "other"})
+		type lock interface {
+			IsLocked(ctx context.Context) (bool, error)
+			Holders(ctx context.Context) ([]lockapi.Holder, error)
+		}
+		want := func(name string, m lock, locked bool, holders int) {
+			t.Helper()
+			is, err := m.IsLocked(w.Ctx)
+			if is != locked || err != nil {
+				t.Errorf("%s: locked %v, %v", name, is, err)
+			}
+			all, err := m.Holders(w.Ctx)
+			if len(all) != holders || err != nil || holders > 0 && all[0].Label != "other" {
+				t.Errorf("%s: %+v, %v", name, all, err)
+			}
+		}
+		m, rw, s := c.Mutex("x"), c.RWMutex("x"), c.Semaphore("s", 3)
+		want("free", m, false, 0)
+		want("free", rw, false, 0)
+		want("free", s, false, 0)
+		w.Take(other.RWMutex("x").RAcquire)
+		w.Take(other.RWMutex("x").RAcquire)
+		want("two readers", m, true, 2)
+		want("two readers", rw, true, 2)
+		w.Take(sessiontest.PermitsOf(other.Semaphore("s", 3), 2))
+		want("one permit is free", s, false, 1)
+		w.Take(sessiontest.PermitsOf(other.Semaphore("s", 3), 1))
+		want("no permit is free", s, true, 2)
+		if _, err := c.Mutex("").Holders(w.Ctx); !errors.Is(err, lockapi.ErrInvalid) {
+			t.Errorf("no name: %v", err)
+		}
+		if len(l.Sent()) != 0 || c.Session() != 0 {
+			t.Error("a question has opened a session")
+		}
+	})
+}
+
+// List continues past the first page, and stops when the loop does.
+func TestList(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, _ := w.Client(lockapi.Options{})
+		const held = backend.PageMax + 2
+		for i := range held {
+			w.Acquire(c.Mutex(fmt.Sprintf("a/%04d", i)))
+		}
+		w.Acquire(c.Mutex("b"))
+		n := 0
+		for l, err := range c.List(w.Ctx, "a/") {
+			if err != nil || l.Name != fmt.Sprintf("a/%04d", n) || l.HolderCount != 1 {
+				t.Fatalf("lock %d: %+v, %v", n, l, err)
+			}
+			n++
+		}
+		if n != held {
+			t.Errorf("listed %d locks, want %d", n, held)
+		}
+		for range c.List(w.Ctx, "") {
+			break
+		}
+		for _, err := range c.List(w.Ctx, "\x00") {
+			if n = 0; !errors.Is(err, lockapi.ErrInvalid) {
+				t.Errorf("invalid prefix: %v", err)
+			}
+		}
+		if n != 0 {
+			t.Error("an invalid prefix yielded no error")
+		}
+	})
+}
+
+// errors.As translates a backend's LimitError.
+func TestLimitError(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, l := w.Client(lockapi.Options{})
+		w.Acquire(c.Mutex("opens the session"))
+		cause := &backend.LimitError{Limit: fsm.LimitGrants, Value: 9, Identity: "anna", Allowed: 8}
+		l.Behave(func(context.Context, fsm.Command, sessiontest.Pass) (fsm.Result, error) { return cause.Result(), nil }, nil)
+		_, err := c.Mutex("x").TryAcquire(w.Ctx)
+		e, ok := errors.AsType[*lockapi.LimitError](err)
+		if !ok || e.Limit != fsm.LimitGrants.String() || e.Value != 9 || e.Identity != "anna" || e.Allowed != 8 ||
+			e.Error() != cause.Error() || !errors.Is(e, lockapi.ErrLimit) {
+			t.Errorf("%#v from %v", e, err)
+		}
+	})
+}
