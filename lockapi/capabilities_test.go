@@ -68,14 +68,14 @@ func TestOpenWithoutRequiredCapability(t *testing.T) {
 // What a backend says about itself is in the log.
 func TestCaveatIsLogged(t *testing.T) {
 	var log strings.Builder
-	c, err := lockapi.New(&sessiontest.Limited{Has: lockapi.Capabilities{Caveat: "nobody else sees it"}}, lockapi.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	c, err := lockapi.New(&sessiontest.Limited{Has: lockapi.Capabilities{Caveat: "other hosts do not see it"}}, lockapi.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := c.Close(t.Context()); err != nil { // it waits for the log
 		t.Fatal(err)
 	}
-	if !strings.Contains(log.String(), "nobody else sees it") {
+	if !strings.Contains(log.String(), "other hosts do not see it") {
 		t.Errorf("the log: %s", &log)
 	}
 }

@@ -125,7 +125,7 @@ func TestLockerReportsLossImmediately(t *testing.T) {
 				t.Error(err)
 			}
 		case <-time.After(ttl):
-			t.Error("others can get the lock, and nobody was told")
+			t.Error("others can get the lock, and the loss was not reported")
 		}
 		l.Heal()
 		m.Unlock()
@@ -168,7 +168,7 @@ func TestLockerPanics(t *testing.T) {
 		}
 		defer func() {
 			if recover() == nil {
-				t.Error("a Locker that tells nobody of a loss")
+				t.Error("a Locker without a callback")
 			}
 		}()
 		c.Mutex("x").Locker(nil)

@@ -22,7 +22,7 @@ func (w *world) still(taken <-chan *lockapi.Grant) {
 	synctest.Wait()
 	select {
 	case g := <-taken:
-		w.T.Fatalf("does not wait any more: %+v", g)
+		w.T.Fatalf("no longer waits: %+v", g)
 	default:
 	}
 }
@@ -206,7 +206,7 @@ func TestAllLeavesNothing(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if _, err := forth.Acquire(ctx); !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, lockapi.ErrNotAcquired) {
-			t.Errorf("cancelled: %v", err)
+			t.Errorf("canceled: %v", err)
 		}
 		w.WantIdle("a")
 		w.Release(held)

@@ -82,7 +82,7 @@ func TestCancelInEveryState(t *testing.T) {
 			w.Release(held)
 			w.wantPending(p)
 		},
-		"granted, and nobody has asked": func(w *world, _ *sessiontest.Line, held *lockapi.Grant, p *lockapi.Pending) {
+		"granted, and Result not called": func(w *world, _ *sessiontest.Line, held *lockapi.Grant, p *lockapi.Pending) {
 			w.Release(held)
 			<-p.Done()
 		},
@@ -173,18 +173,18 @@ func TestCancelBeforeTheAnswer(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
 		w.Release(w.Acquire(c.Mutex("warm")))
-		cancelled := make(chan struct{})
+		canceled := make(chan struct{})
 		l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			r, err := pass()
 			if c.Op == fsm.OpAcquire {
-				<-cancelled
+				<-canceled
 			}
 			return r, err
 		}, nil)
 		p := c.Mutex("x").AcquireAsync(w.Ctx)
 		w.wantPending(p)
 		p.Cancel()
-		close(cancelled)
+		close(canceled)
 		<-p.Done()
 		w.WantIdle("x")
 	})

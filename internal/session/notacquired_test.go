@@ -24,8 +24,8 @@ func TestNotAcquiredNeedsAnAnswer(t *testing.T) {
 		want  error // another error that must match
 	}{
 		{"the context had ended before", endedBefore, false, nil},
-		{"what was held has lapsed, and nobody answers", lapsedAndCut, false, lockapi.ErrUnavailable},
-		{"the window is full of what nobody answers", fullAndCut, false, lockapi.ErrUnavailable},
+		{"what was held has expired, and no node responds", lapsedAndCut, false, lockapi.ErrUnavailable},
+		{"the window is full of commands without a response", fullAndCut, false, lockapi.ErrUnavailable},
 		{"it was withdrawn before it was answered", withdrawnUnanswered, false, nil},
 		{"it was granted after its context had ended", grantedTooLate, false, nil},
 		{"it was granted, and never valid", grantedAndNeverValid, false, nil},

@@ -438,7 +438,7 @@ func TestResumeErrors(t *testing.T) {
 		short, cancel := context.WithTimeout(w.Ctx, time.Second)
 		defer cancel()
 		if _, err := second.Resume(short); !errors.Is(err, lockapi.ErrUnknown) || !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("nobody answers: %v", err)
+			t.Errorf("no node responds: %v", err)
 		}
 		l2.Heal()
 		if found := w.resume(second); len(found.Grants) != 1 {
@@ -535,7 +535,7 @@ func TestResumedWaits(t *testing.T) {
 		done, stop2 := context.WithTimeout(w.Ctx, time.Second)
 		defer stop2()
 		if err := found.Waits[2].Abandon(done); !errors.Is(err, lockapi.ErrUnknown) || !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("abandon when nobody answers: %v", err)
+			t.Errorf("abandon when no node responds: %v", err)
 		}
 		taken := w.Taking(found.Waits[3].Acquire)
 		time.Sleep(2 * ttl) // and the session ends

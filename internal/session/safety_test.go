@@ -424,7 +424,7 @@ func TestRenewalLoopChecksTheClock(t *testing.T) {
 		slept.Store(int64(believes + 10*time.Millisecond))
 		time.Sleep(ttl/6 + 20*time.Millisecond)
 		if ended.Err() == nil {
-			t.Error("nobody looked at the clock")
+			t.Error("the clock was not checked")
 		}
 	})
 }

@@ -184,7 +184,7 @@ func TestLossIsHandledOnce(t *testing.T) {
 			t.Errorf("acknowledged up to %d, the other valid: %v", last.Seen, other.Valid())
 		}
 		if len(l.Sent(fsm.OpRenew)) == 0 {
-			t.Error("nobody asked for the missing event")
+			t.Error("the missing event was not requested")
 		}
 	})
 }

@@ -55,7 +55,7 @@ func TestSlot(t *testing.T) {
 		want("its place", "slow")
 		leave()
 		enter(t.Context(), "last")
-		want("one that has left keeps nobody", "last")
+		want("one that has left blocks no other", "last")
 		leave()
 		if s.busy {
 			t.Error("it is not free at the end")

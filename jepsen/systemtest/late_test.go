@@ -106,7 +106,7 @@ func TestStoppedNodeExecutesNothingLate(t *testing.T) {
 			}
 			slow.signal(syscall.SIGCONT)
 			for what, answer := range late {
-				if a := answer(); !strings.HasPrefix(a, "-TRYAGAIN ") && !strings.HasPrefix(a, "HTTP/1.1 503 ") && !strings.Contains(a, "came too late") {
+				if a := answer(); !strings.HasPrefix(a, "-TRYAGAIN ") && !strings.HasPrefix(a, "HTTP/1.1 503 ") && !strings.Contains(a, "expired before it was executed") {
 					t.Errorf("the late %s is answered %q", what, a)
 				}
 			}

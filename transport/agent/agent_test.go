@@ -388,7 +388,7 @@ func TestAgentClosesDuringAnAcquire(t *testing.T) {
 			t.Error(err)
 		}
 		if r := <-answered; r.Err == nil && r.Status == fsm.StatusOK && len(w.Show("x").Holders) == 0 {
-			t.Error("its client has the lock, and nobody holds it")
+			t.Error("its client has the lock, but the lock is free")
 		}
 		if n := len(l.Sent(fsm.OpAbandon)); n != 0 {
 			t.Errorf("%d acquires were withdrawn", n)

@@ -51,7 +51,7 @@ func (w *World) WantNoWaiters(name string) {
 	w.T.Helper()
 	synctest.Wait()
 	if v := w.Show(name); len(v.Waiters) > 0 {
-		w.T.Fatalf("somebody waits: %+v", v.Waiters)
+		w.T.Fatalf("unexpected waiters: %+v", v.Waiters)
 	}
 }
 

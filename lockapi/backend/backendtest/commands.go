@@ -174,7 +174,7 @@ func repeatRelease(t *testing.T, b backend.Backend) {
 	s.want(s.do(again), fsm.StatusOK)
 	s.want(s.do(release), fsm.StatusOK)
 	if v := s.inspect(n); len(v.Holders) != 1 {
-		t.Errorf("not held any more: %+v", v)
+		t.Errorf("no longer held: %+v", v)
 	}
 }
 

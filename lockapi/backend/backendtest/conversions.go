@@ -100,7 +100,7 @@ func upgradeGivenUp(t *testing.T, b backend.Backend) {
 		t.Errorf("%v", err)
 	}
 	if !reads.Valid() {
-		t.Error("it does not read any more")
+		t.Error("it no longer reads")
 	}
 	other.release(one)
 	u.release(u.granted(reading{u.RWMutex(n)}.AcquireAsync(u.ctx)))

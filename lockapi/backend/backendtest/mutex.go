@@ -23,7 +23,7 @@ func mutexClauses() []clause {
 		{"the context of a grant ends with its release", 0, contextEndsWithRelease},
 		{"similar names are different locks", 0, similarNames},
 		{"a sync.Locker excludes others", 0, lockerExcludes},
-		{"a lock is shown as locked while somebody holds it", 0, isLocked},
+		{"a lock is shown as locked while it is held", 0, isLocked},
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 func valueClauses() []clause {
 	return []clause{
 		{"a value outlives the hold, until the next one", stores, valueOutlives},
-		{"only who holds a lock exclusively can store its value", stores | shared | semaphores, valueOfHolder},
+		{"only the exclusive holder can store a value", stores | shared | semaphores, valueOfHolder},
 		{"a client that works within a grant can store the value, as another client", stores | atomically, valueWithin},
 		{"values are stored in the order of the calls, and have at most 4096 bytes", stores, valuesInOrder},
 	}
