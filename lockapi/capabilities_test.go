@@ -31,7 +31,7 @@ func TestRequiredCapabilities(t *testing.T) {
 		{lockapi.Capabilities{Shared: true}, "shared locks"},
 		{lockapi.Capabilities{Semaphores: true}, "semaphores"},
 		{lockapi.Capabilities{Atomic: true}, "several names"},
-		{lockapi.Capabilities{Expiry: true}, "no longer renews"},
+		{lockapi.Capabilities{Expiry: true}, "lease expiry"},
 		{lockapi.Capabilities{Survives: lockapi.SurvivesProcess}, "survive the end of a process"},
 		{lockapi.Capabilities{Backend: "most"}, `being "most"`},
 	} {

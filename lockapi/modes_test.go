@@ -134,7 +134,7 @@ func TestSemaphoreIsNoLock(t *testing.T) {
 		g := w.Take(sessiontest.PermitsOf(c.Semaphore("pool", 8), 1))
 		_, err := c.Mutex("pool").TryAcquire(t.Context())
 		conflict := new(lockapi.ConflictError)
-		if !errors.As(err, &conflict) || !conflict.Semaphore || !strings.Contains(err.Error(), "is a semaphore now, and was requested as a lock") {
+		if !errors.As(err, &conflict) || !conflict.Semaphore || !strings.Contains(err.Error(), "is currently a semaphore, and was requested as a lock") {
 			t.Errorf("a semaphore as a lock: %v", err)
 		}
 		w.Release(g)
@@ -338,7 +338,7 @@ func TestRefusalKinds(t *testing.T) {
 	}{
 		{fsm.Result{Status: fsm.StatusBusy, Position: 2}, lockapi.ErrNotAcquired, `"s": `},
 		{fsm.Result{Status: fsm.StatusLimit, Limit: fsm.LimitNameWaiters, Value: 9, Position: 1}, lockapi.ErrLimit, `"a": `},
-		{fsm.Result{Status: fsm.StatusKindConflict, Position: 2}, lockapi.ErrConflict, `"s" is a lock now`},
+		{fsm.Result{Status: fsm.StatusKindConflict, Position: 2}, lockapi.ErrConflict, `"s" is currently a lock`},
 		{fsm.Result{Status: fsm.StatusKindConflict}, lockapi.ErrConflict, ""},
 		{fsm.Result{Status: fsm.StatusLimitConflict, Position: 2, Value: 7}, lockapi.ErrConflict, "a limit of 7"},
 		{fsm.Result{Status: fsm.StatusLimitConflict, Position: 9, Value: 7}, lockapi.ErrConflict, "a limit of 7"},

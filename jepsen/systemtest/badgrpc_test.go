@@ -35,7 +35,7 @@ func badGRPC(c *cluster) []refusal {
 		{"a name that is not UTF-8", acquire(backend.Exclusive("\xff")), "invalid", "UTF-8"},
 		{"a name twice", acquire(backend.Exclusive("a"), backend.Shared("a")), "invalid", "no name twice"},
 		{"no name", acquire(), "invalid", "1..64"},
-		{"a semaphore as a lock", acquire(backend.Exclusive("rooms")), "kind_conflict", "is a semaphore now"},
+		{"a semaphore as a lock", acquire(backend.Exclusive("rooms")), "kind_conflict", "is currently a semaphore"},
 		{"a lock as a semaphore", acquire(backend.Permits("before", 1, 4)), "kind_conflict", "use another name"},
 		{"no permits", acquire(backend.Permits("rooms", 0, 3)), "invalid", "permits"},
 		{"releasing what is not held", c.raw(fsm.Command{Op: fsm.OpRelease, Grant: 1}), "not_held", "nothing was changed"},

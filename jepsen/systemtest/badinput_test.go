@@ -171,7 +171,7 @@ func badCommands(c *cluster) []refusal {
 		{"a semaphore as a lock", run("rooms"), "exit 64", "use another name"},
 		{"a semaphore as a lock to share", run("--shared", "rooms"), "exit 64", "use another name"},
 		{"a lock as a semaphore", run("--permits", "1", "--limit", "2", "before"), "exit 64", "use another name"},
-		{"one name of two is a semaphore", run("a", "rooms"), "exit 64", `"rooms" is a semaphore now`},
+		{"one name of two is a semaphore", run("a", "rooms"), "exit 64", `"rooms" is currently a semaphore`},
 		{"a name twice", run("a", "b", "a"), "exit 64", "twice"},
 		{"too many names", run(many...), "exit 64", "1..64"},
 		{"permits that are shared", run("--shared", "--permits", "1", "--limit", "3", "rooms"), "exit 64", "one or the other"},
