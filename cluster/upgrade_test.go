@@ -78,10 +78,10 @@ func TestFinalize(t *testing.T) {
 		}
 	}
 	w.upgradeNodes(a, b)
-	refused(a, "c runs a build that only knows level 1")
-	refused(c, "c runs a build that only knows level 1")
+	refused(a, "c runs a build that only supports level 1")
+	refused(c, "c runs a build that only supports level 1")
 	w.kill(c)
-	refused(b, "c does not answer")
+	refused(b, "c does not respond")
 	w.restart(c)
 	w.ready(c)
 	if u, err := w.finalize(b, true); err != nil || u.Level != fsm.LevelFirst || len(u.Missing()) != 0 {

@@ -140,7 +140,7 @@ func findingKinds() map[string]string {
 		"after everybody has left ": "locks outlived their sessions",
 		"before anybody ended it":   "a session was over before its time",
 		"a file is damaged":         "a process finds the log damaged",
-		"come to another result":    "two processes come to different results",
+		"state diverged from":       "two processes come to different results",
 		"panic: ":                   "a process panics",
 		"had no answer for":         "a call has no answer",
 		"did not end":               "a process does not end",

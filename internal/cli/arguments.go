@@ -13,8 +13,8 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// CheckArguments makes a command check its arguments by its usage line (Use), unless it has a check of its own:
-// NAME is required, [PREFIX] is optional, and [SESSION...] stands for any number.
+// CheckArguments makes a command validate its arguments against its usage line (Use), unless it has
+// its own validator. NAME is required, [PREFIX] is optional, and [SESSION...] accepts any number.
 func CheckArguments(command *cobra.Command) {
 	if !command.Runnable() || command.Args != nil {
 		return
@@ -25,7 +25,7 @@ func CheckArguments(command *cobra.Command) {
 	}
 }
 
-// argumentWords returns the words of the usage line that stand for arguments, without flags and their values.
+// argumentWords returns the positional arguments in the usage line.
 func argumentWords(command *cobra.Command) (words []string) {
 	isValue := false
 	for _, word := range strings.Fields(command.Use)[1:] {
@@ -59,14 +59,14 @@ func checkArguments(command *cobra.Command, args []string) error {
 	case len(args) < least:
 		return Usagef("%s is missing: %s", strings.Join(words[len(args):least], " "), usage)
 	case len(args) > most && command.HasSubCommands():
-		return Usagef("unknown command %q of %s", args[most], command.CommandPath())
+		return Usagef("unknown command %q for %s", args[most], command.CommandPath())
 	case len(args) > most:
 		return Usagef("unexpected argument %q: %s", args[most], usage)
 	}
 	return nil
 }
 
-// checkArgument checks an argument by what the usage line calls it.
+// checkArgument validates an argument according to its name in the usage line.
 func checkArgument(word, given string) error {
 	if word == "NAME" && !fsm.ValidName(given) || word == "PREFIX" && !fsm.ValidText(given, fsm.NameSizeMax) {
 		return Usagef("%s %q is not valid (%s)", word, given, fsm.LimitName)
@@ -74,7 +74,7 @@ func checkArgument(word, given string) error {
 	return nil
 }
 
-// FlagError explains an error that pflag returns for the command line.
+// FlagError rewrites a pflag parse error for the user.
 func FlagError(_ *cobra.Command, err error) error {
 	if invalid, is := errors.AsType[*pflag.InvalidValueError](err); is {
 		return ValueError("--"+invalid.GetFlag().Name, err)
@@ -82,8 +82,9 @@ func FlagError(_ *cobra.Command, err error) error {
 	return err
 }
 
-// ValueError explains the error of setting a flag, whose value was found at source, such as a variable: it says which
-// values the flag accepts. Flags of a type of ours say that themselves.
+// ValueError rewrites an error from setting a flag to say which values the flag accepts. source is
+// where the value came from, such as an environment variable. Our own flag types already say what
+// they accept.
 func ValueError(source string, err error) error {
 	invalid, is := errors.AsType[*pflag.InvalidValueError](err)
 	if !is {
@@ -101,19 +102,19 @@ func ValueError(source string, err error) error {
 	return Usagef("%s %s: %w", source, invalid.GetValue(), cause)
 }
 
-// accepts says which values a type of pflag accepts.
+// accepts describes the values that a pflag type accepts.
 func accepts(kind string) string {
 	switch {
 	case kind == "duration":
-		return "give a number and a unit, such as 30s or 5m"
+		return "must be a duration, such as 30s or 5m"
 	case kind == "bool":
-		return "give true or false"
+		return "must be true or false"
 	case kind == "stringSlice":
-		return "give a list, separated by commas"
+		return "must be a comma-separated list"
 	case strings.HasPrefix(kind, "uint"):
-		return "give a whole number that is not negative"
+		return "must be a non-negative integer"
 	case strings.HasPrefix(kind, "int"):
-		return "give a whole number"
+		return "must be an integer"
 	}
-	return "give a number"
+	return "must be a number"
 }

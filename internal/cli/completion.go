@@ -16,19 +16,19 @@ import (
 const (
 	// completionTimeout is short: the user has pressed Tab and is waiting.
 	completionTimeout = time.Second
-	// completionsMax is how many names to suggest: more do not fit on a screen.
+	// completionsMax is how many names to suggest; more would not fit on a screen.
 	completionsMax = 100
 )
 
-// CompleteNames completes the name of a lock that is held or waited for now. It is for
-// commands with one such argument. If the service does not answer there are none: an
-// error message would disturb the line that the user is typing.
+// CompleteNames completes the name of a lock that has a holder or a waiter, for commands with one
+// such argument. If the service is unreachable it suggests nothing, because an error message would
+// garble the line being typed.
 func (s *Service) CompleteNames(command *cobra.Command, args []string, prefix string) (names []string, _ cobra.ShellCompDirective) {
 	const directive = cobra.ShellCompDirectiveNoFileComp
 	if len(args) > 0 {
 		return nil, directive
 	}
-	// The command does not run, so nothing has read the variables.
+	// The command does not run, so the environment has not been read yet.
 	if SetFromVariables(command.Flags()) != nil || s.checkExists() != nil {
 		return nil, directive
 	}
@@ -44,7 +44,7 @@ func (s *Service) CompleteNames(command *cobra.Command, args []string, prefix st
 		return nil, directive
 	}
 	for _, lock := range view.Locks {
-		if Printable(lock.Name) == lock.Name { // others could break the line
+		if Printable(lock.Name) == lock.Name { // control characters could break the line
 			names = append(names, lock.Name)
 		}
 	}

@@ -17,26 +17,26 @@ import (
 
 // Exit codes, after BSD's sysexits. Scripts rely on them.
 const (
-	ExitFailure     = 1
-	ExitUsage       = 64
-	ExitUnwell      = 65 // doctor has found something to mend
-	ExitNotHeld     = 66 // there was nothing to free
-	ExitUnavailable = 69 // no node with a leader was found
-	ExitSoftware    = 70 // a node stopped because of an error
-	ExitLost        = 74 // the lock was lost before the command ended
-	ExitNotAcquired = 75 // not acquired in time, since somebody else holds it
-	ExitDeadlock    = 76 // the wait would never have ended
-	exitForbidden   = 77 // the policy does not allow it
-	ExitNoExecute   = 126
-	ExitNoCommand   = 127
-	exitSignal      = 128 // + n: by signal n
+	ExitFailure       = 1
+	ExitUsage         = 64
+	ExitProblemsFound = 65 // doctor found a problem
+	ExitNotHeld       = 66 // there was nothing to release
+	ExitUnavailable   = 69 // no node with a leader was found
+	ExitSoftware      = 70 // a node stopped because of an error
+	ExitLost          = 74 // the lock was lost before the command ended
+	ExitNotAcquired   = 75 // another client held the lock until the timeout
+	ExitDeadlock      = 76 // waiting would have deadlocked
+	exitForbidden     = 77 // denied by the policy
+	ExitNoExecute     = 126
+	ExitNoCommand     = 127
+	exitSignal        = 128 // plus the signal number
 )
 
 // An exitError ends the program with a code. Without err, nothing is printed.
 type exitError struct {
 	code         int
 	err          error
-	signal       syscall.Signal // see SignalError; 0 is none
+	signal       syscall.Signal // see SignalError; 0 if none
 	fromTerminal bool
 }
 
@@ -52,13 +52,12 @@ func (e *exitError) Error() string {
 
 func (e *exitError) Unwrap() error { return e.err }
 
-// Usagef returns the error of a wrong command line.
+// Usagef returns a usage error.
 func Usagef(format string, args ...any) error {
 	return Error(ExitUsage, fmt.Errorf(format, args...))
 }
 
-// ExitCode returns the exit code of an error. Errors without one are cobra's, about the
-// command line.
+// ExitCode returns an error's exit code. Errors without one are cobra's usage errors.
 func ExitCode(err error) int {
 	if exit, has := errors.AsType[*exitError](err); has {
 		return exit.code
@@ -66,7 +65,7 @@ func ExitCode(err error) int {
 	return ExitUsage
 }
 
-// WithExitCode adds the exit code to an error that a command's work ended with.
+// WithExitCode attaches the appropriate exit code to a command's error.
 func WithExitCode(err error) error {
 	var exit *exitError
 	var unreached *remote.UnreachedError
@@ -77,7 +76,7 @@ func WithExitCode(err error) error {
 		return unreachedError(unreached)
 	case errors.Is(err, lockapi.ErrForbidden):
 		if strings.Contains(err.Error(), access.WhoAreYou) {
-			err = fmt.Errorf("%w: --token-file FILE or LOCKD_TOKEN_FILE=FILE (lockd token makes one), "+
+			err = fmt.Errorf("%w: --token-file FILE or LOCKD_TOKEN_FILE=FILE (create one with lockd token), "+
 				"or --ca, --cert and --key", err)
 		}
 		return Error(exitForbidden, err)
@@ -89,7 +88,7 @@ func WithExitCode(err error) error {
 	return Error(ExitFailure, err)
 }
 
-// unreachedError says which endpoints did not answer, and what to do about it.
+// unreachedError reports which endpoints did not respond, and what to do about it.
 func unreachedError(e *remote.UnreachedError) error {
 	endpoints := make([]string, len(e.Endpoints))
 	for i, p := range e.Endpoints {
@@ -103,7 +102,7 @@ func unreachedError(e *remote.UnreachedError) error {
 	up := max(0, slices.IndexFunc(e.Endpoints, func(p remote.EndpointError) bool { return p.Err == nil }))
 	what, hint := "no node with a leader was found", "run lockd status --endpoints "+e.Endpoints[up].Endpoint
 	if e.Failed() {
-		what, hint = "no node was found", "is it running? Give its address with --endpoints or LOCKD_ENDPOINTS"
+		what, hint = "no node was found", "is it running? Set its address with --endpoints or LOCKD_ENDPOINTS"
 	}
 	if slices.ContainsFunc(e.Endpoints, func(p remote.EndpointError) bool {
 		return errors.Is(p.Err, lockapi.ErrOverloaded)
@@ -114,13 +113,13 @@ func unreachedError(e *remote.UnreachedError) error {
 		hint = "check --ca, --cert and --key"
 	}
 	if e.Failed() && other >= 0 {
-		hint = "another program answers there. For locks in an etcd server, use --backend etcd://" + e.Endpoints[other].Endpoint
+		hint = "that is not a lockd node; for an etcd server, use --backend etcd://" + e.Endpoints[other].Endpoint
 	}
 	return Error(ExitUnavailable, fmt.Errorf("%s at %s: %s", what, strings.Join(endpoints, ", "), hint))
 }
 
-// End prints the error that a command, called by these words, has ended with, and returns the exit code. If that is due to a
-// signal, raise ends this process by it.
+// End prints the final error of the named command and returns the exit code. For a SignalError it
+// first calls raise to terminate the process with the signal.
 func End(command string, err error, stderr *logqueue.Writer, raise func(sig syscall.Signal, fromTerminal bool)) int {
 	if err == nil {
 		return 0

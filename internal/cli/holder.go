@@ -8,11 +8,12 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
-// whyInListMax is how many characters of a reason a list has.
+// whyInListMax is the maximum length of a reason in a list, in characters.
 const whyInListMax = 60
 
-// Holder says who holds a lock: a person or a run of Terraform by its note, otherwise the label of a session. A lock
-// that was acquired by a Redis command, or by a single HTTP request, has neither: then it is the client's identity.
+// Holder names a lock's holder: the person or Terraform run in its note, or else the session's
+// label. A lock acquired by a Redis command or a single HTTP request has neither, so the client's
+// identity is used.
 func Holder(h *fsm.HolderView) string {
 	if n, ok := admin.NoteOf(h); ok {
 		return Printable(n.Holder())
@@ -23,24 +24,24 @@ func Holder(h *fsm.HolderView) string {
 	return Printable(h.Label)
 }
 
-// HeldFor is how long a holder has had a lock.
+// HeldFor returns how long a holder has held a lock.
 func HeldFor(h *fsm.HolderView) fsm.Duration {
 	n, _ := admin.NoteOf(h)
 	return h.Held + fsm.Duration(n.Before)
 }
 
-// Holding says who holds a lock, since when, until when if that is known, and why: "anna since 14:02 until 16:02: release freeze". The times are those of the clock
-// that says now.
+// Holding describes who holds a lock, since when, until when (if known) and why: "anna since 14:02
+// until 16:02: release freeze". Times are computed from now.
 func Holding(h *fsm.HolderView, now time.Time) string {
 	return Holder(h) + " since " + clock(now.Add(-time.Duration(HeldFor(h))), now) + untilAndWhy(h, now, -1)
 }
 
-// HolderInList is Holding for a list that has a column for how long.
+// HolderInList is like Holding, for a list that shows the duration in its own column.
 func HolderInList(h *fsm.HolderView, now time.Time) string {
 	return Holder(h) + untilAndWhy(h, now, whyInListMax)
 }
 
-// untilAndWhy is empty for a session, which ends when it is no longer renewed.
+// untilAndWhy returns "" for a session's hold, which has no fixed end.
 func untilAndWhy(h *fsm.HolderView, now time.Time, whyMax int) (text string) {
 	n, ok := admin.NoteOf(h)
 	if !ok && !h.IsMinHold() {
@@ -59,7 +60,7 @@ func untilAndWhy(h *fsm.HolderView, now time.Time, whyMax int) (text string) {
 	return text
 }
 
-// clock is a time as people say it: with the day if that is another.
+// clock formats a time, including the date unless it is today.
 func clock(t, now time.Time) string {
 	layout := "15:04"
 	switch {

@@ -1,7 +1,8 @@
-// Package cli is what the commands of lockd have in common: the flags that say which lock service to use, exit codes and the errors that
-// have them, signals, and what a person sees at a terminal.
+// Package cli provides what lockd's commands share: the flags that select a lock service, exit
+// codes, signal handling and terminal output.
 //
-// An error without an exit code is one of the command line. So the work of a command ends with WithExitCode, or Service.Use does that.
+// An error without an exit code is treated as a usage error, so a command must pass other errors
+// through WithExitCode. Service.Use does that.
 package cli
 
 import (
@@ -30,44 +31,43 @@ import (
 const (
 	// EndpointDefault is the default of --endpoints, and the first node of lockd dev.
 	EndpointDefault = "127.0.0.1:7600"
-	// localScheme is the scheme of directories that the processes of one machine share.
+	// localScheme is the URL scheme for host-local locks.
 	localScheme = "local"
-	// readTimeout is for commands that only read. It is longer than an election.
+	// readTimeout bounds read-only commands. It is longer than an election.
 	readTimeout = 10 * time.Second
-	// refusedTimeout is how long all endpoints may refuse connections. A node that is
-	// being restarted listens again sooner.
+	// refusedTimeout is how long all endpoints may refuse connections. A restarting node listens
+	// again within that time.
 	refusedTimeout = 2 * time.Second
 )
 
-// userOfURL finds the user and the password in a URL.
-var userOfURL = regexp.MustCompile("^([^/?#]*//)[^/?#]*@")
+// urlUserinfo matches the user and password in a URL.
+var urlUserinfo = regexp.MustCompile("^([^/?#]*//)[^/?#]*@")
 
-// A Service is the lock service that the flags of a client name.
+// A Service is the lock service that a command's flags select.
 type Service struct {
 	endpoints []string
-	tls       certs.Files    // of the cluster at the endpoints
-	backend   string         // a URL; "" is a cluster at the endpoints
+	tls       certs.Files    // for the endpoints
+	backend   string         // a URL; "" means the cluster at the endpoints
 	tokenFile string         // for a cluster
 	flags     *pflag.FlagSet // the command's
 }
 
-// AddFlags adds the flags that say which lock service to use.
+// AddFlags adds the flags that select the lock service.
 func (s *Service) AddFlags(command *cobra.Command) {
 	s.flags = command.Flags()
-	s.flags.StringSliceVar(&s.endpoints, "endpoints", []string{EndpointDefault}, "connect to nodes at `HOST:PORT,...`; one that answers is enough")
-	s.flags.StringVar(&s.backend, "backend", "", "use the lock service at `URL`, not a cluster at --endpoints: local:///DIRECTORY is for the processes of this machine, without a server; redis://HOST:PORT/DB is a Redis server, etcd://HOST:PORT,... are etcd servers")
-	s.flags.StringVar(&s.tls.CA, "ca", "", "use TLS: `FILE` with the authority that has signed the nodes' certificates")
-	s.flags.StringVar(&s.tls.Cert, "cert", "", "use TLS: `FILE` with this client's certificate, if the nodes want one")
-	s.flags.StringVar(&s.tls.Key, "key", "", "use TLS: `FILE` with the key of --cert")
-	s.flags.StringVar(&s.tokenFile, "token-file", "", "the cluster knows this client by the token in `FILE`, which lockd token makes")
-	_ = command.RegisterFlagCompletionFunc("backend", completeBackend) // there is such a flag
+	s.flags.StringSliceVar(&s.endpoints, "endpoints", []string{EndpointDefault}, "connect to nodes at `HOST:PORT,...`; one reachable node is enough")
+	s.flags.StringVar(&s.backend, "backend", "", "use the lock service at `URL` instead of --endpoints: local:///DIRECTORY (host-local, no server), redis://HOST:PORT/DB or etcd://HOST:PORT,...")
+	s.flags.StringVar(&s.tls.CA, "ca", "", "use TLS, and verify the nodes with the CA certificate in `FILE`")
+	s.flags.StringVar(&s.tls.Cert, "cert", "", "use TLS, with the client certificate in `FILE`")
+	s.flags.StringVar(&s.tls.Key, "key", "", "read the private key for --cert from `FILE`")
+	s.flags.StringVar(&s.tokenFile, "token-file", "", "authenticate with the token in `FILE` (see lockd token)")
+	_ = command.RegisterFlagCompletionFunc("backend", completeBackend) // the flag exists
 }
 
-// Check returns an error if the flags contradict each other, or an endpoint is wrong. It opens
-// nothing.
+// Check returns an error if the flags conflict or an endpoint is invalid. It does not connect.
 func (s *Service) Check() error {
 	if s.flags.Changed("endpoints") && s.flags.Changed("backend") {
-		return Usagef("give either --endpoints or --backend, not both (LOCKD_ENDPOINTS and LOCKD_BACKEND give them, too)")
+		return Usagef("use either --endpoints or --backend, not both (also check LOCKD_ENDPOINTS and LOCKD_BACKEND)")
 	}
 	if s.backend != "" {
 		if slices.ContainsFunc(tlsFlags, s.flags.Changed) {
@@ -76,22 +76,22 @@ func (s *Service) Check() error {
 		return nil
 	}
 	if s.flags.Changed("backend") {
-		return Usagef("--backend is empty: is a variable not set?")
+		return Usagef("--backend is empty: check for an unset variable")
 	}
 	for _, e := range s.endpoints {
 		if strings.Contains(e, "://") {
-			return Usagef("--endpoints %s: that is a URL, for --backend", userOfURL.ReplaceAllString(e, "$1"))
+			return Usagef("--endpoints %s: a URL belongs in --backend", urlUserinfo.ReplaceAllString(e, "$1"))
 		}
 	}
-	b, err := s.dial(s.endpoints) // it does not connect
+	b, err := s.dial(s.endpoints) // does not connect
 	if err != nil {
 		return err
 	}
 	return b.Close()
 }
 
-// Open opens the lock service, and does not wait for an answer. Each call opens another backend,
-// which the caller closes. A cluster is used through the endpoints at, if there are any, and else through all.
+// Open opens the lock service without waiting for a response. Each call returns a new backend,
+// which the caller must close. For a cluster, at overrides the endpoints.
 func (s *Service) Open(ctx context.Context, at ...string) (backend.Backend, error) {
 	if err := s.Check(); err != nil {
 		return nil, err
@@ -112,7 +112,7 @@ func (s *Service) Open(ctx context.Context, at ...string) (backend.Backend, erro
 	return b, nil
 }
 
-// url is --backend, with the token if it is a cluster.
+// url returns --backend, with the token file added for a cluster.
 func (s *Service) url() string {
 	if s.tokenFile == "" || !strings.HasPrefix(s.backend, remote.Scheme+"://") || strings.Contains(s.backend, "token-file=") {
 		return s.backend
@@ -133,7 +133,7 @@ func (s *Service) dial(endpoints []string) (backend.Backend, error) {
 	return b, nil
 }
 
-// Web returns what asks the nodes of the cluster by HTTP.
+// Web returns an HTTP client for the cluster's nodes.
 func (s *Service) Web() (*remote.Web, error) {
 	if err := s.Check(); err != nil {
 		return nil, err
@@ -155,23 +155,24 @@ func (s *Service) Web() (*remote.Web, error) {
 	return web, nil
 }
 
-// checkExists does what Check does, and returns an error if the service is a directory that no process
-// has used for locks: Open would make files there, and a command that only reads must not.
+// checkExists is like Check, but also fails for a directory that has never been used for locks.
+// Open would create files there, which a read-only command must not do.
 func (s *Service) checkExists() error {
 	if err := s.Check(); err != nil {
 		return err
 	}
 	u, err := url.Parse(s.backend)
 	if err != nil || u.Scheme != localScheme || u.Host != "" || u.Path == "" {
-		return nil // Open says what is wrong, if anything
+		return nil // Open will report any problem
 	}
 	if !local.Used(u.Path) {
-		return Error(ExitUnavailable, fmt.Errorf("--backend %s: no process has used that directory for locks: is the path right?", s))
+		return Error(ExitUnavailable, fmt.Errorf("--backend %s: no process has used that directory for locks; check the path", s))
 	}
 	return nil
 }
 
-// Read runs f with a backend, once that can be reached, for at most ten seconds. It makes no directory.
+// Read runs f with a backend once it is reachable, for at most ten seconds. It does not create a
+// directory.
 func (s *Service) Read(ctx context.Context, f func(context.Context, backend.Backend) error) error {
 	if err := s.checkExists(); err != nil {
 		return err
@@ -181,14 +182,14 @@ func (s *Service) Read(ctx context.Context, f func(context.Context, backend.Back
 	return s.Use(ctx, f)
 }
 
-// CheckReachable checks that the service can be reached.
+// CheckReachable checks that the service is reachable.
 func (s *Service) CheckReachable(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	return s.Use(ctx, func(context.Context, backend.Backend) error { return nil })
 }
 
-// Use runs f with a backend, once that can be reached. The error has an exit code.
+// Use runs f with a backend once it is reachable. The error has an exit code.
 func (s *Service) Use(ctx context.Context, f func(context.Context, backend.Backend) error) error {
 	b, err := s.Open(ctx)
 	if err != nil {
@@ -216,7 +217,7 @@ func reach(ctx context.Context, b backend.Backend) error {
 	return nil
 }
 
-// Endpoints returns those of the cluster, and nothing for another service.
+// Endpoints returns the cluster's endpoints, or nil if --backend is set.
 func (s *Service) Endpoints() []string {
 	if s.backend != "" {
 		return nil
@@ -224,15 +225,15 @@ func (s *Service) Endpoints() []string {
 	return s.endpoints
 }
 
-// String is the URL of the service, for messages: without a user and a password.
+// String returns the service's URL without credentials, for messages.
 func (s *Service) String() string {
 	if s.backend == "" {
 		return remote.Scheme + "://" + strings.Join(s.endpoints, ",")
 	}
-	return userOfURL.ReplaceAllString(s.backend, "$1")
+	return urlUserinfo.ReplaceAllString(s.backend, "$1")
 }
 
-// CheckTTL checks --ttl against the limits of sessions.
+// CheckTTL checks --ttl against the session limits.
 func CheckTTL(ttl time.Duration) error {
 	if t := fsm.Duration(ttl); t < fsm.TTLMin || t > fsm.TTLMax {
 		return Usagef("--ttl %v: %s", ttl, fsm.LimitTTL)

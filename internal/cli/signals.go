@@ -8,22 +8,23 @@ import (
 	"syscall"
 )
 
-// SignalError returns an error that ends the program by a signal, so that its parent sees the same as if it had started the
-// command without lockd run. fromTerminal means that the rest of the process group has not got the signal. The exit code is that
-// which shells give for the signal, for systems where a program cannot end itself by it.
+// SignalError returns an error that terminates the program with a signal, so that its parent sees
+// the same status as without lockd run. fromTerminal means that the rest of the process group has
+// not received the signal. Where a program cannot signal itself, it exits with the shell's code for
+// that signal.
 func SignalError(by os.Signal, fromTerminal bool) error {
 	number := by.(syscall.Signal)
 	return &exitError{code: exitSignal + int(number), signal: number, fromTerminal: fromTerminal}
 }
 
-// TerminationSignals returns the signals that end this program, without those that were
-// ignored when it started, as under nohup: signal.Notify would undo that.
+// TerminationSignals returns the signals that terminate this program. It omits those that were
+// ignored at startup, as under nohup, because signal.Notify would reenable them.
 func TerminationSignals() []os.Signal {
 	return slices.DeleteFunc([]os.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP}, signal.Ignored)
 }
 
-// Interruptible returns a context that ends when a signal comes; a second signal ends the
-// process. came returns the signal that came, if any.
+// Interruptible returns a context that is canceled by a signal; a second signal terminates the
+// process. came returns the signal received, if any.
 func Interruptible(ctx context.Context) (_ context.Context, came func() os.Signal) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	signals := make(chan os.Signal, 1)
@@ -39,7 +40,7 @@ func Interruptible(ctx context.Context) (_ context.Context, came func() os.Signa
 	}
 }
 
-// interrupted is the cause of a context that a signal has ended.
+// interrupted is the cause of a context that a signal canceled.
 type interrupted struct{ os.Signal }
 
 func (i interrupted) Error() string { return "interrupted: " + i.String() }

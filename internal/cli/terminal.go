@@ -12,11 +12,11 @@ import (
 	"github.com/lockd-io/lockd/internal/logqueue"
 )
 
-// Printable replaces control characters in texts of other users (names, labels, owners), or of a node,
-// which could control the terminal.
+// Printable replaces control characters in untrusted strings (names, labels, owners, node
+// responses), which could otherwise control the terminal.
 func Printable(s string) string { return printable(s, "") }
 
-// PrintableLines is Printable for a text that may have several lines, with tabs.
+// PrintableLines is like Printable but keeps newlines and tabs.
 func PrintableLines(s string) string { return printable(s, "\n\t") }
 
 func printable(s, also string) string {
@@ -28,14 +28,15 @@ func printable(s, also string) string {
 	}, s)
 }
 
-// IsTerminal tells whether what is written to w appears on a terminal.
+// IsTerminal reports whether w writes to a terminal.
 func IsTerminal(w io.Writer) bool {
 	file, ok := Direct(w).(*os.File)
 	return ok && term.IsTerminal(int(file.Fd()))
 }
 
-// Tell has f tell a person what goes on, in a goroutine, if w is a terminal. stop ends its context, and returns when f has.
-func Tell(ctx context.Context, w io.Writer, f func(context.Context)) (stop func()) {
+// ShowProgress runs f in a goroutine if w is a terminal. stop cancels f's context and waits for it
+// to return.
+func ShowProgress(ctx context.Context, w io.Writer, f func(context.Context)) (stop func()) {
 	if !IsTerminal(w) {
 		return func() {}
 	}
@@ -48,8 +49,8 @@ func Tell(ctx context.Context, w io.Writer, f func(context.Context)) (stop func(
 	return func() { cancel(); <-done }
 }
 
-// Direct returns where lines for w go: a command's standard error has a queue, so that nobody waits for who reads it. It is for those who have
-// a queue of their own, as loggers do.
+// Direct returns the writer underneath w's queue, for callers such as loggers that have their own.
+// A command's standard error is queued so that a slow reader cannot block it.
 func Direct(w io.Writer) io.Writer {
 	if queued, ok := w.(*logqueue.Writer); ok {
 		return queued.To

@@ -12,21 +12,22 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// TypedOnly is the annotation of flags that no variable sets, because it is meant for another command.
+// TypedOnly annotates flags that ignore their environment variable, because it is meant for another
+// command.
 const TypedOnly = "typed only"
 
-// WithinVariable tells what runs in the COMMAND of lockd run within which grants it is: see lockapi.Within.
+// WithinVariable passes the enclosing grants to the COMMAND of lockd run: see lockapi.Within.
 const WithinVariable = "LOCKD_WITHIN"
 
-// Within returns a context that is within these grants.
+// Within returns a context that carries the grants in WithinVariable.
 func Within(ctx context.Context) context.Context {
 	return lockapi.Within(ctx, os.Getenv(WithinVariable))
 }
 
-// serviceFlags both say which lock service to use, so only one of them may be given.
+// serviceFlags each select the lock service, so they are mutually exclusive.
 var serviceFlags = []string{"endpoints", "backend"}
 
-// tlsFlags say how to encrypt connections to --endpoints.
+// tlsFlags configure TLS for --endpoints.
 var tlsFlags = []string{"ca", "cert", "key"}
 
 // Variable returns the environment variable that sets a flag.
@@ -34,9 +35,9 @@ func Variable(flag string) string {
 	return "LOCKD_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-// SetFromVariables sets the flags that are not on the command line from LOCKD_*. If one of the
-// serviceFlags is on the command line, it replaces the variables of both. The tlsFlags say nothing
-// about a --backend.
+// SetFromVariables sets the flags that are not on the command line from LOCKD_*. Either of the
+// serviceFlags on the command line overrides the variables of both. The variables of the tlsFlags
+// are ignored with --backend.
 func SetFromVariables(flags *pflag.FlagSet) error {
 	var wrong []error
 	typed := slices.ContainsFunc(serviceFlags, flags.Changed)
@@ -51,8 +52,8 @@ func SetFromVariables(flags *pflag.FlagSet) error {
 	return errors.Join(wrong...)
 }
 
-// Variables returns the variables that tell another lockd which service to use. Other users could read
-// a password in a URL on the command line, but not in the environment.
+// Variables returns the environment variables that select this service for another lockd process.
+// Unlike a command line, the environment hides a password in a URL from other users.
 func (s *Service) Variables() []string {
 	token := Variable("token-file") + "=" + s.tokenFile
 	if s.backend != "" {

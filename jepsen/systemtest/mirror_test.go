@@ -52,7 +52,7 @@ func (c *counter) increment() error {
 func startGuarded(t *testing.T, server *redistest.Server, flags ...string) *cluster {
 	t.Helper()
 	c := startCluster(t, append(flags, "--mirror", server.URL(), "--guard", "lock:")...)
-	eventually(t, "names are guarded", func() bool { return c.leader().logged("this node mirrors locks to Redis") > 0 })
+	eventually(t, "names are guarded", func() bool { return c.leader().logged("mirroring locks to Redis") > 0 })
 	return c
 }
 

@@ -93,7 +93,7 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 	last := c.nodes[2]
 	last.change(first)
-	if out, err := lockd(t.Context(), "upgrade", "finalize", "--endpoints", c.nodes[0].listen); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("n3 runs a build that only knows level %d", fsm.LevelFirst)) {
+	if out, err := lockd(t.Context(), "upgrade", "finalize", "--endpoints", c.nodes[0].listen); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("n3 runs a build that only supports level %d", fsm.LevelFirst)) {
 		t.Errorf("finalize with an older node: %v\n%s", err, out)
 	}
 	if out, _ := lockd(t.Context(), "doctor", "--endpoints", c.endpoints()); !strings.Contains(out, "the nodes run different versions: n1, n2 ") {

@@ -7,19 +7,21 @@ import (
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
-// A ClientOperator lists what clients use, and ends it. Every node is one.
+// A ClientOperator lists and ends client sessions. Every node implements it.
 type ClientOperator interface {
-	// Clients lists sessions, and how much each identity uses of its quotas.
+	// Clients lists sessions and each identity's quota usage.
 	Clients(ctx context.Context, q ClientQuery) (Clients, error)
-	// EndSession ends a session, with all that it holds and waits for. Its client learns that. ended is false if there was none.
+	// EndSession ends a session with all its holds and waits, and notifies its client. ended is
+	// false if there was no such session.
 	EndSession(ctx context.Context, id fsm.SessionID) (ended bool, err error)
-	// EndIdentity ends the sessions of an identity, and what it has without one: locks and waits over HTTP,
-	// Redis keys, etcd keys and leases. It returns their number. It can be repeated if it has failed on the
-	// way.
+	// EndIdentity ends an identity's sessions and its sessionless state: HTTP locks and waits,
+	// Redis keys, and etcd keys and leases. It returns how many it ended. It can be retried after a
+	// partial failure.
 	EndIdentity(ctx context.Context, identity string) (ended int, err error)
 }
 
-// A ClientQuery asks for a page of sessions, and for one of identities. Each has at most Limit, or 1,000 if that is 0.
+// A ClientQuery requests a page of sessions and a page of identities. Each has at most Limit
+// entries, or 1,000 if Limit is 0.
 type ClientQuery struct {
 	fsm.ClientFilter
 	After         fsm.SessionID
@@ -27,14 +29,15 @@ type ClientQuery struct {
 	Limit         int
 }
 
-// Clients are the result of a ClientQuery.
+// Clients is the result of a ClientQuery.
 type Clients struct {
 	Sessions []fsm.ClientView
-	// More is what After must be for the next page; 0 if there is none. A page may be empty although there is another one.
+	// More is the After value for the next page, or 0 on the last page. A page may be empty even if
+	// it is not the last.
 	More       fsm.SessionID
 	Identities []fsm.IdentityView
-	HoldNames  []string // that the identity of the query holds without a session: the first ones
+	HoldNames  []string // the first names that the queried identity holds without a session
 }
 
-// Quota is quota.Quota, for packages that know nothing of the state machine's parts.
+// Quota is quota.Quota, for packages that do not import the state machine's parts.
 type Quota = quota.Quota

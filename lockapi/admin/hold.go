@@ -6,26 +6,28 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A Person holds locks without a process.
+// A Person holds locks manually, without a process.
 type Person struct {
-	// As is the name that the person gives. If it is empty, it is the identity in the cluster's policy or, without one, User.
+	// As is the name that the person gives. It defaults to the identity in the cluster's policy or,
+	// without one, to User.
 	As   string
 	User string // USER@HOST
 }
 
-// A Hold is a lock that a person wants to have, or has and wants to change.
+// A Hold is a request to take or update a manual lock.
 type Hold struct {
 	Name string
 	By   Person
-	Why  string // "" is no reason, or the one of before
-	// Life is for how long, from now on. 0 is until it is freed. fsm.KeepTTL leaves the end as it is, if the person has the lock, and else is 0.
+	Why  string // "" keeps the previous reason, if any
+	// Life is the lock's TTL from now; 0 means until it is freed. fsm.KeepTTL keeps the expiry if
+	// the person already holds the lock, and otherwise means 0.
 	Life fsm.Duration
-	Wait time.Duration // for others that hold the lock or have waited longer; 0 does not wait
+	Wait time.Duration // how long to wait for holders and earlier waiters; 0 does not wait
 }
 
-// A Free is a lock that a person wants to give back.
+// A Free is a request to release a manual lock.
 type Free struct {
 	Name  string
 	By    Person
-	Force bool // also if another person has it; that needs the right to release
+	Force bool // even if another person holds it; requires the release right
 }

@@ -1,4 +1,5 @@
-// Package admin is for those who run a cluster: its members, upgrades, backups and forced releases. Applications that only lock need nothing of it. The errors are those of
+// Package admin defines the operator interface of a cluster: membership, upgrades, backups and
+// forced releases. Applications that only take locks do not need it. Its errors are defined in
 // package lockapi.
 package admin
 
@@ -11,118 +12,130 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// An Operator changes the cluster itself. Every node is one, and so is a client that is connected to it; any node can be asked, also
-// one that does not lead.
+// An Operator administers a cluster. Every node implements it, leader or not, and so does a client
+// that is connected to one.
 //
-// The error is ErrRefused if the cluster does not allow the change now, and ErrInvalid if it makes no sense. If it is ErrUnknown, the
-// change may still happen: look before you repeat it.
+// The error is ErrRefused if the cluster does not currently allow the change, and ErrInvalid if the
+// change is invalid. After ErrUnknown the change may still take effect: check before retrying.
 type Operator interface {
-	// ChangeMembers changes who belongs to the cluster, and returns when that is done. progress is called with one line for each step,
-	// also of a DryRun, which changes nothing. A change that was interrupted can be repeated.
+	// ChangeMembers changes the membership and returns when the change is complete. It calls
+	// progress with one line per step, even for a DryRun, which changes nothing. An interrupted
+	// change can be retried.
 	ChangeMembers(ctx context.Context, c MemberChange, progress func(string)) error
 
-	// ForceRelease ends all holds of a name; unless they are 0, only those of one session, and only the hold with a token. Name the
-	// token of the hold that you have seen, and no later one ends, however often the lock has changed hands. The holders learn that they
-	// have lost the lock, and the next in the queue gets it. Forced.Grants is 0 if there was no such hold.
+	// ForceRelease ends the holds of a name. A nonzero session or token restricts it to matching
+	// holds. Pass the token that you observed, so that no later hold is ended even if the lock has
+	// changed hands. The holders are notified of the loss, and the next waiter gets the lock.
+	// Forced.Grants is 0 if no hold matched.
 	ForceRelease(ctx context.Context, name string, of fsm.SessionID, token fsm.Token) (Forced, error)
 
-	// Finalize ends an upgrade: it raises the cluster's feature level to the highest one that a node knows. Older versions cannot join the
-	// cluster afterwards, and there is no way back. Every node must run and know that level, also those without a vote; else the error is
-	// ErrRefused and names the others, and nothing was changed. It can be repeated. A dryRun only returns how far the upgrade is.
+	// Finalize completes an upgrade by raising the cluster's feature level to the highest that any
+	// node supports. This is irreversible, and older versions can no longer join. Every node,
+	// including non-voters, must be running and support that level; otherwise nothing changes, and
+	// the error is ErrRefused and lists the nodes that do not. Finalize is idempotent. With dryRun
+	// it only reports the upgrade's progress.
 	Finalize(ctx context.Context, dryRun bool) (Upgrade, error)
 
-	// SaveSnapshot writes a backup of the state: a linearizable one, so it has all that was acknowledged before the call. After an error,
-	// what was written is useless.
+	// SaveSnapshot writes a linearizable backup of the state, which includes everything
+	// acknowledged before the call. After an error, discard what was written.
 	SaveSnapshot(ctx context.Context, to io.Writer) error
 
-	// RestoreSnapshot has a new cluster take the place of the one that a backup is of. Nothing is held afterwards, and for a while nothing
-	// is granted, because clients of the old cluster may still believe that they hold their locks. The cluster must be unused: else the
-	// error is ErrRefused. So it is, unless o.ClientsStopped, if the backup has locks that never end by themselves. An unused cluster that was
-	// shown a backup grants nothing before one is restored.
+	// RestoreSnapshot makes a new cluster replace the one from which the backup was taken.
+	// Afterwards no locks are held, and none are granted for a while, because the old cluster's
+	// clients may still consider their leases valid. The error is ErrRefused if the cluster has
+	// been used, or if the backup contains locks that never expire and o.ClientsStopped is not set.
+	// An unused cluster that was offered a backup grants nothing until one is restored.
 	RestoreSnapshot(ctx context.Context, from io.Reader, o Restore) (Restored, error)
 }
 
 // A MemberAction is what a MemberChange does.
 type MemberAction string
 
-// The actions.
+// The membership actions.
 const (
-	// AddMember adds the node that runs at an address. At first it has no vote; it gets one when it has all data, unless NonVoter is set.
+	// AddMember adds the node at an address as a non-voter. Unless NonVoter is set, it is promoted
+	// once it has caught up.
 	AddMember MemberAction = "add"
-	// RemoveMember removes a node for good. It stops when it hears of that.
+	// RemoveMember removes a node permanently. The node stops when it learns of its removal.
 	RemoveMember MemberAction = "remove"
-	// PromoteMember gives a node without a vote one.
+	// PromoteMember makes a non-voter a voter.
 	PromoteMember MemberAction = "promote"
-	// DemoteMember takes a node's vote. It keeps serving clients.
+	// DemoteMember makes a voter a non-voter. It keeps serving clients.
 	DemoteMember MemberAction = "demote"
-	// TransferLeadership makes another voter the leader: ID, or the one that has most data.
+	// TransferLeadership makes another voter the leader: ID, or the most up-to-date one.
 	TransferLeadership MemberAction = "transfer"
-	// ReplaceMember adds a node and removes Old, which may be dead. ID may be Old's own, if it comes back with an empty disk.
+	// ReplaceMember adds a node and removes Old, which may be dead. ID may equal Old if the node
+	// returns with an empty disk.
 	ReplaceMember MemberAction = "replace"
 )
 
-// A MemberChange is a change of the membership.
+// A MemberChange is a membership change.
 type MemberChange struct {
 	Action   MemberAction
-	ID       string // the node; "" for a transfer to any
+	ID       string // the node; "" transfers leadership to any voter
 	Address  string // HOST:PORT of a node to add
 	Old      string // the node that ID replaces
 	NonVoter bool   // AddMember: do not promote it
-	DryRun   bool   // only say what would be done
+	DryRun   bool   // only report what would be done
 }
 
-// An Upgrade says how far the upgrade of a cluster is.
+// An Upgrade describes the progress of a cluster upgrade.
 type Upgrade struct {
-	Level  fsm.Level   `json:"level"`  // of the cluster now
-	Latest fsm.Level   `json:"latest"` // the highest one that any node knows
+	Level  fsm.Level   `json:"level"`  // the cluster's current level
+	Latest fsm.Level   `json:"latest"` // the highest level that any node supports
 	Nodes  []NodeLevel `json:"nodes"`
 }
 
-// NodeLevel says which feature levels a node knows.
+// NodeLevel reports which feature levels a node supports.
 type NodeLevel struct {
 	ID     string    `json:"id"`
-	Latest fsm.Level `json:"latest"` // the highest one that its build knows; 0 if the node does not answer
+	Latest fsm.Level `json:"latest"` // the highest level that its build supports; 0 if it is unreachable
 }
 
-// Missing returns the nodes that prevent the end of the upgrade, and why.
+// Missing returns the nodes that block finalization, with the reasons.
 func (u Upgrade) Missing() (all []string) {
 	for _, n := range u.Nodes {
 		switch {
 		case n.Latest == 0:
-			all = append(all, n.ID+" does not answer")
+			all = append(all, n.ID+" does not respond")
 		case n.Latest < u.Latest:
-			all = append(all, fmt.Sprintf("%s runs a build that only knows level %d", n.ID, n.Latest))
+			all = append(all, fmt.Sprintf("%s runs a build that only supports level %d", n.ID, n.Latest))
 		}
 	}
 	return all
 }
 
-// Forced says what a forced release has ended.
+// Forced is the result of a forced release.
 type Forced struct {
 	Grants int       `json:"grants"`
-	Token  fsm.Token `json:"token,string"` // the greatest token that is dead now
+	Token  fsm.Token `json:"token,string"` // the highest token that was revoked
 }
 
-// Restore says how to restore a backup.
+// Restore holds the options for restoring a backup.
 type Restore struct {
-	// Epoch is the epoch of the new cluster's tokens. It must be greater than any that the service has ever had, also after the backup, so
-	// that no token is given twice. It is the one after that of the backup, unless SkipEpochs.
+	// Epoch is the token epoch of the new cluster. To keep tokens unique, it must be higher than
+	// every epoch that the service has ever had, including those after the backup. Unless
+	// SkipEpochs is set, it must be the backup's epoch plus one.
 	Epoch fsm.Epoch
-	// SkipEpochs confirms that a greater epoch is meant: a backup of the service was restored after this one was saved.
+	// SkipEpochs confirms a higher epoch, which is needed if the service was restored after this
+	// backup was saved.
 	SkipEpochs bool
-	// ClientsStopped confirms that no client of the old cluster is still running. Then locks are granted at once.
+	// ClientsStopped confirms that no client of the old cluster is still running, so locks can be
+	// granted immediately.
 	ClientsStopped bool
-	// LongestTTL is the longest TTL that a client of the old cluster may have, at most 24 hours. It only counts if it is longer than 10 seconds and
-	// than what the backup knows: locks are not granted before their holders have given them up.
+	// LongestTTL is the longest TTL that a client of the old cluster may have, at most 24 hours. No
+	// locks are granted until such holders have given up. It matters only if it exceeds both 10
+	// seconds and the TTLs in the backup.
 	LongestTTL time.Duration
-	// NoBackup: there is no backup, and nothing is read. Only the numbers of the lost clusters are taken over, as far as Epoch tells them: it can be any
-	// that is greater than all earlier ones. Clients of the lost cluster do not find this one.
+	// NoBackup replaces a lost cluster without reading a backup. Only the numbering continues, from
+	// Epoch, which can be any epoch higher than all earlier ones. Clients of the lost cluster do
+	// not recognize the new one.
 	NoBackup bool
 }
 
-// Restored says what was restored.
+// Restored is the result of a restore.
 type Restored struct {
 	Epoch fsm.Epoch     `json:"epoch"`
-	Quiet time.Duration `json:"-"`    // nothing is granted for so long
-	Keys  int           `json:"keys"` // of etcd's clients, without a lease
+	Quiet time.Duration `json:"-"`    // no locks are granted for this long
+	Keys  int           `json:"keys"` // etcd keys without a lease
 }

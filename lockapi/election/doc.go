@@ -1,15 +1,15 @@
-// Package election elects a leader among processes. Whoever holds a mutex leads.
+// Package election implements leader election among processes. The holder of a mutex is the leader.
 //
 //	seat := election.New(client, "scheduler", "host-7")
 //	err := seat.Run(ctx, func(ctx context.Context, token lockapi.Token) error {
-//		return schedule(ctx, token) // ends with ctx, when the leadership is lost
+//		return schedule(ctx, token) // ctx is canceled when leadership is lost
 //	})
 //
-// Candidates are elected in the order in which they began to campaign. If the leader resigns,
-// the next one leads at once. If it crashes, the next one leads after the TTL of the leader's
-// client (lockapi.Options).
+// Candidates are elected in the order in which they started campaigning. If the leader resigns, the
+// next candidate takes over immediately. If it crashes, the next takes over after the TTL of the
+// leader's client (lockapi.Options).
 //
-// At most one candidate leads at a time in the service's state. But a leader that is paused
-// does not know yet that it has lost the leadership when it continues. So send the token with
-// each write, to a resource that rejects lower ones: package lockapi/fence helps with that.
+// In the service's state, at most one candidate leads at a time. But a paused leader can resume
+// without knowing that it was deposed. Send the token with each write to a resource that rejects
+// lower tokens: see package lockapi/fence.
 package election

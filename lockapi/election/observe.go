@@ -10,27 +10,27 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// DefaultInterval is how often Observe asks the service by default. Each question is a read
-// that the leader of the cluster answers.
+// DefaultInterval is Observe's default poll interval. Each poll is a read that the cluster's leader
+// serves.
 const DefaultInterval = time.Second
 
-// A Leader is who leads, or nobody.
+// A Leader describes the current leader, if there is one.
 type Leader struct {
-	// Candidate is the leader's name; "" if nobody leads. It is also "" if a program holds
-	// the mutex without an owner.
+	// Candidate is the leader's name. It is "" if there is no leader, or if a program holds the
+	// mutex without an owner.
 	Candidate string
-	// Token is that of the leadership; 0 if nobody leads. It is another one if the same
-	// candidate leads again.
+	// Token is the leadership's token, or 0 if there is no leader. It changes when the same
+	// candidate is reelected.
 	Token lockapi.Token
-	// Value is what the leader has stored (Leadership.Store), such as its address; "" if it has not yet.
+	// Value is what the leader has stored with Leadership.Store, or "".
 	Value string
-	// Since is a time since when this is so, by the clock of this process. A leadership
-	// may have begun a little earlier. That nobody leads is only known since it was seen.
+	// Since is when this state began, by the local clock. A leadership may have begun slightly
+	// earlier. If there is no leader, it is when that was first observed.
 	Since time.Time
 }
 
-// Observe yields who leads, and then each change of that or of its value, until ctx ends or the loop does. It asks the
-// service at the given interval; 0 is DefaultInterval.
+// Observe yields the current leader and then each change of the leader or its value, until ctx is
+// done or the loop exits. It polls at the given interval; 0 means DefaultInterval.
 //
 //	for leader, err := range election.Observe(ctx, client, "scheduler", 5*time.Second) {
 //		if err != nil {
@@ -39,13 +39,12 @@ type Leader struct {
 //		log.Print("leader: ", leader.Candidate)
 //	}
 //
-// If the leader has changed more than once since the last question, only the latest is
-// yielded. A leadership that has ended between two questions is not missed if the same
-// candidate leads again, since the token is another one. It is missed if nobody led before and
-// after it.
+// If the leader changes several times between two polls, only the latest is yielded. The reelection
+// of the same candidate is detected by its new token. A leadership is missed entirely if there was
+// no leader before and after it.
 //
-// While the service does not answer, nothing is yielded. The last pair has the error that ended
-// the observation, and no leader: that of ctx, lockapi.ErrInvalid, or another one of
+// Nothing is yielded while the service is unreachable. The final pair has no leader and the error
+// that ended the observation: ctx's error, lockapi.ErrInvalid, or another error from
 // lockapi.Client.Inspect.
 func Observe(ctx context.Context, client *lockapi.Client, name string, interval time.Duration) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
@@ -55,10 +54,10 @@ func Observe(ctx context.Context, client *lockapi.Client, name string, interval 
 	}
 }
 
-// observe returns nil if the loop has ended, or the error that ended the observation.
+// observe returns the error that ended the observation, or nil if the loop exited.
 func observe(ctx context.Context, client *lockapi.Client, name string, interval time.Duration, yield func(Leader, error) bool) error {
 	switch {
-	case !fsm.ValidName(name): // an empty name would ask for all locks
+	case !fsm.ValidName(name): // an empty name would list all locks
 		return fmt.Errorf("%w (%s)", lockapi.ErrInvalid, fsm.LimitName)
 	case interval < 0:
 		return fmt.Errorf("%w: the interval is %v; it must be positive, or 0 for %v", lockapi.ErrInvalid, interval, DefaultInterval)
@@ -69,7 +68,7 @@ func observe(ctx context.Context, client *lockapi.Client, name string, interval 
 	defer ticker.Stop()
 	var last Leader
 	for first := true; ; first = false {
-		now, err := ask(ctx, client, name)
+		now, err := currentLeader(ctx, client, name)
 		if err != nil {
 			return err
 		}
@@ -87,8 +86,8 @@ func observe(ctx context.Context, client *lockapi.Client, name string, interval 
 	}
 }
 
-// ask asks the service who leads now.
-func ask(ctx context.Context, client *lockapi.Client, name string) (Leader, error) {
+// currentLeader reads the current leader from the service.
+func currentLeader(ctx context.Context, client *lockapi.Client, name string) (Leader, error) {
 	lock, err := client.Inspect(ctx, name)
 	if err != nil {
 		return Leader{}, err

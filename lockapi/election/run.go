@@ -7,13 +7,13 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// Run campaigns, and calls lead while this candidate leads. The context of lead ends with ctx,
-// and when the leadership is lost; lead must then return soon. When lead has returned, Run
-// resigns, and returns the error of lead, or nil.
+// Run campaigns and calls lead once this candidate is elected. lead's context is canceled when ctx
+// is done or the leadership is lost; lead must then return promptly. When it returns, Run resigns
+// and returns its result.
 //
-// If the leadership was lost before lead returned, somebody else may have led meanwhile. So Run
-// ignores what lead returned, and campaigns again. It never calls lead twice at the same time.
-// If a campaign fails, for example because ctx has ended, Run returns its error.
+// If the leadership was lost before lead returned, another candidate may have led in the meantime,
+// so Run discards the result and campaigns again. Calls to lead never overlap. If a campaign fails,
+// for example because ctx is done, Run returns its error.
 func (e *Election) Run(ctx context.Context, lead func(ctx context.Context, token lockapi.Token) error) error {
 	for {
 		leadership, err := e.Campaign(ctx)
@@ -27,13 +27,13 @@ func (e *Election) Run(ctx context.Context, lead func(ctx context.Context, token
 	}
 }
 
-// run calls lead and resigns. It tells whether the candidate led until then.
+// run calls lead and resigns. It reports whether the candidate led throughout.
 func (l *Leadership) run(ctx context.Context, lead func(context.Context, lockapi.Token) error) (kept bool, err error) {
 	leading, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	term := l.Context()
 	defer context.AfterFunc(term, func() { cancel(context.Cause(term)) })()
-	defer func() { // also if lead panics
+	defer func() { // even if lead panics
 		resigned := l.Resign(ctx)
 		kept = resigned == nil || errors.Is(resigned, lockapi.ErrUnknown)
 	}()

@@ -20,9 +20,9 @@ func (b *Backend) acquire(s *session, c *fsm.Command) (fsm.Result, error) {
 		b.mu.Unlock()
 		return b.decide(c, true, 0)
 	}
-	a := &acquire{session: s, command: *c, places: b.placesOf(s, c)}
-	for _, p := range a.places {
-		b.places[p.key] = p
+	a := &acquire{session: s, command: *c, keys: b.newQueueKeys(s, c)}
+	for _, p := range a.keys {
+		b.keys[p.key] = p
 	}
 	b.mu.Unlock()
 	return b.settle(a, t)
@@ -31,15 +31,15 @@ func (b *Backend) acquire(s *session, c *fsm.Command) (fsm.Result, error) {
 // settle creates an acquire's queue keys, applies the command and ends the turn.
 func (b *Backend) settle(a *acquire, t *turn) (answer fsm.Result, err error) {
 	taken, err := b.takeFresh(a)
-	for err == nil && a.places[0].created == 0 && b.machine.State.Admits(&a.command) { // the blocker left; create the key
+	for err == nil && a.keys[0].created == 0 && b.machine.State.Admits(&a.command) { // the blocker left; create the key
 		b.mu.Unlock()
 		taken, err = b.takeFresh(a)
 	}
 	if err == nil {
-		b.with(taken.tokens, func() { answer = b.apply(a, a.command) })
+		b.withTokens(taken.tokens, func() { answer = b.apply(a, a.command) })
 	}
 	if !a.accepted {
-		b.abandon(a.places...)
+		b.abandon(a.keys...)
 	}
 	b.pass(t)
 	done := b.flush()
@@ -50,7 +50,7 @@ func (b *Backend) settle(a *acquire, t *turn) (answer fsm.Result, err error) {
 
 // takeFresh creates an acquire's queue keys and reconciles the queues. It returns with b.mu held,
 // even on error.
-func (b *Backend) takeFresh(a *acquire) (taking, error) {
+func (b *Backend) takeFresh(a *acquire) (acquireReply, error) {
 	taken, err := b.take(a)
 	if err == nil {
 		err = b.lockFresh(b.ctx, a.session.id)
@@ -59,7 +59,7 @@ func (b *Backend) takeFresh(a *acquire) (taking, error) {
 		b.check(a.session, err)
 		b.mu.Lock()
 	}
-	for i, p := range a.places {
+	for i, p := range a.keys {
 		if err == nil {
 			err = b.compare(&taken.queues[i], p.before(), len(b.nameOf(p.name).waits) == 0)
 		}
@@ -69,7 +69,7 @@ func (b *Backend) takeFresh(a *acquire) (taking, error) {
 
 // before returns the revision below which other keys are ahead of p. If p does not exist, all keys
 // are.
-func (p *place) before() int64 {
+func (p *queueKey) before() int64 {
 	if p.created == 0 {
 		return math.MaxInt64
 	}
@@ -78,33 +78,33 @@ func (p *place) before() int64 {
 
 // An acquireReply is etcd's response to an acquire: the queues and, if its keys now exist, a token
 // per name.
-type taking struct {
+type acquireReply struct {
 	queues []queueAt
 	tokens []fsm.Token
 }
 
 // take creates an acquire's queue keys in one transaction. A non-waiting acquire creates them only
 // if it can be granted.
-func (b *Backend) take(a *acquire) (taking, error) {
-	put := b.asksFor(a)
+func (b *Backend) take(a *acquire) (acquireReply, error) {
+	put := b.enqueueTxn(a)
 	if a.command.Wait == 0 {
-		for _, p := range a.places { // require empty queues
-			from, to := b.queueOf(p.name)
+		for _, p := range a.keys { // require empty queues
+			from, to := b.queueRange(p.name)
 			put.conditions = append(put.conditions, clientv3.Compare(clientv3.CreateRevision(from).WithRange(to), "=", 0))
 		}
 	}
 	for {
 		r, err := b.write(a.session, put)
 		if err != nil {
-			return taking{}, err
+			return acquireReply{}, err
 		}
-		t := b.taken(a, r)
-		if a.places[0].created > 0 {
-			first := a.places[0].created // by an attempt whose response was lost
+		t := b.parseReply(a, r)
+		if a.keys[0].created > 0 {
+			first := a.keys[0].created // by an attempt whose response was lost
 			if r.Succeeded {
 				first = r.Header.Revision
 			}
-			t.tokens = b.draw(first, len(a.places))
+			t.tokens = b.draw(first, len(a.keys))
 			return t, nil
 		}
 		if free, err := b.admits(a, &t); err != nil || !free {
@@ -112,43 +112,43 @@ func (b *Backend) take(a *acquire) (taking, error) {
 		}
 		// The acquire is compatible with the queues, provided that no key has been added since.
 		put.conditions = put.conditions[:0]
-		for _, p := range a.places {
-			from, to := b.queueOf(p.name)
+		for _, p := range a.keys {
+			from, to := b.queueRange(p.name)
 			put.conditions = append(put.conditions, clientv3.Compare(clientv3.CreateRevision(from).WithRange(to), "<", r.Header.Revision+1))
 		}
 	}
 }
 
 // enqueueTxn returns the transaction that creates an acquire's keys and reads their queues.
-func (b *Backend) asksFor(a *acquire) change {
+func (b *Backend) enqueueTxn(a *acquire) change {
 	var c change
-	for _, p := range a.places {
-		c.do = append(c.do, clientv3.OpPut(p.key, textOf(p.content), clientv3.WithLease(clientv3.LeaseID(a.session.id))))
+	for _, p := range a.keys {
+		c.do = append(c.do, clientv3.OpPut(p.key, encodeValue(p.content), clientv3.WithLease(clientv3.LeaseID(a.session.id))))
 	}
-	for _, p := range a.places {
-		look := b.opLook(p.name)
+	for _, p := range a.keys {
+		look := b.opReadQueue(p.name)
 		c.do, c.otherwise = append(c.do, look), append(c.otherwise, look)
 	}
 	return c
 }
 
 // opReadQueue returns the operation that reads a name's queue.
-func (b *Backend) opLook(name string) clientv3.Op {
-	from, to := b.queueOf(name)
+func (b *Backend) opReadQueue(name string) clientv3.Op {
+	from, to := b.queueRange(name)
 	return clientv3.OpGet(from, clientv3.WithRange(to), clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortAscend))
 }
 
 // parseReply parses the response to enqueueTxn and records the create revisions of the keys that
 // exist.
-func (b *Backend) taken(a *acquire, r *clientv3.TxnResponse) taking {
+func (b *Backend) parseReply(a *acquire, r *clientv3.TxnResponse) acquireReply {
 	answers := r.Responses
 	if r.Succeeded {
-		answers = answers[len(a.places):]
+		answers = answers[len(a.keys):]
 	}
-	var t taking
+	var t acquireReply
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for i, p := range a.places {
+	for i, p := range a.keys {
 		q := b.seenQueue(p.name, r.Header.Revision, answers[i].GetResponseRange().Kvs)
 		p.created = q.createdOf(p.key)
 		t.queues = append(t.queues, q)
@@ -157,7 +157,7 @@ func (b *Backend) taken(a *acquire, r *clientv3.TxnResponse) taking {
 }
 
 // admits reports whether the state machine would grant an acquire that has no keys yet.
-func (b *Backend) admits(a *acquire, t *taking) (bool, error) {
+func (b *Backend) admits(a *acquire, t *acquireReply) (bool, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for i := range t.queues {

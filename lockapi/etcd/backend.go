@@ -27,7 +27,7 @@ type Backend struct {
 	now     func() time.Duration // includes system suspend
 	ctx     context.Context      // canceled by Close
 	cancel  func()
-	trouble atomic.Pointer[error] // set if the last write failed
+	lastErr atomic.Pointer[error] // set if the last write failed
 
 	mu       machine.Mutex // guards the fields below; never held during a request to etcd
 	machine  *machine.Machine
@@ -38,16 +38,16 @@ type Backend struct {
 	fenced   map[fsm.SessionID]bool // resumed by other processes
 	last     uint64                 // see unique
 	names    map[string]*name
-	places   map[string]*place // by key
-	acquires map[seqOf]*acquire
+	keys     map[string]*queueKey // by key
+	acquires map[acquireID]*acquire
 	waits    map[fsm.WaiterID]*acquire
 	grants   map[fsm.GrantID]*acquire
-	holds    map[holdOf]*hold
+	holds    map[holdID]*hold
 	issued   fsm.Token     // the highest token issued
 	reached  fsm.Token     // a revision that etcd has reached
 	late     []fsm.Outcome // events held back until reached catches up with issued
 	caughtUp chan struct{} // closed when late is delivered; nil if late is empty
-	leaving  []*place      // to be deleted by flush
+	leaving  []*queueKey   // to be deleted by flush
 	ending   []*session    // to be ended by flush
 }
 
@@ -58,8 +58,8 @@ func newBackend(client *clientv3.Client, prefix string) *Backend {
 	b := &Backend{
 		client: client, leases: clientv3.RetryLeaseClient(client), prefix: prefix, process: rand.Text(), now: clock.System(), ctx: ctx, cancel: cancel,
 		calls: make(map[fsm.Key]*call), opened: make(map[fsm.Nonce]fsm.SessionID),
-		sessions: make(map[fsm.SessionID]*session), fenced: make(map[fsm.SessionID]bool), names: make(map[string]*name), places: make(map[string]*place),
-		acquires: make(map[seqOf]*acquire), waits: make(map[fsm.WaiterID]*acquire), grants: make(map[fsm.GrantID]*acquire), holds: make(map[holdOf]*hold),
+		sessions: make(map[fsm.SessionID]*session), fenced: make(map[fsm.SessionID]bool), names: make(map[string]*name), keys: make(map[string]*queueKey),
+		acquires: make(map[acquireID]*acquire), waits: make(map[fsm.WaiterID]*acquire), grants: make(map[fsm.GrantID]*acquire), holds: make(map[holdID]*hold),
 	}
 	b.machine = machine.New(&b.mu, b.now, b.expire)
 	b.machine.OpenOwn()
@@ -71,7 +71,7 @@ func newBackend(client *clientv3.Client, prefix string) *Backend {
 // A call is a command in flight. It continues if its caller gives up, and a retry joins it.
 type call struct {
 	done   chan struct{} // closed when result or err is set
-	answer fsm.Result
+	result fsm.Result
 	err    error
 }
 
@@ -108,7 +108,7 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 			return fsm.Result{}, b.unknown(ctx.Err())
 		}
 		if first || under.err != nil {
-			return under.answer, under.err
+			return under.result, under.err
 		}
 	}
 }
@@ -118,7 +118,7 @@ func (b *Backend) run(under *call, c *fsm.Command, work func() (fsm.Result, erro
 	answer, err := work()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if under.answer = answer; err != nil {
+	if under.result = answer; err != nil {
 		under.err = b.failure(err)
 	}
 	delete(b.calls, c.Key())
@@ -157,7 +157,7 @@ func (b *Backend) decide(c *fsm.Command, valid bool, next int) (answer fsm.Resul
 		}
 		a = &acquire{session: s, command: *c}
 	}
-	b.with(tokens, func() { answer = b.apply(a, *c) })
+	b.withTokens(tokens, func() { answer = b.apply(a, *c) })
 	done := b.flush()
 	if answer.Token > b.reached {
 		done = b.caughtUp

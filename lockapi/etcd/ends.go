@@ -19,7 +19,7 @@ import (
 const opsMax = 128
 
 // abandon queues keys for deletion by flush. b.mu is held.
-func (b *Backend) abandon(places ...*place) {
+func (b *Backend) abandon(places ...*queueKey) {
 	for _, p := range places {
 		if p.ended == 0 {
 			p.ended = b.machine.State.Applied()
@@ -35,13 +35,13 @@ func (b *Backend) flush() <-chan struct{} {
 		return nil
 	}
 	done := make(chan struct{})
-	places, sessions := make(map[*session][]*place), b.ending
+	places, sessions := make(map[*session][]*queueKey), b.ending
 	for _, p := range b.leaving {
 		switch s := p.session; {
 		case s.end != nil:
 			s.left = append(s.left, p)
 		case s.over: // another process owns it
-			delete(b.places, p.key)
+			delete(b.keys, p.key)
 		default:
 			places[s] = append(places[s], p)
 		}
@@ -64,15 +64,15 @@ func (b *Backend) flush() <-chan struct{} {
 }
 
 // forget records that keys no longer exist in etcd. b.mu is held.
-func (b *Backend) forget(places []*place) {
+func (b *Backend) forget(places []*queueKey) {
 	for _, p := range places {
-		delete(b.places, p.key)
+		delete(b.keys, p.key)
 		b.tidy(p.name)
 	}
 }
 
 // delete deletes queue keys of a session.
-func (b *Backend) delete(s *session, places []*place) {
+func (b *Backend) delete(s *session, places []*queueKey) {
 	for len(places) > 0 {
 		some := places[:min(len(places), opsMax)]
 		places = places[len(some):]
@@ -154,7 +154,7 @@ func (b *Backend) deleteRecord(ctx context.Context, s *session) error {
 		if err != nil || r.Succeeded {
 			return err
 		}
-		if err := b.look(s, r.Responses[0].GetResponseRange().Kvs); errors.Is(err, errGone) {
+		if err := b.checkRecord(s, r.Responses[0].GetResponseRange().Kvs); errors.Is(err, errGone) {
 			return nil
 		} else if err != nil {
 			return err
@@ -198,19 +198,19 @@ func (b *Backend) fence(s *session) {
 // its keys are still queued in etcd. Their clients retry with new sessions. Sessions are ended from
 // the back of the queue, so that none gets the name from its predecessor. b.mu is held.
 func (b *Backend) yield(s *session) {
-	theirs := make(map[string][]*place)
-	for _, p := range b.places {
+	theirs := make(map[string][]*queueKey)
+	for _, p := range b.keys {
 		if p.session == s && p.created > 0 {
 			theirs[p.name] = append(theirs[p.name], p)
 		}
 	}
-	var wrong []*place
-	for _, p := range b.places {
+	var wrong []*queueKey
+	for _, p := range b.keys {
 		if p.session != s && p.ended == 0 && slices.ContainsFunc(theirs[p.name], p.passes) {
 			wrong = append(wrong, p)
 		}
 	}
-	slices.SortFunc(wrong, func(p, q *place) int { return cmp.Compare(q.created, p.created) })
+	slices.SortFunc(wrong, func(p, q *queueKey) int { return cmp.Compare(q.created, p.created) })
 	for _, p := range wrong {
 		b.lose(p.session)
 	}
@@ -236,7 +236,7 @@ func (b *Backend) watchSession(s *session) {
 		if err != nil {
 			return
 		}
-		b.check(s, b.look(s, r.Kvs)) // events since the last watch may have been compacted
+		b.check(s, b.checkRecord(s, r.Kvs)) // events since the last watch may have been compacted
 		over = b.watchRecord(s, r.Header.Revision+1)
 	}
 }
@@ -262,7 +262,7 @@ func (b *Backend) watchRecord(s *session, from int64) bool {
 			if e.Type != clientv3.EventTypeDelete {
 				record = append(record, e.Kv)
 			}
-			b.check(s, b.look(s, record))
+			b.check(s, b.checkRecord(s, record))
 		}
 	}
 }

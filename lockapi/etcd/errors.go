@@ -46,7 +46,7 @@ func (b *Backend) failure(err error) error {
 		return fmt.Errorf("etcd: %w: %w", backend.ErrUnknown, err) // the state machine will report it to the retry
 	case badCertificate(err):
 		return fmt.Errorf("etcd: %w; check ca, cert and key in the URL", err)
-	case strings.Contains(err.Error(), "this is a node of lockd"): // a lockd node's response to every acquire
+	case strings.Contains(err.Error(), "this is a lockd node"): // a lockd node's response to every acquire
 		return fmt.Errorf("etcd: %w: %w", backend.ErrInvalid, err)
 	case refused(err):
 		return fmt.Errorf("etcd: %w; check the credentials in the URL and the user's permissions", err)
@@ -56,7 +56,7 @@ func (b *Backend) failure(err error) error {
 
 // reason adds the last etcd error to a context error.
 func (b *Backend) reason(err error) error {
-	if trouble := b.trouble.Load(); trouble != nil && !errors.Is(err, *trouble) {
+	if trouble := b.lastErr.Load(); trouble != nil && !errors.Is(err, *trouble) {
 		return fmt.Errorf("%w (%w)", err, *trouble)
 	}
 	return err

@@ -10,18 +10,18 @@ import (
 type acquire struct {
 	session  *session
 	command  fsm.Command
-	places   []*place // one per spec; none if its owner already held all the names
-	accepted bool     // the state machine has granted or queued it
+	keys     []*queueKey // one per spec; none if its owner already held all the names
+	accepted bool        // the state machine has granted or queued it
 }
 
 // An acquireID identifies an acquire.
-type seqOf struct {
+type acquireID struct {
 	session fsm.SessionID
 	seq     fsm.Seq
 }
 
 // A holdID identifies a local hold. grant is set only for semaphores.
-type holdOf struct {
+type holdID struct {
 	session fsm.SessionID
 	owner   string
 	name    string
@@ -32,7 +32,7 @@ type holdOf struct {
 type hold struct {
 	mode   fsm.Mode
 	grants int
-	places []*place
+	keys   []*queueKey
 }
 
 // follow updates the local holders and waiters after an entry; flush then releases the ended ones
@@ -57,8 +57,8 @@ func (b *Backend) follow(a *acquire) {
 				next, names = w, 0
 				continue
 			}
-			b.abandon(w.placeOf(c.Name))
-			delete(b.acquires, w.seqOf())
+			b.abandon(w.keyFor(c.Name))
+			delete(b.acquires, w.id())
 		case fsm.ChangeGranted:
 			b.accept(next)
 			b.enter(next, &c)
@@ -76,17 +76,17 @@ func (b *Backend) follow(a *acquire) {
 
 func (b *Backend) accept(a *acquire) {
 	a.accepted = true
-	b.acquires[a.seqOf()] = a
+	b.acquires[a.id()] = a
 }
 
-func (a *acquire) seqOf() seqOf { return seqOf{a.session.id, a.command.Seq} }
+func (a *acquire) id() acquireID { return acquireID{a.session.id, a.command.Seq} }
 
-func (a *acquire) placeOf(name string) *place {
-	return a.places[slices.IndexFunc(a.places, func(p *place) bool { return p.name == name })]
+func (a *acquire) keyFor(name string) *queueKey {
+	return a.keys[slices.IndexFunc(a.keys, func(p *queueKey) bool { return p.name == name })]
 }
 
-func holdOfChange(c *fsm.Change) holdOf {
-	h := holdOf{session: c.Session, owner: c.Owner, name: c.Name}
+func changedHold(c *fsm.Change) holdID {
+	h := holdID{session: c.Session, owner: c.Owner, name: c.Name}
 	if c.Mode == fsm.Counted {
 		h.grant = c.Grant
 	}
@@ -95,7 +95,7 @@ func holdOfChange(c *fsm.Change) holdOf {
 
 // enter records a grant.
 func (b *Backend) enter(a *acquire, c *fsm.Change) {
-	of := holdOfChange(c)
+	of := changedHold(c)
 	h := b.holds[of]
 	if h == nil {
 		h = &hold{mode: c.Mode}
@@ -105,10 +105,10 @@ func (b *Backend) enter(a *acquire, c *fsm.Change) {
 		n.permits += int64(c.Permits)
 	}
 	h.grants++
-	if len(a.places) > 0 {
-		p := a.placeOf(c.Name)
+	if len(a.keys) > 0 {
+		p := a.keyFor(c.Name)
 		p.granted = c.Index
-		h.places = append(h.places, p)
+		h.keys = append(h.keys, p)
 	}
 	b.grants[c.Grant] = a
 	b.issued = max(b.issued, c.Token)
@@ -117,16 +117,16 @@ func (b *Backend) enter(a *acquire, c *fsm.Change) {
 // leave records the end of a grant.
 func (b *Backend) leave(c *fsm.Change) {
 	if a := b.grants[c.Grant]; a != nil {
-		delete(b.acquires, a.seqOf())
+		delete(b.acquires, a.id())
 		delete(b.grants, c.Grant)
 	}
-	of := holdOfChange(c)
+	of := changedHold(c)
 	h := b.holds[of]
 	if h.grants--; h.grants > 0 {
 		return
 	}
 	delete(b.holds, of)
-	b.abandon(h.places...)
+	b.abandon(h.keys...)
 	n := b.nameOf(c.Name)
 	n.holds--
 	n.permits -= int64(c.Permits)
@@ -137,6 +137,6 @@ func (b *Backend) leave(c *fsm.Change) {
 // be involved.
 func (b *Backend) reenters(c *fsm.Command) bool {
 	return !slices.ContainsFunc(c.Specs, func(w fsm.LockSpec) bool {
-		return w.Kind != fsm.KindLock || b.holds[holdOf{session: c.Session, owner: c.Owner, name: w.Name}] == nil
+		return w.Kind != fsm.KindLock || b.holds[holdID{session: c.Session, owner: c.Owner, name: w.Name}] == nil
 	})
 }

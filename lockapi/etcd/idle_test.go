@@ -14,7 +14,7 @@ func Idle(b backend.Backend) bool {
 	own := b.(*Backend)
 	own.mu.Lock()
 	defer own.mu.Unlock()
-	return len(own.names)+len(own.places)+len(own.acquires)+len(own.waits)+len(own.grants)+len(own.holds)+len(own.calls) == 0
+	return len(own.names)+len(own.keys)+len(own.acquires)+len(own.waits)+len(own.grants)+len(own.holds)+len(own.calls) == 0
 }
 
 // A URL is opened without a server, also with a user.

@@ -14,7 +14,7 @@ import (
 )
 
 // listPageSize is the number of keys per response when listing.
-const keysAtOnce = 10000
+const listPageSize = 10000
 
 // Inspect implements backend.Backend. It is linearizable, even if q.Stale is set. A session is
 // visible only to the process that uses it.
@@ -78,7 +78,7 @@ func (b *Backend) page(ctx context.Context, q backend.Query) (names []string, mo
 		from = "\x00" // the first key
 	}
 	for {
-		r, err := b.client.Get(ctx, from, clientv3.WithRange(to), clientv3.WithKeysOnly(), clientv3.WithLimit(keysAtOnce))
+		r, err := b.client.Get(ctx, from, clientv3.WithRange(to), clientv3.WithKeysOnly(), clientv3.WithLimit(listPageSize))
 		if err != nil {
 			return nil, false, err
 		}
@@ -100,7 +100,7 @@ func (b *Backend) readQueues(ctx context.Context, names []string) (all []queueAt
 	for some := range slices.Chunk(names, opsMax) {
 		var looks []clientv3.Op
 		for _, name := range some {
-			looks = append(looks, b.opLook(name))
+			looks = append(looks, b.opReadQueue(name))
 		}
 		r, err := b.client.Txn(ctx).Then(looks...).Commit()
 		if err != nil {
@@ -117,7 +117,7 @@ func (b *Backend) readQueues(ctx context.Context, names []string) (all []queueAt
 func (b *Backend) othersIn(q *queueAt) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, kv := range q.places {
+	for _, kv := range q.keys {
 		if !b.isOurs(kv) {
 			return true
 		}
@@ -129,7 +129,7 @@ func (b *Backend) othersIn(q *queueAt) bool {
 // holders; ours supplies the details of local holds.
 func (b *Backend) merge(ctx context.Context, q *queueAt, ours fsm.LockView) fsm.LockView {
 	other := newObserver()
-	for _, kv := range q.places {
+	for _, kv := range q.keys {
 		other.add(q.name, kv)
 	}
 	l := other.state.View().Lock(q.name)
@@ -147,7 +147,7 @@ func (b *Backend) merge(ctx context.Context, q *queueAt, ours fsm.LockView) fsm.
 			h.Session, h.Expires = 0, 0
 			continue
 		}
-		h.Expires = b.leftOf(ctx, h.Session)
+		h.Expires = b.remainingTTL(ctx, h.Session)
 	}
 	for i := range l.Waiters {
 		l.Waiters[i].Waiting = 0
@@ -156,7 +156,7 @@ func (b *Backend) merge(ctx context.Context, q *queueAt, ours fsm.LockView) fsm.
 }
 
 // remainingTTL returns the time until a lease expires, or 0 if that is unknown.
-func (b *Backend) leftOf(ctx context.Context, id fsm.SessionID) fsm.Duration {
+func (b *Backend) remainingTTL(ctx context.Context, id fsm.SessionID) fsm.Duration {
 	ctx, cancel := context.WithTimeout(ctx, tryTimeout)
 	defer cancel()
 	r, err := b.leases.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: int64(id)})

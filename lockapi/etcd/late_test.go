@@ -83,7 +83,7 @@ func TestOldAnswer(t *testing.T) {
 		{9, nil, 1},
 		{11, nil, 0},
 	} {
-		if err := b.compare(&queueAt{name: "x", revision: step.revision, places: step.places}, 100, true); err != nil {
+		if err := b.compare(&queueAt{name: "x", revision: step.revision, keys: step.places}, 100, true); err != nil {
 			t.Fatal(err)
 		}
 		if others := len(b.nameOf("x").others); others != step.others {
@@ -129,7 +129,7 @@ func TestCloseAfterAnotherHasResumed(t *testing.T) {
 	own.over = true // so the watch of its record does nothing
 	b.mu.Unlock()
 	theirs := record{Process: "another", Secret: own.secret, TTL: 60 * fsm.Second}
-	if _, err := s.Put(t.Context(), b.recordOf(own.id), textOf(theirs)); err != nil {
+	if _, err := s.Put(t.Context(), b.recordOf(own.id), encodeValue(theirs)); err != nil {
 		t.Fatal(err)
 	}
 	b.revoke(own)

@@ -10,7 +10,7 @@ import (
 // queue. The state machine therefore grants by its usual rules, in etcd's order.
 
 // applyOwn applies a command of the state machine's own session.
-func (b *Backend) order(c fsm.Command) fsm.Result { return b.apply(nil, b.machine.Number(c)) }
+func (b *Backend) applyOwn(c fsm.Command) fsm.Result { return b.apply(nil, b.machine.Number(c)) }
 
 // apply applies an entry with at most one command and delivers its events. a is the command's
 // acquire, if any. b.mu is held.
@@ -38,7 +38,7 @@ func (b *Backend) expire() {
 		token := fsm.Token(b.drawOne())
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		b.with([]fsm.Token{token}, func() { b.apply(nil) })
+		b.withTokens([]fsm.Token{token}, func() { b.apply(nil) })
 		b.flush()
 	})
 }

@@ -15,18 +15,18 @@ import (
 // A name is this process's state for a lock. It is dropped when idle.
 type name struct {
 	of      string
-	turn    *turn         // the last in the chain of requests to etcd
-	others  []*otherPlace // in queue order; includes all that are ahead of a local key
-	holds   int           // number of local holds
-	permits int64         // their permits
-	waits   []*acquire    // local waiters, in queue order
-	news    chan struct{}
+	turn    *turn           // the last in the chain of requests to etcd
+	others  []*remoteWaiter // in queue order; includes all that are ahead of a local key
+	holds   int             // number of local holds
+	permits int64           // their permits
+	waits   []*acquire      // local waiters, in queue order
+	wakeup  chan struct{}
 	watched bool // watch is running
 }
 
 // A remoteWaiter is another process's queue key. The state machine's own session holds or waits on
 // its behalf.
-type otherPlace struct {
+type remoteWaiter struct {
 	key     string
 	created int64
 	seen    int64 // the last revision at which it was seen
@@ -38,7 +38,7 @@ type otherPlace struct {
 func (b *Backend) nameOf(of string) *name {
 	n := b.names[of]
 	if n == nil {
-		n = &name{of: of, news: make(chan struct{}, 1)}
+		n = &name{of: of, wakeup: make(chan struct{}, 1)}
 		b.names[of] = n
 	}
 	return n
@@ -52,7 +52,7 @@ func (b *Backend) tidy(names ...string) {
 			continue
 		}
 		for _, s := range n.others {
-			b.order(fsm.Command{Op: fsm.OpAbandon, Target: s.seq})
+			b.applyOwn(fsm.Command{Op: fsm.OpAbandon, Target: s.seq})
 		}
 		delete(b.names, of)
 	}
@@ -61,7 +61,7 @@ func (b *Backend) tidy(names ...string) {
 // wake wakes watch.
 func (n *name) wake() {
 	select {
-	case n.news <- struct{}{}:
+	case n.wakeup <- struct{}{}:
 	default:
 	}
 }
@@ -70,12 +70,12 @@ func (n *name) wake() {
 type queueAt struct {
 	name     string
 	revision int64
-	places   []*mvccpb.KeyValue // in queue order
+	keys     []*mvccpb.KeyValue // in queue order
 }
 
 // seenQueue builds a name's queue from a range read, omitting the keys of names under name + "/".
 func (b *Backend) seenQueue(name string, revision int64, found []*mvccpb.KeyValue) queueAt {
-	return queueAt{name: name, revision: revision, places: slices.DeleteFunc(found, func(kv *mvccpb.KeyValue) bool {
+	return queueAt{name: name, revision: revision, keys: slices.DeleteFunc(found, func(kv *mvccpb.KeyValue) bool {
 		of, queued := b.lockOf(string(kv.Key))
 		return !queued || of != name
 	})}
@@ -83,7 +83,7 @@ func (b *Backend) seenQueue(name string, revision int64, found []*mvccpb.KeyValu
 
 // createdOf returns a key's create revision, or 0 if it is not in the queue.
 func (q *queueAt) createdOf(key string) int64 {
-	for _, kv := range q.places {
+	for _, kv := range q.keys {
 		if string(kv.Key) == key {
 			return kv.CreateRevision
 		}
@@ -97,12 +97,12 @@ func (q *queueAt) createdOf(key string) int64 {
 // token for them. After an error (too many keys) nothing must be granted. b.mu is held.
 func (b *Backend) compare(q *queueAt, before int64, release bool) error {
 	n := b.nameOf(q.name)
-	there := make(map[string]int64, len(q.places))
-	for _, kv := range q.places {
+	there := make(map[string]int64, len(q.keys))
+	for _, kv := range q.keys {
 		there[string(kv.Key)] = kv.CreateRevision
 	}
-	var gone []*otherPlace
-	n.others = slices.DeleteFunc(n.others, func(s *otherPlace) bool {
+	var gone []*remoteWaiter
+	n.others = slices.DeleteFunc(n.others, func(s *remoteWaiter) bool {
 		switch {
 		case there[s.key] == s.created:
 			s.seen = max(s.seen, q.revision)
@@ -115,9 +115,9 @@ func (b *Backend) compare(q *queueAt, before int64, release bool) error {
 		return true
 	})
 	for _, s := range gone {
-		b.order(fsm.Command{Op: fsm.OpAbandon, Target: s.seq})
+		b.applyOwn(fsm.Command{Op: fsm.OpAbandon, Target: s.seq})
 	}
-	for _, kv := range q.places {
+	for _, kv := range q.keys {
 		if there[string(kv.Key)] == kv.CreateRevision && kv.CreateRevision < before && !b.isOurs(kv) {
 			if err := b.addOther(n, q, kv); err != nil {
 				return err
@@ -135,7 +135,7 @@ func (b *Backend) addOther(n *name, q *queueAt, kv *mvccpb.KeyValue) error {
 	if !ours {
 		owner = sha256.Sum256(kv.Key)
 	}
-	s := &otherPlace{key: string(kv.Key), created: kv.CreateRevision, seen: q.revision}
+	s := &remoteWaiter{key: string(kv.Key), created: kv.CreateRevision, seen: q.revision}
 	want, r := enterAs(c.want(q.name), ours, func(w fsm.LockSpec) fsm.Result {
 		c := b.machine.Number(fsm.Command{Op: fsm.OpAcquire, Specs: []fsm.LockSpec{w}, Owner: fmt.Sprintf("%x", owner), Wait: fsm.Forever})
 		s.seq = c.Seq
@@ -144,7 +144,7 @@ func (b *Backend) addOther(n *name, q *queueAt, kv *mvccpb.KeyValue) error {
 	switch r.Status {
 	case fsm.StatusOK, fsm.StatusQueued:
 		s.want = want
-		at, _ := slices.BinarySearchFunc(n.others, s.created, func(other *otherPlace, created int64) int { return cmp.Compare(other.created, created) })
+		at, _ := slices.BinarySearchFunc(n.others, s.created, func(other *remoteWaiter, created int64) int { return cmp.Compare(other.created, created) })
 		n.others = slices.Insert(n.others, at, s)
 	case fsm.StatusKindConflict, fsm.StatusLimitConflict:
 	default:

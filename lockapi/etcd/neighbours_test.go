@@ -161,7 +161,7 @@ func TestReleaseOfAFencedSession(t *testing.T) {
 		issued := n.issued
 		n.mu.Unlock()
 		theirs := record{Process: "another", TTL: 60 * fsm.Second}
-		if _, err := s.Put(t.Context(), n.recordOf(n.session), textOf(theirs)); err != nil {
+		if _, err := s.Put(t.Context(), n.recordOf(n.session), encodeValue(theirs)); err != nil {
 			t.Error(err)
 		}
 		for late := time.Now().Add(10 * time.Second); n.holding() > 0; time.Sleep(time.Millisecond) {
@@ -289,7 +289,7 @@ func TestReleaseDuringATry(t *testing.T) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for of, h := range b.holds {
-		if len(h.places) == 0 || h.places[0].created == 0 {
+		if len(h.keys) == 0 || h.keys[0].created == 0 {
 			t.Errorf("%+v has no key", of)
 		}
 	}

@@ -16,7 +16,7 @@ func (b *Backend) grantsAfter(c *fsm.Command) (sum int) {
 	case fsm.OpRelease:
 		a = b.grants[c.Grant]
 	case fsm.OpAbandon:
-		a = b.acquires[seqOf{c.Session, c.Target}]
+		a = b.acquires[acquireID{c.Session, c.Target}]
 	case fsm.OpClose:
 		for of, n := range b.names {
 			if len(n.waits) > 0 && slices.Contains(b.machine.State.Users(of), c.Session) {
@@ -36,13 +36,13 @@ func (b *Backend) grantsAfter(c *fsm.Command) (sum int) {
 func (n *name) nextGrants() (sum int) {
 	free := fsm.Permits(0)
 	for i, a := range n.waits {
-		c := &a.placeOf(n.of).content
+		c := &a.keyFor(n.of).content
 		if i == 0 {
 			free = c.Limit
 		} else if c.Mode == fsm.Exclusive || c.Permits > free {
 			break
 		}
-		sum += len(a.places)
+		sum += len(a.keys)
 		if c.Mode == fsm.Exclusive {
 			break
 		}

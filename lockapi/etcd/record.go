@@ -25,7 +25,7 @@ func (b *Backend) recordOf(id fsm.SessionID) string {
 }
 
 // encodeValue encodes a record or a content.
-func textOf(value any) string {
+func encodeValue(value any) string {
 	text, err := json.Marshal(value)
 	if err != nil {
 		panic("etcd: " + err.Error()) // these types always marshal

@@ -36,7 +36,7 @@ func (b *Backend) adopt(c *fsm.Command) (fsm.Result, error) {
 	case err != nil:
 		return fsm.Result{}, err
 	}
-	found, err := b.placesUnder(s)
+	found, err := b.sessionAcquires(s)
 	if err != nil {
 		return fsm.Result{}, err
 	}
@@ -91,7 +91,7 @@ func (b *Backend) takeRecord(ctx context.Context, s *session) error {
 	}
 	s.label, s.ttl, r.Process = r.Label, time.Duration(r.TTL), b.process
 	same := clientv3.Compare(clientv3.ModRevision(key), "=", found.Kvs[0].ModRevision)
-	written, err := b.client.Txn(ctx).If(same).Then(clientv3.OpPut(key, textOf(r), clientv3.WithIgnoreLease())).Commit()
+	written, err := b.client.Txn(ctx).If(same).Then(clientv3.OpPut(key, encodeValue(r), clientv3.WithIgnoreLease())).Commit()
 	if err == nil && !written.Succeeded {
 		err = errors.New("session record modified concurrently")
 	}
@@ -103,7 +103,7 @@ func (b *Backend) takeRecord(ctx context.Context, s *session) error {
 
 // sessionAcquires reads a session's holds and waits, in request order. Reentries are lost: only the
 // previous process knew about them.
-func (b *Backend) placesUnder(s *session) ([]*acquire, error) {
+func (b *Backend) sessionAcquires(s *session) ([]*acquire, error) {
 	lease, err := try(b, func(ctx context.Context) (*pb.LeaseTimeToLiveResponse, error) {
 		return b.leases.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: int64(s.id), Keys: true})
 	})
@@ -128,13 +128,13 @@ func (b *Backend) placesUnder(s *session) ([]*acquire, error) {
 	}
 	var found []*acquire
 	for _, a := range all {
-		slices.SortFunc(a.places, func(p, q *place) int { return cmp.Compare(p.content.Number, q.content.Number) })
-		for _, p := range a.places {
+		slices.SortFunc(a.keys, func(p, q *queueKey) int { return cmp.Compare(p.content.Number, q.content.Number) })
+		for _, p := range a.keys {
 			a.command.Specs = append(a.command.Specs, p.content.want(p.name))
 		}
 		found = append(found, a)
 	}
-	slices.SortFunc(found, func(a, b *acquire) int { return cmp.Compare(a.places[0].created, b.places[0].created) })
+	slices.SortFunc(found, func(a, b *acquire) int { return cmp.Compare(a.keys[0].created, b.keys[0].created) })
 	return found, nil
 }
 
@@ -153,31 +153,31 @@ func (b *Backend) collect(all map[fsm.Seq]*acquire, s *session, kv *mvccpb.KeyVa
 		all[content.Seq] = a
 	}
 	content.Process = b.process
-	a.places = append(a.places, &place{name: name, key: string(kv.Key), session: s, content: content, created: kv.CreateRevision})
+	a.keys = append(a.keys, &queueKey{name: name, key: string(kv.Key), session: s, content: content, created: kv.CreateRevision})
 }
 
 // recognize marks keys as local, although the state machine may know them as another process's.
 // b.mu is held.
 func (b *Backend) recognize(found []*acquire) error {
-	known := func(p *place) int {
+	known := func(p *queueKey) int {
 		if n := b.names[p.name]; n != nil {
-			return slices.IndexFunc(n.others, func(s *otherPlace) bool { return s.key == p.key })
+			return slices.IndexFunc(n.others, func(s *remoteWaiter) bool { return s.key == p.key })
 		}
 		return -1
 	}
 	for _, a := range found {
-		for _, p := range a.places {
+		for _, p := range a.keys {
 			if known(p) >= 0 && len(b.names[p.name].waits) > 0 { // they would overtake the session
 				return fmt.Errorf("%w: this process waits for %q behind the session that it resumes; resume it first", backend.ErrUnavailable, p.name)
 			}
 		}
 	}
 	for _, a := range found {
-		for _, p := range a.places {
-			b.places[p.key] = p
+		for _, p := range a.keys {
+			b.keys[p.key] = p
 			if at := known(p); at >= 0 {
 				n := b.names[p.name]
-				b.order(fsm.Command{Op: fsm.OpAbandon, Target: n.others[at].seq})
+				b.applyOwn(fsm.Command{Op: fsm.OpAbandon, Target: n.others[at].seq})
 				n.others = slices.Delete(n.others, at, at+1)
 			}
 		}

@@ -34,7 +34,7 @@ type session struct {
 	life    time.Duration // the lease's TTL
 	renewed time.Duration // a time just before the last renewal
 	end     *fsm.Outcome  // set if the lease must be revoked; delivered afterwards
-	left    []*place      // keys that end with the lease
+	left    []*queueKey   // keys that end with the lease
 }
 
 // spare returns how much a lease outlives the TTL: at least a second, because leases count whole
@@ -64,7 +64,7 @@ func (b *Backend) open(c *fsm.Command) (fsm.Result, error) {
 	s.life = time.Duration(lease.TTL) * time.Second
 	written, err := try(b, func(ctx context.Context) (*clientv3.PutResponse, error) {
 		r := record{Process: b.process, Secret: s.secret, Label: s.label, TTL: fsm.Duration(s.ttl)}
-		return b.client.Put(ctx, b.recordOf(s.id), textOf(r), clientv3.WithLease(clientv3.LeaseID(s.id)))
+		return b.client.Put(ctx, b.recordOf(s.id), encodeValue(r), clientv3.WithLease(clientv3.LeaseID(s.id)))
 	})
 	if err != nil {
 		return fsm.Result{}, err

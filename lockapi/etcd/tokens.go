@@ -28,7 +28,7 @@ func (b *Backend) draw(revision int64, n int) []fsm.Token {
 }
 
 // withTokens has the state machine assign these tokens to the holds that start in do. b.mu is held.
-func (b *Backend) with(tokens []fsm.Token, do func()) {
+func (b *Backend) withTokens(tokens []fsm.Token, do func()) {
 	for _, t := range tokens {
 		b.reached = max(b.reached, t)
 	}

@@ -12,16 +12,16 @@ import (
 // key, the grants that depend on it are lost. If it was a waiter's key, the session ends, because
 // other waiters may have overtaken it.
 func (b *Backend) verify(s *session) error {
-	var places []*place
+	var places []*queueKey
 	b.mu.Lock()
 	for of, h := range b.holds {
 		if of.session == s.id {
-			places = append(places, h.places...)
+			places = append(places, h.keys...)
 		}
 	}
 	for _, a := range b.waits {
 		if a.session == s {
-			places = append(places, a.places...)
+			places = append(places, a.keys...)
 		}
 	}
 	b.mu.Unlock()
@@ -44,14 +44,14 @@ func (b *Backend) verify(s *session) error {
 }
 
 // miss handles a queue key that is missing from etcd.
-func (b *Backend) miss(p *place) {
+func (b *Backend) miss(p *queueKey) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if p.ended > 0 { // ended in the meantime
 		return
 	}
 	for _, a := range b.waits {
-		if slices.Contains(a.places, p) {
+		if slices.Contains(a.keys, p) {
 			b.lose(p.session)
 			return
 		}
@@ -59,7 +59,7 @@ func (b *Backend) miss(p *place) {
 	for grant, a := range b.grants {
 		if a.session == p.session && a.command.Owner == p.content.Owner &&
 			slices.ContainsFunc(a.command.Specs, func(w fsm.LockSpec) bool { return w.Name == p.name }) &&
-			(p.content.Mode != fsm.Counted || slices.Contains(a.places, p)) {
+			(p.content.Mode != fsm.Counted || slices.Contains(a.keys, p)) {
 			b.machine.State.Lose(p.session.id, grant)
 		}
 	}

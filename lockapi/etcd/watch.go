@@ -30,19 +30,19 @@ func (b *Backend) unqueue(a *acquire, of string) {
 func (b *Backend) watch(of string, n *name) {
 	for {
 		b.mu.Lock()
-		first := b.firstOf(n)
+		first := b.firstWaiter(n)
 		if len(n.waits) == 0 || b.ctx.Err() != nil {
 			n.watched = false
 			b.tidy(of)
 			b.mu.Unlock()
 			return
 		}
-		var ahead []otherPlace
+		var ahead []remoteWaiter
 		if first != nil {
-			ahead = n.inTheWayOf(first.placeOf(of))
+			ahead = n.blockersOf(first.keyFor(of))
 		}
 		b.mu.Unlock()
-		if b.isOneGone(ahead, n.news) {
+		if b.awaitDeletion(ahead, n.wakeup) {
 			b.handOver(first, of)
 		}
 	}
@@ -50,9 +50,9 @@ func (b *Backend) watch(of string, n *name) {
 
 // firstWaiter returns the first waiter whose owner does not hold the name. No later waiter can be
 // granted before it. b.mu is held.
-func (b *Backend) firstOf(n *name) *acquire {
+func (b *Backend) firstWaiter(n *name) *acquire {
 	for _, a := range n.waits {
-		if !b.reenters(&fsm.Command{Session: a.session.id, Owner: a.command.Owner, Specs: []fsm.LockSpec{a.placeOf(n.of).content.want(n.of)}}) {
+		if !b.reenters(&fsm.Command{Session: a.session.id, Owner: a.command.Owner, Specs: []fsm.LockSpec{a.keyFor(n.of).content.want(n.of)}}) {
 			return a
 		}
 	}
@@ -62,14 +62,14 @@ func (b *Backend) firstOf(n *name) *acquire {
 // blockersOf returns the keys of which one must be deleted before p can be granted: the nearest
 // predecessors that suffice to block it. A release therefore wakes one process or, for a semaphore,
 // at most as many as there can be holders.
-func (n *name) inTheWayOf(p *place) (all []otherPlace) {
+func (n *name) blockersOf(p *queueKey) (all []remoteWaiter) {
 	free := int64(p.content.Limit) - int64(p.content.Permits) - n.permits
 	for _, s := range slices.Backward(n.others) {
 		switch {
 		case s.created > p.created || p.content.Mode == fsm.Shared && s.want.Mode == fsm.Shared:
 			continue
 		case p.content.Mode != fsm.Counted:
-			return []otherPlace{*s}
+			return []remoteWaiter{*s}
 		case free < 0:
 			return all
 		}
@@ -80,7 +80,7 @@ func (n *name) inTheWayOf(p *place) (all []otherPlace) {
 }
 
 // awaitDeletion waits until one of the keys is deleted. It returns false if it is woken first.
-func (b *Backend) isOneGone(places []otherPlace, news <-chan struct{}) bool {
+func (b *Backend) awaitDeletion(places []remoteWaiter, news <-chan struct{}) bool {
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(b.ctx))
 	defer cancel()
 	gone := make(chan struct{}, 1)
@@ -111,12 +111,12 @@ func (b *Backend) isOneGone(places []otherPlace, news <-chan struct{}) bool {
 // handOver releases the keys that have left a name's queue in the state machine, which grants a if
 // nothing blocks it.
 func (b *Backend) handOver(a *acquire, of string) {
-	p := a.placeOf(of)
+	p := a.keyFor(of)
 	r, err := b.write(a.session, change{
 		conditions: []clientv3.Cmp{clientv3.Compare(clientv3.CreateRevision(p.key), "=", p.created)},
 		// The write draws the token.
-		do:        []clientv3.Op{clientv3.OpPut(p.key, "", clientv3.WithIgnoreValue(), clientv3.WithIgnoreLease()), b.opLook(of)},
-		otherwise: []clientv3.Op{b.opLook(of)},
+		do:        []clientv3.Op{clientv3.OpPut(p.key, "", clientv3.WithIgnoreValue(), clientv3.WithIgnoreLease()), b.opReadQueue(of)},
+		otherwise: []clientv3.Op{b.opReadQueue(of)},
 	})
 	if err != nil {
 		b.check(a.session, err)
@@ -138,6 +138,6 @@ func (b *Backend) handOver(a *acquire, of string) {
 		return
 	}
 	q := b.seenQueue(of, r.Header.Revision, r.Responses[1].GetResponseRange().Kvs)
-	b.with(tokens, func() { _ = b.compare(&q, 0, true) }) // adds no keys, so it cannot fail
+	b.withTokens(tokens, func() { _ = b.compare(&q, 0, true) }) // adds no keys, so it cannot fail
 	b.flush()
 }

@@ -18,15 +18,15 @@ import (
 const tryTimeout = 2 * time.Second
 
 // A permanentError means that this process cannot use the session, so a retry is pointless.
-type outcast string
+type permanentError string
 
 const (
-	errGone   outcast = "the session has ended" // in etcd or locally
-	errFenced outcast = "another process has resumed the session"
-	errSecret outcast = "wrong secret"
+	errGone   permanentError = "the session has ended" // in etcd or locally
+	errFenced permanentError = "another process has resumed the session"
+	errSecret permanentError = "wrong secret"
 )
 
-func (o outcast) Error() string { return string(o) }
+func (o permanentError) Error() string { return string(o) }
 
 // A change is a transaction for a session.
 type change struct {
@@ -52,7 +52,7 @@ func (b *Backend) write(s *session, c change) (*clientv3.TxnResponse, error) {
 		r, err := t.Then(c.do...).Else(append(c.otherwise[:len(c.otherwise):len(c.otherwise)], clientv3.OpGet(key))...).Commit()
 		cancel()
 		if err == nil {
-			b.trouble.Store(nil)
+			b.lastErr.Store(nil)
 		}
 		switch {
 		case err != nil:
@@ -67,7 +67,7 @@ func (b *Backend) write(s *session, c change) (*clientv3.TxnResponse, error) {
 			if len(found) > 0 && found[0].ModRevision == seen {
 				return r, nil
 			}
-			err = b.look(s, found)
+			err = b.checkRecord(s, found)
 		}
 		if err != nil {
 			return nil, err
@@ -77,7 +77,7 @@ func (b *Backend) write(s *session, c change) (*clientv3.TxnResponse, error) {
 
 // checkRecord checks that the session's record exists and names this process, and records its
 // revision.
-func (b *Backend) look(s *session, found []*mvccpb.KeyValue) error {
+func (b *Backend) checkRecord(s *session, found []*mvccpb.KeyValue) error {
 	if len(found) == 0 {
 		return errGone
 	}
@@ -106,7 +106,7 @@ func (b *Backend) supersede(s *session, seen int64) error {
 	if err != nil {
 		return err
 	}
-	return b.look(s, r.Responses[len(r.Responses)-1].GetResponseRange().Kvs)
+	return b.checkRecord(s, r.Responses[len(r.Responses)-1].GetResponseRange().Kvs)
 }
 
 // try retries ask until a server responds or the error is permanent.
@@ -130,10 +130,10 @@ func (b *Backend) retry(err error, n int) error {
 	if b.ctx.Err() != nil {
 		return backend.ErrClosed
 	}
-	if _, useless := errors.AsType[outcast](err); useless || refused(err) {
+	if _, useless := errors.AsType[permanentError](err); useless || refused(err) {
 		return err
 	}
-	b.trouble.Store(&err)
+	b.lastErr.Store(&err)
 	if !wait.For(b.ctx, nil, backend.PauseAfter(err, n)) {
 		return backend.ErrClosed
 	}

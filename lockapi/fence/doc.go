@@ -1,21 +1,21 @@
-// Package fence makes resources reject writes of earlier lock holders.
+// Package fence makes resources reject writes from earlier lock holders.
 //
-// A process that holds a lock can be paused, lose the lock, and continue: then it writes although
-// somebody else holds the lock by now. No lock service can prevent that; the resource can. Each
-// hold has a token, greater than that of every earlier hold (lockapi.Grant.Token). Here is what
-// remembers the highest token, and refuses lower ones with ErrStale:
+// A holder can be paused, lose its lock, and then resume and write while another process holds the
+// lock. No lock service can prevent that, but the resource can. Each hold has a fencing token that
+// is higher than all earlier ones (lockapi.Grant.Token). These helpers remember the highest token
+// and reject lower ones with ErrStale:
 //
-//   - for a row of a SQL database: Table.Claim, in the transaction that changes the row
+//   - for a row in a SQL database: Table.Claim, in the transaction that changes the row
 //   - for a file: ReadFile and WriteFile
 //   - for an HTTP service: Handler, and SetToken for its clients
 //
-// All writers must do this. Whoever writes without a token is not refused.
+// All writers must use them. A write that bypasses them is not rejected.
 //
-// If you read, compute and then write, show the token already when you read. Otherwise an
-// earlier holder can write after you have read, and you overwrite that with a result that is
-// based on old data. All three are made for this: Claim comes before the first query, ReadFile
-// takes a token, and Handler wants one for reads, too.
+// In a read-modify-write, present the token on the read as well. Otherwise an earlier holder can
+// write after your read, and you overwrite that with a result based on stale data. All three
+// helpers support this: Claim precedes the first query, ReadFile takes a token, and Handler
+// requires one for reads.
 //
-// Holders of a shared lock have different tokens, and so do those of a semaphore. They would refuse
-// each other: use this package with exclusive locks.
+// Use this package only with exclusive locks. Concurrent holders of a shared lock or a semaphore
+// have different tokens and would fence each other.
 package fence

@@ -13,30 +13,29 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// tokenFileSuffix is added to the name of a file for the one with its highest token.
+// tokenFileSuffix is appended to a file's name to form the name of its token file.
 const tokenFileSuffix = ".fence"
 
 // tokenTextSize is the size of a token file: 20 digits and a newline. With a fixed size, a token
 // is replaced by a single small write.
 const tokenTextSize = 21
 
-// WriteFile replaces the content of the file, unless it was read or written with a higher token:
-// then the error is ErrStale. The file has the old content or the new one at any time, also after
-// a crash, and gets the mode perm. If WriteFile returns nil, the content is on the disk. After
-// another error than ErrStale the file may have either content.
+// WriteFile replaces the file's contents and sets its mode to perm. It returns ErrStale if the file
+// was read or written with a higher token. The replacement is atomic, even across a crash, and
+// durable once WriteFile returns nil. After an error other than ErrStale, the file may have either
+// the old or the new contents.
 //
-// The highest token is in a second file, path with ".fence" at the end, which must not be removed. All
-// must use the same path, not links to it. Several processes may write at the same time: one
-// waits for the other, even if that is paused. This also works for machines that share a file
-// system, if flock does there, as with NFS on Linux. Where there is no flock, as on Windows, the
-// error is lockapi.ErrUnsupported.
+// The highest token is stored in path + ".fence", which must not be removed. All processes must use
+// the same path, not links to it. Concurrent writers wait for each other, even for one that is
+// paused. This works across hosts on a shared filesystem that supports flock, such as NFS on Linux.
+// On systems without flock, such as Windows, the error is lockapi.ErrUnsupported.
 func WriteFile(path string, data []byte, perm fs.FileMode, token lockapi.Token) error {
 	return withToken("write", path, token, func() error { return durable.Write(path, data, perm, os.Rename) })
 }
 
-// ReadFile returns the content of the file. On success, or if the error is fs.ErrNotExist, no lower
-// token can write the file any more. If it was read or written with a higher token, the error is
-// ErrStale. See WriteFile for where this works.
+// ReadFile returns the file's contents. On success or fs.ErrNotExist, lower tokens can no longer
+// write the file. It returns ErrStale if the file was read or written with a higher token. See
+// WriteFile for the supported systems.
 func ReadFile(path string, token lockapi.Token) (data []byte, err error) {
 	err = withToken("read", path, token, func() (err error) {
 		data, err = os.ReadFile(path)
@@ -45,7 +44,7 @@ func ReadFile(path string, token lockapi.Token) (data []byte, err error) {
 	return data, err
 }
 
-// withToken stores the token and calls access, while no other process does.
+// withToken stores the token and calls access, excluding other processes.
 func withToken(did, path string, token lockapi.Token, access func() error) error {
 	err := checkToken(token)
 	if err == nil {
@@ -75,7 +74,7 @@ func lockedAccess(tokenPath string, token lockapi.Token, access func() error) er
 		return err
 	}
 	if token > seen {
-		// Before the access: if this process crashes in between, the token is only too high.
+		// Store the token first: after a crash in between it is merely too high.
 		if _, err := fmt.Fprintf(f, "%020d\n", uint64(token)); err != nil {
 			return err
 		}
@@ -103,5 +102,5 @@ func readToken(f *os.File) (lockapi.Token, error) {
 			return lockapi.Token(seen), nil
 		}
 	}
-	return 0, fmt.Errorf("%s is damaged, or not a token: remove it while nobody holds the lock", f.Name())
+	return 0, fmt.Errorf("%s is corrupt or not a token file: remove it while the lock is free", f.Name())
 }

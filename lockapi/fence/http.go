@@ -9,18 +9,18 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// Header is the header of a request that has the fencing token, in decimal.
+// Header is the request header that carries the fencing token, in decimal.
 const Header = "Lockd-Token"
 
-// SetToken adds the token to the headers of a request.
+// SetToken sets the token in a request's headers.
 func SetToken(h http.Header, token lockapi.Token) { h.Set(Header, token.String()) }
 
-// TokenOf returns the token in the headers of a request. If there is none, or not exactly one,
-// the error is lockapi.ErrInvalid.
+// TokenOf returns the token in a request's headers. Unless there is exactly one valid token, the
+// error is lockapi.ErrInvalid.
 func TokenOf(h http.Header) (lockapi.Token, error) {
 	values := h.Values(Header)
 	if len(values) != 1 {
-		return 0, fmt.Errorf("%w: it has %d headers %s, not one: send the token of your lock in it", lockapi.ErrInvalid, len(values), Header)
+		return 0, fmt.Errorf("%w: got %d %s headers, want one with the lock's fencing token", lockapi.ErrInvalid, len(values), Header)
 	}
 	n, err := strconv.ParseUint(values[0], 10, 64)
 	if err != nil {
@@ -29,18 +29,18 @@ func TokenOf(h http.Header) (lockapi.Token, error) {
 	return lockapi.Token(n), checkToken(lockapi.Token(n))
 }
 
-// Handler returns a handler that calls next only for requests whose token is not lower than the
-// highest that it has seen for the same resource. Others are answered 412 (Precondition Failed),
-// and those without a valid token 400. resource names what a request reads or changes.
+// Handler returns a handler that calls next only if the request's token is at least the highest
+// seen for the same resource. It responds 412 (Precondition Failed) to a stale token, and 400 to a
+// missing or invalid one. resource returns the name of what a request reads or changes.
 //
-// Requests with the same token may run at the same time. One with a higher token waits until next
-// has returned for all lower ones, so that none of them writes after it. So next must not take
-// for ever.
+// Requests with the same token may run concurrently. A request with a higher token waits until next
+// has returned for all lower ones, so that none of them writes after it. next must therefore not
+// block indefinitely.
 //
-// The tokens are in memory, for as long as the handler exists, one for each resource. If the data
-// outlive the process, or other processes serve them, too, check the token where the data are: see
-// Table. Authorize requests before: a client that sends a very high token locks out all others, and
-// one that invents resources fills the memory.
+// The handler keeps one token per resource in memory. If the data outlives the process or other
+// processes also serve it, check the token where the data is stored: see Table. Authorize requests
+// first: a client that sends a very high token locks out all others, and one that invents resources
+// exhausts memory.
 func Handler(next http.Handler, resource func(*http.Request) string) http.Handler {
 	var gates sync.Map // of *gate, by resource
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -60,13 +60,13 @@ func Handler(next http.Handler, resource func(*http.Request) string) http.Handle
 	})
 }
 
-// A gate lets those in who have the highest token.
+// A gate admits the requests with the highest token.
 type gate struct {
-	inside sync.RWMutex // held for reading by those inside; guards seen
+	inside sync.RWMutex // read-locked by admitted requests; guards seen
 	seen   lockapi.Token
 }
 
-// enter waits until nobody with a lower token is inside. On success, call leave.
+// enter waits until no request with a lower token is running. On success, call leave.
 func (g *gate) enter(token lockapi.Token) error {
 	for {
 		g.inside.RLock()
@@ -82,7 +82,8 @@ func (g *gate) enter(token lockapi.Token) error {
 	}
 }
 
-// raise notes that a token has come, after everybody inside has left. A higher one may have come meanwhile.
+// raise records a token once all running requests have left. A higher one may have arrived in the
+// meantime.
 func (g *gate) raise(token lockapi.Token) {
 	g.inside.Lock()
 	defer g.inside.Unlock()

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lockFile waits until no other open file has the lock, and locks f until it is closed.
+// lockFile takes an exclusive lock on f, waiting if necessary. Closing f releases it.
 func lockFile(f *os.File) error {
 	for {
 		err := unix.Flock(int(f.Fd()), unix.LOCK_EX)

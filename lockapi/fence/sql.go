@@ -11,40 +11,39 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// A Table is a table of a SQL database, with a column for the highest token that each row has
-// seen:
+// A Table is a SQL table with a column for the highest token that each row has seen:
 //
 //	ALTER TABLE accounts ADD COLUMN fence BIGINT NOT NULL DEFAULT 0
 //
-// Insert new rows with the token of their writer.
-// The names are inserted into statements as they are: never take them from a user's input.
+// Insert new rows with their writer's token. The names are interpolated into statements unescaped:
+// never take them from user input.
 type Table struct {
 	// Name is the name of the table.
 	Name string
 	// Key is the column that identifies a row.
 	Key string
-	// Column has the token; "" is "fence".
+	// Column is the token column; "" means "fence".
 	Column string
-	// Placeholder is how the database writes the first parameter of a statement. "" is "?",
-	// as for SQLite and MySQL. "$1" is for PostgreSQL. The others are "$2" and so on.
+	// Placeholder is the database's syntax for the first statement parameter: "$1" for PostgreSQL,
+	// or "" or "?" for SQLite and MySQL.
 	Placeholder string
 }
 
-// Claim stores the token in the row with the given key, and locks the row until the transaction
-// ends. Once that is committed, no lower token can change the row any more. Call it first in every
-// transaction that reads or changes the row, commit the transaction also if you have only read, and
-// after an error roll it back.
+// Claim stores the token in the row with the given key and locks the row until the transaction
+// ends. After the commit, lower tokens can no longer change the row. Call Claim first in every
+// transaction that reads or changes the row. Commit even a read-only transaction, and roll back
+// after an error.
 //
 // The error is ErrStale if the row has seen a higher token, sql.ErrNoRows if there is no such row,
-// lockapi.ErrInvalid if the token is 0 or the Table is incomplete, or another one of the database.
+// lockapi.ErrInvalid if the token is 0 or the Table is incomplete, or a database error.
 //
-// This is the statement for SQLite and MySQL, and then that for PostgreSQL:
+// The statements for SQLite and MySQL, and for PostgreSQL, are:
 //
 //	UPDATE accounts SET fence = ? WHERE id = ? AND fence <= ?
 //	UPDATE accounts SET fence = $1 WHERE id = $2 AND fence <= $3
 //
-// MySQL's driver must count the rows that were found, not those that were changed
-// (clientFoundRows=true). Otherwise a second transaction with the same token is refused.
+// MySQL's driver must count matched rows rather than changed rows (clientFoundRows=true). Otherwise
+// a second transaction with the same token is rejected.
 func (t Table) Claim(ctx context.Context, tx *sql.Tx, key any, token lockapi.Token) error {
 	if err := t.claim(ctx, tx, key, token); err != nil {
 		return fmt.Errorf("fence: claim a row of %s: %w", t.Name, err)
@@ -71,7 +70,7 @@ func (t Table) claim(ctx context.Context, tx *sql.Tx, key any, token lockapi.Tok
 	return t.refusal(ctx, tx, key, token)
 }
 
-// refusal finds out why the row was not updated. It always returns an error.
+// refusal determines why the row was not updated. It always returns an error.
 func (t Table) refusal(ctx context.Context, tx *sql.Tx, key any, token lockapi.Token) error {
 	query := fmt.Sprintf("SELECT %s FROM %s WHERE %s = %s", t.Column, t.Name, t.Key, t.parameter(1))
 	var seen int64
@@ -81,7 +80,7 @@ func (t Table) refusal(ctx context.Context, tx *sql.Tx, key any, token lockapi.T
 	if err := checkOrder(token, lockapi.Token(seen)); err != nil {
 		return err
 	}
-	// The transaction reads an older state than it updates, or the driver counts otherwise.
+	// The transaction reads an older snapshot than it updates, or the driver counts changed rows.
 	return fmt.Errorf("no row was updated, but its token is %d, which is not higher than %v: "+
 		"claim the row before you read it; with MySQL, set clientFoundRows=true", seen, token)
 }
@@ -96,7 +95,7 @@ func (t Table) validate() error {
 	return nil
 }
 
-// parameter is the placeholder of the nth parameter, from 1.
+// parameter returns the placeholder for the nth parameter, counting from 1.
 func (t Table) parameter(n int) string {
 	if prefix, numbered := strings.CutSuffix(t.Placeholder, "1"); numbered {
 		return prefix + strconv.Itoa(n)

@@ -8,10 +8,10 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// ErrStale: the resource has seen a higher token, so somebody else was granted the lock after
-// you. Nothing was written. Stop: what you have read may have changed. To continue, acquire
-// the lock again and begin anew. The message has both tokens.
-var ErrStale = errors.New("stale fencing token: the lock was granted to somebody else after you; nothing was written")
+// ErrStale means that the resource has seen a higher token, so the lock has since been granted to
+// another holder. Nothing was written, and anything read earlier may have changed. To continue,
+// reacquire the lock and start over. The error message includes both tokens.
+var ErrStale = errors.New("stale fencing token: the lock has since been granted to another holder; nothing was written")
 
 // checkOrder returns ErrStale if token is lower than seen.
 func checkOrder(token, seen lockapi.Token) error {
@@ -21,10 +21,11 @@ func checkOrder(token, seen lockapi.Token) error {
 	return nil
 }
 
-// checkToken refuses what no grant has. Tokens fit in a signed number, as databases have.
+// checkToken rejects values that no grant can have. Tokens fit in a database's signed 64-bit
+// integer.
 func checkToken(token lockapi.Token) error {
 	if token == 0 || token > math.MaxInt64 {
-		return fmt.Errorf("%w: %v is no fencing token: use Token of a grant", lockapi.ErrInvalid, token)
+		return fmt.Errorf("%w: %v is not a fencing token: use a grant's Token", lockapi.ErrInvalid, token)
 	}
 	return nil
 }

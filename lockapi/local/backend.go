@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/internal/delivery"
 )
 
-// Backend is this process's use of a directory. It implements backend.Backend.
+// Backend is this process's handle on a lock directory. It implements backend.Backend.
 type Backend struct {
 	control *control
 	caveat  string // see backend.Capabilities
@@ -23,29 +23,29 @@ type Backend struct {
 
 	mu      sync.Mutex // guards the fields below; taken after the order lock, never before
 	replica *replica
-	level   fsm.Level // of the directory, for ever
+	level   fsm.Level // of the directory; never changes
 	readers delivery.Table
-	calls   []*call             // those of the entry that is being applied, if it is ours
-	woken   map[uint32]struct{} // slots of processes that an entry concerns
-	err     error               // why nothing works any more
+	calls   []*call             // the calls in the entry being applied, if it is ours
+	woken   map[uint32]struct{} // slots of the processes that an entry affects
+	err     error               // why the backend has stopped
 
-	planned fsm.Instant // when watch looks again
-	looked  uint64      // position at which it looked
-	waited  bool        // a session of this process waited then
-	holds   bool        // one held something then
+	planned fsm.Instant // when watch polls next
+	polled  uint64      // log position at the last poll
+	waited  bool        // a local session was waiting at the last poll
+	holds   bool        // a local session held a lock at the last poll
 	checked fsm.Instant // when the directory was last found intact
-	old     fsm.Instant // when its files begin to look old to those who clean up
+	old     fsm.Instant // when the file times next need refreshing
 }
 
 var _ backend.Backend = (*Backend)(nil)
 
-// Open opens a directory, and makes it if there is none. ctx is only used while opening. The error is
-// backend.ErrInvalid if dir cannot be used by several processes of this machine.
+// Open opens a lock directory, creating it if necessary. ctx applies only to opening. The error is
+// backend.ErrInvalid if processes on this host cannot share dir.
 func Open(ctx context.Context, dir string) (*Backend, error) {
 	c, err := (*control)(nil), errDeleted
 	for errors.Is(err, errDeleted) && ctx.Err() == nil {
 		if err = prepare(dir); err == nil {
-			c, err = openControl(ctx, dir, makeFirstLog(dir))
+			c, err = openControl(ctx, dir, createFirstLog(dir))
 		}
 	}
 	if err != nil {
@@ -65,8 +65,8 @@ func Open(ctx context.Context, dir string) (*Backend, error) {
 	return b, nil
 }
 
-// Do implements backend.Backend. If another process is stopped while it appends, Do waits for it
-// until ctx ends.
+// Do implements backend.Backend. If another process is paused in the middle of an append, Do waits
+// for it until ctx is done.
 func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if err := ctx.Err(); err != nil {
 		return fsm.Result{}, fmt.Errorf("local: %w: %w", backend.ErrUnavailable, err)
@@ -76,16 +76,16 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	}
 	defer b.queue.leave()
 	if refusal := c.Validate(b.level); refusal.Status != 0 {
-		return refusal, nil // nobody could read it in the log
+		return refusal, nil // it could not be decoded from the log
 	}
-	if c.Op.Level() > fsm.LevelBasic && !c.Op.ClientMaySend() { // it is for nodes
+	if c.Op.Level() > fsm.LevelBasic && !c.Op.ClientMaySend() { // only nodes may send it
 		return fsm.Result{Status: fsm.StatusLevel}, nil
 	}
 	if c.HasSecret() {
 		c.Secret = backend.HashSecret(c.Secret)
 	}
 	if c.Op == fsm.OpOpen {
-		c.TTL = fsm.TTLMax // it ends with this process
+		c.TTL = fsm.TTLMax // the session ends with this process
 	}
 	a := newCall(&c)
 	defer calls.Put(a)
@@ -107,7 +107,7 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if b.queue.remove(a) {
 		return fsm.Result{}, fmt.Errorf("local: %w: %w", backend.ErrUnavailable, context.Cause(ctx))
 	}
-	<-a.done // it is being appended
+	<-a.done // already being appended
 	return a.result, a.err
 }
 
@@ -133,33 +133,34 @@ func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 	return q.Of(v)
 }
 
-// refresh applies what is published, unless another process appends just now.
+// refresh applies the published records, unless another process is appending.
 func (b *Backend) refresh() {
 	if b.queue.enter() == nil {
 		defer b.queue.leave()
 		if b.control.tryLock() {
 			b.mu.Lock()
-			_ = b.advance() // without it, the view is older
+			_ = b.advance() // on error the view is merely staler
 			b.mu.Unlock()
 			b.control.unlock()
 		}
 	}
 }
 
-// follow applies what is in logs. Whoever takes the order lock does so before, so that others need not
-// wait while a process catches up that was idle. It returns false once the backend is closed or stopped.
+// follow applies the records in the log files. It is called before taking the order lock, so that
+// other processes do not wait while an idle one catches up. It returns false once the backend is
+// closed or stopped.
 func (b *Backend) follow() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	_ = b.apply(b.replica.catchUp) // advance will say why
+	_ = b.apply(b.replica.catchUp) // advance will report it
 	return b.err == nil
 }
 
 // advance applies every record. mu and the order lock are held.
 func (b *Backend) advance() error { return b.apply(b.replica.advance) }
 
-// apply applies records. If that can never succeed, the backend stops. After another error, as for want of
-// file descriptors, the next call tries again. mu is held.
+// apply applies records. A permanent error stops the backend. After a transient one, such as
+// running out of file descriptors, the next call retries. mu is held.
 func (b *Backend) apply(records func() error) error {
 	if b.err != nil {
 		return b.err
@@ -168,9 +169,9 @@ func (b *Backend) apply(records func() error) error {
 	switch {
 	case err == nil:
 		return nil
-	case !b.control.intact(): // and the logs with it
+	case !b.control.intact(): // the logs are gone too
 		b.stop(errDeleted)
-	case !b.control.logged(): // as if all was deleted, so that nobody gets a lock of this process before that has learned of it
+	case !b.control.logged(): // treat as deleted, so that each process notices before its locks are granted again
 		_ = os.Remove(b.control.path)
 		b.stop(errDeleted)
 	case errors.Is(err, errDamaged), errors.Is(err, errDiverged):
@@ -181,8 +182,8 @@ func (b *Backend) apply(records func() error) error {
 	return b.err
 }
 
-// checkDeleted stops the backend if the directory was deleted: processes that open it anew do not see
-// what is held here. It also keeps the directory from looking old. mu is held.
+// checkDeleted stops the backend if the directory was deleted, because processes that recreate it
+// cannot see the locks held here. It also refreshes the file times. mu is held.
 func (b *Backend) checkDeleted() {
 	now := machineTime()
 	if b.err != nil || now.Sub(b.checked) < deletedCheck {
@@ -193,7 +194,7 @@ func (b *Backend) checkDeleted() {
 		b.stop(errDeleted)
 	} else if now >= b.old {
 		b.control.touch()
-		b.old = now.Add(youngFor)
+		b.old = now.Add(touchInterval)
 	}
 }
 
@@ -206,7 +207,7 @@ func (b *Backend) Capabilities() backend.Capabilities {
 	}
 }
 
-// Close implements backend.Backend. To other processes, this one is dead: its locks are released.
+// Close implements backend.Backend. Other processes treat this one as dead and release its locks.
 func (b *Backend) Close() error {
 	if !b.queue.close() {
 		return nil
@@ -219,13 +220,13 @@ func (b *Backend) Close() error {
 	b.queue.users.Wait()
 	b.work.Wait()
 	b.readers.Close()
-	b.replica.rest()
+	b.replica.closeLog()
 	b.control.close()
 	return nil
 }
 
-// stop ends all readers and refuses every later call: the backend was closed, or why it cannot be used.
-// Clients lose what they hold, and after damage others can get it. mu is held.
+// stop ends all readers and makes later calls fail. why is nil for Close. Clients lose their locks;
+// after corruption, other processes can acquire them. mu is held.
 func (b *Backend) stop(why error) {
 	if b.err == nil {
 		b.err = fmt.Errorf("local: %w", backend.ErrClosed)
@@ -234,8 +235,8 @@ func (b *Backend) stop(why error) {
 		}
 	}
 	b.readers.End()
-	if why != nil && !errors.Is(why, errDeleted) { // in a deleted directory, nobody may get anything more
-		b.control.wake(b.control.slot) // watch ends: it must not take the signals of the next process in the slot
+	if why != nil && !errors.Is(why, errDeleted) { // a deleted directory must grant nothing more
+		b.control.wake(b.control.slot) // end watch, or it would take the signals of the slot's next process
 		b.control.unlockSlot()
 	}
 }

@@ -136,7 +136,7 @@ func TestTokensOfNewDirectories(t *testing.T) {
 func TestTokensAfterDeletion(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "locks")
 	b := mustOpen(t, dir)
-	b.control.token.Store(tokenOf(time.Now().Add(-time.Hour))) // it has run for an hour
+	b.control.token.Store(tokenAt(time.Now().Add(-time.Hour))) // it has run for an hour
 	b.control.boot[0]++                                        // and now there is another boot
 	if err := b.Close(); err != nil {
 		t.Fatal(err)

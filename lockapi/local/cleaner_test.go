@@ -184,7 +184,7 @@ func TestOneLooksForDeaths(t *testing.T) {
 		finds  int
 	}{{machineTime().Add(fsm.Hour), 0}, {0, 1}} {
 		b.control.deaths.Store(uint64(c.looked))
-		if _, found := b.look(); len(found) != c.finds {
+		if _, found := b.poll(); len(found) != c.finds {
 			t.Errorf("%d dead sessions, after somebody has looked at %v", len(found), c.looked)
 		}
 	}

@@ -11,15 +11,15 @@ import (
 )
 
 const (
-	// deletedCheck is the longest time for which a process uses a directory that was deleted.
+	// deletedCheck bounds how long a process keeps using a deleted directory.
 	deletedCheck = fsm.Second
-	// closedMax is how many sessions of dead processes are closed at a time.
+	// closedMax bounds the dead processes' sessions that one entry closes.
 	closedMax = 1024
 )
 
-// commit appends the calls as one entry, and applies it. The caller has taken the order lock, and commit
-// releases it. The calls get the error, too. left are the last ones, if the entry would have cost too much
-// with them (fsm.State.Ran): they must be committed again.
+// commit appends the calls as one entry and applies it. The caller holds the order lock, and commit
+// releases it. The calls also receive the error. left are the trailing calls that exceeded the
+// entry's cost limit (fsm.State.Ran) and must be committed again.
 func (b *Backend) commit(batch []*call) (left []*call, err error) {
 	b.mu.Lock()
 	err = b.advance()
@@ -48,19 +48,19 @@ func (b *Backend) commit(batch []*call) (left []*call, err error) {
 		}
 		b.calls = nil
 		if ran := b.replica.state.Ran(); err == nil && ran < len(batch) {
-			batch, left = batch[:ran], batch[max(ran, len(dead)):] // sessions that are still dead are found again
+			batch, left = batch[:ran], batch[max(ran, len(dead)):] // dead sessions will be found again
 		}
 		b.compactIfDue(before)
 	}
 	b.wakeOthers()
 	b.replan(batch)
 	b.mu.Unlock()
-	answer(batch, err)
+	complete(batch, err)
 	return left, err
 }
 
-// deadUsers returns calls that end the sessions of dead processes. They are needed if one of these calls
-// does not wait, and is answered by what is held now: a read or a TryAcquire.
+// deadUsers returns calls that close the sessions of dead processes. They are needed if the batch
+// contains a read or a TryAcquire, whose result depends on what is held right now.
 func (b *Backend) deadUsers(batch []*call) []*call {
 	var names []string
 	for _, a := range batch {
@@ -89,17 +89,17 @@ func (b *Backend) deadUsers(batch []*call) []*call {
 }
 
 func (b *Backend) allSessions() (all []fsm.SessionID) {
-	for id := range b.replica.homes {
+	for id := range b.replica.owners {
 		all = append(all, id)
 	}
 	return all
 }
 
-// deadSessions returns calls that end the sessions among these whose processes are dead.
+// deadSessions returns calls that close those of the sessions whose processes are dead.
 func (b *Backend) deadSessions(ids []fsm.SessionID) (all []*call) {
 	dead := make(map[writer]bool)
 	for _, id := range ids {
-		home, known := b.replica.homes[id]
+		home, known := b.replica.owners[id]
 		if !known || home == b.control.me {
 			continue
 		}
@@ -112,7 +112,7 @@ func (b *Backend) deadSessions(ids []fsm.SessionID) (all []*call) {
 		if c, open := b.replica.state.CloseCommand(id); open {
 			all = append(all, newCall(&c))
 		} else {
-			delete(b.replica.homes, id)
+			delete(b.replica.owners, id)
 		}
 	}
 	return all

@@ -14,28 +14,28 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Logs are replaced before they are full. The process whose entry fills the first half of a log writes the next one, beginning
-// with a view of its state, while everybody goes on; then it copies the records that were appended meanwhile, with the
-// order lock. If that fails, or the process has died or stopped, and the log becomes full, whoever needs room does it
-// at once.
+// Logs are replaced before they fill up. The process whose entry crosses the midpoint of a log
+// writes the next one in the background, starting with a snapshot. It then takes the order lock and
+// copies the records appended since. If that fails, or the process dies or is paused, the process
+// that finds the log full replaces it synchronously.
 
 var errOldState = errors.New("the new log begins too early")
 
-// compactIfDue begins to write the next log in the background, if our last entry has filled the first half of this one. before is where
-// the entry begins. mu is held.
+// compactIfDue starts writing the next log in the background if our last entry, which starts at
+// before, crossed the midpoint of this one. mu is held.
 func (b *Backend) compactIfDue(before uint64) {
 	r := b.replica
 	if half := r.log.start + (r.log.end()-r.log.start)/2; before >= half || r.at < half {
 		return
 	}
-	start, v, h := r.at, r.state.View(), r.liveHomes()
+	start, v, h := r.at, r.state.View(), r.liveOwners()
 	b.work.Go(func() { b.compact(start, v, h) })
 }
 
-// compact makes the next log. Without it, the present one is used until it is full.
-func (b *Backend) compact(start uint64, v *fsm.View, h homes) {
+// compact creates the next log. If it fails, the current one is used until it is full.
+func (b *Backend) compact(start uint64, v *fsm.View, h sessionOwners) {
 	path := nextPath(b.replica.dir, start, fmt.Sprint(b.control.slot))
-	next, err := makeLog(path, start, v, h)
+	next, err := createLog(path, start, v, h)
 	if b.control.lock() {
 		b.mu.Lock()
 		if err = errors.Join(err, b.advance()); err == nil {
@@ -52,23 +52,23 @@ func (b *Backend) compact(start uint64, v *fsm.View, h homes) {
 	}
 }
 
-// nextPath is where a log is made. Several can be made at a time: one by each process, and one by the
-// owner of the order lock.
+// nextPath returns the temporary path of a new log. Several can be in progress: one per process,
+// and one for the holder of the order lock.
 func nextPath(dir string, start uint64, by string) string {
 	return filepath.Join(dir, fmt.Sprintf("next.%d.%s", start, by))
 }
 
-// liveHomes returns the homes of open sessions, and forgets the others.
-func (r *replica) liveHomes() homes {
-	maps.DeleteFunc(r.homes, func(id fsm.SessionID, _ writer) bool { return r.state.Ended(id) })
-	return maps.Clone(r.homes)
+// liveOwners returns the owners of open sessions, and forgets the rest.
+func (r *replica) liveOwners() sessionOwners {
+	maps.DeleteFunc(r.owners, func(id fsm.SessionID, _ writer) bool { return r.state.Ended(id) })
+	return maps.Clone(r.owners)
 }
 
-// replaceLog makes and installs the next log at once. The order lock is held, and every record is
-// applied.
+// replaceLog creates and installs the next log synchronously. The order lock is held, and every
+// record is applied.
 func (r *replica) replaceLog() error {
 	path := nextPath(r.dir, r.at, "order")
-	next, err := makeLog(path, r.at, r.state.View(), r.liveHomes())
+	next, err := createLog(path, r.at, r.state.View(), r.liveOwners())
 	if err != nil {
 		return noRoom(r.dir, err)
 	}
@@ -79,8 +79,8 @@ func (r *replica) replaceLog() error {
 	return nil
 }
 
-// install makes a log the current one. The order lock is held, and every record is applied. On an error
-// the present one remains.
+// install makes a log the current one. The order lock is held, and every record is applied. On
+// error the current log is unchanged.
 func (r *replica) install(next *logFile, path string) (err error) {
 	defer readFault(debug.SetPanicOnFault(true), &err)
 	if next.start <= r.log.start || r.at-next.start > (next.end()-next.start)/2 {
@@ -104,7 +104,7 @@ func (r *replica) install(next *logFile, path string) (err error) {
 	}
 	r.control.current.Store(next.start)
 	old := r.log
-	r.background(func() { // it takes milliseconds, and the order lock is held
+	r.background(func() { // too slow to do under the order lock
 		removeLogs(r.dir, next.start)
 		old.close()
 	})
@@ -112,11 +112,11 @@ func (r *replica) install(next *logFile, path string) (err error) {
 	return nil
 }
 
-// makeFirstLog makes the log of a new boot.
-func makeFirstLog(dir string) func(*control) error {
+// createFirstLog returns a function that creates the first log of a boot.
+func createFirstLog(dir string) func(*control) error {
 	return func(c *control) error {
 		start := c.published.Load()
-		next, err := makeLog(logPath(dir, start), start, fsm.NewAfter(fsm.Token(c.token.Load())).View(), nil)
+		next, err := createLog(logPath(dir, start), start, fsm.NewAfter(fsm.Token(c.token.Load())).View(), nil)
 		if err != nil {
 			return fmt.Errorf("%w: %w", backend.ErrUnavailable, noRoom(dir, err))
 		}

@@ -47,7 +47,7 @@ func TestFullBeforeTheNextLogIsMade(t *testing.T) {
 	}
 	path := nextPath(r.dir, r.at, "0")
 	b.mu.Lock()
-	slow, err := makeLog(path, r.at, r.state.View(), nil)
+	slow, err := createLog(path, r.at, r.state.View(), nil)
 	b.mu.Unlock()
 	if err != nil {
 		t.Fatal(err)
@@ -59,7 +59,7 @@ func TestFullBeforeTheNextLogIsMade(t *testing.T) {
 	if err := r.replaceLog(); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := slow.beginning(); err != nil {
+	if _, _, err := slow.snapshot(); err != nil {
 		t.Errorf("the slow log was overwritten: %v", err)
 	}
 	if err := r.install(slow, path); !errors.Is(err, errOldState) {
@@ -99,10 +99,10 @@ func TestCompactorWakesLate(t *testing.T) {
 		take(t, stopped, string(rune('A'+i)), uint64(1000+i))
 	}
 	stopped.mu.Lock()
-	start, v, h := stopped.replica.at, stopped.replica.state.View(), stopped.replica.liveHomes()
+	start, v, h := stopped.replica.at, stopped.replica.state.View(), stopped.replica.liveOwners()
 	stopped.mu.Unlock()
 	idle.mu.Lock()
-	idle.replica.rest()
+	idle.replica.closeLog()
 	idle.mu.Unlock()
 	held := []string{"first"}
 	for i := range 4 {

@@ -20,20 +20,20 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// controlFile is the control file, which is mapped by every process that uses the directory, and never shrinks. Positions
-// are those of bytes in the sequence of all records, over all logs.
+// controlFile is the layout of the control file, which every process maps and which never shrinks.
+// Positions are byte offsets in the sequence of all records, across logs.
 type controlFile struct {
-	magic     [8]byte       // controlMagic, written last when the file is made
-	token     atomic.Uint64 // the greatest in use, a moment ago
-	boot      [32]byte      // to which all else belongs
+	magic     [8]byte       // controlMagic, written last during initialization
+	token     atomic.Uint64 // the highest token issued, slightly stale
+	boot      [32]byte      // the boot that all other fields belong to
 	_         [16]byte
-	order     atomic.Uint32 // lock: 0, or the ticket of its owner; the top bit if others wait
+	order     atomic.Uint32 // lock: 0 or its holder's ticket; the top bit means waiters
 	_         [60]byte
 	published atomic.Uint64 // position after the last record
-	flushed   atomic.Uint64 // position after the last record that is in a log; the others are in the tail
+	flushed   atomic.Uint64 // position after the last record in a log file; the rest are in the tail
 	current   atomic.Uint64 // position at which the newest log begins
 	_         [8]byte
-	deaths    atomic.Uint64 // when somebody who waits has last looked whether others have died
+	deaths    atomic.Uint64 // when a waiter last checked for dead processes
 	_         [3928]byte
 	slots     [slotsMax]struct {
 		generation, signal, process, namespace atomic.Uint32 // see slots.go
@@ -43,33 +43,34 @@ type controlFile struct {
 }
 
 const (
-	// controlMagic ends with the format version, since the logs have entries of package fsm.
+	// controlMagic ends with fsm's format version, because the logs contain fsm entries.
 	controlMagic = "lockd-l" + string(rune('0'+fsm.FormatVersion))
 	controlSize  = int(unsafe.Sizeof(controlFile{}))
-	// openingPause is between two tries to be the only one that opens.
+	// openingPause is the delay between attempts to take the opening lock.
 	openingPause = time.Millisecond
 )
 
 // A control is a mapped control file, and this process's slot in it.
 type control struct {
-	dir  *os.File // with a shared lock, see enter
+	dir  *os.File // holds a shared flock; see enter
 	path string
 	file *os.File
 	data []byte // mapped
 	*controlFile
 	slot uint32
 	me   writer
-	// slotFile has the kernel lock of the slot, where file cannot have it.
+	// slotFile holds the slot's kernel lock on systems where file cannot.
 	slotFile  *os.File
-	namespace uint32 // of process IDs; 0 if it is not known
-	// closing ends waits for the order lock.
+	namespace uint32 // PID namespace; 0 if unknown
+	// closing aborts waits for the order lock.
 	closing atomic.Bool
 }
 
 func controlPath(dir string) string { return filepath.Join(dir, "control") }
 
-// openControl maps the control file of a directory, resets it if it is not of this boot or has no log, and
-// takes a slot. reset makes the first log. The error is errDeleted if files are deleted meanwhile.
+// openControl maps a directory's control file, resets it if it is from another boot or has no log,
+// and takes a slot. reset creates the first log. The error is errDeleted if files are deleted
+// concurrently.
 func openControl(ctx context.Context, dir string, reset func(*control) error) (_ *control, err error) {
 	c := &control{path: controlPath(dir), namespace: pidNamespace()}
 	if c.dir, err = enter(ctx, dir); err != nil {
@@ -87,7 +88,7 @@ func openControl(ctx context.Context, dir string, reset func(*control) error) (_
 	}
 	for !lockOpening(c.file) {
 		if !wait.For(ctx, nil, openingPause) {
-			return nil, fmt.Errorf("%w: another process opens %s: %w", backend.ErrUnavailable, dir, ctx.Err())
+			return nil, fmt.Errorf("%w: another process is opening %s: %w", backend.ErrUnavailable, dir, ctx.Err())
 		}
 	}
 	defer unlockOpening(c.file)
@@ -96,10 +97,10 @@ func openControl(ctx context.Context, dir string, reset func(*control) error) (_
 	}
 	magic := make([]byte, 8)
 	if n, _ := c.file.ReadAt(magic, 0); n > 0 && string(magic) != controlMagic && string(magic) != string(make([]byte, 8)) {
-		return nil, fmt.Errorf("%w: %s is of another build of lockd, or no lock directory: once no process uses %s, delete it", backend.ErrInvalid, c.path, dir)
+		return nil, fmt.Errorf("%w: %s is not a control file of this lockd build: delete %s once no process uses it", backend.ErrInvalid, c.path, dir)
 	}
 	if err := allocate(c.file, int64(controlSize)); err != nil {
-		return nil, fmt.Errorf("%w: no room for %s: %w", backend.ErrUnavailable, c.path, err)
+		return nil, fmt.Errorf("%w: no space for %s: %w", backend.ErrUnavailable, c.path, err)
 	}
 	if c.data, err = unix.Mmap(int(c.file.Fd()), 0, controlSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED); err != nil {
 		return nil, err
@@ -110,7 +111,7 @@ func openControl(ctx context.Context, dir string, reset func(*control) error) (_
 		return nil, err
 	}
 	known := string(c.magic[:]) == controlMagic && c.boot == boot
-	if known && !c.logged() && c.inUse() { // its users cannot go on for long: they learn of it, and then there is a new control file
+	if known && !c.logged() && c.inUse() { // make its users stop, then create a new control file
 		if err := os.Remove(c.path); err != nil {
 			return nil, err
 		}
@@ -124,21 +125,22 @@ func openControl(ctx context.Context, dir string, reset func(*control) error) (_
 	return c, c.takeSlot()
 }
 
-// reset begins a boot: nothing is held. The directory is new, or of an earlier boot, or has lost its log.
+// reset starts a boot with no locks held. The directory is new, is from an earlier boot, or has
+// lost its log.
 func (c *control) reset(boot [32]byte, makeLog func(*control) error) error {
 	if c.inUse() {
-		return fmt.Errorf("%w: processes with another boot ID or time namespace use %s: run all containers with those of the host", backend.ErrInvalid, c.dir.Name())
+		return fmt.Errorf("%w: processes with another boot ID or time namespace use %s: run all containers with the host's", backend.ErrInvalid, c.dir.Name())
 	}
-	c.magic = [8]byte{} // if this process dies, the next begins again
+	c.magic = [8]byte{} // if this process dies, the next one starts over
 	first := tokenAfter(c.token.Load(), time.Now())
 	c.token.Store(first)
-	if err := c.file.Sync(); err != nil { // no token may come again after a power failure
+	if err := c.file.Sync(); err != nil { // tokens must not repeat after a power failure
 		return err
 	}
 	c.order.Store(0)
 	c.deaths.Store(0)
-	// Positions are as unique as tokens, and so are the names of logs: processes that still use a directory
-	// that was deleted do not touch those of the next.
+	// Positions, and therefore log names, are as unique as tokens, so processes that still use a
+	// deleted directory do not touch its successor's logs.
 	c.published.Store(max(c.published.Load(), align(first)))
 	c.flushed.Store(c.published.Load())
 	if err := makeLog(c); err != nil {
@@ -151,7 +153,7 @@ func (c *control) reset(boot [32]byte, makeLog func(*control) error) error {
 
 var errDeleted = errors.New("the directory was deleted or replaced: open it again")
 
-// intact tells whether the path still leads to the file that is mapped here.
+// intact reports whether the path still refers to the mapped file.
 func (c *control) intact() bool {
 	var here, there unix.Stat_t
 	return unix.Fstat(int(c.file.Fd()), &here) == nil && unix.Stat(c.path, &there) == nil &&
@@ -169,5 +171,5 @@ func (c *control) close() {
 	if c.slotFile != nil {
 		_ = c.slotFile.Close()
 	}
-	leave(c.dir) // last: others may begin anew
+	leave(c.dir) // last, because other processes may then reset the directory
 }

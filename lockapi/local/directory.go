@@ -17,25 +17,25 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Everybody who uses a directory has it open, with a shared lock of flock(2). So systemd-tmpfiles leaves it alone, which
-// removes from /tmp what looks old; and whoever finds that the control file is gone knows whether somebody may
-// still hold locks by it. Nothing else depends on this lock, so a child that has inherited it does no harm.
+// Every user of a directory holds a shared flock(2) on it. That keeps systemd-tmpfiles from
+// cleaning it up, and lets a process that finds the control file missing know whether locks may
+// still be held. Nothing else depends on this lock, so a child that inherits it is harmless.
 
 const (
-	// lossNoticed is how long after the control file was deleted nobody works under its locks any more, unless he stands
-	// still: a holder notices it within deletedCheck, and then ends his work.
+	// lossNoticed is how long after the control file's deletion all holders have stopped working,
+	// unless they are paused. A holder notices within deletedCheck and then stops.
 	lossNoticed = 10 * time.Second
-	// youngFor is how often a process that uses the files sets their times: other cleaners go by these, and
-	// a write through a map may not change them.
-	youngFor = fsm.Hour
+	// touchInterval is how often an active process updates the file times. Other cleanup tools rely
+	// on them, and writes through a mapping might not update them.
+	touchInterval = fsm.Hour
 )
 
-// enter opens a directory with the shared lock, once it has a control file. It makes that if nobody can hold a
-// lock in the directory.
+// enter opens a directory and takes the shared lock once the control file exists. It creates that
+// file if no process can be holding a lock in the directory.
 func enter(ctx context.Context, dir string) (*os.File, error) {
 	d, err := os.Open(dir)
 	if err != nil {
-		return nil, advised(err)
+		return nil, withPermissionHint(err)
 	}
 	for {
 		switch used := Used(dir); {
@@ -46,7 +46,7 @@ func enter(ctx context.Context, dir string) (*os.File, error) {
 			}
 			return d, nil
 		case !used && (tryFlock(d, unix.LOCK_EX) || unchanged(d, lossNoticed)):
-			file, err := openOrMake(controlPath(dir))
+			file, err := openOrCreate(controlPath(dir))
 			tryFlock(d, unix.LOCK_UN)
 			if err == nil {
 				_ = file.Close()
@@ -60,12 +60,12 @@ func enter(ctx context.Context, dir string) (*os.File, error) {
 		}
 		if !wait.For(ctx, nil, openingPause) {
 			_ = d.Close()
-			return nil, fmt.Errorf("%w: another process opens %s, or still uses files that were deleted there: %w", backend.ErrUnavailable, dir, ctx.Err())
+			return nil, fmt.Errorf("%w: another process is opening %s, or still uses files that were deleted there: %w", backend.ErrUnavailable, dir, ctx.Err())
 		}
 	}
 }
 
-// leadsTo tells whether a path still leads to an open directory.
+// leadsTo reports whether a path still refers to an open directory.
 func leadsTo(path string, d *os.File) bool {
 	there, err := os.Stat(path)
 	here, failed := d.Stat()
@@ -76,33 +76,34 @@ func tryFlock(file *os.File, how int) bool {
 	return unix.Flock(int(file.Fd()), how|unix.LOCK_NB) == nil
 }
 
-// unchanged tells whether no file of a directory was made or deleted for so long. If the clock was set back, it was.
+// unchanged reports whether no file in a directory was created or deleted for the given time. It is
+// also true if the clock went back that far.
 func unchanged(d *os.File, long time.Duration) bool {
 	info, err := d.Stat()
 	return err == nil && time.Since(info.ModTime()).Abs() > long
 }
 
-// leave gives the lock back, also if a child has the directory open.
+// leave releases the lock, even if a child has the directory open.
 func leave(d *os.File) {
 	tryFlock(d, unix.LOCK_UN)
 	_ = d.Close()
 }
 
-// touch sets the times of the files.
+// touch updates the file times.
 func (c *control) touch() {
 	for _, path := range []string{c.path, logPath(c.dir.Name(), c.current.Load())} {
-		_ = unix.Lutimes(path, nil) // they only look older without it
+		_ = unix.Lutimes(path, nil) // best effort
 	}
 }
 
-// logged tells whether the newest log is there.
+// logged reports whether the newest log exists.
 func (c *control) logged() bool {
 	for {
 		newest := c.current.Load()
 		if _, err := os.Lstat(logPath(c.dir.Name(), newest)); !errors.Is(err, fs.ErrNotExist) {
 			return true
 		}
-		if newest == c.current.Load() { // else it was replaced meanwhile
+		if newest == c.current.Load() { // otherwise it was replaced concurrently
 			return false
 		}
 	}

@@ -21,31 +21,31 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A log file begins with the state at its first record. It has its full size from the start, so that a
-// full disk is noticed when it is made, and not by a process that has mapped it. It is only written by
-// write(2).
+// A log file starts with a snapshot of the state before its first record. It is preallocated, so
+// that a full disk is detected at creation rather than by a process that has mapped it. It is
+// written only with write(2).
 //
-//	0   8  position at which its records end, once another log follows
-//	8   8  position at which that begins: earlier, since it was made while records were appended
+//	0   8  position at which its records end, once it has a successor
+//	8   8  position at which the successor starts: earlier, because the two overlap
 //	16  8  size of the snapshot
-//	24  4  number of homes
-//	28  4  checksum of the homes
-//	32     snapshot, homes (session u64, writer u64), records (tail.go) at the next multiple of 8
+//	24  4  number of session owners
+//	28  4  checksum of the session owners
+//	32     snapshot, owners (session u64, writer u64), records (tail.go) aligned to 8
 const (
 	logHeader = 32
-	homeSize  = 16
-	// logSize is the least room for records: some 70,000 commands. If the state is larger, there is
-	// as much room as it needs, so that writing it costs less than the commands.
+	ownerSize = 16
+	// logSize is the minimum space for records: about 70,000 commands. A larger state gets as much
+	// space as its snapshot, so that snapshots cost less than the commands.
 	logSize = 8 << 20
 )
 
-// homes has the process that uses each session, and may have some that have ended.
-type homes map[fsm.SessionID]writer
+// sessionOwners maps each session to the process that uses it. It may include ended sessions.
+type sessionOwners map[fsm.SessionID]writer
 
 type logFile struct {
 	start   uint64 // position of the first record
 	records uint64 // offset of the first record
-	data    []byte // mapped, only to be read
+	data    []byte // mapped read-only
 	file    *os.File
 }
 
@@ -53,10 +53,11 @@ func logPath(dir string, start uint64) string {
 	return filepath.Join(dir, fmt.Sprintf("log.%d", start))
 }
 
-// makeLog makes a log that begins at a position with this state. It is used once it has its name.
-func makeLog(path string, start uint64, v *fsm.View, h homes) (l *logFile, err error) {
-	_ = os.Remove(path) // a dead process may have left it, and another user may own it
-	file, err := makeShared(path)
+// createLog creates a log that starts at a position with the given state. It takes effect once it
+// has its final name.
+func createLog(path string, start uint64, v *fsm.View, h sessionOwners) (l *logFile, err error) {
+	_ = os.Remove(path) // may be left over from a dead process, and owned by another user
+	file, err := createShared(path)
 	if err != nil {
 		return nil, err
 	}
@@ -118,8 +119,8 @@ func mapLog(file *os.File, start uint64) (*logFile, error) {
 	if l.data, err = unix.Mmap(int(file.Fd()), 0, int(info.Size()), unix.PROT_READ, unix.MAP_SHARED); err != nil {
 		return nil, err
 	}
-	size := min(l.long(16), uint64(len(l.data))) // more is damage, and the sum must not overflow
-	l.records = align(logHeader + size + homeSize*l.homes())
+	size := min(l.long(16), uint64(len(l.data))) // clamp a corrupt size so that the sum cannot overflow
+	l.records = align(logHeader + size + ownerSize*l.ownerCount())
 	if l.records > uint64(len(l.data)) {
 		return nil, errors.Join(fmt.Errorf("%w (%s is too short)", errDamaged, file.Name()), unix.Munmap(l.data))
 	}
@@ -131,8 +132,8 @@ func (l *logFile) close() {
 	_ = l.file.Close()
 }
 
-// readFault is deferred by what reads a log: if another program has truncated the file, that is an error,
-// and not the end of this process. before is the result of debug.SetPanicOnFault(true).
+// readFault is deferred by code that reads a log. It turns the fault from a truncated file into an
+// error instead of a crash. before is the result of debug.SetPanicOnFault(true).
 func readFault(before bool, err *error) {
 	debug.SetPanicOnFault(before)
 	switch fault := recover().(type) {
@@ -146,28 +147,29 @@ func readFault(before bool, err *error) {
 
 func (l *logFile) long(at uint64) uint64 { return binary.LittleEndian.Uint64(l.data[at:]) }
 
-// ended returns where the records end and where the next log begins, once this one is not the current one.
+// ended returns where the records end and where the next log starts. It is valid once this log is
+// no longer current.
 func (l *logFile) ended() (end, next uint64) { return l.long(0), l.long(8) }
 
-// homes returns the number of homes.
-func (l *logFile) homes() uint64 { return l.long(24) & math.MaxUint32 }
+// ownerCount returns the number of session owners.
+func (l *logFile) ownerCount() uint64 { return l.long(24) & math.MaxUint32 }
 
-// beginning returns the state at the first record.
-func (l *logFile) beginning() (*fsm.State, homes, error) {
+// snapshot returns the state before the first record.
+func (l *logFile) snapshot() (*fsm.State, sessionOwners, error) {
 	at := logHeader + l.long(16)
 	state, err := fsm.Restore(bytes.NewReader(l.data[logHeader:at]))
-	if err != nil || crc32.Checksum(l.data[at:at+homeSize*l.homes()], castagnoli) != uint32(l.long(24)>>32) {
+	if err != nil || crc32.Checksum(l.data[at:at+ownerSize*l.ownerCount()], castagnoli) != uint32(l.long(24)>>32) {
 		return nil, nil, errors.Join(fmt.Errorf("%w (%s)", errDamaged, l.file.Name()), err)
 	}
-	h := make(homes)
-	for range l.homes() {
+	h := make(sessionOwners)
+	for range l.ownerCount() {
 		h[fsm.SessionID(l.long(at))] = writer(l.long(at + 8))
-		at += homeSize
+		at += ownerSize
 	}
 	return state, h, nil
 }
 
-// from returns the bytes from a position on.
+// from returns the bytes starting at a position.
 func (l *logFile) from(position uint64) []byte { return l.data[l.records+position-l.start:] }
 
 // end is the position at which the log is full.
@@ -178,15 +180,15 @@ func (l *logFile) write(position uint64, records []byte) error {
 	return err
 }
 
-// finish notes that another log follows. That counts once the control file says so, too.
+// finish records this log's successor. That takes effect once the control file agrees.
 func (l *logFile) finish(end, next uint64) error {
 	_, err := l.file.WriteAt(binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, end), next), 0)
 	return err
 }
 
-// removeLogs removes the logs before a position, also those of processes that died before they could, or
-// that died while they made one. Whoever still reads one has it open; whoever still makes one fails to
-// install it.
+// removeLogs removes the logs before a position, including those left over or half written by dead
+// processes. A process that is still reading one has it open, and one that is still writing one
+// will fail to install it.
 func removeLogs(dir string, before uint64) {
 	for _, names := range [...]string{"log.%d", "next.%d."} {
 		files, _ := filepath.Glob(filepath.Join(dir, strings.ReplaceAll(names, "%d", "*")+"*"))
@@ -199,7 +201,7 @@ func removeLogs(dir string, before uint64) {
 	}
 }
 
-// noRoom explains why there is no log.
+// noRoom wraps an error from creating a log.
 func noRoom(dir string, err error) error {
 	return fmt.Errorf("%s needs %d MiB of free space for its next log: %w", dir, logSize>>20, err)
 }

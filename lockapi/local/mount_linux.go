@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// confined says who alone sees a directory, if that is certain.
+// confined returns a warning if the directory is known to be private to a service or container.
 func confined(dir *os.File) string {
 	var mount int
 	info, _ := os.ReadFile(fmt.Sprintf("/proc/self/fdinfo/%d", dir.Fd()))
@@ -17,12 +17,12 @@ func confined(dir *os.File) string {
 			break
 		}
 	}
-	mounts, _ := os.ReadFile("/proc/self/mountinfo") // without it, nothing is certain
+	mounts, _ := os.ReadFile("/proc/self/mountinfo") // on error there is no warning
 	return confinedMount(mounts, mount, pidNamespace())
 }
 
-// confinedMount is confined for a mount among these, which are in the format of /proc/self/mountinfo. Many other mounts are
-// private, too, but look like those that all processes see.
+// confinedMount implements confined, given the contents of /proc/self/mountinfo. Many other mounts
+// are private too, but are indistinguishable from shared ones.
 func confinedMount(mounts []byte, id int, pids uint32) string {
 	for lines := bufio.NewScanner(bytes.NewReader(mounts)); lines.Scan(); {
 		fields := strings.Fields(lines.Text()) // ID parent device root point options optional... - type ...
@@ -33,7 +33,7 @@ func confinedMount(mounts []byte, id int, pids uint32) string {
 		case strings.Contains(fields[3], "/systemd-private-"):
 			return "only this systemd service sees that directory (PrivateTmp): use one in /run"
 		case strings.Contains(lines.Text(), " - overlay ") && pids != 0 && pids != initialPIDNamespace:
-			return "only this container sees that directory: mount one of the host there, if others are to share its locks"
+			return "only this container sees that directory: mount a host directory there to share its locks"
 		}
 	}
 	return ""

@@ -21,7 +21,7 @@ import (
 
 func init() { backend.Register("local", openURL) }
 
-// openURL opens local:///DIRECTORY. Other parts of a URL are errors, since they would have no effect.
+// openURL opens local:///DIRECTORY. It rejects other URL components, which would have no effect.
 func openURL(ctx context.Context, u *url.URL) (backend.Backend, error) {
 	if u.Host != "" || u.Opaque != "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" || u.Path == "" {
 		return nil, fmt.Errorf("local: %w: the URL must be local:///DIRECTORY, with an absolute path and nothing after it", backend.ErrInvalid)
@@ -29,7 +29,7 @@ func openURL(ctx context.Context, u *url.URL) (backend.Backend, error) {
 	return Open(ctx, u.Path)
 }
 
-// prepare makes the directory, if there is none, and checks that it can be used.
+// prepare creates the directory if necessary and checks that it is usable.
 func prepare(dir string) error {
 	if !filepath.IsAbs(dir) {
 		return fmt.Errorf("%w: %q is a relative path: processes with different working directories would not share it", backend.ErrInvalid, dir)
@@ -39,19 +39,19 @@ func prepare(dir string) error {
 			return fmt.Errorf("%w: %s is a file, not a directory", backend.ErrInvalid, at.Path)
 		}
 		if errors.Is(err, fs.ErrPermission) {
-			return fmt.Errorf("%w: this user cannot make the directory; root can, for a group: install -d -m 2770 -g GROUP %s: %w", backend.ErrInvalid, dir, err)
+			return fmt.Errorf("%w: cannot create the directory; as root, run install -d -m 2770 -g GROUP %s: %w", backend.ErrInvalid, dir, err)
 		}
 		return err
 	}
-	if other := foreign(dir); other != "" {
-		return fmt.Errorf("%w: %s has other files, such as %s: choose a directory for locks alone", backend.ErrInvalid, dir, other)
+	if other := unrecognizedFile(dir); other != "" {
+		return fmt.Errorf("%w: %s has other files, such as %s: choose a dedicated directory for locks", backend.ErrInvalid, dir, other)
 	}
 	info, err := os.Stat(dir)
 	if err != nil {
 		return err
 	}
 	if info.Mode().Perm()&0o002 != 0 {
-		return fmt.Errorf("%w: everybody can write to %s: choose a directory below it", backend.ErrInvalid, dir)
+		return fmt.Errorf("%w: %s is world-writable: choose a subdirectory", backend.ErrInvalid, dir)
 	}
 	kind, err := unsuitable(dir)
 	if err == nil && kind != "" {
@@ -60,18 +60,19 @@ func prepare(dir string) error {
 	return err
 }
 
-// Used tells whether a directory may have locks. Open would make files in any other.
+// Used reports whether a directory may contain locks. If it does not, Open would create files in
+// it.
 func Used(dir string) bool {
 	_, err := os.Stat(controlPath(dir))
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// foreign names a file that is not of this package, if the directory has no locks yet.
-func foreign(dir string) string {
+// unrecognizedFile returns the name of an unrelated file in a directory that has no locks yet.
+func unrecognizedFile(dir string) string {
 	if Used(dir) {
 		return ""
 	}
-	entries, _ := os.ReadDir(dir) // a directory that cannot be read is not checked
+	entries, _ := os.ReadDir(dir) // an unreadable directory is not checked
 	for _, e := range entries {
 		ours := slices.ContainsFunc([]string{"control", "log.", "next.", "slot.", "lost+found"}, func(prefix string) bool {
 			return strings.HasPrefix(e.Name(), prefix)
@@ -83,43 +84,44 @@ func foreign(dir string) string {
 	return ""
 }
 
-// openShared opens a file of the directory, or makes it, depending on flags. A link is not followed: root may
-// use the directory of another user.
+// openShared opens or creates a file in the directory, depending on flags. It does not follow
+// symlinks, because root may use another user's directory.
 func openShared(path string, flags int) (*os.File, error) {
 	file, err := os.OpenFile(path, os.O_RDWR|unix.O_NOFOLLOW|flags, 0o600)
-	return file, advised(err)
+	return file, withPermissionHint(err)
 }
 
-// advised adds to an error how several users can share a directory, if one of them has no right to it.
-func advised(err error) error {
+// withPermissionHint adds instructions for sharing a directory to a permission error.
+func withPermissionHint(err error) error {
 	if errors.Is(err, fs.ErrPermission) {
-		return fmt.Errorf("%w: to share locks with other users, make a group the owner of an empty directory, with mode 2770: %w", backend.ErrInvalid, err)
+		return fmt.Errorf("%w: to share locks with other users, use an empty directory with a shared group and mode 2770: %w", backend.ErrInvalid, err)
 	}
 	return err
 }
 
-// openOrMake opens a file, or makes it. It gets its name last, so that whoever finds it can open it.
-func openOrMake(path string) (*os.File, error) {
+// openOrCreate opens a file, creating it if necessary. A new file is linked into place last, so
+// that any process that finds it has permission to open it.
+func openOrCreate(path string) (*os.File, error) {
 	for {
 		file, err := openShared(path, 0)
 		if !errors.Is(err, fs.ErrNotExist) {
 			return file, err
 		}
 		unnamed := nextPath(filepath.Dir(path), 0, rand.Text())
-		if file, err = makeShared(unnamed); err != nil {
+		if file, err = createShared(unnamed); err != nil {
 			return nil, err
 		}
 		err = os.Link(unnamed, path)
-		_ = errors.Join(file.Close(), os.Remove(unnamed))                                  // if it is left, removeLogs removes it
-		if err != nil && !errors.Is(err, fs.ErrExist) && !errors.Is(err, fs.ErrNotExist) { // others were faster
+		_ = errors.Join(file.Close(), os.Remove(unnamed))                                  // removeLogs removes leftovers
+		if err != nil && !errors.Is(err, fs.ErrExist) && !errors.Is(err, fs.ErrNotExist) { // these mean a lost race
 			return nil, err
 		}
 	}
 }
 
-// makeShared makes a file for everybody who can use its directory: its owner, and its group if that can
-// write there.
-func makeShared(path string) (*os.File, error) {
+// createShared creates a file for all users of its directory: the owner, and the group if it has
+// write permission.
+func createShared(path string) (*os.File, error) {
 	file, err := openShared(path, os.O_CREATE|os.O_EXCL)
 	if err != nil {
 		return nil, err
@@ -136,7 +138,7 @@ func share(file *os.File) error {
 		return err
 	}
 	owner, group, mode := -1, -1, fs.FileMode(0o600)
-	if os.Geteuid() == 0 { // others cannot give files away
+	if os.Geteuid() == 0 { // only root can change the owner
 		owner = int(above.Uid)
 	}
 	if above.Mode&0o020 != 0 {

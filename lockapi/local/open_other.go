@@ -12,9 +12,10 @@ import (
 
 func init() {
 	backend.Register("local", func(context.Context, *url.URL) (backend.Backend, error) {
-		return nil, fmt.Errorf("local: %w: it needs Linux or macOS; use a cluster (lockd://) here", backend.ErrUnsupported)
+		return nil, fmt.Errorf("local: %w: requires Linux or macOS; use a cluster (lockd://) instead", backend.ErrUnsupported)
 	})
 }
 
-// Used tells whether a directory may have locks. To open one says why there are none.
+// Used reports whether a directory may contain locks. It is always true here, so that opening the
+// directory reports why it is unsupported.
 func Used(string) bool { return true }

@@ -7,21 +7,21 @@ import (
 )
 
 const (
-	// othersWait is set in the order lock while somebody sleeps for it.
+	// othersWait is set in the order lock while a process sleeps on it.
 	othersWait = 1 << 31
-	// ticketSlots is greater than every slot+1: the bits above are of the generation.
+	// ticketSlots exceeds every slot+1. The higher bits of a ticket are the generation.
 	ticketSlots = 2 * slotsMax
-	// orderSpins is how often to look at the order lock before sleeping: it is held for microseconds.
+	// orderSpins is how often to spin before sleeping. The order lock is held for microseconds.
 	orderSpins = 100
-	// orderCheck is how often a sleeper looks whether the owner has died.
+	// orderCheck is how often a sleeper checks whether the holder has died.
 	orderCheck = 5 * time.Millisecond
 )
 
-// ticket is what is in the order lock while this writer has it. The next process in the same slot has
-// another one: whoever has found this one dead cannot take the lock from that one.
+// ticket is the value of the order lock while this writer holds it. The slot's next process has a
+// different ticket, so a process that found this one dead cannot steal the lock from its successor.
 func (w writer) ticket() uint32 { return (w.generation()*ticketSlots | (w.slot() + 1)) &^ othersWait }
 
-// ownerDead tells whether the writer with this ticket has died.
+// ownerDead reports whether the writer with this ticket has died.
 func (c *control) ownerDead(ticket uint32) bool {
 	slot := ticket%ticketSlots - 1
 	now := writerOf(slot, c.slots[slot].generation.Load())
@@ -29,7 +29,7 @@ func (c *control) ownerDead(ticket uint32) bool {
 	return now.ticket() != ticket || now != c.me && !c.alive(slot)
 }
 
-// tryLock takes the order lock if it is free soon.
+// tryLock takes the order lock if it becomes free within a short spin.
 func (c *control) tryLock() bool {
 	w := &c.order
 	for range orderSpins {
@@ -40,9 +40,8 @@ func (c *control) tryLock() bool {
 	return false
 }
 
-// lock takes the order lock: whoever has it may append. It waits for as long as its owner is
-// stopped, or until the backend is closed: then it returns false. If the owner has died, the lock
-// passes to the next.
+// lock takes the order lock, which is required to append. It waits indefinitely for a paused holder
+// and takes over from a dead one. It returns false if the backend is closed.
 func (c *control) lock() bool {
 	w := &c.order
 	for !c.closing.Load() {
@@ -65,8 +64,8 @@ func (c *control) lock() bool {
 	return false
 }
 
-// unlock gives the order lock back. If this process has given up its slot meanwhile, because it cannot go on,
-// another one may have the lock already.
+// unlock releases the order lock. If this process has since failed and given up its slot, another
+// process may already hold the lock.
 func (c *control) unlock() {
 	w := &c.order
 	for held := w.Load(); held&^othersWait == c.me.ticket(); held = w.Load() {

@@ -11,17 +11,17 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// batchMax is how many commands go into one entry: others must not wait long for the order lock.
+// batchMax bounds the commands per entry, and so the time for which the order lock is held.
 const batchMax = 64
 
-// A call is a command that waits for its answer.
+// A call is a command that awaits its result.
 type call struct {
 	body   []byte // the command, encoded
 	result fsm.Result
 	err    error
-	done   chan struct{} // capacity 1: there is an answer
+	done   chan struct{} // capacity 1: the result is ready
 
-	// What must be known of the command. A copy of the whole one would take as long as encoding it.
+	// The needed fields of the command. Copying all of it would cost as much as encoding it.
 	op            fsm.Op
 	session       fsm.SessionID
 	wants         []fsm.LockSpec
@@ -30,7 +30,7 @@ type call struct {
 
 var calls = sync.Pool{New: func() any { return &call{done: make(chan struct{}, 1)} }}
 
-// newCall returns a call that can be put back into the pool when nobody will answer it any more.
+// newCall returns a pooled call. Return it to the pool only when it can no longer be completed.
 func newCall(c *fsm.Command) *call {
 	a := calls.Get().(*call)
 	a.op, a.session, a.wants, a.wait, a.maxHold = c.Op, c.Session, c.Specs, c.Wait, c.MaxHold
@@ -39,8 +39,8 @@ func newCall(c *fsm.Command) *call {
 	return a
 }
 
-// A queue has the commands of this process that are not in the log yet. One goroutine appends at a
-// time, and takes all that have arrived.
+// A queue holds this process's commands that are not in the log yet. One goroutine at a time
+// appends them, in batches.
 type queue struct {
 	mu      sync.Mutex // guards the fields below
 	calls   []*call
@@ -50,7 +50,7 @@ type queue struct {
 	users   sync.WaitGroup // added to under mu, unless closed
 }
 
-// enter begins a use of the backend, unless that is closed. Close waits for leave.
+// enter registers a use of the backend, unless it is closed. Close waits for leave.
 func (q *queue) enter() error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -72,7 +72,7 @@ func (q *queue) add(a *call) (first bool) {
 	return first
 }
 
-// remove removes a call that nobody has taken yet.
+// remove removes a call unless it has already been taken.
 func (q *queue) remove(a *call) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -101,7 +101,7 @@ func (q *queue) take() []*call {
 	return q.batch
 }
 
-// putBack adds calls that must come before the others.
+// putBack returns calls to the front of the queue.
 func (q *queue) putBack(left []*call) {
 	if len(left) > 0 {
 		q.mu.Lock()
@@ -110,21 +110,22 @@ func (q *queue) putBack(left []*call) {
 	}
 }
 
-// commitQueue commits the next batch. The order lock is held; the calls have the error.
+// commitQueue commits the next batch. The order lock is held. Errors are reported through the
+// calls.
 func (b *Backend) commitQueue() {
 	left, _ := b.commit(b.queue.take())
 	b.queue.putBack(left)
 }
 
-// rest tells whether there are no more calls. Then the queue no longer runs.
-func (q *queue) rest() bool {
+// stopIfEmpty reports whether the queue is empty, and if so marks it as not running.
+func (q *queue) stopIfEmpty() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.running = len(q.calls) > 0
 	return !q.running
 }
 
-// close refuses further calls; false if it is closed already.
+// close rejects further calls. It returns false if the queue was already closed.
 func (q *queue) close() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -133,29 +134,30 @@ func (q *queue) close() bool {
 	return first
 }
 
-// runQueue appends what waits. It does so in the background if there is more than one batch, or if
-// another process has the order lock for long: the callers then return when their contexts end.
+// runQueue appends the queued calls. If there is more than one batch or the order lock is
+// contended, it continues in the background, so that callers can return when their contexts are
+// done.
 func (b *Backend) runQueue() {
 	b.follow()
 	if b.control.tryLock() {
 		b.commitQueue()
 	}
-	if b.queue.rest() {
+	if b.queue.stopIfEmpty() {
 		return
 	}
 	b.work.Go(func() {
-		for rest := false; !rest; rest = b.queue.rest() {
+		for rest := false; !rest; rest = b.queue.stopIfEmpty() {
 			if locked := b.control.lock(); locked {
 				b.commitQueue()
 			} else {
-				answer(b.queue.take(), fmt.Errorf("local: %w", backend.ErrClosed))
+				complete(b.queue.take(), fmt.Errorf("local: %w", backend.ErrClosed))
 			}
 		}
 	})
 }
 
-// answer returns from the calls, which have their results, with an error or none.
-func answer(batch []*call, err error) {
+// complete wakes the callers, with err or with the results already set.
+func complete(batch []*call, err error) {
 	for _, a := range batch {
 		a.err = err
 		a.done <- struct{}{}

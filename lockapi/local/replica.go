@@ -11,27 +11,27 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// theTerm is the only term: there are no elections.
-const theTerm fsm.Term = 1
+// fixedTerm is the only term: there are no elections.
+const fixedTerm fsm.Term = 1
 
-var errDiverged = errors.New("the lock machine of another process has come to another result: is it of another version?")
+var errDiverged = errors.New("state diverged from another process; check that all run the same version")
 
-// A replica is this process's copy of the lock machine. One goroutine at a time uses it.
+// A replica is this process's copy of the state machine. It is not safe for concurrent use.
 type replica struct {
 	dir     string
 	control *control
 	log     *logFile // nil while the process is idle
-	at      uint64   // position after the last record that was applied
+	at      uint64   // position after the last applied record
 	state   *fsm.State
-	homes   homes
+	owners  sessionOwners
 	entry   fsm.Entry // reused
 	body    []byte    // reused
-	// applied gets the outcomes of each entry, resumed is called before a session changes its home, and
-	// restored when entries were skipped.
+	// applied receives each entry's outcomes. resumed is called before a session changes owner, and
+	// restored after entries were skipped.
 	applied  func(by writer, outcomes []fsm.Outcome)
 	resumed  func(by writer, id fsm.SessionID, i fsm.Incarnation)
 	restored func()
-	// background runs what nobody has to wait for.
+	// background runs a function asynchronously.
 	background func(func())
 }
 
@@ -48,7 +48,7 @@ func (r *replica) advance() error {
 	return nil
 }
 
-// catchUp applies the records that are in logs. They never change, so that it needs no lock.
+// catchUp applies the records in the log files. They are immutable, so it needs no lock.
 func (r *replica) catchUp() error {
 	if r.log != nil && r.at >= r.control.flushed.Load() && r.control.current.Load() == r.log.start {
 		return nil
@@ -64,7 +64,7 @@ func (r *replica) applyLogs() (err error) {
 		}
 	}
 	for {
-		limit, next := r.control.flushed.Load(), uint64(0) // before it is asked whether the log has ended
+		limit, next := r.control.flushed.Load(), uint64(0) // load before checking whether the log has ended
 		last := r.log.start
 		ended := r.control.current.Load() != last
 		if ended {
@@ -90,8 +90,8 @@ func (r *replica) applyLogs() (err error) {
 	}
 }
 
-// open goes on with the log that begins at a position, or with the newest, if that is gone. If this
-// process has missed records before it, it takes the state from the log's beginning.
+// open switches to the log that starts at a position, or to the newest log if that one was removed.
+// If this process has missed earlier records, it restores the log's snapshot.
 func (r *replica) open(start uint64) error {
 	next, err := openLog(r.dir, start)
 	for errors.Is(err, fs.ErrNotExist) && start != r.control.current.Load() {
@@ -104,22 +104,22 @@ func (r *replica) open(start uint64) error {
 	if err != nil {
 		return err
 	}
-	r.rest()
+	r.closeLog()
 	r.log = next
 	if r.state != nil && r.at >= start {
 		return nil
 	}
-	state, h, err := next.beginning()
+	state, h, err := next.snapshot()
 	if err != nil {
 		return err
 	}
-	r.at, r.state, r.homes = start, state, h
+	r.at, r.state, r.owners = start, state, h
 	r.restored()
 	return nil
 }
 
-// rest closes the log, so that an idle process keeps no old one on the disk.
-func (r *replica) rest() {
+// closeLog closes the log, so that an idle process does not pin an old one on disk.
+func (r *replica) closeLog() {
 	if r.log != nil {
 		r.log.close()
 		r.log = nil
@@ -144,7 +144,7 @@ func (r *replica) apply(by writer, body []byte, size uint64) error {
 			return errDiverged
 		}
 	}
-	outcomes := r.state.Apply(r.state.Applied()+1, theTerm, &r.entry)
+	outcomes := r.state.Apply(r.state.Applied()+1, fixedTerm, &r.entry)
 	r.at += size
 	for i := range outcomes {
 		o := &outcomes[i]
@@ -153,24 +153,24 @@ func (r *replica) apply(by writer, body []byte, size uint64) error {
 		}
 		switch c := &r.entry.Commands[o.Pos]; c.Op {
 		case fsm.OpOpen:
-			r.homes[o.Result.Session] = by
+			r.owners[o.Result.Session] = by
 		case fsm.OpResume:
 			r.resumed(by, c.Session, o.Result.Incarnation)
-			r.homes[c.Session] = by
+			r.owners[c.Session] = by
 		}
 	}
 	r.applied(by, outcomes)
 	return nil
 }
 
-// append publishes an entry with the commands of these calls. The order lock is held, and every record
-// is applied. On an error nothing was appended.
+// append publishes an entry with the calls' commands. The order lock is held, and every record is
+// applied. On error nothing was appended.
 func (r *replica) append(calls []*call) error {
 	b := fsm.AppendEntryHeader(r.body)
 	for _, a := range calls {
 		b = append(b, a.body...)
 	}
-	b = fsm.SealEntry(b, theTerm, machineTime(), r.state.Chain(), len(calls)) // the clock is read last
+	b = fsm.SealEntry(b, fixedTerm, machineTime(), r.state.Chain(), len(calls)) // the clock is read last
 	r.body = b
 	if r.at+recordSize(len(b)) > r.log.end() {
 		if err := r.replaceLog(); err != nil {

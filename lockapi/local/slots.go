@@ -15,7 +15,7 @@ import (
 // slotsMax is how many processes can use a directory at a time.
 const slotsMax = 1024
 
-// A writer is a process that has used the directory: its slot, and how many had the slot before.
+// A writer identifies a process that has used the directory, by slot and slot generation.
 type writer uint64
 
 func writerOf(slot, generation uint32) writer { return writer(generation)<<32 | writer(slot) }
@@ -23,11 +23,11 @@ func writerOf(slot, generation uint32) writer { return writer(generation)<<32 | 
 func (w writer) slot() uint32       { return uint32(w) }
 func (w writer) generation() uint32 { return uint32(w >> 32) }
 
-// A slot of the control file has the number of processes that have had it, a word at which the present one waits, the ID
-// of that process, and the namespace in which it is valid.
+// A slot in the control file holds its generation, a futex word for the current process, and that
+// process's PID and PID namespace.
 
-// alive tells whether another process has the slot. The kernel lock alone does not say that: a child that
-// was given the open file, or was forked without exec, keeps it when its parent dies.
+// alive reports whether another process owns the slot. The kernel lock alone is not enough: a child
+// that inherited the file, or was forked without exec, keeps the lock after its parent dies.
 func (c *control) alive(slot uint32) bool {
 	if !c.slotLocked(slot) {
 		return false
@@ -37,7 +37,7 @@ func (c *control) alive(slot uint32) bool {
 	return !comparable || !errors.Is(unix.Kill(int(other.process.Load()), 0), unix.ESRCH)
 }
 
-// inUse tells whether another process has any slot.
+// inUse reports whether another process owns any slot.
 func (c *control) inUse() bool {
 	for slot := range uint32(slotsMax) {
 		if c.alive(slot) {
@@ -47,7 +47,7 @@ func (c *control) inUse() bool {
 	return false
 }
 
-// takeSlot takes a slot that no living process has.
+// takeSlot takes a slot that no live process owns.
 func (c *control) takeSlot() error {
 	for slot := range uint32(slotsMax) {
 		if !c.lockSlot(slot) {
@@ -55,16 +55,16 @@ func (c *control) takeSlot() error {
 		}
 		c.slot = slot
 		own := &c.slots[slot]
-		c.me = writerOf(slot, own.generation.Add(1)) // first: it ends the claims of the one before
+		c.me = writerOf(slot, own.generation.Add(1)) // first, to invalidate the previous owner
 		own.namespace.Store(0)
 		own.process.Store(uint32(os.Getpid()))
 		own.namespace.Store(c.namespace)
 		return nil
 	}
-	return fmt.Errorf("%w: %d processes use the directory already", backend.ErrLimit, slotsMax)
+	return fmt.Errorf("%w: %d processes already use the directory", backend.ErrLimit, slotsMax)
 }
 
-// dead tells whether a writer has died.
+// dead reports whether a writer has died.
 func (c *control) dead(w writer) bool {
 	return w != c.me && (c.slots[w.slot()].generation.Load() != w.generation() || w.slot() != c.slot && !c.alive(w.slot()))
 }

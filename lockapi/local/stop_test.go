@@ -50,7 +50,7 @@ func TestNoFileDescriptors(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.mu.Lock()
-	b.replica.rest()
+	b.replica.closeLog()
 	err = unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 0, Max: before.Max})
 	b.mu.Unlock()
 	_, failed := b.Do(t.Context(), fsm.Command{Op: fsm.OpRead})

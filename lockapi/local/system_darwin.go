@@ -13,11 +13,11 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// Darwin has no public futex and no public locks of parts of an open file. So processes look at shared
-// words again and again, and each slot has a file of its own, with a lock of flock(2). It is compiled and
-// read, but not tested.
+// Darwin has no public futex and no public open file description locks. Processes therefore poll
+// the shared words, and each slot has its own file, locked with flock(2). This code is compiled and
+// reviewed, but not tested.
 
-// A process looks at a word for which it waits after pollMin, and then less and less often.
+// Polling backs off from pollMin to pollMax.
 const (
 	pollMin = 50 * time.Microsecond
 	pollMax = 10 * time.Millisecond
@@ -34,7 +34,7 @@ func (c *control) slotPath(slot uint32) string {
 }
 
 func (c *control) lockSlot(slot uint32) bool {
-	file, err := openOrMake(c.slotPath(slot))
+	file, err := openOrCreate(c.slotPath(slot))
 	if err != nil {
 		return false
 	}
@@ -46,15 +46,15 @@ func (c *control) lockSlot(slot uint32) bool {
 	return true
 }
 
-// unlockSlot makes this process dead for others. It must not append any more.
+// unlockSlot makes other processes treat this one as dead. It must not append afterwards.
 func (c *control) unlockSlot() {
 	if c.slotFile != nil {
 		unlockOpening(c.slotFile)
 	}
 }
 
-// slotLocked tells whether another process has the lock of a slot. For a moment it has that itself: whoever
-// asks at the same time takes the slot for used, and asks again later.
+// slotLocked reports whether another process holds a slot's lock. It briefly takes the lock itself,
+// so a concurrent caller sees the slot as used and checks again later.
 func (c *control) slotLocked(slot uint32) bool {
 	file, err := openShared(c.slotPath(slot), 0)
 	if err != nil {
@@ -71,14 +71,14 @@ func thisBoot() ([32]byte, error) {
 	return sha256.Sum256([]byte(id)), err
 }
 
-// machineTime is the same clock for all processes, which no one can set and which counts sleep.
+// machineTime reads a monotonic clock that all processes share and that includes suspend.
 func machineTime() fsm.Instant {
 	var now unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &now) // it always exists
+	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &now) // always supported
 	return fsm.Instant(now.Nano())
 }
 
-// futexWait sleeps until the word has another value, but no longer than d.
+// futexWait sleeps until the word changes, for at most d.
 func futexWait(w *atomic.Uint32, value uint32, d time.Duration) {
 	pause := pollMin
 	for start := time.Now(); w.Load() == value && time.Since(start) < d; pause = min(2*pause, pollMax) {
@@ -88,7 +88,7 @@ func futexWait(w *atomic.Uint32, value uint32, d time.Duration) {
 
 func futexWake(*atomic.Uint32, int) {}
 
-// allocate gives a file this size, and space on the disk for all of it.
+// allocate extends a file to the given size and reserves its disk space.
 func allocate(file *os.File, size int64) error {
 	space := unix.Fstore_t{Flags: unix.F_ALLOCATEALL, Posmode: unix.F_PEOFPOSMODE, Length: size}
 	if info, err := file.Stat(); err != nil || info.Size() >= size {
@@ -100,14 +100,14 @@ func allocate(file *os.File, size int64) error {
 	return file.Truncate(size)
 }
 
-// confined says who alone sees a directory, if that is certain.
+// confined returns a warning if the directory is known to be private.
 func confined(*os.File) string { return "" }
 
-// unsuitable says on what kind of filesystem a directory is, if locks cannot be there.
+// unsuitable describes a directory's filesystem if it cannot hold locks.
 func unsuitable(dir string) (string, error) {
 	var at unix.Statfs_t
 	if err := unix.Statfs(dir, &at); err != nil || at.Flags&unix.MNT_LOCAL != 0 {
 		return "", err
 	}
-	return "a disk that other machines may use too: run a cluster", nil
+	return "a disk that other hosts may share: run a cluster instead", nil
 }

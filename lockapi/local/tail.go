@@ -9,14 +9,14 @@ import (
 	"hash/crc32"
 )
 
-// The tail is the part of the control file that has the records which are in no log file yet. So an
-// append copies some bytes, and only one in thousands makes a system call. Whoever reads or writes the
-// tail has the order lock. If a process dies in the middle of an append, its record is not published,
-// and is overwritten; if it dies while it flushes, the next one flushes again.
+// The tail is the part of the control file that holds the records not yet in a log file. An append
+// is therefore a memory copy, and only one in thousands makes a system call. Access to the tail
+// requires the order lock. If a process dies during an append, its record is never published and is
+// overwritten. If it dies during a flush, the next process flushes again.
 
 const (
 	tailSize = 256 << 10
-	// entryFull is the size from which on an entry takes no further command.
+	// entryFull is the size at which an entry accepts no more commands.
 	entryFull = tailSize / 2
 
 	// A record is: size of the entry u32, checksum of the header u32, writer u64, entry (fsm.SealEntry),
@@ -24,14 +24,14 @@ const (
 	recordHeader = 16
 )
 
-// errDamaged: nothing that was read is used. Processes that have applied the records before go on, and
-// the next log is whole again.
-var errDamaged = errors.New("a file is damaged: has another program written to the directory? End all processes that use it, and delete it")
+// errDamaged means that a file is corrupt and what was read is discarded. Processes that have
+// already applied the records continue, and the next log is intact.
+var errDamaged = errors.New("a file is damaged, possibly by another program: stop all processes that use the directory, and delete it")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// headerSum is over what the checksum of the entry does not include. With another writer, others would
-// take the owner of a lock for dead.
+// headerSum covers what the entry's checksum does not. A corrupt writer field would make a lock's
+// holder appear dead.
 func headerSum(b []byte) uint32 {
 	return crc32.Update(crc32.Checksum(b[:4], castagnoli), castagnoli, b[8:recordHeader])
 }
@@ -52,13 +52,13 @@ func parseRecord(b []byte) (by writer, entry []byte, size uint64, err error) {
 	return writer(binary.LittleEndian.Uint64(b[8:])), b[recordHeader : recordHeader+n], size, nil
 }
 
-// tail returns the records from a position on that are in no log.
+// tail returns the unflushed records starting at a position.
 func (c *control) tail(from uint64) []byte {
 	flushed := c.flushed.Load()
 	return c.records[from-flushed : c.published.Load()-flushed]
 }
 
-// append publishes an entry. l is the current log. On an error nothing was appended.
+// append publishes an entry. l is the current log. On error nothing was appended.
 func (c *control) append(l *logFile, entry []byte) error {
 	size, at := recordSize(len(entry)), c.published.Load()
 	if size > tailSize {

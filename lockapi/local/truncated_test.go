@@ -22,14 +22,14 @@ func TestTruncatedWhileItIsRead(t *testing.T) {
 		return r
 	}
 	behind := reader()
-	defer behind.rest()
+	defer behind.closeLog()
 	for flushed := b.control.flushed.Load(); b.control.flushed.Load() == flushed; {
 		if _, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpRead}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	idle := reader()
-	idle.rest()
+	idle.closeLog()
 	if err := os.Truncate(logPath(behind.dir, behind.log.start), int64(os.Getpagesize())); err != nil {
 		t.Fatal(err)
 	}
@@ -39,5 +39,5 @@ func TestTruncatedWhileItIsRead(t *testing.T) {
 	if err := idle.catchUp(); !errors.Is(err, errDamaged) {
 		t.Errorf("an idle process: %v", err)
 	}
-	idle.rest()
+	idle.closeLog()
 }

@@ -11,24 +11,24 @@ import (
 )
 
 const (
-	// deathCheck is how often one of the processes that wait for locks looks whether others have died. If each did,
-	// the kernel would be asked about every process by every other.
+	// deathCheck is how often one of the waiting processes checks for dead processes. If all of
+	// them did, the number of system calls would be quadratic.
 	deathCheck = 20 * time.Millisecond
-	// idleAfter: a process that has not used the directory for so long gives back what it can.
+	// idleAfter is the idle time after which a process frees what resources it can.
 	idleAfter = time.Second
-	// forever is as long as a process sleeps that nothing concerns.
+	// forever is the sleep time of a process with nothing to wait for.
 	forever = time.Duration(math.MaxInt64)
 )
 
-// deliver passes on the outcomes of an entry: to callers, to readers here, and to the processes whose
-// sessions it concerns. mu is held.
+// deliver routes an entry's outcomes to callers, to local readers and to the processes that own the
+// affected sessions. mu is held.
 func (b *Backend) deliver(by writer, outcomes []fsm.Outcome) {
 	for i := range outcomes {
 		o := &outcomes[i]
 		switch {
 		case o.Kind != fsm.OutcomeResponse:
 			b.readers.Deliver(o)
-			if home := b.replica.homes[o.Key.Session]; by == b.control.me && home != by {
+			if home := b.replica.owners[o.Key.Session]; by == b.control.me && home != by {
 				b.woken[home.slot()] = struct{}{}
 			}
 		case b.calls != nil:
@@ -37,17 +37,17 @@ func (b *Backend) deliver(by writer, outcomes []fsm.Outcome) {
 	}
 }
 
-// fence ends the readers of a session's earlier incarnations, whose clients then learn that another process
-// has resumed it. mu is held.
+// fence ends the readers of a session's earlier incarnations, so that their clients learn that
+// another process has resumed it. mu is held.
 func (b *Backend) fence(by writer, id fsm.SessionID, i fsm.Incarnation) {
 	b.readers.EndBefore(id, i)
-	if home := b.replica.homes[id]; by == b.control.me && home != by {
+	if home := b.replica.owners[id]; by == b.control.me && home != by {
 		b.woken[home.slot()] = struct{}{}
 	}
 }
 
-// deliverMissed repeats the events that readers may have missed with the entries that were skipped, and ends those whose session another process
-// has resumed in these.
+// deliverMissed runs after entries were skipped. It redelivers the events that readers may have
+// missed, and ends the readers of sessions that another process has resumed.
 func (b *Backend) deliverMissed() {
 	for _, id := range b.readers.Sessions() {
 		b.readers.EndBefore(id, b.replica.state.Incarnation(id))
@@ -56,13 +56,14 @@ func (b *Backend) deliverMissed() {
 			b.readers.Deliver(&events[i])
 		}
 		if !open {
-			b.readers.EndBefore(id, math.MaxUint32) // the next attach says why
+			b.readers.EndBefore(id, math.MaxUint32) // the next attach reports why
 		}
 	}
 }
 
-// wakeLosers wakes the processes that may lose something by these calls, which are not in the log yet. They do not follow it while they hold locks, and
-// nobody would wake them if this process died after it has written to the log. They look when they get the order lock, which is held.
+// wakeLosers wakes the processes that may lose a lock through these calls, before the calls are
+// appended. Holders do not follow the log, so nothing would wake them if this process died right
+// after appending. They poll once they get the order lock, which is held.
 func (b *Backend) wakeLosers(batch []*call) {
 	for _, a := range batch {
 		var losers []fsm.SessionID
@@ -75,15 +76,15 @@ func (b *Backend) wakeLosers(batch []*call) {
 			}
 		}
 		for _, id := range losers {
-			if home, known := b.replica.homes[id]; known && home != b.control.me {
+			if home, known := b.replica.owners[id]; known && home != b.control.me {
 				b.control.wake(home.slot())
 			}
 		}
 	}
 }
 
-// wakeOthers wakes the processes that our entry concerns. If this process dies before, they find out
-// by themselves: they wait, and look at the log; or see wakeLosers.
+// wakeOthers wakes the processes that our entry affects. If this process dies first, waiters find
+// out by polling, and holders through wakeLosers.
 func (b *Backend) wakeOthers() {
 	for slot := range b.woken {
 		b.control.wake(slot)
@@ -91,9 +92,9 @@ func (b *Backend) wakeOthers() {
 	clear(b.woken)
 }
 
-// replan has watch look earlier, if one of these calls needs that. mu is held.
+// replan makes watch poll earlier if one of the calls requires it. mu is held.
 func (b *Backend) replan(batch []*call) {
-	soon := b.planned == never // it sleeps until it is woken, and must notice when this process is idle again
+	soon := b.planned == never // watch sleeps indefinitely, but must notice when this process goes idle again
 	for _, a := range batch {
 		switch {
 		case a.result.Status == fsm.StatusQueued:
@@ -108,10 +109,10 @@ func (b *Backend) replan(batch []*call) {
 	}
 }
 
-// initialPIDNamespace is the number of the machine's own namespace of process IDs in every Linux.
+// initialPIDNamespace is the inode number of the host's PID namespace on Linux.
 const initialPIDNamespace = 0xEFFFFFFC
 
-// never is when a process looks that nothing concerns.
+// never is the next poll time of a process with nothing to wait for.
 const never = fsm.Instant(math.MaxInt64)
 
 func (c *control) wake(slot uint32) {
@@ -120,30 +121,31 @@ func (c *control) wake(slot uint32) {
 	futexWake(w, 1)
 }
 
-// watch applies what others append, when it concerns this process, until the backend is closed or stopped.
+// watch applies other processes' entries when they affect this one, until the backend is closed or
+// stopped.
 func (b *Backend) watch() {
 	signal := &b.control.slots[b.control.slot].signal
 	for b.follow() {
-		seen := signal.Load() // first: Close signals after it has ended waits for the order lock
+		seen := signal.Load() // first: Close signals after aborting waits for the order lock
 		if !b.control.lock() {
 			return
 		}
-		wait, dead := b.look()
+		wait, dead := b.poll()
 		if wait == 0 {
-			if _, err := b.commit(dead); err != nil { // as on a full disk, where each try writes most of a log
+			if _, err := b.commit(dead); err != nil { // back off: on a full disk, each attempt writes most of a log
 				futexWait(signal, seen, idleAfter)
 			}
 			continue
 		}
 		b.control.unlock()
-		runtime.Gosched() // whoever got an event runs first: it would wait for another thread while this one sleeps
+		runtime.Gosched() // run event receivers first, or they would wait for another thread
 		b.sleep(seen, wait)
 	}
 }
 
-// sleep sleeps until the signal is no longer the one that was seen, or for a time; it may return earlier.
-// If the directory is deleted, a holder learns of it: for that it need not follow the log, which would
-// take time from those who work.
+// sleep sleeps for at most wait, or until the signal differs from seen. It may return spuriously. A
+// holder keeps checking for deletion of the directory, but does not follow the log, which would
+// slow down active processes.
 func (b *Backend) sleep(seen uint32, wait time.Duration) {
 	signal := &b.control.slots[b.control.slot].signal
 	const check = time.Duration(deletedCheck)
@@ -160,12 +162,12 @@ func (b *Backend) sleep(seen uint32, wait time.Duration) {
 	futexWait(signal, seen, wait)
 }
 
-// look catches up, and tells for how long nothing needs to be done. If that is 0, an entry is due, with
-// calls that end the sessions of dead processes. The order lock is held.
-func (b *Backend) look() (wait time.Duration, dead []*call) {
+// poll catches up and returns how long to sleep. Zero means that an entry is due, with any calls
+// that close dead processes' sessions. The order lock is held.
+func (b *Backend) poll() (wait time.Duration, dead []*call) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	used := b.replica.at != b.looked // by this process, since the last look: others do not move it
+	used := b.replica.at != b.polled // only this process's own use advances at
 	err := b.advance()
 	b.checkDeleted()
 	if b.err != nil {
@@ -174,12 +176,12 @@ func (b *Backend) look() (wait time.Duration, dead []*call) {
 	if err != nil {
 		return idleAfter, nil
 	}
-	holds, waits, ends := b.business()
+	holds, waits, ends := b.activity()
 	wait = forever
 	switch {
-	case waits || b.waited: // once more, since the next wait may come soon
+	case waits || b.waited: // one more round: the next wait may come soon
 		wait = deathCheck
-		now, shared := machineTime(), b.control.namespace == initialPIDNamespace // in a container, some of the dead seem to live
+		now, shared := machineTime(), b.control.namespace == initialPIDNamespace // in a container, some dead processes appear alive
 		if !shared || now.Sub(fsm.Instant(b.control.deaths.Load())) >= fsm.Duration(deathCheck) {
 			if dead = b.deadSessions(b.allSessions()); shared {
 				b.control.deaths.Store(uint64(now))
@@ -188,9 +190,9 @@ func (b *Backend) look() (wait time.Duration, dead []*call) {
 	case used:
 		wait = idleAfter
 	default:
-		b.replica.rest()
+		b.replica.closeLog()
 	}
-	b.holds, b.waited, b.looked = holds, waits, b.replica.at
+	b.holds, b.waited, b.polled = holds, waits, b.replica.at
 	now := machineTime()
 	if ends <= now || len(dead) > 0 {
 		return 0, dead
@@ -200,12 +202,11 @@ func (b *Backend) look() (wait time.Duration, dead []*call) {
 	return wait, nil
 }
 
-// business tells whether this process holds or waits for anything, and when the next end that concerns
-// it is due.
-func (b *Backend) business() (holds, waits bool, ends fsm.Instant) {
+// activity reports whether this process holds or waits for anything, and its next deadline.
+func (b *Backend) activity() (holds, waits bool, ends fsm.Instant) {
 	s := b.replica.state
 	ends = never
-	for id, home := range b.replica.homes {
+	for id, home := range b.replica.owners {
 		if home != b.control.me {
 			continue
 		}

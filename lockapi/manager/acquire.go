@@ -13,40 +13,40 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// Acquire waits until the lock is granted or ctx ends. On success it is held; on error it is
-// not. The error is a *NamesError if there is no such lock, or an *AcquireError, in which
-// errors.Is finds the errors of lockapi.Mutex.Acquire.
+// Acquire waits until the lock is granted or ctx is done. On success the lock is held; on error it
+// is not. The error is a *NamesError if the name is not registered, or an *AcquireError that wraps
+// an error of lockapi.Mutex.Acquire.
 func (m *Manager) Acquire(ctx context.Context, name string) (*Hold, error) {
 	return m.acquire(ctx, []string{name}, true)
 }
 
-// TryAcquire is Acquire without waiting in the queue: if somebody else holds the lock or waits
-// for it, the error is lockapi.ErrNotAcquired.
+// TryAcquire is like Acquire but does not wait. If the lock has another holder or a waiter, the
+// error is lockapi.ErrNotAcquired.
 func (m *Manager) TryAcquire(ctx context.Context, name string) (*Hold, error) {
 	return m.acquire(ctx, []string{name}, false)
 }
 
-// AcquireAll acquires all the locks or none: see the package comment. On success all are held.
+// AcquireAll acquires all the locks or none: see the package comment.
 //
-// On error none is held. If ctx ends, AcquireAll returns within a few tenths of a second; if a
-// service has not confirmed by then that nothing remains, the error is also
-// lockapi.ErrUnknown. It is a *NamesError if names are unknown, repeated or mean the same lock,
-// lockapi.ErrInvalid if there are no names or too many for one service (64 locks), and else an
-// *AcquireError, in which errors.Is finds the errors of lockapi.Mutex.Acquire and:
+// On error none is held. If ctx is done, AcquireAll returns within a few hundred milliseconds; if a
+// service has not confirmed the rollback by then, the error also matches lockapi.ErrUnknown. The
+// error is a *NamesError if names are unknown, duplicated or refer to the same lock, and
+// lockapi.ErrInvalid if there are no names or more than 64 locks for one service. Otherwise it is
+// an *AcquireError that wraps an error of lockapi.Mutex.Acquire, or:
 //
-//   - lockapi.ErrLost: one of the locks was lost while others were acquired.
-//   - ErrSameService: two services are the same one.
+//   - lockapi.ErrLost: one lock was lost while others were being acquired.
+//   - ErrSameService: two registered services are the same service.
 func (m *Manager) AcquireAll(ctx context.Context, names ...string) (*Hold, error) {
 	return m.acquire(ctx, names, true)
 }
 
-// TryAcquireAll is AcquireAll without waiting in a queue: if somebody else holds one of the locks
-// or waits for it, the error is lockapi.ErrNotAcquired, and none is held.
+// TryAcquireAll is like AcquireAll but does not wait. If any lock has another holder or a waiter,
+// the error is lockapi.ErrNotAcquired and none is held.
 func (m *Manager) TryAcquireAll(ctx context.Context, names ...string) (*Hold, error) {
 	return m.acquire(ctx, names, false)
 }
 
-// A step is the locks of one service in an acquire.
+// A step is the part of an acquire that goes to one service.
 type step struct {
 	service *service
 	locks   []*lock
@@ -84,13 +84,13 @@ func (m *Manager) acquire(ctx context.Context, names []string, wait bool) (*Hold
 		if err != nil {
 			return nil, h.rollBack(ctx, namesOf(s.locks), err)
 		}
-		// If this one is lost, do not wait for the next service.
+		// If this grant is lost, stop waiting for the next service.
 		defer context.AfterFunc(h.grants[len(h.grants)-1].Context(), giveUp)()
 	}
 	return h, nil
 }
 
-// plan checks the names, and returns a step for each service, in the order of all managers.
+// plan validates the names and returns one step per service, in the order that all managers use.
 func (m *Manager) plan(names []string) ([]*step, error) {
 	if len(names) == 0 {
 		return nil, fmt.Errorf("%w: no names", lockapi.ErrInvalid)
@@ -125,8 +125,8 @@ func (m *Manager) plan(names []string) ([]*step, error) {
 	return steps, nil
 }
 
-// addLock adds the lock to the step of its service, and notes whether it is there already under
-// another name.
+// addLock adds a lock to its service's step, and records in wrong whether the step already contains
+// it under another name.
 func addLock(steps []*step, l *lock, wrong *NamesError) []*step {
 	i := slices.IndexFunc(steps, func(s *step) bool { return s.service == l.service })
 	if i < 0 {
@@ -155,14 +155,14 @@ func addOnce(names []string, name string) []string {
 	return append(names, name)
 }
 
-// take acquires the locks of one service, and adds their grant to h.
+// take acquires the locks of one service and adds their grant to h.
 func (m *Manager) take(ctx context.Context, h *Hold, s *step, wait bool) error {
 	began := time.Now()
 	m.count(s.locks, func(c *LockStats) { c.Waiting++ })
 	err := m.checkOthers(ctx, h, s.service)
 	var granted *lockapi.Grant
 	if err == nil {
-		granted, err = m.ask(ctx, h, s, wait)
+		granted, err = m.request(ctx, h, s, wait)
 	}
 	if err != nil {
 		late := timedOut(err, ctx.Err())
@@ -173,9 +173,9 @@ func (m *Manager) take(ctx context.Context, h *Hold, s *step, wait bool) error {
 	return nil
 }
 
-// ask sends the acquire. It tries first without waiting, because the answer says whether it has
-// to wait; whoever tries does not overtake those that wait.
-func (m *Manager) ask(ctx context.Context, h *Hold, s *step, wait bool) (*lockapi.Grant, error) {
+// request sends the acquire. It first tries without waiting, to detect contention. That attempt
+// does not overtake waiters.
+func (m *Manager) request(ctx context.Context, h *Hold, s *step, wait bool) (*lockapi.Grant, error) {
 	all := s.service.Client.All(s.wants...).WithOwner(h.owner)
 	g, err := all.TryAcquire(ctx)
 	if !wait || !errors.Is(err, lockapi.ErrNotAcquired) {
@@ -185,11 +185,10 @@ func (m *Manager) ask(ctx context.Context, h *Hold, s *step, wait bool) (*lockap
 	return all.Acquire(ctx)
 }
 
-// checkOthers asks the next service for the locks that h holds at others. If it shows a hold of
-// h's owner, it is the same service: h could wait for itself, or for somebody who waits for h.
-// A pair of services is checked until it was found to be different, which does not change. That
-// needs a hold which its own service still shows after the next one has not: else it may have
-// been lost before, and its client need not know yet.
+// checkOthers inspects, on the next service, the locks that h holds on other services. If it shows
+// a hold by h's owner, the services are the same, and h could deadlock. A pair is checked until it
+// is proven distinct. The proof requires that the hold's own service still shows it afterwards;
+// otherwise it may have been lost without its client knowing yet.
 func (m *Manager) checkOthers(ctx context.Context, h *Hold, next *service) error {
 	for _, g := range h.grants {
 		held := g.locks[0]
@@ -215,7 +214,7 @@ func (m *Manager) checkOthers(ctx context.Context, h *Hold, next *service) error
 	return nil
 }
 
-// shows tells whether an owner holds a lock of the service.
+// shows reports whether an owner holds a lock on the service.
 func (s *service) shows(ctx context.Context, name, owner string) (bool, error) {
 	view, err := s.Client.Inspect(ctx, name)
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package manager has named locks, for applications that configure their locks in one
-// place and acquire them by name.
+// Package manager provides named locks, for applications that configure their locks in one place
+// and acquire them by name.
 //
 //	stock := manager.Service{Name: "stock", Client: stockClient}
 //	bank := manager.Service{Name: "bank", Client: bankClient}
@@ -20,24 +20,23 @@
 //
 // # Several locks
 //
-// AcquireAll holds all its locks or none. The locks of one service are acquired by one
-// command (lockapi.Client.All). Services are asked one after the other, sorted by
-// Service.Name. So acquires of any managers, also in different programs, cannot deadlock
-// each other if these programs
+// AcquireAll acquires all its locks or none. It sends one command per service (lockapi.Client.All),
+// in order of Service.Name. Managers therefore cannot deadlock, even across programs, provided that
+// the programs
 //
 //   - use the same Name for the same service, and
-//   - hold nothing else while they wait in AcquireAll.
+//   - hold no other locks while they wait in AcquireAll.
 //
-// One order of clients, or of locks, would not be enough. Locks are granted first come, first
-// served: whoever holds x and waits for y waits behind an earlier acquire of x and y together,
-// which waits for x. Therefore a service has one Client in a manager.
+// Ordering clients or individual locks would not be enough, because locks are granted in FIFO
+// order: a caller that holds x and requests y queues behind an earlier request for both x and y,
+// which waits for x. That is why a manager has one Client per service.
 //
-// While AcquireAll waits for one service, it holds the locks of those before. Limit the time
-// by ctx.
+// While AcquireAll waits for one service, it holds the locks of the preceding ones. Use ctx to
+// bound the wait.
 //
 // # Statistics
 //
-// Manager.Stats counts for each lock what happened at its service. If AcquireAll fails at its
-// second service, the locks of the first were acquired and released, and are counted so.
-// Package manager/prometheus exports the statistics.
+// Manager.Stats counts each lock's activity on its service. If AcquireAll fails on its second
+// service, the first service's locks count as acquired and released. Package manager/prometheus
+// exports the statistics.
 package manager

@@ -9,18 +9,18 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// ErrSameService is a lockapi.ErrInvalid: two of the manager's services are the same one, so
-// that AcquireAll could wait for itself. Register their locks with the same Service. Nothing
-// is held.
+// ErrSameService means that two of the manager's services are the same service, so AcquireAll could
+// deadlock with itself. Nothing is held. Register their locks with the same Service. It matches
+// lockapi.ErrInvalid.
 var ErrSameService = fmt.Errorf("%w: two services of the manager are the same: register their locks with one Service", lockapi.ErrInvalid)
 
-// A NamesError lists the names that an acquire cannot use. It is a lockapi.ErrInvalid: nothing
-// was sent.
+// A NamesError lists the names that an acquire cannot use. Nothing was sent. It matches
+// lockapi.ErrInvalid.
 type NamesError struct {
-	Unknown  []string // were not registered
-	Repeated []string // were given more than once
-	// Same are names that mean the same lock of the same service, at least in part. Acquire
-	// only one of them: the others would wait for it.
+	Unknown  []string // not registered
+	Repeated []string // given more than once
+	// Same lists names that share a lock on the same service. Acquire only one of them, because
+	// they would block each other.
 	Same []string
 }
 
@@ -42,22 +42,22 @@ func (e *NamesError) Error() string {
 	return strings.Join(wrong, "; ")
 }
 
-// Is makes a NamesError a lockapi.ErrInvalid.
+// Is reports whether target is lockapi.ErrInvalid.
 func (e *NamesError) Is(target error) bool { return target == lockapi.ErrInvalid }
 
 func (e *NamesError) empty() bool { return len(e.Unknown)+len(e.Repeated)+len(e.Same) == 0 }
 
-// An AcquireError says which locks could not be acquired, and why. Nothing is held, unless it
-// is a lockapi.ErrUnknown: then a hold may remain until the client, which continues in the
-// background, has released it, or its session has ended.
+// An AcquireError reports which locks could not be acquired, and why. Nothing is held, unless it
+// matches lockapi.ErrUnknown: a hold may then remain until the client releases it in the background
+// or its session ends.
 type AcquireError struct {
-	// Names are the locks that were not acquired or, if Err is a lockapi.ErrLost, were lost
-	// while others were acquired. If a service has refused several locks together, these are
-	// all of them, and Err says which one was the reason.
+	// Names lists the locks that were not acquired or, if Err matches lockapi.ErrLost, that were
+	// lost while others were being acquired. If a service refused a group of locks, Names lists the
+	// whole group and Err identifies the cause.
 	Names []string
 	Err   error
-	// Unconfirmed are the locks that were acquired before, and whose release the service has
-	// not confirmed before ctx ended.
+	// Unconfirmed lists the locks that had been acquired and whose release was not confirmed before
+	// ctx was done.
 	Unconfirmed []string
 }
 
@@ -78,7 +78,7 @@ func (e *AcquireError) Unwrap() []error {
 	return []error{e.Err}
 }
 
-// timedOut tells whether an acquire ended because somebody else held the lock, or with ctx.
+// timedOut reports whether an acquire failed because the lock was busy or ctx was done.
 func timedOut(err, ended error) bool {
 	return errors.Is(err, lockapi.ErrNotAcquired) || ended != nil && errors.Is(err, ended)
 }

@@ -10,21 +10,21 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// A Hold is what one acquire holds. Any number of goroutines may use it.
+// A Hold is the set of locks from one acquire. It is safe for concurrent use.
 type Hold struct {
-	grants []*grant // one for each service, in the order in which they were acquired
-	owner  string   // if there are several services
+	grants []*grant // one per service, in acquisition order
+	owner  string   // set if there are several services
 
 	mu  sync.Mutex      // guards ctx
 	ctx context.Context // nil until Context is called
 }
 
-// Atomic tells whether all locks were acquired, and will be lost or released, together: they
-// belong to one service. Otherwise a part of them can be lost.
+// Atomic reports whether all locks belong to one service, so that they are acquired, lost and
+// released together. Otherwise a subset can be lost.
 func (h *Hold) Atomic() bool { return len(h.grants) == 1 }
 
-// Grant returns the grant that has the lock with this registered name; nil if h does not have
-// it. All locks of one service share a grant.
+// Grant returns the grant for the lock with this registered name, or nil if h does not include it.
+// All locks of one service share a grant.
 func (h *Hold) Grant(name string) *lockapi.Grant {
 	if g, _ := h.find(name); g != nil {
 		return g.Grant
@@ -32,9 +32,9 @@ func (h *Hold) Grant(name string) *lockapi.Grant {
 	return nil
 }
 
-// Token is the fencing token of the lock with this registered name; 0, which is no token, if h
-// does not have it. If the name stands for several locks, it is that of the first, and
-// Grant(name).TokenOf has the others.
+// Token returns the fencing token of the lock with this registered name, or 0 (never a valid token)
+// if h does not include it. If the name stands for several locks, Token returns the first one's
+// token; use Grant(name).TokenOf for the rest.
 func (h *Hold) Token(name string) lockapi.Token {
 	g, l := h.find(name)
 	if g == nil {
@@ -54,8 +54,8 @@ func (h *Hold) find(name string) (*grant, *lock) {
 	return nil, nil
 }
 
-// Valid checks the clock and tells whether all locks are certainly still held. Once it is
-// false, it stays false.
+// Valid checks the clock and reports whether all locks are certainly still held. Once false, it
+// stays false.
 func (h *Hold) Valid() bool { return h.lost() == nil }
 
 // lost returns a grant that has ended, if there is one.
@@ -68,7 +68,8 @@ func (h *Hold) lost() *grant {
 	return nil
 }
 
-// Context ends when one of the locks is lost or released: see lockapi.Grant.Context.
+// Context returns a context that is canceled when any of the locks is lost or released: see
+// lockapi.Grant.Context.
 func (h *Hold) Context() context.Context {
 	if h.Atomic() {
 		return h.grants[0].Context()
@@ -88,16 +89,15 @@ func (h *Hold) Context() context.Context {
 	return h.ctx
 }
 
-// Release releases all locks. Whatever it returns, none is valid afterwards. The errors are
-// those of lockapi.Grant.Release, joined if there are several services: lockapi.ErrLost if a
-// lock was lost before, lockapi.ErrUnknown if ctx ended before the service has confirmed the
-// release. It may be called again, and then returns the same.
+// Release releases all locks. None is valid afterwards, regardless of the result. It joins the
+// errors from lockapi.Grant.Release: lockapi.ErrLost if a lock had been lost, lockapi.ErrUnknown if
+// ctx was done before the service confirmed the release. Further calls return the same result.
 func (h *Hold) Release(ctx context.Context) error {
 	return errors.Join(releaseEach(ctx, h.grants)...)
 }
 
-// rollBack releases what h holds, and returns the error of the acquire. That a lock was lost
-// before its release is no error here: nobody has worked under it.
+// rollBack releases what h holds and returns the acquire's error. It ignores locks lost before the
+// release, because no work was done under them.
 func (h *Hold) rollBack(ctx context.Context, failed []string, why error) error {
 	e := &AcquireError{Names: failed, Err: why}
 	for i, err := range releaseEach(ctx, h.grants) {
@@ -108,7 +108,7 @@ func (h *Hold) rollBack(ctx context.Context, failed []string, why error) error {
 	return e
 }
 
-// A grant is a lockapi.Grant that the manager counts until it ends.
+// A grant is a lockapi.Grant that the manager tracks until it ends.
 type grant struct {
 	*lockapi.Grant
 	manager *Manager
@@ -117,8 +117,8 @@ type grant struct {
 	unwatch func() bool // stops waiting for the end
 }
 
-// watch counts the locks as acquired, and notes when the grant ends, even if nobody releases it
-// or looks at it. No goroutine waits for that.
+// watch counts the locks as acquired and records when the grant ends, even if it is never released
+// or checked. It needs no goroutine.
 func (m *Manager) watch(of *lockapi.Grant, locks []*lock, began time.Time) *grant {
 	g := &grant{Grant: of, manager: m, locks: locks, since: time.Now()}
 	ctx := of.Context()
@@ -132,8 +132,8 @@ func (m *Manager) watch(of *lockapi.Grant, locks []*lock, began time.Time) *gran
 	return g
 }
 
-// ended counts the end of the grant, once. The cause is nil or an error that is not
-// lockapi.ErrLost if it was released.
+// ended counts the end of the grant, once: as a loss if cause is lockapi.ErrLost, and otherwise as
+// a release.
 func (g *grant) ended(at time.Time, cause error) {
 	m := g.manager
 	m.mu.Lock()
@@ -149,7 +149,7 @@ func (g *grant) ended(at time.Time, cause error) {
 
 func (g *grant) release(ctx context.Context) error {
 	began := time.Now()
-	g.unwatch() // Release says more than the end of the context
+	g.unwatch() // Release's error is more precise than the context's cause
 	err := g.Release(ctx)
 	g.ended(began, err)
 	if err != nil {
@@ -158,8 +158,8 @@ func (g *grant) release(ctx context.Context) error {
 	return nil
 }
 
-// releaseEach releases grants at the same time, since each may wait until ctx ends, and returns
-// the error of each.
+// releaseEach releases grants concurrently, since each may block until ctx is done, and returns
+// their errors.
 func releaseEach(ctx context.Context, grants []*grant) []error {
 	errs := make([]error, len(grants))
 	var all sync.WaitGroup

@@ -12,34 +12,33 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// A Service is a lock service as a manager uses it.
+// A Service is a lock service that a manager uses.
 type Service struct {
-	// Name is the place of the service in the order of AcquireAll. All programs that acquire
-	// locks of several services together must use the same names. It may be empty in a
-	// manager with only one service.
+	// Name determines the service's position in AcquireAll's order. All programs that acquire locks
+	// from several services together must use the same names. It may be empty if the manager has
+	// only one service.
 	Name string
 	// Client acquires all locks of the service. The manager does not close it.
 	Client *lockapi.Client
 }
 
-// A Manager acquires locks by the names under which they were registered. Any number of
-// goroutines may use it.
+// A Manager acquires locks by their registered names. It is safe for concurrent use.
 type Manager struct {
-	// mu guards the fields below and those of grants and counts. It is never held while a
-	// client is called.
+	// mu guards the fields below, and the fields of grants and counts. It is never held while
+	// calling a client.
 	mu       sync.Mutex
 	services map[string]*service // by name
 	locks    map[string]*lock    // by name
-	grants   map[*grant]struct{} // that have not ended
+	grants   map[*grant]struct{} // active grants
 }
 
-// A service is a Service, with what the manager knows of it.
+// A service is a Service and the manager's state for it.
 type service struct {
 	Service
-	others map[*service]bool // services that are certainly not this one
+	others map[*service]bool // services proven to be distinct from this one
 }
 
-// A lock is a registered lock. Only counts changes.
+// A lock is a registered lock. Only counts is mutable.
 type lock struct {
 	name    string
 	service *service
@@ -56,14 +55,14 @@ func New() *Manager {
 	}
 }
 
-// Register adds a lock under a name, which is only known to this manager. The wants are what
-// it means at the service: made by lockapi.Exclusive, Shared and Permits, usually one. Several
-// are held together or not at all. Two names may mean the same lock, for example to read and to
-// write it; AcquireAll refuses to acquire them together.
+// Register adds a lock under a name that is local to this manager. wants are the locks that the
+// name stands for on the service, usually one, created by lockapi.Exclusive, Shared or Permits.
+// They are acquired atomically. Two names may refer to the same lock, for example for reading and
+// for writing; AcquireAll refuses to acquire both together.
 //
-// Nothing is sent. On error nothing has changed. The error is lockapi.ErrInvalid if the name is
-// empty or taken, the wants are missing or invalid, or the Service conflicts with an earlier
-// one: a service has one client, and if there are several, each has a name.
+// Register sends nothing, and changes nothing on error. The error is lockapi.ErrInvalid if the name
+// is empty or taken, wants is empty or invalid, or s conflicts with an earlier Service: each
+// service has one client, and needs a name if there are several.
 func (m *Manager) Register(name string, s Service, wants ...lockapi.LockSpec) error {
 	if err := m.register(name, s, append([]lockapi.LockSpec(nil), wants...)); err != nil {
 		return fmt.Errorf("manager: register %q: %w", name, err)
@@ -73,7 +72,7 @@ func (m *Manager) Register(name string, s Service, wants ...lockapi.LockSpec) er
 
 func (m *Manager) register(name string, s Service, wants []lockapi.LockSpec) error {
 	if !fsm.ValidName(name) {
-		return fmt.Errorf("%w: the name must have 1 to %d bytes of UTF-8, without NUL", lockapi.ErrInvalid, fsm.NameSizeMax)
+		return fmt.Errorf("%w: the name must be 1 to %d bytes of UTF-8, without NUL", lockapi.ErrInvalid, fsm.NameSizeMax)
 	}
 	if err := checkWants(s.Client, wants); err != nil {
 		return err
@@ -81,7 +80,7 @@ func (m *Manager) register(name string, s Service, wants []lockapi.LockSpec) err
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.locks[name] != nil {
-		return fmt.Errorf("%w: the name is registered already", lockapi.ErrInvalid)
+		return fmt.Errorf("%w: the name is already registered", lockapi.ErrInvalid)
 	}
 	at := m.services[s.Name]
 	if at == nil || at.Client != s.Client {
@@ -98,21 +97,21 @@ func (m *Manager) register(name string, s Service, wants []lockapi.LockSpec) err
 func checkWants(c *lockapi.Client, wants []lockapi.LockSpec) error {
 	switch {
 	case len(wants) == 0:
-		return fmt.Errorf("%w: no wants: say what the name means, for example lockapi.Exclusive(name)", lockapi.ErrInvalid)
+		return fmt.Errorf("%w: no lock specs: pass at least one, such as lockapi.Exclusive(name)", lockapi.ErrInvalid)
 	case c == nil:
 		return fmt.Errorf("%w: Service.Client is nil", lockapi.ErrInvalid)
 	}
 	return errors.Unwrap(c.All(wants...).Validate()) // without the prefix "acquire"
 }
 
-// checkService checks a service that the manager does not have yet. mu is held.
+// checkService validates a new service. mu is held.
 func (m *Manager) checkService(s Service) error {
 	for _, other := range m.services {
 		switch {
 		case other.Name == s.Name:
-			return fmt.Errorf("%w: the service %q has another client already: use that one, or another Service.Name for another service", lockapi.ErrInvalid, s.Name)
+			return fmt.Errorf("%w: the service %q already has another client: use that client, or a different Service.Name", lockapi.ErrInvalid, s.Name)
 		case other.Client == s.Client:
-			return fmt.Errorf("%w: the client belongs to the service %q already", lockapi.ErrInvalid, other.Name)
+			return fmt.Errorf("%w: the client already belongs to the service %q", lockapi.ErrInvalid, other.Name)
 		case other.Name == "" || s.Name == "":
 			return fmt.Errorf("%w: there are several services: each needs a Service.Name", lockapi.ErrInvalid)
 		}
@@ -120,9 +119,8 @@ func (m *Manager) checkService(s Service) error {
 	return nil
 }
 
-// ReleaseAll releases all locks that were acquired through the manager and have not ended. It
-// returns all errors, joined; each is as that of Hold.Release. An acquire that is in progress
-// may succeed afterwards: end its ctx first.
+// ReleaseAll releases all locks that are held through the manager, and joins the errors, which are
+// as for Hold.Release. An acquire in progress may still succeed afterwards: cancel its ctx first.
 func (m *Manager) ReleaseAll(ctx context.Context) error {
 	m.mu.Lock()
 	all := slices.Collect(maps.Keys(m.grants))

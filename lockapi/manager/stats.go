@@ -5,29 +5,30 @@ import (
 	"time"
 )
 
-// Stats are the statistics of a manager since it was made.
+// Stats are a manager's statistics since its creation.
 type Stats struct {
-	Locks map[string]LockStats // of every registered lock, by name
+	Locks map[string]LockStats // by registered name
 	Total LockStats            // the sum of Locks
 }
 
-// LockStats are the statistics of one lock. Each field has the type and name of the metric that package manager/prometheus exports.
+// LockStats are the statistics of one lock. The field tags give the type and name of the metric
+// that package manager/prometheus exports.
 type LockStats struct {
 	Held    int `gauge:"lockd_manager_held" help:"Grants that have not ended."`
-	Waiting int `gauge:"lockd_manager_waiting" help:"Acquires in progress: in the queue, or without an answer yet."`
+	Waiting int `gauge:"lockd_manager_waiting" help:"Acquires in progress: queued, or awaiting a response."`
 
 	Acquisitions uint64 `counter:"lockd_manager_acquisitions_total" help:"Successful acquires."`
 	Contentions  uint64 `counter:"lockd_manager_contentions_total" help:"Acquires that had to wait in the queue, granted or not."`
-	Timeouts     uint64 `counter:"lockd_manager_timeouts_total" help:"Acquires that failed because their time was over or somebody else held the lock."`
+	Timeouts     uint64 `counter:"lockd_manager_timeouts_total" help:"Acquires that timed out or found the lock held."`
 	Failures     uint64 `counter:"lockd_manager_failures_total" help:"Acquires that failed for another reason."`
-	Releases     uint64 `counter:"lockd_manager_releases_total" help:"Grants that were released."` // also by closing the client
+	Releases     uint64 `counter:"lockd_manager_releases_total" help:"Grants that were released."` // including by closing the client
 	Lost         uint64 `counter:"lockd_manager_lost_total" help:"Grants that ended before they were released."`
 
-	WaitTime Histogram `histogram:"lockd_manager_wait_seconds" help:"Time until the grant, of successful acquires."` // from the call of the service
+	WaitTime Histogram `histogram:"lockd_manager_wait_seconds" help:"Time until the grant, for successful acquires."` // from the request to the service
 	HoldTime Histogram `histogram:"lockd_manager_hold_seconds" help:"Time from the grant until its release or loss."`
 }
 
-// Stats returns the statistics at one moment.
+// Stats returns a consistent snapshot of the statistics.
 func (m *Manager) Stats() Stats {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -39,7 +40,7 @@ func (m *Manager) Stats() Stats {
 	return s
 }
 
-// count changes the counts of the locks.
+// count updates the locks' statistics.
 func (m *Manager) count(locks []*lock, change func(*LockStats)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -87,11 +88,11 @@ func (c *LockStats) add(other *LockStats) {
 	c.HoldTime.add(&other.HoldTime)
 }
 
-// histogramBuckets is the number of buckets with a bound: from 1 ms, about the time of an
-// acquire, to 70 minutes. Each bound is four times the one before.
+// histogramBuckets is the number of bounded buckets. The bounds grow by a factor of four from 1 ms,
+// about the latency of an acquire, to 70 minutes.
 const histogramBuckets = 12
 
-// A Histogram counts durations.
+// A Histogram is a distribution of durations.
 type Histogram struct {
 	// Buckets[i] counts the durations greater than Bound(i-1) and up to Bound(i). They are not
 	// cumulative. The last bucket counts those greater than all bounds.
@@ -100,8 +101,8 @@ type Histogram struct {
 	Sum time.Duration
 }
 
-// Bound returns the upper bound of a bucket: 1 ms, 4 ms, 16 ms and so on; 0 for the last one,
-// which has none.
+// Bound returns the upper bound of a bucket: 1 ms, 4 ms, 16 ms and so on. It returns 0 for the last
+// bucket, which is unbounded.
 func (Histogram) Bound(bucket int) time.Duration {
 	if bucket < 0 || bucket >= histogramBuckets {
 		return 0

@@ -12,11 +12,11 @@ import (
 	inner "github.com/lockd-io/lockd/lockapi/internal/machine"
 )
 
-// A machine is a lock machine with its users.
+// A machine is a state machine and the backends that share it.
 type machine struct {
 	mu    inner.Mutex // guards the fields below
 	inner *inner.Machine
-	users map[*Backend]struct{} // those that are open
+	users map[*Backend]struct{} // open backends
 
 	changes feed.Feed
 }
@@ -24,12 +24,12 @@ type machine struct {
 func newMachine() *machine {
 	start, m := time.Now(), &machine{users: make(map[*Backend]struct{})}
 	m.inner = inner.New(&m.mu, func() time.Duration { return time.Since(start) }, func() { m.apply() })
-	m.inner.State = fsm.New() // no servers are asked, which might not support everything
+	m.inner.State = fsm.New() // unlike external stores, mem supports every feature level
 	m.inner.State.Watch(true)
 	return m
 }
 
-// apply applies one command, or none, as an entry, and delivers events to their readers. mu is held.
+// apply applies an entry with at most one command and delivers its events. mu is held.
 func (m *machine) apply(command ...fsm.Command) fsm.Result {
 	answer, events := m.inner.Apply(command...)
 	m.changes.Add(m.inner.State.Applied(), m.inner.State.Changes())
@@ -41,20 +41,20 @@ func (m *machine) apply(command ...fsm.Command) fsm.Result {
 	return answer.Result
 }
 
-// Backend is one user of a machine. It implements backend.Backend.
+// Backend is one user of a state machine. It implements backend.Backend.
 type Backend struct {
 	machine *machine
 	readers delivery.Table
-	open    context.Context // ends with Close
+	open    context.Context // canceled by Close
 	end     context.CancelFunc
 }
 
 var _ backend.Backend = (*Backend)(nil)
 
-// New returns a backend with a new machine.
+// New returns a backend with a new state machine.
 func New() *Backend { return newMachine().backend() }
 
-// Another returns another backend for the machine of b, as for a second process.
+// Another returns another backend that shares b's state machine, like a second process.
 func (b *Backend) Another() *Backend { return b.machine.backend() }
 
 func (m *machine) backend() *Backend {
@@ -67,8 +67,8 @@ func (m *machine) backend() *Backend {
 	return b
 }
 
-// Do implements backend.Backend. It never blocks and never returns ErrUnknown: an error means
-// that nothing was done.
+// Do implements backend.Backend. It never blocks and never returns ErrUnknown: after an error, the
+// command had no effect.
 func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if err := ctx.Err(); err != nil {
 		return fsm.Result{}, fmt.Errorf("mem: %w: %w", backend.ErrUnavailable, err)
@@ -76,7 +76,7 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	return b.do(c)
 }
 
-// Submit is Do with a callback: answer is called once, before Submit returns.
+// Submit is Do with a callback. It calls respond exactly once, before returning.
 func (b *Backend) Submit(c fsm.Command, respond func(fsm.Key, fsm.Result, error)) {
 	r, err := b.do(c)
 	respond(c.Key(), r, err)
@@ -106,7 +106,7 @@ func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.
 	return b.readers.Attach(ctx, a, b.Do)
 }
 
-// Inspect implements backend.Backend. It shows the latest state, even if q.Stale.
+// Inspect implements backend.Backend. It returns the latest state, even if q.Stale is set.
 func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if _, err := b.Do(ctx, fsm.Command{Op: fsm.OpRead}); err != nil {
 		return backend.View{}, err
@@ -125,7 +125,7 @@ func (b *Backend) Capabilities() backend.Capabilities {
 	}
 }
 
-// Close implements backend.Backend. Other backends of the machine stay open.
+// Close implements backend.Backend. Other backends that share the state machine stay open.
 func (b *Backend) Close() error {
 	m := b.machine
 	m.mu.Lock()

@@ -1,17 +1,16 @@
-// Package mem is the lock machine in this process: a backend.Backend for tests of
-// applications, for experiments, and for a program that may have more processes later.
+// Package mem is an in-process backend.Backend for application tests, for experiments, and for
+// programs that may later grow to several processes.
 //
-// It is the same machine as the replicated one (package fsm), with commands ordered by a
-// mutex, and gives the same guarantees, except that its state ends with the process.
+// It runs the same state machine as a cluster (package fsm), with a mutex to order commands. It
+// gives the same guarantees, except that its state is lost when the process exits.
 //
 //	client, err := lockapi.Open(ctx, "mem://test", lockapi.Options{})
 //
-// All who open the same name in the process share a machine. It is kept until the process
-// ends, so that its tokens never repeat. So use few names, or New, whose machine is garbage
-// collected. In a testing/synctest bubble use New: a machine must not be shared between
-// bubbles.
+// All clients in a process that open the same name share a state machine. It is kept until the
+// process exits, so that its tokens never repeat. Use few names, or use New, whose state machine is
+// garbage collected. In a testing/synctest bubble, use New: bubbles must not share a state machine.
 //
-// Time is the runtime's monotonic clock. A timer applies an empty entry when something is
-// due, so sessions and waits end without other commands. While no Backend of a machine is
-// open, nothing runs, but its time continues.
+// Time comes from the runtime's monotonic clock. A timer applies an empty entry at each deadline,
+// so sessions and waits expire without further commands. While a state machine has no open Backend,
+// nothing runs, but its time still advances.
 package mem

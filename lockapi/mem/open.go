@@ -11,13 +11,13 @@ import (
 
 func init() { backend.Register("mem", (&registry{machines: make(map[string]*machine)}).open) }
 
-// A registry has the machines by name.
+// A registry maps names to state machines.
 type registry struct {
 	mu       sync.Mutex // guards machines
 	machines map[string]*machine
 }
 
-// open opens mem://NAME. Other parts of a URL are errors, since they would have no effect.
+// open opens mem://NAME. It rejects other URL components, which would have no effect.
 func (h *registry) open(_ context.Context, u *url.URL) (backend.Backend, error) {
 	if u.Opaque != "" || u.User != nil || u.Path != "" || u.RawQuery != "" || u.Fragment != "" {
 		return nil, fmt.Errorf("mem: %w: the URL must be mem://NAME", backend.ErrInvalid)

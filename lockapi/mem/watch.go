@@ -13,7 +13,7 @@ var _ backend.Watcher = (*Backend)(nil)
 // Watch implements backend.Watcher.
 func (b *Backend) Watch(ctx context.Context, prefix string, after fsm.Index) iter.Seq2[backend.Events, error] {
 	return func(yield func(backend.Events, error) bool) {
-		if _, err := b.Do(ctx, fsm.Command{Op: fsm.OpRead}); err != nil { // also, there is an entry then after which to go on
+		if _, err := b.Do(ctx, fsm.Command{Op: fsm.OpRead}); err != nil { // also creates an entry to resume after
 			yield(backend.Events{}, err)
 			return
 		}

@@ -24,20 +24,20 @@ type acquire struct {
 	queues  bool // it waits in the Redis queue
 
 	decided chan struct{} // closed when result or err is set
-	answer  fsm.Result
+	result  fsm.Result
 	err     error
 	over    chan struct{} // closed when it no longer waits or holds anything
 	wake    chan struct{} // capacity 1: its names may be available
 
 	// b.mu guards the fields below.
 	accepted bool        // the state machine has granted or queued it
-	shut     fsm.GrantID // this package's grant of the gate, while blocked
+	blocker  fsm.GrantID // this package's grant of the gate, while blocked
 	grant    fsm.GrantID
 	least    time.Duration  // when its MinHold expires
 	entered  []*hold        // the hold for each of wants; nil if it holds nothing
 	held     []fsm.HeldView // the holds it last entered
 	count    uint32         // reentry count of the first hold
-	place    place
+	position position
 	refusal  fsm.Result
 	definite bool // the refusal is final: it does not wait
 	lost     bool // its keys were lost, and the grant with them
@@ -94,13 +94,13 @@ func (b *Backend) acquire(ctx context.Context, c fsm.Command, minHold time.Durat
 			return fsm.Result{}, fmt.Errorf("redis: %w: %w", backend.ErrUnknown, ctx.Err())
 		}
 		if first || a.err != nil {
-			return a.answer, a.err
+			return a.result, a.err
 		}
 		if a.definite {
 			inner.Wait = 0 // as in the first attempt
 		}
 	}
-	answer, _, err := b.act(ctx, c.Session, inner) // a retry, or no session: the state machine responds
+	answer, _, err := b.execute(ctx, c.Session, inner) // a retry, or no session: the state machine responds
 	return answer, err
 }
 
@@ -129,15 +129,15 @@ func (b *Backend) decide(a *acquire, c fsm.Command) {
 	}
 	switch {
 	case err != nil:
-	case a.entered == nil && !b.shut(a): // refused, or lost since
+	case a.entered == nil && !b.block(a): // refused, or lost since
 		err = backend.ErrUnavailable
 	default:
-		a.answer = b.apply(c)
+		a.result = b.apply(c)
 		b.prune(&c)
 	}
 	if !a.accepted {
 		b.leave(a)
-		b.open(a)
+		b.unblock(a)
 		b.finish(a)
 	}
 	if err != nil {

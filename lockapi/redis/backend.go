@@ -23,14 +23,14 @@ import (
 
 // Backend is one process's connection to the locks in Redis. It implements backend.Backend.
 type Backend struct {
-	masters masters
-	news    []*news         // one per master
-	process string          // random ID, included in all values
-	ctx     context.Context // canceled by Close
-	cancel  func()
-	now     func() time.Duration // includes system suspend, like key TTLs
-	asked   atomic.Uint64        // number of acquires sent to Redis
-	listen  sync.Once            // subscribes to handoffs to this process
+	masters       masters
+	subscriptions []*subscription // one per master
+	process       string          // random ID, included in all values
+	ctx           context.Context // canceled by Close
+	cancel        func()
+	now           func() time.Duration // includes system suspend, like key TTLs
+	asked         atomic.Uint64        // number of acquires sent to Redis
+	listen        sync.Once            // subscribes to handoffs to this process
 
 	mu        machine.Mutex // guards the fields below; never held during a request to Redis
 	machine   *machine.Machine
@@ -38,7 +38,7 @@ type Backend struct {
 	sessions  map[fsm.SessionID]*session
 	names     map[string]*name
 	gates     map[string]*acquire
-	places    map[string]*acquire // by ID, if it holds a name or can be handed one
+	positions map[string]*acquire // by ID, if it holds a name or can be handed one
 	grants    map[fsm.GrantID]*acquire
 	returning []*hold // to be released in Redis by flush
 	returned  chan struct{}
@@ -52,7 +52,7 @@ func newBackend(m masters) *Backend {
 	b := &Backend{
 		masters: m, process: rand.Text(), ctx: ctx, cancel: cancel, now: clock.System(),
 		sessions: make(map[fsm.SessionID]*session),
-		names:    make(map[string]*name), gates: make(map[string]*acquire), places: make(map[string]*acquire), grants: make(map[fsm.GrantID]*acquire),
+		names:    make(map[string]*name), gates: make(map[string]*acquire), positions: make(map[string]*acquire), grants: make(map[fsm.GrantID]*acquire),
 	}
 	b.machine = machine.New(&b.mu, b.now, func() {
 		b.apply()
@@ -63,10 +63,10 @@ func newBackend(m masters) *Backend {
 	defer b.mu.Unlock()
 	b.machine.OpenOwn()
 	for _, s := range m {
-		n := newNews(ctx, s)
-		b.news = append(b.news, n)
+		n := newSubscription(ctx, s)
+		b.subscriptions = append(b.subscriptions, n)
 		b.machine.Go(func() { n.subscribe(ctx) })
-		b.machine.Go(func() { n.run(b.hear) })
+		b.machine.Go(func() { n.run(b.onMessage) })
 	}
 	return b
 }
@@ -95,7 +95,7 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	case valid && c.Op == fsm.OpAcquire:
 		return b.acquire(ctx, c, minHold)
 	}
-	answer, released, err := b.act(ctx, c.Session, c)
+	answer, released, err := b.execute(ctx, c.Session, c)
 	if err != nil || released == nil {
 		return answer, err
 	}
@@ -128,7 +128,7 @@ func (b *Backend) supports(c *fsm.Command) bool {
 
 // execute applies a command to the state machine. released is closed when Redis has released the
 // holds that the command ended; it is nil if there are none.
-func (b *Backend) act(ctx context.Context, id fsm.SessionID, c fsm.Command) (answer fsm.Result, released <-chan struct{}, err error) {
+func (b *Backend) execute(ctx context.Context, id fsm.SessionID, c fsm.Command) (answer fsm.Result, released <-chan struct{}, err error) {
 	if c.Op == fsm.OpClose {
 		id = 0 // its keys need no renewal
 	}
@@ -169,7 +169,7 @@ func (b *Backend) Close() error {
 	var err error
 	if first {
 		for i, s := range b.masters {
-			err = errors.Join(err, b.news[i].pubsub.Close(), s.client.Close())
+			err = errors.Join(err, b.subscriptions[i].pubsub.Close(), s.client.Close())
 		}
 	}
 	b.machine.Wait()
@@ -183,7 +183,7 @@ func (b *Backend) failure(err error) error {
 		return fmt.Errorf("redis: %w", backend.ErrClosed)
 	case errors.Is(err, backend.ErrUnavailable):
 		return err
-	case strings.Contains(err.Error(), "a node of lockd"): // see identity
+	case strings.Contains(err.Error(), "this is a lockd node"): // see identity
 		return fmt.Errorf("redis: %w: the server is a lockd node, not Redis; use a lockd:// URL", backend.ErrInvalid)
 	}
 	for _, refusal := range []string{"WRONGPASS", "NOAUTH", "NOPERM"} {

@@ -1,4 +1,4 @@
 package redis
 
-// PlaceLife and PollAfter are placeLife and pollAfter, for tests.
-var PlaceLife, PollAfter = &placeLife, &pollAfter
+// PlaceLife and PollAfter are positionTTL and pollAfter, for tests.
+var PlaceLife, PollAfter = &positionTTL, &pollAfter

@@ -28,7 +28,7 @@ func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 	if err != nil {
 		return backend.View{}, b.failure(err)
 	}
-	held, err := b.masters.look(ctx, names)
+	held, err := b.masters.readHolders(ctx, names)
 	if err != nil {
 		return backend.View{}, b.failure(err)
 	}
@@ -82,7 +82,7 @@ func (b *Backend) page(ctx context.Context, q backend.Query) (names []string, mo
 }
 
 // view describes a name, given its holders in Redis. b.mu is held.
-func (b *Backend) view(of string, parts []part) fsm.LockView {
+func (b *Backend) view(of string, parts []holder) fsm.LockView {
 	l := fsm.LockView{Name: of}
 	n := b.names[of]
 	if n == nil {

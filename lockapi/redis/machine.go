@@ -11,20 +11,20 @@ import (
 // grants the acquire. Every hold that the state machine ends is released in Redis.
 
 // applyOwn applies a command of this package's own session.
-func (b *Backend) order(c fsm.Command) fsm.Result { return b.apply(b.machine.Number(c)) }
+func (b *Backend) applyOwn(c fsm.Command) fsm.Result { return b.apply(b.machine.Number(c)) }
 
 // block takes a's gate so that the state machine does not grant a, and reports whether it
 // succeeded.
-func (b *Backend) shut(a *acquire) bool {
-	a.shut = b.order(fsm.Command{Op: fsm.OpAcquire, Specs: a.gate}).Grant
-	return a.shut != 0
+func (b *Backend) block(a *acquire) bool {
+	a.blocker = b.applyOwn(fsm.Command{Op: fsm.OpAcquire, Specs: a.gate}).Grant
+	return a.blocker != 0
 }
 
 // unblock releases a's gate if it is blocked. If a is waiting, the state machine grants it.
-func (b *Backend) open(a *acquire) {
-	if shut := a.shut; shut != 0 {
-		a.shut = 0
-		b.order(fsm.Command{Op: fsm.OpRelease, Grant: shut})
+func (b *Backend) unblock(a *acquire) {
+	if shut := a.blocker; shut != 0 {
+		a.blocker = 0
+		b.applyOwn(fsm.Command{Op: fsm.OpRelease, Grant: shut})
 	}
 }
 
@@ -51,7 +51,7 @@ func (b *Backend) apply(command ...fsm.Command) fsm.Result {
 		b.readers.Deliver(o)
 	}
 	for _, a := range left {
-		b.open(a)
+		b.unblock(a)
 	}
 	return answer.Result
 }

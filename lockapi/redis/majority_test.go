@@ -26,7 +26,7 @@ func TestLookNeedsAMajority(t *testing.T) {
 			return nil
 		}))
 	}
-	all, err := m.look(t.Context(), []string{"most", "one", "none"})
+	all, err := m.readHolders(t.Context(), []string{"most", "one", "none"})
 	if err != nil || len(all) != 1 || len(all["most"]) != 1 || all["most"][0].id != "mine" {
 		t.Errorf("%+v, %v", all, err)
 	}

@@ -14,7 +14,7 @@ const (
 	// stragglerTimeout is how long to wait for the remaining servers once a quorum has responded.
 	// It is less than any session's spare time. An abandoned request may still execute and leave a
 	// key on that server until it expires.
-	patience = 50 * time.Millisecond
+	stragglerTimeout = 50 * time.Millisecond
 	// triesMax bounds the attempts after split votes, in which no client reaches a quorum.
 	triesMax = 4
 	// triesPause is the maximum backoff between these attempts.
@@ -25,7 +25,7 @@ const (
 // them. A single server is its own quorum.
 type masters []*server
 
-func (m masters) majority() int { return len(m)/2 + 1 }
+func (m masters) quorum() int { return len(m)/2 + 1 }
 
 // acquire takes all the names for the given TTL, or none. After an error the outcome is unknown. A
 // single server enqueues who if a name is busy. Redlock has no queues, because each server could
@@ -33,7 +33,7 @@ func (m masters) majority() int { return len(m)/2 + 1 }
 //
 // An id that Redlock has refused must not be reused: its release may reach one server late and
 // would delete the key of a later acquire.
-func (m masters) acquire(ctx context.Context, id string, wants []fsm.LockSpec, life time.Duration, who string) (t taking, err error) {
+func (m masters) acquire(ctx context.Context, id string, wants []fsm.LockSpec, life time.Duration, who string) (t acquireReply, err error) {
 	if len(m) == 1 {
 		return m.take(ctx, id, wants, life, 0, who)
 	}
@@ -51,14 +51,14 @@ func (m masters) acquire(ctx context.Context, id string, wants []fsm.LockSpec, l
 		some = append(some, &hold{want: w, id: id})
 	}
 	if err := m.release(ctx, some); err != nil {
-		return taking{}, err
+		return acquireReply{}, err
 	}
 	return t, nil
 }
 
 // take sends one request to every server and returns the highest tokens.
-func (m masters) take(ctx context.Context, id string, wants []fsm.LockSpec, life time.Duration, first fsm.Token, who string) (result taking, err error) {
-	answers, err := ask(ctx, m, func(ctx context.Context, s *server) (taking, error) {
+func (m masters) take(ctx context.Context, id string, wants []fsm.LockSpec, life time.Duration, first fsm.Token, who string) (result acquireReply, err error) {
+	answers, err := broadcast(ctx, m, func(ctx context.Context, s *server) (acquireReply, error) {
 		return s.acquire(ctx, id, wants, life, first, who)
 	})
 	if err != nil {
@@ -75,7 +75,7 @@ func (m masters) take(ctx context.Context, id string, wants []fsm.LockSpec, life
 		}
 		given++
 	}
-	if given >= m.majority() {
+	if given >= m.quorum() {
 		result.refusal = fsm.Result{}
 	}
 	return result, nil
@@ -83,7 +83,7 @@ func (m masters) take(ctx context.Context, id string, wants []fsm.LockSpec, life
 
 // renew extends the holds and returns those that are no longer on a quorum.
 func (m masters) renew(ctx context.Context, holds []*hold, life time.Duration) (lost []*hold, err error) {
-	answers, err := ask(ctx, m, func(ctx context.Context, s *server) ([]*hold, error) { return s.renew(ctx, holds, life) })
+	answers, err := broadcast(ctx, m, func(ctx context.Context, s *server) ([]*hold, error) { return s.renew(ctx, holds, life) })
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +94,7 @@ func (m masters) renew(ctx context.Context, holds []*hold, life time.Duration) (
 		}
 	}
 	for h, n := range missing {
-		if len(answers)-n < m.majority() {
+		if len(answers)-n < m.quorum() {
 			lost = append(lost, h)
 			delete(missing, h)
 		}
@@ -109,7 +109,7 @@ func (m masters) renew(ctx context.Context, holds []*hold, life time.Duration) (
 // quorum must have kept them throughout; otherwise another client may have held the name in
 // between.
 func (m masters) restore(ctx context.Context, answers map[*server][]*hold, holds map[*hold]int, life time.Duration) {
-	_, _ = ask(ctx, m, func(ctx context.Context, s *server) (any, error) {
+	_, _ = broadcast(ctx, m, func(ctx context.Context, s *server) (any, error) {
 		for _, h := range answers[s] {
 			if holds[h] > 0 {
 				if _, err := s.acquire(ctx, h.id, []fsm.LockSpec{h.want}, life, h.token, ""); err != nil {
@@ -123,13 +123,13 @@ func (m masters) restore(ctx context.Context, answers map[*server][]*hold, holds
 
 // release ends the holds.
 func (m masters) release(ctx context.Context, holds []*hold) error {
-	_, err := ask(ctx, m, func(ctx context.Context, s *server) (struct{}, error) { return struct{}{}, s.release(ctx, holds) })
+	_, err := broadcast(ctx, m, func(ctx context.Context, s *server) (struct{}, error) { return struct{}{}, s.release(ctx, holds) })
 	return err
 }
 
 // broadcast calls all servers concurrently. Without a quorum of responses, the error lists the
 // servers that failed.
-func ask[T any](ctx context.Context, m masters, question func(context.Context, *server) (T, error)) (map[*server]T, error) {
+func broadcast[T any](ctx context.Context, m masters, question func(context.Context, *server) (T, error)) (map[*server]T, error) {
 	if len(m) == 1 { // the common case: avoid a goroutine and its stack growth
 		value, err := question(ctx, m[0])
 		if err != nil {
@@ -162,14 +162,14 @@ func ask[T any](ctx context.Context, m masters, question func(context.Context, *
 				continue
 			}
 			answers[a.of] = a.value
-			if len(answers) == m.majority() {
-				late = time.After(patience)
+			if len(answers) == m.quorum() {
+				late = time.After(stragglerTimeout)
 			}
 		case <-late:
 			return answers, nil
 		}
 	}
-	if len(answers) < m.majority() {
+	if len(answers) < m.quorum() {
 		return nil, errors.Join(failures...)
 	}
 	return answers, nil

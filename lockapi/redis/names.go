@@ -32,7 +32,7 @@ type name struct {
 	asking, returning chan struct{}
 	holds             []*hold
 	refused           refused
-	placed            *acquire // represents this process in the Redis queue
+	queued            *acquire // represents this process in the Redis queue
 	waits             []*acquire
 }
 
@@ -54,7 +54,7 @@ func (b *Backend) nameOf(of string) *name {
 
 // tidy forgets a name if it is idle.
 func (b *Backend) tidy(of string) {
-	if n := b.names[of]; n != nil && n.asking == nil && n.returning == nil && n.placed == nil && len(n.holds)+len(n.waits) == 0 {
+	if n := b.names[of]; n != nil && n.asking == nil && n.returning == nil && n.queued == nil && len(n.holds)+len(n.waits) == 0 {
 		delete(b.names, of)
 	}
 }
@@ -78,7 +78,7 @@ func (n *name) admits(a *acquire, w *fsm.LockSpec, began time.Duration) (own *ho
 	}
 	busy := n.refused.want == *w && n.refused.at > began
 	if a.queues { // another acquire is queued for this process, and the name was not handed to a
-		busy = n.placed != nil && n.placed != a && !a.place.mine()
+		busy = n.queued != nil && n.queued != a && !a.position.handedOff()
 	}
 	if others || busy {
 		return nil, fsm.Result{Status: fsm.StatusBusy}
@@ -91,21 +91,21 @@ func (n *name) admits(a *acquire, w *fsm.LockSpec, began time.Duration) (own *ho
 // respond.
 func (b *Backend) take(a *acquire) error {
 	began := b.now()
-	var patience <-chan time.Time
+	var timeout <-chan time.Time
 	for {
 		b.mu.Lock()
 		missing, busy := b.enter(a, began)
 		b.mu.Unlock()
 		if busy == nil {
 			if len(missing) > 0 {
-				if err := b.ask(a, missing); err != nil {
+				if err := b.acquireMissing(a, missing); err != nil {
 					return err
 				}
 			}
-			return b.lengthen(a)
+			return b.extendKeys(a)
 		}
-		if patience == nil {
-			patience = time.After(callTimeout)
+		if timeout == nil {
+			timeout = time.After(callTimeout)
 		}
 		select {
 		case <-busy:
@@ -113,7 +113,7 @@ func (b *Backend) take(a *acquire) error {
 			return nil
 		case <-b.ctx.Done():
 			return backend.ErrClosed
-		case <-patience:
+		case <-timeout:
 			return context.DeadlineExceeded
 		}
 	}
@@ -155,7 +155,7 @@ func (b *Backend) enter(a *acquire, began time.Duration) (missing []fsm.LockSpec
 		}
 	}
 	if a.entered = entered; len(missing) == 0 {
-		b.resign(a)
+		b.leaveQueue(a)
 		a.stamp()
 	}
 	return missing, nil
@@ -163,13 +163,13 @@ func (b *Backend) enter(a *acquire, began time.Duration) (missing []fsm.LockSpec
 
 // request acquires names in Redis, unless the only name was already handed off to a. It returns the
 // id and a time before the keys were set. Each attempt uses a new id.
-func (b *Backend) request(a *acquire, missing []fsm.LockSpec) (id string, sent time.Duration, taken taking, err error) {
+func (b *Backend) request(a *acquire, missing []fsm.LockSpec) (id string, sent time.Duration, taken acquireReply, err error) {
 	for try := 1; ; try++ {
 		b.mu.Lock()
 		p := b.identify(a)
 		b.mu.Unlock()
-		if p.mine() {
-			return p.id, p.since, taking{tokens: []fsm.Token{p.handed}}, nil
+		if p.handedOff() {
+			return p.id, p.since, acquireReply{tokens: []fsm.Token{p.handed}}, nil
 		}
 		who := ""
 		switch {
@@ -188,7 +188,7 @@ func (b *Backend) request(a *acquire, missing []fsm.LockSpec) (id string, sent t
 }
 
 // acquireMissing acquires the missing names, which enter has reserved.
-func (b *Backend) ask(a *acquire, missing []fsm.LockSpec) error {
+func (b *Backend) acquireMissing(a *acquire, missing []fsm.LockSpec) error {
 	id, sent, taken, err := b.request(a, missing)
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -205,15 +205,15 @@ func (b *Backend) ask(a *acquire, missing []fsm.LockSpec) error {
 			}
 		}
 		b.leave(a)
-		b.stand(a, id, sent, &taken)
+		b.recordPosition(a, id, sent, &taken)
 	} else {
-		b.vacate(a)
+		b.clearPosition(a)
 		var got []*hold
 		for i := range missing {
 			got = append(got, &hold{want: missing[i], id: id, session: a.session, owner: a.owner, count: 1, since: b.machine.State.Now(), renewed: sent})
 		}
 		if err != nil || b.sessions[a.session.id] == nil || a.entered == nil { // the keys may be set but are not needed
-			b.giveBack(got)
+			b.releaseLater(got)
 			b.leave(a)
 		} else {
 			for i, h := range got {

@@ -25,7 +25,7 @@ func init() {
 
 // open opens the URLs that the package comment describes. It does not connect yet.
 func open(_ context.Context, u *url.URL) (backend.Backend, error) {
-	m, err := mastersOf(*u)
+	m, err := newMasters(*u)
 	if err != nil {
 		return nil, fmt.Errorf("redis: %w: %w", backend.ErrInvalid, err)
 	}
@@ -33,7 +33,7 @@ func open(_ context.Context, u *url.URL) (backend.Backend, error) {
 }
 
 // newMasters creates one client per Redlock server, or a single client in the other modes.
-func mastersOf(u url.URL) (masters, error) {
+func newMasters(u url.URL) (masters, error) {
 	query, hosts := u.Query(), strings.Split(u.Host, ",")
 	prefix, mode := take(query, "prefix"), take(query, "mode")
 	security, err := tlsfile.Read(take(query, "ca"), take(query, "cert"), take(query, "key"))

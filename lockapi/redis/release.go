@@ -24,7 +24,7 @@ func (b *Backend) leave(a *acquire) {
 		n.holds = slices.DeleteFunc(n.holds, func(other *hold) bool { return other == h })
 	}
 	a.entered = nil
-	b.giveBack(ended)
+	b.releaseLater(ended)
 }
 
 // keep records that a's names stay held until its MinHold expires, although its grant has ended.
@@ -36,7 +36,7 @@ func (a *acquire) keep() {
 
 // extendKeys makes the keys of a, which holds all its names, last for its MinHold from now, even if
 // the process dies.
-func (b *Backend) lengthen(a *acquire) error {
+func (b *Backend) extendKeys(a *acquire) error {
 	b.mu.Lock()
 	holds := slices.Clone(a.entered)
 	b.mu.Unlock()
@@ -58,12 +58,12 @@ func (b *Backend) lengthen(a *acquire) error {
 
 // releaseLater queues holds for release in Redis. Until that completes, this process does not
 // request their names. b.mu is held.
-func (b *Backend) giveBack(holds []*hold) {
+func (b *Backend) releaseLater(holds []*hold) {
 	for _, h := range holds {
 		if b.returned == nil {
 			b.returned = make(chan struct{})
 		}
-		delete(b.places, h.id)
+		delete(b.positions, h.id)
 		b.nameOf(h.want.Name).returning = b.returned
 		b.returning = append(b.returning, h)
 	}

@@ -28,16 +28,16 @@ const (
 	// queueKey is the prefix of queue keys.
 	queueKey = mark + "queue"
 	// channelPrefix is the prefix of the channels on which releases are published.
-	channelOf = mark + "released:"
+	channelPrefix = mark + "released:"
 	// callTimeout bounds a request, including retries.
 	callTimeout = 5 * time.Second
 	// batchMax bounds the keys per script, because a script blocks the server.
-	atOnce = 1000
+	batchMax = 1000
 )
 
 // positionTTL is how long a queue position lasts unless its process polls again. It exceeds the
 // longest poll interval. Only tests change it.
-var placeLife = 3 * time.Second
+var positionTTL = 3 * time.Second
 
 // A server decides on its own who holds a name: a single Redis server, or a Redis Cluster. Its
 // methods take lock names and add the key prefix.
@@ -70,7 +70,7 @@ func limitOf(w *fsm.LockSpec) int64 {
 }
 
 // An acquireReply is a token for each name, or a refusal whose Position identifies the name.
-type taking struct {
+type acquireReply struct {
 	tokens  []fsm.Token
 	refusal fsm.Result
 	last    fsm.Token // the last token issued before the refusal
@@ -82,34 +82,34 @@ var refusals = map[any]fsm.Status{"busy": fsm.StatusBusy, "kind": fsm.StatusKind
 // acquire takes all the names for the given TTL, or none. It may be retried with the same id.
 // Tokens start at first or, if that is 0, above all earlier tokens. If a name is busy, who is
 // enqueued: the id, someOthers, or "" for nothing.
-func (s *server) acquire(ctx context.Context, id string, wants []fsm.LockSpec, life time.Duration, first fsm.Token, who string) (taking, error) {
-	c := call{arguments: []any{id, life.Milliseconds(), uint64(first), who, placeLife.Milliseconds()}}
+func (s *server) acquire(ctx context.Context, id string, wants []fsm.LockSpec, life time.Duration, first fsm.Token, who string) (acquireReply, error) {
+	c := call{arguments: []any{id, life.Milliseconds(), uint64(first), who, positionTTL.Milliseconds()}}
 	for i := range wants {
 		w := &wants[i]
 		if w.Name == counterKey || s.spread && strings.HasPrefix(w.Name, counterKey+"{") || strings.HasPrefix(w.Name, queueKey) {
-			return taking{refusal: fsm.Result{Status: fsm.StatusBusy, Position: uint32(i + 1)}}, nil
+			return acquireReply{refusal: fsm.Result{Status: fsm.StatusBusy, Position: uint32(i + 1)}}, nil
 		}
 		c.keys, c.arguments = append(c.keys, s.prefix+w.Name), append(c.arguments, limitOf(w), uint32(max(1, w.Permits)))
 	}
 	s.addOwn(&c)
 	replies, err := s.run(ctx, s.acquiring, c)
 	if err != nil {
-		return taking{}, err
+		return acquireReply{}, err
 	}
 	reply, err := replies[0].Slice()
 	if err != nil {
-		return taking{}, err
+		return acquireReply{}, err
 	}
 	if place := reply[0].(int64); place > 0 {
 		last, err := strconv.ParseUint(fmt.Sprint(reply[3]), 10, 64)
 		why := fsm.Result{Status: refusals[reply[1]], Position: uint32(place), Value: uint64(reply[2].(int64))}
-		return taking{refusal: why, last: fsm.Token(last)}, err
+		return acquireReply{refusal: why, last: fsm.Token(last)}, err
 	}
-	var t taking
+	var t acquireReply
 	for _, one := range reply[1:] {
 		token, err := strconv.ParseUint(fmt.Sprint(one), 10, 64)
 		if err != nil {
-			return taking{}, err
+			return acquireReply{}, err
 		}
 		t.tokens = append(t.tokens, fsm.Token(token))
 	}
@@ -131,7 +131,7 @@ func (s *server) addOwn(c *call) {
 // renew extends the holds and returns those that are lost.
 func (s *server) renew(ctx context.Context, holds []*hold, life time.Duration) (lost []*hold, err error) {
 	batches := s.batches(holds)
-	replies, err := s.run(ctx, s.renewing, callsOf(s.prefix, batches, life.Milliseconds())...)
+	replies, err := s.run(ctx, s.renewing, batchCalls(s.prefix, batches, life.Milliseconds())...)
 	if err != nil {
 		return nil, err
 	}
@@ -155,7 +155,7 @@ func (s *server) release(ctx context.Context, holds []*hold) error {
 		spread = 1
 	}
 	batches := s.batches(holds)
-	calls := callsOf(s.prefix, batches, channelOf, s.prefix, spread)
+	calls := batchCalls(s.prefix, batches, channelPrefix, s.prefix, spread)
 	for i := range calls {
 		for _, h := range batches[i] {
 			calls[i].arguments = append(calls[i].arguments, h.left.Milliseconds())
@@ -183,14 +183,14 @@ func (s *server) batches(holds []*hold) (all [][]*hold) {
 		slots[slot] = append(slots[slot], h)
 	}
 	for _, some := range slots {
-		all = slices.AppendSeq(all, slices.Chunk(some, atOnce))
+		all = slices.AppendSeq(all, slices.Chunk(some, batchMax))
 	}
 	return all
 }
 
 // batchCalls returns a call per batch, with the holds' keys, and first followed by their ids as
 // arguments.
-func callsOf(prefix string, batches [][]*hold, first ...any) []call {
+func batchCalls(prefix string, batches [][]*hold, first ...any) []call {
 	calls := make([]call, len(batches))
 	for i, batch := range batches {
 		c := &calls[i]

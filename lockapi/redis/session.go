@@ -118,7 +118,7 @@ func (b *Backend) finish(a *acquire) {
 		return
 	}
 	close(a.over)
-	b.resign(a)
+	b.leaveQueue(a)
 	a.session.finished = append(a.session.finished, a)
 }
 

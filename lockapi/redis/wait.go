@@ -34,16 +34,16 @@ func (b *Backend) unqueue(a *acquire) {
 // wait tries to take a's names whenever one may have become free, until a is granted or ends.
 func (b *Backend) wait(a *acquire) {
 	if a.queues {
-		b.listen.Do(func() { b.news[0].follow(b.own(), 1) })
+		b.listen.Do(func() { b.subscriptions[0].follow(b.own(), 1) })
 	} else {
-		for _, n := range b.news {
+		for _, n := range b.subscriptions {
 			for _, w := range a.wants {
 				n.follow(w.Name, 1)
 				defer n.follow(w.Name, -1)
 			}
 		}
 	}
-	if !b.hasPlace(a) {
+	if !b.hasPosition(a) {
 		a.wakeUp() // they may have been released before the subscription
 	}
 	for {
@@ -51,7 +51,7 @@ func (b *Backend) wait(a *acquire) {
 		select {
 		case <-a.wake:
 		case <-poll.C:
-			if !b.hasPlace(a) && !b.isFirst(a) {
+			if !b.hasPosition(a) && !b.isFirst(a) {
 				continue
 			}
 		case <-a.over:
@@ -61,7 +61,7 @@ func (b *Backend) wait(a *acquire) {
 		if a.isOver() || b.ctx.Err() != nil {
 			return
 		}
-		if b.take(a) == nil && b.hand(a) { // after an error, the next poll retries
+		if b.take(a) == nil && b.grantWaiter(a) { // after an error, the next poll retries
 			return
 		}
 	}
@@ -69,7 +69,7 @@ func (b *Backend) wait(a *acquire) {
 
 // grantWaiter has the state machine grant a, which has taken its names. It returns false if a must
 // retry.
-func (b *Backend) hand(a *acquire) bool {
+func (b *Backend) grantWaiter(a *acquire) bool {
 	err := b.lockFresh(b.ctx, a.session.id)
 	if err != nil {
 		b.mu.Lock()
@@ -77,7 +77,7 @@ func (b *Backend) hand(a *acquire) bool {
 	defer b.mu.Unlock()
 	lost := a.entered == nil
 	if err == nil && !lost {
-		b.open(a)
+		b.unblock(a)
 	}
 	if a.grant == 0 {
 		b.leave(a)
@@ -86,10 +86,10 @@ func (b *Backend) hand(a *acquire) bool {
 	return err == nil && !lost
 }
 
-func (b *Backend) hasPlace(a *acquire) bool {
+func (b *Backend) hasPosition(a *acquire) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return a.place.id != ""
+	return a.position.id != ""
 }
 
 func (b *Backend) isFirst(a *acquire) bool {

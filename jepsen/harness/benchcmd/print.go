@@ -14,7 +14,7 @@ import (
 // progress shows a progress line on a terminal until stop is called.
 func progress(ctx context.Context, w io.Writer, p load.Plan) (stop func()) {
 	began, total := time.Now(), p.Warmup+p.Duration
-	return cli.Tell(ctx, w, func(ctx context.Context) {
+	return cli.ShowProgress(ctx, w, func(ctx context.Context) {
 		tick := time.NewTicker(time.Second)
 		defer tick.Stop()
 		defer fmt.Fprint(w, "\r\x1b[K")

@@ -96,7 +96,7 @@ func (f *jepsenFlags) progress(record *history.Recorder, stderr io.Writer) (stop
 	if f.asJSON {
 		return func() {}
 	}
-	return cli.Tell(context.Background(), stderr, func(ctx context.Context) {
+	return cli.ShowProgress(context.Background(), stderr, func(ctx context.Context) {
 		tick := time.NewTicker(time.Second)
 		defer tick.Stop()
 		for {

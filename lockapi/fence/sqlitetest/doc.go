@@ -1,3 +1,3 @@
-// Package sqlitetest tests fence.Table with SQLite. It is a module of its own, so that nobody who
-// uses lockd gets the driver among the requirements: run it by make test-with WITH=sql.
+// Package sqlitetest tests fence.Table with SQLite. It is a separate module so that lockd's users
+// do not depend on the driver. Run it with make test-with WITH=sql.
 package sqlitetest

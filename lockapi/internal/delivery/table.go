@@ -1,5 +1,5 @@
-// Package delivery delivers events to the channels that Attach returns. It is for backends that run
-// the lock machine in this process.
+// Package delivery delivers events to the channels that Attach returns, for backends that run the
+// state machine in this process.
 package delivery
 
 import (
@@ -12,31 +12,31 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// eventsKept is how many events are kept for a slow reader. Others are dropped; a renewal
-// repeats them.
+// eventsKept bounds the events buffered for a slow reader. Further events are dropped and
+// redelivered by a renewal.
 const eventsKept = 1 << 16
 
-// A Table has the readers of each session. Its zero value has none.
+// A Table tracks the readers of each session. The zero value is ready to use.
 type Table struct {
 	running sync.WaitGroup // readers
 
-	mu      sync.Mutex // guards the fields below, and the events of readers; never held while a reader is waited for
+	mu      sync.Mutex // guards the fields below and reader.events; never held while waiting for a reader
 	readers map[fsm.SessionID][]*reader
 	closed  bool
 }
 
-// A reader gets the events of one Attach.
+// A reader receives the events of one Attach.
 type reader struct {
 	incarnation fsm.Incarnation
-	ctx         context.Context // ends when it gets no more
+	ctx         context.Context // canceled when the reader ends
 	end         func()
-	events      []fsm.Outcome // that it has not got yet
+	events      []fsm.Outcome // not yet received
 	more        chan struct{} // capacity 1: there may be events
 }
 
-// Attach attaches to a session with a command, which do does, and returns the events. The machine
-// repeats those that the client has not acknowledged, so the reader is there before. The channel is
-// closed after the last event, when ctx ends, and by End.
+// Attach attaches to a session by calling do, and returns the event channel. The reader is
+// registered first, because the command redelivers unacknowledged events. The channel is closed
+// after the last event, when ctx is done, or by End.
 func (t *Table) Attach(ctx context.Context, a backend.Attachment, do func(context.Context, fsm.Command) (fsm.Result, error)) (<-chan fsm.Outcome, error) {
 	r, events := t.add(ctx, &a)
 	answer, err := do(ctx, fsm.Command{
@@ -59,7 +59,7 @@ func (t *Table) add(ctx context.Context, a *backend.Attachment) (*reader, <-chan
 	r.ctx, r.end = context.WithCancel(ctx)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.closed { // and so is the backend: the command will be refused
+	if t.closed { // the backend is closed too, and will reject the command
 		r.end()
 		return r, events
 	}
@@ -75,7 +75,7 @@ func (t *Table) add(ctx context.Context, a *backend.Attachment) (*reader, <-chan
 	return r, events
 }
 
-// send sends the events until the last, or until r ends.
+// send sends events until the last one, or until r ends.
 func (t *Table) send(r *reader, to chan<- fsm.Outcome) {
 	defer r.end()
 	for {
@@ -110,7 +110,7 @@ func (t *Table) remove(id fsm.SessionID, r *reader) {
 	}
 }
 
-// Sessions lists those that have readers.
+// Sessions lists the sessions that have readers.
 func (t *Table) Sessions() []fsm.SessionID {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -143,7 +143,7 @@ func (t *Table) EndBefore(id fsm.SessionID, i fsm.Incarnation) {
 	}
 }
 
-// Await waits until the present readers of a session have its last event, or have ended.
+// Await waits until a session's current readers have received its last event or have ended.
 func (t *Table) Await(id fsm.SessionID) {
 	t.mu.Lock()
 	present := slices.Clone(t.readers[id])
@@ -153,7 +153,7 @@ func (t *Table) Await(id fsm.SessionID) {
 	}
 }
 
-// End ends all readers, for a backend that accepts no commands any more.
+// End ends all readers, for a backend that no longer accepts commands.
 func (t *Table) End() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -165,7 +165,7 @@ func (t *Table) End() {
 	}
 }
 
-// Close is End, and waits for the readers.
+// Close calls End and waits for the readers.
 func (t *Table) Close() {
 	t.End()
 	t.running.Wait()

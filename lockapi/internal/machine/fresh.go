@@ -8,14 +8,15 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A renewal is under way, of what a session has in a store outside this process.
+// A renewal is an in-flight renewal of a session's state in an external store.
 type renewal struct {
-	done chan struct{} // closed at its end
+	done chan struct{} // closed on completion
 	err  error
 }
 
-// LockFresh locks the mutex when all that a session has in a store lives for another TTL, which Fresh says, so that the machine may renew
-// the session, at this time. With an error it does not. Until then it has renew called, without the mutex.
+// LockFresh locks the mutex once Fresh reports that the session's state in the external store will
+// live for another TTL, so that the state machine may renew the session now. Until then it calls
+// renew, without the mutex. On error the mutex is not locked.
 func LockFresh[S interface{ Fresh(now time.Duration) bool }](
 	ctx context.Context, m *Machine, sessions map[fsm.SessionID]S, id fsm.SessionID, renew func(S) error,
 ) error {

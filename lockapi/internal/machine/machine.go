@@ -1,4 +1,4 @@
-// Package machine runs the lock machine for backends that have it in this process, without a log.
+// Package machine runs the state machine in this process, for backends without a log.
 package machine
 
 import (
@@ -10,15 +10,15 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// theTerm is the only term: there are no elections.
-const theTerm fsm.Term = 1
+// fixedTerm is the only term: there are no elections.
+const fixedTerm fsm.Term = 1
 
-// A Machine is a state with a clock, and an alarm for its next deadline.
+// A Machine is a state machine with a clock and a timer for its next deadline.
 type Machine struct {
 	State        *fsm.State
-	wait.Workers // for what runs in the background, also for its user
+	wait.Workers // background goroutines, including the backend's
 
-	mu     *Mutex // guards all
+	mu     *Mutex // guards all fields
 	now    func() time.Duration
 	due    func()
 	entry  fsm.Entry     // reused
@@ -27,12 +27,12 @@ type Machine struct {
 
 	running bool
 	timer   *time.Timer
-	at      fsm.Instant // when the alarm rings; 0 is never
+	at      fsm.Instant // when the timer fires; 0 if it is not set
 
 	renewals map[fsm.SessionID]*renewal // see LockFresh
 }
 
-// own is the session of the user of the machine.
+// own is the backend's own session.
 type own struct {
 	id      fsm.SessionID
 	seq     fsm.Seq
@@ -40,19 +40,20 @@ type own struct {
 	seen    fsm.EventID
 }
 
-// Level is the feature level of the state. The stores can do no more, so that the state must refuse all else: it would grant a lock that other
-// processes know nothing of.
+// Level is the state's feature level. The external stores support no more, so the state must reject
+// everything else; otherwise it would grant locks that other processes cannot see.
 const Level = fsm.LevelBasic
 
-// New returns a machine. mu is that of its user. now is its clock, which may go back by a millisecond: the state goes on from the latest time. due is called with
-// the mutex when an empty entry would end something; it has one applied soon.
+// New returns a Machine that is guarded by the backend's mutex mu. now is its clock, which may go
+// back by a millisecond; the state keeps the latest time. due is called with mu held when a
+// deadline has passed, and must apply an entry soon.
 func New(mu *Mutex, now func() time.Duration, due func()) *Machine {
 	m := &Machine{State: fsm.NewAt(Level), mu: mu, now: now, due: due, running: true, renewals: make(map[fsm.SessionID]*renewal)}
-	m.entry.Term = theTerm
+	m.entry.Term = fixedTerm
 	return m
 }
 
-// Now is machine time.
+// Now returns the machine time.
 func (m *Machine) Now() fsm.Instant {
 	if m.mu.frozen != 0 {
 		return m.mu.frozen
@@ -60,16 +61,17 @@ func (m *Machine) Now() fsm.Instant {
 	return fsm.Instant(m.now())
 }
 
-// Apply applies a command, or none, as one entry. It reads the clock itself, so that the entry is never stamped earlier than a command
-// was sent. The events are valid until the next Apply; those for the user's own session are left out.
+// Apply applies an entry with at most one command. It reads the clock itself, so that the entry is
+// never stamped earlier than the command was sent. The events are valid until the next Apply, and
+// exclude the backend's own session.
 func (m *Machine) Apply(command ...fsm.Command) (answer fsm.Outcome, events []fsm.Outcome) {
 	m.entry.Commands = append(m.entry.Commands[:0], command...)
-	if o := &m.own; o.id != 0 { // each entry renews it, before the machine looks at what has expired
+	if o := &m.own; o.id != 0 { // every entry renews it, before expiry is checked
 		o.renewal++
 		m.entry.Commands = append(m.entry.Commands, fsm.Command{Op: fsm.OpRenew, Session: o.id, Incarnation: 1, Seq: o.renewal, Seen: o.seen})
 	}
 	m.entry.Now = m.Now()
-	outcomes := m.State.Apply(m.State.Applied()+1, theTerm, &m.entry)
+	outcomes := m.State.Apply(m.State.Applied()+1, fixedTerm, &m.entry)
 	m.events = m.events[:0]
 	for i := range outcomes {
 		switch o := &outcomes[i]; {
@@ -85,7 +87,7 @@ func (m *Machine) Apply(command ...fsm.Command) (answer fsm.Outcome, events []fs
 	return answer, m.events
 }
 
-// OpenOwn opens a session for the user of the machine, which never expires. Nobody else knows its secret.
+// OpenOwn opens the backend's own session, which never expires. Its secret is discarded.
 func (m *Machine) OpenOwn() {
 	c := fsm.Command{Op: fsm.OpOpen, TTL: fsm.TTLMax, Nonce: backend.NewNonce()}
 	_, _ = rand.Read(c.Secret[:])
@@ -93,17 +95,17 @@ func (m *Machine) OpenOwn() {
 	m.own.id = answer.Result.Session
 }
 
-// Own is the number of that session.
+// Own returns the ID of the backend's own session.
 func (m *Machine) Own() fsm.SessionID { return m.own.id }
 
-// Number makes c the next command of that session.
+// Number makes c the next command of the backend's own session.
 func (m *Machine) Number(c fsm.Command) fsm.Command {
 	m.own.seq++
 	c.Session, c.Incarnation, c.Seq, c.Mark = m.own.id, 1, m.own.seq, m.own.seq
 	return c
 }
 
-// rearm sets the alarm to the next deadline, unless it rings before.
+// rearm sets the timer to the next deadline, unless it fires earlier.
 func (m *Machine) rearm() {
 	at, any := m.State.NextDeadline()
 	if !m.running || !any || m.at != 0 && m.at <= at {
@@ -112,20 +114,21 @@ func (m *Machine) rearm() {
 	m.at = at
 	wait := max(0, time.Duration(at)-m.now())
 	if m.timer == nil {
-		m.timer = time.AfterFunc(wait, m.ring)
+		m.timer = time.AfterFunc(wait, m.onTimer)
 	} else {
 		m.timer.Reset(wait)
 	}
 }
 
-// Due tells whether an empty entry would end something. There may be more to end after it, since the machine limits the expiries in each entry.
+// Due reports whether a deadline has passed. It may remain true after an entry, because expirations
+// per entry are limited.
 func (m *Machine) Due() bool {
 	at, any := m.State.NextDeadline()
 	return any && at <= m.Now()
 }
 
-// ring is the alarm. The deadline may have moved since it was set.
-func (m *Machine) ring() {
+// onTimer runs when the timer fires. The deadline may have moved since it was set.
+func (m *Machine) onTimer() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.at = 0
@@ -136,7 +139,7 @@ func (m *Machine) ring() {
 	m.rearm()
 }
 
-// Run turns the alarm on or off. It is on at first.
+// Run enables or disables the timer. It is initially enabled.
 func (m *Machine) Run(on bool) {
 	if m.running = on; on {
 		m.rearm()

@@ -6,20 +6,22 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A Mutex guards a machine, and what its user keeps beside it.
+// A Mutex guards a Machine and the backend's related state.
 type Mutex struct {
 	sync.Mutex
-	frozen fsm.Instant // see Freeze; 0 is not
+	frozen fsm.Instant // see Freeze; 0 if not frozen
 }
 
-// Unlock unlocks it, and lets machine time go on.
+// Unlock unlocks m and unfreezes machine time.
 func (m *Mutex) Unlock() {
 	m.frozen = 0
 	m.Mutex.Unlock()
 }
 
-// Freeze returns machine time, and stops it until the mutex is unlocked. A client believes in its locks for a TTL from the time of an answer on. Whoever
-// answers has made sure of that at a certain moment: the answer must not be of a later one, however long the process stands still in between.
+// Freeze returns the machine time and stops it until the mutex is unlocked. A response extends the
+// client's local lease by one TTL. The backend has verified that this is safe at a particular
+// instant, so the response must not carry a later time, however long the process is paused in
+// between.
 func (m *Machine) Freeze() fsm.Instant {
 	m.mu.frozen = m.Now()
 	return m.mu.frozen

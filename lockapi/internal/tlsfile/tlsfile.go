@@ -1,4 +1,4 @@
-// Package tlsfile reads the certificates that the URL of a foreign server names.
+// Package tlsfile reads the certificate files named in a Redis or etcd URL.
 package tlsfile
 
 import (
@@ -8,8 +8,8 @@ import (
 	"os"
 )
 
-// Read returns a configuration with the authorities in the file ca, or those of the system, and with the client's own certificate in cert and key. All are in
-// PEM, and may be "".
+// Read returns a TLS configuration that trusts the CAs in the file ca, or the system's, and
+// presents the client certificate in cert and key. All are PEM files, and may be "".
 func Read(ca, cert, key string) (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12}
 	if ca != "" {

@@ -1,11 +1,10 @@
-// Package prometheus exports the statistics of a manager.Manager as metrics. It is a package of
-// its own so that a program without Prometheus does not depend on it.
+// Package prometheus exports the statistics of a manager.Manager as metrics. It is a separate
+// package so that other programs do not depend on Prometheus.
 //
 //	registry.MustRegister(prometheus.NewCollector(locks))
 //
-// Every metric has the label lock, the name under which the lock was registered; sum() gives
-// the total. A program with several managers registers each with a label of its own
-// (WrapRegistererWith of Prometheus's package).
+// Every metric has a lock label with the lock's registered name; use sum() for totals. With several
+// managers, give each a distinct label through Prometheus's WrapRegistererWith.
 package prometheus
 
 import (
@@ -17,15 +16,15 @@ import (
 	"github.com/lockd-io/lockd/lockapi/manager"
 )
 
-// A Collector implements prometheus.Collector. Its methods may be called concurrently.
+// A Collector implements prometheus.Collector. It is safe for concurrent use.
 type Collector struct {
 	manager *manager.Manager
-	descs   []*prometheus.Desc // of each field of manager.LockStats
+	descs   []*prometheus.Desc // one per field of manager.LockStats
 }
 
 var _ prometheus.Collector = (*Collector)(nil)
 
-// NewCollector returns a Collector of m. It reads the statistics when it is asked for them.
+// NewCollector returns a Collector that reads m's statistics on each scrape.
 func NewCollector(m *manager.Manager) *Collector {
 	c := &Collector{manager: m}
 	for f := range reflect.TypeFor[manager.LockStats]().Fields() {

@@ -26,14 +26,14 @@ func newGuard(m *Mirror, cluster string) *guard {
 // A task is a key to set for a name's holder or first waiter.
 type task struct {
 	key
-	held    bool
-	confirm bool           // the state machine must be notified
-	untold  []fsm.WaiterID // waiters to notify if a Redis client holds the key
+	held       bool
+	confirm    bool           // the state machine must be notified
+	unnotified []fsm.WaiterID // waiters to notify if a Redis client holds the key
 }
 
 // reconcile takes the next step for each name. After an error it can be retried with the same
 // names.
-func (g *guard) look(ctx context.Context, names map[string]mark) error {
+func (g *guard) reconcile(ctx context.Context, names map[string]mark) error {
 	var tasks []task
 	var ended []key
 	guarded := g.node.Guarded()
@@ -105,7 +105,7 @@ func taskOf(l *fsm.LockView) task {
 	t := task{key: key{l.Name, l.Waiters[0].Turn}, confirm: true}
 	for i := range l.Waiters {
 		if !l.Waiters[i].Denied {
-			t.untold = append(t.untold, l.Waiters[i].Turn)
+			t.unnotified = append(t.unnotified, l.Waiters[i].Turn)
 		}
 	}
 	return t
@@ -139,7 +139,7 @@ func (g *guard) take(ctx context.Context, tasks []task) error {
 			g.refuse(ctx, t, since, &told)
 			continue
 		}
-		g.got(t, answers[i])
+		g.recordTaken(t, answers[i])
 		if t.confirm {
 			told.Go(func() { g.confirm(ctx, t, since) })
 		}
@@ -149,7 +149,7 @@ func (g *guard) take(ctx context.Context, tasks []task) error {
 }
 
 // recordTaken records that a task's key is set.
-func (g *guard) got(t *task, answer int64) {
+func (g *guard) recordTaken(t *task, answer int64) {
 	if t.held {
 		g.set(t.name, Held)
 		if answer != keyKept {
@@ -168,7 +168,7 @@ func (g *guard) got(t *task, answer int64) {
 // confirm notifies the state machine that a key was set. If the turn has since ended, that change
 // has marked the name.
 func (g *guard) confirm(ctx context.Context, t *task, since fsm.Instant) {
-	r, err := g.tell(ctx, t.name, t.turn, since, g.options.Hold)
+	r, err := g.commit(ctx, t.name, t.turn, since, g.options.Hold)
 	switch {
 	case err != nil: // lost leadership, or shutting down
 	case r.Status == fsm.StatusOK:
@@ -185,17 +185,17 @@ func (g *guard) refuse(ctx context.Context, t *task, since fsm.Instant, told *sy
 	if t.held {
 		g.counters.evicted.Add(1)
 		g.log.Warn("another Redis client has the key of a held lock; revoking the lock", "name", t.name)
-		t.untold = append(t.untold, t.turn)
+		t.unnotified = append(t.unnotified, t.turn)
 	}
-	for _, turn := range t.untold {
-		told.Go(func() { _, _ = g.tell(ctx, t.name, turn, since, 0) }) // retried by the next reconcile
+	for _, turn := range t.unnotified {
+		told.Go(func() { _, _ = g.commit(ctx, t.name, turn, since, 0) }) // retried by the next reconcile
 	}
 	g.guarded.addLater(t.name, mark{turn: t.turn}, between(pollMin, pollMax))
 }
 
 // commit commits that a turn's key was set after the machine time since and lasts for hold from
 // then. A zero hold means that another client has the key.
-func (g *guard) tell(ctx context.Context, name string, turn fsm.WaiterID, since fsm.Instant, hold time.Duration) (fsm.Result, error) {
+func (g *guard) commit(ctx context.Context, name string, turn fsm.WaiterID, since fsm.Instant, hold time.Duration) (fsm.Result, error) {
 	return g.node.Do(ctx, fsm.Command{
 		Op: fsm.OpConfirm, Nonce: backend.NewNonce(), Specs: []fsm.LockSpec{{Name: name}}, Turn: turn, Since: since, MaxHold: fsm.Duration(hold),
 	})

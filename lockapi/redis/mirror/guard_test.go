@@ -148,7 +148,7 @@ func TestNews(t *testing.T) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		m.hear(ctx)
+		m.listen(ctx)
 	}()
 	hears := func(name string) bool {
 		_, marked := heard.take(batchMax)[name]

@@ -120,7 +120,7 @@ func TestLook(t *testing.T) {
 			if name == others {
 				g.gaps.passing[c.lock.Name] = time.Now().Add(-time.Hour)
 			}
-			if err := g.look(t.Context(), map[string]mark{"lock:a": {turn: 6, check: true}}); err != nil {
+			if err := g.reconcile(t.Context(), map[string]mark{"lock:a": {turn: 6, check: true}}); err != nil {
 				t.Fatal(err)
 			}
 			slices.SortFunc(s.told, func(a, b told) int { return cmp.Compare(a.turn, b.turn) })

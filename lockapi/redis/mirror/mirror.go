@@ -161,9 +161,9 @@ func (m *Mirror) lead(ctx context.Context, changed <-chan struct{}) {
 	defer m.guard.Store(nil)
 	var all sync.WaitGroup
 	all.Go(func() { m.complete(ctx, complete) })
-	all.Go(func() { m.work(ctx, m.guarded, checkPeriod, g.look) })
+	all.Go(func() { m.work(ctx, m.guarded, checkPeriod, g.reconcile) })
 	all.Go(func() { m.work(ctx, m.published, publishedLife/3, m.publish) })
-	all.Go(func() { m.hear(ctx) })
+	all.Go(func() { m.listen(ctx) })
 	all.Wait()
 }
 

@@ -102,7 +102,7 @@ func (r *report) print(out io.Writer, asJSON bool) (err error) {
 		err = printList(out, r.Findings, fmt.Sprintf("All is well with %d nodes; the leader is %s.", r.Nodes, r.leader))
 	}
 	if err == nil && !r.Well {
-		return cli.Error(cli.ExitUnwell, nil)
+		return cli.Error(cli.ExitProblemsFound, nil)
 	}
 	return err
 }

@@ -184,7 +184,7 @@ func TestChecks(t *testing.T) {
 			c.happens(w)
 			r := w.diagnose(t)
 			var out strings.Builder
-			if err := r.print(&out, false); (err == nil) != (c.findings == "") || err != nil && cli.ExitCode(err) != cli.ExitUnwell {
+			if err := r.print(&out, false); (err == nil) != (c.findings == "") || err != nil && cli.ExitCode(err) != cli.ExitProblemsFound {
 				t.Errorf("%s: %v\n%s", c.what, err, &out)
 			}
 			findings := r.Findings
@@ -221,7 +221,7 @@ func TestOrderOfFindings(t *testing.T) {
 			t.Error(got)
 		}
 		var out strings.Builder
-		if err := r.print(&out, true); cli.ExitCode(err) != cli.ExitUnwell || !strings.Contains(out.String(), `"well": false`) {
+		if err := r.print(&out, true); cli.ExitCode(err) != cli.ExitProblemsFound || !strings.Contains(out.String(), `"well": false`) {
 			t.Errorf("%v\n%s", err, &out)
 		}
 	})

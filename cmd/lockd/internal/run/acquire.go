@@ -59,7 +59,7 @@ func (f *runFlags) acquire(ctx context.Context, b backend.Backend, client *locka
 
 // reportWait prints once, if stderr is a terminal, what run is waiting for.
 func (f *runFlags) reportWait(ctx context.Context, b backend.Backend, stderr io.Writer) (stop func()) {
-	return cli.Tell(ctx, stderr, func(ctx context.Context) {
+	return cli.ShowProgress(ctx, stderr, func(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return

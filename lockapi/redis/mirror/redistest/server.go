@@ -20,7 +20,7 @@ import (
 )
 
 // startTimeout bounds the wait for a server to start.
-const patience = time.Minute
+const startTimeout = time.Minute
 
 // A Server is a restartable redis-server on loopback, with its own directory.
 type Server struct {
@@ -33,7 +33,7 @@ type Server struct {
 	dir     string
 	persist bool
 	process *exec.Cmd
-	said    bytes.Buffer // read it only after Kill
+	output  bytes.Buffer // read it only after Kill
 }
 
 // Start starts a server that stops when the test ends. If persist is set, its keys survive Kill.
@@ -77,14 +77,14 @@ func (s *Server) Restart() {
 	}
 	_, port, _ := net.SplitHostPort(s.Address)
 	s.process = exec.Command("redis-server", "--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", keep, "--dir", s.dir)
-	s.process.Stdout, s.process.Stderr = &s.said, &s.said
+	s.process.Stdout, s.process.Stderr = &s.output, &s.output
 	if err := s.process.Start(); err != nil {
 		s.t.Fatalf("%v: install redis-server", err)
 	}
 	for began := time.Now(); s.Client.Ping(context.Background()).Err() != nil; time.Sleep(10 * time.Millisecond) {
-		if time.Since(began) > patience {
+		if time.Since(began) > startTimeout {
 			s.Kill()
-			s.t.Fatalf("redis-server on port %s does not respond:\n%s", port, s.said.String())
+			s.t.Fatalf("redis-server on port %s does not respond:\n%s", port, s.output.String())
 		}
 	}
 }

@@ -28,7 +28,7 @@ import (
 // Readers, semaphores and multi-name acquires listen on lockd:released:KEY and add the field
 // "others" to the queue. While that field exists there is no handoff: they and the first waiter are
 // notified and compete. With Redlock, all waiters are notified and compete.
-type place struct {
+type position struct {
 	id     string        // in Redis; "" means not queued
 	since  time.Duration // before the last refused request; a key handed off later counts as set then
 	last   fsm.Token     // the highest token issued as of that refusal
@@ -37,7 +37,7 @@ type place struct {
 
 // handedOff reports whether the name was handed off after the last refusal. An older message refers
 // to a key that has since expired.
-func (p *place) mine() bool { return p.id != "" && p.handed > p.last }
+func (p *position) handedOff() bool { return p.id != "" && p.handed > p.last }
 
 // queues reports whether an acquire can have a position. Redis can only hand off a single exclusive
 // lock.
@@ -47,43 +47,43 @@ func (b *Backend) queues(c *fsm.Command) bool {
 
 // identify returns a's position, or a new id that may get one. From now on the name can be handed
 // off to a. b.mu is held.
-func (b *Backend) identify(a *acquire) place {
-	p := a.place
+func (b *Backend) identify(a *acquire) position {
+	p := a.position
 	if p.id == "" {
 		p.id = fmt.Sprintf("%s%s:%d:%s:", mark, b.process, b.asked.Add(1), a.session.label)
 	}
 	if a.queues {
-		a.place, b.places[p.id] = p, a
+		a.position, b.positions[p.id] = p, a
 	}
 	return p
 }
 
 // recordPosition records that Redis refused a request and queued a. b.mu is held.
-func (b *Backend) stand(a *acquire, id string, sent time.Duration, t *taking) {
+func (b *Backend) recordPosition(a *acquire, id string, sent time.Duration, t *acquireReply) {
 	switch {
 	case !a.queues:
 	case a.isOver(): // it ended before the response, perhaps before the request
-		b.vacate(a)
-		b.giveBack([]*hold{{want: a.wants[0], id: id}})
+		b.clearPosition(a)
+		b.releaseLater([]*hold{{want: a.wants[0], id: id}})
 	default:
-		a.place.since, a.place.last = sent, t.last
-		b.nameOf(a.wants[0].Name).placed = a
+		a.position.since, a.position.last = sent, t.last
+		b.nameOf(a.wants[0].Name).queued = a
 	}
 }
 
 // clearPosition records that a is no longer queued. b.mu is held.
-func (b *Backend) vacate(a *acquire) {
-	a.place = place{}
-	if n := b.names[a.wants[0].Name]; n != nil && n.placed == a {
-		n.placed = nil
+func (b *Backend) clearPosition(a *acquire) {
+	a.position = position{}
+	if n := b.names[a.wants[0].Name]; n != nil && n.queued == a {
+		n.queued = nil
 	}
 }
 
 // leaveQueue gives up a's position, if any, and any lock that was handed off to it. b.mu is held.
-func (b *Backend) resign(a *acquire) {
-	if id := a.place.id; id != "" {
-		b.vacate(a)
-		b.giveBack([]*hold{{want: a.wants[0], id: id}})
+func (b *Backend) leaveQueue(a *acquire) {
+	if id := a.position.id; id != "" {
+		b.clearPosition(a)
+		b.releaseLater([]*hold{{want: a.wants[0], id: id}})
 	}
 }
 
@@ -92,7 +92,7 @@ func (b *Backend) own() string { return mark + b.process }
 
 // onMessage wakes the waiters that may get a name now. An empty message is for all of the name's
 // waiters.
-func (b *Backend) hear(name, message string) {
+func (b *Backend) onMessage(name, message string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch {
@@ -101,7 +101,7 @@ func (b *Backend) hear(name, message string) {
 	case message != "":
 		b.accept(message)
 	default: // earlier messages were missed
-		for _, a := range b.places {
+		for _, a := range b.positions {
 			a.wakeUp()
 		}
 	}
@@ -118,14 +118,14 @@ func (b *Backend) accept(message string) {
 		return // not sent by lockd
 	}
 	id := value[:at]
-	a := b.places[id]
+	a := b.positions[id]
 	if a == nil {
-		b.giveBack([]*hold{{want: fsm.LockSpec{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}, id: id}})
+		b.releaseLater([]*hold{{want: fsm.LockSpec{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}, id: id}})
 		b.flush()
 		return
 	}
-	if a.place.id == id { // otherwise it already holds the name
-		a.place.handed = max(a.place.handed, fsm.Token(token))
+	if a.position.id == id { // otherwise it already holds the name
+		a.position.handed = max(a.position.handed, fsm.Token(token))
 		a.wakeUp()
 	}
 }

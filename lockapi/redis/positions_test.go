@@ -28,7 +28,7 @@ func enqueue(t *testing.T, s *server, u *lockapi.Client) (waiting *lockapi.Pendi
 	eventually(t, "it is in the queue", func() bool {
 		for _, id = range s.client.HKeys(ctx, queueOfX).Val() {
 			if !slices.Contains(before, id) {
-				channel := channelOf(id)
+				channel := channelPrefix(id)
 				return s.client.PubSubNumSub(ctx, channel).Val()[channel] == 1 // and hears what it is handed over
 			}
 		}
@@ -48,7 +48,7 @@ func addPlace(t *testing.T, s *server, id string) {
 
 func processOf(id string) string { return strings.Join(strings.Split(id, ":")[:2], ":") }
 
-func channelOf(id string) string { return "lockd:released:" + processOf(id) }
+func channelPrefix(id string) string { return "lockd:released:" + processOf(id) }
 
 // Processes get a lock in the order in which they have asked for it. The key is never free in between.
 func TestOrderOfProcesses(t *testing.T) {
@@ -151,7 +151,7 @@ func TestLateMessage(t *testing.T) {
 	}
 	late := s.client.Get(ctx, "lockd:token").Val() // of an earlier holder, or this one
 	waiting, id := enqueue(t, s, user(t, s.url(), lockapi.Options{}))
-	eventually(t, "the message is heard", func() bool { return s.client.Publish(ctx, channelOf(id), "x\x00"+id+late).Val() == 1 })
+	eventually(t, "the message is heard", func() bool { return s.client.Publish(ctx, channelPrefix(id), "x\x00"+id+late).Val() == 1 })
 	select {
 	case <-waiting.Done():
 		g, err := waiting.Result()
@@ -176,7 +176,7 @@ func TestSlowMessage(t *testing.T) {
 		s.client.Set(ctx, "x", fmt.Sprint(id, token), ttl+ttl/4)
 		time.Sleep(ttl * 3 / 8)
 		sent := time.Now()
-		s.client.Publish(ctx, channelOf(id), fmt.Sprint("x\x00", id, token))
+		s.client.Publish(ctx, channelPrefix(id), fmt.Sprint("x\x00", id, token))
 		g, err := waiting.Result()
 		if err != nil {
 			t.Fatal(err)

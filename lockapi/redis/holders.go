@@ -13,7 +13,7 @@ import (
 )
 
 // A holder is one hold of a name, as stored in Redis.
-type part struct {
+type holder struct {
 	id    string // for a non-lockd key, its value
 	want  fsm.LockSpec
 	token fsm.Token // 0 for a non-lockd key
@@ -21,16 +21,16 @@ type part struct {
 }
 
 // readHolders returns the holders on which a quorum agrees. Free names are omitted.
-func (m masters) look(ctx context.Context, names []string) (map[string][]part, error) {
-	answers, err := ask(ctx, m, func(ctx context.Context, s *server) (map[string][]part, error) { return s.look(ctx, names) })
+func (m masters) readHolders(ctx context.Context, names []string) (map[string][]holder, error) {
+	answers, err := broadcast(ctx, m, func(ctx context.Context, s *server) (map[string][]holder, error) { return s.readHolders(ctx, names) })
 	if err != nil {
 		return nil, err
 	}
-	all, seen := make(map[string][]part), make(map[[2]string]int)
+	all, seen := make(map[string][]holder), make(map[[2]string]int)
 	for _, answer := range answers {
 		for name, parts := range answer {
 			for _, p := range parts {
-				if seen[[2]string{name, p.id}]++; seen[[2]string{name, p.id}] == m.majority() {
+				if seen[[2]string{name, p.id}]++; seen[[2]string{name, p.id}] == m.quorum() {
 					all[name] = append(all[name], p)
 				}
 			}
@@ -42,14 +42,14 @@ func (m masters) look(ctx context.Context, names []string) (map[string][]part, e
 // names lists the names with the prefix that lockd holds on any server, unordered and possibly with
 // duplicates.
 func (m masters) names(ctx context.Context, prefix string) (all []string, err error) {
-	answers, err := ask(ctx, m, func(ctx context.Context, s *server) ([]string, error) { return s.names(ctx, prefix) })
+	answers, err := broadcast(ctx, m, func(ctx context.Context, s *server) ([]string, error) { return s.names(ctx, prefix) })
 	for _, names := range answers {
 		all = append(all, names...)
 	}
 	return all, err
 }
 
-func (s *server) look(ctx context.Context, names []string) (map[string][]part, error) {
+func (s *server) readHolders(ctx context.Context, names []string) (map[string][]holder, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	var clock *redis.TimeCmd
@@ -62,30 +62,30 @@ func (s *server) look(ctx context.Context, names []string) (map[string][]part, e
 		}
 		return nil
 	})
-	if err := errorOf(commands); err != nil {
+	if err := firstError(commands); err != nil {
 		return nil, err
 	}
-	all := make(map[string][]part)
+	all := make(map[string][]holder)
 	for i, name := range names {
 		life := max(0, lives[i].Val())
 		fields := hashes[i].Val()
 		switch limit, shared := fields[limitField]; {
 		case shared:
-			all[name] = partsOf(name, limit, fields, clock.Val())
+			all[name] = parseHolders(name, limit, fields, clock.Val())
 		case values[i].Err() != redis.Nil: // a key of another type also counts as a lock, with no value
-			p := part{id: values[i].Val(), life: life, want: fsm.LockSpec{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}}
+			p := holder{id: values[i].Val(), life: life, want: fsm.LockSpec{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}}
 			if at := strings.LastIndexByte(p.id, ':') + 1; strings.HasPrefix(p.id, mark) {
 				_, _ = fmt.Sscan(p.id[at:], &p.token)
 				p.id = p.id[:at]
 			}
-			all[name] = []part{p}
+			all[name] = []holder{p}
 		}
 	}
 	return all, nil
 }
 
 // firstError returns the first error that is not caused by a missing key or a key's type.
-func errorOf(commands []redis.Cmder) error {
+func firstError(commands []redis.Cmder) error {
 	for _, c := range commands {
 		if err := c.Err(); err != nil && err != redis.Nil && !redis.HasErrorPrefix(err, "WRONGTYPE") {
 			return err
@@ -95,15 +95,15 @@ func errorOf(commands []redis.Cmder) error {
 }
 
 // parseHolders parses the hash of a shared lock or a semaphore.
-func partsOf(name, limit string, fields map[string]string, now time.Time) []part {
+func parseHolders(name, limit string, fields map[string]string, now time.Time) []holder {
 	want := fsm.LockSpec{Name: name, Kind: fsm.KindLock, Mode: fsm.Shared}
 	if limit != "0" {
 		want.Kind, want.Mode = fsm.KindSemaphore, fsm.Counted
 		_, _ = fmt.Sscan(limit, &want.Limit)
 	}
-	var all []part
+	var all []holder
 	for id, value := range fields {
-		p := part{id: id, want: want}
+		p := holder{id: id, want: want}
 		var ends int64
 		var permits fsm.Permits
 		if n, _ := fmt.Sscan(value, &ends, &permits, &p.token); n != 3 {
@@ -143,7 +143,7 @@ func (s *server) names(ctx context.Context, prefix string) ([]string, error) {
 // scan lists the names on one Redis server.
 func (s *server) scan(ctx context.Context, one redis.Cmdable, pattern string) (all []string, err error) {
 	for cursor := uint64(0); ; {
-		keys, next, err := one.Scan(ctx, cursor, pattern, atOnce).Result()
+		keys, next, err := one.Scan(ctx, cursor, pattern, batchMax).Result()
 		if err != nil {
 			return nil, err
 		}
@@ -154,7 +154,7 @@ func (s *server) scan(ctx context.Context, one redis.Cmdable, pattern string) (a
 			}
 			return nil
 		})
-		if err := errorOf(commands); err != nil {
+		if err := firstError(commands); err != nil {
 			return nil, err
 		}
 		for i, key := range keys {

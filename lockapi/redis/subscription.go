@@ -9,7 +9,7 @@ import (
 )
 
 // A subscription receives one server's release messages for the keys that this process waits for.
-type news struct {
+type subscription struct {
 	server *server
 	pubsub *redis.PubSub
 	more   chan struct{} // capacity 1: changed is not empty
@@ -19,12 +19,12 @@ type news struct {
 	changed []string       // names that may have gained their first reader or lost their last
 }
 
-func newNews(ctx context.Context, s *server) *news {
-	return &news{server: s, pubsub: s.client.Subscribe(ctx), more: make(chan struct{}, 1), readers: make(map[string]int)}
+func newSubscription(ctx context.Context, s *server) *subscription {
+	return &subscription{server: s, pubsub: s.client.Subscribe(ctx), more: make(chan struct{}, 1), readers: make(map[string]int)}
 }
 
 // follow adjusts the number of readers of a name.
-func (n *news) follow(name string, readers int) {
+func (n *subscription) follow(name string, readers int) {
 	n.mu.Lock()
 	before := n.readers[name]
 	n.readers[name] = before + readers
@@ -43,7 +43,7 @@ func (n *news) follow(name string, readers int) {
 
 // subscribe keeps the subscribed channels up to date until ctx is done. An unresponsive Redis
 // blocks only this goroutine; go-redis resubscribes when it reconnects.
-func (n *news) subscribe(ctx context.Context) {
+func (n *subscription) subscribe(ctx context.Context) {
 	subscribed := make(map[string]bool)
 	for {
 		select {
@@ -75,11 +75,11 @@ func (n *news) subscribe(ctx context.Context) {
 	}
 }
 
-func (n *news) channel(name string) string { return channelOf + n.server.prefix + name }
+func (n *subscription) channel(name string) string { return channelPrefix + n.server.prefix + name }
 
 // run calls hear for each message. An empty message means that the name may be free: it was
 // released, or earlier messages were missed.
-func (n *news) run(hear func(name, message string)) {
+func (n *subscription) run(hear func(name, message string)) {
 	for message := range n.pubsub.ChannelWithSubscriptions() {
 		channel, text := "", ""
 		switch m := message.(type) {

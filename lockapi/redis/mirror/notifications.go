@@ -13,7 +13,7 @@ import (
 //
 // Redis sends notifications if notify-keyspace-events includes "K$gx". Even without them, the
 // subscription reveals a reconnect, after which Redis may have restarted and lost its keys.
-func (m *Mirror) hear(ctx context.Context) {
+func (m *Mirror) listen(ctx context.Context) {
 	if len(m.guarded.prefixes) == 0 {
 		return
 	}

@@ -17,7 +17,7 @@ import (
 // The queue is ordered by create revision, and the holders are the compatible keys at its head, so
 // a grant is never written down. A multi-name acquire creates all its keys in one transaction and
 // is granted when it heads all their queues.
-type place struct {
+type queueKey struct {
 	name    string
 	key     string
 	content content
@@ -29,7 +29,7 @@ type place struct {
 
 // passes reports whether p, which is behind q in the queue, was or may be granted because q has
 // ended locally. A key that held the name alongside q does not pass it.
-func (p *place) passes(q *place) bool {
+func (p *queueKey) passes(q *queueKey) bool {
 	return q.created < p.created && (p.granted == 0 || q.ended > 0 && q.ended <= p.granted)
 }
 
@@ -59,10 +59,10 @@ func (c *content) want(name string) fsm.LockSpec {
 }
 
 // newQueueKeys returns a queue key for each of an acquire's names. b.mu is held.
-func (b *Backend) placesOf(s *session, c *fsm.Command) []*place {
-	all, number := make([]*place, len(c.Specs)), b.unique()
+func (b *Backend) newQueueKeys(s *session, c *fsm.Command) []*queueKey {
+	all, number := make([]*queueKey, len(c.Specs)), b.unique()
 	for i, w := range c.Specs {
-		all[i] = &place{
+		all[i] = &queueKey{
 			name: w.Name, key: fmt.Sprintf("%s%s/%x.%x", b.prefix, w.Name, uint64(s.id), number), session: s,
 			content: content{
 				Process: b.process, Seq: c.Seq, Number: i, Names: len(c.Specs), Owner: c.Owner, Label: s.label, Mode: w.Mode, Permits: w.Permits, Limit: w.Limit, MaxHold: c.MaxHold,
@@ -84,14 +84,14 @@ func (b *Backend) lockOf(key string) (string, bool) {
 
 // queueRange returns the key range that contains a name's queue. It also contains the queues of
 // names under name + "/".
-func (b *Backend) queueOf(name string) (from, to string) {
+func (b *Backend) queueRange(name string) (from, to string) {
 	return b.prefix + name + "/", b.prefix + name + "0" // the byte after the slash
 }
 
 // isOurs reports whether a key belongs to this process, or did when it was read. b.mu is held.
 func (b *Backend) isOurs(kv *mvccpb.KeyValue) bool {
 	c, _ := contentOf(kv)
-	return !b.fenced[fsm.SessionID(kv.Lease)] && (c.Process == b.process || b.places[string(kv.Key)] != nil)
+	return !b.fenced[fsm.SessionID(kv.Lease)] && (c.Process == b.process || b.keys[string(kv.Key)] != nil)
 }
 
 // contentOf parses a key's value. Any other value comes from a plain etcd client, whose locks are
