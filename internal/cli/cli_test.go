@@ -14,8 +14,8 @@ import (
 	"github.com/lockd-io/lockd/transport/access"
 )
 
-// Two services for one lock would let two holders in. So what is on the command line replaces
-// both variables, and two answers to the question where the locks are is an error.
+// Two services for one lock would allow two holders. The command line therefore overrides both
+// variables, and selecting two services is an error.
 func TestWhichService(t *testing.T) {
 	for _, c := range []struct {
 		args, endpoints, backend string
@@ -61,7 +61,7 @@ func TestServiceWithoutPassword(t *testing.T) {
 	}
 }
 
-// An error can have texts of a node, or of other users. None of them controls the terminal.
+// An error can contain strings from a node or from other users. They must not control the terminal.
 func TestPrintedErrors(t *testing.T) {
 	var out strings.Builder
 	said := logqueue.NewWriter(&out)
@@ -72,7 +72,7 @@ func TestPrintedErrors(t *testing.T) {
 	}
 }
 
-// A node that refuses a client runs, and says itself which limit the client has reached, and what to do.
+// A node that rejects a client is running, and its own message names the limit and the remedy.
 func TestOverloadedNode(t *testing.T) {
 	refused := backend.Overloaded("connections of 10.0.0.1: close some", 5)
 	err := WithExitCode(&remote.UnreachedError{Endpoints: []remote.EndpointError{{Endpoint: "a:1", Err: refused}}})
@@ -82,7 +82,7 @@ func TestOverloadedNode(t *testing.T) {
 	}
 }
 
-// A client that the cluster does not know learns which flags say who it is. One that is known does not need them.
+// An unauthenticated client gets a hint about the credential flags. An authenticated one does not.
 func TestAdviceForUnknownClient(t *testing.T) {
 	for _, d := range []*access.Denied{{}, {Identity: "app"}} {
 		err := WithExitCode(fmt.Errorf("inspect: %w", d))
@@ -92,7 +92,7 @@ func TestAdviceForUnknownClient(t *testing.T) {
 	}
 }
 
-// Without a leader, the advice is to ask a node that answers.
+// Without a leader, the hint is to query a node that responds.
 func TestAdviceWithoutLeader(t *testing.T) {
 	err := unreachedError(&remote.UnreachedError{Endpoints: []remote.EndpointError{{Endpoint: "a:1", Err: errors.New("connection refused")}, {Endpoint: "b:2"}}})
 	if !strings.HasSuffix(err.Error(), "run lockd status --endpoints b:2") {

@@ -9,7 +9,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
-// People see who holds a lock, since when, until when and why, by their own clocks, whatever the note of the holder has in it.
+// Users see who holds a lock, since when, until when and why, by their own clock, whatever the
+// holder's note contains.
 func TestHolding(t *testing.T) {
 	now := time.Date(2026, 12, 31, 14, 2, 0, 0, time.UTC)
 	hour := fsm.Duration(time.Hour)

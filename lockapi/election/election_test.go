@@ -16,7 +16,7 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// newClient returns a client of the machine, as in a process of its own.
+// newClient returns a client that acts as a separate process.
 func newClient(t *testing.T, machine *mem.Backend) *lockapi.Client {
 	t.Helper()
 	backend := machine.Another()
@@ -41,7 +41,7 @@ func endSession(t *testing.T, machine *mem.Backend, c *lockapi.Client) {
 	}
 }
 
-// waitFor waits until a look at the election's mutex is as wanted.
+// waitFor waits until the election's mutex satisfies a condition.
 func waitFor(t *testing.T, machine *mem.Backend, wanted func(fsm.LockView) bool) {
 	t.Helper()
 	for {
@@ -55,7 +55,7 @@ func waitFor(t *testing.T, machine *mem.Backend, wanted func(fsm.LockView) bool)
 	}
 }
 
-// At most one candidate leads at a time, and each leader has a greater token.
+// At most one candidate leads at a time, and each leader has a higher token.
 func TestOneLeads(t *testing.T) {
 	machine := mem.New()
 	defer machine.Close()
@@ -90,7 +90,7 @@ func TestOneLeads(t *testing.T) {
 	}
 }
 
-// A leader that has lost its session is told, and the next candidate leads.
+// A leader that has lost its session is notified, and the next candidate takes over.
 func TestLoss(t *testing.T) {
 	machine := mem.New()
 	defer machine.Close()
@@ -124,7 +124,7 @@ func TestLoss(t *testing.T) {
 	}
 }
 
-// A mutex lets its owner enter again, but two goroutines must not both lead.
+// A mutex is reentrant, but two goroutines must not both lead.
 func TestCandidateLeadsOnce(t *testing.T) {
 	machine := mem.New()
 	defer machine.Close()

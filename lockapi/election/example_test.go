@@ -21,7 +21,7 @@ func Example() {
 
 	err = election.New(client, "scheduler", "host-7").Run(ctx, func(ctx context.Context, token lockapi.Token) error {
 		fmt.Println("leading with a token:", token > 0)
-		return ctx.Err() // return when ctx ends: then somebody else may lead
+		return ctx.Err() // return when ctx is done: another candidate may lead by then
 	})
 	fmt.Println("resigned:", err)
 	// Output:
@@ -46,7 +46,7 @@ func ExampleObserve() {
 		case err != nil:
 			fmt.Println("the end:", err)
 		case leader.Token == 0:
-			fmt.Println("nobody leads")
+			fmt.Println("no leader")
 			cancel()
 		default:
 			fmt.Println(leader.Candidate, "leads")
@@ -55,6 +55,6 @@ func ExampleObserve() {
 	}
 	// Output:
 	// host-7 leads
-	// nobody leads
+	// no leader
 	// the end: election "scheduler": observe: context canceled
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
-// An observer sees each change, also if the same candidate leads again between two looks.
+// An observer sees each change, even if the same candidate is reelected between two polls.
 func TestObserve(t *testing.T) {
 	machine := mem.New()
 	defer machine.Close()
@@ -38,7 +38,7 @@ func TestObserve(t *testing.T) {
 	steps := []struct {
 		candidate string // who leads
 		value     string
-		next      func() // what happens before the next look
+		next      func() // what happens before the next poll
 	}{
 		{"", "", func() { now = campaign("a") }},
 		{"a", "", func() { resign(); now = campaign("a") }},
@@ -109,7 +109,7 @@ func TestObserveOnce(t *testing.T) {
 	}
 }
 
-// A reader of an RWMutex with the election's name holds it, and leads nobody.
+// A reader of an RWMutex with the election's name is not a leader.
 func TestReaderIsNoLeader(t *testing.T) {
 	machine := mem.New()
 	defer machine.Close()

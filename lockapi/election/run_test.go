@@ -83,7 +83,7 @@ func TestRunResigns(t *testing.T) {
 	}
 }
 
-// A silent backend does not answer releases.
+// A silent backend does not respond to releases.
 type silent struct{ backend.Backend }
 
 func (s silent) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
@@ -94,9 +94,9 @@ func (s silent) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	return s.Backend.Do(ctx, c)
 }
 
-// The leader has done its work when the service stops to answer. That its end is not confirmed does not mean that it was lost: it does
-// not lead again.
-func TestRunWithoutAnAnswerToTheEnd(t *testing.T) {
+// The service stops responding after the leader has finished its work. An unconfirmed resignation
+// is not a loss, so the candidate does not lead again.
+func TestRunWithUnconfirmedResign(t *testing.T) {
 	machine := mem.New()
 	defer machine.Close()
 	client, err := lockapi.New(silent{machine}, lockapi.Options{})

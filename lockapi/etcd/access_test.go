@@ -27,8 +27,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A user with the right to one prefix can lock there, and only there.
-func TestUserOfEtcd(t *testing.T) {
+// A user with permission for one prefix can lock there, and only there.
+func TestRestrictedUser(t *testing.T) {
 	s, ctx := startServers(t, 1), testContext(t)
 	must := func(_ any, err error) {
 		t.Helper()
@@ -75,7 +75,7 @@ func TestUserOfEtcd(t *testing.T) {
 	}
 }
 
-// certificate writes a certificate for 127.0.0.1 that has signed itself, and its key.
+// certificate writes a self-signed certificate for 127.0.0.1, and its key.
 func certificate(t *testing.T) (cert, key string) {
 	t.Helper()
 	secret, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -120,7 +120,7 @@ func TestTLS(t *testing.T) {
 	for what, bad := range map[string]string{"a client without a certificate": url + "?ca=" + cert, "a server with an unknown certificate": url} {
 		short, cancel := context.WithTimeout(ctx, 3*time.Second)
 		_, err := open(t, bad).Inspect(short, backend.Query{Name: "x"})
-		// With TLS 1.3 a client does not always read why the server has refused it before the connection is closed.
+		// With TLS 1.3, the connection may close before the client reads the server's alert.
 		if err == nil || bad == url && !strings.Contains(err.Error(), "certificate") {
 			t.Errorf("%s: %v", what, err)
 		}
@@ -136,7 +136,7 @@ func TestURL(t *testing.T) {
 	}
 }
 
-// lockd run holds its locks in etcd, if --backend says so.
+// lockd run holds its locks in etcd if --backend selects it.
 func TestCommand(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "lockd")
 	if out, err := exec.Command("go", "build", "-o", program, "github.com/lockd-io/lockd/cmd/lockd").CombinedOutput(); err != nil {
@@ -150,7 +150,7 @@ func TestCommand(t *testing.T) {
 		c.Env = append(c.Environ(), "LOCKD_BACKEND="+s.url())
 		var stdout, stderr bytes.Buffer
 		c.Stdout, c.Stderr = &stdout, &stderr
-		_ = c.Run() // the exit code says more
+		_ = c.Run() // the exit code is checked instead
 		return c.ProcessState.ExitCode(), stdout.String(), stderr.String()
 	}
 	if code, out, log := run("x", "--", "etcdctl", "--endpoints", s.members[0].address, "get", "--prefix", "--keys-only", "x/"); code != 0 || !strings.HasPrefix(out, "x/") {
@@ -160,7 +160,7 @@ func TestCommand(t *testing.T) {
 		t.Errorf("keys %q", all)
 	}
 	if code, _, log := run("--wait", "0", "theirs", "--", "true"); code != 75 {
-		t.Errorf("somebody else's lock: code %d: %s", code, log)
+		t.Errorf("another client's lock: code %d: %s", code, log)
 	}
 	s.members[0].kill()
 	if code, _, log := run("--wait", "1s", "x", "--", "true"); code != 69 || !strings.Contains(log, "connection refused") && !strings.Contains(log, "unavailable") {

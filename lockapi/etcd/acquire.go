@@ -29,14 +29,14 @@ func (b *Backend) acquire(s *session, c *fsm.Command) (fsm.Result, error) {
 }
 
 // settle creates an acquire's queue keys, applies the command and ends the turn.
-func (b *Backend) settle(a *acquire, t *turn) (answer fsm.Result, err error) {
+func (b *Backend) settle(a *acquire, t *turn) (response fsm.Result, err error) {
 	taken, err := b.takeFresh(a)
 	for err == nil && a.keys[0].created == 0 && b.machine.State.Admits(&a.command) { // the blocker left; create the key
 		b.mu.Unlock()
 		taken, err = b.takeFresh(a)
 	}
 	if err == nil {
-		b.withTokens(taken.tokens, func() { answer = b.apply(a, a.command) })
+		b.withTokens(taken.tokens, func() { response = b.apply(a, a.command) })
 	}
 	if !a.accepted {
 		b.abandon(a.keys...)
@@ -45,7 +45,7 @@ func (b *Backend) settle(a *acquire, t *turn) (answer fsm.Result, err error) {
 	done := b.flush()
 	b.mu.Unlock()
 	b.await(done)
-	return answer, err
+	return response, err
 }
 
 // takeFresh creates an acquire's queue keys and reconciles the queues. It returns with b.mu held,
@@ -141,15 +141,15 @@ func (b *Backend) opReadQueue(name string) clientv3.Op {
 // parseReply parses the response to enqueueTxn and records the create revisions of the keys that
 // exist.
 func (b *Backend) parseReply(a *acquire, r *clientv3.TxnResponse) acquireReply {
-	answers := r.Responses
+	responses := r.Responses
 	if r.Succeeded {
-		answers = answers[len(a.keys):]
+		responses = responses[len(a.keys):]
 	}
 	var t acquireReply
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for i, p := range a.keys {
-		q := b.seenQueue(p.name, r.Header.Revision, answers[i].GetResponseRange().Kvs)
+		q := b.seenQueue(p.name, r.Header.Revision, responses[i].GetResponseRange().Kvs)
 		p.created = q.createdOf(p.key)
 		t.queues = append(t.queues, q)
 	}

@@ -115,10 +115,10 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 
 // run executes a command.
 func (b *Backend) run(under *call, c *fsm.Command, work func() (fsm.Result, error)) {
-	answer, err := work()
+	response, err := work()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if under.result = answer; err != nil {
+	if under.result = response; err != nil {
 		under.err = b.failure(err)
 	}
 	delete(b.calls, c.Key())
@@ -141,7 +141,7 @@ func (b *Backend) plan(c *fsm.Command) func() (fsm.Result, error) {
 
 // decide applies a command that may start up to next holds. An acquire needs queue keys unless its
 // owner holds all the names.
-func (b *Backend) decide(c *fsm.Command, valid bool, next int) (answer fsm.Result, err error) {
+func (b *Backend) decide(c *fsm.Command, valid bool, next int) (response fsm.Result, err error) {
 	var tokens []fsm.Token
 	if next > 0 {
 		tokens = b.draw(b.drawOne(), next)
@@ -157,14 +157,14 @@ func (b *Backend) decide(c *fsm.Command, valid bool, next int) (answer fsm.Resul
 		}
 		a = &acquire{session: s, command: *c}
 	}
-	b.withTokens(tokens, func() { answer = b.apply(a, *c) })
+	b.withTokens(tokens, func() { response = b.apply(a, *c) })
 	done := b.flush()
-	if answer.Token > b.reached {
+	if response.Token > b.reached {
 		done = b.caughtUp
 	}
 	b.mu.Unlock()
 	b.await(done)
-	return answer, nil
+	return response, nil
 }
 
 // Attach implements backend.Backend.

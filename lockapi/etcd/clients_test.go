@@ -124,8 +124,9 @@ func TestEtcdctl(t *testing.T) {
 	}
 }
 
-// The Mutex of etcd's Go client, and lockd, exclude each other; for a semaphore it is all permits.
-func TestMutexOfEtcd(t *testing.T) {
+// lockd and the Mutex of etcd's Go client exclude each other. On a semaphore, the Mutex takes all
+// permits.
+func TestEtcdMutex(t *testing.T) {
 	s, ctx := startServers(t, 1), testContext(t)
 	u := user(t, s.url(), lockapi.Options{})
 	session, err := concurrency.NewSession(s.client)
@@ -186,7 +187,7 @@ func TestNestedNames(t *testing.T) {
 	}
 }
 
-// A holder learns at once that its lease is gone, and so does a waiter, who gets another place.
+// A holder learns immediately that its lease was revoked. So does a waiter, which queues again.
 func TestLeaseIsRevoked(t *testing.T) {
 	s, ctx := startServers(t, 1), testContext(t)
 	u, other := user(t, s.url(), lockapi.Options{TTL: time.Hour}), user(t, s.url(), lockapi.Options{TTL: time.Hour})

@@ -15,8 +15,8 @@ import (
 	"github.com/lockd-io/lockd/jepsen/workload"
 )
 
-// Clients contend for locks in every mode while servers, the leader in its turn, are killed or stopped for up to two TTLs.
-// There is an order of all calls that explains the answers.
+// Clients contend for locks in every mode while servers, including the leader, are killed or paused
+// for up to two TTLs. The history must be linearizable.
 func TestHistoryUnderFaults(t *testing.T) {
 	const lasts, ttl = 20 * time.Second, 2 * time.Second
 	s, record, seed := startServers(t, 3), history.NewRecorder(), uint64(time.Now().UnixNano())
@@ -25,7 +25,7 @@ func TestHistoryUnderFaults(t *testing.T) {
 		Names: workload.Names("mixed", ""), RenameEvery: 2 * ttl, Rest: time.Millisecond,
 	}
 	for i := range load.Names {
-		load.Names[i].Together = nil // the checker wants tokens that rise over all of them, and these rise for each
+		load.Names[i].Together = nil // the checker expects tokens to increase across names, not per name
 	}
 	for range load.Clients {
 		load.Backends = append(load.Backends, open(t, s.url()))
@@ -53,7 +53,8 @@ func TestHistoryUnderFaults(t *testing.T) {
 	for i := range h {
 		outcomes[string(h[i].Kind)+" "+string(h[i].Status)+" "+h[i].Code]++
 	}
-	// What a process sees of others is who is first in each queue. He may still wait for another name, or for his token.
+	// A process only sees which client heads each queue. That client may still be waiting for
+	// another name, or for its token.
 	h = slices.DeleteFunc(h, func(o history.Op) bool { return o.Kind == history.Inspect })
 	got := verdict.Linearizable(h, time.Minute)
 	t.Logf("seed %d: %v; %d operations, %d faults; %v", seed, got.Verdict, got.Ops, faults, outcomes)

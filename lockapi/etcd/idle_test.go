@@ -9,7 +9,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Idle tells whether a backend has forgotten all names and places.
+// Idle reports whether a backend has forgotten all names and queue keys.
 func Idle(b backend.Backend) bool {
 	own := b.(*Backend)
 	own.mu.Lock()
@@ -17,7 +17,7 @@ func Idle(b backend.Backend) bool {
 	return len(own.names)+len(own.keys)+len(own.acquires)+len(own.waits)+len(own.grants)+len(own.holds)+len(own.calls) == 0
 }
 
-// A URL is opened without a server, also with a user.
+// Opening a URL needs no server, even with a user.
 func TestOpenDoesNotConnect(t *testing.T) {
 	b, err := backend.Open(context.Background(), "etcd://user:password@127.0.0.1:1")
 	if err != nil {

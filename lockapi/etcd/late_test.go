@@ -12,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Two processes, one lock. To see that the store does what the package needs.
+// Two processes share one lock. This is a sanity check of the fake store.
 func TestProcessesTakeTurns(t *testing.T) {
 	s := newStore()
 	first, second := s.client(t), s.client(t)
@@ -33,8 +33,8 @@ func TestProcessesTakeTurns(t *testing.T) {
 	}
 }
 
-// The answer to an acquire is lost, so it is sent again, and the lock is released. Then the first request arrives: it must not take
-// the lock for nobody.
+// An acquire's response is lost, so it is retried, and the lock is released. Then the first attempt
+// arrives. It must not leave an orphaned key.
 func TestLateTransaction(t *testing.T) {
 	s := newStore()
 	c := s.client(t)
@@ -58,7 +58,7 @@ func TestLateTransaction(t *testing.T) {
 	if err := g.Release(t.Context()); err != nil {
 		t.Error(err)
 	}
-	late.ctx = t.Context() // it is under way, though nobody waits for it
+	late.ctx = t.Context() // still in flight, although abandoned
 	if r, err := late.Commit(); err != nil || r.Succeeded {
 		t.Errorf("%+v, %v", r, err)
 	}
@@ -67,9 +67,9 @@ func TestLateTransaction(t *testing.T) {
 	}
 }
 
-// An answer of etcd is older than what this process has seen since: another process has entered the queue. It stays there until an
-// answer that is later than its place does not have it.
-func TestOldAnswer(t *testing.T) {
+// A response from etcd predates another process's key that this process has since seen. The key
+// stays in the queue until a later response omits it.
+func TestStaleResponse(t *testing.T) {
 	b := newStore().open(t)
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -92,7 +92,7 @@ func TestOldAnswer(t *testing.T) {
 	}
 }
 
-// openSession opens a session, and returns what its process knows of it.
+// openSession opens a session and returns the backend's state for it.
 func openSession(t *testing.T, b *Backend) *session {
 	t.Helper()
 	r, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: 60 * fsm.Second})
@@ -104,7 +104,8 @@ func openSession(t *testing.T, b *Backend) *session {
 	return b.sessions[r.Session]
 }
 
-// A leader renews a lease, and another one is elected, which may have begun to count before. So the renewal does not count.
+// A renewal does not count if a new leader is elected during it, because that leader may have
+// started its countdown earlier.
 func TestRenewalDuringAnElection(t *testing.T) {
 	s := newStore()
 	b := s.open(t)
@@ -120,13 +121,14 @@ func TestRenewalDuringAnElection(t *testing.T) {
 	}
 }
 
-// Another process has resumed the session, and this one hears of it when its client closes. The locks are the other's now, and stay.
+// Another process has resumed the session, and this one finds out when its client closes. The locks
+// stay with the other process.
 func TestCloseAfterAnotherHasResumed(t *testing.T) {
 	s := newStore()
 	b := s.open(t)
 	own := openSession(t, b)
 	b.mu.Lock()
-	own.over = true // so the watch of its record does nothing
+	own.over = true // disables the record's watch
 	b.mu.Unlock()
 	theirs := record{Process: "another", Secret: own.secret, TTL: 60 * fsm.Second}
 	if _, err := s.Put(t.Context(), b.recordOf(own.id), encodeValue(theirs)); err != nil {
@@ -138,8 +140,9 @@ func TestCloseAfterAnotherHasResumed(t *testing.T) {
 	}
 }
 
-// Somebody deletes a place of a client that waits. The next renewal finds that, and ends the session: others may have passed it.
-func TestPlaceOfAWaiterIsDeleted(t *testing.T) {
+// A waiter's key is deleted. The next renewal detects that and ends the session, because other
+// waiters may have overtaken it.
+func TestWaiterKeyDeleted(t *testing.T) {
 	s := newStore()
 	if _, err := s.client(t).Mutex("x").Acquire(t.Context()); err != nil {
 		t.Fatal(err)
@@ -167,7 +170,7 @@ func TestPlaceOfAWaiterIsDeleted(t *testing.T) {
 	}
 }
 
-// A lease is renewed at once, but the answer takes long. It lives from when it was asked for.
+// A lease is renewed immediately, but the response is slow. Its TTL counts from the request.
 func TestLeaseLivesFromTheRequest(t *testing.T) {
 	s := newStore()
 	b := s.open(t)
@@ -186,9 +189,9 @@ func TestLeaseLivesFromTheRequest(t *testing.T) {
 	}
 }
 
-// The lease of a session is fresh when a command begins, and the process stands still before the answer. The client must not believe for a TTL
-// from then on.
-func TestAnswerIsAsOldAsTheCheck(t *testing.T) {
+// A session's lease is fresh when a command starts, and the process is paused before the response.
+// The local lease must not count from the end of the pause.
+func TestPauseBeforeResponse(t *testing.T) {
 	b := newStore().open(t)
 	own := openSession(t, b)
 	if err := b.lockFresh(t.Context(), own.id); err != nil {

@@ -28,7 +28,8 @@ func ended(t *testing.T, g *lockapi.Grant) {
 	}
 }
 
-// If somebody deletes one key, the client loses the grant that needs it, and learns that. Its other grants stay.
+// If one key is deleted, the client is notified that the dependent grant is lost. Its other grants
+// remain.
 func TestLossOfOneKey(t *testing.T) {
 	s := startServers(t, 1)
 	u, ctx := user(t, s.url(), lockapi.Options{TTL: 10 * time.Second}), testContext(t)
@@ -56,8 +57,8 @@ func TestLossOfOneKey(t *testing.T) {
 	}
 }
 
-// A lock lasts as long as its client renews it, and ends soon after a process that no longer does.
-func TestLifeOfLease(t *testing.T) {
+// A lock lasts as long as its client renews it, and expires soon after the renewals stop.
+func TestLeaseExpiry(t *testing.T) {
 	s := startServers(t, 1)
 	b, ctx := open(t, s.url()), testContext(t)
 	const ttl = 10 * time.Second
@@ -69,7 +70,7 @@ func TestLifeOfLease(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The last renewal is from after the end that the lease had first, which is a TTL and a quarter and a second at most.
+	// The last renewal came after the lease's original expiry, at most 1.25 TTLs plus a second.
 	for later := time.Now().Add(5 * ttl / 2); !g.ValidUntil().After(later); time.Sleep(50 * time.Millisecond) {
 		if len(s.keys()) == 0 && g.Valid() {
 			t.Fatal("the key has ended before the grant")
@@ -88,8 +89,9 @@ func TestLifeOfLease(t *testing.T) {
 	_ = c.Close(ctx)
 }
 
-// When the servers stand still, the holder finds by its own clock that its grant is over, before they can end the lease.
-func TestServersStandStill(t *testing.T) {
+// When the servers are paused, the holder's local lease expires before they can expire the etcd
+// lease.
+func TestServersPaused(t *testing.T) {
 	s, ctx := startServers(t, 3), testContext(t)
 	u, other := user(t, s.url(), lockapi.Options{TTL: 3 * time.Second}), user(t, s.url(), lockapi.Options{})
 	g, err := u.Mutex("x").Acquire(ctx)
@@ -112,7 +114,7 @@ func TestServersStandStill(t *testing.T) {
 	}
 }
 
-// leader is the member that leads; nil during an election.
+// leader returns the leading member, or nil during an election.
 func (s *servers) leader(ctx context.Context) *member {
 	for _, m := range s.members {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
@@ -125,7 +127,8 @@ func (s *servers) leader(ctx context.Context) *member {
 	return nil
 }
 
-// Leaders are killed, and start again, while processes want the same lock. Two never hold it, and its tokens rise.
+// Leaders are killed and restarted while processes contend for a lock. It never has two holders,
+// and its tokens increase.
 func TestLeadersAreKilled(t *testing.T) {
 	s := startServers(t, 3)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)

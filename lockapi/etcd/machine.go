@@ -15,7 +15,7 @@ func (b *Backend) applyOwn(c fsm.Command) fsm.Result { return b.apply(nil, b.mac
 // apply applies an entry with at most one command and delivers its events. a is the command's
 // acquire, if any. b.mu is held.
 func (b *Backend) apply(a *acquire, command ...fsm.Command) fsm.Result {
-	answer, events := b.machine.Apply(command...)
+	response, events := b.machine.Apply(command...)
 	b.follow(a)
 	for i := range events {
 		o := &events[i]
@@ -23,7 +23,7 @@ func (b *Backend) apply(a *acquire, command ...fsm.Command) fsm.Result {
 			b.publish(o)
 		}
 	}
-	return answer.Result
+	return response.Result
 }
 
 // expire applies an empty entry when a deadline is due. That may grant a waiter, so it draws a

@@ -17,7 +17,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/etcd"
 )
 
-// keys lists those in queues.
+// keys lists all queue keys.
 func (s *servers) keys() (all []string) {
 	s.t.Helper()
 	r, err := s.client.Get(testContext(s.t), "", clientv3.WithPrefix(), clientv3.WithKeysOnly())
@@ -32,8 +32,8 @@ func (s *servers) keys() (all []string) {
 	return all
 }
 
-// Processes exclude each other, with tokens that rise from holder to holder, and do not deadlock if they want the same names in
-// other orders. Nothing is left in etcd.
+// Processes exclude each other, get increasing tokens, and do not deadlock if they request the same
+// names in different orders. No keys remain in etcd.
 func TestProcesses(t *testing.T) {
 	s := startServers(t, 3)
 	x, y := lockapi.Exclusive("x"), lockapi.Exclusive("y")
@@ -94,7 +94,7 @@ func isOver(p *lockapi.Pending) bool {
 	}
 }
 
-// Readers of several processes share; a writer who waits keeps later readers behind him.
+// Readers in several processes share a lock, and a waiting writer blocks later readers.
 func TestReadersOfProcesses(t *testing.T) {
 	s, ctx := startServers(t, 3), testContext(t)
 	var users []*lockapi.Client
@@ -139,7 +139,7 @@ func TestReadersOfProcesses(t *testing.T) {
 	}
 }
 
-// Permits are shared by processes, and whoever wants many is not passed by those who want few.
+// Processes share permits, and small requests do not overtake a large one.
 func TestPermitsOfProcesses(t *testing.T) {
 	s, ctx := startServers(t, 3), testContext(t)
 	var users []*lockapi.Client
@@ -180,7 +180,7 @@ func TestPermitsOfProcesses(t *testing.T) {
 	}
 }
 
-// If another process holds one name, none of the others is set, even for a moment after the answer.
+// If another process holds one name, none of the others is set, even briefly after the response.
 func TestAllOrNothing(t *testing.T) {
 	s := startServers(t, 1)
 	u, other, ctx := user(t, s.url(), lockapi.Options{}), user(t, s.url(), lockapi.Options{}), testContext(t)
@@ -197,7 +197,8 @@ func TestAllOrNothing(t *testing.T) {
 	waits(t, u.All(lockapi.Exclusive("a"), lockapi.Exclusive("b"), lockapi.Exclusive("c")))
 }
 
-// Two owners of one session exclude each other, also for other processes, and each enters its own lock again.
+// Two owners in one session exclude each other, as seen by other processes too, and each can
+// reenter its own lock.
 func TestOwnersOfOneSession(t *testing.T) {
 	s, ctx := startServers(t, 1), testContext(t)
 	u, other := user(t, s.url(), lockapi.Options{}), user(t, s.url(), lockapi.Options{})
@@ -234,7 +235,7 @@ func TestOwnersOfOneSession(t *testing.T) {
 	}
 }
 
-// A wait that was given up, or has timed out, leaves no key.
+// A canceled or timed-out wait leaves no key.
 func TestWaitLeavesNothing(t *testing.T) {
 	s := startServers(t, 1)
 	u, other, ctx := user(t, s.url(), lockapi.Options{}), user(t, s.url(), lockapi.Options{}), testContext(t)
@@ -251,14 +252,14 @@ func TestWaitLeavesNothing(t *testing.T) {
 	if _, err := u.Mutex("x").Acquire(short); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("after its time: %v", err)
 	}
-	for len(s.keys()) > 1 && ctx.Err() == nil { // the withdrawal goes on in the background
+	for len(s.keys()) > 1 && ctx.Err() == nil { // the withdrawal continues in the background
 	}
 	if all := s.keys(); len(all) != 1 {
 		t.Errorf("keys %q", all)
 	}
 }
 
-// After a release nothing is left in the memory of the process, either.
+// A release leaves no state in the process either.
 func TestIdleNamesAreForgotten(t *testing.T) {
 	s, ctx := startServers(t, 1), testContext(t)
 	b, other := open(t, s.url()), user(t, s.url(), lockapi.Options{})

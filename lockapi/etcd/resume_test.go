@@ -10,7 +10,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// A process that has the session file of another gets what that holds and waits for, and the other one is fenced.
+// A process with another's session file takes over its holds and waits, and fences it.
 func TestResumeInAnotherProcess(t *testing.T) {
 	s, ctx := startServers(t, 3), testContext(t)
 	o := lockapi.Options{SessionFile: filepath.Join(t.TempDir(), "session")}

@@ -28,14 +28,14 @@ import (
 
 var binary = flag.String("etcd", "etcd", "the etcd server that the tests run")
 
-// testContext ends long after the test should have.
+// testContext returns a context that expires only if the test hangs.
 func testContext(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// A member is an etcd server of a test, in a directory of its own.
+// A member is a test's etcd server, with its own directory.
 type member struct {
 	name      string
 	address   string // for clients
@@ -44,15 +44,15 @@ type member struct {
 	process   *exec.Cmd
 }
 
-// A servers is a cluster of etcd.
+// servers is an etcd cluster.
 type servers struct {
 	t       *testing.T
 	members []*member
 	client  *clientv3.Client
 }
 
-// freePorts are ports that nobody listens on. They are below those that the kernel chooses, so that they are still free
-// when a server starts there, also for the second time.
+// freePorts returns unused ports below the ephemeral range, so that they are still free when a
+// server starts or restarts.
 func freePorts(t *testing.T, n int) (ports []string) {
 	t.Helper()
 	for len(ports) < n {
@@ -69,13 +69,14 @@ func freePorts(t *testing.T, n int) (ports []string) {
 	return ports
 }
 
-// startServers starts a cluster, and ends it with the test.
+// startServers starts a cluster, and stops it when the test ends.
 func startServers(t *testing.T, n int) *servers {
 	t.Helper()
 	return launch(t, n, "http", clientv3.Config{})
 }
 
-// launch starts a cluster whose clients use a scheme, and waits until one with this configuration can.
+// launch starts a cluster that serves clients on a scheme, and waits until a client with this
+// configuration can connect.
 func launch(t *testing.T, n int, scheme string, c clientv3.Config, arguments ...string) *servers {
 	t.Helper()
 	s, ports := &servers{t: t}, freePorts(t, 2*n)
@@ -138,7 +139,7 @@ func (m *member) start(t *testing.T) {
 	}
 }
 
-// kill ends a server at once, as kill -9 does.
+// kill stops a server with SIGKILL.
 func (m *member) kill() {
 	_ = m.process.Process.Kill()
 	_ = m.process.Wait()

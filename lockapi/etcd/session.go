@@ -73,13 +73,13 @@ func (b *Backend) open(c *fsm.Command) (fsm.Result, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.machine.State.NextSession(s.id)
-	answer := b.apply(nil, *c)
-	if answer.Status != fsm.StatusOK {
+	response := b.apply(nil, *c)
+	if response.Status != fsm.StatusOK {
 		b.machine.Go(func() { b.revoke(s) })
-		return answer, nil
+		return response, nil
 	}
 	b.keep(s, c.Nonce)
-	return answer, nil
+	return response, nil
 }
 
 // keep adds a session that the state machine has opened for a nonce. b.mu is held.

@@ -17,8 +17,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// A store has what this package needs of etcd, in memory: so a test decides when a request arrives, and whether its answer does. Leases
-// only end when they are revoked.
+// A store is an in-memory fake of etcd, so that a test controls when a request arrives and whether
+// its response does. Leases end only when revoked.
 type store struct {
 	clientv3.KV    // other methods are not used
 	pb.LeaseClient // nor these
@@ -30,9 +30,10 @@ type store struct {
 	leases   map[int64]int64 // their TTL
 	events   []*clientv3.Event
 	changed  chan struct{} // closed at the next change
-	// lost, if it is set, says that a transaction is not done now, and that its answer is lost. The test may commit it later.
+	// lost, if set, selects transactions that are delayed and get no response. The test may commit
+	// them later.
 	lost func(*transaction) bool
-	// renewed, if it is set, is called between a renewal of a lease and its answer.
+	// renewed, if set, is called between a lease renewal and its response.
 	renewed func()
 }
 
@@ -65,7 +66,7 @@ func (s *store) header() *pb.ResponseHeader {
 	return &pb.ResponseHeader{Revision: s.revision, RaftTerm: s.term}
 }
 
-// A transaction is done when it is committed, which may be repeated.
+// A transaction executes on each Commit.
 type transaction struct {
 	*store
 	ctx             context.Context
@@ -127,7 +128,8 @@ func (t *transaction) Commit() (*clientv3.TxnResponse, error) {
 	return r, nil
 }
 
-// holds tells whether a condition is true of all its keys, or of none that is there.
+// holds reports whether a condition is true of all keys in its range, or of a missing key if the
+// range is empty.
 func (s *store) holds(c *pb.Compare) bool {
 	found := s.find(c.Key, c.RangeEnd)
 	if len(found) == 0 {
@@ -142,7 +144,7 @@ func (s *store) holds(c *pb.Compare) bool {
 	})
 }
 
-// find lists copies of the keys from one to before another, in the order in which they were made.
+// find returns copies of the keys in a half-open range, in creation order.
 func (s *store) find(from, to []byte) (all []*mvccpb.KeyValue) {
 	for _, kv := range s.keys {
 		if bytes.Equal(kv.Key, from) || len(to) > 0 && bytes.Compare(kv.Key, from) >= 0 && bytes.Compare(kv.Key, to) < 0 {

@@ -113,13 +113,13 @@ func (b *Backend) supersede(s *session, seen int64) error {
 func try[T any](b *Backend, ask func(context.Context) (T, error)) (T, error) {
 	for n := 0; ; n++ {
 		ctx, cancel := context.WithTimeout(b.ctx, tryTimeout)
-		answer, err := ask(ctx)
+		response, err := ask(ctx)
 		cancel()
 		if err == nil {
-			return answer, nil
+			return response, nil
 		}
 		if err := b.retry(err, n); err != nil {
-			return answer, err
+			return response, err
 		}
 	}
 }

@@ -16,8 +16,8 @@ import (
 	_ "github.com/lockd-io/lockd/lockapi/mem" // mem://
 )
 
-// The first holder sends a write, has no answer, and gives up. When that write arrives after all, the
-// second holder has already written, and the write of the first is refused.
+// The first holder sends a write, gets no response, and gives up. When that write finally arrives,
+// the second holder has already written, so it is rejected.
 func Example() {
 	ctx := context.Background()
 	client, err := lockapi.Open(ctx, "mem://fence", lockapi.Options{})
@@ -36,7 +36,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	if err := first.Release(ctx); err != nil { // its write is still under way
+	if err := first.Release(ctx); err != nil { // its write is still in flight
 		log.Fatal(err)
 	}
 	second, err := client.Mutex("report").Acquire(ctx)
@@ -93,7 +93,7 @@ func ExampleTable_Claim() {
 		}
 		defer tx.Rollback() // has no effect after Commit
 		if err := accounts.Claim(ctx, tx, id, grant.Token); err != nil {
-			return err // fence.ErrStale: somebody else has the lock by now
+			return err // fence.ErrStale: the lock has a newer holder
 		}
 		var balance int64
 		if err := tx.QueryRowContext(ctx, "SELECT balance FROM accounts WHERE id = $1", id).Scan(&balance); err != nil {

@@ -86,7 +86,7 @@ func TestFile(t *testing.T) {
 	}
 }
 
-// A writer that has found no file shows its token, too.
+// A read of a missing file records the token too.
 func TestNoFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "report")
 	if _, err := fence.ReadFile(path, 2); !errors.Is(err, fs.ErrNotExist) {

@@ -60,7 +60,7 @@ func TestHandler(t *testing.T) {
 	}
 }
 
-// No request is still served when one with a higher token is: it could write after that.
+// A request with a higher token waits for the running ones, which could otherwise write after it.
 func TestHandlerWaitsForLowerTokens(t *testing.T) {
 	var highest atomic.Uint64
 	h := fence.Handler(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

@@ -65,9 +65,9 @@ func waitOften(t *testing.T, b *Backend, id fsm.SessionID, want fsm.LockSpec, ti
 	}
 }
 
-// TestNextBoot: the directory is of an earlier boot, and its last process had the order lock. Everything
-// is free, and tokens go on, also if the clock has gone back. While processes that cannot be of an earlier
-// boot use it, it is refused.
+// The directory is from an earlier boot, whose last process held the order lock. All locks are free
+// and tokens keep increasing, even if the clock went back. Open fails while live processes use the
+// directory.
 func TestNextBoot(t *testing.T) {
 	dir := t.TempDir()
 	b := mustOpen(t, dir)
@@ -93,8 +93,8 @@ func TestNextBoot(t *testing.T) {
 	}
 }
 
-// TestTokensOfALongBoot: a boot has used more tokens than one leaves room for, and then the clock is set back. The next goes on after
-// the greatest token that was used, not after the one with which the last boot has begun.
+// A boot uses more tokens than the safety margin, and then the clock goes back. The next boot
+// continues after the highest token used, not after the previous boot's first.
 func TestTokensOfALongBoot(t *testing.T) {
 	dir := t.TempDir()
 	const ahead = 1 << 60 // as if it had been the year 2100
@@ -117,7 +117,7 @@ func TestTokensOfALongBoot(t *testing.T) {
 	}
 }
 
-// TestTokensOfNewDirectories: directories that are made one after the other have different tokens, even within a second.
+// Directories created in succession have different tokens, even within a second.
 func TestTokensOfNewDirectories(t *testing.T) {
 	dir := t.TempDir()
 	var last fsm.Token
@@ -131,8 +131,8 @@ func TestTokensOfNewDirectories(t *testing.T) {
 	}
 }
 
-// TestTokensAfterDeletion: tokens do not run ahead of the clock with each boot. Otherwise a directory that
-// is deleted and made anew would begin with lower ones.
+// Tokens do not run ahead of the clock with each boot. Otherwise a recreated directory would start
+// with lower ones.
 func TestTokensAfterDeletion(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "locks")
 	b := mustOpen(t, dir)

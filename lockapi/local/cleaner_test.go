@@ -17,7 +17,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// soon ends before the test does.
+// soon returns a context that expires before the test times out.
 func soon(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
@@ -25,7 +25,7 @@ func soon(t *testing.T) context.Context {
 	return ctx
 }
 
-// TestCleanersSkipWhatIsUsed: systemd-tmpfiles removes nothing from a directory on which it gets no lock.
+// systemd-tmpfiles removes nothing from a directory that it cannot lock.
 func TestCleanersSkipWhatIsUsed(t *testing.T) {
 	dir := t.TempDir()
 	b := mustOpen(t, dir)
@@ -41,7 +41,7 @@ func TestCleanersSkipWhatIsUsed(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !tryFlock(cleaner, unix.LOCK_EX) {
-		t.Fatal("the directory is locked when nobody uses it")
+		t.Fatal("the directory is locked although it is unused")
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
@@ -50,8 +50,8 @@ func TestCleanersSkipWhatIsUsed(t *testing.T) {
 	}
 }
 
-// TestUsedFilesLookYoung: other cleaners go by the times of files.
-func TestUsedFilesLookYoung(t *testing.T) {
+// Other cleanup tools rely on file times.
+func TestUsedFilesAreTouched(t *testing.T) {
 	dir := t.TempDir()
 	if err := mustOpen(t, dir).Close(); err != nil {
 		t.Fatal(err)
@@ -88,8 +88,8 @@ func removePart(t *testing.T, dir, part string) {
 	}
 }
 
-// TestPartOfUnusedDirectory: a cleaner has removed one of the files while nobody used them. The next process begins anew, with
-// greater tokens.
+// A cleanup tool has removed one of the files while they were unused. The next process starts over,
+// with higher tokens.
 func TestPartOfUnusedDirectory(t *testing.T) {
 	for _, part := range parts {
 		dir := t.TempDir()
@@ -105,8 +105,8 @@ func TestPartOfUnusedDirectory(t *testing.T) {
 	}
 }
 
-// TestPartOfUsedDirectory: one of the files is removed while somebody holds a lock. Who comes then gets nothing before
-// the holder knows that he has lost it, and has left.
+// One of the files is removed while a lock is held. A new process gets nothing until the holder has
+// noticed the loss and left.
 func TestPartOfUsedDirectory(t *testing.T) {
 	for _, part := range parts {
 		t.Run(part, func(t *testing.T) {
@@ -151,7 +151,8 @@ func TestPartOfUsedDirectory(t *testing.T) {
 	}
 }
 
-// TestIdleUserOfDeletedFiles: a process that holds nothing does not notice that the files are gone, and keeps nobody out.
+// A process that holds nothing does not notice that the files were deleted, and does not block
+// others.
 func TestIdleUserOfDeletedFiles(t *testing.T) {
 	dir := t.TempDir()
 	mustOpen(t, dir)
@@ -168,8 +169,8 @@ func TestIdleUserOfDeletedFiles(t *testing.T) {
 	}
 }
 
-// TestOneLooksForDeaths: of those who wait, one asks the kernel who lives, and the others do not ask again.
-func TestOneLooksForDeaths(t *testing.T) {
+// Only one of the waiting processes checks for dead processes.
+func TestOneProcessChecksForDeaths(t *testing.T) {
 	dir := t.TempDir()
 	b, dead := mustOpen(t, dir), mustOpen(t, dir)
 	take(t, dead, "x", 1)
@@ -185,7 +186,7 @@ func TestOneLooksForDeaths(t *testing.T) {
 	}{{machineTime().Add(fsm.Hour), 0}, {0, 1}} {
 		b.control.deaths.Store(uint64(c.looked))
 		if _, found := b.poll(); len(found) != c.finds {
-			t.Errorf("%d dead sessions, after somebody has looked at %v", len(found), c.looked)
+			t.Errorf("%d dead sessions, after a check at %v", len(found), c.looked)
 		}
 	}
 }

@@ -95,18 +95,18 @@ func (b *Backend) allSessions() (all []fsm.SessionID) {
 	return all
 }
 
-// deadSessions returns calls that close those of the sessions whose processes are dead.
+// deadSessions returns calls that close the given sessions if their processes are dead.
 func (b *Backend) deadSessions(ids []fsm.SessionID) (all []*call) {
 	dead := make(map[writer]bool)
 	for _, id := range ids {
-		home, known := b.replica.owners[id]
-		if !known || home == b.control.me {
+		owner, known := b.replica.owners[id]
+		if !known || owner == b.control.me {
 			continue
 		}
-		if _, asked := dead[home]; !asked {
-			dead[home] = b.control.dead(home)
+		if _, asked := dead[owner]; !asked {
+			dead[owner] = b.control.dead(owner)
 		}
-		if !dead[home] || len(all) == closedMax {
+		if !dead[owner] || len(all) == closedMax {
 			continue
 		}
 		if c, open := b.replica.state.CloseCommand(id); open {

@@ -11,8 +11,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// TestManyTriesAfterADeath: the entry that ends a dead process's session has room, however often the process
-// has waited, and however many ask for its locks at once.
+// The entry that closes a dead process's session fits, however often that process has waited and
+// however many clients request its locks at the same time.
 func TestManyTriesAfterADeath(t *testing.T) {
 	dir := t.TempDir()
 	dead, b := mustOpen(t, dir), mustOpen(t, dir)
@@ -36,7 +36,7 @@ func TestManyTriesAfterADeath(t *testing.T) {
 	}
 }
 
-// TestInspectAfterADeath: who looks at a lock right after its holder's process has died does not find it held.
+// Inspect right after a holder's process has died shows the lock as free.
 func TestInspectAfterADeath(t *testing.T) {
 	dir := t.TempDir()
 	dead, b := mustOpen(t, dir), mustOpen(t, dir)
@@ -49,9 +49,9 @@ func TestInspectAfterADeath(t *testing.T) {
 	}
 }
 
-// TestExpensiveCommands: one process sends as many commands at once as an entry can have, and each costs a good
-// part of what an entry may, because it lets hundreds of readers in. All are answered, in several entries, and
-// another process comes to the same state.
+// One process sends a full batch of commands, each of which admits hundreds of readers and uses
+// much of an entry's budget. All complete, over several entries, and another process reaches the
+// same state.
 func TestExpensiveCommands(t *testing.T) {
 	const readers = 300
 	dir := t.TempDir()

@@ -12,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// TestReplacedAfterDeletion: who still uses a directory that was deleted leaves the next one alone.
+// A process that still uses a deleted directory does not touch its successor.
 func TestReplacedAfterDeletion(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "locks")
 	old := mustOpen(t, dir)
@@ -36,8 +36,8 @@ func TestReplacedAfterDeletion(t *testing.T) {
 	}
 }
 
-// TestFullBeforeTheNextLogIsMade: the log becomes full while a process still makes the next one, which
-// is then too old, and does no harm.
+// The log fills up while a process is still writing the next one, which is then outdated and
+// harmless.
 func TestFullBeforeTheNextLogIsMade(t *testing.T) {
 	b := mustOpen(t, t.TempDir())
 	r, do := b.replica, func() {
@@ -89,8 +89,8 @@ func (b *Backend) replace(t *testing.T) {
 	}
 }
 
-// TestCompactorWakesLate: a process was stopped while it made the next log, and others have replaced the
-// log several times since. Its own is not used, and it goes on with theirs. So does one that was idle.
+// A process is paused while writing the next log, and others replace the log several times. It
+// discards its own log and continues with theirs, as does an idle process.
 func TestCompactorWakesLate(t *testing.T) {
 	dir := t.TempDir()
 	stopped, idle, others := mustOpen(t, dir), mustOpen(t, dir), mustOpen(t, dir)

@@ -26,8 +26,8 @@ import (
 const (
 	counters      = 16  // processes at a time
 	countersEach  = 4   // goroutines in each
-	incrementSize = 32  // divides a page: a kill never leaves a part of one
-	killedAfter   = 250 // increments at most, so that there is progress on a slow machine, too
+	incrementSize = 32  // divides the page size, so a kill never tears one
+	killedAfter   = 250 // maximum increments, so that a slow host makes progress too
 )
 
 var thorough = flag.Bool("thorough", false, "count to 100,000, and die at each step")
@@ -89,8 +89,8 @@ func readIncrements(t *testing.T, path string) (all []increment) {
 	return all
 }
 
-// TestProcessesExcludeEachOther: processes count in one file under one lock, and are killed at any
-// moment. No number is missing or comes twice. It logs how long the others were held up.
+// Processes increment a counter file under one lock and are killed at random. No number is missing
+// or duplicated. The test logs how long each kill delayed the others.
 func TestProcessesExcludeEachOther(t *testing.T) {
 	dir, path, to := t.TempDir(), filepath.Join(t.TempDir(), "numbers"), 1500
 	if *thorough {

@@ -54,7 +54,8 @@ func hold(t *testing.T, b *local.Backend, name string) *lockapi.Grant {
 	return g
 }
 
-// wantHeld opens the directory, and fails if the lock is free there. The error says why it was refused.
+// wantHeld opens the directory and fails the test if the lock is free. It returns the error if the
+// directory is rejected.
 func wantHeld(t *testing.T, dir, name string) error {
 	t.Helper()
 	b, err := local.Open(t.Context(), dir)
@@ -96,13 +97,13 @@ func parseLog(log []byte) (records []int, unused map[int]bool) {
 	}
 }
 
-// TestDamagedLog: another program has changed a log. Whoever has to read it is refused, or finds what is
-// held: never a free lock. A process that has read it before goes on, and its next log is whole.
+// Another program has modified a log. A process that must read it either fails or sees the lock as
+// held, never as free. A process that has already read it continues, and its next log is intact.
 func TestDamagedLog(t *testing.T) {
 	dir := t.TempDir()
 	b := open(t, dir)
 	kept := hold(t, b, "kept")
-	replaceLogs(t, b, dir, 1) // so that kept is in its snapshot, and its home
+	replaceLogs(t, b, dir, 1) // so that kept and its owner are in the snapshot
 	cycle(t, b, 2000, 1000)   // so that its records are no longer in the tail
 	path, whole := logOf(t, dir)
 	records, unused := parseLog(whole)
@@ -120,7 +121,7 @@ func TestDamagedLog(t *testing.T) {
 		return err != nil
 	}
 	const flips = 60
-	for _, from := range []int{0, first - flips/2, middle} { // the header, the homes and the first record, a later record
+	for _, from := range []int{0, first - flips/2, middle} { // the header, the owners and the first record, a later record
 		for at := from; at < from+flips; at++ {
 			_, err := file.WriteAt([]byte{whole[at] ^ 0x10}, int64(at))
 			if err == nil && !refused("a flipped bit", at) && !unused[at] {

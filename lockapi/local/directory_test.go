@@ -17,8 +17,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/local"
 )
 
-// TestDeletedDirectory: somebody deletes the directory under its users, and others make it anew. Both the
-// holder and the one who waits learn that, and the next token is greater.
+// The directory is deleted under its users and recreated by other processes. Both the holder and
+// the waiter find out, and the next token is higher.
 func TestDeletedDirectory(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "locks")
 	holder := hold(t, open(t, dir), "x")
@@ -45,9 +45,9 @@ func TestDeletedDirectory(t *testing.T) {
 	if err := os.RemoveAll(dir); err != nil {
 		t.Fatal(err)
 	}
-	anew := hold(t, open(t, dir), "x")
-	if anew.Token <= holder.Token {
-		t.Errorf("token %d after %d", anew.Token, holder.Token)
+	recreated := hold(t, open(t, dir), "x")
+	if recreated.Token <= holder.Token {
+		t.Errorf("token %d after %d", recreated.Token, holder.Token)
 	}
 	select {
 	case <-holder.Context().Done():
@@ -57,13 +57,13 @@ func TestDeletedDirectory(t *testing.T) {
 	if err := <-waited; !errors.Is(err, lockapi.ErrClosed) || !strings.Contains(err.Error(), "deleted or replaced: open it again") {
 		t.Errorf("the one who waited: %v", err)
 	}
-	for err = nil; err == nil && soon.Err() == nil; { // it looks once a second
+	for err = nil; err == nil && soon.Err() == nil; { // it checks once a second
 		_, err = idle.Inspect(t.Context(), backend.Query{})
 	}
 	if err == nil || !strings.Contains(err.Error(), "deleted or replaced: open it again") {
 		t.Errorf("the one who was idle: %v", err)
 	}
-	if !anew.Valid() {
+	if !recreated.Valid() {
 		t.Error("the new lock was lost")
 	}
 }
@@ -91,7 +91,7 @@ func TestOtherFormat(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := local.Open(t.Context(), dir); !errors.Is(err, lockapi.ErrInvalid) || !strings.Contains(err.Error(), "once no process uses "+dir+", delete it") {
+	if _, err := local.Open(t.Context(), dir); !errors.Is(err, lockapi.ErrInvalid) || !strings.Contains(err.Error(), "delete "+dir+" once no process uses it") {
 		t.Errorf("%v", err)
 	}
 	if after, err := os.ReadFile(path); err != nil || string(after) != string(before) {
@@ -99,9 +99,9 @@ func TestOtherFormat(t *testing.T) {
 	}
 }
 
-// TestFilesAppearWithTheirRights: users of a group open a new directory at the same time. Whoever finds the
-// control file may use it, also if the process that makes it dies at that moment.
-func TestFilesAppearWithTheirRights(t *testing.T) {
+// Members of a group open a new directory concurrently. Any process that finds the control file can
+// use it, even if its creator dies at that moment.
+func TestFilesAppearWithPermissions(t *testing.T) {
 	top := t.TempDir()
 	for i := range 100 {
 		dir := filepath.Join(top, strconv.Itoa(i))

@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// TestInheritedFiles: a process holds its locks until it dies, whatever becomes of copies of its open files.
+// A process holds its locks until it dies, regardless of copies of its open files.
 func TestInheritedFiles(t *testing.T) {
 	dir := t.TempDir()
 	holder, out := startChild(t, "bequeath", dir)

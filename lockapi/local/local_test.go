@@ -47,7 +47,7 @@ func TestContract(t *testing.T) {
 	backendtest.Run(t, func(t *testing.T) backend.Backend { return open(t, dir) })
 }
 
-// TestDirectories: what cannot be shared is refused, with the reason, and left as it is.
+// A directory that cannot be shared is rejected with the reason, and left unchanged.
 func TestDirectories(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(file, []byte("x"), 0o600); err != nil {
@@ -63,7 +63,7 @@ func TestDirectories(t *testing.T) {
 		{"local://", "local:///DIRECTORY"},
 		{"local://" + file, "is a file"},
 		{"local://" + file + "/below", file + " is a file"},
-		{"local://" + other, "no lock directory"},
+		{"local://" + other, "not a control file"},
 		{"local://" + filepath.Dir(file), "has other files, such as file"},
 		{"local:///proc/locks", ""},
 	} {

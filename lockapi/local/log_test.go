@@ -57,7 +57,7 @@ func TestLogsAreReplaced(t *testing.T) {
 	if next := cycle(t, two, 1, 2); next <= last {
 		t.Errorf("token %d after %d", next, last)
 	}
-	for _, b := range []*local.Backend{one, two, three} { // one of them may still make the next log
+	for _, b := range []*local.Backend{one, two, three} { // one may still be writing the next log
 		if err := b.Close(); err != nil {
 			t.Error(err)
 		}

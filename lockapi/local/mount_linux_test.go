@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestConfinedMount: what is certain is told, and nothing else.
+// Only mounts that are certainly private produce a warning.
 func TestConfinedMount(t *testing.T) {
 	const mounts = `27 1 254:0 / / rw,relatime - ext4 /dev/vda rw
 30 27 0:25 /systemd-private-4c-backup.service-x1/tmp /tmp rw,nosuid shared:5 master:1 - tmpfs tmpfs rw

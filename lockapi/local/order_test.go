@@ -12,8 +12,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// TestCloseAtOnce: a process closes the directory while its first look at the log is under way.
-func TestCloseAtOnce(t *testing.T) {
+// A process closes the directory during its first poll of the log.
+func TestCloseImmediately(t *testing.T) {
 	dir := t.TempDir()
 	mustOpen(t, dir)
 	for range 500 {
@@ -21,7 +21,7 @@ func TestCloseAtOnce(t *testing.T) {
 	}
 }
 
-// closeSoon fails if Close waits for something that does not come.
+// closeSoon fails the test if Close hangs.
 func closeSoon(t *testing.T, b *Backend) {
 	t.Helper()
 	closed := make(chan error, 1)
@@ -36,8 +36,8 @@ func closeSoon(t *testing.T, b *Backend) {
 	}
 }
 
-// TestStoppedWriter: a process has stopped in the middle of an append. Calls of others end with their
-// contexts, having done nothing, and Close ends those that are left.
+// A process is paused in the middle of an append. Other calls end with their contexts and have no
+// effect, and Close ends the rest.
 func TestStoppedWriter(t *testing.T) {
 	dir := t.TempDir()
 	stopped, b := mustOpen(t, dir), mustOpen(t, dir)
@@ -67,8 +67,7 @@ func TestStoppedWriter(t *testing.T) {
 	}
 }
 
-// TestCatchesUpBefore: a process that was idle applies what it has missed before it takes the order lock.
-// Meanwhile others would have to wait.
+// An idle process catches up before it takes the order lock, so that others need not wait.
 func TestCatchesUpBefore(t *testing.T) {
 	dir := t.TempDir()
 	working, idle := mustOpen(t, dir), mustOpen(t, dir)
@@ -106,8 +105,8 @@ func TestCatchesUpBefore(t *testing.T) {
 	}
 }
 
-// TestSlotOfADeadOwner: a process has died with the order lock, and the next one gets its slot. That has
-// another ticket, so that nobody who has found the first one dead takes the lock from it.
+// A process dies holding the order lock, and the next one gets its slot. It has a different ticket,
+// so a process that found the first one dead cannot steal its lock.
 func TestSlotOfADeadOwner(t *testing.T) {
 	dir := t.TempDir()
 	keeper, dead := mustOpen(t, dir), mustOpen(t, dir)

@@ -75,7 +75,7 @@ func TestDeadProcessReleasesItsLocks(t *testing.T) {
 	}
 }
 
-// TestTryAcquireAfterADeath: nobody waits, so that nobody has noticed the death before.
+// There are no waiters, so the death has not been noticed yet.
 func TestTryAcquireAfterADeath(t *testing.T) {
 	dir := t.TempDir()
 	holder := startHolder(t, "hold", dir)

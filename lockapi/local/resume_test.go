@@ -12,8 +12,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// TestResumedByAnother: a process learns at once that another has resumed its session, and may release its
-// locks. It would ask by itself only after hours.
+// A process learns immediately that another has resumed its session and may release its locks. Its
+// next renewal would be hours away.
 func TestResumedByAnother(t *testing.T) {
 	dir, options := t.TempDir(), lockapi.Options{SessionFile: filepath.Join(t.TempDir(), "session")}
 	var clients [2]*lockapi.Client

@@ -27,8 +27,8 @@ func resumedElsewhere(t *testing.T) (first, second *Backend, resume fsm.Command)
 	return first, second, resume
 }
 
-// TestResumeThatWasSkipped: a process stood still while another one resumed its session and the log was replaced. It takes the state from the new log,
-// and learns of it there.
+// A process is paused while another resumes its session and the log is replaced. It finds out when
+// it restores the new log's snapshot.
 func TestResumeThatWasSkipped(t *testing.T) {
 	first, _, resume := resumedElsewhere(t)
 	if _, err := first.Do(t.Context(), fsm.Command{Op: fsm.OpRead}); err != nil { // it follows the log
@@ -49,8 +49,8 @@ func TestResumeThatWasSkipped(t *testing.T) {
 	}
 }
 
-// TestLosersAreWokenFirst: a process that holds locks does not follow the log. Whoever takes them away may die after that is in the log, and before it can
-// tell. So the holder is woken before.
+// A holder does not follow the log, and a process that takes its locks away may die right after the
+// append. The holder is therefore woken first.
 func TestLosersAreWokenFirst(t *testing.T) {
 	first, second, resume := resumedElsewhere(t)
 	if r := take(t, first, "x", 1); r.Status != fsm.StatusOK {

@@ -39,7 +39,7 @@ func childMain(role string) error {
 	case "full":
 		return fillLog(client, arguments[1])
 	case "compact":
-		return compactUntilTold(client)
+		return compactUntilSignal(client)
 	case "steps":
 		return errors.Join(workInSteps(client), b.Close())
 	case "hold":
@@ -60,7 +60,7 @@ func childMain(role string) error {
 // replaced.
 func workInSteps(client *lockapi.Client) error {
 	ctx := context.Background()
-	held, err := client.Mutex("x").TryAcquire(ctx) // the one before may have died with it
+	held, err := client.Mutex("x").TryAcquire(ctx) // a predecessor may have died holding it
 	if err != nil {
 		return err
 	}
@@ -116,8 +116,9 @@ func bequeath(client *lockapi.Client, dir string) error {
 	select {} // until it is killed
 }
 
-// fillLog is a process that cannot make another log, as on a full disk: no file may be larger than the
-// present one, which began with less. Once that is full, calls fail and say why; later they work again.
+// fillLog is a process that cannot create another log, as on a full disk: file sizes are limited to
+// the current log's, whose snapshot was smaller. Once that log is full, calls fail with the reason;
+// later they succeed again.
 func fillLog(client *lockapi.Client, dir string) error {
 	ctx := context.Background()
 	kept, err := client.Mutex("kept").Acquire(ctx)
@@ -141,7 +142,7 @@ func fillLog(client *lockapi.Client, dir string) error {
 		return err
 	}
 	cycle := func() error {
-		ctx, cancel := context.WithTimeout(ctx, time.Second) // a client tries again until then
+		ctx, cancel := context.WithTimeout(ctx, time.Second) // a client retries until then
 		defer cancel()
 		g, err := client.Mutex("x").TryAcquire(ctx)
 		if err == nil {
@@ -150,7 +151,7 @@ func fillLog(client *lockapi.Client, dir string) error {
 		return err
 	}
 	for err == nil || errors.Is(err, context.DeadlineExceeded) && !strings.Contains(err.Error(), "free space") {
-		err = cycle() // which may also take too long on a busy machine
+		err = cycle() // may also time out on a busy host
 	}
 	fmt.Println(err)
 	if !kept.Valid() {
@@ -166,8 +167,8 @@ func fillLog(client *lockapi.Client, dir string) error {
 	return errors.Join(g.Release(ctx), kept.Release(ctx), client.Close(ctx))
 }
 
-// compactUntilTold is a process that holds x, and fills one log after the other until SIGTERM.
-func compactUntilTold(client *lockapi.Client) error {
+// compactUntilSignal is a process that holds x and keeps filling logs until SIGTERM.
+func compactUntilSignal(client *lockapi.Client) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	held, err := client.Mutex("x").Acquire(ctx)

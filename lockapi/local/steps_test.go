@@ -32,7 +32,7 @@ type stepTrial struct {
 	while  func() error // is called while the process is stopped
 }
 
-// run tells whether the process came to the step, and returns the token of its grant, if it had one.
+// run reports whether the process reached the step, and returns its grant's token, if any.
 func (s *stepTrial) run() (reached bool, last uint64, err error) {
 	c := exec.Command(s.binary)
 	c.Env = append(os.Environ(), roleVar+"=steps "+s.dir, fmt.Sprintf("LOCAL_TEST_STEP=%d %d %d", s.step, s.pass, s.signal))
@@ -66,9 +66,9 @@ func (s *stepTrial) run() (reached bool, last uint64, err error) {
 // cldStopped is the code of a process that was stopped by a signal.
 const cldStopped = 5
 
-// TestKilledAtEachStep: a process may die between any two statements, and may stop there. Afterwards its
-// locks are free, those of others are not, and tokens go on. While it is stopped, calls of others end.
-// Without -thorough, it tries one step of 32.
+// A process may die or be paused between any two statements. After its death its locks are free,
+// other locks are not, and tokens keep increasing. While it is paused, other processes' calls still
+// return. Without -thorough, the test tries one step in 32.
 func TestKilledAtEachStep(t *testing.T) {
 	binary, steps := buildSteps(t)
 	stride := 32
@@ -130,7 +130,7 @@ func TestKilledAtEachStep(t *testing.T) {
 	}
 	tried := (len(steps) + stride - 1) / stride
 	t.Logf("%d steps of %d; these were not reached: %v", tried, len(steps), never)
-	if len(never) > tried/2 { // the others are nearly all where errors are handled, which do not occur here
+	if len(never) > tried/2 { // nearly all of the rest handle errors that do not occur here
 		t.Errorf("only %d of %d steps were reached", tried-len(never), tried)
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// TestCloseWithCopiedFiles: a process closes the directory and lives on, and so does a child with copies of
-// its open files. Its locks are free.
+// A process closes the directory and keeps running, as does a child with copies of its open files.
+// Its locks are free.
 func TestCloseWithCopiedFiles(t *testing.T) {
 	dir := t.TempDir()
 	b, other := mustOpen(t, dir), mustOpen(t, dir)
@@ -68,8 +68,8 @@ func TestNoFileDescriptors(t *testing.T) {
 	}
 }
 
-// TestStoppedBackend: a process finds that a file is damaged, while it has the order lock. Others get its locks
-// and the order lock, which it does not take from them.
+// A process finds a corrupt file while holding the order lock. Others get its locks and the order
+// lock, and it does not take that back.
 func TestStoppedBackend(t *testing.T) {
 	dir := t.TempDir()
 	b, other := mustOpen(t, dir), mustOpen(t, dir)
@@ -97,11 +97,11 @@ func TestStoppedBackend(t *testing.T) {
 	if next.control.slot != b.control.slot {
 		t.Errorf("slot %d is not free", b.control.slot)
 	}
-	closeSoon(t, next) // nobody else waits at its signal
+	closeSoon(t, next) // it is the only waiter on its signal
 }
 
-// TestLocksOfADeletedDirectory: the holder is the first to notice that the directory was deleted. The others
-// must not get its locks, which processes may have that make the directory anew.
+// The holder is the first to notice that the directory was deleted. The remaining users must not
+// get its locks, which may be held in the recreated directory.
 func TestLocksOfADeletedDirectory(t *testing.T) {
 	dir := t.TempDir()
 	b, other := mustOpen(t, dir), mustOpen(t, dir)

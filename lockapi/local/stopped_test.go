@@ -20,7 +20,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/local"
 )
 
-// nextLogs are those that are being made.
+// nextLogs lists the logs that are being written.
 func nextLogs(t *testing.T, dir string) []string {
 	t.Helper()
 	next, err := filepath.Glob(filepath.Join(dir, "next.*"))
@@ -53,14 +53,14 @@ func stopWhileItCompacts(t *testing.T, c *exec.Cmd, b *local.Backend, dir string
 		if err := c.Process.Signal(unix.SIGCONT); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpRead}); err != nil { // it goes on, and gives back that lock
+		if _, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpRead}); err != nil { // it resumes and releases that lock
 			t.Fatal(err)
 		}
 	}
 }
 
-// TestStoppedWhileItCompacts: others go on, and replace the log several times. When the process wakes, it
-// has its lock, and its own log is not used.
+// Other processes continue and replace the log several times. When the paused process resumes, it
+// still holds its lock, and its own log is discarded.
 func TestStoppedWhileItCompacts(t *testing.T) {
 	dir := t.TempDir()
 	b := open(t, dir)

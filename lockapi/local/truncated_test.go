@@ -10,8 +10,8 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// TestTruncatedWhileItIsRead: another program truncates the log while it is mapped, or while a process is
-// idle that has read more of it. That is an error, and not the end of the process.
+// Another program truncates the log while it is mapped, or while a process that has read further is
+// idle. That causes an error, not a crash.
 func TestTruncatedWhileItIsRead(t *testing.T) {
 	b := mustOpen(t, t.TempDir())
 	reader := func() *replica {

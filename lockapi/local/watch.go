@@ -28,8 +28,8 @@ func (b *Backend) deliver(by writer, outcomes []fsm.Outcome) {
 		switch {
 		case o.Kind != fsm.OutcomeResponse:
 			b.readers.Deliver(o)
-			if home := b.replica.owners[o.Key.Session]; by == b.control.me && home != by {
-				b.woken[home.slot()] = struct{}{}
+			if owner := b.replica.owners[o.Key.Session]; by == b.control.me && owner != by {
+				b.woken[owner.slot()] = struct{}{}
 			}
 		case b.calls != nil:
 			b.calls[o.Pos].result = o.Result
@@ -41,8 +41,8 @@ func (b *Backend) deliver(by writer, outcomes []fsm.Outcome) {
 // another process has resumed it. mu is held.
 func (b *Backend) fence(by writer, id fsm.SessionID, i fsm.Incarnation) {
 	b.readers.EndBefore(id, i)
-	if home := b.replica.owners[id]; by == b.control.me && home != by {
-		b.woken[home.slot()] = struct{}{}
+	if owner := b.replica.owners[id]; by == b.control.me && owner != by {
+		b.woken[owner.slot()] = struct{}{}
 	}
 }
 
@@ -76,8 +76,8 @@ func (b *Backend) wakeLosers(batch []*call) {
 			}
 		}
 		for _, id := range losers {
-			if home, known := b.replica.owners[id]; known && home != b.control.me {
-				b.control.wake(home.slot())
+			if owner, known := b.replica.owners[id]; known && owner != b.control.me {
+				b.control.wake(owner.slot())
 			}
 		}
 	}
@@ -206,8 +206,8 @@ func (b *Backend) poll() (wait time.Duration, dead []*call) {
 func (b *Backend) activity() (holds, waits bool, ends fsm.Instant) {
 	s := b.replica.state
 	ends = never
-	for id, home := range b.replica.owners {
-		if home != b.control.me {
+	for id, owner := range b.replica.owners {
+		if owner != b.control.me {
 			continue
 		}
 		h, w := s.Busy(id)

@@ -13,8 +13,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// TestSleepsWhileOthersWork: a process that holds a lock, and does nothing, does not follow what others
-// do: a hundred such processes would leave them no time. It still learns that the directory was deleted.
+// An idle holder does not follow the log, because a hundred of them would starve the active
+// processes. It still notices that the directory was deleted.
 func TestSleepsWhileOthersWork(t *testing.T) {
 	dir := t.TempDir()
 	idle, working := mustOpen(t, dir), mustOpen(t, dir)
@@ -50,7 +50,7 @@ func TestSleepsWhileOthersWork(t *testing.T) {
 	}
 }
 
-// TestManyMissedEvents: who has skipped records gets all events, however many.
+// A process that has skipped records gets all events, however many there are.
 func TestManyMissedEvents(t *testing.T) {
 	const waits = fsm.EventsResentMax + 44
 	b := mustOpen(t, t.TempDir())

@@ -58,7 +58,7 @@ func TestAcquireAll(t *testing.T) {
 	west.wantIdle()
 }
 
-// If one lock is taken, the other is released, and nobody waits.
+// If one lock is taken, the other is released, and no waiter remains.
 func TestTryAcquireAll(t *testing.T) {
 	p := newPair(t)
 	holder, err := p.second.Client.Mutex("b").Acquire(timed(t))
@@ -80,8 +80,8 @@ func TestTryAcquireAll(t *testing.T) {
 	p.two.wantIdle()
 }
 
-// Services are asked in the order of their names, whatever the order of registration and
-// acquire: so two managers cannot deadlock each other.
+// Services are acquired in name order, regardless of the order of registration and arguments, so
+// two managers cannot deadlock.
 func TestGlobalOrder(t *testing.T) {
 	one, two := newMachine(t), newMachine(t)
 	first, second := one.service("1"), two.service("2")
@@ -125,8 +125,8 @@ func TestGlobalOrder(t *testing.T) {
 	}
 }
 
-// Two clients of one machine, registered as two services, would wait for each other: for the
-// same lock at once, and for different ones if somebody acquires both together.
+// One service that is registered twice could deadlock: immediately on the same lock, and on
+// different locks if another client acquires both together.
 func TestSameServiceTwice(t *testing.T) {
 	machine := newMachine(t)
 	for _, lock := range []string{"x", "y"} {
@@ -143,8 +143,9 @@ func TestSameServiceTwice(t *testing.T) {
 	}
 }
 
-// An operator takes the lock away while the manager looks whether both services are the same one. So the second does not show it. That
-// does not mean that they are different, and the next acquire finds out.
+// An operator force-releases the lock while the manager checks whether two services are the same,
+// so the second does not show it. That does not prove them distinct, and the next acquire finds
+// out.
 func TestSameServiceIsFoundAfterALoss(t *testing.T) {
 	machine, m := newMachine(t), manager.New()
 	operator, err := agent.New(machine, agent.Options{})
@@ -165,11 +166,11 @@ func TestSameServiceIsFoundAfterALoss(t *testing.T) {
 		_ = h.Release(timed(t)) // the holder did not know yet that it had lost the first
 	}
 	if _, err := m.AcquireAll(timed(t), "a", "b"); !errors.Is(err, manager.ErrSameService) {
-		t.Errorf("two names of one service are acquired one after the other: %v", err)
+		t.Errorf("two names of one service are acquired separately: %v", err)
 	}
 }
 
-// A looked is a backend that calls a function before it shows anything.
+// A looked is a backend that calls a function before each Inspect.
 type looked struct {
 	backend.Backend
 	before func()
@@ -177,5 +178,5 @@ type looked struct {
 
 func (l *looked) Inspect(_ context.Context, q backend.Query) (backend.View, error) {
 	l.before()
-	return l.Backend.Inspect(context.Background(), q) // also if the manager knows of the loss by now
+	return l.Backend.Inspect(context.Background(), q) // even if the manager has noticed the loss
 }

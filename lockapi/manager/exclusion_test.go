@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/manager"
 )
 
-// room is what a lock has place for: one writer, or this many readers.
+// room is a lock's capacity: one writer, or this many readers.
 const room = 1 << 20
 
 // A use is a registered lock, and how much of its room it takes.
@@ -40,9 +40,8 @@ func uses() map[string]use {
 	return all
 }
 
-// A hundred goroutines acquire random sets through two managers with three clients of two
-// machines. Nobody holds what excludes somebody else's hold, nobody waits for ever, and in the
-// end nothing is held.
+// A hundred goroutines acquire random sets through two managers with three clients of two services.
+// No holds conflict, no acquire hangs, and in the end nothing is held.
 func TestExclusion(t *testing.T) {
 	const goroutines, rounds = 100, 12
 	east, west := newMachine(t), newMachine(t)
@@ -57,7 +56,7 @@ func TestExclusion(t *testing.T) {
 		}
 		managers = append(managers, m)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 4*patience) // more than it takes on a busy machine
+	ctx, cancel := context.WithTimeout(t.Context(), 4*waitTimeout) // enough for a busy host
 	defer cancel()
 	var running sync.WaitGroup
 	for i := range goroutines {
@@ -78,8 +77,8 @@ func TestExclusion(t *testing.T) {
 	}
 }
 
-// useSome acquires a random set, some of them with little patience, and checks that there is
-// room for it.
+// useSome acquires a random set, sometimes with a short timeout, and checks that it is within
+// capacity.
 func useSome(ctx context.Context, t *testing.T, m *manager.Manager, all map[string]use) {
 	var names []string
 	chosen := map[*atomic.Int64]bool{}

@@ -11,7 +11,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/manager"
 )
 
-// What cannot be used is refused when it is registered, and changes nothing.
+// An invalid registration is rejected and changes nothing.
 func TestRegisterRefuses(t *testing.T) {
 	one, two := newMachine(t).service("one"), newMachine(t).service("two")
 	m := manager.New()

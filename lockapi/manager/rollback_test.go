@@ -18,7 +18,7 @@ type pair struct {
 	*manager.Manager
 	one, two      machine
 	first, second manager.Service
-	deaf          *deaf // the way to the first service
+	deaf          *deaf // the connection to the first service
 }
 
 func newPair(t *testing.T) *pair {
@@ -128,7 +128,7 @@ func TestRollBackIsNotConfirmed(t *testing.T) {
 	until(t, "the client has released it", func() bool { return len(p.one.show("a").Holders) == 0 })
 }
 
-// A slow backend calls a function between an acquire and its answer.
+// A slow backend calls a function between an acquire and its response.
 type slow struct {
 	backend.Backend
 	between func()
@@ -142,8 +142,8 @@ func (s *slow) Do(_ context.Context, c fsm.Command) (fsm.Result, error) {
 	return r, err
 }
 
-// A lock that is lost just before the last service's answer is not returned as held.
-func TestLostBeforeTheLastAnswer(t *testing.T) {
+// A lock that is lost just before the last service responds is not returned as held.
+func TestLostBeforeLastResponse(t *testing.T) {
 	one, two := newMachine(t), newMachine(t)
 	first, m := one.service("1"), manager.New()
 	second := two.serviceOver(&slow{two.Backend, func() {
@@ -159,7 +159,8 @@ func TestLostBeforeTheLastAnswer(t *testing.T) {
 	two.wantIdle()
 }
 
-// Locks of two services are held. Whichever of them is lost, the hold is not valid any more, and its context ends.
+// Locks of two services are held. If either is lost, the hold becomes invalid and its context is
+// canceled.
 func TestLossAtEitherService(t *testing.T) {
 	for lost := range 2 {
 		p := newPair(t)

@@ -48,8 +48,7 @@ func TestStats(t *testing.T) {
 	}
 }
 
-// A loss is counted although nobody looks at the grant. What the application does later is not
-// counted again.
+// A loss is counted even if the application never checks the grant, and is not counted again later.
 func TestLossIsCounted(t *testing.T) {
 	machine := newMachine(t)
 	m := manager.New()
@@ -100,7 +99,7 @@ func TestReleaseAll(t *testing.T) {
 	}
 	p.two.wantIdle()
 	p.deaf.silent.Store(false)
-	release(t, both) // waits for the same answer
+	release(t, both) // waits for the same response
 	p.one.wantIdle()
 	if err := p.ReleaseAll(timed(t)); err != nil {
 		t.Error(err)

@@ -16,8 +16,8 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// patience is how long a test waits for a condition before it fails.
-const patience = 30 * time.Second
+// waitTimeout is how long a test waits for a condition before it fails.
+const waitTimeout = 30 * time.Second
 
 // A machine is a lock service.
 type machine struct {
@@ -38,7 +38,7 @@ func (m machine) service(name string) manager.Service {
 
 func (m machine) serviceOver(b backend.Backend, name string) manager.Service {
 	m.t.Helper()
-	c, err := lockapi.New(b, lockapi.Options{TTL: time.Minute}) // a busy machine loses nothing
+	c, err := lockapi.New(b, lockapi.Options{TTL: time.Minute}) // a busy host must not lose locks
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -56,7 +56,7 @@ func (m machine) show(name string) fsm.LockView {
 	return v.Locks[0]
 }
 
-// wantIdle fails if anybody holds a lock of the service or waits for one.
+// wantIdle fails the test if any of the service's locks has a holder or a waiter.
 func (m machine) wantIdle() {
 	m.t.Helper()
 	v, err := m.Inspect(context.Background(), backend.Query{})
@@ -80,16 +80,16 @@ func (m machine) endSession(c *lockapi.Client) {
 // until waits for a condition.
 func until(t *testing.T, what string, condition func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !condition(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); !condition(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("not in %v: %s", patience, what)
+			t.Fatalf("not in %v: %s", waitTimeout, what)
 		}
 	}
 }
 
 // timed is a context that only ends if the test hangs.
 func timed(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -117,7 +117,7 @@ func release(t *testing.T, h *manager.Hold) {
 	}
 }
 
-// deaf is a backend that does not answer releases while it is silent.
+// deaf is a backend that does not respond to releases while it is silent.
 type deaf struct {
 	backend.Backend
 	silent atomic.Bool

@@ -31,14 +31,14 @@ func newMachine() *machine {
 
 // apply applies an entry with at most one command and delivers its events. mu is held.
 func (m *machine) apply(command ...fsm.Command) fsm.Result {
-	answer, events := m.inner.Apply(command...)
+	response, events := m.inner.Apply(command...)
 	m.changes.Add(m.inner.State.Applied(), m.inner.State.Changes())
 	for i := range events {
 		for b := range m.users {
 			b.readers.Deliver(&events[i])
 		}
 	}
-	return answer.Result
+	return response.Result
 }
 
 // Backend is one user of a state machine. It implements backend.Backend.
@@ -92,13 +92,13 @@ func (b *Backend) do(c fsm.Command) (fsm.Result, error) {
 	if _, open := m.users[b]; !open {
 		return fsm.Result{}, fmt.Errorf("mem: %w", backend.ErrClosed)
 	}
-	answer := m.apply(c)
-	if c.Op == fsm.OpAttach && answer.Status == fsm.StatusOK {
+	response := m.apply(c)
+	if c.Op == fsm.OpAttach && response.Status == fsm.StatusOK {
 		for other := range m.users {
 			other.readers.EndBefore(c.Session, c.Incarnation)
 		}
 	}
-	return answer, nil
+	return response, nil
 }
 
 // Attach implements backend.Backend.

@@ -29,8 +29,8 @@ func TestContract(t *testing.T) {
 	})
 }
 
-// Backends of the same machine see the same sessions. Its timer works as long as one of them is
-// open.
+// Backends that share a state machine see the same sessions. Its timer runs as long as one of them
+// is open.
 func TestUsersShareAMachine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		first := mem.New()
@@ -56,7 +56,7 @@ func TestUsersShareAMachine(t *testing.T) {
 			}
 		}
 		start := time.Now()
-		o, more := <-events // without other commands, the machine's timer ends the session
+		o, more := <-events // the timer alone ends the session
 		if !more || o.Kind != fsm.OutcomeEnded || time.Since(start) != time.Second {
 			t.Errorf("%+v after %v", o, time.Since(start))
 		}
@@ -99,7 +99,7 @@ func TestTimerAfterARenewal(t *testing.T) {
 	})
 }
 
-// A machine stays when all its clients are closed: tokens continue to increase.
+// A state machine outlives its clients, so tokens keep increasing.
 func TestNamedMachinesStay(t *testing.T) {
 	ctx := context.Background()
 	open := func() *lockapi.Client {
@@ -134,8 +134,8 @@ func TestURL(t *testing.T) {
 	}
 }
 
-// A reader that takes no events does not block the machine, and ends with its session, context
-// or backend.
+// A reader that takes no events does not block the state machine, and ends with its session,
+// context or backend.
 func TestSlowReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := mem.New()

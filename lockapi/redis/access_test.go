@@ -22,8 +22,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A user with the rights that the package comment lists can lock, and only under its prefix.
-func TestUserOfRedis(t *testing.T) {
+// A user with the ACL from the package comment can lock, and only under its prefix.
+func TestACLUser(t *testing.T) {
 	s, ctx := startServer(t), testContext(t)
 	err := s.client.Do(ctx, "ACL", "SETUSER", "locker", "on", ">p@ss/word", "~locks:*", "&lockd:released:locks:*",
 		"+@read", "+@write", "+@scripting", "+@pubsub", "+@connection", "+time").Err()
@@ -56,7 +56,7 @@ func TestUserOfRedis(t *testing.T) {
 	}
 }
 
-// certificate writes a certificate for 127.0.0.1 that has signed itself, and its key.
+// certificate writes a self-signed certificate for 127.0.0.1, and its key.
 func certificate(t *testing.T) (cert, key string) {
 	t.Helper()
 	secret, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

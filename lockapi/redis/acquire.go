@@ -100,8 +100,8 @@ func (b *Backend) acquire(ctx context.Context, c fsm.Command, minHold time.Durat
 			inner.Wait = 0 // as in the first attempt
 		}
 	}
-	answer, _, err := b.execute(ctx, c.Session, inner) // a retry, or no session: the state machine responds
-	return answer, err
+	response, _, err := b.execute(ctx, c.Session, inner) // a retry, or no session: the state machine responds
+	return response, err
 }
 
 func (b *Backend) newAcquire(s *session, c *fsm.Command, gate []fsm.LockSpec, minHold time.Duration) *acquire {

@@ -95,13 +95,13 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	case valid && c.Op == fsm.OpAcquire:
 		return b.acquire(ctx, c, minHold)
 	}
-	answer, released, err := b.execute(ctx, c.Session, c)
+	response, released, err := b.execute(ctx, c.Session, c)
 	if err != nil || released == nil {
-		return answer, err
+		return response, err
 	}
 	select {
 	case <-released:
-		return answer, nil
+		return response, nil
 	case <-ctx.Done():
 		return fsm.Result{}, fmt.Errorf("redis: %w: %w", backend.ErrUnknown, ctx.Err())
 	case <-b.ctx.Done():
@@ -128,7 +128,7 @@ func (b *Backend) supports(c *fsm.Command) bool {
 
 // execute applies a command to the state machine. released is closed when Redis has released the
 // holds that the command ended; it is nil if there are none.
-func (b *Backend) execute(ctx context.Context, id fsm.SessionID, c fsm.Command) (answer fsm.Result, released <-chan struct{}, err error) {
+func (b *Backend) execute(ctx context.Context, id fsm.SessionID, c fsm.Command) (response fsm.Result, released <-chan struct{}, err error) {
 	if c.Op == fsm.OpClose {
 		id = 0 // its keys need no renewal
 	}
@@ -136,12 +136,12 @@ func (b *Backend) execute(ctx context.Context, id fsm.SessionID, c fsm.Command) 
 		return fsm.Result{}, nil, b.failure(err)
 	}
 	defer b.mu.Unlock()
-	answer = b.apply(c)
-	if c.Op == fsm.OpOpen && answer.Status == fsm.StatusOK && b.sessions[answer.Session] == nil {
-		b.sessions[answer.Session] = newSession(answer.Session, &c)
+	response = b.apply(c)
+	if c.Op == fsm.OpOpen && response.Status == fsm.StatusOK && b.sessions[response.Session] == nil {
+		b.sessions[response.Session] = newSession(response.Session, &c)
 	}
 	b.prune(&c)
-	return answer, b.flush(), nil
+	return response, b.flush(), nil
 }
 
 // Attach implements backend.Backend.

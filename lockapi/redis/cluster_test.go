@@ -75,7 +75,7 @@ func TestCluster(t *testing.T) {
 	}
 }
 
-// If the master dies, locks go on at the replica that the sentinels promote.
+// If the master dies, locking continues on the replica that the sentinels promote.
 func TestSentinel(t *testing.T) {
 	master, ctx := startServer(t), testContext(t)
 	host, port, _ := net.SplitHostPort(master.address)

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// lockd run holds its locks in Redis, if --backend says so.
+// lockd run holds its locks in Redis if --backend selects it.
 func TestCommand(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "lockd")
 	if out, err := exec.Command("go", "build", "-o", program, "github.com/lockd-io/lockd/cmd/lockd").CombinedOutput(); err != nil {
@@ -24,7 +24,7 @@ func TestCommand(t *testing.T) {
 		c.Env = append(c.Environ(), "LOCKD_BACKEND="+s.url())
 		var stdout, stderr bytes.Buffer
 		c.Stdout, c.Stderr = &stdout, &stderr
-		_ = c.Run() // the exit code says more
+		_ = c.Run() // the exit code is checked instead
 		return c.ProcessState.ExitCode(), stdout.String(), stderr.String()
 	}
 	if code, out, log := run("x", "--", "redis-cli", "-u", s.url(), "GET", "x"); code != 0 || !strings.HasPrefix(out, "lockd:") {
@@ -34,7 +34,7 @@ func TestCommand(t *testing.T) {
 		t.Error("the lock is still held")
 	}
 	if code, _, log := run("--wait", "0", "theirs", "--", "true"); code != 75 {
-		t.Errorf("somebody else's lock: code %d: %s", code, log)
+		t.Errorf("another client's lock: code %d: %s", code, log)
 	}
 	if code, _, log := run("x", "--", program, "run", "--wait", "100ms", "x", "--", "true"); code != 75 {
 		t.Errorf("a run within a run, which Redis does not know: code %d: %s", code, log)

@@ -1,4 +1,4 @@
 package redis
 
-// PlaceLife and PollAfter are positionTTL and pollAfter, for tests.
-var PlaceLife, PollAfter = &positionTTL, &pollAfter
+// PositionTTL and PollAfter expose positionTTL and pollAfter to tests.
+var PositionTTL, PollAfter = &positionTTL, &pollAfter

@@ -22,13 +22,13 @@ type holder struct {
 
 // readHolders returns the holders on which a quorum agrees. Free names are omitted.
 func (m masters) readHolders(ctx context.Context, names []string) (map[string][]holder, error) {
-	answers, err := broadcast(ctx, m, func(ctx context.Context, s *server) (map[string][]holder, error) { return s.readHolders(ctx, names) })
+	responses, err := broadcast(ctx, m, func(ctx context.Context, s *server) (map[string][]holder, error) { return s.readHolders(ctx, names) })
 	if err != nil {
 		return nil, err
 	}
 	all, seen := make(map[string][]holder), make(map[[2]string]int)
-	for _, answer := range answers {
-		for name, parts := range answer {
+	for _, response := range responses {
+		for name, parts := range response {
 			for _, p := range parts {
 				if seen[[2]string{name, p.id}]++; seen[[2]string{name, p.id}] == m.quorum() {
 					all[name] = append(all[name], p)
@@ -42,8 +42,8 @@ func (m masters) readHolders(ctx context.Context, names []string) (map[string][]
 // names lists the names with the prefix that lockd holds on any server, unordered and possibly with
 // duplicates.
 func (m masters) names(ctx context.Context, prefix string) (all []string, err error) {
-	answers, err := broadcast(ctx, m, func(ctx context.Context, s *server) ([]string, error) { return s.names(ctx, prefix) })
-	for _, names := range answers {
+	responses, err := broadcast(ctx, m, func(ctx context.Context, s *server) ([]string, error) { return s.names(ctx, prefix) })
+	for _, names := range responses {
 		all = append(all, names...)
 	}
 	return all, err

@@ -92,7 +92,7 @@ func (b *Backend) view(of string, parts []holder) fsm.LockView {
 		p := &parts[i]
 		v := fsm.HolderView{Mode: p.want.Mode, Permits: p.want.Permits, Count: 1, Token: p.token, Expires: fsm.Duration(p.life)}
 		if fields := strings.SplitN(p.id, ":", 4); len(fields) == 4 && strings.HasPrefix(p.id, mark) {
-			if v.Label = strings.TrimSuffix(fields[3], ":"); fields[1] == nobody {
+			if v.Label = strings.TrimSuffix(fields[3], ":"); fields[1] == minHoldOwner {
 				v.Owner = "min hold"
 			}
 		} else {

@@ -16,11 +16,11 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// A lossy proxy ends the connection instead of passing on the answer to a script, when it is told to.
+// A lossy proxy can drop the connection instead of forwarding a script's reply.
 type lossy struct {
 	net.Listener
 	to   string
-	lose atomic.Int32 // answers
+	lose atomic.Int32 // number of replies to drop
 }
 
 func startLossy(t *testing.T, to string) *lossy {
@@ -70,7 +70,7 @@ func (p *lossy) pass(client net.Conn) {
 		if script && p.lose.Add(-1) >= 0 {
 			_ = client.Close()
 			_, _ = server.Write(request[:n])
-			<-answered // so it was done
+			<-answered // the script has run
 			return
 		}
 		if _, err := server.Write(request[:n]); err != nil {
@@ -79,17 +79,17 @@ func (p *lossy) pass(client net.Conn) {
 	}
 }
 
-// If an answer is lost, the same command is sent again, and gets the lock that it has already.
-func TestLostAnswers(t *testing.T) {
+// If a reply is lost, the command is retried and gets the lock that it already holds.
+func TestLostReplies(t *testing.T) {
 	s := startServer(t)
 	p, ctx := startLossy(t, s.address), testContext(t)
 	c, err := lockapi.Open(ctx, "redis://"+p.Addr().String(), lockapi.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer c.Close(ctx) // ends its connections, for which the proxy waits
+	defer c.Close(ctx) // closes the connections that the proxy waits for
 	for range 10 {
-		g, err := c.Mutex("x").TryAcquire(ctx) // the script is known after the first
+		g, err := c.Mutex("x").TryAcquire(ctx) // loads the script
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -118,10 +118,10 @@ func ended(t *testing.T, g *lockapi.Grant) {
 	}
 }
 
-// renewed waits until the client has renewed grants later than their keys would have ended without that.
+// renewed waits until the client has renewed the grants past their keys' original expiry.
 func renewed(t *testing.T, ttl time.Duration, grants ...*lockapi.Grant) {
 	t.Helper()
-	later := time.Now().Add(2 * ttl) // is within a TTL of such a renewal
+	later := time.Now().Add(2 * ttl) // within a TTL of such a renewal
 	for _, g := range grants {
 		eventually(t, "the lock is renewed", func() bool { return !g.Valid() || g.ValidUntil().After(later) })
 		if !g.Valid() {
@@ -130,7 +130,8 @@ func renewed(t *testing.T, ttl time.Duration, grants ...*lockapi.Grant) {
 	}
 }
 
-// A server that restarts empty has lost the locks. The holder learns it, and later tokens are greater.
+// A server that restarts empty has lost the locks. The holder finds out, and later tokens are
+// higher.
 func TestRestart(t *testing.T) {
 	s := startServer(t)
 	u, ctx := user(t, s.url(), lockapi.Options{TTL: 10 * time.Second}), testContext(t)
@@ -147,7 +148,8 @@ func TestRestart(t *testing.T) {
 	}
 }
 
-// If one key is lost, the client loses the grant that needs it, and learns that. Its other grants stay.
+// If one key is lost, the client is notified that the dependent grant is lost. Its other grants
+// remain.
 func TestLossOfOneKey(t *testing.T) {
 	s := startServer(t)
 	u, ctx := user(t, s.url(), lockapi.Options{TTL: 10 * time.Second}), testContext(t)
@@ -163,7 +165,7 @@ func TestLossOfOneKey(t *testing.T) {
 	ended(t, both)
 	if g, err := u.Mutex("a").Acquire(ctx); err != nil {
 		t.Errorf("its other name is not free: %v", err)
-	} else if err := g.Release(ctx); err != nil { // an answer after the loss
+	} else if err := g.Release(ctx); err != nil { // a response after the loss
 		t.Error(err)
 	}
 	if value := s.client.Get(ctx, "b").Val(); value != "theirs" || !kept.Valid() {
@@ -174,8 +176,8 @@ func TestLossOfOneKey(t *testing.T) {
 	}
 }
 
-// A lock lasts as long as its client renews it, and ends soon after a process that no longer does.
-func TestLifeOfKeys(t *testing.T) {
+// A lock lasts as long as its client renews it, and expires soon after the renewals stop.
+func TestKeyExpiry(t *testing.T) {
 	s := startServer(t)
 	b, ctx := open(t, s.url()), testContext(t)
 	const ttl = 10 * time.Second

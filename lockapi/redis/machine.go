@@ -30,14 +30,14 @@ func (b *Backend) unblock(a *acquire) {
 
 // apply applies an entry with at most one command and delivers its events. b.mu is held.
 func (b *Backend) apply(command ...fsm.Command) fsm.Result {
-	answer, events := b.machine.Apply(command...)
+	response, events := b.machine.Apply(command...)
 	var left []*acquire
 	for _, change := range b.machine.State.Changes() {
 		if a := b.gates[change.Name]; a != nil && change.Session != b.machine.Own() && b.follow(a, &change) {
 			left = append(left, a)
 		}
 	}
-	b.translate(&answer)
+	b.translate(&response)
 	for i := range events {
 		o := &events[i]
 		b.translate(o)
@@ -53,7 +53,7 @@ func (b *Backend) apply(command ...fsm.Command) fsm.Result {
 	for _, a := range left {
 		b.unblock(a)
 	}
-	return answer.Result
+	return response.Result
 }
 
 // follow carries a state machine change of a over to Redis. It reports whether a left its queue

@@ -12,8 +12,8 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// TestLookNeedsAMajority: Redlock shows as held what is held on most servers, and not what one of them has.
-func TestLookNeedsAMajority(t *testing.T) {
+// Redlock shows a lock as held only if a quorum of the servers has it.
+func TestInspectNeedsQuorum(t *testing.T) {
 	var m masters
 	for _, values := range []map[string]string{{"most": "mine", "one": "mine"}, {"most": "mine"}, {"most": "another's"}} {
 		m = append(m, newHooked(t, func(c redis.Cmder) any {
@@ -32,8 +32,8 @@ func TestLookNeedsAMajority(t *testing.T) {
 	}
 }
 
-// TestAcquiredForNobody: a session ends while Redis is asked for a lock. What Redis gives it is given back.
-func TestAcquiredForNobody(t *testing.T) {
+// A session ends while its acquire is in flight. The keys that Redis sets for it are released.
+func TestSessionEndsDuringAcquire(t *testing.T) {
 	asked, answered, released := make(chan any), make(chan struct{}), make(chan any, 10)
 	var s *server
 	s = newScripted(t, func(script *redis.Script, _, arguments []any) any {
@@ -76,18 +76,18 @@ func TestAcquiredForNobody(t *testing.T) {
 				return
 			}
 		case <-late:
-			t.Fatal("the lock is held for nobody")
+			t.Fatal("the lock is held without an owner")
 		}
 	}
 }
 
-// TestLateRelease: a client gets one of three servers, gives it back, and tries again with success. Then the release arrives at that
-// server, which was slow. It must not delete the key of the second try.
+// A client gets one of three servers, releases it, and retries successfully. The release then
+// reaches that slow server. It must not delete the second attempt's key.
 func TestLateRelease(t *testing.T) {
 	var m masters
 	var mu sync.Mutex
 	var keys [3]any
-	var released [3][]any // what the first release wants to end
+	var released [3][]any // the arguments of the first release
 	for i := range keys {
 		m = append(m, newScripted(t, func(script *redis.Script, _, arguments []any) any {
 			mu.Lock()
@@ -97,7 +97,7 @@ func TestLateRelease(t *testing.T) {
 				if released[i] == nil {
 					released[i] = arguments
 				}
-			case i > 0 && released[i] == nil: // another client is there, and leaves
+			case i > 0 && released[i] == nil: // another client holds the key, then leaves
 				return []any{int64(1), "busy", int64(0), "0"}
 			default:
 				keys[i] = arguments[0]

@@ -58,14 +58,14 @@ func (m masters) acquire(ctx context.Context, id string, wants []fsm.LockSpec, l
 
 // take sends one request to every server and returns the highest tokens.
 func (m masters) take(ctx context.Context, id string, wants []fsm.LockSpec, life time.Duration, first fsm.Token, who string) (result acquireReply, err error) {
-	answers, err := broadcast(ctx, m, func(ctx context.Context, s *server) (acquireReply, error) {
+	responses, err := broadcast(ctx, m, func(ctx context.Context, s *server) (acquireReply, error) {
 		return s.acquire(ctx, id, wants, life, first, who)
 	})
 	if err != nil {
 		return result, err
 	}
 	given := 0
-	for _, t := range answers {
+	for _, t := range responses {
 		switch {
 		case t.refusal.Status != 0:
 			result.refusal, result.last = t.refusal, t.last
@@ -83,24 +83,24 @@ func (m masters) take(ctx context.Context, id string, wants []fsm.LockSpec, life
 
 // renew extends the holds and returns those that are no longer on a quorum.
 func (m masters) renew(ctx context.Context, holds []*hold, life time.Duration) (lost []*hold, err error) {
-	answers, err := broadcast(ctx, m, func(ctx context.Context, s *server) ([]*hold, error) { return s.renew(ctx, holds, life) })
+	responses, err := broadcast(ctx, m, func(ctx context.Context, s *server) ([]*hold, error) { return s.renew(ctx, holds, life) })
 	if err != nil {
 		return nil, err
 	}
 	missing := make(map[*hold]int)
-	for _, some := range answers {
+	for _, some := range responses {
 		for _, h := range some {
 			missing[h]++
 		}
 	}
 	for h, n := range missing {
-		if len(answers)-n < m.quorum() {
+		if len(responses)-n < m.quorum() {
 			lost = append(lost, h)
 			delete(missing, h)
 		}
 	}
 	if len(missing) > 0 {
-		m.restore(ctx, answers, missing, life)
+		m.restore(ctx, responses, missing, life)
 	}
 	return lost, nil
 }
@@ -108,9 +108,9 @@ func (m masters) renew(ctx context.Context, holds []*hold, life time.Duration) (
 // restore recreates holds on the servers that lost them, so that they survive the next failure. A
 // quorum must have kept them throughout; otherwise another client may have held the name in
 // between.
-func (m masters) restore(ctx context.Context, answers map[*server][]*hold, holds map[*hold]int, life time.Duration) {
+func (m masters) restore(ctx context.Context, responses map[*server][]*hold, holds map[*hold]int, life time.Duration) {
 	_, _ = broadcast(ctx, m, func(ctx context.Context, s *server) (any, error) {
-		for _, h := range answers[s] {
+		for _, h := range responses[s] {
 			if holds[h] > 0 {
 				if _, err := s.acquire(ctx, h.id, []fsm.LockSpec{h.want}, life, h.token, ""); err != nil {
 					return nil, err
@@ -137,40 +137,40 @@ func broadcast[T any](ctx context.Context, m masters, question func(context.Cont
 		}
 		return map[*server]T{m[0]: value}, nil
 	}
-	type answer struct {
+	type response struct {
 		of    *server
 		value T
 		err   error
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	all := make(chan answer, len(m))
+	all := make(chan response, len(m))
 	for _, s := range m {
 		go func() {
 			value, err := question(ctx, s)
-			all <- answer{s, value, err}
+			all <- response{s, value, err}
 		}()
 	}
-	answers := make(map[*server]T)
+	responses := make(map[*server]T)
 	var failures []error
 	var late <-chan time.Time
-	for len(answers)+len(failures) < len(m) {
+	for len(responses)+len(failures) < len(m) {
 		select {
 		case a := <-all:
 			if a.err != nil {
 				failures = append(failures, fmt.Errorf("%s: %w", a.of.label, a.err))
 				continue
 			}
-			answers[a.of] = a.value
-			if len(answers) == m.quorum() {
+			responses[a.of] = a.value
+			if len(responses) == m.quorum() {
 				late = time.After(stragglerTimeout)
 			}
 		case <-late:
-			return answers, nil
+			return responses, nil
 		}
 	}
-	if len(answers) < m.quorum() {
+	if len(responses) < m.quorum() {
 		return nil, errors.Join(failures...)
 	}
-	return answers, nil
+	return responses, nil
 }

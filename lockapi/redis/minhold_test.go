@@ -10,8 +10,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// However short its session is, a key lives for the MinHold: nothing else keeps the lock if the process dies. That is so for a new lock, for
-// one that its owner had already, and for one that was handed over; and renewals leave it so.
+// A key lives for the MinHold however short the session's TTL is, because nothing else keeps the
+// lock if the process dies. This holds for a new lock, a reentered one and one that was handed off,
+// and renewals do not shorten it.
 func TestMinHoldInRedis(t *testing.T) {
 	const least = time.Hour
 	s, ctx := startServer(t), testContext(t)
@@ -43,7 +44,7 @@ func TestMinHoldInRedis(t *testing.T) {
 		}
 	}
 	life := func(key string) time.Duration { return s.client.PTTL(ctx, key).Val() }
-	time.Sleep(1500 * time.Millisecond) // after that, the keys are renewed before the next answer
+	time.Sleep(1500 * time.Millisecond) // now the next response requires a renewal
 	if _, err := u.Mutex("next").TryAcquire(ctx); err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +65,7 @@ func TestMinHoldInRedis(t *testing.T) {
 		t.Error("a writer has the lock during the MinHold of a reader")
 	}
 	if _, err := other.Semaphore("permits", 2).TryAcquire(ctx, 2); err == nil {
-		t.Error("somebody has all permits during the MinHold of one")
+		t.Error("a client got all permits during the MinHold of one")
 	}
 	if _, err := other.Semaphore("permits", 2).TryAcquire(ctx, 1); err != nil {
 		t.Errorf("the permit that was free: %v", err)

@@ -11,7 +11,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// A client that locks by SET NX, and lockd, exclude each other.
+// lockd and a client that locks with SET NX exclude each other.
 func TestNativeClients(t *testing.T) {
 	s := startServer(t)
 	u, ctx := user(t, s.url(), lockapi.Options{}), testContext(t)
@@ -45,7 +45,7 @@ func TestNativeClients(t *testing.T) {
 	set(true)
 }
 
-// A key of another type is a lock of another library.
+// A key of another type counts as another library's lock.
 func TestKeysOfOtherTypes(t *testing.T) {
 	s := startServer(t)
 	u, ctx := user(t, s.url(), lockapi.Options{}), testContext(t)
@@ -59,7 +59,7 @@ func TestKeysOfOtherTypes(t *testing.T) {
 	}
 }
 
-// A release leaves the key alone if it is somebody else's by now.
+// A release does not touch a key that now belongs to another client.
 func TestReleaseOfALostKey(t *testing.T) {
 	s := startServer(t)
 	u, ctx := user(t, s.url(), lockapi.Options{TTL: time.Minute}), testContext(t)
@@ -94,7 +94,7 @@ func TestCloseReleases(t *testing.T) {
 	}
 }
 
-// The prefix of the URL is that of all keys.
+// The URL's prefix applies to all keys.
 func TestPrefix(t *testing.T) {
 	s := startServer(t)
 	ctx := testContext(t)

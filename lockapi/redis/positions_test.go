@@ -16,10 +16,10 @@ import (
 	"github.com/lockd-io/lockd/lockapi/redis"
 )
 
-// queueOfX has the places of those who wait for the name x. Tests also write there what only a rare failure would.
+// queueOfX is the queue key of the name x. Tests write to it to simulate rare failures.
 const queueOfX = "lockd:queue:x"
 
-// enqueue has a client wait for x, and returns the id of its place.
+// enqueue makes a client wait for x, and returns the id of its position.
 func enqueue(t *testing.T, s *server, u *lockapi.Client) (waiting *lockapi.Pending, id string) {
 	t.Helper()
 	ctx := testContext(t)
@@ -28,8 +28,8 @@ func enqueue(t *testing.T, s *server, u *lockapi.Client) (waiting *lockapi.Pendi
 	eventually(t, "it is in the queue", func() bool {
 		for _, id = range s.client.HKeys(ctx, queueOfX).Val() {
 			if !slices.Contains(before, id) {
-				channel := channelPrefix(id)
-				return s.client.PubSubNumSub(ctx, channel).Val()[channel] == 1 // and hears what it is handed over
+				channel := handoffChannel(id)
+				return s.client.PubSubNumSub(ctx, channel).Val()[channel] == 1 // it has subscribed to handoffs
 			}
 		}
 		return false
@@ -37,8 +37,8 @@ func enqueue(t *testing.T, s *server, u *lockapi.Client) (waiting *lockapi.Pendi
 	return waiting, id
 }
 
-// addPlace adds a place that comes before all others and lasts long.
-func addPlace(t *testing.T, s *server, id string) {
+// addPosition adds a long-lived position at the head of the queue.
+func addPosition(t *testing.T, s *server, id string) {
 	t.Helper()
 	ends := time.Now().Add(time.Hour).UnixMilli()
 	if err := s.client.HSet(testContext(t), queueOfX, id, fmt.Sprintf("1 %d 3600000", ends)).Err(); err != nil {
@@ -48,9 +48,9 @@ func addPlace(t *testing.T, s *server, id string) {
 
 func processOf(id string) string { return strings.Join(strings.Split(id, ":")[:2], ":") }
 
-func channelPrefix(id string) string { return "lockd:released:" + processOf(id) }
+func handoffChannel(id string) string { return "lockd:released:" + processOf(id) }
 
-// Processes get a lock in the order in which they have asked for it. The key is never free in between.
+// Processes get a lock in request order. The key is never free in between.
 func TestOrderOfProcesses(t *testing.T) {
 	s, ctx := startServer(t), testContext(t)
 	held, err := user(t, s.url(), lockapi.Options{}).Mutex("x").Acquire(ctx)
@@ -81,15 +81,15 @@ func TestOrderOfProcesses(t *testing.T) {
 	}
 }
 
-// Who has given up or died does not keep the lock from others.
-func TestPlacesOfTheGone(t *testing.T) {
+// A waiter that has given up or died does not block the others.
+func TestDepartedWaiters(t *testing.T) {
 	s, ctx := startServer(t), testContext(t)
 	held, err := user(t, s.url(), lockapi.Options{}).Mutex("x").Acquire(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
 	impatient, cancel := context.WithCancel(ctx)
-	u := user(t, s.url(), lockapi.Options{TTL: time.Minute}) // nobody waits for its end
+	u := user(t, s.url(), lockapi.Options{TTL: time.Minute}) // too long to wait for
 	waiting := u.Mutex("x").AcquireAsync(impatient)
 	eventually(t, "it is in the queue", func() bool { return s.client.HLen(ctx, queueOfX).Val() == 1 })
 	cancel()
@@ -98,8 +98,8 @@ func TestPlacesOfTheGone(t *testing.T) {
 	}
 
 	last, id := enqueue(t, s, u)
-	addPlace(t, s, processOf(id)+":999999::") // as if a request had come late: the process does not know it
-	addPlace(t, s, "lockd:DEAD:1::")
+	addPosition(t, s, processOf(id)+":999999::") // like a delayed request that the process has forgotten
+	addPosition(t, s, "lockd:DEAD:1::")
 	if err := held.Release(ctx); err != nil {
 		t.Fatal(err)
 	}
@@ -108,9 +108,10 @@ func TestPlacesOfTheGone(t *testing.T) {
 	}
 }
 
-// Who finds the lock free, and is not handed it, has no place any more. If he then loses the lock, it is not handed back to him after others have had it:
-// he would renew it, and go on as if nobody had been there.
-func TestNoPlaceForTheHolder(t *testing.T) {
+// A waiter that finds the lock free without a handoff leaves the queue. Otherwise, if it lost the
+// lock, it could be handed the lock again after another holder, and would renew it without noticing
+// the gap.
+func TestHolderLeavesQueue(t *testing.T) {
 	s, ctx := startServer(t), testContext(t)
 	s.client.Set(ctx, "x", "theirs", 0)
 	waiting, id := enqueue(t, s, user(t, s.url(), lockapi.Options{}))
@@ -127,11 +128,11 @@ func TestNoPlaceForTheHolder(t *testing.T) {
 		t.Fatal(err)
 	}
 	if value := s.client.Get(ctx, "x").Val(); strings.HasPrefix(value, id) {
-		t.Errorf("the key is that of the first holder again: %q", value)
+		t.Errorf("the key belongs to the first holder again: %q", value)
 	}
 }
 
-// If the message is lost that hands the lock over, the next poll finds that.
+// If the handoff message is lost, the next poll finds the lock.
 func TestLostMessage(t *testing.T) {
 	s, ctx := startServer(t), testContext(t)
 	s.client.Set(ctx, "x", "theirs", 0)
@@ -143,24 +144,24 @@ func TestLostMessage(t *testing.T) {
 	}
 }
 
-// A message that comes when its key has ended, and another has the lock, hands nothing over.
+// A handoff message is ignored if its key has expired and another client holds the lock.
 func TestLateMessage(t *testing.T) {
 	s, ctx := startServer(t), testContext(t)
 	if _, err := user(t, s.url(), lockapi.Options{}).Mutex("x").Acquire(ctx); err != nil {
 		t.Fatal(err)
 	}
-	late := s.client.Get(ctx, "lockd:token").Val() // of an earlier holder, or this one
+	late := s.client.Get(ctx, "lockd:token").Val() // an earlier or the current holder's token
 	waiting, id := enqueue(t, s, user(t, s.url(), lockapi.Options{}))
-	eventually(t, "the message is heard", func() bool { return s.client.Publish(ctx, channelPrefix(id), "x\x00"+id+late).Val() == 1 })
+	eventually(t, "the message is heard", func() bool { return s.client.Publish(ctx, handoffChannel(id), "x\x00"+id+late).Val() == 1 })
 	select {
 	case <-waiting.Done():
 		g, err := waiting.Result()
 		t.Errorf("two hold the lock: %+v, %v", g, err)
-	case <-time.After(2 * time.Second): // with some polls
+	case <-time.After(2 * time.Second): // long enough for several polls
 	}
 }
 
-// However long a message takes, the key outlasts what the client believes: another TTL from the answer on.
+// However slow a message is, the key outlives the client's local lease: one TTL from the response.
 func TestSlowMessage(t *testing.T) {
 	s, ctx := startServer(t), testContext(t)
 	const ttl = 3 * time.Second
@@ -176,7 +177,7 @@ func TestSlowMessage(t *testing.T) {
 		s.client.Set(ctx, "x", fmt.Sprint(id, token), ttl+ttl/4)
 		time.Sleep(ttl * 3 / 8)
 		sent := time.Now()
-		s.client.Publish(ctx, channelPrefix(id), fmt.Sprint("x\x00", id, token))
+		s.client.Publish(ctx, handoffChannel(id), fmt.Sprint("x\x00", id, token))
 		g, err := waiting.Result()
 		if err != nil {
 			t.Fatal(err)
@@ -190,8 +191,8 @@ func TestSlowMessage(t *testing.T) {
 	}
 }
 
-// Lost answers, and scripts that are repeated because of them, give a lock to nobody twice, also if it is handed over.
-func TestLostAnswersInAQueue(t *testing.T) {
+// Lost replies and retried scripts never grant a lock twice, even with handoffs.
+func TestLostRepliesInAQueue(t *testing.T) {
 	s, ctx := startServer(t), testContext(t)
 	p := startLossy(t, s.address)
 	inside, last := 0, uint64(0)
@@ -202,7 +203,7 @@ func TestLostAnswersInAQueue(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer c.Close(ctx) // ends its connections, for which the proxy waits
+		defer c.Close(ctx) // closes the connections that the proxy waits for
 		clients = append(clients, c)
 	}
 	for i, c := range clients {
@@ -218,7 +219,7 @@ func TestLostAnswersInAQueue(t *testing.T) {
 				}
 				last = uint64(g.Token)
 				if (i+k)%3 == 0 {
-					p.lose.Store(1) // of whoever asks next
+					p.lose.Store(1) // the next reply
 				}
 				time.Sleep(time.Millisecond)
 				inside--
@@ -232,7 +233,8 @@ func TestLostAnswersInAQueue(t *testing.T) {
 	p.lose.Store(0)
 }
 
-// Those for whom Redis cannot set the key, readers and who wants several names, get their turn among those in the queue.
+// Waiters that cannot receive a handoff (readers and multi-name acquires) are not starved by the
+// queue.
 func TestOthersInAQueue(t *testing.T) {
 	s, ctx := startServer(t), testContext(t)
 	busy, stop := context.WithCancel(ctx)
@@ -268,7 +270,7 @@ func TestOthersInAQueue(t *testing.T) {
 	all.Wait()
 }
 
-// A writer in the queue gets the lock from the last reader, not from the first who leaves.
+// A queued writer gets the lock when the last reader leaves, not the first.
 func TestWriterBehindReaders(t *testing.T) {
 	s, ctx := startServer(t), testContext(t)
 	var readers []*lockapi.Grant
@@ -284,7 +286,7 @@ func TestWriterBehindReaders(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n := s.client.Exists(ctx, "x").Val(); n != 1 || !s.client.HExists(ctx, queueOfX, id).Val() {
-		t.Error("the writer is not in the queue any more, or the other reader has lost the lock")
+		t.Error("the writer is no longer queued, or the other reader has lost the lock")
 	}
 	if err := readers[1].Release(ctx); err != nil {
 		t.Fatal(err)

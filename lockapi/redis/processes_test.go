@@ -11,8 +11,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// Processes exclude each other, with tokens that rise from holder to holder, and do not deadlock if they want the
-// same names in other orders.
+// Processes exclude each other, get increasing tokens, and do not deadlock if they request the same
+// names in different orders.
 func TestProcesses(t *testing.T) {
 	t.Run("server", func(t *testing.T) { excludeEachOther(t, startServer(t).url()) })
 	t.Run("redlock", func(t *testing.T) { excludeEachOther(t, urlOf(startServers(t, 3))) })
@@ -52,7 +52,7 @@ func excludeEachOther(t *testing.T, url string) {
 	}
 }
 
-// If another process holds one name, none of the others is set, even for a moment after the answer.
+// If another process holds one name, none of the others is set, even briefly after the response.
 func TestAllOrNothing(t *testing.T) {
 	s := startServer(t)
 	u, other, ctx := user(t, s.url(), lockapi.Options{}), user(t, s.url(), lockapi.Options{}), testContext(t)

@@ -13,8 +13,9 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// Places outlast a test process that stands still. Those of dead processes are passed over: nobody hears their channel.
-	*redis.PlaceLife = time.Minute
+	// Positions must outlast a pause of the test process. Dead processes are still skipped, because
+	// they have unsubscribed.
+	*redis.PositionTTL = time.Minute
 	leaktest.Main(m)
 }
 

@@ -33,7 +33,8 @@ func urlOf(all []*server) string {
 	return "redis://" + strings.Join(addresses, ",") + "?mode=redlock"
 }
 
-// Locks go on while a minority of the servers is dead or hangs. Without a majority there are none, and the error says who is missing.
+// Locking continues while a minority of the servers is dead or hung. Without a quorum it fails, and
+// the error lists the missing servers.
 func TestRedlockFailures(t *testing.T) {
 	all := startServers(t, 5)
 	u, ctx := user(t, urlOf(all), lockapi.Options{TTL: 10 * time.Second}), testContext(t)
@@ -69,7 +70,7 @@ func TestRedlockFailures(t *testing.T) {
 	}
 }
 
-// The next token is greater, even if the server that chose the last one is gone.
+// The next token is higher, even if the server that chose the last one is down.
 func TestRedlockTokens(t *testing.T) {
 	all := startServers(t, 3)
 	u, ctx := user(t, urlOf(all), lockapi.Options{}), testContext(t)
@@ -87,8 +88,8 @@ func TestRedlockTokens(t *testing.T) {
 	}
 }
 
-// A server that has lost a lock gets it back with the next renewal. If a majority has lost it, it is lost, even if
-// nobody else has taken it: somebody may have had it in between.
+// The next renewal restores a lock on a server that has lost it. If a majority has lost it, the
+// grant is lost even if the lock is free, because another client may have held it in between.
 func TestRedlockRestores(t *testing.T) {
 	all := startServers(t, 3)
 	u, ctx := user(t, urlOf(all), lockapi.Options{TTL: 10 * time.Second}), testContext(t)
@@ -115,7 +116,7 @@ func TestNativeRedlock(t *testing.T) {
 	all := startServers(t, 3)
 	u, ctx := user(t, urlOf(all), lockapi.Options{}), testContext(t)
 	try := 0
-	eventually(t, "what is not enough is given back", func() bool { // except by a server that answers too late
+	eventually(t, "what is not enough is given back", func() bool { // except on a server that responds too late
 		try++
 		name := fmt.Sprint("theirs", try)
 		for _, s := range all[:2] {

@@ -15,7 +15,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/internal/machine"
 )
 
-// newUnconnected returns a backend that listens to nobody, with one session. Its clock begins now.
+// newUnconnected returns a backend with one session and no subscriptions. Its clock starts now.
 func newUnconnected(t *testing.T, s *server, own *session) *Backend {
 	start := time.Now()
 	b := &Backend{ctx: t.Context(), masters: masters{s}, now: func() time.Duration { return time.Since(start) }, sessions: map[fsm.SessionID]*session{own.id: own}}
@@ -24,8 +24,9 @@ func newUnconnected(t *testing.T, s *server, own *session) *Backend {
 	return b
 }
 
-// TestSlowRenewal: Redis renews the keys of a session at once, but answers late, when they no longer live for another TTL. So a command,
-// whose answer lets the client believe in its locks for a TTL, renews them again before.
+// Redis renews a session's keys immediately, but its reply is so late that they no longer live for
+// another TTL. A command, whose response extends the local lease by a TTL, must renew them again
+// first.
 func TestSlowRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		renewals := 0
@@ -48,7 +49,8 @@ func TestSlowRenewal(t *testing.T) {
 	})
 }
 
-// While the keys of a session are renewed, it gets another, which was set long before. The session is only as fresh as that one.
+// During a renewal, the session gets a key that was set long before. The session is only as fresh
+// as that key.
 func TestKeySetDuringARenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b *Backend
@@ -74,7 +76,7 @@ func TestKeySetDuringARenewal(t *testing.T) {
 	})
 }
 
-// A session is as fresh as the oldest of its keys, in whatever order it has got them.
+// A session is as fresh as its oldest key, regardless of the order in which it got them.
 func TestFreshness(t *testing.T) {
 	old, now := &hold{renewed: 0}, &hold{renewed: time.Hour}
 	for _, all := range [][]*hold{{old, now}, {now, old}} {
@@ -88,9 +90,9 @@ func TestFreshness(t *testing.T) {
 	}
 }
 
-// The keys of a session are fresh when a command begins, and the process stands still before the answer. The client must not believe for a TTL
-// from then on.
-func TestAnswerIsAsOldAsTheCheck(t *testing.T) {
+// A session's keys are fresh when a command starts, and the process is paused before the response.
+// The local lease must not count from the end of the pause.
+func TestPauseBeforeResponse(t *testing.T) {
 	b := newBackend(masters{newScripted(t, func(*redis.Script, []any, []any) any { return []any{} })})
 	defer b.Close()
 	own, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: 1}, Secret: fsm.Secret{1}, TTL: fsm.Hour})
@@ -108,9 +110,9 @@ func TestAnswerIsAsOldAsTheCheck(t *testing.T) {
 	}
 }
 
-// Redis has lost all its keys. When a renewal says so, nothing is held any more: a lock could otherwise be extended or entered again, although another
-// client has it.
-func TestAllIsLostAtOnce(t *testing.T) {
+// Redis has lost all keys. The renewal that detects this ends all grants; otherwise a lock could be
+// extended or reentered while another client holds it.
+func TestAllKeysLost(t *testing.T) {
 	var server *server
 	token := int64(0)
 	server = newScripted(t, func(script *redis.Script, keys, _ []any) any {

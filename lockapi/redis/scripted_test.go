@@ -8,7 +8,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// newHooked returns a server whose commands h answers, without a network.
+// newHooked returns a server whose commands are handled by h, without a network.
 func newHooked(t *testing.T, h hook) *server {
 	t.Helper()
 	client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1"})
@@ -17,7 +17,8 @@ func newHooked(t *testing.T, h hook) *server {
 	return newServer(client, "", "scripted", false)
 }
 
-// newScripted returns a server that has run answer its scripts. An answer can be an error.
+// newScripted returns a server whose scripts are handled by run, which may return an error as the
+// reply.
 func newScripted(t *testing.T, run func(script *redis.Script, keys, arguments []any) any) *server {
 	t.Helper()
 	var s *server
@@ -34,7 +35,7 @@ func newScripted(t *testing.T, run func(script *redis.Script, keys, arguments []
 	return s
 }
 
-// A hook answers commands.
+// A hook handles commands.
 type hook func(redis.Cmder) any
 
 func (hook) DialHook(next redis.DialHook) redis.DialHook          { return next }

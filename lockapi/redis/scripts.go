@@ -86,7 +86,7 @@ end
 local last = tonumber(redis.call('GET', KEYS[#KEYS]) or 0)
 local next = tonumber(ARGV[3])
 if next > 0 then tokens = {} else next = math.max(last + 1, clock[1] * 1000000 + clock[2]) end
-local answer = {0}
+local response = {0}
 for i = 1, keys do
   local key, limit, permits = KEYS[i], ARGV[4 + 2 * i], ARGV[5 + 2 * i]
   if not tokens[i] then
@@ -101,10 +101,10 @@ for i = 1, keys do
     redis.call('HSET', key, id, string.format('%.0f %s %s', now + life, permits, tokens[i]))
     live(key, life)
   end
-  answer[i + 1] = tokens[i]
+  response[i + 1] = tokens[i]
 end
 redis.call('SET', KEYS[#KEYS], string.format('%.0f', last))
-return answer`
+return response`
 
 	// renewScript extends holds and returns the indexes of the keys that their ids no longer hold.
 	// ARGV: the TTL in ms, then the ids. It never shortens a TTL, which a MinHold may have
@@ -129,7 +129,7 @@ return lost`
 
 	// releaseScript removes the ids from their locks and queues. ARGV: the channel prefix; the key
 	// prefix; 1 if the server does not know all subscribers; the ids; then each id's remaining
-	// MinHold in ms. For that time a placeholder, lockd:nobody:PROCESS.NUMBER::, holds the name
+	// MinHold in ms. For that time a placeholder (see minHoldOwner) holds the name
 	// with its own token.
 	//
 	// A lock that becomes free goes to the first waiter that is still subscribed, which skips dead
@@ -143,12 +143,12 @@ local function draw()
 end
 local function keep(key, id, permits, left)
   local token = draw()
-  local nobody = string.gsub(id, '^lockd:(%w+):(%d+):.*', 'lockd:nobody:%1.%2::') -- the same on several servers
+  local placeholder = string.gsub(id, '^lockd:(%w+):(%d+):.*', 'lockd:nobody:%1.%2::') -- the same on several servers
   if permits then
-    redis.call('HSET', key, nobody, string.format('%.0f %s %s', now + left, permits, token))
+    redis.call('HSET', key, placeholder, string.format('%.0f %s %s', now + left, permits, token))
     live(key, left)
   else
-    redis.call('SET', key, nobody .. token, 'PX', left)
+    redis.call('SET', key, placeholder .. token, 'PX', left)
   end
   redis.call('SET', KEYS[#KEYS], token)
 end

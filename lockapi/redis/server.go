@@ -23,8 +23,8 @@ const (
 	// someOthers is the queue field for waiters that cannot receive a handoff. The scripts repeat
 	// it.
 	someOthers = "others"
-	// nobody replaces the process in the id of a MinHold placeholder. The scripts repeat it.
-	nobody = "nobody"
+	// minHoldOwner replaces the process in the id of a MinHold placeholder. The scripts repeat it.
+	minHoldOwner = "nobody"
 	// queueKey is the prefix of queue keys.
 	queueKey = mark + "queue"
 	// channelPrefix is the prefix of the channels on which releases are published.

@@ -22,7 +22,7 @@ import (
 	_ "github.com/lockd-io/lockd/lockapi/redis"
 )
 
-// A server is a redis-server of a test, in a directory of its own.
+// A server is a test's redis-server, with its own directory.
 type server struct {
 	t         *testing.T
 	address   string
@@ -31,15 +31,15 @@ type server struct {
 	client    *redis.Client
 }
 
-// testContext ends long after the test should have.
+// testContext returns a context that expires only if the test hangs.
 func testContext(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// freePort is a port that nobody listens on. It is below those that the kernel chooses, so that it is still free when a
-// server starts there, also for the second time.
+// freePort returns an unused port below the ephemeral range, so that it is still free when a server
+// starts or restarts.
 func freePort(t *testing.T) string {
 	t.Helper()
 	for {
@@ -55,7 +55,7 @@ func freePort(t *testing.T) string {
 	}
 }
 
-// startServer starts redis-server without persistence, and ends it with the test.
+// startServer starts redis-server without persistence, and stops it when the test ends.
 func startServer(t *testing.T, arguments ...string) *server {
 	t.Helper()
 	return launch(t, append([]string{"--save", "", "--appendonly", "no"}, arguments...))
@@ -90,7 +90,7 @@ func (s *server) start() {
 	}
 }
 
-// stop kills the server: all that it has is lost.
+// stop kills the server, which loses all its data.
 func (s *server) stop() {
 	_ = s.process.Process.Kill()
 	_ = s.process.Wait()
@@ -105,7 +105,7 @@ func (s *server) signal(what os.Signal) {
 
 func (s *server) url() string { return "redis://" + s.address }
 
-// open returns a backend, as another process would have it.
+// open returns a backend that acts as a separate process.
 func open(t *testing.T, url string) backend.Backend {
 	t.Helper()
 	b, err := backend.Open(t.Context(), url)
@@ -120,14 +120,14 @@ func open(t *testing.T, url string) backend.Backend {
 	return b
 }
 
-// user returns a client of its own process.
+// user returns a client with its own backend.
 func user(t *testing.T, url string, o lockapi.Options) *lockapi.Client {
 	t.Helper()
 	c, err := lockapi.New(open(t, url), o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { // before that of the backend
+	t.Cleanup(func() { // runs before the backend's cleanup
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()
 		_ = c.Close(ctx)

@@ -12,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// Readers and writers of several processes exclude each other as they should, and so do the permits of a semaphore.
+// Shared locks and semaphores work across processes.
 func TestSharingProcesses(t *testing.T) {
 	s, ctx := startServer(t), testContext(t)
 	const limit = 3
@@ -69,7 +69,7 @@ func TestSharingProcesses(t *testing.T) {
 	}
 }
 
-// If a process dies, others get its part of what it shared, by the clock of the server; the parts of the living stay.
+// If a process dies, its shared holds expire by the server's clock. Live processes keep theirs.
 func TestDeadSharer(t *testing.T) {
 	s, ctx := startServer(t), testContext(t)
 	wants := []lockapi.LockSpec{lockapi.Shared("rw"), lockapi.Permits("pool", 2, 3)}
@@ -115,7 +115,7 @@ func TestDeadSharer(t *testing.T) {
 	}
 }
 
-// Another process is told how a name is used now.
+// Another process gets a conflict if it uses a name differently.
 func TestConflictsOfProcesses(t *testing.T) {
 	s, ctx := startServer(t), testContext(t)
 	u, other := user(t, s.url(), lockapi.Options{Label: "a:b"}), user(t, s.url(), lockapi.Options{})
@@ -125,7 +125,7 @@ func TestConflictsOfProcesses(t *testing.T) {
 	for _, w := range []lockapi.LockSpec{
 		lockapi.Permits("lock", 1, 2), lockapi.Permits("rw", 1, 2), lockapi.Exclusive("pool"), lockapi.Shared("pool"), lockapi.Permits("pool", 1, 4),
 	} {
-		if _, err := other.All(w).Acquire(ctx); !errors.Is(err, lockapi.ErrConflict) { // which does not wait
+		if _, err := other.All(w).Acquire(ctx); !errors.Is(err, lockapi.ErrConflict) { // fails without waiting
 			t.Errorf("%+v: %v", w, err)
 		}
 	}

@@ -88,8 +88,8 @@ func TestPausedAfterReading(t *testing.T) {
 	}
 }
 
-// Transactions at the same time see each other's tokens: the balance never goes back to a lower one.
-func TestClaimAtTheSameTime(t *testing.T) {
+// Concurrent transactions see each other's tokens: the balance never reverts to a lower token's.
+func TestConcurrentClaims(t *testing.T) {
 	db := open(t)
 	var all sync.WaitGroup
 	for first := range 4 {

@@ -39,12 +39,12 @@ type reader struct {
 // after the last event, when ctx is done, or by End.
 func (t *Table) Attach(ctx context.Context, a backend.Attachment, do func(context.Context, fsm.Command) (fsm.Result, error)) (<-chan fsm.Outcome, error) {
 	r, events := t.add(ctx, &a)
-	answer, err := do(ctx, fsm.Command{
+	response, err := do(ctx, fsm.Command{
 		Op: fsm.OpAttach, Nonce: backend.NewNonce(), Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal, Seen: a.Seen, Secret: a.Secret,
 		Identity: a.Identity,
 	})
 	if err == nil {
-		err = backend.ErrorOf(answer)
+		err = backend.ErrorOf(response)
 	}
 	if err != nil {
 		r.end()

@@ -64,7 +64,7 @@ func (m *Machine) Now() fsm.Instant {
 // Apply applies an entry with at most one command. It reads the clock itself, so that the entry is
 // never stamped earlier than the command was sent. The events are valid until the next Apply, and
 // exclude the backend's own session.
-func (m *Machine) Apply(command ...fsm.Command) (answer fsm.Outcome, events []fsm.Outcome) {
+func (m *Machine) Apply(command ...fsm.Command) (response fsm.Outcome, events []fsm.Outcome) {
 	m.entry.Commands = append(m.entry.Commands[:0], command...)
 	if o := &m.own; o.id != 0 { // every entry renews it, before expiry is checked
 		o.renewal++
@@ -76,7 +76,7 @@ func (m *Machine) Apply(command ...fsm.Command) (answer fsm.Outcome, events []fs
 	for i := range outcomes {
 		switch o := &outcomes[i]; {
 		case o.Kind == fsm.OutcomeResponse && o.Pos < len(command):
-			answer = *o
+			response = *o
 		case o.Kind == fsm.OutcomeResponse: // to the renewal
 			m.own.seen = fsm.EventID(o.Result.Value)
 		case o.Key.Session != m.own.id:
@@ -84,15 +84,15 @@ func (m *Machine) Apply(command ...fsm.Command) (answer fsm.Outcome, events []fs
 		}
 	}
 	m.rearm()
-	return answer, m.events
+	return response, m.events
 }
 
 // OpenOwn opens the backend's own session, which never expires. Its secret is discarded.
 func (m *Machine) OpenOwn() {
 	c := fsm.Command{Op: fsm.OpOpen, TTL: fsm.TTLMax, Nonce: backend.NewNonce()}
 	_, _ = rand.Read(c.Secret[:])
-	answer, _ := m.Apply(c)
-	m.own.id = answer.Result.Session
+	response, _ := m.Apply(c)
+	m.own.id = response.Result.Session
 }
 
 // Own returns the ID of the backend's own session.

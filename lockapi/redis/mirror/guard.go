@@ -128,18 +128,18 @@ func (g *guard) take(ctx context.Context, tasks []task) error {
 		return err
 	}
 	since := before.At
-	answers, err := g.server.take(ctx, g.own, keyLife(g.options.Hold), keys)
+	responses, err := g.server.take(ctx, g.own, keyLife(g.options.Hold), keys)
 	if err != nil {
 		return err
 	}
 	var told sync.WaitGroup
 	for i := range tasks {
 		t := &tasks[i]
-		if answers[i] == keyInUse {
+		if responses[i] == keyInUse {
 			g.refuse(ctx, t, since, &told)
 			continue
 		}
-		g.recordTaken(t, answers[i])
+		g.recordTaken(t, responses[i])
 		if t.confirm {
 			told.Go(func() { g.confirm(ctx, t, since) })
 		}
@@ -149,19 +149,19 @@ func (g *guard) take(ctx context.Context, tasks []task) error {
 }
 
 // recordTaken records that a task's key is set.
-func (g *guard) recordTaken(t *task, answer int64) {
+func (g *guard) recordTaken(t *task, response int64) {
 	if t.held {
 		g.set(t.name, Held)
-		if answer != keyKept {
+		if response != keyKept {
 			g.counters.lost.Add(1)
 			g.log.Warn("Redis lost the key of a held lock; restored it, but another client may have held it in between", "name", t.name)
 		}
 		return
 	}
 	g.set(t.name, Taking)
-	if answer != keyKept {
+	if response != keyKept {
 		g.counters.taken.Add(1)
-		g.gaps.taken(t.name, answer == keyTaken)
+		g.gaps.taken(t.name, response == keyTaken)
 	}
 }
 

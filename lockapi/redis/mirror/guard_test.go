@@ -47,7 +47,7 @@ func TestExclusion(t *testing.T) {
 	w.release(pending())
 }
 
-// A prefix cannot be guarded yet. The mirror works for the others meanwhile, and for this one later.
+// While one prefix cannot be guarded yet, the mirror serves the others, and adds it later.
 func TestPrefixThatIsGuardedLater(t *testing.T) {
 	w := newWorld(t)
 	w.node.busy.Store(true)
@@ -67,7 +67,7 @@ func TestPrefixThatIsGuardedLater(t *testing.T) {
 	w.release(w.acquire("late:a"))
 }
 
-// A lock can be held for much longer than its key lives, also if there is always something to do for other names.
+// A lock can be held far longer than its key's TTL, even while other names keep the mirror busy.
 func TestHeldForLong(t *testing.T) {
 	const hold = 10 * time.Second
 	w := newWorldHolding(t, hold)
@@ -111,8 +111,8 @@ func TestOtherNames(t *testing.T) {
 	}
 }
 
-// Redis forgets the key of a lock that is held: it is set again. If another client was faster, the holder is told
-// that it has lost the lock.
+// The lost key of a held lock is restored. If another client takes it first, the holder loses the
+// lock.
 func TestLostKey(t *testing.T) {
 	w := newWorld(t)
 	grant := w.acquire("lock:a")
@@ -136,8 +136,8 @@ func TestLostKey(t *testing.T) {
 	}
 }
 
-// Redis says that a key is free, or that it was made anew. So nobody has to ask.
-func TestNews(t *testing.T) {
+// Keyspace notifications and reconnects trigger a check without polling.
+func TestNotifications(t *testing.T) {
 	w := newWorld(t)
 	if err := w.redis.Client.ConfigSet(w.ctx, "notify-keyspace-events", "K$gx").Err(); err != nil {
 		t.Fatal(err)
@@ -168,11 +168,11 @@ func TestNews(t *testing.T) {
 	<-ended
 }
 
-// Redis does not answer what writes. A client gives up its guarded lock before the key can end, other names are not concerned, and when
-// Redis answers again, so does the next acquire.
+// Redis stalls writes. A client gives up its guarded lock before the key can expire, other names
+// are unaffected, and acquires succeed again once Redis recovers.
 func TestRedisStops(t *testing.T) {
 	w := newWorld(t)
-	w.client = w.newClientWith(lockapi.Options{TTL: time.Minute}) // renews nothing meanwhile
+	w.client = w.newClientWith(lockapi.Options{TTL: time.Minute}) // no renewals during the test
 	guarded, other := w.acquire("lock:a"), w.acquire("other")
 	w.delayWrites()
 	ends := time.UnixMilli(w.redis.Client.PExpireTime(w.ctx, "lock:a").Val().Milliseconds())
@@ -192,7 +192,7 @@ func TestRedisStops(t *testing.T) {
 	w.release(w.acquire("lock:a"))
 }
 
-// Who stops waiting hears that somebody else holds the lock only if Redis has said so.
+// A wait that times out reports a busy lock only if Redis has said that it is busy.
 func TestWaitEnds(t *testing.T) {
 	w := newWorld(t)
 	wait := func(until string, met func(*fsm.WaiterView) bool) error {
@@ -210,7 +210,7 @@ func TestWaitEnds(t *testing.T) {
 	if !w.setNX("lock:a") {
 		t.Fatal("the key is not free")
 	}
-	err := wait("the waiter is told", func(v *fsm.WaiterView) bool { return v.Denied })
+	err := wait("the waiter is notified", func(v *fsm.WaiterView) bool { return v.Denied })
 	if !errors.Is(err, lockapi.ErrNotAcquired) {
 		t.Errorf("a client of Redis has the key: %v", err)
 	}
@@ -222,21 +222,21 @@ func TestWaitEnds(t *testing.T) {
 	w.writeAgain()
 }
 
-// A key lives for its time from when it was written. So the time that is told to the lock machine must be from before that,
+// A key's TTL counts from its write. The time reported to the state machine must precede that,
 // however late Redis writes.
 func TestSinceIsBeforeTheWrite(t *testing.T) {
 	w := newWorld(t)
 	for done := false; !done; {
 		errors := w.mirror.Metrics().Errors
 		since, written := w.confirmedLate()
-		if done = w.mirror.Metrics().Errors == errors; done && since > written { // else it was a second attempt
+		if done = w.mirror.Metrics().Errors == errors; done && since > written { // otherwise it was a retry
 			t.Errorf("the key was confirmed since %v, and was written after %v", time.Duration(since), time.Duration(written))
 		}
 	}
 }
 
-// confirmedLate acquires a lock while Redis delays what is written. It returns the time that was told to the lock machine, and
-// one at which the key had not been written yet.
+// confirmedLate acquires a lock while Redis delays writes. It returns the time reported to the
+// state machine, and a time at which the key had not been written yet.
 func (w *world) confirmedLate() (since, unwritten fsm.Instant) {
 	w.t.Helper()
 	w.delayWrites()
@@ -254,7 +254,7 @@ func (w *world) confirmedLate() (since, unwritten fsm.Instant) {
 	return w.node.confirmed[len(w.node.confirmed)-1].Since, view.At
 }
 
-// The cluster has a queue for a name all the time. A client of Redis gets it all the same.
+// A Redis client gets a name even though the cluster's queue for it is never empty.
 func TestQueueLeavesTheKeyFree(t *testing.T) {
 	w := newWorld(t)
 	ctx, stop := context.WithCancel(w.ctx)
@@ -291,7 +291,7 @@ func TestQueueLeavesTheKeyFree(t *testing.T) {
 	}
 }
 
-// When the prefix is guarded no more, waiters and holders go on without keys.
+// When a prefix is no longer guarded, waiters and holders continue without keys.
 func TestGuardEnds(t *testing.T) {
 	w := newWorld(t)
 	grant := w.acquire("lock:a")
@@ -299,7 +299,7 @@ func TestGuardEnds(t *testing.T) {
 		t.Fatal("the key is not free")
 	}
 	pending := w.acquireLater("lock:b")
-	eventually(t, "somebody waits", func() bool { return w.mirror.Metrics().Names[Foreign] == 1 })
+	eventually(t, "a client waits", func() bool { return w.mirror.Metrics().Names[Foreign] == 1 })
 	r, err := w.node.Do(w.ctx, fsm.Command{Op: fsm.OpGuard, Nonce: backend.NewNonce()})
 	if err != nil || r.Status != fsm.StatusOK {
 		t.Fatalf("%v, %v", r.Status, err)

@@ -27,26 +27,26 @@ const (
 // key's TTL is never shortened, because a client may still rely on it. Nor is the key rewritten,
 // which Redis would refuse when out of memory.
 const takeScript = turnOf + `
-local answers = {}
+local responses = {}
 for i, key in ipairs(KEYS) do
   local value, turn = redis.pcall('GET', key), ARGV[i + 2]
   local before = turnOf(value)
   if not value then
-    answers[i] = 1
+    responses[i] = 1
   elseif before and before < tonumber(turn) then
-    answers[i] = 2
+    responses[i] = 2
   elseif value == own .. turn then
-    answers[i] = 3
+    responses[i] = 3
   else
-    answers[i] = 4
+    responses[i] = 4
   end
-  if answers[i] < 3 then
+  if responses[i] < 3 then
     redis.call('SET', key, own .. turn, 'PX', ARGV[2])
-  elseif answers[i] == 3 and redis.call('PTTL', key) < tonumber(ARGV[2]) then
+  elseif responses[i] == 3 and redis.call('PTTL', key) < tonumber(ARGV[2]) then
     redis.call('PEXPIRE', key, ARGV[2])
   end
 end
-return answers`
+return responses`
 
 // dropScript deletes the keys of ended turns: the given ones and all lower. ARGV: the value prefix,
 // the turns.

@@ -23,7 +23,7 @@ func newTestServer(t *testing.T) (*server, *redistest.Server) {
 	return s, r
 }
 
-// A key may only be replaced or deleted if it is that of a turn of this cluster that has ended.
+// A key may be replaced or deleted only if it belongs to an ended turn of this cluster.
 func TestKeys(t *testing.T) {
 	s, r := newTestServer(t)
 	ctx := context.Background()
@@ -35,7 +35,7 @@ func TestKeys(t *testing.T) {
 		{"", keyTaken, false},
 		{"lockd:c1:6", keyPassed, true},
 		{"lockd:c1:7", keyKept, true},
-		{"lockd:c1:10", keyInUse, false}, // a later turn, of a mirror that knows more
+		{"lockd:c1:10", keyInUse, false}, // a later turn, from a more up-to-date mirror
 		{"lockd:c1:6:x", keyInUse, false},
 		{"lockd:c2:6", keyInUse, false},
 		{"6", keyInUse, false},
@@ -64,7 +64,7 @@ func TestKeys(t *testing.T) {
 	}
 }
 
-// A Redis whose memory is full still lets clients prolong their keys, and so does it with those of locks that are held.
+// Redis still extends keys when it is out of memory, so held locks survive that.
 func TestKeptWhileRedisIsFull(t *testing.T) {
 	s, r := newTestServer(t)
 	ctx := context.Background()
@@ -81,7 +81,7 @@ func TestKeptWhileRedisIsFull(t *testing.T) {
 	}
 }
 
-// The notice of a later entry wins, whichever comes first.
+// The notice of a later entry wins, regardless of arrival order.
 func TestPublishedInOrder(t *testing.T) {
 	s, r := newTestServer(t)
 	ctx := context.Background()
@@ -100,7 +100,7 @@ func TestPublishedInOrder(t *testing.T) {
 	}
 }
 
-// Who holds a name is in Redis, with the token, and that nobody does.
+// Redis shows a name's holder and token, and when the name is free.
 func TestPublished(t *testing.T) {
 	w := newWorld(t)
 	grant := w.acquire("shown/x")
@@ -116,8 +116,8 @@ func TestPublished(t *testing.T) {
 	})
 }
 
-// The script in the documentation rejects what an earlier holder writes, whether the later one has written or is only
-// published.
+// The documented script rejects an earlier holder's write, whether the later holder has written or
+// has only been published.
 func TestDocumentedScript(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/redis-mirror.md")
 	if err != nil {

@@ -49,9 +49,9 @@ func newServer(address string) (*server, error) {
 func (s *server) run(ctx context.Context, script *redis.Script, keys []string, arguments []any) *redis.Cmd {
 	limited, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	answer := script.Run(limited, s.client, keys, arguments...)
-	s.contact.note(ctx, answer.Err())
-	return answer
+	response := script.Run(limited, s.client, keys, arguments...)
+	s.contact.note(ctx, response.Err())
+	return response
 }
 
 // watch pings Redis every second until ctx is done, so that its health is known even while no name

@@ -22,17 +22,17 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// patience bounds every wait, far above what any takes.
-const patience = time.Minute
+// waitTimeout bounds every wait, generously.
+const waitTimeout = time.Minute
 
 func eventually(t *testing.T, what string, met func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
 		if met() {
 			return
 		}
 	}
-	t.Fatalf("not within %v: %s", patience, what)
+	t.Fatalf("not within %v: %s", waitTimeout, what)
 }
 
 // A world is a cluster of one node with a mirror, and a Redis server.
@@ -45,10 +45,10 @@ type world struct {
 	client *lockapi.Client
 }
 
-// A recorder is a node that notes what the mirror says.
+// A recorder is a node that records the mirror's commands.
 type recorder struct {
 	*cluster.Node
-	busy      atomic.Bool // a client of etcd waits for a name that shall be guarded
+	busy      atomic.Bool // an etcd client is waiting for a name that is to be guarded
 	mu        sync.Mutex
 	confirmed []fsm.Command
 }
@@ -67,12 +67,12 @@ func (r *recorder) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 
 func newWorld(t *testing.T) *world {
 	t.Helper()
-	return newWorldHolding(t, 10*time.Second) // a busy machine may stop for some seconds
+	return newWorldHolding(t, 10*time.Second) // a busy host may stall for seconds
 }
 
 func newWorldHolding(t *testing.T, hold time.Duration) *world {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*waitTimeout)
 	t.Cleanup(cancel)
 	log := slog.New(slog.NewTextHandler(t.Output(), nil))
 	w := &world{t: t, ctx: ctx, redis: redistest.Start(t, false)}
@@ -125,7 +125,7 @@ func (w *world) acquire(name string) *lockapi.Grant {
 	return grant
 }
 
-// acquireLater returns at once. The function that it returns waits for the grant.
+// acquireLater starts an acquire and returns a function that waits for the grant.
 func (w *world) acquireLater(name string) (wait func() *lockapi.Grant) {
 	type result struct {
 		grant *lockapi.Grant
@@ -153,7 +153,7 @@ func (w *world) release(grant *lockapi.Grant) {
 	}
 }
 
-// value is that of a key, or nothing.
+// value returns a key's value, or "".
 func (w *world) value(key string) string {
 	w.t.Helper()
 	value, err := w.redis.Client.Get(w.ctx, key).Result()
@@ -163,7 +163,7 @@ func (w *world) value(key string) string {
 	return value
 }
 
-// setNX locks as clients of Redis do.
+// setNX locks like a Redis client.
 func (w *world) setNX(key string) bool {
 	w.t.Helper()
 	set, err := w.redis.Client.SetNX(w.ctx, key, "theirs", time.Hour).Result()
@@ -173,10 +173,10 @@ func (w *world) setNX(key string) bool {
 	return set
 }
 
-// delayWrites has Redis answer nothing that writes until writeAgain.
+// delayWrites makes Redis stall writes until writeAgain.
 func (w *world) delayWrites() {
 	w.t.Helper()
-	if err := w.redis.Client.Do(w.ctx, "CLIENT", "PAUSE", (2 * patience).Milliseconds(), "WRITE").Err(); err != nil {
+	if err := w.redis.Client.Do(w.ctx, "CLIENT", "PAUSE", (2 * waitTimeout).Milliseconds(), "WRITE").Err(); err != nil {
 		w.t.Fatal(err)
 	}
 }

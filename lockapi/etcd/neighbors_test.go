@@ -15,10 +15,10 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Neighbours are two clients of one process. The first has a lock for which the second waits.
-type neighbours struct {
+// neighbors are two clients in one process. The first holds a lock that the second waits for.
+type neighbors struct {
 	*Backend
-	options lockapi.Options // of the first; so another process can resume its session
+	options lockapi.Options // the first client's, so that another process can resume its session
 	first   *lockapi.Client
 	session fsm.SessionID
 	held    *lockapi.Grant
@@ -36,9 +36,9 @@ func join(t *testing.T, b *Backend, o lockapi.Options) *lockapi.Client {
 	return c
 }
 
-func startNeighbours(t *testing.T, s *store) *neighbours {
+func startNeighbors(t *testing.T, s *store) *neighbors {
 	t.Helper()
-	n := &neighbours{Backend: s.open(t), options: lockapi.Options{SessionFile: filepath.Join(t.TempDir(), "session")}}
+	n := &neighbors{Backend: s.open(t), options: lockapi.Options{SessionFile: filepath.Join(t.TempDir(), "session")}}
 	n.first = join(t, n.Backend, n.options)
 	var err error
 	if n.held, err = n.first.Mutex("x").WithOwner("first").Acquire(t.Context()); err != nil {
@@ -53,8 +53,8 @@ func startNeighbours(t *testing.T, s *store) *neighbours {
 	return n
 }
 
-// wait has another client of this process wait for the lock, at a place in the queue.
-func (n *neighbours) wait(t *testing.T, at int) *lockapi.Pending {
+// wait makes another client of this process wait for the lock, at a given queue position.
+func (n *neighbors) wait(t *testing.T, at int) *lockapi.Pending {
 	t.Helper()
 	p := join(t, n.Backend, lockapi.Options{}).Mutex("x").AcquireAsync(t.Context())
 	if place, err := p.Position(t.Context()); place != at || err != nil {
@@ -63,8 +63,9 @@ func (n *neighbours) wait(t *testing.T, at int) *lockapi.Pending {
 	return p
 }
 
-// resume has another process resume the session of the first client, and returns when this one has heard of it.
-func (n *neighbours) resume(t *testing.T, s *store, held *lockapi.Grant) *lockapi.Resumed {
+// resume makes another process resume the first client's session, and returns when this one has
+// noticed.
+func (n *neighbors) resume(t *testing.T, s *store, held *lockapi.Grant) *lockapi.Resumed {
 	t.Helper()
 	resumed, err := join(t, s.open(t), n.options).Resume(t.Context())
 	if err != nil || len(resumed.Grants) != 1 {
@@ -74,17 +75,18 @@ func (n *neighbours) resume(t *testing.T, s *store, held *lockapi.Grant) *lockap
 	return resumed
 }
 
-// holding is how many locks this process has.
-func (n *neighbours) holding() int {
+// holding returns how many locks this process holds.
+func (n *neighbors) holding() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return len(n.holds)
 }
 
-// Another process resumes the session of the first client. It has the lock now, and not the second client.
-func TestNeighbourOfAFencedSession(t *testing.T) {
+// Another process resumes the first client's session. That process holds the lock now, not the
+// second client.
+func TestNeighborOfAFencedSession(t *testing.T) {
 	s := newStore()
-	n := startNeighbours(t, s)
+	n := startNeighbors(t, s)
 	resumed := n.resume(t, s, n.held)
 	if n.holding() > 0 {
 		t.Error("two hold the lock")
@@ -97,10 +99,11 @@ func TestNeighbourOfAFencedSession(t *testing.T) {
 	}
 }
 
-// The first client has entered twice, and released the grant with which it came. It still has the lock, by the same place.
-func TestNeighbourOfAFencedSessionThatEnteredTwice(t *testing.T) {
+// The first client has entered twice and released its original grant. It still holds the lock, with
+// the same key.
+func TestNeighborOfAFencedSessionThatEnteredTwice(t *testing.T) {
 	s := newStore()
-	n := startNeighbours(t, s)
+	n := startNeighbors(t, s)
 	again, err := n.first.Mutex("x").WithOwner("first").Acquire(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -114,11 +117,11 @@ func TestNeighbourOfAFencedSessionThatEnteredTwice(t *testing.T) {
 	}
 }
 
-// Two clients hold a semaphore together, and a third waits, for whom there is only room without the first. The session of the first is resumed
-// elsewhere. The second keeps what it has, and the third does not get it.
+// Two clients share a semaphore, and a third waits for the first one's permits. The first client's
+// session is resumed elsewhere. The second keeps its permits, and the third gets none.
 func TestHolderBesideAFencedSession(t *testing.T) {
 	s := newStore()
-	n := &neighbours{Backend: s.open(t), options: lockapi.Options{SessionFile: filepath.Join(t.TempDir(), "session")}}
+	n := &neighbors{Backend: s.open(t), options: lockapi.Options{SessionFile: filepath.Join(t.TempDir(), "session")}}
 	var held []*lockapi.Grant
 	for _, o := range []lockapi.Options{n.options, {}} {
 		g, err := join(t, n.Backend, o).Semaphore("x", 3).Acquire(t.Context(), 1)
@@ -140,11 +143,12 @@ func TestHolderBesideAFencedSession(t *testing.T) {
 	}
 }
 
-// The first client releases the lock, and the second has it before etcd is told. Just then, another process resumes the session of the first,
-// which still has the lock there. So the second client loses it, and nobody else of this process gets it: neither who waits, nor who comes now.
+// The first client releases the lock, and the second gets it before the release reaches etcd. Just
+// then, another process resumes the first client's session, which still holds the lock in etcd. The
+// second client must lose it, and no waiting or new client in this process may get it.
 func TestReleaseOfAFencedSession(t *testing.T) {
 	s := newStore()
-	n := startNeighbours(t, s)
+	n := startNeighbors(t, s)
 	for at := range 3 {
 		n.wait(t, at+2)
 	}
@@ -176,16 +180,17 @@ func TestReleaseOfAFencedSession(t *testing.T) {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		if n.issued != issued {
-			t.Error("somebody who waited had the lock for a moment")
+			t.Error("a waiter briefly held the lock")
 		}
 		return false
 	}
 	s.mu.Unlock()
-	_ = n.held.Release(t.Context()) // it may learn that it is fenced
+	_ = n.held.Release(t.Context()) // may report that it is fenced
 	<-done
 }
 
-// A session is lost, but not its lease. Its client hears of it first, and then others can have its locks, before the lease ends by itself.
+// A session is lost, but its lease is not. Its client is notified first, and then its locks are
+// freed without waiting for the lease to expire.
 func TestLeaseOfALostSession(t *testing.T) {
 	s := newStore()
 	b := s.open(t)
@@ -225,8 +230,9 @@ func TestLeaseOfALostSession(t *testing.T) {
 	}
 }
 
-// A client tries to get a lock that another one of its process has. That one releases it when etcd has refused the try already. The first does not have
-// the lock without a key in etcd: another process could get it.
+// A client tries a lock that another client in its process holds, and the holder releases it just
+// after etcd has refused. The client must not get the lock without a key in etcd, or another
+// process could get it too.
 func TestReleaseDuringATry(t *testing.T) {
 	s := newStore()
 	b := s.open(t)
@@ -255,7 +261,7 @@ func TestReleaseDuringATry(t *testing.T) {
 		released := make(chan error, 1)
 		var once sync.Once
 		s.mu.Lock()
-		s.renewed = func() { // between the answer of etcd and the decision
+		s.renewed = func() { // between etcd's response and the decision
 			once.Do(func() {
 				go func() { released <- grants[0].Release(context.Background()) }()
 				for holds() == all {

@@ -16,11 +16,12 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A stage is a lock machine with one name, and a Redis server that gives one answer. Redis takes a second to answer.
+// A stage fakes a state machine with one name, and a Redis server that gives a fixed reply after a
+// second.
 type stage struct {
 	Node // the rest is not used
 	lock fsm.LockView
-	// guarded are the prefixes that the lock machine guards.
+	// guarded are the prefixes that the state machine guards.
 	guarded []string
 
 	answer int64
@@ -31,7 +32,8 @@ type stage struct {
 	told []told
 }
 
-// A told is what the lock machine is told about a turn: no hold is that a client of Redis has the key.
+// A told is an OpConfirm that the state machine received. A zero hold means that a Redis client has
+// the key.
 type told struct {
 	turn  fsm.WaiterID
 	since fsm.Instant
@@ -61,7 +63,7 @@ func (*stage) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessP
 	return next
 }
 
-// ProcessHook answers scripts: evalsha HASH 1 KEY OWN [LIFE] TURN.
+// ProcessHook handles scripts: evalsha HASH 1 KEY OWN [LIFE] TURN.
 func (s *stage) ProcessHook(redis.ProcessHook) redis.ProcessHook {
 	return func(_ context.Context, c redis.Cmder) error {
 		s.mu.Lock()
@@ -78,8 +80,8 @@ func (s *stage) ProcessHook(redis.ProcessHook) redis.ProcessHook {
 	}
 }
 
-// TestLook: what the mirror asks of Redis for a name, and what it tells the lock machine then.
-func TestLook(t *testing.T) {
+// TestReconcile checks what the mirror sends to Redis for a name, and what it then commits.
+func TestReconcile(t *testing.T) {
 	const hold, now = 30 * time.Second, fsm.Instant(fsm.Hour)
 	held := func(turn fsm.WaiterID, since time.Duration) fsm.LockView {
 		return fsm.LockView{Holders: []fsm.HolderView{{Turn: turn, Since: now - fsm.Instant(since)}}, Waiters: []fsm.WaiterView{{Turn: turn + 1}}}
@@ -98,9 +100,9 @@ func TestLook(t *testing.T) {
 		"the key of a holder is there":                         {held(7, hold/3-1), keyKept, "set 7", nil},
 		"the holder has to know that it still is":              {held(7, hold/3), keyKept, "set 7", []told{{7, now, fsm.Duration(hold)}}},
 		"a holder from before the name was guarded":            {held(0, 0), keyTaken, "", nil},
-		others:                           {waiting, keyTaken, "delete 6", nil},
-		later:                            {waiting, keyTaken, "", nil},
-		"nobody wants the name any more": {fsm.LockView{}, 0, "delete 6", nil},
+		others:                         {waiting, keyTaken, "delete 6", nil},
+		later:                          {waiting, keyTaken, "", nil},
+		"the name is no longer wanted": {fsm.LockView{}, 0, "delete 6", nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.lock.Name = "lock:a"
@@ -125,14 +127,14 @@ func TestLook(t *testing.T) {
 			}
 			slices.SortFunc(s.told, func(a, b told) int { return cmp.Compare(a.turn, b.turn) })
 			if s.asked != c.asked || !slices.Equal(s.told, c.told) {
-				t.Errorf("Redis is asked to %q, and the lock machine is told %+v", s.asked, s.told)
+				t.Errorf("Redis got %q, and the state machine got %+v", s.asked, s.told)
 			}
 		})
 	}
 }
 
-// A name is marked several times before it is looked at, also while this node did not lead. Whatever the order, the latest turn counts,
-// since the keys of all up to it may be deleted.
+// A name is marked several times before it is reconciled, including while this node is a follower.
+// The highest turn wins in any order, because all keys up to it may be deleted.
 func TestMarks(t *testing.T) {
 	for _, turns := range [][]fsm.WaiterID{{5, 7}, {7, 5}} {
 		w := newWorklist([]string{"lock:"})

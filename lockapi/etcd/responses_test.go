@@ -13,11 +13,11 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// A lossy proxy ends the connection instead of passing on an answer, when it is told to.
+// A lossy proxy can drop the connection instead of forwarding a response.
 type lossy struct {
 	net.Listener
 	to   string
-	lose atomic.Int32 // answers
+	lose atomic.Int32 // number of responses to drop
 }
 
 func startLossy(t *testing.T, to string) *lossy {
@@ -67,8 +67,9 @@ func (p *lossy) pass(client net.Conn) {
 	}
 }
 
-// If an answer is lost, the acquire gets the place that it has already, and a release is done once. Nothing is left.
-func TestLostAnswers(t *testing.T) {
+// If a response is lost, the acquire finds its existing key, and a release takes effect once. No
+// keys remain.
+func TestLostResponses(t *testing.T) {
 	s, ctx := startServers(t, 1), testContext(t)
 	p := startLossy(t, s.members[0].address)
 	c, err := lockapi.Open(ctx, "etcd://"+p.Addr().String(), lockapi.Options{})
@@ -102,7 +103,7 @@ func TestLostAnswers(t *testing.T) {
 		}
 	}
 	p.lose.Store(0)
-	if err := c.Close(ctx); err != nil { // ends its connections, for which the proxy waits
+	if err := c.Close(ctx); err != nil { // closes the connections that the proxy waits for
 		t.Error(err)
 	}
 	if left := s.keys(); len(left) > 0 {
