@@ -12,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// accept handles the connections that other nodes open.
+// accept serves connections from other nodes.
 func (n *Node) accept() {
 	for {
 		conn, err := n.listener.Accept()
@@ -47,8 +47,8 @@ func (n *Node) receive(raw net.Conn) {
 	}
 }
 
-// answer responds to a control request from another member. The caller fills in Reply.From.
-func (n *Node) answer(ctx context.Context, who member.Ref, q peers.Request) (r peers.Reply) {
+// respond handles a control request from another member. The caller fills in Reply.From.
+func (n *Node) respond(ctx context.Context, who member.Ref, q peers.Request) (r peers.Reply) {
 	switch q.Kind {
 	case peers.RequestChange:
 		r.Refusal = n.members.ExecuteStep(ctx, q)
@@ -73,10 +73,11 @@ func (n *Node) answer(ctx context.Context, who member.Ref, q peers.Request) (r p
 	return r
 }
 
-// certificateInterval is how often a node looks how long its certificate is still valid.
+// certificateInterval is how often a node checks its certificate's expiry.
 const certificateInterval = time.Minute
 
-// watchCertificate runs until ctx ends. It logs that the certificate ends soon, again when that is more urgent, and when it has ended.
+// watchCertificate logs a warning when the certificate nears expiry, each time the urgency
+// increases, and when it has expired. It runs until ctx ends.
 func (n *Node) watchCertificate(ctx context.Context) {
 	for last := 0; ctx.Err() == nil; wait.For(ctx, nil, certificateInterval) {
 		problem, step := n.port.Credentials().Expiring(time.Now())

@@ -10,81 +10,85 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// A client without a session, as those of Redis, that gets no answer sends its request again through another node. The first copy must
-// not be executed after that: it could release what the client has locked since, or lock something for nobody. So a node says by
-// which machine time a request must be executed, and the lock machine refuses it later.
+// A sessionless client, such as a Redis client, that gets no response retries through another node.
+// The first attempt must not execute after that: it could release a lock that the client has
+// acquired since, or acquire one that no client knows about. The node therefore gives each request
+// a deadline in machine time, after which the state machine rejects it.
 //
-// How old is a request? A node that was stopped finds requests that have waited in its sockets, and learns the present time before it
-// has read them all. So it counts from a time that it has known for a while, in which a running node reads what has arrived. A node
-// that was a leader when it was stopped may have missed an election, which machine time does not count, and one that had just started may
-// not know the time: so a node that was stopped takes what it reads at first for too old.
+// The difficulty is knowing a request's age. A node that resumes from a pause finds requests queued
+// in its sockets, and can learn the current time before it has read them all. It therefore counts
+// from a time that it learned long enough ago for a running node to drain its sockets. That is not
+// enough after a pause: a former leader may have missed an election, which machine time does not
+// count, and a newly started node might not know the time. So a node treats the first requests that
+// it reads after a pause as expired.
 
 const (
-	// requestLife is how long a request may take, from its arrival until it is executed. Clients wait at least 3 s for an answer
-	// before they send a request again. Elections do not count.
-	requestLife = 2500 * fsm.Millisecond
-	// settleTime is how long a node needs at most to read what has arrived.
+	// requestTTL is the longest time from a request's arrival to its execution, excluding
+	// elections. Clients wait at least 3 s for a response before they retry.
+	requestTTL = 2500 * fsm.Millisecond
+	// settleTime is the longest a running node takes to read what has arrived.
 	settleTime = 200 * time.Millisecond
-	// readingTime is how long that may take after a pause, when much has waited.
-	readingTime = time.Second
-	// pauseMin is the shortest time without a look at the clock that counts as a pause of this node.
+	// backlogTime is the longest it takes to read the backlog after a pause.
+	backlogTime = time.Second
+	// pauseMin is the shortest gap between clock samples that counts as a process pause.
 	pauseMin = time.Second
-	// tooOld is the end of requests whose age is not known: no machine time is before it.
+	// tooOld is the deadline for requests of unknown age. No machine time precedes it.
 	tooOld = fsm.Instant(1)
 )
 
-// arrivals have a machine time that is not later than the arrival of any request that is read now.
+// arrivals tracks a lower bound, in machine time, on the arrival of any request that is read now.
 type arrivals struct {
 	mu      sync.Mutex    // guards the fields below
-	looked  time.Duration // when look was last called
-	known   fsm.Instant   // machine time, as the leader had told it then; 0 if it was not known yet
-	settled fsm.Instant   // known, as of the look before
-	paused  time.Duration // until then, what is read may have arrived before a pause
+	sampled time.Duration // when sample was last called
+	known   fsm.Instant   // the leader's machine time at that sample; 0 if unknown
+	settled fsm.Instant   // known, as of the previous sample
+	paused  time.Duration // until then, requests may have arrived before a pause
 }
 
-// look is called by one goroutine, again and again, with pauses of settleTime, and with the machine time that the leader has told.
-func (a *arrivals) look(now time.Duration, told fsm.Instant) {
+// sample records the latest machine time reported by the leader. A single goroutine calls it,
+// sleeping for settleTime between calls.
+func (a *arrivals) sample(now time.Duration, told fsm.Instant) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.looked > 0 && now-a.looked > pauseMin {
-		a.paused = now + readingTime
+	if a.sampled > 0 && now-a.sampled > pauseMin {
+		a.paused = now + backlogTime
 	}
-	a.settled, a.known, a.looked = min(a.known, told), told, now // a new leader that has just started may not know the latest time
+	a.settled, a.known, a.sampled = min(a.known, told), told, now // a new leader's time may lag
 }
 
-// expiry is the machine time after which a request must not be executed that is read now; 0 if this node has just started, and does not know
-// the time.
+// expiry returns the deadline for a request that is read now, or 0 if this node has just started
+// and does not know the time.
 func (a *arrivals) expiry(now time.Duration) fsm.Instant {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch {
-	case a.looked == 0:
+	case a.sampled == 0:
 		return 0
-	case now-a.looked > pauseMin || now < a.paused:
+	case now-a.sampled > pauseMin || now < a.paused:
 		return tooOld
 	case a.known == 0:
 		return 0
-	case a.settled == 0: // nothing can have waited for long
-		return a.known.Add(requestLife)
+	case a.settled == 0: // no request can have waited long
+		return a.known.Add(requestTTL)
 	}
-	return a.settled.Add(requestLife)
+	return a.settled.Add(requestTTL)
 }
 
-// Expiry returns the Expires of a command for a request that a client without a session has just sent.
+// Expiry returns the Command.Expires for a request that a sessionless client has just sent.
 func (n *Node) Expiry() fsm.Instant { return n.arrivals.expiry(n.now()) }
 
 // watchArrivals keeps arrivals up to date until ctx ends.
 func (n *Node) watchArrivals(ctx context.Context) {
 	for ctx.Err() == nil {
 		if term, now := n.leadingTime(); now > 0 {
-			n.hearTime(term, now)
+			n.recordLeaderTime(term, now)
 		}
-		n.arrivals.look(n.now(), n.heardTime().Time)
-		wait.For(ctx, nil, settleTime) // a ticker would make up for a pause by a shorter interval
+		n.arrivals.sample(n.now(), n.lastLeaderTime().Time)
+		wait.For(ctx, nil, settleTime) // a ticker would shorten the interval after a pause
 	}
 }
 
-// leadingTime is this node's term and the machine time if it leads, else zeros.
+// leadingTime returns this node's term and the machine time, or zeros if it is not the leader.
 func (n *Node) leadingTime() (fsm.Term, fsm.Instant) {
 	if p := n.leadership.Current().Proposer; p != nil {
 		r := p.Reading()
@@ -93,14 +97,14 @@ func (n *Node) leadingTime() (fsm.Term, fsm.Instant) {
 	return 0, 0
 }
 
-// hearTime is called with the machine time when the leader of a term has told it.
-func (n *Node) hearTime(term fsm.Term, now fsm.Instant) {
-	n.heard.Store(&leader.Reading{Term: term, Time: now})
+// recordLeaderTime records a machine time reported by the leader of term.
+func (n *Node) recordLeaderTime(term fsm.Term, now fsm.Instant) {
+	n.leaderTime.Store(&leader.Reading{Term: term, Time: now})
 }
 
-// heardTime returns what was told last; zero if nothing was.
-func (n *Node) heardTime() leader.Reading {
-	if r := n.heard.Load(); r != nil {
+// lastLeaderTime returns the latest recorded time, or zero if there is none.
+func (n *Node) lastLeaderTime() leader.Reading {
+	if r := n.leaderTime.Load(); r != nil {
 		return *r
 	}
 	return leader.Reading{}

@@ -23,22 +23,22 @@ func TestArrivals(t *testing.T) {
 	}{
 		{now: 0, want: 0}, // it has just started
 		{now: 1, looks: true, want: 0},
-		{now: 200 * time.Millisecond, learns: 10 * s, looks: true, want: (10 * s).Add(requestLife)},
-		{now: 400 * time.Millisecond, looks: true, want: (10 * s).Add(requestLife)},
+		{now: 200 * time.Millisecond, learns: 10 * s, looks: true, want: (10 * s).Add(requestTTL)},
+		{now: 400 * time.Millisecond, looks: true, want: (10 * s).Add(requestTTL)},
 		// The node was stopped.
 		{now: 5 * time.Second, want: tooOld},
 		{now: 5 * time.Second, learns: 15 * s, want: tooOld},
 		{now: 5 * time.Second, looks: true, want: tooOld},
 		{now: 5500 * time.Millisecond, looks: true, want: tooOld}, // much has waited
-		{now: 5*time.Second + readingTime, looks: true, want: (15 * s).Add(requestLife)},
+		{now: 5*time.Second + backlogTime, looks: true, want: (15 * s).Add(requestTTL)},
 		// It was cut off, or its virtual machine was stopped, which no clock has noticed.
-		{now: 6300 * time.Millisecond, learns: 99 * s, want: (15 * s).Add(requestLife)},
-		{now: 6400 * time.Millisecond, looks: true, want: (15 * s).Add(requestLife)},
-		{now: 6600 * time.Millisecond, looks: true, want: (99 * s).Add(requestLife)},
+		{now: 6300 * time.Millisecond, learns: 99 * s, want: (15 * s).Add(requestTTL)},
+		{now: 6400 * time.Millisecond, looks: true, want: (15 * s).Add(requestTTL)},
+		{now: 6600 * time.Millisecond, looks: true, want: (99 * s).Add(requestTTL)},
 	} {
 		told = max(told, step.learns)
 		if step.looks {
-			a.look(step.now, told)
+			a.sample(step.now, told)
 		}
 		if got := a.expiry(step.now); got != step.want {
 			t.Errorf("step %d: %d, want %d", i, got, step.want)
@@ -51,8 +51,8 @@ func TestArrivalsWhenTimeGoesBack(t *testing.T) {
 	const old, next = fsm.Instant(fsm.Hour), fsm.Instant(fsm.Second)
 	var a arrivals
 	for i, told := range []fsm.Instant{old, old, next, next} {
-		a.look(time.Duration(i+1)*settleTime, told)
-		if got := a.expiry(time.Duration(i+1) * settleTime); got != told.Add(requestLife) {
+		a.sample(time.Duration(i+1)*settleTime, told)
+		if got := a.expiry(time.Duration(i+1) * settleTime); got != told.Add(requestTTL) {
 			t.Errorf("look %d: %d, told %d", i, got, told)
 		}
 	}
@@ -66,7 +66,7 @@ func TestTimeGoesOnInAnIdleCluster(t *testing.T) {
 	heard := fsm.Instant(0)
 	w.until("both others to hear of a time after the last entry", func() bool {
 		heard = leader.machine.Facts().Now.Add(fsm.Second)
-		return !slices.ContainsFunc(w.all(), func(n *testNode) bool { return n.heardTime().Time < heard })
+		return !slices.ContainsFunc(w.all(), func(n *testNode) bool { return n.lastLeaderTime().Time < heard })
 	})
 	w.kill(leader)
 	next := w.leader()
@@ -79,9 +79,9 @@ func TestTimeGoesOnInAnIdleCluster(t *testing.T) {
 // A node was stopped when it had just started, and did not know the time yet.
 func TestArrivalsOfANewNode(t *testing.T) {
 	var a arrivals
-	a.look(1, 0)
-	a.look(5*time.Second, 0)
-	a.look(5*time.Second+settleTime, 0)
+	a.sample(1, 0)
+	a.sample(5*time.Second, 0)
+	a.sample(5*time.Second+settleTime, 0)
 	if got := a.expiry(5*time.Second + settleTime); got != tooOld {
 		t.Errorf("what it reads then is executed until %d", got)
 	}

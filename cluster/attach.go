@@ -13,7 +13,7 @@ const eventsBuffered = 64
 
 // Attach implements backend.Backend.
 func (n *Node) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
-	events := make(chan fsm.Outcome, eventsBuffered+1) // one more for the end of the session
+	events := make(chan fsm.Outcome, eventsBuffered+1) // one slot is reserved for the session's end
 	c := attachCommand(&a)
 	sub, err := n.subs.Add(&a, c.Key(), machine.Listener{
 		OnEvent: func(o *fsm.Outcome) bool {
@@ -36,24 +36,25 @@ func (n *Node) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Out
 	return events, nil
 }
 
-// Subscribe is Attach for callers that serve many sessions: it needs no goroutine and no channel.
-// answer is called once, as by Submit, with the error that Attach would return. onEvent receives
-// the events, one at a time, after the answer (some may come just before it), until cancel is
-// called, the session ends, or the node stops. It must neither block nor call the node. If it
-// returns false, it had no room for the event, which is repeated with the next renewal. It must
-// accept the end of the session.
-func (n *Node) Subscribe(a backend.Attachment, onEvent func(*fsm.Outcome) bool, answer func(error)) (cancel func()) {
+// Subscribe is like Attach, but needs no goroutine or channel, for callers that serve many
+// sessions. respond is called once, as in Submit, with the error that Attach would return.
+//
+// onEvent receives events one at a time, starting around the call to respond (possibly just before
+// it), until cancel is called, the session ends or the node stops. It must not block or call the
+// node. It returns false if it has no room for the event, which is then redelivered with the next
+// renewal. It must accept the event that ends the session.
+func (n *Node) Subscribe(a backend.Attachment, onEvent func(*fsm.Outcome) bool, respond func(error)) (cancel func()) {
 	c := attachCommand(&a)
 	sub, err := n.subs.Add(&a, c.Key(), machine.Listener{OnEvent: onEvent})
 	if err != nil {
-		answer(err)
+		respond(err)
 		return func() {}
 	}
-	n.Submit(c, func(_ fsm.Key, r fsm.Result, err error) { answer(n.attached(sub, r, err)) })
+	n.Submit(c, func(_ fsm.Key, r fsm.Result, err error) { respond(n.attached(sub, r, err)) })
 	return func() { n.subs.Remove(sub) }
 }
 
-// attached ends a subscription if its command has failed.
+// attached removes sub if its attach command failed.
 func (n *Node) attached(sub *machine.Subscription, r fsm.Result, err error) error {
 	if err == nil {
 		err = backend.ErrorOf(r)

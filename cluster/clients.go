@@ -18,16 +18,16 @@ import (
 var _ admin.ClientOperator = (*Node)(nil)
 
 const (
-	// clientVisits is how many sessions one query checks: a few milliseconds.
+	// clientVisits is how many sessions one query scans, which takes a few milliseconds.
 	clientVisits = 1 << 16
-	// endsAtOnce is how many holds end at the same time, in a few entries of the log.
-	endsAtOnce = 256
+	// terminationsMax is how many holds are terminated concurrently. They fit in a few log entries.
+	terminationsMax = 256
 )
 
-// looseNamesMax is how many names Clients returns that an identity holds without a session.
-const looseNamesMax = 100
+// holdNamesMax is how many of an identity's sessionless holds Clients lists.
+const holdNamesMax = 100
 
-// clientsMax is how many sessions, and how many identities, Clients returns unless the query has another limit.
+// clientsMax is the default limit on the sessions, and on the identities, that Clients returns.
 const clientsMax = 1000
 
 // Clients implements admin.ClientOperator.
@@ -42,20 +42,20 @@ func (n *Node) Clients(ctx context.Context, q admin.ClientQuery) (all admin.Clie
 	if q.Identity != "" && q.Label == "" {
 		view.SessionlessHolds(q.Identity, func(h fsm.SessionlessHold) bool {
 			all.HoldNames = append(all.HoldNames, h.Name)
-			return len(all.HoldNames) < looseNamesMax
+			return len(all.HoldNames) < holdNamesMax
 		})
 	}
 	return all, nil
 }
 
-// asOperator calls do with an agent, whose session counts for no client's quota.
+// asOperator calls do with an agent whose session counts against no client's quota.
 func (n *Node) asOperator(ctx context.Context, do func(*agent.Agent) error) error {
 	delegate, err := agent.New(n, agent.Options{Label: "operator", Logger: n.cfg.Logger})
 	if err != nil {
 		return err
 	}
 	err = do(delegate)
-	_ = delegate.Close(ctx) // if that fails, its session expires
+	_ = delegate.Close(ctx) // on failure the session expires
 	return err
 }
 
@@ -71,18 +71,19 @@ func (n *Node) EndSession(ctx context.Context, id fsm.SessionID) (ended bool, er
 	return ended, err
 }
 
-// EndIdentity implements admin.ClientOperator. Each hold is named by its token, so that no later one ends.
+// EndIdentity implements admin.ClientOperator. It identifies each hold by token, so that later
+// holds are unaffected.
 func (n *Node) EndIdentity(ctx context.Context, identity string) (int, error) {
-	if identity == "" { // that of nodes and operators
+	if identity == "" { // the identity of nodes and operators
 		return 0, fmt.Errorf("%w: the identity is missing", backend.ErrRefused)
 	}
 	view, err := n.readState(ctx, false)
 	if err != nil {
 		return 0, err
 	}
-	all := ending{slots: make(chan struct{}, endsAtOnce)}
+	all := terminator{slots: make(chan struct{}, terminationsMax)}
 	err = n.asOperator(ctx, func(a *agent.Agent) error {
-		view.SessionlessWaits(identity, func(w fsm.SessionlessWait) bool { // first, or they would get what ends next
+		view.SessionlessWaits(identity, func(w fsm.SessionlessWait) bool { // first, or they would inherit the locks
 			return all.end(func() (fsm.Status, error) {
 				r, err := a.EndWait(ctx, w)
 				return r.Status, err
@@ -98,7 +99,7 @@ func (n *Node) EndIdentity(ctx context.Context, identity string) (int, error) {
 			}
 		})
 		all.running.Wait()
-		if view, err = n.readState(ctx, false); err != nil { // its waits may have got a lock meanwhile
+		if view, err = n.readState(ctx, false); err != nil { // a waiter may have been granted meanwhile
 			return errors.Join(all.failed, err)
 		}
 		view.SessionlessHolds(identity, func(h fsm.SessionlessHold) bool {
@@ -108,11 +109,11 @@ func (n *Node) EndIdentity(ctx context.Context, identity string) (int, error) {
 			})
 		})
 		all.running.Wait()
-		for _, r := range view.Keyspace().RemovalsFor(identity) { // not before: the holds above have keys of their own
+		for _, r := range view.Keyspace().RemovalsFor(identity) { // last: the holds above have their own keys
 			if !all.end(func() (fsm.Status, error) {
 				a, err := a.Keyspace(ctx, "", &r, 0)
 				if err != nil || a.Code != keyspace.OK || r.Kind == keyspace.Transact && !a.Succeeded {
-					return 0, err // it has ended or changed meanwhile
+					return 0, err // deleted or modified concurrently
 				}
 				return fsm.StatusOK, nil
 			}) {
@@ -125,8 +126,8 @@ func (n *Node) EndIdentity(ctx context.Context, identity string) (int, error) {
 	return all.ended, err
 }
 
-// An ending ends many things side by side.
-type ending struct {
+// A terminator ends sessions, waits and holds concurrently.
+type terminator struct {
 	running sync.WaitGroup
 	slots   chan struct{}
 
@@ -135,8 +136,8 @@ type ending struct {
 	failed error
 }
 
-// end begins to end one thing, and returns false if there is no use in going on.
-func (e *ending) end(do func() (fsm.Status, error)) bool {
+// end runs do in the background. It returns false once any call has failed.
+func (e *terminator) end(do func() (fsm.Status, error)) bool {
 	e.slots <- struct{}{}
 	e.running.Go(func() {
 		defer func() { <-e.slots }()

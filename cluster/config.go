@@ -16,163 +16,160 @@ import (
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
-// Config configures a node. Fields marked as required have no default; for every
-// other field the zero value works. Open reports all mistakes in one error.
+// Config configures a node. The zero value is valid for every field that is not marked as required.
+// Open reports all invalid fields in one error.
 type Config struct {
-	// ID names the node in its cluster for as long as its data directory exists:
-	// 1..255 letters, digits, '.', '_' or '-'. Required. A data directory that was
-	// created under another id is refused.
+	// ID identifies the node in its cluster for the lifetime of its data directory: 1 to 255
+	// letters, digits, '.', '_' or '-'. Required. Open rejects a data directory that was created
+	// with another ID.
 	ID string
 
-	// DataDir holds the log, the snapshots and the identity of the node. Open creates it,
-	// readable by its owner only, and refuses a directory with other files in it. It is
-	// locked: two processes cannot share it. Required.
+	// DataDir holds the node's log, snapshots and identity. Open creates it, readable only by its
+	// owner, and rejects a directory that contains other files. The directory is locked, so two
+	// processes cannot share it. Required.
 	DataDir string
 
-	// Listen is the HOST:PORT to listen on. Required unless Port is given.
-	// Port 0 takes any free port; if Advertise names the port, it must be the same at the
-	// next start. Gossip listens on the next higher port, in TCP and UDP: see NoGossip.
+	// Listen is the HOST:PORT to listen on. Required unless Port is set. Port 0 picks a free port;
+	// if Advertise names the port, it must not change across restarts. Gossip listens on the next
+	// port, over TCP and UDP (see NoGossip).
 	Listen string
 
-	// Advertise is the HOST:PORT under which the other nodes reach this one.
-	// "" is the address that is listened on, which then must not be
-	// unspecified (such as 0.0.0.0).
+	// Advertise is the HOST:PORT at which other nodes reach this one. It defaults to the listen
+	// address, which then must not be a wildcard such as 0.0.0.0.
 	Advertise string
 
-	// Join are the HOST:PORTs of other nodes, or of their gossip. Through them the node
-	// finds its cluster, or the empty nodes to form one with. One that answers is enough;
-	// the node's own address may be among them. Once the node is a member, it uses them
-	// only to find other nodes again.
+	// Join lists the HOST:PORTs of other nodes or of their gossip listeners. The node uses them to
+	// find its cluster, or the empty nodes to bootstrap one with. One reachable address is enough,
+	// and the list may include the node's own. A member uses them only to rediscover other nodes.
 	Join []string
 
-	// Moved confirms that this node has moved: the process at the address that the
-	// cluster has for it is gone for good. The node then proves its identity at its new
-	// address (Advertise) and has it committed. Without Moved, a member at another address
-	// is refused, because it may run on a copy of a data directory. If Moved is set although
-	// the old process still runs, there can be two leaders in one term. It has no effect on
-	// a node that has not moved. If Advertise has a DNS name that is pointed to the new
-	// machine, Moved is not needed.
+	// Moved confirms that this node has moved and that the process at its old address has stopped
+	// permanently. The node then proves its identity at its new address (Advertise), and the
+	// cluster commits that address. Without Moved, a member at a different address is rejected,
+	// because it might be running on a copy of a data directory.
+	//
+	// Setting Moved while the old process still runs can produce two leaders in one term. Moved has
+	// no effect on a node that has not moved, and is unnecessary if Advertise is a DNS name that
+	// now resolves to the new host.
 	Moved bool
 
-	// AutoFinalize ends the upgrade of the cluster as soon as all members run the new version:
-	// see Node.Finalize. Without it an operator does, and can go back to the old version before.
+	// AutoFinalize finalizes an upgrade as soon as all members run the new version (see
+	// Node.Finalize). Otherwise an operator finalizes it, and can roll back until then.
 	AutoFinalize bool
 
-	// NoGossip turns gossip off. The node then knows only the addresses of Join, those
-	// that the nodes there tell it, and those of the members. Gossip only helps to find
-	// nodes; it makes nobody a member.
+	// NoGossip disables gossip. The node then knows only the addresses in Join, those it learns
+	// from the nodes there, and the members' addresses. Gossip is for discovery only and never
+	// affects membership.
 	NoGossip bool
 
-	// BootstrapExpect is how many empty nodes form a new cluster together. It must be
-	// the same on each of them, and more than half of the nodes that could form a cluster,
-	// or else there could be two clusters. 0 never forms one: the node waits to be added to
-	// an existing cluster. A node with 1, and with other nodes in Join, founds a cluster only
-	// after all of them have answered and none is in a cluster or could found one. Ignored
-	// once the node is a member.
+	// BootstrapExpect is how many empty nodes bootstrap a new cluster together. It must be the same
+	// on each, and more than half of the nodes that could bootstrap, or two clusters could form.
+	// With 0 the node never bootstraps and waits to be added to an existing cluster. With 1 and
+	// other nodes in Join, it bootstraps only after all of them have responded and none belongs to
+	// a cluster or could bootstrap one. Ignored once the node is a member.
 	BootstrapExpect int
 
-	// BootstrapAlone confirms that nodes in Join that do not answer will not found this
-	// cluster either: with BootstrapExpect 1 the node founds it without them. A node that
-	// does answer can still prevent it.
+	// BootstrapAlone confirms that unreachable nodes in Join will not bootstrap this cluster, so
+	// that a node with BootstrapExpect 1 can proceed without them. A node that responds can still
+	// prevent the bootstrap.
 	BootstrapAlone bool
 
-	// AwaitBackup is for nodes that form a cluster in place of a lost one: it grants nothing before its backup was restored (Node.RestoreSnapshot),
-	// since clients of the lost one may still work under their locks. One founding node that has it is enough. Ignored once the node is a member.
+	// AwaitBackup is for nodes that bootstrap a replacement for a lost cluster. The new cluster
+	// grants nothing until a backup is restored (Node.RestoreSnapshot), because the lost cluster's
+	// clients may still be using their locks. Setting it on one bootstrap node is enough. Ignored
+	// once the node is a member.
 	AwaitBackup bool
 
-	// Guard is for nodes that form a cluster which is mirrored (package lockapi/redis/mirror): its Options.Guard. Without it, clients could get guarded
-	// names before the first mirror runs, though a client of Redis has them. Ignored once the node is a member.
+	// Guard is the mirror's Options.Guard (package lockapi/redis/mirror), for nodes that bootstrap
+	// a mirrored cluster. Without it, until the first mirror runs, clients could acquire guarded
+	// names that a Redis client holds. Ignored once the node is a member.
 	Guard []string
 
-	// ReplaceDeadAfter has the leader replace a voter that has been dead for this long, if there is a spare: a living member without a vote.
-	// Without one, it removes the dead voter if the number of voters is even, since one less survives as many failures.
-	// 0 never does. At least ten heartbeat timeouts, and longer than a restart takes. It should be the same on all nodes.
+	// ReplaceDeadAfter is how long a voter must be dead before the leader replaces it with a spare,
+	// that is, a live non-voter. Without a spare, the leader removes the dead voter if the number
+	// of voters is even, since one fewer tolerates as many failures. 0 disables replacement. It
+	// must be at least ten heartbeat timeouts, and should be longer than a restart and the same on
+	// all nodes.
 	ReplaceDeadAfter time.Duration
 
-	// ClusterKey is the secret that all nodes of the cluster share, and prove to each
-	// other on every connection: at least 16 random bytes. Required unless the node
-	// listens on and advertises loopback addresses only.
+	// ClusterKey is the shared secret with which nodes authenticate each other on every connection:
+	// at least 16 random bytes. Required unless the node listens on and advertises only loopback
+	// addresses.
 	ClusterKey []byte
 
-	// Credentials are the node's certificate, for TLS with nodes and clients. They belong to the
-	// caller. nil: nothing is encrypted. The nodes of a cluster all have them, or none has. A Port
-	// that is given has its own; then these are not used.
+	// Credentials enable TLS with nodes and clients; nil disables encryption. The caller retains
+	// ownership. Either all nodes of a cluster have credentials or none does. Ignored if Port is
+	// set, since a Port has its own.
 	Credentials *certs.Credentials
 
-	// Port accepts the connections of other nodes. nil: the node opens its own on Listen
-	// and closes it when it closes. A Port that is given belongs to the caller, and must
-	// stay open as long as the node.
+	// Port accepts connections from other nodes. If nil, the node opens a port on Listen and closes
+	// it in Close. Otherwise the caller owns the port and must keep it open while the node runs.
 	Port *transport.Port
 
-	// Logger receives changes of state, not every activity. nil is silent. Its handler is called on
-	// another goroutine, in order, and may block: then lines are dropped and counted
-	// (Metrics.LogDropped). Close waits for the last lines, for a second at most.
+	// Logger receives state changes, not routine activity; nil disables logging. Its handler is
+	// called in order on a separate goroutine. If it blocks, lines are dropped and counted
+	// (Metrics.LogDropped). Close waits up to a second for the last lines.
 	Logger *slog.Logger
 
 	// Policy, if not nil, returns the hash of the active access policy and the error of its last
 	// reload. The node only reports them, in Status and Health.
 	Policy func() (hash string, reloadErr error)
 
-	// HeartbeatTimeout is how long a follower waits for the leader before it starts an
-	// election, how long an election may take, and how long a leader continues without
-	// contact to a majority. 0 is 700 ms; 20 ms to 1 min. It must be the same on all nodes.
+	// HeartbeatTimeout is how long a follower waits for the leader before starting an election, how
+	// long an election may take, and how long a leader continues without contact with a quorum. The
+	// default is 700 ms and the range 20 ms to 1 min. It must be the same on all nodes.
 	HeartbeatTimeout time.Duration
 
-	// SnapshotBytes is how many bytes of log are applied between snapshots.
-	// 0 is 64 MiB.
+	// SnapshotBytes is how many bytes of log are applied between snapshots. The default is 64 MiB.
 	SnapshotBytes int64
 
-	// SnapshotInterval takes a snapshot at least this often if entries were applied.
-	// 0 takes snapshots by size only; otherwise at least 100 ms.
+	// SnapshotInterval is the longest time between snapshots while entries are being applied. It
+	// must be at least 100 ms, or 0 to take snapshots by size only.
 	SnapshotInterval time.Duration
 
-	// TrailingLogs is how many entries are kept behind a snapshot, so that a follower that
-	// was away for a moment can continue without a snapshot.
-	// 0 is 1,024; at most 65,536.
+	// TrailingLogs is how many entries are kept behind a snapshot, so that a briefly disconnected
+	// follower can catch up from the log. The default is 1,024 and the maximum 65,536.
 	TrailingLogs uint64
 
-	// Journal is called after each entry and each restored snapshot, with the index and the
-	// hash of all outcomes up to there. At the same index the hash is the same on all nodes
-	// and after restarts, or they have diverged. It is called in order, delays the next
-	// entry, and must not call the node. It must not wait either: a leader would lead, and serve
-	// nobody.
+	// Journal is called in order after each entry and each restored snapshot, with the index and
+	// the hash of all outcomes up to it. The hash at an index is the same on all nodes and across
+	// restarts unless they have diverged. Journal delays the next entry, so it must not call the
+	// node or block: a blocked leader would keep its leadership but serve no requests.
 	Journal func(fsm.Check)
 }
 
 // Defaults and bounds of Config.
 const (
-	// heartbeatTimeoutDefault makes a fail-over take at most 2.5 s, even after
-	// one split vote.
+	// heartbeatTimeoutDefault keeps a failover within 2.5 s, even after one split vote.
 	heartbeatTimeoutDefault = 700 * time.Millisecond
-	// heartbeatTimeoutMin is for tests on loopback: with less, a busy machine's
-	// scheduling delays depose leaders.
+	// heartbeatTimeoutMin is for loopback tests. Below it, scheduling delays on a busy host depose
+	// leaders.
 	heartbeatTimeoutMin = 20 * time.Millisecond
 	// heartbeatTimeoutMax catches mistaken units.
 	heartbeatTimeoutMax = time.Minute
-	// snapshotBytesDefault bounds how much log a restart replays, and the log's size.
+	// snapshotBytesDefault bounds the log's size and how much of it a restart replays.
 	snapshotBytesDefault = 64 << 20
 	// snapshotIntervalMin catches mistaken units, which would cause endless snapshots.
 	snapshotIntervalMin = 100 * time.Millisecond
 	// trailingLogsDefault entries take at most 256 MiB, normally much less.
 	trailingLogsDefault = 1024
-	// trailingLogsMax: with more, the log grows by gigabytes.
+	// trailingLogsMax keeps the log from growing by gigabytes.
 	trailingLogsMax = 1 << 16
-	// replaceDeadMin heartbeat timeouts are more than a few elections take.
+	// replaceDeadMin, in heartbeat timeouts, outlasts a few elections.
 	replaceDeadMin = 10
-	// clusterKeySizeMin is half the output of HMAC-SHA256, as is usual.
+	// clusterKeySizeMin is the customary half of HMAC-SHA256's output size.
 	clusterKeySizeMin = 16
-	// bootstrapExpectMax is the largest sensible cluster: every write waits for a
-	// majority.
+	// bootstrapExpectMax is the largest practical cluster, since every write waits for a quorum.
 	bootstrapExpectMax = 9
 )
 
-// A ConfigError lists all mistakes in a Config.
+// A ConfigError lists all invalid fields of a Config.
 type ConfigError struct{ Fields []FieldError }
 
-// A FieldError is a mistake in one field of Config.
+// A FieldError describes one invalid field of a Config.
 type FieldError struct {
-	Field   string // its name
-	Value   string // formatted; "" if Problem says enough
+	Field   string // the field's name
+	Value   string // the formatted value; "" if Problem suffices
 	Problem string
 }
 
@@ -188,7 +185,7 @@ func (e *ConfigError) Error() string {
 	return "cluster: bad configuration: " + strings.Join(wrong, "\n")
 }
 
-// validate returns a *ConfigError with all mistakes in c, or nil.
+// validate returns a *ConfigError that lists all invalid fields, or nil.
 func (c *Config) validate() error {
 	var wrong []FieldError
 	refuse := func(bad bool, field, value, format string, args ...any) {
@@ -214,12 +211,12 @@ func (c *Config) validate() error {
 		address("Join", other, member.ValidAddress(other, member.Dialable))
 	}
 	refuse(c.BootstrapExpect < 0 || c.BootstrapExpect > bootstrapExpectMax, "BootstrapExpect", fmt.Sprint(c.BootstrapExpect), "not in 0..%d", bootstrapExpectMax)
-	refuse(c.BootstrapAlone && c.BootstrapExpect != 1, "BootstrapAlone", "", "only with BootstrapExpect 1, which founds a cluster of one node")
+	refuse(c.BootstrapAlone && c.BootstrapExpect != 1, "BootstrapAlone", "", "requires BootstrapExpect 1")
 	for _, prefix := range c.Guard {
-		refuse(!fsm.ValidName(prefix), "Guard", strconv.Quote(prefix), "must be the beginning of names (%s)", fsm.LimitName)
+		refuse(!fsm.ValidName(prefix), "Guard", strconv.Quote(prefix), "must be a valid name prefix (%s)", fsm.LimitName)
 	}
 	key := len(c.ClusterKey)
-	refuse(key == 0 && !c.onLoopback(), "ClusterKey", "", "required off loopback")
+	refuse(key == 0 && !c.onLoopback(), "ClusterKey", "", "required for non-loopback addresses")
 	refuse(key > 0 && key < clusterKeySizeMin, "ClusterKey", "", "%d bytes, at least %d are needed", key, clusterKeySizeMin)
 	beat, dead, every := c.HeartbeatTimeout, c.ReplaceDeadAfter, c.SnapshotInterval
 	refuse(beat != 0 && (beat < heartbeatTimeoutMin || beat > heartbeatTimeoutMax), "HeartbeatTimeout", beat.String(), "not in %v..%v", heartbeatTimeoutMin, heartbeatTimeoutMax)
@@ -244,7 +241,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// bound is the address that the node listens on, or will; "" if Listen is missing.
+// bound returns the node's listen address, or "" if Listen is missing.
 func (c *Config) bound() string {
 	if c.Port != nil {
 		return c.Port.Addr().String()
@@ -252,7 +249,7 @@ func (c *Config) bound() string {
 	return c.Listen
 }
 
-// advertised is the address that other nodes get. bound is the port's own address.
+// advertised returns the address given to other nodes. bound is the port's actual address.
 func (c *Config) advertised(bound net.Addr) string {
 	if c.Advertise != "" {
 		return c.Advertise
@@ -260,8 +257,8 @@ func (c *Config) advertised(bound net.Addr) string {
 	return bound.String()
 }
 
-// onLoopback tells whether the node can be reached from this machine only. Only then may the
-// cluster key be empty.
+// onLoopback reports whether the node is reachable only from this host, in which case the cluster
+// key may be empty.
 func (c *Config) onLoopback() bool {
 	for _, address := range []string{c.bound(), c.Advertise} {
 		if address == "" {

@@ -51,7 +51,7 @@ func TestConfigFields(t *testing.T) {
 		{"all addresses, advertised", func(c *Config) { c.Listen, c.Advertise, c.ClusterKey = ":7600", "n1.example:7600", key }, ""},
 		{"off loopback without key", func(c *Config) { c.Listen = "10.0.0.1:7600" }, "ClusterKey: required"},
 		{"advertised off loopback without key", func(c *Config) { c.Advertise = "n1.example:7600" }, "ClusterKey: required"},
-		{"off loopback", func(c *Config) { c.Listen, c.ClusterKey = "10.0.0.1:7600", key }, ""},
+		{"non-loopback", func(c *Config) { c.Listen, c.ClusterKey = "10.0.0.1:7600", key }, ""},
 		{"no listen", func(c *Config) { c.Listen = "" }, "Listen: required"},
 		{"no id", func(c *Config) { c.ID = "" }, "ID: required"},
 		{"long id", func(c *Config) { c.ID = long }, "ID: 256 bytes"},

@@ -12,25 +12,25 @@ import (
 )
 
 const (
-	// diskInterval is how often a node looks at its free space.
+	// diskInterval is how often a node checks its free space.
 	diskInterval = time.Second
-	// lowTrailingLogs is how many entries are kept behind a snapshot while the disk is low.
+	// lowTrailingLogs is how many entries are kept behind a snapshot while disk space is low.
 	lowTrailingLogs = 16
-	// transferInterval is the time between attempts to hand over the leadership because of the disk.
-	// Each one delays commands for a moment.
+	// transferInterval is the time between attempts to transfer leadership because of low disk
+	// space. Each attempt briefly delays commands.
 	transferInterval = 10 * time.Second
 )
 
-// watchDisk runs until ctx ends. While the disk is low, the node keeps less log, and another node leads
-// if there is one with more space. It also takes a snapshot, for which there is a reserve, and deletes the
-// log before it.
+// watchDisk monitors free space until ctx ends. While space is low, the node keeps fewer log
+// entries and transfers leadership to a node with more space, if there is one. It also takes a
+// snapshot, using the reserved space, and truncates the log.
 func (n *Node) watchDisk(ctx context.Context) {
 	var before storage.Space
 	var transferred time.Time
 	for wait.For(ctx, nil, diskInterval) {
 		now, err := n.storage.CheckSpace()
 		if err != nil {
-			n.cfg.Logger.Warn("no reserve on the disk", "error", err)
+			n.cfg.Logger.Warn("cannot reserve disk space", "error", err)
 		}
 		if now.Low != before.Low || now.Full != before.Full {
 			n.diskChanged(now)
@@ -38,11 +38,11 @@ func (n *Node) watchDisk(ctx context.Context) {
 		if now.Low && n.raft.State() == raft.Leader && !n.members.OnlyVoter() && time.Since(transferred) > transferInterval {
 			transferred = time.Now()
 			if err := n.Transfer(ctx); err != nil {
-				n.cfg.Logger.Warn("this node leads on, though its disk is nearly full", "error", err)
+				n.cfg.Logger.Warn("disk is nearly full, but leadership transfer failed", "error", err)
 			}
 		}
 		if now.Low && !before.Low || now.Full && !before.Full {
-			n.machine.RequestSnapshot() // raft takes none while it hands over the leadership
+			n.machine.RequestSnapshot() // Raft takes none during a leadership transfer
 		}
 		before = now
 	}
@@ -54,16 +54,16 @@ func (n *Node) diskChanged(now storage.Space) {
 		trailing = min(trailing, lowTrailingLogs)
 	}
 	if err := n.storage.SetTrailingLogs(trailing); err != nil {
-		n.cfg.Logger.Warn("raft does not take the number of entries to keep", "error", err)
+		n.cfg.Logger.Warn("cannot set the number of trailing log entries", "error", err)
 	}
 	if problem := diskProblem(now); problem != "" {
 		n.cfg.Logger.Warn(problem, "data_dir", n.cfg.DataDir)
 	} else {
-		n.cfg.Logger.Info("the disk has space again", "free", now.Free, "data_dir", n.cfg.DataDir)
+		n.cfg.Logger.Info("disk space has recovered", "free", now.Free, "data_dir", n.cfg.DataDir)
 	}
 }
 
-// diskProblem says what the disk lacks; "" if nothing.
+// diskProblem describes a shortage of disk space, or returns "".
 func diskProblem(s storage.Space) string {
 	switch {
 	case s.Full:

@@ -107,7 +107,7 @@ func TestWithoutAMajorityNobodyAnswers(t *testing.T) {
 	w.goWrong(wrong)
 	w.submit(right, p.acquire("m", 0))
 	w.submit(right, p.acquire("o", 0))
-	w.until("both to doubt", func() bool { return wrong.inDoubt() && right.inDoubt() })
+	w.until("both to doubt", func() bool { return wrong.hasMismatch() && right.hasMismatch() })
 	asked := []*submission{w.submit(right, p.acquire("x", 0)), w.submit(wrong, p.acquire("y", 0))}
 	for _, c := range []*testNode{wrong, right} {
 		if err := c.Ready(); !errors.Is(err, lockapi.ErrUnavailable) {
@@ -155,7 +155,7 @@ func TestAllNodesReadTheirLogsOtherwise(t *testing.T) {
 		w.restart(c)
 	}
 	w.prepare = nil
-	w.until("all to doubt", func() bool { return all[0].inDoubt() && all[1].inDoubt() && all[2].inDoubt() })
+	w.until("all to doubt", func() bool { return all[0].hasMismatch() && all[1].hasMismatch() && all[2].hasMismatch() })
 	asked := w.submit(all[0], p.acquire("m", 0))
 	for range 3 {
 		for _, c := range all {
@@ -170,8 +170,8 @@ func TestAllNodesReadTheirLogsOtherwise(t *testing.T) {
 					})
 				}
 			}
-			if !c.inDoubt() || c.Err() != nil {
-				t.Errorf("%s: in doubt: %v, %v", c.id, c.inDoubt(), c.Err())
+			if !c.hasMismatch() || c.Err() != nil {
+				t.Errorf("%s: in doubt: %v, %v", c.id, c.hasMismatch(), c.Err())
 			}
 		}
 	}

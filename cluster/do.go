@@ -10,11 +10,11 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// errNotForCallers rejects commands that only nodes may submit.
-var errNotForCallers = fmt.Errorf("cluster: %w: a command of the cluster itself", backend.ErrInvalid)
+// errInternalCommand rejects commands that only nodes may submit.
+var errInternalCommand = fmt.Errorf("cluster: %w: command is internal to the cluster", backend.ErrInvalid)
 
-// ofNodes reports whether only nodes may submit an op.
-func ofNodes(o fsm.Op) bool {
+// isInternal reports whether only nodes may submit o.
+func isInternal(o fsm.Op) bool {
 	return o == fsm.OpTakeover || o == fsm.OpRecover || o == fsm.OpLevel
 }
 
@@ -23,8 +23,8 @@ func ofNodes(o fsm.Op) bool {
 // the node has stopped or failed, the error is ErrClosed, along with ErrUnknown if this call sent c.
 // A malformed command is rejected locally, with a Result that has no Index.
 func (n *Node) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	if ofNodes(c.Op) {
-		return fsm.Result{}, errNotForCallers
+	if isInternal(c.Op) {
+		return fsm.Result{}, errInternalCommand
 	}
 	return n.do(ctx, c)
 }
@@ -55,8 +55,8 @@ func (n *Node) do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 // response, so it must not block or call the node. There is no timeout: the command waits while there
 // is no leader. c's slices must not be modified afterwards.
 func (n *Node) Submit(c fsm.Command, respond func(fsm.Key, fsm.Result, error)) {
-	if ofNodes(c.Op) {
-		respond(c.Key(), fsm.Result{}, errNotForCallers)
+	if isInternal(c.Op) {
+		respond(c.Key(), fsm.Result{}, errInternalCommand)
 		return
 	}
 	if !n.mayBeBehind(&c) {

@@ -12,26 +12,26 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A linearizable read shows everything that was acknowledged before it began. The leader answers
-// from its own state, once a majority has confirmed that it still leads: that needs no flush. Any
-// other node asks the leader for the entry up to which it must have applied the log. If that is not
-// known, or if something is due, which only an entry can end, a node sends a command through the
-// log that does nothing.
+// A linearizable read reflects everything acknowledged before it began. The leader serves it from
+// its own state once a quorum has confirmed its leadership, which needs no fsync. A follower asks
+// the leader for a read index and waits until it has applied that entry. If the index is unknown,
+// or if an expiry is due, which only an entry can apply, the node sends a no-op command through the
+// log.
 //
-// Concurrent reads of a node share one command, or one confirmation, which must be sent after all
-// of them have begun. A read that begins while one is in flight joins the next one.
+// A node's concurrent reads share one command or confirmation, which must be sent after all of them
+// have begun. A read that begins while one is in flight joins the next.
 
 // reads groups concurrent reads into rounds.
 type reads struct {
 	mu   sync.Mutex    // guards the fields below
-	next *round        // not sent yet: reads may still join; or nil
-	last chan struct{} // done of the latest round, or nil
+	next *round        // not yet sent, so reads may still join; or nil
+	last chan struct{} // the latest round's done channel, or nil
 }
 
-// A round is one read command, or one confirmation, and the reads that wait for it.
+// A round is one read command or confirmation, shared by the reads that wait for it.
 type round struct {
 	done chan struct{} // closed when view and err are set
-	view *fsm.View     // the state right after the command, or after the confirmation
+	view *fsm.View     // the state right after the command or confirmation
 	err  error
 }
 
@@ -44,7 +44,7 @@ func (n *Node) Inspect(ctx context.Context, q backend.Query) (backend.View, erro
 		if !q.Optimistic {
 			n.awaitOwnReplies(ctx)
 		}
-		return n.lookAt(q)
+		return n.inspectBrief(q)
 	}
 	view, err := n.readState(ctx, q.Stale)
 	if err != nil {
@@ -57,34 +57,34 @@ func (n *Node) Inspect(ctx context.Context, q backend.Query) (backend.View, erro
 	return found, nil
 }
 
-// lookAt reads one lock briefly, as this node knows it.
-func (n *Node) lookAt(q backend.Query) (found backend.View, err error) {
-	if err := n.mayTell(); err != nil {
+// inspectBrief returns a brief view of one lock from the local state.
+func (n *Node) inspectBrief(q backend.Query) (found backend.View, err error) {
+	if err := n.checkTrusted(); err != nil {
 		return found, err
 	}
 	n.machine.Look(0, func(v fsm.BriefView) { found = q.OfBrief(v) })
 	return found, nil
 }
 
-// Look calls f with the state as this node knows it, without asking other nodes, with the times as
-// of now. Meanwhile the node applies nothing: f must return within a fraction of a millisecond, and
-// not keep the view. It is for small parts that are read often. It returns an error, and does not
-// call f, if the state cannot be trusted.
+// Look calls f with the local state, with times as of now, without contacting other nodes. It is
+// for small, frequent reads. The node applies nothing meanwhile, so f must return within a fraction
+// of a millisecond and must not retain the view. If the state cannot be trusted, Look returns an
+// error without calling f.
 func (n *Node) Look(f func(fsm.BriefView)) error {
-	if err := n.mayTell(); err != nil {
+	if err := n.checkTrusted(); err != nil {
 		return err
 	}
-	n.machine.Look(n.heardTime().Time, f)
+	n.machine.Look(n.lastLeaderTime().Time, f)
 	return nil
 }
 
-// readState returns the state after everything that was acknowledged before the call. If stale, it
-// returns what this node has applied, without asking anybody.
+// readState returns a state that reflects everything acknowledged before the call. If stale is set,
+// it returns the local state without contacting other nodes.
 func (n *Node) readState(ctx context.Context, stale bool) (*fsm.View, error) {
 	//fault:stale-read true
 	if stale {
 		n.awaitOwnReplies(ctx)
-		if err := n.mayTell(); err != nil {
+		if err := n.checkTrusted(); err != nil {
 			return nil, err
 		}
 		return n.machine.View(), nil
@@ -92,10 +92,10 @@ func (n *Node) readState(ctx context.Context, stale bool) (*fsm.View, error) {
 	return n.stateReads.join(n.confirmRead).wait(ctx)
 }
 
-// awaitOwnReplies waits until this node has applied what it has replied to clients. The leader
-// returns outcomes before a follower learns that their entry is committed, and a client that reads
-// at the same node would not find what it has just written. A node that has lost its leader since
-// then does not wait for long: a stale read is for such times, too.
+// awaitOwnReplies waits until this node has applied every command it has responded to. The leader
+// returns outcomes before a follower learns that their entry is committed, so a client could
+// otherwise miss its own write on the same node. The wait is bounded, because stale reads must also
+// work without a leader.
 func (n *Node) awaitOwnReplies(ctx context.Context) {
 	at := n.pending.AnsweredAt()
 	if n.machine.AppliedIndex() >= at {
@@ -106,18 +106,19 @@ func (n *Node) awaitOwnReplies(ctx context.Context) {
 	n.machine.AwaitApplied(ctx, at)
 }
 
-// mayTell returns an error if this node's state cannot be trusted.
-func (n *Node) mayTell() error {
+// checkTrusted returns an error if this node's state cannot be trusted.
+func (n *Node) checkTrusted() error {
 	if err := n.Err(); err != nil {
 		return err
 	}
 	if d := n.machine.Doubt(); d != nil {
-		return errInDoubt(d)
+		return errMismatch(d)
 	}
 	return nil
 }
 
-// confirmRead returns this node's state, or reads through the log.
+// confirmRead returns the local state if it is confirmed to be current, and otherwise reads through
+// the log.
 func (n *Node) confirmRead() (*fsm.View, error) {
 	for n.ctx.Err() == nil {
 		current := n.leadership.Current()
@@ -128,11 +129,11 @@ func (n *Node) confirmRead() (*fsm.View, error) {
 			break
 		}
 	}
-	return n.readThroughLog(context.Background()) // it ends with the node
+	return n.readThroughLog(context.Background()) // returns when the node stops
 }
 
-// confirmedView returns the state of this node when it has everything that was acknowledged before the call. It returns
-// nil if only an entry of the log can show that, or if the leader changes.
+// confirmedView returns the local state once it reflects everything acknowledged before the call.
+// It returns nil if only a log entry can establish that, or if the leader changes.
 func (n *Node) confirmedView(current *leader.Leader) *fsm.View {
 	ctx := current.Context()
 	if p := current.Proposer; p != nil {
@@ -152,25 +153,27 @@ func (n *Node) confirmedView(current *leader.Leader) *fsm.View {
 	return n.machine.ViewAt(at.Now)
 }
 
-// confirmLeader reports whether this node leads, and has applied everything that was acknowledged before the call.
+// confirmLeader reports whether this node is the leader and has applied everything acknowledged
+// before the call.
 //
-// While disks are slow it waits for the entries in flight. Each read would otherwise add an entry behind them, which
-// delays all commands by an fsync; and clients that get no response ask other nodes, which would add more.
+// While disks are slow it waits for the entries in flight. Otherwise each read would queue another
+// entry, delaying all commands by an fsync, and clients that time out would retry on other nodes,
+// adding more.
 func (n *Node) confirmLeader(ctx context.Context, p *leader.Proposer) bool {
 	if n.forming() {
 		return false
 	}
 	proposed := p.Proposed()
 	if (p.Reading().Time == 0 || p.Stalled()) && !p.AwaitApplied(ctx, proposed) {
-		return false // a client that asks what became of an entry in flight must not learn that it had no effect
+		return false // a read must not suggest that an entry in flight had no effect
 	}
-	committed := n.commitIndex() // others may have applied it already, and answered their clients
+	committed := n.commitIndex() // followers may already have applied it and responded
 	return n.confirmTerm(ctx, p, proposed) && uint64(n.machine.AppliedIndex()) >= committed
 }
 
-// confirmTerm returns true when a majority has confirmed that this node leads, or has stored an entry that was proposed
-// after the first ones: a follower that writes one entry after another confirms nothing else. It returns false if
-// neither happens within a heartbeat timeout in which no entry is in flight.
+// confirmTerm reports whether a quorum has confirmed this node's leadership, or has stored an entry
+// beyond the first proposed ones: a follower that is writing continuously sends no other
+// confirmation. It gives up after a heartbeat timeout with no entry in flight.
 func (n *Node) confirmTerm(ctx context.Context, p *leader.Proposer, proposed int) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -191,10 +194,9 @@ func (n *Node) confirmTerm(ctx context.Context, p *leader.Proposer, proposed int
 	return <-applied
 }
 
-// readForOther is a read of another node, which asks this one as the leader. The result is zero if
-// this node does not lead.
-func (n *Node) readForOther() (_ forward.Committed) {
-	defer n.port.Panics().Contain("node", nil) // it has a goroutine of its own
+// readIndex serves a follower's read index request. It returns zero if this node is not the leader.
+func (n *Node) readIndex() (_ forward.Committed) {
+	defer n.port.Panics().Contain("node", nil) // runs on its own goroutine
 	current := n.leadership.Current()
 	if current.Proposer == nil {
 		return forward.Committed{}
@@ -206,13 +208,13 @@ func (n *Node) readForOther() (_ forward.Committed) {
 	return forward.Committed{Index: view.Applied(), Term: view.Term(), Now: view.Now()}
 }
 
-// learnCommitted is called with an entry that the leader has called committed.
+// learnCommitted records an entry that the leader reports as committed.
 func (n *Node) learnCommitted(c forward.Committed) {
 	n.raftTransport.Learn(uint64(c.Index), uint64(c.Term))
 }
 
-// readThroughLog reads by a command in the log. Afterwards all earlier entries are committed,
-// changes of the members too; a read that the leader answers by itself does not show that.
+// readThroughLog reads by committing a command. Unlike a read that the leader serves locally, it
+// proves that all earlier entries are committed, including membership changes.
 func (n *Node) readThroughLog(ctx context.Context) (*fsm.View, error) {
 	return n.logReads.join(n.sendRead).wait(ctx)
 }
@@ -226,7 +228,7 @@ func (r *round) wait(ctx context.Context) (*fsm.View, error) {
 	}
 }
 
-// join joins the next round, which reads as soon as the one before has ended.
+// join returns the next round, which starts as soon as the previous one ends.
 func (r *reads) join(read func() (*fsm.View, error)) *round {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -249,21 +251,22 @@ func (r *reads) join(read func() (*fsm.View, error)) *round {
 
 func (n *Node) sendRead() (view *fsm.View, err error) {
 	c := fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()}
-	answered := make(chan error, 1)
-	if _, err := n.submit(&c, &view, func(_ fsm.Key, _ fsm.Result, err error) { answered <- err }); err != nil {
+	responded := make(chan error, 1)
+	if _, err := n.submit(&c, &view, func(_ fsm.Key, _ fsm.Result, err error) { responded <- err }); err != nil {
 		return nil, err
 	}
-	err = <-answered
+	err = <-responded
 	return view, err
 }
 
-// Guarded lists the prefixes of names that are also locked in another lock service, as this node
-// knows them: such a name is only granted while a mirror works on the leader. Do not change the
-// list.
+// Guarded returns the name prefixes that are also locked in another lock service, according to the
+// local state. Such names are granted only while a mirror runs on the leader. The caller must not
+// modify the slice.
 func (n *Node) Guarded() []string { return n.machine.View().Guarded() }
 
-// ReadKeyspace returns the keys of etcd's clients after everything that was acknowledged before the call; if stale, as
-// this node knows them, without asking anybody. If ctx ends first, the error wraps ErrUnavailable.
+// ReadKeyspace returns the etcd keyspace, reflecting everything acknowledged before the call. If
+// stale is set, it returns the local state without contacting other nodes. If ctx ends first, the
+// error wraps ErrUnavailable.
 func (n *Node) ReadKeyspace(ctx context.Context, stale bool) (*keyspace.View, error) {
 	view, err := n.readState(ctx, stale)
 	if err != nil {
@@ -272,22 +275,21 @@ func (n *Node) ReadKeyspace(ctx context.Context, stale bool) (*keyspace.View, er
 	return view.Keyspace(), nil
 }
 
-// KeyspaceRevision returns the latest revision that this node knows, without asking anybody.
+// KeyspaceRevision returns the latest revision in the local state.
 func (n *Node) KeyspaceRevision() keyspace.Revision { return n.machine.KeyspaceRevision() }
 
-// NoneCreatedUntil reports whether no key of an interval was made at or before a revision, and if so,
-// how many others there are, and the present revision. It asks nobody, and is right all the same:
-// new keys have greater revisions. But false may only mean that this node is behind, or that there
-// are many keys.
+// NoneCreatedUntil reports whether no key in i was created at or before revision last. If so, it
+// also returns the number of keys in i and the current revision. It reads only the local state, yet
+// true is reliable, because new keys have higher revisions. False may just mean that this node is
+// behind or that there are too many keys.
 func (n *Node) NoneCreatedUntil(last keyspace.Revision, i keyspace.Interval) (now keyspace.Revision, count int64, none bool) {
 	return n.machine.NoneCreatedUntil(last, i)
 }
 
-// KeyspaceEvents waits until keys have changed at or after a revision, and appends these changes to
-// dst, in order, all or none of each revision. It returns keyspace.ErrCompacted if some of them are
-// no longer kept, ErrClosed when the node has stopped, or the cause of ctx; if ctx has ended
-// already, it returns the changes that there are. The changes are those of this node; another may
-// be ahead or behind.
+// KeyspaceEvents waits for key changes at or after revision from and appends them to dst, in order
+// and in whole revisions. It returns keyspace.ErrCompacted if some are no longer retained,
+// ErrClosed if the node has stopped, or the cause of ctx. If ctx has already ended, it returns the
+// available changes. The changes are local; other nodes may be ahead or behind.
 func (n *Node) KeyspaceEvents(ctx context.Context, from keyspace.Revision, dst []*keyspace.Event) ([]*keyspace.Event, error) {
 	return n.machine.KeyspaceEvents(ctx, from, dst)
 }

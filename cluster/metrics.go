@@ -11,69 +11,70 @@ import (
 	"github.com/lockd-io/lockd/internal/logqueue"
 )
 
-// Metrics are the counters and gauges of a node. Counters start at zero when the node is opened and
-// never decrease; gauges are as of the call. Entries are applied by every node, but proposed by the
-// leader only. Each field has the type, name and label that it has in GET /metrics, where durations are in seconds; docs/metrics.md says more.
+// Metrics holds a node's counters and gauges. Counters start at zero when the node is opened and
+// never decrease; gauges are as of the call. Every node applies entries, but only the leader
+// proposes them. The field tags give the type, name and label in GET /metrics, where durations are
+// in seconds. See docs/metrics.md.
 type Metrics struct {
-	Leader        bool     `gauge:"lockd_leader" help:"1 if this node is the leader and has taken over."`
+	Leader        bool     `gauge:"lockd_leader" help:"1 if this node is the leader and has committed its takeover."`
 	Ready         bool     `gauge:"lockd_ready" help:"1 if this node is ready to serve."`
-	Term          fsm.Term `gauge:"lockd_raft_term" help:"Raft's current term."`
-	LeaderChanges uint64   `counter:"lockd_leader_changes_total" help:"Changes of the leader, as seen by this node."`
-	Voters        int      `gauge:"lockd_voters" help:"Voters of the cluster, as this node knows it."`
-	GossipMembers int      `gauge:"lockd_gossip_members" help:"Nodes that are alive by gossip, including this one."`
+	Term          fsm.Term `gauge:"lockd_raft_term" help:"Current Raft term."`
+	LeaderChanges uint64   `counter:"lockd_leader_changes_total" help:"Leader changes seen by this node."`
+	Voters        int      `gauge:"lockd_voters" help:"Voters in this node's cluster configuration."`
+	GossipMembers int      `gauge:"lockd_gossip_members" help:"Live gossip members, including this node."`
 
-	AppliedIndex fsm.Index     `gauge:"lockd_applied_index" help:"Index of the last entry that this node has applied."`
+	AppliedIndex fsm.Index     `gauge:"lockd_applied_index" help:"Index of the last entry applied by this node."`
 	CommitIndex  fsm.Index     `gauge:"lockd_commit_index" help:"Index of the last entry that this node knows to be committed."`
-	MachineTime  time.Duration `gauge:"lockd_machine_time_seconds" help:"Machine time."`
-	Uncounted    time.Duration `counter:"lockd_machine_time_uncounted_seconds_total" help:"Time that this node did not count while it was the leader."`
+	MachineTime  time.Duration `gauge:"lockd_machine_time_seconds" help:"Machine time: the leader's clock, as recorded in the log."`
+	Uncounted    time.Duration `counter:"lockd_machine_time_uncounted_seconds_total" help:"Time excluded from machine time while this node was the leader."`
 
 	Entries         uint64                          `counter:"lockd_entries_total" help:"Applied log entries."`
-	EntryBytes      uint64                          `counter:"lockd_entry_bytes_total" help:"Size of the applied log entries."`
-	Commands        [machine.OpsCounted]uint64      `counter:"lockd_commands_total,op" help:"Commands in the applied log entries."`
-	Answers         [machine.StatusesCounted]uint64 `counter:"lockd_responses_total,status" help:"Answers to the commands."`
+	EntryBytes      uint64                          `counter:"lockd_entry_bytes_total" help:"Total size of applied log entries."`
+	Commands        [machine.OpsCounted]uint64      `counter:"lockd_commands_total,op" help:"Commands in applied log entries."`
+	Answers         [machine.StatusesCounted]uint64 `counter:"lockd_responses_total,status" help:"Responses to applied commands."`
 	ExpiredSessions uint64                          `counter:"lockd_expired_total,what=session" help:"Expired sessions, grants and waits."`
 	ExpiredGrants   uint64                          `counter:"lockd_expired_total,what=grant"`
 	ExpiredWaits    uint64                          `counter:"lockd_expired_total,what=wait"`
-	Unchecked       uint64                          `counter:"lockd_deadlocks_unchecked_total" help:"Requests that wait although they may be a deadlock, because it would have taken too long to find out."`
+	Unchecked       uint64                          `counter:"lockd_deadlocks_unchecked_total" help:"Acquires queued after deadlock detection reached its work limit."`
 
-	EntryStepsMax int `gauge:"lockd_entry_steps_max" help:"Steps of the most expensive log entry so far. 100,000 take about 10 ms, for which all clients wait."`
+	EntryStepsMax int `gauge:"lockd_entry_steps_max" help:"Cost of the most expensive log entry so far, in steps. 100,000 steps block all clients for about 10 ms."`
 
 	Sessions int `gauge:"lockd_sessions" help:"Open sessions."`
-	Grants   int `gauge:"lockd_grants" help:"Grants; those of several names count once for each."`
+	Grants   int `gauge:"lockd_grants" help:"Current grants. A multi-lock grant counts once per name."`
 	Waiters  int `gauge:"lockd_waiters" help:"Waiting acquires."`
-	Keys     int `gauge:"lockd_etcd_keys" help:"Keys of clients of etcd, and for them."`
-	Leases   int `gauge:"lockd_etcd_leases" help:"Leases of clients of etcd."`
+	Keys     int `gauge:"lockd_etcd_keys" help:"Keys in the etcd keyspace, including placeholders."`
+	Leases   int `gauge:"lockd_etcd_leases" help:"Leases in the etcd keyspace."`
 
-	Proposals Histogram     `histogram:"lockd_proposal_seconds" help:"Time from proposing an entry until it is applied, on the leader."`
-	LogWrites Histogram     `histogram:"lockd_log_write_seconds" help:"Time of a write to the log, including its flush to the disk."`
-	WriteTime time.Duration `gauge:"lockd_log_write_median_seconds" help:"Median time of the latest writes to the log, fsync included; 0 if there were too few recently."`
+	Proposals Histogram     `histogram:"lockd_proposal_seconds" help:"Latency from proposing an entry to applying it, on the leader."`
+	LogWrites Histogram     `histogram:"lockd_log_write_seconds" help:"Log write latency, including fsync."`
+	WriteTime time.Duration `gauge:"lockd_log_write_median_seconds" help:"Median latency of recent log writes, including fsync; 0 if there were too few."`
 
-	SnapshotsTaken     uint64        `counter:"lockd_snapshots_total,kind=taken" help:"Snapshots of the state."`
+	SnapshotsTaken     uint64        `counter:"lockd_snapshots_total,kind=taken" help:"Snapshots taken or installed."`
 	SnapshotsInstalled uint64        `counter:"lockd_snapshots_total,kind=installed"`
-	ApplyPauseMax      time.Duration `gauge:"lockd_apply_pause_max_seconds" help:"Longest time for which a snapshot has blocked the applying of entries."`
+	ApplyPauseMax      time.Duration `gauge:"lockd_apply_pause_max_seconds" help:"Longest apply pause caused by a snapshot."`
 
-	DiskFree int64 `gauge:"lockd_disk_free_bytes" help:"Free space on the disk of the data directory."`
-	DiskLow  bool  `gauge:"lockd_disk_low" help:"Whether that disk is full or nearly so."`
+	DiskFree int64 `gauge:"lockd_disk_free_bytes" help:"Free space on the data directory's disk."`
+	DiskLow  bool  `gauge:"lockd_disk_low" help:"1 if the data directory's disk is full or nearly full."`
 
 	Pending        int    `gauge:"lockd_pending" help:"Commands in flight at this node."`
-	PendingRefused uint64 `counter:"lockd_pending_refused_total" help:"Commands that were refused because too many were in flight."`
-	ResentRoute    uint64 `counter:"lockd_resent_total,cause=route" help:"Commands that were sent to the leader again."`
+	PendingRefused uint64 `counter:"lockd_pending_refused_total" help:"Commands rejected because too many were in flight."`
+	ResentRoute    uint64 `counter:"lockd_resent_total,cause=route" help:"Commands resent to the leader."`
 	ResentRefused  uint64 `counter:"lockd_resent_total,cause=refused"`
 	ResentSilence  uint64 `counter:"lockd_resent_total,cause=silence"`
 	ResentSnapshot uint64 `counter:"lockd_resent_total,cause=snapshot"`
 
-	InboxBytes       int    `gauge:"lockd_inbox_bytes" help:"Size of the commands that wait to be proposed, on the leader."`
-	InboxRefused     uint64 `counter:"lockd_inbox_refused_total" help:"Frames and commands that were refused because the queue for proposals was full."`
-	ProposalsRefused uint64 `counter:"lockd_proposals_refused_total" help:"Entries that Raft has refused, and that were proposed again."`
+	InboxBytes       int    `gauge:"lockd_inbox_bytes" help:"Total size of commands waiting to be proposed, on the leader."`
+	InboxRefused     uint64 `counter:"lockd_inbox_refused_total" help:"Frames and commands rejected because the proposal queue was full."`
+	ProposalsRefused uint64 `counter:"lockd_proposals_refused_total" help:"Proposals that Raft refused and this node retried."`
 
-	Streams       int    `gauge:"lockd_streams" help:"Streams of commands between nodes, in both directions."`
+	Streams       int    `gauge:"lockd_streams" help:"Command forwarding streams, inbound and outbound."`
 	Attached      int    `gauge:"lockd_attached_sessions" help:"Sessions whose events this node delivers."`
-	EventsDropped uint64 `counter:"lockd_events_dropped_total" help:"Events that were dropped because their reader was too slow; they are repeated."`
+	EventsDropped uint64 `counter:"lockd_events_dropped_total" help:"Events dropped because their reader was too slow. They are redelivered."`
 
-	LogDropped uint64 `counter:"lockd_log_dropped_total" help:"Lines that are missing in the log, because it could not be written."`
+	LogDropped uint64 `counter:"lockd_log_dropped_total" help:"Log lines dropped because the output was blocked."`
 }
 
-// counters are those that no other part of the node keeps.
+// counters holds the metrics that no other component tracks.
 type counters struct {
 	proposals        histogram
 	logWrites        histogram
@@ -81,7 +82,7 @@ type counters struct {
 	proposalsRetried atomic.Uint64
 }
 
-// Metrics reads the counters. It may wait while an entry is applied.
+// Metrics returns the current metrics. It may block while an entry is being applied.
 func (n *Node) Metrics() Metrics {
 	current := n.leadership.Current()
 	m := Metrics{
@@ -121,25 +122,24 @@ func (n *Node) Metrics() Metrics {
 }
 
 const (
-	// histogramFirst is the upper bound of the first bucket, about the time of a flush on the
-	// fastest disks. Each further bound is twice the one before.
+	// histogramFirst is the first bucket's upper bound, about one fsync on the fastest disks. Each
+	// subsequent bound doubles.
 	histogramFirst = 250 * time.Microsecond
-	// histogramBuckets is the number of buckets with a bound, up to 4.096 s. One more counts
-	// everything longer.
+	// histogramBuckets is the number of bounded buckets, up to 4.096 s. An overflow bucket follows.
 	histogramBuckets = 15
 )
 
 // A Histogram counts durations since the node was opened.
 type Histogram struct {
-	// Buckets[i] counts the durations greater than Bound(i-1) and up to Bound(i). They are not
-	// cumulative. The last bucket counts those greater than all bounds.
+	// Buckets[i] counts durations in (Bound(i-1), Bound(i)]. Buckets are not cumulative. The last
+	// one counts durations above all bounds.
 	Buckets [histogramBuckets + 1]uint64
 	// Sum is the sum of all durations.
 	Sum time.Duration
 }
 
-// Bound returns the upper bound of a bucket: 250 us, 500 us, 1 ms and so on, up to 4.096 s; 0 for
-// the last one, which has none.
+// Bound returns a bucket's upper bound: 250 us, 500 us, 1 ms and so on, up to 4.096 s. It returns 0
+// for the last bucket, which is unbounded.
 func (Histogram) Bound(bucket int) time.Duration {
 	if bucket < 0 || bucket >= histogramBuckets {
 		return 0
@@ -156,8 +156,8 @@ func (h Histogram) Count() uint64 {
 	return sum
 }
 
-// A histogram is a Histogram that can be updated concurrently. Its zero value is ready for use. A
-// nil histogram ignores everything.
+// A histogram is a Histogram that is safe for concurrent use. The zero value is ready to use, and a
+// nil histogram discards observations.
 type histogram struct {
 	mu   sync.Mutex // guards the field below
 	seen Histogram

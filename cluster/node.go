@@ -27,9 +27,9 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// A Node is one member of a cluster, in this process. It implements backend.Backend, so
-// lockapi.New(node, lockapi.Options{}) is a client without a network in between. All methods
-// may be called by several goroutines at once.
+// A Node is one cluster member, running in this process. It implements backend.Backend, so
+// lockapi.New(node, lockapi.Options{}) returns an in-process client. All methods are safe for
+// concurrent use.
 type Node struct {
 	cfg           Config
 	hooks         testHooks
@@ -38,11 +38,11 @@ type Node struct {
 	identity      *datadir.Identity
 	storage       *storage.Storage
 	port          *transport.Port
-	closers       []func() error // of what was opened, in that order
+	closers       []func() error // in the order of opening
 	peers         *peers.Peers
 	raftTransport *rafttransport.Transport
 	raft          *raft.Raft
-	started       atomic.Pointer[raft.Raft] // same as raft; for callbacks that raft makes while it starts
+	started       atomic.Pointer[raft.Raft] // same as raft, for callbacks made during its startup
 	members       *membership.Manager
 	driver        *bootstrap.Driver
 	gossip        *gossip.Gossip // nil if gossip is off
@@ -52,13 +52,13 @@ type Node struct {
 	subs                 *machine.Subscriptions
 	machine              *machine.Machine
 	leadership           *leader.Leadership
-	leadershipChanges    chan bool // from raft: true when this node becomes leader, false when it stops being leader
+	leadershipChanges    chan bool // from Raft: true on gaining leadership, false on losing it
 	server               *forward.Server
 	link                 *forward.Link
 	arrivals             arrivals
-	heard                atomic.Pointer[leader.Reading] // see hearTime
-	logReads, stateReads reads                          // through the log; by this node as a confirmed leader
-	caughtUp             atomic.Pointer[leader.Leader]  // the leader with which this node has caught up
+	leaderTime           atomic.Pointer[leader.Reading] // see recordLeaderTime
+	logReads, stateReads reads                          // through the log; from confirmed local state
+	caughtUp             atomic.Pointer[leader.Leader]  // the leader this node has caught up with
 	stopping             atomic.Bool                    // see Stop
 	counters             counters
 	writes               writeTimes  // see avoidSlowLeader
@@ -68,42 +68,43 @@ type Node struct {
 	ctx         context.Context // ends with Close, or when the node fails
 	cancel      context.CancelFunc
 	opened      chan struct{} // closed when Open returns
-	raftStopped chan struct{} // closed when raft has shut down
+	raftStopped chan struct{} // closed when Raft has shut down
 	background  sync.WaitGroup
 	watcher     sync.WaitGroup
 
-	failure      atomic.Pointer[error] // why the node has failed
+	failure      atomic.Pointer[error] // why the node failed
 	done         chan struct{}
 	shutDownOnce sync.Once
 	closeOnce    sync.Once
 	closeErr     error
 }
 
-// Open starts a node. In the background it joins the cluster that its data directory belongs
-// to, or else forms or finds one as cfg says. WaitReady waits until it serves; until then,
-// commands wait. On an error nothing is left open.
+// Open starts a node. In the background, the node rejoins the cluster that its data directory
+// belongs to, or bootstraps or joins one according to cfg. Commands block until the node is ready
+// (see WaitReady). On error, nothing is left open.
 func Open(cfg Config) (*Node, error) { return openNode(cfg, testHooks{}) }
 
 // testHooks let tests inject faults into a node. The zero value changes nothing.
 type testHooks struct {
-	// refuseStream closes the streams of other nodes for which it returns true.
+	// refuseStream selects incoming streams to close.
 	refuseStream func(kind transport.Kind, peer string) bool
-	// writeTimeout replaces the disk's write timeout, which short heartbeat timeouts
-	// would make too short for a busy disk.
+	// writeTimeout overrides the disk write timeout, which a short heartbeat timeout would make too
+	// short for a busy disk.
 	writeTimeout time.Duration
-	// oldAddressTimeout is how long the old address of a member that has moved has to answer. 0 is the normal time.
+	// oldAddressTimeout is how long to wait for a response from a moved member's old address. 0 is
+	// the default.
 	oldAddressTimeout time.Duration
-	// wrapFSM returns the state machine that raft gets in place of the node's own.
+	// wrapFSM wraps the state machine that is passed to Raft.
 	wrapFSM func(raft.FSM) raft.FSM
-	// onLogWrite is called after each write to the log, and delays it.
+	// onLogWrite is called synchronously after each log write.
 	onLogWrite func()
-	// measuredWrite replaces the time that a write to the log takes at present: see writeTime.
+	// measuredWrite overrides writeTime.
 	measuredWrite func() time.Duration
-	// knows is the highest feature level that the node tells others; 0 is fsm.LevelLatest.
+	// knows is the highest feature level that the node advertises. 0 is fsm.LevelLatest.
 	knows fsm.Level
-	// digestEvery is the machine time between two digests of the state. 0 is the normal one.
+	// digestEvery is the machine time between state digests. 0 is the default.
 	digestEvery time.Duration
-	// inboxBytes limits the leader's inbox. 0 is the normal limit.
+	// inboxBytes limits the leader's inbox. 0 is the default.
 	inboxBytes int
 }
 
@@ -132,8 +133,8 @@ func openNode(cfg Config, hooks testHooks) (*Node, error) {
 	return n, nil
 }
 
-// takeSnapshots asks raft for a snapshot whenever the machine has applied enough bytes.
-// Snapshots by time are taken by raft itself.
+// takeSnapshots requests a snapshot whenever the state machine has applied enough bytes. Raft
+// itself takes the periodic snapshots.
 func (n *Node) takeSnapshots(ctx context.Context) {
 	for {
 		select {
@@ -142,12 +143,12 @@ func (n *Node) takeSnapshots(ctx context.Context) {
 		case <-n.machine.SnapshotDue:
 		}
 		if err := n.raft.Snapshot().Error(); err != nil && ctx.Err() == nil {
-			n.cfg.Logger.Warn("no snapshot taken", "error", err)
+			n.cfg.Logger.Warn("snapshot failed", "error", err)
 		}
 	}
 }
 
-// now is the monotonic time since the node was opened.
+// now returns the monotonic time since the node was opened.
 func (n *Node) now() time.Duration { return time.Since(n.startedAt) }
 
 // Capabilities implements backend.Backend.

@@ -61,11 +61,13 @@ func (n *Node) SaveSnapshot(ctx context.Context, to io.Writer) error {
 	return backup.Write(to, backup.Origin{ClusterID: n.identity.ClusterID().String(), Node: n.cfg.ID, SavedAt: time.Now().UTC()}, state)
 }
 
-// SaveDataDir writes a backup from the data directory of a node that does not run. It is for the last disk of a cluster that has lost its majority, which
-// Node.SaveSnapshot needs. It changes nothing there, and the directory may be a read-only copy. Entries that were committed without this node are not in it:
-// the epoch that a restore is given keeps their tokens from coming again.
+// SaveDataDir writes a backup from a stopped node's data directory. Use it on a surviving disk
+// after quorum loss, when Node.SaveSnapshot cannot work. It does not modify the directory, which
+// may be a read-only copy. The backup lacks entries that were committed without this node; the
+// epoch given to the restore keeps their tokens from being reissued.
 //
-// If a part of the directory is damaged, damage says which, and the backup has everything before that. After err, what was written is useless.
+// If part of the directory is damaged, damage describes it and the backup contains everything
+// before that point. If err is not nil, the output is unusable.
 func SaveDataDir(dir string, to io.Writer) (damage, err error) {
 	identity, lock, err := datadir.OpenToRead(dir)
 	if err != nil {
@@ -73,16 +75,16 @@ func SaveDataDir(dir string, to io.Writer) (damage, err error) {
 	}
 	defer lock.Close()
 	if !identity.Cluster.Known() {
-		return nil, fmt.Errorf("cluster: data directory %s: node %s was never in a cluster: there is nothing to save", dir, identity.ID)
+		return nil, fmt.Errorf("cluster: data directory %s: node %s was never in a cluster: nothing to save", dir, identity.ID)
 	}
 	state, damage := storage.Salvage(dir, identity)
 	if state == nil {
-		return nil, fmt.Errorf("cluster: data directory %s: nothing can be saved from it: %w (without any backup: lockd snapshot restore --no-backup --epoch N)", dir, damage)
+		return nil, fmt.Errorf("cluster: data directory %s: no recoverable state: %w (to recover without a backup: lockd snapshot restore --no-backup --epoch N)", dir, damage)
 	}
 	return damage, backup.Write(to, backup.Origin{ClusterID: identity.Cluster.String(), Node: identity.ID, SavedAt: time.Now().UTC()}, state.View())
 }
 
-// RestoreSnapshot implements admin.Operator. It has read the whole backup before it changes anything.
+// RestoreSnapshot implements admin.Operator. It reads the whole backup before changing anything.
 func (n *Node) RestoreSnapshot(ctx context.Context, from io.Reader, o admin.Restore) (admin.Restored, error) {
 	origin, old := backup.Origin{}, fsm.New()
 	if !o.NoBackup {
@@ -94,11 +96,12 @@ func (n *Node) RestoreSnapshot(ctx context.Context, from io.Reader, o admin.Rest
 	if err := checkEpoch(old.LastToken().Epoch(), o); err != nil {
 		return admin.Restored{}, err
 	}
-	if o.LongestTTL < 0 || o.LongestTTL > quietMax {
-		return admin.Restored{}, fmt.Errorf("%w: the longest TTL of a client is at most %v", backend.ErrInvalid, quietMax)
+	if o.LongestTTL < 0 || o.LongestTTL > graceMax {
+		return admin.Restored{}, fmt.Errorf("%w: the longest client TTL must be at most %v", backend.ErrInvalid, graceMax)
 	}
-	// Whoever has a backup to restore has lost a cluster, whose clients may still work. So nothing is granted from here on, also if this restore is
-	// refused. If the cluster is in use, or this restore comes again, that has no effect.
+	// A restore implies a lost cluster whose clients may still be running, so stop granting now,
+	// even if this restore is then rejected. This has no effect if the cluster is in use or the
+	// restore is a retry.
 	if err := n.awaitBackup(ctx); err != nil && !errors.Is(err, backend.ErrRefused) {
 		return admin.Restored{}, err
 	}
@@ -113,38 +116,40 @@ func (n *Node) RestoreSnapshot(ctx context.Context, from io.Reader, o admin.Rest
 			return admin.Restored{}, err
 		}
 	}
-	n.cfg.Logger.Warn("restored a backup", "of", origin.ClusterID, "saved", origin.SavedAt, "epoch", o.Epoch, "grants nothing for", done.Quiet)
+	n.cfg.Logger.Warn("restored a backup", "from_cluster", origin.ClusterID, "saved", origin.SavedAt, "epoch", o.Epoch, "grace_period", done.Quiet)
 	return done, nil
 }
 
-// checkEpoch checks the new epoch against the last one of the backup.
+// checkEpoch checks the new epoch against the backup's.
 func checkEpoch(last fsm.Epoch, o admin.Restore) error {
 	switch {
 	case o.NoBackup && o.Epoch > last:
 		return nil // only the operator can know
 	case o.NoBackup:
-		return fmt.Errorf("%w: epoch %d: without a backup, give one that is greater than any that there has ever been, and at least %d", backend.ErrInvalid, o.Epoch, last+1)
+		return fmt.Errorf("%w: epoch %d: without a backup, the epoch must be higher than any used before, and at least %d", backend.ErrInvalid, o.Epoch, last+1)
 	case o.Epoch <= last:
-		return fmt.Errorf("%w: epoch %d: the backup has epoch %d, and the new one must be greater than any that there has ever been",
+		return fmt.Errorf("%w: epoch %d: the backup has epoch %d, and the new epoch must be higher than any used before",
 			backend.ErrInvalid, o.Epoch, last)
 	case o.Epoch > last+1 && !o.SkipEpochs:
-		return fmt.Errorf("%w: epoch %d: the backup has epoch %d, so the next one is %d, unless a backup of this service was restored after this one was saved; "+
-			"then say so (--skip-epochs)", backend.ErrInvalid, o.Epoch, last, last+1)
+		return fmt.Errorf("%w: epoch %d: the backup has epoch %d, so the next one is %d, unless this service has been restored since the backup was saved; "+
+			"in that case, use --skip-epochs", backend.ErrInvalid, o.Epoch, last, last+1)
 	}
 	return nil
 }
 
 const (
-	// quietMax is the longest quiet time after a restore: the greatest TTL of a session. Clients of etcd may use leases of centuries.
-	quietMax = time.Duration(fsm.TTLMax)
-	// lastingListed is how many locks an error names.
+	// graceMax is the longest grace period after a restore: the maximum session TTL. etcd leases
+	// can last centuries.
+	graceMax = time.Duration(fsm.TTLMax)
+	// lastingListed is how many locks an error lists.
 	lastingListed = 10
 )
 
-// checkLasting refuses a backup with locks whose holders may believe in them for longer than a cluster can wait.
+// checkLasting rejects a backup with locks whose holders may consider them valid for longer than
+// the cluster can wait.
 func checkLasting(old *fsm.State, quiet time.Duration) error {
 	const remedy = "Stop all clients of the old cluster, then restore with --clients-stopped. Until then this cluster grants nothing"
-	if list, all := old.Lasting(fsm.Duration(quietMax), lastingListed); all > 0 {
+	if list, all := old.Lasting(fsm.Duration(graceMax), lastingListed); all > 0 {
 		names := make([]string, len(list))
 		for i, l := range list {
 			if n, ok := admin.NoteOf(&fsm.HolderView{Owner: l.Owner}); ok {
@@ -155,17 +160,17 @@ func checkLasting(old *fsm.State, quiet time.Duration) error {
 		if all > len(list) {
 			names = append(names, fmt.Sprintf("and %d more", all-len(list)))
 		}
-		return fmt.Errorf("%w: clients hold locks of the backup without an expiry, or with one after more than %v, and nobody can tell them that these are over: %s. %s",
-			backend.ErrRefused, quietMax, strings.Join(names, ", "), remedy)
+		return fmt.Errorf("%w: the backup has locks that never expire or last longer than %v, and their holders cannot be notified: %s. %s",
+			backend.ErrRefused, graceMax, strings.Join(names, ", "), remedy)
 	}
-	if quiet > quietMax {
-		return fmt.Errorf("%w: a lease of a client of etcd in the backup, or a lock for which somebody waited over HTTP, can last for %v, and nothing would be granted for so long. %s", backend.ErrRefused, quiet, remedy)
+	if quiet > graceMax {
+		return fmt.Errorf("%w: an etcd lease or a queued HTTP acquire in the backup can last for %v, which would block all grants for that long. %s", backend.ErrRefused, quiet, remedy)
 	}
 	return nil
 }
 
-// recovery returns the commands that restore the state of a cluster. They are always the same, so that a restore which was interrupted can be
-// repeated, and goes on where it was.
+// recovery returns the commands that restore a cluster's state. They are deterministic, so retrying
+// an interrupted restore resumes it.
 func recovery(cluster string, old *fsm.State, o admin.Restore) (commands []fsm.Command, done admin.Restored) {
 	past := old.Past(o.Epoch)
 	if !o.NoBackup {
@@ -174,7 +179,7 @@ func recovery(cluster string, old *fsm.State, o admin.Restore) (commands []fsm.C
 	requests, keys := backup.Keys(old)
 	done = admin.Restored{Epoch: o.Epoch, Keys: keys}
 	if !o.ClientsStopped {
-		// Sessions may have been opened after the backup. Their TTL is usually the default.
+		// Sessions may have been opened since the backup, usually with the default TTL.
 		done.Quiet = max(time.Duration(old.LongestLease()), backend.DefaultTTL, o.LongestTTL)
 	}
 	requests = append(requests, old.StoredValues()...)
@@ -192,26 +197,26 @@ func recovery(cluster string, old *fsm.State, o admin.Restore) (commands []fsm.C
 	return commands, done
 }
 
-// awaitBackup has the cluster grant nothing until a backup was restored. The error is ErrRefused if it is in use, or was restored before. It may be
-// called again.
+// awaitBackup stops the cluster from granting locks until a backup is restored. It returns
+// ErrRefused if the cluster is in use or was already restored. It is idempotent.
 func (n *Node) awaitBackup(ctx context.Context) error {
 	return n.recoverPart(ctx, fsm.Command{Op: fsm.OpRecover, Nonce: fsm.Nonce{Hi: backend.NewNonce().Hi | 1}, Past: new(fsm.Past), MaxHold: fsm.Forever})
 }
 
-// recoverPart sends one command of a recovery until it is answered.
+// recoverPart retries one recovery command until it gets a response.
 func (n *Node) recoverPart(ctx context.Context, c fsm.Command) error {
 	for {
 		r, err := n.do(ctx, c)
 		switch {
 		case errors.Is(err, backend.ErrUnknown) && ctx.Err() == nil:
-			continue // it has effect once
+			continue // retries are deduplicated
 		case err != nil:
 			return err
 		case r.Status == fsm.StatusBusy:
-			return fmt.Errorf("%w: this cluster is in use, or was restored before. A backup needs a new one, which grants nothing until then: "+
-				"stop all nodes, empty their data directories, start them with --await-backup, and repeat this", backend.ErrRefused)
+			return fmt.Errorf("%w: this cluster is in use or was already restored. A restore needs a new cluster: "+
+				"stop all nodes, empty their data directories, start them with --await-backup, and retry", backend.ErrRefused)
 		case r.Status == fsm.StatusInvalid:
-			return fmt.Errorf("%w: epoch %d: this cluster has had it already, or it is too great", backend.ErrInvalid, c.Past.Epoch)
+			return fmt.Errorf("%w: epoch %d: already used by this cluster, or too high", backend.ErrInvalid, c.Past.Epoch)
 		}
 		return backend.ErrorOf(r)
 	}

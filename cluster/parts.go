@@ -24,10 +24,9 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// open creates the parts, in the order in which they depend on each other.
+// open creates the node's components in dependency order.
 func (n *Node) open() error {
-	// The ports come first. Another process may use them, and then no data directory should
-	// have been created.
+	// Open the ports first, so that no data directory is created if they are in use.
 	if err := n.openPorts(); err != nil {
 		return err
 	}
@@ -35,7 +34,7 @@ func (n *Node) open() error {
 	if err := n.openDisk(writeTimeout); err != nil {
 		return err
 	}
-	n.makeParts(writeTimeout)
+	n.createParts(writeTimeout)
 	return n.startRaft()
 }
 
@@ -74,7 +73,7 @@ func (n *Node) openDisk(writeTimeout time.Duration) (err error) {
 	return err
 }
 
-func (n *Node) makeParts(writeTimeout time.Duration) {
+func (n *Node) createParts(writeTimeout time.Duration) {
 	table, self := membership.Table{Raft: n.started.Load}, n.identity.Record().Ref
 	n.pending = forward.New(n.now)
 	n.subs = machine.NewSubscriptions()
@@ -105,11 +104,11 @@ func (n *Node) makeParts(writeTimeout time.Duration) {
 	n.closers = append(n.closers, n.raftTransport.Close)
 	n.leadership = leader.NewLeadership(n.ctx, n.cfg.ID, n.address, n.raftLeader)
 	n.server = forward.NewServer(forward.ServerOptions{
-		Self: n.cfg.ID, Now: n.now, HeartbeatTimeout: n.cfg.HeartbeatTimeout, IsMember: table.IsServer, Propose: n.proposeFor, Level: n.machine.Level, Time: n.leadingTime, Read: n.readForOther,
+		Self: n.cfg.ID, Now: n.now, HeartbeatTimeout: n.cfg.HeartbeatTimeout, IsMember: table.IsServer, Propose: n.proposeFor, Level: n.machine.Level, Time: n.leadingTime, Read: n.readIndex,
 	})
 	n.leadership.NewProposer, n.leadership.OnEnd = n.newProposer, n.leadershipLost
 	n.link = forward.NewLink(forward.Options{
-		Pending: n.pending, OnEvents: n.subs.FromLeader, OnTime: n.hearTime, OnCommitted: n.learnCommitted, Mute: n.inDoubt, Applied: n.machine.AppliedIndex,
+		Pending: n.pending, OnEvents: n.subs.FromLeader, OnTime: n.recordLeaderTime, OnCommitted: n.learnCommitted, Mute: n.hasMismatch, Applied: n.machine.AppliedIndex,
 		WriteTime: n.writeTime,
 		Dial: func(ctx context.Context, address string) (*transport.Conn, error) {
 			return n.peers.Dial(ctx, transport.KindForward, address)
@@ -147,18 +146,18 @@ func (n *Node) startRaft() (err error) {
 		Identity: n.identity, Peers: n.peers, Hints: n.hints, Logger: n.cfg.Logger,
 		Hooks: bootstrap.Hooks{
 			Bootstrap: n.members.Bootstrap, Begin: n.begin, AskLeader: n.members.AskLeader,
-			Member: n.members.IsMember, Votes: n.members.IsVoter, Answer: n.answer,
+			Member: n.members.IsMember, Votes: n.members.IsVoter, Answer: n.respond,
 		},
 	})
 	if err := n.members.RejectDuplicate(); err != nil {
 		return err
 	}
 	n.listener = n.port.NodeListener()
-	n.closers = append(n.closers, func() error { _ = n.listener.Close(); return nil }) // shutDown has closed it, or nobody used it
+	n.closers = append(n.closers, func() error { _ = n.listener.Close(); return nil }) // may be closed already
 	return nil
 }
 
-// leaderOfTerm returns raft's term, and its leader, if one is known.
+// leaderOfTerm returns Raft's term and its leader, if known.
 func (n *Node) leaderOfTerm() (term uint64, id raft.ServerID, at raft.ServerAddress) {
 	r := n.started.Load()
 	if r == nil {
@@ -191,7 +190,7 @@ func (n *Node) commitIndex() uint64 {
 	return 0
 }
 
-// lastIndex is the last entry of raft's log.
+// lastIndex returns the index of the last log entry.
 func (n *Node) lastIndex() uint64 {
 	if r := n.started.Load(); r != nil {
 		return r.LastIndex()
@@ -199,14 +198,14 @@ func (n *Node) lastIndex() uint64 {
 	return 0
 }
 
-// leads reports whether this node is the leader of a term of raft's. The state must be read first:
+// leads reports whether this node is the leader in term. The state must be read before the term:
 // see rafttransport/leading.go.
 func (n *Node) leads(term uint64) bool {
 	r := n.started.Load()
 	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term
 }
 
-// observeWrite is called after each write to the log.
+// observeWrite is called after each log write.
 func (n *Node) observeWrite(took time.Duration) {
 	n.counters.logWrites.observe(took)
 	n.writes.add(took, n.now())
@@ -216,7 +215,7 @@ func (n *Node) observeWrite(took time.Duration) {
 // setElectionTimeout sets how long this node waits for votes.
 func (n *Node) setElectionTimeout(d time.Duration) {
 	if err := n.storage.SetElectionTimeout(d); err != nil {
-		n.cfg.Logger.Error("election timeout not changed", "to", d, "error", err)
+		n.cfg.Logger.Error("cannot change the election timeout", "to", d, "error", err)
 	}
 }
 
@@ -254,12 +253,12 @@ func (n *Node) start() {
 	n.leadership.Publish()
 }
 
-// This file connects the proposer to the node and to raft.
+// The functions below connect the proposer to the node and to Raft.
 
 func (n *Node) newProposer() *leader.Proposer {
 	return leader.NewProposer(leader.Options{
 		Machine: n.machine, Propose: n.propose, Writing: n.storage.Writing, Now: n.now, HeartbeatTimeout: n.cfg.HeartbeatTimeout,
-		Fail: n.fail, Heard: n.heardTime, OnAwaited: n.tellCommitted, Forming: n.forming, OnFull: func() { n.counters.inboxRefused.Add(1) }, InboxBytes: n.hooks.inboxBytes, Logger: n.cfg.Logger,
+		Fail: n.fail, Heard: n.lastLeaderTime, OnAwaited: n.announceCommitted, Forming: n.forming, OnFull: func() { n.counters.inboxRefused.Add(1) }, InboxBytes: n.hooks.inboxBytes, Logger: n.cfg.Logger,
 	})
 }
 
@@ -272,30 +271,31 @@ func (n *Node) routeCommands(ctx context.Context, current *leader.Leader) {
 	n.link.Run(ctx, to)
 }
 
-// proposeFor adds commands of another node to the inbox. It returns false if this node does not
-// lead, or has no room. Without commands it only tells whether this node leads.
+// proposeFor adds another node's commands to the inbox. It returns false if this node is not the
+// leader or the inbox is full. With no commands, it only reports whether this node is the leader.
 func (n *Node) proposeFor(from *forward.Stream, commands []fsm.Encoded) bool {
 	current := n.leadership.Current()
 	return current.Proposer != nil && current.Proposer.Inbox.PutAll(from, commands)
 }
 
-// leadershipLost tells the other nodes that commands which are not answered yet may be lost.
+// leadershipLost notifies the other nodes that their pending commands may be lost.
 func (n *Node) leadershipLost() { n.server.RefuseAll() }
 
-// tellCommitted tells the other nodes of an entry for which somebody waits there.
-func (n *Node) tellCommitted(at fsm.Index, term fsm.Term) {
+// announceCommitted notifies the other nodes of a committed entry that one of their clients is
+// waiting for.
+func (n *Node) announceCommitted(at fsm.Index, term fsm.Term) {
 	n.server.Tell(forward.Committed{Index: at, Term: term})
 }
 
-// propose gives an entry to raft. The result waits until it is applied here. raft does not check the
-// caller's term: if this node loses and regains the leadership while an entry waits, the entry is
-// committed in the new term. That is why the entry contains the term of its proposer (T3). While this
-// node is in doubt about its state, it proposes nothing.
+// propose submits an entry to Raft and returns a function that waits until it is applied locally.
+// Raft does not check the caller's term: if this node loses and regains leadership while the entry
+// is queued, it commits in the new term. Entries therefore carry their proposer's term (T3). A node
+// with an unresolved mismatch proposes nothing.
 func (n *Node) propose(entry []byte) (wait func() (machine.Applied, error)) {
-	if err := n.awaitVerdict(); err != nil {
+	if err := n.awaitResolution(); err != nil {
 		return func() (machine.Applied, error) { return machine.Applied{}, err }
 	}
-	// raft may have ended in the middle of a write, and would never take it.
+	// Without a timeout, this would block forever if Raft stopped in the middle of a write.
 	start, future := time.Now(), n.raft.Apply(entry, n.cfg.HeartbeatTimeout)
 	return func() (machine.Applied, error) { return n.committed(start, future) }
 }
@@ -324,7 +324,7 @@ func (n *Node) committed(start time.Time, future raft.ApplyFuture) (machine.Appl
 	}
 }
 
-// raftLeader returns the leader as raft sees it.
+// raftLeader returns the leader according to Raft.
 func (n *Node) raftLeader() (id, address string) {
 	r := n.started.Load()
 	if r == nil {
@@ -335,11 +335,10 @@ func (n *Node) raftLeader() (id, address string) {
 	return at.ID, at.Address
 }
 
-// isRefused reports whether raft's error proves that a proposal is in no log, though this node may
-// still be the leader. After any other one it may be in some logs, and may be committed: raft
-// returns ErrLeadershipLost for entries that the next leader may commit, ErrRaftShutdown for
-// entries that may be replicated already, and an error of the log store for entries that may be on
-// the disk.
+// isRefused reports whether err proves that a proposal is in no log, although this node may still
+// be the leader. After any other error the entry may yet commit: Raft returns ErrLeadershipLost for
+// entries that the next leader may commit, ErrRaftShutdown for entries that may already be
+// replicated, and a log store error for entries that may be on disk.
 func isRefused(err error) bool {
 	return errors.Is(err, raft.ErrLeadershipTransferInProgress) || errors.Is(err, raft.ErrEnqueueTimeout)
 }

@@ -51,7 +51,7 @@ func TestReadyAfterQuiet(t *testing.T) {
 	if _, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(old.save(old.leader())), admin.Restore{Epoch: 2}); err != nil {
 		t.Fatal(err)
 	}
-	if err := a.Ready(); !errors.Is(err, errQuiet) {
+	if err := a.Ready(); !errors.Is(err, errRecovering) {
 		t.Errorf("after the restore: %v", err)
 	}
 	ctx, cancel := w.context()

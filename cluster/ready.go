@@ -17,22 +17,23 @@ import (
 )
 
 const (
-	// formingInterval is how often a founding node checks whether a majority are voters.
+	// formingInterval is how often a bootstrap node checks whether a quorum of the initial members
+	// are voters.
 	formingInterval = 50 * time.Millisecond
-	// formingRead is how often it reads meanwhile.
+	// formingRead is how often it performs a read meanwhile.
 	formingRead = time.Second
-	// readyMin and readyMax are the shortest and the longest time between two looks of WaitReady.
+	// readyMin and readyMax bound WaitReady's polling interval.
 	readyMin, readyMax = 5 * time.Millisecond, 100 * time.Millisecond
 )
 
-// errStopping: this node takes no more commands; the others do.
+// errStopping means that this node no longer accepts commands, but other nodes do.
 var errStopping = fmt.Errorf("cluster: the node is shutting down: %w", backend.ErrClosed)
 
-// errAwaitsBackup: the cluster was founded to take the place of a lost one.
-var errAwaitsBackup = errors.New("the cluster grants nothing before it has the backup of the lost one: lockd snapshot restore FILE --epoch N (if there is none: lockd snapshot restore --no-backup --epoch N)")
+// errAwaitsBackup means that the cluster replaces a lost one and has not been restored yet.
+var errAwaitsBackup = errors.New("the cluster grants nothing until a backup is restored: lockd snapshot restore FILE --epoch N (if there is none: lockd snapshot restore --no-backup --epoch N)")
 
-// errQuiet: a backup was restored a moment ago.
-var errQuiet = errors.New("a backup was restored: nothing is granted for a while, since clients of the old cluster may still believe that they hold their locks")
+// errRecovering means that the grace period after a restore has not ended.
+var errRecovering = errors.New("a backup was restored: nothing is granted until the old cluster's leases have expired")
 
 // catchUp is the leader.Dependent that makes the node ready. It performs one linearizable read,
 // after which this node has applied everything that earlier leaders acknowledged. A bootstrap node
@@ -59,8 +60,8 @@ func (n *Node) forming() bool {
 	return !n.formed.Load() || n.machine.Quiet()
 }
 
-// awaitFormed waits until this node is not forming, for formingRead at most. Then it has to read again: the time by which a quiet time ends
-// is that of the last entry.
+// awaitFormed waits up to formingRead for forming to end. After that the caller must read again,
+// because the grace period is measured against the last entry's time.
 func (n *Node) awaitFormed(ctx context.Context) bool {
 	for end := n.now() + formingRead; n.forming(); wait.For(ctx, nil, formingInterval) {
 		if ctx.Err() != nil || n.now() > end {
@@ -70,11 +71,11 @@ func (n *Node) awaitFormed(ctx context.Context) bool {
 	return true
 }
 
-// Ready returns nil if this node serves: there is a leader, and this node has applied everything
-// that was acknowledged before it learned of that leader. If it founds a cluster, a majority must
-// be voters. Otherwise the error says what is missing.
+// Ready returns nil if this node can serve requests: there is a leader, and this node has applied
+// everything acknowledged before it learned of that leader. A bootstrap node also needs a quorum of
+// the initial members to be voters. Otherwise the error says what is missing.
 func (n *Node) Ready() error {
-	current, doubt, backup := n.leadership.Current(), n.machine.Doubt(), n.lacksBackup()
+	current, mismatch, backup := n.leadership.Current(), n.machine.Doubt(), n.lacksBackup()
 	switch {
 	case n.Err() != nil:
 		return n.Err()
@@ -82,8 +83,8 @@ func (n *Node) Ready() error {
 		return backend.ErrClosed
 	case n.stopping.Load():
 		return errStopping
-	case doubt != nil:
-		return errInDoubt(doubt)
+	case mismatch != nil:
+		return errMismatch(mismatch)
 	case backup != nil:
 		return fmt.Errorf("cluster: %w", backup)
 	case current == n.caughtUp.Load():
@@ -91,33 +92,34 @@ func (n *Node) Ready() error {
 	case current.ID != "":
 		return fmt.Errorf("cluster: node %s is catching up with its leader %s", n.cfg.ID, current.ID)
 	}
-	if why := n.outside(); why != "" {
+	if why := n.waitReason(); why != "" {
 		return fmt.Errorf("cluster: %w: %s", leader.ErrNoLeader, why)
 	}
 	return fmt.Errorf("cluster: %w", leader.ErrNoLeader)
 }
 
-// lacksBackup returns why a cluster that takes the place of a lost one grants nothing yet, or nil.
+// lacksBackup returns the reason why a replacement cluster grants nothing yet, or nil.
 func (n *Node) lacksBackup() error {
 	switch {
 	case n.machine.Facts().AwaitsBackup:
 		return errAwaitsBackup
 	case n.machine.Quiet():
-		return errQuiet
+		return errRecovering
 	}
 	return nil
 }
 
-// outside says why this node is not a member yet, or has no leader; "" if it knows no reason.
-func (n *Node) outside() string {
+// waitReason explains why this node is not yet a member or has no leader. It returns "" if the
+// reason is unknown.
+func (n *Node) waitReason() string {
 	if waits := n.driver.Status(); waits != "" {
 		return waits
 	}
 	return n.members.NoLeaderReason()
 }
 
-// WaitReady returns when Ready is nil, when the node has stopped (with Err, or backend.ErrClosed),
-// or when ctx ends; then the error says what is missing.
+// WaitReady blocks until Ready returns nil. If the node stops first, it returns Err or
+// backend.ErrClosed. If ctx ends first, the error says what is missing.
 func (n *Node) WaitReady(ctx context.Context) error {
 	for pause := readyMin; ; pause = min(2*pause, readyMax) {
 		err := n.Ready()
@@ -137,19 +139,19 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	}
 }
 
-// Leader returns the id and the advertised address of the current leader, as far as this node
-// knows; "" and "" if there is none.
+// Leader returns the current leader's ID and advertised address, or empty strings if this node
+// knows of no leader.
 func (n *Node) Leader() (id, address string) {
 	current := n.leadership.Current()
 	return current.ID, current.Address
 }
 
-// LeaderChanges returns a channel that is closed when Leader has changed. Get the channel before
-// you call Leader, so that no change is missed.
+// LeaderChanges returns a channel that is closed when the leader changes. Call it before Leader to
+// avoid missing a change.
 func (n *Node) LeaderChanges() <-chan struct{} { return n.leadership.Current().Changed }
 
-// Status returns the state of the cluster as this node sees it. Whether other nodes are alive is
-// known only to the leader and to the nodes that it reaches.
+// Status returns this node's view of the cluster. Only the leader and the nodes it reaches know
+// which other nodes are alive.
 func (n *Node) Status(context.Context) (admin.Status, error) {
 	current, facts := n.leadership.Current(), n.machine.Facts()
 	s := admin.Status{
@@ -157,8 +159,8 @@ func (n *Node) Status(context.Context) (admin.Status, error) {
 		AppliedIndex: facts.Applied, Level: facts.Level,
 		Predecessors: n.machine.Predecessors(), AwaitsBackup: facts.AwaitsBackup, Condition: n.condition(),
 	}
-	if d, why, backup := n.machine.Doubt(), n.outside(), n.lacksBackup(); d != nil {
-		s.Waiting = inDoubt + d.Why.Error()
+	if d, why, backup := n.machine.Doubt(), n.waitReason(), n.lacksBackup(); d != nil {
+		s.Waiting = mismatchPrefix + d.Why.Error()
 	} else if why == "" && backup != nil {
 		s.Waiting = backup.Error()
 	} else {

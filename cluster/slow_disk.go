@@ -9,31 +9,36 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// A leader writes every entry to its log before the next one, so that a slow disk delays all clients. A follower with a slow disk delays nobody as
-// long as a majority is faster. So a leader whose disk is much slower than another voter's transfers the leadership to that one.
+// A leader writes each entry to its log before the next, so its slow disk delays all clients. A
+// slow follower delays none as long as a quorum is faster. A leader whose disk is much slower than
+// another voter's therefore transfers leadership to that voter.
 //
-// The evidence is the writes of all nodes to their logs, which have the same entries. Nothing is concluded from a single write, from old ones, or
-// while all disks are slow.
+// Nodes are compared by log write latency, since they all write the same entries. A single write or
+// old writes never trigger a transfer, and neither do disks that are all slow.
 
 const (
-	// slowWriteMin is how long writes to the log take at least on a slow disk. Most take less than 20 ms, even on hard disks.
+	// slowWriteMin is the write latency at which a disk counts as slow. Most writes take under 20
+	// ms, even on spinning disks.
 	slowWriteMin = 100 * time.Millisecond
-	// slowWriteFactor is how much faster the new leader's writes must be. Then the old one does not get the leadership back for a small difference.
+	// slowWriteFactor is how much faster the successor's writes must be, so that a small difference
+	// does not move leadership back.
 	slowWriteFactor = 4
-	// slowWritesFor is how long both must be so. Disks pause for a moment now and then, and a transfer delays commands for a moment, too.
+	// slowWritesFor is how long both conditions must hold. Disks stall briefly now and then, and a
+	// transfer also delays commands.
 	slowWritesFor = 2 * time.Second
-	// slowDiskInterval is how often that is checked.
+	// slowDiskInterval is how often the conditions are checked.
 	slowDiskInterval = slowWritesFor / 4
-	// slowDiskPauseMin is how long a node waits that is the leader again, and slow again, before it transfers the leadership for this reason a
-	// second time. The pause doubles each time, up to slowDiskPauseMax, so that disks that are slow in turn do not move the leadership all the time.
+	// slowDiskPauseMin is the initial backoff between one node's slow-disk transfers. It doubles up
+	// to slowDiskPauseMax, so that disks that are slow in turn do not make leadership flap.
 	slowDiskPauseMin, slowDiskPauseMax = 30 * time.Second, 30 * time.Minute
 
-	// A write time is the median of the latest writesMeasured writes, if they ended within writesMeasuredFor. There are few on a slow disk.
+	// The write time is the median of the last writesMeasured writes, provided they ended within
+	// writesMeasuredFor. A slow disk completes few writes.
 	writesMeasured    = 3
 	writesMeasuredFor = 30 * time.Second
 )
 
-// writeTimes has the latest writes to the log, fsync included.
+// writeTimes records the latest log write latencies, including fsync.
 type writeTimes struct {
 	mu     sync.Mutex // guards the field below
 	latest [writesMeasured]struct{ took, ended time.Duration }
@@ -46,7 +51,7 @@ func (w *writeTimes) add(took, now time.Duration) {
 	w.latest[writesMeasured-1].took, w.latest[writesMeasured-1].ended = took, now
 }
 
-// median is how long a write takes at present, or 0 if there were too few recently.
+// median returns the current write latency, or 0 if there were too few recent writes.
 func (w *writeTimes) median(now time.Duration) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -61,16 +66,16 @@ func (w *writeTimes) median(now time.Duration) time.Duration {
 	return took[writesMeasured/2]
 }
 
-// A slowDisk is what a node knows of its own disk compared with others'.
+// A slowDisk tracks how this node's disk compares with the other voters'.
 type slowDisk struct {
-	slow  bool          // as of the last check, as a leader
-	since time.Duration // when that began
-	pause time.Duration // after the last transfer for this reason; 0 before the first one
-	last  time.Duration // when that was
+	slow  bool          // as of the last check as leader
+	since time.Duration // when it became slow
+	pause time.Duration // backoff after the last slow-disk transfer; 0 before the first
+	last  time.Duration // time of that transfer
 }
 
-// successor returns the voter that should lead instead of this node, or "". It gets the write times of this node and of its possible successors; 0 is
-// not known.
+// successor returns the voter that should replace this node as leader, or "". own and others are
+// the write times of this node and of the candidates; 0 means unknown.
 func (d *slowDisk) successor(now, own time.Duration, others map[string]time.Duration) string {
 	best := ""
 	for id, took := range others {
@@ -80,7 +85,7 @@ func (d *slowDisk) successor(now, own time.Duration, others map[string]time.Dura
 	}
 	slow := own >= slowWriteMin && best != "" && own >= slowWriteFactor*others[best]
 	if slow && !d.slow {
-		d.since = now - own // such a write has just ended
+		d.since = now - own // the slow write has just ended
 	}
 	if d.slow = slow; !slow || now-d.since < slowWritesFor || d.pause > 0 && now-d.last < d.pause {
 		return ""
@@ -92,7 +97,7 @@ func (d *slowDisk) successor(now, own time.Duration, others map[string]time.Dura
 	return best
 }
 
-// writeTime is how long this node's writes to the log take at present; 0 is not known.
+// writeTime returns this node's current log write latency, or 0 if unknown.
 func (n *Node) writeTime() time.Duration {
 	if n.hooks.measuredWrite != nil {
 		return n.hooks.measuredWrite()
@@ -100,8 +105,9 @@ func (n *Node) writeTime() time.Duration {
 	return n.writes.median(n.now())
 }
 
-// avoidSlowLeader runs until ctx ends. It transfers the leadership if this node's disk is much slower than another voter's. A change of the members
-// comes first: it may itself transfer the leadership, or need this leader.
+// avoidSlowLeader transfers leadership when this node's disk is much slower than another voter's.
+// It defers to a membership change, which may need this leader or transfer leadership itself. It
+// runs until ctx ends.
 func (n *Node) avoidSlowLeader(ctx context.Context) {
 	var disk slowDisk
 	for wait.For(ctx, nil, slowDiskInterval) {
@@ -123,9 +129,9 @@ func (n *Node) avoidSlowLeader(ctx context.Context) {
 			continue
 		}
 		log := n.cfg.Logger.With("write_time", own, "to", to, "its_write_time", others[to])
-		log.Warn("the disk of this node is slow: another one is to lead")
+		log.Warn("disk is slow; transferring leadership")
 		if err := n.members.Transfer(ctx, to); err != nil {
-			log.Warn("this node continues to lead, though its disk is slow", "error", err)
+			log.Warn("disk is slow, but leadership transfer failed", "error", err)
 		}
 	}
 }

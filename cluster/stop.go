@@ -13,12 +13,11 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// closeTimeout bounds Close. If a disk hangs, raft hangs with it, and only the end of the process
-// releases it.
+// closeTimeout bounds Close. A hung disk blocks Raft until the process exits.
 const closeTimeout = 20 * time.Second
 
-// fail stops the node for good, for the given reason. It then answers nothing and sends nothing
-// to other nodes. It may be called by any goroutine and does not block.
+// fail stops the node permanently, after which it neither responds to clients nor contacts other
+// nodes. It does not block and is safe to call from any goroutine.
 func (n *Node) fail(why error) {
 	if !n.failure.CompareAndSwap(nil, &why) {
 		return
@@ -32,8 +31,8 @@ func (n *Node) fail(why error) {
 
 func (n *Node) hasFailed() bool { return n.failure.Load() != nil }
 
-// shutDown stops everything that communicates for the node, and answers pending commands. why wraps ErrClosed, after which
-// clients in this process do not wait for the node.
+// shutDown stops all of the node's communication and fails pending commands. why must wrap
+// ErrClosed, so that in-process clients stop waiting for the node.
 func (n *Node) shutDown(why error) {
 	n.shutDownOnce.Do(func() {
 		n.cancel()
@@ -47,12 +46,12 @@ func (n *Node) shutDown(why error) {
 	})
 }
 
-// Done is closed when the node was closed or has stopped by itself.
+// Done returns a channel that is closed when the node has been closed or has failed.
 func (n *Node) Done() <-chan struct{} { return n.done }
 
-// Err returns why the node has stopped by itself. The error wraps ErrDiverged, ErrCorrupt,
-// ErrStorage or ErrStuck, or says why the cluster refuses the node. It is nil while the node works,
-// and after Close if it had not failed. A node that has stopped by itself must still be closed.
+// Err returns the reason why the node failed. The error wraps ErrDiverged, ErrCorrupt, ErrStorage
+// or ErrStuck, or says why the cluster rejected the node. It is nil while the node runs, and after
+// Close if the node had not failed. A failed node must still be closed.
 func (n *Node) Err() error {
 	if why := n.failure.Load(); why != nil {
 		return *why
@@ -60,33 +59,33 @@ func (n *Node) Err() error {
 	return nil
 }
 
-// Stop closes the node gracefully, so that no client and no other node has to wait for a timeout.
-// It hands over the leadership, refuses new commands (ErrClosed), leaves
-// the gossip, waits until all accepted commands are answered, and closes the node. Meanwhile Ready
-// returns an error. The node stays a member, and its sessions live until their TTL. Steps that do
-// not finish before ctx ends are logged and skipped: the others then elect a leader, and the
-// remaining commands are answered ErrUnknown. Stop returns the error of Close. A server should tell
-// its clients to go elsewhere before it calls Stop.
+// Stop shuts the node down gracefully, so that neither clients nor other nodes wait for a timeout.
+// It transfers leadership, rejects new commands with ErrClosed, leaves gossip, waits for responses
+// to all accepted commands, and closes the node. Ready returns an error meanwhile. The node remains
+// a member, and its sessions last until their TTL expires.
+//
+// Steps that do not finish before ctx ends are logged and skipped: the other nodes then elect a
+// leader, and the remaining commands fail with ErrUnknown. Stop returns Close's error. A server
+// should redirect its clients before calling Stop.
 func (n *Node) Stop(ctx context.Context) error {
 	n.stopping.Store(true)
 	if err := n.Transfer(ctx); err != nil {
-		n.cfg.Logger.Warn("the others have to elect a leader", "error", err)
+		n.cfg.Logger.Warn("leadership transfer failed; the other nodes must elect a leader", "error", err)
 	}
 	if n.gossip != nil {
-		_ = n.gossip.Leave() // if it fails, the others notice by themselves
+		_ = n.gossip.Leave() // on failure, the other nodes detect the departure
 	}
 	if left := n.pending.Drain(ctx, errStopping, n.done); left > 0 {
-		n.cfg.Logger.Warn("stopping with commands unanswered", "commands", left)
+		n.cfg.Logger.Warn("stopping with commands still pending", "commands", left)
 	}
-	// The node may have been elected again meanwhile.
+	// The node may have been reelected meanwhile.
 	_ = n.Transfer(ctx)
 	return n.Close()
 }
 
-// Close stops the node without handing anything over; see Stop for the graceful way. Pending
-// commands are answered ErrUnknown if they were sent. Sessions live until their TTL, and the node
-// stays a member. An error comes from the storage. Afterwards the data directory may be opened
-// again.
+// Close stops the node without transferring leadership; see Stop for a graceful shutdown. Pending
+// commands that were sent fail with ErrUnknown. Sessions last until their TTL expires, and the node
+// remains a member. Any error comes from storage. The data directory may then be reopened.
 func (n *Node) Close() error {
 	n.closeOnce.Do(func() {
 		n.shutDown(backend.ErrClosed)
@@ -95,15 +94,14 @@ func (n *Node) Close() error {
 	return n.closeErr
 }
 
-// release closes what open has opened, in reverse order. The background goroutines must have been
-// told to end.
+// release closes what open opened, in reverse order. n.ctx must already be canceled.
 func (n *Node) release() error {
 	defer logqueue.Flush(n.cfg.Logger)
 	stopped := make(chan struct{})
 	go func() {
 		defer close(stopped)
-		// Wait for the proposer first: raft may never answer a proposal that is in flight when it
-		// shuts down.
+		// Wait for the proposer first: Raft might never complete a proposal that is in flight when
+		// it shuts down.
 		n.background.Wait()
 		if n.raft != nil {
 			_ = n.raft.Shutdown().Error()
@@ -125,24 +123,24 @@ func (n *Node) release() error {
 	return err
 }
 
-// Reasons for which a node stops by itself. The error of Node.Err wraps one of them.
+// Reasons why a node fails. The error from Node.Err wraps one of them.
 var (
-	// ErrDiverged: a majority of the voters has another state than this node. It
-	// answers nothing more. Keep a copy of its data directory for analysis. It may be
-	// started again: if its memory was at fault, the others confirm its state then.
+	// ErrDiverged means that a quorum of voters has a different state from this node's. Keep a copy
+	// of the data directory for analysis. The node may be restarted: if its memory was at fault,
+	// the other nodes will confirm its state.
 	ErrDiverged = failure.ErrDiverged
-	// ErrCorrupt: an entry of the log or a snapshot cannot be decoded or applied.
-	// If the node continued, its state would differ from the others'.
+	// ErrCorrupt means that a log entry or snapshot cannot be decoded or applied. Continuing would
+	// make the node diverge.
 	ErrCorrupt = failure.ErrCorrupt
-	// ErrLevel: the log or a snapshot was written at a feature level that this build does not know. Nothing is damaged: a later build
-	// goes on from this data directory.
+	// ErrLevel means that the log or a snapshot was written at a feature level that this build does
+	// not support. Nothing is damaged: a newer build can use the data directory.
 	ErrLevel = fsm.ErrLevel
-	// ErrFormat: another build of lockd wrote the data directory, in a format that this build does not read. Open returns
-	// it, and changes nothing there.
+	// ErrFormat means that another build wrote the data directory in a format that this build
+	// cannot read. Open returns it without modifying the directory.
 	ErrFormat = fsm.ErrFormat
-	// ErrStorage: the log failed or hangs, so this node cannot reliably
-	// acknowledge anything to the other nodes.
+	// ErrStorage means that a log write failed or hung, so this node cannot safely acknowledge
+	// entries.
 	ErrStorage = failure.ErrStorage
-	// ErrStuck: raft is in a state that it will not leave by itself.
+	// ErrStuck means that Raft is in a state from which it will not recover on its own.
 	ErrStuck = failure.ErrStuck
 )

@@ -16,17 +16,17 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Upgrades. Nodes are upgraded one by one, so for a while there are two builds in a cluster. Until then they only do what both know: the
-// feature level of the state says what that is (package fsm). When all nodes run the new build, an operator, or Config.AutoFinalize,
-// raises the level. From then on older builds are refused (package peers), since they could not read the log.
+// During a rolling upgrade a cluster runs two builds, which use only the features of the state's
+// feature level (package fsm). Once all nodes run the new build, an operator or Config.AutoFinalize
+// raises the level. From then on, package peers rejects older builds, which could not read the log.
 
-// autoFinalizeInterval is how often the leader looks whether an upgrade is complete.
+// autoFinalizeInterval is how often the leader checks whether an upgrade is complete.
 const autoFinalizeInterval = 5 * time.Second
 
-// Finalize implements admin.Operator. Any node can do it. It asks every member, because what one has said earlier can be outdated: it
-// may have been started with the older build again.
+// Finalize implements admin.Operator. It works on any node. It polls every member instead of
+// trusting earlier reports, because a member may have been rolled back since.
 func (n *Node) Finalize(ctx context.Context, dryRun bool) (admin.Upgrade, error) {
-	if _, err := n.readThroughLog(ctx); err != nil { // this node may not know the level yet
+	if _, err := n.readThroughLog(ctx); err != nil { // this node might not know the current level yet
 		return admin.Upgrade{}, err
 	}
 	u := n.upgrade(ctx)
@@ -34,8 +34,8 @@ func (n *Node) Finalize(ctx context.Context, dryRun bool) (admin.Upgrade, error)
 		return u, nil
 	}
 	if missing := u.Missing(); len(missing) > 0 {
-		return u, fmt.Errorf("%w: the cluster stays at feature level %d: %s. Start the same version on all nodes, or remove those that are gone for good, "+
-			"and repeat this", backend.ErrRefused, u.Level, strings.Join(missing, "; "))
+		return u, fmt.Errorf("%w: the cluster stays at feature level %d: %s. Start the same version on all nodes, or remove permanently lost nodes, "+
+			"and retry", backend.ErrRefused, u.Level, strings.Join(missing, "; "))
 	}
 	if err := n.raise(ctx, u.Latest); err != nil {
 		return u, err
@@ -44,7 +44,7 @@ func (n *Node) Finalize(ctx context.Context, dryRun bool) (admin.Upgrade, error)
 	return u, nil
 }
 
-// upgrade asks all members which levels they know.
+// upgrade polls all members for the feature levels they support.
 func (n *Node) upgrade(ctx context.Context) admin.Upgrade {
 	u := admin.Upgrade{Level: n.machine.Level(), Latest: n.machine.Level()}
 	var asked sync.WaitGroup
@@ -70,7 +70,8 @@ func (n *Node) upgrade(ctx context.Context) admin.Upgrade {
 	return u
 }
 
-// raise raises the feature level of the cluster. The caller has made sure that all members know it.
+// raise raises the cluster's feature level. The caller must have checked that all members support
+// it.
 func (n *Node) raise(ctx context.Context, to fsm.Level) error {
 	if n.machine.Level() >= to {
 		return nil
@@ -86,19 +87,20 @@ func (n *Node) raise(ctx context.Context, to fsm.Level) error {
 	return nil
 }
 
-// begin commits what a new cluster has before its first client: the feature level, the guarded names, and that it awaits a backup. It may be
-// called again, also when the cluster has clients and only lacks a founder. Then the names are the leader's affair, which may have been started
-// with others.
-func (n *Node) begin(ctx context.Context, founding datadir.Record) error {
-	err := n.raise(ctx, founding.FoundingLevel())
-	if err == nil && len(n.cfg.Guard) > 0 && !founding.Formed() {
+// begin commits a new cluster's initial settings: the feature level, the guarded names, and whether
+// it awaits a backup. It may be called again, even when the cluster has clients and only lacks an
+// initial member. It then leaves the guarded names to the leader, which may have been started with
+// different ones.
+func (n *Node) begin(ctx context.Context, record datadir.Record) error {
+	err := n.raise(ctx, record.FoundingLevel())
+	if err == nil && len(n.cfg.Guard) > 0 && !record.Formed() {
 		err = n.guard(ctx)
 	}
-	if err != nil || !founding.AwaitBackup {
+	if err != nil || !record.AwaitBackup {
 		return err
 	}
 	if err = n.awaitBackup(ctx); errors.Is(err, backend.ErrRefused) {
-		return nil // it has its backup already
+		return nil // already restored
 	}
 	return err
 }
@@ -115,7 +117,7 @@ func (n *Node) guard(ctx context.Context) error {
 	return err
 }
 
-// autoFinalize ends an upgrade as soon as it is complete. It runs until ctx ends.
+// autoFinalize finalizes an upgrade as soon as it is complete. It runs until ctx ends.
 func (n *Node) autoFinalize(ctx context.Context) {
 	for ctx.Err() == nil {
 		if n.leadership.Current().Proposer != nil && n.machine.Level() < n.peers.Knows {
@@ -127,13 +129,14 @@ func (n *Node) autoFinalize(ctx context.Context) {
 	}
 }
 
-// mayBeBehind tells whether c needs a higher feature level than this node has applied. The cluster may have it already.
+// mayBeBehind reports whether c needs a higher feature level than this node has applied. The
+// cluster may already be at that level.
 func (n *Node) mayBeBehind(c *fsm.Command) bool {
 	return c.Needs() > n.machine.Level()
 }
 
-// learnLevel applies everything that was acknowledged before the call. Then this node knows the level that c needs, or nobody has it.
-// After an error, c was not sent.
+// learnLevel waits until this node has applied everything acknowledged before the call, and so
+// knows the cluster's feature level. After an error, the caller's command has not been sent.
 func (n *Node) learnLevel(ctx context.Context) error {
 	if _, err := n.readThroughLog(ctx); err != nil {
 		return fmt.Errorf("cluster: %w: this node does not know the feature level: %v", backend.ErrUnavailable, err)

@@ -127,7 +127,7 @@ func TestNodeAtStaleLevelDoesNotReject(t *testing.T) {
 	if err != nil || level != fsm.LevelFirst {
 		t.Fatalf("%v; the follower is at level %d", err, level)
 	}
-	if got := submitted.answer(); got.err != nil || got.result.Status != fsm.StatusOK {
+	if got := submitted.respond(); got.err != nil || got.result.Status != fsm.StatusOK {
 		t.Errorf("Submit: %+v", got)
 	}
 	if r := <-done; r.Status != fsm.StatusOK {

@@ -174,7 +174,7 @@ func (m *Manager) join(ctx context.Context, s planner.Step) (peers.Refusal, erro
 	}
 	// Without a fresh snapshot, the new node would replay every entry since the last one.
 	if err := m.Raft().Snapshot().Error(); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
-		m.Logger.Warn("no snapshot taken for a new node", "node", s.ID, "error", err)
+		m.Logger.Warn("snapshot failed for a new node", "node", s.ID, "error", err)
 	}
 	return peers.Refusal{}, m.await(m.Raft().AddNonvoter(who.Server(), who.Raft(), 0, enqueueTimeout))
 }

@@ -10,20 +10,21 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// This file connects a node that is in doubt about its state with the other voters. The rules are
-// in package machine.
+// This file lets a node with a state mismatch consult the other voters. Package machine has the
+// rules.
 
-// inDoubt says what a node does while it is in doubt, before the reason.
-const inDoubt = "answers nothing until a majority has the same state: "
+// mismatchPrefix describes a node with an unresolved mismatch. The cause follows it.
+const mismatchPrefix = "is not serving until a quorum confirms its state: "
 
-func errInDoubt(d *machine.Doubt) error {
-	return fmt.Errorf("cluster: %w: this node %s%w", backend.ErrUnavailable, inDoubt, d.Why)
+func errMismatch(d *machine.Doubt) error {
+	return fmt.Errorf("cluster: %w: this node %s%w", backend.ErrUnavailable, mismatchPrefix, d.Why)
 }
 
-func (n *Node) inDoubt() bool { return n.machine.Doubt() != nil }
+func (n *Node) hasMismatch() bool { return n.machine.Doubt() != nil }
 
-// awaitVerdict waits while this node is in doubt. If it was, it returns an error: a leader then begins with a new takeover.
-func (n *Node) awaitVerdict() error {
+// awaitResolution blocks while this node has an unresolved mismatch. If there was one, it returns
+// an error, so that a leader starts over with a new takeover.
+func (n *Node) awaitResolution() error {
 	d := n.machine.Doubt()
 	if d == nil {
 		return nil
@@ -32,7 +33,7 @@ func (n *Node) awaitVerdict() error {
 	case <-d.Settled:
 	case <-n.ctx.Done():
 	}
-	return errInDoubt(d)
+	return errMismatch(d)
 }
 
 func (n *Node) otherVoters() machine.Voters {
@@ -46,13 +47,13 @@ func (n *Node) voterIDs() (ids []string) {
 	return ids
 }
 
-// askVoter tells another voter what this node says about its outcomes, and asks what that one says.
+// askVoter sends this node's outcome hash to another voter and returns that voter's.
 func (n *Node) askVoter(ctx context.Context, id string, own fsm.Check) (machine.Statement, error) {
 	r, err := n.peers.Query(ctx, id, peers.RequestCompare, own)
 	return machine.Statement{Check: r.Check, Witness: r.Witness}, err
 }
 
-// askDigest asks another voter for the digest of its state after an entry.
+// askDigest returns another voter's state digest at an index.
 func (n *Node) askDigest(ctx context.Context, id string, at fsm.Index) (uint64, error) {
 	r, err := n.peers.Query(ctx, id, peers.RequestDigest, fsm.Check{Index: at})
 	return r.Check.Hash, err
