@@ -127,7 +127,7 @@ func openControl(ctx context.Context, dir string, reset func(*control) error) (_
 
 // reset starts a boot with no locks held. The directory is new, is from an earlier boot, or has
 // lost its log.
-func (c *control) reset(boot [32]byte, makeLog func(*control) error) error {
+func (c *control) reset(boot [32]byte, createLog func(*control) error) error {
 	if c.inUse() {
 		return fmt.Errorf("%w: processes with another boot ID or time namespace use %s: run all containers with the host's", backend.ErrInvalid, c.dir.Name())
 	}
@@ -143,7 +143,7 @@ func (c *control) reset(boot [32]byte, makeLog func(*control) error) error {
 	// deleted directory do not touch its successor's logs.
 	c.published.Store(max(c.published.Load(), align(first)))
 	c.flushed.Store(c.published.Load())
-	if err := makeLog(c); err != nil {
+	if err := createLog(c); err != nil {
 		return err
 	}
 	c.boot = boot
