@@ -150,6 +150,7 @@ func (s *State) grantAll(specs []LockSpec, r *request, key *guard, token Token) 
 // hold with a new token.
 func (s *State) addHold(w *LockSpec, r *request, token Token) *grant {
 	l := s.useLock(w)
+	s.granted[s.lastGrant%recentGrants] = l
 	before := s.ownHold(l, &r.holder)
 	g := s.spareGrants.take()
 	*g = grant{
@@ -226,7 +227,7 @@ func (s *State) endGrant(g *grant, why Status) (left uint32) {
 		s.grants.Delete(row)
 		s.quotas.Add(row.identity, quota.Grants, -1)
 		s.quotas.Add(row.identity, quota.KeyBytes, -row.valueSize())
-		l, until := s.ownLock(s.lock(row.name)), row.keptUntil(why)
+		l, until := s.ownLock(s.lockOf(row)), row.keptUntil(why)
 		l.holders.remove(row)
 		if row.count != nil {
 			*row.count--

@@ -132,6 +132,7 @@ func (p *Proposer) finish() error {
 	}
 	p.returnOutcomes(e.done.Applied, e.done.Outcomes, e.items)
 	p.queues.settle(e)
+	e.done.Recycle()
 	clear(e.items) // so that origins can be freed
 	clear(e.queues)
 	*e = proposal{batch: batch{items: e.items[:0]}, queues: e.queues[:0], over: e.over}

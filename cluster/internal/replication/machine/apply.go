@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"runtime/debug"
 	"slices"
+	"sync"
 
 	"github.com/hashicorp/raft"
 
@@ -19,6 +20,26 @@ type Applied struct {
 	Before   fsm.Term // of the last entry before that was more than a takeover; 0 if that came with a snapshot
 
 	Costs []int // see fsm.State.Costs
+
+	buffers *sync.Pool
+}
+
+// Recycle lets the machine reuse the memory of a.Outcomes, which must no longer be used.
+func (a *Applied) Recycle() {
+	if outcomes := a.Outcomes; a.buffers != nil {
+		clear(outcomes)
+		a.buffers.Put(&outcomes)
+	}
+	a.Outcomes, a.buffers = nil, nil
+}
+
+// copyOutcomes copies outcomes, if possible into recycled memory. They are the largest allocation for
+// an entry.
+func (m *Machine) copyOutcomes(outcomes []fsm.Outcome) []fsm.Outcome {
+	if buffer, ok := m.outcomeBuffers.Get().(*[]fsm.Outcome); ok {
+		return append((*buffer)[:0], outcomes...)
+	}
+	return slices.Clone(outcomes)
 }
 
 // Apply implements raft.FSM. After a failure it applies nothing more: later answers would come from
@@ -52,7 +73,7 @@ func (m *Machine) Apply(log *raft.Log) any {
 	m.Callers.Answer(nil)
 	m.addLogBytes(len(log.Data))
 	if m.proposing.Load() {
-		return &Applied{Outcomes: slices.Clone(outcomes), Facts: facts, Before: before, Costs: slices.Clone(m.state.Costs())}
+		return &Applied{Outcomes: m.copyOutcomes(outcomes), buffers: &m.outcomeBuffers, Facts: facts, Before: before, Costs: slices.Clone(m.state.Costs())}
 	}
 	return nil
 }

@@ -78,11 +78,12 @@ type Machine struct {
 	lastRestore        time.Duration
 	bytesSinceSnapshot int64 // bytes of log applied since the last snapshot
 
-	level       atomic.Uint32 // copy of facts.Level, readable without the lock
-	index       atomic.Uint64 // copy of facts.Applied, likewise
-	quiet       atomic.Bool   // see Quiet
-	proposing   atomic.Bool   // this node leads: Apply returns the outcomes to the proposer
-	SnapshotDue chan struct{} // capacity 1; signals that a snapshot should be taken
+	level          atomic.Uint32 // copy of facts.Level, readable without the lock
+	index          atomic.Uint64 // copy of facts.Applied, likewise
+	quiet          atomic.Bool   // see Quiet
+	proposing      atomic.Bool   // this node leads: Apply returns the outcomes to the proposer
+	outcomeBuffers sync.Pool     // of *[]fsm.Outcome; see Applied.Recycle
+	SnapshotDue    chan struct{} // capacity 1; signals that a snapshot should be taken
 
 	Options
 }
