@@ -22,7 +22,7 @@ func (s *State) holderOf(ss *session, c *Command) (*session, Result) {
 		if to := s.session(c.For); to != nil && to.secret == c.Secret {
 			return to, Result{}
 		}
-		return nil, Result{Status: StatusNobody}
+		return nil, Result{Status: StatusBadBeneficiary}
 	default:
 		return ss, Result{}
 	}

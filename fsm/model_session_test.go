@@ -156,7 +156,7 @@ func (m *model) endSession(ss *modelSession, why Status) {
 	key := Key{Class: ClassSeq, Session: ss.id, Incarnation: ss.incarnation}
 	m.addOutcome(OutcomeEnded, key, -1, Result{Status: why, Session: ss.id})
 	for _, w := range onBehalf {
-		m.endWait(w, Result{Status: StatusNobody})
+		m.endWait(w, Result{Status: StatusBadBeneficiary})
 	}
 	for _, g := range slices.Clone(m.grants) {
 		if g.session == ss.id {

@@ -339,7 +339,7 @@ func (m *model) execute(ss *modelSession, c *Command, content string) Result {
 	case c.Op == OpStore:
 		return m.store(c)
 	case !known:
-		return Result{Status: StatusNobody}
+		return Result{Status: StatusBadBeneficiary}
 	case c.Op == OpAcquire:
 		return m.acquire(ss, to, c, content)
 	}

@@ -47,9 +47,9 @@ const (
 	StatusLevel
 	// StatusLimitConflict: the semaphore has a different limit, Result.Value.
 	StatusLimitConflict
-	// StatusNobody: session Command.For does not exist, or the secret is wrong. The response does
+	// StatusBadBeneficiary: session Command.For does not exist, or the secret is wrong. The response does
 	// not say which.
-	StatusNobody
+	StatusBadBeneficiary
 	// StatusGuarded: a guarded name can only be acquired alone, exclusively, and by a session for
 	// itself.
 	StatusGuarded
@@ -92,12 +92,12 @@ var statusNames = [statusEnd]string{
 	StatusModeConflict: "mode_conflict",
 	StatusLevel:        "level",
 
-	StatusLimitConflict: "limit_conflict",
-	StatusNobody:        "nobody",
-	StatusGuarded:       "guarded",
-	StatusUnconfirmed:   "unconfirmed",
-	StatusLate:          "late",
-	StatusDeadlock:      "deadlock",
+	StatusLimitConflict:  "limit_conflict",
+	StatusBadBeneficiary: "bad_beneficiary",
+	StatusGuarded:        "guarded",
+	StatusUnconfirmed:    "unconfirmed",
+	StatusLate:           "late",
+	StatusDeadlock:       "deadlock",
 }
 
 // A Result is the response to one command. Results are comparable with ==.

@@ -55,7 +55,7 @@ func (s *State) endPiece(e *endedSession) (done bool) {
 		s.withdraw(w, e.why)
 	}
 	for _, w := range onBehalf {
-		s.endWait(w, Result{Status: StatusNobody})
+		s.endWait(w, Result{Status: StatusBadBeneficiary})
 	}
 	if !more && !others {
 		done = s.endGrants(e)

@@ -342,7 +342,7 @@ func TestRefusalKinds(t *testing.T) {
 		{fsm.Result{Status: fsm.StatusKindConflict}, lockapi.ErrConflict, ""},
 		{fsm.Result{Status: fsm.StatusLimitConflict, Position: 2, Value: 7}, lockapi.ErrConflict, "a limit of 7"},
 		{fsm.Result{Status: fsm.StatusLimitConflict, Position: 9, Value: 7}, lockapi.ErrConflict, "a limit of 7"},
-		{fsm.Result{Status: fsm.StatusNobody}, lockapi.ErrDenied, ""},
+		{fsm.Result{Status: fsm.StatusBadBeneficiary}, lockapi.ErrDenied, ""},
 		{fsm.Result{Status: fsm.StatusTimeout}, lockapi.ErrNotAcquired, ""},
 	} {
 		if err := backend.Refusal(wants, c.r); !errors.Is(err, c.kind) || !strings.Contains(err.Error(), c.text) {

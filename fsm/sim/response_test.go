@@ -128,7 +128,7 @@ func (p *process) acquireEnded(seq fsm.Seq, r *fsm.Result) {
 		a.grant, a.until, a.done = r.Grant, r.Until, p.lost[r.Grant]
 		p.knownGrants[r.Grant] = true
 		p.deliverGrant(a, r)
-	case fsm.StatusBusy, fsm.StatusTimeout, fsm.StatusDeadlock, fsm.StatusModeConflict, fsm.StatusNobody:
+	case fsm.StatusBusy, fsm.StatusTimeout, fsm.StatusDeadlock, fsm.StatusModeConflict, fsm.StatusBadBeneficiary:
 		a.done = true
 	case fsm.StatusNotHeld: // a delayed duplicate; historyChecker checks that it is one
 		a.done = true

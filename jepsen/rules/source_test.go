@@ -26,7 +26,7 @@ var longFunctions = map[string]string{}
 var mutableVariables = map[string]string{
 	"clustertest.addresses":   "ports that tests of one process have used",
 	"clustertest.parallel":    "tests that run in parallel, which testing does not tell",
-	"lockapi/backend.schemes": "the scheme table of Open, as in database/sql",
+	"backend.schemes": "the scheme table of Open, as in database/sql",
 	"story.books":             "files that go:embed includes",
 	"ui.files":                "files that go:embed includes",
 }

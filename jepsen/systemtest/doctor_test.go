@@ -60,24 +60,24 @@ func TestDoctor(t *testing.T) {
 
 	two.prefix = []string{"sh", "-c", `ulimit -n 64 && exec "$0" "$@"`}
 	again(two)
-	await("a node that may open 64 files", "certificate n1", "files n2")
+	await("a node that may open 64 files", "certificate n1", "open-files n2")
 
 	policy := filepath.Join(t.TempDir(), "policy.yaml")
 	writeFile(t, policy, "identities: []\nanyone: [{prefix: \"\", rights: [read]}]\n")
 	two.flag("--policy", policy)
 	again(two)
-	await("a node with a policy of its own", "certificate n1", "policy", "files n2")
+	await("a node with a policy of its own", "certificate n1", "policy", "open-files n2")
 
 	disk := newDisk(t)
 	three.signal(syscall.SIGTERM)
 	three.wait(t)
-	await("a node that is down", "certificate n1", "down", "policy", "files n2")
+	await("a node that is down", "certificate n1", "down", "policy", "open-files n2")
 	must(t, "cp", "-a", three.dataDir(), disk.dir)
 	three.flag("--data-dir", filepath.Join(disk.dir, filepath.Base(three.dataDir())))
 	three.boot()
 	awaitReady(t, three.process)
 	giveBack := eatDisk(t, disk.dir)
-	await("a full disk", "disk n3", "certificate n1", "policy", "files n2")
+	await("a full disk", "disk n3", "certificate n1", "policy", "open-files n2")
 	giveBack()
-	await("a disk with space", "certificate n1", "policy", "files n2")
+	await("a disk with space", "certificate n1", "policy", "open-files n2")
 }

@@ -114,7 +114,7 @@ func ErrorOf(r fsm.Result) error {
 		return ErrSessionGone
 	case fsm.StatusFenced:
 		return ErrFenced
-	case fsm.StatusBadSecret, fsm.StatusNobody:
+	case fsm.StatusBadSecret, fsm.StatusBadBeneficiary:
 		return ErrDenied
 	case fsm.StatusLimit:
 		return &LimitError{Limit: r.Limit, Value: r.Value, Identity: r.Body, Allowed: uint64(r.Count)}

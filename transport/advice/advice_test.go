@@ -276,9 +276,6 @@ func TestWaits(t *testing.T) {
 		if want := `two (o) has waited for "stuck" for 1m20s, and one (o) has held it for 1m20s`; !strings.HasPrefix(waits[1].Text, want) {
 			t.Errorf("%s", waits[1].Text)
 		}
-		if n := a.Counts(); n != (Counts{Waits: 2}) {
-			t.Errorf("%+v", n)
-		}
 	})
 }
 

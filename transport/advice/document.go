@@ -72,19 +72,6 @@ type Renewal struct {
 	Explanation
 }
 
-// Counts is the amount of advice of each kind.
-type Counts struct {
-	Orders   int `gauge:"lockd_advice,kind=order" help:"Conflicting lock orders, waits of over a minute, and sessions that are renewed late."`
-	Waits    int `gauge:"lockd_advice,kind=wait"`
-	Renewals int `gauge:"lockd_advice,kind=renewal"`
-}
-
-// Counts counts all current advice.
-func (a *Advisor) Counts() Counts {
-	all := a.All()
-	return Counts{len(all.Orders), len(all.Waits), len(all.Renewals)}
-}
-
 // All returns all current advice, regardless of access rights.
 func (a *Advisor) All() Advice { return a.advice(func(string) bool { return true }, true) }
 

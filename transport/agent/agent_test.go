@@ -63,10 +63,10 @@ func TestAgentIsRefused(t *testing.T) {
 		someone := w.Beneficiary(1)
 		stranger := someone
 		stranger.Secret[0]++
-		w.Gets(a, sessiontest.Request(stranger, "x", 0), fsm.StatusNobody)
+		w.Gets(a, sessiontest.Request(stranger, "x", 0), fsm.StatusBadBeneficiary)
 		w.Gets(a, sessiontest.Request(sessiontest.NoSession, "", 0), fsm.StatusInvalid)
 		g := w.Gets(a, sessiontest.Request(someone, "x", 0), fsm.StatusOK)
-		if r, err := a.Release(w.Ctx, stranger, "x", g.Grant); err != nil || r.Status != fsm.StatusNobody {
+		if r, err := a.Release(w.Ctx, stranger, "x", g.Grant); err != nil || r.Status != fsm.StatusBadBeneficiary {
 			t.Errorf("%+v, %v", r, err)
 		}
 		unbounded := sessiontest.Request(sessiontest.NoSession, "y", 0)

@@ -160,7 +160,7 @@ func outcome(wants []fsm.LockSpec, result fsm.Result, err error) error {
 		return newHTTPError(http.StatusServiceUnavailable, "not executed: no node with a leader responded in time: "+err.Error())
 	case err != nil || result.Status == fsm.StatusOK:
 		return err
-	case result.Status == fsm.StatusNobody:
+	case result.Status == fsm.StatusBadBeneficiary:
 		return errNoSession
 	}
 	return &httpError{httpStatus(result.Status), result.Status.String(), backend.Refusal(wants, result).Error()}
@@ -174,7 +174,7 @@ func httpStatus(status fsm.Status) int {
 	switch status {
 	case fsm.StatusInvalid:
 		return http.StatusBadRequest
-	case fsm.StatusNobody, fsm.StatusNotHeld, fsm.StatusSessionGone:
+	case fsm.StatusBadBeneficiary, fsm.StatusNotHeld, fsm.StatusSessionGone:
 		return http.StatusNotFound
 	case fsm.StatusLimit:
 		return http.StatusTooManyRequests

@@ -178,7 +178,7 @@ func TestEnumerationsAgree(t *testing.T) {
 		lockdv1.Status_STATUS_GUARDED:        fsm.StatusGuarded,
 		lockdv1.Status_STATUS_DEADLOCK:       fsm.StatusDeadlock,
 		lockdv1.Status_STATUS_UNCONFIRMED:    fsm.StatusUnconfirmed,
-		lockdv1.Status_STATUS_LIMIT_CONFLICT: fsm.StatusLimitConflict, lockdv1.Status_STATUS_NOBODY: fsm.StatusNobody,
+		lockdv1.Status_STATUS_LIMIT_CONFLICT: fsm.StatusLimitConflict, lockdv1.Status_STATUS_NOBODY: fsm.StatusBadBeneficiary,
 		lockdv1.Status_STATUS_OK: fsm.StatusOK, lockdv1.Status_STATUS_QUEUED: fsm.StatusQueued, lockdv1.Status_STATUS_BUSY: fsm.StatusBusy,
 		lockdv1.Status_STATUS_TIMEOUT: fsm.StatusTimeout, lockdv1.Status_STATUS_ABANDONED: fsm.StatusAbandoned,
 		lockdv1.Status_STATUS_NOT_HELD: fsm.StatusNotHeld, lockdv1.Status_STATUS_MAX_HOLD: fsm.StatusMaxHold,

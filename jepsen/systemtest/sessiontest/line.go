@@ -37,6 +37,7 @@ type Said struct {
 	Result fsm.Result
 }
 
+// ErrLine is the error of a command that was sent while the line was down.
 var ErrLine = errors.Join(errors.New("the line is down"), lockapi.ErrUnknown)
 
 // Before arranges for f to be called before each call to the backend.

@@ -71,7 +71,7 @@ func diagnose(ctx context.Context, c cluster, fetch fetcher) (*report, error) {
 		return nil, err
 	}
 	all := filter(findings.AddProbes(fromNode, probes), false)
-	return &report{Well: len(all) == 0, Nodes: max(1, len(reachable)), Findings: all, leader: status.Leader}, nil
+	return &report{Healthy: len(all) == 0, Nodes: max(1, len(reachable)), Findings: all, leader: status.Leader}, nil
 }
 
 func sample(ctx context.Context, c cluster, address string) (s findings.Sample, err error) {

@@ -20,7 +20,7 @@ import (
 
 // A report is the output of lockd doctor --json.
 type report struct {
-	Well     bool               `json:"well"`
+	Healthy  bool               `json:"healthy"`
 	Nodes    int                `json:"nodes"`    // how many responded
 	Findings []findings.Finding `json:"findings"` // most severe first; never null
 	leader   string
@@ -101,7 +101,7 @@ func (r *report) print(out io.Writer, asJSON bool) (err error) {
 	} else {
 		err = printList(out, r.Findings, fmt.Sprintf("All is well with %d nodes; the leader is %s.", r.Nodes, r.leader))
 	}
-	if err == nil && !r.Well {
+	if err == nil && !r.Healthy {
 		return cli.Error(cli.ExitProblemsFound, nil)
 	}
 	return err

@@ -120,9 +120,9 @@ func TestChecks(t *testing.T) {
 	}{
 		{"all is well", func(*fakeCluster) {}, ""},
 		{"answers are slow", func(w *fakeCluster) { w.delay = time.Second }, ""},
-		{"two nodes are down", func(w *fakeCluster) { w.die("n2"); w.die("n3") }, "majority : 1 of 3 voters"},
-		{"an election", func(w *fakeCluster) { w.Leader = "" }, "majority : no leader"},
-		{"a node does not trust itself", func(w *fakeCluster) { w.says["n2"] = func(s *admin.Status) { s.Waiting = "in doubt: ask" } }, "waiting n2: in doubt"},
+		{"two nodes are down", func(w *fakeCluster) { w.die("n2"); w.die("n3") }, "quorum : 1 of 3 voters"},
+		{"an election", func(w *fakeCluster) { w.Leader = "" }, "quorum : no leader"},
+		{"a node does not trust itself", func(w *fakeCluster) { w.says["n2"] = func(s *admin.Status) { s.Waiting = "in doubt: ask" } }, "readiness n2: in doubt"},
 		{"a full disk", func(w *fakeCluster) {
 			w.says["n2"] = func(s *admin.Status) { s.Condition.Disk = "the disk is full: make room"; s.Waiting = s.Condition.Disk }
 		}, "disk n2: the disk is full"},
@@ -153,7 +153,7 @@ func TestChecks(t *testing.T) {
 			w.Nodes = append(w.Nodes, admin.NodeStatus{ID: "n4", Address: "n4:7600", Voter: true, Alive: true})
 			w.die("n3")
 		}, "down : no response from n3"},
-		{"two nodes", func(w *fakeCluster) { w.Nodes = w.Nodes[:2] }, "reserve : two voters"},
+		{"two nodes", func(w *fakeCluster) { w.Nodes = w.Nodes[:2] }, "redundancy : two voters"},
 		{"one node", func(w *fakeCluster) { w.Nodes = w.Nodes[:1] }, ""},
 		{"a firewall", func(w *fakeCluster) { w.silent["n2"] = true }, "address n2: running, but unreachable at n2:7600: connection refused"},
 		{"a wrong address", func(w *fakeCluster) { w.at["n2"] = "n3" }, "address n2: leads to node n3"},
@@ -168,7 +168,7 @@ func TestChecks(t *testing.T) {
 		{"a fast clock", func(w *fakeCluster) { w.rate["n2"] = 1.2 }, "clock n2: 20% faster"},
 		{"a slow clock", func(w *fakeCluster) { w.rate["n3"] = 0.9 }, "clock n3: 10% slower"},
 		{"a clock as good as any", func(w *fakeCluster) { w.rate["n3"] = 1.0005 }, ""},
-		{"few files", func(w *fakeCluster) { w.says["n1"] = of(func(c *admin.Condition) { c.Descriptors = 1024 }) }, "files n1: open file limit is 1024"},
+		{"few files", func(w *fakeCluster) { w.says["n1"] = of(func(c *admin.Condition) { c.Descriptors = 1024 }) }, "open-files n1: open file limit is 1024"},
 		{"no limit of files", func(w *fakeCluster) { w.says["n1"] = of(func(c *admin.Condition) { c.Descriptors = 0 }) }, ""},
 		{"an older build", func(w *fakeCluster) {
 			w.says["n3"] = of(func(c *admin.Condition) { *c = admin.Condition{Build: "v0", Clock: c.Clock} })
@@ -177,7 +177,7 @@ func TestChecks(t *testing.T) {
 		{"no cluster yet", func(w *fakeCluster) {
 			w.Status = admin.Status{}
 			w.says["n1"] = func(s *admin.Status) { s.Waiting = "found 2 of 3 nodes: start the others" }
-		}, "waiting n1: found 2 of 3"},
+		}, "readiness n1: found 2 of 3"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newFakeCluster()
@@ -221,7 +221,7 @@ func TestOrderOfFindings(t *testing.T) {
 			t.Error(got)
 		}
 		var out strings.Builder
-		if err := r.print(&out, true); cli.ExitCode(err) != cli.ExitProblemsFound || !strings.Contains(out.String(), `"well": false`) {
+		if err := r.print(&out, true); cli.ExitCode(err) != cli.ExitProblemsFound || !strings.Contains(out.String(), `"healthy": false`) {
 			t.Errorf("%v\n%s", err, &out)
 		}
 	})

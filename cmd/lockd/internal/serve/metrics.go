@@ -16,7 +16,6 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/redis/mirror"
 	"github.com/lockd-io/lockd/transport"
-	"github.com/lockd-io/lockd/transport/advice"
 	"github.com/lockd-io/lockd/transport/findings"
 	"github.com/lockd-io/lockd/transport/resp/script"
 )
@@ -27,7 +26,6 @@ type counts struct {
 	cluster.Metrics
 	Port    transport.Stats
 	Mirror  mirror.Metrics
-	Advice  advice.Counts
 	Scripts script.Counts
 	Watches int       `gauge:"lockd_etcd_watches" help:"etcd watches at this node."`
 	Until   time.Time `gauge:"lockd_certificate_expiry_timestamp_seconds" help:"Earliest expiry in this node's certificate chain."` // zero without TLS

@@ -16,7 +16,6 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/redis/mirror"
 	"github.com/lockd-io/lockd/transport"
-	"github.com/lockd-io/lockd/transport/advice"
 	"github.com/lockd-io/lockd/transport/findings"
 	"github.com/lockd-io/lockd/transport/resp/script"
 )
@@ -29,7 +28,7 @@ func fullCounts() counts {
 	m.LogWrites.Buckets[len(m.LogWrites.Buckets)-1] = 1
 	mirrored := mirror.Metrics{Up: true, Lost: 6}
 	mirrored.Names[mirror.Held] = 8
-	return counts{m, transport.Stats{Accepted: 9, Evicted: 1, Unknown: 2, Refused: 3, Clients: 4}, mirrored, advice.Counts{Waits: 2}, script.Counts{TooLong: 3}, 1, time.Unix(1800000000, 0),
+	return counts{m, transport.Stats{Accepted: 9, Evicted: 1, Unknown: 2, Refused: 3, Clients: 4}, mirrored, script.Counts{TooLong: 3}, 1, time.Unix(1800000000, 0),
 		findings.Counts([]findings.Finding{{Check: "disk"}, {Check: "disk"}})}
 }
 
@@ -82,7 +81,7 @@ func TestMetricsAreAsCounted(t *testing.T) {
 		"lockd_client_connections 4", "lockd_connections_accepted_total 9", `lockd_connections_closed_total{reason="evicted"} 1`,
 		`lockd_connections_closed_total{reason="unknown"} 2`, `lockd_connections_closed_total{reason="refused"} 3`,
 		`lockd_findings{check="disk",severity="critical"} 2`, `lockd_findings{check="wait",severity="advice"} 0`,
-		`lockd_advice{kind="wait"} 2`, `lockd_script_workers_ended_total{reason="time"} 3`, "lockd_certificate_expiry_timestamp_seconds 1.8e+09",
+		`lockd_script_workers_ended_total{reason="time"} 3`, "lockd_certificate_expiry_timestamp_seconds 1.8e+09",
 		"lockd_mirror_redis_up 1", `lockd_mirror_names{state="held"} 8`, `lockd_mirror_keys_total{what="lost"} 6`,
 		`lockd_log_write_seconds_bucket{le="4.096"} 0`, `lockd_log_write_seconds_bucket{le="+Inf"} 1`,
 	} {

@@ -94,7 +94,7 @@ func startServer(port *transport.Port, c cluster.Config, guard *access.Guard, pa
 }
 
 func (s *server) counts() counts {
-	c := counts{Metrics: s.node.Metrics(), Port: s.port.Stats(), Watches: s.etcd.Watches(), Advice: s.advisor.Counts(), Scripts: s.redis.Scripts()}
+	c := counts{Metrics: s.node.Metrics(), Port: s.port.Stats(), Watches: s.etcd.Watches(), Scripts: s.redis.Scripts()}
 	// An unresponsive member must not delay a scrape, which then gets the previous poll.
 	c.Findings = findings.Counts(s.monitor.Survey(5*time.Second, 250*time.Millisecond).Findings())
 	if m := s.mirror.Load(); m != nil {
