@@ -47,13 +47,13 @@ type arrivals struct {
 
 // sample records the latest machine time reported by the leader. A single goroutine calls it,
 // sleeping for settleTime between calls.
-func (a *arrivals) sample(now time.Duration, told fsm.Instant) {
+func (a *arrivals) sample(now time.Duration, reported fsm.Instant) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.sampled > 0 && now-a.sampled > pauseMin {
 		a.paused = now + backlogTime
 	}
-	a.settled, a.known, a.sampled = min(a.known, told), told, now // a new leader's time may lag
+	a.settled, a.known, a.sampled = min(a.known, reported), reported, now // a new leader's time may lag
 }
 
 // expiry returns the deadline for a request that is read now, or 0 if this node has just started

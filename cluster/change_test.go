@@ -27,7 +27,7 @@ func TestWaitingChangeBlocksNobody(t *testing.T) {
 	go func() {
 		done <- w.leader().ChangeMembers(ctx, admin.MemberChange{Action: admin.AddMember, ID: "d", Address: clustertest.Address(t)}, func(text string) { waits <- text })
 	}()
-	for !strings.Contains(<-waits, "answers") {
+	for !strings.Contains(<-waits, "to respond at") {
 	}
 	demoted := w.follower()
 	w.mustChange(w.follower(), admin.MemberChange{Action: admin.DemoteMember, ID: demoted.id})
@@ -77,7 +77,7 @@ func TestStepThatMayBeTaken(t *testing.T) {
 	defer cancel()
 	q := peers.Request{Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Do: planner.Demote, ID: asked.id}}
 	err := asked.members.RequestStep(ctx, q, true, func(text string) {
-		if strings.Contains(text, "does not answer") {
+		if strings.Contains(text, "waiting for leader ") {
 			cancel()
 		}
 	})

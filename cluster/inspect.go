@@ -111,7 +111,7 @@ func (n *Node) checkTrusted() error {
 	if err := n.Err(); err != nil {
 		return err
 	}
-	if d := n.machine.Doubt(); d != nil {
+	if d := n.machine.Mismatch(); d != nil {
 		return errMismatch(d)
 	}
 	return nil

@@ -18,13 +18,13 @@ func TestNoMajority(t *testing.T) {
 	w.leader()
 	w.kill(nodes[2])
 	err := nodes[0].SaveSnapshot(t.Context(), new(bytes.Buffer))
-	if !errors.Is(err, backend.ErrRefused) || !strings.Contains(err.Error(), "no answer from b, c") {
+	if !errors.Is(err, backend.ErrRefused) || !strings.Contains(err.Error(), "no response from b, c") {
 		t.Errorf("a backup: %v", err)
 	}
-	if s, err := nodes[0].Status(t.Context()); err != nil || !strings.Contains(s.Waiting, "no answer from b, c") {
+	if s, err := nodes[0].Status(t.Context()); err != nil || !strings.Contains(s.Waiting, "no response from b, c") {
 		t.Errorf("%+v, %v", s, err)
 	}
-	if err := nodes[0].Ready(); err == nil || !strings.Contains(err.Error(), "no answer from b, c") {
+	if err := nodes[0].Ready(); err == nil || !strings.Contains(err.Error(), "no response from b, c") {
 		t.Errorf("%v", err)
 	}
 	w.restart(nodes[2])

@@ -123,7 +123,7 @@ func TestReplaceWipedMember(t *testing.T) {
 			done <- err
 		}()
 		if !before {
-			w.until("the command to wait for it", func() bool { return strings.Contains(said.String(), "is it running") })
+			w.until("the command to wait for it", func() bool { return strings.Contains(said.String(), "check that it is running") })
 			w.restart(c)
 		}
 		if err := <-done; err != nil {

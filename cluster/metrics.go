@@ -31,7 +31,7 @@ type Metrics struct {
 	Entries         uint64                          `counter:"lockd_entries_total" help:"Applied log entries."`
 	EntryBytes      uint64                          `counter:"lockd_entry_bytes_total" help:"Total size of applied log entries."`
 	Commands        [machine.OpsCounted]uint64      `counter:"lockd_commands_total,op" help:"Commands in applied log entries."`
-	Answers         [machine.StatusesCounted]uint64 `counter:"lockd_responses_total,status" help:"Responses to applied commands."`
+	Responses       [machine.StatusesCounted]uint64 `counter:"lockd_responses_total,status" help:"Responses to applied commands."`
 	ExpiredSessions uint64                          `counter:"lockd_expired_total,what=session" help:"Expired sessions, grants and waits."`
 	ExpiredGrants   uint64                          `counter:"lockd_expired_total,what=grant"`
 	ExpiredWaits    uint64                          `counter:"lockd_expired_total,what=wait"`
@@ -104,7 +104,7 @@ func (n *Node) Metrics() Metrics {
 	m.LeaderChanges, m.Uncounted = n.leadership.Counts()
 	facts, machine := n.machine.Facts(), n.machine.Counts()
 	m.AppliedIndex, m.MachineTime = facts.Applied, time.Duration(facts.Now)
-	m.Entries, m.EntryBytes, m.Commands, m.Answers = machine.Entries, machine.EntryBytes, machine.Commands, machine.Answers
+	m.Entries, m.EntryBytes, m.Commands, m.Responses = machine.Entries, machine.EntryBytes, machine.Commands, machine.Responses
 	m.ExpiredSessions, m.ExpiredGrants, m.ExpiredWaits = machine.ExpiredSessions, machine.ExpiredGrants, machine.ExpiredWaits
 	m.Unchecked, m.EntryStepsMax = machine.Unchecked, machine.StepsMax
 	m.SnapshotsTaken, m.SnapshotsInstalled, m.ApplyPauseMax = machine.SnapshotsTaken, machine.SnapshotsInstalled, machine.ApplyPauseMax

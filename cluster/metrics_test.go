@@ -60,7 +60,7 @@ func TestMetrics(t *testing.T) {
 	if got := m.Commands[fsm.OpAcquire] - before.Commands[fsm.OpAcquire]; got < 4 || got > 4+again {
 		t.Errorf("%d acquires, want 4, and %d commands were sent again", got, again)
 	}
-	if got := m.Answers[fsm.StatusQueued] - before.Answers[fsm.StatusQueued]; got < 2 || got > 2+again {
+	if got := m.Responses[fsm.StatusQueued] - before.Responses[fsm.StatusQueued]; got < 2 || got > 2+again {
 		t.Errorf("%d queued, want 2, and %d commands were sent again", got, again)
 	}
 	if m.Sessions != 2 || m.Grants != 1 || m.Waiters != 1 {

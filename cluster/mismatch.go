@@ -16,21 +16,21 @@ import (
 // mismatchPrefix describes a node with an unresolved mismatch. The cause follows it.
 const mismatchPrefix = "is not serving until a quorum confirms its state: "
 
-func errMismatch(d *machine.Doubt) error {
+func errMismatch(d *machine.Mismatch) error {
 	return fmt.Errorf("cluster: %w: this node %s%w", backend.ErrUnavailable, mismatchPrefix, d.Why)
 }
 
-func (n *Node) hasMismatch() bool { return n.machine.Doubt() != nil }
+func (n *Node) hasMismatch() bool { return n.machine.Mismatch() != nil }
 
 // awaitResolution blocks while this node has an unresolved mismatch. If there was one, it returns
 // an error, so that a leader starts over with a new takeover.
 func (n *Node) awaitResolution() error {
-	d := n.machine.Doubt()
+	d := n.machine.Mismatch()
 	if d == nil {
 		return nil
 	}
 	select {
-	case <-d.Settled:
+	case <-d.Resolved:
 	case <-n.ctx.Done():
 	}
 	return errMismatch(d)

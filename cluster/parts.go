@@ -232,7 +232,7 @@ func (n *Node) start() {
 	n.background.Go(func() { n.link.Maintain(n.ctx) })
 	n.background.Go(func() { n.watchArrivals(n.ctx) })
 	n.background.Go(func() { n.takeSnapshots(n.ctx) })
-	n.background.Go(func() { n.machine.SettleDoubts(n.ctx, n.otherVoters()) })
+	n.background.Go(func() { n.machine.ResolveMismatches(n.ctx, n.otherVoters()) })
 	n.background.Go(func() { n.machine.Audit(n.ctx, n.otherVoters()) })
 	n.background.Go(func() { n.watchDisk(n.ctx) })
 	n.background.Go(func() { n.avoidSlowLeader(n.ctx) })
@@ -258,7 +258,7 @@ func (n *Node) start() {
 func (n *Node) newProposer() *leader.Proposer {
 	return leader.NewProposer(leader.Options{
 		Machine: n.machine, Propose: n.propose, Writing: n.storage.Writing, Now: n.now, HeartbeatTimeout: n.cfg.HeartbeatTimeout,
-		Fail: n.fail, Heard: n.lastLeaderTime, OnAwaited: n.announceCommitted, Forming: n.forming, OnFull: func() { n.counters.inboxRefused.Add(1) }, InboxBytes: n.hooks.inboxBytes, Logger: n.cfg.Logger,
+		Fail: n.fail, LastReading: n.lastLeaderTime, OnAwaited: n.announceCommitted, Forming: n.forming, OnFull: func() { n.counters.inboxRefused.Add(1) }, InboxBytes: n.hooks.inboxBytes, Logger: n.cfg.Logger,
 	})
 }
 

@@ -85,8 +85,8 @@ func TestInterruptedRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	commands, _ := recovery(origin.ClusterID, state, o)
-	if err := a.recoverPart(t.Context(), commands[0]); err != nil || len(commands) != 2 || !a.machine.Quiet() {
-		t.Fatalf("%d parts, quiet %v, %v", len(commands), a.machine.Quiet(), err)
+	if err := a.recoverPart(t.Context(), commands[0]); err != nil || len(commands) != 2 || !a.machine.InGracePeriod() {
+		t.Fatalf("%d parts, quiet %v, %v", len(commands), a.machine.InGracePeriod(), err)
 	}
 	for range 2 { // also when it is complete, since its answer may be lost
 		if done, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file.Bytes()), o); err != nil || done.Keys != 1 {
@@ -105,7 +105,7 @@ func TestRestoreWithALongLease(t *testing.T) {
 	if err := w.leader().SaveSnapshot(t.Context(), &file); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.leader().RestoreSnapshot(t.Context(), &file, admin.Restore{Epoch: 2}); !errors.Is(err, backend.ErrRefused) || !strings.Contains(err.Error(), "lease") || w.leader().machine.Quiet() {
+	if _, err := w.leader().RestoreSnapshot(t.Context(), &file, admin.Restore{Epoch: 2}); !errors.Is(err, backend.ErrRefused) || !strings.Contains(err.Error(), "lease") || w.leader().machine.InGracePeriod() {
 		t.Error(err)
 	}
 }

@@ -57,7 +57,7 @@ func (n *Node) forming() bool {
 	if !n.formed.Load() && n.identity.Record().Formed() {
 		n.formed.Store(true) // permanent; later calls avoid the identity's lock
 	}
-	return !n.formed.Load() || n.machine.Quiet()
+	return !n.formed.Load() || n.machine.InGracePeriod()
 }
 
 // awaitFormed waits up to formingRead for forming to end. After that the caller must read again,
@@ -75,7 +75,7 @@ func (n *Node) awaitFormed(ctx context.Context) bool {
 // everything acknowledged before it learned of that leader. A bootstrap node also needs a quorum of
 // the initial members to be voters. Otherwise the error says what is missing.
 func (n *Node) Ready() error {
-	current, mismatch, backup := n.leadership.Current(), n.machine.Doubt(), n.lacksBackup()
+	current, mismatch, backup := n.leadership.Current(), n.machine.Mismatch(), n.lacksBackup()
 	switch {
 	case n.Err() != nil:
 		return n.Err()
@@ -103,7 +103,7 @@ func (n *Node) lacksBackup() error {
 	switch {
 	case n.machine.Facts().AwaitsBackup:
 		return errAwaitsBackup
-	case n.machine.Quiet():
+	case n.machine.InGracePeriod():
 		return errRecovering
 	}
 	return nil
@@ -159,7 +159,7 @@ func (n *Node) Status(context.Context) (admin.Status, error) {
 		AppliedIndex: facts.Applied, Level: facts.Level,
 		Predecessors: n.machine.Predecessors(), AwaitsBackup: facts.AwaitsBackup, Condition: n.condition(),
 	}
-	if d, why, backup := n.machine.Doubt(), n.waitReason(), n.lacksBackup(); d != nil {
+	if d, why, backup := n.machine.Mismatch(), n.waitReason(), n.lacksBackup(); d != nil {
 		s.Waiting = mismatchPrefix + d.Why.Error()
 	} else if why == "" && backup != nil {
 		s.Waiting = backup.Error()

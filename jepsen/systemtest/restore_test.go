@@ -84,7 +84,7 @@ func TestLastDisk(t *testing.T) {
 	for _, n := range c.nodes[1:] {
 		n.kill()
 	}
-	if out, err := lockd(t.Context(), "snapshot", "save", backup, "--endpoints", c.endpoints()); err == nil || !strings.Contains(err.Error(), "no answer from n2, n3") {
+	if out, err := lockd(t.Context(), "snapshot", "save", backup, "--endpoints", c.endpoints()); err == nil || !strings.Contains(err.Error(), "no response from n2, n3") {
 		t.Errorf("a backup without a majority: %v: %s", err, out)
 	}
 	last.kill()

@@ -25,9 +25,10 @@ const (
 	moveRetryInterval = 500 * time.Millisecond
 )
 
-// CheckAddresses is the leader.Dependent that periodically checks this node's place in the cluster.
-// Without a leader, it asks whether this node was removed. If this node has moved, it has the new
-// address committed; otherwise it searches for nodes that have formed another cluster by mistake.
+// CheckAddresses is the leader.Dependent that periodically checks this node's membership and
+// address. Without a leader, it asks whether this node was removed. If this node has moved, it asks
+// the leader to commit the new address; otherwise it searches for nodes that have formed another
+// cluster by mistake.
 func (m *Manager) CheckAddresses(ctx context.Context, current *leader.Leader) {
 	for ctx.Err() == nil {
 		at, known := m.Member(m.ID)
@@ -60,8 +61,8 @@ func (m *Manager) RejectDuplicate() error {
 	if _, err := m.Peers.AskOldAddress(m.ctx, at.Address); !errors.Is(err, transport.ErrSelf) {
 		return nil
 	}
-	return fmt.Errorf("cluster: node %s still runs at %s, and this is a copy of its data directory, which lacks what it has granted since. "+
-		"To move the node, stop it, and copy the directory again; for another cluster, begin with an empty one", m.ID, at.Address)
+	return fmt.Errorf("cluster: node %s still runs at %s, and this is a stale copy of its data directory. "+
+		"To move the node, stop it and copy the directory again; for a new cluster, use an empty directory", m.ID, at.Address)
 }
 
 // reportMove asks the leader to commit this node's new address. If there is no leader, the
@@ -70,10 +71,10 @@ func (m *Manager) RejectDuplicate() error {
 func (m *Manager) reportMove(ctx context.Context, current *leader.Leader, at member.Place) {
 	why := fmt.Sprintf("is a member of its cluster at %s, and has moved to %s", at.Address, m.Address)
 	if !m.Moved {
-		why = fmt.Sprintf("is a member of its cluster at %s, but advertises %s: if it has moved and nothing runs at the old address any more, start it with --moved", at.Address, m.Address)
+		why = fmt.Sprintf("is a member of its cluster at %s, but advertises %s: if it has moved and the old process has stopped, start it with --moved", at.Address, m.Address)
 	}
 	if before := m.mismatch.Swap(&why); before == nil {
-		m.Logger.Warn("the cluster has another address for this node", "status", why)
+		m.Logger.Warn("this node's address differs from the cluster configuration", "status", why)
 	}
 	if current.ID == "" {
 		return
@@ -137,7 +138,7 @@ func (m *Manager) Addresses() (all []string) {
 	return all
 }
 
-// Misplaced reports whether this node runs at another address than the cluster has for it, without
+// Misplaced reports whether this node's address differs from the one in the configuration, without
 // the operator's confirmation. It might be running on a copy of a member's data directory.
 func (m *Manager) Misplaced() bool {
 	at, known := m.Member(m.ID)

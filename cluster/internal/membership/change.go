@@ -83,7 +83,7 @@ func (m *Manager) plan(ctx context.Context, c admin.MemberChange) ([]planner.Ste
 	// This node might lag, and the leader might have an uncommitted change. Plan only against
 	// committed members: the operator wipes a node's disk after learning that it is not a member.
 	if err := m.Barrier(ctx); err != nil {
-		return nil, planner.Passing(fmt.Errorf("%w: %w that answers, so nothing was changed: %v", backend.ErrRefused, leader.ErrNoLeader, err))
+		return nil, planner.Passing(fmt.Errorf("%w: %w to be reachable, so nothing was changed: %v", backend.ErrRefused, leader.ErrNoLeader, err))
 	}
 	return planner.Plan(m.Nodes(), c)
 }
@@ -118,7 +118,7 @@ func (m *Manager) RequestStep(ctx context.Context, q peers.Request, first bool, 
 			return fmt.Errorf("%w: %w: %s", outcome, context.Cause(ctx), reported)
 		}
 		if m.ctx.Err() != nil {
-			return fmt.Errorf("%w: this node stops; repeat it at another", outcome)
+			return fmt.Errorf("%w: this node is shutting down; retry on another node", outcome)
 		}
 	}
 }
@@ -129,13 +129,13 @@ func (m *Manager) AskLeader(ctx context.Context, q peers.Request) peers.Refusal 
 	current := m.Leadership.Current()
 	switch current.ID {
 	case "":
-		return peers.Refusal{Code: peers.RefusedNow, Reason: "waits for a leader"}
+		return peers.Refusal{Code: peers.RefusedNow, Reason: "waiting for a leader"}
 	case m.ID:
 		return m.ExecuteStep(ctx, q)
 	}
 	r, err := m.Peers.Ask(ctx, current.Address, q)
 	if err != nil { // even if ctx has ended: the outcome is unknown
-		return peers.Refusal{Code: peers.RefusedDoubt, Reason: fmt.Sprintf("waits for the leader %s, which does not answer", current.ID)}
+		return peers.Refusal{Code: peers.RefusedDoubt, Reason: fmt.Sprintf("waiting for leader %s to respond", current.ID)}
 	}
 	return r.Refusal
 }

@@ -53,7 +53,7 @@ func (m *Manager) CampaignOnLeaderExit(ctx context.Context) {
 			return
 		}
 		if current := m.Leadership.Current(); m.hasExited(ctx, current) && m.ShouldCampaign(ctx, current) {
-			m.Logger.Info("the leader's process has ended: this node campaigns", "leader", current.ID)
+			m.Logger.Info("leader's process has exited; starting an election", "leader", current.ID)
 			m.Transport.Campaign()
 		}
 	}

@@ -24,7 +24,7 @@ import (
 type Options struct {
 	ID               string
 	Address          string   // advertised to other nodes
-	Join             []string // see cluster.Config, as for the next three
+	Join             []string // this and the next three are as in cluster.Config
 	Moved            bool
 	ReplaceDeadAfter time.Duration
 	HeartbeatTimeout time.Duration
@@ -35,7 +35,7 @@ type Options struct {
 	Transport  *rafttransport.Transport
 	Leadership *leader.Leadership
 	Server     *forward.Server // on the leader, knows which nodes are alive
-	Link       *forward.Link   // on a follower, knows what the leader reported about that
+	Link       *forward.Link   // on a follower, has the liveness that the leader reported
 
 	Hints   func() []string  // addresses learned by gossip
 	Applied func() fsm.Index // the last entry that this node has applied
@@ -56,7 +56,7 @@ type Manager struct {
 	rounds       catchUpRounds
 	leaderExited chan struct{}              // capacity 1; see StreamLost
 	lastPoll     atomic.Pointer[memberPoll] // see quorumLoss
-	mismatch     atomic.Pointer[string]     // non-nil while the cluster has another address for this node
+	mismatch     atomic.Pointer[string]     // non-nil while this node's address differs from the cluster configuration
 	leaving      atomic.Bool                // see DeferExit
 	joined       atomic.Bool                // see wasMember
 }

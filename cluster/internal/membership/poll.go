@@ -60,7 +60,7 @@ func (m *Manager) pollMembers(ctx context.Context, addresses []string) (removed 
 		})
 	}
 	calls.Wait()
-	if ctx.Err() == nil { // a canceled poll says nothing about who is down
+	if ctx.Err() == nil { // a canceled poll says nothing about which nodes are down
 		m.lastPoll.Store(poll)
 	}
 	return poll.removed
@@ -79,11 +79,11 @@ func (m *Manager) ConfirmMember(ctx context.Context, who member.Ref) peers.Refus
 		return peers.Refusal{}
 	}
 	if now, known := m.Member(who.ID); known {
-		return peers.Refusal{Code: peers.RefusedRemoved, Reason: fmt.Sprintf("says that node %s was replaced: it is at %s now, with another data directory. "+
-			"If this is another machine, give it an id of its own, empty its data directory, and run lockd members add", who.ID, now.Address)}
+		return peers.Refusal{Code: peers.RefusedRemoved, Reason: fmt.Sprintf("says that node %s was replaced: it is now at %s, with a different data directory. "+
+			"If this is a different host, give it its own ID, empty its data directory, and run lockd members add", who.ID, now.Address)}
 	}
 	return peers.Refusal{Code: peers.RefusedRemoved, Reason: fmt.Sprintf("says that node %s was removed from the cluster. "+
-		"To have it back, empty its data directory, start it, and run lockd members add %s HOST:PORT", who.ID, who.ID)}
+		"To add it again, empty its data directory, start it, and run lockd members add %s HOST:PORT", who.ID, who.ID)}
 }
 
 // wasMember reports whether this node has ever seen itself in the configuration. A joining node
@@ -115,7 +115,7 @@ func (p *memberPoll) add(r peers.Reply) {
 	p.removed = p.removed || r.Refusal.Code == peers.RefusedRemoved
 }
 
-// quorumLoss describes since when there has been no leader and which voters are unreachable, if the
+// quorumLoss reports how long there has been no leader and which voters are unreachable, if the
 // remaining voters are not a quorum. Otherwise it returns "".
 func (m *Manager) quorumLoss() string {
 	current, last := m.Leadership.Current(), m.lastPoll.Load()
@@ -133,7 +133,7 @@ func (m *Manager) quorumLoss() string {
 		return ""
 	}
 	slices.Sort(missing)
-	return fmt.Sprintf(`no majority since %s: no answer from %s. Start what is down; if it is lost for good, see "Recover from quorum loss" in docs/operating.md`,
+	return fmt.Sprintf(`no quorum since %s: no response from %s. Restart these nodes; if they are permanently lost, see "Recover from quorum loss" in docs/operating.md`,
 		current.Since.UTC().Format(time.RFC3339), strings.Join(missing, ", "))
 }
 

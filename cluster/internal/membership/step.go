@@ -28,13 +28,13 @@ const enqueueTimeout = 5 * time.Second
 // ExecuteStep executes one step of a change if this node leads. It is idempotent. A zero Refusal
 // means that the step is committed.
 func (m *Manager) ExecuteStep(ctx context.Context, q peers.Request) (refusal peers.Refusal) {
-	notLeader := peers.Refusal{Code: peers.RefusedNotLeader, Reason: "waits for the new leader"}
+	notLeader := peers.Refusal{Code: peers.RefusedNotLeader, Reason: "waiting for the new leader"}
 	s := *q.Step
 	if m.Leadership.Current().Proposer == nil {
 		return notLeader
 	}
 	if other, ok := m.Lock.Acquire(q.Change, s.String(), m.Now()); !ok {
-		return peers.Refusal{Code: peers.RefusedNow, Reason: "waits for another change of the members: " + other}
+		return peers.Refusal{Code: peers.RefusedNow, Reason: "waiting for another membership change: " + other}
 	}
 	defer func() { m.Lock.Release(q.Keep && refusal.Code != peers.RefusedStep, m.Now()) }()
 	if s.Done(m.Nodes()) {
@@ -65,10 +65,10 @@ func (m *Manager) checkStep(ctx context.Context, s planner.Step) peers.Refusal {
 		if err := m.Transfer(ctx, ""); err != nil {
 			return peers.Refusal{Code: peers.RefusedNow, Reason: err.Error()}
 		}
-		return peers.Refusal{Code: peers.RefusedNotLeader, Reason: "has handed over the leadership again"}
+		return peers.Refusal{Code: peers.RefusedNotLeader, Reason: "has transferred leadership again"}
 	}
 	now := m.Nodes()
-	if s.Address == "" { // only then does it matter who is caught up, and asking starts a round
+	if s.Address == "" { // only these steps need it, and checking starts a catch-up round
 		now = m.writableNodes()
 	}
 	err := s.Check(now)
@@ -129,7 +129,7 @@ func (m *Manager) applyStep(ctx context.Context, s planner.Step) (peers.Refusal,
 	case planner.Transfer:
 		return peers.Refusal{}, m.Transfer(ctx, s.ID)
 	}
-	return refusedStep("does not know the step %q: it may run an older version", s.Do), nil
+	return refusedStep("does not support step %q: it may be running an older version", s.Do), nil
 }
 
 // await waits for a configuration change. If the log has no space for the entry, Raft still uses
@@ -138,7 +138,7 @@ func (m *Manager) applyStep(ctx context.Context, s planner.Step) (peers.Refusal,
 func (m *Manager) await(change raft.IndexFuture) error {
 	err := change.Error()
 	if errors.Is(err, raftlog.ErrFull) {
-		m.Fail(fmt.Errorf("the disk is full, and a change of the members could not be written: make room, and start this node again: %w", err))
+		m.Fail(fmt.Errorf("cannot write a membership change because the disk is full: free up space and restart this node: %w", err))
 	}
 	return err
 }
@@ -151,15 +151,15 @@ func (m *Manager) join(ctx context.Context, s planner.Step) (peers.Refusal, erro
 	case errors.Is(err, transport.ErrCluster), errors.As(err, &other):
 		return refusedStep("the node at %s belongs to another cluster: %v", s.Address, err), nil
 	case errors.Is(err, transport.ErrKey):
-		return refusedStep("the node at %s has another cluster key (--gossip-key-file)", s.Address), nil
+		return refusedStep("the node at %s has a different cluster key (--gossip-key-file)", s.Address), nil
 	case errors.Is(err, transport.ErrSelf):
 		return refusedStep("%s is the leader's own address", s.Address), nil
 	case err != nil:
-		return peers.Refusal{Code: peers.RefusedNow, Reason: fmt.Sprintf("waits until node %s answers at %s: is it running, with a member in --join?", s.ID, s.Address)}, nil
+		return peers.Refusal{Code: peers.RefusedNow, Reason: fmt.Sprintf("waiting for node %s to respond at %s: check that it is running, with a member in --join", s.ID, s.Address)}, nil
 	case found.From.ID != s.ID:
-		return refusedStep("the node at %s is called %s, not %s", s.Address, found.From.ID, s.ID), nil
+		return refusedStep("the node at %s has ID %s, not %s", s.Address, found.From.ID, s.ID), nil
 	case found.From.Address != s.Address:
-		return refusedStep("the node at %s advertises %s: give that address", s.Address, found.From.Address), nil
+		return refusedStep("the node at %s advertises %s: use that address", s.Address, found.From.Address), nil
 	}
 	if older := m.Peers.CheckLevel(found.From.Level); older != (peers.Refusal{}) {
 		return refusedStep("cannot add node %s: it %s", s.ID, older.Reason), nil
@@ -174,7 +174,7 @@ func (m *Manager) join(ctx context.Context, s planner.Step) (peers.Refusal, erro
 	}
 	// Without a fresh snapshot, the new node would replay every entry since the last one.
 	if err := m.Raft().Snapshot().Error(); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
-		m.Logger.Warn("snapshot failed for a new node", "node", s.ID, "error", err)
+		m.Logger.Warn("cannot take a snapshot for the new node", "node", s.ID, "error", err)
 	}
 	return peers.Refusal{}, m.await(m.Raft().AddNonvoter(who.Server(), who.Raft(), 0, enqueueTimeout))
 }
@@ -186,7 +186,7 @@ func (m *Manager) removeMember(ctx context.Context, node member.Member) error {
 		return err
 	}
 	m.Transport.CloseStreams(node.Ref, fsm.Nonce{})
-	if alive { // or its clients would keep their locks from others for a heartbeat timeout
+	if alive { // otherwise its clients' locks stay held for a heartbeat timeout
 		_, _ = m.Peers.Ask(ctx, at.Address, peers.Request{Kind: peers.RequestRemoved})
 	}
 	return nil

@@ -44,7 +44,7 @@ func (t Table) Member(id string) (_ member.Member, ok bool) {
 	return member.Member{}, false
 }
 
-// IsMember reports whether the node is a member with this very data directory.
+// IsMember reports whether the node is a member with this data directory.
 func (t Table) IsMember(who member.Ref) bool { return t.IsServer(who.String()) }
 
 // IsServer is IsMember for a Ref in its string form, which is Raft's server ID.
@@ -52,7 +52,7 @@ func (t Table) IsServer(id string) bool {
 	return slices.ContainsFunc(t.Configuration().Servers, func(s raft.Server) bool { return string(s.ID) == id })
 }
 
-// IsVoter reports whether the node is a voter with this very data directory.
+// IsVoter reports whether the node is a voter with this data directory.
 func (t Table) IsVoter(who member.Ref) bool {
 	return slices.ContainsFunc(t.Voters(), func(m member.Member) bool { return m.Ref == who })
 }

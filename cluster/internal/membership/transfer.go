@@ -23,7 +23,7 @@ const successorTimeouts = 3
 const transferPause = 20 * time.Millisecond
 
 // ErrNoSuccessor means that no other voter is both reachable and caught up.
-var ErrNoSuccessor = errors.New("no other voter answers and has the data")
+var ErrNoSuccessor = errors.New("no other voter is reachable and caught up")
 
 // Transfer transfers leadership to the voter with ID to, or to any if to is empty. It tries the
 // Successors in turn: Raft itself would choose the follower that it has sent the most entries, and
@@ -42,18 +42,18 @@ func (m *Manager) Transfer(ctx context.Context, to string) error {
 			if last = m.tryTransfer(ctx, successor); last == nil {
 				return nil
 			}
-			m.Logger.Info("leadership not handed over", "to", successor.ID, "error", last)
+			m.Logger.Info("leadership transfer failed", "to", successor.ID, "error", last)
 		}
 		if m.Raft().State() != raft.Leader || m.OnlyVoter() {
 			return nil
 		}
 		// A new leader might have had no contact with its followers yet.
 		if len(successors) > 0 || m.Now()-start > successorTimeouts*m.HeartbeatTimeout {
-			return fmt.Errorf("cluster: handing over the leadership: %w", last)
+			return fmt.Errorf("cluster: transfer leadership: %w", last)
 		}
 		wait.For(ctx, nil, transferPause)
 	}
-	return fmt.Errorf("cluster: handing over the leadership: %w: %w", context.Cause(ctx), last)
+	return fmt.Errorf("cluster: transfer leadership: %w: %w", context.Cause(ctx), last)
 }
 
 // Successors returns the other voters that are reachable and caught up, the most advanced first. A

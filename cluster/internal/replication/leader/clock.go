@@ -9,40 +9,39 @@ import (
 const (
 	// clockInterval is the longest time between two advances of the clock.
 	clockInterval = 50 * time.Millisecond
-	// countedMax is how much of the time between two advances counts at most. It is twice
-	// clockInterval, so that a late tick loses nothing and a paused process adds little.
+	// countedMax caps the time counted between two advances. It is twice clockInterval, so that a
+	// late tick loses nothing and a paused process adds little.
 	countedMax = 100 * time.Millisecond
 )
 
-// A clock turns this node's monotonic clock into machine time for one term. It is a value and
-// reads no clock itself. Each term begins with a new clock, at the time where the one before was
-// read last: see Reading.
+// A clock converts this node's monotonic time into machine time for one term. It is a plain value
+// and never reads a clock itself. Each term's clock starts from the previous one's last Reading.
 //
-// Machine time never runs faster than real time. Every error makes it slower, so that sessions
-// and locks are held longer, never shorter. The following is never counted:
+// Machine time never runs faster than real time. Every error slows it down, so sessions and locks
+// last longer, never shorter. It excludes:
 //
-//   - the time between the last Reading of the leader before and the takeover;
-//   - what exceeds countedMax between two advances. The process was paused or starved, and
+//   - the time between the previous leader's last Reading and the takeover;
+//   - anything beyond countedMax between two advances. The process was paused or starved, and
 //     renewals that would have kept sessions alive may still be in its socket buffers (T5);
-//   - any time after the proposed entry is older than heartbeatTimeout. The disk or the
-//     majority is stalled, and renewals queue up behind the entry (T4).
+//   - any time after the entry in flight is older than heartbeatTimeout. The disk or the quorum has
+//     stalled, and renewals are queued behind the entry (T4).
 type clock struct {
 	time             fsm.Instant   // machine time at the last advance
 	last             time.Duration // monotonic time of the last advance
 	heartbeatTimeout time.Duration
 	proposedAt       time.Duration // when the entry in flight was proposed
-	underWay         bool          // an entry is in flight
-	uncounted        time.Duration // time of this term that was not counted
+	inFlight         bool          // an entry is in flight
+	uncounted        time.Duration // time excluded in this term
 }
 
-// A Reading is the machine time that the clock of a leader has shown. Entries have it too, but in
-// a cluster where nothing happens, the last one may be hours old: if its time were all that the next
-// leader knows, a lock that was about to end would last for hours more.
+// A Reading is a machine time read from a leader's clock. Entries carry the time too, but in an
+// idle cluster the last entry may be hours old. If the next leader knew only that time, a lock that
+// was about to expire would last for hours more.
 //
-// It only counts if no other leader has committed anything since but its takeover. That one began at
-// an earlier time, and what it has renewed would end too early (T3).
+// A Reading is valid only if no other leader has since committed anything but its takeover. Such a
+// leader started from an earlier time, so the sessions it renewed would expire too early (T3).
 type Reading struct {
-	Term fsm.Term // of the leader
+	Term fsm.Term // the leader's term
 	Time fsm.Instant
 }
 
@@ -51,8 +50,8 @@ func newClock(base fsm.Instant, now, heartbeatTimeout time.Duration) clock {
 	return clock{time: base, last: now, heartbeatTimeout: heartbeatTimeout}
 }
 
-// advance counts the time since the last advance and returns the machine time. A now that is
-// before the last advance changes nothing.
+// advance counts the time since the last advance and returns the machine time. It has no effect if
+// now precedes the last advance.
 func (c *clock) advance(now time.Duration) fsm.Instant {
 	passed := now - c.last
 	if passed <= 0 {
@@ -60,7 +59,7 @@ func (c *clock) advance(now time.Duration) fsm.Instant {
 	}
 	counted := passed
 	//fault:outage-counts-as-time false
-	if c.underWay {
+	if c.inFlight {
 		counted = min(counted, max(0, c.proposedAt+c.heartbeatTimeout-c.last))
 	}
 	//fault:outage-counts-as-time skip
@@ -72,20 +71,19 @@ func (c *clock) advance(now time.Duration) fsm.Instant {
 	return c.time
 }
 
-// stamp advances the clock and returns the stamp for an entry that is proposed now. Nothing may
-// be added to the entry afterwards (T2): a renewal that was sent after the stamp was read would
-// get less than its TTL. An entry that is proposed again, because raft refused it, still counts
-// as proposed at the first attempt.
+// stamp advances the clock and returns the timestamp for an entry proposed now. The entry must not
+// grow afterwards (T2): a renewal sent after the timestamp was read would get less than its TTL. An
+// entry that is retried after Raft refused it still counts as proposed at the first attempt.
 func (c *clock) stamp(now time.Duration) fsm.Instant {
 	stamp := c.advance(now)
-	if !c.underWay {
-		c.proposedAt, c.underWay = now, true
+	if !c.inFlight {
+		c.proposedAt, c.inFlight = now, true
 	}
 	return stamp
 }
 
-// entryDone advances the clock and notes that the entry was applied or refused.
+// entryDone advances the clock and records that the entry was applied or refused.
 func (c *clock) entryDone(now time.Duration) {
 	c.advance(now)
-	c.underWay = false
+	c.inFlight = false
 }

@@ -7,29 +7,28 @@ import (
 )
 
 const (
-	// entryTail is reserved in an entry for what follows its commands.
+	// entryTail is the space reserved after an entry's commands.
 	entryTail = 16
-	// entryHeader is at least as much as the header has.
+	// entryHeader is an upper bound on the header's size.
 	entryHeader = 48
-	// sweepEvery is the shortest time between entries that a leader proposes only because
-	// something has expired. Without it, a thousand waits that end in different milliseconds
-	// would cause a thousand entries a second; with it, fifty.
+	// sweepEvery is the minimum interval between entries proposed only to process expiries. It
+	// turns a thousand waits that expire in different milliseconds of a second into fifty entries.
 	sweepEvery = 20 * time.Millisecond
 )
 
-// gather fetches the next commands from the inbox. If there is nothing to propose now, idle is true, and
-// wait is how long that may last; a negative one is until something happens.
+// gather takes the next commands from the inbox. If there is nothing to propose, idle is true and
+// wait is how long to sleep; a negative wait means until woken.
 func (p *Proposer) gather() (wait time.Duration, idle bool) {
-	enough := p.enough()
+	least := p.batchMin()
 	if p.queues.waiting > 0 {
-		enough = 0
+		least = 0
 	}
-	taken, again := p.Inbox.take(&p.arrived, enough)
+	taken, again := p.Inbox.take(&p.arrived, least)
 	if taken || p.queues.waiting > 0 {
 		return 0, false
 	}
 	if len(p.inFlight) > 0 {
-		return -1, true // only an entry that is applied tells what is due
+		return -1, true // the next deadline is known only once they are applied
 	}
 	wait = time.Hour
 	now := p.Now()
@@ -38,20 +37,21 @@ func (p *Proposer) gather() (wait time.Duration, idle bool) {
 	}
 	if p.last.HasDue {
 		if p.last.Due <= p.last.Now {
-			return 0, false // more had expired than one entry may process
+			return 0, false // more has expired than one entry can process
 		}
 		due := time.Duration(p.last.Due.Sub(p.machineTime()))
 		due = max(due, p.lastSweep+sweepEvery-now)
 		if due <= 0 {
 			p.lastSweep = now
-			return 0, false // propose an entry without commands, only to advance machine time
+			return 0, false // propose an empty entry to advance machine time
 		}
 		wait = min(wait, due)
 	}
 	return max(wait, 0), true
 }
 
-// compose adds commands to an entry: all that have arrived, unless these are probably too many, or others wait already.
+// compose fills an entry with all new commands, or by fair queuing if they might not fit or others
+// are already queued.
 func (p *Proposer) compose(e *proposal) {
 	size := entryHeader + entryTail + len(p.arrived.raw)
 	e.raw = fsm.AppendEntryHeader(make([]byte, 0, min(size, fsm.EntrySizeMax)))

@@ -12,37 +12,37 @@ import (
 )
 
 const (
-	// inboxBytesMax is how many bytes of commands may wait in an inbox. Beyond it the leader
-	// refuses commands, and their senders send them again later.
+	// inboxBytesMax limits the bytes of commands in an inbox. Beyond it the leader refuses
+	// commands, and their senders retry later.
 	inboxBytesMax = 64 << 20
-	// inboxKeepMax: buffers over this size are not reused.
+	// inboxKeepMax is the size of the largest buffer that is reused.
 	inboxKeepMax = 1 << 20
-	// Renewals wait to be batched, for TTL/batchDelayParts and at most batchDelayMax. No other
-	// command waits for a timer.
+	// Renewals are delayed for batching by TTL/batchDelayParts, up to batchDelayMax. No other
+	// command is delayed.
 	batchDelayMax   = 250 * time.Millisecond
 	batchDelayParts = 20
 )
 
 // An item is one encoded command in an inbox.
 type item struct {
-	end     int    // where its bytes end in the buffer
-	origin  origin // the node that sent it; nil: this node
+	end     int    // end offset in the buffer
+	origin  origin // the sending node; nil for this node
 	session fsm.SessionID
-	sum     uint32 // fsm.Sum; 0 for commands of this node
+	sum     uint32 // fsm.Sum; 0 for local commands
 	read    bool
 }
 
-// An origin is another node that sent commands, reached through its stream.
+// An origin is the stream to another node that sent commands.
 type origin interface {
-	// Return queues an outcome for the node; Flush sends what is queued. sum is the checksum of
-	// the answered command (0 for an event), and at is the entry's index. It returns false if
-	// the stream is closed.
+	// Return queues an outcome for the node, and Flush sends the queue. sum is the command's
+	// checksum (0 for an event) and at is the entry's index. Return reports whether the stream is
+	// still open.
 	Return(o *fsm.Outcome, sum uint32, at fsm.Index) bool
 	Flush()
 }
 
-// A batch is a sequence of commands in the order of their arrival. They are stored back to back,
-// so that they can be copied into an entry at once.
+// A batch is a sequence of commands in arrival order, stored contiguously so that a single copy
+// moves them into an entry.
 type batch struct {
 	raw   []byte
 	items []item
@@ -67,14 +67,14 @@ func (b *batch) reset() {
 	b.raw, b.items = b.raw[:0], b.items[:0]
 }
 
-// An inbox holds the commands that wait at the leader for the next entry. Any goroutine may
-// add commands; the proposer takes them.
+// An inbox holds the commands waiting for the leader's next entry. Any goroutine may add commands;
+// the proposer takes them.
 type inbox struct {
 	mu     sync.Mutex // guards the fields below; never held across I/O
 	batch  batch
-	urgent bool          // a command in it must not wait for a timer
-	due    time.Duration // when the renewals in it must leave; valid if not urgent
-	least  int           // the proposer wants no fewer now
+	urgent bool          // it holds a command that must not be delayed
+	due    time.Duration // when its renewals must be proposed; valid if not urgent
+	least  int           // the proposer's current minimum batch size
 	closed bool
 
 	wake chan struct{} // capacity 1; wakes the proposer
@@ -86,14 +86,14 @@ func newInbox(o Options) *inbox {
 	return &inbox{wake: make(chan struct{}, 1), Options: o}
 }
 
-// Put implements forward.Sender for commands of this node.
+// Put implements forward.Sender for local commands.
 func (b *inbox) Put(op fsm.Op, session fsm.SessionID, raw []byte) bool {
 	return b.PutAll(nil, []fsm.Encoded{{Raw: raw, Op: op, Session: session}})
 }
 
-// PutAll adds the commands of one frame, all or none. It adds none and returns false if there is
-// no room, or if the leadership is lost. While the cluster is still being formed, it also returns false,
-// so that all are sent again, but adds those by which it is formed, which may have effect twice.
+// PutAll adds one frame's commands atomically. It adds none and returns false if the inbox is full
+// or leadership is lost. While the cluster is forming, it adds only the commands needed for that,
+// which are idempotent, and returns false if there are others, so that the whole frame is resent.
 func (b *inbox) PutAll(from origin, commands []fsm.Encoded) bool {
 	accepted := commands
 	if b.Forming() {
@@ -102,7 +102,7 @@ func (b *inbox) PutAll(from origin, commands []fsm.Encoded) bool {
 	if len(accepted) == 0 {
 		return len(commands) == 0
 	}
-	size, delay := 0, batchDelayMax // how long they may wait for others
+	size, delay := 0, batchDelayMax // how long they may be delayed for batching
 	for i := range accepted {
 		c := &accepted[i]
 		size += len(c.Raw)
@@ -134,8 +134,7 @@ func (b *inbox) PutAll(from origin, commands []fsm.Encoded) bool {
 	return len(accepted) == len(commands)
 }
 
-// scheduleLocked notes when the next batch must leave, and tells whether the proposer must be
-// woken for it.
+// scheduleLocked updates the next batch's deadline and reports whether the proposer must be woken.
 func (b *inbox) scheduleLocked(wait time.Duration) bool {
 	if b.urgent {
 		return false
@@ -152,8 +151,8 @@ func (b *inbox) scheduleLocked(wait time.Duration) bool {
 	return true
 }
 
-// take swaps the content of the inbox with the empty batch to, if anything must leave now, and there
-// are as many commands as least. Otherwise again is when to try again; 0 means when woken.
+// take swaps the inbox's contents with the empty batch to, if they are due and there are at least
+// least commands. Otherwise again is when to retry; 0 means when woken.
 func (b *inbox) take(to *batch, least int) (taken bool, again time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -169,17 +168,18 @@ func (b *inbox) take(to *batch, least int) (taken bool, again time.Duration) {
 	return true, 0
 }
 
-// Full returns an OverloadError if there is no room for a command of maximum size, else nil.
+// Full returns an OverloadError if there is no room for a command of maximum size, and nil
+// otherwise.
 func (b *inbox) Full() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.closed || len(b.batch.raw) <= b.InboxBytes-fsm.EntrySizeMax {
 		return nil
 	}
-	return backend.Overloaded("bytes that wait for a place in the log", b.InboxBytes)
+	return backend.Overloaded("bytes waiting to be proposed", b.InboxBytes)
 }
 
-// Size is the number of bytes that wait.
+// Size returns the number of bytes in the inbox.
 func (b *inbox) Size() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -11,16 +11,16 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// takeoverRetryAfter is how long to wait before a new takeover, if a proposer has ended although
-// raft still says that this node leads.
+// takeoverRetryAfter is the delay before a new takeover when a proposer has ended but Raft still
+// reports this node as the leader.
 const takeoverRetryAfter = 50 * time.Millisecond
 
-// ErrNoLeader means that this node knows no leader. Commands wait, no lock is granted and no
+// ErrNoLeader means that this node knows of no leader. Commands wait, no lock is granted and no
 // session expires.
 var ErrNoLeader = errors.New("no leader is known")
 
-// A Leader is an immutable record of who leads, as far as this node knows. Each change creates a
-// new value, so comparing pointers shows whether the leader has changed in between.
+// A Leader is an immutable record of the leader, as known to this node. Each change creates a new
+// value, so comparing pointers shows whether the leader has changed in between.
 type Leader struct {
 	ID, Address string        // empty if no leader is known
 	Since       time.Time     // when this node learned of the leader
@@ -89,8 +89,8 @@ func (l *Leadership) Current() *Leader {
 	return l.current
 }
 
-// Watch receives from raft's channels until done is closed, which must be after raft has shut
-// down. moved signals that raft's view of the leader may have changed.
+// Watch receives from Raft's channels until done is closed, which must not happen before Raft has
+// shut down. moved signals that Raft's view of the leader may have changed.
 func (l *Leadership) Watch(gains <-chan bool, moved <-chan raft.Observation, done <-chan struct{}) {
 	for {
 		select {
@@ -104,7 +104,7 @@ func (l *Leadership) Watch(gains <-chan bool, moved <-chan raft.Observation, don
 	}
 }
 
-// setLeading starts a new proposer if this node has gained the leadership, and stops the old one.
+// setLeading stops the old proposer, and starts a new one if this node has gained leadership.
 func (l *Leadership) setLeading(gained bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -166,7 +166,7 @@ func (l *Leadership) publishLocked(proposer *Proposer) {
 	close(old.Changed)
 }
 
-// endProposer closes the inbox of a proposer, so that its waiting commands are discarded.
+// endProposer closes a proposer's inbox, discarding its commands.
 func (l *Leadership) endProposer(p *Proposer) {
 	p.Inbox.close()
 	l.OnEnd()
@@ -209,8 +209,8 @@ func (l *Leadership) runDependent(d Dependent, changed <-chan struct{}) {
 	}
 }
 
-// Counts returns how often the leader has changed, and how much time this node did not count
-// while it led.
+// Counts returns the number of leader changes, and the time excluded from machine time while this
+// node was the leader.
 func (l *Leadership) Counts() (changes uint64, uncounted time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -220,7 +220,7 @@ func (l *Leadership) Counts() (changes uint64, uncounted time.Duration) {
 	return l.changes, uncounted
 }
 
-// setRunning notes which proposer runs now; nil: none.
+// setRunning records the running proposer, or nil for none.
 func (l *Leadership) setRunning(p *Proposer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -239,8 +239,8 @@ func (l *Leadership) runProposer(p *Proposer) {
 	if !wait.For(p.ctx, nil, takeoverRetryAfter) {
 		return
 	}
-	// The proposer has ended, but raft has not reported a lost leadership. Usually it is about
-	// to; if not, take over again with a new proposer.
+	// The proposer has ended, but Raft has not reported a loss of leadership. It usually does so
+	// shortly; if not, take over again with a new proposer.
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.current.Proposer == p {

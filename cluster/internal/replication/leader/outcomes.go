@@ -2,8 +2,8 @@ package leader
 
 import "github.com/lockd-io/lockd/fsm"
 
-// noteOrigin notes through which node a session last sent a command. Events of the session are
-// returned to that node. This is kept in memory only; a new leader learns it again.
+// noteOrigin records which node forwarded a session's latest command, so that the session's events
+// go to that node. The mapping is in memory only; a new leader relearns it.
 func (p *Proposer) noteOrigin(id fsm.SessionID, at origin) {
 	switch {
 	case id == 0:
@@ -14,8 +14,8 @@ func (p *Proposer) noteOrigin(id fsm.SessionID, at origin) {
 	}
 }
 
-// returnOutcomes sends each outcome to the node that waits for it. Outcomes for this node are
-// not among them: package machine delivers those when it applies the entry.
+// returnOutcomes sends each outcome to the node that awaits it. Package machine delivers local
+// outcomes when it applies the entry.
 func (p *Proposer) returnOutcomes(at fsm.Index, outcomes []fsm.Outcome, items []item) {
 	var last origin
 	for i := range outcomes {

@@ -5,14 +5,14 @@ import (
 	"sync"
 )
 
-// A progress counts the entries of a term, from the takeover on.
+// A progress counts a term's entries, starting with the takeover.
 //
-// Reads use it, since an entry that this node has proposed after a read began, and has applied, shows that no other
-// node led when the read began: a majority has stored it in this term.
+// Reads use it to confirm leadership. If an entry proposed after a read began has been applied, a
+// quorum stored it in this term, so there was no other leader when the read began.
 type progress struct {
 	mu       sync.Mutex    // guards the fields below
-	proposed int           // before raft gets the entry
-	applied  int           // in the order of the proposals
+	proposed int           // incremented before Raft gets the entry
+	applied  int           // in proposal order
 	changed  chan struct{} // closed when applied changes; nil if no read waits
 }
 
@@ -32,21 +32,23 @@ func (p *progress) end() {
 	}
 }
 
-// Proposed returns how many entries this node has proposed in this term. It is at least 1: the takeover will follow.
+// Proposed returns how many entries this node has proposed in this term. It is at least 1, counting
+// an upcoming takeover.
 func (p *Proposer) Proposed() int {
 	p.progress.mu.Lock()
 	defer p.progress.mu.Unlock()
 	return max(1, p.progress.proposed)
 }
 
-// InFlight reports whether an entry is proposed and not applied yet.
+// InFlight reports whether an entry has been proposed but not yet applied.
 func (p *Proposer) InFlight() bool {
 	p.progress.mu.Lock()
 	defer p.progress.mu.Unlock()
 	return p.progress.applied < max(1, p.progress.proposed)
 }
 
-// AwaitApplied returns true when the first n entries of this term are applied here, and false if ctx ends before.
+// AwaitApplied waits until this term's first n entries are applied locally. It returns false if ctx
+// ends first.
 func (p *Proposer) AwaitApplied(ctx context.Context, n int) bool {
 	for {
 		p.progress.mu.Lock()

@@ -12,29 +12,29 @@ import (
 )
 
 const (
-	// inFlightMax is how many entries raft may have that are not applied yet: one that is flushed, and one that
-	// is gathered, encoded and sent meanwhile.
+	// inFlightMax limits the entries that are proposed but not yet applied: one is being fsynced
+	// while the next is gathered, encoded and sent.
 	inFlightMax = 2
-	// retryAfter is how long a leader waits before it proposes an entry again that raft has
-	// refused without ending the leadership.
+	// retryAfter is the delay before retrying an entry that Raft refused while this node still
+	// leads.
 	retryAfter = 20 * time.Millisecond
-	// refusedMax is how many heartbeat timeouts raft may refuse entries without ending the
-	// leadership, while nothing is written. After that it will refuse them forever (raft#696),
-	// and the node stops. A failed transfer of the leadership takes two.
+	// refusedMax is how many heartbeat timeouts Raft may keep refusing entries while this node
+	// leads and nothing is being written. Beyond that it will refuse them forever (raft#696), so
+	// the node stops. A failed leadership transfer takes two.
 	refusedMax = 10
 )
 
-// A proposal is an entry that raft has.
+// A proposal is an entry that has been submitted to Raft.
 type proposal struct {
-	batch                // its commands, after space for the header
-	queues []*queue      // from which each came, unless all came from the inbox
-	at     time.Duration // when it was proposed for the first time
-	over   chan struct{} // capacity 1: done or err is set
-	done   machine.Applied
-	err    error
+	batch                   // its commands, after space for the header
+	queues    []*queue      // each command's queue; empty if all came straight from the inbox
+	at        time.Duration // time of the first attempt
+	completed chan struct{} // capacity 1; signals that done or err is set
+	done      machine.Applied
+	err       error
 }
 
-// command returns the encoded command at a position.
+// command returns the i'th encoded command.
 func (e *proposal) command(i int) []byte {
 	start := len(fsm.AppendEntryHeader(nil))
 	if i > 0 {
@@ -43,20 +43,20 @@ func (e *proposal) command(i int) []byte {
 	return e.raw[start:e.items[i].end]
 }
 
-// enough is how many commands must wait before they get an entry of their own while another is in
-// flight. Clients that lock and unlock all the time come in two groups: those whose commands are in
-// flight, and those who were just answered. An entry for the first who comes back would cost a
-// flush, and all others would wait for the next one; so there must be half of both groups.
-func (p *Proposer) enough() int {
+// batchMin returns how many commands must be waiting to justify a second entry in flight. Clients
+// that lock and unlock in a loop fall into two groups: those with commands in flight and those that
+// just got a response. An entry for the first client to return would cost an fsync and make the
+// rest wait for the next one, so an entry needs half of both groups combined.
+func (p *Proposer) batchMin() int {
 	if len(p.inFlight) == 0 {
 		return 0
 	}
 	return (p.sizes[0] + p.sizes[1] + 1) / 2
 }
 
-// propose gives the next entry to raft.
+// propose submits the next entry to Raft.
 func (p *Proposer) propose() {
-	e := &proposal{over: make(chan struct{}, 1)}
+	e := &proposal{completed: make(chan struct{}, 1)}
 	if n := len(p.spare); n > 0 {
 		e, p.spare = p.spare[n-1], p.spare[:n-1]
 	}
@@ -73,22 +73,23 @@ func (p *Proposer) propose() {
 	p.inFlight = append(p.inFlight, e)
 	go func() {
 		e.done, e.err = wait()
-		e.over <- struct{}{}
+		e.completed <- struct{}{}
 	}()
 }
 
-// seal stamps an entry. Nothing is added to it afterwards (T2).
+// seal timestamps an entry, which must not grow afterwards (T2).
 func (p *Proposer) seal(e *proposal) []byte {
 	p.clockMu.Lock()
 	defer p.clockMu.Unlock()
 	return fsm.SealEntry(e.raw, p.term, p.clock.stamp(p.Now()), p.last.Chain, len(e.items))
 }
 
-// await waits until the oldest entry is over, or there may be another one to propose; wait is as that of gather.
+// await waits until the oldest entry completes or there may be another to propose. wait is the
+// value returned by gather.
 func (p *Proposer) await(timer *time.Timer, wait time.Duration) error {
-	var over, wake chan struct{}
+	var completed, wake chan struct{}
 	if len(p.inFlight) > 0 {
-		over = p.inFlight[0].over
+		completed = p.inFlight[0].completed
 	}
 	if len(p.inFlight) < inFlightMax {
 		wake = p.Inbox.wake
@@ -97,7 +98,7 @@ func (p *Proposer) await(timer *time.Timer, wait time.Duration) error {
 		timer.Reset(wait)
 	}
 	select {
-	case <-over:
+	case <-completed:
 		return p.finish()
 	case <-wake:
 	case <-timer.C:
@@ -106,13 +107,13 @@ func (p *Proposer) await(timer *time.Timer, wait time.Duration) error {
 	return nil
 }
 
-// finish returns the outcomes of the oldest entry, which is over, to the nodes that have sent the
-// commands. If raft has refused it, it is proposed again. It may then come after the next one, as
-// if its commands had been sent later.
+// finish returns the outcomes of the oldest entry, which has completed, to the nodes that sent its
+// commands. If Raft refused the entry, finish retries it. It may then follow the next entry, as if
+// its commands had been sent later.
 func (p *Proposer) finish() error {
 	e := p.inFlight[0]
 	if errors.Is(e.err, ErrRefused) {
-		e.done, e.err = p.insist(e.err, func() []byte { return p.seal(e) })
+		e.done, e.err = p.retryRefused(e.err, func() []byte { return p.seal(e) })
 	}
 	p.inFlight = append(p.inFlight[:0], p.inFlight[1:]...)
 	p.entryDone()
@@ -125,7 +126,7 @@ func (p *Proposer) finish() error {
 	}
 	awaited := e.done.Awaited
 	for _, it := range e.items {
-		awaited = awaited || it.read && it.origin != nil // it is answered when its own node applies the entry
+		awaited = awaited || it.read && it.origin != nil // a read completes only when its node applies the entry
 	}
 	if awaited {
 		p.OnAwaited(e.done.Applied, e.done.Term)
@@ -135,7 +136,7 @@ func (p *Proposer) finish() error {
 	e.done.Recycle()
 	clear(e.items) // so that origins can be freed
 	clear(e.queues)
-	*e = proposal{batch: batch{items: e.items[:0]}, queues: e.queues[:0], over: e.over}
+	*e = proposal{batch: batch{items: e.items[:0]}, queues: e.queues[:0], completed: e.completed}
 	p.spare = append(p.spare, e)
 	return nil
 }
@@ -143,7 +144,7 @@ func (p *Proposer) finish() error {
 // finishAll waits for all entries in flight, and returns the first error.
 func (p *Proposer) finishAll() error {
 	for len(p.inFlight) > 0 {
-		<-p.inFlight[0].over
+		<-p.inFlight[0].completed
 		if err := p.finish(); err != nil {
 			return err
 		}
@@ -151,21 +152,21 @@ func (p *Proposer) finishAll() error {
 	return nil
 }
 
-// awaitAll waits for what is left after an error.
+// awaitAll waits for the entries that are still in flight after an error.
 func (p *Proposer) awaitAll() {
 	for _, e := range p.inFlight {
-		<-e.over
+		<-e.completed
 	}
 }
 
-// insist proposes an entry again as long as raft refuses it without ending the leadership, as it
-// does during a failed transfer of the leadership. refused is the result of the first attempt. seal
-// is called for each attempt, so that the stamp is always fresh.
-func (p *Proposer) insist(refused error, seal func() []byte) (done machine.Applied, err error) {
-	since := p.Now() // the refusal may be old: the entry before this one was awaited first
+// retryRefused proposes an entry again while Raft refuses it and this node still leads, as happens
+// during a failed leadership transfer. refused is the first attempt's error. seal is called for
+// each attempt, to keep the timestamp fresh.
+func (p *Proposer) retryRefused(refused error, seal func() []byte) (done machine.Applied, err error) {
+	since := p.Now() // the refusal may be old, since the previous entry was awaited first
 	for err = refused; errors.Is(err, ErrRefused); done, err = p.Propose(seal())() {
 		if p.Writing() {
-			since = p.Now() // raft's main loop waits for the disk; the storage fails if that hangs
+			since = p.Now() // Raft is blocked on the disk; storage detects a hang
 		}
 		if lasts := p.Now() - since; lasts > refusedMax*p.HeartbeatTimeout {
 			p.Fail(fmt.Errorf("%w: refused for %v: %w", failure.ErrStuck, lasts, err))

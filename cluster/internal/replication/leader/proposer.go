@@ -1,21 +1,22 @@
-// Package leader is what a node does while it leads: it collects commands, stamps them with machine
-// time and proposes them. An entry is gathered and sent while the one before it is flushed.
+// Package leader implements the leader's side of replication: it batches commands, stamps them with
+// machine time and proposes them. Each entry is gathered and sent while the previous one is being
+// fsynced.
 //
-// [Leadership] follows raft's gains and losses of the leadership. Each gain makes a new [Proposer],
-// which has an inbox for waiting commands and its own clock.
+// [Leadership] tracks Raft's leadership changes. Each time this node gains leadership it creates a
+// new [Proposer], with its own inbox and clock.
 //
-// Invariants: no entry is stamped before a takeover is committed (T1 to T5 in clock.go); commands
-// that still wait when the leadership is lost are never proposed.
+// Invariants: no entry is stamped before a takeover is committed (T1 to T5 in clock.go), and
+// commands still waiting when leadership is lost are never proposed.
 //
-// Two entries can be in flight, and all that is said of one holds for each:
+// Two entries can be in flight, and the rules apply to each:
 //
-//   - The second is stamped later than the first, after its own last command (T2). Time stands still when the
-//     older of the two is too old (T4).
-//   - It has the hash of outcomes up to the last entry that is applied here, which is one earlier. A node that has
-//     diverged learns it one entry later; the answers of nodes are compared all the same.
-//   - If raft refuses the first and takes the second, the first is proposed again behind it. Its commands
-//     are then overtaken, as commands can be on every way to the leader. The machine allows that: a session numbers only
-//     such commands at a time as do not depend on each other.
+//   - The second is stamped after the first, and after its own last command (T2). Machine time
+//     stops when the older of the two is too old (T4).
+//   - The second carries the outcome hash of the last applied entry, which is one further back. A
+//     diverged node finds out one entry later, but responses are still compared.
+//   - If Raft refuses the first and accepts the second, the first is retried behind it. That
+//     reorders commands, as any path to the leader can. The state machine tolerates this, because a
+//     session's concurrent commands never depend on each other.
 package leader
 
 import (
@@ -32,68 +33,69 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// errDeposed: the leadership is lost. Commands that were not proposed yet are discarded.
-var errDeposed = errors.New("cluster: this node does not lead any more")
+// errDeposed means that leadership is lost. Commands not yet proposed are discarded.
+var errDeposed = errors.New("cluster: this node is no longer the leader")
 
-// A Proposer is one term of leadership, from the moment this node learns that it leads until it
-// learns that it does not. It has the inbox, the clock, and the one goroutine that proposes. It
-// acknowledges only what a majority has committed and this node has applied, so a leader that
-// was deposed without knowing it cannot acknowledge anything.
+// A Proposer represents one term of leadership, from when this node learns that it leads until it
+// learns that it no longer does. It owns the inbox, the clock and the proposing goroutine. It
+// acknowledges only what a quorum has committed and this node has applied, so a leader that has
+// been deposed without knowing it cannot acknowledge anything.
 type Proposer struct {
 	Options
 	Inbox *inbox
-	ctx   context.Context // ends when the leadership is lost
+	ctx   context.Context // canceled when leadership is lost
 	stop  context.CancelFunc
 
-	clockMu sync.Mutex // guards clock, which tick advances too, and writes of term
-	term    fsm.Term   // the takeover's; every stamp of this proposer has it
+	clockMu sync.Mutex // guards clock, which the ticker also advances, and writes to term
+	term    fsm.Term   // the takeover's term, stamped into every entry
 	clock   clock
 
 	progress progress
 
 	// Used by the proposing goroutine only:
-	inFlight       []*proposal     // the entries that raft has, the oldest first
-	spare          []*proposal     // to be used again
-	sizes          [2]int          // commands of the last two entries
+	inFlight       []*proposal     // oldest first
+	spare          []*proposal     // for reuse
+	sizes          [2]int          // command counts of the last two entries
 	last           machine.Applied // the last entry
 	arrived        batch           // commands taken from the inbox for the next entry
-	queues         queues          // commands for which an entry had no room or no time
-	lastSweep      time.Duration   // when an entry was last proposed only because something was due
+	queues         queues          // commands that exceeded an entry's size or step budget
+	lastSweep      time.Duration   // when an entry was last proposed only to process expiries
 	sessionOrigins map[fsm.SessionID]origin
 }
 
 // Options configure a Proposer.
 type Options struct {
-	// Machine knows the sessions. SetProposing tells it when this node starts and stops
-	// proposing.
+	// Machine provides session TTLs, and is notified when this node starts and stops proposing.
 	Machine interface {
 		TTL(fsm.SessionID) time.Duration
 		SetProposing(on bool)
 	}
-	// Propose gives an entry to raft, which keeps their order. The function that it returns waits until
-	// the entry is committed and applied here. After ErrRefused it may be proposed again.
+	// Propose submits an entry to Raft, preserving order. The returned function waits until the
+	// entry is committed and applied locally. After ErrRefused the entry may be retried.
 	Propose func(entry []byte) (wait func() (machine.Applied, error))
-	// Writing reports whether the storage of this node is writing. raft might take no entry until that is done.
+	// Writing reports whether a disk write is in progress. Raft might accept no entry until it
+	// completes.
 	Writing          func() bool
 	Now              func() time.Duration
 	HeartbeatTimeout time.Duration
-	Fail             func(error) // stops the node for good
-	// OnAwaited is called with the index and the term of an entry that others wait for until
-	// another node has applied it.
+	Fail             func(error) // stops the node permanently
+	// OnAwaited is called with the index and term of an entry that a client is waiting for another
+	// node to apply.
 	OnAwaited func(fsm.Index, fsm.Term)
-	// Heard returns the last Reading of a leader's clock that this node knows.
-	Heard func() Reading
-	// Forming reports that the cluster is still being formed, so that a committed entry may be
-	// on too few disks to acknowledge it to clients.
+	// LastReading returns the latest Reading that this node has from any leader.
+	LastReading func() Reading
+	// Forming reports whether the cluster is still forming, so that a committed entry may be on too
+	// few disks to acknowledge.
 	Forming func() bool
-	// InboxBytes is how many bytes of commands may wait in the inbox; 0 is 64 MiB.
+	// InboxBytes limits the bytes of commands in the inbox. The default is 64 MiB.
 	InboxBytes int
 	// OnFull is called for each command or frame that is refused for lack of room.
 	OnFull func()
 	Logger *slog.Logger
 }
 
-// ErrRefused: raft did not accept the entry into its log. This node may still be the leader.
+// ErrRefused means that Raft did not accept the entry into its log. This node may still be the
+// leader.
 var ErrRefused = errors.New("cluster: the entry was refused")
 
 func NewProposer(o Options) *Proposer {
@@ -103,8 +105,8 @@ func NewProposer(o Options) *Proposer {
 	return p
 }
 
-// run proposes entries until the leadership is lost. It returns errDeposed, or the error with
-// which raft refused the last entry.
+// run proposes entries until leadership is lost. It returns errDeposed, or Raft's error for the
+// last entry.
 func (p *Proposer) run() error {
 	if p.ctx.Err() != nil {
 		return errDeposed
@@ -118,7 +120,7 @@ func (p *Proposer) run() error {
 	defer ticker.Wait()
 	ctx, done := context.WithCancel(context.Background())
 	defer done()
-	ticker.Go(func() { // so a pause of the process shows up as one long interval, which is not counted (T5)
+	ticker.Go(func() { // a process pause appears as one long interval, which is excluded (T5)
 		for wait.For(ctx, nil, clockInterval) {
 			p.machineTime()
 		}
@@ -142,10 +144,9 @@ func (p *Proposer) run() error {
 	return cmp.Or(p.finishAll(), errDeposed)
 }
 
-// takeover commits the first command of this term. Its outcome has the term of its own entry and
-// the machine time at it. Only then is the monotonic clock read; nothing is stamped before. The
-// entry itself is stamped with no term, so it does not advance machine time, whichever leader
-// commits it (T3).
+// takeover commits this term's first command, whose outcome gives its entry's term and machine
+// time. The monotonic clock is read, and entries are stamped, only after that. The takeover entry
+// carries no term, so it does not advance machine time, whichever leader commits it (T3).
 func (p *Proposer) takeover() error {
 	command := fsm.Command{Op: fsm.OpTakeover, Nonce: backend.NewNonce()}
 	body := fsm.AppendCommand(fsm.AppendEntryHeader(nil), &command)
@@ -153,7 +154,7 @@ func (p *Proposer) takeover() error {
 	p.progress.begin()
 	done, err := p.Propose(seal())()
 	if err != nil {
-		done, err = p.insist(err, seal)
+		done, err = p.retryRefused(err, seal)
 	}
 	if err != nil {
 		return err
@@ -162,8 +163,8 @@ func (p *Proposer) takeover() error {
 	for i := range done.Outcomes {
 		if o := &done.Outcomes[i]; o.Key == command.Key() {
 			base := o.Result.At
-			if heard := p.Heard(); heard.Term == done.Before {
-				base = max(base, heard.Time)
+			if reading := p.LastReading(); reading.Term == done.Before {
+				base = max(base, reading.Time)
 			}
 			p.last = done
 			p.clockMu.Lock()
@@ -173,10 +174,10 @@ func (p *Proposer) takeover() error {
 			return nil
 		}
 	}
-	return errors.New("cluster: a takeover was applied and not answered")
+	return errors.New("cluster: takeover was applied without a response")
 }
 
-// Reading is the machine time as of the last advance of the clock; zero before the takeover.
+// Reading returns the machine time as of the clock's last advance, or zero before the takeover.
 func (p *Proposer) Reading() Reading {
 	p.clockMu.Lock()
 	defer p.clockMu.Unlock()
@@ -186,12 +187,12 @@ func (p *Proposer) Reading() Reading {
 	return Reading{Term: p.term, Time: p.clock.time}
 }
 
-// Stalled reports whether the entry under way is older than the heartbeat timeout. Perhaps nothing
-// can be committed, because the disks of the others are full, say.
+// Stalled reports whether the entry in flight is older than the heartbeat timeout. The cluster
+// might be unable to commit, for example because the followers' disks are full.
 func (p *Proposer) Stalled() bool {
 	p.clockMu.Lock()
 	defer p.clockMu.Unlock()
-	return p.clock.underWay && p.Now()-p.clock.proposedAt > p.HeartbeatTimeout
+	return p.clock.inFlight && p.Now()-p.clock.proposedAt > p.HeartbeatTimeout
 }
 
 func (p *Proposer) machineTime() fsm.Instant {
@@ -204,11 +205,11 @@ func (p *Proposer) entryDone() {
 	p.clockMu.Lock()
 	defer p.clockMu.Unlock()
 	if p.clock.entryDone(p.Now()); len(p.inFlight) > 0 {
-		p.clock.underWay, p.clock.proposedAt = true, p.inFlight[0].at
+		p.clock.inFlight, p.clock.proposedAt = true, p.inFlight[0].at
 	}
 }
 
-// uncounted is how much time of this term was not counted.
+// uncounted returns the time excluded from machine time in this term.
 func (p *Proposer) uncounted() time.Duration {
 	p.clockMu.Lock()
 	defer p.clockMu.Unlock()

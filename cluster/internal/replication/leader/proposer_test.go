@@ -68,7 +68,7 @@ func newTestProposer(t *testing.T, now func() time.Duration) *testProposer {
 	})}
 	r.Proposer = NewProposer(Options{
 		Machine: r.machine, Propose: r.propose, Writing: r.writing.Load, Now: now, HeartbeatTimeout: 700 * time.Millisecond,
-		Fail: fail, OnAwaited: func(at fsm.Index, term fsm.Term) { r.awaited = append(r.awaited, at+1000*fsm.Index(term)) }, Heard: func() Reading { return r.heard }, Forming: formed, OnFull: func() {}, Logger: slog.New(slog.DiscardHandler),
+		Fail: fail, OnAwaited: func(at fsm.Index, term fsm.Term) { r.awaited = append(r.awaited, at+1000*fsm.Index(term)) }, LastReading: func() Reading { return r.heard }, Forming: formed, OnFull: func() {}, Logger: slog.New(slog.DiscardHandler),
 	})
 	return r
 }

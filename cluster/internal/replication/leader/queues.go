@@ -10,61 +10,62 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// All clients wait for an entry, so it stops running commands when it has cost enough (fsm.State.Ran). Usually it
-// has room and time for all that has arrived. The rest waits for later entries, by fair queuing: each identity has
-// a queue for each kind of its commands, and the next command comes from the queue whose commands have cost least
-// so far. So the queues get equal parts of each entry, whether they have a few costly commands or many cheap ones,
-// and who needs less than that doesn't wait.
+// Applying an entry blocks all clients, so an entry stops running commands when its step budget is
+// spent (fsm.State.Ran). Usually everything that has arrived fits. The rest is scheduled into later
+// entries by fair queuing: each identity has a queue per kind of command, and the next command
+// comes from the queue with the lowest cost so far. Queues thus get equal shares of each entry,
+// whether they hold a few expensive commands or many cheap ones, and a queue that needs less than
+// its share does not wait.
 
 const (
-	// waitingBytesMax is how many bytes of commands may wait in all queues, about. Beyond it, the leader drops the new
-	// commands of queues that have more than an equal part of it, and the client's node retries them.
+	// waitingBytesMax is the approximate limit on the bytes in all queues. Beyond it, the leader
+	// drops new commands for queues that exceed an equal share, and the client's node retries them.
 	waitingBytesMax = 64 << 20
-	// commandBytes is what a waiting command takes in addition to its bytes, about.
+	// commandBytes is the approximate memory overhead of a queued command.
 	commandBytes = 100
-	// entrySteps is how many steps the commands of an entry may take.
+	// entrySteps is an entry's step budget.
 	entrySteps = fsm.StepsMax / 2
-	// recentCommands is for how many commands, about, the average of their costs is taken.
+	// recentCommands is the approximate window, in commands, of the moving average of costs.
 	recentCommands = 8
 )
 
-// A source is the identity that has sent commands, which need not be that of the session that they
-// name, and a kind of commands, which probably cost about the same. Renewals are a kind of their
-// own, so they don't wait for costly commands of the same identity either.
+// A source is a sender's identity, which need not own the session that it names, and a kind of
+// command, whose instances probably have similar costs. Renewals are a separate kind, so they do
+// not wait behind the same identity's expensive commands.
 type source struct {
 	identity string
 	op       fsm.Op
 	request  byte // the kind of an OpKeyspace
 }
 
-// A command waits for an entry.
+// A command is a queued command.
 type command struct {
 	item
 	raw []byte
 }
 
-// A queue has the commands of a source.
+// A queue holds one source's commands.
 type queue struct {
-	again    []command // they were in an entry that had no time for them; the next one is the last
-	waiting  []command // in the order of their arrival
+	deferred []command // deferred by an entry that ran out of steps; in reverse order
+	waiting  []command // in arrival order
 	bytes    int
-	cost     int // what its commands have cost, in steps, from queues.begin on
-	recent   int // the average cost of the last commands, times recentCommands
-	inFlight int // commands in entries that were not applied yet
+	cost     int // cumulative cost in steps, starting from queues.begin
+	recent   int // moving average of the cost, times recentCommands
+	inFlight int // commands in entries that are not yet applied
 }
 
-func (q *queue) isEmpty() bool { return len(q.again)+len(q.waiting) == 0 }
+func (q *queue) isEmpty() bool { return len(q.deferred)+len(q.waiting) == 0 }
 
-// expected is what the next command will cost.
+// expected returns the next command's estimated cost.
 func (q *queue) expected() int { return q.recent / recentCommands }
 
-// total is what the commands have cost, with those in flight.
+// total returns the cumulative cost, including an estimate for commands in flight.
 func (q *queue) total() int { return q.cost + q.inFlight*q.expected() }
 
-// next returns the next command. The queue must have one.
+// next returns the next command. The queue must not be empty.
 func (q *queue) next() *command {
-	if n := len(q.again); n > 0 {
-		return &q.again[n-1]
+	if n := len(q.deferred); n > 0 {
+		return &q.deferred[n-1]
 	}
 	return &q.waiting[0]
 }
@@ -72,27 +73,27 @@ func (q *queue) next() *command {
 // skip removes the next command.
 func (q *queue) skip() {
 	*q.next() = command{}
-	if n := len(q.again); n > 0 {
-		q.again = q.again[:n-1]
+	if n := len(q.deferred); n > 0 {
+		q.deferred = q.deferred[:n-1]
 	} else {
 		q.waiting = q.waiting[1:]
 	}
 }
 
-// charge notes the cost of a command that was run.
+// charge records the cost of a command that has run.
 func (q *queue) charge(cost int) {
 	q.cost += cost
 	q.recent += cost - q.expected()
 }
 
-// queues has the commands that wait for a later entry.
+// queues holds the commands that are waiting for a later entry.
 type queues struct {
 	onFull func()
 
 	bySource map[source]*queue
 	waiting  int // commands
 	bytes    int
-	begin    int // where the cost of a queue begins that was empty: at the lowest one, so that idle time earns nothing
+	begin    int // initial cost of a previously empty queue: the lowest, so idling earns no credit
 	scratch  []fsm.Command
 }
 
@@ -102,7 +103,7 @@ func newQueues(onFull func()) queues {
 
 // of returns the queue for a command.
 func (l *queues) of(raw []byte) *queue {
-	l.scratch, _, _ = fsm.DecodeCommands(raw, l.scratch[:0], nil) // the inbox only has valid ones
+	l.scratch, _, _ = fsm.DecodeCommands(raw, l.scratch[:0], nil) // the inbox holds only valid commands
 	c := &l.scratch[0]
 	s := source{identity: c.Identity, op: c.Op}
 	if c.Op == fsm.OpKeyspace && c.Body != "" {
@@ -110,14 +111,14 @@ func (l *queues) of(raw []byte) *queue {
 	}
 	q := l.bySource[s]
 	if q == nil {
-		s.identity = strings.Clone(s.identity) // it may be a part of the command
+		s.identity = strings.Clone(s.identity) // it may alias the command's bytes
 		q = &queue{cost: l.begin, recent: fsm.CommandSteps * recentCommands}
 		l.bySource[s] = q
 	}
 	return q
 }
 
-// add adds the commands of a batch.
+// add queues a batch's commands.
 func (l *queues) add(b *batch) {
 	start := 0
 	for _, it := range b.items {
@@ -146,7 +147,7 @@ func (l *queues) count(q *queue, commands, size int) {
 	l.bytes += commands*commandBytes + size
 }
 
-// fill adds commands to an entry, until it will cost enough or is full.
+// fill adds commands to an entry until it reaches its step budget or size limit.
 func (l *queues) fill(e *proposal) {
 	var next byCost
 	for s, q := range l.bySource {
@@ -158,15 +159,15 @@ func (l *queues) fill(e *proposal) {
 	}
 	heap.Init(&next)
 	if len(next) > 0 {
-		// Commands in flight don't count: most of them might not run. A queue that began after their
-		// expected cost would wait until they all have.
+		// Ignore commands in flight, since most of them might not run. A queue that started above
+		// their expected cost would wait until they all had.
 		l.begin = slices.MinFunc(next, func(a, b *queue) int { return a.cost - b.cost }).cost
 	}
 	for cost := 0; len(next) > 0 && cost < entrySteps && len(e.items) < fsm.CommandsMax; {
 		q := next[0]
 		c := q.next()
 		if len(e.raw)+len(c.raw) > fsm.EntrySizeMax-entryTail {
-			return // it is the first of the next entry
+			return // it goes first in the next entry
 		}
 		cost += max(q.expected(), sizeCost(len(c.raw)))
 		e.raw = append(e.raw, c.raw...)
@@ -182,16 +183,17 @@ func (l *queues) fill(e *proposal) {
 	}
 }
 
-// sizeCost is what a command costs at least: an entry has room for so many bytes, as it has time for so many steps.
+// sizeCost returns a command's minimum cost: the same share of an entry's step budget as it takes
+// of the entry's size.
 func sizeCost(size int) int { return size * entrySteps / fsm.EntrySizeMax }
 
-// settle charges each source for what its commands in an entry have cost, and keeps those that were not run.
+// settle charges each source for its commands in an entry, and requeues those that did not run.
 func (l *queues) settle(e *proposal) {
 	ran := len(e.done.Costs)
 	if ran == len(e.items) && len(l.bySource) == 0 {
 		return
 	}
-	for i := len(e.items) - 1; i >= 0; i-- { // so that those that are kept keep their order
+	for i := len(e.items) - 1; i >= 0; i-- { // backwards, so that requeued commands keep their order
 		raw := e.command(i)
 		var q *queue
 		if len(e.queues) == 0 {
@@ -203,7 +205,7 @@ func (l *queues) settle(e *proposal) {
 		if i < ran {
 			q.charge(max(e.done.Costs[i], sizeCost(len(raw))))
 		} else {
-			l.put(q, &q.again, raw, e.items[i])
+			l.put(q, &q.deferred, raw, e.items[i])
 		}
 	}
 	if l.waiting == 0 {

@@ -17,7 +17,7 @@ import (
 type Applied struct {
 	Facts
 	Outcomes []fsm.Outcome
-	Before   fsm.Term // of the last entry before that was more than a takeover; 0 if that came with a snapshot
+	Before   fsm.Term // term of the previous entry, ignoring takeovers; 0 if a snapshot replaced it
 
 	Costs []int // see fsm.State.Costs
 
@@ -42,11 +42,11 @@ func (m *Machine) copyOutcomes(outcomes []fsm.Outcome) []fsm.Outcome {
 	return slices.Clone(outcomes)
 }
 
-// Apply implements raft.FSM. After a failure it applies nothing more: later answers would come from
-// a state that never existed. While this node is in doubt, it applies entries and answers nobody.
+// Apply implements raft.FSM. After a failure it applies nothing, because later responses would come
+// from a state that never existed. During a mismatch it applies entries but withholds responses.
 func (m *Machine) Apply(log *raft.Log) any {
-	m.turn.Lock()
-	defer m.turn.Unlock()
+	m.applyMu.Lock()
+	defer m.applyMu.Unlock()
 	if m.Failed() {
 		return ErrFailed
 	}
@@ -57,15 +57,15 @@ func (m *Machine) Apply(log *raft.Log) any {
 		return err
 	}
 	before := m.term
-	if c := m.entry.Commands; len(c) != 1 || c[0].Op != fsm.OpTakeover { // who only took over has renewed nothing
+	if c := m.entry.Commands; len(c) != 1 || c[0].Op != fsm.OpTakeover { // a bare takeover renews nothing
 		m.term = fsm.Term(log.Term)
 	}
 	m.Journal(facts.Chain)
-	if d := m.Doubt(); d != nil {
+	if d := m.Mismatch(); d != nil {
 		return d.Why
 	}
 	if err := m.Callers.Applied(fsm.Index(log.Index), outcomes, m.entry.Sum, m.View); err != nil {
-		err = m.doubtAnswer(fsm.Index(log.Index), err)
+		err = m.responseMismatch(fsm.Index(log.Index), err)
 		m.Callers.Answer(err)
 		return err
 	}
@@ -86,8 +86,8 @@ func (m *Machine) applyEntry(log *raft.Log) (_ []fsm.Outcome, _ Facts, err error
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	defer func() {
-		// A panic in package fsm is a bug, and leaves the state half changed. This node must stop,
-		// but the process that embeds it need not.
+		// A panic in package fsm is a bug and leaves the state partly modified. The node must stop,
+		// but the embedding process need not.
 		if p := recover(); p != nil {
 			err = fmt.Errorf("%w: applying entry %d panicked: %v\n%s", failure.ErrCorrupt, log.Index, p, debug.Stack())
 		}
@@ -95,10 +95,10 @@ func (m *Machine) applyEntry(log *raft.Log) (_ []fsm.Outcome, _ Facts, err error
 	m.verifyLocked(fsm.Index(log.Index), m.entry.Check)
 	first := m.state.Keyspace().First()
 	outcomes := m.state.Apply(fsm.Index(log.Index), fsm.Term(log.Term), &m.entry)
-	if m.Doubt() == nil {
+	if m.Mismatch() == nil {
 		m.Changes.Add(m.state.Applied(), m.state.Changes())
 	}
-	if keys := m.state.Keyspace(); (len(keys.Changes()) > 0 || keys.First() != first) && m.Doubt() == nil {
+	if keys := m.state.Keyspace(); (len(keys.Changes()) > 0 || keys.First() != first) && m.Mismatch() == nil {
 		m.keysChanged.wake()
 	}
 	m.freezeLocked(m.facts.Now)
@@ -110,8 +110,8 @@ func (m *Machine) applyEntry(log *raft.Log) (_ []fsm.Outcome, _ Facts, err error
 	return outcomes, m.facts, nil
 }
 
-// unreadable returns the reason for which a node stops that cannot decode an entry or a snapshot. Those of another build are not
-// corrupt.
+// unreadable returns the fatal error for an entry or snapshot that cannot be decoded. Data from
+// another build is not reported as corrupt.
 func unreadable(what string, err error) error {
 	if errors.Is(err, fsm.ErrLevel) || errors.Is(err, fsm.ErrFormat) {
 		return fmt.Errorf("%s: %w", what, err)

@@ -6,31 +6,29 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// Sizes of the arrays in Counts. They are a little larger than needed, so that a new op or status
-// does not change the types.
+// Sizes of the arrays in Counts. They have headroom so that a new op or status does not change the
+// types.
 const (
 	OpsCounted      = 32
 	StatusesCounted = 64
 )
 
-// Counts are counters of applied entries since the machine was made, and the current size of its
-// state.
+// Counts holds counters since the Machine was created, and the current size of its state.
 type Counts struct {
 	Entries, EntryBytes                          uint64
 	Commands                                     [OpsCounted]uint64      // by op
-	Answers                                      [StatusesCounted]uint64 // by status
+	Responses                                    [StatusesCounted]uint64 // by status
 	ExpiredSessions, ExpiredGrants, ExpiredWaits uint64
 	Unchecked                                    uint64 // see fsm.State.Unchecked
 	StepsMax                                     int    // of the most expensive entry; see fsm.State.Steps
 
 	SnapshotsTaken, SnapshotsInstalled uint64
-	ApplyPauseMax                      time.Duration // longest time for which a snapshot delayed the next entry
+	ApplyPauseMax                      time.Duration // longest delay that a snapshot caused for the next entry
 
 	Sessions, Grants, Waiters int
-	Keys, Leases              int // of the keyspace
+	Keys, Leases              int // in the etcd keyspace
 }
 
-// count counts an applied entry.
 func (t *Counts) count(bytes int, commands []fsm.Command, outcomes []fsm.Outcome) {
 	t.Entries++
 	t.EntryBytes += uint64(bytes)
@@ -41,7 +39,7 @@ func (t *Counts) count(bytes int, commands []fsm.Command, outcomes []fsm.Outcome
 		o := &outcomes[i]
 		switch o.Kind {
 		case fsm.OutcomeResponse:
-			t.Answers[min(int(o.Result.Status), StatusesCounted-1)]++
+			t.Responses[min(int(o.Result.Status), StatusesCounted-1)]++
 		case fsm.OutcomeGranted:
 			if o.Result.Status == fsm.StatusTimeout {
 				t.ExpiredWaits++

@@ -14,25 +14,27 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// The hash of outcomes does not show a state that differs without any effect so far: a snapshot that was restored without
-// one of its locks, or memory that has changed by itself. Such a node would give that lock to somebody else, and only then
-// its outcomes would differ. So once in a while all nodes compute the digest of the whole state after the same entry, and
-// compare them. A node stops if a majority has one digest and it has another. It does nothing if there is no majority, for
-// example because the digests themselves are at fault.
+// The outcome hash misses a state difference that has had no effect yet, such as a snapshot
+// restored without one of its locks, or corrupted memory. Such a node's outcomes would differ only
+// after it had granted that lock to another client. So all nodes periodically compute a digest of
+// the whole state at the same index and compare them. A node stops if a quorum agrees on a
+// different digest. Without a quorum it only logs, since the digests themselves might be at fault.
 
 const (
-	// digestEvery is the machine time between two digests. One takes as long as writing a snapshot, beside the normal work.
+	// digestEvery is the machine time between digests. A digest runs in the background and costs as
+	// much as writing a snapshot.
 	digestEvery = time.Minute
-	// digestsKept are remembered for nodes that are slower.
+	// digestsKept is how many digests are retained for slower nodes.
 	digestsKept = 8
-	// digestRounds is how often a node asks for the digests of others, which may not have them yet.
+	// digestRounds is how many times a node asks for the other nodes' digests, which might not be
+	// ready yet.
 	digestRounds = 5
 )
 
 var digestTable = crc64.MakeTable(crc64.ECMA)
 
-// freezeLocked keeps the state for a digest if it is time for one. before is machine time before the last entry. That
-// follows from the log, so all nodes choose the same entries.
+// freezeLocked captures the state if a digest is due. before is the machine time before the last
+// entry. The choice depends only on the log, so all nodes pick the same entries.
 func (m *Machine) freezeLocked(before fsm.Instant) {
 	every := fsm.Instant(m.DigestEvery)
 	if m.state.Now()/every == before/every {
@@ -40,11 +42,11 @@ func (m *Machine) freezeLocked(before fsm.Instant) {
 	}
 	select {
 	case m.frozen <- m.state.View():
-	default: // the last digest is not finished: leave this one out
+	default: // the previous digest is still running; skip this one
 	}
 }
 
-// DigestAt returns the digest of the state after an entry; false if this node has none.
+// DigestAt returns the state digest at index i, if this node has one.
 func (m *Machine) DigestAt(i fsm.Index) (digest uint64, known bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -55,7 +57,8 @@ func (m *Machine) DigestAt(i fsm.Index) (digest uint64, known bool) {
 	return m.digests[at].Hash, true
 }
 
-// Audit runs until ctx ends. It computes digests of this node's state and compares them with those of the other voters.
+// Audit computes digests of this node's state and compares them with the other voters' until ctx
+// ends.
 func (m *Machine) Audit(ctx context.Context, voters Voters) {
 	var audits sync.WaitGroup
 	defer audits.Wait()
@@ -72,10 +75,10 @@ func (m *Machine) Audit(ctx context.Context, voters Voters) {
 	}
 }
 
-// digest computes and remembers the digest of a state.
+// digest computes and records the digest of view.
 func (m *Machine) digest(view *fsm.View) fsm.Check {
 	sum := crc64.New(digestTable)
-	_, _ = view.WriteTo(sum) // a hash takes everything
+	_, _ = view.WriteTo(sum) // writing to a hash never fails
 	own := fsm.Check{Index: view.Applied(), Hash: sum.Sum64()}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -85,9 +88,9 @@ func (m *Machine) digest(view *fsm.View) fsm.Check {
 	return own
 }
 
-// audit asks the other voters for their digests after the same entry, until a majority has the same one.
+// audit polls the other voters for their digests at the same index until a quorum agrees.
 func (m *Machine) audit(ctx context.Context, voters Voters, own fsm.Check) {
-	by := make(map[uint64][]string) // who has a digest
+	by := make(map[uint64][]string) // voters by digest
 	asked := map[string]bool{voters.Self: true}
 	ids := voters.IDs()
 	if slices.Contains(ids, voters.Self) {
@@ -108,14 +111,14 @@ func (m *Machine) audit(ctx context.Context, voters Voters, own fsm.Check) {
 			}
 			//fault:divergence-ignored false
 			if digest != own.Hash {
-				m.Fail(fmt.Errorf("%w: the state after entry %d has the digest %016x here, and %016x at %s",
+				m.Fail(fmt.Errorf("%w: the state after entry %d has digest %016x here and %016x on %s",
 					failure.ErrDiverged, own.Index, own.Hash, digest, strings.Join(by[digest], ", ")))
 			}
 			return
 		}
-		wait.For(ctx, nil, answersWithin)
+		wait.For(ctx, nil, pollTimeout)
 	}
 	if len(by) > 1 {
-		m.Logger.Error("the nodes have different states, and no majority has the same", "index", own.Index, "digests", by)
+		m.Logger.Error("node states differ, and no quorum agrees", "index", own.Index, "digests", by)
 	}
 }

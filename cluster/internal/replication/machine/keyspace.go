@@ -8,22 +8,22 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// eventsAtOnce is how many changes KeyspaceEvents returns at once, or more if they have one
-// revision. No entry is applied meanwhile, and one client can have thousands of watches that read
-// old changes.
-const eventsAtOnce = 256
+// eventBatchMax is how many changes KeyspaceEvents returns per call, rounded up to a whole
+// revision. The call blocks Apply, and one client can have thousands of watches reading old
+// changes.
+const eventBatchMax = 256
 
-// KeyspaceRevision is the latest revision that this node has applied.
+// KeyspaceRevision returns the latest revision that this node has applied.
 func (m *Machine) KeyspaceRevision() keyspace.Revision {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return keyspace.Revision(m.state.LastToken())
 }
 
-// KeyspaceEvents waits until the keyspace has changed at or after a revision, and appends these changes to
-// dst, in order, all or none of each revision. It returns keyspace.ErrCompacted if some of them are no longer
-// kept, ErrClosed when the node has stopped, or the cause of ctx. If ctx has ended already, it returns what
-// there is; ErrUnavailable in a doubt, when that may not be all.
+// KeyspaceEvents waits for key changes at or after revision from and appends them to dst, in order
+// and in whole revisions. It returns keyspace.ErrCompacted if some are no longer retained,
+// ErrClosed if the node has stopped, or the cause of ctx. If ctx has already ended, it returns the
+// available changes, or ErrUnavailable during a mismatch, when some may be withheld.
 func (m *Machine) KeyspaceEvents(ctx context.Context, from keyspace.Revision, dst []*keyspace.Event) ([]*keyspace.Event, error) {
 	for {
 		m.mu.Lock()
@@ -33,10 +33,10 @@ func (m *Machine) KeyspaceEvents(ctx context.Context, from keyspace.Revision, ds
 		}
 		before := len(dst)
 		m.state.Keyspace().Events(from, func(e *keyspace.Event) bool {
-			if m.Doubt() != nil {
+			if m.Mismatch() != nil {
 				return false
 			}
-			if len(dst)-before >= eventsAtOnce && e.Order == 0 {
+			if len(dst)-before >= eventBatchMax && e.Order == 0 {
 				return false
 			}
 			dst = append(dst, e)
@@ -53,7 +53,7 @@ func (m *Machine) KeyspaceEvents(ctx context.Context, from keyspace.Revision, ds
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			if d := m.Doubt(); d != nil { // there may be changes, which nobody may see yet
+			if d := m.Mismatch(); d != nil { // changes may have been withheld
 				return dst, fmt.Errorf("%w: %w", backend.ErrUnavailable, d.Why)
 			}
 			return dst, context.Cause(ctx)
@@ -61,14 +61,14 @@ func (m *Machine) KeyspaceEvents(ctx context.Context, from keyspace.Revision, ds
 	}
 }
 
-// NoneCreatedUntil reports whether no key of an interval was made at or before a revision, and if so,
-// how many others there are, and the present revision. That stays true, because new keys have
-// greater revisions. So the answer is right even if this node is behind; false may only mean that
-// it is. After a restore, nobody is the first for a while.
+// NoneCreatedUntil reports whether no key in i was created at or before revision last. If so, it
+// also returns the number of keys in i and the current revision. True is reliable even if this node
+// is behind, because new keys have higher revisions; false may just mean that it is behind. The
+// result is always false during the grace period after a restore.
 func (m *Machine) NoneCreatedUntil(last keyspace.Revision, i keyspace.Interval) (now keyspace.Revision, count int64, none bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if now = keyspace.Revision(m.state.LastToken()); now < last || m.Doubt() != nil || m.Quiet() {
+	if now = keyspace.Revision(m.state.LastToken()); now < last || m.Mismatch() != nil || m.InGracePeriod() {
 		return 0, 0, false
 	}
 	count, none = m.state.Keyspace().IsFirst(last, i)

@@ -1,34 +1,35 @@
-// Package machine connects the lock machine (package fsm) to raft: it applies committed entries,
-// takes and restores snapshots, and delivers answers and events.
+// Package machine connects the state machine (package fsm) to Raft. It applies committed entries,
+// takes and restores snapshots, and delivers responses and events.
 //
-// Invariant: a state that cannot be trusted answers nobody. If an entry cannot be decoded, or if
-// applying it panics, the node stops before any answer is sent.
+// Invariant: no response comes from a state that cannot be trusted. If an entry cannot be decoded
+// or applying it panics, the node stops before it sends any response.
 //
-// # When nodes differ
+// # Divergence
 //
-// Every entry has the leader's hash of all outcomes up to the last one that the leader had applied:
-// one or two before it. If a node has another hash there, one of the two is wrong, and neither can
-// know which. So the node is in doubt (doubt.go): it applies entries, but answers nobody, proposes
-// nothing, takes no snapshots, and asks the other voters for their hashes (verdict.go). A node that
-// is asked and has another hash is in doubt, too. That is how a wrong leader learns of it.
+// Every entry carries the leader's hash of all outcomes up to its last applied entry, one or two
+// entries earlier. If a node's hash differs, one of the two is wrong, and neither knows which. The
+// node records a mismatch (mismatch.go). It keeps applying entries but stops responding, proposing
+// and taking snapshots, and polls the other voters for their hashes (resolve.go). A polled node
+// whose hash differs records a mismatch too, which is how a diverged leader finds out.
 //
-//   - If a majority has the same hash, the node answers again, as if it had installed a snapshot. If
-//     a majority has another one, it stops. Otherwise it asks again, for as long as it takes.
-//   - The hash is a rolling one: whoever has the same hash after a later entry had it after the
-//     disputed one. So nobody needs to remember the verdict, although the wrong hash stays in the log.
-//     Whoever meets it again, after a restart or because it joined later, applies the log until it is
-//     as far as the others, and asks them then. For that reason a node in doubt goes on applying, and
-//     raft never waits for a verdict.
-//   - If all nodes are started with a version that applies the log otherwise, they agree, but clients
-//     were told something else. So the majority needs a witness: a node that has applied the disputed
-//     entry when it was committed, or has found later hashes in its log that are its own.
+//   - If a quorum has the same hash, the node resumes as if it had installed a snapshot. If a
+//     quorum has a different one, it stops. Otherwise it keeps polling.
+//   - The hash is chained, so agreement at a later entry implies agreement at the disputed one. No
+//     node has to remember the result, although the wrong hash stays in the log. A node that
+//     encounters it again, after a restart or after joining, catches up and then polls the other
+//     voters. This is why entries are still applied during a mismatch, and Raft never waits for its
+//     resolution.
+//   - If all nodes restart with a version that applies the log differently, they agree with each
+//     other but not with the responses that clients received. The quorum therefore needs a witness:
+//     a node that applied the disputed entry when it was committed, or whose own hashes match later
+//     ones in its log.
 //
-// What a wrong leader answers before the first follower has applied the next two entries cannot be
-// taken back. A node that installs the snapshot of a wrong leader is as wrong as that one, and
-// counts for it; of three nodes, the two would be the majority. But a leader is in doubt two
-// entries after its first wrong outcome, and then takes no snapshots.
+// Responses that a diverged leader sends before any follower has applied the next two entries
+// cannot be retracted. A node that installs that leader's snapshot diverges with it, and in a
+// three-node cluster the two would form a quorum. But the leader records a mismatch two entries
+// after its first wrong outcome, and takes no snapshots from then on.
 //
-// A state may also be wrong without any effect on outcomes so far. See digest.go.
+// A state can also diverge without affecting any outcome yet. See digest.go.
 package machine
 
 import (
@@ -44,34 +45,35 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend/feed"
 )
 
-// A Machine implements raft.FSM with a fsm.State. raft calls Apply, Snapshot and Restore from one
+// A Machine implements raft.FSM on an fsm.State. Raft calls Apply, Snapshot and Restore from one
 // goroutine.
 type Machine struct {
-	// turn is held while an entry or a snapshot is applied, and while a doubt is settled. It is taken before mu.
-	turn sync.Mutex
+	// applyMu is held while applying an entry or snapshot and while resolving a mismatch. Lock it
+	// before mu.
+	applyMu sync.Mutex
 
 	mu     sync.Mutex // guards the fields up to digests; held during Apply
 	state  *fsm.State
 	facts  Facts
 	counts Counts
 
-	applied     signal // of an entry
-	keysChanged signal // of a change of the keyspace
+	applied     signal // fires after each entry
+	keysChanged signal // fires when the keyspace changes
 	closed      bool
-	checks      [checksKept]fsm.Check // the hash after each of the last entries, at index%checksKept
-	digests     []fsm.Check           // of the whole state, the latest last
+	checks      [checksKept]fsm.Check // recent outcome hashes, at index%checksKept
+	digests     []fsm.Check           // digests of the whole state, oldest first
 
-	frozen chan *fsm.View // capacity 1; a state of which the digest is to be computed
+	frozen chan *fsm.View // capacity 1; the next state to digest
 
-	// Changes has what the latest entries have changed. After a restart that is what came after the
-	// snapshot from which the node has begun, because it applies the log from there again.
+	// Changes holds the changes made by recent entries. After a restart it starts at the snapshot
+	// from which the log is replayed.
 	Changes feed.Feed
 
-	doubt   atomic.Pointer[Doubt] // written with mu held
-	doubted chan struct{}         // capacity 1; signals a doubt
-	logged  atomic.Uint64         // see SetLogged
+	mismatch   atomic.Pointer[Mismatch] // written with mu held
+	mismatched chan struct{}            // capacity 1; signals a mismatch
+	logged     atomic.Uint64            // see SetLogged
 
-	// Guarded by turn: raft's goroutine only:
+	// Guarded by applyMu:
 	entry              fsm.Entry // reused by Apply
 	term               fsm.Term  // of the last entry; 0 after a snapshot
 	installs           int       // snapshots installed since the last entry was applied
@@ -80,8 +82,8 @@ type Machine struct {
 
 	level          atomic.Uint32 // copy of facts.Level, readable without the lock
 	index          atomic.Uint64 // copy of facts.Applied, likewise
-	quiet          atomic.Bool   // see Quiet
-	proposing      atomic.Bool   // this node leads: Apply returns the outcomes to the proposer
+	gracePeriod    atomic.Bool   // see Quiet
+	proposing      atomic.Bool   // this node is the leader, so Apply returns outcomes
 	outcomeBuffers sync.Pool     // of *[]fsm.Outcome; see Applied.Recycle
 	SnapshotDue    chan struct{} // capacity 1; signals that a snapshot should be taken
 
@@ -94,23 +96,23 @@ type Options struct {
 	Subs    *Subscriptions
 	// SnapshotBytes is how many bytes of log are applied between snapshots.
 	SnapshotBytes int64
-	// DigestEvery is the machine time between two digests of the state. 0 is one minute.
+	// DigestEvery is the machine time between state digests. The default is one minute.
 	DigestEvery time.Duration
-	Fail        func(error)     // stops the node for good; does not block
-	Failed      func() bool     // whether the node has failed
-	Journal     func(fsm.Check) // called after each entry and snapshot, see cluster.Config
+	Fail        func(error)     // stops the node permanently; does not block
+	Failed      func() bool     // reports whether the node has failed
+	Journal     func(fsm.Check) // called after each entry and snapshot; see cluster.Config
 	Logger      *slog.Logger
 }
 
-// Callers are the callers that wait for answers to commands of this node. Their methods are called
-// one at a time.
+// Callers tracks the local commands that await responses. Its methods are never called
+// concurrently.
 type Callers interface {
-	// Applied collects the answers from an entry. sum is fsm.Entry.Sum; view returns the state,
-	// for callers that need it. An error means that the leader answered something else.
+	// Applied collects the responses from an entry. sum is fsm.Entry.Sum; view returns the state,
+	// for callers that need it. An error means that the leader's response was different.
 	Applied(at fsm.Index, outcomes []fsm.Outcome, sum func(command int) uint32, view func() *fsm.View) error
-	// Restored collects answers from a state that was installed in place of entries.
+	// Restored collects responses from a state that replaced entries.
 	Restored(at fsm.Index, lookup func(fsm.Key) (fsm.Outcome, fsm.Found))
-	// Answer delivers the collected answers. If failed is not nil, the node has failed, and the
+	// Respond delivers the collected responses. If failed is not nil, the node has failed and the
 	// outcomes are unknown.
 	Answer(failed error)
 }
@@ -124,16 +126,16 @@ type Facts struct {
 	Chain   fsm.Check
 	Due     fsm.Instant // machine time at which the next deadline expires; valid if HasDue
 	HasDue  bool
-	Awaited bool // clients of any node wait for the last entry, see fsm.State.Awaited
+	Awaited bool // a client on some node awaits the last entry; see fsm.State.Awaited
 
 	AwaitsBackup bool // see fsm.State
 }
 
-// ErrFailed is returned to raft for everything that comes after the node has failed.
+// ErrFailed is returned to Raft for every call after the node has failed.
 var ErrFailed = errors.New("cluster: the node has failed")
 
 func New(o Options) *Machine {
-	m := &Machine{state: fsm.NewAt(fsm.LevelFirst), Options: o, SnapshotDue: make(chan struct{}, 1), doubted: make(chan struct{}, 1), frozen: make(chan *fsm.View, 1)}
+	m := &Machine{state: fsm.NewAt(fsm.LevelFirst), Options: o, SnapshotDue: make(chan struct{}, 1), mismatched: make(chan struct{}, 1), frozen: make(chan *fsm.View, 1)}
 	m.DigestEvery = cmp.Or(m.DigestEvery, digestEvery)
 	m.state.Watch(true)
 	m.publishLocked()
@@ -150,19 +152,19 @@ func (m *Machine) publishLocked() {
 	m.facts.AwaitsBackup = m.state.AwaitsBackup()
 	m.level.Store(uint32(m.facts.Level))
 	m.index.Store(uint64(m.facts.Applied))
-	m.quiet.Store(m.state.GracePeriodEnd() > m.facts.Now)
+	m.gracePeriod.Store(m.state.GracePeriodEnd() > m.facts.Now)
 }
 
-// Level is the feature level. It does not wait for an entry that is being applied.
+// Level returns the feature level. It does not block.
 func (m *Machine) Level() fsm.Level { return fsm.Level(m.level.Load()) }
 
-// AppliedIndex is the index of the last applied entry. It does not wait either.
+// AppliedIndex returns the index of the last applied entry. It does not block.
 func (m *Machine) AppliedIndex() fsm.Index { return fsm.Index(m.index.Load()) }
 
-// Quiet tells whether nothing may be granted yet, because a backup was restored (fsm.State.Quiet).
-func (m *Machine) Quiet() bool { return m.quiet.Load() }
+// InGracePeriod reports whether grants are suspended because a backup was recently restored.
+func (m *Machine) InGracePeriod() bool { return m.gracePeriod.Load() }
 
-// AwaitApplied returns true when an entry is applied, and false if ctx ends before.
+// AwaitApplied waits until entry i is applied. It returns false if ctx ends first.
 func (m *Machine) AwaitApplied(ctx context.Context, i fsm.Index) bool {
 	for {
 		m.mu.Lock()
@@ -187,7 +189,8 @@ func (m *Machine) Facts() Facts {
 	return m.facts
 }
 
-// Predecessors lists the clusters whose place this one has taken. Do not change it.
+// Predecessors returns the clusters that this one has replaced. The caller must not modify the
+// slice.
 func (m *Machine) Predecessors() []string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -201,29 +204,29 @@ func (m *Machine) View() *fsm.View {
 	return m.state.View()
 }
 
-// Look calls f with the state as of the last entry, with the times as of now, or of that entry if
-// it is later. Meanwhile no entry is applied. f must not keep the view.
+// Look calls f with the state as of the last entry, with times as of now or of that entry,
+// whichever is later. It blocks Apply. f must not retain the view.
 func (m *Machine) Look(now fsm.Instant, f func(fsm.BriefView)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	f(m.state.PeekAt(now))
 }
 
-// ViewAt returns a view of the state as of the last entry, at a later machine time. It is nil if
-// something is due until then, which only an entry ends, and if this node has failed or is in
-// doubt.
+// ViewAt returns a view of the state as of the last entry, at a later machine time. It returns nil
+// if an expiry is due by then, which only an entry can apply, or if this node has failed or has a
+// mismatch.
 func (m *Machine) ViewAt(now fsm.Instant) *fsm.View {
-	m.turn.Lock() // an entry that shows that the state is wrong has said so
-	defer m.turn.Unlock()
+	m.applyMu.Lock() // let an Apply in progress report any divergence
+	defer m.applyMu.Unlock()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.facts.HasDue && m.facts.Due <= now || m.Failed() || m.Doubt() != nil {
+	if m.facts.HasDue && m.facts.Due <= now || m.Failed() || m.Mismatch() != nil {
 		return nil
 	}
 	return m.state.ViewAt(now)
 }
 
-// TTL is the TTL of a session; 0 if there is no such session.
+// TTL returns a session's TTL, or 0 if the session does not exist.
 func (m *Machine) TTL(id fsm.SessionID) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -243,15 +246,14 @@ func (m *Machine) Counts() Counts {
 	return c
 }
 
-// Fullest is how much is used, in percent, of the limit for all clients together that is nearest,
-// and which one that is.
+// Fullest returns the global limit that is closest to being reached, and its usage in percent.
 func (m *Machine) Fullest() (percent int, limit string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.state.Fullest()
 }
 
-// Close ends the reading of changes. Nothing may be applied after it.
+// Close ends all change readers. Nothing must be applied afterwards.
 func (m *Machine) Close() {
 	m.Changes.Close()
 	m.mu.Lock()
@@ -267,8 +269,8 @@ func (m *Machine) lookup(k fsm.Key) (fsm.Outcome, fsm.Found) {
 	return m.state.Lookup(k)
 }
 
-// undelivered returns events that the session has not acknowledged, as many as a renewal repeats.
-// ended reports whether the session is over.
+// undelivered returns the session's unacknowledged events, up to the number that a renewal
+// redelivers, and whether the session has ended.
 func (m *Machine) undelivered(id fsm.SessionID) (events []fsm.Outcome, ended bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

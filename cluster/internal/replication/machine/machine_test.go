@@ -209,7 +209,7 @@ func TestMachineNoticesEndlessInstalls(t *testing.T) {
 		t.Errorf("a restore of nothing is not slow: %v", err)
 	}
 	m.lastRestore = time.Minute
-	if err := m.stuck(); !errors.Is(err, failure.ErrStuck) || !strings.Contains(err.Error(), "1m0s to restore: this machine or its disk is too slow") {
+	if err := m.stuck(); !errors.Is(err, failure.ErrStuck) || !strings.Contains(err.Error(), "1m0s to restore: this host or its disk is too slow") {
 		t.Errorf("%v", err)
 	}
 }

@@ -1,7 +1,7 @@
 package machine
 
-// A signal wakes all who wait for a change. Its owner's lock guards it.
-type signal struct{ next chan struct{} } // nil while nobody waits
+// A signal wakes all goroutines that wait for a change. Its owner's lock guards it.
+type signal struct{ next chan struct{} } // nil without waiters
 
 // wait returns a channel that is closed at the next change.
 func (s *signal) wait() <-chan struct{} {

@@ -13,16 +13,15 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// installsMax is how many snapshots may be installed in a row without an entry in between. More
-// than that means that raft installs snapshots for ever (raft#697).
+// installsMax is how many consecutive snapshots may be installed without an entry in between. More
+// means that Raft is in an install loop (raft#697).
 const installsMax = 5
 
-// slowRestore is the shortest time after which a leader may take a node that is restoring a snapshot, and
-// whose heartbeats do not get through, for dead.
+// slowRestore is the shortest restore that can make the leader consider this node dead, because its
+// heartbeats do not get through meanwhile.
 const slowRestore = 2 * time.Second
 
-// addLogBytes counts the bytes of log since the last snapshot, and signals when the next one is
-// due.
+// addLogBytes counts log bytes since the last snapshot and signals when the next is due.
 func (m *Machine) addLogBytes(bytes int) {
 	if m.bytesSinceSnapshot += int64(bytes); m.bytesSinceSnapshot >= m.SnapshotBytes {
 		m.RequestSnapshot()
@@ -34,13 +33,14 @@ func (m *Machine) RequestSnapshot() {
 	wait.Wake(m.SnapshotDue)
 }
 
-// Snapshot implements raft.FSM. A node that has failed takes no snapshot: its state may lack
-// entries that raft considers applied. A node in doubt takes none, because others may get it.
+// Snapshot implements raft.FSM. A failed node takes no snapshot, because its state may lack entries
+// that Raft considers applied. Nor does a node with a mismatch, because other nodes could install
+// it.
 func (m *Machine) Snapshot() (raft.FSMSnapshot, error) {
 	if m.Failed() {
 		return nil, ErrFailed
 	}
-	if d := m.Doubt(); d != nil {
+	if d := m.Mismatch(); d != nil {
 		return nil, d.Why
 	}
 	m.bytesSinceSnapshot = 0
@@ -50,20 +50,20 @@ func (m *Machine) Snapshot() (raft.FSMSnapshot, error) {
 	return fsmSnapshot{view, m}, nil
 }
 
-// notePause records for how long no entry could be applied.
+// notePause records how long Apply was blocked.
 func (m *Machine) notePause(d time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.counts.ApplyPauseMax = max(m.counts.ApplyPauseMax, d)
 }
 
-// Restore implements raft.FSM. It replaces the state by a snapshot: at start, or because this node
-// was so far behind that the leader no longer has the entries it needs. Commands that wait for one
-// of those entries are answered from the snapshot or sent again.
+// Restore implements raft.FSM. It replaces the state with a snapshot, at startup or because the
+// leader no longer has the entries that this node needs. Commands waiting for those entries get
+// their response from the snapshot or are resent.
 func (m *Machine) Restore(r io.ReadCloser) error {
 	defer r.Close()
-	m.turn.Lock()
-	defer m.turn.Unlock()
+	m.applyMu.Lock()
+	defer m.applyMu.Unlock()
 	if m.Failed() {
 		return ErrFailed
 	}
@@ -81,9 +81,9 @@ func (m *Machine) Restore(r io.ReadCloser) error {
 	clear(m.checks[:])
 	m.publishLocked()
 	m.counts.SnapshotsInstalled++
-	d := m.Doubt()
+	d := m.Mismatch()
 	if d != nil {
-		m.doubtLocked(state.Applied(), d.witness, d.Why) // the others must agree with the new state
+		m.mismatchLocked(state.Applied(), d.witness, d.Why) // a quorum must confirm the new state
 	} else {
 		m.replacedLocked()
 	}
@@ -99,25 +99,25 @@ func (m *Machine) Restore(r io.ReadCloser) error {
 	return nil
 }
 
-// replacedLocked tells readers of changes that the state has changed without them.
+// replacedLocked notifies change readers that they have missed changes.
 func (m *Machine) replacedLocked() {
 	m.Changes.Reset(m.state.Applied())
 	m.keysChanged.wake()
 }
 
-// deliverState gives callers and listeners what they have missed because the state has changed without outcomes.
+// deliverState delivers what callers and listeners missed while the state changed without outcomes.
 func (m *Machine) deliverState() {
 	m.Callers.Restored(m.AppliedIndex(), m.lookup)
 	m.Subs.restored(m)
 	m.Callers.Answer(nil)
 }
 
-// stuck says why the installs do not end, as far as it is known here.
+// stuck returns the error for an install loop, with the likely cause.
 func (m *Machine) stuck() error {
-	why := "raft sends them again and again"
+	why := "Raft keeps resending them"
 	if m.lastRestore > slowRestore {
-		why = fmt.Sprintf("the last took %v to restore: this machine or its disk is too slow for so large a state, "+
-			"and the leader gives up before that; give it more processor time, then start it again", m.lastRestore.Round(time.Millisecond))
+		why = fmt.Sprintf("the last took %v to restore: this host or its disk is too slow for a state of this size, "+
+			"and the leader times out first; give the node more CPU and restart it", m.lastRestore.Round(time.Millisecond))
 	}
 	return fmt.Errorf("%w: %d snapshots installed and no entry applied after any of them: %s", failure.ErrStuck, m.installs-1, why)
 }
@@ -127,13 +127,13 @@ func (m *Machine) failWith(err error) error {
 	return err
 }
 
-// An fsmSnapshot is a frozen state that is to be written into a snapshot.
+// An fsmSnapshot is a frozen state to be persisted.
 type fsmSnapshot struct {
-	view *fsm.View
-	of   *Machine
+	view    *fsm.View
+	machine *Machine
 }
 
-// Persist writes the snapshot. After an error there is none.
+// Persist writes the snapshot. After an error, no snapshot remains.
 func (f fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	if _, err := f.view.WriteTo(sink); err != nil {
 		return errors.Join(err, sink.Cancel())
@@ -141,9 +141,9 @@ func (f fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	if err := sink.Close(); err != nil {
 		return err
 	}
-	f.of.mu.Lock()
-	defer f.of.mu.Unlock()
-	f.of.counts.SnapshotsTaken++
+	f.machine.mu.Lock()
+	defer f.machine.mu.Unlock()
+	f.machine.counts.SnapshotsTaken++
 	return nil
 }
 

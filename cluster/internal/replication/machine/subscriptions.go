@@ -10,14 +10,14 @@ import (
 // eventsRemembered is how many events a subscription keeps an eventDelivery for.
 const eventsRemembered = 64
 
-// A Listener receives the events of one attached session, one at a time. Its functions must neither
-// block nor call the node.
+// A Listener receives an attached session's events, one at a time. Its functions must not block or
+// call the node.
 type Listener struct {
-	// OnEvent returns false if there is no room for the event. The event is then repeated with the
-	// next renewal, whose answer tells the client that it has missed some. The end of a session
-	// must always be accepted.
+	// OnEvent returns false if it has no room for the event. The event is then redelivered with the
+	// next renewal, whose response tells the client that it missed some. OnEvent must accept the
+	// event that ends the session.
 	OnEvent func(*fsm.Outcome) bool
-	// OnEnd is called after the last event; may be nil.
+	// OnEnd, if not nil, is called after the last event.
 	OnEnd func()
 }
 
@@ -26,16 +26,16 @@ type Subscription struct {
 	Listener
 	session      fsm.SessionID
 	incarnation  fsm.Incarnation
-	acknowledged fsm.EventID     // last event acknowledged before attaching; entries applied late may repeat older ones
-	deliveries   []eventDelivery // of the latest events, at event%eventsRemembered; nil before the first
+	acknowledged fsm.EventID     // last event acknowledged before attaching; late entries may have older ones
+	deliveries   []eventDelivery // recent events, at event%eventsRemembered; allocated lazily
 	attach       fsm.Key         // key of the attach command
 	closed       bool            // no more events are delivered
 }
 
-// An eventDelivery counts how often an event was received from the leader and from this node's own
-// apply, and how often it was delivered. An entry with an event is received from both, or from the
-// own apply alone, and must be delivered once, when the first copy comes. A renewal that repeats an
-// event is another entry, and is delivered again.
+// An eventDelivery counts how often an event arrived from the leader and from the local apply, and
+// how often it was delivered. An entry's event arrives from both sources or only from the local
+// apply, and must be delivered once, on first arrival. A renewal that resends an event is a
+// separate entry, so the event is delivered again.
 type eventDelivery struct {
 	event     fsm.EventID
 	received  [2]uint16
@@ -50,23 +50,24 @@ const (
 	fromApply
 )
 
-// Subscriptions are the listeners of this node, by session. A subscription begins when its attach
-// command succeeds, which proves that the client may follow the session. Until then it costs
-// nothing when the session has events or ends, however many clients try. With that answer come all
-// unacknowledged events, in order. Events before the answer are not delivered, because they could
-// be out of order: this node applies entries later than the leader returns the outcomes of newer
-// ones, so the third event could come before the first. If the answer is a refusal, the caller
-// removes the subscription.
+// Subscriptions holds this node's listeners, by session. A subscription starts when its attach
+// command succeeds, which proves that the client may follow the session. Until then it adds no cost
+// to the session's events, however many clients try. If the command is rejected, the caller removes
+// the subscription.
+//
+// The response comes with all unacknowledged events, in order. Earlier events are not delivered,
+// because they could be out of order: the leader can return an entry's outcomes before this node
+// has applied older entries.
 type Subscriptions struct {
 	mu        sync.Mutex // guards the fields below and all subscriptions
 	bySession map[fsm.SessionID]*audience
-	attaching map[fsm.Key]*Subscription // those whose attach command is not answered yet
+	attaching map[fsm.Key]*Subscription // awaiting the response to their attach command
 	dropped   uint64                    // events for which a listener had no room
 	closed    bool
 }
 
-// An audience has the subscriptions to the latest incarnation of a session that has any. Adding and removing one takes
-// the same time for any number of them: entries wait for that.
+// An audience holds the subscriptions to a session's latest subscribed incarnation. Adding and
+// removing take constant time, because they block Apply.
 type audience struct {
 	incarnation fsm.Incarnation
 	subs        map[*Subscription]struct{}
@@ -78,7 +79,7 @@ func NewSubscriptions() *Subscriptions {
 	}
 }
 
-// Add adds a subscription that begins with the answer to the attach command with the given key.
+// Add adds a subscription that starts when the attach command with the given key succeeds.
 func (s *Subscriptions) Add(a *backend.Attachment, attach fsm.Key, l Listener) (*Subscription, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -92,8 +93,8 @@ func (s *Subscriptions) Add(a *backend.Attachment, attach fsm.Key, l Listener) (
 	return sub, nil
 }
 
-// beginLocked begins a subscription whose attach command has succeeded. It ends those to earlier incarnations of the
-// session. Their clients attach again, and learn that they are fenced.
+// beginLocked starts a subscription whose attach command has succeeded, and ends those to earlier
+// incarnations of the session. Their clients reattach and learn that they are fenced.
 func (s *Subscriptions) beginLocked(sub *Subscription) {
 	all := s.bySession[sub.session]
 	if all != nil && all.incarnation < sub.incarnation {
@@ -104,7 +105,7 @@ func (s *Subscriptions) beginLocked(sub *Subscription) {
 	case all == nil:
 		all = &audience{incarnation: sub.incarnation, subs: make(map[*Subscription]struct{}, 1)}
 		s.bySession[sub.session] = all
-	case all.incarnation > sub.incarnation: // this node has received the answer late
+	case all.incarnation > sub.incarnation: // the response arrived late
 		s.removeLocked(sub)
 		return
 	}
@@ -144,7 +145,7 @@ func (s *Subscriptions) removeAllLocked(id fsm.SessionID) {
 // FromLeader delivers events that the leader returned.
 func (s *Subscriptions) FromLeader(outcomes []fsm.Outcome) { s.deliver(outcomes, fromLeader) }
 
-// deliver delivers events to their listeners. Answers only matter if they answer an attach command.
+// deliver passes events to their listeners. It ignores responses, except to attach commands.
 func (s *Subscriptions) deliver(outcomes []fsm.Outcome, from source) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -181,8 +182,8 @@ func (s *Subscriptions) deliverLocked(o *fsm.Outcome, from source) {
 	}
 }
 
-// deliver never blocks. It returns false if the listener had no room and the event is dropped: the
-// lock machine keeps it until the session acknowledges it, and repeats it with the next renewal.
+// deliver never blocks. It returns false if the event was dropped because the listener had no room.
+// The state machine keeps the event until it is acknowledged, and resends it with the next renewal.
 func (sub *Subscription) deliver(o *fsm.Outcome, from source) bool {
 	if o.Kind == fsm.OutcomeEnded {
 		return sub.OnEvent(o)
@@ -199,7 +200,7 @@ func (sub *Subscription) deliver(o *fsm.Outcome, from source) bool {
 	}
 	d.received[from]++
 	if d.received[from] <= d.delivered {
-		return true // already delivered when it came from the other source
+		return true // already delivered from the other source
 	}
 	d.delivered = d.received[from]
 	return sub.OnEvent(o)
@@ -212,8 +213,8 @@ func (s *Subscriptions) Counts() (attached int, dropped uint64) {
 	return len(s.bySession), s.dropped
 }
 
-// restored delivers all unacknowledged events from a state that was installed as a snapshot,
-// because this node never applies the entries that it replaces.
+// restored delivers all unacknowledged events from an installed snapshot, because this node never
+// applies the entries that it replaces.
 func (s *Subscriptions) restored(m *Machine) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -233,7 +234,7 @@ func (s *Subscriptions) restored(m *Machine) {
 	}
 }
 
-// Close ends all subscriptions and refuses new ones.
+// Close ends all subscriptions and rejects new ones.
 func (s *Subscriptions) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

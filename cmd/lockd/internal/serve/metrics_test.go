@@ -23,7 +23,7 @@ import (
 // fullCounts has a value for each kind of metric.
 func fullCounts() counts {
 	m := cluster.Metrics{Leader: true, Term: 3, MachineTime: 1500 * time.Millisecond}
-	m.Commands[fsm.OpAcquire], m.Answers[fsm.StatusOK] = 7, 5
+	m.Commands[fsm.OpAcquire], m.Responses[fsm.StatusOK] = 7, 5
 	m.Proposals.Buckets[0], m.Proposals.Buckets[2], m.Proposals.Sum = 2, 1, 3*time.Millisecond
 	m.LogWrites.Buckets[len(m.LogWrites.Buckets)-1] = 1
 	mirrored := mirror.Metrics{Up: true, Lost: 6}

@@ -23,14 +23,14 @@ func TestMachineComparesTheChain(t *testing.T) {
 	m.run(right, openCommand(2))
 	m.run(right, openCommand(3)) // an older entry is checked too
 	m.run(fsm.Check{Index: 1 << 30, Hash: 1})
-	if d := m.Doubt(); d != nil {
+	if d := m.Mismatch(); d != nil {
 		t.Fatal(d.Why)
 	}
 	m.SetProposing(true)
 	answered := len(m.answered)
 	right.Hash++
-	if _, refused := m.run(right, openCommand(4)).(error); !refused || m.Doubt() == nil || m.failure != nil {
-		t.Errorf("refused %v, doubt %v, failure %v", refused, m.Doubt(), m.failure)
+	if _, refused := m.run(right, openCommand(4)).(error); !refused || m.Mismatch() == nil || m.failure != nil {
+		t.Errorf("refused %v, doubt %v, failure %v", refused, m.Mismatch(), m.failure)
 	}
 	m.run(fsm.Check{}, openCommand(5))
 	if len(m.answered) != answered || m.Facts().Applied != 6 {
@@ -47,7 +47,7 @@ func TestAnotherAnswerFromTheLeader(t *testing.T) {
 	m := newTestMachine(t)
 	m.appliedErr = errors.New("the leader answered something else")
 	m.run(fsm.Check{}, openCommand(1))
-	if d := m.Doubt(); d == nil || !errors.Is(d.Why, m.appliedErr) || m.failure != nil {
+	if d := m.Mismatch(); d == nil || !errors.Is(d.Why, m.appliedErr) || m.failure != nil {
 		t.Fatalf("doubt %v, failure %v", d, m.failure)
 	}
 	if len(m.answered) != 1 || !errors.Is(m.answered[0], m.appliedErr) {
@@ -87,7 +87,7 @@ func (j *jury) round() {
 	ids := slices.Sorted(maps.Keys(j.nodes))
 	for _, self := range ids {
 		m := j.nodes[self]
-		if m.Doubt() == nil || m.failure != nil || j.down[self] {
+		if m.Mismatch() == nil || m.failure != nil || j.down[self] {
 			continue
 		}
 		var questions sync.WaitGroup
@@ -111,8 +111,8 @@ func (j *jury) want(what string, stopped, doubt []string) {
 		if got := errors.Is(m.failure, failure.ErrDiverged); got != slices.Contains(stopped, id) {
 			j.t.Errorf("%s: %s: failure %v", what, id, m.failure)
 		}
-		if got := m.failure == nil && m.Doubt() != nil; got != slices.Contains(doubt, id) {
-			j.t.Errorf("%s: %s: doubt %+v", what, id, m.Doubt())
+		if got := m.failure == nil && m.Mismatch() != nil; got != slices.Contains(doubt, id) {
+			j.t.Errorf("%s: %s: doubt %+v", what, id, m.Mismatch())
 		}
 	}
 }
@@ -151,13 +151,13 @@ func TestVerdict(t *testing.T) {
 	for _, c := range []struct {
 		voters, agree, contrary int
 		witnessed               bool
-		want                    verdict
+		want                    quorumResult
 	}{
-		{4, 2, 2, true, undecided}, {4, 1, 3, true, wrong}, {4, 3, 1, true, right}, {4, 3, 1, false, undecided}, {4, 4, 0, false, unfounded},
-		{2, 1, 1, true, undecided}, {2, 2, 0, true, right}, {3, 1, 1, true, undecided}, {3, 1, 2, false, wrong}, {1, 1, 0, true, unfounded},
+		{4, 2, 2, true, undecided}, {4, 1, 3, true, diverged}, {4, 3, 1, true, confirmed}, {4, 3, 1, false, undecided}, {4, 4, 0, false, unwitnessed},
+		{2, 1, 1, true, undecided}, {2, 2, 0, true, confirmed}, {3, 1, 1, true, undecided}, {3, 1, 2, false, diverged}, {1, 1, 0, true, unwitnessed},
 	} {
-		counted := count{voters: c.voters, agree: names(c.agree), contrary: names(c.contrary), witnessed: c.witnessed}
-		if got := counted.verdict(); got != c.want {
+		counted := tally{voters: c.voters, agree: names(c.agree), disagree: names(c.contrary), witnessed: c.witnessed}
+		if got := counted.result(); got != c.want {
 			t.Errorf("%+v: %d", c, got)
 		}
 	}
@@ -170,17 +170,17 @@ func TestSecondDoubt(t *testing.T) {
 	m.SetLogged(2)
 	m.run(fsm.Check{}, openCommand(1))
 	m.run(fsm.Check{Index: 1, Hash: 7}, openCommand(2))
-	if d := m.Doubt(); d == nil || d.witness {
+	if d := m.Mismatch(); d == nil || d.witness {
 		t.Fatalf("it was there when its log was committed: %+v", d)
 	}
 	m.run(fsm.Check{Index: 2, Hash: 7}, openCommand(3))
-	if d := m.Doubt(); d.witness {
+	if d := m.Mismatch(); d.witness {
 		t.Errorf("it was there at one of the entries, and counts for both: %+v", d)
 	}
-	if m.settle(1) {
+	if m.resolve(1) {
 		t.Error("an agreement about the first entry has settled both doubts")
 	}
-	if !m.settle(2) {
+	if !m.resolve(2) {
 		t.Error("an agreement about both entries has not settled the doubts")
 	}
 }
@@ -196,7 +196,7 @@ func TestNodeThatIsBehindDoesNotDecide(t *testing.T) {
 	j.nodes["c"] = behind
 	j.round()
 	j.want("before", nil, []string{"a", "b"})
-	if j.nodes["a"].settle(1) {
+	if j.nodes["a"].resolve(1) {
 		t.Error("a majority that agrees about an earlier entry has settled the doubt")
 	}
 	for n := range uint64(2) {
