@@ -52,18 +52,18 @@ func (n *Node) respond(ctx context.Context, who member.Ref, q peers.Request) (r 
 	switch q.Kind {
 	case peers.RequestChange:
 		r.Refusal = n.members.ExecuteStep(ctx, q)
-	case peers.RequestMember:
+	case peers.RequestCheckMembership:
 		r.Refusal = n.members.ConfirmMember(ctx, who)
 	case peers.RequestRemoved:
 		n.members.CheckRemoved(ctx)
-	case peers.RequestLeaderGone:
+	case peers.RequestLeaderDown:
 		r = n.members.ConfirmLeaderExit()
 	case peers.RequestHealth:
 		r.Health = n.ownHealth()
 	case peers.RequestDigest:
 		digest, known := n.machine.DigestAt(q.Check.Index)
 		if !known {
-			return peers.Reply{Refusal: peers.Refusal{Code: peers.RefusedNow, Reason: "has no digest for that entry"}}
+			return peers.Reply{Refusal: peers.Refusal{Code: peers.RefusedUnavailable, Reason: "has no digest for that entry"}}
 		}
 		r.Check = fsm.Check{Index: q.Check.Index, Hash: digest}
 	case peers.RequestCompare:

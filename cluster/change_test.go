@@ -44,10 +44,10 @@ func TestMoveOfARemovedMember(t *testing.T) {
 	moved := w.follower()
 	at, _ := w.leader().members.Member(moved.id)
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.RemoveMember, ID: moved.id})
-	q := peers.Request{Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Do: planner.Move, ID: at.ID, Instance: at.Instance, Address: clustertest.Address(t)}}
+	q := peers.Request{Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Move, ID: at.ID, Instance: at.Instance, Address: clustertest.Address(t)}}
 	w.until("the leader to answer", func() bool {
 		verdict := w.leader().members.ExecuteStep(t.Context(), q)
-		return verdict.Code != peers.RefusedNotLeader && verdict.Code != peers.RefusedNow
+		return verdict.Code != peers.RefusedNotLeader && verdict.Code != peers.RefusedUnavailable
 	})
 	if _, back := w.leader().members.Member(moved.id); back {
 		t.Error("it has its vote again")
@@ -61,7 +61,7 @@ func TestMoveOfAMemberWithoutAVote(t *testing.T) {
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.DemoteMember, ID: moved.id})
 	before, _ := w.leader().members.Member(moved.id)
 	to := clustertest.Address(t)
-	w.executeStep(peers.Request{Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Do: planner.Move, ID: moved.id, Instance: before.Instance, Address: to}})
+	w.executeStep(peers.Request{Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Move, ID: moved.id, Instance: before.Instance, Address: to}})
 	if at, _ := w.leader().members.Member(moved.id); at.Voter || at.Address != to || at.Move != before.Move+1 {
 		t.Errorf("%+v, and was %+v", at, before)
 	}
@@ -75,7 +75,7 @@ func TestStepThatMayBeTaken(t *testing.T) {
 	w.blockStreams(transport.KindControl, true)
 	ctx, cancel := w.context()
 	defer cancel()
-	q := peers.Request{Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Do: planner.Demote, ID: asked.id}}
+	q := peers.Request{Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Demote, ID: asked.id}}
 	err := asked.members.RequestStep(ctx, q, true, func(text string) {
 		if strings.Contains(text, "waiting for leader ") {
 			cancel()
@@ -105,7 +105,7 @@ func TestRemovedWithoutAnAnswer(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	gone := w.follower()
 	defer gone.members.DeferExit()()
-	q := peers.Request{Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Do: planner.Remove, ID: gone.id}}
+	q := peers.Request{Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Remove, ID: gone.id}}
 	w.executeStep(q)
 	ctx, cancel := w.context()
 	defer cancel()
@@ -119,7 +119,7 @@ func (w *testCluster) executeStep(q peers.Request) {
 	w.t.Helper()
 	w.until("a step", func() bool {
 		verdict := w.leader().members.ExecuteStep(w.t.Context(), q)
-		if verdict.Code == peers.RefusedStep {
+		if verdict.Code == peers.RefusedInvalidStep {
 			w.t.Fatal(verdict.Reason)
 		}
 		return verdict == peers.Refusal{}
@@ -130,7 +130,7 @@ func (w *testCluster) executeStep(q peers.Request) {
 func TestLeaderHandsOverAgain(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	leader := w.leader()
-	q := peers.Request{Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Do: planner.Remove, ID: leader.id}}
+	q := peers.Request{Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Remove, ID: leader.id}}
 	w.executeStep(q)
 	w.wantStoppedBecause(leader, "was removed")
 }
@@ -142,7 +142,7 @@ func TestHalfDoneChangeWaits(t *testing.T) {
 	w.kill(c)
 	w.until("the leader to miss it", func() bool { n, _ := leader.members.Nodes().Find(c.id); return !n.Alive })
 	rest := slices.DeleteFunc(w.all(), func(n *testNode) bool { return n == leader })[0]
-	q := peers.Request{Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Do: planner.Demote, ID: rest.id}}
+	q := peers.Request{Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Demote, ID: rest.id}}
 	if err := leader.members.RequestStep(t.Context(), q, true, func(string) {}); !errors.Is(err, backend.ErrRefused) || !leader.isVoter(rest.id) {
 		t.Errorf("the first step: %v", err)
 	}
@@ -150,7 +150,7 @@ func TestHalfDoneChangeWaits(t *testing.T) {
 	ctx, cancel := w.context()
 	defer cancel()
 	go func() { done <- leader.members.RequestStep(ctx, q, false, func(text string) { waits <- text }) }()
-	for !strings.Contains(<-waits, "no majority") { // there may be an election first
+	for !strings.Contains(<-waits, "not a quorum") { // there may be an election first
 	}
 	w.restart(c)
 	if err := <-done; err != nil || w.leader().isVoter(rest.id) {

@@ -29,7 +29,7 @@ func TestFullDisk(t *testing.T) {
 	fillDisk(t, filepath.Join(w.dir, c.id))
 	w.submit(c, p.acquire("m", 0))
 	<-c.Done()
-	if err := c.Err(); !errors.Is(err, failure.ErrStorage) || !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "make room") {
+	if err := c.Err(); !errors.Is(err, failure.ErrStorage) || !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "free some space") {
 		t.Error(err)
 	}
 	w.kill(c)
@@ -75,7 +75,7 @@ func TestOpenSaysWhatToDo(t *testing.T) {
 		{"a", dir, taken.Addr().String(), "listen on another port"},
 		{"b", dir, "127.0.0.1:0", `belongs to node "a"`},
 		{"a", filepath.Join(file, "below"), "127.0.0.1:0", "not a directory"},
-		{"b", n.cfg.DataDir, "127.0.0.1:0", "give this node a directory of its own"},
+		{"b", n.cfg.DataDir, "127.0.0.1:0", "give this node its own directory"},
 	} {
 		if err := open(c.id, c.dir, c.listen); err == nil || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%+v: %v", c, err)

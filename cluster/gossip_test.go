@@ -88,7 +88,7 @@ func TestLateJoinerFindsTheCluster(t *testing.T) {
 			}
 			ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 			defer cancel()
-			return n.driver.AddFounder(ctx, datadir.FoundingNode{Ref: d.identity.Record().Ref, Address: d.address}) == nil
+			return n.driver.AddFounder(ctx, datadir.InitialMember{Ref: d.identity.Record().Ref, Address: d.address}) == nil
 		}
 		return false
 	})

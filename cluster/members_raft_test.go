@@ -66,7 +66,7 @@ func TestGrowFromOneNode(t *testing.T) {
 	a := w.leader()
 	ctx, cancel := context.WithCancel(t.Context())
 	err := a.ChangeMembers(ctx, admin.MemberChange{Action: admin.AddMember, ID: "b", Address: "127.0.0.1:1"}, func(text string) {
-		if text != "b joins at 127.0.0.1:1, without a vote" {
+		if text != "b joins at 127.0.0.1:1 as a non-voter" {
 			cancel() // it waits for the node
 		}
 	})

@@ -171,7 +171,7 @@ func TestNonVoter(t *testing.T) {
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.AddMember, ID: "d", Address: d.address, NonVoter: true})
 	w.ready(d)
 	w.grants(d)
-	if m, _ := w.leader().members.Member("d"); m != (member.Member{Place: member.Place{Ref: d.members.Self(), Address: d.address}}) {
+	if m, _ := w.leader().members.Member("d"); m != (member.Member{ServerAddress: member.ServerAddress{Ref: d.members.Self(), Address: d.address}}) {
 		t.Fatalf("it is %+v", m)
 	}
 	w.mustChange(d, admin.MemberChange{Action: admin.PromoteMember, ID: "d"})
@@ -195,13 +195,13 @@ func TestRefusedChanges(t *testing.T) {
 		change admin.MemberChange
 		why    string
 	}{
-		{admin.MemberChange{Action: admin.RemoveMember, ID: rest.id}, "no majority"},
-		{admin.MemberChange{Action: admin.DemoteMember, ID: rest.id}, "no majority"},
-		{admin.MemberChange{Action: admin.RemoveMember, ID: "x"}, "no member is called"},
+		{admin.MemberChange{Action: admin.RemoveMember, ID: rest.id}, "not a quorum"},
+		{admin.MemberChange{Action: admin.DemoteMember, ID: rest.id}, "not a quorum"},
+		{admin.MemberChange{Action: admin.RemoveMember, ID: "x"}, "no member is named"},
 		{admin.MemberChange{Action: admin.TransferLeadership, ID: b.id}, "not alive"},
 		{admin.MemberChange{Action: admin.AddMember, ID: "d", Address: "nowhere"}, "address"},
 		{admin.MemberChange{Action: admin.AddMember, ID: "d", Address: other.leader().address}, "another cluster"},
-		{admin.MemberChange{Action: admin.AddMember, ID: "d", Address: rest.address}, "two cannot have one address"},
+		{admin.MemberChange{Action: admin.AddMember, ID: "d", Address: rest.address}, "cannot share an address"},
 	} {
 		before := leader.members.Members()
 		_, err := w.change(rest, c.change)
@@ -223,13 +223,13 @@ func TestMemberThatIsNeededStays(t *testing.T) {
 			continue
 		}
 		for _, action := range []planner.Action{planner.Remove, planner.Demote} {
-			q := peers.Request{Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Do: action, ID: m.ID}}
+			q := peers.Request{Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Action: action, ID: m.ID}}
 			var verdict peers.Refusal
 			w.until("the change lock", func() bool {
 				verdict = leader.members.ExecuteStep(t.Context(), q)
-				return verdict.Code != peers.RefusedNow
+				return verdict.Code != peers.RefusedUnavailable
 			})
-			if verdict.Code != peers.RefusedContacts || !strings.Contains(verdict.Reason, "1 of 2 voters") {
+			if verdict.Code != peers.RefusedUnreachable || !strings.Contains(verdict.Reason, "1 of 2 voters") {
 				t.Errorf("%s: %v", action, verdict)
 			}
 		}
@@ -328,13 +328,13 @@ func TestFounderWithoutAVote(t *testing.T) {
 	if err := c.Close(); err != nil {
 		t.Fatal(err)
 	}
-	joining := member.Place{Ref: b.members.Self(), Address: b.address}
+	joining := member.ServerAddress{Ref: b.members.Self(), Address: b.address}
 	if err := a.raft.AddNonvoter(joining.Server(), joining.Raft(), 0, testTimeout).Error(); err != nil {
 		t.Fatal(err)
 	}
 	a.members.Lock.Release(false, a.now())
 	clustertest.Eventually(t, "a to have looked at b", func() bool {
-		return a.identity.Record().ToAdd[1].Added || strings.Contains(a.driver.Status(), "no vote yet")
+		return a.identity.Record().InitialMembers[1].Added || strings.Contains(a.driver.Status(), "no vote yet")
 	})
 	if !a.forming() {
 		t.Errorf("clients are served by %+v", a.members.Members())

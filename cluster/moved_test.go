@@ -149,7 +149,7 @@ func (w *testCluster) wantStoppedBecause(c *testNode, why string) {
 func (w *testCluster) copyOf(c *testNode) string {
 	w.t.Helper()
 	if c.Node != nil {
-		w.until("the founder's last write", func() bool { return len(c.identity.Record().ToAdd) == 0 })
+		w.until("the founder's last write", func() bool { return len(c.identity.Record().InitialMembers) == 0 })
 	}
 	dir := filepath.Join(w.t.TempDir(), c.id)
 	clustertest.CopyDir(w.t, filepath.Join(w.dir, c.id), dir)

@@ -83,13 +83,16 @@ func (n *Node) createParts(writeTimeout time.Duration) {
 	})
 	n.peers = peers.New(peers.Options{
 		Identity: n.identity, Address: n.address, Key: n.cfg.ClusterKey, Credentials: n.port.Credentials(),
-		Knows: n.hooks.knows, Level: n.machine.Level, OldAddressTimeout: n.hooks.oldAddressTimeout,
-		Member: func(id string) (member.Place, bool) { m, known := table.Member(id); return m.Place, known }, Moved: n.cfg.Moved,
+		MaxLevel: n.hooks.knows, Level: n.machine.Level, OldAddressTimeout: n.hooks.oldAddressTimeout,
+		Member: func(id string) (member.ServerAddress, bool) {
+			m, known := table.Member(id)
+			return m.ServerAddress, known
+		}, Moved: n.cfg.Moved,
 		CloseStreams: func(of member.Ref, except fsm.Nonce) { n.raftTransport.CloseStreams(of, except) }, Fail: n.fail, Logger: n.cfg.Logger,
 	})
 	n.raftTransport = rafttransport.New(rafttransport.Options{
-		Self: member.Place{Ref: self, Address: n.address}, Locate: n.locate, Configuration: table.Configuration,
-		Dial: func(ctx context.Context, to member.Place) (*transport.Conn, error) {
+		Self: member.ServerAddress{Ref: self, Address: n.address}, Locate: n.locate, Configuration: table.Configuration,
+		Dial: func(ctx context.Context, to member.ServerAddress) (*transport.Conn, error) {
 			return n.peers.DialAt(ctx, transport.KindRaft, to)
 		},
 		DiskLow: func() bool { return n.storage.Space().Low }, DiskFull: func() bool { return n.storage.Space().Full },
@@ -169,7 +172,7 @@ func (n *Node) leaderOfTerm() (term uint64, id raft.ServerID, at raft.ServerAddr
 }
 
 // locate returns the address at which Raft can reach a server.
-func (n *Node) locate(id raft.ServerID) (at member.Place, known bool) {
+func (n *Node) locate(id raft.ServerID) (at member.ServerAddress, known bool) {
 	who := member.ParseRef(string(id))
 	at, known = n.peers.Locate(who.ID)
 	return at, known && at.Ref == who
@@ -331,7 +334,7 @@ func (n *Node) raftLeader() (id, address string) {
 		return "", ""
 	}
 	where, _ := r.LeaderWithID()
-	at := member.ParsePlace(where)
+	at := member.ParseServerAddress(where)
 	return at.ID, at.Address
 }
 

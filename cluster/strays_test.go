@@ -40,7 +40,7 @@ func TestCopyAtTheOldAddress(t *testing.T) {
 		if twin.Ready() == nil {
 			t.Fatal("c accepted the unconfirmed copy")
 		}
-		return strings.Contains(heard.String(), "the member's own log says that it has moved away")
+		return strings.Contains(heard.String(), "the member's own log shows that it has since moved away")
 	})
 }
 
@@ -50,9 +50,9 @@ func TestFounderKeepsNewAddresses(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	w.leader()
 	founder, b := w.nodes["a"], w.nodes["b"]
-	var owed []datadir.FoundingNode // as on the disk until all of them are voters
+	var owed []datadir.InitialMember // as on the disk until all of them are voters
 	for _, c := range w.all() {
-		owed = append(owed, datadir.FoundingNode{Ref: c.identity.Record().Ref, Address: c.address})
+		owed = append(owed, datadir.InitialMember{Ref: c.identity.Record().Ref, Address: c.address})
 	}
 	w.kill(b)
 	w.move(b, "", true)
@@ -63,7 +63,7 @@ func TestFounderKeepsNewAddresses(t *testing.T) {
 	w.ready(b)
 	w.waitForAddresses()
 	s := founder.identity.Record()
-	s.ToAdd = owed
+	s.InitialMembers = owed
 	if err := founder.identity.Save(s); err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func TestFounderKeepsNewAddresses(t *testing.T) {
 	}
 	w.kill(founder)
 	w.restart(founder)
-	w.until("the founder owes nobody", func() bool { return len(founder.identity.Record().ToAdd) == 0 })
+	w.until("the founder owes nobody", func() bool { return len(founder.identity.Record().InitialMembers) == 0 })
 	if at, _ := w.nodes["c"].members.Member("b"); at.Address != b.address || b.Err() != nil {
 		t.Errorf("b is at %s, the membership has it at %s; %v", b.address, at.Address, b.Err())
 	}

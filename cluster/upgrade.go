@@ -51,13 +51,13 @@ func (n *Node) upgrade(ctx context.Context) admin.Upgrade {
 	members := n.members.Nodes()
 	u.Nodes = make([]admin.NodeLevel, len(members))
 	for i, m := range members {
-		u.Nodes[i] = admin.NodeLevel{ID: m.ID, Latest: n.peers.Knows}
+		u.Nodes[i] = admin.NodeLevel{ID: m.ID, Latest: n.peers.MaxLevel}
 		if m.ID == n.cfg.ID {
 			continue
 		}
 		asked.Go(func() {
 			at, _ := n.peers.Locate(m.ID)
-			r, err := n.peers.Ask(ctx, at.Address, peers.Request{Kind: peers.RequestWho})
+			r, err := n.peers.Ask(ctx, at.Address, peers.Request{Kind: peers.RequestIdentify})
 			if u.Nodes[i].Latest = r.From.Level; err != nil || r.From.ID != m.ID {
 				u.Nodes[i].Latest = 0
 			}
@@ -92,7 +92,7 @@ func (n *Node) raise(ctx context.Context, to fsm.Level) error {
 // initial member. It then leaves the guarded names to the leader, which may have been started with
 // different ones.
 func (n *Node) begin(ctx context.Context, record datadir.Record) error {
-	err := n.raise(ctx, record.FoundingLevel())
+	err := n.raise(ctx, record.InitialLevel())
 	if err == nil && len(n.cfg.Guard) > 0 && !record.Formed() {
 		err = n.guard(ctx)
 	}
@@ -120,7 +120,7 @@ func (n *Node) guard(ctx context.Context) error {
 // autoFinalize finalizes an upgrade as soon as it is complete. It runs until ctx ends.
 func (n *Node) autoFinalize(ctx context.Context) {
 	for ctx.Err() == nil {
-		if n.leadership.Current().Proposer != nil && n.machine.Level() < n.peers.Knows {
+		if n.leadership.Current().Proposer != nil && n.machine.Level() < n.peers.MaxLevel {
 			if _, err := n.Finalize(ctx, false); err != nil {
 				n.cfg.Logger.Debug("the upgrade is not complete", "why", err)
 			}

@@ -98,7 +98,7 @@ func TestFinalize(t *testing.T) {
 	w.kill(c)
 	w.knows = fsm.LevelFirst
 	w.restart(c)
-	w.wantStoppedBecause(c, fmt.Sprintf("feature level %d, and this build of lockd only knows level 1: install", fsm.LevelLatest))
+	w.wantStoppedBecause(c, fmt.Sprintf("feature level %d, and this build of lockd only supports level 1: install", fsm.LevelLatest))
 }
 
 // With AutoFinalize nobody has to give the command.

@@ -1,9 +1,11 @@
-// Package backup is the format of backups: a line about where the state comes from, and a snapshot of the lock machine.
+// Package backup implements the backup format: a header line that describes the origin, followed by
+// a snapshot of the state machine.
 //
 //	lockd-backup VERSION CRC {"cluster_id":"...","node":"...","saved_at":"..."}
 //	lockdsnp...
 //
-// VERSION is fsm.FormatVersion. CRC is the CRC-32C of the JSON, in hexadecimal digits; the snapshot has its own. `head -1 FILE` shows the line.
+// VERSION is fsm.FormatVersion. CRC is the hexadecimal CRC-32C of the JSON; the snapshot has its
+// own checksum. `head -1 FILE` prints the header.
 package backup
 
 import (
@@ -22,23 +24,23 @@ import (
 
 const (
 	magic = "lockd-backup"
-	// originSizeMax bounds the first line.
+	// originSizeMax limits the size of the header line.
 	originSizeMax = 4096
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// An Origin says where a backup comes from.
+// An Origin describes where a backup was taken.
 type Origin struct {
 	ClusterID string    `json:"cluster_id"`
 	Node      string    `json:"node"`
-	SavedAt   time.Time `json:"saved_at"` // by that node's clock; for people alone
+	SavedAt   time.Time `json:"saved_at"` // that node's wall-clock time; informational only
 }
 
-// Write writes a backup of a state.
+// Write writes a backup of state. It fails if the cluster is still waiting to be restored.
 func Write(to io.Writer, o Origin, state *fsm.View) error {
 	if state.Unrestored() {
-		return errors.New("this cluster waits for a backup, or has only a part of it: use that one, with an epoch greater than any with which it was restored")
+		return errors.New("this cluster has not been fully restored: use its original backup, with an epoch higher than any it was restored with")
 	}
 	line, err := json.Marshal(o)
 	if err != nil {
@@ -51,19 +53,19 @@ func Write(to io.Writer, o Origin, state *fsm.View) error {
 	return err
 }
 
-// Read reads a whole backup and checks it. The error says what is wrong with the file; it wraps fsm.ErrCorrupt if that is damaged, incomplete
-// or no backup, and fsm.ErrFormat if another build of lockd is needed to read it.
+// Read reads and verifies a whole backup. The error wraps fsm.ErrCorrupt if the file is corrupt,
+// truncated or not a backup, and fsm.ErrFormat if it requires a different build of lockd.
 func Read(from io.Reader) (o Origin, state *fsm.State, err error) {
 	r := bufio.NewReaderSize(from, originSizeMax)
 	line, err := r.ReadSlice('\n')
 	if err != nil {
-		return o, nil, fmt.Errorf("this is no backup of lockd (%w)", fsm.ErrCorrupt)
+		return o, nil, fmt.Errorf("not a lockd backup (%w)", fsm.ErrCorrupt)
 	}
 	var format uint64
 	var sum uint32
 	text := string(line)
 	if n, _ := fmt.Sscanf(text, magic+" %d %x {", &format, &sum); n < 1 {
-		return o, nil, fmt.Errorf("this is no backup of lockd (%w)", fsm.ErrCorrupt)
+		return o, nil, fmt.Errorf("not a lockd backup (%w)", fsm.ErrCorrupt)
 	}
 	if err := fsm.CheckFormat(format); err != nil {
 		return o, nil, fmt.Errorf("backup: %w: restore it with the build that saved it", err)
@@ -78,8 +80,9 @@ func Read(from io.Reader) (o Origin, state *fsm.State, err error) {
 	return o, state, nil
 }
 
-// Keys returns the keys that clients of etcd have written for good, as requests that write them again. Keys with a lease end with the
-// sessions, placeholders belong to the lock machine, and a place in a queue means nothing without that.
+// Keys returns encoded requests that recreate the persistent keys written by etcd clients, and the
+// number of those keys. It omits leased keys, which end with the sessions, and placeholders and
+// queued keys, which are meaningless without the locks that they refer to.
 func Keys(state *fsm.State) (requests []string, keys int) {
 	var batch keyspace.Request
 	size := 0
@@ -107,8 +110,8 @@ func Keys(state *fsm.State) (requests []string, keys int) {
 }
 
 const (
-	// batchSizeMax is half of what a request may have. A single pair can be larger.
+	// batchSizeMax is half the request size limit. A single pair can exceed it.
 	batchSizeMax = fsm.KeyspaceSizeMax / 2
-	// pairOverhead is more than the encoding of an operation adds.
+	// pairOverhead is an upper bound on the encoding overhead of one operation.
 	pairOverhead = 64
 )

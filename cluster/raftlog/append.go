@@ -12,49 +12,49 @@ import (
 // StoreLog appends one entry; see StoreLogs.
 func (l *Log) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
 
-// StoreLogs appends entries. They must continue the log; an empty log may begin at any index. After
-// nil they survive a power cut. After an error any of them may be there when the log is opened
-// again, and until then nothing more can be appended: after a failed flush, a successful one proves
-// nothing. The exceptions are ErrFull and errors for which OutOfDescriptors is true: nothing was
-// written, and the caller may try again.
+// StoreLogs appends entries, which must continue the log; an empty log can start at any index. On
+// success the entries are durable. After an error, any of them might be present when the log is
+// reopened, and all appends fail until then, because a successful fsync proves nothing after a
+// failed one. The exceptions are ErrFull and errors that satisfy OutOfDescriptors: nothing was
+// written, and the caller can retry.
 func (l *Log) StoreLogs(entries []*raft.Log) error { return l.append(entries, true) }
 
-// Append is StoreLogs without the flush: the entries survive a power cut after Flush. Until then a
-// cut may leave a part of them.
+// Append is StoreLogs without the fsync. The entries are durable only after Sync; a power failure
+// before then might keep only some of them.
 func (l *Log) Append(entries []*raft.Log) error { return l.append(entries, false) }
 
-// Flush makes durable what Append has written. After an error nothing more can be appended.
-func (l *Log) Flush() error {
+// Sync makes the entries written by Append durable. After an error, all appends fail.
+func (l *Log) Sync() error {
 	if !l.appending.CompareAndSwap(false, true) {
-		return errTwoAppend
+		return errConcurrentAppend
 	}
 	defer l.appending.Store(false)
-	return l.flushWritten()
+	return l.syncWritten()
 }
 
-func (l *Log) flushWritten() error {
-	if l.failed != nil || !l.unflushed {
+func (l *Log) syncWritten() error {
+	if l.failed != nil || !l.unsynced {
 		return l.failed
 	}
 	//fault:ack-before-fsync skip
-	if err := flush(l.tail.file); err != nil {
+	if err := syncData(l.tail.file); err != nil {
 		return l.fail(err)
 	}
-	l.unflushed = false
+	l.unsynced = false
 	return nil
 }
 
-var errTwoAppend = errors.New("two goroutines append to one log")
+var errConcurrentAppend = errors.New("concurrent appends to one log")
 
 func (l *Log) append(entries []*raft.Log, durable bool) error {
 	if len(entries) == 0 {
 		return nil
 	}
 	if !l.appending.CompareAndSwap(false, true) {
-		return errTwoAppend
+		return errConcurrentAppend
 	}
 	defer l.appending.Store(false)
-	if err := l.flushWritten(); err != nil { // at most one write may be incomplete after a crash
+	if err := l.syncWritten(); err != nil { // at most one write may be incomplete after a crash
 		return err
 	}
 	reset, size, err := l.checkAppend(entries)
@@ -68,7 +68,7 @@ func (l *Log) append(entries []*raft.Log, durable bool) error {
 			return l.fail(err)
 		}
 	}
-	places := l.encode(entries, reset)
+	locations := l.encode(entries, reset)
 	if err := l.write(l.buffer, durable); err != nil {
 		return l.fail(err)
 	}
@@ -76,7 +76,7 @@ func (l *Log) append(entries []*raft.Log, durable bool) error {
 	if len(l.locations) == 0 {
 		l.first = entries[0].Index
 	}
-	l.locations = append(l.locations, places...)
+	l.locations = append(l.locations, locations...)
 	l.mu.Unlock()
 	l.prepareSpare()
 	return nil
@@ -87,8 +87,8 @@ func (l *Log) fail(err error) error {
 	return l.failed
 }
 
-// checkAppend checks whether the entries can be appended, and returns the size of their records.
-// reset tells that they are the first entries of an empty log.
+// checkAppend validates the entries and returns the size of their records. reset reports whether
+// they are the first entries of an empty log.
 func (l *Log) checkAppend(entries []*raft.Log) (reset bool, size int64, err error) {
 	l.mu.RLock()
 	next, reset, closed := l.lastLocked()+1, len(l.locations) == 0, l.closed
@@ -101,7 +101,7 @@ func (l *Log) checkAppend(entries []*raft.Log) (reset bool, size int64, err erro
 	}
 	for _, entry := range entries {
 		if entry.Index != next || next == 0 {
-			return false, 0, fmt.Errorf("append to the log: entry %d comes where %d is next", entry.Index, next)
+			return false, 0, fmt.Errorf("append to the log: got entry %d, want %d", entry.Index, next)
 		}
 		if err := checkSize(entry); err != nil {
 			return false, 0, err
@@ -110,18 +110,18 @@ func (l *Log) checkAppend(entries []*raft.Log) (reset bool, size int64, err erro
 		next++
 	}
 	if size > writeMax {
-		return false, 0, fmt.Errorf("append to the log: %d bytes at once, at most %d are allowed", size, writeMax)
+		return false, 0, fmt.Errorf("append to the log: batch of %d bytes exceeds the limit of %d", size, writeMax)
 	}
 	return reset, size, nil
 }
 
-// encode encodes the entries as one write in l.buffer, and returns the future locations of their
-// records.
+// encode encodes the entries into l.buffer as one write, and returns the locations that their
+// records will have.
 func (l *Log) encode(entries []*raft.Log, reset bool) []location {
 	l.buffer = l.buffer[:0]
-	places := make([]location, len(entries))
+	locations := make([]location, len(entries))
 	for i, entry := range entries {
-		h := headOf(entry, l.lastWrite+1)
+		h := entryHead(entry, l.lastWrite+1)
 		if i == 0 && reset {
 			h.flags |= flagReset
 		}
@@ -129,13 +129,13 @@ func (l *Log) encode(entries []*raft.Log, reset bool) []location {
 			h.flags |= flagLast
 		}
 		offset := l.offset + int64(len(l.buffer))
-		places[i] = location{l.tail, uint32(offset), uint32(len(entry.Data) + len(entry.Extensions))}
+		locations[i] = location{l.tail, uint32(offset), uint32(len(entry.Data) + len(entry.Extensions))}
 		l.buffer = appendRecord(l.buffer, l.tail.seed, offset, h, entry.Data, entry.Extensions)
 	}
-	return places
+	return locations
 }
 
-// write writes data to the tail as one write. After nil it is durable, if that is asked for.
+// write appends data to the tail as one write, and fsyncs it if durable is set.
 func (l *Log) write(data []byte, durable bool) error {
 	if err := l.step.do("write"); err != nil {
 		return err
@@ -145,11 +145,11 @@ func (l *Log) write(data []byte, durable bool) error {
 	}
 	//fault:ack-before-fsync false
 	if durable {
-		if err := flush(l.tail.file); err != nil {
+		if err := syncData(l.tail.file); err != nil {
 			return err
 		}
 	}
-	l.unflushed = !durable
+	l.unsynced = !durable
 	l.offset += int64(len(data))
 	l.lastWrite++
 	if cap(l.buffer) > bufferKeepMax {
@@ -158,28 +158,29 @@ func (l *Log) write(data []byte, durable bool) error {
 	return nil
 }
 
-// bufferKeepMax: larger buffers are not reused.
+// bufferKeepMax is the capacity of the largest buffer that is reused.
 const bufferKeepMax = 1 << 20
 
-// prepareSpare creates the file for the next segment when the tail is half full, so that the log
-// can continue even if there are no descriptors or disk space left later. Errors are ignored here:
-// rotate tries again and reports them.
+// prepareSpare creates the next segment's file once the tail is half full, so that the log can
+// continue even if file descriptors or disk space run out later. It ignores errors: rotate retries
+// and reports them.
 func (l *Log) prepareSpare() {
 	if l.spare != nil || l.noSpare || l.offset < l.tail.size/2 {
 		return
 	}
 	var err error
-	l.spare, err = makeFile(filepath.Join(l.dir, spareName), l.segmentSize, l.step)
-	l.noSpare = err != nil && !OutOfDescriptors(err) // without descriptors, try again soon
+	l.spare, err = createFile(filepath.Join(l.dir, spareName), l.segmentSize, l.step)
+	l.noSpare = err != nil && !OutOfDescriptors(err) // retry soon if out of descriptors
 }
 
-// MakeRoom reserves space for the entries that replace a suffix, or returns ErrFull. Call it before
-// the suffix is deleted: if the append failed afterwards, the log would be shorter than raft assumes.
+// MakeRoom reserves space for the entries that will replace a suffix, or returns ErrFull. Call it
+// before deleting the suffix: if the append then failed, the log would be shorter than Raft
+// assumes.
 func (l *Log) MakeRoom() error {
-	if l.spare != nil || l.tail.size-l.offset >= l.segmentSize/2 { // twice what a leader sends at once
+	if l.spare != nil || l.tail.size-l.offset >= l.segmentSize/2 { // twice a leader's largest batch
 		return nil
 	}
-	file, err := makeFile(filepath.Join(l.dir, spareName), l.segmentSize, l.step)
+	file, err := createFile(filepath.Join(l.dir, spareName), l.segmentSize, l.step)
 	if err != nil {
 		return orFull(err)
 	}
@@ -187,11 +188,11 @@ func (l *Log) MakeRoom() error {
 	return nil
 }
 
-// ErrFull: there is no space for the next segment. Nothing was changed, and the log can go on once
-// there is.
-var ErrFull = errors.New("no space for the next part of the log")
+// ErrFull means that there is no space for the next segment. The log is unchanged, and appends can
+// resume once space is available.
+var ErrFull = errors.New("no space for the next log segment")
 
-// orFull returns ErrFull in place of an error that means a full disk.
+// orFull wraps err in ErrFull if it indicates a full disk.
 func orFull(err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		return fmt.Errorf("%w: %w", ErrFull, err)
@@ -199,22 +200,22 @@ func orFull(err error) error {
 	return err
 }
 
-// rotate creates the next segment, then ends the tail with a record that says so. If a crash comes
-// in between, Open finds an empty segment after a tail that does not end, and removes it. If the
-// tail ends and the next segment is missing, that was lost.
+// rotate creates the next segment, then seals the tail. After a crash between the two steps, Open
+// finds an empty segment after an unsealed tail, and removes it. A sealed tail without a successor
+// means that a segment was lost.
 func (l *Log) rotate(need int64) error {
 	size := max(l.segmentSize, segmentHeader+need+sealSize)
 	number := l.tail.number + 1
 	file := l.spare
 	if file == nil || size > l.segmentSize {
 		var err error
-		if file, err = makeFile(filepath.Join(l.dir, segmentName(number)+temporary), size, l.step); err != nil {
+		if file, err = createFile(filepath.Join(l.dir, segmentName(number)+temporary), size, l.step); err != nil {
 			return orFull(err)
 		}
 	} else {
 		l.spare = nil
 	}
-	next, err := publishSegment(file, l.directory, segment{number: number, firstWrite: l.lastWrite + 2, size: size}, l.mark, l.step)
+	next, err := publishSegment(file, l.directory, segment{number: number, firstWrite: l.lastWrite + 2, size: size}, l.owner, l.step)
 	if err != nil {
 		return err
 	}
@@ -230,8 +231,8 @@ func (l *Log) rotate(need int64) error {
 	return l.keepOpen(left)
 }
 
-// OutOfDescriptors tells whether an error means that the process or the system has too many open
-// files. That is temporary.
+// OutOfDescriptors reports whether err means that the process or the system has too many open
+// files, which is a temporary condition.
 func OutOfDescriptors(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }

@@ -357,7 +357,7 @@ func TestEndOfASegmentIsDurable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	spare, err := makeFile(filepath.Join(dir, spareName), testSize, nil)
+	spare, err := createFile(filepath.Join(dir, spareName), testSize, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

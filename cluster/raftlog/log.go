@@ -11,18 +11,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// SegmentSize is the size of a segment. It is small enough that a compacted log frees its space,
-// and large enough that creating one, which delays appends by a few milliseconds, is rare.
+// SegmentSize is the size of a segment in bytes. It is small enough for compaction to free space,
+// and large enough that rotation, which delays appends by a few milliseconds, is rare.
 const SegmentSize = 16 << 20
 
-// firstSize is the size of the first segment. It is smaller, because Open reads the whole segment,
-// and a log with few entries should open at once.
+// firstSize is the size of the first segment. It is smaller because Open reads whole segments, and
+// a short log should open quickly.
 const firstSize = 1 << 20
 
-// sealSize is reserved at the end of a segment for the record that ends it.
+// sealSize is the space reserved at the end of a segment for its seal record.
 const sealSize = recordHeader
 
-// ErrDamaged is wrapped by every error that means damaged data.
+// ErrDamaged is wrapped by every error that indicates corrupt data.
 var ErrDamaged = errors.New("the log is damaged")
 
 func damagedf(format string, args ...any) error {
@@ -31,33 +31,33 @@ func damagedf(format string, args ...any) error {
 
 var errClosed = errors.New("the log is closed")
 
-// A location is where the record of an entry is.
+// A location is the position of an entry's record on disk.
 type location struct {
 	segment *segment
 	offset  uint32
-	size    uint32 // of the payload
+	size    uint32 // payload size
 }
 
-// A Log is Raft's log. It implements raft.LogStore, with indexes that have no gaps. Only one
-// goroutine may append at a time, as Raft does; all other methods may be called concurrently.
+// A Log is a raft.LogStore with contiguous indexes. Only one goroutine may append at a time, as in
+// Raft; all other methods are safe for concurrent use.
 type Log struct {
 	dir         string
-	mark        Mark
+	owner       Owner
 	segmentSize int64
 	step        step
 	readOnly    bool // see Read
 
-	// Used by the appending goroutine only:
+	// Owned by the appending goroutine.
 	appending atomic.Bool
 	tail      *segment
-	offset    int64  // of the next record in tail
-	lastWrite uint64 // number of the last write
-	unflushed bool   // the last write is not flushed yet
-	failed    error  // a write failed: the content of the disk is unknown
+	offset    int64  // offset of the next record in tail
+	lastWrite uint64 // sequence number of the last write
+	unsynced  bool   // the last write has not been fsynced
+	failed    error  // a write failed, so the state of the disk is unknown
 	buffer    []byte
-	directory *os.File // open, in order to sync it
-	spare     *os.File // file for the next segment, nil if it does not exist yet
-	noSpare   bool     // creating spare has failed: rotate creates the file
+	directory *os.File // kept open for fsync
+	spare     *os.File // the next segment's file; nil until it is created
+	noSpare   bool     // creating spare failed, so rotate must create the file
 
 	mu        sync.RWMutex // guards the fields below; readers hold it while they read a file
 	closed    bool
@@ -66,19 +66,19 @@ type Log struct {
 	locations []location
 	stale     []uint64 // numbers of older segments that should have been removed
 
-	openMu sync.Mutex // guards opened and its file; locked after mu
-	opened *segment   // the one segment besides tail whose file is open; may be nil
+	openMu sync.Mutex // guards opened and its file; acquired after mu
+	opened *segment   // the only open segment other than tail; may be nil
 }
 
-// Watch has f called before each step of a write that may wait for the disk, such as an fsync. Call
-// it before the first write.
+// Watch registers f to be called before each step of a write that can block on the disk, such as an
+// fsync. Call it before the first write.
 func (l *Log) Watch(f func()) { l.step = func(string) error { f(); return nil } }
 
-// Create creates an empty log with the given mark in dir, which must not exist. After a crash at
-// any point, dir either does not exist or is complete.
-func Create(dir string, mark Mark) error { return create(dir, mark, firstSize, nil) }
+// Create creates an empty log with the given owner in dir, which must not exist. It is atomic:
+// after a crash, dir is either complete or absent.
+func Create(dir string, owner Owner) error { return create(dir, owner, firstSize, nil) }
 
-func create(dir string, mark Mark, size int64, at step) error {
+func create(dir string, owner Owner, size int64, at step) error {
 	building := filepath.Clean(dir) + temporary
 	if err := os.RemoveAll(building); err != nil {
 		return err
@@ -86,7 +86,7 @@ func create(dir string, mark Mark, size int64, at step) error {
 	if err := os.Mkdir(building, 0o700); err != nil {
 		return err
 	}
-	first, err := createFirst(building, mark, size, at)
+	first, err := createFirst(building, owner, size, at)
 	if err != nil {
 		return err
 	}
@@ -103,24 +103,24 @@ func create(dir string, mark Mark, size int64, at step) error {
 }
 
 // createFirst creates the first segment of a log.
-func createFirst(dir string, mark Mark, size int64, at step) (*segment, error) {
+func createFirst(dir string, owner Owner, size int64, at step) (*segment, error) {
 	directory, err := os.Open(dir)
 	if err != nil {
 		return nil, err
 	}
 	defer directory.Close()
-	file, err := makeFile(filepath.Join(dir, spareName), size, at)
+	file, err := createFile(filepath.Join(dir, spareName), size, at)
 	if err != nil {
 		return nil, err
 	}
-	return publishSegment(file, directory, segment{number: 1, firstWrite: 1, size: size}, mark, at)
+	return publishSegment(file, directory, segment{number: 1, firstWrite: 1, size: size}, owner, at)
 }
 
-// IsMonotonic implements raft.MonotonicLogStore. It tells Raft that indexes must not have gaps, so
-// that Raft empties the log when it installs a snapshot.
+// IsMonotonic implements raft.MonotonicLogStore. Indexes must be contiguous, so Raft empties the
+// log when it installs a snapshot.
 func (l *Log) IsMonotonic() bool { return true }
 
-// FirstIndex returns the index of the first entry; 0 if there is none.
+// FirstIndex returns the index of the first entry, or 0 if the log is empty.
 func (l *Log) FirstIndex() (uint64, error) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -130,7 +130,7 @@ func (l *Log) FirstIndex() (uint64, error) {
 	return l.first, nil
 }
 
-// LastIndex returns the index of the last entry; 0 if there is none.
+// LastIndex returns the index of the last entry, or 0 if the log is empty.
 func (l *Log) LastIndex() (uint64, error) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -144,8 +144,8 @@ func (l *Log) lastLocked() uint64 {
 	return l.first + uint64(len(l.locations)) - 1
 }
 
-// GetLog reads an entry and verifies its checksum. It returns raft.ErrLogNotFound if there is none
-// with that index.
+// GetLog reads an entry and verifies its checksum. It returns raft.ErrLogNotFound if the log has no
+// entry with that index.
 func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -162,14 +162,14 @@ func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 	}
 	h, payload, err := readRecord(data, p.segment.seed, int64(p.offset))
 	if err != nil || h.index != index {
-		return damagedf("entry %d, in %s at %d, does not read as it was written", index, segmentName(p.segment.number), p.offset)
+		return damagedf("entry %d in %s at offset %d failed verification", index, segmentName(p.segment.number), p.offset)
 	}
 	h.fillEntry(entry, payload)
 	return nil
 }
 
-// readAt reads from a segment. Besides the tail, only one segment is open at a time, so that a long
-// log needs no more file descriptors than a short one.
+// readAt reads from a segment. Only one segment other than the tail is open at a time, so the
+// number of file descriptors does not grow with the log.
 func (l *Log) readAt(s *segment, data []byte, at int64) error {
 	if l.readOnly || s != l.segments[len(l.segments)-1] {
 		l.openMu.Lock()
@@ -182,8 +182,7 @@ func (l *Log) readAt(s *segment, data []byte, at int64) error {
 	return err
 }
 
-// keepOpen opens s, and closes the other segment that was open besides the tail. If s is nil, it
-// only closes.
+// keepOpen opens s and closes the previously opened segment. If s is nil, it only closes.
 func (l *Log) keepOpen(s *segment) (err error) {
 	if s == l.opened {
 		return nil
@@ -200,9 +199,9 @@ func (l *Log) keepOpen(s *segment) (err error) {
 	return err
 }
 
-// DeleteRange deletes the entries low to high, which must be a prefix of the log, a suffix, or all
-// of it. After a crash, a deleted suffix may be there again if nothing was appended after it. Only the
-// goroutine that appends may delete a suffix, and it calls MakeRoom first.
+// DeleteRange deletes the entries from low to high inclusive, which must be a prefix, a suffix or
+// the whole log. A deleted suffix might reappear after a crash unless entries were appended since.
+// Only the appending goroutine may delete a suffix, and it must call MakeRoom first.
 func (l *Log) DeleteRange(low, high uint64) error {
 	dead, err := l.deleteInMemory(low, high)
 	if err != nil {
@@ -216,8 +215,8 @@ func (l *Log) DeleteRange(low, high uint64) error {
 	return nil
 }
 
-// deleteInMemory deletes entries from the index in memory. It returns the numbers of the segments
-// that have no entries any more; they are closed.
+// deleteInMemory removes entries from the in-memory index. It closes the segments that no longer
+// have live entries, and returns their numbers.
 func (l *Log) deleteInMemory(low, high uint64) (dead []uint64, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -233,7 +232,7 @@ func (l *Log) deleteInMemory(low, high uint64) (dead []uint64, err error) {
 	case high >= last:
 		l.locations = l.locations[:low-l.first]
 	default:
-		return nil, fmt.Errorf("entries %d to %d are neither the beginning nor the end of the log (%d to %d)", low, high, l.first, last)
+		return nil, fmt.Errorf("entries %d to %d are neither a prefix nor a suffix of the log (%d to %d)", low, high, l.first, last)
 	}
 	used := l.segments[len(l.segments)-1]
 	if len(l.locations) > 0 {

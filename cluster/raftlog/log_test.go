@@ -20,7 +20,7 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 
 const testSize = 4096 // segment size: about twelve entries
 
-var testMark = Mark{1, 2, 3}
+var testMark = Owner{1, 2, 3}
 
 func testDir(t testing.TB) string {
 	t.Helper()
@@ -172,7 +172,7 @@ func hugeEntries(first uint64) (entries []*raft.Log) {
 
 func TestLogRefusesAnotherOwner(t *testing.T) {
 	dir := testDir(t)
-	if _, err := open(dir, Mark{9}, testSize, nil); err == nil || errors.Is(err, ErrDamaged) {
+	if _, err := open(dir, Owner{9}, testSize, nil); err == nil || errors.Is(err, ErrDamaged) {
 		t.Fatal(err)
 	}
 	if _, err := Open(filepath.Join(dir, "nothing"), testMark); !errors.Is(err, fs.ErrNotExist) {

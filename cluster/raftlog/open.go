@@ -12,13 +12,13 @@ import (
 	"strings"
 )
 
-// Open opens the log in dir, which must have the given mark, and reads all of it. It drops an
-// incomplete write at the end. The error is fs.ErrNotExist if there is no log, and ErrDamaged if
-// anything else is damaged or missing; then no entries are changed.
-func Open(dir string, mark Mark) (*Log, error) { return open(dir, mark, SegmentSize, nil) }
+// Open opens and verifies the log in dir, which must have the given owner, and discards a torn
+// write at its end. It returns fs.ErrNotExist if there is no log. If anything else is corrupt or
+// missing, it returns ErrDamaged and changes no entries.
+func Open(dir string, owner Owner) (*Log, error) { return open(dir, owner, SegmentSize, nil) }
 
-func open(dir string, mark Mark, size int64, at step) (*Log, error) {
-	l := &Log{dir: dir, mark: mark, segmentSize: size, step: at}
+func open(dir string, owner Owner, size int64, at step) (*Log, error) {
+	l := &Log{dir: dir, owner: owner, segmentSize: size, step: at}
 	if err := l.load(); err != nil {
 		l.closeFiles()
 		return nil, err
@@ -26,10 +26,10 @@ func open(dir string, mark Mark, size int64, at step) (*Log, error) {
 	return l, nil
 }
 
-// Read opens the log in dir only to read it, and changes nothing there. If the error is ErrDamaged, the log has the entries before the damage.
-// Close it in any case.
-func Read(dir string, mark Mark) (*Log, error) {
-	l := &Log{dir: dir, mark: mark, readOnly: true}
+// Read opens the log in dir read-only. If the error is ErrDamaged, the log contains the entries
+// that precede the corruption. The caller must close the log even after an error.
+func Read(dir string, owner Owner) (*Log, error) {
+	l := &Log{dir: dir, owner: owner, readOnly: true}
 	return l, l.load()
 }
 
@@ -45,7 +45,7 @@ func (l *Log) load() error {
 	}
 	var damage error
 	for _, number := range numbers {
-		s, err := readSegment(l.dir, l.mark, number)
+		s, err := readSegment(l.dir, l.owner, number)
 		if damage = err; err != nil {
 			break
 		}
@@ -59,9 +59,8 @@ func (l *Log) load() error {
 	return cmp.Or(damage, err)
 }
 
-// listSegments returns the numbers of the segments in dir: the last ones without a gap, and older
-// ones before a gap. The older ones were removed, but after a power cut some of them may be there
-// again.
+// listSegments returns the segment numbers in dir: the newest contiguous run, and any stale ones
+// before a gap. Stale segments had been removed, but reappeared after a power failure.
 func listSegments(dir string) (run, stale []uint64, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -89,8 +88,8 @@ func listSegments(dir string) (run, stale []uint64, err error) {
 // A recovery rebuilds the index of the log from the segments.
 type recovery struct {
 	log  *Log
-	data []byte // content of the current segment
-	// lastOffset is where the last write of the tail begins; 0 if it has none.
+	data []byte // contents of the current segment
+	// lastOffset is the offset of the tail's last write, or 0 if it has none.
 	lastOffset int64
 }
 
@@ -99,19 +98,19 @@ func (r *recovery) run() error {
 	l.lastWrite = l.segments[0].firstWrite - 1
 	for i, s := range l.segments {
 		if s.firstWrite != l.lastWrite+1 {
-			return damagedf("%s begins with write %d, %d is next", segmentName(s.number), s.firstWrite, l.lastWrite+1)
+			return damagedf("%s begins with write %d, want %d", segmentName(s.number), s.firstWrite, l.lastWrite+1)
 		}
-		ended, err := r.replay(s)
+		sealed, err := r.replay(s)
 		if err != nil {
 			return err
 		}
 		rest := l.segments[i+1:]
 		switch {
-		case ended && len(rest) == 0:
-			return damagedf("%s goes on in %s, which is missing", segmentName(s.number), segmentName(s.number+1))
-		case ended:
-			if len(rest) == 1 { // the next segment may be new, and the end record of this one the last write
-				err = r.flushLast(s)
+		case sealed && len(rest) == 0:
+			return damagedf("%s continues in %s, which is missing", segmentName(s.number), segmentName(s.number+1))
+		case sealed:
+			if len(rest) == 1 { // the next segment might be new, and this one's seal the last write
+				err = r.syncLast(s)
 			}
 			if err = errors.Join(err, s.close()); err != nil {
 				return err
@@ -128,15 +127,15 @@ func (r *recovery) run() error {
 	return nil
 }
 
-// replay reads the writes of a segment, up to its end or to the first incomplete one. ended tells
-// that the log continues in the next segment.
-func (r *recovery) replay(s *segment) (ended bool, err error) {
+// replay reads a segment's writes up to its seal or the first torn write. sealed reports whether
+// the log continues in the next segment.
+func (r *recovery) replay(s *segment) (sealed bool, err error) {
 	if r.data, err = r.read(s, r.data); err != nil {
 		return false, err
 	}
 	l := r.log
 	l.tail, l.offset, r.lastOffset = s, segmentHeader, 0
-	var write []location // records of the current write, which is not complete yet
+	var write []location // records of the current, still incomplete write
 	var heads []recordHead
 	for at := l.offset; ; {
 		h, _, err := readRecord(r.data[at:], s.seed, at)
@@ -144,7 +143,7 @@ func (r *recovery) replay(s *segment) (ended bool, err error) {
 			return false, r.checkTorn(s)
 		}
 		if h.write != l.lastWrite+1 {
-			return false, damagedf("%s has write %d at %d, %d is next", segmentName(s.number), h.write, at, l.lastWrite+1)
+			return false, damagedf("%s has write %d at offset %d, want %d", segmentName(s.number), h.write, at, l.lastWrite+1)
 		}
 		heads = append(heads, h)
 		write = append(write, location{s, uint32(at), h.size})
@@ -164,8 +163,8 @@ func (r *recovery) replay(s *segment) (ended bool, err error) {
 	}
 }
 
-// read reads a whole segment into memory, which it extends if necessary, and leaves it open.
-func (r *recovery) read(s *segment, memory []byte) ([]byte, error) {
+// read reads a whole segment into buf, growing it if necessary, and leaves the segment open.
+func (r *recovery) read(s *segment, buf []byte) ([]byte, error) {
 	access := os.O_RDWR
 	if r.log.readOnly {
 		access = os.O_RDONLY
@@ -173,7 +172,7 @@ func (r *recovery) read(s *segment, memory []byte) ([]byte, error) {
 	if err := s.open(r.log.dir, access); err != nil {
 		return nil, err
 	}
-	data := slices.Grow(memory[:0], int(s.size))[:s.size]
+	data := slices.Grow(buf[:0], int(s.size))[:s.size]
 	if _, err := s.file.ReadAt(data, 0); err != nil {
 		return nil, fmt.Errorf("%s: %w", segmentName(s.number), err)
 	}
@@ -181,11 +180,11 @@ func (r *recovery) read(s *segment, memory []byte) ([]byte, error) {
 }
 
 // apply adds the records of one write to the index.
-func (r *recovery) apply(heads []recordHead, places []location) error {
+func (r *recovery) apply(heads []recordHead, locations []location) error {
 	l := r.log
 	for i, h := range heads {
-		// An entry with a lower index than the first one replaces the whole log. Entries before it,
-		// which the log had when it was written, were in segments that have been removed since.
+		// An entry with an index below the first replaces the whole log. The entries that preceded
+		// it when it was written were in segments that have since been removed.
 		if h.flags&flagReset != 0 || h.index < l.first {
 			l.locations = l.locations[:0]
 		}
@@ -193,39 +192,39 @@ func (r *recovery) apply(heads []recordHead, places []location) error {
 			l.first = h.index
 		}
 		if h.kind != kindEntry || h.index > l.first+uint64(len(l.locations)) {
-			return damagedf("%s has entry %d at %d, where the log has %d to %d",
-				segmentName(places[i].segment.number), h.index, places[i].offset, l.first, l.lastLocked())
+			return damagedf("%s has entry %d at offset %d, but the log spans %d to %d",
+				segmentName(locations[i].segment.number), h.index, locations[i].offset, l.first, l.lastLocked())
 		}
-		l.locations = append(l.locations[:h.index-l.first], places[i]) // replaces deleted entries
+		l.locations = append(l.locations[:h.index-l.first], locations[i]) // replaces deleted entries
 	}
 	return nil
 }
 
-// checkTorn makes sure that the data after the last complete write of s is at most one incomplete
-// write, which was never acknowledged. A record of a later write would prove that the write before
-// it was acknowledged, and is damaged.
+// checkTorn verifies that whatever follows the last complete write in s is at most one torn write,
+// which was never acknowledged. A record from a later write proves that the preceding write was
+// acknowledged and is corrupt.
 func (r *recovery) checkTorn(s *segment) error {
 	at := r.log.offset
 	for end := usedSize(r.data); at < end; at += recordAlign {
 		if h, _, err := readRecord(r.data[at:], s.seed, at); err == nil && h.write > r.log.lastWrite+1 {
-			return damagedf("%s has no valid write %d at %d, yet write %d follows", segmentName(s.number), r.log.lastWrite+1, r.log.offset, h.write)
+			return damagedf("%s has no valid write %d at offset %d, but write %d follows", segmentName(s.number), r.log.lastWrite+1, r.log.offset, h.write)
 		}
 	}
 	return nil
 }
 
-// removeUnused removes the segment after s, which a rotation created but did not use.
+// removeUnused removes the segment after s, which an interrupted rotation left behind.
 func (r *recovery) removeUnused(s *segment, rest []*segment) error {
 	next := rest[0]
 	if len(rest) > 1 {
-		return damagedf("%s does not end, yet the log goes on in %s", segmentName(s.number), segmentName(next.number))
+		return damagedf("%s is not sealed, but the log continues in %s", segmentName(s.number), segmentName(next.number))
 	}
 	data, err := r.read(next, nil)
 	if err != nil {
 		return err
 	}
 	if usedSize(data) > segmentHeader {
-		return damagedf("%s does not end, yet the log goes on in %s", segmentName(s.number), segmentName(next.number))
+		return damagedf("%s is not sealed, but the log continues in %s", segmentName(s.number), segmentName(next.number))
 	}
 	if err := next.close(); err != nil || r.log.readOnly {
 		return err
@@ -233,7 +232,7 @@ func (r *recovery) removeUnused(s *segment, rest []*segment) error {
 	return unlink(r.log.dir, next.number)
 }
 
-// repairTail overwrites the incomplete write with zeros, and makes the complete ones durable.
+// repairTail zeroes the torn write and makes the complete ones durable.
 func (r *recovery) repairTail(s *segment) error {
 	l := r.log
 	if l.readOnly {
@@ -246,16 +245,16 @@ func (r *recovery) repairTail(s *segment) error {
 			return err
 		}
 	}
-	if err := r.flushLast(s); err != nil {
+	if err := r.syncLast(s); err != nil {
 		return err
 	}
 	r.data = nil
-	return flushDir(l.directory)
+	return syncDirectory(l.directory)
 }
 
-// flushLast writes the last write of s again and flushes it. It may be in the system's memory only.
-// If its first flush failed, the system may believe that it is on the disk.
-func (r *recovery) flushLast(s *segment) error {
+// syncLast rewrites and fsyncs the last write in s. That write might exist only in the page cache,
+// and if its first fsync failed, the kernel might consider the pages clean.
+func (r *recovery) syncLast(s *segment) error {
 	l := r.log
 	if l.readOnly {
 		return nil
@@ -271,7 +270,7 @@ func (r *recovery) flushLast(s *segment) error {
 	return s.file.Sync()
 }
 
-// usedSize returns the length of data without the zeros at its end.
+// usedSize returns the length of data without trailing zeros.
 func usedSize(data []byte) int64 {
 	var zeros [4096]byte
 	for len(data) >= len(zeros) && bytes.Equal(data[len(data)-len(zeros):], zeros[:]) {

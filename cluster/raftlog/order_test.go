@@ -20,7 +20,7 @@ func TestWritesAreNumbered(t *testing.T) {
 		"an entry is missing": func(h *recordHead) { h.index++ },
 	} {
 		data := bytes.Clone(w.files[w.tail])
-		seed := seedOf(data[:segmentHeader])
+		seed := checksumSeed(data[:segmentHeader])
 		for at := w.from; at < w.to; {
 			h, payload, err := readRecord(data[at:], seed, at)
 			if err != nil {

@@ -10,34 +10,34 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A record is, in little endian:
+// Record layout, little-endian:
 //
-//	 0 crc32c u32 of the segment's seed, the record's offset, and the rest of the record
-//	 4 size u32 of the payload
-//	 8 index u64
-//	16 term u64
-//	24 number u64 of the write, counted from 1 over the life of the log
-//	32 time i64 of the append, Unix nanoseconds; 0 if not known
-//	40 size u32 of the extensions, which are the end of the payload
-//	44 kind u8, 45 flags u8, 46 raft's type u8, 47 zero
-//	48 payload, and zeros up to a multiple of eight
+//	 0 u32 CRC-32C of the segment's seed, the record's offset and the rest of the record
+//	 4 u32 payload size
+//	 8 u64 index
+//	16 u64 term
+//	24 u64 write sequence number, from 1 over the lifetime of the log
+//	32 i64 append time in Unix nanoseconds; 0 if unknown
+//	40 u32 size of the extensions, which are at the end of the payload
+//	44 u8 kind, 45 u8 flags, 46 u8 Raft entry type, 47 zero
+//	48 payload, zero-padded to a multiple of eight bytes
 const (
 	recordHeader = 48
 	recordAlign  = 8
-	// payloadMax bounds how much is read if the size in a header is damaged. Entries, and Raft's
-	// own configuration entries, are far smaller.
+	// payloadMax limits how much is read if the size in a header is corrupt. Real entries,
+	// including Raft's configuration entries, are far smaller.
 	payloadMax = 8 << 20
-	// writeMax bounds the size of one write, and so of a segment that is created for it.
+	// writeMax limits the size of one write, and therefore of a segment created to fit it.
 	writeMax = 64 << 20
 )
 
-// Kinds of records.
+// Record kinds.
 const (
 	kindEntry = 1 + iota
 	kindSeal  // the log continues in the next segment
 )
 
-// Flags of records.
+// Record flags.
 const (
 	flagLast  = 1 << iota // the last record of its write
 	flagReset             // the first record of an empty log: all earlier entries are deleted
@@ -48,7 +48,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 var errNotARecord = errors.New("no valid record")
 
-// A head is the header of a record.
+// A recordHead is a decoded record header.
 type recordHead struct {
 	size, extensions   uint32
 	index, term, write uint64
@@ -61,7 +61,7 @@ func recordSize(size int) int {
 	return (recordHeader + size + recordAlign - 1) &^ (recordAlign - 1)
 }
 
-// appendRecord encodes a record that will be at offset in the segment.
+// appendRecord encodes a record that will be written at offset in its segment.
 func appendRecord(to []byte, seed uint32, offset int64, h recordHead, payload ...[]byte) []byte {
 	at := len(to)
 	h.size = 0
@@ -86,16 +86,16 @@ func appendRecord(to []byte, seed uint32, offset int64, h recordHead, payload ..
 	return to
 }
 
-// checksum returns the checksum of a record. rest is everything after the checksum, padding
-// included.
+// checksum returns a record's checksum. rest is everything after the checksum field, including the
+// padding.
 func checksum(seed uint32, offset int64, rest []byte) uint32 {
 	var place [8]byte
 	binary.LittleEndian.PutUint64(place[:], uint64(offset))
 	return crc32.Update(crc32.Update(seed, castagnoli, place[:]), castagnoli, rest)
 }
 
-// readRecord reads the record at the start of data, which is at offset in its segment. It returns
-// errNotARecord for any damage.
+// readRecord decodes the record at the start of data, which is at offset in its segment. It returns
+// errNotARecord if the record is invalid in any way.
 func readRecord(data []byte, seed uint32, offset int64) (h recordHead, payload []byte, err error) {
 	if len(data) < recordHeader {
 		return recordHead{}, nil, errNotARecord
@@ -109,7 +109,7 @@ func readRecord(data []byte, seed uint32, offset int64) (h recordHead, payload [
 		extensions: binary.LittleEndian.Uint32(data[40:]),
 		kind:       data[44], flags: data[45], typ: data[46],
 	}
-	// These checks are fast, and reject most invalid data without a checksum.
+	// These cheap checks reject most invalid data without computing a checksum.
 	if h.kind < kindEntry || h.kind > kindSeal || h.flags&^flagsAll != 0 || data[47] != 0 ||
 		h.size > payloadMax || h.extensions > h.size || recordSize(int(h.size)) > len(data) {
 		return recordHead{}, nil, errNotARecord
@@ -120,8 +120,8 @@ func readRecord(data []byte, seed uint32, offset int64) (h recordHead, payload [
 	return h, data[recordHeader : recordHeader+int(h.size)], nil
 }
 
-// headOf returns the header for an entry's record.
-func headOf(entry *raft.Log, write uint64) recordHead {
+// entryHead returns the record header for an entry.
+func entryHead(entry *raft.Log, write uint64) recordHead {
 	h := recordHead{
 		index: entry.Index, term: entry.Term, write: write, kind: kindEntry, typ: uint8(entry.Type),
 		extensions: uint32(len(entry.Extensions)),
@@ -132,7 +132,7 @@ func headOf(entry *raft.Log, write uint64) recordHead {
 	return h
 }
 
-// fillEntry sets entry from a record. entry keeps a reference to payload.
+// fillEntry populates entry from a record. entry retains payload.
 func (h recordHead) fillEntry(entry *raft.Log, payload []byte) {
 	data := len(payload) - int(h.extensions)
 	*entry = raft.Log{
@@ -149,7 +149,7 @@ func (h recordHead) fillEntry(entry *raft.Log, payload []byte) {
 
 func checkSize(entry *raft.Log) error {
 	if size := len(entry.Data) + len(entry.Extensions); size > payloadMax {
-		return fmt.Errorf("entry %d has %d bytes, at most %d are allowed", entry.Index, size, payloadMax)
+		return fmt.Errorf("entry %d of %d bytes exceeds the limit of %d", entry.Index, size, payloadMax)
 	}
 	return nil
 }

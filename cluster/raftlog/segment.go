@@ -14,49 +14,48 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// The header of a segment is, in little endian:
+// Segment header layout, little-endian:
 //
 //	 0 "lockdlog"
-//	 8 crc32c u32 of the rest of the header
-//	12 version u32: fsm.FormatVersion
-//	16 number u64 of the segment, from 1
-//	24 number u64 of its first write
-//	32 mark, 16 bytes
-//	48 size u64 of the file when it was created: a shorter file has lost its end
+//	 8 u32 CRC-32C of the rest of the header
+//	12 u32 fsm.FormatVersion
+//	16 u64 segment number, from 1
+//	24 u64 sequence number of the first write
+//	32 owner, 16 bytes
+//	48 u64 file size at creation; a shorter file has been truncated
 //	56 zeros
 const (
 	segmentHeader = 64
 	segmentMagic  = "lockdlog"
 	segmentSuffix = ".log"
 	temporary     = ".tmp"
-	// spareName is the name of the file for the next segment. If a crash leaves one, it is
-	// overwritten.
+	// spareName is the name of the next segment's file. One left by a crash is overwritten.
 	spareName = "spare" + temporary
-	// segmentSizeMax bounds how much Open reads if the size in a header is damaged.
+	// segmentSizeMax limits how much Open reads if the size in a header is corrupt.
 	segmentSizeMax = 256 << 20
 )
 
-// A Mark identifies the owner of a log: it is the instance of the data directory.
-type Mark [16]byte
+// An Owner is the instance ID of the data directory that a log belongs to.
+type Owner [16]byte
 
 // A segment is one file of the log.
 type segment struct {
-	file       *os.File // nil while it is closed
+	file       *os.File // nil while closed
 	number     uint64
-	firstWrite uint64 // number of its first write
-	seed       uint32 // initial value of the checksums of its records
+	firstWrite uint64 // sequence number of the first write
+	seed       uint32 // initial value for record checksums
 	size       int64
 }
 
 func segmentName(number uint64) string { return fmt.Sprintf("%016x%s", number, segmentSuffix) }
 
-func encodeHeader(mark Mark, number, first uint64, size int64) []byte {
+func encodeHeader(owner Owner, number, first uint64, size int64) []byte {
 	header := make([]byte, segmentHeader)
 	copy(header, segmentMagic)
 	binary.LittleEndian.PutUint32(header[12:], fsm.FormatVersion)
 	binary.LittleEndian.PutUint64(header[16:], number)
 	binary.LittleEndian.PutUint64(header[24:], first)
-	copy(header[32:], mark[:])
+	copy(header[32:], owner[:])
 	binary.LittleEndian.PutUint64(header[48:], uint64(size))
 	binary.LittleEndian.PutUint32(header[8:], crc32.Checksum(header[12:], castagnoli))
 	return header
@@ -79,8 +78,8 @@ func (s *segment) close() (err error) {
 	return err
 }
 
-// makeFile creates the file for a segment under a temporary name.
-func makeFile(path string, size int64, at step) (_ *os.File, err error) {
+// createFile creates a segment's file under a temporary name.
+func createFile(path string, size int64, at step) (_ *os.File, err error) {
 	if err := at.do("make"); err != nil {
 		return nil, err
 	}
@@ -93,16 +92,15 @@ func makeFile(path string, size int64, at step) (_ *os.File, err error) {
 		err = Allocate(file, size)
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("make a segment: %w", err), file.Close(), os.Remove(path))
+		return nil, errors.Join(fmt.Errorf("allocate a segment: %w", err), file.Close(), os.Remove(path))
 	}
 	return file, nil
 }
 
-// publishSegment turns a file of zeros into an empty segment, which then owns the file. After a
-// crash at any point, the segment either does not exist or is complete. directory is the open
-// directory of the log.
-func publishSegment(file, directory *os.File, s segment, mark Mark, at step) (_ *segment, err error) {
-	header := encodeHeader(mark, s.number, s.firstWrite, s.size)
+// publishSegment turns a zero-filled file into an empty segment, which takes ownership of the file.
+// After a crash, the segment is either complete or absent. directory is the log's open directory.
+func publishSegment(file, directory *os.File, s segment, owner Owner, at step) (_ *segment, err error) {
+	header := encodeHeader(owner, s.number, s.firstWrite, s.size)
 	for _, do := range []struct {
 		name string
 		run  func() error
@@ -112,7 +110,7 @@ func publishSegment(file, directory *os.File, s segment, mark Mark, at step) (_ 
 		{"rename", func() error {
 			return os.Rename(file.Name(), filepath.Join(directory.Name(), segmentName(s.number)))
 		}},
-		{"flush directory", func() error { return flushDir(directory) }},
+		{"flush directory", func() error { return syncDirectory(directory) }},
 	} {
 		err := at.do(do.name)
 		if err == nil {
@@ -122,13 +120,13 @@ func publishSegment(file, directory *os.File, s segment, mark Mark, at step) (_ 
 			return nil, errors.Join(fmt.Errorf("create %s: %w", segmentName(s.number), err), file.Close())
 		}
 	}
-	s.file, s.seed = file, seedOf(header)
+	s.file, s.seed = file, checksumSeed(header)
 	return &s, nil
 }
 
-// readSegment reads the header of a segment, which must have the given mark. The segment is closed
-// when it returns.
-func readSegment(dir string, mark Mark, number uint64) (*segment, error) {
+// readSegment reads and verifies the header of a segment, which must have the given owner. The
+// returned segment is closed.
+func readSegment(dir string, owner Owner, number uint64) (*segment, error) {
 	name := segmentName(number)
 	file, err := os.Open(filepath.Join(dir, name))
 	if err != nil {
@@ -152,24 +150,24 @@ func readSegment(dir string, mark Mark, number uint64) (*segment, error) {
 	if err := fsm.CheckFormat(uint64(binary.LittleEndian.Uint32(header[12:]))); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	if !bytes.Equal(header[32:48], mark[:]) {
-		return nil, fmt.Errorf("%s is another directory's (of instance %x, not %x)", name, header[32:48], mark[:])
+	if !bytes.Equal(header[32:48], owner[:]) {
+		return nil, fmt.Errorf("%s belongs to another data directory (instance %x, want %x)", name, header[32:48], owner[:])
 	}
 	if n := binary.LittleEndian.Uint64(header[16:]); n != number {
-		return nil, damagedf("%s says that it is %s", name, segmentName(n))
+		return nil, damagedf("%s has the header of %s", name, segmentName(n))
 	}
 	size := binary.LittleEndian.Uint64(header[48:])
 	if size < segmentHeader || size > segmentSizeMax || uint64(info.Size()) < size {
-		return nil, damagedf("%s has %d bytes, %d are its size", name, info.Size(), size)
+		return nil, damagedf("%s has %d bytes, want %d", name, info.Size(), size)
 	}
-	return &segment{number: number, firstWrite: binary.LittleEndian.Uint64(header[24:]), seed: seedOf(header), size: int64(size)}, nil
+	return &segment{number: number, firstWrite: binary.LittleEndian.Uint64(header[24:]), seed: checksumSeed(header), size: int64(size)}, nil
 }
 
-// seedOf returns the initial value for the checksums of a segment's records. It differs between
-// segments, so that a record of one segment is never valid in another.
-func seedOf(header []byte) uint32 { return crc32.Checksum(header, castagnoli) }
+// checksumSeed returns the initial value for a segment's record checksums. It differs between
+// segments, so a record from one segment is never valid in another.
+func checksumSeed(header []byte) uint32 { return crc32.Checksum(header, castagnoli) }
 
-// unlink removes the file of a segment.
+// unlink removes a segment's file.
 func unlink(dir string, number uint64) error {
 	err := os.Remove(filepath.Join(dir, segmentName(number)))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -178,25 +176,25 @@ func unlink(dir string, number uint64) error {
 	return err
 }
 
-// SyncDir makes the file names in dir durable.
+// SyncDir fsyncs dir, which makes its entries durable.
 func SyncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {
 		return err
 	}
 	defer d.Close()
-	return flushDir(d)
+	return syncDirectory(d)
 }
 
-func flushDir(directory *os.File) error {
+func syncDirectory(directory *os.File) error {
 	if runtime.GOOS == "windows" {
-		return nil // a directory cannot be flushed there
+		return nil // Windows cannot fsync a directory
 	}
 	return directory.Sync()
 }
 
-// A step is called before each step of a write, so that tests can simulate a crash there. nil does
-// nothing.
+// A step is a hook that runs before each step of a write, so that tests can simulate a crash there.
+// A nil step does nothing.
 type step func(name string) error
 
 func (s step) do(name string) error {

@@ -22,7 +22,7 @@ func TestOperatorIsToldWhatToDo(t *testing.T) {
 		{"snapshot restore " + file + " --epoch 1", "--epoch must be greater than 1"},
 		{"snapshot restore " + file + " --epoch 3", "--skip-epochs"},
 		{"snapshot restore --no-backup", "give --epoch N"},
-		{"snapshot save --data-dir " + data + " " + file, "its node runs"},
+		{"snapshot save --data-dir " + data + " " + file, "its node is running"},
 	} {
 		args := append(strings.Fields(c.command), "--endpoints", endpoint)
 		if out, err := exec.Command("lockd", args...).CombinedOutput(); err == nil || !strings.Contains(string(out), c.says) {

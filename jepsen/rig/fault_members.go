@@ -133,7 +133,7 @@ func (r *Rig) members(ctx context.Context, args ...string) error {
 
 // rejoin removes a node and adds it again with an empty disk, which it takes only when the node surely has no vote any more.
 func (r *Rig) rejoin(ctx context.Context, n *Node) error {
-	if err := r.members(ctx, "remove", n.ID); err != nil && !strings.Contains(err.Error(), "no member is called") {
+	if err := r.members(ctx, "remove", n.ID); err != nil && !strings.Contains(err.Error(), "no member is named") {
 		return err
 	}
 	if err := n.wipe(); err != nil {

@@ -19,13 +19,13 @@ func badMembers(t *testing.T, c *cluster, key string) []refusal {
 	startSingleNode(t, address(0), "--gossip-key-file", key)
 	startSingleNode(t, address(1))
 	return []refusal{
-		{"removing an unknown id", members("remove", "n9"), "exit 1", `no member is called "n9": there are n1, n2, n3`},
-		{"promoting an unknown id", members("promote", "n9"), "exit 1", `no member is called "n9"`},
-		{"replacing an unknown id", members("replace", "n9", "n4", address(2)), "exit 1", `no member is called "n9"`},
-		{"handing over to an unknown id", members("transfer", "--to", "n9"), "exit 1", `no member is called "n9"`},
-		{"promoting a voter", members("promote", "n1"), "exit 1", "has a vote already"},
-		{"adding a member", members("add", "n1", address(2)), "exit 1", "is a member already"},
-		{"adding a member's address", members("add", "n4", follower.listen), "exit 1", "two cannot have one address"},
+		{"removing an unknown id", members("remove", "n9"), "exit 1", `no member is named "n9": the members are n1, n2, n3`},
+		{"promoting an unknown id", members("promote", "n9"), "exit 1", `no member is named "n9"`},
+		{"replacing an unknown id", members("replace", "n9", "n4", address(2)), "exit 1", `no member is named "n9"`},
+		{"handing over to an unknown id", members("transfer", "--to", "n9"), "exit 1", `no member is named "n9"`},
+		{"promoting a voter", members("promote", "n1"), "exit 1", "is already a voter"},
+		{"adding a member", members("add", "n1", address(2)), "exit 1", "is already a member"},
+		{"adding a member's address", members("add", "n4", follower.listen), "exit 1", "cannot share an address"},
 		{"replacing a node by itself while it lives", members("replace", "n1", "n1", c.nodes[0].listen), "exit 1", "is alive: stop it"},
 		{"adding a node of another cluster", members("add", "n1x", address(0)), "exit 1", "belongs to another cluster"},
 		{"adding a node with another key", members("add", "n1x", address(1)), "exit 1", "--gossip-key-file"},

@@ -27,7 +27,7 @@ import (
 type report struct {
 	ID       string    `json:"id"`
 	Instance string    `json:"instance"`
-	Boot     string    `json:"boot"`
+	Boot     string    `json:"boot_id"`
 	Address  string    `json:"address"`
 	Level    fsm.Level `json:"level"`
 	Cluster  string    `json:"cluster_id"`
@@ -72,7 +72,7 @@ func (i *intruder) control(at string) string {
 		}
 		told[k] = why.Reason
 	}
-	if strings.Contains(told[1], "no member is called") {
+	if strings.Contains(told[1], "no member is named") {
 		told[1] = "" // who asked did not matter
 	}
 	if (told[0] == "") != (told[1] == "") {
@@ -121,7 +121,7 @@ func (i *intruder) announce(c *transport.Conn) (why refused, err error) {
 
 // ask sends the one request of a control stream.
 func (i *intruder) ask(c *transport.Conn, kind string) (from report, why refused, err error) {
-	text, err := json.Marshal(map[string]any{"kind": kind, "from": i.report(), "step": map[string]string{"do": "demote", "id": "nobody"}})
+	text, err := json.Marshal(map[string]any{"kind": kind, "from": i.report(), "step": map[string]string{"action": "demote", "id": "nobody"}})
 	if err != nil {
 		return from, why, err
 	}
@@ -149,7 +149,7 @@ func (i intruder) bootOf(t *testing.T, n *node, as certs.Files, who transport.Id
 		t.Fatal(err)
 	}
 	defer c.Close()
-	from, why, err := i.ask(c, "who")
+	from, why, err := i.ask(c, "identify")
 	if err != nil || why.Reason != "" || from.Boot == "" {
 		t.Fatalf("%+v %+v %v", from, why, err)
 	}

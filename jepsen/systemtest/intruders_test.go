@@ -70,7 +70,7 @@ var refusals = []struct{ told, word string }{
 	{"no answer to gossip", "key"},
 	{"finds another process at", "copy"},
 	{"finds another node at", "copy"},
-	{"this runs on a copy of its data directory", "copy"},
+	{"or runs on a copy of its data directory", "copy"},
 	{"does not know this client", "rights"},
 	{"user name is empty", "rights"},
 	{"NOAUTH", "rights"},

@@ -122,7 +122,7 @@ func TestRollingUpgrade(t *testing.T) {
 	awaitReady(t, last.process)
 	address := fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1)[0])
 	empty := start(t, exec.Command(first, "serve", "--node-id", "n4", "--data-dir", filepath.Join(t.TempDir(), "n4"), "--listen", address, "--join", c.endpoints()))
-	if code := empty.wait(t); code != 70 || !strings.Contains(empty.log.String(), fmt.Sprintf("this build of lockd only knows level %d: install", fsm.LevelFirst)) {
+	if code := empty.wait(t); code != 70 || !strings.Contains(empty.log.String(), fmt.Sprintf("this build of lockd only supports level %d: install", fsm.LevelFirst)) {
 		t.Errorf("a new node of the first build exits %d:\n%s", code, tail(empty.log.String(), 30))
 	}
 	stop()

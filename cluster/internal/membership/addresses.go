@@ -39,7 +39,7 @@ func (m *Manager) CheckAddresses(ctx context.Context, current *leader.Leader) {
 		switch {
 		case !known || at.Ref != m.Self():
 		case at.Address != m.Address:
-			m.reportMove(ctx, current, at.Place)
+			m.reportMove(ctx, current, at.ServerAddress)
 		default:
 			m.mismatch.Store(nil)
 			m.findOtherClusters(ctx)
@@ -68,7 +68,7 @@ func (m *Manager) RejectDuplicate() error {
 // reportMove asks the leader to commit this node's new address. If there is no leader, the
 // preceding poll has announced the address, so that the members can elect one. Without Config.Moved
 // they refuse this node, and it stops.
-func (m *Manager) reportMove(ctx context.Context, current *leader.Leader, at member.Place) {
+func (m *Manager) reportMove(ctx context.Context, current *leader.Leader, at member.ServerAddress) {
 	why := fmt.Sprintf("is a member of its cluster at %s, and has moved to %s", at.Address, m.Address)
 	if !m.Moved {
 		why = fmt.Sprintf("is a member of its cluster at %s, but advertises %s: if it has moved and the old process has stopped, start it with --moved", at.Address, m.Address)
@@ -87,7 +87,7 @@ func (m *Manager) reportMove(ctx context.Context, current *leader.Leader, at mem
 	}
 	ctx, cancel := context.WithTimeout(ctx, peers.AddMemberTimeout)
 	defer cancel()
-	step := planner.Step{Do: planner.Move, ID: at.ID, Instance: at.Instance, Address: m.Address}
+	step := planner.Step{Action: planner.Move, ID: at.ID, Instance: at.Instance, Address: m.Address}
 	if refusal := m.AskLeader(ctx, peers.Request{Kind: peers.RequestChange, Step: &step, Change: backend.NewNonce()}); refusal != (peers.Refusal{}) {
 		m.Logger.Info("new address not committed yet", "why", refusal.Reason)
 	}
@@ -116,7 +116,7 @@ func (m *Manager) findOtherClusters(ctx context.Context) {
 	for _, address := range m.otherAddresses(ctx) {
 		if !slices.Contains(members, address) {
 			calls.Go(func() {
-				_, err := m.Peers.Ask(ctx, address, peers.Request{Kind: peers.RequestWho})
+				_, err := m.Peers.Ask(ctx, address, peers.Request{Kind: peers.RequestIdentify})
 				var refused *transport.RefusedError
 				if errors.As(err, &refused) && refused.Peer.Cluster != m.Identity.ClusterID() && member.ClusterID(refused.Peer.Cluster).Known() {
 					m.Peers.LogOtherCluster(address, refused.Peer)

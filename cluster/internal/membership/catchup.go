@@ -14,9 +14,9 @@ func (m *Manager) catchUpStatus(id string) peers.Refusal {
 	applied, alive := m.Server.Applied()[id]
 	switch {
 	case !alive:
-		return peers.Refusal{Code: peers.RefusedNow, Reason: fmt.Sprintf("waiting for node %s", id)}
+		return peers.Refusal{Code: peers.RefusedUnavailable, Reason: fmt.Sprintf("waiting for node %s", id)}
 	case !m.isCaughtUp(id):
-		return peers.Refusal{Code: peers.RefusedNow, Reason: fmt.Sprintf("node %s has %d of %d entries", id, applied, m.Applied())}
+		return peers.Refusal{Code: peers.RefusedUnavailable, Reason: fmt.Sprintf("node %s has %d of %d entries", id, applied, m.Applied())}
 	}
 	return peers.Refusal{}
 }

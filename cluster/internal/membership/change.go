@@ -29,7 +29,7 @@ func (m *Manager) Change(ctx context.Context, c admin.MemberChange, progress fun
 	steps, err := m.plan(ctx, c)
 	// Liveness is unreliable on a new or busy leader, so retry for a while. Without a leader, retry
 	// until ctx ends.
-	for start := m.Now(); planner.IsPassing(err) && ctx.Err() == nil &&
+	for start := m.Now(); planner.IsTransient(err) && ctx.Err() == nil &&
 		(errors.Is(err, leader.ErrNoLeader) || m.Now()-start < livenessTimeouts*m.HeartbeatTimeout); {
 		wait.For(ctx, nil, m.HeartbeatTimeout/10)
 		steps, err = m.plan(ctx, c)
@@ -37,7 +37,7 @@ func (m *Manager) Change(ctx context.Context, c admin.MemberChange, progress fun
 	if err != nil {
 		return fmt.Errorf("cluster: %w", err)
 	}
-	if !c.DryRun && slices.ContainsFunc(steps, func(s planner.Step) bool { return s.Do == planner.Remove && s.ID == m.ID }) {
+	if !c.DryRun && slices.ContainsFunc(steps, func(s planner.Step) bool { return s.Action == planner.Remove && s.ID == m.ID }) {
 		defer m.DeferExit()()
 	}
 	id, replacing := backend.NewNonce(), false
@@ -50,13 +50,13 @@ func (m *Manager) Change(ctx context.Context, c admin.MemberChange, progress fun
 			return fmt.Errorf("cluster: %s: %w: %w", s, backend.ErrUnknown, context.Cause(ctx))
 		}
 		last := i == len(steps)-1
-		if s.Do == planner.Remove && !last { // a voter short until the new node is promoted
+		if s.Action == planner.Remove && !last { // a voter short until the new node is promoted
 			late, cancel := context.WithCancel(context.WithoutCancel(ctx))
 			defer cancel()
 			defer context.AfterFunc(ctx, func() { time.AfterFunc(finishTimeout, cancel) })()
 			ctx, replacing = late, true
 		}
-		q := peers.Request{Kind: peers.RequestChange, Step: &s, Change: id, Keep: replacing && !last}
+		q := peers.Request{Kind: peers.RequestChange, Step: &s, Change: id, MoreSteps: replacing && !last}
 		if err := m.RequestStep(ctx, q, i == 0, progress); err != nil {
 			return fmt.Errorf("cluster: %s: %w", s, err)
 		}
@@ -78,12 +78,12 @@ func (m *Manager) plan(ctx context.Context, c admin.MemberChange) ([]planner.Ste
 		}
 	}
 	if m.Leadership.Current().ID == "" {
-		return nil, planner.Passing(fmt.Errorf("%w: %w, so the members cannot be changed", backend.ErrRefused, leader.ErrNoLeader))
+		return nil, planner.Transient(fmt.Errorf("%w: %w, so the members cannot be changed", backend.ErrRefused, leader.ErrNoLeader))
 	}
 	// This node might lag, and the leader might have an uncommitted change. Plan only against
 	// committed members: the operator wipes a node's disk after learning that it is not a member.
 	if err := m.Barrier(ctx); err != nil {
-		return nil, planner.Passing(fmt.Errorf("%w: %w to be reachable, so nothing was changed: %v", backend.ErrRefused, leader.ErrNoLeader, err))
+		return nil, planner.Transient(fmt.Errorf("%w: %w to be reachable, so nothing was changed: %v", backend.ErrRefused, leader.ErrNoLeader, err))
 	}
 	return planner.Plan(m.Nodes(), c)
 }
@@ -97,17 +97,17 @@ func (m *Manager) RequestStep(ctx context.Context, q peers.Request, first bool, 
 	if !first {
 		outcome = backend.ErrUnknown
 	}
-	leaves := q.Step.Do == planner.Remove && q.Step.ID == m.ID // a retry might get no response
+	leaves := q.Step.Action == planner.Remove && q.Step.ID == m.ID // a retry might get no response
 	for start := m.Now(); ; {
 		refusal := m.AskLeader(ctx, q)
-		if refusal.Code == peers.RefusedDoubt {
+		if refusal.Code == peers.RefusedUnknown {
 			outcome = backend.ErrUnknown
 		}
 		switch {
 		case refusal == (peers.Refusal{}), leaves && m.pollMembers(ctx, m.otherAddresses(ctx)):
 			return nil
-		case refusal.Code == peers.RefusedStep,
-			refusal.Code == peers.RefusedContacts && first && m.Now()-start > livenessTimeouts*m.HeartbeatTimeout:
+		case refusal.Code == peers.RefusedInvalidStep,
+			refusal.Code == peers.RefusedUnreachable && first && m.Now()-start > livenessTimeouts*m.HeartbeatTimeout:
 			return fmt.Errorf("%w: %s", backend.ErrRefused, refusal.Reason)
 		case refusal.Reason != reported && ctx.Err() == nil:
 			reported = refusal.Reason
@@ -129,13 +129,13 @@ func (m *Manager) AskLeader(ctx context.Context, q peers.Request) peers.Refusal 
 	current := m.Leadership.Current()
 	switch current.ID {
 	case "":
-		return peers.Refusal{Code: peers.RefusedNow, Reason: "waiting for a leader"}
+		return peers.Refusal{Code: peers.RefusedUnavailable, Reason: "waiting for a leader"}
 	case m.ID:
 		return m.ExecuteStep(ctx, q)
 	}
 	r, err := m.Peers.Ask(ctx, current.Address, q)
 	if err != nil { // even if ctx has ended: the outcome is unknown
-		return peers.Refusal{Code: peers.RefusedDoubt, Reason: fmt.Sprintf("waiting for leader %s to respond", current.ID)}
+		return peers.Refusal{Code: peers.RefusedUnknown, Reason: fmt.Sprintf("waiting for leader %s to respond", current.ID)}
 	}
 	return r.Refusal
 }

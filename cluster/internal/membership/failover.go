@@ -98,7 +98,7 @@ func (m *Manager) ShouldCampaign(ctx context.Context, gone *leader.Leader) bool 
 			continue
 		}
 		polls.Go(func() {
-			r, err := m.Peers.Query(asking, node.ID, peers.RequestLeaderGone, fsm.Check{Index: own})
+			r, err := m.Peers.Query(asking, node.ID, peers.RequestLeaderDown, fsm.Check{Index: own})
 			if err != nil {
 				return
 			}
@@ -146,7 +146,7 @@ func (m *Manager) staysLeaderless(ctx context.Context, gone *leader.Leader, d ti
 // that its leader has exited, and with a refusal otherwise.
 func (m *Manager) ConfirmLeaderExit() peers.Reply {
 	if !m.hasExited(m.ctx, m.Leadership.Current()) {
-		return peers.Reply{Refusal: peers.Refusal{Code: peers.RefusedNow, Reason: "has not seen its leader exit"}}
+		return peers.Reply{Refusal: peers.Refusal{Code: peers.RefusedUnavailable, Reason: "has not seen its leader exit"}}
 	}
 	return peers.Reply{Check: fsm.Check{Index: fsm.Index(m.Raft().LastIndex())}}
 }

@@ -92,7 +92,7 @@ func (m *Manager) Nodes() (all planner.Nodes) {
 
 // Bootstrap creates a cluster with this node as its only member. It is idempotent.
 func (m *Manager) Bootstrap() error {
-	at := member.Place{Ref: m.Self(), Address: m.Address}
+	at := member.ServerAddress{Ref: m.Self(), Address: m.Address}
 	self := raft.Server{Suffrage: raft.Voter, ID: at.Server(), Address: at.Raft()}
 	err := m.Raft().BootstrapCluster(raft.Configuration{Servers: []raft.Server{self}}).Error()
 	if errors.Is(err, raft.ErrCantBootstrap) {

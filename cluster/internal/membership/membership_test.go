@@ -103,7 +103,7 @@ func TestFailureDetector(t *testing.T) {
 func TestSuccessors(t *testing.T) {
 	var voters []member.Member
 	for _, id := range []string{"a", "b", "c", "d"} {
-		voters = append(voters, member.Member{Place: member.Place{Ref: member.Ref{ID: id}}})
+		voters = append(voters, member.Member{ServerAddress: member.ServerAddress{Ref: member.Ref{ID: id}}})
 	}
 	for first, applied := range map[string]map[string]fsm.Index{
 		"b": {"a": 9, "b": 7, "c": 3, "stranger": 1 << 40}, "c": {"b": 3, "c": 7},

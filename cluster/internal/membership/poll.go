@@ -46,7 +46,7 @@ func (m *Manager) pollMembers(ctx context.Context, addresses []string) (removed 
 	var calls sync.WaitGroup
 	for _, address := range addresses {
 		calls.Go(func() {
-			r, err := m.Peers.Ask(ctx, address, peers.Request{Kind: peers.RequestMember})
+			r, err := m.Peers.Ask(ctx, address, peers.Request{Kind: peers.RequestCheckMembership})
 			if err != nil {
 				return
 			}

@@ -34,12 +34,12 @@ func (m *Manager) ExecuteStep(ctx context.Context, q peers.Request) (refusal pee
 		return notLeader
 	}
 	if other, ok := m.Lock.Acquire(q.Change, s.String(), m.Now()); !ok {
-		return peers.Refusal{Code: peers.RefusedNow, Reason: "waiting for another membership change: " + other}
+		return peers.Refusal{Code: peers.RefusedUnavailable, Reason: "waiting for another membership change: " + other}
 	}
-	defer func() { m.Lock.Release(q.Keep && refusal.Code != peers.RefusedStep, m.Now()) }()
+	defer func() { m.Lock.Release(q.MoreSteps && refusal.Code != peers.RefusedInvalidStep, m.Now()) }()
 	if s.Done(m.Nodes()) {
 		if err := m.Barrier(ctx); err != nil { // it might not be committed yet
-			return peers.Refusal{Code: peers.RefusedNow, Reason: err.Error()}
+			return peers.Refusal{Code: peers.RefusedUnavailable, Reason: err.Error()}
 		}
 		if !s.Done(m.Nodes()) { // a new leader has overwritten it
 			return notLeader
@@ -54,16 +54,16 @@ func (m *Manager) ExecuteStep(ctx context.Context, q peers.Request) (refusal pee
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipLost), errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return notLeader
 	case err != nil:
-		return peers.Refusal{Code: peers.RefusedDoubt, Reason: err.Error()}
+		return peers.Refusal{Code: peers.RefusedUnknown, Reason: err.Error()}
 	}
 	return refusal
 }
 
 // checkStep refuses a step that is not safe to execute now.
 func (m *Manager) checkStep(ctx context.Context, s planner.Step) peers.Refusal {
-	if s.ID == m.ID && (s.Do == planner.Remove || s.Do == planner.Demote) { // re-elected since its transfer
+	if s.ID == m.ID && (s.Action == planner.Remove || s.Action == planner.Demote) { // re-elected since its transfer
 		if err := m.Transfer(ctx, ""); err != nil {
-			return peers.Refusal{Code: peers.RefusedNow, Reason: err.Error()}
+			return peers.Refusal{Code: peers.RefusedUnavailable, Reason: err.Error()}
 		}
 		return peers.Refusal{Code: peers.RefusedNotLeader, Reason: "has transferred leadership again"}
 	}
@@ -77,8 +77,8 @@ func (m *Manager) checkStep(ctx context.Context, s planner.Step) peers.Refusal {
 	}
 	// The requesting node adds the prefix again.
 	refusal := refusedStep("%s", strings.TrimPrefix(err.Error(), backend.ErrRefused.Error()+": "))
-	if planner.IsPassing(err) {
-		refusal.Code = peers.RefusedContacts
+	if planner.IsTransient(err) {
+		refusal.Code = peers.RefusedUnreachable
 	}
 	return refusal
 }
@@ -96,22 +96,22 @@ func (m *Manager) writableNodes() planner.Nodes {
 }
 
 func refusedStep(format string, args ...any) peers.Refusal {
-	return peers.Refusal{Code: peers.RefusedStep, Reason: fmt.Sprintf(format, args...)}
+	return peers.Refusal{Code: peers.RefusedInvalidStep, Reason: fmt.Sprintf(format, args...)}
 }
 
 // applyStep applies a checked step. Raft also reports success for a change that has no effect, so
 // callers compare the members themselves.
 func (m *Manager) applyStep(ctx context.Context, s planner.Step) (peers.Refusal, error) {
 	node, known := m.Member(s.ID)
-	if !known && s.Address == "" && s.Do != planner.Transfer {
-		return peers.Refusal{Code: peers.RefusedNow, Reason: fmt.Sprintf("no longer has a member %s", s.ID)}, nil
+	if !known && s.Address == "" && s.Action != planner.Transfer {
+		return peers.Refusal{Code: peers.RefusedUnavailable, Reason: fmt.Sprintf("no longer has a member %s", s.ID)}, nil
 	}
-	switch s.Do {
+	switch s.Action {
 	case planner.Join:
 		return m.join(ctx, s)
-	case planner.Found, planner.Move:
-		add, at := m.Raft().AddVoter, member.Place{Ref: member.Ref{ID: s.ID, Instance: s.Instance}, Address: s.Address}
-		if s.Do == planner.Move {
+	case planner.Bootstrap, planner.Move:
+		add, at := m.Raft().AddVoter, member.ServerAddress{Ref: member.Ref{ID: s.ID, Instance: s.Instance}, Address: s.Address}
+		if s.Action == planner.Move {
 			at.Move = node.Move + 1
 			if !node.Voter {
 				add = m.Raft().AddNonvoter
@@ -129,7 +129,7 @@ func (m *Manager) applyStep(ctx context.Context, s planner.Step) (peers.Refusal,
 	case planner.Transfer:
 		return peers.Refusal{}, m.Transfer(ctx, s.ID)
 	}
-	return refusedStep("does not support step %q: it may be running an older version", s.Do), nil
+	return refusedStep("does not support step %q: it may be running an older version", s.Action), nil
 }
 
 // await waits for a configuration change. If the log has no space for the entry, Raft still uses
@@ -145,7 +145,7 @@ func (m *Manager) await(change raft.IndexFuture) error {
 
 // join adds the node at the step's address, with its current data directory, as a non-voter.
 func (m *Manager) join(ctx context.Context, s planner.Step) (peers.Refusal, error) {
-	found, err := m.Peers.Ask(ctx, s.Address, peers.Request{Kind: peers.RequestWho})
+	found, err := m.Peers.Ask(ctx, s.Address, peers.Request{Kind: peers.RequestIdentify})
 	other := new(transport.RefusedError)
 	switch {
 	case errors.Is(err, transport.ErrCluster), errors.As(err, &other):
@@ -155,7 +155,7 @@ func (m *Manager) join(ctx context.Context, s planner.Step) (peers.Refusal, erro
 	case errors.Is(err, transport.ErrSelf):
 		return refusedStep("%s is the leader's own address", s.Address), nil
 	case err != nil:
-		return peers.Refusal{Code: peers.RefusedNow, Reason: fmt.Sprintf("waiting for node %s to respond at %s: check that it is running, with a member in --join", s.ID, s.Address)}, nil
+		return peers.Refusal{Code: peers.RefusedUnavailable, Reason: fmt.Sprintf("waiting for node %s to respond at %s: check that it is running, with a member in --join", s.ID, s.Address)}, nil
 	case found.From.ID != s.ID:
 		return refusedStep("the node at %s has ID %s, not %s", s.Address, found.From.ID, s.ID), nil
 	case found.From.Address != s.Address:
@@ -164,7 +164,7 @@ func (m *Manager) join(ctx context.Context, s planner.Step) (peers.Refusal, erro
 	if older := m.Peers.CheckLevel(found.From.Level); older != (peers.Refusal{}) {
 		return refusedStep("cannot add node %s: it %s", s.ID, older.Reason), nil
 	}
-	who := member.Place{Ref: found.From.Ref, Address: s.Address}
+	who := member.ServerAddress{Ref: found.From.Ref, Address: s.Address}
 	admitted, err := m.Peers.Ask(ctx, s.Address, peers.Request{Kind: peers.RequestAdmit, Member: who.Ref})
 	if err != nil {
 		return peers.Refusal{}, err

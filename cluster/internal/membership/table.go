@@ -37,8 +37,8 @@ func (t Table) Voters() []member.Member {
 // Member returns the member with the given ID. IDs are unique within a configuration.
 func (t Table) Member(id string) (_ member.Member, ok bool) {
 	for _, s := range t.Configuration().Servers {
-		if at := member.ParsePlace(s.Address); at.ID == id {
-			return member.Member{Place: at, Voter: s.Suffrage == raft.Voter}, true
+		if at := member.ParseServerAddress(s.Address); at.ID == id {
+			return member.Member{ServerAddress: at, Voter: s.Suffrage == raft.Voter}, true
 		}
 	}
 	return member.Member{}, false

@@ -4,11 +4,12 @@ package datadir
 
 import "os"
 
-// lockDir only opens the file: this system has no flock. The lock that bbolt takes on raft.db must suffice. It does not keep
-// out a process that starts at the same moment, since each start replaces that file.
+// lockDir only opens the file, because this platform has no flock. bbolt's lock on raft.db has to
+// suffice, although it does not exclude a process that starts at the same moment, since every start
+// replaces that file.
 func lockDir(path string) (*os.File, error) {
 	return os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
 }
 
-// lockToRead does not notice a node that runs.
+// lockToRead cannot detect a running node on this platform.
 func lockToRead(path string) (*os.File, error) { return os.Open(path) }

@@ -10,15 +10,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lockDir locks the file at path until it is closed or the process ends. It does not wait: if the
-// lock is held, it returns an error.
+// lockDir locks the file at path until it is closed or the process exits. It fails immediately if
+// the lock is held.
 func lockDir(path string) (*os.File, error) {
-	return lock(path, os.O_CREATE|os.O_RDWR, unix.LOCK_EX, "another process has it open: stop that, or give this node a directory of its own")
+	return lock(path, os.O_CREATE|os.O_RDWR, unix.LOCK_EX, "in use by another process: stop that process, or give this node its own directory")
 }
 
-// lockToRead is lockDir for those who only read: they keep out the node, and not each other.
+// lockToRead is lockDir for readers, which exclude the node but not each other.
 func lockToRead(path string) (*os.File, error) {
-	return lock(path, os.O_RDONLY, unix.LOCK_SH, "its node runs: ask that (--endpoints HOST:PORT), or stop it if the majority is lost for good")
+	return lock(path, os.O_RDONLY, unix.LOCK_SH, "its node is running: query the node (--endpoints HOST:PORT), or stop it if quorum is permanently lost")
 }
 
 func lock(path string, flag, kind int, held string) (*os.File, error) {

@@ -12,8 +12,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/raftlog"
 )
 
-// MakePrivateDir creates dir, readable by its owner only, so that it survives a power cut. If it
-// vanished after the node had given a promise, the node could give another one.
+// MakePrivateDir durably creates dir, accessible only to its owner. If a power failure removed the
+// directory after the node had made a promise, the node could make a second one.
 func MakePrivateDir(dir string) error {
 	dir = filepath.Clean(dir)
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
@@ -33,9 +33,9 @@ func MakePrivateDir(dir string) error {
 	return os.Chmod(dir, 0o700)
 }
 
-// checkDir refuses a directory that is not a node's own, before anything in it is changed: making
-// /tmp private, for example, would lock out everybody else. It accepts a path that does not exist,
-// an empty directory, and one with an identity file.
+// checkDir rejects a directory that does not belong to a node, before anything in it is changed:
+// making /tmp private, for example, would lock out all other users. It accepts a nonexistent path,
+// an empty directory, and a directory with an identity file.
 func checkDir(dir string) error {
 	info, err := os.Stat(dir)
 	switch {
@@ -70,17 +70,17 @@ func checkDir(dir string) error {
 	switch {
 	case part == StoreFile || part != "" && other == "":
 		return fmt.Errorf("cluster: data directory %s has %s but no %s: part of it was lost; "+
-			"put that back as it was when the node stopped, or "+failure.AdviceStaysOut, dir, part, IdentityFile)
+			"restore it as it was when the node stopped, or "+failure.AdviceReplace, dir, part, IdentityFile)
 	case other != "":
-		return fmt.Errorf("cluster: data directory %s is not a node's, and not empty: it has %q, for one; %s", dir, other, anotherDir)
+		return fmt.Errorf("cluster: data directory %s is not empty and does not belong to a node: it contains %q; %s", dir, other, anotherDir)
 	}
 	return nil
 }
 
-const anotherDir = "give the node a directory of its own, which is made if it is not there (nothing was changed)"
+const anotherDir = "give the node its own directory, which is created if necessary (nothing was changed)"
 
-// WriteDurably replaces the file at path by data. After a crash at any point the file has either the
-// old or the new content; after nil it has the new one.
+// WriteDurably atomically replaces the file at path with data. After a crash, the file has either
+// the old or the new contents. On success the new contents are durable.
 func WriteDurably(path string, data []byte) error { return writeDurably(path, data, nil) }
 
 // writeDurably is WriteDurably with a hook before each step, for tests.
@@ -117,15 +117,15 @@ func writeDurably(path string, data []byte, before func(step string) error) erro
 }
 
 const (
-	// descriptorPause is the time between two attempts.
+	// descriptorPause is the delay between attempts.
 	descriptorPause = 20 * time.Millisecond
-	// DescriptorTimeout is the usual timeout, for files on which no write to the log waits.
+	// DescriptorTimeout is the default retry timeout, for files that do not block log writes.
 	DescriptorTimeout = 5 * time.Second
 )
 
-// RetryDescriptors runs op, and repeats it while it fails because too many files are open. That is
-// temporary, and says nothing about the disk. It gives up after timeout. It counts its pauses
-// instead of using the clock, so that time during which the process was stopped does not count.
+// RetryDescriptors runs op, and retries it for up to timeout while it fails because too many files
+// are open, a temporary condition that says nothing about the disk. It sums its delays instead of
+// reading the clock, so time during which the process was paused does not count.
 func RetryDescriptors(timeout time.Duration, op func() error) error {
 	err := op()
 	for waited := time.Duration(0); waited < timeout && raftlog.OutOfDescriptors(err); waited += descriptorPause {

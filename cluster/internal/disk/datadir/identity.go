@@ -1,8 +1,8 @@
 // Package datadir manages a node's data directory. The directory belongs to one node, is used by
-// one process, and contains the node's identity.
+// one process at a time, and contains the node's identity.
 //
-// Invariant: the identity is on the disk before anybody is told of it, and the loss of any part of
-// the directory is noticed.
+// Invariant: the identity is durable before any other node learns of it, and the loss of any part
+// of the directory is detected.
 package datadir
 
 import (
@@ -36,33 +36,33 @@ const (
 	TemporarySuffix = ".tmp" // suffix of files that are not complete yet
 )
 
-// A FoundingNode is one of the nodes that a cluster is founded with.
-type FoundingNode struct {
+// An InitialMember is one of the nodes with which a cluster is bootstrapped.
+type InitialMember struct {
 	member.Ref
 	Address string    `json:"address"`
-	Level   fsm.Level `json:"level"`           // the highest feature level that it knows
-	Added   bool      `json:"added,omitempty"` // it was a voter: whatever becomes of it, it is not added again
+	Level   fsm.Level `json:"level"`           // the highest feature level that it supports
+	Added   bool      `json:"added,omitempty"` // it has been a voter, and is never added again
 }
 
-// Record is what a node must never forget about itself. Each change replaces the whole record.
+// A Record is the durable identity of a node. Every update replaces the whole record.
 type Record struct {
 	Version uint64 `json:"version"` // fsm.FormatVersion, for the whole directory
 	member.Ref
 	Cluster  member.ClusterID `json:"cluster_id"`
-	Promised member.Ref       `json:"promised_to"` // zero: nobody
-	// ToAdd are the nodes that the cluster is founded with, this node first, until all of them were
-	// added. Only the founding node has any.
-	ToAdd []FoundingNode `json:"owed,omitempty"`
-	// AwaitBackup: the cluster is to take the place of a lost one. As long as it has nodes to add, the founding node makes sure that it
-	// grants nothing before it has the backup.
+	Promised member.Ref       `json:"promised_to"` // zero if there is no promise
+	// InitialMembers lists the cluster's initial members, this node first, until all of them have
+	// been added. It is set only on the bootstrap node.
+	InitialMembers []InitialMember `json:"initial_members,omitempty"`
+	// AwaitBackup means that the cluster replaces a lost one. While it has members to add, the
+	// bootstrap node ensures that nothing is granted until the backup is restored.
 	AwaitBackup bool `json:"await_backup,omitempty"`
 }
 
-// FoundingLevel returns the feature level with which the cluster begins: the highest one that all founding nodes know. It is
-// the first level if this node does not found a cluster, or no longer.
-func (s Record) FoundingLevel() fsm.Level {
+// InitialLevel returns the cluster's initial feature level: the highest that all initial members
+// support. It returns the first level unless this node is bootstrapping a cluster.
+func (s Record) InitialLevel() fsm.Level {
 	level := fsm.LevelFirst
-	for i, p := range s.ToAdd {
+	for i, p := range s.InitialMembers {
 		if i == 0 || p.Level < level {
 			level = p.Level
 		}
@@ -70,40 +70,42 @@ func (s Record) FoundingLevel() fsm.Level {
 	return min(level, fsm.LevelLatest)
 }
 
-// Formed tells whether a majority of the founding nodes were added, or this node founds nothing.
+// Formed reports whether a majority of the initial members have been added, or this node is not
+// bootstrapping a cluster.
 func (s Record) Formed() bool {
 	added := 0
-	for _, p := range s.ToAdd {
+	for _, p := range s.InitialMembers {
 		if p.Added {
 			added++
 		}
 	}
-	return len(s.ToAdd) == 0 || added > len(s.ToAdd)/2
+	return len(s.InitialMembers) == 0 || added > len(s.InitialMembers)/2
 }
 
-// InUse tells whether other nodes may rely on this directory, so that no part of it may get lost.
+// InUse reports whether other nodes might depend on this directory, in which case no part of it may
+// be lost.
 func (s Record) InUse() bool { return s.Cluster.Known() || s.Promised != member.Ref{} }
 
 func (s Record) Equal(t Record) bool {
 	return s.Version == t.Version && s.Ref == t.Ref && s.Cluster == t.Cluster &&
-		s.Promised == t.Promised && s.AwaitBackup == t.AwaitBackup && slices.Equal(s.ToAdd, t.ToAdd)
+		s.Promised == t.Promised && s.AwaitBackup == t.AwaitBackup && slices.Equal(s.InitialMembers, t.InitialMembers)
 }
 
-// An Identity is the saved record of a data directory that is locked by this process.
+// An Identity is the saved record of a data directory that this process has locked.
 type Identity struct {
 	dir  string
 	lock *os.File
 
-	mu      sync.Mutex // guards the fields below; held while writing, so that writes have one order
+	mu      sync.Mutex // guards the fields below; held during writes to serialize them
 	record  Record
-	saveErr error // a write failed: the content of the disk is unknown, and nothing more can be saved
+	saveErr error // a write failed, so the state of the disk is unknown and all saves fail
 	// Step is called before each step of a write, so that tests can simulate crashes.
 	Step func(name string) error
 }
 
-// Open locks dir against other processes, and reads its identity. If dir does not exist or is
-// empty, it is created with a new identity. Open refuses a directory that is in use, that belongs
-// to another id, that has lost its identity file, or that has other files in it. Close unlocks it.
+// Open locks dir against other processes and reads its identity. If dir is missing or empty, Open
+// creates it with a new identity. Open rejects a directory that is in use, belongs to another node
+// ID, has lost its identity file, or contains unrelated files. Close unlocks it.
 func Open(dir, id string) (*Identity, error) { return openIdentityAt(dir, id, nil) }
 
 func openIdentityAt(dir, id string, step func(name string) error) (_ *Identity, err error) {
@@ -136,7 +138,7 @@ func openIdentityAt(dir, id string, step func(name string) error) (_ *Identity, 
 	case err != nil:
 		return nil, err
 	case i.record.ID != id:
-		return nil, fmt.Errorf("cluster: data directory %s belongs to node %q, not %q: start it as %q, or give %q a directory of its own",
+		return nil, fmt.Errorf("cluster: data directory %s belongs to node %q, not %q: start it as %q, or give %q its own directory",
 			dir, i.record.ID, id, i.record.ID, id)
 	}
 	if err := i.syncDir(); err != nil {
@@ -145,9 +147,9 @@ func openIdentityAt(dir, id string, step func(name string) error) (_ *Identity, 
 	return i, nil
 }
 
-// syncDir makes the file names in the directory durable. If a process dies after it has renamed a
-// file and before it has synced the directory, the new name is in the system's memory only. Then a
-// promise could be read and told to others, lost in a power cut, and given to another node.
+// syncDir fsyncs the directory. If a process dies between renaming a file and syncing the
+// directory, the new name exists only in the page cache. A promise could then be read and
+// announced, lost in a power failure, and made again to another node.
 func (i *Identity) syncDir() error {
 	if i.Step != nil {
 		if err := i.Step("persist"); err != nil {
@@ -157,22 +159,22 @@ func (i *Identity) syncDir() error {
 	return raftlog.SyncDir(i.dir)
 }
 
-// create writes a new identity. checkDir has made sure that no other part of a node is there.
+// create writes a new identity. checkDir has verified that the directory has no other node files.
 func (i *Identity) create(id string) error {
 	return i.Save(Record{Version: fsm.FormatVersion, Ref: member.Ref{ID: id, Instance: member.Instance(backend.NewNonce())}})
 }
 
-// Close unlocks the directory. Nothing may be saved after it.
+// Close unlocks the directory. Save must not be called afterwards.
 func (i *Identity) Close() error { return i.lock.Close() }
 
-// Record returns the record that is on the disk.
+// Record returns the last saved record.
 func (i *Identity) Record() Record {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	return i.record
 }
 
-// ClusterID returns the cluster that this node belongs to; zero if there is none yet.
+// ClusterID returns the ID of this node's cluster, or zero if it has not joined one.
 func (i *Identity) ClusterID() member.ClusterID { return i.Record().Cluster }
 
 // Transport returns the identity for handshakes.
@@ -181,9 +183,9 @@ func (i *Identity) Transport() transport.Identity {
 	return transport.Identity{Cluster: s.Cluster, ID: s.ID, Instance: fsm.Nonce(s.Instance)}
 }
 
-// Save writes a record to the disk. After nil it survives a power cut. After an error the disk has
-// either the old or the new record, and every later Save fails: after a failed fsync, a successful
-// one proves nothing. The node must then be restarted.
+// Save writes a record to disk. On success the record is durable. After an error the disk has
+// either the old or the new record, and every later Save fails, because a successful fsync proves
+// nothing after a failed one. The node must then be restarted.
 func (i *Identity) Save(next Record) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -202,8 +204,8 @@ func (i *Identity) Save(next Record) error {
 	return nil
 }
 
-// identityDocument is the content of the file. It has a checksum, because a flipped bit could
-// change a promise into a second one to another node.
+// identityDocument is the file's format. It has a checksum because a flipped bit could turn a
+// promise into a second promise to another node.
 type identityDocument struct {
 	Identity json.RawMessage `json:"identity"`
 	Check    string          `json:"crc32c"`
@@ -222,7 +224,7 @@ func identityCheck(body []byte) string {
 	return fmt.Sprintf("%08x", crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli)))
 }
 
-// ReadIdentity reads the identity in dir. The error is fs.ErrNotExist if there is none.
+// ReadIdentity reads the identity in dir. It returns fs.ErrNotExist if there is none.
 func ReadIdentity(dir string) (Record, error) {
 	path := filepath.Join(dir, IdentityFile)
 	data, err := os.ReadFile(path)
@@ -238,7 +240,7 @@ func ReadIdentity(dir string) (Record, error) {
 		return damaged(err)
 	}
 	if identityCheck(doc.Identity) != doc.Check {
-		return damaged(errors.New("its checksum differs"))
+		return damaged(errors.New("checksum mismatch"))
 	}
 	if err := checkVersion(doc.Identity); err != nil {
 		return Record{}, fmt.Errorf("cluster: data directory %s: %w", dir, err)
@@ -252,27 +254,28 @@ func ReadIdentity(dir string) (Record, error) {
 	return s, nil
 }
 
-// checkVersion rejects the directory of another build before anything but its version is decoded.
+// checkVersion rejects a directory in another format version before anything else is decoded.
 func checkVersion(identity []byte) error {
 	var found struct {
 		Version uint64 `json:"version"`
 	}
-	_ = json.Unmarshal(identity, &found) // without a version, it is 0
+	_ = json.Unmarshal(identity, &found) // a missing version is 0
 	if err := fsm.CheckFormat(found.Version); err != nil {
 		return fmt.Errorf("%w: nothing was changed: install the build that the node ran before", err)
 	}
 	return nil
 }
 
-// OpenToRead reads the identity in the directory of a node that does not run, and changes nothing there. No node starts in it before the lock is closed.
+// OpenToRead reads the identity of a stopped node without modifying its directory. No node can
+// start there until the caller closes lock.
 func OpenToRead(dir string) (r Record, lock *os.File, err error) {
 	lock, err = lockToRead(filepath.Join(dir, LockFile))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) { // a copy may lack the file
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // a copy might lack the file
 		return r, nil, fmt.Errorf("cluster: data directory %s: %w", dir, err)
 	}
 	r, err = ReadIdentity(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("cluster: %s is no node's data directory: it has no %s", dir, IdentityFile)
+		err = fmt.Errorf("cluster: %s is not a data directory: it has no %s", dir, IdentityFile)
 	}
 	if err != nil {
 		lock.Close()

@@ -34,7 +34,7 @@ func TestIdentitySurvivesARestart(t *testing.T) {
 	next := first
 	next.Promised = member.Ref{ID: "n0", Instance: member.Instance{Hi: 1, Lo: 2}}
 	next.Cluster = member.ClusterID{15: 7}
-	next.ToAdd = []FoundingNode{{first.Ref, "10.0.0.1:1", 2, true}, {member.Ref{ID: "n2", Instance: member.Instance{Hi: 3, Lo: 4}}, "10.0.0.2:1", 0, false}}
+	next.InitialMembers = []InitialMember{{first.Ref, "10.0.0.1:1", 2, true}, {member.Ref{ID: "n2", Instance: member.Instance{Hi: 3, Lo: 4}}, "10.0.0.2:1", 0, false}}
 	if err := me.Save(next); err != nil {
 		t.Fatal(err)
 	}
@@ -239,7 +239,7 @@ func TestEveryFieldOfARecordCounts(t *testing.T) {
 		func(r *Record) { r.Instance.Lo++ },
 		func(r *Record) { r.Cluster[0]++ },
 		func(r *Record) { r.Promised.Instance.Lo++ },
-		func(r *Record) { r.ToAdd = []FoundingNode{{}} },
+		func(r *Record) { r.InitialMembers = []InitialMember{{}} },
 		func(r *Record) { r.AwaitBackup = true },
 	}
 	for i, change := range changes {
@@ -266,9 +266,9 @@ func TestRecordFoundingLevel(t *testing.T) {
 	} {
 		var r Record
 		for _, known := range c.known {
-			r.ToAdd = append(r.ToAdd, FoundingNode{Level: known})
+			r.InitialMembers = append(r.InitialMembers, InitialMember{Level: known})
 		}
-		if got := r.FoundingLevel(); got != c.want {
+		if got := r.InitialLevel(); got != c.want {
 			t.Errorf("%v: %d", c.known, got)
 		}
 	}
@@ -280,9 +280,9 @@ func TestFormed(t *testing.T) {
 		added, founders int
 		want            bool
 	}{{1, 1, true}, {1, 2, false}, {2, 2, true}, {1, 3, false}, {2, 3, true}, {2, 4, false}, {3, 4, true}, {2, 5, false}, {3, 5, true}, {0, 0, true}} {
-		s := Record{ToAdd: make([]FoundingNode, c.founders)}
+		s := Record{InitialMembers: make([]InitialMember, c.founders)}
 		for i := range c.added {
-			s.ToAdd[i].Added = true
+			s.InitialMembers[i].Added = true
 		}
 		if s.Formed() != c.want {
 			t.Errorf("%d of %d: %v", c.added, c.founders, !c.want)

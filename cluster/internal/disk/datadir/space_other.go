@@ -2,5 +2,5 @@
 
 package datadir
 
-// DiskSpace is not known on this system: both are 0.
+// DiskSpace returns zeros, because disk space is unknown on this platform.
 func DiskSpace(string) (free, total int64, err error) { return 0, 0, nil }

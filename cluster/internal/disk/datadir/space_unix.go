@@ -4,8 +4,8 @@ package datadir
 
 import "golang.org/x/sys/unix"
 
-// DiskSpace returns how many bytes of the file system with dir are free for this process, and how many
-// it has.
+// DiskSpace returns the bytes available to this process, and the total size, of the file system
+// that contains dir.
 func DiskSpace(dir string) (free, total int64, err error) {
 	var s unix.Statfs_t
 	if err := unix.Statfs(dir, &s); err != nil {

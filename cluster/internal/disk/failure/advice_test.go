@@ -16,12 +16,12 @@ func TestAdvice(t *testing.T) {
 		err  error
 		says string
 	}{
-		{syscall.ENOSPC, "make room"},
-		{syscall.EDQUOT, "make room"},
+		{syscall.ENOSPC, "free some space"},
+		{syscall.EDQUOT, "free some space"},
 		{syscall.EROFS, "mounted read-only"},
 		{syscall.EACCES, "must own"},
 		{fs.ErrPermission, "must own"},
-		{syscall.EIO, "copy the directory"},
+		{syscall.EIO, "copy the whole directory"},
 		{errors.New("else"), ""},
 	} {
 		wrapped := fmt.Errorf("writing: %w", &os.PathError{Op: "write", Path: "raft.db", Err: c.err})

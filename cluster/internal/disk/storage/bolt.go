@@ -25,7 +25,7 @@ const boltFsyncs = 3
 // readBolt reads the ballot in raft.db. sound is false if the file is missing or damaged; an error means that it could not be read
 // now. bbolt has checksums only on its first two pages, and panics on much other damage. Opened read-only, it does so in this
 // goroutine, which recovers.
-func readBolt(path string, mark raftlog.Mark) (b numberedBallot, sound bool, err error) {
+func readBolt(path string, mark raftlog.Owner) (b numberedBallot, sound bool, err error) {
 	defer func() {
 		if recover() != nil {
 			sound = false

@@ -50,7 +50,7 @@ type logFile interface {
 	raft.LogStore
 	raft.MonotonicLogStore
 	Append([]*raft.Log) error // StoreLogs without the flush
-	Flush() error
+	Sync() error
 }
 
 var (

@@ -24,7 +24,7 @@ func (s *lazyStore) Append(entries []*raft.Log) error {
 	return s.fakeStore.StoreLogs(entries)
 }
 
-func (s *lazyStore) Flush() error { return <-s.flushes }
+func (s *lazyStore) Sync() error { return <-s.flushes }
 
 type countingFSM struct {
 	noopFSM

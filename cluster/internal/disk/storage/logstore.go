@@ -41,11 +41,11 @@ func openLog(dir string, identity datadir.Record) (*raftlog.Log, error) {
 // errMissing is the error for a missing part of a data directory that was in use.
 func errMissing(part string) error {
 	return fmt.Errorf("%s is missing, though this node may have acknowledged what was in it (a partly wiped disk): "+
-		"put it back as it was when the node stopped, or "+failure.AdviceStaysOut, part)
+		"put it back as it was when the node stopped, or "+failure.AdviceReplace, part)
 }
 
 // logMark is the instance number in the form that the log stores.
-func logMark(i member.Instance) (mark raftlog.Mark) {
+func logMark(i member.Instance) (mark raftlog.Owner) {
 	binary.BigEndian.PutUint64(mark[:], i.Hi)
 	binary.BigEndian.PutUint64(mark[8:], i.Lo)
 	return mark

@@ -115,7 +115,7 @@ func Open(dir string, o Options) (*Storage, error) {
 		if err := s.votes.settle(); err != nil {
 			return err
 		}
-		if last, _ := s.log.LastIndex(); last == 0 && len(list) == 0 && len(identity.ToAdd) > 0 {
+		if last, _ := s.log.LastIndex(); last == 0 && len(list) == 0 && len(identity.InitialMembers) > 0 {
 			// This node has perhaps crashed while it bootstrapped a cluster. raft writes the term
 			// first and the first entry after it; with a term and no entry it would refuse to
 			// bootstrap again. Nobody can have voted in that term: the node was not yet a member of

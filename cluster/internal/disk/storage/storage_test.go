@@ -276,7 +276,7 @@ func TestStorageRefusesPartOfADirectory(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err := tryStorage(t, dir)
-		clustertest.WantError(t, err, "another directory's")
+		clustertest.WantError(t, err, "another data directory")
 	})
 	t.Run("damaged log", func(t *testing.T) {
 		dir := t.TempDir()
@@ -440,7 +440,7 @@ func TestStorageUndoesAPartialBootstrap(t *testing.T) {
 	dir := t.TempDir()
 	s := mustStorage(t, dir)
 	next := s.me.Record()
-	next.Cluster, next.Promised, next.ToAdd = member.ClusterID{1}, next.Ref, []datadir.FoundingNode{{Ref: next.Ref, Address: "127.0.0.1:1"}}
+	next.Cluster, next.Promised, next.InitialMembers = member.ClusterID{1}, next.Ref, []datadir.InitialMember{{Ref: next.Ref, Address: "127.0.0.1:1"}}
 	if err := s.me.Save(next); err != nil {
 		t.Fatal(err)
 	}
@@ -495,7 +495,7 @@ func (f *fakeStore) StoreLogs(logs []*raft.Log) error {
 }
 
 func (f *fakeStore) Append(logs []*raft.Log) error { return f.StoreLogs(logs) }
-func (f *fakeStore) Flush() error                  { return f.check() }
+func (f *fakeStore) Sync() error                   { return f.check() }
 func (f *fakeStore) IsMonotonic() bool             { return true }
 
 func (f *fakeStore) GetLog(index uint64, log *raft.Log) error {

@@ -31,7 +31,7 @@ type recordHeader struct {
 	Magic                  [8]byte
 	Sum                    uint32 // CRC-32C of what follows
 	Length                 uint32 // of the candidate
-	Mark                   raftlog.Mark
+	Mark                   raftlog.Owner
 	Number, Term, VoteTerm uint64
 }
 
@@ -52,7 +52,7 @@ type numberedBallot struct {
 // A voteFile has the current term and the vote: see voteStore.
 type voteFile struct {
 	handle *os.File
-	mark   raftlog.Mark
+	mark   raftlog.Owner
 	pair   int            // has last
 	last   numberedBallot // the newest
 	whole  bool           // both pairs have a sound slot, so that last is the last one written
@@ -123,7 +123,7 @@ func (f *voteFile) write(b numberedBallot, record []byte) error {
 func slotOf(record []byte) []byte { return append(record, make([]byte, slotSize-len(record))...) }
 
 // encodeBallot returns the record of a ballot, for the directory with this mark.
-func encodeBallot(b numberedBallot, mark raftlog.Mark) ([]byte, error) {
+func encodeBallot(b numberedBallot, mark raftlog.Owner) ([]byte, error) {
 	if len(b.candidate) > slotSize-headerSize {
 		return nil, fmt.Errorf("a vote for a name of %d bytes", len(b.candidate))
 	}
@@ -135,7 +135,7 @@ func encodeBallot(b numberedBallot, mark raftlog.Mark) ([]byte, error) {
 }
 
 // decodeBallot returns false if a record is damaged, or of another directory. What follows the record does not matter.
-func decodeBallot(data []byte, mark raftlog.Mark) (b numberedBallot, ok bool) {
+func decodeBallot(data []byte, mark raftlog.Owner) (b numberedBallot, ok bool) {
 	var h recordHeader
 	if _, err := binary.Decode(data, binary.LittleEndian, &h); err != nil || h.Magic != recordMagic || h.Mark != mark || int64(h.Length) > int64(len(data)-headerSize) {
 		return b, false

@@ -80,7 +80,7 @@ func attributes(args []any) []any {
 		case *raft.Raft:
 			out[i] = v.String() // it changes before the line is written
 		case raft.Server:
-			at := member.ParsePlace(v.Address)
+			at := member.ParseServerAddress(v.Address)
 			out[i] = fmt.Sprintf("%s at %s", at.ID, at.Address)
 		default:
 			out[i] = arg

@@ -87,7 +87,7 @@ func TestRepeats(t *testing.T) {
 			}
 			out.Reset()
 		}
-		at := member.Place{Ref: member.Ref{ID: "n2"}, Address: "127.0.0.1:2"}
+		at := member.ServerAddress{Ref: member.Ref{ID: "n2"}, Address: "127.0.0.1:2"}
 		n2 := raft.Server{ID: at.Server(), Address: at.Raft()}
 		refused := &net.OpError{Op: "dial", Err: errors.New("connection refused")}
 		lost := func() {

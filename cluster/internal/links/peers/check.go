@@ -9,23 +9,23 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// A welcome is the answer to the report that a dialer sends first on a raft or forward stream.
+// A welcome is the response to the report with which a dialer opens a Raft or forward stream.
 type welcome struct {
 	Refusal
 	Level fsm.Level       `json:"level"`
-	Boot  member.Instance `json:"boot"`
+	Boot  member.Instance `json:"boot_id"`
 }
 
-// announce is the dialer's half: it sends its report and reads the answer.
+// announce sends the dialer's report and reads the response.
 func (p *Peers) announce(ctx context.Context, c *transport.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
 	var got welcome
 	err := within(ctx, c, func() error {
-		if err := writeNote(c, p.SelfReport()); err != nil {
+		if err := writePreamble(c, p.SelfReport()); err != nil {
 			return err
 		}
-		return readNote(c, &got)
+		return readPreamble(c, &got)
 	})
 	if err != nil {
 		return fmt.Errorf("announce to node %s: %w", c.Peer.ID, err)
@@ -34,46 +34,46 @@ func (p *Peers) announce(ctx context.Context, c *transport.Conn) error {
 		return err
 	}
 	if older := p.CheckLevel(got.Level); older != (Refusal{}) {
-		return fmt.Errorf("node %s runs an older build, and is not used: this node %s", c.Peer.ID, older.Reason)
+		return fmt.Errorf("rejected node %s, which runs an older build: this node %s", c.Peer.ID, older.Reason)
 	}
 	c.Boot = fsm.Nonce(got.Boot)
 	return nil
 }
 
-// HandleRefusal turns a refusal into an error; nil if there is none. It stops this node if the
-// refusal is final.
-func (p *Peers) HandleRefusal(peer string, verdict Refusal) error {
-	if verdict == (Refusal{}) {
+// HandleRefusal converts a refusal to an error, or returns nil for the zero Refusal. It stops this
+// node if the refusal is final.
+func (p *Peers) HandleRefusal(peer string, refusal Refusal) error {
+	if refusal == (Refusal{}) {
 		return nil
 	}
-	err := &RefusedError{peer, verdict}
+	err := &RefusedError{peer, refusal}
 	p.mu.Lock()
-	stop := verdict.Final() && !p.stopped
+	stop := refusal.Final() && !p.stopped
 	p.stopped = p.stopped || stop
 	p.mu.Unlock()
 	if stop && p.Fail != nil {
-		p.Fail(fmt.Errorf("cluster: refused for good: %w", err))
+		p.Fail(fmt.Errorf("cluster: permanently refused: %w", err))
 	}
 	return err
 }
 
-// checkAnnouncement is the acceptor's half: it reads the report, checks it and sends the answer.
+// checkAnnouncement reads and checks the dialer's report, and sends the response.
 func (p *Peers) checkAnnouncement(ctx context.Context, c *transport.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
-	var verdict Refusal
+	var refusal Refusal
 	err := within(ctx, c, func() error {
 		var announced Report
-		if err := readNote(c, &announced); err != nil {
+		if err := readPreamble(c, &announced); err != nil {
 			return err
 		}
 		announced.Ref = member.RefOf(c.Peer)
 		c.Boot = fsm.Nonce(announced.Boot)
-		verdict = p.Check(ctx, announced)
-		return writeNote(c, welcome{verdict, p.Knows, p.Boot})
+		refusal = p.Check(ctx, announced)
+		return writePreamble(c, welcome{refusal, p.MaxLevel, p.Boot})
 	})
-	if err == nil && verdict != (Refusal{}) {
-		err = fmt.Errorf("refused: this node %s", verdict.Reason)
+	if err == nil && refusal != (Refusal{}) {
+		err = fmt.Errorf("refused: this node %s", refusal.Reason)
 		p.LogRefusal(c.Peer.ID, err)
 	}
 	if err != nil {
@@ -83,18 +83,19 @@ func (p *Peers) checkAnnouncement(ctx context.Context, c *transport.Conn) error 
 	return nil
 }
 
-// rememberedMax bounds what is remembered of peers, since peers choose their ids themselves.
+// rememberedMax limits the per-peer state, since peers choose their own IDs.
 const rememberedMax = 256
 
-// LogRefusal logs why a peer was refused, if the reason is new. nil means that it was accepted.
+// LogRefusal logs why a peer was refused, unless the reason is unchanged. A nil reason means that
+// the peer was accepted.
 func (p *Peers) LogRefusal(peer string, why error) {
 	if p.Changed(peer, why) {
 		p.Logger.Warn("refused a peer", "peer", peer, "why", why)
 	}
 }
 
-// Changed tells whether the reason differs from the last one for this peer, and records it. nil
-// records that there is none, and returns false.
+// Changed records the reason for refusing a peer, and reports whether it differs from the previous
+// one. A nil reason clears the record and returns false.
 func (p *Peers) Changed(peer string, why error) bool {
 	text := ""
 	if why != nil {
@@ -112,11 +113,13 @@ func (p *Peers) Changed(peer string, why error) bool {
 	return changed && why != nil
 }
 
-// Check decides about a peer of this cluster by its report, whose Ref is that of its handshake. It refuses a copy of a member's data directory: see Peers.
+// Check decides whether to accept a peer in this cluster, given its report, whose Ref comes from
+// the handshake. It refuses a copy of a member's data directory; see Peers.
 //
-// Who may vote is not decided here, but by raft's configuration alone. A peer that is not in it is heard all the same, since this node may
-// be the one that lacks entries: it was down when the peer became a member. A disk that was removed cannot do any harm: its vote is not
-// asked for, and it lacks the entry by which it was removed, which a majority has, and so is not elected (Ongaro's thesis, 4.2.2 and 4.2.3).
+// Only Raft's configuration determines who can vote. A peer outside the configuration is still
+// accepted, because this node might be the one that is behind: it was down when the peer joined. A
+// removed server is harmless: no candidate requests its vote, and it cannot be elected because it
+// lacks the entry that removed it, which a quorum has (Ongaro's thesis, 4.2.2 and 4.2.3).
 func (p *Peers) Check(ctx context.Context, announced Report) Refusal {
 	if older := p.CheckLevel(announced.Level); older != (Refusal{}) {
 		return older
@@ -126,40 +129,40 @@ func (p *Peers) Check(ctx context.Context, announced Report) Refusal {
 			return p.checkMove(ctx, at, announced)
 		}
 		if announced.MovedAwayFrom(at) {
-			// The refusal is not final: this node has missed a move, and may have missed another one
-			// back.
-			return Refusal{RefusedNow, fmt.Sprintf("has the member %s at %s, but the member's own log says that it has moved away since", announced.ID, announced.Address)}
+			// The refusal is not final: this node has missed one move, and might also have missed a
+			// move back.
+			return Refusal{RefusedUnavailable, fmt.Sprintf("has the member %s at %s, but the member's own log shows that it has since moved away", announced.ID, announced.Address)}
 		}
 	}
-	if refusal := p.callBack(ctx, announced); refusal != (Refusal{}) {
+	if refusal := p.dialBack(ctx, announced); refusal != (Refusal{}) {
 		return refusal
 	}
 	//fault:disk-copy-votes false
-	if !p.know(announced) {
-		p.closeOthers(announced) // its address may be a name, which led to a process that still runs, on the disk that this one has a copy of
+	if !p.rememberPeer(announced) {
+		p.closeOthers(announced) // its DNS name might have led to a live process on the original disk
 	}
 	return Refusal{}
 }
 
-// LogOtherCluster logs a node of another cluster, if that is new.
+// LogOtherCluster logs a node that belongs to another cluster, unless it was already logged.
 func (p *Peers) LogOtherCluster(address string, who transport.Identity) {
-	why := fmt.Errorf("node %s there is of cluster %s, this node of cluster %s: if they were meant to be one, "+
-		"empty the directories of the one that nobody uses, and give all the same bootstrap-expect; if not, take it out of join",
+	why := fmt.Errorf("node %s at that address is in cluster %s, but this node is in cluster %s: if they should be one cluster, "+
+		"empty the unused cluster's data directories and give all nodes the same bootstrap-expect; otherwise remove the address from join",
 		who.ID, member.ClusterID(who.Cluster), p.Identity.ClusterID())
 	if p.Changed(address, why) {
-		p.Logger.Error("found another cluster at an address of join or gossip", "address", address, "why", why)
+		p.Logger.Error("found another cluster at a join or gossip address", "address", address, "why", why)
 	}
 }
 
-// Feature levels. Nodes of several builds can be in one cluster as long as all of them know its level. Each tells the highest one that
-// it knows in its announcements and reports.
+// Feature levels: a cluster can mix builds as long as all of them support its level. Each node
+// advertises the highest level that it supports in its reports.
 
-// CheckLevel refuses a node that does not know the level of the cluster: it could not read the log. The refusal is final, so that such a
-// node stops and tells its operator why.
+// CheckLevel refuses a node that does not support the cluster's feature level, since it could not
+// read the log. The refusal is final, so the node stops and reports why.
 func (p *Peers) CheckLevel(known fsm.Level) Refusal {
 	if p.Level == nil || known >= p.Level() {
 		return Refusal{}
 	}
-	return Refusal{RefusedReplaced, fmt.Sprintf("is in a cluster of feature level %d, and this build of lockd only knows level %d: "+
+	return Refusal{RefusedIncompatible, fmt.Sprintf("is in a cluster of feature level %d, and this build of lockd only supports level %d: "+
 		"install the version that the other nodes run, and start it on the same data directory", p.Level(), known)}
 }

@@ -18,7 +18,7 @@ func TestCheckMove(t *testing.T) {
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
 	old := clustertest.Address(t)
-	at := member.Place{Ref: b.place().Ref, Move: 4, Address: old}
+	at := member.ServerAddress{Ref: b.place().Ref, Move: 4, Address: old}
 	known.set(at)
 	announce := func(s MoveState) Report {
 		said := b.SelfReport()
@@ -33,7 +33,7 @@ func TestCheckMove(t *testing.T) {
 	// M2: another process answers at the announced address.
 	said := announce(MoveState{Moved: true})
 	said.Boot.Hi++
-	if verdict := a.Check(t.Context(), said); verdict.Code != refusedCopied {
+	if verdict := a.Check(t.Context(), said); verdict.Code != refusedDuplicate {
 		t.Errorf("%+v", verdict)
 	}
 	cut := ""
@@ -42,7 +42,7 @@ func TestCheckMove(t *testing.T) {
 		if verdict := a.Check(t.Context(), announce(s)); verdict != (Refusal{}) || cut != "b" {
 			t.Errorf("%+v: %+v, cut %q", s, verdict, cut)
 		}
-		if got, _ := a.Locate("b"); got != (member.Place{Ref: at.Ref, Move: 5, Address: b.Address}) {
+		if got, _ := a.Locate("b"); got != (member.ServerAddress{Ref: at.Ref, Move: 5, Address: b.Address}) {
 			t.Errorf("looked for at %+v", got)
 		}
 		// M4: the process at the old address is refused now.
@@ -57,14 +57,14 @@ func TestCheckMove(t *testing.T) {
 	// M3: a canceled check has not shown that the old address is silent.
 	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
-	if verdict := a.Check(canceled, announce(MoveState{Moved: true})); verdict.Code != RefusedNow {
+	if verdict := a.Check(canceled, announce(MoveState{Moved: true})); verdict.Code != RefusedUnavailable {
 		t.Errorf("a canceled check: %+v", verdict)
 	}
 	// As soon as the membership has another address, that one is used.
 	if verdict := a.Check(t.Context(), announce(MoveState{Moved: true})); verdict != (Refusal{}) {
 		t.Fatalf("%+v", verdict)
 	}
-	at = member.Place{Ref: at.Ref, Move: 6, Address: clustertest.Address(t)}
+	at = member.ServerAddress{Ref: at.Ref, Move: 6, Address: clustertest.Address(t)}
 	known.set(at)
 	if got, _ := a.Locate("b"); got != at {
 		t.Errorf("looked for at %+v", got)
@@ -110,7 +110,7 @@ func TestNameOfAnotherMember(t *testing.T) {
 	for _, wrong := range []string{c.Address, a.Address} {
 		said := b.SelfReport()
 		said.Address = wrong
-		known.set(member.Place{Ref: b.place().Ref, Address: wrong})
+		known.set(member.ServerAddress{Ref: b.place().Ref, Address: wrong})
 		if verdict := a.Check(t.Context(), said); verdict == (Refusal{}) || verdict.Final() {
 			t.Errorf("at %s: %+v", wrong, verdict)
 		}
@@ -126,8 +126,8 @@ func TestStreamIsToAMember(t *testing.T) {
 	known := newMemberList()
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
-	_, err := a.DialAt(t.Context(), transport.KindRaft, member.Place{Ref: member.Ref{ID: "c"}, Address: b.Address})
-	clustertest.WantError(t, err, "answered at "+b.Address+", where node c/")
+	_, err := a.DialAt(t.Context(), transport.KindRaft, member.ServerAddress{Ref: member.Ref{ID: "c"}, Address: b.Address})
+	clustertest.WantError(t, err, "responded at "+b.Address+", where node c/")
 	c, err := a.DialAt(t.Context(), transport.KindRaft, b.place())
 	if err != nil {
 		t.Fatal(err)
@@ -142,10 +142,10 @@ func TestCopyOfAMovedMember(t *testing.T) {
 	known := newMemberList()
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
-	a.knows(member.Place{Ref: b.place().Ref, Address: clustertest.Address(t)})
-	b.knows(member.Place{Ref: b.place().Ref, Move: 1, Address: clustertest.Address(t)})
+	a.knows(member.ServerAddress{Ref: b.place().Ref, Address: clustertest.Address(t)})
+	b.knows(member.ServerAddress{Ref: b.place().Ref, Move: 1, Address: clustertest.Address(t)})
 	clustertest.WantError(t, b.open(t, a), "--moved")
-	clustertest.WantError(t, <-b.failed, "refused for good")
+	clustertest.WantError(t, <-b.failed, "permanently refused")
 }
 
 // b has moved with a correct confirmation and was accepted. It moves back before its new address
@@ -155,7 +155,7 @@ func TestMoveTakenBack(t *testing.T) {
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
 	known.set(b.place())
-	a.moves["b"] = move{from: b.Address, to: member.Place{Ref: b.place().Ref, Move: 1, Address: clustertest.Address(t)}}
+	a.moves["b"] = move{from: b.Address, to: member.ServerAddress{Ref: b.place().Ref, Move: 1, Address: clustertest.Address(t)}}
 	b.Moved = true
 	if err := b.open(t, a); err != nil {
 		t.Errorf("b, where the membership has it, with confirmation: %v", err)
@@ -169,8 +169,8 @@ func TestUncommittedMoveStopsNobody(t *testing.T) {
 	known := newMemberList()
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
-	a.knows(member.Place{Ref: b.place().Ref, Move: 1, Address: clustertest.Address(t)})
-	b.knows(member.Place{Ref: b.place().Ref, Move: 1, Address: b.Address})
+	a.knows(member.ServerAddress{Ref: b.place().Ref, Move: 1, Address: clustertest.Address(t)})
+	b.knows(member.ServerAddress{Ref: b.place().Ref, Move: 1, Address: b.Address})
 	_ = b.open(t, a)
 	select {
 	case err := <-b.failed:
@@ -182,8 +182,8 @@ func TestUncommittedMoveStopsNobody(t *testing.T) {
 // Each refusal that only an operator can end stops the node, and no other does.
 func TestFinalRefusals(t *testing.T) {
 	for code, final := range map[refusalCode]bool{
-		RefusedRemoved: true, RefusedReplaced: true, refusedMoved: true, refusedCopied: true,
-		RefusedNow: false, RefusedDoubt: false, RefusedNotLeader: false, RefusedStep: false, RefusedTaken: false, RefusedContacts: false,
+		RefusedRemoved: true, RefusedIncompatible: true, refusedMoved: true, refusedDuplicate: true,
+		RefusedUnavailable: false, RefusedUnknown: false, RefusedNotLeader: false, RefusedInvalidStep: false, RefusedIDInUse: false, RefusedUnreachable: false,
 	} {
 		stopped := false
 		p := New(Options{Fail: func(error) { stopped = true }})

@@ -17,85 +17,88 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// A RequestKind says what a control request asks for.
+// A RequestKind identifies the operation of a control request.
 type RequestKind string
 
 const (
-	RequestProbe      RequestKind = "probe"   // who are you?
-	RequestWho        RequestKind = "who"     // the same, from a node that checks the receiver; it is not checked in return
-	RequestPromise    RequestKind = "promise" // promise to join the cluster that I propose
-	RequestAdmit      RequestKind = "admit"   // you belong to my cluster, if you are the node in Member
-	RequestChange     RequestKind = "change"  // to the leader: take this step of a change of the membership
-	RequestMember     RequestKind = "member"  // to the leader: am I still a member?
-	RequestCompare    RequestKind = "compare" // this is my hash of outcomes, what is yours?
-	RequestDigest     RequestKind = "digest"  // what was the digest of your state after this entry?
-	RequestRemoved    RequestKind = "removed" // ask that now: you were removed
-	RequestLeaderGone RequestKind = "gone"    // does your leader refuse connections? What is your last entry then?
-	RequestHealth     RequestKind = "health"  // how far have you applied the log, and how full is your disk?
+	RequestProbe           RequestKind = "probe"            // get the receiver's report
+	RequestIdentify        RequestKind = "identify"         // like probe, but the receiver does not check the sender
+	RequestPromise         RequestKind = "promise"          // promise to join the sender's proposed cluster
+	RequestAdmit           RequestKind = "admit"            // admit Member to the sender's cluster
+	RequestChange          RequestKind = "change"           // to the leader: apply one step of a membership change
+	RequestCheckMembership RequestKind = "check_membership" // to the leader: check that the sender is a member
+	RequestCompare         RequestKind = "compare"          // exchange outcome hashes
+	RequestDigest          RequestKind = "digest"           // get the state digest at an index
+	RequestRemoved         RequestKind = "removed"          // prompt the receiver to check its membership
+	RequestLeaderDown      RequestKind = "leader_down"      // confirm that the leader is down; get the last index
+	RequestHealth          RequestKind = "health"           // get the applied index and disk usage
 )
 
-// A Request is the one message on a control stream from the dialer.
+// A Request is the only message that the dialer sends on a control stream.
 type Request struct {
 	Kind   RequestKind `json:"kind"`
 	From   Report      `json:"from"`
 	Member member.Ref  `json:"member,omitzero"` // the node to admit
-	// Step belongs to the change of the membership that Change identifies. Keep: until its next step no other change gets a turn.
-	Step   *planner.Step `json:"step,omitempty"`
-	Change fsm.Nonce     `json:"change,omitzero"`
-	Keep   bool          `json:"keep,omitempty"`
-	Check  fsm.Check     `json:"check,omitzero"` // see Reply.Check
+	// Step is part of the membership change identified by Change. MoreSteps blocks other changes until
+	// this change's next step.
+	Step      *planner.Step `json:"step,omitempty"`
+	Change    fsm.Nonce     `json:"change,omitzero"`
+	MoreSteps bool          `json:"more_steps,omitempty"`
+	Check     fsm.Check     `json:"check,omitzero"` // see Reply.Check
 }
 
-// A Reply is the answer to a Request.
+// A Reply is the response to a Request.
 type Reply struct {
 	From    Report  `json:"from"`
 	Refusal Refusal `json:"refusal,omitzero"`
-	// Check is the responder's hash of outcomes (RequestCompare), its state digest (RequestDigest),
-	// or the index of its last log entry (RequestLeaderGone).
+	// Check is the responder's outcome hash (RequestCompare), state digest (RequestDigest) or last
+	// log index (RequestLeaderDown).
 	Check   fsm.Check         `json:"check,omitzero"`
 	Witness bool              `json:"witness,omitempty"` // see machine.Statement
 	Health  *admin.NodeHealth `json:"health,omitempty"`
 }
 
-// A refusalCode says what the refused node should do.
+// A refusalCode determines what the refused node should do.
 type refusalCode string
 
 const (
-	// RefusedNow: try again later, or ask another node.
-	RefusedNow refusalCode = "now"
-	// RefusedDoubt: it may be done, now or later. Ask again.
-	RefusedDoubt refusalCode = "doubt"
-	// RefusedNotLeader: ask the leader.
-	RefusedNotLeader refusalCode = "not leader"
-	// RefusedStep: the step would lose the majority, or make no sense. Waiting does not help.
-	RefusedStep refusalCode = "step"
-	// RefusedTaken: this node is empty, and its id is that of a member. It can take that member's place (lockd members replace), and waits.
-	RefusedTaken refusalCode = "taken"
-	// RefusedContacts: the step would lose the majority, or needs a node that does not answer, as far as the leader has heard. That may
-	// be otherwise a moment later.
-	RefusedContacts refusalCode = "contacts"
-	// RefusedRemoved: this node is no member any more. Final.
+	// RefusedUnavailable means retry later, or on another node.
+	RefusedUnavailable refusalCode = "unavailable"
+	// RefusedUnknown means that the request might have taken effect, or still might. Retry it.
+	RefusedUnknown refusalCode = "unknown_outcome"
+	// RefusedNotLeader means retry on the leader.
+	RefusedNotLeader refusalCode = "not_leader"
+	// RefusedInvalidStep means that the step is invalid or would lose quorum. Retrying does not help.
+	RefusedInvalidStep refusalCode = "invalid_step"
+	// RefusedIDInUse means that the refused node is empty but has a member's ID. It waits for an
+	// operator to run lockd members replace.
+	RefusedIDInUse refusalCode = "id_in_use"
+	// RefusedUnreachable means that, judging by the leader's recent contacts, the step would lose
+	// quorum or needs an unreachable node. A retry might succeed.
+	RefusedUnreachable refusalCode = "unreachable"
+	// RefusedRemoved means that the node is no longer a member. It is final.
 	RefusedRemoved refusalCode = "removed"
-	// RefusedReplaced: this node's data directory was restored from before it was a member, or the cluster cannot use this build. Final.
-	RefusedReplaced refusalCode = "replaced"
-	// refusedMoved: the cluster knows this node at another address. Final.
+	// RefusedIncompatible means that the node's data directory was restored from before it became a
+	// member, or that the cluster cannot use its build. It is final.
+	RefusedIncompatible refusalCode = "incompatible"
+	// refusedMoved means that the cluster knows the node at another address. It is final.
 	refusedMoved refusalCode = "moved"
-	// refusedCopied: another process answers at this node's address. Final.
-	refusedCopied refusalCode = "copied"
+	// refusedDuplicate means that another process responds at the node's address. It is final.
+	refusedDuplicate refusalCode = "duplicate"
 )
 
-// A Refusal is why a request was refused. The zero value means that it was not.
+// A Refusal explains why a request was refused. The zero value means that it was accepted.
 type Refusal struct {
 	Code   refusalCode `json:"code"`
 	Reason string      `json:"reason"` // completes "node X ..."
 }
 
-// Final tells whether the refused node must stop, because only an operator can help.
+// Final reports whether the refused node must stop because it needs an operator.
 func (r Refusal) Final() bool {
-	return r.Code == RefusedReplaced || r.Code == RefusedRemoved || r.Code == refusedMoved || r.Code == refusedCopied
+	return r.Code == RefusedIncompatible || r.Code == RefusedRemoved || r.Code == refusedMoved || r.Code == refusedDuplicate
 }
 
-// A RefusedError is a refusal by a peer.
+// A RefusedError is a peer's refusal.
 type RefusedError struct {
 	Peer string
 	Refusal
@@ -103,36 +106,36 @@ type RefusedError struct {
 
 func (e *RefusedError) Error() string { return fmt.Sprintf("node %s %s", e.Peer, e.Reason) }
 
-// Frames of a control stream.
+// Control stream frame types.
 const (
 	frameRequest transport.FrameType = 1
 	frameReply   transport.FrameType = 2
 )
 
 const (
-	// ControlTimeout bounds a control request with its reply, connecting included. The slowest part
-	// is an fsync at the peer.
+	// ControlTimeout limits a control request's round trip, including the dial. The slowest part is
+	// an fsync on the peer.
 	ControlTimeout = 3 * time.Second
-	// AddMemberTimeout bounds a request to change the members: a commit, which may need the new
-	// member.
+	// AddMemberTimeout limits a membership change request. It covers a commit, which might need the
+	// new member.
 	AddMemberTimeout = 10 * time.Second
-	// KnownMax bounds the length of the lists in a Report.
+	// KnownMax limits the length of each list in a Report.
 	KnownMax = 64
 )
 
 var errBadMessage = errors.New("bad control message")
 
-// check validates a report that was received on c.
+// check validates a report received on c.
 func (r *Report) check(c *transport.Conn) error {
 	switch peer := c.Peer; {
 	case r.ID != peer.ID || r.Instance != member.Instance(peer.Instance):
 		return fmt.Errorf("%w: from %q, but the handshake was from %q", errBadMessage, r.ID, peer.ID)
 	case member.ValidID(r.ID) != nil || member.ValidAddress(r.Address, member.Dialable) != nil:
 		return fmt.Errorf("%w: id %q, address %q", errBadMessage, r.ID, r.Address)
-	case len(r.Known) > KnownMax || len(r.Chosen) > KnownMax:
+	case len(r.KnownPeers) > KnownMax || len(r.PendingMembers) > KnownMax:
 		return fmt.Errorf("%w: a list is too long", errBadMessage)
 	}
-	for _, address := range r.Known {
+	for _, address := range r.KnownPeers {
 		if member.ValidAddress(address, member.Dialable) != nil {
 			return fmt.Errorf("%w: address %q", errBadMessage, address)
 		}
@@ -155,8 +158,8 @@ func exchange(ctx context.Context, c *transport.Conn, q Request) (r Reply, err e
 	return r, err
 }
 
-// Answer reads one request from c, and sends the reply that handle returns. It closes c.
-func Answer(ctx context.Context, c *transport.Conn, handle func(Request) Reply) error {
+// Respond reads one request from c, sends the reply that handle returns, and closes c.
+func Respond(ctx context.Context, c *transport.Conn, handle func(Request) Reply) error {
 	defer c.Close()
 	return within(ctx, c, func() error {
 		var q Request
@@ -192,26 +195,26 @@ func readJSON(c *transport.Conn, t transport.FrameType, v any) error {
 	return nil
 }
 
-// A Report is what a node tells about itself in every message, and first on every stream.
+// A Report describes a node. It is part of every control message, and opens every other stream.
 type Report struct {
 	member.Ref
-	Boot    member.Instance `json:"boot"` // random number of the process; tells apart processes on copies of a data directory
+	Boot    member.Instance `json:"boot_id"` // random per process; distinguishes copies of a data directory
 	Address string          `json:"address"`
-	Expect  int             `json:"expect"`
-	Level   fsm.Level       `json:"level"` // the highest feature level that its build knows; see Knows
+	Expect  int             `json:"bootstrap_expect"`
+	Level   fsm.Level       `json:"level"` // the highest feature level that the node's build supports
 	MoveState
 
-	AwaitBackup bool `json:"await_backup,omitempty"` // the cluster that it forms is to take the place of a lost one
+	AwaitBackup bool `json:"await_backup,omitempty"` // the cluster being formed replaces a lost one
 
 	Promised member.Ref       `json:"promised_to"`
 	Cluster  member.ClusterID `json:"cluster_id"`
-	// Chosen are the ids of the nodes that the founding node is about to add.
-	Chosen []string `json:"chosen,omitempty"`
-	// Known are the addresses of nodes that were heard from lately.
-	Known []string `json:"known,omitempty"`
+	// PendingMembers lists the IDs of the nodes that the bootstrap node is about to add.
+	PendingMembers []string `json:"pending_members,omitempty"`
+	// KnownPeers lists the addresses of recently contacted nodes.
+	KnownPeers []string `json:"known_peers,omitempty"`
 }
 
-// A process of a node is where that says to be, and on which disk it runs.
+// A process identifies one run of a node: its data directory, boot ID and advertised address.
 type process struct {
 	instance, boot member.Instance
 	address        string
@@ -222,31 +225,31 @@ func (r Report) process() process { return process{r.Instance, r.Boot, r.Address
 func (r Report) Empty() bool     { return !r.Cluster.Known() }
 func (r Report) Proposing() bool { return r.Empty() && r.Promised == r.Ref }
 
-// Notes are short messages at the beginning of a raft or forward stream: a length u16 and JSON.
-// Unlike frames they are read without buffering, because the bytes after them belong to another
+// A preamble is a short message at the start of a Raft or forward stream: a u16 length and JSON.
+// Unlike frames, preambles are read unbuffered, because the bytes after them belong to another
 // reader.
-const noteSizeMax = 4096
+const preambleSizeMax = 4096
 
-func writeNote(w io.Writer, v any) error {
+func writePreamble(w io.Writer, v any) error {
 	data, err := json.Marshal(v)
 	if err != nil {
 		return err
 	}
-	if len(data) > noteSizeMax {
-		return fmt.Errorf("%w: a note of %d bytes, at most %d are allowed", errBadMessage, len(data), noteSizeMax)
+	if len(data) > preambleSizeMax {
+		return fmt.Errorf("%w: preamble of %d bytes exceeds the limit of %d", errBadMessage, len(data), preambleSizeMax)
 	}
 	_, err = w.Write(append(binary.LittleEndian.AppendUint16(nil, uint16(len(data))), data...))
 	return err
 }
 
-func readNote(r io.Reader, v any) error {
+func readPreamble(r io.Reader, v any) error {
 	var size [2]byte
 	if _, err := io.ReadFull(r, size[:]); err != nil {
 		return err
 	}
 	n := binary.LittleEndian.Uint16(size[:])
-	if n > noteSizeMax {
-		return fmt.Errorf("%w: a note of %d bytes, at most %d are allowed", errBadMessage, n, noteSizeMax)
+	if n > preambleSizeMax {
+		return fmt.Errorf("%w: preamble of %d bytes exceeds the limit of %d", errBadMessage, n, preambleSizeMax)
 	}
 	data := make([]byte, n)
 	if _, err := io.ReadFull(r, data); err != nil {
@@ -258,10 +261,10 @@ func readNote(r io.Reader, v any) error {
 	return nil
 }
 
-// announceTimeout bounds an announcement and its answer, the call back included.
+// announceTimeout limits an announcement's round trip, including the dial-back.
 const announceTimeout = 2 * ControlTimeout
 
-// within runs run, which reads and writes c, and closes c if ctx ends before.
+// within calls run, which does I/O on c, and closes c if ctx is done first.
 func within(ctx context.Context, c net.Conn, run func() error) error {
 	stop := context.AfterFunc(ctx, func() { c.Close() })
 	err := run()

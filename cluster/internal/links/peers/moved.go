@@ -12,73 +12,77 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// Moves: how a member gets another address.
+// A move is a change of a member's address.
 //
-// A member is bound to its address in the membership. Otherwise a copy of its data directory could
-// run at another address, and the member would have two votes. So for a new address an operator
-// must confirm that the process at the old one is gone for good (Config.Moved). The rules for a
-// member that announces an address other than the one in the membership:
+// A member is bound to its address in the configuration. Otherwise a copy of its data directory
+// could run at another address, and the member would have two votes. A new address therefore
+// requires an operator to confirm that the process at the old one has permanently stopped
+// (Config.Moved). When a member announces an address that differs from the configured one:
 //
-//   - M1. Without the confirmation it is refused and stops, unless its log has a later move to that
-//     address than the checking node knows: then the move was confirmed before. A member at its
-//     address in the membership is refused, too, if its own log has a later move away from there.
-//   - M2. It is called back at the new address, to prove that it is the process that answers there.
-//   - M3. The old address is called as well. If the member answers there too, as another process,
-//     the confirmation was wrong, and it is refused.
-//   - M4. Otherwise the checking node uses the new address from now on, until the membership has
-//     another one. It closes all earlier streams of the member. A process that is still at the old
-//     address is refused by M1 and stops.
-//   - M5. The member asks the leader to commit its new address. The leader checks it by the same
-//     rules first. If there is no leader, because all members have moved, they find each other by
-//     Join and gossip, check each other, and elect a leader with the addresses that they then know.
-//     The membership numbers the moves of a member, so that M1 can tell which is later.
+//   - M1. Without the confirmation it is refused and stops, unless its log has a move to that
+//     address that is newer than any the checking node knows: that move was already confirmed. A
+//     member at its configured address is also refused if its own log has a later move away from
+//     there.
+//   - M2. The checking node dials the new address to verify that the same process responds there.
+//   - M3. It also dials the old address. If the member responds there as a different process, the
+//     confirmation was wrong, and the member is refused.
+//   - M4. Otherwise the checking node uses the new address until the configured address changes,
+//     and closes the member's earlier streams. A process that still runs at the old address is
+//     refused by M1 and stops.
+//   - M5. The member asks the leader to commit its new address, and the leader first applies the
+//     same checks. If there is no leader because all members have moved, they discover each other
+//     through Join and gossip, check each other, and elect a leader using the new addresses. The
+//     configuration numbers each member's moves, so that M1 can order them.
 //
-// Why correct confirmations never lead to two leaders in one term: a leader needs the votes of a
-// majority of the members, by id, and a move changes no id. Each vote comes from a stream on which
-// the member has proved its id and its data directory, wherever it is (a stream to one member never
-// counts as one to another: see member.Place). A data directory gives one vote in a term. If the
-// confirmation is correct, only the process at the new address has that directory. So each member
-// votes once in a term, as if it had not moved.
+// Correct confirmations never produce two leaders in one term. A leader needs votes from a majority
+// of the member IDs, and a move changes no ID. Each vote arrives on a stream on which the member
+// has proved its ID and data directory, whatever its address (a stream to one member never counts
+// as a stream to another; see member.ServerAddress). A data directory votes once per term, and if
+// the confirmation is correct, only the process at the new address has that directory. So each
+// member votes once per term, as if it had not moved.
 //
-// What a wrong confirmation can cause: if the process at the old address is alive, but paused or
-// cut off while M3 calls it, two processes have the vote of one member. Then there may be two
-// majorities with only that member in common, two leaders in one term, and two holders of one lock.
-// As soon as any node that knows of the move hears from the old process, that process stops.
+// A wrong confirmation is unsafe. If the process at the old address is alive, but paused or
+// partitioned when M3 dials it, two processes share one member's vote. Two quorums might then
+// overlap only in that member, giving two leaders in one term and two holders of one lock. The old
+// process stops as soon as it contacts any node that knows of the move.
 type move struct {
-	from string // its address in the membership when it was checked
-	to   member.Place
+	from string // the configured address at the time of the check
+	to   member.ServerAddress
 }
 
-// MoveState is what a member tells about its moves.
+// MoveState is what a member reports about its moves.
 type MoveState struct {
-	// Move is the number of the move to its present address, by its own log; 0 if there was none.
+	// Move is the number of the move to the member's current address according to its own log, or 0
+	// if there was none.
 	Move uint64 `json:"move,omitempty"`
-	// Moved is the operator's confirmation, for an address that is not in its log.
+	// Moved is the operator's confirmation of an address that is not in the member's log.
 	Moved bool `json:"moved,omitempty"`
-	// MovedBack is the confirmation for the address that is in its log: it has returned from a move
-	// that was never committed, but that other nodes may have accepted.
-	MovedBack bool `json:"again,omitempty"`
-	// MovedAway is the number of the move away from its present address, by its own log; 0 if there
-	// was none.
-	MovedAway uint64 `json:"left,omitempty"`
+	// MovedBack is the operator's confirmation of the address in the member's log: it has returned
+	// from a move that was never committed, but that other nodes might have accepted.
+	MovedBack bool `json:"moved_back,omitempty"`
+	// MovedAway is the number of the move away from the member's current address according to its
+	// own log, or 0 if there was none.
+	MovedAway uint64 `json:"moved_away,omitempty"`
 }
 
-// MovedAwayFrom tells whether a member has moved away from the place where it is known to be, by
-// its own log, without a confirmation that it is back. Then it is a copy of a member that has
-// moved. Nodes that were down during that move would not notice otherwise.
-func (s MoveState) MovedAwayFrom(at member.Place) bool { return !s.Moved && s.MovedAway > at.Move }
+// MovedAwayFrom reports whether the member's own log shows that it has left its known address, with
+// no confirmation that it has returned. It is then a copy of a member that has moved. Nodes that
+// were down during the move have no other way to detect this.
+func (s MoveState) MovedAwayFrom(at member.ServerAddress) bool {
+	return !s.Moved && s.MovedAway > at.Move
+}
 
-// oldAddressTimeout is the usual Options.OldAddressTimeout. A host that is gone does not answer at all.
+// oldAddressTimeout is the default Options.OldAddressTimeout. A host that is down never responds.
 const oldAddressTimeout = time.Second
 
-// AskOldAddress asks who is at an address that a member has left.
+// AskOldAddress identifies the node, if any, at a member's former address.
 func (p *Peers) AskOldAddress(ctx context.Context, address string) (Reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.OldAddressTimeout)
 	defer cancel()
-	return p.ask(ctx, address, Request{Kind: RequestWho})
+	return p.ask(ctx, address, Request{Kind: RequestIdentify})
 }
 
-// MoveState returns the state of this node.
+// MoveState returns this node's move state.
 func (p *Peers) MoveState() MoveState {
 	own := p.Identity.Record().Ref
 	switch at, known := p.Member(own.ID); {
@@ -91,9 +95,8 @@ func (p *Peers) MoveState() MoveState {
 	}
 }
 
-// Locate returns where to find a member: at its address in the membership, unless it has moved
-// since.
-func (p *Peers) Locate(id string) (at member.Place, known bool) {
+// Locate returns a member's current address: the configured one, unless the member has since moved.
+func (p *Peers) Locate(id string) (at member.ServerAddress, known bool) {
 	at, known = p.Member(id)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -106,21 +109,21 @@ func (p *Peers) Locate(id string) (at member.Place, known bool) {
 	return at, known
 }
 
-// checkMove decides about a member that announces an address other than at.
-func (p *Peers) checkMove(ctx context.Context, at member.Place, announced Report) Refusal {
+// checkMove decides whether to accept a member that announces an address other than at.
+func (p *Peers) checkMove(ctx context.Context, at member.ServerAddress, announced Report) Refusal {
 	committed, _ := p.Member(announced.ID)
 	if !announced.Moved && announced.Move <= at.Move && !(announced.MovedBack && committed.Address == announced.Address) {
 		code := refusedMoved
 		if announced.Move > 0 && announced.Move == at.Move {
-			code = RefusedNow // two moves have the same number: one of the two logs will be corrected
+			code = RefusedUnavailable // two moves have the same number: one of the two logs will be corrected
 		}
-		return Refusal{code, fmt.Sprintf("knows the member %s at %s, not at %s: this runs on a copy of its data directory, "+
-			"or it has moved. If what ran at %s is gone for good, start it with --moved here; with a DNS name as its address this is not needed",
+		return Refusal{code, fmt.Sprintf("knows the member %s at %s, not at %s: this node has moved, or runs on a copy of its data directory. "+
+			"If the process at %s has permanently stopped, restart this node with --moved; a node whose address is a DNS name does not need this",
 			at.ID, at.Address, announced.Address, at.Address)}
 	}
 	var atNew, atOld Refusal
 	var calls sync.WaitGroup
-	calls.Go(func() { atNew = p.callBack(ctx, announced) })
+	calls.Go(func() { atNew = p.dialBack(ctx, announced) })
 	calls.Go(func() { atOld = p.checkOldAddress(ctx, at, announced) })
 	calls.Wait()
 	if atNew != (Refusal{}) {
@@ -130,25 +133,25 @@ func (p *Peers) checkMove(ctx context.Context, at member.Place, announced Report
 		return atOld
 	}
 	committed, _ = p.Member(announced.ID)
-	to := member.Place{Ref: at.Ref, Move: max(at.Move, committed.Move+1, announced.Move), Address: announced.Address}
+	to := member.ServerAddress{Ref: at.Ref, Move: max(at.Move, committed.Move+1, announced.Move), Address: announced.Address}
 	p.mu.Lock()
 	p.moves[announced.ID] = move{from: committed.Address, to: to}
 	p.mu.Unlock()
 	p.Logger.Warn("a member has moved", "member", announced.ID, "from", at.Address, "to", announced.Address)
-	p.know(announced)
+	p.rememberPeer(announced)
 	p.closeOthers(announced)
 	return Refusal{}
 }
 
-// closeOthers closes the streams with other processes of a member than the one that was accepted.
+// closeOthers closes the streams to all of a member's processes except the accepted one.
 func (p *Peers) closeOthers(accepted Report) {
 	if p.CloseStreams != nil {
 		p.CloseStreams(accepted.Ref, fsm.Nonce(accepted.Boot))
 	}
 }
 
-// know remembers the process of a peer that was accepted; before tells whether it was known.
-func (p *Peers) know(announced Report) (before bool) {
+// rememberPeer records an accepted peer's process, and reports whether it was already known.
+func (p *Peers) rememberPeer(announced Report) (before bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	before = p.verified[announced.ID] == announced.process()
@@ -159,26 +162,26 @@ func (p *Peers) know(announced Report) (before bool) {
 	return before
 }
 
-// checkOldAddress is M3.
-func (p *Peers) checkOldAddress(ctx context.Context, at member.Place, announced Report) Refusal {
+// checkOldAddress implements M3.
+func (p *Peers) checkOldAddress(ctx context.Context, at member.ServerAddress, announced Report) Refusal {
 	r, err := p.AskOldAddress(ctx, at.Address)
 	if err != nil && ctx.Err() != nil { // the old address did not get its full time to respond
-		return Refusal{RefusedNow, fmt.Sprintf("was interrupted while checking the old address %s", at.Address)}
+		return Refusal{RefusedUnavailable, fmt.Sprintf("was interrupted while checking the old address %s", at.Address)}
 	}
 	if err == nil && r.From.Ref == announced.Ref && r.From.Boot != announced.Boot {
-		return Refusal{refusedCopied, fmt.Sprintf("still finds the member %s at %s, which %s says it has left: one of the two runs on a copy "+
+		return Refusal{refusedDuplicate, fmt.Sprintf("still finds the member %s at %s, which %s claims to have left: one of the two runs on a copy "+
 			"of the other's data directory. Stop one of them", announced.ID, at.Address, announced.Address)}
 	}
 	return Refusal{}
 }
 
-// callBack is M2, and is done once for every process: it checks that the process answers at the
-// address that it announces.
+// dialBack implements M2: once per process, it verifies that the process responds at the address
+// that it announces.
 //
-// Only one answer is proof of a copy: that of another process with the same data directory. If another
-// node answers, this one included, the address is a name that leads to the wrong place. Names do that
-// for some seconds after a restart, so the refusal is not final.
-func (p *Peers) callBack(ctx context.Context, announced Report) Refusal {
+// Only a response from another process with the same data directory proves that there is a copy. If
+// a different node responds, even this one, the address is a DNS name that resolves to the wrong
+// host. That is common for a few seconds after a restart, so the refusal is not final.
+func (p *Peers) dialBack(ctx context.Context, announced Report) Refusal {
 	p.mu.Lock()
 	verified := p.verified[announced.ID] == announced.process()
 	p.mu.Unlock()
@@ -186,18 +189,18 @@ func (p *Peers) callBack(ctx context.Context, announced Report) Refusal {
 		return Refusal{}
 	}
 	if err := member.ValidAddress(announced.Address, member.Dialable); err != nil {
-		return Refusal{RefusedNow, fmt.Sprintf("does not call back %q: %v", announced.Address, err)}
+		return Refusal{RefusedUnavailable, fmt.Sprintf("cannot dial back %q: %v", announced.Address, err)}
 	}
-	r, err := p.Ask(ctx, announced.Address, Request{Kind: RequestWho})
+	r, err := p.Ask(ctx, announced.Address, Request{Kind: RequestIdentify})
 	switch {
 	case errors.Is(err, transport.ErrSelf), err == nil && r.From.Ref != announced.Ref:
-		return Refusal{RefusedNow, fmt.Sprintf("finds another node at %s, which this one says is its address: "+
-			"if that is a name, it leads to the wrong address, and the node is accepted once it is right", announced.Address)}
+		return Refusal{RefusedUnavailable, fmt.Sprintf("finds another node at %s, this node's advertised address: "+
+			"if that is a DNS name, this node will be accepted once it resolves correctly", announced.Address)}
 	case err == nil && r.From.Boot != announced.Boot:
-		return Refusal{refusedCopied, fmt.Sprintf("finds another process at %s, which this one says is its address: "+
+		return Refusal{refusedDuplicate, fmt.Sprintf("finds another process at %s, this node's advertised address: "+
 			"one of the two runs on a copy of the other's data directory or configuration", announced.Address)}
 	case err != nil:
-		return Refusal{RefusedNow, fmt.Sprintf("cannot reach %s, which this one says is its address: %v", announced.Address, err)}
+		return Refusal{RefusedUnavailable, fmt.Sprintf("cannot reach %s, this node's advertised address: %v", announced.Address, err)}
 	}
 	return Refusal{}
 }

@@ -10,25 +10,26 @@ import (
 )
 
 const (
-	// lookupPatience is how long a name server may take before the last addresses of a name are used. Resolvers ask
-	// the next server after 5 s, which is longer than an election.
-	lookupPatience = 200 * time.Millisecond
-	// namesMax is how many names are remembered: many times the size of any cluster.
+	// lookupTimeout is how long to wait for DNS before falling back to a name's cached addresses.
+	// Resolvers try the next server only after 5 s, which is longer than an election.
+	lookupTimeout = 200 * time.Millisecond
+	// namesMax limits the number of cached names. It is many times the size of any cluster.
 	namesMax = 1 << 10
 )
 
-// names looks up the names of nodes, and remembers their last addresses: a cluster must be able to elect a leader
-// while name servers are silent. An old address does no harm, because the handshake proves who answers there.
-type names struct {
-	resolve func(ctx context.Context, address string) []string // member.Resolve, unless it is a test
+// A dnsCache resolves node names and caches their last addresses, so that a cluster can elect a
+// leader while DNS is down. A stale address is harmless, because the handshake authenticates the
+// peer.
+type dnsCache struct {
+	resolve func(ctx context.Context, address string) []string // member.Resolve, except in tests
 
 	mu   sync.Mutex // guards last
 	last map[string][]string
 }
 
-// addresses returns all addresses of a name with a port. If it is an IP address, or was never resolved, it is
-// returned as it is.
-func (n *names) addresses(ctx context.Context, name string) []string {
+// addresses resolves a HOST:PORT to all its addresses. An IP address, or a name that has never
+// resolved, is returned unchanged.
+func (n *dnsCache) addresses(ctx context.Context, name string) []string {
 	host, _, err := net.SplitHostPort(name)
 	if err != nil || net.ParseIP(host) != nil {
 		return []string{name}
@@ -37,10 +38,10 @@ func (n *names) addresses(ctx context.Context, name string) []string {
 	last := n.last[name]
 	n.mu.Unlock()
 	found := make(chan []string, 1)
-	go func() { found <- n.look(context.WithoutCancel(ctx), name) }() // it may be of use for the next call
+	go func() { found <- n.lookup(context.WithoutCancel(ctx), name) }() // a late result still updates the cache
 	var slow <-chan time.Time
 	if last != nil {
-		timer := time.NewTimer(lookupPatience)
+		timer := time.NewTimer(lookupTimeout)
 		defer timer.Stop()
 		slow = timer.C
 	}
@@ -54,12 +55,12 @@ func (n *names) addresses(ctx context.Context, name string) []string {
 	}
 }
 
-// look looks a name up. If that fails, its last addresses are the answer.
-func (n *names) look(ctx context.Context, name string) []string {
+// lookup resolves a name, and falls back to its cached addresses on failure.
+func (n *dnsCache) lookup(ctx context.Context, name string) []string {
 	all := n.resolve(ctx, name)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if len(all) == 1 && all[0] == name { // it could not be resolved
+	if len(all) == 1 && all[0] == name { // resolution failed
 		if last := n.last[name]; last != nil {
 			return last
 		}
@@ -72,4 +73,4 @@ func (n *names) look(ctx context.Context, name string) []string {
 	return all
 }
 
-func newNames() *names { return &names{resolve: member.Resolve} }
+func newDNSCache() *dnsCache { return &dnsCache{resolve: member.Resolve} }

@@ -12,7 +12,7 @@ import (
 func TestNamesWhileNameServersAreSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		answer, delay := "10.0.0.1:76", time.Duration(0)
-		n := &names{resolve: func(_ context.Context, name string) []string {
+		n := &dnsCache{resolve: func(_ context.Context, name string) []string {
 			said := answer
 			if time.Sleep(delay); said == "" {
 				said = name
@@ -28,9 +28,9 @@ func TestNamesWhileNameServersAreSilent(t *testing.T) {
 			{"unknown", "", 0, "n1:76", 0},
 			{"unknown, and late", "10.0.0.1:76", 2 * time.Second, "10.0.0.1:76", 2 * time.Second},
 			{"an error", "", 0, "10.0.0.1:76", 0},
-			{"silence", "", 3 * time.Second, "10.0.0.1:76", lookupPatience},
-			{"moved, and late", "10.0.0.2:76", 2 * time.Second, "10.0.0.1:76", lookupPatience},
-			{"the next call", "", 3 * time.Second, "10.0.0.2:76", lookupPatience},
+			{"silence", "", 3 * time.Second, "10.0.0.1:76", lookupTimeout},
+			{"moved, and late", "10.0.0.2:76", 2 * time.Second, "10.0.0.1:76", lookupTimeout},
+			{"the next call", "", 3 * time.Second, "10.0.0.2:76", lookupTimeout},
 		} {
 			answer, delay = c.answer, c.delay
 			began := time.Now()

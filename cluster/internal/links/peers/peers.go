@@ -1,8 +1,7 @@
-// Package peers opens and accepts the streams between nodes, and decides which nodes this one talks
-// to.
+// Package peers opens and accepts streams between nodes, and decides which peers to trust.
 //
-// Invariants: the peer on a raft or forward stream belongs to this cluster, and can be called at its
-// address; each data directory votes once in a term.
+// Invariants: the peer on a Raft or forward stream belongs to this cluster and is reachable at its
+// advertised address; each data directory votes at most once per term.
 package peers
 
 import (
@@ -23,58 +22,58 @@ import (
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
-// Peers opens and accepts the streams to other nodes, and decides which nodes this one talks to.
-// The handshake of package transport proves that a peer has the cluster key and belongs to this
-// cluster. It does not detect a peer that runs on a copy of a member's data directory, which would give
-// that member a second vote in a term:
+// Peers opens and accepts streams to other nodes. The handshake in package transport proves that a
+// peer has the cluster key and belongs to this cluster. It cannot detect a peer that runs on a copy
+// of a member's data directory, which would give that member a second vote in a term. There are two
+// cases:
 //
-//   - started elsewhere: its address differs from the member's (a member that has really moved needs
-//     the operator's confirmation: see moved.go);
-//   - copied together with its configuration: it reports the right address, but another process
-//     answers there.
+//   - The copy was started elsewhere, so its address differs from the member's. (A member that has
+//     really moved needs the operator's confirmation; see moved.go.)
+//   - The configuration was copied too. The copy reports the right address, but another process
+//     responds there.
 //
-// A peer whose disk was wiped has a new data directory. That is another server for raft, and has no vote
-// before it is added: see Check.
+// On Raft and forward streams the dialer therefore first announces its address and boot ID. The
+// acceptor checks them, and dials back once per process. A node that is refused for either reason
+// stops and reports why.
 //
-// So on raft and forward streams the dialer first announces its address and the number of its
-// process. The acceptor compares them, and calls back once for each process. A node that is refused
-// for one of these reasons stops and says why.
+// A peer whose disk was wiped has a new data directory. To Raft it is a different server, with no
+// vote until it is added; see Check.
 type Peers struct {
 	Options
 	Boot  member.Instance
 	key   transport.Key
-	names *names
+	names *dnsCache
 
 	mu           sync.Mutex         // guards the fields below; never held across I/O
-	verified     map[string]process // by id: peers that have answered at their own address
-	moves        map[string]move    // by id: members that are not at their address in the membership
-	lastRefusals map[string]string  // by id: the last refusal logged
+	verified     map[string]process // by ID: peers that responded at their advertised address
+	moves        map[string]move    // by ID: members that are not at their configured address
+	lastRefusals map[string]string  // by ID: the last refusal logged
 	stopped      bool               // Fail was called
 }
 
 type Options struct {
 	Identity *datadir.Identity
-	Address  string // advertised by this node
+	Address  string // this node's advertised address
 	Key      []byte // the cluster key
-	// Credentials encrypt the streams to other nodes; nil if these do not use TLS.
+	// Credentials encrypt the streams to other nodes. Nil disables TLS.
 	Credentials *certs.Credentials
-	// Member returns where the member with an id is, and with which data directory, by raft's latest configuration. It is called for each
-	// message of raft, and must not block.
-	Member func(id string) (member.Place, bool)
-	// Moved is the operator's confirmation that no process runs at this node's old address any
-	// more.
+	// Member returns a member's address and data directory according to Raft's latest
+	// configuration. It is called for every Raft message, and must not block.
+	Member func(id string) (member.ServerAddress, bool)
+	// Moved is the operator's confirmation that no process still runs at this node's old address.
 	Moved bool
-	// OldAddressTimeout bounds the call to the old address of a member that has moved; 0 is a second.
+	// OldAddressTimeout limits the probe of a moved member's old address. The default is 1 s.
 	OldAddressTimeout time.Duration
-	// CloseStreams closes raft's streams with a member, except those with this process of it; may be nil.
+	// CloseStreams closes the Raft streams to a member, except those to the process with the given
+	// boot ID. It may be nil.
 	CloseStreams func(of member.Ref, except fsm.Nonce)
-	// Fail is called once if the cluster refuses this node for good. It must not block.
+	// Fail is called once if the cluster permanently refuses this node. It must not block.
 	Fail func(error)
-	// Knows is the highest feature level that this node tells the others; 0 is fsm.LevelLatest.
-	Knows fsm.Level
-	// Level returns the feature level of the cluster, as far as this node has applied the log. nil is level 1.
+	// MaxLevel is the highest feature level that this node advertises. The default is fsm.LevelLatest.
+	MaxLevel fsm.Level
+	// Level returns the cluster's feature level as of the last applied entry. Nil means level 1.
 	Level func() fsm.Level
-	// Logger logs refused peers; nil is silent.
+	// Logger logs refused peers. Nil disables logging.
 	Logger *slog.Logger
 }
 
@@ -82,9 +81,9 @@ func New(o Options) *Peers {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	o.Knows, o.OldAddressTimeout = cmp.Or(o.Knows, fsm.LevelLatest), cmp.Or(o.OldAddressTimeout, oldAddressTimeout)
+	o.MaxLevel, o.OldAddressTimeout = cmp.Or(o.MaxLevel, fsm.LevelLatest), cmp.Or(o.OldAddressTimeout, oldAddressTimeout)
 	return &Peers{
-		Options: o, Boot: member.Instance(backend.NewNonce()), key: transport.NewKey(o.Key), names: newNames(),
+		Options: o, Boot: member.Instance(backend.NewNonce()), key: transport.NewKey(o.Key), names: newDNSCache(),
 		verified: make(map[string]process), moves: make(map[string]move), lastRefusals: make(map[string]string),
 	}
 }
@@ -92,29 +91,29 @@ func New(o Options) *Peers {
 // Dial opens a stream to the node at address. It returns an error if the peer is not the member
 // that it claims to be, or if it refuses this node.
 func (p *Peers) Dial(ctx context.Context, kind transport.Kind, address string) (*transport.Conn, error) {
-	return p.DialAt(ctx, kind, member.Place{Address: address})
+	return p.DialAt(ctx, kind, member.ServerAddress{Address: address})
 }
 
-// DialAt is Dial for a place. If the place has a Ref, only that node is accepted, with that data directory. All
-// addresses of a DNS name are dialled at once, because some may not answer; the first one with the
-// right node is used.
-func (p *Peers) DialAt(ctx context.Context, kind transport.Kind, at member.Place) (*transport.Conn, error) {
+// DialAt is like Dial, but if at has a Ref, it accepts only that node and data directory. It dials
+// all addresses of a DNS name in parallel, since some might not respond, and uses the first that
+// reaches the right node.
+func (p *Peers) DialAt(ctx context.Context, kind transport.Kind, at member.ServerAddress) (*transport.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, transport.HandshakeTimeout+announceTimeout)
-	defer cancel() // closes connections that come too late
+	defer cancel() // closes the connections that lose the race
 	addresses := p.names.addresses(ctx, at.Address)
 	if len(addresses) == 1 {
 		return p.dialOne(ctx, kind, at, addresses[0])
 	}
-	type dialled struct {
+	type dialed struct {
 		conn *transport.Conn
 		err  error
 	}
-	results := make(chan dialled)
+	results := make(chan dialed)
 	for _, address := range addresses {
 		go func() {
 			c, err := p.dialOne(ctx, kind, at, address)
 			select {
-			case results <- dialled{c, err}:
+			case results <- dialed{c, err}:
 			case <-ctx.Done():
 				if c != nil {
 					c.Close()
@@ -137,12 +136,12 @@ func (p *Peers) DialAt(ctx context.Context, kind transport.Kind, at member.Place
 	return nil, last
 }
 
-func (p *Peers) dialOne(ctx context.Context, kind transport.Kind, at member.Place, address string) (*transport.Conn, error) {
+func (p *Peers) dialOne(ctx context.Context, kind transport.Kind, at member.ServerAddress, address string) (*transport.Conn, error) {
 	c, err := transport.Dial(ctx, address, kind, p.Identity.Transport(), p.key, p.Credentials, func(peer transport.Identity) error {
-		if at.Ref != (member.Ref{}) && !at.IsAnsweredBy(member.RefOf(peer)) {
-			return fmt.Errorf("node %s answered at %s, where node %s was expected", member.RefOf(peer), at.Address, at.Ref)
+		if at.Ref != (member.Ref{}) && !at.Matches(member.RefOf(peer)) {
+			return fmt.Errorf("node %s responded at %s, where node %s was expected", member.RefOf(peer), at.Address, at.Ref)
 		}
-		return p.checkAnswerer(kind, peer, at.Address)
+		return p.checkAcceptor(kind, peer, at.Address)
 	})
 	if err != nil || kind == transport.KindControl {
 		return c, err
@@ -154,11 +153,11 @@ func (p *Peers) dialOne(ctx context.Context, kind transport.Kind, at member.Plac
 	return c, nil
 }
 
-// Accept runs the handshake on an incoming connection. On an error the connection is closed, and a
-// refusal was logged.
+// Accept runs the handshake on an incoming connection. On error it closes the connection and logs
+// any refusal.
 func (p *Peers) Accept(ctx context.Context, nc net.Conn) (*transport.Conn, error) {
 	c, err := transport.Accept(ctx, nc, p.Identity.Transport, p.key, p.admit)
-	host, _, _ := net.SplitHostPort(nc.RemoteAddr().String()) // without the port, which always differs
+	host, _, _ := net.SplitHostPort(nc.RemoteAddr().String()) // drop the ephemeral port
 	for _, kind := range []error{transport.ErrKey, transport.ErrHandshake} {
 		if errors.Is(err, kind) {
 			p.LogRefusal(host, kind)
@@ -166,7 +165,7 @@ func (p *Peers) Accept(ctx context.Context, nc net.Conn) (*transport.Conn, error
 	}
 	if errors.Is(err, transport.ErrCluster) {
 		if why := errors.Unwrap(err); p.Changed(host, why) {
-			p.Logger.Error("refused a node of another cluster", "peer", host, "why", why)
+			p.Logger.Error("refused a node from another cluster", "peer", host, "why", why)
 		}
 	}
 	if err != nil || c.Kind == transport.KindControl {
@@ -179,8 +178,8 @@ func (p *Peers) Accept(ctx context.Context, nc net.Conn) (*transport.Conn, error
 	return c, nil
 }
 
-// admit makes the part of the decision that needs only the handshake. Control streams are open to
-// nodes without a cluster too.
+// admit applies the checks that need only the handshake. Control streams are also open to nodes
+// that have not joined a cluster.
 func (p *Peers) admit(kind transport.Kind, peer transport.Identity) error {
 	if kind == transport.KindControl {
 		return nil
@@ -189,28 +188,28 @@ func (p *Peers) admit(kind transport.Kind, peer transport.Identity) error {
 	case !me.Known():
 		return errors.New("it is not a member of a cluster yet")
 	case me != member.ClusterID(peer.Cluster):
-		return fmt.Errorf("it is a member of cluster %s, you are of none", me)
+		return fmt.Errorf("it is a member of cluster %s, and this node has not joined a cluster", me)
 	}
 	return nil
 }
 
-func (p *Peers) checkAnswerer(kind transport.Kind, peer transport.Identity, address string) error {
+func (p *Peers) checkAcceptor(kind transport.Kind, peer transport.Identity, address string) error {
 	if err := p.admit(kind, peer); err != nil || kind == transport.KindControl {
 		return err
 	}
 	if at, known := p.Locate(peer.ID); known && at.Ref == member.RefOf(peer) && at.Address != address {
-		return fmt.Errorf("node %s answered at %s, but is a member at %s", peer.ID, address, at.Address)
+		return fmt.Errorf("node %s responded at %s, but is a member at %s", peer.ID, address, at.Address)
 	}
 	return nil
 }
 
-// SelfReport returns the part of a report that every request must have.
+// SelfReport returns the report fields that every request must carry.
 func (p *Peers) SelfReport() Report {
 	s := p.Identity.Record()
-	return Report{Ref: s.Ref, Boot: p.Boot, Address: p.Address, Level: p.Knows, MoveState: p.MoveState(), Promised: s.Promised, Cluster: s.Cluster}
+	return Report{Ref: s.Ref, Boot: p.Boot, Address: p.Address, Level: p.MaxLevel, MoveState: p.MoveState(), Promised: s.Promised, Cluster: s.Cluster}
 }
 
-// Ask sends one control request to the node at address. Without a report in it, this node's own one is sent.
+// Ask sends one control request to the node at address. If q has no report, Ask adds this node's.
 func (p *Peers) Ask(ctx context.Context, address string, q Request) (Reply, error) {
 	timeout := ControlTimeout
 	if q.Kind == RequestChange {
@@ -221,8 +220,8 @@ func (p *Peers) Ask(ctx context.Context, address string, q Request) (Reply, erro
 	return p.ask(ctx, address, q)
 }
 
-// Query sends a request about its state to the member with the given ID. It returns an error if the
-// member refuses, or if another node responds at its address.
+// Query asks the member with the given ID about its state. It returns an error if the member
+// refuses, or if another node responds at its address.
 func (p *Peers) Query(ctx context.Context, id string, kind RequestKind, check fsm.Check) (Reply, error) {
 	at, _ := p.Locate(id)
 	r, err := p.Ask(ctx, at.Address, Request{Kind: kind, Check: check})
@@ -230,7 +229,7 @@ func (p *Peers) Query(ctx context.Context, id string, kind RequestKind, check fs
 	case err != nil:
 		return Reply{}, err
 	case r.From.ID != id || r.From.Cluster != p.Identity.ClusterID() || r.Refusal != (Refusal{}):
-		return Reply{}, fmt.Errorf("cluster: node %s at %s does not compare its state: %s",
+		return Reply{}, fmt.Errorf("cluster: node %s at %s refused the state query: %s",
 			r.From.ID, at.Address, r.Refusal.Reason)
 	}
 	return r, nil

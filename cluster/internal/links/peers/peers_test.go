@@ -37,32 +37,32 @@ type testPeer struct {
 // A memberList is what all peers of a test know of the members.
 type memberList struct {
 	mu      sync.Mutex
-	members map[string]member.Place
+	members map[string]member.ServerAddress
 }
 
-func (r *memberList) set(at member.Place) {
+func (r *memberList) set(at member.ServerAddress) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.members[at.ID] = at
 }
 
-func (r *memberList) get(id string) (member.Place, bool) {
+func (r *memberList) get(id string) (member.ServerAddress, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	at, ok := r.members[id]
 	return at, ok
 }
 
-func newMemberList() *memberList { return &memberList{members: map[string]member.Place{}} }
+func newMemberList() *memberList { return &memberList{members: map[string]member.ServerAddress{}} }
 
 // place returns where the peer is.
-func (p *testPeer) place() member.Place {
-	return member.Place{Ref: p.Identity.Record().Ref, Address: p.Address}
+func (p *testPeer) place() member.ServerAddress {
+	return member.ServerAddress{Ref: p.Identity.Record().Ref, Address: p.Address}
 }
 
 // knows makes a peer know of another member than the others do.
-func (p *testPeer) knows(at member.Place) {
-	p.Member = func(id string) (member.Place, bool) { return at, id == at.ID }
+func (p *testPeer) knows(at member.ServerAddress) {
+	p.Member = func(id string) (member.ServerAddress, bool) { return at, id == at.ID }
 }
 
 // startPeer starts a peer of a cluster ({} for none) with the data directory dir.
@@ -102,7 +102,7 @@ func startPeer(t *testing.T, dir, id string, cluster member.ClusterID, known *me
 				case err != nil:
 					p.errs <- err
 				case c.Kind == transport.KindControl:
-					_ = Answer(ctx, c, func(Request) Reply { return Reply{From: p.SelfReport()} })
+					_ = Respond(ctx, c, func(Request) Reply { return Reply{From: p.SelfReport()} })
 				default:
 					p.streams <- c
 				}
@@ -175,7 +175,7 @@ func TestReplacedPeer(t *testing.T) {
 		t.Error(err)
 	}
 	_, err := a.DialAt(t.Context(), transport.KindRaft, other)
-	clustertest.WantError(t, err, fmt.Sprintf("node %s answered at %s, where node %s was expected", b.place().Ref, b.Address, other.Ref))
+	clustertest.WantError(t, err, fmt.Sprintf("node %s responded at %s, where node %s was expected", b.place().Ref, b.Address, other.Ref))
 	if len(a.failed)+len(b.failed) > 0 {
 		t.Error("a peer was refused for good")
 	}
@@ -186,7 +186,7 @@ func TestPeersOfNoCluster(t *testing.T) {
 	inside := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	empty := startPeer(t, t.TempDir(), "b", member.ClusterID{}, known)
 	clustertest.WantError(t, inside.open(t, empty), "it is not a member of a cluster yet")
-	clustertest.WantError(t, empty.open(t, inside), "it is a member of cluster 01000000000000000000000000000000, you are of none")
+	clustertest.WantError(t, empty.open(t, inside), "it is a member of cluster 01000000000000000000000000000000, and this node has not joined a cluster")
 	c, err := empty.Dial(t.Context(), transport.KindControl, inside.Address)
 	if err != nil {
 		t.Fatal("control streams are for all:", err)
@@ -203,7 +203,7 @@ func TestPeersCallBack(t *testing.T) {
 	b.Address = "127.0.0.1:1"
 	clustertest.WantError(t, b.open(t, a), "cannot reach 127.0.0.1:1")
 	b.Address = "nowhere"
-	clustertest.WantError(t, b.open(t, a), "does not call back")
+	clustertest.WantError(t, b.open(t, a), "cannot dial back")
 	if len(b.failed) > 0 {
 		t.Fatal("that is not final:", <-b.failed)
 	}
@@ -264,25 +264,25 @@ func TestPeersWithAnotherKey(t *testing.T) {
 func TestNotes(t *testing.T) {
 	var buf bytes.Buffer
 	said := Report{Boot: member.Instance{Hi: 3, Lo: 4}, Address: "127.0.0.1:1", Level: 2, MoveState: MoveState{5, true, false, 0}}
-	if err := writeNote(&buf, said); err != nil {
+	if err := writePreamble(&buf, said); err != nil {
 		t.Fatal(err)
 	}
 	buf.WriteString("what follows")
 	var got Report
-	if err := readNote(&buf, &got); err != nil || !reflect.DeepEqual(got, said) {
+	if err := readPreamble(&buf, &got); err != nil || !reflect.DeepEqual(got, said) {
 		t.Fatal(got, err)
 	}
 	if buf.String() != "what follows" {
 		t.Fatalf("read too far: %q is left", buf.String())
 	}
-	if err := writeNote(io.Discard, strings.Repeat("x", noteSizeMax)); !errors.Is(err, errBadMessage) {
+	if err := writePreamble(io.Discard, strings.Repeat("x", preambleSizeMax)); !errors.Is(err, errBadMessage) {
 		t.Fatal(err)
 	}
-	if err := writeNote(io.Discard, func() {}); err == nil {
+	if err := writePreamble(io.Discard, func() {}); err == nil {
 		t.Fatal("wrote a function")
 	}
 	for name, bytes := range map[string]string{"nothing": "", "half a size": "\x01", "half a note": "\x05\x00{", "too long": "\xff\xff", "no JSON": "\x01\x00{"} {
-		if err := readNote(strings.NewReader(bytes), &got); err == nil {
+		if err := readPreamble(strings.NewReader(bytes), &got); err == nil {
 			t.Errorf("%s: read", name)
 		}
 	}
@@ -348,7 +348,7 @@ func TestAnnouncementIsOfTheHandshake(t *testing.T) {
 		}
 		said := b.SelfReport()
 		var verdict Refusal
-		if err := errors.Join(writeNote(conn, said), readNote(conn, &verdict)); err != nil {
+		if err := errors.Join(writePreamble(conn, said), readPreamble(conn, &verdict)); err != nil {
 			t.Fatal(err)
 		}
 		taken := verdict == (Refusal{})

@@ -32,11 +32,11 @@ func TestMemberComesBack(t *testing.T) {
 		}()
 		dial := a.layer.Options.Dial
 		gone := errors.New("connection refused")
-		unreachable := func(context.Context, member.Place) (*transport.Conn, error) { return nil, gone }
+		unreachable := func(context.Context, member.ServerAddress) (*transport.Conn, error) { return nil, gone }
 		a.layer.Options.Dial = unreachable
 		var removed, deposed atomic.Bool
 		locate := a.layer.Locate
-		a.layer.Locate = func(id raft.ServerID) (member.Place, bool) {
+		a.layer.Locate = func(id raft.ServerID) (member.ServerAddress, bool) {
 			at, known := locate(id)
 			return at, known && !removed.Load()
 		}

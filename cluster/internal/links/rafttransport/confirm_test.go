@@ -71,7 +71,7 @@ func TestDeadVoterIsAskedSeldom(t *testing.T) {
 		a := two[0]
 		voteFor(a, two[1])
 		var calls atomic.Int32
-		a.layer.Options.Dial = func(context.Context, member.Place) (*transport.Conn, error) {
+		a.layer.Options.Dial = func(context.Context, member.ServerAddress) (*transport.Conn, error) {
 			calls.Add(1)
 			return nil, errors.New("connection refused")
 		}

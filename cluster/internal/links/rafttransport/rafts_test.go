@@ -81,7 +81,7 @@ func startRafts(t *testing.T, ids ...string) *testRafts {
 		w.all = append(w.all, n)
 		o := &trans.layer.Options
 		dial := o.Dial
-		o.Dial = func(ctx context.Context, to member.Place) (*transport.Conn, error) {
+		o.Dial = func(ctx context.Context, to member.ServerAddress) (*transport.Conn, error) {
 			if w.isCut(n, w.find(to.ID)) {
 				return nil, errors.New("unreachable")
 			}

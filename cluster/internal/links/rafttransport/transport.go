@@ -66,11 +66,11 @@ var (
 
 // Options configure a Transport. All are needed.
 type Options struct {
-	Self member.Place // this node's place, as raft knows it
+	Self member.ServerAddress // this node's place, as raft knows it
 	// Dial opens a raft stream to a member.
-	Dial func(ctx context.Context, to member.Place) (*transport.Conn, error)
+	Dial func(ctx context.Context, to member.ServerAddress) (*transport.Conn, error)
 	// Locate returns where a member is. It must not block.
-	Locate func(id raft.ServerID) (member.Place, bool)
+	Locate func(id raft.ServerID) (member.ServerAddress, bool)
 	// Configuration returns raft's latest configuration here: see votes.go.
 	Configuration func() raft.Configuration
 	// LastIndex is the last entry of raft's log, and Entry reads one that is not later: see fill.
@@ -133,7 +133,7 @@ func New(o Options) *Transport {
 func (t *Transport) Consumer() <-chan raft.RPC { return t.requests }
 
 // EncodePeer encodes a place as it is: raft remembers by it for whom it has voted (see
-// member.Place), also when the member has moved since.
+// member.ServerAddress), also when the member has moved since.
 func (*Transport) EncodePeer(_ raft.ServerID, at raft.ServerAddress) []byte { return []byte(at) }
 
 // SetHeartbeatHandler does nothing: see Transport.
@@ -205,7 +205,7 @@ func (l *streamLayer) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 func (l *streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(l.ctx, timeout)
 	defer cancel()
-	c, err := l.Options.Dial(ctx, member.ParsePlace(to))
+	c, err := l.Options.Dial(ctx, member.ParseServerAddress(to))
 	if err != nil {
 		return nil, err
 	}

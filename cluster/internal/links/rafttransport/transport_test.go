@@ -18,8 +18,8 @@ import (
 )
 
 // placeOf is where a test's node is. All have the same address.
-func placeOf(id string) member.Place {
-	return member.Place{Ref: member.Ref{ID: id}, Address: "10.0.0.1:7600"}
+func placeOf(id string) member.ServerAddress {
+	return member.ServerAddress{Ref: member.Ref{ID: id}, Address: "10.0.0.1:7600"}
 }
 
 // newTransports returns transports of nodes that can reach each other.
@@ -29,13 +29,13 @@ func newTransports(t *testing.T, ids ...string) (all []*Transport) {
 	for _, id := range ids {
 		byID[id] = New(Options{
 			Self: placeOf(id),
-			Locate: func(id raft.ServerID) (member.Place, bool) {
-				return member.Place{Ref: member.ParseRef(string(id)), Address: "10.0.0.1:7600"}, true
+			Locate: func(id raft.ServerID) (member.ServerAddress, bool) {
+				return member.ServerAddress{Ref: member.ParseRef(string(id)), Address: "10.0.0.1:7600"}, true
 			},
 			Configuration: func() raft.Configuration {
 				return raft.Configuration{Servers: []raft.Server{{ID: placeOf(ids[len(ids)-1]).Server()}}}
 			},
-			Dial: func(_ context.Context, to member.Place) (*transport.Conn, error) {
+			Dial: func(_ context.Context, to member.ServerAddress) (*transport.Conn, error) {
 				here, there := net.Pipe()
 				byID[to.ID].Offer(&transport.Conn{Conn: there, Kind: transport.KindRaft, Peer: transport.Identity{ID: id}})
 				return &transport.Conn{Conn: here, Kind: transport.KindRaft, Peer: transport.Identity{ID: to.ID}}, nil

@@ -78,7 +78,7 @@ func New(o Options) *Driver {
 		Options: o, startedAt: time.Now(), changed: make(chan struct{}, 1),
 		calls: make(map[string]bool), callErrors: make(map[string]error),
 		formation: newFormation(o.Identity.Record(), formationOptions{
-			boot: o.Peers.Boot, address: o.Peers.Address, level: o.Peers.Knows, expect: o.Expect, newClusterID: clusterID,
+			boot: o.Peers.Boot, address: o.Peers.Address, level: o.Peers.MaxLevel, expect: o.Expect, newClusterID: clusterID,
 			join: o.Seeds, alone: o.Alone, awaitBackup: o.Await,
 		}),
 	}
@@ -97,7 +97,7 @@ func (d *Driver) Run(ctx context.Context) error {
 	if err := d.join(ctx, &calls); err != nil {
 		return err
 	}
-	if len(d.Identity.Record().ToAdd) > 0 {
+	if len(d.Identity.Record().InitialMembers) > 0 {
 		if err := d.foundCluster(ctx); err != nil {
 			return err
 		}
@@ -113,7 +113,7 @@ func (d *Driver) Run(ctx context.Context) error {
 
 // Status describes in one sentence what this node waits for before it is a member; "" if nothing.
 func (d *Driver) Status() string {
-	if d.Hooks.Member(d.Identity.Record().Ref) && len(d.Identity.Record().ToAdd) == 0 {
+	if d.Hooks.Member(d.Identity.Record().Ref) && len(d.Identity.Record().InitialMembers) == 0 {
 		return ""
 	}
 	d.mu.Lock()
@@ -227,8 +227,8 @@ func (d *Driver) save(next datadir.Record) error {
 	}
 	d.formation.saved(next)
 	switch {
-	case len(next.ToAdd) > 0 && !before.Cluster.Known():
-		d.Logger.Info("founds a cluster", "cluster", next.Cluster.String(), "nodes", len(next.ToAdd))
+	case len(next.InitialMembers) > 0 && !before.Cluster.Known():
+		d.Logger.Info("founds a cluster", "cluster", next.Cluster.String(), "nodes", len(next.InitialMembers))
 	case next.Cluster != before.Cluster:
 		d.Logger.Info("admitted to a cluster", "cluster", next.Cluster.String())
 	case next.Promised != before.Promised:

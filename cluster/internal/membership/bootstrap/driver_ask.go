@@ -84,7 +84,7 @@ func (d *Driver) call(ctx context.Context, address string, q peers.Request) {
 		case s.err == nil:
 			d.formation.observe(d.now(), s.reply.From)
 			at.nodes = append(at.nodes, s.reply.From.Ref)
-			d.formation.heardOfID(s.reply.From, s.reply.Refusal.Code == peers.RefusedTaken)
+			d.formation.heardOfID(s.reply.From, s.reply.Refusal.Code == peers.RefusedIDInUse)
 			if !d.formation.self.Cluster.Known() { // else the answer is older than this node's admission
 				_ = d.Peers.HandleRefusal(s.reply.From.ID, s.reply.Refusal)
 			}

@@ -54,7 +54,7 @@ func (d *Driver) foundCluster(ctx context.Context) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	next := d.formation.self
-	next.ToAdd, next.AwaitBackup = nil, false
+	next.InitialMembers, next.AwaitBackup = nil, false
 	return d.save(next)
 }
 
@@ -64,7 +64,7 @@ func (d *Driver) foundCluster(ctx context.Context) error {
 // A node that this one sees among the voters may not be one for good: the entry may be on this disk only, and missing in the
 // log of the next leader. So each node is added, again if necessary, until the leader has confirmed it.
 func (d *Driver) addFounders(ctx context.Context) (why string, err error) {
-	for i, p := range d.Identity.Record().ToAdd {
+	for i, p := range d.Identity.Record().InitialMembers {
 		if p.Added {
 			continue
 		}
@@ -74,8 +74,8 @@ func (d *Driver) addFounders(ctx context.Context) (why string, err error) {
 		}
 		d.mu.Lock()
 		next := d.formation.self
-		next.ToAdd = slices.Clone(next.ToAdd)
-		next.ToAdd[i].Added = true
+		next.InitialMembers = slices.Clone(next.InitialMembers)
+		next.InitialMembers[i].Added = true
 		err := d.save(next)
 		d.mu.Unlock()
 		if err != nil {
@@ -95,7 +95,7 @@ func (d *Driver) setAddStatus(why string) {
 
 // AddFounder admits a founding node to the cluster and has the leader add it. After nil it is a member by a committed entry, or another data
 // directory has its place; and one of the two has a vote, unless the cluster had formed before. It may be called again.
-func (d *Driver) AddFounder(ctx context.Context, p datadir.FoundingNode) error {
+func (d *Driver) AddFounder(ctx context.Context, p datadir.InitialMember) error {
 	if at, known := d.Peers.Member(p.ID); known {
 		if !d.Identity.Record().Formed() && !d.Hooks.Votes(at.Ref) { // an operator has added it, and it is no part of a majority yet
 			return errors.New("it is a member, and has no vote yet")
@@ -119,7 +119,7 @@ func (d *Driver) AddFounder(ctx context.Context, p datadir.FoundingNode) error {
 			return fmt.Errorf("node %s answers at %s with another data directory than the one that promised", a.From.ID, p.Address)
 		}
 	}
-	step := planner.Step{Do: planner.Found, ID: p.ID, Instance: p.Instance, Address: p.Address}
+	step := planner.Step{Action: planner.Bootstrap, ID: p.ID, Instance: p.Instance, Address: p.Address}
 	if verdict := d.Hooks.AskLeader(ctx, peers.Request{Kind: peers.RequestChange, Step: &step, Change: backend.NewNonce()}); verdict != (peers.Refusal{}) {
 		return errors.New(verdict.Reason)
 	}

@@ -15,7 +15,7 @@ import (
 func (d *Driver) Serve(ctx context.Context, c *transport.Conn) {
 	ctx, cancel := context.WithTimeout(ctx, peers.AddMemberTimeout+peers.ControlTimeout)
 	defer cancel()
-	err := peers.Answer(ctx, c, func(q peers.Request) peers.Reply { return d.handle(ctx, c.Peer, q) })
+	err := peers.Respond(ctx, c, func(q peers.Request) peers.Reply { return d.handle(ctx, c.Peer, q) })
 	if err != nil && ctx.Err() == nil {
 		d.Logger.Debug("control stream ended", "peer", c.Peer.ID, "error", err)
 	}
@@ -48,21 +48,21 @@ func (d *Driver) check(ctx context.Context, peer transport.Identity, q peers.Req
 	own := d.Identity.ClusterID()
 	ofCluster := own.Known() && member.ClusterID(peer.Cluster) == own
 	switch q.Kind {
-	case peers.RequestChange, peers.RequestMember, peers.RequestRemoved:
+	case peers.RequestChange, peers.RequestCheckMembership, peers.RequestRemoved:
 		switch {
 		case !ofCluster:
-			return true, peers.Refusal{Code: peers.RefusedStep, Reason: "only changes its members for nodes of its cluster"}
+			return true, peers.Refusal{Code: peers.RefusedInvalidStep, Reason: "only changes its members for nodes of its cluster"}
 		case q.Kind == peers.RequestRemoved:
 			return true, peers.Refusal{}
-		case q.Kind == peers.RequestMember:
+		case q.Kind == peers.RequestCheckMembership:
 			return true, d.checkAddress(ctx, peer, q)
 		case q.Step == nil:
-			return true, peers.Refusal{Code: peers.RefusedStep, Reason: "was not told what to do"}
+			return true, peers.Refusal{Code: peers.RefusedInvalidStep, Reason: "was not told what to do"}
 		}
 		return true, d.checkAsker(ctx, peer, q)
-	case peers.RequestCompare, peers.RequestDigest, peers.RequestLeaderGone, peers.RequestHealth:
+	case peers.RequestCompare, peers.RequestDigest, peers.RequestLeaderDown, peers.RequestHealth:
 		if !ofCluster || !d.Hooks.Member(member.RefOf(peer)) {
-			return true, peers.Refusal{Code: peers.RefusedNow, Reason: "compares its state only with that of members"}
+			return true, peers.Refusal{Code: peers.RefusedUnavailable, Reason: "compares its state only with that of members"}
 		}
 		return true, peers.Refusal{}
 	}
@@ -80,7 +80,7 @@ func (d *Driver) checkAsker(ctx context.Context, peer transport.Identity, q peer
 		verdict.Reason = fmt.Sprintf("has no member %s with this data directory", peer.ID)
 	}
 	if verdict != (peers.Refusal{}) {
-		verdict.Code = peers.RefusedNow
+		verdict.Code = peers.RefusedUnavailable
 		d.Peers.LogRefusal(peer.ID, fmt.Errorf("refused to change members: this node %s", verdict.Reason))
 	}
 	return verdict
@@ -93,7 +93,7 @@ func (d *Driver) answer(q peers.Request) peers.Refusal {
 	var next datadir.Record
 	var reason string
 	switch q.Kind {
-	case peers.RequestProbe, peers.RequestWho:
+	case peers.RequestProbe, peers.RequestIdentify:
 		return peers.Refusal{}
 	case peers.RequestPromise:
 		next, reason = d.formation.promise(d.now(), q.From)
@@ -103,11 +103,11 @@ func (d *Driver) answer(q peers.Request) peers.Refusal {
 		reason = fmt.Sprintf("does not know the request %q", q.Kind)
 	}
 	if reason != "" {
-		return peers.Refusal{Code: peers.RefusedNow, Reason: reason}
+		return peers.Refusal{Code: peers.RefusedUnavailable, Reason: reason}
 	}
 	if err := d.save(next); err != nil {
 		d.Peers.Fail(err)
-		return peers.Refusal{Code: peers.RefusedNow, Reason: "cannot save its promise"}
+		return peers.Refusal{Code: peers.RefusedUnavailable, Reason: "cannot save its promise"}
 	}
 	return peers.Refusal{}
 }
@@ -122,19 +122,19 @@ func (d *Driver) checkIdentity(peer transport.Identity) peers.Refusal {
 	case !own.Known() || !known || inside && at.Ref == who:
 		return peers.Refusal{}
 	case inside: // it was replaced, or this node has not heard yet that it has taken the other's place
-		return peers.Refusal{Code: peers.RefusedNow, Reason: other}
+		return peers.Refusal{Code: peers.RefusedUnavailable, Reason: other}
 	case at.Ref != who:
-		return peers.Refusal{Code: peers.RefusedTaken, Reason: other}
+		return peers.Refusal{Code: peers.RefusedIDInUse, Reason: other}
 	}
-	return peers.Refusal{Code: peers.RefusedReplaced, Reason: fmt.Sprintf("knows the member %s with this very data directory, which says that it is of no cluster: "+
-		"it was restored from before; "+failure.AdviceStaysOut, at.ID)}
+	return peers.Refusal{Code: peers.RefusedIncompatible, Reason: fmt.Sprintf("knows the member %s with this very data directory, which says that it is of no cluster: "+
+		"it was restored from before; "+failure.AdviceReplace, at.ID)}
 }
 
 // checkAddress checks a member of this cluster that is not at its known address.
 func (d *Driver) checkAddress(ctx context.Context, peer transport.Identity, q peers.Request) peers.Refusal {
 	own := d.Identity.ClusterID()
 	at, known := d.Peers.Locate(peer.ID)
-	if q.Kind == peers.RequestWho || !own.Known() || member.ClusterID(peer.Cluster) != own || !known || at.Ref != member.RefOf(peer) || at.Address == q.From.Address && !q.From.MovedAwayFrom(at) {
+	if q.Kind == peers.RequestIdentify || !own.Known() || member.ClusterID(peer.Cluster) != own || !known || at.Ref != member.RefOf(peer) || at.Address == q.From.Address && !q.From.MovedAwayFrom(at) {
 		return peers.Refusal{}
 	}
 	verdict := d.Peers.Check(ctx, q.From)

@@ -55,7 +55,7 @@ type testNode struct {
 // nodeTweaks change a test's node before it starts.
 type nodeTweaks struct {
 	step      func(n *testNode, name string) error // called before each step of Identity.Save
-	addMember func(n *testNode, at member.Place) error
+	addMember func(n *testNode, at member.ServerAddress) error
 	member    func(id string) bool // true for nodes that look like members because of an uncommitted entry
 	bootstrap func(n *testNode) error
 	hints     func() []string
@@ -118,17 +118,19 @@ func startNode(t *testing.T, cfg nodeConfig, tweaks nodeTweaks) *testNode {
 		return err == nil
 	}, func() string { return err.Error() })
 	address := cmp.Or(cfg.Advertise, n.port.Addr().String())
-	n.peers = peers.New(peers.Options{Identity: n.me, Address: address, Key: cfg.ClusterKey, Member: n.member, Knows: tweaks.knows, Fail: fail, Logger: logger})
+	n.peers = peers.New(peers.Options{Identity: n.me, Address: address, Key: cfg.ClusterKey, Member: n.member, MaxLevel: tweaks.knows, Fail: fail, Logger: logger})
 	n.transport = rafttransport.New(rafttransport.Options{
-		Self: member.Place{Ref: n.me.Record().Ref, Address: address}, Logger: logger,
-		Locate: func(id raft.ServerID) (member.Place, bool) { return n.peers.Locate(member.ParseRef(string(id)).ID) },
+		Self: member.ServerAddress{Ref: n.me.Record().Ref, Address: address}, Logger: logger,
+		Locate: func(id raft.ServerID) (member.ServerAddress, bool) {
+			return n.peers.Locate(member.ParseRef(string(id)).ID)
+		},
 		Configuration: func() raft.Configuration {
 			if r := n.raft.Load(); r != nil {
 				return r.GetConfiguration().Configuration()
 			}
 			return raft.Configuration{}
 		},
-		Dial: func(ctx context.Context, to member.Place) (*transport.Conn, error) {
+		Dial: func(ctx context.Context, to member.ServerAddress) (*transport.Conn, error) {
 			return n.peers.DialAt(ctx, transport.KindRaft, to)
 		},
 		HasEntry:       func(uint64, uint64) bool { return false },
@@ -156,7 +158,7 @@ func startNode(t *testing.T, cfg nodeConfig, tweaks nodeTweaks) *testNode {
 			return n.bootstrap()
 		},
 		Begin: func(_ context.Context, founding datadir.Record) error {
-			n.level.Store(uint32(founding.FoundingLevel()))
+			n.level.Store(uint32(founding.InitialLevel()))
 			return nil
 		},
 		AskLeader: func(ctx context.Context, q peers.Request) peers.Refusal {
@@ -165,9 +167,9 @@ func startNode(t *testing.T, cfg nodeConfig, tweaks nodeTweaks) *testNode {
 				return n.found(tweaks, q)
 			}
 			q.From = n.peers.SelfReport()
-			r, err := n.peers.Ask(ctx, member.ParsePlace(at).Address, q)
+			r, err := n.peers.Ask(ctx, member.ParseServerAddress(at).Address, q)
 			if err != nil {
-				return peers.Refusal{Code: peers.RefusedDoubt, Reason: err.Error()}
+				return peers.Refusal{Code: peers.RefusedUnknown, Reason: err.Error()}
 			}
 			return r.Refusal
 		},
@@ -238,17 +240,17 @@ func (n *testNode) members() []member.Member {
 	return member.Members(r.GetConfiguration().Configuration())
 }
 
-func (n *testNode) member(id string) (member.Place, bool) {
+func (n *testNode) member(id string) (member.ServerAddress, bool) {
 	for _, m := range n.members() {
 		if m.ID == id {
-			return m.Place, true
+			return m.ServerAddress, true
 		}
 	}
-	return member.Place{}, false
+	return member.ServerAddress{}, false
 }
 
 func (n *testNode) bootstrap() error {
-	at := member.Place{Ref: n.me.Record().Ref, Address: n.peers.Address}
+	at := member.ServerAddress{Ref: n.me.Record().Ref, Address: n.peers.Address}
 	err := n.raft.Load().BootstrapCluster(raft.Configuration{Servers: []raft.Server{{ID: at.Server(), Address: at.Raft()}}}).Error()
 	if errors.Is(err, raft.ErrCantBootstrap) {
 		return nil
@@ -256,13 +258,13 @@ func (n *testNode) bootstrap() error {
 	return err
 }
 
-func (n *testNode) addMember(at member.Place) error {
+func (n *testNode) addMember(at member.ServerAddress) error {
 	return n.raft.Load().AddVoter(at.Server(), at.Raft(), 0, time.Second).Error()
 }
 
 // found takes a step by which a founding node becomes a voter.
 func (n *testNode) found(tweaks nodeTweaks, q peers.Request) peers.Refusal {
-	at := member.Place{Ref: member.Ref{ID: q.Step.ID, Instance: q.Step.Instance}, Address: q.Step.Address}
+	at := member.ServerAddress{Ref: member.Ref{ID: q.Step.ID, Instance: q.Step.Instance}, Address: q.Step.Address}
 	var err error
 	if tweaks.addMember != nil {
 		err = tweaks.addMember(n, at)
@@ -271,7 +273,7 @@ func (n *testNode) found(tweaks nodeTweaks, q peers.Request) peers.Refusal {
 		err = n.addMember(at)
 	}
 	if err != nil {
-		return peers.Refusal{Code: peers.RefusedNow, Reason: err.Error()}
+		return peers.Refusal{Code: peers.RefusedUnavailable, Reason: err.Error()}
 	}
 	return peers.Refusal{}
 }
@@ -303,8 +305,8 @@ func wantFormed(t *testing.T, nodes ...*testNode) {
 		if n.me.ClusterID() != nodes[0].me.ClusterID() {
 			t.Fatalf("%s is in cluster %s, %s in %s", n.cfg.ID, n.me.ClusterID(), nodes[0].cfg.ID, nodes[0].me.ClusterID())
 		}
-		if len(n.me.Record().ToAdd) != 0 {
-			t.Errorf("%s still owes %v", n.cfg.ID, n.me.Record().ToAdd)
+		if len(n.me.Record().InitialMembers) != 0 {
+			t.Errorf("%s still owes %v", n.cfg.ID, n.me.Record().InitialMembers)
 		}
 	}
 	clustertest.Until(t, func() bool {
@@ -476,7 +478,7 @@ func TestFounderCrashes(t *testing.T) {
 			}
 			nodes := []*testNode{startNode(t, configs[0], nodeTweaks{
 				bootstrap: func(*testNode) error { return crash("bootstrap") },
-				addMember: func(_ *testNode, at member.Place) error { return crash(at.ID) },
+				addMember: func(_ *testNode, at member.ServerAddress) error { return crash(at.ID) },
 			})}
 			for _, cfg := range configs[1:] {
 				nodes = append(nodes, startNode(t, cfg, nodeTweaks{}))
@@ -497,7 +499,7 @@ func TestFounderCrashes(t *testing.T) {
 func TestFounderWaitsForCommittedMembers(t *testing.T) {
 	configs := testConfigs(t, 3)
 	var lost atomic.Bool
-	addMember := func(_ *testNode, at member.Place) error {
+	addMember := func(_ *testNode, at member.ServerAddress) error {
 		if at.ID != "n3" || lost.Swap(true) {
 			return nil
 		}
@@ -521,7 +523,7 @@ func TestWipedFoundingNodeIsNotAdmitted(t *testing.T) {
 	configs := testConfigs(t, 3)
 	crashed := make(chan struct{})
 	var once sync.Once
-	founder := startNode(t, configs[0], nodeTweaks{addMember: func(_ *testNode, at member.Place) error {
+	founder := startNode(t, configs[0], nodeTweaks{addMember: func(_ *testNode, at member.ServerAddress) error {
 		once.Do(func() { close(crashed) })
 		return errors.New("crash")
 	}})
@@ -541,7 +543,7 @@ func TestWipedFoundingNodeIsNotAdmitted(t *testing.T) {
 	if !second.me.ClusterID().Known() {
 		t.Error("the second was kept out by the third")
 	}
-	who := member.Place{Ref: third.me.Record().Ref, Address: third.peers.Address}
+	who := member.ServerAddress{Ref: third.me.Record().Ref, Address: third.peers.Address}
 	if r, err := founder.peers.Ask(t.Context(), who.Address, peers.Request{Kind: peers.RequestAdmit, From: founder.peers.SelfReport(), Member: who.Ref}); err != nil || r.Refusal != (peers.Refusal{}) {
 		t.Fatal(r.Refusal, err)
 	}
@@ -554,7 +556,7 @@ func TestWipedFoundingNodeIsNotAdmitted(t *testing.T) {
 func TestReplacedFounderNeedsAVote(t *testing.T) {
 	configs := testConfigs(t, 3)
 	begun := make(chan struct{}, 99)
-	founder := startNode(t, configs[0], nodeTweaks{addMember: func(_ *testNode, at member.Place) error {
+	founder := startNode(t, configs[0], nodeTweaks{addMember: func(_ *testNode, at member.ServerAddress) error {
 		if at.ID == "n1" {
 			return nil
 		}
@@ -564,8 +566,8 @@ func TestReplacedFounderNeedsAVote(t *testing.T) {
 	startNode(t, configs[1], nodeTweaks{})
 	startNode(t, configs[2], nodeTweaks{})
 	<-begun
-	lost := founder.me.Record().ToAdd[2]
-	disk := member.Place{Ref: member.Ref{ID: lost.ID, Instance: member.Instance{Hi: 1, Lo: 1}}, Address: lost.Address}
+	lost := founder.me.Record().InitialMembers[2]
+	disk := member.ServerAddress{Ref: member.Ref{ID: lost.ID, Instance: member.Instance{Hi: 1, Lo: 1}}, Address: lost.Address}
 	if err := founder.raft.Load().AddNonvoter(disk.Server(), disk.Raft(), 0, time.Second).Error(); err != nil {
 		t.Fatal(err)
 	}
@@ -579,7 +581,7 @@ func TestFounderThatDoesNotLead(t *testing.T) {
 	configs := testConfigs(t, 3)
 	var nodes []*testNode
 	var asked atomic.Int32
-	nodes = append(nodes, startNode(t, configs[0], nodeTweaks{addMember: func(n *testNode, at member.Place) error {
+	nodes = append(nodes, startNode(t, configs[0], nodeTweaks{addMember: func(n *testNode, at member.ServerAddress) error {
 		if at.ID != "n3" {
 			return nil
 		}
@@ -588,7 +590,7 @@ func TestFounderThatDoesNotLead(t *testing.T) {
 		}
 		return raft.ErrNotLeader
 	}}))
-	nodes = append(nodes, startNode(t, configs[1], nodeTweaks{addMember: func(*testNode, member.Place) error {
+	nodes = append(nodes, startNode(t, configs[1], nodeTweaks{addMember: func(*testNode, member.ServerAddress) error {
 		asked.Add(1)
 		return nil
 	}}))
@@ -719,7 +721,7 @@ func TestStatusSaysWhatIsWrong(t *testing.T) {
 	})
 	t.Run("waits to be added", func(t *testing.T) {
 		configs := testConfigs(t, 2)
-		founder := startNode(t, configs[0], nodeTweaks{addMember: func(*testNode, member.Place) error { return errors.New("not today") }})
+		founder := startNode(t, configs[0], nodeTweaks{addMember: func(*testNode, member.ServerAddress) error { return errors.New("not today") }})
 		other := startNode(t, configs[1], nodeTweaks{})
 		untilStatus(t, founder, "is adding node n1: not today")
 		untilStatus(t, other, "was admitted to cluster "+founder.me.ClusterID().String()+" and waits until that is committed")
@@ -737,7 +739,7 @@ func TestDriverRefusesStrangers(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer stranger.Close()
-	p := peers.New(peers.Options{Identity: stranger, Address: "127.0.0.1:1", Key: configs[0].ClusterKey, Member: func(string) (member.Place, bool) { return member.Place{}, false }})
+	p := peers.New(peers.Options{Identity: stranger, Address: "127.0.0.1:1", Key: configs[0].ClusterKey, Member: func(string) (member.ServerAddress, bool) { return member.ServerAddress{}, false }})
 	for _, tc := range []struct {
 		q    peers.Request
 		want string
@@ -745,9 +747,9 @@ func TestDriverRefusesStrangers(t *testing.T) {
 		{peers.Request{Kind: "dance"}, "does not know the request"},
 		{peers.Request{Kind: peers.RequestPromise}, "is a member of a cluster already"},
 		{peers.Request{Kind: peers.RequestAdmit}, "was not asked by a member"},
-		{peers.Request{Kind: peers.RequestChange, Step: &planner.Step{Do: planner.Found, ID: "x", Instance: member.Instance{Hi: 1, Lo: 1}, Address: "127.0.0.1:1"}}, "for nodes of its cluster"},
-		{peers.Request{Kind: peers.RequestChange, Step: &planner.Step{Do: planner.Remove, ID: "n1"}}, "for nodes of its cluster"},
-		{peers.Request{Kind: peers.RequestMember}, "for nodes of its cluster"},
+		{peers.Request{Kind: peers.RequestChange, Step: &planner.Step{Action: planner.Bootstrap, ID: "x", Instance: member.Instance{Hi: 1, Lo: 1}, Address: "127.0.0.1:1"}}, "for nodes of its cluster"},
+		{peers.Request{Kind: peers.RequestChange, Step: &planner.Step{Action: planner.Remove, ID: "n1"}}, "for nodes of its cluster"},
+		{peers.Request{Kind: peers.RequestCheckMembership}, "for nodes of its cluster"},
 		{peers.Request{Kind: peers.RequestRemoved}, "for nodes of its cluster"},
 		{peers.Request{Kind: peers.RequestCompare}, "only with that of members"},
 		{peers.Request{Kind: peers.RequestDigest}, "only with that of members"},
@@ -778,12 +780,12 @@ func TestDriverRefusesStrangers(t *testing.T) {
 
 	// A copy of a member's disk is not where it says that it is. It changes no members.
 	for _, q := range []peers.Request{
-		{Kind: peers.RequestChange, Step: &planner.Step{Do: planner.Found, ID: "y", Instance: stranger.Record().Instance, Address: "127.0.0.1:2"}},
-		{Kind: peers.RequestChange, Step: &planner.Step{Do: planner.Remove, ID: "n0"}},
+		{Kind: peers.RequestChange, Step: &planner.Step{Action: planner.Bootstrap, ID: "y", Instance: stranger.Record().Instance, Address: "127.0.0.1:2"}},
+		{Kind: peers.RequestChange, Step: &planner.Step{Action: planner.Remove, ID: "n0"}},
 	} {
 		q.From = p.SelfReport()
 		r, err := p.Ask(t.Context(), a.peers.Address, q)
-		if err != nil || !strings.Contains(r.Refusal.Reason, "which this one says is its address") || r.Refusal.Final() {
+		if err != nil || !strings.Contains(r.Refusal.Reason, "this node's advertised address") || r.Refusal.Final() {
 			t.Errorf("%s: %+v %v", q.Kind, r.Refusal, err)
 		}
 	}
@@ -793,8 +795,8 @@ func TestDriverRefusesStrangers(t *testing.T) {
 		"id":      func(r *peers.Report) { r.ID = "y" },
 		"disk":    func(r *peers.Report) { r.Instance.Lo++ },
 		"address": func(r *peers.Report) { r.Address = "nowhere" },
-		"known":   func(r *peers.Report) { r.Known = []string{"nowhere"} },
-		"long":    func(r *peers.Report) { r.Known = slices.Repeat([]string{"127.0.0.1:1"}, peers.KnownMax+1) },
+		"known":   func(r *peers.Report) { r.KnownPeers = []string{"nowhere"} },
+		"long":    func(r *peers.Report) { r.KnownPeers = slices.Repeat([]string{"127.0.0.1:1"}, peers.KnownMax+1) },
 	} {
 		from := p.SelfReport()
 		change(&from)
@@ -819,7 +821,7 @@ func TestEmptyNodeChangesNoMembers(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer stranger.Close()
-	p := peers.New(peers.Options{Identity: stranger, Address: "127.0.0.1:1", Key: empty.cfg.ClusterKey, Member: func(string) (member.Place, bool) { return member.Place{}, false }})
+	p := peers.New(peers.Options{Identity: stranger, Address: "127.0.0.1:1", Key: empty.cfg.ClusterKey, Member: func(string) (member.ServerAddress, bool) { return member.ServerAddress{}, false }})
 	for _, of := range []member.ClusterID{{}, {1}} {
 		next := stranger.Record()
 		next.Cluster = of
@@ -827,11 +829,11 @@ func TestEmptyNodeChangesNoMembers(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, q := range []peers.Request{
-			{Kind: peers.RequestChange, Step: &planner.Step{Do: planner.Found, ID: "x", Instance: next.Instance, Address: "127.0.0.1:1"}},
-			{Kind: peers.RequestChange, Step: &planner.Step{Do: planner.Remove, ID: "n1"}},
-			{Kind: peers.RequestMember},
+			{Kind: peers.RequestChange, Step: &planner.Step{Action: planner.Bootstrap, ID: "x", Instance: next.Instance, Address: "127.0.0.1:1"}},
+			{Kind: peers.RequestChange, Step: &planner.Step{Action: planner.Remove, ID: "n1"}},
+			{Kind: peers.RequestCheckMembership},
 			{Kind: peers.RequestRemoved},
-			{Kind: peers.RequestChange, Step: &planner.Step{Do: planner.Move, ID: "x", Instance: next.Instance, Address: "127.0.0.1:1"}},
+			{Kind: peers.RequestChange, Step: &planner.Step{Action: planner.Move, ID: "x", Instance: next.Instance, Address: "127.0.0.1:1"}},
 			{Kind: peers.RequestCompare},
 			{Kind: peers.RequestDigest},
 		} {

@@ -132,7 +132,7 @@ func (f *formation) step(now time.Duration) (next datadir.Record, ask []string) 
 	case f.self.Ref:
 		if promised := f.promisedPeers(now); len(promised) >= f.expect-1 && !f.tooManyFounders(now) {
 			next.Cluster = f.newClusterID // F5
-			next.ToAdd = append([]datadir.FoundingNode{{Ref: f.self.Ref, Address: f.address, Level: f.level}}, promised[:f.expect-1]...)
+			next.InitialMembers = append([]datadir.InitialMember{{Ref: f.self.Ref, Address: f.address, Level: f.level}}, promised[:f.expect-1]...)
 			next.AwaitBackup = f.awaitBackup || slices.ContainsFunc(f.peers(now), func(s observation) bool { return s.AwaitBackup && s.Promised == f.self.Ref })
 			return next, nil
 		}
@@ -164,11 +164,11 @@ func (f *formation) mayPropose(now time.Duration) bool {
 }
 
 // promisedPeers returns the nodes that have promised to join this one, by id.
-func (f *formation) promisedPeers(now time.Duration) []datadir.FoundingNode {
-	var list []datadir.FoundingNode
+func (f *formation) promisedPeers(now time.Duration) []datadir.InitialMember {
+	var list []datadir.InitialMember
 	for _, s := range f.peers(now) {
 		if s.Promised == f.self.Ref {
-			list = append(list, datadir.FoundingNode{Ref: s.Ref, Address: s.Address, Level: s.Level})
+			list = append(list, datadir.InitialMember{Ref: s.Ref, Address: s.Address, Level: s.Level})
 		}
 	}
 	return list

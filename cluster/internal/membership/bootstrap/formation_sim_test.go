@@ -100,7 +100,7 @@ func (w *simWorld) save(n *simNode, next datadir.Record) bool {
 		n.up = nil
 		return false
 	}
-	if !n.disk.Cluster.Known() && len(next.ToAdd) > 0 {
+	if !n.disk.Cluster.Known() && len(next.InitialMembers) > 0 {
 		w.minted[next.Cluster] = next.ID
 	}
 	n.disk = next
@@ -151,7 +151,7 @@ func (w *simWorld) step(n *simNode) {
 	for _, address := range ask {
 		w.send(n, peers.RequestPromise, address)
 	}
-	for _, p := range n.up.self.ToAdd {
+	for _, p := range n.up.self.InitialMembers {
 		if p.Ref != n.up.self.Ref {
 			w.send(n, peers.RequestAdmit, p.Address)
 		}
@@ -275,7 +275,7 @@ func (w *simWorld) run(steps int) {
 func (w *simWorld) String() string {
 	s := fmt.Sprintf("expect %d at %v, minted %v\n", w.expect, w.now, w.minted)
 	for _, n := range w.nodes {
-		s += fmt.Sprintf("  %s cluster %.8s promised to %q owes %d up %t", n.disk.ID, n.disk.Cluster, n.disk.Promised.ID, len(n.disk.ToAdd), n.up != nil)
+		s += fmt.Sprintf("  %s cluster %.8s promised to %q owes %d up %t", n.disk.ID, n.disk.Cluster, n.disk.Promised.ID, len(n.disk.InitialMembers), n.up != nil)
 		if n.up != nil {
 			s += ": " + n.up.waitingFor(w.now)
 		}

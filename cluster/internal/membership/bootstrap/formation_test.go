@@ -85,7 +85,7 @@ func TestFormationStep(t *testing.T) {
 			for _, id := range tc.ask {
 				asked = append(asked, testPlace(id))
 			}
-			for _, p := range next.ToAdd {
+			for _, p := range next.InitialMembers {
 				owed = append(owed, p.ID)
 			}
 			if !slices.Equal(ask, asked) || !slices.Equal(owed, tc.owed) || next.Cluster.Known() != (tc.owed != nil) {
@@ -197,7 +197,7 @@ func TestFormationWaitingFor(t *testing.T) {
 	founded := testReport("n2", "n2")
 	founded.Cluster = member.ClusterID{0xab}
 	choosing := founded
-	choosing.Chosen = []string{"n2", "n3"}
+	choosing.PendingMembers = []string{"n2", "n3"}
 	rival := testReport("n3", "")
 	rival.Boot.Hi, rival.Instance.Hi = 7, 7
 	copied := testReport("n3", "")
@@ -247,13 +247,13 @@ func TestFormationAddresses(t *testing.T) {
 	f.join = []string{"seed:1", testPlace("n3")}
 	r := testReport("n4", "")
 	for i := range 2 * hintsMax {
-		r.Known = append(r.Known, fmt.Sprintf("hint:%d", i+1))
+		r.KnownPeers = append(r.KnownPeers, fmt.Sprintf("hint:%d", i+1))
 	}
 	f.observe(0, r)
 	if got := f.addresses(); len(got) != 2+hintsMax || !slices.Contains(got, "seed:1") || !slices.Contains(got, testPlace("n4")) || slices.Contains(got, testPlace("n3")) {
 		t.Errorf("%d: %v", len(got), got)
 	}
-	if got := f.report(0).Known; !slices.Equal(got, []string{testPlace("n4")}) {
+	if got := f.report(0).KnownPeers; !slices.Equal(got, []string{testPlace("n4")}) {
 		t.Error(got)
 	}
 	f.observe(stuckAfter+1, testReport("n5", ""))

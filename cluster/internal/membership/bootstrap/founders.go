@@ -125,7 +125,7 @@ func (f *formation) waitingFor(now time.Duration) string {
 			"lockd members replace %s %s %s; if that is another machine, give this one an id of its own", f.self.ID, f.self.ID, f.self.ID, f.address)
 	}
 	if s, found := f.cluster(now); found {
-		if slices.Contains(s.Chosen, f.self.ID) {
+		if slices.Contains(s.PendingMembers, f.self.ID) {
 			return fmt.Sprintf("%s founded cluster %s and is about to add this node", s.ID, s.Cluster)
 		}
 		return fmt.Sprintf("%s is in cluster %s, and this node waits to be added to it: lockd members add %s %s", s.ID, s.Cluster, f.self.ID, f.address)

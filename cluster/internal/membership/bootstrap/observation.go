@@ -26,12 +26,12 @@ func (f *formation) report(now time.Duration) peers.Report {
 		Ref: f.self.Ref, Boot: f.boot, Address: f.address, Expect: f.expect, Level: f.level, AwaitBackup: f.awaitBackup,
 		Promised: f.self.Promised, Cluster: f.self.Cluster,
 	}
-	for _, p := range f.self.ToAdd {
-		r.Chosen = append(r.Chosen, p.ID)
+	for _, p := range f.self.InitialMembers {
+		r.PendingMembers = append(r.PendingMembers, p.ID)
 	}
 	for _, s := range f.recent(now) {
-		if len(r.Known) < peers.KnownMax {
-			r.Known = append(r.Known, s.Address)
+		if len(r.KnownPeers) < peers.KnownMax {
+			r.KnownPeers = append(r.KnownPeers, s.Address)
 		}
 	}
 	return r
@@ -56,7 +56,7 @@ func (f *formation) observe(now time.Duration, r peers.Report) {
 	if _, ok := f.seen[key]; ok || len(f.seen) < seenMax {
 		f.seen[key] = observation{Report: r, at: now}
 	}
-	f.addHints(now, r.Known)
+	f.addHints(now, r.KnownPeers)
 	for key, s := range f.seen {
 		if now-s.at > stuckAfter {
 			delete(f.seen, key)

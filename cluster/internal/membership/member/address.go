@@ -12,8 +12,8 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// ValidID returns what is wrong with a node id, or nil. Only few characters are allowed, so that an
-// id looks the same in a flag, a URL, a log line and a metric.
+// ValidID returns an error if id is not a valid node ID. The character set is small so that an ID
+// looks the same in a flag, a URL, a log line and a metric.
 func ValidID(id string) error {
 	if id == "" {
 		return errors.New("required")
@@ -37,10 +37,10 @@ type purpose uint8
 const (
 	_          purpose = iota
 	Listenable         // port 0 and unspecified hosts are allowed
-	Dialable           // it must name one host and one port
+	Dialable           // must name a specific host and port
 )
 
-// ValidAddress returns what is wrong with a HOST:PORT, or nil.
+// ValidAddress returns an error if address is not a valid HOST:PORT for the given purpose.
 func ValidAddress(address string, p purpose) error {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -57,16 +57,15 @@ func ValidAddress(address string, p purpose) error {
 		return nil
 	}
 	if number == 0 {
-		return errors.New("port 0 cannot be dialled")
+		return errors.New("port 0 cannot be dialed")
 	}
 	if Unspecified(address) {
-		return fmt.Errorf("%q stands for all addresses; name one host", host)
+		return fmt.Errorf("%q is a wildcard address; name one host", host)
 	}
 	return nil
 }
 
-// Unspecified tells whether the host of an address stands for all addresses of a machine, as
-// 0.0.0.0 does.
+// Unspecified reports whether the host in address is a wildcard, such as 0.0.0.0.
 func Unspecified(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
@@ -76,29 +75,29 @@ func Unspecified(address string) bool {
 	return host == "" || ip != nil && ip.IsUnspecified()
 }
 
-// PortAbove returns address with the next higher port, where the gossip of a node is.
-func PortAbove(address string) (string, bool) { return portBeside(address, 1) }
+// PortAbove returns address with the next higher port, which a node uses for gossip.
+func PortAbove(address string) (string, bool) { return offsetPort(address, 1) }
 
 // PortBelow returns address with the next lower port.
-func PortBelow(address string) (string, bool) { return portBeside(address, -1) }
+func PortBelow(address string) (string, bool) { return offsetPort(address, -1) }
 
-func portBeside(address string, by int) (string, bool) {
+func offsetPort(address string, by int) (string, bool) {
 	host, port, err := net.SplitHostPort(address)
 	number, wrong := strconv.Atoi(port)
 	beside := number + by
 	return net.JoinHostPort(host, strconv.Itoa(beside)), err == nil && wrong == nil && number > 0 && beside > 0 && beside <= math.MaxUint16
 }
 
-// resolvedMax bounds how many addresses of a DNS name are used. It is far above the size of any
+// resolvedMax limits how many of a DNS name's addresses are used. It far exceeds the size of any
 // cluster.
 const resolvedMax = 16
 
-// resolveTimeout bounds one DNS lookup.
+// resolveTimeout limits one DNS lookup.
 const resolveTimeout = 3 * time.Second
 
-// Resolve returns all addresses of a DNS name with a port. It looks them up each time, because
-// several nodes may share a name, and nodes move. If address has an IP, or cannot be resolved, it
-// is returned as it is.
+// Resolve resolves a HOST:PORT to all its addresses. It does not cache, because several nodes can
+// share a name, and nodes move. An IP address, or a name that does not resolve, is returned
+// unchanged.
 func Resolve(ctx context.Context, address string) []string {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil || net.ParseIP(host) != nil {
@@ -110,10 +109,10 @@ func Resolve(ctx context.Context, address string) []string {
 	if err != nil || len(hosts) == 0 {
 		return []string{address}
 	}
-	return eachOf(hosts, port)
+	return withPort(hosts, port)
 }
 
-func eachOf(hosts []string, port string) (all []string) {
+func withPort(hosts []string, port string) (all []string) {
 	for _, host := range hosts[:min(len(hosts), resolvedMax)] {
 		all = append(all, net.JoinHostPort(host, port))
 	}

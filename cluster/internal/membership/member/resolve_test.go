@@ -7,10 +7,10 @@ import (
 
 // Several nodes have one DNS name, like a headless service in Kubernetes: all addresses are used.
 func TestNameOfSeveralNodes(t *testing.T) {
-	if got := eachOf([]string{"10.0.0.1", "10.0.0.2", "::1"}, "76"); !slices.Equal(got, []string{"10.0.0.1:76", "10.0.0.2:76", "[::1]:76"}) {
+	if got := withPort([]string{"10.0.0.1", "10.0.0.2", "::1"}, "76"); !slices.Equal(got, []string{"10.0.0.1:76", "10.0.0.2:76", "[::1]:76"}) {
 		t.Errorf("%v", got)
 	}
-	if got := eachOf(slices.Repeat([]string{"10.0.0.1"}, 99), "76"); len(got) != resolvedMax {
+	if got := withPort(slices.Repeat([]string{"10.0.0.1"}, 99), "76"); len(got) != resolvedMax {
 		t.Errorf("%d addresses of one name", len(got))
 	}
 	if got := Resolve(t.Context(), "localhost:7600"); len(got) == 0 || got[0] == "localhost:7600" {

@@ -34,13 +34,13 @@ func TestPlan(t *testing.T) {
 		change admin.MemberChange
 		want   string // the steps, or what the refusal says
 	}{
-		{"n1* n2 n3", change(admin.AddMember, "n4"), "join n4, catch up n4, promote n4"},
-		{"n1* n2 n3 n4-", change(admin.AddMember, "n4"), "catch up n4, promote n4"}, // it was interrupted
+		{"n1* n2 n3", change(admin.AddMember, "n4"), "join n4, catch_up n4, promote n4"},
+		{"n1* n2 n3 n4-", change(admin.AddMember, "n4"), "catch_up n4, promote n4"}, // it was interrupted
 		{"n1* n2 n3", admin.MemberChange{Action: admin.AddMember, ID: "n4", Address: "n4:1", NonVoter: true}, "join n4"},
-		{"n1* n2 n3", change(admin.AddMember, "n2"), "a member already"},
-		{"n1* n2 n3", admin.MemberChange{Action: admin.AddMember, ID: "n4", Address: "n2:1"}, "two cannot have one address"},
-		{"n1* n2 n3!-", admin.MemberChange{Action: admin.AddMember, ID: "n4", Address: "n3:1"}, "two cannot have one address"},
-		{"n1* n2! n3", change(admin.AddMember, "n4"), "join n4, catch up n4, promote n4"},
+		{"n1* n2 n3", change(admin.AddMember, "n2"), "already a member"},
+		{"n1* n2 n3", admin.MemberChange{Action: admin.AddMember, ID: "n4", Address: "n2:1"}, "cannot share an address"},
+		{"n1* n2 n3!-", admin.MemberChange{Action: admin.AddMember, ID: "n4", Address: "n3:1"}, "cannot share an address"},
+		{"n1* n2! n3", change(admin.AddMember, "n4"), "join n4, catch_up n4, promote n4"},
 
 		{"n1* n2 n3", change(admin.RemoveMember, "n3"), "remove n3"},
 		{"n1* n2 n3", change(admin.RemoveMember, "n1"), "transfer , remove n1"},
@@ -49,35 +49,35 @@ func TestPlan(t *testing.T) {
 		{"n1* n2 n3! n4- n5-", change(admin.RemoveMember, "n2"), "only 1 of 2 voters"},
 		{"n1*", change(admin.RemoveMember, "n1"), "no other voter"},
 		{"n1* n2-", change(admin.RemoveMember, "n1"), "no other voter"},
-		{"n1* n2 n3", change(admin.RemoveMember, "n9"), `no member is called "n9": there are n1, n2, n3`},
+		{"n1* n2 n3", change(admin.RemoveMember, "n9"), `no member is named "n9": the members are n1, n2, n3`},
 
 		{"n1* n2 n3", change(admin.DemoteMember, "n1"), "transfer , demote n1"},
-		{"n1* n2 n3-", change(admin.DemoteMember, "n3"), "has no vote"},
+		{"n1* n2 n3-", change(admin.DemoteMember, "n3"), "is not a voter"},
 		{"n1* n2! n3", change(admin.DemoteMember, "n3"), "only 1 of 2 voters"},
-		{"n1* n2 n3-", change(admin.PromoteMember, "n3"), "catch up n3, promote n3"},
-		{"n1* n2 n3", change(admin.PromoteMember, "n3"), "has a vote already"},
+		{"n1* n2 n3-", change(admin.PromoteMember, "n3"), "catch_up n3, promote n3"},
+		{"n1* n2 n3", change(admin.PromoteMember, "n3"), "is already a voter"},
 		{"n1* n2 n3!-", change(admin.PromoteMember, "n3"), "not alive"},
 
 		{"n1* n2 n3", change(admin.TransferLeadership, ""), "transfer "},
 		{"n1* n2 n3", change(admin.TransferLeadership, "n3"), "transfer n3"},
-		{"n1* n2 n3", change(admin.TransferLeadership, "n1"), "the leader already"},
+		{"n1* n2 n3", change(admin.TransferLeadership, "n1"), "already the leader"},
 		{"n1* n2 n3!", change(admin.TransferLeadership, "n3"), "not alive"},
-		{"n1* n2 n3-", change(admin.TransferLeadership, "n3"), "has no vote"},
+		{"n1* n2 n3-", change(admin.TransferLeadership, "n3"), "is not a voter"},
 
-		{"n1* n2 n3!", replace("n3", "n4"), "join n4, catch up n4, remove n3, promote n4"},
-		{"n1* n2 n3! n4-", replace("n3", "n4"), "catch up n4, remove n3, promote n4"},
-		{"n1* n2 n3!", replace("n3", "n3"), "remove n3, join n3, catch up n3, promote n3"},
+		{"n1* n2 n3!", replace("n3", "n4"), "join n4, catch_up n4, remove n3, promote n4"},
+		{"n1* n2 n3! n4-", replace("n3", "n4"), "catch_up n4, remove n3, promote n4"},
+		{"n1* n2 n3!", replace("n3", "n3"), "remove n3, join n3, catch_up n3, promote n3"},
 		{"n1* n2 n3", replace("n3", "n3"), "is alive: stop it"},
-		{"n1* n2 n3", replace("n1", "n4"), "join n4, catch up n4, promote n4, transfer , remove n1"},
+		{"n1* n2 n3", replace("n1", "n4"), "join n4, catch_up n4, promote n4, transfer , remove n1"},
 		{"n1* n2 n3-", replace("n3", "n4"), "join n4, remove n3"},
-		{"n1* n2 n3", replace("n9", "n4"), "no member is called"},
-		{"n1* n2 n4-", replace("n3", "n4"), "add n4 to complete that"}, // it was interrupted
-		{"n1* n2 n3", change("dissolve", "n1"), "no change of members is called"},
+		{"n1* n2 n3", replace("n9", "n4"), "no member is named"},
+		{"n1* n2 n4-", replace("n3", "n4"), "add n4 to complete the change"}, // it was interrupted
+		{"n1* n2 n3", change("dissolve", "n1"), "unknown membership change"},
 	} {
 		steps, err := Plan(cluster(c.now), c.change)
 		var got []string
 		for _, s := range steps {
-			got = append(got, string(s.Do)+" "+s.ID)
+			got = append(got, string(s.Action)+" "+s.ID)
 		}
 		switch text := strings.Join(got, ", "); {
 		case err != nil && (!strings.Contains(err.Error(), c.want) || !errors.Is(err, backend.ErrRefused) && !errors.Is(err, lockapi.ErrInvalid)):
@@ -92,7 +92,7 @@ func TestPlan(t *testing.T) {
 func TestStepIsForOneDisk(t *testing.T) {
 	now := cluster("n1* n2 n3!")
 	steps, err := Plan(now, admin.MemberChange{Action: admin.ReplaceMember, Old: "n3", ID: "n3", Address: "n3:1"})
-	if err != nil || steps[0].Do != Remove || steps[0].Done(now) {
+	if err != nil || steps[0].Action != Remove || steps[0].Done(now) {
 		t.Fatalf("%v, %v", steps, err)
 	}
 	now[2].Instance, now[2].Alive = member.Instance{Lo: 2}, true
@@ -109,7 +109,7 @@ func TestStepIsForOneDisk(t *testing.T) {
 // n1 has handed over the leadership, as planned, and was elected again before the next step.
 func TestStepThatFindsALeader(t *testing.T) {
 	for _, do := range []Action{Remove, Demote} {
-		if err := (Step{Do: do, ID: "n1"}).Check(cluster("n1* n2 n3")); !errors.Is(err, backend.ErrRefused) {
+		if err := (Step{Action: do, ID: "n1"}).Check(cluster("n1* n2 n3")); !errors.Is(err, backend.ErrRefused) {
 			t.Errorf("%s a leader: %v", do, err)
 		}
 	}
@@ -146,7 +146,7 @@ func FuzzPlan(f *testing.F) {
 // Somebody else has added the node at another address since this was planned. Its vote would go to a disk that knows nothing of the
 // votes that it has given.
 func TestJoinTakesNoPlace(t *testing.T) {
-	step := Step{Do: Join, ID: "n2", Address: "elsewhere:1"}
+	step := Step{Action: Join, ID: "n2", Address: "elsewhere:1"}
 	if now := cluster("n1* n2 n3"); step.Done(now) || !errors.Is(step.Check(now), backend.ErrRefused) {
 		t.Errorf("%v: %v", step, step.Check(now))
 	}

@@ -117,7 +117,7 @@ func thisProgram(nodes int) *rules {
 	return &rules{
 		nodes: nodes,
 		counts: func(r *rules, _ *disk, of, from int) bool {
-			return member.Place{Ref: r.ref(of)}.IsAnsweredBy(r.ref(from))
+			return member.ServerAddress{Ref: r.ref(of)}.Matches(r.ref(from))
 		},
 		hears:     func(*disk, int) bool { return true },
 		withholds: true,

@@ -1,5 +1,5 @@
-// Package member has the ids and addresses of members, and the numbers that identify clusters and
-// data directories.
+// Package member defines the IDs and addresses of members, and the IDs of clusters and data
+// directories.
 package member
 
 import (
@@ -15,23 +15,24 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// A Ref is a node together with its data directory. For raft each data directory is a server of its own, called ID/INSTANCE. A vote or an
-// acknowledgement belongs to the disk that it was written to: a node that comes back with an empty disk has forgotten what it promised. So
-// it is a new server, which the members have to add, however it is called.
+// A Ref identifies a node together with its data directory. To Raft, each data directory is a
+// separate server, named ID/INSTANCE. A vote or an acknowledgment belongs to the disk that recorded
+// it, and a node that returns with an empty disk has forgotten its promises. It is therefore a new
+// server that must be added to the cluster, even if it has the same ID.
 type Ref struct {
 	ID       string   `json:"id"`
 	Instance Instance `json:"instance"`
 }
 
-// RefOf returns who has proved an identity in a handshake.
+// RefOf returns the Ref of a peer that a handshake has authenticated.
 func RefOf(peer transport.Identity) Ref { return Ref{peer.ID, Instance(peer.Instance)} }
 
-// Server returns raft's id of the node.
+// Server returns the node's Raft server ID.
 func (r Ref) Server() raft.ServerID { return raft.ServerID(r.String()) }
 
 func (r Ref) String() string { return r.ID + "/" + r.Instance.String() }
 
-// ParseRef is the inverse of String. Text of another form gives the zero Ref, which is no member.
+// ParseRef is the inverse of String. Malformed input yields the zero Ref, which matches no member.
 func ParseRef(text string) (r Ref) {
 	id, instance, _ := strings.Cut(text, "/")
 	if r.Instance.UnmarshalText([]byte(instance)) != nil {
@@ -41,75 +42,77 @@ func ParseRef(text string) (r Ref) {
 	return r
 }
 
-// A Place is where a member is. raft uses its string form as the address of a server:
+// A ServerAddress locates a member. Raft uses its string form as the server's address:
 //
 //	ID/INSTANCE@HOST:PORT      a member that has never moved
 //	ID/INSTANCE+N@HOST:PORT    a member after its Nth move
 //
-// Because it contains the Ref, two servers never have the same place, even if one comes to the
-// other's former address. That matters because raft remembers the candidate that it voted for by
-// its place, and keeps connections by place. If places were plain addresses, a vote for the former
-// member at an address would also count for the present one, and one node's responses could count
-// as another's. Ids contain none of '/', '@' and '+'.
-type Place struct {
+// Because it includes the Ref, two servers never have the same ServerAddress, even if one takes
+// over the other's HOST:PORT. This matters because Raft records its vote, and pools connections, by
+// address. With plain addresses, a vote for the previous member at an address would also count for
+// the current one, and one node's responses could count as another's. IDs never contain '/', '@' or
+// '+'.
+type ServerAddress struct {
 	Ref
 	Move    uint64
 	Address string
 }
 
-// IsAnsweredBy tells whether an answer of who counts as one of the member: a vote, or that an entry is on its disk.
-func (p Place) IsAnsweredBy(who Ref) bool { return p.Ref == who }
+// Matches reports whether a response from who, such as a vote or an acknowledgment, counts as this
+// member's.
+func (p ServerAddress) Matches(who Ref) bool { return p.Ref == who }
 
-// Raft returns raft's address of the member.
-func (p Place) Raft() raft.ServerAddress {
+// Raft returns the member's Raft address.
+func (p ServerAddress) Raft() raft.ServerAddress {
 	if p.Move == 0 {
 		return raft.ServerAddress(p.Ref.String() + "@" + p.Address)
 	}
 	return raft.ServerAddress(fmt.Sprintf("%s+%d@%s", p.Ref, p.Move, p.Address))
 }
 
-// ParsePlace is the inverse of Raft. An address of another form gives the zero Place.
-func ParsePlace(a raft.ServerAddress) Place {
+// ParseServerAddress is the inverse of Raft. Malformed input yields the zero value.
+func ParseServerAddress(a raft.ServerAddress) ServerAddress {
 	who, address, found := strings.Cut(string(a), "@")
 	ref, number, moved := strings.Cut(who, "+")
-	p := Place{Ref: ParseRef(ref), Address: address}
+	p := ServerAddress{Ref: ParseRef(ref), Address: address}
 	if moved {
 		var err error
 		if p.Move, err = strconv.ParseUint(number, 10, 64); err != nil {
-			return Place{}
+			return ServerAddress{}
 		}
 	}
 	if !found || p.Ref == (Ref{}) || moved == (p.Move == 0) {
-		return Place{}
+		return ServerAddress{}
 	}
 	return p
 }
 
-// Max is how many members a cluster can have: far more than is useful, since each one gets every entry.
+// Max is the maximum number of members. It is far more than is useful, since every member receives
+// every entry.
 const Max = 64
 
-// A Member is one server of a cluster.
+// A Member is one server in a cluster.
 type Member struct {
-	Place
+	ServerAddress
 	Voter bool
 }
 
-// Members returns the members of a configuration of raft.
+// Members returns the members of a Raft configuration.
 func Members(c raft.Configuration) []Member {
 	all := make([]Member, 0, len(c.Servers))
 	for _, s := range c.Servers {
-		all = append(all, Member{ParsePlace(s.Address), s.Suffrage == raft.Voter})
+		all = append(all, Member{ParseServerAddress(s.Address), s.Suffrage == raft.Voter})
 	}
 	return all
 }
 
-// A ClusterID is a random number that the node which founds a cluster chooses. Zero means that a
-// node is not a member yet.
+// A ClusterID is a random number chosen by the bootstrap node. Zero means that a node has not
+// joined a cluster.
 type ClusterID [16]byte
 
 func (c ClusterID) Known() bool { return c != ClusterID{} }
 
-// String returns 32 hexadecimal digits; "" for zero.
+// String returns 32 hexadecimal digits, or "" for zero.
 func (c ClusterID) String() string {
 	if !c.Known() {
 		return ""
@@ -117,10 +120,10 @@ func (c ClusterID) String() string {
 	return hex.EncodeToString(c[:])
 }
 
-// MarshalText is String, for JSON.
+// MarshalText implements encoding.TextMarshaler.
 func (c ClusterID) MarshalText() ([]byte, error) { return []byte(c.String()), nil }
 
-// UnmarshalText reads what MarshalText wrote.
+// UnmarshalText implements encoding.TextUnmarshaler.
 func (c *ClusterID) UnmarshalText(text []byte) error {
 	*c = ClusterID{}
 	if len(text) == 0 {
@@ -129,17 +132,17 @@ func (c *ClusterID) UnmarshalText(text []byte) error {
 	return decodeHex(c[:], text)
 }
 
-// An Instance is the random number of a data directory. It tells apart two directories with the
-// same node id. A copy of a directory has the same number.
+// An Instance is a data directory's random ID. It distinguishes directories that have the same node
+// ID. A copy of a directory has the same Instance.
 type Instance fsm.Nonce
 
 // String returns 32 hexadecimal digits.
 func (i Instance) String() string { return fmt.Sprintf("%016x%016x", i.Hi, i.Lo) }
 
-// MarshalText is String, for JSON.
+// MarshalText implements encoding.TextMarshaler.
 func (i Instance) MarshalText() ([]byte, error) { return []byte(i.String()), nil }
 
-// UnmarshalText reads what MarshalText wrote.
+// UnmarshalText implements encoding.TextUnmarshaler.
 func (i *Instance) UnmarshalText(text []byte) error {
 	var b [16]byte
 	if err := decodeHex(b[:], text); err != nil {

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Allocate sets the size of file and allocates its blocks, if the file system can do that. So a
-// full disk is noticed here and not during an append.
+// Allocate sets the size of file and, if the file system supports it, preallocates its blocks, so
+// that a full disk is detected here instead of during an append.
 func Allocate(file *os.File, size int64) error {
 	for {
 		err := unix.Fallocate(int(file.Fd()), 0, 0, size)
@@ -22,8 +22,8 @@ func Allocate(file *os.File, size int64) error {
 	}
 }
 
-// flush makes the content of a file durable, but not its modification time.
-func flush(file *os.File) error {
+// syncData makes a file's contents durable, but not its modification time.
+func syncData(file *os.File) error {
 	for {
 		if err := unix.Fdatasync(int(file.Fd())); !errors.Is(err, unix.EINTR) {
 			return err

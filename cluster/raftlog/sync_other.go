@@ -7,4 +7,4 @@ import "os"
 // Allocate sets the size of file.
 func Allocate(file *os.File, size int64) error { return file.Truncate(size) }
 
-func flush(file *os.File) error { return file.Sync() }
+func syncData(file *os.File) error { return file.Sync() }

@@ -45,11 +45,11 @@ func TestAppendIsFlushed(t *testing.T) {
 //fault:ack-before-fsync
 func TestLaterFlush(t *testing.T) {
 	for what, next := range map[string]func(l *Log) error{
-		"Flush":          (*Log).Flush,
+		"Flush":          (*Log).Sync,
 		"the next write": func(l *Log) error { return l.Append(testEntries(2, 2, 1)) },
 	} {
 		l := mustOpen(t, testDir(t))
-		if err := errors.Join(l.Append(testEntries(1, 1, 1)), l.Flush(), l.Flush()); err != nil {
+		if err := errors.Join(l.Append(testEntries(1, 1, 1)), l.Sync(), l.Sync()); err != nil {
 			t.Fatal(err)
 		}
 		sound := l.tail.file
@@ -101,7 +101,7 @@ func TestSegmentIsFlushed(t *testing.T) {
 // A record is valid only in its segment and at its offset. Old data in a reused file, or data from
 // elsewhere, is never taken for a record.
 func TestRecordIsValidOnlyAtItsPosition(t *testing.T) {
-	h := headOf(&raft.Log{Index: 1, Term: 1}, 1)
+	h := entryHead(&raft.Log{Index: 1, Term: 1}, 1)
 	data := appendRecord(nil, 7, 640, h, []byte("payload"))
 	for what, c := range map[string]struct {
 		seed   uint32
