@@ -43,7 +43,7 @@ func (f *failStop) storeLazily(entries []*raft.Log) error {
 	}
 	f.flushing.begin(entries[0])
 	go func() {
-		f.flushing.end(f.writeLog("flush the log", f.log.Flush))
+		f.flushing.end(f.writeLog("flush the log", f.log.Sync))
 		f.measure(began)
 	}()
 	return nil
