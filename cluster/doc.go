@@ -24,7 +24,7 @@
 // knowing it cannot acknowledge anything, because its proposals do not commit.
 //
 // Once a command is sent, its outcome is unknown until the response arrives. The node resends it
-// when the route changes, when the leader refuses it, after a second without a response, and when
+// when the route changes, when the leader refuses it, after 4 s without a response, and when
 // an installed snapshot covers its entry but lacks its response. (Acquires are not looked up in
 // snapshots, because their response also says when the session was last renewed.) The state machine
 // deduplicates retries.

@@ -97,7 +97,7 @@ func (n *Node) readState(ctx context.Context, stale bool) (*fsm.View, error) {
 // otherwise miss its own write on the same node. The wait is bounded, because stale reads must also
 // work without a leader.
 func (n *Node) awaitOwnReplies(ctx context.Context) {
-	at := n.pending.AnsweredAt()
+	at := n.pending.RespondedAt()
 	if n.machine.AppliedIndex() >= at {
 		return
 	}
@@ -146,7 +146,7 @@ func (n *Node) confirmedView(current *leader.Leader) *fsm.View {
 		<-ctx.Done()
 		return nil
 	}
-	at, known := n.link.Ask(ctx)
+	at, known := n.link.ReadIndex(ctx)
 	if !known || !n.machine.AwaitApplied(ctx, at.Index) {
 		return nil
 	}

@@ -287,7 +287,7 @@ func (n *Node) leadershipLost() { n.server.RefuseAll() }
 // announceCommitted notifies the other nodes of a committed entry that one of their clients is
 // waiting for.
 func (n *Node) announceCommitted(at fsm.Index, term fsm.Term) {
-	n.server.Tell(forward.Committed{Index: at, Term: term})
+	n.server.Announce(forward.Committed{Index: at, Term: term})
 }
 
 // propose submits an entry to Raft and returns a function that waits until it is applied locally.

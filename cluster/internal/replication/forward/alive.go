@@ -11,20 +11,21 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// The leader knows which nodes are alive, and how far they have applied the log: those that have
-// pinged it within one heartbeat timeout. Each pong lists them, so every node knows them too.
+// The leader tracks which nodes are alive, meaning that they pinged it within one heartbeat
+// timeout, and how far they have applied the log. Each pong lists the live nodes, so followers know
+// them too.
 
 // forgetAfter is how many heartbeat timeouts a node may be silent before it is forgotten.
 const forgetAfter = 1000
 
-// A contact is the last time another node was heard from.
+// A contact records the last contact with another node.
 type contact struct {
 	at      time.Duration
 	applied fsm.Index
-	write   time.Duration // how long a write to its log takes; 0 is not known
+	write   time.Duration // its log write latency; 0 if unknown
 }
 
-// noteContact notes that a node is alive.
+// noteContact records that a node is alive.
 func (f *Server) noteContact(who member.Ref) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -33,25 +34,24 @@ func (f *Server) noteContact(who member.Ref) {
 	f.contacts[who] = c
 }
 
-// writeTimeMax bounds what a node says about its writes, in microseconds.
+// writeTimeMax caps the write latency that a node reports, in microseconds.
 const writeTimeMax = uint64(time.Hour / time.Microsecond)
 
-// notePing notes the last applied entry of a node, and how long its writes take.
+// notePing records a node's applied index and write latency.
 func (f *Server) notePing(who member.Ref, applied fsm.Index, write time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.contacts[who] = contact{f.Now(), applied, write}
 }
 
-// Applied returns the last applied entry of each node that was heard from within one heartbeat
-// timeout, by id.
+// Applied returns each live node's applied index, by ID.
 func (f *Server) Applied() map[string]fsm.Index {
 	all := make(map[string]fsm.Index)
 	f.eachAlive(func(id string, c contact) { all[id] = c.applied })
 	return all
 }
 
-// WriteTimes returns how long the writes of these nodes to their logs take; 0 is not known.
+// WriteTimes returns each live node's log write latency, by ID; 0 means unknown.
 func (f *Server) WriteTimes() map[string]time.Duration {
 	all := make(map[string]time.Duration)
 	f.eachAlive(func(id string, c contact) { all[id] = c.write })
@@ -71,12 +71,13 @@ func (f *Server) eachAlive(do func(id string, c contact)) {
 	}
 }
 
-// Alive returns the ids of the nodes that were heard from within one heartbeat timeout.
+// Alive returns the IDs of the nodes that were in contact within one heartbeat timeout.
 func (f *Server) Alive() []string { return slices.Sorted(maps.Keys(f.Applied())) }
 
-var errPong = errors.New("a pong does not decode")
+var errPong = errors.New("malformed pong")
 
-// appendPong encodes the body of a pong: the sender's term and machine time, or zeros if it does not lead, and the ids of the nodes that are alive.
+// appendPong encodes a pong's body: the sender's term and machine time (zeros if it is not the
+// leader), and the IDs of the live nodes.
 func appendPong(dst []byte, term fsm.Term, now fsm.Instant, ids []string) []byte {
 	dst = appendNumbers(dst, uint64(term), uint64(now))
 	for _, id := range ids {

@@ -11,19 +11,22 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// Raft tells a follower what is committed only with the next entries, or some hundredths of a second later. Who waits until another node
-// has applied an entry, as a read there does, would wait for that. So the leader says it on the streams, too.
+// Raft notifies a follower of a commit only with the next entries, or tens of milliseconds later.
+// That would delay anything that waits for a follower to apply an entry, such as a read on that
+// follower. The leader therefore also announces commits on the forward streams.
 
-// A Committed names an entry that is committed. Who has an entry with this index and term has all before it as they are committed.
+// A Committed identifies a committed entry. A node that has this entry also has every committed
+// entry before it.
 type Committed struct {
-	Index fsm.Index   // 0 is none
-	Term  fsm.Term    // of the entry
-	Now   fsm.Instant // for a read: the machine time at the leader
+	Index fsm.Index   // 0 means none
+	Term  fsm.Term    // the entry's term
+	Now   fsm.Instant // for a read: the leader's machine time
 }
 
-var errCommitted = errors.New("a notice of what is committed does not decode")
+var errCommitted = errors.New("malformed commit notice")
 
-// appendCommitted encodes the body of a frameCommitted. read is the number of the read that it answers, or 0.
+// appendCommitted encodes a frameCommitted body. read is the ID of the read that it responds to, or
+// 0.
 func appendCommitted(dst []byte, c Committed, read uint64) []byte {
 	return appendNumbers(dst, uint64(c.Index), uint64(c.Term), uint64(c.Now), read)
 }
@@ -36,8 +39,9 @@ func decodeCommitted(body []byte) (_ Committed, read uint64, err error) {
 	return Committed{fsm.Index(index), fsm.Term(term), fsm.Instant(now)}, read, nil
 }
 
-// Tell tells all other nodes that an entry is committed. For one that has fallen silent, notices would pile up; raft tells it when it is back.
-func (f *Server) Tell(c Committed) {
+// Announce notifies the other nodes that an entry is committed. It skips silent nodes, for which
+// notices would pile up; Raft updates them when they return.
+func (f *Server) Announce(c Committed) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for s := range f.streams {
@@ -47,41 +51,41 @@ func (f *Server) Tell(c Committed) {
 	}
 }
 
-// A question is the latest call of Ask.
-type question struct {
-	mu     sync.Mutex // guards the fields below
-	number uint64
-	answer chan Committed // capacity 1
+// A readRequest is the latest call of ReadIndex.
+type readRequest struct {
+	mu       sync.Mutex // guards the fields below
+	id       uint64
+	response chan Committed // capacity 1
 }
 
-// askPause is how often Ask checks whether there is a stream to the leader.
-const askPause = 5 * time.Millisecond
+// streamPollInterval is how often ReadIndex checks for a stream to the leader.
+const streamPollInterval = 5 * time.Millisecond
 
-// Ask asks the leader for an entry that has everything before it which was acknowledged before the call. ok is false if the leader does not know, or has not answered
-// when ctx ends. A second call takes the place of the first.
-func (l *Link) Ask(ctx context.Context) (c Committed, ok bool) {
+// ReadIndex asks the leader for an entry that covers everything acknowledged before the call. ok is
+// false if the leader cannot provide one or ctx ends first. A second call supersedes the first.
+func (l *Link) ReadIndex(ctx context.Context) (c Committed, ok bool) {
 	s := l.stream.Load()
-	for ; s == nil; s = l.stream.Load() { // it has not reached a new leader yet
-		if !wait.For(ctx, nil, askPause) {
+	for ; s == nil; s = l.stream.Load() { // not yet connected to a new leader
+		if !wait.For(ctx, nil, streamPollInterval) {
 			return Committed{}, false
 		}
 	}
-	answer := make(chan Committed, 1)
-	l.question.mu.Lock()
-	l.question.number++
-	l.question.answer = answer
-	number := l.question.number
-	l.question.mu.Unlock()
-	s.sendFrame(frameRead, appendNumbers(nil, number))
+	response := make(chan Committed, 1)
+	l.read.mu.Lock()
+	l.read.id++
+	l.read.response = response
+	id := l.read.id
+	l.read.mu.Unlock()
+	s.sendFrame(frameRead, appendNumbers(nil, id))
 	select {
-	case c = <-answer:
+	case c = <-response:
 	case <-s.done:
 	case <-ctx.Done():
 	}
 	return c, c.Index > 0
 }
 
-// committed handles a notice of the leader.
+// committed handles a commit notice from the leader.
 func (l *Link) committed(body []byte) error {
 	c, read, err := decodeCommitted(body)
 	if err != nil {
@@ -90,11 +94,11 @@ func (l *Link) committed(body []byte) error {
 	if c.Index > 0 {
 		l.OnCommitted(c)
 	}
-	l.question.mu.Lock()
-	defer l.question.mu.Unlock()
-	if read == l.question.number && l.question.answer != nil {
-		l.question.answer <- c
-		l.question.answer = nil
+	l.read.mu.Lock()
+	defer l.read.mu.Unlock()
+	if read == l.read.id && l.read.response != nil {
+		l.read.response <- c
+		l.read.response = nil
 	}
 	return nil
 }

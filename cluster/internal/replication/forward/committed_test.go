@@ -18,7 +18,7 @@ func TestAsk(t *testing.T) {
 		ask := func() (c Committed, known bool) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
-			return f.Ask(ctx)
+			return f.ReadIndex(ctx)
 		}
 		if _, known := ask(); known {
 			t.Error("an answer without a leader")
@@ -73,10 +73,10 @@ func TestServerTells(t *testing.T) {
 			}
 		}
 		want(Committed{9, 3, 7}, 5)
-		f.Tell(Committed{Index: 11, Term: 4})
+		f.Announce(Committed{Index: 11, Term: 4})
 		want(Committed{Index: 11, Term: 4}, 0)
 		time.Sleep(2 * f.HeartbeatTimeout)
-		f.Tell(Committed{Index: 12, Term: 4}) // a node that does not ping is told nothing
+		f.Announce(Committed{Index: 12, Term: 4}) // a node that does not ping is told nothing
 		send.Write(frameRead, []byte{6})
 		want(Committed{9, 3, 7}, 6)
 		end()

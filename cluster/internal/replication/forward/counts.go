@@ -3,9 +3,9 @@ package forward
 // pendingCounts are the counters of PendingCommands.
 type pendingCounts struct {
 	Waiting int
-	Refused uint64 // because there were too many
-	// Commands sent again because of a new leader or stream, a refusal, a missing answer, or a
-	// snapshot.
+	Refused uint64 // rejected because too many were pending
+	// Commands resent after a change of leader or stream, a refusal, a timeout, or a snapshot
+	// install.
 	ResentRoute, ResentRefused, ResentSilence, ResentSnapshot uint64
 }
 
@@ -13,6 +13,6 @@ func (p *PendingCommands) Counts() pendingCounts {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return pendingCounts{
-		p.size(), p.refused, p.resent[routeChanged], p.resent[leaderRefused], p.resent[answerOverdue], p.resent[snapshotInstalled],
+		p.size(), p.refused, p.resent[routeChanged], p.resent[leaderRefused], p.resent[responseOverdue], p.resent[snapshotInstalled],
 	}
 }

@@ -63,7 +63,7 @@ func TestInstalledSnapshotSendsAgain(t *testing.T) {
 	s.sent = nil
 
 	b.Restored(state.Applied(), state.Lookup)
-	b.Answer(nil)
+	b.Respond(nil)
 	b.want(heard[released], said[4])
 	again := append([]*fsm.Command{opened, granted, parked, renewed, logged}, unseen...)
 	for _, c := range again {

@@ -13,20 +13,21 @@ import (
 )
 
 const (
-	// redialMin and redialMax bound the delay before the leader is dialled again.
+	// redialMin and redialMax bound the backoff before redialing the leader.
 	redialMin = 20 * time.Millisecond
 	redialMax = time.Second
 	// pingsPerTimeout is how many pings are sent in one heartbeat timeout.
 	pingsPerTimeout = 3
-	// pingMax is the longest time between two pings. The answers have the machine time, by which a node knows how old a request is.
+	// pingMax is the longest interval between pings. Pongs carry the machine time, from which a
+	// node computes request deadlines.
 	pingMax = 250 * time.Millisecond
 	// silenceMax is how many heartbeat timeouts the leader may be silent before its stream is
 	// closed.
 	silenceMax = 3
 )
 
-// A Link has the commands of this node sent to the leader: into its inbox if this node leads, else over
-// a stream, on which the leader returns the outcomes.
+// A Link routes this node's commands to the leader: into the local inbox if this node is the
+// leader, and otherwise over a stream, on which the leader returns the outcomes.
 type Link struct {
 	Options
 
@@ -34,29 +35,29 @@ type Link struct {
 	refused atomic.Bool              // the leader has refused commands on this stream
 	alive   atomic.Pointer[[]string] // from the leader's last pong
 
-	question question
+	read readRequest
 
 	// Reused by the one goroutine that reads the stream.
-	outcomes []fsm.Outcome
-	tags     []tag
-	answers  pending.Responses
+	outcomes  []fsm.Outcome
+	tags      []tag
+	responses pending.Responses
 }
 
 // Options configure a Link.
 type Options struct {
 	Pending *PendingCommands
-	// OnEvents receives the outcomes that the leader returns, before commands are answered.
+	// OnEvents receives the outcomes that the leader returns, before responses are delivered.
 	OnEvents func([]fsm.Outcome)
-	// OnTime is told the machine time by the leader of a term, at least once in a heartbeat timeout.
+	// OnTime receives the leader's term and machine time, at least once per heartbeat timeout.
 	OnTime func(fsm.Term, fsm.Instant)
-	// OnCommitted is told what the leader has called committed. It must not block.
+	// OnCommitted receives the leader's commit notices. It must not block.
 	OnCommitted func(Committed)
-	// Mute tells whether this node must answer nobody now: outcomes of the leader are then dropped.
-	// Their commands stay pending.
+	// Mute reports whether this node must withhold responses. The leader's outcomes are then
+	// dropped, and their commands stay pending.
 	Mute             func() bool
 	Dial             func(ctx context.Context, address string) (*transport.Conn, error)
 	Applied          func() fsm.Index     // the last entry that this node has applied
-	WriteTime        func() time.Duration // of a write to its log at present; 0 is not known
+	WriteTime        func() time.Duration // current log write latency; 0 if unknown
 	Now              func() time.Duration
 	HeartbeatTimeout time.Duration
 	Log              func(msg string, args ...any)
@@ -95,7 +96,7 @@ func (l *Link) streamTo(ctx context.Context, at Destination) bool {
 	conn, err := l.Dial(ctx, at.Address)
 	if err != nil {
 		if ctx.Err() == nil {
-			l.Log("leader not reached", "leader", at.ID, "address", at.Address, "error", err)
+			l.Log("cannot reach the leader", "leader", at.ID, "address", at.Address, "error", err)
 		}
 		return false
 	}
@@ -120,10 +121,10 @@ func (l *Link) streamTo(ctx context.Context, at Destination) bool {
 	return true
 }
 
-// Connected tells whether there is a stream to the leader.
+// Connected reports whether there is a stream to the leader.
 func (l *Link) Connected() bool { return l.stream.Load() != nil }
 
-// Alive returns the ids of the nodes that the leader considers alive; nil without a leader.
+// Alive returns the IDs of the nodes that the leader considers alive, or nil if there is no leader.
 func (l *Link) Alive() []string {
 	if alive := l.alive.Load(); alive != nil {
 		return *alive
@@ -131,7 +132,7 @@ func (l *Link) Alive() []string {
 	return nil
 }
 
-// ping tells the leader that this node is alive, how far it has applied the log, and how fast its disk is.
+// ping sends this node's applied index and write latency to the leader.
 func (l *Link) ping(s *Stream) {
 	s.sendFrame(framePing, appendNumbers(nil, uint64(l.Applied()), uint64(l.WriteTime().Microseconds())))
 }
@@ -155,11 +156,11 @@ func (l *Link) handleFrame(kind transport.FrameType, body []byte) error {
 			}
 			l.outcomes, l.tags = append(l.outcomes, o), append(l.tags, t)
 		}
-		// Events come first, so that a client that attaches gets the events it missed together
-		// with the answer.
+		// Deliver events first, so that an attaching client gets its missed events with the
+		// response.
 		l.OnEvents(l.outcomes)
-		l.Pending.fromLeader(l.outcomes, l.tags, &l.answers)
-		l.answers.Deliver()
+		l.Pending.fromLeader(l.outcomes, l.tags, &l.responses)
+		l.responses.Deliver()
 	case frameRefused:
 		l.refused.Store(true)
 	case framePong:
@@ -174,13 +175,13 @@ func (l *Link) handleFrame(kind transport.FrameType, body []byte) error {
 	case frameCommitted:
 		return l.committed(body)
 	default:
-		return fmt.Errorf("the leader sent a frame of kind %d, which is for a leader", kind)
+		return fmt.Errorf("unexpected frame type %d from the leader", kind)
 	}
 	return nil
 }
 
-// Maintain runs until ctx ends. It pings the leader, closes a silent stream, and sends commands
-// again that were refused or have waited too long.
+// Maintain pings the leader, closes a silent stream, and resends refused or overdue commands until
+// ctx ends.
 func (l *Link) Maintain(ctx context.Context) {
 	for wait.For(ctx, nil, min(l.HeartbeatTimeout/pingsPerTimeout, pingMax)) {
 		if s := l.stream.Load(); s != nil {
@@ -190,7 +191,7 @@ func (l *Link) Maintain(ctx context.Context) {
 			}
 			l.ping(s)
 		}
-		why := answerOverdue
+		why := responseOverdue
 		if l.refused.Swap(false) {
 			why = leaderRefused
 		}

@@ -347,8 +347,8 @@ func TestMuteLink(t *testing.T) {
 		answer := answerTo(c, fsm.Result{Status: fsm.StatusOK, Index: 3, Order: 1})
 		transport.NewFrameWriter(end.conn).Write(frameOutcomes, outcomeBytes(&answer, fsm.Sum(fsm.AppendCommand(nil, c))))
 		synctest.Wait()
-		if len(l.all) != 0 || len(f.events) != 0 || f.Pending.unanswered() != 1 {
-			t.Errorf("answers %+v, events %+v, %d pending", l.all, f.events, f.Pending.unanswered())
+		if len(l.all) != 0 || len(f.events) != 0 || f.Pending.outstanding() != 1 {
+			t.Errorf("answers %+v, events %+v, %d pending", l.all, f.events, f.Pending.outstanding())
 		}
 	})
 }

@@ -62,7 +62,7 @@ type PendingCommands struct {
 	unverified   map[fsm.Key]leaderResponse
 	lastResponse time.Duration // when the last response arrived
 	lastLatency  time.Duration // how long its command was in flight
-	answeredAt   fsm.Index     // the latest entry for which the leader has returned an outcome
+	respondedAt  fsm.Index     // the latest entry for which the leader has returned an outcome
 	applied      fsm.Index     // the last entry applied locally
 	closed       error         // if not nil, new commands fail with it
 	refused      uint64        // commands rejected because there were too many

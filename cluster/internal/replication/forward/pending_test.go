@@ -90,7 +90,7 @@ func (b *testPending) applyAt(at fsm.Index, pos int, c *fsm.Command, r fsm.Resul
 		return fsm.Sum(fsm.AppendCommand(nil, c))
 	}
 	err := b.Applied(at, []fsm.Outcome{o}, sum, func() *fsm.View { return fsm.New().View() })
-	b.Answer(nil)
+	b.Respond(nil)
 	return err
 }
 
@@ -336,7 +336,7 @@ func TestResendWithoutProgress(t *testing.T) {
 	b.ask(clustertest.Release(1, 1))
 	var at []time.Duration
 	for ; b.at < time.Minute; b.at += 250 * time.Millisecond {
-		if b.resend(answerOverdue) > 0 {
+		if b.resend(responseOverdue) > 0 {
 			at = append(at, b.at)
 		}
 	}
@@ -362,7 +362,7 @@ func TestResendWhileOthersAreAnswered(t *testing.T) {
 		b.ask(c)
 		b.leader(c, fsm.Result{Status: fsm.StatusOK, Index: 1})
 		seq++
-		b.resend(answerOverdue)
+		b.resend(responseOverdue)
 	}
 	if b.at < 2*resendAfter || b.at > 2*resendAfter+time.Second {
 		t.Errorf("sent again at %v, want %v", b.at, 2*resendAfter)
@@ -379,11 +379,11 @@ func TestResendOnSlowDisks(t *testing.T) {
 	b.leader(slow, fsm.Result{Status: fsm.StatusOK, Index: 1})
 	b.ask(clustertest.Release(1, 2))
 	b.at += 5900 * time.Millisecond
-	if n := b.resend(answerOverdue); n != 0 {
+	if n := b.resend(responseOverdue); n != 0 {
 		t.Errorf("sent %d again, before the disk had the time", n)
 	}
 	b.at += 200 * time.Millisecond
-	if n := b.resend(answerOverdue); n != 1 {
+	if n := b.resend(responseOverdue); n != 1 {
 		t.Errorf("sent %d again, want 1", n)
 	}
 }
@@ -413,7 +413,7 @@ func TestReadWaitsForOwnApply(t *testing.T) {
 	b.leader(c, ok)
 	b.want(l)
 	b.at = time.Minute
-	if n := b.resend(answerOverdue); n != 0 {
+	if n := b.resend(responseOverdue); n != 0 {
 		t.Error("sent again though it is in the log")
 	}
 	if err := b.apply(c, ok); err != nil {
@@ -447,7 +447,7 @@ func TestAnswersFromSnapshot(t *testing.T) {
 		}
 		return fsm.Outcome{}, fsm.NotFound
 	})
-	b.Answer(nil)
+	b.Respond(nil)
 	b.want(lk, ok)
 	b.want(lu)
 	b.want(lr)
@@ -588,7 +588,7 @@ func TestAnswersOfAFailedEntryAreUnknown(t *testing.T) {
 	if err == nil {
 		t.Fatal("the difference was not noticed")
 	}
-	b.Answer(err)
+	b.Respond(err)
 	if len(waits.all) != 1 || !errors.Is(waits.all[0].err, lockapi.ErrUnknown) || waits.all[0].result != (fsm.Result{}) {
 		t.Errorf("%+v", waits.all)
 	}
@@ -604,14 +604,14 @@ func TestRefusedCommandIsSentAgainSoon(t *testing.T) {
 	b.ask(clustertest.Release(1, 1))
 	leader.deaf = true
 	b.ask(clustertest.Release(1, 2))
-	if n := b.resend(answerOverdue); n != 1 {
+	if n := b.resend(responseOverdue); n != 1 {
 		t.Errorf("%d commands were sent again, want the refused one", n)
 	}
 	leader.deaf = false
-	if n := b.resend(answerOverdue); n != 1 {
+	if n := b.resend(responseOverdue); n != 1 {
 		t.Errorf("%d commands were sent again after a second refusal, want 1", n)
 	}
-	if n := b.resend(answerOverdue); n != 0 {
+	if n := b.resend(responseOverdue); n != 0 {
 		t.Errorf("%d commands were sent again without a refusal", n)
 	}
 }

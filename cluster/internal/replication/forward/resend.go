@@ -12,31 +12,31 @@ const (
 	// client that sends too many costly ones. A duplicate adds an entry and delays later commands by
 	// an fsync, so this is longer than several fsyncs on a slow disk.
 	resendAfter = 4 * time.Second
-	// resendDoublings is how often that time doubles, up to 16 s, so that a slow leader is not
-	// flooded with repeats.
+	// resendDoublings is how many times that timeout doubles, up to 16 s, so that a slow leader is
+	// not flooded with retries.
 	resendDoublings = 2
 )
 
-// A resendReason is why commands are sent again.
+// A resendReason says why commands are resent.
 type resendReason uint8
 
 const (
-	routeChanged      resendReason = iota // another leader, term or stream
+	routeChanged      resendReason = iota // a new leader, term or stream
 	leaderRefused                         // the leader refused commands
-	answerOverdue                         // no answer for too long; only such commands are sent again
+	responseOverdue                       // timeout; only the overdue commands are resent
 	snapshotInstalled                     // a snapshot may have replaced the command's entry
 	resendReasons
 )
 
-// Route returns where commands are sent now; nil if there is no leader.
+// Route returns where commands are sent, or nil if there is no leader.
 func (p *PendingCommands) Route() Sender {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.route
 }
 
-// SetRoute changes where commands are sent (nil: there is no leader), and sends all unanswered
-// commands there.
+// SetRoute changes where commands are sent and resends all pending commands there. nil means that
+// there is no leader.
 func (p *PendingCommands) SetRoute(to Sender) {
 	p.mu.Lock()
 	p.route = to
@@ -46,7 +46,7 @@ func (p *PendingCommands) SetRoute(to Sender) {
 	}
 }
 
-// resend resends all pending commands or, for answerOverdue, those that have waited too long. It
+// resend resends all pending commands or, for responseOverdue, those that have waited too long. It
 // returns how many. Duplicates are harmless.
 func (p *PendingCommands) resend(why resendReason) int {
 	due, to := p.dueForResend(why)
@@ -93,7 +93,7 @@ func (p *PendingCommands) dueForResend(why resendReason) (due []dueCommand, to S
 		if s.inLog {
 			continue
 		}
-		if why == answerOverdue && s.sent && !s.refused {
+		if why == responseOverdue && s.sent && !s.refused {
 			if now-s.sentAt < resendAfter {
 				break // the rest were sent later
 			}

@@ -11,24 +11,26 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// ServerOptions are what a Server needs of its node.
+// ServerOptions connect a Server to its node.
 type ServerOptions struct {
-	Self             string // its id
+	Self             string // this node's ID
 	Now              func() time.Duration
 	HeartbeatTimeout time.Duration
-	// IsMember tells whether a node is a member with its data directory (a member.Ref). Others are not served, even if their streams are open.
+	// IsMember reports whether who, a member.Ref in string form, is a member. Non-members are not
+	// served, even on open streams.
 	IsMember func(who string) bool
-	// Propose passes the commands of one frame to the proposer, all or none. It returns false if
-	// none of them will be proposed.
+	// Propose passes one frame's commands to the proposer atomically. It returns false if they will
+	// not be proposed.
 	Propose func(from *Stream, commands []fsm.Encoded) bool
 	Level   func() fsm.Level               // commands of a higher feature level are refused
-	Time    func() (fsm.Term, fsm.Instant) // of this leader, and machine time; zeros if this node does not lead
-	// Read returns an entry that has everything before it which was acknowledged before the call; zero if this node does not lead.
+	Time    func() (fsm.Term, fsm.Instant) // term and machine time; zeros if this node is not the leader
+	// Read returns an entry that covers everything acknowledged before the call, or zero if this
+	// node is not the leader.
 	Read func() Committed
 }
 
-// A Server accepts commands from other nodes while this one leads. Their streams stay open when it
-// does not lead; commands on them are then refused, and the other node connects to the new leader.
+// A Server accepts commands from other nodes while this node is the leader. Otherwise their streams
+// stay open but their commands are refused, and the senders connect to the new leader.
 type Server struct {
 	ServerOptions
 
@@ -42,7 +44,7 @@ func NewServer(o ServerOptions) *Server {
 	return &Server{ServerOptions: o, streams: make(map[*Stream]struct{}), contacts: make(map[member.Ref]contact)}
 }
 
-// Serve handles the frames of another node until the connection breaks or ctx ends.
+// Serve handles another node's frames until the connection breaks or ctx ends.
 func (f *Server) Serve(ctx context.Context, conn *transport.Conn) error {
 	s := newStream(conn, f.Now)
 	defer context.AfterFunc(ctx, s.close)()
@@ -55,7 +57,7 @@ func (f *Server) Serve(ctx context.Context, conn *transport.Conn) error {
 	who := peer.String()
 	return s.serve(func(kind transport.FrameType, body []byte) (err error) {
 		if !f.IsMember(who) {
-			return fmt.Errorf("node %s is no member, or not any more", who)
+			return fmt.Errorf("node %s is not a member", who)
 		}
 		f.noteContact(peer)
 		var number, write uint64
@@ -65,7 +67,7 @@ func (f *Server) Serve(ctx context.Context, conn *transport.Conn) error {
 				numbers = numbers[:1]
 			}
 			if rest, ok := takeNumbers(body, numbers...); !ok || len(rest) > 0 {
-				return fmt.Errorf("a frame of kind %d of node %s does not decode", kind, conn.Peer.ID)
+				return fmt.Errorf("malformed frame of type %d from node %s", kind, conn.Peer.ID)
 			}
 		}
 		switch kind {
@@ -79,18 +81,18 @@ func (f *Server) Serve(ctx context.Context, conn *transport.Conn) error {
 			return nil
 		case frameCommands:
 			if err := in.decode(body); err != nil {
-				return fmt.Errorf("commands of node %s: %w", conn.Peer.ID, err)
+				return fmt.Errorf("commands from node %s: %w", conn.Peer.ID, err)
 			}
 			f.handleCommands(s, &in)
 			return nil
 		default:
-			return fmt.Errorf("node %s sent a frame of kind %d, which is not for a leader", conn.Peer.ID, kind)
+			return fmt.Errorf("node %s sent unexpected frame type %d", conn.Peer.ID, kind)
 		}
 	})
 }
 
-// incoming holds the commands of one frame. They are decoded to be checked, but passed on in their
-// encoded form. It is reused for the next frame.
+// incoming holds one frame's commands, which are decoded for validation but passed on encoded. It
+// is reused across frames.
 type incoming struct {
 	body     []byte
 	commands []fsm.Command
@@ -104,11 +106,11 @@ func (in *incoming) decode(body []byte) (err error) {
 	return err
 }
 
-// handleCommands checks commands and passes them on to be proposed. The leader must check them,
-// even if the other node has done so: a malformed command in the log would stop every node.
-// Malformed commands are answered with the refusal.
+// handleCommands validates commands and passes them to the proposer. Malformed commands get a
+// rejection as their response. The leader must validate even if the sender has, because a malformed
+// command in the log would stop every node.
 func (f *Server) handleCommands(s *Stream, in *incoming) {
-	// A node that does not lead must not refuse a command for good: the leader may have executed it.
+	// Only the leader may reject a command permanently: the real leader might have executed it.
 	if !f.Propose(s, nil) {
 		s.sendFrame(frameRefused, nil)
 		return
@@ -120,7 +122,7 @@ func (f *Server) handleCommands(s *Stream, in *incoming) {
 		start = in.ends[i]
 		refusal := c.Validate(level)
 		if refusal.Status == fsm.StatusLevel {
-			// The other node has applied the entry that allows it, and this one has not yet.
+			// The sender has applied the entry that raises the level, and this node has not yet.
 			behind = true
 			continue
 		}
@@ -136,8 +138,7 @@ func (f *Server) handleCommands(s *Stream, in *incoming) {
 	}
 }
 
-// RefuseAll tells all other nodes that their unanswered commands may be lost, so that they send
-// them again.
+// RefuseAll notifies the other nodes that their pending commands may be lost and must be resent.
 func (f *Server) RefuseAll() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

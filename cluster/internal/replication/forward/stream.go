@@ -13,54 +13,56 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// Frame types of a forward stream. The node that dialled sends commands and pings; the node that
-// accepted sends the other types.
+// Frame types of a forward stream. The dialing node sends commands, pings and reads; the accepting
+// node sends the other types.
 const (
 	_ transport.FrameType = iota
-	// frameCommands: encoded commands, back to back.
+	// frameCommands carries concatenated encoded commands.
 	frameCommands
-	// frameOutcomes: tagged outcomes, back to back. They are the answers to commands from this
-	// stream, and events of sessions that last sent a command on it.
+	// frameOutcomes carries concatenated tagged outcomes: responses to this stream's commands, and
+	// events for sessions whose latest command came on this stream.
 	frameOutcomes
-	// frameRefused: commands on this stream that are not answered yet may not be proposed. The
-	// receiver sends them again.
+	// frameRefused means that commands on this stream without a response might never be proposed.
+	// The receiver resends them.
 	frameRefused
-	// framePing: the sender is alive; the body is its last applied entry, and how many microseconds a write to its log takes
-	// (0: not known), a uvarint each. It is answered by framePong.
+	// framePing carries the sender's applied index and its log write latency in microseconds (0 if
+	// unknown), as uvarints. The response is framePong.
 	framePing
-	// framePong: the leader's term, the machine time, and the ids of the nodes that the leader considers alive, each after its length.
+	// framePong carries the leader's term, the machine time, and the length-prefixed IDs of the
+	// live nodes.
 	framePong
-	// frameRead: somebody reads at the sender; the body is the number of the read (a uvarint). It is answered by frameCommitted.
+	// frameRead requests a read index. It carries the read's ID as a uvarint. The response is
+	// frameCommitted.
 	frameRead
-	// frameCommitted: what is committed, see Committed, and the number of the read that this answers.
+	// frameCommitted carries a Committed and the ID of the read that it responds to, or 0.
 	frameCommitted
 )
 
 const (
-	// A chunk has at most about chunkMax bytes and chunkItemsMax commands or outcomes. The second
-	// limit is needed because a renewal has only a few bytes, and a frame is decoded as a whole.
+	// A chunk holds at most about chunkMax bytes and chunkItemsMax commands or outcomes. The item
+	// limit is needed because renewals are tiny and a frame is decoded as a whole.
 	chunkMax      = 256 << 10
 	chunkItemsMax = fsm.CommandsMax / 2
-	// streamBytesMax is how many bytes may wait to be written. If the other node falls behind by
-	// more, the stream is closed, and a new one starts afresh.
+	// streamBytesMax limits the write queue. If the other node falls further behind, the stream is
+	// closed and a new one is opened.
 	streamBytesMax = 64 << 20
 )
 
-// A chunk is a frame that waits to be written.
+// A chunk is a queued frame.
 type chunk struct {
 	kind  transport.FrameType
 	body  []byte
 	items int
 }
 
-// fits tells whether another item of this kind may be added.
+// fits reports whether another item of this kind can be added.
 func (c *chunk) fits(kind transport.FrameType) bool {
 	return c.kind == kind && kind <= frameOutcomes && len(c.body) < chunkMax && c.items < chunkItemsMax
 }
 
-// A Stream is one end of a forward connection between two nodes. Any goroutine may add items; one
-// goroutine writes them. Before it writes, it yields to the scheduler once, so that others can add
-// theirs to the same write.
+// A Stream is one end of a forward connection between two nodes. Any goroutine may add items, and
+// one goroutine writes them. The writer yields once before each write, so that more items can join
+// it.
 type Stream struct {
 	conn *transport.Conn
 	now  func() time.Duration
@@ -68,7 +70,7 @@ type Stream struct {
 	mu     sync.Mutex // guards the fields below; never held across I/O
 	queue  []chunk
 	size   int
-	spare  []byte // memory of a written chunk, to be reused
+	spare  []byte // a written chunk's buffer, for reuse
 	closed bool
 
 	writer   sync.WaitGroup
@@ -77,7 +79,8 @@ type Stream struct {
 	lastRead atomic.Int64  // when the last frame was received
 }
 
-// newStream returns a stream that writes already: more may wait for it than it has room for. It must be served or closed.
+// newStream returns a stream whose writer is already running, because the backlog may exceed its
+// queue. The caller must serve or close it.
 func newStream(conn *transport.Conn, now func() time.Duration) *Stream {
 	s := &Stream{conn: conn, now: now, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	s.lastRead.Store(int64(now()))
@@ -92,10 +95,10 @@ func (s *Stream) Put(_ fsm.Op, _ fsm.SessionID, raw []byte) bool {
 	return ok
 }
 
-// A tag says which command an outcome answers, and in which entry.
+// A tag identifies an outcome's command and entry.
 type tag struct {
 	sum uint32    // checksum of the command; 0 for an event
-	at  fsm.Index // 0: the command was refused and is in no entry
+	at  fsm.Index // 0 if the command was rejected and is in no entry
 }
 
 // Return queues an outcome with its tag; Flush sends it. It returns false if the stream is closed.
@@ -141,14 +144,13 @@ func takeNumbers(body []byte, numbers ...*uint64) (rest []byte, ok bool) {
 	return body, true
 }
 
-// sendFrame sends a frame.
 func (s *Stream) sendFrame(kind transport.FrameType, body []byte) {
 	s.append(kind, func(b []byte) []byte { return append(b, body...) })
 	s.Flush()
 }
 
 // append adds an item to the last chunk, or to a new one if it does not fit. It returns false if
-// the stream is closed, and closes it if too many bytes wait.
+// the stream is closed, and closes it if the queue is full.
 func (s *Stream) append(kind transport.FrameType, add func([]byte) []byte) bool {
 	s.mu.Lock()
 	if s.closed || s.size > streamBytesMax {
@@ -176,7 +178,7 @@ func (s *Stream) Flush() {
 	wait.Wake(s.wake)
 }
 
-// close closes the stream. It may be called repeatedly, by any goroutine.
+// close closes the stream. It is idempotent and safe for concurrent use.
 func (s *Stream) close() {
 	s.mu.Lock()
 	first := !s.closed
@@ -217,8 +219,8 @@ func (s *Stream) write() {
 	}
 }
 
-// serve calls take for every frame until the stream breaks or take returns an error. Then it ends the stream. body is valid until take
-// returns.
+// serve calls take for each frame until the stream breaks or take fails, and then closes the
+// stream. body is valid only during the call.
 func (s *Stream) serve(take func(kind transport.FrameType, body []byte) error) error {
 	defer s.writer.Wait()
 	defer s.close()
@@ -235,7 +237,7 @@ func (s *Stream) serve(take func(kind transport.FrameType, body []byte) error) e
 	}
 }
 
-// sinceLastRead is how long ago the last frame was received.
+// sinceLastRead returns the time since the last frame was received.
 func (s *Stream) sinceLastRead() time.Duration {
 	return s.now() - time.Duration(s.lastRead.Load())
 }

@@ -41,24 +41,24 @@ func (p *PendingCommands) Withdraw(ticket pending.Ticket) (sent, withdrawn bool)
 // drainEvery is the polling interval of Drain.
 const drainEvery = 5 * time.Millisecond
 
-// Drain refuses new commands with why, and waits until the pending ones are answered, ctx ends or over is
+// Drain makes new commands fail with why, and waits until none is pending, ctx ends or stopped is
 // closed. It returns how many are left.
-func (p *PendingCommands) Drain(ctx context.Context, why error, over <-chan struct{}) (left int) {
+func (p *PendingCommands) Drain(ctx context.Context, why error, stopped <-chan struct{}) (left int) {
 	p.mu.Lock()
 	if p.closed == nil {
 		p.closed = why
 	}
 	p.mu.Unlock()
-	ctx, done := wait.Until(ctx, over)
+	ctx, done := wait.Until(ctx, stopped)
 	defer done()
-	for left = p.unanswered(); left > 0 && wait.For(ctx, nil, drainEvery); {
-		left = p.unanswered()
+	for left = p.outstanding(); left > 0 && wait.For(ctx, nil, drainEvery); {
+		left = p.outstanding()
 	}
 	return left
 }
 
-// unanswered counts the commands that have callers.
-func (p *PendingCommands) unanswered() int {
+// outstanding returns the number of commands that have callers.
+func (p *PendingCommands) outstanding() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.table.Len()

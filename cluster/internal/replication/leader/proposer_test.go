@@ -46,7 +46,7 @@ func (noCallers) Applied(fsm.Index, []fsm.Outcome, func(int) uint32, func() *fsm
 	return nil
 }
 func (noCallers) Restored(fsm.Index, func(fsm.Key) (fsm.Outcome, fsm.Found)) {}
-func (noCallers) Answer(error)                                               {}
+func (noCallers) Respond(error)                                              {}
 
 // A watchedMachine records whether the proposer has called SetProposing.
 type watchedMachine struct {

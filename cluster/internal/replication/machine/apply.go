@@ -53,7 +53,7 @@ func (m *Machine) Apply(log *raft.Log) any {
 	outcomes, facts, err := m.applyEntry(log)
 	if err != nil {
 		m.Fail(err)
-		m.Callers.Answer(err)
+		m.Callers.Respond(err)
 		return err
 	}
 	before := m.term
@@ -66,11 +66,11 @@ func (m *Machine) Apply(log *raft.Log) any {
 	}
 	if err := m.Callers.Applied(fsm.Index(log.Index), outcomes, m.entry.Sum, m.View); err != nil {
 		err = m.responseMismatch(fsm.Index(log.Index), err)
-		m.Callers.Answer(err)
+		m.Callers.Respond(err)
 		return err
 	}
 	m.Subs.deliver(outcomes, fromApply)
-	m.Callers.Answer(nil)
+	m.Callers.Respond(nil)
 	m.addLogBytes(len(log.Data))
 	if m.proposing.Load() {
 		return &Applied{Outcomes: m.copyOutcomes(outcomes), buffers: &m.outcomeBuffers, Facts: facts, Before: before, Costs: slices.Clone(m.state.Costs())}

@@ -114,7 +114,7 @@ type Callers interface {
 	Restored(at fsm.Index, lookup func(fsm.Key) (fsm.Outcome, fsm.Found))
 	// Respond delivers the collected responses. If failed is not nil, the node has failed and the
 	// outcomes are unknown.
-	Answer(failed error)
+	Respond(failed error)
 }
 
 // Facts describe the state after the last entry or snapshot, for readers outside Apply.

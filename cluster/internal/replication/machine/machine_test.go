@@ -46,7 +46,7 @@ func (m *testMachine) Applied(_ fsm.Index, outcomes []fsm.Outcome, _ func(int) u
 
 func (m *testMachine) Restored(fsm.Index, func(fsm.Key) (fsm.Outcome, fsm.Found)) { m.restored++ }
 
-func (m *testMachine) Answer(failed error) { m.answered = append(m.answered, failed) }
+func (m *testMachine) Respond(failed error) { m.answered = append(m.answered, failed) }
 
 func (m *testMachine) run(check fsm.Check, commands ...fsm.Command) any {
 	body := fsm.AppendEntryHeader(nil)

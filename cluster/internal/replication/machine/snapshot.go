@@ -109,7 +109,7 @@ func (m *Machine) replacedLocked() {
 func (m *Machine) deliverState() {
 	m.Callers.Restored(m.AppliedIndex(), m.lookup)
 	m.Subs.restored(m)
-	m.Callers.Answer(nil)
+	m.Callers.Respond(nil)
 }
 
 // stuck returns the error for an install loop, with the likely cause.

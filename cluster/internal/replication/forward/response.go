@@ -36,7 +36,7 @@ func (p *PendingCommands) fromLeader(outcomes []fsm.Outcome, tags []tag, out *pe
 			continue // the response to an earlier attempt, which has already been delivered
 		}
 		p.noteResponse(w, now)
-		p.answeredAt = max(p.answeredAt, at)
+		p.respondedAt = max(p.respondedAt, at)
 		if w.State.view != nil {
 			w.State.inLog = true
 			continue
@@ -48,16 +48,16 @@ func (p *PendingCommands) fromLeader(outcomes []fsm.Outcome, tags []tag, out *pe
 	}
 }
 
-// AnsweredAt returns the latest entry whose outcome may have been delivered before this node applied
-// it, or 0.
-func (p *PendingCommands) AnsweredAt() fsm.Index {
+// RespondedAt returns the latest entry whose outcome may have been delivered before this node
+// applied it, or 0.
+func (p *PendingCommands) RespondedAt() fsm.Index {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.answeredAt
+	return p.respondedAt
 }
 
 // Applied implements machine.Callers. It collects the responses from an entry that this node has
-// applied, for Answer to deliver. sum returns the checksum of the command at a position in the
+// applied, for Respond to deliver. sum returns the checksum of the command at a position in the
 // entry, and view returns the state after the entry, for reads.
 //
 // It fails if the leader returned a different result for the same position in the same entry. Only
@@ -108,7 +108,7 @@ func (p *PendingCommands) verify(at fsm.Index, o *fsm.Outcome, sum func(int) uin
 		return nil
 	}
 	if leader.result != o.Result {
-		return fmt.Errorf("the leader answered %v with %+v, here it is %+v", o.Key, leader.result, o.Result)
+		return fmt.Errorf("the leader's response to %v was %+v, but the local one is %+v", o.Key, leader.result, o.Result)
 	}
 	delete(p.unverified, o.Key)
 	return nil
@@ -145,9 +145,9 @@ func (p *PendingCommands) fromSnapshot(at fsm.Index, lookup func(fsm.Key) (fsm.O
 	}
 }
 
-// Answer implements machine.Callers. It delivers the responses that Applied or Restored collected. If
+// Respond implements machine.Callers. It delivers the responses that Applied or Restored collected. If
 // the node has failed, its state cannot be trusted and they all become ErrUnknown.
-func (p *PendingCommands) Answer(failed error) {
+func (p *PendingCommands) Respond(failed error) {
 	if failed != nil {
 		p.found.Fail(OutcomeUnknown(failed))
 	}
