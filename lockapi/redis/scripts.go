@@ -143,7 +143,7 @@ local function draw()
 end
 local function keep(key, id, permits, left)
   local token = draw()
-  local placeholder = string.gsub(id, '^lockd:(%w+):(%d+):.*', 'lockd:nobody:%1.%2::') -- the same on several servers
+  local placeholder = string.gsub(id, '^lockd:(%w+):(%d+):.*', 'lockd:minhold:%1.%2::') -- the same on several servers
   if permits then
     redis.call('HSET', key, placeholder, string.format('%.0f %s %s', now + left, permits, token))
     live(key, left)

@@ -24,7 +24,7 @@ const (
 	// it.
 	someOthers = "others"
 	// minHoldOwner replaces the process in the id of a MinHold placeholder. The scripts repeat it.
-	minHoldOwner = "nobody"
+	minHoldOwner = "minhold"
 	// queueKey is the prefix of queue keys.
 	queueKey = mark + "queue"
 	// channelPrefix is the prefix of the channels on which releases are published.
