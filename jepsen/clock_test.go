@@ -16,16 +16,16 @@ import (
 )
 
 var (
-	steps = flag.Bool("clock", false, "let TestWallClock set this machine's clock")
+	steps = flag.Bool("clock", false, "let TestWallClock set the host's clock")
 	far   = flag.Duration("step", 10*time.Minute, "the longest step, forward or back")
 )
 
-// TestWallClock steps the time of day of the whole machine forward and back while
-// clients work. Nothing may depend on it: no TTL, timeout or token may use it. The test
-// needs -clock, since every process of the machine is affected.
+// TestWallClock steps the host's wall clock forward and back while clients run. No TTL, timeout or
+// token must depend on that clock. The test requires -clock because it affects every process on the
+// host.
 func TestWallClock(t *testing.T) {
 	if !*steps {
-		t.Fatal("this steps the machine's clock, and corrects it at the end: run it with -clock, as make jepsen WITH=clock does")
+		t.Fatal("this test steps the host's clock and restores it afterwards: run it with -clock, as make jepsen WITH=clock does")
 	}
 	chooseSeed()
 	correct, err := timeOfDay()
@@ -34,11 +34,11 @@ func TestWallClock(t *testing.T) {
 	}
 	defer func() {
 		if err := correct.set(0); err != nil {
-			t.Errorf("THE CLOCK OF THIS MACHINE IS WRONG NOW: %v", err)
+			t.Errorf("THE HOST'S CLOCK IS NOW WRONG: %v", err)
 		}
 	}()
 	if err := correct.set(0); err != nil {
-		t.Fatalf("the clock of this machine cannot be set: %v", err)
+		t.Fatalf("cannot set the host's clock: %v", err)
 	}
 	ctx, done := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer done()
@@ -52,10 +52,10 @@ func TestWallClock(t *testing.T) {
 		run := trial{t: t, dir: filepath.Join(dir, "clock", workload), binary: lockdBinary(t), workload: workload, number: i, stepped: true}
 		var all figures
 		run.with(ctx, &all, func(ctx context.Context) {
-			for end := time.Now().Add(*lasts - quietTime); time.Until(end) > 0 && ctx.Err() == nil; made++ { // by the monotonic clock
+			for end := time.Now().Add(*lasts - quietTime); time.Until(end) > 0 && ctx.Err() == nil; made++ { // monotonic clock
 				by := time.Duration(rng.Int64N(int64(2**far))) - *far
 				if rng.IntN(2) == 0 {
-					by /= 1000 // and small steps
+					by /= 1000 // half of the steps are small
 				}
 				if err := correct.set(by); err != nil {
 					t.Error(err)
@@ -66,12 +66,11 @@ func TestWallClock(t *testing.T) {
 				t.Error(err)
 			}
 		})
-		t.Logf("%d steps of the clock so far; %v", made, &all)
+		t.Logf("%d clock steps so far; %v", made, &all)
 	}
 }
 
-// A wallClock is the correct difference between the time of day and the time since
-// boot.
+// A wallClock records the correct offset between wall-clock time and the time since boot.
 type wallClock struct{ ahead time.Duration }
 
 func timeOfDay() (w wallClock, err error) {
@@ -89,7 +88,7 @@ func clock(id int32) (time.Duration, error) {
 	return time.Duration(t.Nano()), err
 }
 
-// set sets the time of day to the correct time plus a difference.
+// set sets the wall clock to the correct time plus by.
 func (w wallClock) set(by time.Duration) error {
 	boot, err := clock(unix.CLOCK_BOOTTIME)
 	if err != nil {

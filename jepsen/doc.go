@@ -1,10 +1,8 @@
-// Package jepsen tests lock services as Jepsen does. Clients use a service under
-// difficult conditions (workload), and record what they are answered (history).
-// Checkers judge the history by what a lock service may answer (model, verdict), and a
-// report draws it (report). Up to here nothing is specific to lockd: any
-// backend.Backend can be tested.
+// Package jepsen tests lock services in the style of Jepsen. Clients exercise a service (package
+// workload) and record every call and response (history). Checkers compare the history with what a
+// lock service is allowed to do (model, verdict), and a report visualizes it (report). None of this
+// is specific to lockd: it works with any backend.Backend.
 //
-// The tests in this package, behind the build tags jepsen and planted, do that with
-// real lockd processes: while faults are injected (rig), and with a fault planted in
-// the code.
+// The tests in this package run against real lockd processes, either with injected faults (build
+// tag jepsen, package rig) or with a bug planted in the code (build tag planted).
 package jepsen

@@ -9,7 +9,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/report"
 )
 
-// figures count what a run has tested.
+// figures measure how much a run has tested.
 type figures struct {
 	operations, searched, shown, witnessed, expired int
 	terms, snapshots, processes, compared           int
@@ -42,7 +42,7 @@ func (f *figures) add(more *figures) {
 	}
 }
 
-const powerCut = "power fails everywhere" // a fault of the rig, which is also the last of each trial
+const powerCut = "power fails everywhere" // a rig fault that also ends every trial
 
 // list returns the figures with their names.
 func (f *figures) list() []report.Figure {
@@ -54,24 +54,24 @@ func (f *figures) list() []report.Figure {
 		{What: "sessions expired", Count: f.expired},
 		{What: "faults", Count: f.faults},
 		{What: "kinds of faults", Count: len(f.kinds)},
-		{What: "power cuts of all nodes", Count: f.kinds[powerCut]},
-		{What: "processes of nodes", Count: f.processes},
+		{What: "cluster-wide power failures", Count: f.kinds[powerCut]},
+		{What: "node processes", Count: f.processes},
 		{What: "terms", Count: f.terms},
 		{What: "snapshots installed", Count: f.snapshots},
-		{What: "states of nodes compared", Count: f.compared},
+		{What: "node states compared", Count: f.compared},
 	}
 }
 
 func (f *figures) String() string {
 	many := report.Plural
-	return fmt.Sprintf("%s, %d of them searched (%d by the witness's order), %d by their positions; %s expired; %s of %s, %s of all nodes; "+
-		"%s of nodes, %s, %s installed; %s compared",
+	return fmt.Sprintf("%s, %d of them searched (%d by the witness's order), %d by their positions; %s expired; %s of %s, %s cluster-wide; "+
+		"%s, %s, %s installed; %s compared",
 		many(f.operations, "operation", "operations"), f.searched, f.shown, f.witnessed, many(f.expired, "session", "sessions"),
-		many(f.faults, "fault", "faults"), many(len(f.kinds), "kind", "kinds"), many(f.kinds[powerCut], "power cut", "power cuts"),
-		many(f.processes, "process", "processes"), many(f.terms, "term", "terms"), many(f.snapshots, "snapshot", "snapshots"), many(f.compared, "state", "states"))
+		many(f.faults, "fault", "faults"), many(len(f.kinds), "kind", "kinds"), many(f.kinds[powerCut], "power failure", "power failures"),
+		many(f.processes, "node process", "node processes"), many(f.terms, "term", "terms"), many(f.snapshots, "snapshot", "snapshots"), many(f.compared, "state", "states"))
 }
 
-// checkEnough fails a run that has tested too little, whatever it found.
+// checkEnough fails a run that tested too little, regardless of its verdict.
 func (f *figures) checkEnough(t *testing.T) {
 	t.Helper()
 	for _, want := range []struct {
@@ -85,7 +85,7 @@ func (f *figures) checkEnough(t *testing.T) {
 		{"sessions expired", f.expired, 300},
 		{"terms", f.terms, 10},
 		{"snapshots installed", f.snapshots, 5},
-		{"power cuts of all nodes", f.kinds[powerCut], 3},
+		{"cluster-wide power failures", f.kinds[powerCut], 3},
 	} {
 		if want.got < want.least {
 			t.Errorf("this run tested too little: %d %s, want at least %d", want.got, want.what, want.least)

@@ -27,12 +27,12 @@ func load(ways ...backend.Backend) *workload.Load {
 	}
 }
 
-// judge runs a load, and wants its history to pass. A busy machine does less in the same time: then it runs again, until
-// each kind of result has been seen.
+// judge runs a load and checks that its history passes. A busy host gets less done, so judge
+// repeats the load until it has seen every kind of result.
 func judge(t *testing.T, l *workload.Load) {
 	t.Helper()
 	for seen := map[string]int{}; !t.Failed(); l.Seed++ {
-		l.Names = workload.Names("mixed", fmt.Sprintf("%d/", l.Seed)) // a history begins with names that nobody has used
+		l.Names = workload.Names("mixed", fmt.Sprintf("%d/", l.Seed)) // each history needs unused names
 		judgeOnce(t, l, seen)
 		if min(seen["acquire ok"], seen["acquire fail"], seen["release ok"], seen["inspect ok"]) >= 20 {
 			return
@@ -50,7 +50,7 @@ func judgeOnce(t *testing.T, l *workload.Load, seen map[string]int) {
 	h, answered := record.History(), 0
 	for i := range h {
 		seen[fmt.Sprintf("%s %s", h[i].Kind, h[i].Status)]++
-		if h[i].Status != history.Unknown && h[i].Code != history.Unavailable { // without a leader there are no positions
+		if h[i].Status != history.Unknown && h[i].Code != history.Unavailable { // no positions without a leader
 			answered++
 		}
 	}
@@ -68,8 +68,8 @@ func judgeOnce(t *testing.T, l *workload.Load, seen map[string]int) {
 	}
 }
 
-// keep writes a history without an order, and its picture, to a directory that survives
-// the test.
+// keep saves a non-linearizable history and its visualization in a directory that outlives the
+// test.
 func keep(t *testing.T, h history.History, l *verdict.Linear) {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "lockd-history-")
@@ -95,8 +95,8 @@ func keep(t *testing.T, h history.History, l *verdict.Linear) {
 	t.Logf("kept in %s", dir)
 }
 
-// freeAddresses returns addresses on loopback. The port above each is free too, for
-// gossip, and both are below those that the kernel gives to outgoing connections.
+// freeAddresses returns unused loopback addresses below the ephemeral port range. The next port
+// after each is also free, for gossip.
 func freeAddresses(t *testing.T, n int) (all []string) {
 	t.Helper()
 	for port := 21000 + 2*rand.IntN(4000); len(all) < n && port < 32000; port += 2 {
@@ -127,7 +127,7 @@ func TestMemory(t *testing.T) {
 	judge(t, load(b, other))
 }
 
-// Applications use the client's engine, and believe in their grants.
+// Applications rely on the local leases of the Go client.
 func TestEngine(t *testing.T) {
 	machine := mem.New()
 	defer machine.Close()
@@ -138,7 +138,7 @@ func TestEngine(t *testing.T) {
 		Open: func(int) (backend.Backend, error) { return machine.Another(), nil },
 	}
 	var beliefs []history.Belief
-	for err := error(nil); len(beliefs) < 10 && err == nil; e.Time *= 2 { // a busy machine does less in the same time
+	for err := error(nil); len(beliefs) < 10 && err == nil; e.Time *= 2 { // a busy host gets less done
 		if beliefs, err = e.Run(context.Background()); err != nil {
 			t.Error(err)
 		}
@@ -173,7 +173,7 @@ func TestCluster(t *testing.T) {
 	}
 	ctx, done := context.WithTimeout(context.Background(), time.Minute)
 	defer done()
-	grant, err := client.Mutex("formed").Acquire(ctx) // until there is a cluster
+	grant, err := client.Mutex("formed").Acquire(ctx) // waits for the cluster to form
 	if err != nil {
 		t.Fatal(err)
 	}

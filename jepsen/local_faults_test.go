@@ -26,19 +26,20 @@ const (
 )
 
 const (
-	// faultsInARow is after how many faults there are none until everybody is answered.
+	// faultsInARow is the number of faults injected before waiting for all pending calls to return.
 	faultsInARow = 10
-	// aloneFor is the time after the first of them, a kill: it shows how long others wait for the dead.
+	// aloneFor is the quiet period after the first fault of a series, which is a kill. It reveals
+	// how long waiters take to get a dead process's locks.
 	aloneFor = 100 * time.Millisecond
-	// faultEvery is the longest time between two faults; several may be there at a time.
+	// faultEvery is the maximum interval between faults. Faults can overlap.
 	faultEvery = 200 * time.Millisecond
-	// Pauses last 1 ms to 1 s: each order of magnitude is as likely. One in the middle of an
-	// append holds up everybody.
+	// Pauses are log-uniformly distributed between 1 ms and 1 s. A pause in the middle of an append
+	// blocks all processes.
 	localPauseMin = time.Millisecond
 	localPauseMax = time.Second
-	// unseenMax is the longest time for which all others are stopped while one is replaced.
+	// unseenMax bounds how long the other processes are stopped while one is replaced.
 	unseenMax = 300 * time.Millisecond
-	// fullMax is the longest time for which the disk is full.
+	// fullMax bounds how long the disk stays full.
 	fullMax = time.Second
 )
 
@@ -56,8 +57,8 @@ func (l *localTrial) injectFault() {
 	}
 }
 
-// replace kills a process and starts another. If that is to be unseen, all others are stopped meanwhile:
-// they have to notice all the same that it was another.
+// replace kills a process and starts a new one. If unseen is set, the other processes are stopped
+// in the meantime, and must still detect the replacement.
 func (l *localTrial) replace(place int, unseen bool) {
 	p, from := l.running[place], l.now()
 	_ = p.cmd.Process.Kill()
@@ -74,7 +75,7 @@ func (l *localTrial) replace(place int, unseen bool) {
 	}
 }
 
-// replaceAll kills all processes at once: nobody is left who knows more than the directory.
+// replaceAll kills all processes together, so that only the state in the directory survives.
 func (l *localTrial) replaceAll() {
 	from := l.now()
 	for _, p := range l.running {
@@ -95,7 +96,8 @@ func (l *localTrial) signalOthers(place int, s syscall.Signal) {
 	}
 }
 
-// awaitFirstCall waits until a process has opened the directory. That may have to wait for another.
+// awaitFirstCall waits until a process has opened the directory. It gives up after unseenMax,
+// because a stopped process can block the open.
 func (l *localTrial) awaitFirstCall(place int) {
 	for until := l.now() + int64(unseenMax); l.now() < until; time.Sleep(time.Millisecond) {
 		if info, err := os.Stat(l.historyOf(l.running[place])); err == nil && info.Size() > 0 {
@@ -140,7 +142,7 @@ func (l *localTrial) fill() {
 // filling is the file that fills the disk.
 func (l *localTrial) filling() string { return filepath.Join(l.locks, "filling") }
 
-// endFull frees the disk if it is time.
+// endFull frees the disk space once fullUntil has passed.
 func (l *localTrial) endFull(now int64) {
 	if l.fullUntil == 0 || now < l.fullUntil {
 		return
@@ -155,7 +157,7 @@ func (l *localTrial) note(name string, process int, from, to int64) {
 	l.faults = append(l.faults, report.Fault{Name: name, Target: fmt.Sprint(process), Begin: from, End: to})
 }
 
-// mountLocks mounts a small disk until the test ends: an ext4 image, or memory.
+// mountLocks mounts a small ext4 image or tmpfs for the duration of the test.
 func mountLocks(t *testing.T, ext4 bool) (dir string) {
 	t.Helper()
 	dir = t.TempDir()

@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/verdict"
 )
 
-// localFigures count what a run of TestLocal has tested.
+// localFigures measure how much a run of TestLocal has tested.
 type localFigures struct {
 	operations, searched, granted int
 	faults                        map[string]int
@@ -54,7 +54,7 @@ func (f *localFigures) list() []report.Figure {
 		{What: "grants", Count: f.granted},
 		{What: "processes killed", Count: f.faults[killed]},
 		{What: "processes stopped for a while", Count: f.faults[stopped]},
-		{What: "times at which the disk was full", Count: f.faults[diskFull]},
+		{What: "full disks", Count: f.faults[diskFull]},
 	}
 }
 
@@ -68,11 +68,11 @@ func (f *localFigures) String() string {
 		return text
 	}
 	slices.Sort(f.waits)
-	return fmt.Sprintf("%s; %s of the killed went to who waited, after %v in the median and %v at most",
+	return fmt.Sprintf("%s; %s passed from killed processes to waiters (median %v, maximum %v)",
 		text, report.Plural(n, "lock", "locks"), f.waits[n/2].Round(time.Millisecond), f.waits[n-1].Round(time.Millisecond))
 }
 
-// checkEnough fails a run that has tested too little, whatever it found.
+// checkEnough fails a run that tested too little, regardless of its verdict.
 func (f *localFigures) checkEnough(t *testing.T) {
 	t.Helper()
 	if f.faults[killed] < 100 || f.faults[stopped] < 100 || f.faults[diskFull] < 20 || f.searched < 50_000 {
@@ -80,8 +80,8 @@ func (f *localFigures) checkEnough(t *testing.T) {
 	}
 }
 
-// waitsForDead returns how long others waited for the locks of processes after these were killed,
-// where no other fault was in the way.
+// waitsForDead returns the delays between killing a process and granting its locks to waiters,
+// ignoring those that overlap another fault.
 func (l *localTrial) waitsForDead() (all []time.Duration) {
 	killedAt, closed, released := make(map[uint64]int64), make(map[uint64]bool), make(map[uint64]bool)
 	for _, o := range l.history {
@@ -112,7 +112,7 @@ func (l *localTrial) waitsForDead() (all []time.Duration) {
 	return all
 }
 
-// grantsOne reports whether o got one name.
+// grantsOne reports whether o is a successful acquire of a single lock.
 func grantsOne(o *history.Op) bool {
 	return o.Kind == history.Acquire && o.Status == history.OK && len(o.Wants) == 1
 }

@@ -18,12 +18,12 @@ import (
 	"github.com/lockd-io/lockd/jepsen/verdict"
 )
 
-// localWorkloads are those that need no more than the service itself.
+// localWorkloads are the workloads that need only a backend.
 var localWorkloads = []string{"mutex", "rwlock", "semaphore", "all", "mixed"}
 
-// TestLocal runs processes that share the locks of a directory, and kills them, stops them, and
-// fills their disk. The history of all of them must have an order in which a process keeps what it
-// holds until it is killed, and no longer. The workloads share the time.
+// TestLocal runs processes that share a lock directory, and kills them, stops them and fills their
+// disk. Their combined history must be linearizable, with each process holding its locks exactly
+// until it is killed. The run time is divided among the workloads.
 func TestLocal(t *testing.T) {
 	chooseSeed()
 	ctx, done := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -37,7 +37,7 @@ func TestLocal(t *testing.T) {
 				return
 			}
 			t.Run(name, func(t *testing.T) {
-				ext4 := (uint64(i)+*seed)%2 == 0 // the next seed has the other
+				ext4 := (uint64(i)+*seed)%2 == 0 // alternates with the seed
 				l := newLocalTrial(t, binary, name, ext4, *seed)
 				l.run(ctx, *lasts/time.Duration(len(localWorkloads)))
 				figures := l.check()
@@ -51,7 +51,7 @@ func TestLocal(t *testing.T) {
 	})
 }
 
-// check fails the test if the history shows anything wrong, and returns what was tested.
+// check fails the test on any violation and returns the trial's figures.
 func (l *localTrial) check() localFigures {
 	findings, got := l.judge()
 	for _, f := range findings {
@@ -61,7 +61,7 @@ func (l *localTrial) check() localFigures {
 		l.t.Errorf("undecided: %v", got.Findings)
 	}
 	if l.t.Failed() {
-		l.t.Logf("again: make jepsen SEED=%d WORKLOAD=local/%s LASTS=%v", *seed, l.workload, *lasts)
+		l.t.Logf("to reproduce: make jepsen SEED=%d WORKLOAD=local/%s LASTS=%v", *seed, l.workload, *lasts)
 		keep(l.t, l.history, &got)
 	}
 	figures := l.figures(&got)
@@ -74,7 +74,7 @@ func (l *localTrial) check() localFigures {
 	return figures
 }
 
-// writeReport writes the history, and a page about it.
+// writeReport writes the history and the HTML report.
 func (l *localTrial) writeReport(findings []string, got *verdict.Linear, figures *localFigures) error {
 	dir := filepath.Join(*reportDir, "local", l.workload)
 	if err := os.MkdirAll(dir, 0o700); err != nil {

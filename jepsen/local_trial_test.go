@@ -24,21 +24,22 @@ import (
 
 const (
 	localProcesses = 8 // at a time
-	localClients   = 4 // in each
-	// localPatience is how long an answer may take without faults. Then the service hangs.
+	localClients   = 4 // per process
+	// localPatience is how long a call may take in the absence of faults before it counts as a
+	// hang.
 	localPatience = time.Minute
-	// localSearch is for each group of names.
+	// localSearch is the search timeout per group of names.
 	localSearch = time.Minute
 )
 
-// smallLogs makes logs that are replaced several times a second, and tails that are flushed even
-// more often.
+// smallLogs shrinks the log so that it is compacted several times a second, and the tail so that it
+// is flushed even more often.
 var smallLogs = []overlay.Change{
 	{File: "lockapi/local/log.go", Old: "logSize = 8 << 20", New: "logSize = 16 << 10"},
 	{File: "lockapi/local/tail.go", Old: "tailSize = 256 << 10", New: "tailSize = 8 << 10"},
 }
 
-// buildLocalClients builds the program of the clients, with small logs and with the edits of a planted fault.
+// buildLocalClients builds the client program with small logs and the edits of a planted fault.
 func buildLocalClients(t *testing.T, binary string, fault ...overlay.Edit) {
 	t.Helper()
 	description, err := overlay.Mutant(fault).Write("..", t.TempDir(), smallLogs...)
@@ -50,26 +51,26 @@ func buildLocalClients(t *testing.T, binary string, fault ...overlay.Edit) {
 	}
 }
 
-// A localTrial has processes of clients that share the locks of a directory, without a server, while
-// faults are injected (local_faults_test.go). Its times are those since it began.
+// A localTrial runs client processes that share a lock directory, without a server, under injected
+// faults (local_faults_test.go). Its timestamps are relative to its start.
 type localTrial struct {
 	t         *testing.T
 	binary    string
 	workload  string
-	histories string // directory: a file of each process
-	locks     string // directory: a disk of its own
+	histories string // directory with one file per process
+	locks     string // directory on a dedicated disk
 	rng       *rand.Rand
 	began     int64
 	running   [localProcesses]*localProcess
 	started   int
 	fullUntil int64 // 0 unless the disk is full
 
-	history history.History // of the processes that have ended
+	history history.History // operations of the processes that have exited
 	faults  []report.Fault
-	failed  []string // what is wrong, but not in the history
+	failed  []string // failures that the history does not show
 }
 
-// A localProcess is one process of clients.
+// A localProcess is one client process.
 type localProcess struct {
 	number      int
 	cmd         *exec.Cmd
@@ -86,12 +87,12 @@ func newLocalTrial(t *testing.T, binary, workload string, ext4 bool, seed uint64
 
 func (l *localTrial) now() int64 { return history.MachineClock() - l.began }
 
-// run runs the processes for a time, or until ctx ends, and collects their history.
+// run runs the processes for the given duration or until ctx ends, and collects their history.
 func (l *localTrial) run(ctx context.Context, lasts time.Duration) {
 	defer func() {
 		for _, p := range l.running {
 			if p != nil {
-				_ = p.cmd.Process.Kill() // if the test has failed before the end
+				_ = p.cmd.Process.Kill() // in case the test failed early
 			}
 		}
 	}()
@@ -117,7 +118,7 @@ func (l *localTrial) run(ctx context.Context, lasts time.Duration) {
 	l.history.Sort()
 }
 
-// judge says what is wrong. That no order was found in time (verdict.Undecided) is no finding.
+// judge returns the violations. A search that times out (verdict.Undecided) is not a violation.
 func (l *localTrial) judge() (findings []string, got verdict.Linear) {
 	got = verdict.Linearizable(l.history, localSearch)
 	all := verdict.Witnessed(l.history).Findings
@@ -151,7 +152,7 @@ func (l *localTrial) historyOf(p *localProcess) string {
 	return filepath.Join(l.histories, fmt.Sprint(p.number))
 }
 
-// await waits for the end of a process that was killed at a time, or told to end, and adds its history.
+// await waits for a process that was killed or terminated at time from, and adds its history.
 func (l *localTrial) await(place int, from int64, killed bool) {
 	p := l.running[place]
 	hanging := time.AfterFunc(2*localPatience, func() { _ = p.cmd.Process.Kill() })
@@ -159,16 +160,16 @@ func (l *localTrial) await(place int, from int64, killed bool) {
 	to := l.now()
 	l.running[place] = nil
 	if !hanging.Stop() {
-		l.failed = append(l.failed, fmt.Sprintf("process %d did not end", p.number))
+		l.failed = append(l.failed, fmt.Sprintf("process %d did not exit", p.number))
 	}
-	begun := len(l.load(p)) > 0 // before that, a process does not know what to do with a signal
+	begun := len(l.load(p)) > 0 // until then, it has no signal handler
 	if err != nil && (!killed && begun || p.cmd.ProcessState.Exited()) {
 		l.failed = append(l.failed, fmt.Sprintf("process %d: %v: %s", p.number, err, bytes.TrimSpace(p.stderr.Bytes())))
 	}
 	l.add(p, l.load(p), from, to)
 }
 
-// awaitAnswers ends all faults, and waits until everything that was asked before is answered.
+// awaitAnswers ends all faults and waits until every earlier call has returned.
 func (l *localTrial) awaitAnswers() {
 	l.endFull(math.MaxInt64)
 	asked := history.MachineClock()
@@ -178,19 +179,19 @@ func (l *localTrial) awaitAnswers() {
 			return
 		}
 		if waited := time.Duration(history.MachineClock() - asked); waited > localPatience {
-			l.failed = append(l.failed, fmt.Sprintf("%s had no answer for %v without faults", late, waited))
+			l.failed = append(l.failed, fmt.Sprintf("%s got no response for %v without faults", late, waited))
 			return
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
 }
 
-// unanswered returns a call that a running process made before a time, and that is not answered yet.
+// unanswered returns a pending call that a running process made before the given time, or nil.
 func (l *localTrial) unanswered(before int64) *history.Op {
 	for _, p := range l.running {
 		var last [localClients]history.Op
 		for _, o := range l.load(p) {
-			last[o.Client%localClients] = o // a client that becomes another keeps its remainder
+			last[o.Client%localClients] = o // renumbering a client preserves the remainder
 		}
 		for i := range last {
 			if o := &last[i]; o.Status == history.Unknown && o.Call < before {
@@ -209,10 +210,10 @@ func (l *localTrial) load(p *localProcess) history.History {
 	return h
 }
 
-// clientsMax is more than the clients of a process become.
+// clientsMax exceeds the highest client number within a process.
 const clientsMax = 1_000_000
 
-// add adds the history of a process that has ended between two times, and its sessions with it.
+// add adds the history of a process that exited between from and to, which also ended its sessions.
 func (l *localTrial) add(p *localProcess, h history.History, from, to int64) {
 	for _, o := range h {
 		o.ID, o.Client, o.Node = len(l.history)+1, p.number*clientsMax+o.Client, fmt.Sprint(p.number)

@@ -23,25 +23,22 @@ import (
 
 const (
 	processesMax      = 5 // processes at a time
-	clientsPerProcess = 2 // applications in each
+	clientsPerProcess = 2 // applications per process
 	pausedTTL         = 1500 * time.Millisecond
-	// pauseMax is the longest pause: most pauses outlast the TTL, some end just before
-	// it.
+	// pauseMax is the longest pause. Most pauses outlast the TTL, and some end just short of it.
 	pauseMax = pausedTTL * 5 / 2
-	// pauseEvery is the longest time between two pauses. Pauses of several processes
-	// may overlap.
+	// pauseEvery is the maximum interval between pauses. Pauses of different processes can overlap.
 	pauseEvery = 1500 * time.Millisecond
-	// wakeMax is the longest time for which a process runs that is paused again at
-	// once.
+	// wakeMax bounds how long a process runs between back-to-back pauses.
 	wakeMax = 5 * time.Millisecond
-	// aimMax is how long to wait for a client that is between reading and writing. It
-	// is longer than the session of a paused client can block the others.
+	// aimMax is how long to wait for a client to be between its read and its write. It exceeds the
+	// time for which a paused client's session can block other clients.
 	aimMax = 2 * pausedTTL
-	// calmEnd is the time before the end in which no process is paused or killed.
+	// calmEnd is the final period in which no process is paused or killed.
 	calmEnd = 5 * time.Second
 )
 
-// pausedClients are processes that use one resource, and are paused and killed.
+// pausedClients are client processes that share one resource while being paused and killed.
 type pausedClients struct {
 	t            *testing.T
 	r            *rig.Rig
@@ -50,20 +47,20 @@ type pausedClients struct {
 	clientAtWork func() int // the client that is between reading and writing
 	rng          *rand.Rand
 	end          time.Time
-	running      [processesMax]*clientProcess // one for each place
-	all          []*clientProcess             // also those that were killed
+	running      [processesMax]*clientProcess // one per slot
+	all          []*clientProcess             // including the killed ones
 
 	pauses, long, kills int
 }
 
-// A clientProcess is one process of clients.
+// A clientProcess is one process that runs clients.
 type clientProcess struct {
 	firstClient    int // the number of its first client
 	dir            string
 	cmd            *exec.Cmd
 	stdout, stderr bytes.Buffer
-	done           chan error // its exit
-	resumeAt       time.Time  // the end of its pause; zero if it runs
+	done           chan error // receives the exit status
+	resumeAt       time.Time  // end of the pause; zero while running
 	killed         bool
 }
 
@@ -77,7 +74,7 @@ func startPausedClients(t *testing.T, r *rig.Rig, dir, resource string, clientAt
 	return p
 }
 
-// start starts a new process at a place.
+// start starts a new process in the given slot.
 func (p *pausedClients) start(place int) {
 	p.t.Helper()
 	c := &clientProcess{firstClient: 1 + len(p.all)*clientsPerProcess, done: make(chan error, 1)}
@@ -94,16 +91,16 @@ func (p *pausedClients) start(place int) {
 	p.all = append(p.all, c)
 }
 
-// run pauses processes, and now and then kills one, until calmEnd before the end. Two
-// times of three it waits for a client that is between reading and writing, since most
-// of the others only wait for the lock.
+// run pauses processes, and occasionally kills one, until the last calmEnd of the run. Two times
+// out of three it targets a client between its read and its write, because most other clients are
+// only waiting for the lock.
 func (p *pausedClients) run() {
 	next, aimed := time.Now(), false
 	for now := next; time.Until(p.end) > calmEnd; now = time.Now() {
 		for _, c := range p.running {
 			if !c.resumeAt.IsZero() && now.After(c.resumeAt) {
 				c.resume()
-				if p.rng.IntN(3) == 0 { // pause it again at once: it reads old answers late
+				if p.rng.IntN(3) == 0 { // pause again right away, so that it reads stale responses
 					time.Sleep(time.Duration(p.rng.Int64N(int64(wakeMax))))
 					p.pause(c, now)
 				}
@@ -114,7 +111,7 @@ func (p *pausedClients) run() {
 			place = p.rng.IntN(processesMax)
 		}
 		if now.After(next) && place >= 0 {
-			if aimed { // it has just read: pause it at a random time before it writes
+			if aimed { // it has just read: pause at a random point before the write
 				time.Sleep(time.Duration(p.rng.Int64N(int64(workload.RemoteWork))))
 			}
 			p.pauseOrKill(place, now)
@@ -131,8 +128,8 @@ func (p *pausedClients) run() {
 	}
 }
 
-// processAtWork returns the place of the process whose client is between reading and
-// writing, or -1 if there is none or it is paused.
+// processAtWork returns the slot of the process whose client is between its read and its write, or
+// -1 if there is none or it is paused.
 func (p *pausedClients) processAtWork() int {
 	client := p.clientAtWork()
 	for i, c := range p.running {
@@ -189,7 +186,7 @@ func (p *pausedClients) wait() {
 			p.t.Errorf("clients from %d: %v, %v: %s", c.firstClient, ended, err, c.stderr.String())
 			continue
 		}
-		// The last process may never have got the lock.
+		// The last process might never have acquired the lock.
 		if got.Verdict != "pass" && !(got.Verdict == "undecided" && got.Operations == 0) {
 			p.t.Errorf("clients from %d: %v: %s", c.firstClient, ended, c.stdout.String())
 		}
@@ -204,7 +201,7 @@ func (p *pausedClients) killAll() {
 	}
 }
 
-// beliefs returns the beliefs of all processes, also of those that were killed.
+// beliefs returns the beliefs of all processes, including the killed ones.
 func (p *pausedClients) beliefs() (all []history.Belief) {
 	p.t.Helper()
 	for _, c := range p.all {

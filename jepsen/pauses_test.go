@@ -16,14 +16,14 @@ import (
 	"github.com/lockd-io/lockd/jepsen/workload"
 )
 
-// faultsBesidePauses are the faults of the cluster in TestPauses: those that end
-// sessions and beliefs.
+// faultsBesidePauses are the cluster faults of TestPauses. They make sessions and local leases
+// expire.
 var faultsBesidePauses = []string{"pause the leader", "kill the leader", "clients do not reach the leader"}
 
-// TestPauses pauses processes of applications while they hold the lock, and resumes
-// them when another may have it. No two may be sure of the lock at one time, and the
-// resource that checks tokens must lose nothing. The one that does not must lose
-// updates: otherwise no pause came at a critical moment, and the run proves nothing.
+// TestPauses pauses application processes while they hold the lock and resumes them when another
+// process might hold it. No two may consider their leases valid at the same time, and the resource
+// that checks fencing tokens must not lose updates. The unfenced resource must lose some: otherwise
+// no pause hit a critical moment and the run proves nothing.
 func TestPauses(t *testing.T) {
 	if *seed == 0 {
 		*seed = uint64(time.Now().UnixNano()) >> 12
@@ -59,7 +59,7 @@ func runPauses(t *testing.T) {
 
 	resource, l := serveResource(t)
 	pool := startPausedClients(t, r, dir, l.Addr().String(), func() int {
-		tally, _ := resource.Tally() // of this process: no error
+		tally, _ := resource.Tally() // cannot fail for a local resource
 		return tally.AtWork
 	})
 	ended := make(chan int, 1)
@@ -77,13 +77,13 @@ func runPauses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Logf("seed %d: %v; %d beliefs of %d applications judged; %s; %d faults of the cluster",
+	t.Logf("seed %d: %v; %d beliefs of %d applications judged; %s; %d cluster faults",
 		*seed, tally, len(beliefs), pool.clients(), pool.summary(), injected)
 	if tally.Lost() > 0 {
 		t.Errorf("the fenced resource lost %d of %d updates", tally.Lost(), tally.Taken)
 	}
 	if tally.TwinLost() == 0 || tally.Refused == 0 {
-		t.Error("no pause fell between a check of the lock and a write: the run proves nothing; let it last longer")
+		t.Error("no pause fell between a check of the lock and a write: the run proves nothing; run it for longer")
 	}
 }
 
@@ -105,8 +105,7 @@ func serveResource(t *testing.T) (*workload.Resource, net.Listener) {
 	return resource, l
 }
 
-// injectFaults injects faults into the cluster until shortly before the end. It returns
-// how many there were.
+// injectFaults injects cluster faults until shortly before the end and returns their number.
 func injectFaults(t *testing.T, r *rig.Rig, faults []rig.Fault) int {
 	some := *lasts - calmEnd
 	ctx, done := context.WithTimeout(context.Background(), some)

@@ -43,7 +43,7 @@ func faultsMatching(t *testing.T, pattern string) []rig.Fault {
 	return all
 }
 
-// loopbackNodes are three nodes on this machine, without root.
+// loopbackNodes are three nodes on loopback. They do not need root.
 type loopbackNodes struct {
 	addresses []string
 	running   []*exec.Cmd
@@ -74,7 +74,7 @@ func startLoopback(t *testing.T, dir, binary string) *loopbackNodes {
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)
-			_ = cmd.Wait() // how it ended is in its log
+			_ = cmd.Wait() // the log shows how it exited
 		}()
 		l.running, l.ended = append(l.running, cmd), append(l.ended, ended)
 	}
@@ -119,7 +119,7 @@ func isReady(ctx context.Context, address string) bool {
 
 func (l *loopbackNodes) Close() error {
 	for i, cmd := range l.running {
-		_ = cmd.Process.Kill() // it may have ended
+		_ = cmd.Process.Kill() // it might have exited already
 		<-l.ended[i]
 	}
 	l.running = nil

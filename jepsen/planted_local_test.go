@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// isLocal reports whether the fault is in the backend that needs no server.
+// isLocal reports whether the fault is in the host-local backend.
 func (p *plantedFault) isLocal() bool { return strings.HasPrefix(p.mutant[0].File, "lockapi/local/") }
 
 // TestPlantedLocal is TestPlanted for lockapi/local.
@@ -41,7 +41,7 @@ func TestPlantedLocal(t *testing.T) {
 	}
 }
 
-// localShows runs clients for a while, and says how a fault shows, or "" if it does not.
+// localShows runs clients for a while and returns the fault's symptom, or "" if there is none.
 func localShows(t *testing.T, binary, workload string, seed int, lasts time.Duration) (shows string) {
 	t.Run(fmt.Sprint(seed), func(t *testing.T) {
 		l := newLocalTrial(t, binary, workload, seed%2 == 0, uint64(seed))

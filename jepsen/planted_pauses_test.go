@@ -20,11 +20,10 @@ import (
 	"github.com/lockd-io/lockd/jepsen/workload"
 )
 
-// runPaused runs two processes of applications that share one resource, and pauses one
-// of them again and again.
+// runPaused runs two application processes that share one resource, and repeatedly pauses one.
 func (e *experiment) runPaused(t *testing.T, lasts time.Duration) (finding string) {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "planted") // the path of a socket is short
+	dir, err := os.MkdirTemp("", "planted") // socket paths must be short
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +38,7 @@ func (e *experiment) runPaused(t *testing.T, lasts time.Duration) (finding strin
 	serving.Go(func() { _ = resource.Serve(l) }) // it ends with the listener and the processes
 	var all [2]*clientRun
 	for i := range all {
-		// Most clients are in the process that is paused, so that it mostly has the lock.
+		// The paused process has most of the clients, so that it usually holds the lock.
 		all[i] = e.startClients(t, lasts, "--resource", address, "--prefix", "turns/", "--first-client", fmt.Sprint(1+100*i), "--clients", fmt.Sprint(6-4*i),
 			"--out", filepath.Join(dir, fmt.Sprint(i)))
 	}
@@ -61,8 +60,7 @@ func (e *experiment) runPaused(t *testing.T, lasts time.Duration) (finding strin
 	return compareBeliefs(t, dir)
 }
 
-// compareBeliefs compares the beliefs of the two processes: each has checked only its
-// own.
+// compareBeliefs cross-checks the beliefs of the two processes; each has checked only its own.
 func compareBeliefs(t *testing.T, dir string) string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(dir, "*", "beliefs.jsonl"))
@@ -88,11 +86,10 @@ func compareBeliefs(t *testing.T, dir string) string {
 	return ""
 }
 
-// pauseRepeatedly pauses a process again and again. First for half a TTL, with hardly a
-// moment in between: a command that it sends then is answered while it is paused again,
-// and a client that counts from when it reads the answer is late by a pause. Then for a
-// little longer than a session lives, so that a client which believes too long still
-// does.
+// pauseRepeatedly pauses a process in cycles. The first pauses last half a TTL and are nearly back
+// to back: the response to a command arrives during the next pause, so a client that starts its
+// lease on reading the response is off by one pause. The last pause slightly outlasts the session,
+// which catches a client that trusts its lease for too long.
 func pauseRepeatedly(ctx context.Context, cmd *exec.Cmd, rng *rand.Rand) {
 	upTo := func(d time.Duration) time.Duration { return time.Duration(rng.Int64N(int64(d))) }
 	for {

@@ -23,12 +23,13 @@ import (
 const (
 	// settleTime is the time without faults at the end of a run.
 	settleTime = 3 * time.Second
-	// searchMax is for each group of names: some of the groups show the fault.
+	// searchMax is the search timeout per group of names. It suffices that some groups show the
+	// fault.
 	searchMax  = "5s"
 	sessionTTL = time.Second
 )
 
-// run runs clients for a while, and says how the fault shows, or "" if it does not.
+// run runs clients for a while and returns the fault's symptom, or "" if there is none.
 func (e *experiment) run(t *testing.T, lasts time.Duration) (shows string) {
 	t.Helper()
 	e.runs++
@@ -82,8 +83,8 @@ func (e *experiment) startClients(t *testing.T, lasts time.Duration, more ...str
 	return c
 }
 
-// firstFinding waits for the result, and returns the first violation, or "" if there is
-// none. Clients that reached no node have found none.
+// firstFinding waits for the result and returns the first violation, or "" if there is none or the
+// clients could not reach a node.
 func (c *clientRun) firstFinding(t *testing.T) string {
 	t.Helper()
 	ended := c.cmd.Wait()
@@ -99,14 +100,14 @@ func (c *clientRun) firstFinding(t *testing.T) string {
 		return ""
 	}
 	for _, found := range got.Findings {
-		if !strings.Contains(found, " found in ") { // one that says that a search took too long
+		if !strings.Contains(found, " found in ") { // skip search timeouts
 			return found
 		}
 	}
 	return got.Findings[0]
 }
 
-// injectFaults injects the faults that make the planted one show.
+// injectFaults injects the faults that expose the planted one.
 func (e *experiment) injectFaults(t *testing.T, lasts time.Duration) {
 	t.Helper()
 	r, _ := e.nodes.(*rig.Rig)
@@ -122,28 +123,28 @@ func (e *experiment) injectFaults(t *testing.T, lasts time.Duration) {
 	}
 }
 
-// findingKinds maps a part of a finding's text to what the table prints.
+// findingKinds maps a fragment of a finding to its description in the table.
 func findingKinds() map[string]string {
 	return map[string]string{
-		"no order of":               "no order",
-		"of its TTL left":           "a session was over before its time",
-		"was overtaken by":          "a waiter was overtaken",
-		"cannot be:":                "an answer that cannot be at its position",
-		"was answered before":       "positions disagree with the clock",
-		"answered twice":            "one command had two answers",
-		"was sure of the lock":      "two were sure of the lock at one time",
-		"is sure of the lock":       "one was sure of a lock that another had",
-		"held the lock with token":  "a later holder had a smaller token",
-		"the fenced resource lost":  "a write was lost",
-		"never given":               "a grant was released that its session never had",
-		"nobody held it":            "somebody was refused because of nobody",
-		"after everybody has left ": "locks outlived their sessions",
-		"before anybody ended it":   "a session was over before its time",
-		"a file is damaged":         "a process finds the log damaged",
-		"state diverged from":       "two processes come to different results",
-		"panic: ":                   "a process panics",
-		"had no answer for":         "a call has no answer",
-		"did not end":               "a process does not end",
+		"no order of":              "no order",
+		"of its TTL left":          "a session expired early",
+		"was overtaken by":         "a waiter was overtaken",
+		"is impossible:":           "a response is impossible at its position",
+		"returned before":          "positions disagree with the clock",
+		"two different responses":  "one command had two responses",
+		"was sure of the lock":     "two local leases overlapped",
+		"is sure of the lock":      "a local lease outlasted its lock",
+		"held the lock with token": "a later holder had a lower token",
+		"the fenced resource lost": "a write was lost",
+		"never given":              "a session released a grant that it never held",
+		"the lock was free":        "a free lock was refused",
+		"after all clients exited": "locks outlived their sessions",
+		"before it was killed":     "a session expired early",
+		"a file is damaged":        "a process finds the log corrupt",
+		"come to another result":   "two processes diverge",
+		"panic: ":                  "a process panics",
+		"got no response for":      "a call hangs",
+		"did not exit":             "a process does not exit",
 	}
 }
 
@@ -156,13 +157,13 @@ func kindOf(finding string) string {
 	return finding
 }
 
-// whyStopped returns why the nodes do not recover. It fails the test if a disk was too
-// slow, since that is not the planted fault.
+// whyStopped returns the reason that the nodes did not recover. It fails the test if a disk was too
+// slow, which is unrelated to the planted fault.
 func (e *experiment) whyStopped(t *testing.T) string {
 	t.Helper()
 	for _, said := range e.logs(t) {
 		if strings.Contains(said, "storage:") {
-			t.Fatal("a node gave up its disk: this run proves nothing")
+			t.Fatal("a node stopped on a storage error: this run proves nothing")
 		}
 	}
 	for _, said := range e.logs(t) {
@@ -170,7 +171,7 @@ func (e *experiment) whyStopped(t *testing.T) string {
 			return "a node stops: " + strings.TrimSuffix(why, ":")
 		}
 	}
-	return "the nodes do not come back to a leader"
+	return "the cluster does not recover"
 }
 
 // compareJournals compares the nodes' journals.

@@ -12,10 +12,10 @@ import (
 type plantedFault struct {
 	name     string
 	workload string
-	faults   string        // regexp of the rig's faults; "": a cluster on loopback without faults
+	faults   string        // regexp of rig faults; "" uses a fault-free cluster on loopback
 	clients  bool          // plant it in the clients, not in the nodes
 	patience time.Duration // the clients' --timeout; 0: the default of the test
-	paused   bool          // the clients are two processes, of which one is paused now and then
+	paused   bool          // run two client processes and occasionally pause one
 
 	mutant overlay.Mutant
 }

@@ -20,10 +20,10 @@ import (
 
 var (
 	plantedPattern = flag.String("planted", "", "regexp of the faults to plant")
-	tries          = flag.Int("tries", 3, "how often each fault has to be caught, each time with another seed and an empty cluster")
+	tries          = flag.Int("tries", 3, "how many times each fault must be caught, each with a new seed and cluster")
 )
 
-// command returns the command that a person would type.
+// command returns the equivalent shell command.
 func (p *plantedFault) command() string {
 	text := "lockd jepsen --workload " + p.workload
 	if p.isLocal() {
@@ -33,7 +33,7 @@ func (p *plantedFault) command() string {
 		text = "make jepsen WORKLOAD=" + p.workload
 	}
 	if p.faults != "" {
-		// In a table of Markdown a bar is escaped, even in code.
+		// A Markdown table needs bars escaped, even in code spans.
 		text = fmt.Sprintf("make jepsen WORKLOAD=%s ONLY=\"%s\"", p.workload, strings.ReplaceAll(p.faults, "|", `\|`))
 	}
 	if p.patience > 0 {
@@ -41,13 +41,13 @@ func (p *plantedFault) command() string {
 	}
 	text = "`" + text + "`"
 	if p.paused {
-		text += " twice, with `--resource`; one is stopped now and then"
+		text += " twice, with `--resource`; one is paused occasionally"
 	}
 	return text
 }
 
-// durations are how long clients work in each run, until the fault is detected. With
-// faults of the rig a run has to be longer, so that the cluster is hit and recovers.
+// durations returns the lengths of successive attempts to detect the fault. Runs with rig faults
+// are longer, so that the cluster has time to fail and recover.
 func (p *plantedFault) durations() []time.Duration {
 	all := []time.Duration{2 * time.Second, 5 * time.Second, 10 * time.Second, 20 * time.Second, time.Minute}
 	switch {
@@ -55,15 +55,14 @@ func (p *plantedFault) durations() []time.Duration {
 		return []time.Duration{5 * time.Second, 10 * time.Second, 20 * time.Second, 40 * time.Second, time.Minute}
 	case p.faults != "":
 		return all[2:]
-	case p.paused: // a pause seldom comes at a critical moment
+	case p.paused: // pauses rarely hit a critical moment
 		return append(all, time.Minute, time.Minute, time.Minute)
 	}
 	return all
 }
 
-// TestPlanted is a mutation test of the suite. It plants faults in lockd, one at a
-// time, and wants real clients to detect each, and to find nothing without them. It
-// prints a table.
+// TestPlanted is a mutation test of the suite. It plants faults in lockd one at a time, and checks
+// that real clients detect each one and find nothing in an unmodified build. It prints a table.
 func TestPlanted(t *testing.T) {
 	all := selected(t, false)
 	if len(all) == 0 {
@@ -125,7 +124,7 @@ func selected(t *testing.T, local bool) []plantedFault {
 	return slices.DeleteFunc(all, func(p plantedFault) bool { return p.isLocal() != local })
 }
 
-// checkBaseline wants the clients to find nothing without a fault.
+// checkBaseline checks that the clients find nothing without a fault.
 func checkBaseline(t *testing.T, p plantedFault, unchanged string) {
 	e := startExperiment(t, p, unchanged, unchanged, 1)
 	for _, round := range p.durations()[:2] {
@@ -147,9 +146,9 @@ func checkCaught(t *testing.T, p plantedFault, unchanged, binary string) {
 	})
 }
 
-// catch runs clients until they detect the fault, several times, and prints a line of the table. start
-// returns a function that runs them for a while and says how the fault shows, or "" if it does not, and
-// one that ends what was started.
+// catch runs clients until they detect the fault, repeats that -tries times, and prints a table
+// row. start sets up one try: run runs the clients and returns the symptom or "", and stop cleans
+// up.
 func (p *plantedFault) catch(t *testing.T, start func(seed int) (run func(time.Duration) string, stop func())) {
 	t.Helper()
 	var sum time.Duration
@@ -175,7 +174,7 @@ func (p *plantedFault) catch(t *testing.T, start func(seed int) (run func(time.D
 	fmt.Printf("| %s | `%s` | %s | %v | %s |\n", p.name, p.mutant[0].File, p.command(), mean.Round(time.Second), strings.Join(how, "; "))
 }
 
-// An experiment is clients on a cluster that may have a planted fault.
+// An experiment runs clients against a cluster that might have a planted fault.
 type experiment struct {
 	plantedFault
 	nodes   nodes  // nil once it is stopped
@@ -185,7 +184,7 @@ type experiment struct {
 	runs    int
 }
 
-// nodes are a cluster, of the rig or on loopback.
+// nodes is a cluster, either in the rig or on loopback.
 type nodes interface {
 	Endpoints() string
 	// Command returns a command that can reach the nodes.
@@ -210,7 +209,7 @@ func startExperiment(t *testing.T, p plantedFault, binary, clients string, seed 
 	return e
 }
 
-// stop stops the nodes. It may be called again.
+// stop stops the nodes. It is idempotent.
 func (e *experiment) stop(t *testing.T) {
 	t.Helper()
 	if e.nodes == nil {

@@ -11,22 +11,22 @@ import (
 	"time"
 )
 
-// A protocol is a workload whose clients speak another service's protocol with the nodes.
+// A protocol is a workload whose clients talk to the nodes in another service's protocol.
 type protocol struct {
 	workload  string
-	arguments []string // of the program of the clients
+	arguments []string // for the client program
 }
 
 var protocols = []protocol{
-	// Clients of Redis: SET NX PX, scripts that compare the value, and LOCKD.FENCE. Each command of a client goes to any
-	// node. They do not wait in a queue, but try again and again.
+	// Redis clients use SET NX PX, compare-value scripts and LOCKD.FENCE, and send each command to
+	// a random node. They poll instead of queueing.
 	{"resp", []string{"-store", "lockd", "-ttl", "1s"}},
-	// Clients of etcd, with etcd's library for Go: leases that are kept alive, and queues. As many native clients want the
-	// same names. Etcd has no shorter TTL.
+	// etcd clients use etcd's Go library, with keep-alives and queues. An equal number of native
+	// clients contend for the same names. 2s is etcd's minimum TTL.
 	{"etcd", []string{"-store", "etcd", "-native", "-ttl", "2s"}},
 }
 
-// protocolClients is the number of these clients.
+// protocolClients is the number of clients in a protocol workload.
 const protocolClients = 8
 
 // protocolOf returns the protocol of a workload, or nil if its clients are native.
@@ -38,7 +38,7 @@ func protocolOf(workload string) *protocol {
 	return &protocols[at]
 }
 
-// command builds the program of the clients, which is in a module of its own, and returns its command line.
+// command builds the client program, which is a separate module, and returns its command line.
 func (p *protocol) command(t *testing.T, endpoints string, seed uint64, lasts time.Duration) []string {
 	t.Helper()
 	binary := filepath.Join(t.TempDir(), "clients")

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// startProtocolClients is startClients for a workload with another protocol.
+// startProtocolClients is startClients for a protocol workload.
 func (run *trial) startProtocolClients(p *protocol) func(context.Context) clientResult {
 	t := run.t
 	recorded, err := os.Create(filepath.Join(run.dir, "recorded.jsonl"))
@@ -46,7 +46,7 @@ func (run *trial) startProtocolClients(p *protocol) func(context.Context) client
 		if got.Verdict != "pass" {
 			t.Errorf("%s", out)
 		}
-		got.Began, got.Expired = began, 0 // each lock is a session here, which nobody closes
+		got.Began, got.Expired = began, 0 // each lock is a session here, and none is ever closed
 		return got
 	}
 }

@@ -9,9 +9,10 @@ import (
 	"github.com/lockd-io/lockd/jepsen/rig"
 )
 
-// A setting is a cluster that is not as usual, with faults that no other has. Its clients have the workload "mixed", unless it has its own.
+// A setting is a special cluster configuration with its own faults. Its clients run the "mixed"
+// workload unless the setting defines one.
 type setting struct {
-	name    string // selects it, like that of a workload
+	name    string // selected like a workload
 	prepare func(t *testing.T, r *rig.Rig, dir string) error
 }
 
@@ -24,7 +25,7 @@ var settings = []setting{
 	{together, prepareTogether},
 }
 
-// settingOf returns the setting with this name, or nil if it is that of a workload.
+// settingOf returns the setting with this name, or nil if the name is a plain workload.
 func settingOf(name string) *setting {
 	for i := range settings {
 		if settings[i].name == name {

@@ -20,20 +20,19 @@ import (
 )
 
 var (
-	seed      = flag.Uint64("seed", 0, "of the faults and of what clients do; 0 is a random one")
-	lasts     = flag.Duration("lasts", 150*time.Second, "how long clients work, for each workload")
-	hours     = flag.Float64("hours", 0, "go through all workloads again and again, for this long, each time with the next seed")
-	nodeCount = flag.Int("nodes", 3, "how many nodes found the cluster")
+	seed      = flag.Uint64("seed", 0, "seed for faults and clients; 0 picks a random one")
+	lasts     = flag.Duration("lasts", 150*time.Second, "how long each workload runs")
+	hours     = flag.Float64("hours", 0, "repeat all workloads with successive seeds for this many hours")
+	nodeCount = flag.Int("nodes", 3, "initial number of nodes")
 	only      = flag.String("only", "", "regexp of the faults to inject")
 	clients   = flag.String("clients", "", "regexp of the clients of the workload \"together\"")
-	lockd     = flag.String("lockd", "", "the lockd to test; it is built if empty")
+	lockd     = flag.String("lockd", "", "lockd binary to test; built from this tree if empty")
 	reportDir = flag.String("report", "", "directory for histories, logs and reports; a temporary one if empty")
-	enough    = flag.Bool("enough", false, "fail if less was tested than a whole run has to")
+	enough    = flag.Bool("enough", false, "fail if the run falls short of the minimums for a full run")
 )
 
-// TestSuite runs clients while faults are injected into the cluster. The history must
-// have an order, the nodes must agree, and the cluster must recover when the faults
-// end.
+// TestSuite runs clients while injecting faults into the cluster. The history must be linearizable,
+// the nodes must agree, and the cluster must recover when the faults end.
 func TestSuite(t *testing.T) {
 	chooseSeed()
 	dir := *reportDir
@@ -98,8 +97,8 @@ func lockdBinary(t *testing.T) string {
 	return binary
 }
 
-// possibleFaults returns the faults that -only selects and that this machine can have,
-// and a line for each that it cannot have.
+// possibleFaults returns the faults that -only selects and this host supports, and a message for
+// each unsupported one.
 func possibleFaults(t *testing.T, r *rig.Rig) (some []rig.Fault, missing []string) {
 	t.Helper()
 	pattern, err := regexp.Compile(*only)

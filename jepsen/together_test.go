@@ -20,29 +20,30 @@ import (
 	"github.com/lockd-io/lockd/jepsen/verdict"
 )
 
-// together is the workload in which clients of all protocols want the same names, and operators and intruders are there, too.
+// together is the workload in which clients of all protocols contend for the same locks, alongside
+// operators and intruders.
 const together = "together"
 
-// togetherPatience is how long a lock may be free while somebody wants it, and the cluster works. It is longer than what clients leave behind
-// when they give up, and than an election.
+// togetherPatience is how long a requested lock may stay free in a healthy cluster. It exceeds both
+// an election and the lifetime of anything that clients leave behind when they give up.
 const togetherPatience = 12 * time.Second
 
-// faultsOfTogether are those that this workload is for; ONLY selects from all. The other workloads have the rest.
+// faultsOfTogether returns this workload's default faults. ONLY can select any fault.
 func faultsOfTogether() []string {
 	return []string{
 		"kill the leader", "pause a follower", "pause the leader", "cut the leader off", "a replaced node comes back with its old disk",
-		"a node is replaced, and then another disk is lost", "nobody reads the leader's log", rig.LostAndRestored,
+		"a node is replaced, and then another disk is lost", "the leader's log output blocks", rig.LostAndRestored,
 	}
 }
 
-// togetherNames returns the locks that all clients want.
+// togetherNames returns the locks that all clients contend for.
 func togetherNames() []string { return []string{"a", "b", "c"} }
 
-// In the directory of a trial.
+// Files in the trial's directory.
 const (
 	intruderToken = "intruder.token"
 	guestToken    = "guest.token"
-	policyFile    = "policy.yaml" // the present one; beside it are those with and without the guest's right
+	policyFile    = "policy.yaml" // the active policy; .with and .without are variants for the guest
 )
 
 const (
@@ -50,8 +51,9 @@ const (
 	redisPort   = "6379"
 )
 
-// prepareTogether gives the clients all rights, by their certificate, and the intruder rights on other names. The identifiers of leases begin
-// with 6 or 7: so the name of a key NAME/LEASE must not be taken for LEASE. One name is guarded in a Redis server.
+// prepareTogether grants the clients all rights, by certificate, and the intruder rights on other
+// names. The intruder's prefixes match lease IDs, which start with 6 or 7, to check that the key
+// NAME/LEASE is authorized as the lock NAME. One lock is guarded in a Redis server.
 func prepareTogether(t *testing.T, r *rig.Rig, dir string) error {
 	r.AllowRestore()
 	if err := r.Encrypt(); err != nil {
@@ -95,7 +97,8 @@ func prepareTogether(t *testing.T, r *rig.Rig, dir string) error {
 	return nil
 }
 
-// startTogether is startClients for this workload. Its clients are judged also if the cluster does not recover.
+// startTogether is startClients for this workload. Its clients are checked even if the cluster does
+// not recover.
 func (run *trial) startTogether() func(context.Context) clientResult {
 	t := run.t
 	binary := filepath.Join(t.TempDir(), "together")
@@ -107,7 +110,7 @@ func (run *trial) startTogether() func(context.Context) clientResult {
 		"-seed", fmt.Sprint(*seed), "-only", *clients, "-intruder", filepath.Join(run.dir, intruderToken), "-guest", filepath.Join(run.dir, guestToken),
 		"-policy", filepath.Join(run.dir, policyFile), "-guarded", guardedName, "-redis", run.rig.ClientsHost() + ":" + redisPort,
 	}
-	if *lockd == "" { // a node of this build may not be a member among others
+	if *lockd == "" { // this build might not be able to join a cluster of another build
 		address, key, files, err := run.rig.Embedding("embedded")
 		if err != nil {
 			t.Fatal(err)
@@ -146,7 +149,8 @@ func (run *trial) startTogether() func(context.Context) clientResult {
 	}
 }
 
-// endEmbedded has the clients end their node, which would keep the others from founding a cluster, and waits for that.
+// endEmbedded makes the clients stop their embedded node and waits until it is down. It would
+// prevent the other nodes from bootstrapping a new cluster.
 func (run *trial) endEmbedded(clients *exec.Cmd) {
 	if *lockd != "" || clients.Process == nil {
 		return
@@ -157,7 +161,7 @@ func (run *trial) endEmbedded(clients *exec.Cmd) {
 	}
 }
 
-// judgeTogether judges what the clients tell, and keeps it.
+// judgeTogether checks and saves the clients' story.
 func (run *trial) judgeTogether(story *history.Story, began time.Time) clientResult {
 	t := run.t
 	run.tellFaults(story, began)
@@ -175,7 +179,7 @@ func (run *trial) judgeTogether(story *history.Story, began time.Time) clientRes
 	return got
 }
 
-// tellFaults adds the faults to a story, and the times without harmful ones, from the beginning of the clients to their end.
+// tellFaults adds the faults to a story, along with the calm periods between them.
 func (run *trial) tellFaults(story *history.Story, began time.Time) {
 	now, clock := time.Now(), history.MachineClock()
 	at := func(t time.Time) int64 { return clock - int64(now.Sub(t)) }
@@ -199,7 +203,7 @@ func (run *trial) tellFaults(story *history.Story, began time.Time) {
 	}
 }
 
-// holdsOf returns when clients had a lock, for the report.
+// holdsOf returns the clients' hold intervals, for the report.
 func holdsOf(story *history.Story, began time.Time) (h history.History) {
 	start := history.MachineClock() - int64(time.Since(began))
 	for i, t := range story.Turns {
@@ -219,7 +223,7 @@ func saveStory(name string, story *history.Story) error {
 	return history.SaveStory(file, story)
 }
 
-// turnsOf says how often each kind of client had a lock.
+// turnsOf reports how many times each kind of client held a lock.
 func turnsOf(story *history.Story) string {
 	had, kinds := make(map[string]int), []string(nil)
 	for _, t := range story.Turns {
@@ -230,7 +234,7 @@ func turnsOf(story *history.Story) string {
 			had[t.By]++
 		}
 	}
-	text := fmt.Sprintf("%d turns; how often each had a lock:", len(story.Turns))
+	text := fmt.Sprintf("%d turns; successful turns by client:", len(story.Turns))
 	for _, by := range kinds {
 		text += fmt.Sprintf(" %s %d;", by, had[by])
 	}

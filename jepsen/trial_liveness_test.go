@@ -14,9 +14,8 @@ import (
 	"github.com/lockd-io/lockd/jepsen/verdict"
 )
 
-// checkLiveness runs once the clients are gone and no faults are injected. Every node
-// must serve, no session, hold or waiter may be left, and the nodes' journals must
-// agree.
+// checkLiveness runs after the clients have exited and the faults have ended. Every node must serve
+// requests, no session, hold or waiter may remain, and the nodes' journals must agree.
 func (run *trial) checkLiveness() verdict.Journals {
 	t := run.t
 	awaitReady(t, run.rig)
@@ -34,7 +33,7 @@ func (run *trial) checkLiveness() verdict.Journals {
 		}
 	}
 	if ctx.Err() != nil {
-		t.Errorf("locks, waiters or sessions of clients that are gone remain")
+		t.Errorf("locks, waiters or sessions remain after their clients exited")
 	}
 	readers := make(map[string]io.Reader)
 	for _, n := range run.rig.Nodes {
@@ -63,7 +62,7 @@ func (run *trial) isIdle(ctx context.Context, n *rig.Node) bool {
 	}
 	gauges := []string{"lockd_grants", "lockd_waiters", "lockd_sessions"}
 	if protocolOf(run.workload) != nil || run.workload == together {
-		gauges = gauges[:2] // each node keeps a session to send the commands of such clients
+		gauges = gauges[:2] // each node keeps a session for these clients' commands
 	}
 	for _, gauge := range gauges {
 		if !strings.Contains(string(out), fmt.Sprintf("\n%s 0\n", gauge)) {

@@ -21,7 +21,7 @@ func (run *trial) reportFaults(began time.Time) {
 	}
 }
 
-// reportTimeline adds what the nodes' logs say to the report. began is the start of the
+// reportTimeline adds the events from the nodes' logs to the report. began is the start of the
 // history.
 func (run *trial) reportTimeline(timeline rig.Timeline, began time.Time) {
 	now := time.Now()
@@ -55,7 +55,7 @@ func (run *trial) writeReport() {
 	t := run.t
 	var err error
 	if run.page.Holds {
-		// the clients' own history is in the page
+		// The page already has the clients' own history.
 	} else if run.page.History, err = loadFile(filepath.Join(run.dir, "history", "history.jsonl"), history.Load); errors.Is(err, os.ErrNotExist) {
 		run.page.Holds = true
 		var beliefs []history.Belief

@@ -19,24 +19,24 @@ import (
 	"github.com/lockd-io/lockd/jepsen/rig"
 )
 
-// A trial is one workload on one cluster into which faults are injected.
+// A trial runs one workload against one cluster under injected faults.
 type trial struct {
 	t        *testing.T
 	dir      string
 	binary   string
 	workload string // or the name of a setting
-	number   int    // of the workload: each begins with other faults
+	number   int    // index of the workload; each starts with different faults
 	rig      *rig.Rig
 	events   []rig.Event
 	broken   bool // the cluster has not recovered from the last event
-	stepped  bool // the time of day was stepped, so that the times of logs are wrong
+	stepped  bool // the wall clock was stepped, so log timestamps are wrong
 	page     report.Page
 }
 
 // trialClients is the number of clients at a time.
 const trialClients = 20
 
-// quietTime is how long clients go on after the last fault.
+// quietTime is how long clients keep running after the last fault.
 const quietTime = 15 * time.Second
 
 // A clientResult is the output of `lockd jepsen --json`.
@@ -53,7 +53,7 @@ type clientResult struct {
 	Findings   []string
 }
 
-// withFaults runs the trial while faults are injected, and adds to all what it tested.
+// withFaults runs the trial under injected faults and adds its figures to all.
 func (run *trial) withFaults(ctx context.Context, all *figures) {
 	run.with(ctx, all, func(ctx context.Context) {
 		faults, missing := possibleFaults(run.t, run.rig)
@@ -65,13 +65,12 @@ func (run *trial) withFaults(ctx context.Context, all *figures) {
 	})
 }
 
-// with runs the trial with a function that disturbs the cluster. The cluster has to
-// recover by itself.
+// with runs the trial while disturb disrupts the cluster, which must then recover unaided.
 func (run *trial) with(ctx context.Context, all *figures, disturb func(context.Context)) {
 	t := run.t
-	defer func() { // also when the cluster does not recover
+	defer func() { // runs even if the cluster does not recover
 		if t.Failed() {
-			t.Logf("again: make jepsen SEED=%d WORKLOAD=%s LASTS=%v; REPORT=DIR keeps the logs of the nodes", *seed, run.workload, *lasts)
+			t.Logf("to reproduce: make jepsen SEED=%d WORKLOAD=%s LASTS=%v; REPORT=DIR keeps the logs of the nodes", *seed, run.workload, *lasts)
 		}
 	}()
 	if err := os.MkdirAll(run.dir, 0o700); err != nil {
@@ -104,7 +103,7 @@ func (run *trial) with(ctx context.Context, all *figures, disturb func(context.C
 	awaitReady(t, run.rig)
 	got := work(ctx)
 	if got.Idle > quietTime.Seconds()/2 {
-		t.Errorf("nobody has held the lock for %.1f s after the last fault: it is held for a client that does not know", got.Idle)
+		t.Errorf("no client used the lock for %.1f s after the last fault: it is granted to a client that is unaware of it", got.Idle)
 	}
 	agreed := run.checkLiveness()
 
@@ -127,13 +126,12 @@ func (run *trial) with(ctx context.Context, all *figures, disturb func(context.C
 	}
 	run.page.Title, run.page.Service, run.page.Verdict, run.page.Findings = "lockd, "+run.workload, "lockd", got.Verdict, got.Findings
 	run.page.Findings = append(run.page.Findings, findingsOf(agreed)...)
-	run.page.Facts = append(run.page.Facts, fmt.Sprintf("again: make jepsen SEED=%d WORKLOAD=%s LASTS=%v", *seed, run.workload, *lasts))
+	run.page.Facts = append(run.page.Facts, fmt.Sprintf("to reproduce: make jepsen SEED=%d WORKLOAD=%s LASTS=%v", *seed, run.workload, *lasts))
 	run.page.Clients, run.page.Figures, run.page.Outcomes = trialClients, sum.list(), got.Outcomes
 	run.writeReport()
 }
 
-// startClients starts the clients. The function that it returns waits for their end,
-// and for the verdict.
+// startClients starts the clients and returns a function that waits for their verdict.
 func (run *trial) startClients() func(context.Context) clientResult {
 	if p := protocolOf(run.workload); p != nil {
 		return run.startProtocolClients(p)
@@ -147,13 +145,13 @@ func (run *trial) startClients() func(context.Context) clientResult {
 	}
 	ttl := "1s" // short, so that many expire
 	if load == "engine" {
-		ttl = "4s" // its clients are to keep what they hold
+		ttl = "4s" // these clients should keep their locks
 	}
 	var stdout, stderr bytes.Buffer
 	cmd := run.rig.Lockd(context.Background(), "jepsen", "--endpoints", run.rig.Endpoints(), "--workload", load, "--seed", fmt.Sprint(*seed),
 		"--time", lasts.String(), "--clients", fmt.Sprint(trialClients), "--ttl", ttl, "--wait", "100ms", "--timeout", "2s", "--out", filepath.Join(run.dir, "history"), "--json")
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C is passed on once the cluster has recovered
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // forward Ctrl-C only after recovery
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -178,7 +176,7 @@ func (run *trial) startClients() func(context.Context) clientResult {
 	}
 }
 
-// injectFaults injects faults, and cuts the power of all nodes at the end.
+// injectFaults injects faults and finishes with a power failure on all nodes.
 func (run *trial) injectFaults(ctx context.Context, faults []rig.Fault) []rig.Event {
 	t := run.t
 	some := *lasts - quietTime
@@ -186,7 +184,7 @@ func (run *trial) injectFaults(ctx context.Context, faults []rig.Fault) []rig.Ev
 	defer done()
 	faultMax := 4 * time.Second
 	if run.workload == together {
-		faultMax = 7 * time.Second // longer than its clients wait for an answer
+		faultMax = 7 * time.Second // longer than these clients' timeout
 	}
 	n := rig.Nemesis{
 		Rig: run.rig, Faults: faults, Seed: *seed, Skip: run.number * len(faults) / 6, FaultMax: faultMax, PauseMax: 2 * time.Second,

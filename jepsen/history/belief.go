@@ -7,9 +7,8 @@ import (
 	"io"
 )
 
-// A Belief is a time in which a client was sure that it held an exclusive lock: from
-// its first look at the grant to the last at which the grant was still valid, on the
-// clock of the history.
+// A Belief is an interval during which a client considered its lease on an exclusive lock valid:
+// from its first to its last successful check of the grant, on the history's clock.
 type Belief struct {
 	Client int    `json:"client"`
 	Token  uint64 `json:"token"`
@@ -17,18 +16,18 @@ type Belief struct {
 	To     int64  `json:"to"`
 }
 
-// WriteBelief writes one line. A belief may be written again as it grows.
+// WriteBelief writes b as one line. The same belief can be written again as it grows.
 func WriteBelief(w io.Writer, b Belief) error {
 	line, err := json.Marshal(b)
 	if err != nil {
 		return err
 	}
-	_, err = w.Write(append(line, '\n')) // at once: the process may be killed
+	_, err = w.Write(append(line, '\n')) // a single write, because the process might be killed
 	return err
 }
 
-// LoadBeliefs reads what WriteBelief wrote: each belief at its greatest length. It
-// ignores a last line without an end, which a process that was killed may leave.
+// LoadBeliefs reads the output of WriteBelief and merges the lines of each belief. It ignores an
+// unterminated last line, which a killed process can leave behind.
 func LoadBeliefs(r io.Reader) ([]Belief, error) {
 	type hold struct {
 		client int

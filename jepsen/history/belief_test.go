@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// A belief is written again as it grows, and a process that was killed may leave half a
-// line.
+// A belief is rewritten as it grows, and a killed process can leave a partial line.
 func TestBeliefs(t *testing.T) {
 	var file bytes.Buffer
 	for _, b := range []Belief{{1, 1, 10, 10}, {1, 1, 10, 20}, {2, 2, 30, 30}, {1, 1, 10, 15}, {1, 3, 40, 41}} {

@@ -2,12 +2,12 @@ package history
 
 import "golang.org/x/sys/unix"
 
-// MachineClock returns the time since the machine was booted, in nanoseconds: one clock
-// for all its processes. It goes on while a process is stopped, and nobody can set it.
+// MachineClock returns the nanoseconds since boot. All processes on the host share this clock. It
+// keeps running while a process is stopped, and cannot be set.
 func MachineClock() int64 {
 	var now unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &now); err != nil {
-		panic("history: the system does not tell the time since boot: " + err.Error())
+		panic("history: reading CLOCK_BOOTTIME: " + err.Error())
 	}
 	return now.Nano()
 }

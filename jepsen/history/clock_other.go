@@ -4,6 +4,6 @@ package history
 
 import "time"
 
-// MachineClock returns the time of day in nanoseconds: one clock for all processes of
-// the machine, if nobody sets it meanwhile.
+// MachineClock returns the wall-clock time in nanoseconds. All processes on the host share this
+// clock. It must not be set during a run.
 func MachineClock() int64 { return time.Now().UnixNano() }

@@ -7,31 +7,28 @@ import (
 	"strings"
 )
 
-// A Lock describes the lock that a history of Jepsen's is about, which the history
-// itself does not say.
+// A Lock describes the lock in a Jepsen history, which the history itself does not record.
 type Lock struct {
-	Limit     uint32 // of a semaphore, of which an acquire takes one permit; 0: a mutex
+	Limit     uint32 // semaphore size (each acquire takes one permit); 0 for a mutex
 	Reentrant bool   // the holder of the mutex may acquire it again
-	// Keyed says that values are [name value], as jepsen.independent has them, and that
-	// each name is a lock. Otherwise the whole history is about one lock.
+	// Keyed means that values are [name value] pairs, as in jepsen.independent, and that each name
+	// is a separate lock. Otherwise the history covers a single lock.
 	Keyed bool
 }
 
-// FromEDN reads a history of another lock service that Jepsen recorded, or a program
-// that writes the same format: maps with :process, :type (:invoke, then :ok, :fail or
-// :info), and :f (:acquire, :release). It skips maps whose :process is no number, such
-// as :nemesis. Any other operation is an error, since a verdict on a part of a history
-// says nothing about the history.
+// FromEDN reads and validates a history in Jepsen's format: maps with :process, :type (:invoke,
+// then :ok, :fail or :info) and :f (:acquire or :release). It skips maps whose :process is not a
+// number, such as :nemesis. Any other operation is an error, because a verdict on part of a history
+// says nothing about the whole.
 //
-// The holder is the :client, in the map or in its :value, if the history has them (then
-// each process has to name its client), and else the process. A release is of something
-// that the same holder has. An :ok acquire may have a fencing token: :fence or :token;
-// 0 is none. The :error of a :fail becomes its code: the checkers verify :not-held, but
-// not a refused acquire, since Jepsen does not record who waits.
+// The holder is the :client in the map or its :value, in which case every process must name its
+// client. Otherwise the holder is the process. A release applies to a lock of the same holder. An
+// :ok acquire can carry a fencing token in :fence or :token; 0 means none. The :error of a :fail
+// becomes its code. The checkers verify :not-held, but not failed acquires, because Jepsen does not
+// record waiters.
 //
-// The order of the maps is the order of events, as in Jepsen; :time says only how long
-// something took. An operation's ID is the index of its invocation, from 0: its :index.
-// The history is valid, or the error says what is not.
+// As in Jepsen, the order of the maps is the order of events, and :time only provides durations. An
+// operation's ID is the zero-based :index of its invocation.
 func FromEDN(r io.Reader, lock Lock) (History, error) {
 	text, err := io.ReadAll(r)
 	if err != nil {
@@ -66,32 +63,30 @@ type importer struct {
 	lock     Lock
 	now      int64
 	h        History
-	open     map[int64]int         // process: the index in h of its open operation
-	clients  map[int64]any         // process: its client; nil if each process is a client
-	sessions map[clientLock]uint64 // if they are not the numbers of processes
+	open     map[int64]int         // process -> index in h of its pending operation
+	clients  map[int64]any         // process -> client; nil if each process is its own client
+	sessions map[clientLock]uint64 // used unless process numbers serve as session IDs
 }
 
-// anyGrant is the number of every grant, since Jepsen does not number them: a release
-// is of any grant that its session has. The release of a crashed process may come late
-// and end a grant that its client got since.
+// anyGrant is the ID of every grant, because Jepsen does not identify them: a release applies to
+// any grant of its session. A crashed process's release can arrive late and end a grant that its
+// client has acquired since.
 const anyGrant = 1
 
-// A clientLock is one client of one lock. Each has a session of its own, since what a
-// client holds of one lock does not depend on what it holds of another.
+// A clientLock is one client of one lock. Each gets its own session, because a client's holds on
+// different locks are independent.
 type clientLock struct {
 	client any
 	name   string
 }
 
-// process returns the number of the process, or false for a map that belongs to no
-// client, such as one of the nemesis.
+// process returns the process number, or false if the map does not belong to a client.
 func (m ednMap) process() (int64, bool) {
 	n, is := m.get("process").(int64)
 	return n, is && n >= 0
 }
 
-// value returns the value of the operation, and the name of the lock if locks have
-// names.
+// value returns the operation's value and, in a keyed history, the lock name.
 func (f *importer) value(event ednMap) (key, value any) {
 	value = event.get("value")
 	if pair, is := value.([]any); f.lock.Keyed && is && len(pair) == 2 {
@@ -110,8 +105,8 @@ func (f *importer) field(event ednMap, key keyword) any {
 	return inner.get(key)
 }
 
-// findClients finds the client of each process. It reads the whole history, since a
-// process may name its client only in an answer.
+// findClients determines each process's client. It scans the whole history, because a process might
+// name its client only in a completion.
 func (f *importer) findClients(events []ednMap) error {
 	clients := make(map[int64]any)
 	for _, event := range events {
@@ -131,7 +126,7 @@ func (f *importer) findClients(events []ednMap) error {
 	f.clients = clients
 	for _, event := range events {
 		if process, is := event.process(); is && clients[process] == nil {
-			return fmt.Errorf("process %d never says which :client it is: add it to its maps, or leave it out of all", process)
+			return fmt.Errorf("process %d has no :client: add one to its maps, or remove it from all maps", process)
 		}
 	}
 	return nil
@@ -146,22 +141,22 @@ func isName(value any) bool {
 	return false
 }
 
-// event adds what one map says to the history.
+// event adds one map to the history.
 func (f *importer) event(i int, process int64, event ednMap) error {
 	kind, _ := event.get("f").(keyword)
 	if kind != "acquire" && kind != "release" {
-		return fmt.Errorf(":f is %v, want :acquire or :release: leave out what is not about locks (what lockd recorded is judged as it kept it in history.jsonl)", event.get("f"))
+		return fmt.Errorf(":f is %v, want :acquire or :release: remove other operations (for a history that lockd recorded, use history.jsonl)", event.get("f"))
 	}
 	at, open := f.open[process]
 	switch how, _ := event.get("type").(keyword); {
 	case how == "invoke" && open:
-		return fmt.Errorf("it has not had an answer to operation %d", f.h[at].ID)
+		return fmt.Errorf("operation %d is still pending", f.h[at].ID)
 	case how == "invoke":
 		return f.invoke(i, process, Kind(kind), event)
 	case how != "ok" && how != "fail" && how != "info":
 		return fmt.Errorf(":type is %v, want :invoke, :ok, :fail or :info", event.get("type"))
 	case !open || f.h[at].Kind != Kind(kind):
-		return fmt.Errorf(":%s of a :%s that it did not ask for", how, kind)
+		return fmt.Errorf(":%s of a :%s without an :invoke", how, kind)
 	default:
 		delete(f.open, process)
 		f.complete(&f.h[at], how, event)
@@ -184,7 +179,7 @@ func (f *importer) invoke(i int, process int64, kind Kind, event ednMap) error {
 			o.Wants[0] = Want{Name: name, Mode: Permits, Permits: 1, Limit: f.lock.Limit}
 		}
 		if !f.lock.Reentrant {
-			o.Owner = fmt.Sprint(i) // each acquire has its own
+			o.Owner = fmt.Sprint(i) // a distinct owner per acquire
 		}
 	}
 	f.open[process] = len(f.h)
@@ -217,7 +212,7 @@ func (f *importer) session(process int64, name string) uint64 {
 	return f.sessions[one]
 }
 
-// complete records the answer to an operation; :info is none.
+// complete records an operation's response. :info means that there was none.
 func (f *importer) complete(o *Op, how keyword, event ednMap) {
 	if how == "info" {
 		return
@@ -236,7 +231,8 @@ func (f *importer) complete(o *Op, how keyword, event ednMap) {
 	}
 }
 
-// code returns the code of an error: of [:not-found "..."] the first part.
+// code converts an :error to a code. For a vector such as [:not-found "..."], it uses the first
+// element.
 func code(value any) string {
 	if parts, is := value.([]any); is && len(parts) > 0 {
 		value = parts[0]

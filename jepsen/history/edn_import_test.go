@@ -9,7 +9,7 @@ import (
 	"olympos.io/encoding/edn"
 )
 
-// A history may be a map a line, a vector, a list, or records.
+// A history can be one map per line, a vector, a list, or records.
 func TestFromEDN(t *testing.T) {
 	lines := []string{
 		`{:type :invoke, :f :acquire, :process 3, :time 10, :value nil, :index 0}`,
@@ -18,7 +18,7 @@ func TestFromEDN(t *testing.T) {
 		`{:type :ok, :f :acquire, :process 3, :time 20, :value {:fence 7}, :index 3}`,
 		`{:type :fail, :f :release, :process 1, :time 30, :error [:not-held "says \"it\"\n"], :index 4}`,
 		`{:type :invoke, :f :release, :process 3, :time 40N, :index 5}`,
-		`{:type :info, :f :release, :process 3, :time 50, :error #error {:cause "no answer" :of #object[java.net.Socket 0x3f "closed"]}, :index 6}`,
+		`{:type :info, :f :release, :process 3, :time 50, :error #error {:cause "no response" :of #object[java.net.Socket 0x3f "closed"]}, :index 6}`,
 	}
 	want := History{
 		{ID: 0, Client: 3, Kind: Acquire, Session: 3, Owner: "0", Wants: []Want{{Name: "lock", Mode: Exclusive}}, Wait: -1, Grant: 1,
@@ -72,25 +72,25 @@ func TestFromEDNRefuses(t *testing.T) {
 		text, want string
 		lock       Lock
 	}{
-		"no map":                 {text: "[1]", want: "number 0 is none"},
+		"no map":                 {text: "[1]", want: "element 0 is not a map"},
 		"half a map":             {text: ask + "{:process 1", want: "line 2"},
 		"a key alone":            {text: "{:process}", want: "no value"},
-		"another bracket":        {text: "{:process 1]", want: "without what it ends"},
-		"a string without end":   {text: `{:error "x`, want: "without an end"},
-		"an escape of nothing":   {text: `{:error "\q"}`, want: "no meaning"},
-		"a tag of nothing":       {text: "# ", want: "without a tag"},
-		"a tag at the end":       {text: "#inst", want: "where a value should be"},
+		"another bracket":        {text: "{:process 1]", want: "unmatched"},
+		"a string without end":   {text: `{:error "x`, want: "unterminated"},
+		"a bad escape":           {text: `{:error "\q"}`, want: "invalid escape"},
+		"an empty tag":           {text: "# ", want: "without a tag"},
+		"a tag at the end":       {text: "#inst", want: "want a value"},
 		"nested too deep":        {text: strings.Repeat("[", 100), want: "too deep"},
 		"tags without an end":    {text: strings.Repeat("#a ", 100), want: "too deep"},
-		"what is no lock's":      {text: "{:process 1 :type :invoke :f :read}", want: ":f is read"},
+		"not a lock operation":   {text: "{:process 1 :type :invoke :f :read}", want: ":f is read"},
 		"no type":                {text: "{:process 1 :f :acquire}", want: ":type is"},
-		"two things at once":     {text: ask + ask, want: "not had an answer to operation 0"},
-		"an answer to nobody":    {text: "{:process 1 :type :ok :f :acquire}", want: "did not ask for"},
-		"an answer to another":   {text: ask + "{:process 1 :type :ok :f :release}", want: "did not ask for"},
-		"more after the unknown": {text: ask + "{:process 1 :type :info :f :acquire}" + ask, want: "has not had an answer"},
+		"two calls in flight":    {text: ask + ask, want: "operation 0 is still pending"},
+		"no invocation":          {text: "{:process 1 :type :ok :f :acquire}", want: "without an :invoke"},
+		"wrong completion":       {text: ask + "{:process 1 :type :ok :f :release}", want: "without an :invoke"},
+		"more after the unknown": {text: ask + "{:process 1 :type :info :f :acquire}" + ask, want: "still pending"},
 		"no key":                 {text: ask, want: "want [name value]", lock: Lock{Keyed: true}},
 		"two clients":            {text: "{:process 1 :client 1}{:process 1 :client 2}", want: "client 1 and client 2"},
-		"no client":              {text: "{:process 1 :client 1}{:process 2}", want: "process 2 never says"},
+		"no client":              {text: "{:process 1 :client 1}{:process 2}", want: "process 2 has no :client"},
 	} {
 		if h, err := FromEDN(strings.NewReader(c.text), c.lock); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v %v, want %q", name, h, err, c.want)
@@ -98,7 +98,7 @@ func TestFromEDNRefuses(t *testing.T) {
 	}
 }
 
-// Our reader and another reader of EDN agree on what WriteEDN writes.
+// This parser and a third-party one agree on the output of WriteEDN.
 func TestReadersAgree(t *testing.T) {
 	var file bytes.Buffer
 	if err := WriteEDN(&file, all()); err != nil {
@@ -123,7 +123,7 @@ func TestReadersAgree(t *testing.T) {
 	}
 }
 
-// No input panics, and what is read is a valid history.
+// No input causes a panic, and every accepted input is a valid history.
 func FuzzFromEDN(f *testing.F) {
 	f.Add([]byte(`[{:process 1 :type :invoke :f :acquire} {:process 1 :type :ok :f :acquire :value ["k" {:fence 2}]}]`), true)
 	f.Add([]byte(`#jepsen.history.Op{:process 0, :type :fail :error [:x "\u0041"] #_ \} :value #{1 2.5}} ; end`), false)

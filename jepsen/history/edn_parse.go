@@ -9,14 +9,13 @@ import (
 	"unicode/utf8"
 )
 
-// A keyword is a keyword of EDN, without its colon.
+// A keyword is an EDN keyword without its colon.
 type keyword string
 
-// A symbol is any other word of EDN. Numbers with a fraction and characters are symbols
-// too, since histories of locks do not use them.
+// A symbol is any other EDN word, including floats and characters, which lock histories do not use.
 type symbol string
 
-// An ednMap has keys and values, alternating.
+// An ednMap holds alternating keys and values.
 type ednMap []any
 
 // get returns the value of a key, or nil if there is none, as in Clojure.
@@ -29,26 +28,24 @@ func (m ednMap) get(key keyword) any {
 	return nil
 }
 
-// An ednReader parses EDN values: nil, booleans, int64, string, keyword, symbol, []any
-// for vectors, lists and sets, and ednMap. It ignores tags: Jepsen writes records
-// (#jepsen.history.Op{...}) for maps. Libraries for Go refuse what Clojure writes for
-// exceptions, #object[java.net.Socket 0x3f "..."], and have no bound for the depth.
+// An ednReader parses EDN values into nil, bool, int64, string, keyword, symbol, []any (vectors,
+// lists and sets) and ednMap. It ignores tags, because Jepsen writes maps as records
+// (#jepsen.history.Op{...}). Existing Go libraries do not limit nesting, and reject what Clojure
+// prints for exceptions: #object[java.net.Socket 0x3f "..."].
 type ednReader struct {
 	text  []byte
 	at    int
 	depth int
 }
 
-// ednDepthMax bounds how deep values are nested. An operation of a lock needs three
-// levels, and the stack is finite.
+// ednDepthMax limits nesting, to protect the stack. A lock operation needs three levels.
 const ednDepthMax = 64
 
 func (r *ednReader) errorf(what string) error {
 	return fmt.Errorf("line %d: %s", 1+bytes.Count(r.text[:r.at], []byte("\n")), what)
 }
 
-// values parses values up to the closing bracket end, or to the end of the text if end
-// is 0.
+// values parses values up to the closing bracket end, or to the end of the input if end is 0.
 func (r *ednReader) values(end byte) ([]any, error) {
 	if r.depth++; r.depth > ednDepthMax {
 		return nil, r.errorf("values nested too deep")
@@ -62,7 +59,7 @@ func (r *ednReader) values(end byte) ([]any, error) {
 			if end == 0 {
 				return values, nil
 			}
-			return nil, r.errorf(fmt.Sprintf("the text ends before %q", end))
+			return nil, r.errorf(fmt.Sprintf("unexpected end of input, want %q", end))
 		case r.text[r.at] == end:
 			r.at++
 			return values, nil
@@ -84,7 +81,7 @@ func (r *ednReader) values(end byte) ([]any, error) {
 // value parses one value.
 func (r *ednReader) value() (any, error) {
 	if r.skipSpace(); r.at == len(r.text) {
-		return nil, r.errorf("the text ends where a value should be")
+		return nil, r.errorf("unexpected end of input, want a value")
 	}
 	c := r.text[r.at]
 	r.at++
@@ -96,16 +93,16 @@ func (r *ednReader) value() (any, error) {
 	case '{':
 		pairs, err := r.values('}')
 		if err == nil && len(pairs)%2 != 0 {
-			err = r.errorf("a map with a key that has no value")
+			err = r.errorf("map key has no value")
 		}
 		return ednMap(pairs), err
 	case '"':
 		return r.quoted()
 	case ')', ']', '}':
-		return nil, r.errorf(fmt.Sprintf("%q without what it ends", c))
+		return nil, r.errorf(fmt.Sprintf("unmatched %q", c))
 	case '#':
 		return r.tagged()
-	case '\\': // a character, which may be a bracket
+	case '\\': // a character literal, possibly a bracket
 		_, size := utf8.DecodeRune(r.text[r.at:])
 		return symbol(`\` + string(r.text[r.at:r.at+size]) + r.word(r.at+size)), nil
 	}
@@ -170,8 +167,8 @@ func atom(word string) any {
 	return symbol(word)
 }
 
-// quoted parses a string behind its opening quote. EDN has the escapes of JSON except
-// \/, and strconv knows them all.
+// quoted parses a string after its opening quote. EDN has JSON's escapes except \/, and strconv
+// supports them all.
 func (r *ednReader) quoted() (any, error) {
 	for from := r.at; r.at < len(r.text); r.at++ {
 		switch r.text[r.at] {
@@ -181,18 +178,18 @@ func (r *ednReader) quoted() (any, error) {
 			inner := strings.NewReplacer("\n", `\n`, "\r", `\r`).Replace(string(r.text[from:r.at]))
 			text, err := strconv.Unquote(`"` + inner + `"`)
 			if err != nil {
-				return nil, r.errorf("a string with an escape of no meaning")
+				return nil, r.errorf("invalid escape in string")
 			}
 			r.at++
 			return text, nil
 		}
 	}
 	r.at = min(r.at, len(r.text))
-	return nil, r.errorf("a string without an end")
+	return nil, r.errorf("unterminated string")
 }
 
-// ednMaps parses the maps of a text. They follow one another, as in Jepsen's
-// history.edn, or are in one vector.
+// ednMaps parses a sequence of maps, either at the top level, as in Jepsen's history.edn, or in one
+// vector.
 func ednMaps(text []byte) ([]ednMap, error) {
 	r := ednReader{text: text}
 	values, err := r.values(0)
@@ -208,7 +205,7 @@ func ednMaps(text []byte) ([]ednMap, error) {
 	for i, value := range values {
 		m, is := value.(ednMap)
 		if !is {
-			return nil, errors.New("a history is maps, one for each end of an operation; number " + strconv.Itoa(i) + " is none")
+			return nil, errors.New("element " + strconv.Itoa(i) + " is not a map: want one map per invocation or completion")
 		}
 		maps[i] = m
 	}

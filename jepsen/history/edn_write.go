@@ -17,10 +17,10 @@ type ednEvent struct {
 	kind string
 }
 
-// WriteEDN writes the history in the format of Jepsen's checkers: a vector of maps,
-// with an invocation and a completion of each operation, in the order of time. Loss and
-// Ended are operations of the process :nemesis. An unknown operation is completed by
-// :info at the end of the history, so that its process asks for nothing more.
+// WriteEDN writes the history for Jepsen's checkers: a vector of maps in time order, with an
+// invocation and a completion for each operation. Loss and Ended belong to the process :nemesis. An
+// unknown operation completes with :info at the end of the history, so its process issues no
+// further calls.
 func WriteEDN(w io.Writer, h History) error {
 	var events []ednEvent
 	last := int64(0)
@@ -38,7 +38,7 @@ func WriteEDN(w io.Writer, h History) error {
 			events = append(events, ednEvent{o, o.Return, string(o.Status)})
 		}
 	}
-	// Of events at one time calls are first: the two operations overlapped.
+	// On equal timestamps, invocations come first, so that the operations overlap.
 	slices.SortStableFunc(events, func(a, b ednEvent) int {
 		if c := cmp.Compare(a.time, b.time); c != 0 {
 			return c
@@ -72,7 +72,7 @@ func (o *Op) process() string {
 	return strconv.Itoa(o.Client)
 }
 
-// value returns what was asked, and in a completion what was answered.
+// value returns the operation's arguments and, for a completion, its result.
 func (o *Op) value(kind string) string {
 	fields := []string{fmt.Sprintf(":session %d", o.Session)}
 	if o.Owner != "" {

@@ -9,10 +9,10 @@ import (
 	"io"
 )
 
-// lineMax bounds the length of a line: an acquire of 64 long names fits.
+// lineMax limits the length of a line. It is enough for an acquire of 64 long names.
 const lineMax = 1 << 20
 
-// Save writes the history, an operation a line.
+// Save writes the history as JSON, one operation per line.
 func Save(w io.Writer, h History) error {
 	out := bufio.NewWriter(w)
 	lines := json.NewEncoder(out)
@@ -24,9 +24,8 @@ func Save(w io.Writer, h History) error {
 	return out.Flush()
 }
 
-// Load reads what Save wrote. It skips empty lines and lines that begin with #. An
-// operation without an ID gets the number of its line. The history is valid, or the
-// error names the line or the operation that is not.
+// Load reads and validates the output of Save, skipping empty lines and lines that start with #. An
+// operation without an ID gets its line number. Errors name the offending line or operation.
 func Load(r io.Reader) (History, error) {
 	var h History
 	lines := bufio.NewScanner(r)
@@ -51,13 +50,13 @@ func Load(r io.Reader) (History, error) {
 	return h, h.Validate()
 }
 
-// decodeLine decodes one JSON object and refuses unknown fields.
+// decodeLine decodes one JSON object and rejects unknown fields.
 func decodeLine(line []byte, o any) error {
 	d := json.NewDecoder(bytes.NewReader(line))
 	d.DisallowUnknownFields()
 	switch err := d.Decode(o); {
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return errors.New("it ends within an operation: each is one line, as jq -c makes them")
+		return errors.New("incomplete operation: each must be on one line (use jq -c)")
 	case err != nil:
 		return err
 	}
@@ -67,12 +66,11 @@ func decodeLine(line []byte, o any) error {
 	return nil
 }
 
-// LoadEach reads operations that RecordEach told and Save wrote, of a process that may
-// have been killed: of each operation the last line counts. It ignores a last line
-// without an end.
+// LoadEach reads operations that were reported by RecordEach and written by Save. The last line for
+// each operation wins. An unterminated last line, which a killed process can leave, is ignored.
 func LoadEach(r io.Reader) (History, error) {
 	var h History
-	at := make(map[int]int) // ID: index
+	at := make(map[int]int) // ID -> index
 	in := bufio.NewReader(r)
 	for n := 1; ; n++ {
 		line, err := in.ReadBytes('\n')

@@ -1,8 +1,8 @@
-// Package history records what clients asked of a lock service and what they were
-// answered: operations with the times of call and answer, on the one clock of the host
-// on which all clients ran. Nothing in it is specific to lockd.
+// Package history records the calls that clients made to a lock service and the responses. All
+// clients run on one host, and all timestamps come from one clock. Nothing here is specific to
+// lockd.
 //
-// A history is saved as JSON, an operation a line (Load, Save), and exported in EDN for
+// A history is stored as JSON, one operation per line (Load, Save), and can be exported as EDN for
 // Knossos and Elle (WriteEDN).
 package history
 
@@ -15,25 +15,25 @@ import (
 	"strings"
 )
 
-// Kind is what was asked for.
+// Kind is the type of an operation.
 type Kind string
 
-// Kinds of operations. No client calls Loss and Ended: they take effect at some time
-// between Call and Return, or never if they are Unknown.
+// Operation kinds. Loss and Ended are not client calls: they take effect at some point between Call
+// and Return, or possibly never if their status is Unknown.
 const (
-	Open    Kind = "open"    // a session
-	Renew   Kind = "renew"   // the session
-	Close   Kind = "close"   // end it; all that it holds is released
-	Acquire Kind = "acquire" // all of Wants, or none
-	Release Kind = "release" // Grant
-	Extend  Kind = "extend"  // Grant's deadline
-	Store   Kind = "store"   // Value with the lock Wants[0], which Grant has with the token Tokens[0]
-	Inspect Kind = "inspect" // one name; Holders and Value are what was seen
-	Loss    Kind = "loss"    // Grant ended, and its session did not release it
-	Ended   Kind = "ended"   // the session ended, and its client did not close it
+	Open    Kind = "open"    // open a session
+	Renew   Kind = "renew"   // renew the session
+	Close   Kind = "close"   // end the session and release its locks
+	Acquire Kind = "acquire" // acquire all of Wants, or none
+	Release Kind = "release" // release Grant
+	Extend  Kind = "extend"  // extend Grant's deadline
+	Store   Kind = "store"   // store Value in the lock Wants[0], which Grant holds with token Tokens[0]
+	Inspect Kind = "inspect" // read one lock; Holders and Value are the result
+	Loss    Kind = "loss"    // Grant ended without a release
+	Ended   Kind = "ended"   // the session ended without a close
 )
 
-// Status is what is known of an operation's effect.
+// Status is what the client knows about an operation's effect.
 type Status string
 
 const (
@@ -42,29 +42,27 @@ const (
 	Unknown Status = "unknown" // it takes effect once, at any time after its call, or never
 )
 
-// Codes of operations that failed. Any other code is a refusal that says nothing about
-// who holds what.
+// Failure codes. Any other code is a rejection that implies nothing about who holds a lock.
 const (
-	Busy    = "busy"     // a try: not free, or not its turn
-	Timeout = "timeout"  // a wait that ended, confirmed by the service
-	NotHeld = "not_held" // a release of what is not held
-	// Abandoned is the code of an acquire that its client withdrew. The service
-	// confirmed that it holds nothing and never will. It may have held until then. If
-	// the status is Unknown, the withdrawal was not answered: the acquire may hold, or
-	// have held.
+	Busy    = "busy"     // a try found the lock held, or a waiter ahead
+	Timeout = "timeout"  // the service confirmed that the wait timed out
+	NotHeld = "not_held" // the released grant is not held
+	// Abandoned marks an acquire that its client withdrew. The service confirmed that the acquire
+	// does not hold the lock and never will, though it might have until then. If the status is
+	// Unknown, the withdrawal got no response, and the acquire might still hold the lock.
 	Abandoned = "abandoned"
-	// Unavailable says that no node took the operation: it does not show that the
-	// session lives.
+	// Unavailable means that no node accepted the operation, so it does not prove that the session
+	// is alive.
 	Unavailable = "unavailable"
-	// NoSession says that the session has ended. The operation may have taken effect
-	// before: a client that asks again is told no more than this.
+	// NoSession means that the session has ended. The operation might have taken effect earlier: a
+	// retry gets this code either way.
 	NoSession = "no_session"
 )
 
 // checkedCodes are the codes that the checkers verify.
 var checkedCodes = []string{Busy, Timeout, NotHeld, Abandoned, NoSession}
 
-// Mode is how a name is wanted.
+// Mode is a lock mode.
 type Mode string
 
 const (
@@ -73,12 +71,12 @@ const (
 	Permits   Mode = "permits"
 )
 
-// A Want is one name of an acquire.
+// A Want specifies one lock of an acquire.
 type Want struct {
 	Name    string `json:"name"`
 	Mode    Mode   `json:"mode"`
 	Permits uint32 `json:"permits,omitempty"`
-	Limit   uint32 `json:"limit,omitempty"` // the semaphore's
+	Limit   uint32 `json:"limit,omitempty"` // semaphore size
 }
 
 // A Holder is one hold that an Inspect saw.
@@ -87,49 +85,49 @@ type Holder struct {
 	Owner   string `json:"owner,omitempty"`
 	Mode    Mode   `json:"mode"`
 	Permits uint32 `json:"permits,omitempty"`
-	Token   uint64 `json:"token,omitempty"` // 0: not told
+	Token   uint64 `json:"token,omitempty"` // 0 if not reported
 }
 
-// A Position is a place in the order in which the service says that it did things.
+// A Position locates an event in the order that the service claims to have executed.
 type Position struct {
 	Index uint64 `json:"index"`
-	Order uint32 `json:"order,omitempty"` // among what has that index, from 1
+	Order uint32 `json:"order,omitempty"` // 1-based order within Index
 }
 
-// Compare returns a number below 0 if p is before q, above 0 if it is after q, and 0 if
+// Compare returns a negative number if p is before q, a positive number if it is after q, and 0 if
 // they are equal.
 func (p Position) Compare(q Position) int {
 	return cmp.Or(cmp.Compare(p.Index, q.Index), cmp.Compare(p.Order, q.Order))
 }
 
-// String returns the position for people.
+// String formats the position as index.order.
 func (p Position) String() string { return fmt.Sprintf("%d.%d", p.Index, p.Order) }
 
-// An Op is one operation. The fields after Status count when it is not Unknown.
+// An Op is one operation. The fields after Status are meaningful only if it is not Unknown.
 type Op struct {
 	ID      int    `json:"id"`
-	Client  int    `json:"client"`         // who asked; it has one operation in flight
-	Node    string `json:"node,omitempty"` // through which it was asked
+	Client  int    `json:"client"`         // a client has one operation in flight at a time
+	Node    string `json:"node,omitempty"` // the node that received the call
 	Kind    Kind   `json:"kind"`
 	Session uint64 `json:"session,omitempty"`
-	Owner   string `json:"owner,omitempty"` // of the session; an owner may acquire again what it holds
+	Owner   string `json:"owner,omitempty"` // within the session; holds are reentrant per owner
 	Wants   []Want `json:"wants,omitempty"`
-	Wait    int64  `json:"wait,omitempty"`  // nanoseconds; 0: a try; below 0: for ever
+	Wait    int64  `json:"wait,omitempty"`  // nanoseconds; 0 for a try, negative to wait forever
 	TTL     int64  `json:"ttl,omitempty"`   // nanoseconds
-	Grant   uint64 `json:"grant,omitempty"` // acquire: the grant that it got; else the grant that it is about
+	Grant   uint64 `json:"grant,omitempty"` // the result of an acquire, otherwise the grant operated on
 	Name    string `json:"name,omitempty"`  // inspect
-	Value   string `json:"value,omitempty"` // store, inspect: of a lock; "" is none
+	Value   string `json:"value,omitempty"` // store, inspect: the lock's value; "" for none
 
 	Call   int64  `json:"call"`             // nanoseconds
-	Return int64  `json:"return,omitempty"` // 0: never
+	Return int64  `json:"return,omitempty"` // 0 if it never returned
 	Status Status `json:"status"`
 
 	Code    string   `json:"code,omitempty"`
-	Tokens  []uint64 `json:"tokens,omitempty"` // of Wants, in their order; empty: the service has none
-	Count   uint32   `json:"count,omitempty"`  // grants that the owner has of the only name; 0: not told
+	Tokens  []uint64 `json:"tokens,omitempty"` // in the order of Wants; empty if the service has no tokens
+	Count   uint32   `json:"count,omitempty"`  // the owner's hold count for a single lock; 0 if not reported
 	Holders []Holder `json:"holders,omitempty"`
-	// Queued is where the wait began, At where the operation took effect; nil if
-	// the service does not tell.
+	// Queued is where the wait began, and At is where the operation took effect. They are nil if
+	// the service does not report positions.
 	Queued *Position `json:"queued,omitempty"`
 	At     *Position `json:"at,omitempty"`
 }
@@ -143,13 +141,13 @@ func (o *Op) End() int64 {
 	return o.Return
 }
 
-// Indeterminate reports whether the operation may have had an effect that its answer
-// does not tell.
+// Indeterminate reports whether the operation might have had an effect that its response does not
+// show.
 func (o *Op) Indeterminate() bool {
 	return o.Status == Unknown || o.Status == Fail && o.Code == NoSession
 }
 
-// Names returns the names of the locks that the operation is about.
+// Names returns the names of the operation's locks.
 func (o *Op) Names() []string {
 	if o.Kind == Inspect {
 		return []string{o.Name}
@@ -161,10 +159,10 @@ func (o *Op) Names() []string {
 	return names
 }
 
-// A History is operations in any order.
+// A History is a list of operations in any order.
 type History []Op
 
-// Sort sorts the operations by the time of their calls.
+// Sort sorts the operations by call time.
 func (h History) Sort() {
 	slices.SortStableFunc(h, func(a, b Op) int {
 		return cmp.Or(cmp.Compare(a.Call, b.Call), cmp.Compare(a.ID, b.ID))
@@ -187,16 +185,15 @@ func (h History) Unclosed() int {
 	return len(open)
 }
 
-// errorsMax is the number of errors that Validate lists: a mistake of the recorder is
-// in every operation.
+// errorsMax limits the errors that Validate lists, because a recorder bug affects every operation.
 const errorsMax = 8
 
-// Validate returns what is wrong with the history itself: a verdict on a history that
-// no client can have seen is worthless.
+// Validate checks that the history is well formed. A verdict on a history that no clients could
+// have observed is worthless.
 func (h History) Validate() error {
 	var errs []error
 	ids := make(map[int]bool, len(h))
-	busy := make(map[int]int64) // client: until
+	busy := make(map[int]int64) // client -> return time of its last operation
 	var sessionless *Op         // the first operation without a session
 	sorted := slices.Clone(h)
 	sorted.Sort()
@@ -206,20 +203,20 @@ func (h History) Validate() error {
 			errs = append(errs, fmt.Errorf("operation %d: %w", o.ID, err))
 		}
 		if ids[o.ID] {
-			errs = append(errs, fmt.Errorf("operation %d is there twice", o.ID))
+			errs = append(errs, fmt.Errorf("operation %d appears twice", o.ID))
 		}
 		ids[o.ID] = true
 		if o.Kind == Loss || o.Kind == Ended {
 			continue
 		}
 		if until, known := busy[o.Client]; known && o.Call < until {
-			errs = append(errs, fmt.Errorf("operation %d: client %d has not had an answer to the one before", o.ID, o.Client))
+			errs = append(errs, fmt.Errorf("operation %d: client %d still has an operation pending", o.ID, o.Client))
 		}
 		if o.Session == 0 && o.Kind != Inspect && o.Kind != Open {
 			if sessionless == nil {
 				sessionless = o
 			}
-			// They would be one holder, which may acquire again what it holds: any lock would pass.
+			// The two clients would count as one reentrant holder, and any lock would pass.
 			if sessionless.Client != o.Client {
 				errs = append(errs, fmt.Errorf(`operation %d: clients %d and %d have no session, or both 0: give each a "session" of its own, such as its number`,
 					o.ID, sessionless.Client, o.Client))
@@ -241,49 +238,49 @@ func (o *Op) validate() error {
 	case Open, Renew, Close, Release, Extend, Loss, Ended:
 	case Acquire:
 		if len(o.Wants) == 0 {
-			return errors.New(`an acquire of nothing: it needs "wants", such as [{"name":"x","mode":"exclusive"}]`)
+			return errors.New(`acquire has no locks: set "wants", such as [{"name":"x","mode":"exclusive"}]`)
 		}
 		if o.TTL != 0 {
-			return errors.New(`an acquire with a "ttl": that is of the session, in its open; a lock with a TTL of its own is a session of its own`)
+			return errors.New(`acquire has a "ttl": set it on the open, and use one session per lock if locks have TTLs`)
 		}
 		if n := len(o.Tokens); o.Status == OK && n > 0 && n != len(o.Wants) {
 			return fmt.Errorf("%d tokens for %d names", n, len(o.Wants))
 		}
 	case Store:
 		if len(o.Wants) != 1 || len(o.Tokens) != 1 {
-			return errors.New(`a store needs one name in "wants", and in "tokens" that of its hold`)
+			return errors.New(`store needs one name in "wants" and its token in "tokens"`)
 		}
 	case Inspect:
 		if o.Name == "" {
-			return errors.New(`an inspection of no name: it needs "name"`)
+			return errors.New(`inspect has no name: set "name"`)
 		}
 	default:
-		return fmt.Errorf("unknown kind %q: there are open, renew, close, acquire, release, extend, store, inspect, loss and ended", o.Kind)
+		return fmt.Errorf("unknown kind %q: want open, renew, close, acquire, release, extend, store, inspect, loss or ended", o.Kind)
 	}
 	if meant := strings.ReplaceAll(strings.ToLower(o.Code), "-", "_"); meant != o.Code && slices.Contains(checkedCodes, meant) {
-		return fmt.Errorf("code %q says nothing of who holds what: %q does", o.Code, meant)
+		return fmt.Errorf("code %q is not checked: use %q", o.Code, meant)
 	}
 	for _, w := range o.Wants {
 		switch {
 		case w.Name == "":
-			return errors.New("an empty name")
+			return errors.New("empty name")
 		case w.Mode != Exclusive && w.Mode != Shared && w.Mode != Permits:
-			return fmt.Errorf("unknown mode %q: there are exclusive, shared and permits", w.Mode)
+			return fmt.Errorf("unknown mode %q: want exclusive, shared or permits", w.Mode)
 		case w.Mode == Permits && (w.Permits == 0 || w.Limit == 0):
-			return errors.New("no permits, or of no limit")
+			return errors.New("no permits or no limit")
 		}
 	}
 	switch o.Status {
 	case OK, Fail:
 		if o.Return == 0 {
-			return fmt.Errorf("%s without an answer: it needs \"return\", or is unknown", o.Status)
+			return fmt.Errorf("%s without a response: set \"return\", or use the status unknown", o.Status)
 		}
 	case Unknown:
 	default:
-		return fmt.Errorf("unknown status %q: there are ok, fail and unknown", o.Status)
+		return fmt.Errorf("unknown status %q: want ok, fail or unknown", o.Status)
 	}
 	if o.Return != 0 && o.Return < o.Call {
-		return errors.New("it was answered before it was asked")
+		return errors.New("return precedes call")
 	}
 	return nil
 }

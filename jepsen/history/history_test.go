@@ -39,8 +39,7 @@ func TestSaveAndLoad(t *testing.T) {
 	}
 }
 
-// Of a process that was killed while it wrote a line, every call is known, and every
-// answer before.
+// If a process is killed while writing a line, all its calls and earlier responses survive.
 func TestRecordEach(t *testing.T) {
 	var file bytes.Buffer
 	r := RecordEach(func(o Op) {
@@ -85,30 +84,30 @@ func TestReadme(t *testing.T) {
 
 func TestLoadRefuses(t *testing.T) {
 	for name, c := range map[string]struct{ text, want string }{
-		"no JSON":               {"{", "line 1"},
-		"two on a line":         {`{"id":1,"kind":"close","call":1,"return":2,"status":"ok"} {"id":2}`, "more than one JSON object"},
-		"something behind it":   {`{"id":1,"kind":"close","call":1,"return":2,"status":"ok"}]`, "more than one JSON object"},
-		"a field of no meaning": {`{"id":1,"kind":"close","call":1,"return":2,"status":"ok","speed":9}`, `unknown field "speed"`},
-		"a value of no lock":    {`{"id":1,"kind":"store","value":"v","call":1,"return":2,"status":"ok"}`, "one name"},
-		"a kind of no meaning":  {`{"id":1,"kind":"seize","call":1,"return":2,"status":"ok"}`, "unknown kind"},
-		"no status":             {`{"id":1,"kind":"close","call":1,"return":2}`, "unknown status"},
-		"an answer before":      {`{"id":1,"kind":"close","call":3,"return":2,"status":"ok"}`, "before it was asked"},
-		"no answer":             {`{"id":1,"kind":"close","call":3,"status":"ok"}`, "without an answer"},
-		"an acquire of nothing": {`{"id":1,"kind":"acquire","call":1,"return":2,"status":"ok"}`, "of nothing"},
+		"no JSON":                {"{", "line 1"},
+		"two on a line":          {`{"id":1,"kind":"close","call":1,"return":2,"status":"ok"} {"id":2}`, "more than one JSON object"},
+		"trailing data":          {`{"id":1,"kind":"close","call":1,"return":2,"status":"ok"}]`, "more than one JSON object"},
+		"an unknown field":       {`{"id":1,"kind":"close","call":1,"return":2,"status":"ok","speed":9}`, `unknown field "speed"`},
+		"a store without a lock": {`{"id":1,"kind":"store","value":"v","call":1,"return":2,"status":"ok"}`, "one name"},
+		"an unknown kind":        {`{"id":1,"kind":"seize","call":1,"return":2,"status":"ok"}`, "unknown kind"},
+		"no status":              {`{"id":1,"kind":"close","call":1,"return":2}`, "unknown status"},
+		"an early return":        {`{"id":1,"kind":"close","call":3,"return":2,"status":"ok"}`, "return precedes call"},
+		"no response":            {`{"id":1,"kind":"close","call":3,"status":"ok"}`, "without a response"},
+		"an acquire of nothing":  {`{"id":1,"kind":"acquire","call":1,"return":2,"status":"ok"}`, "has no locks"},
 		"too few tokens": {`{"id":1,"kind":"acquire","wants":[{"name":"a","mode":"shared"},{"name":"b","mode":"shared"}],"tokens":[1],"call":1,"return":2,"status":"ok"}`,
 			"1 tokens for 2 names"},
-		"no permits":        {`{"id":1,"kind":"acquire","wants":[{"name":"a","mode":"permits"}],"call":1,"return":2,"status":"ok"}`, "no permits"},
-		"no mode":           {`{"id":1,"kind":"acquire","wants":[{"name":"a"}],"call":1,"return":2,"status":"ok"}`, "unknown mode"},
-		"an empty name":     {`{"id":1,"kind":"acquire","wants":[{"mode":"shared"}],"call":1,"return":2,"status":"ok"}`, "empty name"},
-		"a look at no name": {`{"id":1,"kind":"inspect","call":1,"return":2,"status":"ok"}`, "no name"},
-		"one twice":         {`{"id":1,"kind":"close","call":1,"return":2,"status":"ok"}` + "\n" + `{"id":1,"kind":"close","call":3,"return":4,"status":"ok"}`, "twice"},
-		"two things at once": {`{"id":1,"client":1,"kind":"close","call":1,"return":4,"status":"ok"}` + "\n" +
-			`{"id":2,"client":1,"kind":"close","call":3,"return":5,"status":"ok"}`, "has not had an answer"},
-		"two who are nobody": {`{"client":1,"kind":"acquire","wants":[{"name":"a","mode":"exclusive"}],"call":1,"return":2,"status":"ok"}` + "\n" +
+		"no permits":           {`{"id":1,"kind":"acquire","wants":[{"name":"a","mode":"permits"}],"call":1,"return":2,"status":"ok"}`, "no permits"},
+		"no mode":              {`{"id":1,"kind":"acquire","wants":[{"name":"a"}],"call":1,"return":2,"status":"ok"}`, "unknown mode"},
+		"an empty name":        {`{"id":1,"kind":"acquire","wants":[{"mode":"shared"}],"call":1,"return":2,"status":"ok"}`, "empty name"},
+		"inspect without name": {`{"id":1,"kind":"inspect","call":1,"return":2,"status":"ok"}`, "no name"},
+		"one twice":            {`{"id":1,"kind":"close","call":1,"return":2,"status":"ok"}` + "\n" + `{"id":1,"kind":"close","call":3,"return":4,"status":"ok"}`, "twice"},
+		"two calls in flight": {`{"id":1,"client":1,"kind":"close","call":1,"return":4,"status":"ok"}` + "\n" +
+			`{"id":2,"client":1,"kind":"close","call":3,"return":5,"status":"ok"}`, "operation pending"},
+		"two without a session": {`{"client":1,"kind":"acquire","wants":[{"name":"a","mode":"exclusive"}],"call":1,"return":2,"status":"ok"}` + "\n" +
 			`{"client":2,"kind":"acquire","wants":[{"name":"a","mode":"exclusive"}],"call":3,"return":4,"status":"ok"}`, `a "session" of its own`},
-		"mistakes without end": {strings.Repeat(`{"id":1,"kind":"seize","call":1,"return":2,"status":"ok"}`+"\n", 100), "more"},
+		"too many errors": {strings.Repeat(`{"id":1,"kind":"seize","call":1,"return":2,"status":"ok"}`+"\n", 100), "more"},
 		"more after the unknown": {`{"id":1,"client":1,"kind":"close","call":1,"status":"unknown"}` + "\n" +
-			`{"id":2,"client":1,"kind":"close","call":3,"return":5,"status":"ok"}`, "has not had an answer"},
+			`{"id":2,"client":1,"kind":"close","call":3,"return":5,"status":"ok"}`, "operation pending"},
 	} {
 		if _, err := Load(strings.NewReader(c.text)); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
@@ -116,7 +115,7 @@ func TestLoadRefuses(t *testing.T) {
 	}
 }
 
-// Another parser of EDN reads what we write for Jepsen's checkers.
+// A third-party EDN parser accepts the output of WriteEDN.
 func TestEDN(t *testing.T) {
 	var file bytes.Buffer
 	if err := WriteEDN(&file, all()); err != nil {
@@ -170,7 +169,7 @@ func TestEDN(t *testing.T) {
 	}
 }
 
-// The histories in the test data of the checkers can be exported.
+// The histories in the checkers' test data can be exported.
 func TestEDNOfFiles(t *testing.T) {
 	paths, err := filepath.Glob("../verdict/testdata/*/*.jsonl")
 	if err != nil || len(paths) == 0 {

@@ -6,8 +6,8 @@ import (
 	"io"
 )
 
-// An Entry is the state of a replica after the log entry with that index, as a hash of
-// all outcomes so far.
+// An Entry is a replica's state after applying the log entry at Index, as a hash of all outcomes so
+// far.
 type Entry struct {
 	Index uint64
 	Hash  uint64
@@ -19,8 +19,8 @@ func (e Entry) Write(w io.Writer) error {
 	return err
 }
 
-// LoadJournal reads the journal of a replica, through all its restarts. It ignores a
-// last line that is incomplete. Any other line that it cannot read is an error.
+// LoadJournal reads a replica's journal, which spans restarts. It ignores an incomplete last line.
+// Any other malformed line is an error.
 func LoadJournal(r io.Reader, each func(Entry) error) error {
 	lines := bufio.NewReader(r)
 	for n := 1; ; n++ {

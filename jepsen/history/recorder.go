@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// A Recorder records a history while it happens. All operations are timed on one clock.
-// Any goroutine may use it.
+// A Recorder records a history, timing all operations on one clock. It is safe for concurrent use.
 type Recorder struct {
 	start time.Time
 	now   func() int64
@@ -23,22 +22,21 @@ func NewRecorder() *Recorder {
 	return &Recorder{start: start, now: func() int64 { return int64(time.Since(start)) }, each: func(Op) {}}
 }
 
-// RecordEach starts a history that outlives its process. each gets every operation when
-// it is called, while its outcome is unknown, and again with its outcome; LoadEach reads
-// them. Their times are those of MachineClock, so that histories of several processes
-// can be put together.
+// RecordEach starts a history that outlives its process. It passes every operation to each twice:
+// at the call, with an unknown outcome, and at the return. LoadEach reads the result. Timestamps
+// come from MachineClock, so histories of several processes can be merged.
 func RecordEach(each func(Op)) *Recorder {
 	return &Recorder{start: time.Now(), now: MachineClock, each: each}
 }
 
-// Began returns when the history began, by the time of day.
+// Began returns the wall-clock time at which the history began.
 func (r *Recorder) Began() time.Time { return r.start }
 
-// Now returns the time on the history's clock, in nanoseconds: that since the beginning,
-// or with RecordEach that of the machine.
+// Now returns the time on the history's clock: nanoseconds since the start or, after RecordEach,
+// MachineClock.
 func (r *Recorder) Now() int64 { return r.now() }
 
-// Call gives the operation an ID and records that it is sent now.
+// Call assigns the operation an ID and records the current time as its call time.
 func (r *Recorder) Call(o Op) *Op {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -48,8 +46,8 @@ func (r *Recorder) Call(o Op) *Op {
 	return &o
 }
 
-// Return records the outcome of the operation, at the present time unless it is
-// unknown. It must be the first call after the answer.
+// Return records the operation's outcome and, unless that is unknown, its return time. Call it
+// immediately after the response arrives.
 func (r *Recorder) Return(o *Op, status Status, code string) {
 	o.Status, o.Code = status, code
 	if status != Unknown {

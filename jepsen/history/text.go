@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// String returns the operation for people: what was asked, and the outcome.
+// String returns a human-readable form of the call and its outcome.
 func (o *Op) String() string {
 	var asked string
 	switch o.Kind {

@@ -5,49 +5,50 @@ import (
 	"io"
 )
 
-// A Turn is one try of a client to get a lock, and what the client itself knew of it. All times are those of
-// MachineClock.
+// A Turn is one attempt to acquire a lock, as the client saw it. All times come from MachineClock.
 type Turn struct {
 	Client int    `json:"client"`
-	By     string `json:"by"` // the protocol, and how the client uses it
+	By     string `json:"by"` // the protocol and the client's usage pattern
 	Name   string `json:"name"`
-	Token  uint64 `json:"token,omitempty"` // 0 if the client learns none
+	Token  uint64 `json:"token,omitempty"` // 0 if the client gets none
 	Asked  int64  `json:"asked"`
-	// From and To are the first and the last moment at which the client believed that it had the lock: from the answer until
-	// it sent the release, was told of the loss, or its time was up. They are 0 if it never did.
+	// From and To bound the interval in which the client believed that it held the lock: from the
+	// response until it sent the release, was notified of the loss, or its lease expired. Both are
+	// 0 if it never held the lock.
 	From int64 `json:"from,omitempty"`
 	To   int64 `json:"to,omitempty"`
-	// Left is when the client gave up, or had released. While it has no lock, it waits in the queue until then.
+	// Left is when the client gave up or finished releasing. A client without the lock waits in the
+	// queue until then.
 	Left int64 `json:"left"`
-	// Endless: the lock has no time at which it ends by itself.
+	// Endless means that the lock never expires.
 	Endless bool `json:"endless,omitempty"`
-	// Blunt: the release ends the lock of whoever has it.
+	// Blunt means that the release ends the lock regardless of its holder.
 	Blunt bool `json:"blunt,omitempty"`
-	// Shared: others may have the lock at the same time, if theirs is shared, too.
+	// Shared means that other shared holders can overlap with this one.
 	Shared bool `json:"shared,omitempty"`
 }
 
-// An Act is what somebody else did meanwhile: an operator, an intruder, or a fault.
+// An Act is a concurrent action by an operator or an intruder, or a fault.
 type Act struct {
 	What string  `json:"what"`
-	Name string  `json:"name,omitempty"` // the lock that it concerns; "" are all
+	Name string  `json:"name,omitempty"` // the affected lock; "" for all
 	From int64   `json:"from"`
 	To   int64   `json:"to"`
 	Kind ActKind `json:"kind,omitempty"`
 }
 
-// An ActKind says what an Act means for the locks.
+// An ActKind describes an Act's effect on the locks.
 type ActKind string
 
-// Kinds of acts. Others are only told.
+// Act kinds. Acts of any other kind only provide context in findings.
 const (
-	Forced    ActKind = "forced"    // whoever holds the name may lose it
-	Forbidden ActKind = "forbidden" // it was done, and the one who did it has no right to
-	Calm      ActKind = "calm"      // a majority of the nodes works, and reaches each other and the clients
-	Restored  ActKind = "restored"  // what was granted from then on is not in the backup that was restored
+	Forced    ActKind = "forced"    // the current holder can lose the lock
+	Forbidden ActKind = "forbidden" // an unauthorized request succeeded
+	Calm      ActKind = "calm"      // a quorum is up and reachable by the clients
+	Restored  ActKind = "restored"  // later grants are missing from the restored backup
 )
 
-// A Story is what many clients tell of the same names.
+// A Story combines the records of all clients that contend for the same locks.
 type Story struct {
 	Turns []Turn `json:"turns"`
 	Acts  []Act  `json:"acts"`
@@ -56,7 +57,7 @@ type Story struct {
 // SaveStory writes a story as JSON.
 func SaveStory(w io.Writer, s *Story) error { return json.NewEncoder(w).Encode(s) }
 
-// LoadStory reads what SaveStory wrote.
+// LoadStory reads the output of SaveStory.
 func LoadStory(r io.Reader) (s Story, err error) {
 	err = json.NewDecoder(r).Decode(&s)
 	return s, err

@@ -1,7 +1,6 @@
-// Command localclients is one of several processes whose clients share the locks of a
-// directory, for tests that kill and stop such processes. It writes each operation when
-// it is called, and again when it is answered, so that a process that is killed leaves
-// its history. history.LoadEach reads it.
+// Command localclients runs clients against a shared lock directory, for tests that kill and stop
+// such processes. It writes each operation at the call and again at the return, so the history
+// survives a kill. history.LoadEach reads the output.
 package main
 
 import (
@@ -28,10 +27,10 @@ func main() {
 		// Longer than the suite waits for a response: a client that gave up first would hide a hang.
 		Timeout: 2 * time.Minute,
 	}
-	dir := flag.String("dir", "", "directory of the locks")
-	kind := flag.String("workload", "mixed", "what the clients do")
+	dir := flag.String("dir", "", "lock directory")
+	kind := flag.String("workload", "mixed", "workload to run")
 	flag.IntVar(&load.Clients, "clients", 1, "number of clients")
-	flag.Uint64Var(&load.Seed, "seed", 1, "seed of the random choices")
+	flag.Uint64Var(&load.Seed, "seed", 1, "random seed")
 	flag.Parse()
 	if err := run(*dir, *kind, &load); err != nil {
 		fmt.Fprintln(os.Stderr, "localclients:", err)
@@ -39,13 +38,13 @@ func main() {
 	}
 }
 
-// run runs the clients until SIGTERM, which all processes have to get at the same time:
-// nothing may be held after that. Their history goes to the standard output.
+// run runs the clients until SIGTERM and writes their history to standard output. All processes
+// must be signaled together, because run then waits until no lock is held.
 func run(dir, kind string, load *workload.Load) error {
 	ctx, done := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer done()
 	if load.Names = workload.Names(kind, ""); load.Names == nil {
-		return fmt.Errorf("there is no workload %q", kind)
+		return fmt.Errorf("unknown workload %q", kind)
 	}
 	url := "local://" + dir
 	b, err := backend.Open(ctx, url)
@@ -57,7 +56,7 @@ func run(dir, kind string, load *workload.Load) error {
 		return err
 	}
 	load.Backends = []backend.Backend{b}
-	var lost error // set by the recorder, which makes one call at a time
+	var lost error // set by the recorder, which serializes its callbacks
 	record := history.RecordEach(func(o history.Op) {
 		if err := history.Save(os.Stdout, history.History{o}); err != nil {
 			lost = err

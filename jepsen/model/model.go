@@ -1,11 +1,10 @@
-// Package model defines what a lock service may answer. It is written from
-// docs/guarantees.md and knows nothing of how lockd works: it has no queue and no log,
-// only who holds what.
+// Package model defines the responses that a lock service is allowed to give. It is derived from
+// docs/guarantees.md and is independent of lockd's implementation: it tracks holders, but has no
+// queue and no log.
 //
-// One model covers every kind of lock. A mutex is a name that is wanted exclusively, a
-// read-write lock a name that is also wanted shared, a semaphore a name with permits.
-// An acquire of several names is one step over all of them, so that no order can
-// explain a half of it.
+// One model covers every kind of lock. A mutex is a name that is acquired exclusively, a read-write
+// lock is one that is also acquired shared, and a semaphore is one with permits. An acquire of
+// several names is a single step, so no linearization can explain a partial grant.
 package model
 
 import (
@@ -14,39 +13,39 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// A hold is one name of a grant.
+// A hold is one lock of a grant.
 type hold struct {
 	want  history.Want
-	token uint64 // 0: not known
-	after uint64 // if the token of a first hold is not known: it is greater than this
+	token uint64 // 0 if unknown
+	after uint64 // for a first hold with an unknown token: an exclusive lower bound
 }
 
-// A grant is what an acquire got.
+// A grant is the result of a successful acquire.
 type grant struct {
-	id      uint64 // 0: not known, since the acquire was not answered
+	id      uint64 // 0 if the acquire got no response
 	session uint64
 	owner   string
 	holds   []hold
 }
 
-// A State says who holds what. It is immutable: a step returns another.
+// A State records the holders of all locks. It is immutable: each step returns a new State.
 type State struct {
-	grants    []grant  // in the order in which they were given
+	grants    []grant  // in grant order
 	ended     []uint64 // sessions that have ended, sorted
-	abandoned []uint64 // grants that must not be given any more, sorted
-	token     uint64   // the greatest that was given
+	abandoned []uint64 // grants that must no longer be issued, sorted
+	token     uint64   // the highest token issued
 }
 
-// Rules are what a service promises beyond exclusion.
+// Rules are a service's guarantees beyond mutual exclusion.
 type Rules struct {
-	// TriesOnly says that no operation of the history waits. Then a try is refused only
-	// because somebody holds the name, and not because it is another's turn.
+	// TriesOnly means that no operation in the history waits. A try can then fail only because the
+	// lock is held, never because a waiter is ahead of it.
 	TriesOnly bool
 }
 
-// Step reports whether the service may answer o in state s, and returns the state after
-// it. An operation with an unknown outcome takes effect if it can, and does nothing
-// otherwise: if it never took effect, it can be ordered after all others.
+// Step reports whether o's response is allowed in state s, and returns the next state. An operation
+// with an unknown outcome takes effect if it can and is a no-op otherwise: if it never took effect,
+// it can be ordered last.
 func (r Rules) Step(s State, o *history.Op) (State, bool) {
 	switch o.Kind {
 	case history.Acquire:
@@ -68,7 +67,7 @@ func (r Rules) acquire(s State, o *history.Op) (State, bool) {
 	next, admitted := s.give(o)
 	if o.Code == history.Abandoned {
 		if at, burnt := slices.BinarySearch(s.abandoned, o.Grant); burnt {
-			s.abandoned = slices.Delete(slices.Clone(s.abandoned), at, at+1) // it is not given later
+			s.abandoned = slices.Delete(slices.Clone(s.abandoned), at, at+1) // the acquire occurs only once
 			return s, true
 		}
 		if !admitted {
@@ -91,7 +90,7 @@ func (r Rules) acquire(s State, o *history.Op) (State, bool) {
 	return s, true
 }
 
-// give returns s with what o asks for given, or false if that is not allowed.
+// give returns s with o's locks granted, or false if that is not allowed.
 func (s State) give(o *history.Op) (State, bool) {
 	if s.hasEnded(o.Session) {
 		return s, false
@@ -116,7 +115,7 @@ func (s State) give(o *history.Op) (State, bool) {
 		switch {
 		case n == 0 && token != 0:
 			if token <= next.token {
-				return s, false // tokens must rise
+				return s, false // tokens must increase
 			}
 			next.token = token
 		case n > 0 && token == 0:
@@ -135,8 +134,8 @@ func (s State) give(o *history.Op) (State, bool) {
 	return next, true
 }
 
-// admits reports whether o's owner can get a name now. n is the number of its grants of
-// the name, and own is their token, which it learns if it was not known.
+// admits reports whether o's owner can acquire a lock now. n is the number of grants that the owner
+// already has for the lock, and own is their token. An unknown token is set to token.
 func (s *State) admits(o *history.Op, want *history.Want, token uint64) (own uint64, n uint32, ok bool) {
 	taken := uint64(want.Permits)
 	for i := range s.grants {
@@ -148,7 +147,7 @@ func (s *State) admits(o *history.Op, want *history.Want, token uint64) (own uin
 			}
 			mine := g.session == o.Session && g.owner == o.Owner
 			switch {
-			case h.want.Limit != want.Limit: // a semaphore of another size, or no semaphore
+			case h.want.Limit != want.Limit: // a different limit, or not a semaphore
 				return 0, 0, false
 			case want.Mode == history.Permits:
 				taken += uint64(h.want.Permits)
@@ -174,9 +173,8 @@ func (s *State) admits(o *history.Op, want *history.Want, token uint64) (own uin
 	return own, n, true
 }
 
-// learn sets the token of the owner's holds of a name, once it is known. It returns
-// false if the token is older than the hold: b holds, with an unknown token, acquires
-// again and is told a token that a had before.
+// learn sets the previously unknown token of the owner's holds on a lock. It returns false if the
+// token predates the hold: b holds with an unknown token, reacquires, and receives a's old token.
 func (s *State) learn(o *history.Op, name string, token uint64) bool {
 	for i := range s.grants {
 		g := &s.grants[i]
@@ -203,9 +201,8 @@ func (s State) find(session, id uint64) int {
 	return slices.IndexFunc(s.grants, func(g grant) bool { return g.id == id && g.session == session })
 }
 
-// findAny is find, but the grant may also be that of an acquire that was never
-// answered: a client asks for nothing more after such an acquire, so that a session has
-// at most one.
+// findAny is like find, but also matches the grant of an acquire that got no response. A session
+// has at most one such grant, because its client makes no further calls.
 func (s State) findAny(session, id uint64) int {
 	if at := s.find(session, id); at >= 0 {
 		return at
@@ -227,16 +224,16 @@ func (s State) release(o *history.Op) (State, bool) {
 	return s, true
 }
 
-// abandon takes back what an abandoned acquire got, or prevents that it gets it later.
-// An abandoned acquire is two operations, this one and the acquire, which share a
-// number that no other has. Their order is not known.
+// abandon revokes an abandoned acquire's grant, or prevents it from being issued later. An
+// abandoned acquire consists of two operations in unknown order, the acquire and this one, which
+// share a unique grant ID.
 func (s State) abandon(o *history.Op) State {
 	if at := s.find(o.Session, o.Grant); at >= 0 {
 		s.grants = slices.Delete(slices.Clone(s.grants), at, at+1)
 		return s
 	}
 	if o.Status == history.Unknown {
-		return s // it may be given later as well; not recording it leaves fewer states
+		return s // it can still be granted later; not recording it means fewer states
 	}
 	at, _ := slices.BinarySearch(s.abandoned, o.Grant)
 	s.abandoned = slices.Insert(slices.Clone(s.abandoned), at, o.Grant)
@@ -253,7 +250,7 @@ func (s State) extended(o *history.Op) bool {
 	return true
 }
 
-// end ends a session: what it holds is free, and it gets nothing any more.
+// end ends a session, which frees its locks and bars it from further grants.
 func (s State) end(o *history.Op) (State, bool) {
 	if o.Status == history.Fail || s.hasEnded(o.Session) {
 		return s, o.Status != history.OK || o.Kind == history.Ended

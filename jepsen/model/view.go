@@ -10,8 +10,8 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// allowsView reports whether an inspection may have seen these holders. Several grants
-// of one name to one owner are shown as one hold.
+// allowsView reports whether an inspection could have seen these holders. An owner's reentrant
+// grants appear as one hold.
 func (s State) allowsView(o *history.Op) bool {
 	seen := slices.Clone(o.Holders)
 	for _, have := range s.holders(o.Name) {
@@ -46,15 +46,14 @@ func (s State) holders(name string) (all []history.Holder) {
 	return all
 }
 
-// Equal reports whether two states are equal. The order in which grants were given does
-// not count.
+// Equal reports whether two states are equal, ignoring the order of grants.
 func (s State) Equal(t State) bool {
 	return s.token == t.token && slices.Equal(s.ended, t.ended) && len(s.grants) == len(t.grants) && s.key() == t.key()
 }
 
 var seed = maphash.MakeSeed()
 
-// Hash returns the same for states that are equal.
+// Hash returns a hash that is consistent with Equal.
 func (s State) Hash() uint64 {
 	return maphash.String(seed, s.key())
 }
@@ -74,7 +73,7 @@ func (g *grant) String() string {
 	return fmt.Sprintf("%d/%s #%d %v", g.session, g.owner, g.id, holds)
 }
 
-// String returns the state for people.
+// String returns a human-readable form of the state.
 func (s State) String() string {
 	if len(s.grants) == 0 {
 		return "nothing is held"
@@ -111,7 +110,7 @@ func (s State) Holders(name string) (sessions []uint64) {
 // Holds reports whether the session holds the grant.
 func (s State) Holds(session, id uint64) bool { return s.find(session, id) >= 0 }
 
-// Tokens returns the tokens of a grant that is held.
+// Tokens returns the tokens of a held grant.
 func (s State) Tokens(session, id uint64) (tokens []uint64) {
 	if at := s.findAny(session, id); at >= 0 {
 		for _, h := range s.grants[at].holds {
@@ -121,7 +120,7 @@ func (s State) Tokens(session, id uint64) (tokens []uint64) {
 	return tokens
 }
 
-// Describe returns who holds the names, for people.
+// Describe returns a human-readable list of the holders of the named locks.
 func (s State) Describe(names ...string) string {
 	var lines []string
 	for _, name := range names {
@@ -130,7 +129,7 @@ func (s State) Describe(names ...string) string {
 		}
 	}
 	if len(lines) == 0 {
-		return "nothing of it is held"
+		return "none of its locks is held"
 	}
 	return strings.Join(lines, ", ")
 }

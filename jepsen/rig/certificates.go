@@ -12,16 +12,16 @@ import (
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
-// A trust is the authority of a rig, and the files that nodes and clients read.
+// A trust holds a rig's CA and the certificate files of its nodes and clients.
 type trust struct {
 	dir       string
-	issued    int // directories that were made in dir
+	issued    int // directories created in dir
 	authority *certs.CA
-	nodes     []certs.Files // as Rig.Nodes
+	nodes     []certs.Files // parallel to Rig.Nodes
 	client    certs.Files
 }
 
-// Encrypt gives all nodes and clients certificates, so that they speak TLS. Call it before Start.
+// Encrypt issues certificates to all nodes and clients and enables TLS. Call it before Start.
 func (r *Rig) Encrypt() (err error) {
 	r.trust = &trust{dir: filepath.Join(r.dir, "certificates")}
 	if r.trust.authority, err = certs.NewCA(certs.Days(9)); err != nil {
@@ -39,15 +39,15 @@ func (r *Rig) Encrypt() (err error) {
 	return err
 }
 
-// Embedding returns the address at which a client can run a node in its process, the file with the key of the cluster, and a certificate for
-// that node. It needs Encrypt.
+// Embedding returns the address, cluster key file and certificate with which a client can run an
+// embedded node. It requires Encrypt.
 func (r *Rig) Embedding(id string) (address, key string, files certs.Files, err error) {
 	n := &Node{ID: id, Address: r.ClientsHost() + ":" + port}
 	files, err = r.trust.issue(r.trust.authority, n)
 	return n.Address, filepath.Join(r.dir, "key"), files, err
 }
 
-// issue writes a certificate for a node into a new directory; nil is for the clients.
+// issue writes a certificate for n, or for the clients if n is nil, to a new directory.
 func (t *trust) issue(by *certs.CA, n *Node) (certs.Files, error) {
 	var p certs.Pair
 	var err error
@@ -64,7 +64,7 @@ func (t *trust) issue(by *certs.CA, n *Node) (certs.Files, error) {
 	return p.Save(filepath.Join(t.dir, fmt.Sprint(t.issued)), by)
 }
 
-// replaceAll moves new certificates of an authority over those of all nodes and clients.
+// replaceAll replaces the certificates of all nodes and clients with new ones from a CA.
 func (r *Rig) replaceAll(by *certs.CA) error {
 	move := func(n *Node, to certs.Files) error {
 		f, err := r.trust.issue(by, n)
@@ -80,7 +80,7 @@ func (r *Rig) replaceAll(by *certs.CA) error {
 	return err
 }
 
-// trustOnly replaces the authorities that nodes and clients trust.
+// trustOnly sets the CAs that nodes and clients trust.
 func (t *trust) trustOnly(all ...*certs.CA) (err error) {
 	var text []byte
 	for _, a := range all {

@@ -9,8 +9,8 @@ import (
 	"sync"
 )
 
-// A volume is an ext4 image, mounted so that the kernel writes nothing by itself while
-// a test runs: the image has only what was flushed.
+// A volume is an ext4 image that is mounted with a long commit interval, so that during a test the
+// image contains only fsynced data.
 type volume struct {
 	image, dir string
 	copies     int
@@ -19,7 +19,7 @@ type volume struct {
 	mounted bool
 }
 
-const volumeSize = "160M" // a few segments of a log, and snapshots
+const volumeSize = "160M" // a few log segments, plus snapshots
 
 func newVolume(at string) (*volume, error) {
 	d := &volume{image: filepath.Join(at, "image"), dir: filepath.Join(at, "disk")}
@@ -33,7 +33,7 @@ func newVolume(at string) (*volume, error) {
 	return d, d.mount()
 }
 
-// data returns the node's data directory on it.
+// data returns the node's data directory on the volume.
 func (d *volume) data() string { return filepath.Join(d.dir, "data") }
 
 func (d *volume) mount() error {
@@ -54,14 +54,14 @@ func (d *volume) unmount() error {
 	return command("umount", d.dir)
 }
 
-// snapshot copies the image, which lacks what was written and not flushed.
+// snapshot copies the image, which excludes unsynced writes.
 func (d *volume) snapshot() (copied string, err error) {
 	d.copies++
 	copied = d.image + "." + strconv.Itoa(d.copies)
 	return copied, command("cp", "--sparse=always", d.image, copied)
 }
 
-// restore makes the disk what it was when it was copied. No process may use it.
+// restore reverts the disk to a copy. The disk must not be in use.
 func (d *volume) restore(copied string) error {
 	if err := d.unmount(); err != nil {
 		return err
@@ -73,5 +73,5 @@ func (d *volume) restore(copied string) error {
 	return d.mount()
 }
 
-// discard removes a copy that is not needed any more.
+// discard removes a copy that is no longer needed.
 func (d *volume) discard(copied string) error { return os.Remove(copied) }

@@ -11,44 +11,46 @@ import (
 	"time"
 )
 
-// A Fault is something that goes wrong in the cluster until it is undone.
+// A Fault is a failure that affects the cluster until it is undone.
 type Fault struct {
 	Name   string
 	target target
-	// serves: once it has begun, the cluster has to serve its clients as without it. It lasts for servesFor, so that they notice if not.
+	// serves means that the cluster must keep serving clients once the fault has begun. Such a
+	// fault lasts for servesFor, so that clients would notice an outage.
 	serves bool
-	// commands are the programs that it runs; probe tests what else must work here.
+	// commands are the programs that the fault runs, and probe checks its other prerequisites.
 	commands []string
 	probe    func(r *Rig) error
-	// begin returns how to undo the fault, and what it hit.
+	// begin injects the fault, and returns a function that undoes it and a description of its
+	// target.
 	begin func(ctx context.Context, r *Rig, rng *rand.Rand) (undo func() error, hit string, err error)
 }
 
-// A target is what a fault acts on. Of several faults at one time those of members
-// begin first and are undone last, since members can be changed back only when the
-// cluster works. Then come slow disks, so that whatever else fails does so on them, and
-// then processes: a node whose disk hangs neither starts nor stops.
+// A target is what a fault acts on, and determines the order of concurrent faults. Membership
+// faults begin first and are undone last, because reverting them needs a working cluster. Slow
+// disks come next, so that all other faults happen on top of them. Process faults precede the
+// remaining disk faults, because a node with a hung disk can neither start nor stop.
 type target int
 
 const (
-	targetMembers target = iota // takes disks, too
-	targetSlow                  // leaves a node its disk
+	targetMembers target = iota // can also take disks away
+	targetSlow                  // the node keeps its disk
 	targetProcess
 	targetNetwork
-	targetDisk // one at a time: two could take the disks of a majority
+	targetDisk // one at a time: two could take a quorum's disks
 )
 
-// takesDisk tells whether a fault may leave a node without its disk for a while.
+// takesDisk reports whether the fault can temporarily leave a node without its disk.
 func (f Fault) takesDisk() bool { return f.target == targetDisk || f.target == targetMembers }
 
-// Faults are all faults. After each is undone, all nodes run, on disks that have all
-// that they acknowledged.
+// Faults returns all faults. After any of them is undone, all nodes are running and their disks
+// contain everything that they acknowledged.
 func Faults() []Fault {
 	return slices.Concat(memberFaults(), operatorFaults(), processFaults(), versionFaults(), certificateFaults(), networkFaults(), diskFaults(), flushFaults(), slowFaults())
 }
 
-// Possible returns nil if this machine and this cluster can have the fault, or an error that says what
-// is missing.
+// Possible returns nil if this host and cluster support the fault, or an error that says what is
+// missing.
 func (f Fault) Possible(r *Rig) error {
 	for _, command := range f.commands {
 		if _, err := exec.LookPath(command); err != nil {
@@ -63,7 +65,7 @@ func (f Fault) Possible(r *Rig) error {
 	return nil
 }
 
-// servesFor is longer than an election, and than anything that clients leave behind.
+// servesFor exceeds an election and the lifetime of anything that clients leave behind.
 const servesFor = 18 * time.Second
 
 // stopTimeout is how long a node may take to stop after SIGTERM.

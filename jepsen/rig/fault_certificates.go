@@ -21,18 +21,19 @@ func certificateFaults() []Fault {
 	}
 	return []Fault{
 		{Name: "all certificates are replaced", target: targetProcess, probe: possible, begin: replaceCertificates},
-		{Name: "the authority is replaced", target: targetProcess, probe: possible, begin: replaceAuthority},
+		{Name: "the CA is replaced", target: targetProcess, probe: possible, begin: replaceAuthority},
 	}
 }
 
-// readAgainTime is how long nodes and clients may take to read changed files.
+// readAgainTime is how long nodes and clients may take to reload changed files.
 const readAgainTime = 3 * time.Second
 
 func replaceCertificates(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 	return r.Start, idsOf(r.Nodes), r.replaceStep(rng, func() error { return r.replaceAll(r.trust.authority) })
 }
 
-// replaceAuthority does as the documentation says: first all trust both, then all have certificates of the new one, then nobody trusts the old one.
+// replaceAuthority follows the documented procedure: trust both CAs, switch all certificates to the
+// new CA, then stop trusting the old one.
 func replaceAuthority(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 	next, err := certs.NewCA(certs.Days(9))
 	if err != nil {
@@ -47,7 +48,8 @@ func replaceAuthority(_ context.Context, r *Rig, rng *rand.Rand) (func() error, 
 	return r.Start, idsOf(r.Nodes), err
 }
 
-// replaceStep changes files, and waits until they were read. Then a node is killed and started, so that it and its clients connect anew.
+// replaceStep changes files and waits for them to be reloaded. It then kills and restarts a node,
+// to force it and its clients to reconnect.
 func (r *Rig) replaceStep(rng *rand.Rand, change func() error) error {
 	if err := change(); err != nil {
 		return err

@@ -32,7 +32,7 @@ func diskFaults() []Fault {
 			data[rng.IntN(min(len(data), 1<<20))] ^= 1 << rng.IntN(8)
 			return os.WriteFile(path, data, 0o600)
 		}),
-		damageFile("a file is cut off", func(path string, rng *rand.Rand) error {
+		damageFile("a file is truncated", func(path string, rng *rand.Rand) error {
 			info, err := os.Stat(path)
 			if err != nil {
 				return err
@@ -43,7 +43,7 @@ func diskFaults() []Fault {
 	}
 }
 
-// PowerCut kills nodes and discards what they had not flushed. Start starts them again.
+// PowerCut kills nodes and discards their unsynced writes. Call Start to restart them.
 func (r *Rig) PowerCut(nodes ...*Node) error {
 	for _, n := range nodes {
 		n.signal(syscall.SIGSTOP)
@@ -66,8 +66,8 @@ func (r *Rig) PowerCut(nodes ...*Node) error {
 	return nil
 }
 
-// freezeDisk blocks every write and every flush until the fault is undone. A node that
-// has waited too long stops by itself.
+// freezeDisk blocks all writes and fsyncs until the fault is undone. A node that stalls for too
+// long exits.
 func freezeDisk(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 	n := r.anyNode(rng)
 	thaw, err := n.disk.freeze()
@@ -79,7 +79,7 @@ func freezeDisk(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string
 	}, n.ID, err
 }
 
-// stopAndCopy stops a node, so that all it has is on its disk, and copies the disk.
+// stopAndCopy stops a node, syncs its disk and copies it.
 func (r *Rig) stopAndCopy(n *Node) (before string, err error) {
 	n.stop(syscall.SIGTERM, stopTimeout)
 	if err := command("sync", "-f", n.disk.dir); err != nil {
@@ -88,7 +88,7 @@ func (r *Rig) stopAndCopy(n *Node) (before string, err error) {
 	return n.disk.snapshot()
 }
 
-// restoreDisk gives a node back the disk that was copied.
+// restoreDisk reverts a node's disk to a copy.
 func (r *Rig) restoreDisk(n *Node, before string) error {
 	n.kill()
 	if err := n.disk.restore(before); err != nil {
@@ -97,8 +97,8 @@ func (r *Rig) restoreDisk(n *Node, before string) error {
 	return r.Start()
 }
 
-// wipeDisk starts a node on an empty disk, under its name. The cluster must not admit
-// it. At the end it gets back the disk that it had before.
+// wipeDisk restarts a node under the same ID with an empty disk. The cluster must not admit it.
+// Undoing the fault restores the old disk.
 func wipeDisk(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 	n := r.anyNode(rng)
 	before, err := r.stopAndCopy(n)
@@ -111,9 +111,9 @@ func wipeDisk(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, 
 	return func() error { return r.restoreDisk(n, before) }, n.ID, n.start()
 }
 
-// damageFile damages a file of a node that is stopped, and starts the node. If it
-// refuses to run, it gets back the disk that it had before. If it runs, it keeps the
-// disk, since what it acknowledges from then on counts.
+// damageFile stops a node, corrupts one of its files, and restarts it. If the node refuses to run,
+// its old disk is restored. Otherwise it keeps the damaged disk, which holds what it has
+// acknowledged since.
 func damageFile(name string, damage func(path string, rng *rand.Rand) error) Fault {
 	return Fault{Name: name, target: targetDisk, begin: func(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 		n := r.anyNode(rng)

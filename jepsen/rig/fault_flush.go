@@ -13,11 +13,11 @@ import (
 	"syscall"
 )
 
-// flushFaults fail the flushes of a process, by strace.
+// flushFaults use strace to make a process's fsyncs fail.
 func flushFaults() []Fault {
 	return []Fault{
-		flushFault("flushes fail", "error=EIO", anyone, func(r *Rig, nodes []*Node) error {
-			for _, n := range nodes { // it should have stopped by itself
+		flushFault("fsyncs fail", "error=EIO", anyone, func(r *Rig, nodes []*Node) error {
+			for _, n := range nodes { // it should have exited already
 				n.stop(syscall.SIGTERM, stopTimeout)
 			}
 			return r.Start()
@@ -54,7 +54,7 @@ func flushFault(name, inject string, who selector, then func(*Rig, []*Node) erro
 	return Fault{Name: name, target: targetDisk, commands: []string{"strace"}, probe: canTrace, begin: begin}
 }
 
-// canTrace returns an error if no other process can be traced here.
+// canTrace returns an error if this host does not allow tracing other processes.
 func canTrace(*Rig) error {
 	sleep := exec.Command("sleep", "60")
 	if err := sleep.Start(); err != nil {
@@ -64,7 +64,7 @@ func canTrace(*Rig) error {
 		_ = sleep.Process.Kill()
 		_ = sleep.Wait()
 	}()
-	// It ends with the process that it traces, or at once if it may not.
+	// strace runs until its tracee exits, or exits immediately if tracing is denied.
 	cmd := exec.Command("timeout", "1", "strace", "-qq", "-o", os.DevNull, "-p", strconv.Itoa(sleep.Process.Pid))
 	var exit *exec.ExitError
 	out, err := cmd.CombinedOutput()

@@ -16,27 +16,30 @@ import (
 )
 
 const (
-	// changeTimeout is how long a change of the members may take while other faults are there. What it leaves half done is repaired at the end.
+	// changeTimeout limits a membership change during other faults. Incomplete changes are repaired
+	// at the end.
 	changeTimeout = 4 * time.Second
-	// repairTimeout is how long it may take until all nodes are voters again, when all other faults are undone.
+	// repairTimeout is how long it may take to make all nodes voters again after the other faults
+	// are undone.
 	repairTimeout = time.Minute
 	repairPause   = 300 * time.Millisecond
 	changePause   = 200 * time.Millisecond
 )
 
-// A churn changes the members while other faults are there. Many changes fail then, which is no failure of the cluster.
+// A churn changes the membership during other faults. Many of its changes are expected to fail.
 type churn struct {
 	*Rig
 	rng *rand.Rand
-	// uncertain: a change may still come, though its command has ended. Then no disk may be lost: the other copies may not count.
+	// uncertain means that a change might still take effect although its command has exited. No
+	// disk must be wiped then, because the other replicas might not be voters.
 	uncertain bool
 }
 
-// memberFaults change who belongs to the cluster, again and again until they are undone. Then all nodes are voters again.
+// memberFaults change the membership repeatedly. Undoing them makes all nodes voters again.
 func memberFaults() []Fault {
 	votes := []func(*churn, context.Context){(*churn).demoteAndPromote, (*churn).handOver, (*churn).twoOperators}
 	return []Fault{
-		changeMembers("votes and the leadership move", votes...),
+		changeMembers("voters and leadership change", votes...),
 		changeMembers("members leave and come back", (*churn).leaveAndReturn),
 		changeMembers("members lose their disks and are replaced", (*churn).loseAndReplace),
 		changeMembers("members change in every way", append(votes, (*churn).leaveAndReturn, (*churn).loseAndReplace)...),
@@ -67,7 +70,7 @@ func changeMembers(name string, changes ...func(*churn, context.Context)) Fault 
 
 func (c *churn) node() *Node { return c.Nodes[c.rng.IntN(len(c.Nodes))] }
 
-// change runs `lockd members`, and notes whether its outcome is known.
+// change runs `lockd members` and records whether its outcome is known.
 func (c *churn) change(ctx context.Context, args ...string) error {
 	err := c.members(ctx, args...)
 	if err != nil && !strings.Contains(err.Error(), ": refused: ") {
@@ -84,7 +87,7 @@ func (c *churn) demoteAndPromote(ctx context.Context) {
 
 func (c *churn) handOver(ctx context.Context) { _ = c.change(ctx, "transfer", "--to", c.node().ID) }
 
-// twoOperators want to take the votes of two nodes at one time. Of three voters one would be left.
+// twoOperators demotes two nodes concurrently, which would leave one of three voters.
 func (c *churn) twoOperators(ctx context.Context) {
 	done := make(chan error)
 	some := c.rng.Perm(len(c.Nodes))[:2]
@@ -105,10 +108,10 @@ func (c *churn) leaveAndReturn(ctx context.Context) {
 	}
 }
 
-// loseAndReplace takes the disk of a node that has a vote.
+// loseAndReplace wipes a voter's disk and replaces the node.
 func (c *churn) loseAndReplace(ctx context.Context) {
 	if all, err := c.voters(ctx); c.uncertain || err != nil || len(all) < len(c.Nodes) {
-		return // there may be no other copy that counts
+		return // no other voter might have the data
 	}
 	n := c.node()
 	if n.wipe() != nil || c.rejoin(ctx, n) != nil {
@@ -116,7 +119,7 @@ func (c *churn) loseAndReplace(ctx context.Context) {
 	}
 }
 
-// members runs `lockd members` with the endpoints of all nodes. The file "members" beside the logs has what was done when.
+// members runs `lockd members` against all nodes, and logs the command in the file "members".
 func (r *Rig) members(ctx context.Context, args ...string) error {
 	began := time.Now()
 	command := r.Lockd(ctx, append([]string{"members", "--endpoints", r.Endpoints(), "--timeout", changeTimeout.String()}, args...)...)
@@ -131,7 +134,8 @@ func (r *Rig) members(ctx context.Context, args ...string) error {
 	return nil
 }
 
-// rejoin removes a node and adds it again with an empty disk, which it takes only when the node surely has no vote any more.
+// rejoin removes a node and adds it back with an empty disk. It wipes the disk only once the node
+// is definitely not a voter.
 func (r *Rig) rejoin(ctx context.Context, n *Node) error {
 	if err := r.members(ctx, "remove", n.ID); err != nil && !strings.Contains(err.Error(), "no member is named") {
 		return err
@@ -145,7 +149,7 @@ func (r *Rig) rejoin(ctx context.Context, n *Node) error {
 	return r.members(ctx, "add", n.ID, n.Address)
 }
 
-// voters returns which nodes have a vote and are alive.
+// voters returns the set of live voters.
 func (r *Rig) voters(ctx context.Context) (map[string]bool, error) {
 	out, err := r.Lockd(ctx, "members", "--endpoints", r.Endpoints(), "--json").Output()
 	if err != nil {
@@ -178,7 +182,7 @@ func (r *Rig) restoreMembers() error {
 		}
 		all, err := r.voters(ctx)
 		if err == nil && len(all) == len(r.Nodes) {
-			// The leader takes a node for alive for a moment after its disk was taken.
+			// The leader briefly reports a node as alive after its disk was wiped.
 			if err = r.readyWithin(ctx, changeTimeout); err == nil {
 				return nil
 			}
@@ -188,7 +192,7 @@ func (r *Rig) restoreMembers() error {
 		}
 		for _, n := range r.Nodes {
 			if err == nil && !all[n.ID] && r.members(ctx, "promote", n.ID) != nil {
-				if err := r.rejoin(ctx, n); ctx.Err() == nil { // else it only says that the time is up
+				if err := r.rejoin(ctx, n); ctx.Err() == nil { // otherwise err only reports the timeout
 					last = err
 				}
 			}
@@ -203,12 +207,13 @@ func (r *Rig) readyWithin(ctx context.Context, d time.Duration) error {
 	return r.Ready(ctx)
 }
 
-// wipe kills the node and empties its disk. From then on it joins a cluster, and never founds one.
+// wipe kills the node and empties its disk. From then on the node joins a cluster instead of
+// bootstrapping one.
 func (n *Node) wipe() error {
 	for {
 		n.kill()
 		n.mu.Lock()
-		if !n.runningLocked() { // another fault may have started it again
+		if !n.runningLocked() { // another fault might have restarted it
 			defer n.mu.Unlock()
 			n.joins = true
 			return os.RemoveAll(n.disk.data())

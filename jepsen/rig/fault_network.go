@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// A dropSelector returns which packets are lost, and the nodes that this hits.
+// A dropSelector returns the packets to drop and the affected nodes.
 type dropSelector func(ctx context.Context, r *Rig, rng *rand.Rand) (drops []drop, hit string)
 
 func networkFaults() []Fault {
@@ -17,14 +17,14 @@ func networkFaults() []Fault {
 	return []Fault{
 		packetLoss("cut the leader off", atNode(leader, true, true, cut)),
 		packetLoss("cut a node off", atNode(anyone, true, true, cut)),
-		packetLoss("the leader hears nobody", atNode(leader, true, false, cut)),
-		packetLoss("nobody hears the leader", atNode(leader, false, true, cut)),
+		packetLoss("the leader cannot receive", atNode(leader, true, false, cut)),
+		packetLoss("the leader cannot send", atNode(leader, false, true, cut)),
 		packetLoss("two nodes see only the third", func(_ context.Context, r *Rig, rng *rand.Rand) ([]drop, string) {
 			a := 1 + rng.IntN(len(r.Nodes))
 			b := 1 + a%len(r.Nodes)
 			return []drop{{from: a, to: b, percent: 100}, {from: b, to: a, percent: 100}}, r.Nodes[a-1].ID + " " + r.Nodes[b-1].ID
 		}),
-		packetLoss("each hears one other", func(_ context.Context, r *Rig, _ *rand.Rand) (lost []drop, _ string) {
+		packetLoss("one-way ring", func(_ context.Context, r *Rig, _ *rand.Rand) (lost []drop, _ string) {
 			for i := range r.Nodes { // in a ring
 				next := 1 + (i+1)%len(r.Nodes)
 				lost = append(lost, drop{from: next, to: 1 + i, percent: 100})
@@ -32,14 +32,14 @@ func networkFaults() []Fault {
 			return lost, "all"
 		}),
 		packetLoss("all cut apart", betweenHosts(cut, 1)),
-		packetLoss("a fifth of the packets is lost", betweenHosts(drop{percent: 20}, 0)),
-		packetLoss("half of the packets is lost", betweenHosts(drop{percent: 50}, 1)),
-		packetLoss("connections of nodes are reset", betweenHosts(drop{percent: 30, reset: true}, 1)),
+		packetLoss("a fifth of the packets are lost", betweenHosts(drop{percent: 20}, 0)),
+		packetLoss("half of the packets are lost", betweenHosts(drop{percent: 50}, 1)),
+		packetLoss("peer connections are reset", betweenHosts(drop{percent: 30, reset: true}, 1)),
 		packetLoss("gossip is lost", betweenHosts(gossip, 1)),
 		packetLoss("clients' connections are reset", fromClients(drop{percent: 5, reset: true}, all)),
 		packetLoss("clients do not reach the leader", fromClients(cut, leader)),
-		{Name: "all is slow on its way", target: targetNetwork, probe: canRedirect, begin: delayTraffic},
-		{Name: "killed when it catches up", target: targetNetwork, begin: killCatchingUp},
+		{Name: "all traffic is delayed", target: targetNetwork, probe: canRedirect, begin: delayTraffic},
+		{Name: "killed while catching up", target: targetNetwork, begin: killCatchingUp},
 	}
 }
 
@@ -51,8 +51,8 @@ func packetLoss(name string, selected dropSelector) Fault {
 	}}
 }
 
-// atNode drops what a node receives from the others, what it sends to them, or both.
-// Clients reach all nodes.
+// atNode drops a node's inbound or outbound peer traffic, or both. Clients can still reach all
+// nodes.
 func atNode(who selector, in, out bool, d drop) dropSelector {
 	return func(ctx context.Context, r *Rig, rng *rand.Rand) ([]drop, string) {
 		n := who(ctx, r, rng)[0]
@@ -77,8 +77,7 @@ func (r *Rig) dropsAt(i int, in, out bool, d drop) (lost []drop) {
 	return lost
 }
 
-// betweenHosts drops packets between all hosts from a number on: host 0 is the
-// clients'.
+// betweenHosts drops packets between all hosts numbered from or higher. Host 0 runs the clients.
 func betweenHosts(d drop, from int) dropSelector {
 	return func(_ context.Context, r *Rig, _ *rand.Rand) (lost []drop, to string) {
 		for d.from = from; d.from <= len(r.Nodes); d.from++ {
@@ -104,8 +103,7 @@ func fromClients(d drop, who selector) dropSelector {
 	}
 }
 
-// delayTraffic delays what nodes and clients send to nodes, at each host by another
-// time.
+// delayTraffic delays all traffic to nodes, by a different amount for each host.
 func delayTraffic(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 	var proxies []*delayProxy
 	undo := func() error {
@@ -127,7 +125,7 @@ func delayTraffic(_ context.Context, r *Rig, rng *rand.Rand) (func() error, stri
 	if err != nil {
 		return nil, "", errors.Join(err, undo())
 	}
-	// Connections that are open already pass no proxy: they are reset, so that they are dialled again.
+	// Existing connections bypass the proxies, so reset them to force a redial.
 	drops, _ := betweenHosts(drop{percent: 100, reset: true}, 0)(nil, r, nil)
 	again, err := r.net.addRules(rules{drops: drops})
 	time.Sleep(100 * time.Millisecond)
@@ -135,8 +133,8 @@ func delayTraffic(_ context.Context, r *Rig, rng *rand.Rand) (func() error, stri
 	return func() error { return errors.Join(remove(), undo()) }, "all", err
 }
 
-// killCatchingUp cuts a follower off for so long that the others drop entries which it
-// lacks, and kills it while it catches up.
+// killCatchingUp partitions a follower until the other nodes have compacted entries that it lacks,
+// and then kills it while it catches up.
 func killCatchingUp(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 	n := r.follower(ctx, rng)
 	heal, err := r.net.addRules(rules{drops: r.dropsAt(r.hostOf(n), true, true, drop{percent: 100})})

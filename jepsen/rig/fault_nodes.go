@@ -32,7 +32,7 @@ func allButOne(_ context.Context, r *Rig, rng *rand.Rand) []*Node {
 	return slices.Concat(r.Nodes[:spared], r.Nodes[spared+1:])
 }
 
-// anyNode returns a node that runs and is not paused, if there is one.
+// anyNode returns a random node, preferring one that is running and not paused.
 func (r *Rig) anyNode(rng *rand.Rand) *Node {
 	order := rng.Perm(len(r.Nodes))
 	for _, i := range order {

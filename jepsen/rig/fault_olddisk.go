@@ -10,15 +10,17 @@ import (
 	"time"
 )
 
-// returnOldDisk has a node replaced by itself with an empty disk, and then puts the old disk back. Meanwhile another node was cut off, and has
-// crashed, and the third one is dead now. If the old disk still had a vote, these two would have a majority, and lack what was acknowledged by
-// the others. The old disk is itself one of a replacement, which the other node may know better than the last one.
+// returnOldDisk replaces a node with an empty copy of itself and later puts its old disk back. By
+// then a second node has been partitioned and has crashed, and the third is down. If the old disk
+// still had a vote, the first two nodes would form a quorum that lacks acknowledged entries. The
+// old disk itself comes from an earlier replacement, which the second node might know better than
+// the latest one.
 func returnOldDisk(ctx context.Context, r *Rig, rng *rand.Rand) (undo func() error, hit string, err error) {
 	order := rng.Perm(len(r.Nodes))
 	replaced, late, others := r.Nodes[order[0]], r.Nodes[order[1]], order[2:]
 	r.lead(ctx, late)
 	if err := r.replace(ctx, replaced); err != nil {
-		return r.restoreMembers, replaced.ID + " in vain", nil
+		return r.restoreMembers, replaced.ID + " (failed)", nil
 	}
 	r.lead(ctx, r.Nodes[others[0]])
 	before, err := r.stopAndCopy(replaced)
@@ -26,7 +28,7 @@ func returnOldDisk(ctx context.Context, r *Rig, rng *rand.Rand) (undo func() err
 		return nil, "", err
 	}
 	if err := r.replace(ctx, replaced); err != nil {
-		return func() error { return errors.Join(r.restoreMembers(), replaced.disk.discard(before)) }, replaced.ID + " in vain", nil
+		return func() error { return errors.Join(r.restoreMembers(), replaced.disk.discard(before)) }, replaced.ID + " (failed)", nil
 	}
 	reconnect, err := r.net.addRules(rules{drops: r.dropsAt(r.hostOf(late), true, true, drop{percent: 100})})
 	if err != nil {
@@ -45,5 +47,5 @@ func returnOldDisk(ctx context.Context, r *Rig, rng *rand.Rand) (undo func() err
 	return func() error { return errors.Join(r.restoreDisk(replaced, after), r.restoreMembers()) }, replaced.ID + ", late " + late.ID, err
 }
 
-// lateFor is how long a node lacks what the others acknowledge.
+// lateFor is how long the partitioned node misses acknowledged entries.
 const lateFor = 2 * time.Second

@@ -13,13 +13,13 @@ import (
 	"time"
 )
 
-// LostAndRestored is the name of the fault after which all sessions are over, and the nodes' journals begin anew.
+// LostAndRestored names the fault that ends all sessions and resets the nodes' journals.
 const LostAndRestored = "the cluster is lost, and a backup restored"
 
-// AllowRestore says that the clients can do with a cluster that is lost.
+// AllowRestore declares that the clients can tolerate the loss of the cluster.
 func (r *Rig) AllowRestore() { r.epoch = 1 }
 
-// operatorFaults are what operators do, and forget to do, while clients live.
+// operatorFaults are operator actions and oversights while clients are running.
 func operatorFaults() []Fault {
 	possible := func(r *Rig) error {
 		if r.epoch == 0 {
@@ -28,31 +28,31 @@ func operatorFaults() []Fault {
 		return nil
 	}
 	return []Fault{
-		{Name: "nobody reads the leader's log", target: targetProcess, probe: possible, serves: true, begin: blockLog},
+		{Name: "the leader's log output blocks", target: targetProcess, probe: possible, serves: true, begin: blockLog},
 		{Name: "a node is replaced, and then another disk is lost", target: targetMembers, probe: possible, begin: replaceAndLose},
 		{Name: LostAndRestored, target: targetMembers, probe: possible, serves: true, begin: loseAndRestore},
 	}
 }
 
-// blockLog stops to read the log of a follower, which then becomes the leader.
+// blockLog stops reading a follower's log output and then makes it the leader.
 func blockLog(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 	n := r.follower(ctx, rng)
 	resume, err := n.stopReading()
 	if err != nil {
-		return func() error { return nil }, n.ID + " does not run", nil
+		return func() error { return nil }, n.ID + " is not running", nil
 	}
 	_ = r.members(ctx, "transfer", "--to", n.ID) // another fault may prevent it
 	return func() error { resume(); return nil }, n.ID, nil
 }
 
-// lead makes a node the leader, if that is possible.
+// lead tries to make n the leader.
 func (r *Rig) lead(ctx context.Context, n *Node) {
 	if r.Leader(ctx) != n {
 		_ = r.members(ctx, "transfer", "--to", n.ID)
 	}
 }
 
-// replace gives a node an empty disk, and has it replaced by itself.
+// replace wipes a node's disk and replaces the member with itself.
 func (r *Rig) replace(ctx context.Context, n *Node) error {
 	if err := n.wipe(); err != nil {
 		return err
@@ -64,8 +64,8 @@ func (r *Rig) replace(ctx context.Context, n *Node) error {
 	return r.members(ctx, "replace", n.ID, n.ID, n.Address)
 }
 
-// replaceTwice replaces a node by itself while one of two others leads, and again while the other one does. The first leader has taken a
-// snapshot for the node as it was in between, and knows only from its log of the last one.
+// replaceTwice replaces n with itself once under each of two leaders. The first leader has taken a
+// snapshot for n's intermediate incarnation, and knows of the latest one only from its log.
 func (r *Rig) replaceTwice(ctx context.Context, n, first, second *Node) error {
 	r.lead(ctx, first)
 	if err := r.replace(ctx, n); err != nil {
@@ -75,13 +75,14 @@ func (r *Rig) replaceTwice(ctx context.Context, n, first, second *Node) error {
 	return r.replace(ctx, n)
 }
 
-// replaceAndLose has a node replaced by itself. Then all crash, and another one has lost its disk. The rest is a majority.
+// replaceAndLose replaces a node with itself. Then all nodes crash and another one loses its disk,
+// which still leaves a quorum.
 func replaceAndLose(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 	order := rng.Perm(len(r.Nodes))
 	replaced, stays, lost := r.Nodes[order[0]], r.Nodes[order[1]], r.Nodes[order[2]]
 	hit := fmt.Sprintf("%s, and then %s", replaced.ID, lost.ID)
 	if r.replaceTwice(ctx, replaced, stays, lost) != nil {
-		return r.restoreMembers, hit + " in vain", nil
+		return r.restoreMembers, hit + " (failed)", nil
 	}
 	for _, n := range r.Nodes {
 		n.kill()
@@ -100,15 +101,17 @@ func replaceAndLose(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, 
 }
 
 const (
-	// operatorPause is how long an operator may take for the next command.
+	// operatorPause is the maximum delay before an operator's next command.
 	operatorPause = 3 * time.Second
-	// restoredAfter is how long a restored cluster grants nothing, since clients of the old one may still believe.
+	// restoredAfter is how long a restored cluster withholds grants, because leases from the old
+	// cluster might still be valid.
 	restoredAfter = 11 * time.Second
-	// endlessMax is how long clients have a lock that has no end of its own.
+	// endlessMax is how long clients hold a lock that has no expiry.
 	endlessMax = 25 * time.Second
 )
 
-// loseAndRestore saves a backup, takes the disks of all nodes, and restores it into a new cluster. Clients want locks all the time.
+// loseAndRestore saves a backup, wipes all disks, and restores the backup into a new cluster while
+// clients keep requesting locks.
 func loseAndRestore(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 	ctx, done := context.WithTimeout(ctx, 2*repairTimeout)
 	defer done()
@@ -119,7 +122,7 @@ func loseAndRestore(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, 
 	if err := r.foundAgain(); err != nil {
 		return nil, "", err
 	}
-	if rng.IntN(2) == 0 { // an operator, and not a script
+	if rng.IntN(2) == 0 { // a human operator instead of a script
 		for r.Leader(ctx) == nil && ctx.Err() == nil {
 			sleep(ctx, changePause)
 		}
@@ -132,7 +135,7 @@ func loseAndRestore(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, 
 	return r.Start, idsOf(r.Nodes) + said, err
 }
 
-// foundAgain kills all nodes, and has them found another cluster, without disks.
+// foundAgain kills all nodes, wipes their disks, and lets them bootstrap a new cluster.
 func (r *Rig) foundAgain() error {
 	for _, n := range r.Nodes {
 		n.kill()
@@ -150,7 +153,8 @@ func (r *Rig) foundAgain() error {
 	return r.Start()
 }
 
-// restoreBackup restores a backup into the new cluster, and waits until that grants locks. It returns what is to be told of it.
+// restoreBackup restores a backup into the new cluster and waits until it grants locks. It returns
+// a note for the event log.
 func (r *Rig) restoreBackup(ctx context.Context, backup string) (said string, err error) {
 	args := []string{"snapshot", "restore", backup, "--endpoints", r.Endpoints(), "--epoch", fmt.Sprint(r.epoch + 1)}
 	for {
@@ -164,13 +168,14 @@ func (r *Rig) restoreBackup(ctx context.Context, backup string) (said string, er
 			}
 			return said, nil
 		case said == "" && strings.Contains(text, "--clients-stopped"):
-			// Some clients have locks without an end. The operator waits until these have ended their work; then all others believe in nothing, too.
-			said = ", after the end of locks without an expiry"
+			// Some clients hold locks without an expiry. The operator waits for them to finish, by
+			// which time all other leases have expired too.
+			said = ", after waiting for locks without an expiry"
 			args = append(args, "--clients-stopped")
 			sleep(ctx, endlessMax)
 		case strings.Contains(text, "refused: "):
 			r.epoch = 1
-			return ", in vain: " + text, nil // clients have begun before; what that breaks is theirs to tell
+			return ", failed: " + text, nil // clients got there first; their history shows any damage
 		case ctx.Err() != nil:
 			return "", fmt.Errorf("snapshot restore: %w: %s", err, text)
 		}

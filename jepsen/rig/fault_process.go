@@ -17,14 +17,14 @@ func processFaults() []Fault {
 		signalNodes("kill a follower", syscall.SIGKILL, follower),
 		signalNodes("kill a majority", syscall.SIGKILL, majority),
 		signalNodes("kill all", syscall.SIGKILL, all),
-		signalNodes("stop the leader in good order", syscall.SIGTERM, leader),
+		signalNodes("stop the leader gracefully", syscall.SIGTERM, leader),
 		pauseNodes("pause the leader", leader),
 		pauseNodes("pause a follower", follower),
 		pauseNodes("pause all", all),
-		{Name: "restart one after the other", target: targetProcess, begin: rollingRestart},
-		{Name: "the leadership is handed on and on", target: targetProcess, begin: transferLeadership},
-		{Name: "snapshots all the time", target: targetProcess, begin: frequentSnapshots},
-		{Name: "starve the processor", target: targetProcess, begin: starveProcessor},
+		{Name: "restart one at a time", target: targetProcess, begin: rollingRestart},
+		{Name: "repeated leadership transfers", target: targetProcess, begin: transferLeadership},
+		{Name: "frequent snapshots", target: targetProcess, begin: frequentSnapshots},
+		{Name: "starve the CPU", target: targetProcess, begin: starveProcessor},
 	}
 }
 
@@ -67,8 +67,7 @@ func rollingRestart(ctx context.Context, r *Rig, _ *rand.Rand) (func() error, st
 	return r.Start, idsOf(r.Nodes), r.restartEach(ctx)
 }
 
-// restartEach restarts one node after the other, and waits a while for each to be
-// ready.
+// restartEach restarts the nodes one at a time, waiting up to readyTimeout after each.
 func (r *Rig) restartEach(ctx context.Context) error {
 	for _, n := range r.Nodes {
 		n.stop(syscall.SIGTERM, stopTimeout)
@@ -82,7 +81,8 @@ func (r *Rig) restartEach(ctx context.Context) error {
 	return nil
 }
 
-// transferLeadership stops the leader several times: each hands the leadership over.
+// transferLeadership gracefully stops the leader several times, which transfers leadership each
+// time.
 func transferLeadership(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 	hit := ""
 	for range 4 {
@@ -96,8 +96,8 @@ func transferLeadership(ctx context.Context, r *Rig, rng *rand.Rand) (func() err
 	return r.Start, hit, nil
 }
 
-// frequentSnapshots makes every node take a snapshot for about fifty entries and keep
-// hardly any entry, so that a node that was away for a moment needs a snapshot.
+// frequentSnapshots makes every node take a snapshot about every fifty entries and keep almost no
+// log, so that even a brief absence requires a snapshot transfer.
 func frequentSnapshots(ctx context.Context, r *Rig, _ *rand.Rand) (func() error, string, error) {
 	set := func(flags ...string) error {
 		for _, n := range r.Nodes {
@@ -124,5 +124,5 @@ func starveProcessor(context.Context, *Rig, *rand.Rand) (func() error, string, e
 		}
 		busy = append(busy, cmd)
 	}
-	return undo, "the machine", nil
+	return undo, "the host", nil
 }

@@ -13,30 +13,29 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Slow disks are the middle between a sound disk and one that hangs. Timeouts that are long enough
-// for one fsync may be too short for several, and a node that is only slow may be worse for the
-// others than one that is dead. The other faults come on top: the leader dies while a follower's
-// disk is slow.
+// A slow disk lies between a healthy disk and a hung one. A timeout that covers one fsync might not
+// cover several, and a slow node can hurt its peers more than a dead one. Other faults come on top:
+// for example, the leader dies while a follower's disk is slow.
 //
-// A disk becomes slow because its file system is frozen again and again, with a moment in between.
-// A write with its fsync takes as long as the rest of that pause, so all from nothing to the whole.
-// That needs no tracer, whose own cost would slow down the whole machine. Freezing flushes the
-// disk: if the power fails meanwhile, less is lost than otherwise.
+// The rig slows a disk by repeatedly freezing its file system, with brief thaws in between. A write
+// and its fsync wait for the rest of the current freeze. This avoids a tracer, whose overhead would
+// slow down the whole host. Freezing syncs the disk, so a concurrent power failure loses less than
+// usual.
 
 const (
-	// thawedFor is the moment in which a slow disk writes.
+	// thawedFor is the window in which a slow disk accepts writes.
 	thawedFor = 5 * time.Millisecond
-	// growsFor is how long a disk becomes slower, if it does so gradually.
+	// growsFor is the ramp-up time of a disk that slows down gradually.
 	growsFor = 8 * time.Second
 )
 
-// slowness are the longest times that a write takes, of which the nemesis chooses one. A node considers a
+// slowness lists the maximum write latencies from which the nemesis chooses. A node considers a
 // disk hung if it stalls for a few seconds.
 var slowness = []time.Duration{30 * time.Millisecond, 100 * time.Millisecond, 300 * time.Millisecond, 800 * time.Millisecond, 1500 * time.Millisecond, 4 * time.Second}
 
 func slowFaults() []Fault {
 	beside := slowDisks("a follower's disk is slow", follower)
-	beside.serves = true // the others are a majority
+	beside.serves = true // the other nodes form a quorum
 	return []Fault{beside, slowDisks("the leader's disk is slow", leader), slowDisks("all disks but one are slow", allButOne), slowDisks("all disks are slow", all)}
 }
 
@@ -45,7 +44,7 @@ func slowDisks(name string, who selector) Fault {
 		nodes, most, hit := who(ctx, r, rng), slowness[rng.IntN(len(slowness))], ""
 		pause := func(time.Duration) time.Duration { return most }
 		if hit = fmt.Sprintf("%s, %v", idsOf(nodes), most); rng.IntN(2) == 0 {
-			hit += " in the end"
+			hit += " after a ramp-up"
 			pause = func(since time.Duration) time.Duration { return most * min(since, growsFor) / growsFor }
 		}
 		var ends []func()
@@ -56,13 +55,13 @@ func slowDisks(name string, who selector) Fault {
 			for _, end := range ends {
 				end()
 			}
-			return r.Start() // a node may have taken the disk for one that hangs
+			return r.Start() // a node might have exited, taking the disk for hung
 		}, hit, nil
 	}}
 }
 
-// slow freezes the file system again and again, until end is called. pause is how long each time,
-// by the time since the beginning.
+// slow repeatedly freezes the file system until end is called. pause maps the time since the start
+// to the length of a freeze.
 func (d *volume) slow(pause func(since time.Duration) time.Duration) (end func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
@@ -102,7 +101,7 @@ func (d *volume) freeze() (thaw func() error, err error) {
 	}, nil
 }
 
-// FIFREEZE and FITHAW of linux/fs.h.
+// FIFREEZE and FITHAW from linux/fs.h.
 const (
 	fiFreeze = 0xC0045877
 	fiThaw   = 0xC0045878

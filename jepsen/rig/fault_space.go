@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// fillDisks takes all space of disks, also what becomes free, like a program that logs without end. When it gives the space back, the nodes go
-// on by themselves: only who has ended is started.
+// fillDisks keeps disks full, like a runaway logger that also consumes any freed space. When the
+// space is released, the nodes must resume on their own: only those that exited are restarted.
 func fillDisks(who selector) func(context.Context, *Rig, *rand.Rand) (func() error, string, error) {
 	return func(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 		var full []func() error
@@ -36,7 +36,7 @@ func fillDisks(who selector) func(context.Context, *Rig, *rand.Rand) (func() err
 	}
 }
 
-// fill takes the space of a disk until the returned function is called.
+// fill keeps the disk full until the returned function is called.
 func (d *volume) fill() (giveBack func() error, err error) {
 	file, err := os.Create(filepath.Join(d.dir, "fill"))
 	if err != nil {
@@ -62,7 +62,7 @@ func (d *volume) fill() (giveBack func() error, err error) {
 	}, nil
 }
 
-// takeSpace makes a file as long as there is space, and returns its length.
+// takeSpace extends a file until the disk is full, and returns its length.
 func takeSpace(file *os.File, size int64) int64 {
 	for step := int64(16 << 20); step >= 4<<10; step /= 2 {
 		for unix.Fallocate(int(file.Fd()), 0, size, step) == nil {
@@ -72,5 +72,5 @@ func takeSpace(file *os.File, size int64) int64 {
 	return size
 }
 
-// fillPause is how long space may stay free on a disk that is to be full.
+// fillPause is how long freed space can stay available on a full disk.
 const fillPause = 20 * time.Millisecond

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// FoundWith has an earlier build of lockd found the cluster. Nodes may then change between that build and the present one, since nobody
-// finalizes the upgrade. Call it before Start.
+// FoundWith bootstraps the cluster with an older build of lockd. Nodes can then switch between that
+// build and the current one, because the upgrade is never finalized. Call it before Start.
 func (r *Rig) FoundWith(older string) {
 	r.older = older
 	for _, n := range r.Nodes {
@@ -22,22 +22,23 @@ func (r *Rig) FoundWith(older string) {
 func versionFaults() []Fault {
 	possible := func(r *Rig) error {
 		if r.older == "" {
-			return errors.New("an earlier build must found the cluster: WORKLOAD=versions")
+			return errors.New("an earlier build must bootstrap the cluster: WORKLOAD=versions")
 		}
 		return nil
 	}
 	return []Fault{
-		{Name: "a node changes its version again and again", target: targetProcess, probe: possible, begin: changeVersions(anyone)},
-		{Name: "all change their version, one after the other", target: targetProcess, probe: possible, begin: changeVersions(all)},
+		{Name: "a node changes its version repeatedly", target: targetProcess, probe: possible, begin: changeVersions(anyone)},
+		{Name: "all change their version in turn", target: targetProcess, probe: possible, begin: changeVersions(all)},
 	}
 }
 
-// changeVersions has nodes change between the earlier build and the present one until it is undone. Half of them are killed. Each keeps the
-// version that it has then, so that all other faults meet a cluster of both.
+// changeVersions switches nodes between the older and the current build until it is undone, using
+// SIGKILL half of the time. Each node keeps its last version, so that later faults hit a
+// mixed-version cluster.
 func changeVersions(who selector) func(context.Context, *Rig, *rand.Rand) (func() error, string, error) {
 	return func(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 		ctx, stop := context.WithCancel(ctx)
-		nodes, own := who(ctx, r, rng), rand.New(rand.NewPCG(rng.Uint64(), 0)) // the faults that follow must not depend on how many changes there are
+		nodes, own := who(ctx, r, rng), rand.New(rand.NewPCG(rng.Uint64(), 0)) // later faults must not depend on the number of changes
 		ended := make(chan error)
 		go func() {
 			var err error
@@ -55,7 +56,7 @@ func changeVersions(who selector) func(context.Context, *Rig, *rand.Rand) (func(
 	}
 }
 
-// changeVersion ends a node and starts it as the other build. It waits a while for all to be ready.
+// changeVersion restarts a node with the other build and waits up to readyTimeout for the cluster.
 func (r *Rig) changeVersion(ctx context.Context, n *Node, end syscall.Signal) error {
 	n.stop(end, stopTimeout)
 	n.mu.Lock()

@@ -9,20 +9,20 @@ import (
 	"time"
 )
 
-// The rig adds lines to a node's log, each with one of these marks and the time.
+// The rig adds timestamped lines with these marks to a node's log.
 const (
 	markPrefix = "--- "
 	startMark  = "life"  // the rig starts the process
-	readyMark  = "ready" // the process says that it has caught up with a leader
-	endMark    = "over"  // the process has ended
+	readyMark  = "ready" // the process reports that it has caught up with a leader
+	endMark    = "over"  // the process has exited
 )
 
 func writeMark(log io.Writer, mark string) {
 	fmt.Fprintf(log, "%s%s %s\n", markPrefix, mark, time.Now().Format(time.RFC3339Nano))
 }
 
-// A stdoutWriter copies the standard output of a node to its log, and marks when the
-// node is ready: the line in which `lockd serve` says so has no time.
+// A stdoutWriter copies a node's standard output to its log and marks when the node is ready,
+// because the ready line of `lockd serve` has no timestamp.
 type stdoutWriter struct{ log io.Writer }
 
 func (l stdoutWriter) Write(line []byte) (int, error) {

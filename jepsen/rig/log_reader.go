@@ -14,10 +14,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A logReader reads what a node says on its standard error, and copies it to the log. While it is locked, nobody reads it.
+// A logReader copies a node's standard error to its log. Locking it stops the reading.
 type logReader struct {
 	log io.Writer
-	mu  sync.Mutex // held while a line is written to log, and while nobody reads
+	mu  sync.Mutex // held while writing to log, and while reading is stopped
 }
 
 func (l *logReader) Write(line []byte) (int, error) {
@@ -26,8 +26,9 @@ func (l *logReader) Write(line []byte) (int, error) {
 	return l.log.Write(line)
 }
 
-// read copies what a process will say to its log, in the background. The channel is closed at the end of that. The writing end is the command's standard
-// error; exec would wait for a reader of its own, also while nobody reads.
+// read connects cmd's standard error to a pipe and copies it to the log in the background. The
+// channel is closed at EOF. With a plain io.Writer, exec would wait for its own copy to finish,
+// even while reading is stopped.
 func (l *logReader) read(cmd *exec.Cmd, log io.Writer) (over <-chan struct{}, err error) {
 	from, to, err := os.Pipe()
 	if err != nil {
@@ -43,8 +44,8 @@ func (l *logReader) read(cmd *exec.Cmd, log io.Writer) (over <-chan struct{}, er
 	return done, nil
 }
 
-// stopReading stops to read what the node says, and fills the pipe with empty lines. From then on the node's next line waits until resume
-// is called.
+// stopReading stops reading the node's standard error and fills the pipe with empty lines, so that
+// the node's next write blocks until resume is called.
 func (n *Node) stopReading() (resume func(), err error) {
 	n.reader.mu.Lock()
 	end, err := unix.Open(fmt.Sprintf("/proc/%d/fd/2", n.pid()), unix.O_WRONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
@@ -53,10 +54,10 @@ func (n *Node) stopReading() (resume func(), err error) {
 		return nil, err
 	}
 	defer unix.Close(end)
-	for range 10 { // what was in the pipe may still be taken by the copy that waits for the lock
+	for range 10 { // the blocked copy can still drain the pipe once
 		for lines := bytes.Repeat([]byte{'\n'}, 4096); len(lines) > 0; {
 			if _, err := unix.Write(end, lines); err != nil {
-				lines = lines[:len(lines)/2] // it has less space
+				lines = lines[:len(lines)/2] // less space is left
 			}
 		}
 		time.Sleep(10 * time.Millisecond)

@@ -13,30 +13,30 @@ import (
 	"time"
 )
 
-// A Timeline says when nodes ran and which of them led, by the time of day. It is read
-// from their logs.
+// A Timeline records when nodes ran and which one led, in wall-clock time. It is parsed from their
+// logs.
 type Timeline struct {
-	Processes          []Process // in the order of nodes
-	Terms              []Term    // in the order of terms
-	SnapshotsInstalled int       // from another node, not from its own disk
+	Processes          []Process // sorted by node
+	Terms              []Term    // sorted by term
+	SnapshotsInstalled int       // received from another node, not loaded from disk
 }
 
-// A Process is one process of a node, from its start to its end.
+// A Process is one run of a node, from start to exit.
 type Process struct {
 	Node  string
 	Start time.Time
-	Ready time.Time // when it had caught up with a leader; zero if it never had
-	End   time.Time // zero if it still ran
+	Ready time.Time // when it caught up with a leader; zero if it never did
+	End   time.Time // zero if it is still running
 }
 
-// A Term is a Raft term in which a node led. It lasts from the commit of its first
-// entry until the node gave up or ended, or until the next term began. A paused leader
-// gives up late, so that the next term tells when its own ended.
+// A Term is a Raft term in which a node led. It lasts from the commit of its first entry until the
+// node stepped down or exited, or the next term began. A paused leader steps down late, so the next
+// term marks its end.
 type Term struct {
 	Node   string
 	Number uint64
 	Start  time.Time
-	End    time.Time // zero if it still led
+	End    time.Time // zero if the node still leads
 }
 
 // Timeline reads the logs of all nodes.
@@ -56,10 +56,10 @@ func (r *Rig) Timeline() (t Timeline, err error) {
 	return t, nil
 }
 
-// read adds what the log of a node says.
+// read adds the events in a node's log.
 func (t *Timeline) read(node string, log io.Reader) error {
 	first, firstTerm := len(t.Processes), len(t.Terms)
-	started := false // what is restored before is from its own disk
+	started := false // snapshots restored before this come from disk
 	lines := bufio.NewScanner(log)
 	lines.Buffer(nil, 1<<20) // a panic's stack
 	for lines.Scan() {
@@ -127,7 +127,7 @@ func (t *Timeline) orderTerms() {
 	}
 }
 
-// parse reads the start and the number of a term from a line of a log.
+// parse reads a term's start time and number from a log line.
 func (r *Term) parse(line string) (err error) {
 	if r.Start, err = timeOf(line); err != nil {
 		return err

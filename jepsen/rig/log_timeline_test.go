@@ -32,8 +32,7 @@ time=2026-12-01T14:00:08.000Z level=INFO msg="no longer the leader" node=b term=
 `
 )
 
-// A term lasts until its leader gave up or ended, or the next term began, whichever was
-// first.
+// A term lasts until its leader steps down or exits, or the next term begins.
 func TestTimeline(t *testing.T) {
 	r := new(Rig)
 	for _, n := range []struct{ id, text string }{{"a", logOfA}, {"b", logOfB}} {
@@ -57,7 +56,7 @@ func TestTimeline(t *testing.T) {
 	}
 	never := time.Time{}
 	for i, want := range []Term{
-		{"a", 2, at(2), at(5)}, // it was paused, and learnt of its successor when it was resumed
+		{"a", 2, at(2), at(5)}, // paused; it learned of its successor when it resumed
 		{"b", 3, at(5), at(8)},
 		{"a", 5, at(11), at(12)}, // it was killed
 	} {
@@ -77,7 +76,7 @@ func TestTimeline(t *testing.T) {
 	}
 }
 
-// A log that no node writes is refused.
+// A malformed log is rejected.
 func TestTimelineOfBadLogs(t *testing.T) {
 	for _, text := range []string{
 		"--- over 2026-12-01T14:00:12Z\n",

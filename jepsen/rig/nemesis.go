@@ -12,12 +12,12 @@ import (
 	"time"
 )
 
-// An Event is a fault that was injected.
+// An Event is an injected fault.
 type Event struct {
 	Fault      string
 	Target     string
 	Begin, End time.Time
-	Serves     time.Time // from when on the cluster has to serve its clients nevertheless; zero if only after the end
+	Serves     time.Time // when the cluster must serve despite the fault; zero if only after End
 }
 
 // A Nemesis injects faults into a cluster.
@@ -25,10 +25,10 @@ type Nemesis struct {
 	Rig      *Rig
 	Faults   []Fault
 	Seed     uint64
-	Skip     int           // faults to pass over at first, so that several runs with one seed inject all of them
-	FaultMax time.Duration // the longest that a fault lasts
-	PauseMax time.Duration // the longest time between two faults
-	Log      func(string)  // is called for each fault; may be nil
+	Skip     int           // faults to skip at first, so that runs with one seed cover all faults
+	FaultMax time.Duration // maximum duration of a fault
+	PauseMax time.Duration // maximum time between faults
+	Log      func(string)  // called for each fault; may be nil
 
 	rng    *rand.Rand
 	start  time.Time
@@ -36,10 +36,9 @@ type Nemesis struct {
 	events []Event
 }
 
-// Run injects faults until ctx ends, each as often as any other, and undoes them: one
-// at a time for the first third of the time, then two, then one to three. The seed
-// decides on the order. The error is one of injecting or undoing: Run does not judge
-// the cluster.
+// Run injects and undoes faults, each equally often, until ctx ends. It injects one at a time in
+// the first third of the run, two in the second, and one to three in the last. The seed determines
+// the order. An error means that injecting or undoing failed: Run does not check the cluster.
 func (n *Nemesis) Run(ctx context.Context, lasts time.Duration) ([]Event, error) {
 	n.rng, n.start = rand.New(rand.NewPCG(n.Seed, 2)), time.Now()
 	n.queue = n.shuffled()
@@ -62,15 +61,15 @@ func (n *Nemesis) Run(ctx context.Context, lasts time.Duration) ([]Event, error)
 	}
 }
 
-// shuffled returns all faults, in an order that is the same for all runs with one seed.
+// shuffled returns all faults in an order determined by the seed.
 func (n *Nemesis) shuffled() []Fault {
 	all := slices.Clone(n.Faults)
 	n.rng.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	return all
 }
 
-// next takes the next faults that can be there at one time, in the order in which they
-// are to begin. Those that it passes over come next.
+// next takes the next compatible faults from the queue, in the order in which they must begin.
+// Skipped faults stay at the front.
 func (n *Nemesis) next(together int) (chosen []Fault) {
 	var later []Fault
 	for len(chosen) < together {
@@ -93,8 +92,7 @@ func (n *Nemesis) next(together int) (chosen []Fault) {
 	return chosen
 }
 
-// inject begins faults one after the other, waits, and undoes them in reverse, whatever
-// fails.
+// inject begins the faults in order, waits, and undoes them in reverse, even after an error.
 func (n *Nemesis) inject(ctx context.Context, faults []Fault) (err error) {
 	var undo []func() error
 	first := len(n.events)
@@ -107,7 +105,7 @@ func (n *Nemesis) inject(ctx context.Context, faults []Fault) (err error) {
 		}
 	}()
 	for i, f := range faults {
-		if i > 0 { // a moment apart
+		if i > 0 { // stagger them
 			sleep(ctx, time.Duration(n.rng.Int64N(int64(n.FaultMax/4)+1)))
 		}
 		e := Event{Fault: f.Name, Begin: time.Now()}

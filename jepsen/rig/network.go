@@ -12,9 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A network connects hosts, each a namespace, by one bridge. The bridge is in a
-// namespace too, so that the machine's own network is not touched. Host 0 is the
-// clients'.
+// A network connects hosts, each a namespace, through one bridge. The bridge has its own namespace,
+// so the real network is untouched. Host 0 runs the clients.
 type network struct {
 	prefix     string
 	hosts      int
@@ -85,11 +84,11 @@ func (w *network) command(i int, args ...string) []string {
 	return append([]string{"ip", "netns", "exec", w.host(i)}, args...)
 }
 
-// onHost calls do on a host: the sockets that do opens are in the host's namespace.
+// onHost calls do in a host's namespace, so that its sockets belong to that host.
 func (w *network) onHost(host int, do func() error) error {
 	done := make(chan error)
 	go func() {
-		runtime.LockOSThread() // for ever: the thread ends with the goroutine
+		runtime.LockOSThread() // never unlocked, so the thread exits with the goroutine
 		done <- func() error {
 			fd, err := unix.Open(filepath.Join("/run/netns", w.host(host)), unix.O_RDONLY|unix.O_CLOEXEC, 0)
 			if err != nil {

@@ -14,8 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A delayProxy runs on a host and forwards the connections that are dialled there to
-// nodes. It delays each byte by the same time.
+// A delayProxy forwards a host's outgoing connections to nodes, with a constant delay.
 type delayProxy struct {
 	net      *network
 	host     int
@@ -27,8 +26,7 @@ type delayProxy struct {
 	conns  map[net.Conn]bool
 }
 
-// startDelayProxy starts a proxy on a host. It gets connections once a rule redirects
-// them to it.
+// startDelayProxy starts a proxy on a host. It receives connections once a rule redirects them.
 func (w *network) startDelayProxy(host int, delay time.Duration) (*delayProxy, error) {
 	d := &delayProxy{net: w, host: host, delay: delay, conns: make(map[net.Conn]bool)}
 	err := w.onHost(host, func() (err error) {
@@ -139,18 +137,17 @@ func copyDelayed(to, from net.Conn, delay time.Duration) {
 		}
 	}
 	_, _ = to.Close(), from.Close()
-	for range pieces { // until the reader has seen that it is closed
+	for range pieces { // drain until the reader sees the close
 	}
 }
 
-// originalDestination returns the address that was dialled before the connection was
-// redirected.
+// originalDestination returns the address that was dialed before the redirect.
 func originalDestination(conn *net.TCPConn) (at netip.AddrPort, err error) {
 	raw, err := conn.SyscallConn()
 	if err != nil {
 		return at, err
 	}
-	const option = 80 // SO_ORIGINAL_DST of linux/netfilter_ipv4.h: a sockaddr_in
+	const option = 80 // SO_ORIGINAL_DST from linux/netfilter_ipv4.h; yields a sockaddr_in
 	failed := raw.Control(func(fd uintptr) {
 		var address *unix.IPv6Mreq
 		if address, err = unix.GetsockoptIPv6Mreq(int(fd), unix.SOL_IP, option); err == nil {
@@ -164,7 +161,7 @@ func originalDestination(conn *net.TCPConn) (at netip.AddrPort, err error) {
 	return at, err
 }
 
-// markSocket exempts a connection of the proxy's own from the redirection.
+// markSocket exempts the proxy's own connection from the redirect.
 func markSocket(_, _ string, raw syscall.RawConn) (err error) {
 	failed := raw.Control(func(fd uintptr) {
 		err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_MARK, proxyMark)

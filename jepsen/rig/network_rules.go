@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// A drop is a rule for packets that one host receives from another: they are lost.
+// A drop is a rule that drops packets from one host to another.
 type drop struct {
 	from, to int
 	percent  int  // of the packets
@@ -21,15 +21,14 @@ type drop struct {
 // rules are the changes that one fault makes to the network.
 type rules struct {
 	drops []drop
-	// redirects are ports on hosts: a connection that is dialled from a host to a node
-	// goes to that port instead, unless it has the mark.
+	// redirects maps a host to a local port that receives its unmarked connections to nodes.
 	redirects map[int]int
 }
 
-// proxyMark is the mark of connections that a delayProxy makes.
+// proxyMark is the socket mark on a delayProxy's connections.
 const proxyMark = 78
 
-// addRules adds rules to those of other faults. remove takes them away again.
+// addRules adds rules alongside those already active. remove deletes them.
 func (w *network) addRules(more rules) (remove func() error, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

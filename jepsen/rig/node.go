@@ -13,35 +13,34 @@ import (
 	"time"
 )
 
-// A Node is one member of the cluster, through its restarts.
+// A Node is one cluster member, across restarts.
 type Node struct {
 	ID      string
 	Address string   // where clients and nodes reach it
-	host    []string // the beginning of a command that runs on its host
+	host    []string // command prefix for running on its host
 	args    []string
 	disk    *volume
 	log     *os.File
-	reader  logReader // copies what the process says to log
-	Journal string    // file to which it writes the hash of its state at each index
+	reader  logReader // copies standard error to log
+	Journal string    // file with its state hash at each index
 
 	mu         sync.Mutex // guards the fields below
-	program    string     // the build of lockd that the next process runs
-	extraFlags []string   // flags of the next process
+	program    string     // the lockd binary for the next start
+	extraFlags []string   // flags for the next start
 	cmd        *exec.Cmd
-	exited     chan struct{} // closed when cmd has ended
+	exited     chan struct{} // closed when cmd has exited
 	stopped    bool          // SIGSTOP
-	joins      bool          // its disk was wiped: it joins the cluster that there is
+	joins      bool          // its disk was wiped, so it joins the existing cluster
 }
 
-// setExtraFlags sets flags that the node has from its next start on, beside those that
-// it always has.
+// setExtraFlags sets additional flags, which apply from the node's next start.
 func (n *Node) setExtraFlags(flags ...string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.extraFlags = flags
 }
 
-// start starts the node if it does not run.
+// start starts the node unless it is running.
 func (n *Node) start() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -58,20 +57,20 @@ func (n *Node) start() error {
 		return err
 	}
 	cmd.Stdout = stdoutWriter{n.log}
-	cmd.WaitDelay = time.Second // a child that is left may hold the pipe open
+	cmd.WaitDelay = time.Second // a surviving child can hold the pipe open
 	writeMark(n.log, startMark)
 	err = cmd.Start()
-	_ = cmd.Stderr.(io.Closer).Close() // the process has its own
+	_ = cmd.Stderr.(io.Closer).Close() // the process has its own descriptor
 	if err != nil {
 		return err
 	}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_ = cmd.Wait() // how it ended is in its log
+		_ = cmd.Wait() // the log shows how it exited
 		select {
 		case <-said:
-		case <-time.After(cmd.WaitDelay): // nobody reads it, or a child has the pipe open
+		case <-time.After(cmd.WaitDelay): // reading is stopped, or a child holds the pipe open
 		}
 		writeMark(n.log, endMark)
 	}()
@@ -104,7 +103,7 @@ func (n *Node) paused() bool {
 	return n.stopped
 }
 
-// pid returns the process's number, or 0 if there is no process.
+// pid returns the process ID, or 0 if the node is not running.
 func (n *Node) pid() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -114,7 +113,7 @@ func (n *Node) pid() int {
 	return n.cmd.Process.Pid
 }
 
-// signal sends a signal. The channel is closed when the process has ended.
+// signal sends a signal. The channel is closed when the process exits.
 func (n *Node) signal(s syscall.Signal) (exited <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -133,7 +132,7 @@ func (n *Node) signal(s syscall.Signal) (exited <-chan struct{}) {
 	return n.exited
 }
 
-// awaitExit waits for the end of a process, and kills it after a while.
+// awaitExit waits for the process to exit, and kills it after timeout.
 func (n *Node) awaitExit(exited <-chan struct{}, timeout time.Duration) {
 	if n.paused() {
 		timeout = 0 // a paused process does not react
@@ -145,23 +144,22 @@ func (n *Node) awaitExit(exited <-chan struct{}, timeout time.Duration) {
 	}
 }
 
-// stop sends a signal and waits for the end, or kills the process.
+// stop sends a signal and waits for the process to exit, killing it after timeout.
 func (n *Node) stop(s syscall.Signal, timeout time.Duration) { n.awaitExit(n.signal(s), timeout) }
 
-// awaitOpened waits until the node has opened its data directory or has ended: a
-// process that was only just started may still refuse the directory.
+// awaitOpened waits until the node has opened its data directory or exited. A process that has just
+// started might still reject the directory.
 func (n *Node) awaitOpened(timeout time.Duration) {
 	for end := time.Now().Add(timeout); n.Running() && !n.opened() && time.Now().Before(end); {
 		time.Sleep(20 * time.Millisecond)
 	}
 }
 
-// opened reports whether the node's last process has opened its data directory, by its
-// log.
+// opened reports whether the log shows that the latest process opened its data directory.
 func (n *Node) opened() bool {
 	log, err := os.ReadFile(n.log.Name())
 	return err == nil && bytes.Contains(log[max(0, bytes.LastIndex(log, []byte(markPrefix+startMark+" "))):], []byte("msg=started "))
 }
 
-// kill sends SIGKILL, and waits until the process has ended.
+// kill sends SIGKILL and waits for the process to exit.
 func (n *Node) kill() { n.stop(syscall.SIGKILL, time.Minute) }

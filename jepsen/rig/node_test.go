@@ -9,8 +9,7 @@ import (
 	"time"
 )
 
-// A node refuses a disk that it cannot use only after a while: until then it runs and
-// logs nothing.
+// A node takes a while to reject an unusable disk. Until then it runs without logging.
 func TestAwaitOpened(t *testing.T) {
 	dir := t.TempDir()
 	log, err := os.Create(filepath.Join(dir, "log"))
@@ -25,7 +24,7 @@ func TestAwaitOpened(t *testing.T) {
 		runs   bool
 	}{
 		{"sleep 0.3; echo 'time=1 level=INFO msg=started node=n1' >&2; exec sleep 60", true},
-		{"sleep 0.3; exit 1", false}, // the process before had started, this one does not
+		{"sleep 0.3; exit 1", false}, // the previous process started, but this one does not
 	} {
 		n.kill()
 		n.program, n.args = "sh", []string{"-c", process.script}
@@ -48,8 +47,7 @@ func TestAwaitOpened(t *testing.T) {
 	}
 }
 
-// The line in which a node says that it is ready has no time: the rig adds a mark with
-// the time.
+// A node's ready line has no timestamp, so the rig adds a mark with one.
 func TestReadyIsMarked(t *testing.T) {
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	if err != nil {

@@ -28,12 +28,13 @@ type Rig struct {
 	older  string // an earlier build of lockd: see FoundWith
 	trust  *trust // see Encrypt; nil without TLS
 	epoch  int    // see AllowRestore; 0 if the cluster must not be lost
-	// OnLost is called when all nodes of the rig are lost, before they found another cluster: other members must have ended then. May be nil.
+	// OnLost, if not nil, is called after all of the rig's nodes are lost and before they bootstrap
+	// a new cluster. It must stop any other members.
 	OnLost func()
 }
 
-// New prepares a cluster of that many nodes under dir, and starts nothing. Every
-// `serve` gets the flags. Close undoes it.
+// New prepares a cluster with the given number of nodes under dir, without starting them. Every
+// node gets the flags. Call Close to clean up.
 func New(dir, binary string, nodes int, flags ...string) (_ *Rig, err error) {
 	r := &Rig{dir: dir, binary: binary}
 	if r.net, err = newNetwork(nodes + 1); err != nil {
@@ -70,19 +71,19 @@ func New(dir, binary string, nodes int, flags ...string) (_ *Rig, err error) {
 	return r, nil
 }
 
-// AddFlags gives every `serve` more flags, from its next start on.
+// AddFlags adds flags to every node, from its next start.
 func (r *Rig) AddFlags(flags ...string) {
 	for _, n := range r.Nodes {
 		n.args = append(n.args, flags...)
 	}
 }
 
-// Close kills all nodes and removes disks and network. Logs stay.
+// Close kills all nodes and removes the disks and the network. It keeps the logs.
 func (r *Rig) Close() error {
 	var failed []error
 	for _, n := range r.Nodes {
 		if n.disk != nil {
-			_ = command("fsfreeze", "--unfreeze", n.disk.dir) // a fault may not have been undone
+			_ = command("fsfreeze", "--unfreeze", n.disk.dir) // a fault might still be active
 		}
 		n.kill()
 		if n.disk != nil {
@@ -96,7 +97,7 @@ func (r *Rig) Close() error {
 	return errors.Join(failed...)
 }
 
-// Start starts every node that does not run.
+// Start starts every node that is not running.
 func (r *Rig) Start() error {
 	for _, n := range r.Nodes {
 		if err := n.start(); err != nil {
@@ -106,7 +107,7 @@ func (r *Rig) Start() error {
 	return nil
 }
 
-// Endpoints are all nodes' addresses.
+// Endpoints returns the comma-separated addresses of all nodes.
 func (r *Rig) Endpoints() string {
 	var all []string
 	for _, n := range r.Nodes {
@@ -120,7 +121,7 @@ func (r *Rig) Lockd(ctx context.Context, args ...string) *exec.Cmd {
 	return r.Command(ctx, append([]string{r.binary}, args...)...)
 }
 
-// ClientsHost is the address of the clients' host.
+// ClientsHost returns the address of the clients' host.
 func (r *Rig) ClientsHost() string { return r.net.address(0) }
 
 // Command returns a command that runs on the clients' host.
@@ -133,7 +134,8 @@ func (r *Rig) Command(ctx context.Context, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// Get returns a command that prints what a node answers to a GET, for up to two seconds. The arguments are for curl.
+// Get returns a curl command that prints a node's response to a GET, with a two-second timeout.
+// args are passed to curl.
 func (r *Rig) Get(ctx context.Context, n *Node, path string, args ...string) *exec.Cmd {
 	url := "http://" + n.Address + path
 	if r.trust != nil {
@@ -143,8 +145,7 @@ func (r *Rig) Get(ctx context.Context, n *Node, path string, args ...string) *ex
 	return r.Command(ctx, append(append([]string{"curl", "-s", "-m", "2"}, args...), url)...)
 }
 
-// Leader returns the leader according to the first node that answers, or nil if none
-// knows one.
+// Leader returns the leader according to the first node that responds, or nil if none knows one.
 func (r *Rig) Leader(ctx context.Context) *Node {
 	for _, asked := range r.Nodes {
 		if !asked.Running() {

@@ -6,14 +6,13 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// abandonedGrant is added to the number of an abandoned acquire to number the grant
-// that it may have got. It is greater than any number that a service gives.
+// abandonedGrant plus an abandoned acquire's ID identifies the grant that the acquire might have
+// received. It is higher than any grant ID that a service issues.
 const abandonedGrant = 1 << 63
 
-// splitAbandoned replaces each abandoned acquire by two operations: the acquire, which
-// gets the locks if it can, and a release. Both take effect between the call of the
-// acquire and the answer to its withdrawal, if there is one, in either order. If the
-// release is first, the acquire gets nothing.
+// splitAbandoned replaces each abandoned acquire with two operations: an acquire that succeeds if
+// it can, and a release. Both take effect, in either order, between the acquire's call and the
+// response to its withdrawal, if any. If the release comes first, the acquire gets nothing.
 func splitAbandoned(h history.History) history.History {
 	next := 0
 	for i := range h {
@@ -34,11 +33,10 @@ func splitAbandoned(h history.History) history.History {
 	return all
 }
 
-// withoutAbandoned returns a part without the abandoned acquires, except those that an
-// inspection may have seen: those of a session that was shown with a token which no
-// answer has. If the result has an order, the part has one too, since an acquire that
-// is released at once changes nothing. That order nearly always exists and is found
-// much sooner. (Without the acquires that were seen there would be none.)
+// withoutAbandoned removes the abandoned acquires from a part, except those that an inspection
+// might have seen: their session appeared with a token that no response contains. If the result is
+// linearizable then so is the part, because an acquire that is released immediately changes
+// nothing. The result is nearly always linearizable, and much faster to search.
 func withoutAbandoned(part history.History) history.History {
 	answered := make(map[uint64]bool)
 	for i := range part {
@@ -57,8 +55,8 @@ func withoutAbandoned(part history.History) history.History {
 	return slices.DeleteFunc(slices.Clone(part), func(o history.Op) bool { return o.Code == history.Abandoned && !seen[o.Session] })
 }
 
-// addAbandoned records that an abandoned acquire may hold until its withdrawal. It
-// returns the withdrawal, which has a position, or nil if its position is not known.
+// addAbandoned records that an abandoned acquire might hold its locks until it is withdrawn. It
+// returns the withdrawal, or nil if the withdrawal's position is unknown.
 func (w *witness) addAbandoned(o *history.Op) (withdrawal *history.Op) {
 	given, release := *o, *o
 	given.Status, given.Grant = history.Unknown, abandonedGrant+uint64(o.ID)
@@ -72,8 +70,7 @@ func (w *witness) addAbandoned(o *history.Op) (withdrawal *history.Op) {
 	return &release
 }
 
-// applyAbandon releases what an abandoned acquire got, and prevents that it gets it
-// later.
+// applyAbandon releases an abandoned acquire's grant, and prevents a later one.
 func (w *witness) applyAbandon(release *history.Op) {
 	w.step(release)
 	w.unknown = slices.DeleteFunc(w.unknown, func(u *history.Op) bool { return u.Grant == release.Grant })

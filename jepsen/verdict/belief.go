@@ -8,9 +8,9 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// MutualExclusion finds clients that were sure of one lock at one time, and tokens that
-// did not rise: the next holder must have a greater token, and the same client no
-// smaller one (its beliefs may be parts of one hold).
+// MutualExclusion finds overlapping beliefs and tokens that do not increase. The next holder must
+// have a higher token. The same client may repeat its token, because several beliefs can belong to
+// one hold.
 func MutualExclusion(beliefs []history.Belief) (found []Finding) {
 	sorted := slices.Clone(beliefs)
 	slices.SortFunc(sorted, func(a, b history.Belief) int { return cmp.Compare(a.From, b.From) })
@@ -29,8 +29,8 @@ func MutualExclusion(beliefs []history.Belief) (found []Finding) {
 			found = append(found, Finding{What: fmt.Sprintf(
 				"client %d held the lock with token %d, and client %d later, with token %d", before.Client, before.Token, after.Client, after.Token)})
 		}
-		// The belief that ends last of those so far is the one to compare with: beliefs
-		// are sorted by From, and a long one may outlast shorter ones that began later.
+		// Compare against the belief that ends last so far. Beliefs are sorted by From, and a long
+		// one can outlast shorter ones that began later.
 		if after.To > longest.To {
 			longest = after
 		}

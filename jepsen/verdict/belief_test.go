@@ -16,7 +16,7 @@ func TestMutualExclusion(t *testing.T) {
 		want    string
 	}{
 		"one after the other":            {[]history.Belief{b(2, 2, 20, 30), b(1, 1, 1, 10)}, ""},
-		"at once":                        {[]history.Belief{b(1, 1, 1, 10), b(2, 2, 9, 30)}, "was sure"},
+		"overlapping":                    {[]history.Belief{b(1, 1, 1, 10), b(2, 2, 9, 30)}, "was sure"},
 		"within another":                 {[]history.Belief{b(1, 1, 1, 40), b(2, 2, 9, 30)}, "was sure"},
 		"one that outlives two":          {[]history.Belief{b(1, 1, 1, 40), b(1, 1, 2, 3), b(2, 2, 9, 30)}, "was sure"},
 		"the later with a lesser token":  {[]history.Belief{b(1, 5, 1, 10), b(2, 4, 20, 30)}, "client 2 later"},

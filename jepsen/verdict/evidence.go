@@ -7,9 +7,8 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// evidence returns the obvious reasons, if there are any, why no order explains an
-// acquire: who had the name and did not release it, or which earlier token is not
-// smaller. The part includes the ends of sessions.
+// evidence returns any obvious reasons why an acquire cannot be linearized: an unreleased holder,
+// or an earlier token that is not lower. The part must include the ends of sessions.
 func evidence(part history.History, o *history.Op) (why string, ops []int) {
 	if o.Kind != history.Acquire || o.Status != history.OK {
 		return "", nil
@@ -28,9 +27,9 @@ func evidence(part history.History, o *history.Op) (why string, ops []int) {
 			before := other.Return < o.Call
 			switch {
 			case before && len(o.Tokens) > 0 && len(other.Tokens) > 0 && other.Tokens[j] >= o.Tokens[at]:
-				why += fmt.Sprintf("; operation %d was given a token before that is not smaller: %s", other.ID, other)
+				why += fmt.Sprintf("; operation %d got an earlier token that is not lower: %s", other.ID, other)
 			case before && (want.Mode == history.Exclusive || o.Wants[at].Mode == history.Exclusive) && !mayHaveEnded(part, other, o.Return):
-				why += fmt.Sprintf("; operation %d has it still: %s", other.ID, other)
+				why += fmt.Sprintf("; operation %d still holds it: %s", other.ID, other)
 			default:
 				continue
 			}
@@ -41,7 +40,7 @@ func evidence(part history.History, o *history.Op) (why string, ops []int) {
 	return why, ops
 }
 
-// mayHaveEnded reports whether the grant of an acquire may have ended by a time.
+// mayHaveEnded reports whether an acquire's grant might have ended by the given time.
 func mayHaveEnded(part history.History, acquire *history.Op, by int64) bool {
 	return slices.ContainsFunc(part, func(o history.Op) bool {
 		if o.Call >= by || o.Session != acquire.Session {

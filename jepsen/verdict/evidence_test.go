@@ -9,7 +9,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// A finding names the obvious reason, and nothing if there is none.
+// A finding names the obvious reason, if there is one.
 func TestEvidence(t *testing.T) {
 	x := []history.Want{{Name: "x", Mode: history.Exclusive}}
 	shared := []history.Want{{Name: "x", Mode: history.Shared}}
@@ -41,11 +41,11 @@ func TestEvidence(t *testing.T) {
 		})
 	}
 	for name, h := range map[string]history.History{
-		"released": {first, release, second},
-		"maybe":    {first, with(release, func(o *history.Op) { o.Status, o.Return = history.Unknown, 0 }), second},
-		"ran out":  {first, {ID: 2, Session: 1, Kind: history.Ended, Call: 3, Status: history.Unknown}, second},
-		"at once":  {with(first, func(o *history.Op) { o.Return = 15 }), second},
-		"readers":  {reader, with(second, func(o *history.Op) { o.Wants = shared })},
+		"released":    {first, release, second},
+		"maybe":       {first, with(release, func(o *history.Op) { o.Status, o.Return = history.Unknown, 0 }), second},
+		"ran out":     {first, {ID: 2, Session: 1, Kind: history.Ended, Call: 3, Status: history.Unknown}, second},
+		"overlapping": {with(first, func(o *history.Op) { o.Return = 15 }), second},
+		"readers":     {reader, with(second, func(o *history.Op) { o.Wants = shared })},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if why, ops := evidence(h, &h[len(h)-1]); why != "" || ops != nil {

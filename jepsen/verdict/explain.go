@@ -9,11 +9,10 @@ import (
 	"github.com/lockd-io/lockd/jepsen/model"
 )
 
-// candidatesMax bounds the candidates of which every subset is tried.
+// candidatesMax limits the number of candidates whose subsets are searched exhaustively.
 const candidatesMax = 10
 
-// explain applies o after as few as possible of the operations that may have been
-// before it.
+// explain applies o after the fewest candidate operations that make it valid.
 func (w *witness) explain(o *history.Op) bool {
 	all := w.candidates(o)
 	searched := all[:min(len(all), candidatesMax)]
@@ -53,7 +52,7 @@ func (w *witness) applyAfter(others []*history.Op, o *history.Op) bool {
 // noteOrder records that o is the next operation in the witness's order.
 func (w *witness) noteOrder(o *history.Op) { w.order[keyOf(o)] = len(w.order) }
 
-// after returns the state after some operations and then o.
+// after returns the state after applying others and then o.
 func (w *witness) after(others []*history.Op, o *history.Op) (model.State, bool) {
 	state := w.state
 	for _, u := range others {
@@ -64,7 +63,7 @@ func (w *witness) after(others []*history.Op, o *history.Op) (model.State, bool)
 	return w.rules.Step(state, o)
 }
 
-// step applies o, if the model allows its answer now.
+// step applies o if the model allows its response in the current state.
 func (w *witness) step(o *history.Op) bool {
 	next, ok := w.rules.Step(w.state, o)
 	if ok {
@@ -74,9 +73,8 @@ func (w *witness) step(o *history.Op) bool {
 	return ok
 }
 
-// candidates are the operations without a position that may have taken effect before o
-// and concern the same names: releases, ends of sessions, and acquires, in an order in
-// which each can take effect.
+// candidates returns the unpositioned releases, session ends and acquires on o's locks that might
+// have preceded o, in an order in which each can take effect.
 func (w *witness) candidates(o *history.Op) (all []*history.Op) {
 	seen := make(map[uint64]bool)
 	for _, h := range o.Holders {
@@ -116,10 +114,10 @@ func (w *witness) candidates(o *history.Op) (all []*history.Op) {
 	return append(all, acquires...)
 }
 
-// mayBeReleased reports whether the release u may have been before o: what it released
+// mayBeReleased reports whether the release u might have preceded o, which requires that its grant
 // is not seen at o or later.
 func (w *witness) mayBeReleased(u, o *history.Op) bool {
-	// The release of an abandoned acquire that holds nothing explains nothing, and is needed later.
+	// Releasing an abandoned acquire that holds nothing does not help, and is needed later.
 	if u.Code == history.Abandoned && !w.state.Holds(u.Session, u.Grant) {
 		return false
 	}

@@ -13,16 +13,16 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// A violation is the first answer with which a part has no order any more. info is the
-// search among all that was known then.
+// A violation is the first response that makes a part non-linearizable. info is the result of
+// searching the history up to that point.
 type violation struct {
 	op   history.Op
 	info porcupine.LinearizationInfo
 }
 
-// findFirst finds the first violation in a part that has no order, by bisection: what
-// has no order at some time has none later. limit is for each search. It returns false
-// if a search took longer.
+// findFirst bisects a non-linearizable part for its first violation. This works because every
+// extension of a non-linearizable prefix is non-linearizable. It returns false if any search
+// exceeds limit.
 func findFirst(m porcupine.Model, part history.History, limit time.Duration) (violation, bool) {
 	answers := slices.DeleteFunc(slices.Clone(part), func(o history.Op) bool { return o.End() == math.MaxInt64 })
 	slices.SortFunc(answers, func(a, b history.Op) int { return cmp.Compare(a.End(), b.End()) })
@@ -40,7 +40,7 @@ func findFirst(m porcupine.Model, part history.History, limit time.Duration) (vi
 	return found, decided && at < len(answers)
 }
 
-// knownAt returns what was known of a part at a time.
+// knownAt returns the part as it was known at time t.
 func knownAt(part history.History, t int64) (known history.History) {
 	for _, o := range part {
 		if o.Call > t {
@@ -55,10 +55,10 @@ func knownAt(part history.History, t int64) (known history.History) {
 }
 
 func (v *violation) String() string {
-	return fmt.Sprintf("there is one until %v, and none with the answer that came then: %s", time.Duration(v.op.End()), v.op.String())
+	return fmt.Sprintf("the first violation is the response at %v: %s", time.Duration(v.op.End()), v.op.String())
 }
 
-// annotated returns what a picture shows, with the violation marked.
+// annotated returns the data for a visualization, with the violation marked.
 func (v *violation) annotated() porcupine.LinearizationInfo {
 	v.info.AddAnnotations([]porcupine.Annotation{{
 		ClientId: v.op.Client, Start: v.op.End(), Description: "first violation", Details: v.String(),

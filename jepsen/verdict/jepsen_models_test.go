@@ -11,11 +11,10 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// A jepsenModel is a lock for which Jepsen's suites have a model: Knossos's mutex, with
-// an owner as in Hazelcast's suite, and Hazelcast's reentrant and fenced locks and its
-// semaphore. The models are written a second time here, from what those are documented
-// to allow, and share nothing with jepsen/model. A fence of 0 is none, a hold keeps its
-// fence, and a new hold has a greater fence than any before.
+// A jepsenModel is one of the lock models in Jepsen's suites: Knossos's mutex (with an owner, as in
+// the Hazelcast suite), and Hazelcast's reentrant lock, fenced lock and semaphore. They are
+// reimplemented here from their documentation and share nothing with jepsen/model. A fence of 0
+// means none, a hold keeps its fence, and a new hold has a higher fence than all earlier ones.
 type jepsenModel struct {
 	name   string
 	lock   history.Lock
@@ -33,7 +32,7 @@ var jepsenModels = []jepsenModel{
 const jepsenClientsMax = 16
 
 type jepsenState struct {
-	owner, count, fence, highest int // of a mutex; nobody's if count is 0
+	owner, count, fence, highest int // of a mutex, which is free if count is 0
 	taken                        [jepsenClientsMax]int
 }
 
@@ -41,8 +40,8 @@ type jepsenOp struct {
 	client, process int
 	acquire         bool
 	fence           int
-	call, end       int    // end is 0 if it was not answered
-	how             string // ok or fail once it was executed, info if nobody knows
+	call, end       int    // end is 0 if there was no response
+	how             string // ok or fail once executed, info if unknown
 
 }
 
@@ -80,8 +79,8 @@ func (r jepsenModel) step(s jepsenState, o jepsenOp) (jepsenState, bool) {
 	return s, false
 }
 
-// allows reports whether there is an order of all operations that were done, with any
-// of those that may have been done. Failed operations are left out, as in Knossos.
+// allows reports whether the completed operations, plus any subset of the indeterminate ones, are
+// linearizable. Failed operations are omitted, as in Knossos.
 func (r jepsenModel) allows(ops []jepsenOp) bool {
 	var known, doubtful []porcupine.Operation
 	for _, o := range ops {
@@ -89,7 +88,7 @@ func (r jepsenModel) allows(ops []jepsenOp) bool {
 		switch {
 		case o.end > 0 && o.how == "ok":
 			known = append(known, p)
-		case o.end == 0: // no answer, or :info
+		case o.end == 0: // no response, or :info
 			p.Return = 1 << 40
 			doubtful = append(doubtful, p)
 		}
@@ -115,8 +114,8 @@ func (r jepsenModel) allows(ops []jepsenOp) bool {
 	return false
 }
 
-// jepsenRun lets concurrent clients use a lock that is sometimes wrong. It returns
-// their operations and what Jepsen would have recorded.
+// jepsenRun runs concurrent clients against a lock that sometimes misbehaves. It returns their
+// operations and the history that Jepsen would have recorded.
 func jepsenRun(rng *rand.Rand, r jepsenModel) ([]jepsenOp, string) {
 	const asked = 14
 	var state jepsenState
@@ -196,8 +195,8 @@ func jepsenRun(rng *rand.Rand, r jepsenModel) ([]jepsenOp, string) {
 	}
 }
 
-// registerModel is a register with compare-and-set. Its operations are in a map by
-// their ID, so that the test covers all of the checker but its model.
+// registerModel is a compare-and-set register. It looks operations up by ID, so that the test
+// covers the whole checker except its model.
 func registerModel(asked map[int]registerOp) porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return "nil" },
@@ -220,9 +219,8 @@ func registerModel(asked map[int]registerOp) porcupine.Model {
 
 type registerOp struct{ f, seen, from, to string }
 
-// registerHistory reads a log of Jepsen's, of lines that end with process, type,
-// function and value. What timed out is :info, and a read without an answer has seen
-// nothing.
+// registerHistory reads a Jepsen log whose lines end with process, type, function and value. A
+// timeout is :info, and a read without a response has seen nothing.
 func registerHistory(log string) (history.History, map[int]registerOp, error) {
 	var h history.History
 	asked := make(map[int]registerOp)

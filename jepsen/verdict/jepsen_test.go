@@ -15,8 +15,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// Histories get the same verdict as by the models of Jepsen's suites, whether they are
-// right or wrong.
+// Valid and invalid histories get the same verdict as from the models in Jepsen's suites.
 func TestJepsenLocks(t *testing.T) {
 	for _, rules := range jepsenModels {
 		t.Run(rules.name, func(t *testing.T) {
@@ -49,13 +48,12 @@ func TestJepsenLocks(t *testing.T) {
 	}
 }
 
-// rightRegisters are the logs of etcd that are linearizable according to porcupine's
-// authors. The others are not.
+// rightRegisters are the etcd logs that porcupine's authors list as linearizable.
 var rightRegisters = []int{2, 5, 7, 18, 25, 31, 38, 45, 48, 49, 51, 53, 56, 67, 75, 76, 80, 87, 92, 98, 100, 101, 102}
 
-// Jepsen's logs of etcd, with which porcupine is tested, have known verdicts. They are
-// of a register, not a lock, but open, unknown and refused operations are treated
-// alike. The logs are in the module cache.
+// The Jepsen etcd logs in porcupine's test data have known verdicts. They describe a register
+// instead of a lock, but pending, unknown and failed operations are handled the same way. The logs
+// come from the module cache.
 func TestJepsenRegisters(t *testing.T) {
 	dir, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/anishathalye/porcupine").Output()
 	if err != nil {
@@ -81,7 +79,7 @@ func TestJepsenRegisters(t *testing.T) {
 			t.Fatal(name, err)
 		}
 		if len(h) == 0 {
-			continue // of a cluster that did not start
+			continue // the cluster did not start
 		}
 		judged++
 		want := porcupine.Illegal
@@ -97,10 +95,10 @@ func TestJepsenRegisters(t *testing.T) {
 	}
 }
 
-// A search that runs out of time is no pass.
+// A search that times out does not pass.
 func TestUndecided(t *testing.T) {
 	var text strings.Builder
-	for i := range 40 { // any of them may have been given it, before and after any other
+	for i := range 40 { // each might have been granted, in any order
 		fmt.Fprintf(&text, "{:process %d :type :invoke :f :acquire}\n", i)
 	}
 	for i := range 40 {

@@ -9,18 +9,17 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// Journals is the comparison of the replicas' journals.
+// Journals is the result of comparing the replicas' journals.
 type Journals struct {
 	Verdict  Verdict
-	Entries  int // that were compared: two replicas have them, or one has them twice
+	Entries  int // indexes compared, across replicas or across a restart
 	Findings []Finding
 }
 
-// CompareJournals finds replicas with different states at one index: two applied
-// different entries there, or the same entry with different effects (state-machine
-// safety, figure 3 of the Raft paper). It compares a replica with itself before a
-// restart too. Journals are by the replica's name. The verdict is Undecided if no two
-// states can be compared.
+// CompareJournals finds replicas whose states differ at the same index, because they applied
+// different entries or the same entry with different effects (State Machine Safety in figure 3 of
+// the Raft paper). It also compares each replica with itself across restarts. journals is keyed by
+// replica name. The verdict is Undecided if there is nothing to compare.
 func CompareJournals(journals map[string]io.Reader) (Journals, error) {
 	type seen struct {
 		hash     uint64
@@ -38,7 +37,7 @@ func CompareJournals(journals map[string]io.Reader) (Journals, error) {
 				return nil
 			case before.hash != e.Hash && len(out.Findings) < findingsMax:
 				out.Findings = append(out.Findings, Finding{What: fmt.Sprintf(
-					"at index %d replica %s came to %016x, and %s to %016x", e.Index, before.by, before.hash, replica, e.Hash)})
+					"at index %d replica %s has the hash %016x, but %s has %016x", e.Index, before.by, before.hash, replica, e.Hash)})
 			}
 			if !before.compared {
 				before.compared = true

@@ -13,31 +13,30 @@ import (
 	"github.com/lockd-io/lockd/jepsen/model"
 )
 
-// Linear is the result of the search for an order.
+// Linear is the result of the linearizability search.
 type Linear struct {
 	Verdict  Verdict
-	Ops      int // that were searched
-	Parts    int // names, or groups of names that were wanted together
-	Shown    int // operations, of Ops, whose order was found by trying the witness's
+	Ops      int // operations searched
+	Parts    int // locks, or groups of locks that were acquired together
+	Shown    int // operations that were linearized using the witness's order
 	Findings []Finding
 
-	// of the first part without an order
+	// For the first non-linearizable part.
 	model porcupine.Model
 	info  porcupine.LinearizationInfo
 }
 
-// drift is the share of a TTL by which clocks may differ.
+// drift is the tolerated clock drift, as a fraction of a TTL.
 const drift = 0.01
 
-// Linearizable searches for an order of all operations that agrees with the times of
-// calls and answers and that the model allows, by the algorithm of Wing and Gong in
-// Lowe's version (porcupine). The result does not rely on the positions that the
-// service tells. They are only used where the search takes long, to suggest an order;
-// see narrowed. limit is for the search of each part; each of the two tries before it
-// takes a tenth of that.
+// Linearizable searches for an order of all operations that respects real time and that the model
+// allows. It uses porcupine, which implements Lowe's version of the Wing and Gong algorithm. The
+// result does not depend on the positions that the service reports: they only suggest an order when
+// the search is slow (see narrowed). limit is the timeout for the full search of each part. Two
+// quicker attempts come first, each with a tenth of limit.
 func Linearizable(h history.History, limit time.Duration) Linear {
 	if err := h.Validate(); err != nil {
-		return Linear{Verdict: Violated, Findings: []Finding{{What: "no history: " + err.Error()}}}
+		return Linear{Verdict: Violated, Findings: []Finding{{What: "invalid history: " + err.Error()}}}
 	}
 	whole := h
 	witnessOrder := sync.OnceValue(func() map[opKey]int { // few histories need it
@@ -68,7 +67,7 @@ func Linearizable(h history.History, limit time.Duration) Linear {
 			continue
 		case porcupine.Illegal:
 			out.Verdict = Violated
-			finding := Finding{What: "no order of the operations on " + namesOf(part) + " explains their answers", Ops: idsOf(part)}
+			finding := Finding{What: "no order of the operations on " + namesOf(part) + " explains their responses", Ops: idsOf(part)}
 			if out.model.Step == nil {
 				out.model, out.info = m, info
 				if f, found := findFirst(m, part, short); found {
@@ -88,8 +87,8 @@ func Linearizable(h history.History, limit time.Duration) Linear {
 	return out
 }
 
-// countOps counts the operations that only this part has (the end of a session may be
-// in several) and that were recorded, not added.
+// countOps counts the recorded operations that are unique to this part. The end of a session can be
+// in several parts.
 func countOps(part history.History) (n int) {
 	for i := range part {
 		o := &part[i]
@@ -103,8 +102,8 @@ func countOps(part history.History) (n int) {
 // Drawn reports whether Picture has a part to draw.
 func (l *Linear) Drawn() bool { return l.model.Step != nil }
 
-// Picture draws the first part that has no order, up to the first violation, as a page
-// of HTML. It returns false if there is none.
+// Picture writes an HTML visualization of the first non-linearizable part, up to its first
+// violation. It returns false if there is no such part.
 func (l *Linear) Picture(w io.Writer) (bool, error) {
 	if !l.Drawn() {
 		return false, nil
@@ -142,14 +141,14 @@ func operations(part history.History) []porcupine.Operation {
 		o := &part[i]
 		end := o.End()
 		if end == math.MaxInt64 {
-			end = last + 1 // after all others; a picture needs an end
+			end = last + 1 // last of all; the visualization needs a finite end
 		}
 		ops[i] = porcupine.Operation{ClientId: o.Client, Input: o, Call: o.Call, Return: end}
 	}
 	return ops
 }
 
-// namedMax is how many names or operations a finding lists.
+// namedMax limits the names or operations that a finding lists.
 const namedMax = 8
 
 func namesOf(part history.History) string {

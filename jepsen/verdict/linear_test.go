@@ -43,7 +43,7 @@ func historiesOf(t *testing.T, kind string) map[string]history.History {
 	return all
 }
 
-// Histories that look wrong and are not.
+// These histories look invalid but are valid.
 func TestGoodHistories(t *testing.T) {
 	for name, h := range histories(t, "good") {
 		t.Run(name, func(t *testing.T) {
@@ -54,7 +54,7 @@ func TestGoodHistories(t *testing.T) {
 	}
 }
 
-// Histories that look right and are not.
+// These histories look valid but are not.
 func TestBadHistories(t *testing.T) {
 	for name, h := range histories(t, "bad") {
 		t.Run(name, func(t *testing.T) {
@@ -66,11 +66,10 @@ func TestBadHistories(t *testing.T) {
 	}
 }
 
-// A finding names the operation whose answer has no explanation, among others that have
-// one.
+// A finding singles out the operation whose response cannot be explained.
 func TestFirstViolation(t *testing.T) {
 	x := []history.Want{{Name: "x", Mode: history.Exclusive}}
-	h := slices.Clone(histories(t, "good")["mutex_turns"]) // until 8 ms; then nobody has it
+	h := slices.Clone(histories(t, "good")["mutex_turns"]) // ends at 8 ms with the lock free
 	for i, o := range []history.Op{
 		{Client: 1, Session: 1, Kind: history.Acquire, Wants: x, Grant: 3, Tokens: []uint64{3}},
 		{Client: 2, Session: 2, Kind: history.Acquire, Wants: x, Grant: 4, Tokens: []uint64{4}},

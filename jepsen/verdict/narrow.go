@@ -10,9 +10,8 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// An opKey identifies an operation in the witness's order: the end of a session by the
-// session, the release of an abandoned acquire by its grant, any other operation by its
-// ID.
+// An opKey identifies an operation in the witness's order: a session's end by the session, an
+// abandoned acquire's release by its grant, and any other operation by its ID.
 type opKey struct {
 	kind history.Kind
 	of   uint64
@@ -28,20 +27,19 @@ func keyOf(o *history.Op) opKey {
 	return opKey{o.Kind, uint64(o.ID)}
 }
 
-// An event is a time from which an operation may take effect, or by which it must have,
-// or both.
+// An event is the start of an operation's interval, its end, or both.
 type event struct {
 	time         int64
-	rank         int // at one time: 0 begins, 1 begins and ends, 2 ends
+	rank         int // tiebreak: 0 begins, 1 begins and ends, 2 ends
 	op           int
 	begins, ends bool
 }
 
-// narrowed shrinks the intervals of a part's operations to the witness's order: one
-// moment for each operation in it, and the end for those that it did not need. A search
-// then has hardly any choice. An order that it finds is valid for the part, since each
-// moment lies between call and answer, wherever it comes from. That it finds none
-// proves nothing. narrowed returns false if the witness's order contradicts the times.
+// narrowed shrinks the intervals of a part's operations to match the witness's order. Each
+// operation in that order gets a single instant, and those that the witness did not need move to
+// the end of their intervals. This leaves the search almost no choices. Any order that it finds is
+// valid for the part, because each instant lies between call and response. Finding none proves
+// nothing. narrowed returns false if the witness's order contradicts real time.
 func narrowed(part history.History, order map[opKey]int) ([]porcupine.Operation, bool) {
 	var known []int
 	for i := range part {
@@ -61,7 +59,7 @@ func narrowed(part history.History, order map[opKey]int) ([]porcupine.Operation,
 		case o.End() >= now:
 			now = max(now, o.Call)
 		case o.Kind == history.Ended:
-			continue // it was known to have ended before the witness needed that
+			continue // known to have ended before the witness needed it to
 		default:
 			return nil, false
 		}

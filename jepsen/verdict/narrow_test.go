@@ -18,8 +18,7 @@ func splitOf(h history.History) ([]history.History, map[opKey]int) {
 	return split, w.order
 }
 
-// A part without an order has none after narrowing either, whatever the witness's order
-// is.
+// Narrowing never makes a non-linearizable part linearizable, whatever the witness's order.
 func TestNarrowedIsSound(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for name, h := range histories(t, "bad") {
@@ -46,8 +45,8 @@ func TestNarrowedIsSound(t *testing.T) {
 	}
 }
 
-// A part of 305 operations of a semaphore was undecided after a minute. With the
-// witness's order it is decided at once.
+// This semaphore part of 305 operations was undecided after a minute of searching. The witness's
+// order decides it immediately.
 func TestWitnessOrderDecides(t *testing.T) {
 	got := Linearizable(historiesOf(t, "shown")["semaphore"], time.Minute)
 	if got.Verdict != Pass || got.Ops == 0 || got.Shown != got.Ops {
@@ -55,7 +54,7 @@ func TestWitnessOrderDecides(t *testing.T) {
 	}
 }
 
-// For every history of the machine the witness's order leads to a valid one.
+// For every history of the state machine, the witness's order leads to a linearization.
 func TestNarrowedFindsWitnessOrder(t *testing.T) {
 	for seed := range uint64(200) {
 		w := newSimulation(seed, 6)

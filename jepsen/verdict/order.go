@@ -8,14 +8,14 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// checkRealTime finds operations whose positions contradict the clock: one that was
-// answered before another was called must have the earlier position.
+// checkRealTime finds positions that contradict real time. An operation that returned before
+// another was called must have the earlier position.
 func (w *witness) checkRealTime(ops []*history.Op) {
 	byCall := slices.Clone(ops)
 	slices.SortFunc(byCall, func(a, b *history.Op) int { return cmp.Compare(a.Call, b.Call) })
 	byReturn := slices.Clone(ops)
 	slices.SortFunc(byReturn, func(a, b *history.Op) int { return cmp.Compare(a.Return, b.Return) })
-	var last *history.Op // the operation with the greatest position of those answered before
+	var last *history.Op // has the highest position among the operations that have returned
 	next := 0
 	for _, o := range byCall {
 		for ; next < len(byReturn) && byReturn[next].Return < o.Call; next++ {
@@ -28,18 +28,18 @@ func (w *witness) checkRealTime(ops []*history.Op) {
 		}
 		before, after := position(last), position(o)
 		if c := before.Compare(after); c > 0 || c == 0 && o.Kind != history.Inspect {
-			w.report(fmt.Sprintf("%s, at %v, was answered before %s, at %v, was asked", last, last.At, o, o.At), last, o)
+			w.report(fmt.Sprintf("%s, at %v, returned before %s, at %v, was called", last, last.At, o, o.At), last, o)
 		}
 	}
 }
 
-// checkFairness finds waiters that were overtaken: of two acquires of one name, the one
-// that was queued first must be granted first. A try is queued and granted at one
-// position. An owner that holds the name may acquire it again before others.
+// checkFairness finds waiters that were overtaken. Of two acquires of a lock, the one queued first
+// must be granted first. A try is queued and granted at the same position. A reentrant acquire may
+// skip the queue.
 func (w *witness) checkFairness(ops []*history.Op) {
 	waits := make(map[string][]*history.Op) // granted acquires, by name
 	for _, o := range ops {
-		// An acquire of several names may be overtaken, if its owner holds one of them already.
+		// A multi-lock acquire can be overtaken if its owner already holds one of the locks.
 		if o.Kind == history.Acquire && o.Status == history.OK && len(o.Wants) == 1 && queuedAt(o) != nil {
 			waits[o.Wants[0].Name] = append(waits[o.Wants[0].Name], o)
 		}
@@ -48,9 +48,9 @@ func (w *witness) checkFairness(ops []*history.Op) {
 		slices.SortFunc(queue, func(a, b *history.Op) int {
 			return queuedAt(a).Compare(*queuedAt(b))
 		})
-		var last *history.Op // the one that was granted last so far; any of several readers
+		var last *history.Op // the latest grant so far
 		for _, o := range queue {
-			if o.Count > 1 { // the owner acquired it again
+			if o.Count > 1 { // reentrant acquire
 				continue
 			}
 			if last != nil && position(o).Compare(position(last)) < 0 && !sameOwner(o, last) {

@@ -4,13 +4,12 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// partition splits a history into parts that can be judged independently: names that
-// were ever wanted together are in one part, with all their operations. The end of a
-// session is in every part in which the session acquired something. (So if half of a
-// session's locks survive it, only the witness sees that.)
+// partition splits a history into parts that can be checked independently. Locks that were ever
+// acquired together share a part. A session's end is in every part in which the session acquired a
+// lock, so only the witness can detect that just some of a session's locks outlived it.
 //
-// Operations that concern no name are left out. The findings are of operations on
-// grants that nobody was given.
+// Operations without a lock are omitted. The findings are operations on grants that were never
+// issued.
 func partition(h history.History) (all []history.History, found []Finding) {
 	names := make(unionFind)
 	for i := range h {
@@ -21,7 +20,7 @@ func partition(h history.History) (all []history.History, found []Finding) {
 	}
 	type ofSession struct{ session, grant uint64 }
 	grants := make(map[ofSession]string)  // one name of each grant
-	unanswered := make(map[uint64]string) // and of an acquire that may have been granted
+	unanswered := make(map[uint64]string) // likewise for an acquire with an unknown outcome
 	sessions := make(map[uint64]map[string]bool)
 	for i := range h {
 		if o := &h[i]; o.Kind == history.Acquire {
@@ -61,7 +60,7 @@ func partition(h history.History) (all []history.History, found []Finding) {
 			case known:
 				put(root, o)
 			case o.Status == history.OK:
-				found = append(found, Finding{What: o.String() + ": that session was never given it", Ops: []int{o.ID}})
+				found = append(found, Finding{What: o.String() + ": that session was never given this grant", Ops: []int{o.ID}})
 			}
 		case history.Close, history.Ended:
 			for root := range sessions[o.Session] {
@@ -72,8 +71,7 @@ func partition(h history.History) (all []history.History, found []Finding) {
 	return all, found
 }
 
-// A unionFind has sets of names: each name has a parent in its set, and the root has
-// none.
+// A unionFind holds disjoint sets of names. It maps each name but the root to its parent.
 type unionFind map[string]string
 
 func (s unionFind) find(name string) string {

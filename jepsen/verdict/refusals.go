@@ -8,9 +8,8 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// singleNames returns the names that were never wanted together with others. A name
-// that was may be refused though nobody holds it: a waiter in its queue waits for
-// another name.
+// singleNames returns the locks that were never acquired together with others. Any other lock can
+// be refused while it is free, because a waiter in its queue is waiting for another lock.
 func singleNames(h history.History) map[string]bool {
 	all := make(map[string]bool)
 	for i := range h {
@@ -24,32 +23,31 @@ func singleNames(h history.History) map[string]bool {
 	return all
 }
 
-// checkRefusal finds tries that were refused, and waits that ended in vain, though
-// nobody held the name. (Were it free, the first in the queue would have it.) It finds
-// nothing where an acquire with an unknown outcome may have held the name.
+// checkRefusal finds tries that failed and waits that timed out although the lock was free. A free
+// lock would have gone to the first waiter. It skips periods in which an acquire with an unknown
+// outcome might have held the lock.
 func (w *witness) checkRefusal(o *history.Op) {
 	if o.Kind != history.Acquire || o.Code != history.Busy && o.Code != history.Timeout {
 		return
 	}
-	name := o.Wants[0].Name // a single name is the only one
+	name := o.Wants[0].Name // only single-lock acquires pass the next check
 	if w.mayBeHeld(name, o) || !w.single[name] {
 		return
 	}
 	if len(w.state.Holders(name)) == 0 {
-		w.report(fmt.Sprintf("%s, at %v, was refused though nobody held it", o, o.At), o)
+		w.report(fmt.Sprintf("%s, at %v, was refused although the lock was free", o, o.At), o)
 	}
 }
 
-// An uncertainty is a time in which a name may have been held by an acquire with an
-// unknown outcome.
+// An uncertainty is an interval in which an acquire with an unknown outcome might have held a lock.
 type uncertainty struct{ from, to int64 }
 
-// noteUncertain records an acquire with an unknown outcome. (Other operations have no
-// names here.)
+// noteUncertain records an acquire with an unknown outcome. Other operations have no names here, so
+// it ignores them.
 func (w *witness) noteUncertain(o *history.Op) {
 	to := o.End() // a session that has ended holds nothing
 	if o.Status == history.OK {
-		to = math.MaxInt64 // it was granted, and its position is not known
+		to = math.MaxInt64 // granted at an unknown position
 	}
 	for _, name := range o.Names() {
 		w.uncertain[name] = append(w.uncertain[name], uncertainty{o.Call, to})

@@ -9,22 +9,22 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// A lifetime is what is known of when a session lived.
+// A lifetime holds the known bounds on when a session was alive.
 type lifetime struct {
 	ttl        int64
 	client     int
-	lastAcked  int64 // the last call that was acknowledged
-	knownEnded int64 // the first answer that says that it has ended; MaxInt64 if there is none
-	closed     bool  // its client closed it, and that was acknowledged
-	closeCall  int64 // the call that closed it
-	lastAnswer int64 // the last answer to its client; MaxInt64 if one is missing
-	held       int   // grants that it got and did not release
-	killed     int64 // if it has no TTL: from when on it may have ended; MaxInt64 if it never did
+	lastAcked  int64 // call time of the last acknowledged operation
+	knownEnded int64 // first response saying that it has ended; MaxInt64 if none
+	closed     bool  // a close was acknowledged
+	closeCall  int64 // call time of that close
+	lastAnswer int64 // last response to its client; MaxInt64 if one is missing
+	held       int   // unreleased grants
+	killed     int64 // without a TTL: the earliest possible end; MaxInt64 if it never ended
 }
 
-// earliestEnd is when the session may have expired: a TTL, less the share by which
-// clocks may differ, after the last call that was acknowledged. Without a TTL it ends
-// only if the history says so.
+// earliestEnd returns the earliest time at which the session may expire: one TTL, less the
+// tolerated drift, after the last acknowledged call. A session without a TTL ends only when the
+// history says so.
 func (s *lifetime) earliestEnd() int64 {
 	if s.ttl == 0 {
 		return s.killed
@@ -32,8 +32,8 @@ func (s *lifetime) earliestEnd() int64 {
 	return s.lastAcked + int64(float64(s.ttl)*(1-drift))
 }
 
-// lifetimes returns the lifetime of each session. Every command that the state machine
-// answers renews the session.
+// lifetimes returns the lifetime of each session. Every command that reaches the state machine
+// renews the session.
 func lifetimes(h history.History) map[uint64]*lifetime {
 	all := make(map[uint64]*lifetime)
 	for i := range h {
@@ -48,7 +48,7 @@ func lifetimes(h history.History) map[uint64]*lifetime {
 		switch {
 		case s == nil || o.Status == history.Unknown:
 		case o.Kind == history.Close && o.Code == history.NoSession:
-			// An earlier copy may have closed the session, or it had expired.
+			// An earlier attempt might have closed the session, or it might have expired.
 		case o.Kind == history.Ended:
 			s.killed, s.knownEnded = o.Call, min(s.knownEnded, o.Return)
 		case o.Status == history.Fail && o.Code == history.NoSession:
@@ -56,7 +56,7 @@ func lifetimes(h history.History) map[uint64]*lifetime {
 		case o.Kind == history.Close && o.Status == history.OK:
 			s.closed, s.closeCall = true, o.Call
 		case o.Status == history.Fail && o.At == nil:
-			// A node refused it without asking the state machine, which renews sessions.
+			// A node rejected it before it reached the state machine, so it renewed nothing.
 		case o.Kind != history.Loss && o.Kind != history.Inspect: // an inspection belongs to no session
 			s.lastAcked = max(s.lastAcked, o.Call)
 		}
@@ -79,10 +79,9 @@ func (s *lifetime) note(o *history.Op) {
 	}
 }
 
-// addExpiries adds an operation Ended for each session that may have expired, in the
-// interval in which it may: not before earliestEnd, and not after an answer said that
-// it had ended. If it really ended earlier, no order explains the answers. The findings
-// are sessions for which that interval is empty.
+// addExpiries adds an Ended operation for each session that might have expired. Its interval runs
+// from earliestEnd to the first response saying that the session has ended, so a premature expiry
+// makes the history non-linearizable. The findings are sessions for which that interval is empty.
 func addExpiries(h history.History) (history.History, []Finding) {
 	var found []Finding
 	next := 0
@@ -94,7 +93,7 @@ func addExpiries(h history.History) (history.History, []Finding) {
 		}
 		o := h[i]
 		if o.Indeterminate() {
-			o.Status = history.Unknown // the lifetime says that the session has ended by then
+			o.Status = history.Unknown // the lifetime records that the session had ended by then
 		}
 		kept = append(kept, o)
 	}
@@ -102,23 +101,23 @@ func addExpiries(h history.History) (history.History, []Finding) {
 	for _, id := range slices.Sorted(maps.Keys(all)) {
 		s := all[id]
 		if s.closed && s.knownEnded < s.closeCall {
-			found = append(found, Finding{What: fmt.Sprintf("session %d was closed by its client after it was over", id)})
+			found = append(found, Finding{What: fmt.Sprintf("session %d was closed by its client after it had ended", id)})
 		}
 		earliest := s.earliestEnd()
 		if s.closed || earliest == math.MaxInt64 {
 			continue
 		}
 		if s.knownEnded == math.MaxInt64 && s.lastAnswer <= earliest && s.held == 0 {
-			continue // it changes nothing, and there are thousands where each lock is a session
+			continue // no effect, and there are thousands if each lock is a session
 		}
 		end := history.Op{ID: next, Client: s.client, Kind: history.Ended, Session: id, Call: earliest, Status: history.Unknown}
 		next++
 		if s.knownEnded < math.MaxInt64 {
 			end.Status, end.Return = history.OK, s.knownEnded
 			if s.knownEnded < earliest {
-				what := "session %d had %.3f s of its TTL left when it was over"
+				what := "session %d had %.3f s of its TTL left when it ended"
 				if s.ttl == 0 {
-					what = "session %d was over %.3f s before anybody ended it"
+					what = "session %d ended %.3f s before it was killed"
 				}
 				found = append(found, Finding{What: fmt.Sprintf(what, id, float64(earliest-s.knownEnded)/1e9)})
 				end.Call = s.knownEnded

@@ -11,21 +11,21 @@ import (
 	"github.com/lockd-io/lockd/jepsen/workload"
 )
 
-// A simulation is the lock machine with concurrent clients. The operation of a client
-// is called, executed and answered, and chance decides whose next step comes. The
-// history is right by construction.
+// A simulation runs concurrent clients against the state machine. Each operation is called,
+// executed and completed in separate steps, which are interleaved at random. The history is valid
+// by construction.
 type simulation struct {
 	rng     *rand.Rand
 	state   *fsm.State
 	index   fsm.Index
-	now     int64 // one clock for machine and clients
+	now     int64 // shared by the state machine and the clients
 	clients []*client
-	number  int  // of clients so far
-	stores  bool // clients also store values of locks
+	number  int  // clients created so far
+	stores  bool // clients also store lock values
 	history history.History
 }
 
-// A client is one session. A client without an answer is replaced by another.
+// A client is one session. A client that gets no response is replaced.
 type client struct {
 	w           *simulation
 	number      int
@@ -34,15 +34,15 @@ type client struct {
 	seq         fsm.Seq
 	renewal     fsm.Seq
 	grants      []fsm.GrantID
-	got         *history.Op // the last acquire that was granted; nil if there is none
+	got         *history.Op // the last granted acquire, or nil
 	ended       bool
-	pausedUntil int64 // until then
+	pausedUntil int64
 
-	op        *history.Op // under way
+	op        *history.Op // in flight
 	command   fsm.Command
 	executed  bool
 	answer    *fsm.Result
-	abandoned bool // it withdraws the acquire that is under way
+	abandoned bool // it is withdrawing the acquire in flight
 }
 
 func newSimulation(seed uint64, clients int) *simulation {
@@ -89,7 +89,7 @@ func (w *simulation) newClient() *client {
 	return c
 }
 
-// record adds an operation that is answered now to the history.
+// record adds an operation that returns now to the history.
 func (w *simulation) record(o *history.Op, status history.Status, code string) {
 	o.ID, o.Status, o.Code = len(w.history)+1, status, code
 	if status != history.Unknown {
@@ -140,7 +140,7 @@ func (c *client) call() {
 	case n < 7:
 		at := rng.IntN(len(c.grants))
 		c.op.Kind, c.command.Op, c.command.Grant = history.Release, fsm.OpRelease, c.grants[at]
-		if rng.IntN(5) > 0 { // else it is released again later
+		if rng.IntN(5) > 0 { // otherwise it is released again later
 			c.grants = append(c.grants[:at:at], c.grants[at+1:]...)
 		}
 		c.op.Grant = uint64(c.command.Grant)
@@ -179,8 +179,7 @@ func (c *client) execute() {
 	}
 }
 
-// abandon withdraws the acquire in flight, granted or not. The acquire may not have
-// arrived yet, and may arrive later.
+// abandon withdraws the acquire in flight, granted or not. The acquire might still arrive later.
 func (c *client) abandon() {
 	late := c.command
 	c.seq++
@@ -198,7 +197,7 @@ func (c *client) abandon() {
 	}
 }
 
-// endUnanswered ends the operation in flight without an answer.
+// endUnanswered ends the operation in flight without a response.
 func (c *client) endUnanswered() {
 	code := ""
 	if c.abandoned {
@@ -207,7 +206,7 @@ func (c *client) endUnanswered() {
 	c.w.record(c.op, history.Unknown, code)
 }
 
-// endAnswered ends the operation in flight with its answer.
+// endAnswered ends the operation in flight with its response.
 func (c *client) endAnswered() {
 	r, o := c.answer, c.op
 	c.op = nil
@@ -229,11 +228,11 @@ func (w *simulation) step() {
 		w.passTime()
 	case c.op == nil && w.rng.IntN(30) == 0:
 		c.pausedUntil = w.now + int64(c.ttl)/2 + w.rng.Int64N(int64(c.ttl))
-	case c.op == nil && c.ended && w.rng.IntN(2) == 0: // or it learns it from an answer
+	case c.op == nil && c.ended && w.rng.IntN(2) == 0: // otherwise it finds out from a response
 		w.clients[at] = w.newClient()
 	case c.op == nil:
 		c.call()
-	case w.rng.IntN(60) == 0 && c.op.Kind != history.Inspect: // the answer is lost, if there is one
+	case w.rng.IntN(60) == 0 && c.op.Kind != history.Inspect: // the response, if any, is lost
 		if !c.executed && w.rng.IntN(2) == 0 {
 			c.execute()
 		}
@@ -245,7 +244,7 @@ func (w *simulation) step() {
 		c.execute()
 	case c.answer != nil:
 		c.endAnswered()
-	case c.ended: // no answer will come
+	case c.ended: // no response will come
 		c.endUnanswered()
 		w.clients[at] = w.newClient()
 	default:
@@ -268,7 +267,7 @@ func (w *simulation) finish() history.History {
 	return w.history
 }
 
-// Every history of the lock machine passes.
+// Every history of the state machine passes.
 func TestMachineHistories(t *testing.T) {
 	const seeds = 200
 	seen := map[string]int{}

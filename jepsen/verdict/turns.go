@@ -10,14 +10,16 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// Turns judges clients that know no more of each other than the names of the locks, whatever protocol they speak:
+// Turns checks clients of any protocol that have only the lock names in common:
 //
-//   - no two believe at one time that they have a lock, unless both share it, or it was taken from one of them by force;
-//   - the tokens of a lock rise;
-//   - who has no right to something is refused;
-//   - while the cluster works, a lock that somebody wants is granted within patience, and nobody who waits is passed over for longer.
+//   - No two believe that they hold a lock at the same time, unless both hold it shared or it was
+//     force-released.
+//   - A lock's tokens increase.
+//   - Unauthorized requests are rejected.
+//   - While the cluster is healthy, a requested lock is granted within timeout, and no waiter is
+//     passed over for longer than that.
 //
-// It returns one finding for each pair of protocols, with what happened around it.
+// It returns one finding per pair of protocols, along with the surrounding events.
 func Turns(s *history.Story, patience time.Duration) (found []Finding) {
 	s = &history.Story{Turns: s.Turns, Acts: slices.Concat(s.Acts, blows(s))}
 	names := make(map[string][]history.Turn)
@@ -42,27 +44,28 @@ func Turns(s *history.Story, patience time.Duration) (found []Finding) {
 	return found
 }
 
-// blows returns the releases of clients whose locks had been taken by force, and which end the lock of whoever has it. Such a client cannot
-// know that, and takes the lock of another by force.
+// blows returns the unconditional releases of clients whose locks had been force-released. Such a
+// client unknowingly force-releases the next holder's lock.
 func blows(s *history.Story) (all []history.Act) {
 	blunt := slices.DeleteFunc(slices.Clone(s.Turns), func(t history.Turn) bool { return !t.Blunt || t.From == 0 })
 	slices.SortFunc(blunt, func(a, b history.Turn) int { return cmp.Compare(a.To, b.To) })
 	for _, t := range blunt {
 		if excused(&history.Story{Acts: slices.Concat(s.Acts, all)}, t) != t {
-			all = append(all, history.Act{What: fmt.Sprintf("client %d releases what it has lost", t.Client), Name: t.Name, From: t.To, To: t.Left, Kind: history.Forced})
+			all = append(all, history.Act{What: fmt.Sprintf("client %d releases a lock that it has lost", t.Client), Name: t.Name, From: t.To, To: t.Left, Kind: history.Forced})
 		}
 	}
 	return all
 }
 
-// excused ends a belief where the client is not to blame, nor the service: it could not know yet that an operator took the lock.
+// excused truncates a belief where neither the client nor the service is at fault, because the
+// client could not yet know that an operator had taken the lock.
 func excused(s *history.Story, t history.Turn) history.Turn {
 	for _, a := range s.Acts {
 		if a.Name != "" && a.Name != t.Name {
 			continue
 		}
 		taken := a.Kind == history.Forced && t.Asked < a.To
-		// Nobody can know of a lock without an end that was granted after the backup.
+		// A restored cluster cannot know of a non-expiring lock granted after the backup.
 		unknown := a.Kind == history.Restored && t.Endless && t.From > a.From && t.Asked < a.To
 		if taken || unknown {
 			t.To = min(t.To, a.From)
@@ -74,11 +77,11 @@ func excused(s *history.Story, t history.Turn) history.Turn {
 	return t
 }
 
-// A turnJudge judges one lock.
+// A turnJudge checks one lock.
 type turnJudge struct {
 	story    *history.Story
 	name     string
-	turns    []history.Turn // by From, so that those without the lock are first
+	turns    []history.Turn // sorted by From, so failed attempts come first
 	patience int64
 	seen     map[string]bool
 	found    []Finding
@@ -102,9 +105,9 @@ func (j *turnJudge) exclusion() {
 	for i, last, token := 0, 0, -1; i < len(all); i++ {
 		t := &all[i]
 		if i > 0 && all[last].To > t.From && !(all[last].Shared && t.Shared) {
-			j.add(&all[last], t, fmt.Sprintf("two have %q for %.3f s", j.name, seconds(min(all[last].To, t.To)-t.From)))
+			j.add(&all[last], t, fmt.Sprintf("two clients hold %q for %.3f s", j.name, seconds(min(all[last].To, t.To)-t.From)))
 		} else if token >= 0 && !t.Shared && t.Token != 0 && t.Token <= all[token].Token {
-			j.add(&all[token], t, fmt.Sprintf("the token of %q does not rise", j.name))
+			j.add(&all[token], t, fmt.Sprintf("the token of %q does not increase", j.name))
 		}
 		if t.Token != 0 && !t.Shared {
 			token = i
@@ -115,7 +118,7 @@ func (j *turnJudge) exclusion() {
 	}
 }
 
-// idle finds times in which nobody has a lock that is wanted, though the cluster works.
+// idle finds periods in which a requested lock stays free although the cluster is healthy.
 func (j *turnJudge) idle() {
 	for _, calm := range j.story.Acts {
 		if calm.Kind != history.Calm {
@@ -126,13 +129,13 @@ func (j *turnJudge) idle() {
 			if until-free <= j.patience || j.seen["idle"] {
 				return
 			}
-			// Somebody must have asked at the beginning, and somebody at the end.
+			// There must be demand at both the start and the end.
 			wanted := func(from, to int64) bool {
 				return slices.ContainsFunc(j.turns, func(t history.Turn) bool { return t.Asked < to && t.Left > from && (t.From == 0 || t.From >= until) })
 			}
 			if wanted(free, free+j.patience/2) && wanted(until-j.patience/2, until) {
 				j.seen["idle"] = true
-				j.found = append(j.found, Finding{What: fmt.Sprintf("nobody gets %q from %.3f s to %.3f s, though it is free, and the cluster works%s",
+				j.found = append(j.found, Finding{What: fmt.Sprintf("no client gets %q from %.3f s to %.3f s, although it is free and the cluster is healthy%s",
 					j.name, seconds(free), seconds(until), j.tell(free, until, nil, nil))})
 			}
 		}
@@ -147,7 +150,7 @@ func (j *turnJudge) idle() {
 	}
 }
 
-// passedOver finds clients that wait, while others who came much later get the lock.
+// passedOver finds clients that keep waiting while much later arrivals get the lock.
 func (j *turnJudge) passedOver() {
 	for _, calm := range j.story.Acts {
 		if calm.Kind != history.Calm {
@@ -158,7 +161,7 @@ func (j *turnJudge) passedOver() {
 			since := max(waits.Asked, calm.From) + j.patience
 			for _, t := range j.holders() {
 				if t.Asked > since && t.From < min(waits.Left, calm.To) && (waits.From == 0 || waits.From > t.From) {
-					j.add(waits, &t, fmt.Sprintf("%q goes to one who came %.3f s later than one who waits", j.name, seconds(t.Asked-waits.Asked)))
+					j.add(waits, &t, fmt.Sprintf("%q goes to a client that came %.3f s after one that is still waiting", j.name, seconds(t.Asked-waits.Asked)))
 					break
 				}
 			}
@@ -166,7 +169,8 @@ func (j *turnJudge) passedOver() {
 	}
 }
 
-// add adds a finding of two turns, unless there is one of this kind for the same protocols.
+// add adds a finding about two turns, unless there is already one of this kind for the same
+// protocols.
 func (j *turnJudge) add(a, b *history.Turn, what string) {
 	kind := fmt.Sprintf("%.3s %s %s", what, a.By, b.By)
 	if j.seen[kind] || len(j.found) >= findingsMax {
@@ -176,10 +180,11 @@ func (j *turnJudge) add(a, b *history.Turn, what string) {
 	j.found = append(j.found, Finding{What: what + j.tell(min(a.Asked, b.Asked), max(a.From, b.From), a, b)})
 }
 
-// told is how much happened before a finding at most.
+// told limits how far back the context of a finding reaches.
 const told = int64(15 * time.Second)
 
-// tell returns lines with the two turns, and what others did to the cluster and the lock, from shortly before a time until another.
+// tell returns a timeline of the two turns and of the acts on the cluster and the lock between from
+// and to.
 func (j *turnJudge) tell(from, to int64, a, b *history.Turn) (text string) {
 	type line struct {
 		at   int64
@@ -191,9 +196,9 @@ func (j *turnJudge) tell(from, to int64, a, b *history.Turn) (text string) {
 			continue
 		}
 		who := fmt.Sprintf("client %d (%s)", t.Client, t.By)
-		lines = append(lines, line{t.Asked, who + " asks"})
+		lines = append(lines, line{t.Asked, who + " requests it"})
 		if t.From > 0 {
-			lines = append(lines, line{t.From, fmt.Sprintf("%s has it, token %d", who, t.Token)}, line{t.To, who + " stops believing"})
+			lines = append(lines, line{t.From, fmt.Sprintf("%s holds it, token %d", who, t.Token)}, line{t.To, who + " stops relying on it"})
 		}
 	}
 	for _, act := range j.story.Acts {

@@ -6,8 +6,9 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// checkValues finds inspections that show another value of a lock than the last one that was stored. (That only a holder can store, the model says.) ops are
-// in the order of positions. A store without a position may have taken effect at any time after its call, but not after a later holder has stored.
+// checkValues finds inspections that do not show the last stored value. (The model checks that only
+// a holder can store.) ops is sorted by position. A store without a position might have taken
+// effect at any time after its call, but not after a later holder's store.
 func (w *witness) checkValues(h history.History, ops []*history.Op) {
 	uncertain := make(map[string][]*history.Op) // by name
 	for i := range h {
@@ -28,7 +29,7 @@ func (w *witness) checkValues(h history.History, ops []*history.Op) {
 			}
 			for _, u := range uncertain[o.Name] {
 				if stored.Value != o.Value && u.Value == o.Value && u.Call <= o.Return && u.Tokens[0] >= stored.Tokens[0] {
-					stored, last[o.Name] = u, u // it is seen, and those before it do not come back
+					stored, last[o.Name] = u, u // once it is seen, earlier values cannot return
 				}
 			}
 			if stored.Value != o.Value {

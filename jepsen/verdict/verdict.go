@@ -1,5 +1,5 @@
-// Package verdict judges histories. There are three verdicts, and only Pass is good
-// news: a checker that ran out of time has proved nothing.
+// Package verdict checks histories. Of the three verdicts, only Pass is a success: a checker that
+// timed out has proved nothing.
 package verdict
 
 import (
@@ -12,12 +12,12 @@ type Verdict int
 
 // Verdicts.
 const (
-	Undecided Verdict = iota // out of time; a run with this verdict has failed
+	Undecided Verdict = iota // timed out, which fails the run
 	Pass
 	Violated
 )
 
-// String returns the verdict in a word.
+// String returns the verdict's name.
 func (v Verdict) String() string {
 	switch v {
 	case Pass:
@@ -32,7 +32,7 @@ func (v Verdict) String() string {
 // A Finding is one violation.
 type Finding struct {
 	What string
-	Ops  []int // their IDs, the first few
+	Ops  []int // IDs of the first few operations involved
 }
 
 func (f Finding) String() string {

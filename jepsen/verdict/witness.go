@@ -9,30 +9,30 @@ import (
 	"github.com/lockd-io/lockd/jepsen/model"
 )
 
-// Witness is the verdict by the order that the service tells.
+// Witness is the result of checking the order that the service reports.
 type Witness struct {
 	Verdict  Verdict
-	Ops      int // that have a position
+	Ops      int // operations with a position
 	Findings []Finding
 }
 
-// findingsMax bounds the findings: a service that is wrong is wrong often.
+// findingsMax limits the number of findings, because one bug tends to cause many.
 const findingsMax = 20
 
-// Witnessed judges every operation at the position at which the service says that it
-// took effect. It takes about as long as sorting:
+// Witnessed checks every operation at the position that the service reports for it, in about the
+// time that it takes to sort them:
 //
-//   - the order of positions agrees with the times of calls and answers;
-//   - in that order the model allows each answer. Operations without a position (the
-//     end of a session, an operation without an answer) are put where they are needed
-//     first, if they may be there;
-//   - waits are granted in the order in which they began;
-//   - the value of a lock is the last one that was stored;
-//   - a try is refused, and a wait ends in vain, only if somebody holds the name.
+//   - Positions respect real time.
+//   - In position order, the model allows every response. Operations without a position (session
+//     ends, calls without a response) are inserted where they are first needed, if they can be
+//     there.
+//   - Waiters are granted in FIFO order.
+//   - A lock's value is the last one stored.
+//   - A try fails, or a wait times out, only if the lock is held.
 //
-// It finds what the search for an order of a part cannot: it judges a history of any
-// length, and sees half of a session's locks outlive it. A service that tells wrong
-// positions can deceive it, but not the search.
+// Unlike Linearizable, it handles histories of any length and detects when only some of a session's
+// locks outlive it. A service that reports false positions can deceive it, but cannot deceive
+// Linearizable.
 func Witnessed(h history.History) Witness {
 	w, ops := witnessOf(h)
 	out := Witness{Verdict: Pass, Ops: ops, Findings: w.found}
@@ -42,8 +42,8 @@ func Witnessed(h history.History) Witness {
 	return out
 }
 
-// witnessOf returns the witness after it has judged a history, and the number of
-// operations that have a position.
+// witnessOf replays a history, and returns the witness and the number of operations with a
+// position.
 func witnessOf(h history.History) (w *witness, positions int) {
 	w = &witness{
 		lifetimes: lifetimes(h), lastAlive: make(map[uint64]history.Position), lastHeld: make(map[uint64]history.Position),
@@ -60,7 +60,7 @@ func witnessOf(h history.History) (w *witness, positions int) {
 		case o.Indeterminate() || o.At == nil && o.Status == history.OK:
 			if o.Kind == history.Acquire || o.Kind == history.Release || o.Kind == history.Close {
 				unknown := *o
-				unknown.Status = history.Unknown // or its position is not
+				unknown.Status = history.Unknown // its outcome or its position is unknown
 				w.unknown = append(w.unknown, &unknown)
 				w.noteUncertain(o)
 			}
@@ -80,8 +80,8 @@ func witnessOf(h history.History) (w *witness, positions int) {
 	return w, len(ops)
 }
 
-// position returns where an operation took effect. An inspection shows the state after
-// a whole entry.
+// position returns where an operation took effect. An inspection sees the state after a whole log
+// entry.
 func position(o *history.Op) history.Position {
 	if o.Kind == history.Inspect {
 		return history.Position{Index: o.At.Index, Order: math.MaxUint32}
@@ -89,23 +89,22 @@ func position(o *history.Op) history.Position {
 	return *o.At
 }
 
-// A witness replays a history in the order of positions.
+// A witness replays a history in position order.
 type witness struct {
 	rules     model.Rules
 	state     model.State
 	lifetimes map[uint64]*lifetime
-	unknown   []*history.Op               // operations without a position that were not applied yet
-	lastAlive map[uint64]history.Position // session: the last position at which it lived
-	lastHeld  map[uint64]history.Position // token: the last position at which it was held
+	unknown   []*history.Op               // unpositioned operations not yet applied
+	lastAlive map[uint64]history.Position // session -> last position at which it was alive
+	lastHeld  map[uint64]history.Position // token -> last position at which it was held
 	single    map[string]bool             // see singleNames
 	uncertain map[string][]uncertainty
 	order     map[opKey]int // the order in which operations were applied
 	found     []Finding
 }
 
-// noteSeen records until when sessions and tokens are seen, so that they do not end
-// before that.
-func (w *witness) noteSeen(ops []*history.Op) { // in the order of positions
+// noteSeen records where each session and token is last seen, so that neither is ended earlier.
+func (w *witness) noteSeen(ops []*history.Op) { // sorted by position
 	for _, o := range ops {
 		at := position(o)
 		if o.Kind != history.Inspect { // an inspection belongs to no session
@@ -117,7 +116,7 @@ func (w *witness) noteSeen(ops []*history.Op) { // in the order of positions
 	}
 }
 
-// mayBeGone reports whether what was last seen at p may have ended before o.
+// mayBeGone reports whether something last seen at p might have ended before o.
 func mayBeGone(p history.Position, o *history.Op) bool { return p.Compare(position(o)) < 0 }
 
 func (w *witness) report(what string, ops ...*history.Op) {
@@ -131,8 +130,7 @@ func (w *witness) report(what string, ops ...*history.Op) {
 	w.found = append(w.found, f)
 }
 
-// apply applies an operation at its position, after as many operations without a
-// position as it needs.
+// apply applies an operation at its position, after any unpositioned operations that it needs.
 func (w *witness) apply(o *history.Op) {
 	switch {
 	case o.Kind == history.Open || o.Kind == history.Renew:
@@ -146,5 +144,5 @@ func (w *witness) apply(o *history.Op) {
 	if w.explain(o) {
 		return
 	}
-	w.report(fmt.Sprintf("%s, at %v, cannot be: %s", o, o.At, w.state.Describe(o.Names()...)), o)
+	w.report(fmt.Sprintf("%s, at %v, is impossible: %s", o, o.At, w.state.Describe(o.Names()...)), o)
 }

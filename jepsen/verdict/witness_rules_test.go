@@ -7,9 +7,9 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// A builder builds a history of sessions 1 to 4, each of a client of its own, on
-// exclusive names. Times are the indexes of positions: unless a test says otherwise, an
-// operation at index 20 was called at 20 and answered at 21.
+// A builder builds a history of sessions 1 to 4, each with its own client, on exclusive locks.
+// Times equal position indexes: by default, an operation at index 20 is called at 20 and returns at
+// 21.
 type builder []*history.Op
 
 func (s *builder) add(o history.Op) *history.Op {
@@ -43,7 +43,7 @@ func wantOf(name string) []history.Want {
 	return []history.Want{{Name: name, Mode: history.Exclusive}}
 }
 
-// try adds an acquire that is granted at once, with that number and token.
+// try adds an acquire that is granted immediately, with the given grant ID and token.
 func (s *builder) try(session, grant uint64, name string, index uint64) *history.Op {
 	return s.add(history.Op{Kind: history.Acquire, Session: session, Wants: wantOf(name), Grant: grant, Tokens: []uint64{grant}, Count: 1, At: at(index)})
 }
@@ -67,7 +67,7 @@ func (s *builder) renew(session, index uint64) *history.Op {
 	return s.add(history.Op{Kind: history.Renew, Session: session, Client: 10 + int(session), At: at(index)})
 }
 
-// store adds a store with a lock that has the same number as grant and token.
+// store adds a store under a lock whose grant ID equals its token.
 func (s *builder) store(session, grant uint64, name, value string, index uint64) *history.Op {
 	return s.add(history.Op{Kind: history.Store, Session: session, Grant: grant, Wants: wantOf(name), Tokens: []uint64{grant}, Value: value, At: at(index)})
 }
@@ -88,8 +88,7 @@ func (s *builder) open(sessions ...uint64) {
 	}
 }
 
-// Each history is about one rule of the witness. Those without a finding look wrong and
-// are not.
+// Each history tests one rule of the witness. Those without a finding look invalid but are valid.
 func TestWitnessRules(t *testing.T) {
 	for name, c := range map[string]struct {
 		tell func(*builder)
@@ -119,7 +118,7 @@ func TestWitnessRules(t *testing.T) {
 			s.release(1, 1, 30)
 			s.release(2, 2, 35).Client = 12
 		}, "was overtaken"},
-		"of two waits of one owner the later first": {func(s *builder) { // the service does not tell which of them acquired again
+		"of two waits of one owner the later first": {func(s *builder) { // the service does not report which one was reentrant
 			s.try(1, 1, "x", 10)
 			first := s.wait(2, 3, "x", 20, 40)
 			second := s.wait(2, 2, "x", 25, 31)
@@ -147,7 +146,7 @@ func TestWitnessRules(t *testing.T) {
 		"past who waits for another name as well": {func(s *builder) {
 			s.try(1, 1, "x", 10)
 			s.try(3, 2, "y", 12)
-			both := s.wait(1, 4, "x", 20, 60) // it has x already, so that it is not in the queue of x
+			both := s.wait(1, 4, "x", 20, 60) // it already holds x, so it is not queued for x
 			both.Client, both.Owner, both.Count = 11, "o", 0
 			both.Wants, both.Tokens = append(wantOf("x"), wantOf("y")...), []uint64{4, 5}
 			s.wait(2, 3, "x", 25, 31)
@@ -180,7 +179,7 @@ func TestWitnessRules(t *testing.T) {
 			s.try(2, 2, "x", 30)
 			s.store(1, 1, "x", "late", 40)
 		}, "store"},
-		"a value without an answer, and then no more": {func(s *builder) {
+		"an unacknowledged value disappears": {func(s *builder) {
 			s.try(1, 1, "x", 10)
 			s.store(1, 1, "x", "a", 20)
 			o := s.store(1, 1, "x", "b", 25)
@@ -188,7 +187,7 @@ func TestWitnessRules(t *testing.T) {
 			s.inspect("x", 30, holder(1, 1)).Value = "a"
 			s.inspect("x", 40, holder(1, 1)).Value = "b"
 		}, ""},
-		"a value without an answer that is seen, and then the one before": {func(s *builder) {
+		"an unacknowledged value reverts": {func(s *builder) {
 			s.try(1, 1, "x", 10)
 			s.store(1, 1, "x", "a", 20)
 			o := s.store(1, 1, "x", "b", 25)
@@ -196,7 +195,7 @@ func TestWitnessRules(t *testing.T) {
 			s.inspect("x", 30, holder(1, 1)).Value = "b"
 			s.inspect("x", 40, holder(1, 1)).Value = "a"
 		}, "was stored last"},
-		"a value without an answer, after that of a later holder": {func(s *builder) {
+		"an unacknowledged value overwrites a later holder's": {func(s *builder) {
 			s.try(1, 1, "x", 10)
 			o := s.store(1, 1, "x", "a", 15)
 			o.Status, o.At, o.Return, o.Client = history.Unknown, nil, 0, 11
@@ -206,37 +205,37 @@ func TestWitnessRules(t *testing.T) {
 			s.inspect("x", 50, holder(2, 2)).Value = "a"
 		}, "was stored last"},
 
-		// Each operation has a position of its own, which agrees with the clock.
+		// Each operation has a unique position that respects real time.
 		"one place for two, one after the other": {func(s *builder) {
 			s.try(1, 1, "x", 10)
 			o := s.release(1, 1, 10)
 			o.Call, o.Return = 15, 16
-		}, "was answered before"},
+		}, "returned before"},
 		"a look at the place of what it sees": {func(s *builder) {
 			s.try(1, 1, "x", 10)
 			o := s.inspect("x", 10, holder(1, 1))
 			o.Call, o.Return = 15, 16
 		}, ""},
 
-		// A try is refused only if somebody holds the name.
+		// A try fails only if the lock is held.
 		"refused because of what was withdrawn long before": {func(s *builder) {
 			o := s.refused(1, "x", history.Abandoned, 10)
 			o.Wait = -1
 			s.refused(2, "x", history.Busy, 30)
-		}, "nobody held it"},
+		}, "the lock was free"},
 		"refused because of a session that is over": {func(s *builder) {
 			s.refused(1, "x", history.NoSession, 10)
 			s.refused(2, "x", history.Busy, 30)
-		}, "nobody held it"},
+		}, "the lock was free"},
 		"refused because of what was asked for later": {func(s *builder) {
 			s.refused(2, "x", history.Busy, 10)
 			o := s.refused(1, "x", "", 20)
 			o.Status, o.At, o.Return = history.Unknown, nil, 0
-		}, "nobody held it"},
+		}, "the lock was free"},
 		"refused because of another who is refused": {func(s *builder) {
 			s.refused(1, "x", history.Busy, 10).At = nil
 			s.refused(2, "x", history.Busy, 10)
-		}, "nobody held it"},
+		}, "the lock was free"},
 		"refused because of a grant of no place": {func(s *builder) {
 			s.try(1, 1, "x", 10).At = nil
 			s.refused(2, "x", history.Busy, 30)
@@ -253,17 +252,17 @@ func TestWitnessRules(t *testing.T) {
 			s.refused(2, "x", history.Busy, 30).Wants = append(wantOf("x"), wantOf("y")...)
 		}, ""},
 
-		// Operations without a position are put where they may be, and nowhere else.
+		// Unpositioned operations are inserted only where they can be.
 		"a grant of no place is seen": {func(s *builder) {
 			s.try(1, 1, "x", 10).At = nil
 			s.inspect("x", 30, holder(1, 1))
 		}, ""},
-		"what is withdrawn without an answer is seen": {func(s *builder) {
+		"an unacknowledged withdrawal is seen holding": {func(s *builder) {
 			o := s.refused(1, "x", history.Abandoned, 10)
 			o.Status, o.Return = history.Unknown, 0 // it has no position
 			s.inspect("x", 30, holder(1, 1))
 		}, ""},
-		"held by a session that is over, as it is told": {func(s *builder) {
+		"held by a session that is reported as ended": {func(s *builder) {
 			s.open(1)
 			s.try(1, 1, "x", 10)
 			s.try(2, 2, "x", 40)
@@ -275,7 +274,7 @@ func TestWitnessRules(t *testing.T) {
 			s.try(1, 1, "x", 10)
 			s.try(2, 2, "x", 40)
 			o := s.renew(1, 60)
-			o.Call, o.Return = 12, 62 // its TTL is over when the other is granted
+			o.Call, o.Return = 12, 62 // its TTL has expired when the other is granted
 		}, "cannot be"},
 		"held by a session that has its TTL still": {func(s *builder) {
 			s.open(1)
@@ -289,7 +288,7 @@ func TestWitnessRules(t *testing.T) {
 			s.try(2, 2, "x", 40)
 			s.add(history.Op{Kind: history.Close, Session: 1, Call: 60})
 		}, "cannot be"},
-		"held by a session of which nobody knows whether it was closed": {func(s *builder) {
+		"held by a session whose close has an unknown outcome": {func(s *builder) {
 			s.try(1, 1, "x", 10)
 			s.add(history.Op{Kind: history.Close, Session: 1, Call: 15, Status: history.Unknown})
 			s.try(2, 2, "x", 40)
@@ -307,7 +306,7 @@ func TestWitnessRules(t *testing.T) {
 			s.release(1, 1, 30).Client = 11
 			s.inspect("x", 40, holder(1, 2))
 		}, "cannot be"},
-		"given back without an answer, by a service without tokens": {func(s *builder) {
+		"released without a response, by a service without tokens": {func(s *builder) {
 			s.try(1, 1, "x", 10).Tokens = nil
 			o := s.release(1, 1, 20)
 			o.Status, o.At = history.Unknown, nil

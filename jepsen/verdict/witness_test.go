@@ -24,7 +24,7 @@ func opened(id int, session uint64) history.Op {
 	return history.Op{ID: id, Client: int(session), Kind: history.Open, Session: session, TTL: 1e9, Call: 1, Return: 2, Status: history.OK, At: at(uint64(id - 100))}
 }
 
-// Each change makes the service's own order wrong, or leaves it right.
+// Each change either invalidates the reported order or keeps it valid.
 func TestWitness(t *testing.T) {
 	turns := func() history.History {
 		return history.History{
@@ -38,10 +38,10 @@ func TestWitness(t *testing.T) {
 		spoil func(h history.History)
 		want  string
 	}{
-		"it is right":               {func(history.History) {}, ""},
-		"two hold it":               {func(h history.History) { h[1].At = at(32); h[1].Call = 11 }, "cannot be"},
-		"an answer before its time": {func(h history.History) { h[2].At = at(60) }, "was answered before"},
-		"the second first":          {func(h history.History) { h[2].Queued, h[4].Queued = at(26), at(19) }, "was overtaken"},
+		"it is right":                      {func(history.History) {}, ""},
+		"two hold it":                      {func(h history.History) { h[1].At = at(32); h[1].Call = 11 }, "cannot be"},
+		"a response precedes its position": {func(h history.History) { h[2].At = at(60) }, "returned before"},
+		"the second first":                 {func(h history.History) { h[2].Queued, h[4].Queued = at(26), at(19) }, "was overtaken"},
 		"a try past who waits": {func(h history.History) {
 			h[4].Queued, h[4].Wait, h[4].At, h[5].Call, h[5].Return, h[5].At = nil, 0, at(30), 31, 32, at(30)
 			h[5].At.Order = 2
@@ -50,25 +50,25 @@ func TestWitness(t *testing.T) {
 			h[4].Return = 30
 		}, "was overtaken"},
 		"a token falls": {func(h history.History) { h[2].Tokens[0] = 9; h[4].Tokens[0] = 8 }, "cannot be"},
-		"a try is refused where nobody is": {func(h history.History) {
+		"a try on a free lock fails": {func(h history.History) {
 			h[4].Status, h[4].Code, h[4].Call, h[4].At = history.Fail, history.Busy, 41, at(42)
 			h[5].Status, h[5].Code = history.Fail, history.NotHeld
-		}, "nobody held it"},
-		"a wait for nobody ends": {func(h history.History) {
+		}, "the lock was free"},
+		"a wait on a free lock times out": {func(h history.History) {
 			h[4].Status, h[4].Code, h[4].At = history.Fail, history.Timeout, at(42)
 			h[5].Status, h[5].Code = history.Fail, history.NotHeld
-		}, "nobody held it"},
-		"a wait for somebody ends": {func(h history.History) {
+		}, "the lock was free"},
+		"a wait on a held lock times out": {func(h history.History) {
 			h[4].Status, h[4].Code, h[4].At = history.Fail, history.Timeout, at(35)
 			h[5].Status, h[5].Code = history.Fail, history.NotHeld
 		}, ""},
-		"a wait for somebody unknown ends": {func(h history.History) {
+		"a wait behind an unknown holder times out": {func(h history.History) {
 			h[2].Status, h[2].Return = history.Unknown, 0
 			h[3].Status, h[3].Code = history.Fail, history.NotHeld
 			h[4].Status, h[4].Code, h[4].At = history.Fail, history.Timeout, at(42)
 			h[5].Status, h[5].Code = history.Fail, history.NotHeld
 		}, ""},
-		"what nobody has is released": {func(h history.History) { h[3].Grant = 77 }, "cannot be"},
+		"an unknown grant is released": {func(h history.History) { h[3].Grant = 77 }, "is impossible"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := turns()
@@ -84,8 +84,7 @@ func TestWitness(t *testing.T) {
 	}
 }
 
-// If one answer in a history of the machine is falsified, the witness nearly always
-// finds it.
+// The witness nearly always detects a single falsified response in a valid history.
 func TestWitnessFindsFalseAnswers(t *testing.T) {
 	lies, seen := 0, 0
 	for seed := range uint64(100) {
@@ -99,7 +98,7 @@ func TestWitnessFindsFalseAnswers(t *testing.T) {
 			if o.Kind != history.Acquire || o.Status != history.Fail || o.Code != history.Busy || len(o.Wants) != 1 || o.Wants[0].Mode != history.Exclusive {
 				continue
 			}
-			lies++ // it was not free, and is said to have been granted
+			lies++ // report a grant although the lock was not free
 			o.Status, o.Code, o.Grant = history.OK, "", 1<<40
 			if Witnessed(h).Verdict == Violated {
 				seen++

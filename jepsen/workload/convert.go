@@ -5,12 +5,12 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// A history has types of its own, so that other services can have histories too. These
-// functions convert what the lock machine is asked and answers.
+// Package history has its own types, so that it can describe other services. These functions
+// convert the state machine's commands and results.
 
 var modes = map[fsm.Mode]history.Mode{fsm.Exclusive: history.Exclusive, fsm.Shared: history.Shared, fsm.Counted: history.Permits}
 
-// Wants converts the names of an acquire.
+// Wants converts the lock specs of an acquire.
 func Wants(wants []fsm.LockSpec) (all []history.Want) {
 	for _, w := range wants {
 		all = append(all, history.Want{Name: w.Name, Mode: modes[w.Mode], Permits: uint32(w.Permits), Limit: uint32(w.Limit)})
@@ -27,7 +27,7 @@ func Holders(holders []fsm.HolderView) (all []history.Holder) {
 	return all
 }
 
-// Outcome converts the status of an answer.
+// Outcome converts a result's status.
 func Outcome(s fsm.Status) (status history.Status, code string) {
 	switch s {
 	case fsm.StatusOK:
@@ -35,10 +35,10 @@ func Outcome(s fsm.Status) (status history.Status, code string) {
 	case fsm.StatusSessionGone:
 		return history.Fail, history.NoSession
 	}
-	return history.Fail, s.String() // the machine's names are those of history's other codes
+	return history.Fail, s.String() // the other history codes match the state machine's names
 }
 
-// Position returns the position of an answer, or nil if no log entry gave it.
+// Position returns a result's position, or nil if it did not come from a log entry.
 func Position(r fsm.Result) *history.Position {
 	if r.Index == 0 {
 		return nil
@@ -46,7 +46,7 @@ func Position(r fsm.Result) *history.Position {
 	return &history.Position{Index: uint64(r.Index), Order: r.Order}
 }
 
-// SetGrant records in o which grant an acquire got.
+// SetGrant records an acquire's grant in o.
 func SetGrant(o *history.Op, r fsm.Result) {
 	o.Grant, o.Count = uint64(r.Grant), r.Count
 	o.Tokens = []uint64{uint64(r.Token)}

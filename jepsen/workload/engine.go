@@ -13,30 +13,28 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// An Engine runs applications, each with a lockapi.Client of its own. It tests the
-// client's engine, and above all when the client stops believing that it holds a lock.
-// All applications want one name, and write to one resource while they believe that
-// they hold it.
+// An Engine runs applications, each with its own lockapi.Client. It tests the client library,
+// especially when its local lease expires. All applications contend for one lock, and write to one
+// resource while they believe that they hold it.
 type Engine struct {
 	Seed        uint64
 	Clients     int
-	FirstClient int // number of the first client; clients that share a resource need different numbers
+	FirstClient int // number of the first client; must be unique among users of a resource
 	Time        time.Duration
 	TTL         time.Duration
 	Name        string
-	// Resource is what they write to. It may be shared with other processes.
+	// Resource is the resource that they write to. Other processes can share it.
 	Resource AnyResource
-	// Clock times the beliefs. All who want the lock need the same clock.
+	// Clock timestamps the beliefs. All contenders must use the same clock.
 	Clock func() int64
-	// Work is the time between reading the resource and writing it. For the first half
-	// an application checks the lock all the time, then it relies on it. A pause in the
-	// first half must be noticed by the client's engine, a pause in the second half by
-	// the resource.
+	// Work is the time between reading and writing the resource. An application checks the lock
+	// continuously during the first half, and then relies on it. The client must detect a pause in
+	// the first half, and the resource a pause in the second.
 	Work time.Duration
 	// Open connects a client to the service.
 	Open func(client int) (backend.Backend, error)
-	// OnBelief is called each time a belief has grown, for a process that may be killed
-	// before Run returns. It may be nil.
+	// OnBelief, if not nil, is called whenever a belief grows. It is for processes that might be
+	// killed before Run returns.
 	OnBelief func(history.Belief) error
 
 	mu      sync.Mutex // guards the fields below
@@ -44,11 +42,11 @@ type Engine struct {
 	errs    []error
 }
 
-// longHoldOneIn: one hold in so many may outlast the TTL, so that renewals are tested.
-// The others are short, so that there are many.
+// One in longHoldOneIn holds can outlast the TTL, to test renewals. The rest are short, so that
+// there are many.
 const longHoldOneIn = 50
 
-// AnyResource is a Resource of this process or of another.
+// AnyResource is a local or remote Resource.
 type AnyResource interface {
 	Read(ReadRequest) (ReadResult, error)
 	Write(WriteRequest) error
@@ -60,8 +58,8 @@ var (
 	_ AnyResource = (*RemoteResource)(nil)
 )
 
-// Run runs the applications until the time is up or ctx ends. It returns what each
-// believed and when, and an error for what contradicts the resource.
+// Run runs the applications until Time has elapsed or ctx ends. It returns their beliefs, and an
+// error if the resource contradicts any.
 func (e *Engine) Run(ctx context.Context) ([]history.Belief, error) {
 	ctx, cancel := context.WithTimeout(ctx, e.Time)
 	defer cancel()
@@ -83,7 +81,7 @@ func (e *Engine) fail(err error) {
 	e.errs = append(e.errs, err)
 }
 
-// runClient acquires and holds the lock again and again, sometimes with a new session.
+// runClient repeatedly acquires and holds the lock, occasionally starting a new session.
 func (e *Engine) runClient(ctx context.Context, number int) error {
 	b, err := e.Open(number)
 	if err != nil {
@@ -97,7 +95,7 @@ func (e *Engine) runClient(ctx context.Context, number int) error {
 		if err != nil {
 			return err
 		}
-		for ctx.Err() == nil && failure == nil && rng.IntN(50) > 0 { // sometimes with another session
+		for ctx.Err() == nil && failure == nil && rng.IntN(50) > 0 {
 			grant, gaveUp, err := e.acquire(ctx, client, rng)
 			if gaveUp {
 				continue
@@ -121,8 +119,8 @@ func (e *Engine) runClient(ctx context.Context, number int) error {
 	return failure
 }
 
-// acquire waits for the lock. One call in three has a deadline, and may give up before
-// the service has the acquire.
+// acquire waits for the lock. One call in three has a deadline, which can expire before the request
+// reaches the service.
 func (e *Engine) acquire(ctx context.Context, client *lockapi.Client, rng *rand.Rand) (_ *lockapi.Grant, gaveUp bool, err error) {
 	waitCtx, done := ctx, context.CancelFunc(func() {})
 	if rng.IntN(3) == 0 {
@@ -133,14 +131,13 @@ func (e *Engine) acquire(ctx context.Context, client *lockapi.Client, rng *rand.
 	return grant, err != nil && waitCtx.Err() != nil, err
 }
 
-// hold keeps a grant for a while, and writes to the resource as long as the grant is
-// valid. It returns an error of the resource, or one for a belief that the resource
-// disproves.
+// hold keeps a grant for about d, writing to the resource while the grant is valid. It returns an
+// error if the resource fails or contradicts the client's belief.
 func (e *Engine) hold(ctx context.Context, number int, grant *lockapi.Grant, d time.Duration) error {
 	belief := history.Belief{Client: number, Token: uint64(grant.Token), From: e.Clock()}
 	defer func() {
 		if belief.To == 0 {
-			return // it was lost before the first look
+			return // lost before the first check
 		}
 		e.mu.Lock()
 		defer e.mu.Unlock()
@@ -158,7 +155,7 @@ func (e *Engine) hold(ctx context.Context, number int, grant *lockapi.Grant, d t
 			}
 		}
 		if sure && seen.Overtaken {
-			return fmt.Errorf("client %d is sure of the lock with token %d, and the resource has seen a greater one", number, belief.Token)
+			return fmt.Errorf("client %d is sure of the lock with token %d, but the resource has seen a higher one", number, belief.Token)
 		}
 		if !sure {
 			return nil
@@ -175,12 +172,11 @@ func (e *Engine) hold(ctx context.Context, number int, grant *lockapi.Grant, d t
 	}
 }
 
-// watch checks the grant again and again, and reports whether it is still valid. It
-// does not sleep: after a pause of the process the next check comes before any answer
-// of the service is read.
+// watch polls the grant and reports whether it is still valid. It does not sleep, so that after a
+// process pause the next check runs before any response is read.
 func (e *Engine) watch(grant *lockapi.Grant, belief *history.Belief) (sure bool) {
 	for began := e.Clock(); ; {
-		now := e.Clock() // the clock first: the grant was valid at that time or later
+		now := e.Clock() // read the clock first: a valid grant was then valid at now
 		if !grant.Valid() {
 			return false
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
-// engine returns an Engine with one application, and what it reported OnBelief.
+// engine returns an Engine with one application, and the beliefs that it passed to OnBelief.
 func engine(t *testing.T, r AnyResource) (e *Engine, reported *[]history.Belief) {
 	machine := mem.New()
 	t.Cleanup(func() { machine.Close() })
@@ -24,7 +24,7 @@ func engine(t *testing.T, r AnyResource) (e *Engine, reported *[]history.Belief)
 	}, reported
 }
 
-// runUntilHeld runs the application until it has held the lock, which can take long on a busy machine.
+// runUntilHeld runs the application until it has held the lock, which can be slow on a busy host.
 func runUntilHeld(e *Engine) (beliefs []history.Belief, err error) {
 	for ; len(beliefs) == 0 && err == nil; e.Time *= 2 {
 		beliefs, err = e.Run(context.Background())
@@ -32,22 +32,22 @@ func runUntilHeld(e *Engine) (beliefs []history.Belief, err error) {
 	return beliefs, err
 }
 
-// An application that is sure of the lock although the resource has seen a greater
-// token is reported at once.
+// An application that trusts its lease although the resource has seen a higher token is reported
+// immediately.
 func TestEngineReportsOvertaken(t *testing.T) {
 	r := new(Resource)
 	if _, err := r.Read(ReadRequest{Client: 1, Token: math.MaxUint64}); err != nil {
 		t.Fatal(err)
 	}
 	e, reported := engine(t, r)
-	e.Time = time.Second // it ends at once if all is well
+	e.Time = time.Second // returns immediately if the test passes
 	beliefs, err := runUntilHeld(e)
 	if err == nil || !strings.Contains(err.Error(), "client 7 is sure of the lock") || len(beliefs) != 1 || len(*reported) != 1 {
 		t.Fatalf("%d beliefs, reported %d times, %v", len(beliefs), len(*reported), err)
 	}
 }
 
-// The last call of OnBelief for a belief has what Run returns.
+// The last OnBelief call for each belief matches what Run returns.
 func TestEngineOnBelief(t *testing.T) {
 	e, reported := engine(t, new(Resource))
 	e.Time = 100 * time.Millisecond

@@ -13,10 +13,10 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// Another service is tested. Here it is a map; with Redis, setNX would be SET NX PX, and
-// del a script that deletes the key if it has that value.
+// This example tests another service, here a map. With Redis, setNX would be SET NX PX, and del a
+// compare-and-delete script.
 func ExampleLeases() {
-	var keys sync.Map // name: the end of the lock that it has
+	var keys sync.Map // name -> expiry of the current lock
 	setNX := func(name string, until time.Time) bool {
 		had, taken := keys.LoadOrStore(name, until)
 		return !taken || time.Now().After(had.(time.Time)) && keys.CompareAndSwap(name, had, until)

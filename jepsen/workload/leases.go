@@ -13,51 +13,51 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// Leases is a Load for a service without sessions: each lock has a TTL of its own. It
-// needs one function, not a Backend.
+// Leases is a Load for a service without sessions, in which each lock has its own TTL. It needs one
+// function instead of a Backend.
 //
-// Clients try, hold for a moment or for longer than the TTL, renew if that is possible,
-// leave without releasing, and release twice, also what they have lost by then. A
-// Backend could not show that: it has to know that a session has ended before it asks.
+// Clients try to acquire, hold briefly or past the TTL, renew if they can, exit without releasing,
+// and release twice or after losing the lock. A Backend could not exercise the last case, because
+// it knows that a session has ended before it sends the request.
 //
-// In the history each lock is a session, which opens with the TTL, acquires and
-// releases. All fields but Lock may be zero.
+// The history models each lock as a session that opens with the TTL, acquires and releases. All
+// fields except Lock are optional.
 type Leases struct {
-	// Lock tries to acquire the name for at least ttl from the call on. The error is
+	// Lock tries to acquire the lock for at least ttl, counted from the call. It returns:
 	//
-	// 	lockapi.ErrNotAcquired  if somebody had it; without Wait, the checker verifies that somebody may have had it
-	// 	lockapi.ErrUnavailable  if it was not acquired for any other reason
-	// 	any other, such as a timeout, if it may have been acquired
+	//   - lockapi.ErrNotAcquired if the lock was held. Without Wait, the checker verifies that it
+	//     could have been.
+	//   - lockapi.ErrUnavailable if it definitely was not acquired for another reason.
+	//   - Any other error, such as a timeout, if it might have been acquired.
 	Lock func(ctx context.Context, name string, ttl time.Duration) (Lease, error)
 
 	Seed    uint64
-	Clients int           // 0: 8
-	Time    time.Duration // 0: 10 s
-	TTL     time.Duration // of a lock; 0: 1 s
-	Timeout time.Duration // of a call's context; 0: 2 s
-	Wait    time.Duration // for which Lock waits in a queue; 0: it only tries
-	Names   []string      // nil: two. They change every two TTLs: see Load.RenameEvery
+	Clients int           // default 8
+	Time    time.Duration // default 10 s
+	TTL     time.Duration // per lock; default 1 s
+	Timeout time.Duration // per call; default 2 s
+	Wait    time.Duration // how long Lock waits in a queue; 0 if it only tries
+	Names   []string      // default two names; rotated every two TTLs (see Load.RenameEvery)
 
 	record   *history.Recorder
-	sessions atomic.Uint64 // how many locks were tried
+	sessions atomic.Uint64 // attempts so far
 }
 
-// A Lease is a lock that was acquired.
+// A Lease is an acquired lock.
 type Lease struct {
-	// Token is greater than all tokens before; 0 if the service has none.
+	// Token is higher than all earlier tokens, or 0 if the service has none.
 	Token uint64
-	// Unlock releases this lock and no other. It may be called again, and after the
-	// TTL. The error is nil if the lock was held until now, lockapi.ErrNotHeld if it
-	// was not, lockapi.ErrUnavailable if nothing was done, and any other if the outcome
-	// is unknown. A service that does not tell whether the lock was held returns
-	// ErrUnknown.
+	// Unlock releases this lock and no other. It can be called repeatedly, and after the TTL. It
+	// returns nil if the lock was still held, lockapi.ErrNotHeld if it was not,
+	// lockapi.ErrUnavailable if the call had no effect, and any other error if the outcome is
+	// unknown. A service that does not report whether the lock was held returns ErrUnknown.
 	Unlock func(ctx context.Context) error
-	// Renew starts the TTL anew from the call on, with the errors of Unlock. It is nil
-	// if the service cannot renew.
+	// Renew restarts the TTL from the time of the call, and returns the same errors as Unlock. It
+	// is nil if the service cannot renew.
 	Renew func(ctx context.Context) error
 }
 
-// Run runs the clients until the time is up or ctx ends.
+// Run runs the clients until Time has elapsed or ctx ends.
 func (l *Leases) Run(ctx context.Context, record *history.Recorder) {
 	l.record = record
 	l.setDefaults()
@@ -70,8 +70,8 @@ func (l *Leases) Run(ctx context.Context, record *history.Recorder) {
 			for ; ctx.Err() == nil; c.number += l.Clients {
 				for c.tryOnce(ctx) {
 				}
-				// Without a pause there would be too many operations with an unknown outcome
-				// while the service is down, and no order would be found in time.
+				// Back off. Otherwise an outage produces so many unknown outcomes that the search
+				// times out.
 				sleep(ctx, l.TTL/4)
 			}
 		})
@@ -97,8 +97,8 @@ func (l *Leases) setDefaults() {
 	}
 }
 
-// A leaseClient is a client. It becomes another one, with another number, after an
-// operation with an unknown outcome and after it left without releasing.
+// A leaseClient is one client. It takes a new number after an unknown outcome and after a simulated
+// crash.
 type leaseClient struct {
 	*Leases
 	number int
@@ -130,8 +130,7 @@ func (c *leaseClient) call(ctx context.Context, o history.Op, lost string, call 
 	return err, true
 }
 
-// tryOnce is one lock, from the try to the end. It returns false if the client is to be
-// replaced.
+// tryOnce runs one lock from acquire to release. It returns false if the client must be replaced.
 func (c *leaseClient) tryOnce(ctx context.Context) (alive bool) {
 	if ctx.Err() != nil {
 		return false
@@ -140,7 +139,7 @@ func (c *leaseClient) tryOnce(ctx context.Context) (alive bool) {
 	name := fmt.Sprintf("%s/%d", c.Names[c.rng.IntN(len(c.Names))], round)
 	session := c.sessions.Add(1)
 	var lease Lease
-	// The session begins before the acquire, since its TTL counts from that call.
+	// The session opens before the acquire, because its TTL counts from that call.
 	_, _ = c.call(ctx, history.Op{Kind: history.Open, Session: session, TTL: int64(c.TTL)}, "", func(context.Context, *history.Op) error { return nil })
 	try := history.Op{Kind: history.Acquire, Session: session, Wait: int64(c.Wait), Wants: []history.Want{{Name: name, Mode: history.Exclusive}}}
 	err, known := c.call(ctx, try, history.Unavailable, func(ctx context.Context, o *history.Op) (err error) {
@@ -163,7 +162,7 @@ func (c *leaseClient) tryOnce(ctx context.Context) (alive bool) {
 	}
 }
 
-// hold uses a lock that was acquired, and releases it.
+// hold uses an acquired lock and releases it.
 func (c *leaseClient) hold(ctx context.Context, session uint64, lease Lease) (alive bool) {
 	if c.rng.IntN(2) == 0 {
 		sleep(ctx, time.Duration(c.rng.IntN(10))*time.Millisecond)
@@ -178,10 +177,10 @@ func (c *leaseClient) hold(ctx context.Context, session uint64, lease Lease) (al
 			return false
 		}
 		sleep(ctx, c.TTL*time.Duration(c.rng.IntN(120))/100)
-	case n < 12: // it releases too late
+	case n < 12: // a late release
 		sleep(ctx, c.TTL*time.Duration(50+c.rng.IntN(150))/100)
 	}
-	lost := history.NoSession // it ran out
+	lost := history.NoSession // it expired
 	for range 1 + c.rng.IntN(10)/9 {
 		release := history.Op{Kind: history.Release, Session: session, Grant: session}
 		err, known := c.call(ctx, release, lost, func(ctx context.Context, _ *history.Op) error { return lease.Unlock(ctx) })

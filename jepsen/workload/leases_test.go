@@ -16,7 +16,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// A service has locks as keys with a TTL, and at most one bug.
+// A service stores locks as keys with a TTL, and has at most one bug.
 type service struct {
 	bug string
 
@@ -56,7 +56,7 @@ func (s *service) Lock(_ context.Context, name string, ttl time.Duration) (workl
 	}
 	s.locks[name] = lock{token, time.Now().Add(ttl)}
 	answered := error(nil)
-	if token%64 == 7 { // the answer is lost, and it is held
+	if token%64 == 7 { // granted, but the response is lost
 		answered = context.DeadlineExceeded
 	}
 	return workload.Lease{
@@ -84,12 +84,11 @@ func (s *service) Lock(_ context.Context, name string, ttl time.Duration) (workl
 	}, answered
 }
 
-// judged returns the history of twenty seconds with the service, and its verdict. Time
-// is virtual.
+// judged runs against the service for twenty virtual seconds and returns the history and verdict.
 func judged(t *testing.T, bug string) (h history.History, found verdict.Linear) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &service{bug: bug, locks: make(map[string]lock)}
-		// Each call takes a moment: otherwise everything happens at one time.
+		// Calls must take some time, or all timestamps would be equal.
 		slow := func(ctx context.Context, name string, ttl time.Duration) (workload.Lease, error) {
 			time.Sleep(time.Millisecond)
 			l, err := s.Lock(ctx, name, ttl)
@@ -99,7 +98,7 @@ func judged(t *testing.T, bug string) (h history.History, found verdict.Linear) 
 			return l, err
 		}
 		record := history.NewRecorder()
-		time.Sleep(time.Millisecond) // a Return of 0 means no answer
+		time.Sleep(time.Millisecond) // a Return of 0 means no response
 		load := workload.Leases{Lock: slow, Seed: 1, Time: 20 * time.Second, TTL: 200 * time.Millisecond}
 		load.Run(t.Context(), record)
 		h = record.History()
@@ -141,8 +140,7 @@ func TestLeasesOfBadLocks(t *testing.T) {
 	}
 }
 
-// If the service is down and refuses at once, clients pause: with too many unknown
-// outcomes no order is found.
+// Clients back off when the service fails fast, because too many unknown outcomes stall the search.
 func TestLeasesOfUnavailableService(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		down := func(context.Context, string, time.Duration) (workload.Lease, error) {
@@ -152,7 +150,7 @@ func TestLeasesOfUnavailableService(t *testing.T) {
 		time.Sleep(time.Millisecond)
 		load := workload.Leases{Lock: down, Seed: 1, Clients: 4, Time: 20 * time.Second, TTL: time.Second}
 		load.Run(t.Context(), record)
-		if n := len(record.History()); n < 2*4*20 || n > 2*4*(4*20+1) { // an open and an acquire, four times a TTL
+		if n := len(record.History()); n < 2*4*20 || n > 2*4*(4*20+1) { // an open and an acquire, four times per TTL
 			t.Errorf("%d operations", n)
 		}
 	})

@@ -8,13 +8,13 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// leftoverTTLs is how many TTLs the sessions of clients that left may live. One would
-// do, but the machine's time stands still while there is no leader.
+// leftoverTTLs is how many TTLs an abandoned session may survive. One would be enough, but machine
+// time stops while there is no leader.
 const leftoverTTLs = 10
 
-// AwaitNoHolders waits until the names are free after Run: clients left without closing
-// their sessions, which have to expire. The error says what is still held after ten
-// TTLs. It is nil if ctx ends or the service does not answer: then it is not known.
+// AwaitNoHolders waits, after Run, until the sessions that clients left open have expired and all
+// locks are free. The error names a lock that is still held after ten TTLs. It returns nil if ctx
+// ends or the service does not respond, because the state is then unknown.
 func (l *Load) AwaitNoHolders(ctx context.Context) error {
 	until := time.Now().Add(leftoverTTLs * l.TTL)
 	ticker := time.NewTicker(l.TTL / leftoverTTLs)
@@ -25,7 +25,7 @@ func (l *Load) AwaitNoHolders(ctx context.Context) error {
 		case known && held == "", expired && !known:
 			return nil
 		case expired:
-			return fmt.Errorf("%s, %v after everybody has left it", held, leftoverTTLs*l.TTL)
+			return fmt.Errorf("%s, %v after all clients exited", held, leftoverTTLs*l.TTL)
 		}
 		select {
 		case <-ticker.C:
@@ -35,8 +35,7 @@ func (l *Load) AwaitNoHolders(ctx context.Context) error {
 	}
 }
 
-// findHeld returns a lock that is held, if there is one, and whether the service
-// answered.
+// findHeld returns a held lock, if any, and reports whether the service responded.
 func (l *Load) findHeld(ctx context.Context, b backend.Backend) (held string, known bool) {
 	ctx, cancel := context.WithTimeout(ctx, l.TTL)
 	defer cancel()

@@ -12,8 +12,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
-// What a client held that left is free after its TTL. A lock that is held for longer is
-// an error.
+// A departed client's locks are free after its TTL. A lock that is held for longer is an error.
 func TestAwaitNoHolders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := mem.New()

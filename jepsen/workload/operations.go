@@ -12,9 +12,8 @@ import (
 	"github.com/lockd-io/lockd/transport/agent"
 )
 
-// run does one random operation after the other, until the session has ended, the
-// client does not know the outcome of an operation, or it leaves without closing the
-// session.
+// run performs random operations until the session ends, an outcome is unknown, or the client
+// simulates a crash.
 func (s *session) run(ctx context.Context) {
 	c := s.client
 	for ctx.Err() == nil {
@@ -31,7 +30,7 @@ func (s *session) run(ctx context.Context) {
 			alive = s.store(ctx)
 		case n < 93:
 			alive = s.renew(ctx)
-		case n < 95: // it renews too late
+		case n < 95: // a late renewal
 			sleep(ctx, time.Duration(s.ttl)*time.Duration(c.rng.IntN(150))/100)
 		case n < 97: // a crash
 			return
@@ -52,7 +51,7 @@ func (s *session) run(ctx context.Context) {
 	}
 }
 
-// burst is how many operations a client does on average before it rests.
+// burst is the average number of operations between rests.
 const burst = 16
 
 func sleep(ctx context.Context, d time.Duration) {
@@ -99,13 +98,13 @@ func (s *session) acquire(ctx context.Context) (alive bool) {
 	}
 	recorded := c.call(op)
 	waitCtx, cancel := ctx, func() {}
-	if cmd.Wait > 0 && c.rng.IntN(8) == 0 { // it gives up early, maybe before a node has the acquire
+	if cmd.Wait > 0 && c.rng.IntN(8) == 0 { // give up early, possibly before a node has the acquire
 		waitCtx, cancel = context.WithTimeout(ctx, time.Duration(c.rng.Int64N(int64(cmd.Wait))>>c.rng.IntN(12)))
 	}
 	defer cancel()
 	r, err := c.sendUntilAnswered(waitCtx, s, cmd)
 	if err == nil && r.Status == fsm.StatusQueued {
-		if r.Order > 0 { // otherwise it answers a copy, and does not say where the wait began
+		if r.Order > 0 { // a response to a duplicate has no queue position
 			recorded.Queued = Position(r)
 		}
 		r, err = s.awaitGrant(waitCtx, cmd.Seq)
@@ -121,14 +120,14 @@ func (s *session) acquire(ctx context.Context) (alive bool) {
 	return c.record(recorded, r, err) && r.Status != fsm.StatusSessionGone
 }
 
-// abandon withdraws the acquire with that number, which may not have arrived yet.
+// abandon withdraws the acquire with sequence number seq, which might not have arrived yet.
 func (s *session) abandon(ctx context.Context, acquire *history.Op, seq fsm.Seq) (alive bool) {
 	c := s.client
 	c.switchBackend()
 	cmd := s.numbered(fsm.Command{Op: fsm.OpAbandon, Target: seq})
-	cmd.Mark = seq // the acquire was not answered
+	cmd.Mark = seq // the acquire got no response
 	r, err := c.sendUntilAnswered(ctx, s, cmd)
-	acquire.Queued = nil // its position does not matter any more
+	acquire.Queued = nil // its position no longer matters
 	if err != nil {
 		c.load.record.Return(acquire, history.Unknown, history.Abandoned)
 		return false
@@ -143,7 +142,7 @@ func (s *session) release(ctx context.Context) (alive bool) {
 	c := s.client
 	at := c.rng.IntN(len(s.held))
 	h := s.held[at]
-	if c.rng.IntN(6) > 0 { // otherwise it releases the grant again later
+	if c.rng.IntN(6) > 0 { // otherwise release the grant again later
 		s.held = slices.Delete(s.held, at, at+1)
 	}
 	op := c.call(history.Op{Kind: history.Release, Session: uint64(s.id), Grant: uint64(h.grant), Wants: h.wants})
@@ -151,11 +150,12 @@ func (s *session) release(ctx context.Context) (alive bool) {
 	return c.record(op, r, err) && r.Status != fsm.StatusSessionGone
 }
 
-// store stores a value that no other operation has, or removes the last. The service must refuse it for a lock that others can hold, too.
+// store stores a unique value or clears the current one. The service must reject this for a
+// non-exclusive lock.
 func (s *session) store(ctx context.Context) (alive bool) {
 	c := s.client
 	h, at, value := held{}, 0, ""
-	for range 4 { // to find one that can have a value
+	for range 4 { // look for an exclusive hold
 		h = s.held[c.rng.IntN(len(s.held))]
 		if at = c.rng.IntN(len(h.wants)); h.wants[at].Mode == history.Exclusive {
 			break
@@ -172,8 +172,8 @@ func (s *session) store(ctx context.Context) (alive bool) {
 	return c.record(op, r, err) && r.Status != fsm.StatusSessionGone
 }
 
-// releaseForeign tries to release the grant that was given last, to whichever session.
-// The service must refuse that unless it was this one.
+// releaseForeign tries to release the most recent grant of any session. The service must reject
+// this unless the grant is this session's.
 func (s *session) releaseForeign(ctx context.Context) (alive bool) {
 	grant := fsm.GrantID(s.client.load.lastGrant.Load())
 	if grant == 0 || slices.ContainsFunc(s.held, func(h held) bool { return h.grant == grant }) {
@@ -198,7 +198,7 @@ func (s *session) close(ctx context.Context) {
 	s.client.record(op, r, err)
 }
 
-// inspect records who holds a name.
+// inspect records the holders of a lock.
 func (s *session) inspect(ctx context.Context) (alive bool) {
 	c := s.client
 	op := c.call(history.Op{Kind: history.Inspect, Name: s.randomWants()[0].Name})
@@ -209,7 +209,7 @@ func (s *session) inspect(ctx context.Context) (alive bool) {
 		c.load.record.Return(op, history.Fail, history.Unavailable)
 		return true
 	}
-	if len(view.Locks) > 0 { // some services show only locks that are held
+	if len(view.Locks) > 0 { // some services list only held locks
 		op.Holders, op.Value = Holders(view.Locks[0].Holders), view.Locks[0].Stored.Value
 	}
 	if view.Index != 0 {

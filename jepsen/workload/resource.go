@@ -5,68 +5,65 @@ import (
 	"sync"
 )
 
-// A Resource is what applications write to while they hold the lock: a number that each
-// reads and writes back greater by one. There are two copies. The fenced one refuses a
-// write whose token is smaller than the greatest that it has seen. The unfenced twin
-// takes every write, and shows what tokens are for.
+// A Resource is a counter that applications increment, with a separate read and write, while they
+// hold the lock. It has two copies. The fenced copy rejects a write whose token is lower than the
+// highest it has seen. Its unfenced twin accepts every write, to show what the tokens prevent.
 //
-// Reads have to carry the token too: s1 reads with token 1 and is paused, its session
-// expires, s2 reads with token 2, and s1 resumes and writes. If only writes had tokens,
-// 1 would still be the greatest. The resource would take the write of s1, and s2, which
-// read before, would undo it.
+// Reads must carry the token too: s1 reads with token 1 and is paused, its session expires, s2
+// reads with token 2, and s1 resumes and writes. If only writes had tokens, 1 would still be the
+// highest. The resource would accept s1's write, and s2 would then overwrite it.
 //
-// Any number of applications may use it. The zero value is ready.
+// A Resource is safe for concurrent use. The zero value is ready to use.
 type Resource struct {
 	mu    sync.Mutex // guards the fields below
-	fence uint64     // the greatest token that was seen
+	fence uint64     // the highest token seen
 	tally Tally
 }
 
-// A ReadRequest says who reads, and with which token.
+// A ReadRequest identifies the reader and its token.
 type ReadRequest struct {
 	Client int
 	Token  uint64
 }
 
-// A ReadResult is the answer to a ReadRequest.
+// A ReadResult is the response to a ReadRequest.
 type ReadResult struct {
-	Overtaken bool // a greater token was seen before
+	Overtaken bool // the resource has seen a higher token
 	Fenced    int
 	Unfenced  int
 }
 
-// A WriteRequest has the numbers that an application read, each greater by one.
+// A WriteRequest carries the incremented counters.
 type WriteRequest struct {
 	Client           int
 	Token            uint64
 	Fenced, Unfenced int
 }
 
-// A Tally counts the writes of a resource. Each write adds one to what was read, so
-// that a number equals the count of its writes if none was lost. The difference is the
-// number of lost writes. A write that is based on a number from before a loss may make
-// up for that loss, but never for the first.
+// A Tally counts a resource's writes. Each write increments the value that was read, so the number
+// of lost writes is the write count minus the counter. A write based on a value from before a loss
+// can mask that loss, but never the first one.
 type Tally struct {
 	AtWork   int // the client that read last; 0 once it has written
 	Fenced   int
-	Taken    int // writes to Fenced
+	Taken    int // accepted writes to Fenced
 	Refused  int
 	Unfenced int
 	Written  int // writes to Unfenced
 }
 
-// Lost returns how many writes the fenced copy took and lost.
+// Lost returns the number of accepted writes that the fenced copy lost.
 func (t Tally) Lost() int { return t.Taken - t.Fenced }
 
-// TwinLost returns how many writes the unfenced twin took and lost.
+// TwinLost returns the number of writes that the unfenced twin lost.
 func (t Tally) TwinLost() int { return t.Written - t.Unfenced }
 
-// String returns the tally in a line.
+// String returns a one-line summary.
 func (t Tally) String() string {
 	return fmt.Sprintf("unfenced twin: %d of %d updates lost; fenced: %d lost, %d refused", t.TwinLost(), t.Written, t.Lost(), t.Refused)
 }
 
-// Read returns both numbers, and shows the token to the fence.
+// Read returns both counters and raises the fence to the reader's token.
 func (r *Resource) Read(by ReadRequest) (ReadResult, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -76,8 +73,7 @@ func (r *Resource) Read(by ReadRequest) (ReadResult, error) {
 	return ReadResult{Overtaken: overtaken, Fenced: r.tally.Fenced, Unfenced: r.tally.Unfenced}, nil
 }
 
-// Write replaces the number of the twin, and that of the fenced copy unless a greater
-// token was seen.
+// Write sets the twin's counter, and also the fenced counter unless a higher token has been seen.
 func (r *Resource) Write(w WriteRequest) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

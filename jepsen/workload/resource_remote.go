@@ -10,12 +10,12 @@ import (
 	"time"
 )
 
-// RemoteWork is the time between reading and writing for applications in several
-// processes. It is long, so that many pauses fall into it.
+// RemoteWork is the time between read and write for applications in separate processes. It is long
+// so that many pauses hit it.
 const RemoteWork = 6 * time.Millisecond
 
-// Listen listens at the address of a resource: HOST:PORT, or the path of a Unix socket,
-// which has a slash and reaches across network namespaces.
+// Listen listens on a resource's address: HOST:PORT, or a Unix socket path, which must contain a
+// slash and works across network namespaces.
 func Listen(address string) (net.Listener, error) {
 	return net.Listen(network(address), address)
 }
@@ -30,8 +30,9 @@ func network(address string) string {
 // Serve is ServeResource.
 func (r *Resource) Serve(l net.Listener) error { return ServeResource(l, r) }
 
-// A question is what one process asks the resource of another. It has a request, or wants the tally. (net/rpc would find methods by their names, and then
-// the linker has to keep all that the program does not use.)
+// A question is a request to a remote resource. If both fields are nil, it asks for the tally.
+// net/rpc is avoided because it looks methods up by name, which stops the linker from removing
+// unused ones.
 type question struct {
 	Read  *ReadRequest
 	Write *WriteRequest
@@ -85,20 +86,20 @@ func answer(r AnyResource, q question) (a reply) {
 	return a
 }
 
-// A RemoteResource is a resource of another process. Any goroutine may use it.
+// A RemoteResource is a resource in another process. It is safe for concurrent use.
 type RemoteResource struct {
 	conn net.Conn
 
-	mu   sync.Mutex // for one question at a time
+	mu   sync.Mutex // serializes requests
 	to   *gob.Encoder
 	from *gob.Decoder
 }
 
-// DialResource connects to the resource that is served at an address.
+// DialResource connects to the resource at address.
 func DialResource(address string) (*RemoteResource, error) {
 	conn, err := net.Dial(network(address), address)
 	if err != nil {
-		return nil, fmt.Errorf("no resource is shared there: %w", err)
+		return nil, fmt.Errorf("cannot connect to the resource: %w", err)
 	}
 	return &RemoteResource{conn: conn, to: gob.NewEncoder(conn), from: gob.NewDecoder(conn)}, nil
 }
@@ -118,13 +119,13 @@ func (s *RemoteResource) ask(q question) (a reply, err error) {
 	return a, nil
 }
 
-// Read is Resource.Read. After an error the token may have been seen.
+// Read is Resource.Read. After an error, the resource might have seen the token.
 func (s *RemoteResource) Read(by ReadRequest) (ReadResult, error) {
 	a, err := s.ask(question{Read: &by})
 	return a.Seen, err
 }
 
-// Write is Resource.Write. After an error the write may have been done.
+// Write is Resource.Write. After an error, the write might have been applied.
 func (s *RemoteResource) Write(w WriteRequest) error {
 	_, err := s.ask(question{Write: &w})
 	return err

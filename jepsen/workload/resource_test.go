@@ -11,8 +11,8 @@ import (
 	"go.uber.org/goleak"
 )
 
-// replay runs a sequence of reads (r1: by application 1, with token 1) and writes (w1:
-// of what it read last), and returns the tally.
+// replay runs a sequence of reads and writes and returns the tally. r1 is a read by application 1
+// with token 1, and w1 is its write based on that read.
 func replay(t *testing.T, r AnyResource, steps string) Tally {
 	t.Helper()
 	read := map[int]ReadResult{}
@@ -52,7 +52,7 @@ var sequences = map[string]struct {
 	"paused, and reads and writes on":      {"r1 w1 r2 w2 r1 w1", 1, 0, 0},
 	"two paused":                           {"r1 r2 r3 w3 w1 w2", 2, 0, 2},
 	"the first is late again":              {"r1 w1 r2 w2 r1 r2 w2 w1", 1, 0, 1},
-	// Two applications that believe at once and have one token: no fence helps.
+	// Fencing cannot help if two concurrent holders share a token.
 	"two with one token": {"r1 w1 r1 w1 w1", 0, 1, 1},
 }
 
@@ -116,7 +116,7 @@ func TestRemoteResource(t *testing.T) {
 			t.Error("read after Close")
 		}
 		if _, err := DialResource(l.Addr().String()); err == nil {
-			t.Error("shared by nobody")
+			t.Error("connected although no resource is served")
 		}
 	}
 }

@@ -13,11 +13,10 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// retryAfter is how long a client waits before it sends a command again.
+// retryAfter is the delay before a client retries a command.
 const retryAfter = 20 * time.Millisecond
 
-// A session talks to a backend by the contract of backend.Backend, without the client's
-// engine, which could hide faults.
+// A session uses a backend.Backend directly, bypassing lockapi.Client, which could mask bugs.
 type session struct {
 	client  *client
 	id      fsm.SessionID
@@ -27,24 +26,23 @@ type session struct {
 	renewal fsm.Seq
 	seen    fsm.EventID
 	held    []held
-	closed  bool // or it may be: its client has tried
+	closed  bool // a close was attempted
 	events  chan fsm.Outcome
 	ctx     context.Context
 	stop    context.CancelFunc
-	attempt fsm.Seq // number of the last attach
-	detach  func()  // ends the present attachment
+	attempt fsm.Seq // sequence number of the last attach
+	detach  func()  // ends the current attachment
 }
 
 type held struct {
 	grant  fsm.GrantID
 	wants  []history.Want
-	tokens []uint64 // of the wants
+	tokens []uint64 // parallel to wants
 }
 
-// sendUntilAnswered sends a command until it is answered. Each time a client may choose
-// another backend, or send the command to two at once. The error is ErrUnknown if the
-// timeout passed and the command may have been done. s is the session that sends; nil
-// if it is not open yet.
+// sendUntilAnswered retries a command until it gets a response. Each attempt can use a different
+// backend, or two at the same time. The error is ErrUnknown if the timeout expired and the command
+// might have been executed. s is the sending session, or nil if it is not open yet.
 func (c *client) sendUntilAnswered(ctx context.Context, s *session, cmd fsm.Command) (fsm.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.load.Timeout)
 	defer cancel()
@@ -74,8 +72,7 @@ func (c *client) sendUntilAnswered(ctx context.Context, s *session, cmd fsm.Comm
 	}
 }
 
-// send sends a command once, or to two backends at once: then the two answers must be
-// equal.
+// send sends a command to one backend, or to two concurrently, which must respond identically.
 func (c *client) send(ctx context.Context, cmd fsm.Command) (fsm.Result, error) {
 	if !c.sendsTwice() {
 		return c.backend().Do(ctx, cmd)
@@ -94,7 +91,7 @@ func (c *client) send(ctx context.Context, cmd fsm.Command) (fsm.Result, error) 
 	o := <-other
 	switch {
 	case err == nil && o.err == nil && r != o.r && isFinal(cmd.Op, r) && isFinal(cmd.Op, o.r):
-		c.fail("one command was answered twice, and not alike: %+v and %+v to %+v", r, o.r, cmd)
+		c.fail("one command got two different responses: %+v and %+v to %+v", r, o.r, cmd)
 	case o.err == nil && o.r.Status != fsm.StatusBadSecret && (err != nil || !isFinal(cmd.Op, r)):
 		return o.r, nil
 	case errors.Is(o.err, lockapi.ErrUnknown) && (err != nil || r.Status == fsm.StatusBadSecret):
@@ -103,8 +100,8 @@ func (c *client) send(ctx context.Context, cmd fsm.Command) (fsm.Result, error) 
 	return r, err
 }
 
-// isFinal reports whether every copy of the command must get the same answer. Opens,
-// renewals and acquires that still wait are answered anew each time.
+// isFinal reports whether every duplicate of the command must get this response. Opens, renewals
+// and acquires that are still waiting get a fresh response each time.
 func isFinal(op fsm.Op, r fsm.Result) bool {
 	switch op {
 	case fsm.OpAcquire, fsm.OpRelease, fsm.OpStore:
@@ -140,8 +137,8 @@ func (c *client) open(ctx context.Context) *session {
 	return s
 }
 
-// attach receives the session's events through a backend, in place of the one before.
-// From then on the backend accepts the session's commands.
+// attach moves the session's event stream to a backend, which then also accepts the session's
+// commands.
 func (s *session) attach(ctx context.Context, index int) error {
 	s.attempt++
 	listening, leave := context.WithCancel(s.ctx)
@@ -171,21 +168,21 @@ func (s *session) attach(ctx context.Context, index int) error {
 	return nil
 }
 
-// numbered gives a command the next number of the session.
+// numbered assigns the session's next sequence number to a command.
 func (s *session) numbered(cmd fsm.Command) fsm.Command {
 	s.seq++
 	cmd.Session, cmd.Incarnation, cmd.Seq, cmd.Mark, cmd.Seen = s.id, 1, s.seq, s.seq, s.seen
 	return cmd
 }
 
-// awaitGrant waits for the end of the acquire with that number.
+// awaitGrant waits for the outcome of the acquire with sequence number seq.
 func (s *session) awaitGrant(ctx context.Context, seq fsm.Seq) (fsm.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.client.load.Wait+s.client.load.Timeout)
 	defer cancel()
 	renew := time.NewTicker(time.Duration(s.ttl) / 3)
 	defer renew.Stop()
 	if !s.client.sessionsExpire() && s.detach != nil {
-		renew.Stop() // nothing needs to be renewed, and another attachment would hide that an event was lost
+		renew.Stop() // nothing to renew, and reattaching would mask a lost event
 	}
 	for {
 		select {
@@ -199,7 +196,7 @@ func (s *session) awaitGrant(ctx context.Context, seq fsm.Seq) (fsm.Result, erro
 			case o.Kind == fsm.OutcomeGranted && o.Key.Seq == seq:
 				return o.Result, nil
 			}
-		case <-renew.C: // renew the session, and listen at a node that still answers
+		case <-renew.C: // renew the session, and move to a node that still responds
 			s.client.switchBackend()
 			if err := s.attach(ctx, s.client.index); errors.Is(err, lockapi.ErrSessionGone) {
 				return fsm.Result{Status: fsm.StatusSessionGone}, nil

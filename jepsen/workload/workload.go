@@ -1,12 +1,10 @@
-// Package workload runs clients that use a lock service in difficult ways, and records
-// what they are answered. It needs only a backend.Backend, so that it can test any
-// service that implements it.
+// Package workload runs clients that stress a lock service, and records their history. It can test
+// any service that implements backend.Backend.
 //
-// Clients contend for few names in every mode, let sessions expire, withdraw acquires,
-// and leave without releasing. Some stay with their node. The others choose a node at
-// random before each operation, and send one command in eight to two nodes at once.
-// Each has one operation in flight, and after an operation with an unknown outcome it
-// becomes another client, with another session.
+// Clients contend for a few locks in every mode, let sessions expire, withdraw acquires, and exit
+// without releasing. Some are pinned to a node. The rest choose a random node for each operation,
+// and send one command in eight to two nodes concurrently. Each client has one operation in flight.
+// After an unknown outcome it continues as a new client with a new session.
 package workload
 
 import (
@@ -24,40 +22,40 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A Load says what clients do, and for how long.
+// A Load configures a run of clients.
 type Load struct {
 	Seed    uint64
 	Clients int
 	Time    time.Duration
-	TTL     time.Duration // of sessions: half as long to twice as long
-	Wait    time.Duration // of acquires that wait
-	Timeout time.Duration // after which a client gives up waiting for an answer
+	TTL     time.Duration // sessions use half to twice this
+	Wait    time.Duration // for acquires that wait
+	Timeout time.Duration // how long a client waits for a response
 	Names   []Name
-	// RenameEvery is how often the clients change to new names: an order of a few
-	// thousand operations of one name can be found, one of a million cannot.
+	// RenameEvery is how often the clients switch to new lock names. The search can handle a few
+	// thousand operations per lock, but not a million.
 	RenameEvery time.Duration
-	// Rest is how long clients rest after each operation, on average. They do it now and
-	// then, after a burst. A service that answers in microseconds would fill the history.
+	// Rest is the average pause per operation, which clients take after each burst. It keeps a very
+	// fast service from flooding the history.
 	Rest time.Duration
-	// Backends are the ways to the service: each client starts with one of them.
+	// Backends are the connections to the service. Each client starts on one of them.
 	Backends []backend.Backend
-	// Pinned is the number of clients that stay with their backend.
+	// Pinned is the number of clients that never switch backends.
 	Pinned int
 
 	record    *history.Recorder
 	running   sync.WaitGroup
-	lastGrant atomic.Uint64 // the grant that was given last; 0 if none was
+	lastGrant atomic.Uint64 // the most recent grant, or 0
 
 	mu   sync.Mutex // guards errs
 	errs []error
 }
 
-// A Name is a lock that clients want.
+// A Name is a lock that clients contend for.
 type Name struct {
 	Name     string
-	Shared   bool     // it is also wanted shared
-	Limit    int      // of a semaphore; 0 for a lock
-	Together []string // names that are sometimes wanted with it
+	Shared   bool     // also acquired in shared mode
+	Limit    int      // semaphore size; 0 for a lock
+	Together []string // locks that are sometimes acquired with it
 }
 
 // Workloads returns the names of the workloads.
@@ -65,11 +63,10 @@ func Workloads() []string {
 	return []string{"mutex", "rwlock", "semaphore", "all", "mixed", EngineName}
 }
 
-// EngineName is the workload that runs an Engine, not a Load.
+// EngineName is the workload that runs an Engine instead of a Load.
 const EngineName = "engine"
 
-// Names returns the names that a workload uses, with a prefix, or nil if there is no
-// such workload.
+// Names returns a workload's locks, with the given prefix, or nil if there is no such workload.
 func Names(workload, prefix string) []Name {
 	a, b, c, s := prefix+"a", prefix+"b", prefix+"c", prefix+"s"
 	switch workload {
@@ -88,8 +85,8 @@ func Names(workload, prefix string) []Name {
 	}
 }
 
-// Run runs the clients until the time is up or ctx ends. The error lists commands that
-// had two answers, which a history cannot show.
+// Run runs the clients until Time has elapsed or ctx ends. The error lists commands that got two
+// different responses, which a history cannot show.
 func (l *Load) Run(ctx context.Context, record *history.Recorder) error {
 	l.record = record
 	ctx, cancel := context.WithTimeout(ctx, l.Time)
@@ -108,12 +105,12 @@ func (l *Load) Run(ctx context.Context, record *history.Recorder) error {
 // A client is one user of the service.
 type client struct {
 	load     *Load
-	number   int // it grows by Load.Clients when the client becomes another
+	number   int // grows by Load.Clients each time the client is replaced
 	rng      *rand.Rand
 	backends []backend.Backend
 	index    int
 	pinned   bool
-	stores   bool // the service has values of locks
+	stores   bool // the service supports lock values
 }
 
 func (c *client) backend() backend.Backend { return c.backends[c.index] }
@@ -158,13 +155,13 @@ func (c *client) record(o *history.Op, r fsm.Result, err error) (known bool) {
 	return true
 }
 
-// run uses one session after the other.
+// run uses a series of sessions until ctx ends.
 func (c *client) run(ctx context.Context) {
 	for ; ctx.Err() == nil; c.number += c.load.Clients {
 		if s := c.open(ctx); s != nil {
 			s.run(ctx)
-			if !c.sessionsExpire() && !s.closed { // it would last as long as this process
-				c.number += c.load.Clients // the last operation may be unanswered
+			if !c.sessionsExpire() && !s.closed { // the session would last as long as this process
+				c.number += c.load.Clients // the last operation might still be pending
 				left, done := context.WithTimeout(context.WithoutCancel(ctx), c.load.Timeout)
 				s.close(left)
 				done()
@@ -172,7 +169,7 @@ func (c *client) run(ctx context.Context) {
 			s.stop()
 			continue
 		}
-		select { // no node answered: try again
+		select { // no node responded: retry
 		case <-ctx.Done():
 		case <-time.After(retryAfter):
 		}
