@@ -6,7 +6,7 @@ import (
 	"strconv"
 )
 
-// Sizes of the drawings, in their own units.
+// Chart dimensions, in SVG units.
 const width, height = 1000.0, 160.0
 
 // An axis shows the time from 0 to Last.
@@ -17,11 +17,11 @@ type axis struct {
 }
 
 type tick struct {
-	At   float64 // on the drawing
+	At   float64 // position in the chart
 	Text string
 }
 
-// timeAxis returns an axis with at most 15 intervals, or more if they are hours.
+// timeAxis returns an axis with at most 15 intervals, or more if each is an hour.
 func timeAxis(last int64) axis {
 	a := axis{Last: seconds(last), Step: 3600}
 	for _, s := range []float64{1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800} {
@@ -36,11 +36,10 @@ func timeAxis(last int64) axis {
 	return a
 }
 
-// at returns where a time is drawn.
+// at returns the x coordinate of a time.
 func (a axis) at(ns int64) float64 { return width * seconds(ns) / a.Last }
 
-// round returns the least number of the form 1, 2 or 5 times a power of ten that is not
-// below n.
+// round rounds n up to 1, 2 or 5 times a power of ten.
 func round(n float64) float64 {
 	power := math.Pow(10, math.Floor(math.Log10(max(n, 1))))
 	for _, m := range []float64{1, 2, 5} {
@@ -51,8 +50,7 @@ func round(n float64) float64 {
 	return 10 * power
 }
 
-// linear returns the ticks of a vertical axis from 0 to top, which is at least the
-// greatest value.
+// linear returns the ticks of a vertical axis from 0 to top, which is at least greatest.
 func linear(greatest float64) (top float64, ticks []tick) {
 	top = round(greatest)
 	for i := range 5 {
@@ -62,7 +60,7 @@ func linear(greatest float64) (top float64, ticks []tick) {
 	return top, ticks
 }
 
-// The vertical axis of latencies is logarithmic.
+// The latency axis is logarithmic.
 const latencyMin, latencyMax = 1e5, 1e10 // nanoseconds
 
 func logarithmic() (ticks []tick) {

@@ -10,21 +10,21 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// A chart is drawn over the time axis, and has a vertical axis of its own.
+// A chart shares the time axis and has its own vertical axis.
 type chart struct {
 	Ticks   []tick
-	Bars    string // a path
+	Bars    string // an SVG path
 	Dots    []dots
 	Summary string
 }
 
-// dots are all dots of one kind, as one path: a dot is a line of length 0.
+// dots are all dots of one kind, as a single SVG path of zero-length lines.
 type dots struct {
 	Kind string // ok, fail or unknown
 	Path string
 }
 
-// barsMax is the number of bars in a chart of rates.
+// barsMax is the number of bars in the throughput chart.
 const barsMax = 200
 
 func (d *drawing) rate() {
@@ -47,10 +47,10 @@ func (d *drawing) rate() {
 		}
 	}
 	d.Rate.Bars = path.String()
-	d.Rate.Summary = fmt.Sprintf("%s a second on the average, %s at most", grouped(int(float64(total)/d.Time.Last+.5)), grouped(int(most+.5)))
+	d.Rate.Summary = fmt.Sprintf("%s per second on average, %s at most", grouped(int(float64(total)/d.Time.Last+.5)), grouped(int(most+.5)))
 }
 
-// dotsMax bounds the operations that are drawn: of more, only some are.
+// dotsMax limits the operations that are plotted. Larger histories are sampled.
 const dotsMax = 6000
 
 func (d *drawing) latencies() {
@@ -86,15 +86,14 @@ func (d *drawing) latencies() {
 	}
 	slices.Sort(took)
 	if n := len(took); n > 0 {
-		d.Latency.Summary = fmt.Sprintf("half at most %s, 99 of 100 at most %s, the longest %s", formatDuration(took[n/2]), formatDuration(took[n*99/100]), formatDuration(took[n-1]))
+		d.Latency.Summary = fmt.Sprintf("median %s, 99th percentile %s, maximum %s", formatDuration(took[n/2]), formatDuration(took[n*99/100]), formatDuration(took[n-1]))
 	}
 	if unknown > 0 && !d.Holds {
-		d.Latency.Summary += fmt.Sprintf("; %s had no answer", Plural(unknown, "operation", "operations"))
+		d.Latency.Summary += fmt.Sprintf("; %s got no response", Plural(unknown, "operation", "operations"))
 	}
 }
 
-// An interval is a row of the table with the numbers of the charts: the time between
-// two ticks.
+// An interval is a row of the charts' data table. It covers the time between two ticks.
 type interval struct {
 	From, To        string
 	Answers         int
@@ -104,7 +103,7 @@ type interval struct {
 }
 
 func (d *drawing) intervals() {
-	n := max(1, int(math.Ceil(d.Time.Last/d.Time.Step-.05))) // a short rest belongs to the last
+	n := max(1, int(math.Ceil(d.Time.Last/d.Time.Step-.05))) // a short remainder joins the last interval
 	all := make([]interval, n)
 	took := make([][]int64, n)
 	at := func(ns int64) int { return min(n-1, int(seconds(ns)/d.Time.Step)) }

@@ -7,24 +7,22 @@ import (
 	"strings"
 )
 
-// gapMin is the shortest time without an answer that is listed.
+// gapMin is the shortest gap that is listed.
 const gapMin = int64(1e9)
 
-// A gap is a time in which no operation was answered, or no lock was held.
+// A gap is a period in which no operation got a response, or no lock was held.
 type gap struct {
 	Begin, End int64
-	Reasons    []string // none: it is unexplained
+	Reasons    []string // empty if unexplained
 }
 
-// An election is a time without a leader: from the end of one term to the start of the
-// next.
+// An election is a period without a leader, from the end of one term to the start of the next.
 type election struct {
 	Begin, End int64
 	won        Term
 }
 
-// elections returns the elections in the time that is drawn. The first leader may have
-// been elected before.
+// elections returns the elections in the plotted range. The first leader might predate it.
 func (p *Page) elections() (all []election) {
 	ended := int64(0)
 	for _, r := range p.Terms {
@@ -36,8 +34,8 @@ func (p *Page) elections() (all []election) {
 	return all
 }
 
-// gaps returns the gaps that are longer than gapMin while clients ran, with what
-// happened in each: faults, elections, and nodes that did not serve.
+// gaps returns the gaps longer than gapMin while clients ran, each with the faults, elections and
+// node downtime that overlap it.
 func (p *Page) gaps(first, last int64) (all []gap) {
 	busy := []gap{{Begin: last, End: last}} // the gaps are between these
 	for i := range p.History {
@@ -67,11 +65,11 @@ func (p *Page) reasons(begin, end int64) (why []string) {
 	}
 	for _, e := range p.elections() {
 		if during(e.Begin, e.End) || e.End >= begin && e.End < end {
-			why = append(why, fmt.Sprintf("election: nobody led for %s, then %s (term %d) from %s", formatDuration(e.End-e.Begin), e.won.Node, e.won.Number, formatTime(e.End)))
+			why = append(why, fmt.Sprintf("election: no leader for %s, then %s (term %d) from %s", formatDuration(e.End-e.Begin), e.won.Node, e.won.Number, formatTime(e.End)))
 		}
 	}
 	if n := len(p.Terms); n > 0 && during(p.Terms[n-1].End, end) {
-		why = append(why, fmt.Sprintf("nobody led from %s", formatTime(p.Terms[n-1].End)))
+		why = append(why, fmt.Sprintf("no leader from %s", formatTime(p.Terms[n-1].End)))
 	}
 	var down []string
 	for _, d := range p.downtimes() {
@@ -86,7 +84,7 @@ func (p *Page) reasons(begin, end int64) (why []string) {
 	return why
 }
 
-// A downtime is a time in which a node did not serve: it did not run, or was starting.
+// A downtime is a period in which a node was stopped or still starting.
 type downtime struct {
 	Node       string
 	Begin, End int64
@@ -105,7 +103,7 @@ func (p *Page) downtimes() (all []downtime) {
 		}
 		before := len(all) - 1
 		switch {
-		case l.Ready > begin && before >= 0 && all[before].Node == l.Node && all[before].End == begin: // it ended while it started
+		case l.Ready > begin && before >= 0 && all[before].Node == l.Node && all[before].End == begin: // it exited during startup
 			all[before].End, all[before].Recovered = l.Ready, l.Ready < l.End
 		case l.Ready > begin:
 			all = append(all, downtime{l.Node, begin, l.Ready, l.Ready < l.End})
@@ -124,7 +122,7 @@ func faultLabel(name, to string) string {
 	return name + " (" + to + ")"
 }
 
-// formatTime formats a time for people.
+// formatTime formats a timestamp in seconds.
 func formatTime(ns int64) string { return fmt.Sprintf("%.1f s", seconds(ns)) }
 
 func formatDuration(ns int64) string {

@@ -14,8 +14,8 @@ var page = template.Must(template.New("page").Funcs(template.FuncMap{
 	"style": func() template.CSS { return style },
 }).Parse(text))
 
-// style has light and dark colours. Drawings keep their size, and scroll in narrow
-// windows. Nothing is shown by colour alone.
+// style has light and dark themes. Charts keep their size and scroll in narrow windows. No
+// information is conveyed by color alone.
 const style = `
 :root { color-scheme: light dark; --ground: #fff; --ink: #1f2328; --faint: #57606a; --line: #d0d7de; --good: #116329; --bad: #b00020; --maybe: #7a4d00;
   --ok: #3b6fb0; --fail: #8a6d1d; --unknown: #b00020; --fault: #f2c185; --term0: #bcd6f3; --term1: #d8c9f0; --gone: #c9ced4; --gap: #b0002022; }
@@ -51,46 +51,46 @@ const text = `<!doctype html>
 <ul>{{range .Findings}}<li>{{.}}</li>{{end}}</ul>
 {{end}}{{$d := .}}
 <h2>Leaders and faults</h2>
-<p class="note">A dashed frame is a time without a leader. A triangle is an election that was won, or a node that serves again. Shaded times are in the table of gaps.</p>
-<div class="scroll" tabindex="0" role="region" aria-label="drawing of leaders, nodes and faults over time">
-<svg viewBox="-{{x .Left}} -4 {{x (add .Left 1020)}} {{x (add .Bottom 28)}}" role="img" aria-label="Leaders, nodes and faults over {{x .Time.Last}} seconds; the tables below say the same">
+<p class="note">A dashed frame marks a period without a leader. A triangle marks a completed election or a recovered node. Shaded periods are listed in the table of gaps.</p>
+<div class="scroll" tabindex="0" role="region" aria-label="chart of leaders, nodes and faults over time">
+<svg viewBox="-{{x .Left}} -4 {{x (add .Left 1020)}} {{x (add .Bottom 28)}}" role="img" aria-label="Leaders, nodes and faults over {{x .Time.Last}} seconds; the tables below contain the same data">
 {{template "time" (.Frame .Bottom)}}{{range .Rows}}{{$y := .Y}}<text x="-8" y="{{add .Y 14}}" text-anchor="end">{{.Name}}</text>
 {{range .Spans}}<rect class="{{.Class}}" x="{{x .X}}" y="{{add $y 1}}" width="{{x .W}}" height="17"><title>{{.Title}}</title></rect>{{if .Text}}<text x="{{x .TextX}}" y="{{add $y 14}}">{{.Text}}</text>{{end}}{{if .Mark}}<path class="mark" d="M{{x (add .X .W)}} {{add $y 9}}l-7 -5v10z"/>{{end}}
 {{end}}{{end}}</svg></div>
-{{if or .FaultRows .TermRows}}<details><summary>This as tables</summary>
+{{if or .FaultRows .TermRows}}<details><summary>Show as tables</summary>
 <div class="scroll" tabindex="0" role="region" aria-label="tables of faults and leaders">
-<table><caption>Faults</caption><thead><tr><th scope="col">fault</th><th scope="col">node</th><th scope="col" class="n">from</th><th scope="col" class="n">for</th><th scope="col" class="n">the next answer after its end</th></tr></thead>
+<table><caption>Faults</caption><thead><tr><th scope="col">fault</th><th scope="col">node</th><th scope="col" class="n">from</th><th scope="col" class="n">for</th><th scope="col" class="n">first response after it</th></tr></thead>
 <tbody>{{range .FaultRows}}<tr><td>{{.Name}}</td><td>{{.Target}}</td><td class="n">{{clock .Begin}}</td><td class="n">{{fault .Fault}}</td><td class="n">{{.Answered}}</td></tr>
 {{end}}</tbody></table>
-<table><caption>Leaders</caption><thead><tr><th scope="col" class="n">term</th><th scope="col">node</th><th scope="col" class="n">from</th><th scope="col" class="n">to</th><th scope="col" class="n">no leader before for</th></tr></thead>
+<table><caption>Leaders</caption><thead><tr><th scope="col" class="n">term</th><th scope="col">node</th><th scope="col" class="n">from</th><th scope="col" class="n">to</th><th scope="col" class="n">election time</th></tr></thead>
 <tbody>{{range .TermRows}}<tr><td class="n">{{.Number}}</td><td>{{.Node}}</td><td class="n">{{clock .Begin}}</td><td class="n">{{clock .End}}</td><td class="n">{{.NoLeader}}</td></tr>
 {{end}}</tbody></table></div></details>
-{{end}}{{if .Gaps}}<table><caption>{{.Labels.Gap}}</caption><thead><tr><th scope="col" class="n">from</th><th scope="col" class="n">for</th><th scope="col">what was under way</th></tr></thead>
+{{end}}{{if .Gaps}}<table><caption>{{.Labels.Gap}}</caption><thead><tr><th scope="col" class="n">from</th><th scope="col" class="n">for</th><th scope="col">concurrent events</th></tr></thead>
 <tbody>{{range .Gaps}}<tr><td class="n">{{clock .Begin}}</td><td class="n">{{span .}}</td><td>{{range $i, $why := .Reasons}}{{if $i}}; {{end}}{{$why}}{{else}}<strong>unexplained</strong>{{end}}</td></tr>
 {{end}}</tbody></table>{{else}}<p>{{.Labels.NoGap}}</p>{{end}}
 <h2>{{.Labels.Rate}}</h2>
 <p class="note">{{.Rate.Summary}}</p>
-<div class="scroll" tabindex="0" role="region" aria-label="drawing of answers per second over time">
+<div class="scroll" tabindex="0" role="region" aria-label="chart of responses per second over time">
 <svg viewBox="-{{x .Left}} -10 {{x (add .Left 1020)}} 198" role="img" aria-label="{{.Labels.Rate}}: {{.Rate.Summary}}">
 {{template "time" (.Frame 160.0)}}{{range .Rate.Ticks}}{{template "height" .}}{{end}}<path class="bars" d="{{.Rate.Bars}}"/>
 </svg></div>
 <h2>{{.Labels.Took}}</h2>
 <p class="note">{{.Latency.Summary}}. The axis is logarithmic. {{.Labels.Dots}}</p>
-<div class="scroll" tabindex="0" role="region" aria-label="drawing of how long each took">
+<div class="scroll" tabindex="0" role="region" aria-label="chart of durations">
 <svg viewBox="-{{x .Left}} -10 {{x (add .Left 1020)}} 198" role="img" aria-label="{{.Labels.Took}}: {{.Latency.Summary}}">
 {{template "time" (.Frame 160.0)}}{{range .Latency.Ticks}}{{template "height" .}}{{end}}{{range .Latency.Dots}}<path class="dots {{.Kind}}" d="{{.Path}}"/>
 {{end}}</svg></div>
-<details><summary>Both drawings as a table</summary>
-<div class="scroll" tabindex="0" role="region" aria-label="table of answers over time">
-<table><caption>Answers</caption><thead><tr><th scope="col">seconds</th><th scope="col" class="n">answers</th><th scope="col" class="n">a second</th><th scope="col" class="n">without an answer</th><th scope="col" class="n">half took at most</th><th scope="col" class="n">the longest</th></tr></thead>
+<details><summary>Show both charts as a table</summary>
+<div class="scroll" tabindex="0" role="region" aria-label="table of responses over time">
+<table><caption>Responses</caption><thead><tr><th scope="col">seconds</th><th scope="col" class="n">responses</th><th scope="col" class="n">per second</th><th scope="col" class="n">no response</th><th scope="col" class="n">median</th><th scope="col" class="n">maximum</th></tr></thead>
 <tbody>{{range .Intervals}}<tr><td>{{.From}} to {{.To}}</td><td class="n">{{grouped .Answers}}</td><td class="n">{{x .PerSecond}}</td><td class="n">{{.Unknown}}</td><td class="n">{{.Median}}</td><td class="n">{{.Slowest}}</td></tr>
 {{end}}</tbody></table></div></details>
-{{if .Kinds}}<h2>What was asked for, and the answers</h2>
+{{if .Kinds}}<h2>Operations and outcomes</h2>
 <div class="scroll" tabindex="0" role="region" aria-label="table of outcomes">
-<table><thead><tr><th scope="col">asked for</th><th scope="col">answer</th><th scope="col" class="n">times</th><th scope="col" class="n">share</th><th scope="col">that is</th></tr></thead>
+<table><thead><tr><th scope="col">operation</th><th scope="col">outcome</th><th scope="col" class="n">count</th><th scope="col" class="n">share</th><th scope="col">meaning</th></tr></thead>
 <tbody>{{range .Kinds}}{{$k := .}}{{range $i, $a := .Answers}}<tr>{{if not $i}}<th scope="rowgroup" rowspan="{{len $k.Answers}}">{{$k.Kind}}</th>{{end}}<td>{{.Answer}}</td><td class="n">{{grouped .Count}}</td><td class="n">{{x .Share}} %</td><td>{{.Meaning}}</td></tr>
 {{end}}{{end}}</tbody></table></div>
-{{end}}{{if .Figures}}<h2>How much was tried</h2>
+{{end}}{{if .Figures}}<h2>Coverage</h2>
 <table><tbody>{{range .Figures}}<tr><th scope="row">{{.What}}</th><td class="n">{{grouped .Count}}</td></tr>
 {{end}}</tbody></table>
 {{end}}</main></body></html>

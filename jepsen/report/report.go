@@ -1,5 +1,5 @@
-// Package report draws the history of a service's clients, its leaders and the faults
-// that were injected, as one self-contained page of HTML.
+// Package report renders a client history, the service's leaders and the injected faults as a
+// self-contained HTML page.
 package report
 
 import (
@@ -8,8 +8,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// A Fault is a fault that was injected. All times of a page are nanoseconds on the
-// clock of its history.
+// A Fault is an injected fault. All times in a Page are nanoseconds on its history's clock.
 type Fault struct {
 	Name   string
 	Target string
@@ -25,42 +24,41 @@ type Term struct {
 	End    int64
 }
 
-// A Process is one process of a node.
+// A Process is one run of a node.
 type Process struct {
 	Node  string
 	Begin int64
-	Ready int64 // when it served; End if it never did
+	Ready int64 // when it began serving; End if it never did
 	End   int64
 }
 
-// A Figure is a number with its name.
+// A Figure is a named count.
 type Figure struct {
 	What  string
 	Count int
 }
 
-// A Page has what is to be drawn.
+// A Page is the content of a report.
 type Page struct {
 	Title    string
 	Service  string // such as "lockd"
-	Clients  int    // at a time; 0: count those of the history
+	Clients  int    // concurrent clients; 0 counts those in the history
 	Verdict  string // pass, violated or undecided
 	Facts    []string
 	Findings []string
 	Figures  []Figure
 	Outcomes Outcomes
 	History  history.History
-	// Holds says that the history has holds, from the first look at each to the last,
-	// and not operations.
+	// Holds means that History contains hold intervals instead of operations.
 	Holds     bool
 	Faults    []Fault
 	Terms     []Term
 	Processes []Process
 
-	end int64 // the end of what is drawn
+	end int64 // end of the plotted range
 }
 
-// A drawing has the data of the template.
+// A drawing is the template's data.
 type drawing struct {
 	Page
 	Summary   string
@@ -76,22 +74,22 @@ type drawing struct {
 	Labels    labels
 }
 
-// labels are the texts that depend on Page.Holds.
+// labels are the strings that depend on Page.Holds.
 type labels struct{ Rate, Took, Gap, NoGap, Dots string }
 
 var operationLabels = labels{
-	Rate: "Answered operations per second", Took: "How long each operation took",
-	Gap: "Longer than a second without an answer", NoGap: "There was never more than a second without an answer.",
-	Dots: "Blue dots were done, brown squares were refused, red crosses at the top have no answer.",
+	Rate: "Responses per second", Took: "Latency",
+	Gap: "Gaps of over a second without a response", NoGap: "There was never more than a second without a response.",
+	Dots: "Blue dots succeeded, brown squares failed, and red crosses at the top got no response.",
 }
 
 var holdLabels = labels{
-	Rate: "Holds per second, by their ends", Took: "How long each hold lasted",
-	Gap: "Longer than a second in which nobody held it", NoGap: "There was never more than a second in which nobody held it.",
+	Rate: "Holds per second, by end time", Took: "Hold time",
+	Gap: "Gaps of over a second without a holder", NoGap: "There was never more than a second without a holder.",
 	Dots: "Each dot is a hold.",
 }
 
-// Write draws the page.
+// Write renders the page.
 func (p Page) Write(w io.Writer) error {
 	first, last := p.span()
 	p.clamp(last)
@@ -122,7 +120,7 @@ func (p *Page) span() (first, last int64) {
 	return first, last
 }
 
-// clamp sets the end of what is drawn, and cuts terms and processes to that time.
+// clamp sets the end of the plotted range, and clips terms and processes to it.
 func (p *Page) clamp(last int64) {
 	p.end = max(last, 1)
 	for _, f := range p.Faults {
@@ -144,7 +142,7 @@ func (p *Page) clamp(last int64) {
 	p.Terms, p.Processes = terms, processes
 }
 
-// answered reports whether the service answered, at the operation's Return.
+// answered reports whether the service responded to o.
 func answered(o *history.Op) bool {
 	return o.Status != history.Unknown && o.Code != history.Unavailable && o.Return > 0
 }

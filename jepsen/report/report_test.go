@@ -13,12 +13,12 @@ import (
 
 const ms = int64(1e6)
 
-// sample has ten seconds of two clients: an answer each 100 ms, but none from 2 s to
-// 4.5 s, when the leader was killed, and from 6 s to 7.5 s, without a fault.
+// sample covers ten seconds with two clients. There is a response every 100 ms, except from 2 s to
+// 4.5 s (the leader was killed) and from 6 s to 7.5 s (no fault).
 func sample() Page {
 	p := Page{
 		Title: "lockd, <mixed>", Service: "lockd", Verdict: "pass", Facts: []string{"seed 7"},
-		Figures:  []Figure{{"power cuts of all nodes", 1}, {"operations", 12345}},
+		Figures:  []Figure{{"cluster-wide power failures", 1}, {"operations", 12345}},
 		Outcomes: Outcomes{"acquire ok": 1200, "acquire busy": 300, "acquire no_session": 1, "close ok": 2},
 		Faults: []Fault{
 			{"pause all", "n1 n2 n3", 8000 * ms, 8300 * ms}, {"kill the leader", "n1", 2000 * ms, 4000 * ms}, {"kill the leader", "n2", 9000 * ms, 9100 * ms},
@@ -57,16 +57,16 @@ func TestPage(t *testing.T) {
 	for _, want := range []string{
 		"<title>lockd, &lt;mixed&gt;: pass</title>", `<span class="verdict pass">pass</span>`, "<li>seed 7</li>",
 		// Terms, elections and recoveries.
-		`<title>n2 led in term 3 from 4.2 s to 10.0 s</title>`, "n1 (2)</text>", `class="vacant"`, "election: nobody led for 2.2 s, then n2 in term 3",
+		`<title>n2 led in term 3 from 4.2 s to 10.0 s</title>`, "n1 (2)</text>", `class="vacant"`, "election: no leader for 2.2 s, then n2 in term 3",
 		"<title>n1 does not serve from 2.0 s to 4.4 s</title>", "<td class=\"n\">3</td><td>n2</td>",
 		// Faults with their nodes.
 		`<title>kill the leader (n1) from 2.0 s to 4.0 s</title>`, ">n1 n2 n3</text>", "<td>pause all</td><td>n1 n2 n3</td>", ">kill the leader</text>",
 		// Gaps and their reasons.
-		`<tr><td class="n">2.0 s</td><td class="n">2.5 s</td><td>kill the leader (n1); election: nobody led for 2.2 s, then n2 (term 3) from 4.2 s</td></tr>`,
+		`<tr><td class="n">2.0 s</td><td class="n">2.5 s</td><td>kill the leader (n1); election: no leader for 2.2 s, then n2 (term 3) from 4.2 s</td></tr>`,
 		`<tr><td class="n">6.0 s</td><td class="n">1.5 s</td><td><strong>unexplained</strong></td></tr>`,
-		// Axes, of rates too.
-		">10 s</text>", ">100 ms</text>", ">15</text>", ">20</text>", "6 a second on the average, 20 at most",
-		`class="dots ok"`, `class="dots fail"`, `class="dots unknown"`, "1 operation had no answer",
+		// Axes, including the throughput chart's.
+		">10 s</text>", ">100 ms</text>", ">15</text>", ">20</text>", "6 per second on average, 20 at most",
+		`class="dots ok"`, `class="dots fail"`, `class="dots unknown"`, "1 operation got no response",
 		// Outcomes and figures are tables.
 		`<th scope="rowgroup" rowspan="3">acquire</th><td>ok</td><td class="n">1,200</td><td class="n">79.9 %</td><td>done</td>`,
 		`<td>no session</td><td class="n">1</td>`, `<th scope="row">operations</th><td class="n">12,345</td>`,
@@ -82,7 +82,7 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// The page is self-contained and well formed, and says in words what it draws.
+// The page is self-contained and well formed, and its charts have text alternatives.
 func TestPageIsSelfContained(t *testing.T) {
 	for name, p := range map[string]Page{"full": sample(), "empty": {}, "holds": {Holds: true, History: sample().History}} {
 		text := written(t, p)
@@ -132,15 +132,15 @@ func TestSummary(t *testing.T) {
 		want   string
 	}{
 		"it is right": {func(*Page) {}, "For 10 seconds 5 clients asked 2 nodes of lockd for locks 66 times, while 3 faults of 2 kinds were injected, such as \"pause all\". " +
-			"Another leader took over 1 time. No violation was found: no lock had two holders at one time, and every answer can be explained. Verdict: pass."},
+			"Another leader took over 1 time. No violation was found: no lock had conflicting holders, and every response can be explained. Verdict: pass."},
 		"one fault":         {func(p *Page) { p.Faults, p.Clients = p.Faults[:1], 1 }, "1 client asked 2 nodes of lockd for locks 66 times, while 1 fault was injected: pause all."},
 		"it is left alone":  {func(p *Page) { p.Faults = nil }, "66 times, without faults."},
 		"it is wrong":       {func(p *Page) { p.Verdict, p.Findings = "violated", []string{"two held x."} }, "1 violation was found; the first: two held x. Verdict: violated."},
 		"very wrong":        {func(p *Page) { p.Verdict, p.Findings = "violated", []string{"two held x", "and y"} }, "2 violations were found; the first: two held x. Verdict"},
-		"nobody knows":      {func(p *Page) { p.Verdict = "undecided" }, "such a run counts as failed. Verdict: undecided."},
+		"timed out":         {func(p *Page) { p.Verdict = "undecided" }, "such a run counts as failed. Verdict: undecided."},
 		"passed by mistake": {func(p *Page) { p.Findings = []string{"two held x"} }, "1 violation was found"},
 		"holds":             {func(p *Page) { p.Holds = true }, "5 clients held a lock of 2 nodes of lockd 66 times"},
-		"nobody's":          {func(p *Page) { p.Service, p.Processes = "", nil }, "asked the service for locks"},
+		"unnamed service":   {func(p *Page) { p.Service, p.Processes = "", nil }, "asked the service for locks"},
 	} {
 		p := sample()
 		c.change(&p)
@@ -172,8 +172,8 @@ func TestReasons(t *testing.T) {
 		want       string
 	}{
 		{500, 1900, ""},
-		{1900, 4600, "kill the leader (n1)|election: nobody led for 2.2 s, then n2 (term 3) from 4.2 s"},
-		{4100, 5200, "election: nobody led for 2.2 s, then n2 (term 3) from 4.2 s"},
+		{1900, 4600, "kill the leader (n1)|election: no leader for 2.2 s, then n2 (term 3) from 4.2 s"},
+		{4100, 5200, "election: no leader for 2.2 s, then n2 (term 3) from 4.2 s"},
 		{4250, 4390, "did not serve: n1"},
 		{8100, 9050, "pause all (n1 n2 n3)|kill the leader (n2)"},
 	} {
@@ -181,8 +181,8 @@ func TestReasons(t *testing.T) {
 			t.Errorf("from %d to %d: %q, want %q", c.begin, c.end, got, c.want)
 		}
 	}
-	p.Terms = p.Terms[:1] // nobody is elected any more
-	if got := strings.Join(p.reasons(5000*ms, 6500*ms), "|"); got != "nobody led from 2.0 s" {
+	p.Terms = p.Terms[:1] // no further leader is elected
+	if got := strings.Join(p.reasons(5000*ms, 6500*ms), "|"); got != "no leader from 2.0 s" {
 		t.Errorf("%q", got)
 	}
 }

@@ -9,21 +9,21 @@ import (
 
 const rowHeight = 20.0
 
-// A row is one line of the drawing of leaders, nodes and faults.
+// A row is one line in the chart of leaders, nodes and faults.
 type row struct {
 	Name  string
 	Y     float64
 	Spans []span
 }
 
-// A span is drawn as a bar with as much text as it has room for.
+// A span is drawn as a bar, with a label if there is room.
 type span struct {
 	X, W  float64
 	Class string
 	Text  string // empty if there is no room for it
 	TextX float64
 	Title string
-	Mark  bool // a mark at its end: an election was won, or a node serves again
+	Mark  bool // marks the end: an election was won, or a node recovered
 }
 
 // characterWidth is the approximate width of a character in a bar.
@@ -39,8 +39,8 @@ func (d *drawing) span(begin, end int64, class, text, title string) span {
 
 func widthOf(text string) float64 { return float64(len(text)) * characterWidth }
 
-// placeText puts the text of a span that is too short for it behind or before the span,
-// if there is room. Spans are in the order of time.
+// placeText moves a label that does not fit in its span after or before it, if there is room. spans
+// is sorted by time.
 func placeText(spans []span, i int, text string) {
 	s := &spans[i]
 	from, to := 0.0, width
@@ -83,8 +83,8 @@ func (d *drawing) rows() {
 	}
 }
 
-// faults adds a row for each kind of fault, in the order of their first times, with the
-// nodes that were hit.
+// faults adds a row for each kind of fault, in order of first occurrence, labeled with the affected
+// nodes.
 func (d *drawing) faults() {
 	sorted := slices.Clone(d.Faults)
 	slices.SortStableFunc(sorted, func(a, b Fault) int { return cmp.Compare(a.Begin, b.Begin) })
@@ -109,20 +109,19 @@ func (d *drawing) faults() {
 // termSpans returns the terms, and the elections between them.
 func (d *drawing) termSpans() (spans []span) {
 	for i, r := range d.Terms {
-		class := fmt.Sprintf("term term%d", i%2) // two in a row can be told apart
+		class := fmt.Sprintf("term term%d", i%2) // alternate colors
 		spans = append(spans, d.span(r.Begin, r.End, class, fmt.Sprintf("%s (%d)", r.Node, r.Number),
 			fmt.Sprintf("%s led in term %d from %s to %s", r.Node, r.Number, formatTime(r.Begin), formatTime(r.End))))
 	}
 	for _, e := range d.elections() {
-		s := d.span(min(e.Begin, e.End), e.End, "vacant", "", fmt.Sprintf("election: nobody led for %s, then %s in term %d", formatDuration(e.End-e.Begin), e.won.Node, e.won.Number))
+		s := d.span(min(e.Begin, e.End), e.End, "vacant", "", fmt.Sprintf("election: no leader for %s, then %s in term %d", formatDuration(e.End-e.Begin), e.won.Node, e.won.Number))
 		s.Mark = true
 		spans = append(spans, s)
 	}
 	return spans
 }
 
-// A frame is the background of each drawing: the time axis, gaps, and elections that
-// were won.
+// A frame is the background of each chart: the time axis, gaps and completed elections.
 type frame struct {
 	Height float64
 	Ticks  []tick
@@ -130,11 +129,11 @@ type frame struct {
 	Won    []float64
 }
 
-// Frame returns the frame of a drawing of that height.
+// Frame returns the frame for a chart of the given height.
 func (d *drawing) Frame(height float64) frame {
 	f := frame{Height: height, Ticks: d.Time.Ticks}
 	for _, g := range d.Gaps {
-		f.Gaps = append(f.Gaps, d.span(g.Begin, g.End, "gap", "", fmt.Sprintf("no answer for %s from %s", formatDuration(g.End-g.Begin), formatTime(g.Begin))))
+		f.Gaps = append(f.Gaps, d.span(g.Begin, g.End, "gap", "", fmt.Sprintf("no response for %s from %s", formatDuration(g.End-g.Begin), formatTime(g.Begin))))
 	}
 	for _, e := range d.elections() {
 		f.Won = append(f.Won, d.Time.at(e.End))
@@ -142,7 +141,7 @@ func (d *drawing) Frame(height float64) frame {
 	return f
 }
 
-// Left returns the width of the column with the names of rows.
+// Left returns the width of the row label column.
 func (d *drawing) Left() float64 {
 	left := 150.0
 	for _, r := range d.Rows {
@@ -157,15 +156,15 @@ func (d *drawing) Bottom() float64 { return rowHeight * float64(len(d.Rows)) }
 // A faultRow is a row of the table of faults.
 type faultRow struct {
 	Fault
-	Answered string // how long after its end the next operation was answered
+	Answered string // time from its end to the next response
 }
 
 type termRow struct {
 	Term
-	NoLeader string // how long there was no leader before
+	NoLeader string // duration of the preceding election
 }
 
-// tables fills the tables that list what the rows show.
+// tables fills the tables that mirror the rows.
 func (d *drawing) tables() {
 	var answers []int64
 	for i := range d.History {

@@ -10,7 +10,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// summary says in a few sentences what was tested, what was found, and the verdict.
+// summary describes the test, its findings and the verdict in a few sentences.
 func (p *Page) summary(last int64) string {
 	all, nodes := make(map[int]bool), make(map[string]bool)
 	for i := range p.History {
@@ -47,9 +47,9 @@ func (p *Page) summary(last int64) string {
 	}
 	switch n := len(p.Findings); {
 	case p.Verdict == "pass" && n == 0:
-		text += "No violation was found: no lock had two holders at one time, and every answer can be explained."
+		text += "No violation was found: no lock had conflicting holders, and every response can be explained."
 	case p.Verdict == "undecided":
-		text += "It was not decided in time whether every answer can be explained; such a run counts as failed."
+		text += "The checker timed out; such a run counts as failed."
 	case n == 0:
 		text += "No reason was given for the verdict."
 	default:
@@ -58,7 +58,7 @@ func (p *Page) summary(last int64) string {
 	return text + " Verdict: " + p.Verdict + "."
 }
 
-// Plural returns a number of things in words: "1 kill", "1,402 kills".
+// Plural formats a count with its noun: "1 kill", "1,402 kills".
 func Plural(n int, one, more string) string {
 	if n == 1 {
 		return "1 " + one
@@ -66,7 +66,7 @@ func Plural(n int, one, more string) string {
 	return grouped(n) + " " + more
 }
 
-// grouped returns a number with commas between thousands.
+// grouped formats n with thousands separators.
 func grouped(n int) string {
 	text := strconv.Itoa(n)
 	for at := len(text) - 3; at > 0 && text[at-1] != '-'; at -= 3 {
@@ -77,7 +77,7 @@ func grouped(n int) string {
 
 func seconds(ns int64) float64 { return float64(ns) / 1e9 }
 
-// Outcomes counts operations by kind and answer, such as "acquire busy".
+// Outcomes counts operations by kind and outcome, such as "acquire busy".
 type Outcomes map[string]int
 
 type kindOutcomes struct {
@@ -89,24 +89,24 @@ type kindOutcomes struct {
 type outcome struct {
 	Answer, Meaning string
 	Count           int
-	Share           float64 // of its kind, in percent
+	Share           float64 // percentage within its kind
 }
 
-// meanings explains the answers.
+// meanings explains the outcomes.
 var meanings = map[string]string{
 	string(history.OK):      "done",
-	string(history.Unknown): "no answer: it may have been done",
-	history.Busy:            "refused: somebody else held it, or was before it in the queue",
+	string(history.Unknown): "no response: it might have taken effect",
+	history.Busy:            "refused: another client held the lock or was ahead in the queue",
 	history.Timeout:         "refused: the wait timed out",
-	history.NotHeld:         "refused: it was not held, or not any more",
+	history.NotHeld:         "refused: the lock was not held",
 	history.Abandoned:       "withdrawn by its client",
-	history.Unavailable:     "no node took it: it was not done",
+	history.Unavailable:     "no node accepted it: it had no effect",
 	history.NoSession:       "refused: the client's session had ended",
 	"mode_conflict":         "refused: its owner held it in another mode",
 	"overtaken":             "refused by the resource: a later holder had used it",
 }
 
-// kinds groups the outcomes by kind, the most frequent answer first.
+// kinds groups the outcomes by kind, most frequent outcome first.
 func (o Outcomes) kinds() (all []kindOutcomes) {
 	at := make(map[string]int)
 	for what, n := range o {
@@ -133,7 +133,7 @@ func (o Outcomes) kinds() (all []kindOutcomes) {
 	return all
 }
 
-// String returns the outcomes in a line, for a log.
+// String formats the outcomes on one line, for logs.
 func (o Outcomes) String() string {
 	var lines []string
 	for _, k := range o.kinds() {

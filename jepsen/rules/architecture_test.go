@@ -16,21 +16,20 @@ import (
 
 const module = "github.com/lockd-io/lockd"
 
-// A layer is a directory of the module, with all beneath it that is not a layer
-// itself. It imports layers of lower levels only, and of other modules only those that
-// it names. Inside a layer a package and its ancestors may import each other; siblings
-// may not.
+// A layer is a directory tree of the module, excluding any nested layers. It may import only lower
+// layers and the third-party packages that it lists. Within a layer, a package and its ancestors
+// may import each other, but siblings must not.
 type layer struct {
 	level  int
 	path   string
-	others []string // import paths, each with all beneath it
+	others []string // third-party import path prefixes
 }
 
-// topLevel is that of the tests of everything beneath: nobody imports it.
+// topLevel is the level of tests and tools, which no package may import.
 const topLevel = 60
 
 var layers = []layer{
-	// Its intruders speak gRPC without the manners of the clients.
+	// Its hostile clients speak raw gRPC.
 	{60, "jepsen/systemtest", []string{"golang.org/x/sys/unix", "go.etcd.io/etcd/api/v3", "google.golang.org/grpc"}},
 	{60, "jepsen", nil},
 	{60, "jepsen/faults", nil},
@@ -40,7 +39,7 @@ var layers = []layer{
 	{60, "examples", nil},
 	{60, "tools", nil},
 
-	// The program, and within it the commands, which do not know each other, over what they have in common.
+	// The program, its mutually independent commands, and their shared code.
 	{50, "cmd/lockd", []string{"github.com/redis/go-redis/v9/logging", "github.com/spf13/cobra", "github.com/spf13/pflag", "go.yaml.in/yaml/v3"}},
 	{45, "jepsen/harness/benchcmd", []string{"github.com/spf13/cobra"}},
 	{45, "cmd/lockd/internal/doctor", []string{"github.com/spf13/cobra"}},
@@ -54,10 +53,10 @@ var layers = []layer{
 	{43, "internal/cli", []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/term"}},
 	{42, "cmd/lockd/internal/child", []string{"golang.org/x/sys/unix"}},
 
-	// What judges lock services is for lockd jepsen, too; what injects faults into them is above it.
+	// The checkers are part of lockd jepsen. Fault injection is above it.
 	{50, "jepsen/rig", []string{"golang.org/x/sys/unix"}},
 	{50, "jepsen/systemtest/console", []string{"golang.org/x/sys/unix"}},
-	// Both who plants faults under tests and who plants them under the suite.
+	// Shared by the mutation tests and the jepsen suite.
 	{55, "jepsen/frozen", nil},
 	{50, "jepsen/faults/overlay", nil},
 	{30, "jepsen/verdict", []string{"github.com/anishathalye/porcupine"}},
@@ -66,8 +65,8 @@ var layers = []layer{
 	{20, "jepsen/workload", nil},
 	{10, "jepsen/history", []string{"golang.org/x/sys/unix"}},
 
-	// A node, and within it what it is made of. Parts of the same level do not import each
-	// other: the node connects them.
+	// A node and its parts. Parts at the same level do not import each other: the node connects
+	// them.
 	{40, "cluster", []string{"github.com/hashicorp/raft"}},
 	{38, "cluster/internal/membership", []string{"github.com/hashicorp/raft"}},
 	{38, "cluster/internal/replication", nil},
@@ -94,19 +93,20 @@ var layers = []layer{
 	{40, "lockapi/redis/mirror", []string{"github.com/redis/go-redis/v9"}},
 	{40, "lockapi/redis", []string{"github.com/redis/go-redis/v9"}},
 	{40, "lockapi/etcd", []string{"go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", "google.golang.org/grpc"}},
-	// For backends that have the machine in their process.
+	// For backends with an in-process state machine.
 	{12, "lockapi/backend/feed", nil},
 	{15, "lockapi/internal/delivery", nil},
 	{15, "lockapi/internal/machine", nil},
 	{0, "lockapi/internal/tlsfile", nil},
-	// Whoever does not use Prometheus does not get it with the manager.
+	// Separate, so that the manager does not depend on Prometheus.
 	{30, "lockapi/manager/prometheus", []string{"github.com/prometheus/client_golang"}},
 	{20, "lockapi/manager", nil},
 	{40, "lockapi/remote", []string{"google.golang.org/grpc", "google.golang.org/protobuf"}},
 
 	{30, "transport", []string{"google.golang.org/grpc", "google.golang.org/protobuf", "golang.org/x/sys/unix"}},
 	{30, "transport/etcd", []string{"go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/server/v3/etcdserver/api", "github.com/grpc-ecosystem/grpc-gateway/v2", "google.golang.org/grpc", "google.golang.org/protobuf"}},
-	// The keys of Redis, and what scripts do with them. Only the main function of a program knows a worker, which has the interpreter: TestInterpreter.
+	// The Redis keyspace and scripts. Only a main package may import the worker, which contains the
+	// interpreter: see TestInterpreter.
 	{29, "transport/resp/script", []string{"golang.org/x/sys/unix"}},
 	{28, "transport/resp/script/frame", nil},
 	{45, "transport/resp/script/worker", []string{"golang.org/x/sys/unix"}},
@@ -114,26 +114,26 @@ var layers = []layer{
 	{46, "transport/resp/script/scripttest", nil},
 	{27, "transport/resp/data", nil},
 	{28, "transport/resp/data/datatest", []string{"github.com/redis/go-redis/v9"}},
-	// A node as all protocols see it.
+	// The view of a node that all protocols share.
 	{25, "transport/service", nil},
-	// What a node finds out about how its locks are used.
+	// Analysis of how locks are used.
 	{24, "transport/advice", nil},
 	{25, "transport/findings", nil},
 	{22, "transport/access", []string{"go.yaml.in/yaml/v3", "google.golang.org/grpc"}},
 	{23, "transport/access/accesstest", nil},
-	// What clients use of a node.
+	// Resource usage per client.
 	{21, "transport/usage", nil},
 	{10, "transport/reload", nil},
-	// What keeps a panic from spreading to other connections.
+	// Keeps a panic from affecting other connections.
 	{10, "transport/contain", nil},
 	{11, "transport/contain/calls", []string{"google.golang.org/grpc"}},
-	// Clients have certificates, too.
+	// Also used by clients.
 	{12, "transport/certs", nil},
 	{20, "lockapi/backend/backendtest", []string{"github.com/cockroachdb/datadriven"}},
-	// For applications, over the API of lockapi.
+	// For applications, on top of lockapi.
 	{20, "lockapi/election", nil},
 	{20, "lockapi/fence", []string{"golang.org/x/sys/unix"}},
-	// What the client of gRPC and its server both need lies beneath them.
+	// Shared by the gRPC client and server.
 	{20, "transport/wire", []string{"google.golang.org/grpc", "google.golang.org/protobuf"}},
 
 	{10, "transport/web/jsondoc", nil},
@@ -145,14 +145,14 @@ var layers = []layer{
 	{0, "internal/clock", []string{"golang.org/x/sys/unix"}},
 	{0, "internal/durable", nil},
 
-	// For tests alone.
+	// Only for tests.
 	{5, "jepsen/systemtest/logtest", nil},
 	{45, "jepsen/systemtest/sessiontest", nil},
 	{5, "jepsen/systemtest/leaktest", []string{"go.uber.org/goleak"}},
 	{5, "fsm/story", []string{"github.com/cockroachdb/datadriven"}},
-	// For those who run a cluster.
+	// For cluster operators.
 	{5, "lockapi/admin", nil},
-	// Whoever is given a logger.
+	// For any package that takes a logger.
 	{2, "internal/logqueue", nil},
 	{9, "internal/pending", nil},
 	{0, "internal/wait", nil},
@@ -161,12 +161,12 @@ var layers = []layer{
 	{0, "fsm/quota", []string{"github.com/google/btree"}},
 }
 
-// clusterOnly may be imported by cluster alone, tests included.
+// clusterOnly lists the modules that only cluster may import, even in tests.
 var clusterOnly = []string{"github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb", "github.com/hashicorp/raft-wal",
 	"github.com/hashicorp/memberlist", "github.com/boltdb/bolt", "go.etcd.io/bbolt"}
 
-// TestImports checks every import against the table. Tests may use any backend,
-// but nobody else's Raft.
+// TestImports checks every import against the table. Tests may use any backend, but only cluster's
+// may use Raft.
 func TestImports(t *testing.T) {
 	for _, f := range sources(t) {
 		from := layerOf(f.dir)
@@ -183,10 +183,10 @@ func TestImports(t *testing.T) {
 	}
 }
 
-// refusal says why from must not import p, or nothing.
+// refusal returns the reason that from must not import p, or "".
 func refusal(from *layer, f *source, p string) string {
 	if !under(from.path, []string{"cluster"}) && under(p, clusterOnly) {
-		return "only cluster may"
+		return "only cluster may import it"
 	}
 	if dir, ours := strings.CutPrefix(p, module+"/"); ours {
 		return refusalOfOurs(from, f, dir)
@@ -195,7 +195,7 @@ func refusal(from *layer, f *source, p string) string {
 	if f.test || !strings.Contains(first, ".") || under(p, from.others) {
 		return ""
 	}
-	return "not among what " + from.path + " may import of others"
+	return "not an allowed dependency of " + from.path
 }
 
 func refusalOfOurs(from *layer, f *source, dir string) string {
@@ -208,14 +208,15 @@ func refusalOfOurs(from *layer, f *source, dir string) string {
 	case to == from:
 		return "siblings in " + from.path + " do not import each other"
 	case to.level == topLevel:
-		return "nobody imports the top level"
+		return "the top level must not be imported"
 	case f.test:
 		return ""
 	}
 	return from.path + " is at level " + strconv.Itoa(from.level) + ", " + to.path + " at level " + strconv.Itoa(to.level)
 }
 
-// TestInterpreter: no node parses or executes scripts. Only a worker process has an interpreter, and only the main function of a program becomes one. The table cannot say that.
+// TestInterpreter checks that no node parses or executes scripts. Only a worker process has an
+// interpreter, and only a main package can start one. The table cannot express that.
 func TestInterpreter(t *testing.T) {
 	const scripts = module + "/transport/resp/script/"
 	mayImport := map[string]func(f *source) bool{
@@ -236,7 +237,7 @@ func TestInterpreter(t *testing.T) {
 	}
 }
 
-// TestTableOfLayers sees that the table has no layer twice.
+// TestTableOfLayers checks that no layer is listed twice.
 func TestTableOfLayers(t *testing.T) {
 	seen := map[string]bool{}
 	for _, r := range layers {
@@ -261,7 +262,7 @@ func layerOf(dir string) *layer {
 
 func related(a, b string) bool { return under(a, []string{b}) || under(b, []string{a}) }
 
-// under tells whether p is one of the roots or beneath one.
+// under reports whether p is one of the roots or beneath one.
 func under(p string, roots []string) bool {
 	return slices.ContainsFunc(roots, func(root string) bool {
 		return p == root || strings.HasPrefix(p, root+"/")
@@ -270,7 +271,7 @@ func under(p string, roots []string) bool {
 
 // A source is one parsed Go file of the module.
 type source struct {
-	path      string // from the module's root, with slashes
+	path      string // relative to the module root, with slashes
 	dir       string
 	test      bool
 	generated bool
@@ -279,7 +280,7 @@ type source struct {
 	ast       *ast.File
 }
 
-// at names a place in the file for a message.
+// at returns n's position, for messages.
 func (f *source) at(n ast.Node) string { return f.fset.Position(n.Pos()).String() }
 
 // sources parses every Go file of the module, whatever its build tags.
@@ -318,7 +319,7 @@ func sources(t *testing.T) []*source {
 	return found
 }
 
-// skipDir leaves out what is not of this module.
+// skipDir skips directories that are not part of this module.
 func skipDir(p, name string) error {
 	if p == "." {
 		return nil
@@ -332,7 +333,7 @@ func skipDir(p, name string) error {
 	return nil
 }
 
-// TestRefusals: the rule itself can refuse.
+// TestRefusals checks the import rule itself.
 func TestRefusals(t *testing.T) {
 	for _, c := range []struct {
 		file, imports string

@@ -6,38 +6,39 @@ import (
 	"testing"
 )
 
-// uncontained are the functions below transport that start a goroutine without containing its panics, with the reason. (Others defer a call of
-// contain.Panics there, or in the function that they start.)
+// uncontained lists the functions under transport that start a goroutine without containing its
+// panics, and why that is safe. All other goroutines must defer a call to Contain.
 var uncontained = map[string]string{
 	"transport.NewPort":                           "it accepts connections, and each has its own goroutine",
 	"transport/access.OpenAudit":                  "it writes the audit log of the node",
-	"transport/advice.New":                        "it belongs to the node, and to no connection",
+	"transport/advice.New":                        "it belongs to the node, not to a connection",
 	"transport/etcd.NewGateway":                   "each call is contained: see package calls",
-	"transport/etcd.Server.Close":                 "the node stops",
+	"transport/etcd.Server.Close":                 "the node is shutting down",
 	"transport/etcd.feed.add":                     "it contains each step",
 	"transport/etcd.renewals.add":                 "the request is contained",
 	"transport/reload.Open":                       "it reads files of the node",
 	"transport/agent.Agent.startKeyed":            "it runs the agent's shared session, not a connection's code",
-	"transport/resp.Server.Shutdown":              "the node stops",
+	"transport/resp.Server.Shutdown":              "the node is shutting down",
 	"transport/resp.Server.Serve":                 "it contains the reading, and has to clean up after it",
-	"transport/resp.Server.announceLeaders":           "it tells connections what the node knows",
+	"transport/resp.Server.announceLeaders":       "it only notifies connections of the leader",
 	"transport/resp.hub.update":                   "it contains each step",
-	"transport/resp/script.launch":                "it waits for the end of a process",
+	"transport/resp/script.launch":                "it waits for a process to exit",
 	"transport/resp/script.Runner.worker":         "it starts a process: what scripts send is contained",
 	"transport/resp/script.Runner.fill":           "it ends a process",
 	"transport/resp/script.Runner.remove":         "it ends a process",
 	"transport/resp/script.Runner.prepare":        "it starts a process",
-	"transport/resp/script.Runner.awaitReady":          "the worker has run no script yet",
+	"transport/resp/script.Runner.awaitReady":     "the worker has run no script yet",
 	"transport/resp/script/scripttest.Serve":      "for tests",
 	"transport/resp/script/worker.enterSandbox":   "it runs in a worker process, outside the node",
-	"transport/rpc.Server.watchLeader":            "it tells connections what the node knows",
+	"transport/rpc.Server.watchLeader":            "it only notifies connections of the leader",
 	"transport/service.Service.submitBlocking":    "for backends without a node",
 	"transport/service.Service.subscribeBlocking": "for backends without a node",
 }
 
-// TestGoroutinesContainPanics finds the goroutines of protocols that would end the process if the code for one connection panics.
+// TestGoroutinesContainPanics finds protocol goroutines in which one connection's panic would crash
+// the process.
 func TestGoroutinesContainPanics(t *testing.T) {
-	contains := map[string]bool{} // functions that defer Contain themselves, by folder and name without receiver
+	contains := map[string]bool{} // functions that defer Contain, by directory and bare name
 	var all []*source
 	for _, f := range sources(t) {
 		if f.test || f.generated || !strings.HasPrefix(f.dir+"/", "transport/") {
@@ -83,7 +84,7 @@ func TestGoroutinesContainPanics(t *testing.T) {
 	}
 }
 
-// startedBy returns the function that a node starts in a goroutine, if it does.
+// startedBy returns the function that n starts in a goroutine, or nil.
 func startedBy(n ast.Node) ast.Expr {
 	switch n := n.(type) {
 	case *ast.GoStmt:

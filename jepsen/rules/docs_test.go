@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// eachFile reads the files of the repository whose names end in one of these ways. It stays out of git's directory, where files come and go,
-// and of bin, where `make release` leaves notes whose links are for another place.
+// eachFile visits the repository's files that have one of the suffixes. It skips .git, which
+// changes concurrently, and bin, where `make release` leaves notes with links for another location.
 func eachFile(t *testing.T, visit func(path string, text []byte), suffixes ...string) {
 	t.Helper()
 	err := filepath.WalkDir(".", func(path string, entry os.DirEntry, err error) error {
@@ -30,7 +30,7 @@ func eachFile(t *testing.T, visit func(path string, text []byte), suffixes ...st
 	}
 }
 
-// A document that names a test names one that there is, or the beginning of several.
+// Every test name in a document is an existing test, or a prefix of one.
 func TestDocumentsNameTests(t *testing.T) {
 	var there []string
 	declared := regexp.MustCompile(`(?m)^func (Test\w+|Fuzz\w+|Benchmark\w+)\(`)
@@ -73,7 +73,7 @@ func TestDocumentsNameTests(t *testing.T) {
 	}
 }
 
-// A document that names a file or folder of the source names one that there is. A file may be named without its folder.
+// Every source file or directory that a document names exists. A file's directory may be omitted.
 func TestDocumentsNameFiles(t *testing.T) {
 	var there []string
 	err := filepath.WalkDir(".", func(path string, entry os.DirEntry, err error) error {
@@ -89,7 +89,7 @@ func TestDocumentsNameFiles(t *testing.T) {
 	named := regexp.MustCompile("`((?:[\\w.-]+/)*[\\w-]+\\.(?:go|proto)|(?:cluster|cmd|fsm|jepsen|lockapi|transport)/[\\w./-]*\\w)/?`")
 	eachFile(t, func(document string, text []byte) {
 		if document == "docs/track-record.md" {
-			return // it names files of raft, too
+			return // it also names files in hashicorp/raft
 		}
 		for _, m := range named.FindAllSubmatch(text, -1) {
 			name := "/" + string(m[1])
@@ -100,7 +100,7 @@ func TestDocumentsNameFiles(t *testing.T) {
 	}, ".md")
 }
 
-// A link to a file of the repository, or to a heading of one, leads somewhere.
+// Every link to a file or heading in the repository resolves.
 func TestLinks(t *testing.T) {
 	link := regexp.MustCompile(`\]\(([^()\s]+)\)`)
 	heading := regexp.MustCompile(`(?m)^#+ (.*)$`)
@@ -109,7 +109,7 @@ func TestLinks(t *testing.T) {
 		for _, m := range link.FindAllSubmatch(text, -1) {
 			to, anchor, _ := strings.Cut(string(m[1]), "#")
 			if strings.Contains(to, ":") {
-				continue // elsewhere
+				continue // external link
 			}
 			path := from
 			if to != "" {
@@ -130,7 +130,7 @@ func TestLinks(t *testing.T) {
 	}, ".md")
 }
 
-// A command of make that a document or a comment names exists: `make` and its target, maybe with WITH=.
+// Every `make` target and WITH= value in a document or comment exists.
 func TestMakeTargets(t *testing.T) {
 	makefile, err := os.ReadFile("Makefile")
 	if err != nil {

@@ -11,11 +11,11 @@ import (
 	"testing"
 )
 
-// embedded is what a program that embeds a node may link and require besides
-// this module. A further line here is a cost to every user.
+// embedded lists the third-party modules that a program with an embedded node may link or require.
+// Each addition costs every user.
 var embedded = []string{
 	"github.com/armon/go-metrics",
-	"github.com/boltdb/bolt", // raft-boltdb's migration of files from v1
+	"github.com/boltdb/bolt", // for raft-boltdb's migration from v1
 	"github.com/fatih/color",
 	"github.com/google/btree",
 	"github.com/hashicorp/errwrap",
@@ -26,22 +26,22 @@ var embedded = []string{
 	"github.com/hashicorp/go-multierror",
 	"github.com/hashicorp/go-sockaddr",
 	"github.com/hashicorp/golang-lru",
-	"github.com/hashicorp/memberlist", // gossip; of it come errwrap, multierror, sockaddr, dns and seed
+	"github.com/hashicorp/memberlist", // gossip; pulls in errwrap, multierror, sockaddr, dns and seed
 	"github.com/hashicorp/raft",
 	"github.com/hashicorp/raft-boltdb/v2",
 	"github.com/mattn/go-colorable",
 	"github.com/mattn/go-isatty",
-	"github.com/miekg/dns", // linked by memberlist, whose look-ups are not used
+	"github.com/miekg/dns", // linked by memberlist, whose DNS lookups are unused
 	"github.com/sean-/seed",
 	"go.etcd.io/bbolt",
-	"golang.org/x/mod",  // of dns's generators: required, not linked
-	"golang.org/x/net",  // of dns
-	"golang.org/x/sync", // of dns's tests: required, not linked
+	"golang.org/x/mod",  // for dns's generators: required, not linked
+	"golang.org/x/net",  // for dns
+	"golang.org/x/sync", // for dns's tests: required, not linked
 	"golang.org/x/sys",
-	"golang.org/x/tools", // of dns's generators: required, not linked
+	"golang.org/x/tools", // for dns's generators: required, not linked
 }
 
-// TestReadme builds the programs of README.md and docs/go.md, as their reader would.
+// TestReadme builds the programs in README.md and docs/go.md as a reader would.
 func TestReadme(t *testing.T) {
 	for _, page := range []string{"README.md", "docs/go.md"} {
 		programs := programsOf(t, page)
@@ -54,8 +54,8 @@ func TestReadme(t *testing.T) {
 	}
 }
 
-// TestEmbedding builds the program that docs/embedding.md shows, which is that of
-// examples/embed, and measures what embedding a node costs it.
+// TestEmbedding builds the program in docs/embedding.md, which must match examples/embed, and
+// checks its dependencies.
 func TestEmbedding(t *testing.T) {
 	const page = "docs/embedding.md"
 	example, err := os.ReadFile("examples/embed/main.go")
@@ -67,7 +67,7 @@ func TestEmbedding(t *testing.T) {
 	}
 	_, code, _ := strings.Cut(string(example), "\npackage main\n") // after the instructions
 	if lines := strings.Count(code, "\n"); lines > 40 {
-		t.Errorf("the program that embeds a node has %d lines; 40 are to be enough", lines)
+		t.Errorf("the program that embeds a node has %d lines; want at most 40", lines)
 	}
 	text, err := os.ReadFile(page)
 	if err != nil {
@@ -109,8 +109,8 @@ func programsOf(t *testing.T, page string) []string {
 	return programs
 }
 
-// build builds a program in a module of its own that finds this tree. It
-// needs no network: what the program requires is what this module requires.
+// build builds a program in a separate module that points to this tree. It needs no network,
+// because the program's requirements are a subset of this module's.
 func build(t *testing.T, program string) (dir, binary string) {
 	t.Helper()
 	root, err := os.Getwd()
@@ -132,8 +132,8 @@ func build(t *testing.T, program string) (dir, binary string) {
 			t.Fatal(err)
 		}
 	}
-	// -e: tidy also wants the tests of packages in between, whose modules
-	// nobody here has; what it leaves out would fail the build.
+	// tidy needs -e because it also wants the test dependencies of intermediate packages, which are
+	// not cached. Any real omission fails the build.
 	run(t, dir, "mod", "tidy", "-e")
 	binary = filepath.Join(dir, "program")
 	run(t, dir, "build", "-o", binary, ".")
@@ -158,7 +158,7 @@ func run(t *testing.T, dir string, args ...string) string {
 	t.Helper()
 	cmd := exec.Command("go", args...)
 	cmd.Dir = dir
-	// What flags there are stay: with -race all that the program needs is built.
+	// Keep the existing flags, such as -race, to reuse the build cache.
 	cmd.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -mod=mod", "GOWORK=off", "GOPROXY=off")
 	out, err := cmd.CombinedOutput()
 	if err != nil {

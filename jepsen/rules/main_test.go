@@ -1,5 +1,6 @@
-// Package rules has tests of the source itself: who imports whom, what the documents say, what a program that embeds a node depends on. Read
-// architecture_test.go first: it is the map.
+// Package rules tests the source tree itself: its import graph, its documentation, and the
+// dependencies of a program that embeds a node. Start with architecture_test.go, which maps the
+// layers.
 package rules
 
 import (
@@ -9,7 +10,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if err := os.Chdir("../.."); err != nil { // all paths are from the root
+	if err := os.Chdir("../.."); err != nil { // all paths are relative to the root
 		log.Fatal(err)
 	}
 	m.Run()

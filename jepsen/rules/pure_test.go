@@ -11,17 +11,16 @@ import (
 	"testing"
 )
 
-// impure may not be imported by fsm: every replica must come to the same state
-// from the same log, so the machine has no clock, no goroutine, no file, no
-// socket, no randomness and nobody to talk to.
+// impure lists the packages that fsm must not import. Every replica must reach the same state from
+// the same log, so the state machine has no clock, goroutines, I/O or randomness.
 var impure = []string{"time", "sync", "context", "os", "net", "math/rand", "crypto/rand", "log", "unsafe",
 	"runtime", "syscall", "testing", "embed"}
 
-// mapRanges are functions of fsm that may range over a map because the order
-// cannot show, with the reason. The list may only shrink.
+// mapRanges lists the fsm functions that may range over a map, and why the order cannot matter. Do
+// not add to it.
 var mapRanges = map[string]string{}
 
-// TestMachineIsPure holds fsm to its word that it is a value.
+// TestMachineIsPure checks that fsm has no side effects or concurrency.
 func TestMachineIsPure(t *testing.T) {
 	files := machine(t)
 	for _, f := range files {
@@ -44,8 +43,7 @@ func TestMachineIsPure(t *testing.T) {
 	}
 }
 
-// TestMachineHasNoMapOrder finds every range over a map in fsm, directly or
-// by package maps.
+// TestMachineHasNoMapOrder finds every map iteration in fsm, including those through package maps.
 func TestMachineHasNoMapOrder(t *testing.T) {
 	// level_next.go redeclares a constant of level_current.go, under a build tag.
 	files := slices.DeleteFunc(slices.Clone(machine(t)), func(f *source) bool {
@@ -81,12 +79,12 @@ func TestMachineHasNoMapOrder(t *testing.T) {
 	}
 	for name := range mapRanges {
 		if !needed[name] {
-			t.Errorf("%s ranges over no map (any more): take it off the list", name)
+			t.Errorf("%s no longer ranges over a map: take it off the list", name)
 		}
 	}
 }
 
-// mapOrders finds what in fn sees the order of a map.
+// mapOrders returns the nodes in fn that depend on map order.
 func mapOrders(fn *ast.FuncDecl, info *types.Info) []ast.Node {
 	var found []ast.Node
 	ast.Inspect(fn.Body, func(n ast.Node) bool {
@@ -108,7 +106,7 @@ func mapOrders(fn *ast.FuncDecl, info *types.Info) []ast.Node {
 	return found
 }
 
-// machine is fsm without its tests.
+// machine returns the non-test files of fsm.
 func machine(t *testing.T) []*source {
 	var files []*source
 	for _, f := range sources(t) {

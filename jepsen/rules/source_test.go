@@ -13,22 +13,21 @@ import (
 )
 
 const (
-	fileLinesMax     = 400 // tests and generated code aside
+	fileLinesMax     = 400 // except tests and generated code
 	functionLinesMax = 70
 )
 
-// longFunctions are over functionLinesMax with a reason. The list may only
-// shrink: an entry that is no longer needed fails the test. (A table that a
-// function returns is data and may be long.)
+// longFunctions lists the functions that may exceed functionLinesMax, and why. Do not add to it; an
+// unneeded entry fails the test. A function that only returns a table is exempt.
 var longFunctions = map[string]string{}
 
-// mutableVariables may be package variables although they change.
+// mutableVariables lists the package variables that are allowed to change.
 var mutableVariables = map[string]string{
-	"clustertest.addresses":   "ports that tests of one process have used",
-	"clustertest.parallel":    "tests that run in parallel, which testing does not tell",
-	"backend.schemes": "the scheme table of Open, as in database/sql",
-	"story.books":             "files that go:embed includes",
-	"ui.files":                "files that go:embed includes",
+	"clustertest.addresses": "ports that tests of one process have used",
+	"clustertest.parallel":  "tests that run in parallel, which package testing does not report",
+	"backend.schemes":       "the scheme table of Open, as in database/sql",
+	"story.books":           "files that go:embed includes",
+	"ui.files":              "files that go:embed includes",
 }
 
 // TestSize keeps a file to one idea and a function to one screen.
@@ -58,13 +57,13 @@ func TestSize(t *testing.T) {
 	}
 	for name := range longFunctions {
 		if !needed[name] {
-			t.Errorf("%s is not too long (any more): take it off the list", name)
+			t.Errorf("%s is no longer too long: take it off the list", name)
 		}
 	}
 }
 
-// isTable tells a function that is only a literal, after constants: a table
-// that is not a variable, so that nothing changes it.
+// isTable reports whether fn only declares constants and returns a literal. Such a function is an
+// immutable table.
 func isTable(fn *ast.FuncDecl) bool {
 	for i, statement := range fn.Body.List {
 		switch statement := statement.(type) {
@@ -95,13 +94,13 @@ func holdsCode(n ast.Node) bool {
 	return found
 }
 
-// TestPackages wants a manual on every package and a name that says what it is.
+// TestPackages checks that every package has a doc comment and a descriptive name.
 func TestPackages(t *testing.T) {
 	documented := map[string]bool{}
 	for _, f := range sources(t) {
 		switch name := f.ast.Name.Name; name {
 		case "util", "utils", "common", "helper", "helpers", "types", "misc":
-			t.Errorf("%s: package %s is named for nothing", f.path, name)
+			t.Errorf("%s: package %s needs a descriptive name", f.path, name)
 		}
 		if !f.test {
 			documented[f.dir] = documented[f.dir] || f.ast.Doc != nil && !f.generated
@@ -123,8 +122,8 @@ func onlyGenerated(t *testing.T, dir string) bool {
 	return true
 }
 
-// TestNoInit: importing a package does nothing, but for a backend that
-// registers its schemes.
+// TestNoInit checks that importing a package has no side effects, other than registering a
+// backend's URL schemes.
 func TestNoInit(t *testing.T) {
 	for _, f := range sources(t) {
 		for _, d := range f.ast.Decls {
@@ -147,7 +146,7 @@ func registersSchemes(fn *ast.FuncDecl) bool {
 	})
 }
 
-// TestErrorsAreDocumented: an exported error tells its reader what to do.
+// TestErrorsAreDocumented checks that every exported error has a comment.
 func TestErrorsAreDocumented(t *testing.T) {
 	for _, f := range sources(t) {
 		for _, spec := range packageVariables(f) {
@@ -160,9 +159,8 @@ func TestErrorsAreDocumented(t *testing.T) {
 	}
 }
 
-// TestNoMutableVariables: what a package variable holds is there from the
-// start and nothing assigns to it, its fields or its elements, or takes its
-// address.
+// TestNoMutableVariables checks that every package variable is initialized where it is declared,
+// and that no code assigns to any part of it or takes its address.
 func TestNoMutableVariables(t *testing.T) {
 	byDir := map[string][]*source{}
 	for _, f := range sources(t) {
@@ -213,8 +211,8 @@ func packageVariables(f *source) []*ast.ValueSpec {
 	return specs
 }
 
-// changed finds the variables of package scope that functions of the file
-// assign to (whole or in part) or take the address of.
+// changed returns the package variables that the file's functions assign to, in whole or in part,
+// or take the address of.
 func changed(f *source) []*ast.Ident {
 	var ids []*ast.Ident
 	add := func(e ast.Expr) {
@@ -246,8 +244,8 @@ func changed(f *source) []*ast.Ident {
 	return ids
 }
 
-// ofPackage: the parser resolves what a function declares; what is left, or
-// resolved to the file's own var declarations, is of the package.
+// ofPackage reports whether id has package scope: the parser left it unresolved, or resolved it to
+// one of the file's package variables.
 func ofPackage(f *source, id *ast.Ident) bool {
 	if id.Obj == nil {
 		return true
@@ -256,7 +254,7 @@ func ofPackage(f *source, id *ast.Ident) bool {
 	return ok && slices.Contains(packageVariables(f), spec)
 }
 
-// root is the variable of a.b[c].d, that is a.
+// root returns the variable at the root of an expression: a in a.b[c].d.
 func root(e ast.Expr) *ast.Ident {
 	switch e := e.(type) {
 	case *ast.Ident:
@@ -273,7 +271,7 @@ func root(e ast.Expr) *ast.Ident {
 	return nil
 }
 
-// called names a function that is called by name, with its package if any.
+// called returns the name of the called function, qualified with its package if any.
 func called(call *ast.CallExpr) string {
 	switch fn := call.Fun.(type) {
 	case *ast.Ident:
@@ -286,7 +284,7 @@ func called(call *ast.CallExpr) string {
 	return ""
 }
 
-// functionName is Name or Receiver.Name.
+// functionName returns Name or Receiver.Name.
 func functionName(fn *ast.FuncDecl) string {
 	if fn.Recv == nil {
 		return fn.Name.Name
@@ -308,8 +306,8 @@ func functionName(fn *ast.FuncDecl) string {
 	}
 }
 
-// TestChanged: the rule against mutable variables sees through fields,
-// elements and pointers, and is not fooled by a local of the same name.
+// TestChanged checks that the rule against mutable variables sees through fields, elements and
+// pointers, and ignores locals of the same name.
 func TestChanged(t *testing.T) {
 	const text = `package p
 var a, b, c, d, e, f, g = 1, 2, 3, 4, 5, 6, 7
@@ -330,8 +328,8 @@ func leave() { f := 1; f = 2; use(g) }
 	}
 }
 
-// TestNothingIsSkipped: a skipped test looks like one that has passed. What a test needs belongs to
-// "make deps", or the test behind a build tag.
+// TestNothingIsSkipped forbids skips, because a skipped test looks like a pass. Add a test's
+// prerequisites to "make deps", or put the test behind a build tag.
 func TestNothingIsSkipped(t *testing.T) {
 	skips := regexp.MustCompile(`\b[tb]b?\.Skip(f|Now)?\(|(?m)^(\[.*\] *)?skip\b`)
 	eachFile(t, func(path string, text []byte) {

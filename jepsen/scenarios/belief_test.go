@@ -14,13 +14,13 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A faultyBackend is a client's connection to a node, on which a test can intercept
-// commands. While it does, attaches fail and events are lost.
+// A faultyBackend is a client's connection to a node, on which a test can intercept commands. While
+// it does, attaches fail and events are dropped.
 type faultyBackend struct {
-	backend.Backend // the node that it uses now
+	backend.Backend // the current node
 
 	mu        sync.Mutex
-	intercept func(c fsm.Command) (fsm.Result, error, bool) // false: send it to the node
+	intercept func(c fsm.Command) (fsm.Result, error, bool) // false passes the command to the node
 }
 
 func (w *faultyBackend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
@@ -60,15 +60,14 @@ func (w *faultyBackend) Attach(ctx context.Context, a backend.Attachment) (<-cha
 	return out, nil
 }
 
-// route sets the node that the client uses from now on, and what intercepts its
-// commands.
+// route sets the client's node and its command interceptor.
 func (w *faultyBackend) route(node backend.Backend, intercept func(fsm.Command) (fsm.Result, error, bool)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.Backend, w.intercept = node, intercept
 }
 
-// newLockClient returns a client with the engine of lockapi.
+// newLockClient returns a lockapi client on a faultyBackend.
 func (s *scenario) newLockClient(at *node, ttl time.Duration) (*lockapi.Client, *faultyBackend) {
 	s.t.Helper()
 	w := &faultyBackend{Backend: at.Node}
@@ -79,11 +78,11 @@ func (s *scenario) newLockClient(at *node, ttl time.Duration) (*lockapi.Client, 
 	return c, w
 }
 
-// observe checks a grant until it is not valid any more, or for that long.
+// observe polls a grant until it is no longer valid, or for at most long.
 func (s *scenario) observe(client int, g *lockapi.Grant, long time.Duration) history.Belief {
 	b := history.Belief{Client: client, Token: uint64(g.Token), From: s.record.Now()}
 	for {
-		now := s.record.Now() // the clock first: the grant was valid then or later
+		now := s.record.Now() // read the clock first: a valid grant was then valid at now
 		if !g.Valid() || now > b.From+int64(long) {
 			return b
 		}
@@ -100,24 +99,24 @@ func (s *scenario) checkExclusion(beliefs ...history.Belief) {
 	}
 	for _, b := range beliefs {
 		if b.To <= b.From {
-			s.t.Errorf("client %d was never sure", b.Client)
+			s.t.Errorf("client %d never had a valid lease", b.Client)
 		}
 	}
 }
 
-// errNoAnswer is the error of a command that may have been done.
-var errNoAnswer = errors.Join(errors.New("the answer is lost"), lockapi.ErrUnknown)
+// errNoAnswer is the error for a command with an unknown outcome.
+var errNoAnswer = errors.Join(errors.New("response lost"), lockapi.ErrUnknown)
 
-// A renewal is done at once, but its answer is delayed. The client sends the renewal
-// again and again, and at last gets the first answer. It must count its lease from when
-// it first sent the renewal, and give up before the next client has the lock.
+// A renewal is applied immediately, but its response is delayed. The client keeps retrying and
+// finally gets the original response. It must count its lease from the first attempt, and give up
+// before the next client gets the lock.
 func TestDelayedRenewalAnswer(t *testing.T) {
 	s := newScenario(t)
-	for !s.delayedRenewalAnswer() { // on a busy machine, the client may give up before it has sent the renewal often enough
+	for !s.delayedRenewalAnswer() { // on a busy host, the client can give up before it has retried enough
 	}
 }
 
-// delayedRenewalAnswer reports whether the client got the answer before it gave up.
+// delayedRenewalAnswer reports whether the client got the response before it gave up.
 func (s *scenario) delayedRenewalAnswer() bool {
 	t := s.t
 	const ttl = 6 * time.Second
@@ -170,11 +169,10 @@ func (s *scenario) delayedRenewalAnswer() bool {
 	return given > 0
 }
 
-// There is no leader for longer than a client believes in its grant. Its session
-// survives, since the machine's time stands still. But the client told its user that
-// the lock is lost, so that the user will not release it. The client has to release it
-// before anything else, and the next in the queue need not wait for the end of the
-// session.
+// The cluster has no leader for longer than a client's local lease. The session survives, because
+// machine time stops. But the client has reported the lock as lost, so its user will not release
+// it. The client must release it first thing, so that the next waiter does not have to wait for the
+// session to end.
 func TestOutageLongerThanBelief(t *testing.T) {
 	s := newScenario(t)
 	const ttl = 5 * time.Second
@@ -185,7 +183,7 @@ func TestOutageLongerThanBelief(t *testing.T) {
 		t.Fatal(err)
 	}
 	believed := make(chan history.Belief, 1)
-	go func() { believed <- s.observe(1, g, patience) }() // from now on, since to stop the nodes can take long
+	go func() { believed <- s.observe(1, g, patience) }() // start now, because stopping the nodes can be slow
 	w := b.wait(s.nodes[2], "x")
 	backend.route(nil, func(fsm.Command) (fsm.Result, error, bool) { return fsm.Result{}, errNoAnswer, true })
 	for _, n := range s.nodes {
@@ -193,12 +191,12 @@ func TestOutageLongerThanBelief(t *testing.T) {
 	}
 	mine := <-believed
 	if g.Context().Err() == nil {
-		t.Error("the context goes on")
+		t.Error("the context is not canceled")
 	}
-	time.Sleep(ttl) // the outage lasts as long as a session without renewals
+	time.Sleep(ttl) // make the outage outlast the TTL
 	session := a.Session()
 	s.open(s.nodes[1])
-	backend.route(s.nodes[1].Node, nil) // before there is a majority, and the machine's time goes on
+	backend.route(s.nodes[1].Node, nil) // before there is a quorum and machine time resumes
 	s.open(s.nodes[0])
 	s.open(s.nodes[2])
 	s.ready()
@@ -214,7 +212,7 @@ func TestOutageLongerThanBelief(t *testing.T) {
 	if other, err := a.Mutex("y").Acquire(s.ctx); err != nil {
 		t.Error(err)
 	} else if a.Session() != session {
-		t.Errorf("it cost the session: %d after %d", a.Session(), session)
+		t.Errorf("the session was lost: %d after %d", a.Session(), session)
 	} else if err := other.Release(s.ctx); err != nil {
 		t.Error(err)
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A client takes the steps of a scenario, with a session of its own. Its operations are
-// recorded, but not copies of commands that it sent before: they must have no effect.
+// A client performs a scenario's steps in its own session. Its operations are recorded, but
+// duplicates of earlier commands are not: they must have no effect.
 type client struct {
 	s       *scenario
 	number  int
@@ -22,8 +22,8 @@ type client struct {
 	secret  fsm.Secret
 	ttl     time.Duration
 	seq     fsm.Seq
-	renewal fsm.Seq       // the number of the last renewal
-	sent    []fsm.Command // all commands, to be sent again
+	renewal fsm.Seq       // sequence number of the last renewal
+	sent    []fsm.Command // all commands, for resendAll
 }
 
 // newClient opens a session.
@@ -41,14 +41,14 @@ func (s *scenario) newClient(at *node, ttl time.Duration) *client {
 	return a
 }
 
-// send sends a command until it is answered.
+// send retries a command until it gets a response.
 func (a *client) send(at *node, c fsm.Command) fsm.Result {
 	a.s.t.Helper()
 	a.sent = append(a.sent, c)
 	return a.s.send(at, c)
 }
 
-// send sends a command until it is answered, and does not keep it for resendAll.
+// send retries a command until it gets a response, without keeping it for resendAll.
 func (s *scenario) send(at *node, c fsm.Command) fsm.Result {
 	s.t.Helper()
 	for {
@@ -107,14 +107,14 @@ func (a *client) granted(op *history.Op, r fsm.Result) fsm.Result {
 	return r
 }
 
-// A queuedAcquire is an acquire that waits.
+// A queuedAcquire is a waiting acquire.
 type queuedAcquire struct {
 	a   *client
 	op  *history.Op
 	seq fsm.Seq
 }
 
-// wait acquires a name that somebody else holds.
+// wait queues for a lock that another client holds.
 func (a *client) wait(at *node, name string) *queuedAcquire {
 	a.s.t.Helper()
 	w := &queuedAcquire{a: a, op: a.call(at, acquireOp(name, fsm.Forever))}
@@ -147,7 +147,7 @@ func (w *queuedAcquire) awaitGrant(at *node) fsm.Result {
 	return fsm.Result{}
 }
 
-// abandon withdraws the acquire. The history has the outcome with the acquire.
+// abandon withdraws the acquire, and records that as the acquire's outcome.
 func (w *queuedAcquire) abandon(at *node) {
 	w.a.s.t.Helper()
 	c := w.a.numbered(fsm.Command{Op: fsm.OpAbandon, Target: w.seq})
@@ -183,7 +183,7 @@ func (a *client) closeSession(at *node) {
 	a.returned(op, a.send(at, a.numbered(fsm.Command{Op: fsm.OpClose})))
 }
 
-// inspect records who holds a name.
+// inspect records the holders of a lock.
 func (a *client) inspect(at *node, name string) fsm.LockView {
 	a.s.t.Helper()
 	op := a.call(at, history.Op{Kind: history.Inspect, Name: name})

@@ -1,8 +1,8 @@
-// Package scenarios has a test for each history in which a lock service of this kind
-// may go wrong. A scenario runs three nodes in this process over loopback, and clients
-// that take given steps, not random ones. The checkers judge the result.
+// Package scenarios tests specific histories in which a replicated lock service can go wrong. Each
+// scenario runs three in-process nodes over loopback, with clients that follow a fixed script, and
+// passes the history to the checkers.
 //
-// The suite in package jepsen finds such histories by chance; a scenario forces one
-// every time. What a single machine can go through is tested in its own package:
-// docs/testing.md says where each history is.
+// The suite in package jepsen hits such histories by chance; a scenario forces one every time.
+// Histories that need only one state machine are tested in its own package. docs/testing.md lists
+// where each is covered.
 package scenarios

@@ -9,9 +9,8 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// An acquire waits while its session sends more commands than its window has room for,
-// half of them under another leader, and while all nodes are restarted. It keeps its
-// place in the queue, and the session survives.
+// An acquire keeps its queue position, and its session survives, while the session sends more
+// commands than its window holds (half under another leader) and all nodes restart.
 func TestLongWaitSurvivesRestarts(t *testing.T) {
 	s := newScenario(t)
 	at := func(i int) *node { return s.nodes[i%len(s.nodes)] }
@@ -23,7 +22,7 @@ func TestLongWaitSurvivesRestarts(t *testing.T) {
 	for round := range 10 {
 		mark := first.seq + 1
 		var all sync.WaitGroup
-		for range atOnce { // they have no effect, but each has a number
+		for range atOnce { // no-ops that each use a sequence number
 			c := first.numbered(fsm.Command{Op: fsm.OpRelease, Grant: 1 << 40})
 			c.Mark = mark
 			all.Go(func() {
@@ -57,11 +56,10 @@ func TestLongWaitSurvivesRestarts(t *testing.T) {
 	s.judge()
 }
 
-// A leader loses its followers for longer than the TTL of sessions, and leads again
-// when they are back, or one of them does. No client could renew meanwhile, so that
-// this time must not count: all sessions survive, with what they hold. If a leader
-// counted from its previous term, or from its start, they would expire in its first
-// entry.
+// A leader loses its followers for longer than the session TTL, and then it or a follower is
+// elected. Clients could not renew during the outage, so that time must not count: all sessions and
+// their locks survive. If a leader counted from its previous term or from its start, they would
+// expire in its first entry.
 func TestLeaderWithoutMajorityCountsNoTime(t *testing.T) {
 	s := newScenario(t)
 	const ttl = 5 * time.Second // longer than it takes to close the followers
@@ -72,7 +70,7 @@ func TestLeaderWithoutMajorityCountsNoTime(t *testing.T) {
 		a := s.newClient(leads, ttl)
 		all, held = append(all, a), append(held, a.try(leads, fmt.Sprint(i)).Grant)
 	}
-	for _, a := range all { // on a busy machine, to open all of them takes long
+	for _, a := range all { // opening them all can be slow on a busy host
 		a.renew(leads)
 	}
 	for round := 0; !again; round++ { // until the same node leads again

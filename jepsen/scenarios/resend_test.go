@@ -8,8 +8,8 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// resendAll sends all commands of a client once more, the last first, to every node:
-// copies that were delayed.
+// resendAll simulates delayed duplicates: it resends all of a client's commands to every node, in
+// reverse order.
 func (a *client) resendAll() {
 	a.s.t.Helper()
 	for i := len(a.sent) - 1; i >= 0; i-- {
@@ -19,11 +19,10 @@ func (a *client) resendAll() {
 	}
 }
 
-// After each operation of a client every node sends all its earlier commands again, in
-// the wrong order, while the leadership moves. Another client checks that the copies
-// have no effect: a copied release does not end a later hold, a refused try does not
-// succeed when the lock is free, a withdrawn acquire is not queued, and commands of a
-// closed session hold nothing.
+// After each operation, all of a client's earlier commands are resent through every node, out of
+// order and across leader changes. Another client checks that the duplicates have no effect: a
+// release does not end a later hold, a failed try does not succeed once the lock is free, a
+// withdrawn acquire is not queued, and a closed session gets no locks.
 func TestResentCommandsHaveNoEffect(t *testing.T) {
 	s := newScenario(t)
 	at := func(i int) *node { return s.nodes[i%len(s.nodes)] }
@@ -41,7 +40,7 @@ func TestResentCommandsHaveNoEffect(t *testing.T) {
 		t.Errorf("a try of what is held: %+v", r)
 	}
 	b.release(at(2), "y", held.Grant)
-	a.resendAll() // the try, too; now the name is free
+	a.resendAll() // including the try, now that the lock is free
 	look("x", "y")
 	if r := b.try(at(2), "y"); r.Status != fsm.StatusOK {
 		t.Errorf("a name that was released: %+v", r)
@@ -49,7 +48,7 @@ func TestResentCommandsHaveNoEffect(t *testing.T) {
 	s.transferLeadership()
 	a.release(at(2), "x", first.Grant)
 	second := a.try(at(0), "x")
-	a.resendAll() // the release, too
+	a.resendAll() // including the release
 	look("x", "y")
 	if second.Status != fsm.StatusOK || second.Token <= first.Token {
 		t.Errorf("%+v, after %+v", second, first)
@@ -63,7 +62,7 @@ func TestResentCommandsHaveNoEffect(t *testing.T) {
 	}
 	s.transferLeadership()
 	a.closeSession(at(1))
-	a.resendAll() // its Open opens another session, which no client uses
+	a.resendAll() // its Open creates a new, unused session
 	look("x", "y")
 	for i, name := range []string{"x", "z"} {
 		if r := b.try(at(i), name); r.Status != fsm.StatusOK {
@@ -73,7 +72,7 @@ func TestResentCommandsHaveNoEffect(t *testing.T) {
 	s.judge()
 }
 
-// An acquire is delayed at one node until another has answered its withdrawal.
+// An acquire is delayed at one node until another has acknowledged its withdrawal.
 func TestAbandonOvertakesAcquire(t *testing.T) {
 	s := newScenario(t)
 	a, b := s.newClient(s.nodes[0], patience), s.newClient(s.nodes[1], patience)
@@ -96,8 +95,8 @@ func TestAbandonOvertakesAcquire(t *testing.T) {
 	s.judge()
 }
 
-// A session expires while copies of its Open and of an acquire are delayed. What they
-// open later has another number, and holds nothing.
+// A session expires while duplicates of its Open and of an acquire are delayed. The session that
+// the Open then creates has a different ID and holds nothing.
 func TestLateCommandsOfAnExpiredSession(t *testing.T) {
 	s := newScenario(t)
 	b, a := s.newClient(s.nodes[1], patience), s.newClient(s.nodes[0], 5*time.Second) // until b waits

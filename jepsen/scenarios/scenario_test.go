@@ -16,10 +16,10 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// patience bounds every wait. No test expects a speed.
+// patience bounds every wait. No test depends on speed.
 const patience = time.Minute
 
-// A scenario has three nodes, and records what clients do with them.
+// A scenario has three nodes and records its clients' history.
 type scenario struct {
 	t       *testing.T
 	ctx     context.Context
@@ -45,7 +45,7 @@ func newScenario(t *testing.T, tune ...func(*cluster.Config)) *scenario {
 			HeartbeatTimeout: 300 * time.Millisecond, NoGossip: true,
 		}})
 	}
-	t.Cleanup(func() { // before the directories are removed, which was asked for before
+	t.Cleanup(func() { // runs before the directories are removed
 		for _, n := range s.nodes {
 			s.close(n)
 		}
@@ -61,8 +61,8 @@ func newScenario(t *testing.T, tune ...func(*cluster.Config)) *scenario {
 	return s
 }
 
-// freeAddresses returns addresses with ports below those that the kernel gives to
-// outgoing connections, so that a node finds its port free when it is opened again.
+// freeAddresses returns addresses below the ephemeral port range, so that a node's port is still
+// free when it reopens.
 func freeAddresses(t *testing.T, n int) (all []string) {
 	t.Helper()
 	for port := 14000 + rand.IntN(6000); len(all) < n && port < 21000; port++ {
@@ -119,7 +119,7 @@ func (s *scenario) until(what string, holds func() bool) {
 	}
 }
 
-// leader returns the node that says that it leads.
+// leader returns the node that reports itself as the leader.
 func (s *scenario) leader() (leads *node) {
 	s.t.Helper()
 	s.until("a leader", func() bool {
@@ -149,7 +149,7 @@ func (s *scenario) transferLeadership() {
 	})
 }
 
-// judge checks the history, by the search for an order and by the witness.
+// judge checks the history with both the linearizability search and the witness.
 func (s *scenario) judge() {
 	s.t.Helper()
 	h := s.record.History()

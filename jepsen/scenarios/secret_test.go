@@ -19,7 +19,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A logBuffer has what all nodes log, at every level.
+// A logBuffer collects the logs of all nodes.
 type logBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -31,8 +31,8 @@ func (l *logBuffer) Write(b []byte) (int, error) {
 	return l.text.Write(b)
 }
 
-// The secret of a session lets anybody release its locks. No answer, error or log has
-// it, and no disk of a node has more than its hash.
+// A session's secret is enough to release its locks. It must not appear in any response, error or
+// log, and disks must store only its hash.
 func TestSecretsAreNotExposed(t *testing.T) {
 	logs := new(logBuffer)
 	s := newScenario(t, func(c *cluster.Config) {
@@ -80,7 +80,7 @@ func TestSecretsAreNotExposed(t *testing.T) {
 	logs.mu.Lock() // a library may still log
 	defer logs.mu.Unlock()
 	checkAbsent(t, "in a log", logs.text.Bytes(), secrets)
-	checkAbsent(t, "in an answer", shown.Bytes(), secrets)
+	checkAbsent(t, "in a response", shown.Bytes(), secrets)
 	hashed := 0
 	for _, n := range s.nodes {
 		err := filepath.WalkDir(n.cfg.DataDir, func(path string, d fs.DirEntry, err error) error {
@@ -103,7 +103,7 @@ func TestSecretsAreNotExposed(t *testing.T) {
 	}
 }
 
-// checkAbsent searches a text for secrets, as bytes and in the usual encodings.
+// checkAbsent searches text for the secrets, raw and in common encodings.
 func checkAbsent(t *testing.T, where string, text []byte, secrets []fsm.Secret) {
 	t.Helper()
 	for _, secret := range secrets {

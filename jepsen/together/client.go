@@ -11,24 +11,25 @@ import (
 
 const (
 	ttl = 3 * time.Second // of locks and sessions that have one
-	// resendAfter is how long a client waits for an answer before it asks another node. lockd promises that a first copy has no effect then (S28).
+	// resendAfter is how long a client waits for a response before it retries on another node.
+	// lockd guarantees that the first attempt has no effect after that (S28).
 	resendAfter = 3 * time.Second
-	// lateFor is how long the first copy of a request may still be answered.
+	// lateFor is how long the first attempt of a request might still get a response.
 	lateFor = 20 * time.Second
 	never   = math.MaxInt64
 )
 
-// A way is a way to lock: a protocol, in the words of one of its clients. lock tries, or waits, until ctx ends. The error only says that the
-// client does not have the lock, as far as it knows.
+// A way is one client's method of locking in one protocol. lock tries once or waits until ctx ends.
+// An error means only that the client does not hold the lock as far as it knows.
 type way struct {
 	name string
 	lock func(ctx context.Context, c *client, name string) (*hold, error)
 	on   scope
-	// begin, if not nil, makes the client ready to ask for a lock.
+	// begin, if not nil, prepares the client to request a lock.
 	begin func(ctx context.Context, c *client) error
 }
 
-// A scope says which locks a way can have: only sessions of lockapi have guarded names.
+// A scope says which locks a way can use. Only lockapi sessions can acquire guarded names.
 type scope int
 
 const (
@@ -37,28 +38,28 @@ const (
 	guardedOnly
 )
 
-// A hold is what a client knows of a lock that it was told to have.
+// A hold is a client's view of a lock that it was granted.
 type hold struct {
-	name  string // "" is the one that was asked for
+	name  string // "" for the requested lock
 	token uint64
-	// until is when the client stops believing, by its own clock; never without an expiry.
+	// until is when the local lease expires, or never if the lock has no expiry.
 	until int64
-	// valid, if not nil, says whether it still believes, in place of until.
+	// valid, if not nil, replaces until and reports whether the local lease is still valid.
 	valid func() bool
-	// lasts, if not 0, is how long the client works at most.
+	// lasts, if not 0, limits how long the client works.
 	lasts time.Duration
-	// reaction is how long valid may be late.
+	// reaction is how far valid may lag.
 	reaction int64
-	// renew, if not nil, is called from time to time. It may change until.
+	// renew, if not nil, is called periodically and can extend until.
 	renew func(ctx context.Context)
-	// release is sent again until it is answered, or the time is up. ctx does not end with the run.
+	// release retries until it gets a response or times out. Its ctx outlives the run.
 	release func(ctx context.Context)
-	blunt   bool // release ends the lock of whoever has it
-	// from and to, if not 0, are a belief that is over already.
+	blunt   bool // release ends the lock regardless of its holder
+	// from and to, if not 0, bound a belief that has already ended.
 	from, to int64
 }
 
-// believes tells whether the client believes at a time that it has the lock.
+// believes reports whether the client considers its lease valid at the given time.
 func (h *hold) believes(at int64) bool {
 	if h.valid != nil {
 		return h.valid()
@@ -69,16 +70,18 @@ func (h *hold) believes(at int64) bool {
 type client struct {
 	*world
 	number int
-	name   string // of the lock that it wants, or has
+	name   string // the lock that it wants or holds
 	way    way
 	rng    *rand.Rand
-	// What a way keeps from one lock to the next.
+	// session is the way's state between locks.
 	session any
-	// resent: a copy of a request is somewhere, and may come late. Then the client goes on with the same name.
+	// resent means that a delayed duplicate might still arrive. The client then stays on the same
+	// lock.
 	resent bool
 }
 
-// run takes turns. Who has had a lock leaves it to others for a while: some do not wait in the queue, but only try.
+// run repeatedly takes locks. It rests after holding one, because some clients only try and never
+// queue.
 func (c *client) run(ctx context.Context) {
 	for names := c.namesFor(c.way); ctx.Err() == nil; {
 		rest := 100 * time.Millisecond
@@ -96,7 +99,7 @@ func (c *client) run(ctx context.Context) {
 	}
 }
 
-// turn is one try, with all that follows. It tells whether the client had the lock.
+// turn makes one attempt, through to the release, and reports whether the client held the lock.
 func (c *client) turn(ctx context.Context) bool {
 	t := history.Turn{Client: c.number, By: c.way.name, Name: c.name, Asked: history.MachineClock()}
 	defer func() {
@@ -124,7 +127,7 @@ func (c *client) turn(ctx context.Context) bool {
 	return true
 }
 
-// workTime is how long a client works under a lock: mostly for a moment, sometimes for longer than its TTL.
+// workTime returns how long to hold a lock: usually briefly, sometimes for longer than its TTL.
 func (c *client) workTime(lasts time.Duration) time.Duration {
 	if lasts == 0 && (c.resent || c.rng.IntN(12) == 0) {
 		lasts = 2 * ttl
@@ -133,7 +136,8 @@ func (c *client) workTime(lasts time.Duration) time.Duration {
 	return lasts/2 + time.Duration(c.rng.Int64N(int64(max(lasts/2, 30*time.Millisecond))))
 }
 
-// work holds the lock, and notes from when to when the client believes in it. It reads the clock first: the belief is at least as long.
+// work holds the lock and records the client's belief. It reads the clock before each check, so the
+// recorded belief never exceeds the real one.
 func (c *client) work(ctx context.Context, h *hold, t *history.Turn) {
 	now := history.MachineClock()
 	end, renewed := now+int64(c.workTime(h.lasts)), now

@@ -16,7 +16,8 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// runner locks with `lockd run`, whose command says from when to when it runs. If its log blocks, it cannot write a message.
+// runner locks with `lockd run`, whose command reports when it was running. If blocked is set,
+// writes to its standard error block.
 func runner(blocked bool) func(ctx context.Context, c *client, name string) (*hold, error) {
 	return func(ctx context.Context, c *client, name string) (*hold, error) {
 		self, err := os.Executable()
@@ -50,7 +51,7 @@ func runner(blocked bool) func(ctx context.Context, c *client, name string) (*ho
 	}
 }
 
-// holdAsCommand is the command of `lockd run`: it writes again and again that it runs.
+// holdAsCommand is the command under `lockd run`. It keeps reporting that it is running.
 func holdAsCommand(args []string) error {
 	flags := flag.NewFlagSet("hold", flag.ExitOnError)
 	lasts := flags.Duration("for", 0, "how long to run")
@@ -69,7 +70,7 @@ func holdAsCommand(args []string) error {
 	}
 }
 
-// fullPipe returns a pipe that nobody reads, so that whoever writes to it is blocked.
+// fullPipe returns a full pipe that is never read, so that writes to it block.
 func fullPipe() (unread, full *os.File, err error) {
 	if unread, full, err = os.Pipe(); err != nil {
 		return nil, nil, err

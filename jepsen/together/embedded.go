@@ -14,17 +14,17 @@ import (
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
-// An embedding says how a node can run in this process.
+// An embedding configures a node in this process.
 type embedding struct {
-	address string // HOST:PORT, where its certificate is valid; "" if there is none
-	key     string // file with the key of the cluster
+	address string // HOST:PORT, matching its certificate; "" for no node
+	key     string // cluster key file
 	files   certs.Files
 }
 
-// embeddedID is that of the node in this process.
+// embeddedID is the ID of the node in this process.
 const embeddedID = "embedded"
 
-// An embeddedNode is a member without a vote in this process, and a client of it.
+// An embeddedNode is a non-voter in this process, and its client.
 type embeddedNode struct {
 	node        *cluster.Node
 	credentials *certs.Credentials
@@ -32,7 +32,8 @@ type embeddedNode struct {
 	*lockapi.Client
 }
 
-// endNode ends the node of this process when an operator says so, until ctx ends: its cluster is lost.
+// endNode closes the embedded node on SIGHUP, which signals that its cluster is lost. It runs until
+// ctx ends.
 func (w *world) endNode(ctx context.Context) {
 	lost := make(chan os.Signal, 1)
 	signal.Notify(lost, syscall.SIGHUP)
@@ -49,7 +50,8 @@ func (w *world) endNode(ctx context.Context) {
 	}
 }
 
-// beNode makes this process a node of the cluster. When that is lost, and a backup restored into another one, it begins anew.
+// beNode joins this process to the cluster as a node. It starts over if the cluster was lost and
+// restored from a backup.
 func beNode(ctx context.Context, c *client) error {
 	n, _ := c.session.(*embeddedNode)
 	if n != nil {
@@ -68,7 +70,7 @@ func beNode(ctx context.Context, c *client) error {
 	return err
 }
 
-// inNode locks with lockapi, by the node of this process.
+// inNode locks with lockapi through the embedded node.
 func inNode(ctx context.Context, c *client, name string) (*hold, error) {
 	ctx, done := context.WithTimeout(ctx, lateFor)
 	defer done()
@@ -100,7 +102,7 @@ func (c *client) embed(ctx context.Context) (_ *embeddedNode, err error) {
 		return nil, err
 	}
 	c.embedded.Store(n.node)
-	// The cluster may have a member of that name, which was this process before.
+	// An earlier incarnation of this node might still be a member.
 	for _, change := range [][]string{{"remove", embeddedID}, {"add", embeddedID, c.embedding.address, "--non-voter"}} {
 		args := append([]string{"members", "--endpoints", strings.Join(c.nodes.addresses, ","), "--timeout", lateFor.String()}, change...)
 		err = exec.CommandContext(ctx, c.lockd, args...).Run()
@@ -117,7 +119,7 @@ func (c *client) embed(ctx context.Context) (_ *embeddedNode, err error) {
 	return n, err
 }
 
-// close ends what was begun. The node is not removed from its cluster.
+// close releases the node's resources, without removing it from the cluster.
 func (n *embeddedNode) close() {
 	var failed error
 	if n.Client != nil {

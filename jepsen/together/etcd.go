@@ -12,26 +12,27 @@ import (
 
 func b64(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
 
-// etcd sends a request of etcd's API.
+// etcd sends an etcd API request.
 func (n *nodes) etcd(ctx context.Context, address, path string, body fields, header ...string) (fields, error) {
 	return n.request(ctx, "POST", address, "/v3/"+path, body, header...)
 }
 
-// revisionOf returns the revision in the header of an answer.
+// revisionOf returns the revision in a response header.
 func revisionOf(answer fields) uint64 {
 	header, _ := answer["header"].(map[string]any)
 	n, _ := strconv.ParseUint(fields(header).text("revision"), 10, 64)
 	return n
 }
 
-// newLease returns a lease, and when the client stops believing that it lives. A client that has no answer leaves it to its end.
+// newLease returns a lease and its local expiry. If the response is lost, the lease is left to
+// expire.
 func (c *client) newLease(ctx context.Context) (id string, until int64, err error) {
 	until = history.MachineClock() + int64(ttl)
 	got, err := c.nodes.etcd(ctx, c.anyNode(), "lease/grant", fields{"TTL": int(ttl / time.Second)})
 	return got.text("ID"), until, err
 }
 
-// revoke ends the lease, and all that it has.
+// revoke returns a function that revokes the lease and deletes its keys.
 func (c *client) revoke(lease string) func(context.Context) {
 	return func(ctx context.Context) {
 		_, _ = resend(ctx, c, func(ctx context.Context, address string) (fields, error) {
@@ -40,7 +41,7 @@ func (c *client) revoke(lease string) func(context.Context) {
 	}
 }
 
-// etcdLock waits by etcd's lock service, with a new lease, and renews that while it works.
+// etcdLock waits in etcd's lock service with a new lease, which it renews while it holds the lock.
 func etcdLock(ctx context.Context, c *client, name string) (*hold, error) {
 	ctx, done := context.WithTimeout(ctx, ttl*3/4)
 	defer done()
@@ -51,13 +52,13 @@ func etcdLock(ctx context.Context, c *client, name string) (*hold, error) {
 	return c.lockWith(ctx, name, lease, until)
 }
 
-// etcdLeaseAgain does the same with one lease for as long as that lives.
+// etcdLeaseAgain is like etcdLock, but reuses one lease for as long as it is alive.
 func etcdLeaseAgain(ctx context.Context, c *client, name string) (*hold, error) {
 	waiting, done := context.WithTimeout(ctx, ttl*3/4)
 	defer done()
 	lease, _ := c.session.(string)
 	until := int64(0)
-	if lease != "" && !c.resent { // a late copy of the last release would name the same key
+	if lease != "" && !c.resent { // a delayed duplicate of the last release would name the same key
 		until = c.keepAlive(waiting, lease)
 	}
 	if until == 0 {
@@ -93,7 +94,8 @@ func (c *client) lockWith(ctx context.Context, name, lease string, until int64) 
 	return h, nil
 }
 
-// keepAlive renews a lease, and returns when the client stops believing in it; 0 if it is over, or nobody answers.
+// keepAlive renews a lease and returns its local expiry, or 0 if it has expired or no node
+// responds.
 func (c *client) keepAlive(ctx context.Context, lease string) (until int64) {
 	ctx, done := context.WithTimeout(ctx, ttl/3)
 	defer done()
@@ -107,7 +109,8 @@ func (c *client) keepAlive(ctx context.Context, lease string) (until int64) {
 	return sent + int64(left)*int64(time.Second)
 }
 
-// absent locks by a transaction that makes the key NAME if it does not exist, which is asked for in one of several ways.
+// absent locks with a transaction that creates the key NAME if it does not exist. The arguments
+// choose how the comparison expresses that.
 func absent(target, result, value string, when bool) func(ctx context.Context, c *client, name string) (*hold, error) {
 	field := map[string]string{"CREATE": "create_revision", "VERSION": "version", "MOD": "mod_revision"}[target]
 	branch := map[bool]string{true: "success", false: "failure"}[when]

@@ -1,10 +1,12 @@
-// Command together is many clients that want the same few locks, each by another protocol or in other words: as programs do that were
-// written for Redis, etcd, HTTP or lockd, and share a cluster. They reuse names and values, send requests again through another node,
-// and leave the first copy where it is. An operator takes locks by force, another one gives a guest its right and takes it, and an intruder tries
-// to end the locks of others.
+// Command together runs many clients that contend for a few locks, each with a different protocol
+// or usage pattern, like Redis, etcd, HTTP and lockd programs that share a cluster. They reuse
+// names and values, and retry on another node without canceling the first attempt. Meanwhile one
+// operator force-releases locks, another grants and revokes a guest's right, and an intruder tries
+// to end other clients' locks.
 //
-// Each client knows only what its protocol tells it. From the answer on it believes that it has the lock, until it sends the release, its
-// time is up, or it is told of the loss. All this is a history.Story on the standard output, which verdict.Turns judges.
+// Each client knows only what its protocol reports. It believes that it holds a lock from the
+// response until it sends the release, its lease expires, or it is notified of the loss. The
+// command writes a history.Story to standard output, for verdict.Turns to check.
 package main
 
 import (
@@ -47,10 +49,11 @@ func main() {
 	}
 }
 
-// Patience is how long a lock may be free while somebody wants it, and the cluster works: longer than all that clients leave behind.
+// patience is how long a requested lock may stay free in a healthy cluster. It exceeds the lifetime
+// of anything that clients leave behind.
 const patience = 4 * ttl
 
-// judge judges a story that was kept.
+// judge checks a saved story.
 func judge(name string) error {
 	file, err := os.Open(name)
 	if err != nil {
@@ -67,36 +70,37 @@ func judge(name string) error {
 	return err
 }
 
-// A world is what all clients share.
+// A world is the state that all clients share.
 type world struct {
 	nodes *nodes
-	lockd string // the program, for `lockd run` and operators
+	lockd string // the binary, for `lockd run` and operators
 	names []string
-	// guarded is a name that also excludes clients of the Redis server at the address; "" if there is none.
+	// guarded is a lock that also excludes clients of the Redis server at server; "" if there is
+	// none.
 	guarded, server string
 	embedding       embedding
-	embedded        atomic.Pointer[cluster.Node] // the node in this process; nil before there is one
+	embedded        atomic.Pointer[cluster.Node] // nil until the embedded node starts
 	guest           guest
-	match           *regexp.Regexp // of the clients, of "operator", and of "intruder PATH"
+	match           *regexp.Regexp // selects clients, "operator" and "intruder PATH"
 
 	mu    sync.Mutex // guards the fields below
 	story history.Story
-	seen  map[string]seen // what the last holder of a name has shown, for the intruder
+	seen  map[string]seen // identifiers of each lock's last holder, for the intruder
 }
 
 func run() error {
 	w := &world{seen: make(map[string]seen)}
-	endpoints := flag.String("endpoints", "127.0.0.1:7600", "of the nodes, separated by commas")
-	names := flag.String("names", "a,b,c", "of the locks, separated by commas")
-	lasts := flag.Duration("time", 20*time.Second, "how long the clients work")
-	seed := flag.Uint64("seed", 1, "seed of the random choices")
-	only := flag.String("only", "", "`regexp` of the clients; those of others are \"operator\" and \"intruder PATH\"")
-	token := flag.String("intruder", "", "file with the token of an identity that has no right on the names")
-	guestToken := flag.String("guest", "", "file with the token of an identity that -policy gives and takes its right on the names")
+	endpoints := flag.String("endpoints", "127.0.0.1:7600", "comma-separated node addresses")
+	names := flag.String("names", "a,b,c", "comma-separated lock names")
+	lasts := flag.Duration("time", 20*time.Second, "how long the clients run")
+	seed := flag.Uint64("seed", 1, "random seed")
+	only := flag.String("only", "", "`regexp` that selects clients by name; also matches \"operator\" and \"intruder PATH\"")
+	token := flag.String("intruder", "", "token file of an identity without rights on the locks")
+	guestToken := flag.String("guest", "", "token file of an identity whose right is granted and revoked through -policy")
 	var files certs.Files
-	flag.StringVar(&files.CA, "ca", os.Getenv("LOCKD_CA"), "the authority of the nodes; empty without TLS")
-	flag.StringVar(&files.Cert, "cert", os.Getenv("LOCKD_CERT"), "the certificate of the clients")
-	flag.StringVar(&files.Key, "key", os.Getenv("LOCKD_KEY"), "its key")
+	flag.StringVar(&files.CA, "ca", os.Getenv("LOCKD_CA"), "CA of the nodes; empty without TLS")
+	flag.StringVar(&files.Cert, "cert", os.Getenv("LOCKD_CERT"), "client certificate")
+	flag.StringVar(&files.Key, "key", os.Getenv("LOCKD_KEY"), "client key")
 	w.addFlags()
 	flag.Parse()
 	w.names = strings.Split(*names, ",")
@@ -147,12 +151,12 @@ func run() error {
 		})
 	}
 	working.Wait()
-	w.mu.Lock() // late answers may still come
+	w.mu.Lock() // late responses can still arrive
 	defer w.mu.Unlock()
 	return errors.Join(append(failed, history.SaveStory(os.Stdout, &w.story))...)
 }
 
-// tokenIn reads a token; "" without a file.
+// tokenIn reads a token file. It returns "" if path is empty.
 func tokenIn(path string) (string, error) {
 	if path == "" {
 		return "", nil
@@ -161,19 +165,19 @@ func tokenIn(path string) (string, error) {
 	return strings.TrimSpace(string(text)), err
 }
 
-// addFlags adds the flags of what is in w.
+// addFlags registers the flags for w's fields.
 func (w *world) addFlags() {
 	flag.StringVar(&w.guest.policy, "policy", "", "the policy of the nodes, to be replaced by `FILE`.with and FILE.without")
 	flag.StringVar(&w.guarded, "guarded", "", "a name that lockd guards in the server of -redis")
 	flag.StringVar(&w.server, "redis", "", "`address` of a Redis server")
 	flag.StringVar(&w.embedding.address, "embed", "", "`address` for a node in this process")
-	flag.StringVar(&w.embedding.key, "embed-key", "", "file with the key of the cluster")
-	flag.StringVar(&w.embedding.files.Cert, "embed-cert", "", "the certificate of that node")
-	flag.StringVar(&w.embedding.files.Key, "embed-cert-key", "", "its key")
-	flag.StringVar(&w.lockd, "lockd", "lockd", "the program")
+	flag.StringVar(&w.embedding.key, "embed-key", "", "cluster key file")
+	flag.StringVar(&w.embedding.files.Cert, "embed-cert", "", "certificate of the embedded node")
+	flag.StringVar(&w.embedding.files.Key, "embed-cert-key", "", "key of the embedded node")
+	flag.StringVar(&w.lockd, "lockd", "lockd", "the lockd binary")
 }
 
-// namesFor returns the locks that clients of a way can have in this run.
+// namesFor returns the locks that a way can use in this run.
 func (w *world) namesFor(of way) (all []string) {
 	switch missing := of.name == "lockapi, in a node" && w.embedding.address == "" || of.name == "HTTP, as a guest" && w.guest.token == ""; {
 	case missing:
@@ -187,7 +191,7 @@ func (w *world) namesFor(of way) (all []string) {
 	return all
 }
 
-// ways are all ways to lock.
+// ways returns all ways to lock.
 func (w *world) ways() []way {
 	return []way{
 		{name: "lockapi", lock: native, on: everything},

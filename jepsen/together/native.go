@@ -10,7 +10,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
-// A slowLog is where the log of a program goes when nobody reads it for a while.
+// A slowLog simulates log output that blocks for a while.
 type slowLog struct{}
 
 func (slowLog) Write(line []byte) (int, error) {
@@ -18,7 +18,7 @@ func (slowLog) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// reaction is how long a program may work on after its context has ended.
+// reaction is how long a program may keep working after its context has ended.
 const reaction = 500 * time.Millisecond
 
 // native locks with lockapi.
@@ -30,7 +30,7 @@ func native(ctx context.Context, c *client, name string) (h *hold, err error) {
 	return c.acquire(ctx, client, name)
 }
 
-// native is the client of lockapi that this one uses for all its locks.
+// native returns the lockapi client that c uses for all its locks.
 func (c *client) native() (*lockapi.Client, error) {
 	if client, ok := c.session.(*lockapi.Client); ok {
 		return client, nil
@@ -43,20 +43,21 @@ func (c *client) native() (*lockapi.Client, error) {
 }
 
 func (c *client) acquire(ctx context.Context, client *lockapi.Client, name string) (*hold, error) {
-	grant, err := client.Mutex(name).Acquire(ctx) // for as long as it takes
+	grant, err := client.Mutex(name).Acquire(ctx) // no timeout
 	if err != nil {
 		return nil, err
 	}
 	return &hold{token: uint64(grant.Token), valid: grant.Valid, release: func(ctx context.Context) { _ = grant.Release(ctx) }}, nil
 }
 
-// nativeBlocked has a new session for each lock, and a log that blocks. It works until the context of the grant ends.
+// nativeBlocked uses a new session for each lock, and a logger that blocks. It works until the
+// grant's context ends.
 func nativeBlocked(ctx context.Context, c *client, name string) (*hold, error) {
 	client, err := c.open(slog.New(slog.NewTextHandler(slowLog{}, nil)))
 	if err != nil {
 		return nil, err
 	}
-	over := func(ctx context.Context) { // which may wait for the log
+	over := func(ctx context.Context) { // in the background, because Close can block on the log
 		ctx = context.WithoutCancel(ctx)
 		go func() {
 			closing, done := context.WithTimeout(ctx, ttl)
@@ -66,7 +67,7 @@ func nativeBlocked(ctx context.Context, c *client, name string) (*hold, error) {
 	}
 	waiting, done := context.WithTimeout(ctx, ttl)
 	defer done()
-	// Programs have several locks, and the loss of each is logged.
+	// Real programs hold several locks, and each loss is logged.
 	_, err = client.Mutex(fmt.Sprintf("%s/of client %d", name, c.number)).Acquire(waiting)
 	if err != nil {
 		over(ctx)
@@ -77,7 +78,7 @@ func nativeBlocked(ctx context.Context, c *client, name string) (*hold, error) {
 		over(ctx)
 		return nil, err
 	}
-	working := grant.Context() // once, as programs do: to ask for it again would check the grant
+	working := grant.Context() // only once, as real programs do: each call checks the grant
 	return &hold{
 		token: uint64(grant.Token), valid: func() bool { return working.Err() == nil }, reaction: int64(reaction), lasts: 3 * ttl, release: over,
 	}, nil

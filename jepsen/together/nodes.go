@@ -19,13 +19,13 @@ import (
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
-// nodes are the addresses of a cluster, and how to reach them.
+// nodes holds a cluster's addresses and the connections to it.
 type nodes struct {
 	addresses []string
 	files     certs.Files
 	tls       *tls.Config // nil without TLS
 	web       http.Client
-	idle      map[string]chan net.Conn // connections of clients of Redis, by address
+	idle      map[string]chan net.Conn // idle Redis connections, by address
 	plain     string                   // the address of a server without TLS
 }
 
@@ -50,7 +50,7 @@ func reach(addresses []string, files certs.Files) (*nodes, error) {
 	return n, nil
 }
 
-// dial connects to a node, encrypted if the cluster is.
+// dial connects to a node, with TLS if the cluster uses it.
 func (n *nodes) dial(ctx context.Context, address string) (net.Conn, error) {
 	d := net.Dialer{Timeout: time.Second}
 	if n.tls != nil && address != n.plain {
@@ -59,7 +59,7 @@ func (n *nodes) dial(ctx context.Context, address string) (net.Conn, error) {
 	return d.DialContext(ctx, "tcp", address)
 }
 
-// A refusal is an answer that is an error.
+// A refusal is an error response.
 type refusal struct {
 	status int
 	text   string
@@ -67,13 +67,14 @@ type refusal struct {
 
 func (r *refusal) Error() string { return fmt.Sprintf("%d: %s", r.status, r.text) }
 
-// isRefused tells whether a node has answered that it does not do this. Others may answer otherwise if it could not do it just now.
+// isRefused reports whether a node definitively rejected the request. A temporary failure does not
+// count, because another node might succeed.
 func isRefused(err error) bool {
 	var r *refusal
 	return errors.As(err, &r) && r.status < http.StatusInternalServerError
 }
 
-// fields are the fields of an answer in JSON.
+// fields is a JSON object.
 type fields map[string]any
 
 func (f fields) text(name string) string {
@@ -81,7 +82,8 @@ func (f fields) text(name string) string {
 	return s
 }
 
-// request sends JSON to a node; nil is no body. Header has names and values in turn.
+// request sends a JSON request to a node. A nil body sends none. header alternates names and
+// values.
 func (n *nodes) request(ctx context.Context, method, address, path string, body fields, header ...string) (answer fields, err error) {
 	var text []byte
 	if body != nil {
@@ -119,12 +121,13 @@ func (n *nodes) request(ctx context.Context, method, address, path string, body 
 	return answer, json.Unmarshal(said, &answer)
 }
 
-// anyNode returns a random one.
+// anyNode returns the address of a random node.
 func (c *client) anyNode() string { return c.nodes.addresses[c.rng.IntN(len(c.nodes.addresses))] }
 
-// resend sends a request to a node, and to another one when there is no answer for a while, until one answers. The first copy stays where it
-// is: a node that was stopped executes it when it continues. As in the libraries of clients, only the answer to the last copy counts: else the
-// client could go on while a copy is on its way that it has sent just now.
+// resend sends a request to one node after another until it gets a response. Earlier attempts are
+// not canceled, so a paused node executes them when it resumes. As in client libraries, only the
+// response to the last attempt counts. Otherwise the client could proceed while a duplicate that it
+// has just sent is in flight.
 func resend[T any](ctx context.Context, c *client, call func(ctx context.Context, address string) (T, error)) (T, error) {
 	type result struct {
 		copy   int
@@ -133,7 +136,7 @@ func resend[T any](ctx context.Context, c *client, call func(ctx context.Context
 	}
 	life, cancel := context.WithTimeout(context.WithoutCancel(ctx), lateFor)
 	context.AfterFunc(life, cancel)
-	answers, name := make(chan result, 100), c.name // room for more than are sent in that time
+	answers, name := make(chan result, 100), c.name // room for every attempt within lateFor
 	var over atomic.Bool
 	defer over.Store(true)
 	for i := c.rng.IntN(len(c.nodes.addresses)); ; i++ {
@@ -142,10 +145,10 @@ func resend[T any](ctx context.Context, c *client, call func(ctx context.Context
 			sent := history.MachineClock()
 			answer, err := call(life, address)
 			if err == nil && over.Load() {
-				c.act(history.Act{What: fmt.Sprintf("client %d has sent a request, and is answered when it needs it no more", c.number), Name: name, From: sent, To: history.MachineClock()})
+				c.act(history.Act{What: fmt.Sprintf("client %d gets a late response to a request that it no longer needs", c.number), Name: name, From: sent, To: history.MachineClock()})
 			}
 			if err != nil && !isRefused(err) {
-				time.Sleep(resendAfter / 12) // nobody is there
+				time.Sleep(resendAfter / 12) // the node is down
 			}
 			answers <- result{i, answer, err}
 		}()

@@ -13,11 +13,11 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// seen is what others may know of a lock: numbers and keys are no secrets.
+// seen holds the identifiers of a lock that other clients can learn. They are not secret.
 type seen struct {
-	grant, session string // over HTTP
-	value          string // of a client of Redis
-	key, lease     string // of a client of etcd; the key is in base64
+	grant, session string // HTTP
+	value          string // Redis
+	key, lease     string // etcd; the key is in base64
 	revision       uint64
 }
 
@@ -33,21 +33,21 @@ func (w *world) act(a history.Act) {
 	w.story.Acts = append(w.story.Acts, a)
 }
 
-// operate is an operator who takes a lock by force now and then.
+// operate acts as an operator who occasionally force-releases a lock.
 func (w *world) operate(ctx context.Context, rng *rand.Rand) {
 	if !w.match.MatchString("operator") {
 		return
 	}
 	for sleep(ctx, 4*time.Second); ctx.Err() == nil; sleep(ctx, time.Duration(rng.Int64N(int64(10*time.Second)))) {
-		a := history.Act{What: "an operator releases it by force", Name: w.names[rng.IntN(len(w.names))], Kind: history.Forced, From: history.MachineClock()}
+		a := history.Act{What: "an operator force-releases it", Name: w.names[rng.IntN(len(w.names))], Kind: history.Forced, From: history.MachineClock()}
 		command := exec.CommandContext(ctx, w.lockd, "release", "--force", a.Name, "--endpoints", strings.Join(w.nodes.addresses, ","))
-		_ = command.Run() // nobody may hold it
+		_ = command.Run() // fails if the lock is free
 		a.To = history.MachineClock()
 		w.act(a)
 	}
 }
 
-// observe notes who has a lock for long in the opinion of the cluster, which may not be that of the clients.
+// observe records long holds as the cluster reports them, which can differ from the clients' view.
 func (w *world) observe(ctx context.Context) {
 	said, since := make(map[string]string), make(map[string]int64)
 	for i := 0; ; i++ {
@@ -58,7 +58,7 @@ func (w *world) observe(ctx context.Context) {
 			}
 			now := history.MachineClock()
 			if (err == nil || ctx.Err() != nil) && said[name] != "" && now-since[name] > int64(2*ttl) {
-				w.act(history.Act{What: "the cluster names the same " + said[name], Name: name, From: since[name], To: now})
+				w.act(history.Act{What: "the cluster reports the same " + said[name], Name: name, From: since[name], To: now})
 			}
 			if err == nil {
 				said[name], since[name] = got, now
@@ -71,7 +71,8 @@ func (w *world) observe(ctx context.Context) {
 	}
 }
 
-// holder asks a node who has a lock, or who is the first to wait for it; "" is nobody.
+// holder asks a node for a lock's holder or, failing that, its first waiter. It returns "" if there
+// is neither.
 func (w *world) holder(ctx context.Context, address, name string) (string, error) {
 	ctx, done := context.WithTimeout(ctx, resendAfter)
 	defer done()
@@ -88,16 +89,16 @@ func (w *world) holder(ctx context.Context, address, name string) (string, error
 	return "", nil
 }
 
-// An attempt is how an intruder tries to end the lock of another: a path, and the request.
+// An attempt is a request with which an intruder tries to end another client's lock.
 type attempt struct {
 	method, path string
 	body         fields
-	// harmless: it may be allowed when the lock is over, because the key is an ordinary one then. So only the loss of the lock shows whether it was
-	// wrong.
+	// harmless means that the request can succeed once the lock has ended, because the key is then
+	// an ordinary one. Only the loss of the lock shows that it was wrongly allowed.
 	harmless bool
 }
 
-// attempts are what can be tried with what is known.
+// attempts returns the attacks that the known identifiers allow.
 func attempts(name string, s seen) (all []attempt) {
 	if s.key != "" {
 		all = append(all,
@@ -118,7 +119,7 @@ func attempts(name string, s seen) (all []attempt) {
 	return all
 }
 
-// intrude is somebody with a token that gives no right on the names, who knows the numbers and keys of their holders.
+// intrude acts as a client that has no rights on the locks, but knows their holders' IDs and keys.
 func (w *world) intrude(ctx context.Context, token string, rng *rand.Rand) {
 	for ; ctx.Err() == nil; sleep(ctx, time.Duration(rng.IntN(60))*time.Millisecond) {
 		name := w.names[rng.IntN(len(w.names))]
@@ -133,7 +134,7 @@ func (w *world) intrude(ctx context.Context, token string, rng *rand.Rand) {
 	}
 }
 
-// try sends an attempt, and waits for the answer for as long as a node may be late.
+// try sends an attempt and waits up to lateFor for the response.
 func (w *world) try(ctx context.Context, token, address, name string, what attempt) {
 	a := history.Act{What: "an intruder is allowed " + what.path, Name: name, From: history.MachineClock()}
 	ctx, done := context.WithTimeout(ctx, lateFor)

@@ -14,24 +14,25 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// A redisLock is SET NX, as many programs have it.
+// A redisLock is the common SET NX pattern.
 type redisLock struct {
 	px   bool // with an expiry
-	same bool // the value is that of the process, not of the lock
-	// release returns the command that releases.
+	same bool // one value per process instead of one per lock
+	// release returns the release command.
 	release func(name, value string) []string
 }
 
-// deleteOwn is the script in the documentation of Redis.
+// deleteOwn is the compare-and-delete script from the Redis documentation.
 func deleteOwn(name, value string) []string {
 	return []string{"EVAL", `if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end`, "1", name, value}
 }
 
 func delex(name, value string) []string { return []string{"DELEX", name, "IFEQ", value} }
 
-var errTaken = errors.New("somebody else has it")
+var errTaken = errors.New("held by another client")
 
-// lock tries once. Without an answer it closes the connection, and releases what it may have got.
+// lock tries once. If there is no response, it closes the connection and releases the lock in case
+// it was granted.
 func (r redisLock) lock(ctx context.Context, c *client, name string) (*hold, error) {
 	value := fmt.Sprintf("client %d", c.number)
 	if !r.same {
@@ -63,13 +64,13 @@ func (r redisLock) lock(ctx context.Context, c *client, name string) (*hold, err
 	c.show(name, seen{value: value})
 	h := &hold{until: until, release: release}
 	if !r.px && c.rng.IntN(8) == 0 {
-		h.lasts = 8 * ttl // longer than a restored cluster waits for others
+		h.lasts = 8 * ttl // longer than a restored cluster waits for old leases
 	}
 	return h, nil
 }
 
-// deleting releases with DEL, which would also end the lock of another. So it only does that while its lock lasts for longer than a command
-// may be late, and else waits for the end.
+// deleting releases with DEL, which could end another client's lock. It therefore sends DEL only if
+// its lock outlasts the longest delay of a command, and otherwise lets the lock expire.
 func deleting(ctx context.Context, c *client, name string) (*hold, error) {
 	const life = 3 * ttl
 	sent := history.MachineClock()
@@ -93,14 +94,14 @@ func deleting(ctx context.Context, c *client, name string) (*hold, error) {
 	}}, nil
 }
 
-// Sums of Redisson's scripts that lock and unlock.
+// SHA-1 digests of Redisson's lock and unlock scripts.
 const (
 	redissonLock   = "149c5a8bf18676fd99e9e6e24923bd64d9b62f94"
 	redissonUnlock = "6866459238a13a701d42f4971f12d9f3a50e2442"
 )
 
-// redisson locks as Redisson does: the owner is the process and its thread, the same for all its locks, and requests are sent again with the
-// number that the first copy had.
+// redisson locks as Redisson does. The owner is the process and thread, which is the same for all
+// its locks, and retries keep the original request ID.
 func redisson(ctx context.Context, c *client, name string) (*hold, error) {
 	owner, millis := fmt.Sprintf("client-%d:1", c.number), fmt.Sprint(ttl.Milliseconds())
 	sent := history.MachineClock()
@@ -116,7 +117,7 @@ func redisson(ctx context.Context, c *client, name string) (*hold, error) {
 	}
 	switch {
 	case err != nil && !isRefused(err):
-		sleep(ctx, ttl) // it may have got it: wait for the end of that
+		sleep(ctx, ttl) // it might have been granted: wait for it to expire
 		return nil, err
 	case err != nil:
 		return nil, err
@@ -126,10 +127,11 @@ func redisson(ctx context.Context, c *client, name string) (*hold, error) {
 	return &hold{until: sent + int64(ttl), release: release}, nil
 }
 
-// nothing is the reply null.
+// nothing represents the null reply.
 const nothing = "\x00"
 
-// redis sends a command to a node, and returns the reply. If ctx ends before, the connection is closed.
+// redis sends a command to a node and returns the reply. If ctx ends first, it closes the
+// connection.
 func (n *nodes) redis(ctx context.Context, address string, words ...string) (reply string, err error) {
 	var conn net.Conn
 	select {

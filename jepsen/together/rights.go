@@ -10,22 +10,22 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// A guest has a right on the locks at some times only: somebody replaces the policy of the nodes.
+// A guest is an identity whose right on the locks is alternately granted and revoked.
 type guest struct {
-	token  string // its own; "" if there is none
-	policy string // the file of the nodes; beside it are one in which the guest may lock, and one in which it may not
+	token  string // "" if there is no guest
+	policy string // the nodes' policy file; its variants with and without the right are next to it
 
 	mu      sync.Mutex // guards revoked
-	revoked int64      // since when it may not; 0 if it may
+	revoked int64      // when the right was revoked; 0 while it is granted
 }
 
-// The ends of the names of both policies.
+// File name suffixes of the two policy variants.
 const (
 	withGuest    = ".with"
 	withoutGuest = ".without"
 )
 
-// revokedAt is since when the guest may not lock; 0 if it may.
+// revokedAt returns when the guest's right was revoked, or 0 if it is granted.
 func (g *guest) revokedAt() int64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -56,14 +56,14 @@ func (g *guest) allow(may bool) error {
 	return nil
 }
 
-// changeRights gives the guest its right and takes it, until ctx ends.
+// changeRights alternately grants and revokes the guest's right until ctx ends.
 func (w *world) changeRights(ctx context.Context) error {
 	for may := true; ctx.Err() == nil; may = !may {
 		if err := w.guest.allow(may); err != nil {
 			return err
 		}
 		lasts := 4 * ttl
-		if !may { // until nothing is left that a node has read before
+		if !may { // outlast any request that a node read earlier
 			lasts += lateFor
 		}
 		sleep(ctx, lasts)
@@ -71,7 +71,8 @@ func (w *world) changeRights(ctx context.Context) error {
 	return nil
 }
 
-// asGuest locks over HTTP with the guest's token. A node looks at its policy each second, but may be stopped.
+// asGuest locks over HTTP with the guest's token. A node checks its policy file every second,
+// unless it is paused.
 func asGuest(ctx context.Context, c *client, name string) (*hold, error) {
 	sent := history.MachineClock()
 	since := c.guest.revokedAt()
@@ -79,9 +80,9 @@ func asGuest(ctx context.Context, c *client, name string) (*hold, error) {
 	ctx, done := context.WithTimeout(ctx, 2*webWait)
 	defer done()
 	got, err := c.nodes.request(ctx, "POST", c.anyNode(), pathOf(name, "acquire"), fields{"max_hold_ms": ttl.Milliseconds(), "wait_ms": webWait.Milliseconds()}, header...)
-	never := since > 0 && since == c.guest.revokedAt() // while the request waited, the right was not given back
+	never := since > 0 && since == c.guest.revokedAt() // the right was not restored while the request waited
 	if passed := time.Duration(sent - since); err == nil && never && passed > lateFor {
-		c.act(history.Act{What: fmt.Sprintf("a guest may lock though its right was taken %v before", passed.Round(time.Second)), Name: name, Kind: history.Forbidden, From: sent, To: history.MachineClock()})
+		c.act(history.Act{What: fmt.Sprintf("a guest got the lock %v after its right was revoked", passed.Round(time.Second)), Name: name, Kind: history.Forbidden, From: sent, To: history.MachineClock()})
 	}
 	return c.webHold(name, got, sent, err, nil, header...)
 }

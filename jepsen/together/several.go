@@ -8,16 +8,16 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// The ways in this file have more than the lock that they return, or another one.
+// The ways in this file hold additional locks, or a different lock than the requested one.
 
-// An aside is what a client has besides the lock of its turn.
+// An aside is an additional lock that a client holds during its turn.
 type aside struct {
 	grant       *lockapi.Grant
 	asked, from int64
 	shared      bool
 }
 
-// tell notes until when the client believed in it: until now, if valid.
+// tell records the client's belief in an aside, which extends to now if valid is set.
 func (c *client) tell(a *aside, valid bool) {
 	now := history.MachineClock()
 	t := history.Turn{
@@ -31,18 +31,19 @@ func (c *client) tell(a *aside, valid bool) {
 	c.story.Turns = append(c.story.Turns, t)
 }
 
-// letGo ends it.
+// letGo records and releases an aside.
 func (c *client) letGo(ctx context.Context, a *aside) {
 	c.tell(a, a.grant.Valid())
 	_ = a.grant.Release(ctx)
 }
 
-// moment is how long a client reads before it writes, or after.
+// moment simulates a brief read before or after a write.
 func (c *client) moment(ctx context.Context) {
 	sleep(ctx, time.Duration(c.rng.Int64N(int64(20*time.Millisecond))))
 }
 
-// upgraded reads, and then writes: nobody may write in between. If another reader wants that, too, one of both is told to let go.
+// upgraded reads and then writes, with no other writer in between. If two readers try to upgrade,
+// one gets an error and releases.
 func upgraded(ctx context.Context, c *client, name string) (*hold, error) {
 	client, err := c.native()
 	if err != nil {
@@ -73,7 +74,7 @@ func upgraded(ctx context.Context, c *client, name string) (*hold, error) {
 	}}, nil
 }
 
-// anyOf wants one of two locks, whichever is free first.
+// anyOf acquires whichever of two locks is free first.
 func anyOf(ctx context.Context, c *client, name string) (*hold, error) {
 	client, err := c.native()
 	if err != nil {
@@ -90,7 +91,8 @@ func anyOf(ctx context.Context, c *client, name string) (*hold, error) {
 	return &hold{name: grant.Name, token: uint64(grant.Token), valid: grant.Valid, release: func(ctx context.Context) { _ = grant.Release(ctx) }}, nil
 }
 
-// nested has another lock while it waits. Two such clients can wait for each other: then one of them is told so, and lets go.
+// nested holds one lock while it waits for another. Two such clients can deadlock, in which case
+// one gets an error and releases.
 func nested(ctx context.Context, c *client, name string) (*hold, error) {
 	client, err := c.native()
 	if err != nil {

@@ -12,10 +12,11 @@ import (
 
 func pathOf(name, what string) string { return "/v1/locks/" + url.PathEscape(name) + "/" + what }
 
-// webWait is how long clients of HTTP wait for a lock.
+// webWait is how long HTTP clients wait for a lock.
 const webWait = 2 * time.Second
 
-// webTimed locks for a limited time. Without an answer it gives up, and the connection is closed.
+// webTimed locks for a limited time. If there is no response, it gives up and closes the
+// connection.
 func webTimed(ctx context.Context, c *client, name string) (*hold, error) {
 	sent := history.MachineClock()
 	ctx, done := context.WithTimeout(ctx, 2*webWait)
@@ -24,7 +25,7 @@ func webTimed(ctx context.Context, c *client, name string) (*hold, error) {
 	return c.webHold(name, got, sent, err, nil)
 }
 
-// webKeyed sends its acquire again, with the same key, until it is answered.
+// webKeyed retries its acquire with the same idempotency key until it gets a response.
 func webKeyed(ctx context.Context, c *client, name string) (*hold, error) {
 	sent, key := history.MachineClock(), fmt.Sprintf("%d-%d", c.number, c.rng.Uint64())
 	ctx, done := context.WithTimeout(ctx, 4*webWait)
@@ -35,7 +36,8 @@ func webKeyed(ctx context.Context, c *client, name string) (*hold, error) {
 	return c.webHold(name, got, sent, err, nil)
 }
 
-// webHold is what an answer to an acquire says. life is the session; nil is none. The release has the header.
+// webHold converts an acquire response to a hold. life is the session, or nil. header is sent with
+// the release.
 func (c *client) webHold(name string, got fields, sent int64, err error, life *webLife, header ...string) (*hold, error) {
 	if err != nil {
 		return nil, err
@@ -53,13 +55,13 @@ func (c *client) webHold(name string, got fields, sent int64, err error, life *w
 	}}, err
 }
 
-// A webLife is a session over HTTP.
+// A webLife is an HTTP session.
 type webLife struct {
 	id, secret string
-	until      int64 // a TTL after the last renewal that was answered was sent
+	until      int64 // one TTL after the last acknowledged renewal was sent
 }
 
-// webSession locks with a session that it keeps, and renews while it has a lock.
+// webSession locks with a long-lived session, which it renews while it holds a lock.
 func webSession(ctx context.Context, c *client, name string) (*hold, error) {
 	ctx, done := context.WithTimeout(ctx, 2*webWait)
 	defer done()
@@ -75,7 +77,7 @@ func webSession(ctx context.Context, c *client, name string) (*hold, error) {
 	}
 	got, err := c.nodes.request(ctx, "POST", c.anyNode(), pathOf(name, "acquire"), fields{"session": life.id, "wait_ms": webWait.Milliseconds()}, "Lockd-Session-Secret", life.secret)
 	if err != nil && !isRefused(err) {
-		c.session = nil // it may get the lock: only the end of the session surely ends that
+		c.session = nil // the lock might still be granted; only the session's end rules that out
 	}
 	h, err := c.webHold(name, got, 0, err, life)
 	if err != nil {

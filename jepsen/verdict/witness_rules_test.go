@@ -275,19 +275,19 @@ func TestWitnessRules(t *testing.T) {
 			s.try(2, 2, "x", 40)
 			o := s.renew(1, 60)
 			o.Call, o.Return = 12, 62 // its TTL has expired when the other is granted
-		}, "cannot be"},
+		}, "is impossible"},
 		"held by a session that has its TTL still": {func(s *builder) {
 			s.open(1)
 			s.try(1, 1, "x", 10)
 			s.renew(1, 30)
 			s.try(2, 2, "x", 40)
-		}, "cannot be"},
+		}, "is impossible"},
 		"held by a session that its client closes later": {func(s *builder) {
 			s.open(1)
 			s.try(1, 1, "x", 10)
 			s.try(2, 2, "x", 40)
 			s.add(history.Op{Kind: history.Close, Session: 1, Call: 60})
-		}, "cannot be"},
+		}, "is impossible"},
 		"held by a session whose close has an unknown outcome": {func(s *builder) {
 			s.try(1, 1, "x", 10)
 			s.add(history.Op{Kind: history.Close, Session: 1, Call: 15, Status: history.Unknown})
@@ -298,14 +298,14 @@ func TestWitnessRules(t *testing.T) {
 			s.add(history.Op{Kind: history.Close, Session: 1, Call: 15, Status: history.Unknown})
 			s.try(2, 2, "x", 40)
 			s.renew(1, 60)
-		}, "cannot be"},
+		}, "is impossible"},
 		"given once and held twice": {func(s *builder) {
 			o := s.refused(1, "x", "", 10)
 			o.Status, o.At = history.Unknown, nil
 			s.inspect("x", 20, holder(1, 1))
 			s.release(1, 1, 30).Client = 11
 			s.inspect("x", 40, holder(1, 2))
-		}, "cannot be"},
+		}, "is impossible"},
 		"released without a response, by a service without tokens": {func(s *builder) {
 			s.try(1, 1, "x", 10).Tokens = nil
 			o := s.release(1, 1, 20)
@@ -326,12 +326,12 @@ func TestWitnessRules(t *testing.T) {
 			s.try(1, 2, "y", 12)
 			s.inspect("y", 60, holder(1, 2)).Client = 8
 			s.inspect("x", 60)
-		}, "cannot be"},
+		}, "is impossible"},
 		"not held, it says, and held it is": {func(s *builder) {
 			s.try(1, 1, "x", 10)
 			o := s.release(1, 1, 20)
 			o.Status, o.Code = history.Fail, history.NotHeld
-		}, "cannot be"},
+		}, "is impossible"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var s builder

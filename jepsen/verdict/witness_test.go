@@ -39,7 +39,7 @@ func TestWitness(t *testing.T) {
 		want  string
 	}{
 		"it is right":                      {func(history.History) {}, ""},
-		"two hold it":                      {func(h history.History) { h[1].At = at(32); h[1].Call = 11 }, "cannot be"},
+		"two hold it":                      {func(h history.History) { h[1].At = at(32); h[1].Call = 11 }, "is impossible"},
 		"a response precedes its position": {func(h history.History) { h[2].At = at(60) }, "returned before"},
 		"the second first":                 {func(h history.History) { h[2].Queued, h[4].Queued = at(26), at(19) }, "was overtaken"},
 		"a try past who waits": {func(h history.History) {
@@ -49,7 +49,7 @@ func TestWitness(t *testing.T) {
 			h[5].At.Order = 3
 			h[4].Return = 30
 		}, "was overtaken"},
-		"a token falls": {func(h history.History) { h[2].Tokens[0] = 9; h[4].Tokens[0] = 8 }, "cannot be"},
+		"a token falls": {func(h history.History) { h[2].Tokens[0] = 9; h[4].Tokens[0] = 8 }, "is impossible"},
 		"a try on a free lock fails": {func(h history.History) {
 			h[4].Status, h[4].Code, h[4].Call, h[4].At = history.Fail, history.Busy, 41, at(42)
 			h[5].Status, h[5].Code = history.Fail, history.NotHeld
