@@ -8,7 +8,8 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A request is never taken for younger than it is, whatever a node learns before it has read what has waited in its sockets.
+// A request's age is never underestimated, whatever the node learns before it has drained its
+// sockets.
 func TestArrivals(t *testing.T) {
 	const s = fsm.Instant(fsm.Second)
 	var (
@@ -17,7 +18,7 @@ func TestArrivals(t *testing.T) {
 	)
 	for i, step := range []struct {
 		now    time.Duration
-		learns fsm.Instant // the leader tells the machine time
+		learns fsm.Instant // the machine time that the leader reports
 		looks  bool
 		want   fsm.Instant
 	}{
@@ -25,13 +26,13 @@ func TestArrivals(t *testing.T) {
 		{now: 1, looks: true, want: 0},
 		{now: 200 * time.Millisecond, learns: 10 * s, looks: true, want: (10 * s).Add(requestTTL)},
 		{now: 400 * time.Millisecond, looks: true, want: (10 * s).Add(requestTTL)},
-		// The node was stopped.
+		// The node was paused.
 		{now: 5 * time.Second, want: tooOld},
 		{now: 5 * time.Second, learns: 15 * s, want: tooOld},
 		{now: 5 * time.Second, looks: true, want: tooOld},
-		{now: 5500 * time.Millisecond, looks: true, want: tooOld}, // much has waited
+		{now: 5500 * time.Millisecond, looks: true, want: tooOld}, // still reading the backlog
 		{now: 5*time.Second + backlogTime, looks: true, want: (15 * s).Add(requestTTL)},
-		// It was cut off, or its virtual machine was stopped, which no clock has noticed.
+		// It was partitioned, or its VM was suspended without any clock noticing.
 		{now: 6300 * time.Millisecond, learns: 99 * s, want: (15 * s).Add(requestTTL)},
 		{now: 6400 * time.Millisecond, looks: true, want: (15 * s).Add(requestTTL)},
 		{now: 6600 * time.Millisecond, looks: true, want: (99 * s).Add(requestTTL)},
@@ -46,7 +47,8 @@ func TestArrivals(t *testing.T) {
 	}
 }
 
-// The new leader has heard nothing from the one before, and goes on from the last entry. By its time, a request must not last for an hour.
+// The new leader has no reading from the previous one, and resumes from the last entry. By its
+// clock, a request must not stay valid for an hour.
 func TestArrivalsWhenTimeGoesBack(t *testing.T) {
 	const old, next = fsm.Instant(fsm.Hour), fsm.Instant(fsm.Second)
 	var a arrivals
@@ -58,9 +60,9 @@ func TestArrivalsWhenTimeGoesBack(t *testing.T) {
 	}
 }
 
-// Nothing has happened for a while when the leader is lost. The next one goes on from the time that it has heard, and not from that of the
-// last entry.
-func TestTimeGoesOnInAnIdleCluster(t *testing.T) {
+// The leader fails while the cluster is idle. The next leader resumes from the last reported time,
+// not from the last entry's.
+func TestTimeAdvancesInAnIdleCluster(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader := w.leader()
 	heard := fsm.Instant(0)
@@ -76,7 +78,7 @@ func TestTimeGoesOnInAnIdleCluster(t *testing.T) {
 	}
 }
 
-// A node was stopped when it had just started, and did not know the time yet.
+// A node is paused right after starting, before it knows the time.
 func TestArrivalsOfANewNode(t *testing.T) {
 	var a arrivals
 	a.sample(1, 0)

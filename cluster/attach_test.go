@@ -65,9 +65,9 @@ func TestGrantReachesItsNode(t *testing.T) {
 	}
 }
 
-// The event that the leader returns suffices: the waiting session's node applies nothing here.
+// The event returned by the leader suffices: the waiter's node applies nothing in this test.
 func TestGrantComesFromTheLeader(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat) // another leader would not know who waits at the follower
+	w := newTestCluster(t, 3, longHeartbeat) // a new leader would not know the waiter's node
 	ctx, cancel := w.context()
 	defer cancel()
 	leader, follower := w.leaderAndFollower()
@@ -84,7 +84,7 @@ func TestGrantComesFromTheLeader(t *testing.T) {
 	}
 }
 
-func TestAttachRepeatsWhatWasMissed(t *testing.T) {
+func TestAttachRedeliversMissedEvents(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	ctx, cancel := w.context()
 	defer cancel()
@@ -110,7 +110,7 @@ func TestAttachRepeatsWhatWasMissed(t *testing.T) {
 	if o := w.next(second); o.Kind != fsm.OutcomeLoss || o.Event != 1 {
 		t.Errorf("%+v", o)
 	}
-	// The event is acknowledged, so it is not repeated.
+	// The event is acknowledged, so it is not redelivered.
 	a := p.attachment(3)
 	a.Seen = 1
 	third, err := at.Attach(ctx, a)
@@ -129,7 +129,7 @@ func TestAttachRepeatsWhatWasMissed(t *testing.T) {
 	}
 }
 
-// An attach without the secret gets no events and disturbs nobody.
+// An attach without the secret gets no events and does not affect other listeners.
 func TestAttachNeedsTheSecret(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	ctx, cancel := w.context()
@@ -164,8 +164,8 @@ func TestAttachEndsWithItsContext(t *testing.T) {
 	}
 }
 
-// A session is resumed by another process, while the one before still listens. That one is cut off, so that it asks, and learns that it has been
-// replaced.
+// Another process resumes a session while the previous one is still listening. The previous one's
+// subscription ends, so that it reattaches and learns that it has been replaced.
 func TestAttachEndsTheEarlierProcess(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	ctx, cancel := w.context()
@@ -187,8 +187,8 @@ func TestAttachEndsTheEarlierProcess(t *testing.T) {
 	}
 }
 
-// A client whose events end because its node has stopped attaches again. Like every other command, that is
-// refused for good: ErrUnavailable would mean that another attempt may help.
+// A client reattaches after its node has stopped. Like any other command, the attach fails
+// permanently: ErrUnavailable would invite a retry.
 func TestAttachToAStoppedNode(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	node := w.leader()

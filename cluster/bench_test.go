@@ -51,7 +51,7 @@ func BenchmarkCycle(b *testing.B) {
 	}
 }
 
-// sliding returns c as sent by a client that has received all its answers.
+// sliding returns c as sent by a client that has received all its responses.
 func (p *testSession) sliding(c fsm.Command) fsm.Command {
 	c.Mark = c.Seq
 	return c

@@ -19,8 +19,8 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// Whoever waits for a node that nobody has started yet keeps nobody else from changing the members.
-func TestWaitingChangeBlocksNobody(t *testing.T) {
+// A change that waits for a node that has not been started does not block other membership changes.
+func TestWaitingChangeDoesNotBlockOthers(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	ctx, cancel := context.WithCancel(t.Context())
 	waits, done := make(chan string, 9), make(chan error, 1)
@@ -54,8 +54,8 @@ func TestMoveOfARemovedMember(t *testing.T) {
 	}
 }
 
-// A member without a vote moves. At its new address it has none either, and its place there is another one than before.
-func TestMoveOfAMemberWithoutAVote(t *testing.T) {
+// A non-voter moves. It remains a non-voter, with a new server address.
+func TestNonVoterMoves(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	moved := w.follower()
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.DemoteMember, ID: moved.id})
@@ -67,9 +67,9 @@ func TestMoveOfAMemberWithoutAVote(t *testing.T) {
 	}
 }
 
-// The leader is asked for the first step of a change, and its answers are lost. Nobody knows whether it has taken the step, so the operator is not
-// told that nothing was changed.
-func TestStepThatMayBeTaken(t *testing.T) {
+// The leader's responses to the first step of a change are lost. The outcome is unknown, so the
+// error must not claim that nothing was changed.
+func TestStepWithUnknownOutcome(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	asked := w.follower()
 	w.blockStreams(transport.KindControl, true)
@@ -86,22 +86,24 @@ func TestStepThatMayBeTaken(t *testing.T) {
 	}
 }
 
-// A leader that was deposed without knowing it has old members. It must not tell a new one that it was removed, since that one would stop for good.
-func TestDeposedLeaderRemovesNobody(t *testing.T) {
+// A leader that was deposed without knowing it has a stale configuration. It must not report a new
+// member as removed, which would stop that member permanently.
+func TestDeposedLeaderReportsNoRemoval(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	stranger := member.Ref{ID: "new"}
 	w.until("a leader with a majority says so", func() bool { return w.leader().members.ConfirmMember(t.Context(), stranger).Final() })
 	leader := w.leader()
 	w.partition(leader)
-	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond) // however long it is, there is no majority
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond) // any timeout will do, since there is no quorum
 	defer cancel()
 	if verdict := leader.members.ConfirmMember(ctx, stranger); verdict.Final() {
 		t.Errorf("a leader without one says %+v", verdict)
 	}
 }
 
-// A node removes itself, and the answer of the leader is lost: from then on that one only talks with members.
-func TestRemovedWithoutAnAnswer(t *testing.T) {
+// A node removes itself and the leader's response is lost. From then on the leader talks only to
+// members.
+func TestRemovedWithoutAResponse(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	gone := w.follower()
 	defer gone.members.DeferExit()()
@@ -114,7 +116,8 @@ func TestRemovedWithoutAnAnswer(t *testing.T) {
 	}
 }
 
-// executeStep has the leader take a step of a change. It may have to wait until the founder has made its last change.
+// executeStep runs one step of a change on the leader. It may have to wait for the bootstrap node's
+// last change.
 func (w *testCluster) executeStep(q peers.Request) {
 	w.t.Helper()
 	w.until("a step", func() bool {
@@ -126,8 +129,8 @@ func (w *testCluster) executeStep(q peers.Request) {
 	})
 }
 
-// Between the steps of its removal, a node was elected again.
-func TestLeaderHandsOverAgain(t *testing.T) {
+// A node is reelected between the steps of its removal.
+func TestReelectedLeaderTransfersAgain(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	leader := w.leader()
 	q := peers.Request{Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Remove, ID: leader.id}}
@@ -135,7 +138,8 @@ func TestLeaderHandsOverAgain(t *testing.T) {
 	w.wantStoppedBecause(leader, "was removed")
 }
 
-// A step that would lose the majority now is refused if it is the first. A later one waits until others are back.
+// A step that would lose quorum is rejected if it is the first. A later step waits for the other
+// nodes to return.
 func TestHalfDoneChangeWaits(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, c := w.leaderAndFollower()

@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// A chaosClient sends each command until it has a definite answer. Then it sends it again to
+// A chaosClient retries each command until it gets a definite response. Then it resends it to
 // another node, which must not change anything.
 type chaosClient struct {
 	*testSession
@@ -35,8 +35,8 @@ func (s *chaosClient) anyNode() *testNode {
 	return &testNode{Node: c.Node, id: c.id}
 }
 
-// tryOnce submits c and waits for the answer; false means that the outcome is unknown. Sometimes it
-// sends c through another node at the same time.
+// tryOnce submits c and waits for the response; false means that the outcome is unknown. Sometimes
+// it sends c through another node at the same time.
 func (s *chaosClient) tryOnce(c fsm.Command) (fsm.Result, bool) {
 	at := s.anyNode()
 	if at.Node == nil {
@@ -47,18 +47,18 @@ func (s *chaosClient) tryOnce(c fsm.Command) (fsm.Result, bool) {
 	if doubt := s.anyNode(); s.random.IntN(3) == 0 && doubt.Node != nil {
 		s.w.submit(doubt, c)
 	}
-	for deadline := time.Now().Add(testTimeout); len(a.answers()) == 0; time.Sleep(100 * time.Microsecond) {
+	for deadline := time.Now().Add(testTimeout); len(a.responses()) == 0; time.Sleep(100 * time.Microsecond) {
 		if time.Now().After(deadline) {
 			s.errorf("no answer from %s to %+v", at.id, c)
 			return fsm.Result{}, false
 		}
 	}
 	s.w.t.Cleanup(func() {
-		if n := len(a.answers()); n != 1 {
+		if n := len(a.responses()); n != 1 {
 			s.w.t.Errorf("%d answers to one Submit", n)
 		}
 	})
-	got := a.answers()[0]
+	got := a.responses()[0]
 	switch {
 	case got.err == nil:
 		return got.result, true
@@ -79,7 +79,7 @@ func (s *chaosClient) retry(c fsm.Command) fsm.Result {
 	return first
 }
 
-// A grantLog checks that the tokens of a name increase in the order of the log.
+// A grantLog checks that a name's tokens increase in log order.
 type grantLog struct {
 	mu     sync.Mutex
 	tokens map[string]map[fsm.Index]fsm.Token
@@ -128,7 +128,7 @@ func (s *chaosClient) run(operations int, log *grantLog) {
 	}
 }
 
-// Whatever happens to nodes and connections, every Submit is answered once, every command takes
+// Whatever happens to nodes and connections, every Submit gets one response, every command takes
 // effect once, and all nodes have the same state.
 func TestChaos(t *testing.T) {
 	w := newTestCluster(t, 3, func(c *Config) { c.TrailingLogs = 8; c.SnapshotBytes = 16 << 10 })
@@ -195,7 +195,7 @@ func (w *testCluster) injectFault(random *rand.Rand) {
 		}
 	default:
 		ctx, cancel := w.context()
-		_ = victim.Transfer(ctx) // if it fails, nothing has happened
+		_ = victim.Transfer(ctx) // a failure has no effect
 		cancel()
 	}
 	for _, c := range w.all() {
@@ -228,9 +228,9 @@ func (w *testCluster) wantSameState() {
 	}
 }
 
-// mayDiffer tells whether a repeated command may be answered differently. The result of a renewal
-// is always new. An acquire may be answered that it waits, and later with its result. (A node that
-// applies entries late may still give the first answer after another node has given the second.)
+// mayDiffer reports whether a retry may get a different response. A renewal's result is always
+// fresh. An acquire may first be reported as queued, and later get its result. (A lagging node may
+// still give the first response after another node has given the second.)
 func mayDiffer(c *fsm.Command, first, again fsm.Result) bool {
 	return c.Op == fsm.OpRenew || first.Status == fsm.StatusQueued || again.Status == fsm.StatusQueued
 }

@@ -13,7 +13,8 @@ import (
 	"github.com/lockd-io/lockd/transport/agent"
 )
 
-// TestClients: an operator finds out what each client uses, and ends that of one client alone, however it was made.
+// An operator can see each client's usage, and end everything that one client holds, however it was
+// created.
 func TestClients(t *testing.T) {
 	w := newTestCluster(t, 1, longHeartbeat)
 	n := w.leader()

@@ -11,16 +11,17 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// stopWriting returns a leader that waits for its disk until wake is called. Its proposer has nothing in flight, and knows of nothing.
+// stopWriting returns a leader that is blocked on its disk until wake is called. Its proposer has
+// nothing in flight and is unaware of the stall.
 func (w *testCluster) stopWriting() (c *testNode, wake func()) {
 	w.t.Helper()
-	w.until("a leader to stand still", func() bool {
+	w.until("a leader to stall", func() bool {
 		c = w.leader()
 		c.disk.Lock()
 		wake = sync.OnceFunc(c.disk.Unlock)
 		go c.raft.Barrier(0)
 		w.until("its write to wait", func() bool { return c.writing.Load() || c.raft.State() != raft.Leader })
-		if c.raft.State() == raft.Leader { // and stays it: raft waits for its writes
+		if c.raft.State() == raft.Leader { // it stays the leader: Raft is blocked on its writes
 			return true
 		}
 		wake()
@@ -29,9 +30,9 @@ func (w *testCluster) stopWriting() (c *testNode, wake func()) {
 	return c, wake
 }
 
-// raft takes no entries any more, as when its main loop has ended because of a disk that fails. Whoever proposes does not wait for ever: the node
-// could not be closed.
-func TestRaftTakesNoEntry(t *testing.T) {
+// Raft no longer accepts entries, as when a disk failure has ended its main loop. A proposal must
+// not block forever, or the node could not be closed.
+func TestRaftAcceptsNoEntry(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	c, wake := w.stopWriting()
 	defer wake()
@@ -39,10 +40,10 @@ func TestRaftTakesNoEntry(t *testing.T) {
 	w.until("the entry to be given up", func() bool { return c.Metrics().ProposalsRefused > 0 })
 }
 
-// A leader stands still, as if its process were stopped or its disk hung. Another leader is
-// elected, and a lock changes hands. Then the first leader is asked who holds the lock, and
-// continues. By all that it knows, it is still the leader, and the last messages from its followers
-// confirm that. It must show the change, or nothing.
+// A leader stalls, as if its process were paused or its disk hung. Another leader is elected, and a
+// lock changes hands. The first leader then receives a read of that lock, and resumes. As far as it
+// knows it is still the leader, and its followers' last messages confirm that. It must return the
+// new holder or fail.
 //
 //fault:stale-read
 //fault:read-without-quorum
@@ -92,7 +93,8 @@ func TestDeposedLeaderServesNoStaleRead(t *testing.T) {
 	}
 }
 
-// A follower that is cut off together with a leader, who does not know that another one was elected, asks that leader.
+// A follower is partitioned together with a leader that does not know it has been deposed, and asks
+// that leader for a read index.
 func TestReadWithADeposedLeader(t *testing.T) {
 	w := newTestCluster(t, 5, nil)
 	old, wake := w.stopWriting()
@@ -123,7 +125,7 @@ func TestReadWithADeposedLeader(t *testing.T) {
 		}
 		views <- v
 	}()
-	time.Sleep(follower.cfg.HeartbeatTimeout / 4) // it may answer
+	time.Sleep(follower.cfg.HeartbeatTimeout / 4) // give it time to respond
 	w.partition()
 	wake()
 	if v := <-views; len(v.Locks) != 1 || len(v.Locks[0].Holders) != 1 || v.Locks[0].Holders[0].Token != grant.Token {

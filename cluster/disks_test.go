@@ -15,7 +15,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
-// lead makes a node the leader. It may need several tries: on a busy machine, another one may be elected.
+// lead makes a node the leader. It retries, because on a busy host another node may be elected.
 func (w *testCluster) lead(c *testNode) {
 	w.t.Helper()
 	var last error
@@ -27,14 +27,14 @@ func (w *testCluster) lead(c *testNode) {
 	}, func() string { return fmt.Sprintf("%s does not lead: %v", c.id, last) })
 }
 
-// replacedTwice has c replaced by itself twice. a has a snapshot from in between, and the second replacement only in its log. It returns the
-// disk that was taken out last.
+// replacedTwice replaces c's disk twice. a has a snapshot from in between, and the second
+// replacement only in its log. It returns the last disk that was removed.
 func (w *testCluster) replacedTwice(a, b, c *testNode) (taken string) {
 	w.t.Helper()
 	w.lead(a)
 	w.replaceWiped(c)
 	w.ready(c)
-	w.grants(a) // raft takes no snapshot before it has applied an entry after the last change of the members
+	w.grants(a) // Raft takes no snapshot until it has applied an entry after the last membership change
 	w.until("a snapshot", func() bool {
 		err := a.raft.Snapshot().Error()
 		return err == nil || errors.Is(err, raft.ErrNothingNewToSnapshot)
@@ -52,9 +52,10 @@ func (w *testCluster) replacedTwice(a, b, c *testNode) (taken string) {
 	return taken
 }
 
-// A disk that was taken out comes back, beside a node that starts from a snapshot in which that disk was a member's. They are no majority: a lock
-// that the others have granted since would be granted again, with the same token.
-func TestDiskThatWasTakenOutHasNoVote(t *testing.T) {
+// A removed disk comes back, along with a node that starts from a snapshot in which that disk was a
+// member. They must not form a quorum: a lock that the other nodes have granted since would be
+// granted again, with the same token.
+func TestRemovedDiskHasNoVote(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	a, b, c := w.nodes["a"], w.nodes["b"], w.nodes["c"]
 	taken := w.replacedTwice(a, b, c)
@@ -89,8 +90,9 @@ func TestDiskThatWasTakenOutHasNoVote(t *testing.T) {
 	}
 }
 
-// The same nodes lose power, and b is lost for good. The others run on the disks that the cluster knows, and elect a leader.
-func TestMajorityAfterReplacements(t *testing.T) {
+// The same nodes lose power, and b is permanently lost. The rest run on the disks that the cluster
+// knows, and elect a leader.
+func TestQuorumAfterReplacements(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	a, b, c := w.nodes["a"], w.nodes["b"], w.nodes["c"]
 	w.replacedTwice(a, b, c)
@@ -103,7 +105,8 @@ func TestMajorityAfterReplacements(t *testing.T) {
 	w.grants(w.leader())
 }
 
-// d has become a voter while c was down, and b was removed. Then a is lost. c has not heard of d, and has to elect it, since its own log is older.
+// d became a voter and b was removed while c was down. Then a is lost. c does not know d, but must
+// vote for it, since its own log is older.
 func TestUnknownCandidateIsElected(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	a, b, c := w.nodes["a"], w.nodes["b"], w.nodes["c"]

@@ -15,7 +15,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// alter changes all entries before a node applies them, except those of takeovers, which have no time.
+// alter modifies every entry before a node applies it, except takeovers, which have no timestamp.
 func (w *testCluster) alter(c *testNode, change func(*fsm.Entry)) {
 	alter := func(log *raft.Log) {
 		var e fsm.Entry
@@ -35,8 +35,9 @@ func (w *testCluster) alter(c *testNode, change func(*fsm.Entry)) {
 	c.stateMachine.alter.Store(&alter)
 }
 
-// goWrong makes a node apply its next entry with another time than the others. Its outcomes differ from then on.
-func (w *testCluster) goWrong(c *testNode) {
+// diverge makes a node apply its next entry with a different timestamp. Its outcomes differ from
+// then on.
+func (w *testCluster) diverge(c *testNode) {
 	var done atomic.Bool
 	w.alter(c, func(e *fsm.Entry) {
 		if !done.Swap(true) {
@@ -55,10 +56,10 @@ func (w *testCluster) others(than *testNode) (others []*testNode) {
 	return others
 }
 
-// A leader with a wrong state stops. The two others have heard its answers, and go on without it: with all sessions, and
-// with all locks. When the wrong one is started again, it applies its log correctly, finds its own wrong hashes there, and
-// goes on when the others have confirmed its state.
-func TestWrongLeaderStops(t *testing.T) {
+// A diverged leader stops. The other two nodes have seen its responses, and continue without it,
+// keeping all sessions and locks. When it restarts, it applies its log correctly, finds its own
+// wrong hashes there, and resumes once the other nodes have confirmed its state.
+func TestDivergedLeaderStops(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	wrong := w.leader()
 	others := w.others(wrong)
@@ -68,7 +69,7 @@ func TestWrongLeaderStops(t *testing.T) {
 	if r := w.do(others[1], wait); r.Status != fsm.StatusQueued {
 		t.Fatalf("%+v", r)
 	}
-	w.goWrong(wrong)
+	w.diverge(wrong)
 	w.do(others[0], p.acquire("m", 0))
 	w.do(others[0], p.acquire("o", 0))
 	w.wantStopped(wrong, failure.ErrDiverged)
@@ -94,9 +95,9 @@ func TestWrongLeaderStops(t *testing.T) {
 	}
 }
 
-// Two nodes differ, and the third is down: nobody knows who is right, so neither answers and neither stops. The third one
-// decides.
-func TestWithoutAMajorityNobodyAnswers(t *testing.T) {
+// Two nodes disagree and the third is down, so neither serves and neither stops. The third decides
+// when it returns.
+func TestMismatchWithoutQuorum(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	wrong := w.leader()
 	others := w.others(wrong)
@@ -104,7 +105,7 @@ func TestWithoutAMajorityNobodyAnswers(t *testing.T) {
 	p := w.open(right, time.Minute)
 	w.do(right, p.acquire("n", 0))
 	w.kill(decides)
-	w.goWrong(wrong)
+	w.diverge(wrong)
 	w.submit(right, p.acquire("m", 0))
 	w.submit(right, p.acquire("o", 0))
 	w.until("both to doubt", func() bool { return wrong.hasMismatch() && right.hasMismatch() })
@@ -127,22 +128,23 @@ func TestWithoutAMajorityNobodyAnswers(t *testing.T) {
 		}
 	}
 	for i, a := range asked {
-		if got := a.answers(); len(got) > 0 {
+		if got := a.responses(); len(got) > 0 {
 			t.Errorf("answered command %d: %+v", i, got)
 		}
 	}
 	w.restart(decides)
 	w.wantStopped(wrong, failure.ErrDiverged)
-	if got := asked[0].answer(); got.err != nil || got.result.Status != fsm.StatusOK {
+	if got := asked[0].response(); got.err != nil || got.result.Status != fsm.StatusOK {
 		t.Errorf("after the verdict: %+v", got)
 	}
 	w.ready(right)
 	w.ready(decides)
 }
 
-// All nodes are stopped, and started with a version that applies the log otherwise. They agree, but clients were told
-// something else. So nobody answers until they run the right version again.
-func TestAllNodesReadTheirLogsOtherwise(t *testing.T) {
+// All nodes restart with a version that applies the log differently. They agree with each other but
+// not with the responses that clients received, so none serves until they run the right version
+// again.
+func TestAllNodesReplayDifferently(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	p := w.open(w.leader(), time.Minute)
 	w.do(w.leader(), p.acquire("n", 0))
@@ -150,7 +152,7 @@ func TestAllNodesReadTheirLogsOtherwise(t *testing.T) {
 	for _, c := range all {
 		w.kill(c)
 	}
-	w.prepare = w.goWrong
+	w.prepare = w.diverge
 	for _, c := range all {
 		w.restart(c)
 	}
@@ -175,7 +177,7 @@ func TestAllNodesReadTheirLogsOtherwise(t *testing.T) {
 			}
 		}
 	}
-	if got := asked.answers(); len(got) > 0 {
+	if got := asked.responses(); len(got) > 0 {
 		t.Errorf("answered %+v", got)
 	}
 	for _, c := range all {
@@ -192,7 +194,7 @@ func TestAllNodesReadTheirLogsOtherwise(t *testing.T) {
 	}
 }
 
-// A node has another label for a session, which no outcome shows. The digest of its state does.
+// A node has a different label for a session. No outcome reveals that, but the state digest does.
 func TestSilentDifference(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	wrong := w.leader()

@@ -9,8 +9,8 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// TestHasEntry: a follower that has installed a snapshot knows that it has its entries, so that it
-// does not install a second copy that arrives late. Before, it knew that it needed the snapshot.
+// A follower that has installed a snapshot knows that it has its entries, so it does not install a
+// delayed duplicate. Before the install, it knows that it needs the snapshot.
 func TestHasEntry(t *testing.T) {
 	w := newTestCluster(t, 3, func(c *Config) { longHeartbeat(c); c.TrailingLogs = 1 })
 	leader, behind := w.leaderAndFollower()
@@ -41,13 +41,13 @@ func TestHasEntry(t *testing.T) {
 		t.Error("the follower does not know what it has")
 	}
 	if behind.storage.HasEntry(uint64(g.Index), leader.raft.CurrentTerm()+1) {
-		t.Error("it takes the entry of another leader for that of a snapshot")
+		t.Error("it mistakes another leader's entry for a snapshot's")
 	}
 }
 
-// A follower has installed a snapshot and stored entries after it, and the answer was lost. The leader sends them again, and the follower still knows that
-// they follow what it has.
-func TestEntriesAfterASnapshotComeAgain(t *testing.T) {
+// A follower has installed a snapshot and stored entries after it, but its response was lost. The
+// leader resends the entries, and the follower still recognizes that they follow its log.
+func TestEntriesResentAfterASnapshot(t *testing.T) {
 	w := newTestCluster(t, 3, func(c *Config) { longHeartbeat(c); c.TrailingLogs = 1 })
 	leader, behind := w.leaderAndFollower()
 	p := w.open(leader, time.Minute)

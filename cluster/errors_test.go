@@ -13,8 +13,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// Only errors that prove that an entry is in no log mean that it was refused. All others mean
-// unknown.
+// An entry counts as refused only if the error proves that it is in no log. After any other error
+// its outcome is unknown.
 var proposalResults = []struct {
 	err     error
 	refused bool
@@ -31,7 +31,7 @@ var proposalResults = []struct {
 	{machine.ErrFailed, false},
 }
 
-func TestErrorsOfRaft(t *testing.T) {
+func TestRaftErrors(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	cancel(errors.New("tired"))
 	if err := forward.OutcomeUnknown(context.Cause(ctx)); !errors.Is(err, lockapi.ErrUnknown) {

@@ -10,7 +10,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// missAfter has followers of a leader campaign after this time without a heartbeat.
+// missAfter makes followers campaign after this long without a heartbeat.
 func (w *testCluster) missAfter(d time.Duration) {
 	w.t.Helper()
 	for _, c := range w.all() {
@@ -22,25 +22,25 @@ func (w *testCluster) missAfter(d time.Duration) {
 	}
 }
 
-// The process of the leader ends. Another node campaigns, though no heartbeat is missed yet.
-func TestDeadLeaderIsReplacedAtOnce(t *testing.T) {
-	w := newTestCluster(t, 5, longHeartbeat) // by which the times are measured that one leaves to the other
+// The leader's process exits. Another node campaigns before any heartbeat is missed.
+func TestDeadLeaderIsReplacedImmediately(t *testing.T) {
+	w := newTestCluster(t, 5, longHeartbeat) // also determines the length of a campaign slot
 	for range 2 {
 		w.missAfter(time.Hour)
 		dead := w.leader()
 		term, normal := dead.raft.CurrentTerm(), dead.cfg.HeartbeatTimeout
-		dead.port.Close() // the end of a process closes all at once
+		dead.port.Close() // an exiting process closes all connections together
 		w.kill(dead)
 		w.until("a candidate", func() bool {
 			return slices.ContainsFunc(w.all(), func(c *testNode) bool { return c.raft.CurrentTerm() > term })
 		})
-		w.missAfter(normal) // on a busy machine, the first one may not win
+		w.missAfter(normal) // on a busy host, the first candidate might not win
 		w.do(w.leader(), fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()})
 	}
 }
 
-// Connections break, again and again, and the leader lives: it stays the leader.
-func TestBrokenConnectionsDeposeNobody(t *testing.T) {
+// A live leader keeps its leadership while connections break repeatedly.
+func TestBrokenConnectionsKeepTheLeader(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	leader, follower := w.leaderAndFollower()
 	term := leader.raft.CurrentTerm()

@@ -17,7 +17,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// wantStopped waits until a node has stopped by itself, and checks that it answers nothing more.
+// wantStopped waits until a node has failed, and checks that it no longer responds.
 func (w *testCluster) wantStopped(c *testNode, why error) {
 	w.t.Helper()
 	select {
@@ -45,13 +45,13 @@ func (w *testCluster) wantStopped(c *testNode, why error) {
 	}
 }
 
-// A follower whose state differs from the leader's stops; the others continue.
+// A follower whose state differs from the leader's stops; the other nodes continue.
 func TestDivergedNodeStops(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat) // if the follower led, the others would differ from it
+	w := newTestCluster(t, 3, longHeartbeat) // the altered node must stay a follower
 	follower := w.follower()
 	p := w.open(w.leader(), time.Minute)
 	w.until("the follower to catch up", func() bool { return follower.Metrics().AppliedIndex >= w.leader().Metrics().AppliedIndex })
-	alter := func(log *raft.Log) { // it does not apply what the others apply
+	alter := func(log *raft.Log) { // diverge from the other nodes
 		var e fsm.Entry
 		if err := fsm.DecodeEntry(log.Data, &e); err != nil {
 			t.Error(err)
@@ -69,8 +69,8 @@ func TestDivergedNodeStops(t *testing.T) {
 	}
 }
 
-// An entry that does not decode stops every node that learns that it is committed, because none may
-// apply the entries after it. (The last node never learns it, since there is no majority left.)
+// An undecodable entry stops every node that learns that it is committed, because no node may apply
+// the entries after it. (The last node never learns that, since there is no quorum left.)
 func TestCorruptEntryStopsTheNode(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	p := w.open(w.leader(), time.Minute)
@@ -97,7 +97,7 @@ func TestCorruptEntryStopsTheNode(t *testing.T) {
 		return stopped >= 2
 	})
 	w.wantStopped(leader, failure.ErrCorrupt)
-	if got := unknown.answer(); got.err == nil {
+	if got := unknown.response(); got.err == nil {
 		t.Errorf("answered %+v by a node that stopped", got)
 	}
 	if now := leader.machine.Facts().Applied; now > applied {
@@ -123,13 +123,13 @@ func TestPanicInTheMachineStopsTheNode(t *testing.T) {
 	leader.stateMachine.alter.Store(&alter)
 	unknown := w.submit(leader, p.acquire("n", 0))
 	w.wantStopped(leader, failure.ErrCorrupt)
-	if got := unknown.answer(); !errors.Is(got.err, lockapi.ErrUnknown) {
+	if got := unknown.response(); !errors.Is(got.err, lockapi.ErrUnknown) {
 		t.Errorf("answered %+v", got)
 	}
 }
 
-// An application embeds a node, which stops by itself. Its client says so instead of waiting for an answer.
-func TestOwnClientOfANodeThatStopped(t *testing.T) {
+// An embedded node fails. Its client returns an error instead of waiting for a response.
+func TestEmbeddedClientOfAFailedNode(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	node := w.leader()
 	client, err := lockapi.New(node, lockapi.Options{TTL: time.Minute})

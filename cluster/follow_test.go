@@ -11,7 +11,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A client that follows the changes and inspects the state once knows at any time who holds what.
+// A client that follows the changes and inspects the state once always knows every lock's holders.
 // The result is the same on each node.
 func TestFollow(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
@@ -59,8 +59,9 @@ func TestFollow(t *testing.T) {
 	}
 }
 
-// A node knows what happened before anybody asked, and after a restart still what came after its last snapshot. It tells the same as the others.
-func TestWatchLooksBack(t *testing.T) {
+// A node retains changes even without watchers, and after a restart still has those since its last
+// snapshot. All nodes report the same changes.
+func TestWatchReplaysHistory(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	p := w.open(w.leader(), time.Minute)
 	first := w.do(w.leader(), p.acquire("x", 0))

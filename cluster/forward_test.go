@@ -15,12 +15,12 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// noPending tells whether no command of this node is pending any more.
+// noPending reports whether this node has no pending commands.
 func (c *testNode) noPending() bool { return c.Metrics().Pending == 0 }
 
-// A command sent to a follower is answered with the outcome that the leader returns: here the
-// follower cannot apply anything until the command is answered.
-func TestFollowerAnswersBeforeItsOwnApply(t *testing.T) {
+// A follower responds with the outcome that the leader returns. In this test it cannot apply
+// anything until it has responded.
+func TestFollowerRespondsBeforeLocalApply(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	follower := w.follower()
 	p := w.open(follower, time.Minute)
@@ -34,17 +34,17 @@ func TestFollowerAnswersBeforeItsOwnApply(t *testing.T) {
 	if got.Status != fsm.StatusOK || before != after || got.Index <= before {
 		t.Fatalf("answered %+v; applied %d before and %d after", got, before, after)
 	}
-	// The follower's own apply comes later and is compared. Then nothing is pending.
+	// The follower's local apply comes later and is compared. Then nothing is pending.
 	w.until("the own apply", follower.noPending)
 	if err := follower.Err(); err != nil {
 		t.Error(err)
 	}
 }
 
-// A node installs a snapshot in place of entries for which its callers wait. They are answered
-// without a message from the leader. Acquires are the exception: only an answer from the log proves
-// that the session was renewed at that time.
-func TestInstalledSnapshotAnswers(t *testing.T) {
+// A node installs a snapshot that replaces entries for which its callers are waiting. They get
+// responses without a message from the leader. Acquires are the exception: only a response from the
+// log proves that the session was renewed at that time.
+func TestInstalledSnapshotCompletesCommands(t *testing.T) {
 	w := newTestCluster(t, 3, func(c *Config) { longHeartbeat(c); c.TrailingLogs = 1 })
 	leader, follower := w.leaderAndFollower()
 	holder, p, gone := w.open(leader, time.Minute), w.open(leader, time.Minute), w.open(leader, time.Minute)
@@ -60,7 +60,7 @@ func TestInstalledSnapshotAnswers(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// The follower is cut off. Its commands wait, and are executed through another node.
+	// The follower is partitioned. Its commands wait, and are executed through another node.
 	w.partition(follower)
 	w.until("the follower to miss its leader", func() bool { id, _ := follower.Leader(); return id == "" })
 	done := p.next(fsm.Command{Op: fsm.OpRelease, Grant: 1 << 40})
@@ -78,7 +78,7 @@ func TestInstalledSnapshotAnswers(t *testing.T) {
 	}
 	w.blockStreams(transport.KindForward, true)
 	w.partition()
-	if a := waiting[0].answer(); a.err != nil || a.result != first {
+	if a := waiting[0].response(); a.err != nil || a.result != first {
 		t.Errorf("the executed one: %+v, want %+v", a, first)
 	}
 	if o := <-events; o.Kind != fsm.OutcomeGranted || o.Key != parked.Key() {
@@ -91,15 +91,15 @@ func TestInstalledSnapshotAnswers(t *testing.T) {
 		t.Error("the ended session's channel is open")
 	}
 	for _, a := range waiting[1:] {
-		if n := len(a.answers()); n != 0 {
+		if n := len(a.responses()); n != 0 {
 			t.Error("an acquire was answered out of the state")
 		}
 	}
 	w.blockStreams(transport.KindForward, false)
-	if a := waiting[1].answer(); a.err != nil || a.result.Status != fsm.StatusOK {
+	if a := waiting[1].response(); a.err != nil || a.result.Status != fsm.StatusOK {
 		t.Errorf("the one that was queued and granted: %+v", a)
 	}
-	if a := waiting[2].answer(); a.err != nil || a.result.Status != fsm.StatusOK {
+	if a := waiting[2].response(); a.err != nil || a.result.Status != fsm.StatusOK {
 		t.Errorf("the unknown one, sent again: %+v", a)
 	}
 }
@@ -118,7 +118,7 @@ func (l *lossySender) Put(op fsm.Op, id fsm.SessionID, raw []byte) bool {
 }
 
 // A frame is lost, while the stream and the leader stay the same.
-func TestLostFrameIsSentAgain(t *testing.T) {
+func TestLostFrameIsResent(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	follower := w.follower()
 	p := w.open(follower, time.Minute)
@@ -128,8 +128,8 @@ func TestLostFrameIsSentAgain(t *testing.T) {
 	}
 }
 
-// A leader that is cut off cannot acknowledge anything, although it still receives commands.
-func TestDeposedLeaderAnswersNothing(t *testing.T) {
+// A partitioned leader cannot acknowledge anything, although it still receives commands.
+func TestDeposedLeaderAcknowledgesNothing(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	old := w.leader()
 	p, q := w.open(old, time.Minute), w.open(old, time.Minute)
@@ -154,20 +154,20 @@ func TestDeposedLeaderAnswersNothing(t *testing.T) {
 	if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, lockapi.ErrUnknown) && !errors.Is(err, lockapi.ErrUnavailable) {
 		t.Errorf("at the old leader: %v", err)
 	}
-	if got := lost.answers(); len(got) != 0 {
+	if got := lost.responses(); len(got) != 0 {
 		t.Fatalf("the old leader answered %+v", got)
 	}
 	if _, err := old.Inspect(ctx, backend.Query{Name: "n"}); !errors.Is(err, lockapi.ErrUnavailable) {
 		t.Errorf("the old leader read: %v", err)
 	}
 	w.partition()
-	if got := lost.answer(); got.err != nil || got.result.Status != fsm.StatusBusy {
+	if got := lost.response(); got.err != nil || got.result.Status != fsm.StatusBusy {
 		t.Errorf("after the heal: %+v, want busy", got)
 	}
 }
 
-// T3, with a real raft: an entry that was stamped in an older term is committed in this one. Its
-// commands are applied, but it does not advance machine time.
+// T3, with real Raft: an entry stamped in an older term commits in this one. Its commands are
+// applied, but it does not advance machine time.
 func TestEntryOfAnOlderTermDoesNotAdvanceTime(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	leader := w.leader()

@@ -120,7 +120,7 @@ func TestFailedDiskStopsTheNode(t *testing.T) {
 	fillDisk(t, filepath.Join(w.dir, leader.id))
 	unknown := w.submit(leader, p.acquire("n", 0))
 	w.wantStopped(leader, failure.ErrStorage)
-	if got := unknown.answer(); !errors.Is(got.err, lockapi.ErrUnknown) {
+	if got := unknown.response(); !errors.Is(got.err, lockapi.ErrUnknown) {
 		t.Errorf("answered %+v; the entry may be on the disk", got)
 	}
 	w.until("another leader", func() bool {

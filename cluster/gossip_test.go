@@ -78,7 +78,7 @@ func TestLateJoinerFindsTheCluster(t *testing.T) {
 			return slices.Contains(heard, addresses[0]) && slices.Contains(heard, addresses[1]) && slices.Contains(heard, addresses[2])
 		})
 		if late.identity.ClusterID().Known() || len(a.members.Members()) != 3 {
-			t.Errorf("%s is a member that nobody added: %+v", late.cfg.ID, a.members.Members())
+			t.Errorf("%s is a member but was never added: %+v", late.cfg.ID, a.members.Members())
 		}
 	}
 	clustertest.Eventually(t, "d to be admitted", func() bool {
@@ -117,7 +117,7 @@ func TestGossipMembers(t *testing.T) {
 	if got := stranger.gossip.Addresses(); len(got) != 0 {
 		t.Errorf("the stranger hears of %v", got)
 	}
-	_ = b.gossip.Leave() // an error only says that a has not confirmed it within a second
+	_ = b.gossip.Leave() // an error only means that a did not confirm within a second
 	clustertest.Eventually(t, "b to be gone", func() bool { return len(a.gossip.Addresses()) == 0 })
 }
 

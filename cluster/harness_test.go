@@ -26,7 +26,7 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// testTimeout bounds every wait of a test. Normally it is much longer than needed.
+// testTimeout bounds every wait in a test. It is normally much longer than needed.
 const testTimeout = clustertest.Timeout
 
 // A testCluster is a few nodes in this process, over real sockets on loopback.
@@ -36,17 +36,18 @@ type testCluster struct {
 	key    []byte
 	expect int
 	tune   func(*Config)
-	// prepare is called before a node starts, which has its state machine. nil does nothing.
+	// prepare, if not nil, is called after a node's state machine is created and before the node
+	// starts.
 	prepare func(*testNode)
-	// inboxBytes is the inbox limit of each node; 0 is the normal one.
+	// inboxBytes is each node's inbox limit; 0 is the default.
 	inboxBytes int
-	awaiting   bool      // the cluster is founded to wait for a backup
-	knows      fsm.Level // what nodes that start tell others; 0 is the latest
+	awaiting   bool      // the cluster is bootstrapped with AwaitBackup
+	knows      fsm.Level // the level that new nodes advertise; 0 is the latest
 
 	mu          sync.Mutex // guards the fields below
 	nodes       map[string]*testNode
 	partitionOf map[string]int          // nodes with different numbers cannot reach each other
-	blocked     map[transport.Kind]bool // kinds of streams that are refused
+	blocked     map[transport.Kind]bool // stream kinds that are refused
 }
 
 // A testNode is a node with its directory and address, which it keeps when it is restarted.
@@ -57,16 +58,16 @@ type testNode struct {
 	gate         *gate
 	port         *transport.Port
 	stateMachine *testFSM
-	disk         sync.Mutex   // while it is locked, writes to the node's log wait
-	writing      atomic.Bool  // a write waits for it
-	writeTime    atomic.Int64 // what the node measures, in nanoseconds; 0 is not known
+	disk         sync.Mutex   // while locked, the node's log writes block
+	writing      atomic.Bool  // a write is blocked on disk
+	writeTime    atomic.Int64 // the node's measured latency in nanoseconds; 0 if unknown
 }
 
 // A testFSM wraps the state machine of a node.
 type testFSM struct {
 	raft.FSM
-	mu    sync.Mutex  // while it is locked, the next entry waits
-	waits atomic.Bool // an entry waits for it
+	mu    sync.Mutex  // while locked, the next entry blocks
+	waits atomic.Bool // an entry is blocked on mu
 	// alter may change an entry before it is applied.
 	alter atomic.Pointer[func(*raft.Log)]
 	// onRestore is called before a snapshot is restored, and delays it.
@@ -133,7 +134,8 @@ func (g *gate) breakAll() {
 	}
 }
 
-// newTestCluster starts n nodes, a, b, c..., that form a cluster. The test runs beside others from then on.
+// newTestCluster starts a cluster of n nodes named a, b, c and so on. It marks the test as
+// parallel.
 func newTestCluster(t testing.TB, n int, tune func(*Config)) *testCluster {
 	t.Helper()
 	return newTestClusterWith(t, n, tune, func(*testCluster) {})
@@ -171,7 +173,8 @@ func newTestClusterWith(t testing.TB, n int, tune func(*Config), change func(*te
 	return w
 }
 
-// elect has the founder, which is alone at first, campaign at once. By itself it would wait for a heartbeat timeout, as if it could have a leader.
+// elect makes the bootstrap node, which starts alone, campaign immediately instead of after a
+// heartbeat timeout.
 func (w *testCluster) elect() {
 	w.t.Helper()
 	w.until("a founder", func() bool {
@@ -183,7 +186,7 @@ func (w *testCluster) elect() {
 			longer := config
 			longer.HeartbeatTimeout++
 			longer.ElectionTimeout++
-			if err := errors.Join(c.raft.ReloadConfig(longer), c.raft.ReloadConfig(config)); err != nil { // raft looks again when it becomes shorter
+			if err := errors.Join(c.raft.ReloadConfig(longer), c.raft.ReloadConfig(config)); err != nil { // shortening it resets Raft's timer
 				w.t.Fatal(err)
 			}
 			return true
@@ -192,7 +195,7 @@ func (w *testCluster) elect() {
 	})
 }
 
-// longHeartbeat is for tests in which there must be no election, even on a busy machine.
+// longHeartbeat is for tests that must have no election, even on a busy host.
 func longHeartbeat(c *Config) { c.HeartbeatTimeout = 4 * time.Second }
 
 func (w *testCluster) all() []*testNode {
@@ -271,7 +274,7 @@ func (w *testCluster) start(id string) {
 	w.mu.Unlock()
 }
 
-// kill closes a node without handing anything over.
+// kill closes a node without transferring leadership.
 func (w *testCluster) kill(c *testNode) {
 	w.t.Helper()
 	err := c.Node.Close()
@@ -280,7 +283,7 @@ func (w *testCluster) kill(c *testNode) {
 	c.Node = nil
 	w.mu.Unlock()
 	if err != nil {
-		stacks := make([]byte, 1<<20) // what it waited for, if it took too long
+		stacks := make([]byte, 1<<20) // shows where a slow Close was blocked
 		w.t.Errorf("closing %s: %v\n%s", c.id, err, stacks[:runtime.Stack(stacks, true)])
 	}
 }
@@ -292,7 +295,7 @@ func (w *testCluster) restart(c *testNode) {
 	w.start(c.id)
 }
 
-// partition separates the given nodes from the others. Without arguments it heals the partition.
+// partition isolates the given nodes from the rest. Without arguments it heals the partition.
 func (w *testCluster) partition(some ...*testNode) {
 	w.mu.Lock()
 	clear(w.partitionOf)
@@ -358,7 +361,8 @@ func (w *testCluster) follower() *testNode {
 	return follower
 }
 
-// leaderAndFollower returns two nodes. leader and follower, called one after the other, may return the same one.
+// leaderAndFollower returns two distinct nodes. Separate calls to leader and follower may return
+// the same one.
 func (w *testCluster) leaderAndFollower() (leader, follower *testNode) {
 	w.t.Helper()
 	leader = w.leader()
@@ -397,7 +401,7 @@ func (w *testCluster) open(at *testNode, ttl time.Duration) *testSession {
 	return p
 }
 
-// do sends a command to a node and waits for the answer.
+// do sends a command to a node and waits for the response.
 func (w *testCluster) do(at *testNode, c fsm.Command) fsm.Result {
 	w.t.Helper()
 	ctx, cancel := w.context()
@@ -409,17 +413,17 @@ func (w *testCluster) do(at *testNode, c fsm.Command) fsm.Result {
 	return r
 }
 
-// An answered is the answer to a Submit.
-type answered struct {
+// A response is the result of a Submit.
+type response struct {
 	result fsm.Result
 	err    error
 }
 
-// A submission is a command that was submitted, with the answers so far.
+// A submission is a submitted command and its responses so far.
 type submission struct {
 	w        *testCluster
 	mu       sync.Mutex
-	received []answered
+	received []response
 }
 
 func (w *testCluster) submit(at *testNode, c fsm.Command) *submission {
@@ -427,22 +431,22 @@ func (w *testCluster) submit(at *testNode, c fsm.Command) *submission {
 	at.Submit(c, func(_ fsm.Key, r fsm.Result, err error) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		a.received = append(a.received, answered{r, err})
+		a.received = append(a.received, response{r, err})
 	})
 	return a
 }
 
-func (a *submission) answers() []answered {
+func (a *submission) responses() []response {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.received
 }
 
-// answer waits for the first answer.
-func (a *submission) answer() answered {
+// response waits for the first response.
+func (a *submission) response() response {
 	a.w.t.Helper()
-	a.w.until("an answer", func() bool { return len(a.answers()) > 0 })
-	return a.answers()[0]
+	a.w.until("an answer", func() bool { return len(a.responses()) > 0 })
+	return a.responses()[0]
 }
 
 func (p *testSession) next(c fsm.Command) fsm.Command {

@@ -9,7 +9,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
-// Any node can say how all do. One that is down is known as such, and the others answer all the same.
+// Any node can report the health of all. A node that is down is reported as such, and the rest
+// still respond.
 func TestHealth(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	leader, follower := w.leaderAndFollower()
@@ -41,7 +42,7 @@ func TestHealth(t *testing.T) {
 	}
 }
 
-// Look has the present time, also when no entry comes.
+// Look uses the current time, even when no entries arrive.
 func TestLook(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	p := w.open(w.leader(), time.Hour)

@@ -40,8 +40,8 @@ func TestLeaderStaysWhileAFollowerInstallsASnapshot(t *testing.T) {
 	proposer, down := leader.leadership.Current().Proposer, time.Now()
 	a := w.submit(leader, p.acquire("n", 0))
 	w.until("two leases to pass", func() bool { return time.Since(down) > 2*leader.cfg.HeartbeatTimeout })
-	if len(a.answers()) != 0 {
-		t.Errorf("committed by one node: %+v", a.answers())
+	if len(a.responses()) != 0 {
+		t.Errorf("committed by one node: %+v", a.responses())
 	}
 	release()
 	a.wantOK()

@@ -8,8 +8,8 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
 )
 
-// TestMain ignores a goroutine of memberlist's. A probe waits for its answer for about a second,
-// even after the list was shut down.
+// TestMain ignores one memberlist goroutine: a probe waits about a second for its response, even
+// after shutdown.
 func TestMain(m *testing.M) {
 	leaktest.Main(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
 }

@@ -16,10 +16,11 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// These tests are about what raft itself would do wrong, or lets its callers do wrong, when members change. docs/testing.md has the list.
+// These tests cover mistakes that Raft itself would make, or would allow, during membership
+// changes. docs/testing.md lists them.
 
-// An entry is on two nodes of three. One of them loses its disk, the other one is stopped, and the third, which lacks the entry, comes back.
-// raft would elect it with the vote of the node without a disk.
+// An entry is on two of three nodes. One of them loses its disk, the other stops, and the third,
+// which lacks the entry, returns. Raft would elect it with the wiped node's vote.
 func TestWipedNodeHasNoVote(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	a := w.leader()
@@ -49,7 +50,7 @@ func TestWipedNodeHasNoVote(t *testing.T) {
 	}
 }
 
-// A node that was down when it was removed would want to be elected for ever.
+// A node that was removed while it was down would campaign forever.
 func TestRemovedWhileDown(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	c := w.follower()
@@ -60,7 +61,7 @@ func TestRemovedWhileDown(t *testing.T) {
 	w.wantStoppedBecause(c, "was removed")
 }
 
-// A single node would commit a second voter that does not exist, and lose its majority for ever.
+// A single node would commit a second voter that does not exist, and lose quorum permanently.
 func TestGrowFromOneNode(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	a := w.leader()

@@ -34,13 +34,13 @@ func (w *testCluster) add(id string) *testNode {
 	return w.nodes[id]
 }
 
-// isVoter tells whether a node has a vote, as far as another one knows.
+// isVoter reports whether a node is a voter, according to this one.
 func (c *testNode) isVoter(id string) bool {
 	m, _ := c.members.Member(id)
 	return m.Voter
 }
 
-// change asks a node for a change of the members, and returns what it says.
+// change requests a membership change from a node and returns its output.
 func (w *testCluster) change(at *testNode, c admin.MemberChange) (said []string, err error) {
 	w.t.Helper()
 	ctx, cancel := w.context()
@@ -49,7 +49,8 @@ func (w *testCluster) change(at *testNode, c admin.MemberChange) (said []string,
 	return said, err
 }
 
-// mustChange is change, which must succeed. It is refused while the leader has not heard from the others, as on a busy machine.
+// mustChange is like change, but must succeed. It retries while the leader has had no contact with
+// the other nodes, as on a busy host.
 func (w *testCluster) mustChange(at *testNode, c admin.MemberChange) {
 	w.t.Helper()
 	w.until(fmt.Sprintf("%+v", c), func() bool {
@@ -61,7 +62,8 @@ func (w *testCluster) mustChange(at *testNode, c admin.MemberChange) {
 	})
 }
 
-// All three nodes are replaced one after the other, each at the request of another node, while locks are acquired.
+// All three nodes are replaced in turn, each through a different node, while locks are being
+// acquired.
 func TestReplaceAllMembers(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	for _, c := range []struct{ old, id string }{{"a", "d"}, {"b", "e"}, {"c", "f"}} {
@@ -79,7 +81,7 @@ func TestReplaceAllMembers(t *testing.T) {
 	}
 }
 
-// wipe stops a node and takes its disk.
+// wipe stops a node and erases its disk.
 func (w *testCluster) wipe(c *testNode) {
 	w.t.Helper()
 	w.kill(c)
@@ -88,12 +90,12 @@ func (w *testCluster) wipe(c *testNode) {
 	}
 }
 
-// replaceByItself is how a node with an empty disk comes back under its own name.
+// replaceByItself returns the change that readmits a wiped node under its old ID.
 func replaceByItself(c *testNode) admin.MemberChange {
 	return admin.MemberChange{Action: admin.ReplaceMember, Old: c.id, ID: c.id, Address: c.address}
 }
 
-// replaceWiped takes a node's disk, and has the node come back under its own name.
+// replaceWiped wipes a node and readmits it under its old ID.
 func (w *testCluster) replaceWiped(c *testNode) {
 	w.t.Helper()
 	w.wipe(c)
@@ -101,7 +103,8 @@ func (w *testCluster) replaceWiped(c *testNode) {
 	w.mustChange(w.leader(), replaceByItself(c))
 }
 
-// A node whose disk was lost comes back under its own name, with one command. It can be started before that, or while that waits for it.
+// One command readmits a wiped node under its old ID. The node can start before the command or
+// while the command is waiting for it.
 func TestReplaceWipedMember(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	for _, before := range []bool{true, false} {
@@ -135,7 +138,7 @@ func TestReplaceWipedMember(t *testing.T) {
 	}
 }
 
-// A leader that is asked to remove itself gives an answer before it stops.
+// A leader that is asked to remove itself responds before it stops.
 func TestLeaderRemovesItself(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	leader := w.leader()
@@ -146,12 +149,14 @@ func TestLeaderRemovesItself(t *testing.T) {
 	w.grants(w.leader())
 }
 
-// A node was down while another one came back with an empty disk, which leads now. It must accept that leader, not stop it.
+// A node was down while another was wiped, readmitted and elected. It must accept that leader, not
+// stop it.
 func TestLeaderIsNewToANodeThatWasDown(t *testing.T) {
 	w := newTestCluster(t, 5, nil)
 	followers := w.others(w.leader())
 	down, wiped := followers[0], followers[1]
-	// With a snapshot, it knows the members as soon as it starts again. raft takes none until the last change of the members is applied.
+	// With a snapshot, it knows the members as soon as it restarts. Raft takes none until the last
+	// membership change is applied.
 	w.until("a snapshot", func() bool { return down.raft.Snapshot().Error() == nil })
 	w.kill(down)
 	w.replaceWiped(wiped)
@@ -164,7 +169,7 @@ func TestLeaderIsNewToANodeThatWasDown(t *testing.T) {
 	}
 }
 
-// A node without a vote serves clients, and can be promoted and demoted.
+// A non-voter serves clients, and can be promoted and demoted.
 func TestNonVoter(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	d := w.add("d")
@@ -177,12 +182,12 @@ func TestNonVoter(t *testing.T) {
 	w.mustChange(d, admin.MemberChange{Action: admin.PromoteMember, ID: "d"})
 	w.until("it to be a voter", func() bool { return w.leader().isVoter("d") })
 	w.lead(d)
-	w.mustChange(d, admin.MemberChange{Action: admin.DemoteMember, ID: "d"}) // it hands over first
+	w.mustChange(d, admin.MemberChange{Action: admin.DemoteMember, ID: "d"}) // it transfers leadership first
 	w.until("it to be no voter", func() bool { return !w.leader().isVoter("d") })
 	w.grants(d)
 }
 
-// What would lose the majority, or makes no sense, is refused, and nothing is changed.
+// A change that is invalid or would lose quorum is rejected without effect.
 func TestRefusedChanges(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	other := newTestClusterWith(t, 1, nil, func(o *testCluster) { o.key = w.key })
@@ -214,7 +219,8 @@ func TestRefusedChanges(t *testing.T) {
 	}
 }
 
-// A member answers, and its disk does not. Without the third one, nothing could be committed, not even its return.
+// A member responds, but its disk is hung. Without the third node nothing could be committed, not
+// even that node's return.
 func TestMemberThatIsNeededStays(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	leader, slow := w.withStuckDisk()
@@ -255,8 +261,8 @@ func TestAutopilot(t *testing.T) {
 	w.grants(w.leader())
 }
 
-// A voter that is alive again before its removal stays.
-func TestAutopilotLeavesWhoIsBack(t *testing.T) {
+// A voter that recovers before its removal remains a member.
+func TestAutopilotKeepsARecoveredVoter(t *testing.T) {
 	w := newTestCluster(t, 3, func(c *Config) { longHeartbeat(c); c.ReplaceDeadAfter = time.Minute })
 	d := w.add("d")
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.AddMember, ID: "d", Address: d.address, NonVoter: true})
@@ -272,8 +278,8 @@ func TestAutopilotLeavesWhoIsBack(t *testing.T) {
 	}
 }
 
-// A backup takes the numbers of a lost cluster to a new one, which grants nothing while clients may still believe in their old
-// locks. A cluster in use is not restored.
+// A backup carries a lost cluster's counters over to a new one, which grants nothing while clients
+// may still consider their old leases valid. A cluster in use cannot be restored.
 func TestBackup(t *testing.T) {
 	old := newTestCluster(t, 1, nil)
 	p := old.open(old.leader(), lockapi.DefaultTTL)
@@ -299,7 +305,7 @@ func TestBackup(t *testing.T) {
 		t.Fatalf("%+v, %v", done, err)
 	}
 	w.until("it to say why it is not ready", func() bool {
-		err := leader.Ready() // nil until it has applied the restore, if it does not lead any more
+		err := leader.Ready() // nil until it applies the restore, if it is no longer the leader
 		return err != nil && strings.Contains(err.Error(), "backup")
 	})
 	q := w.open(leader, lockapi.DefaultTTL) // it does not wait until the cluster is ready
@@ -315,8 +321,9 @@ func TestBackup(t *testing.T) {
 	}
 }
 
-// An operator adds a founder without a vote, before the founding node has added it. Nobody is served while there is only one vote.
-func TestFounderWithoutAVote(t *testing.T) {
+// An operator adds an initial member as a non-voter before the bootstrap node has added it. No
+// client is served while there is only one voter.
+func TestInitialMemberAsNonVoter(t *testing.T) {
 	at := []string{clustertest.Address(t), clustertest.Address(t), clustertest.Address(t)}
 	a := openGossiping(t, gossipTestKey, "a", at[0], 3)
 	if _, taken := a.members.Lock.Acquire(fsm.Nonce{Hi: 1}, "the operator's change", a.now()); !taken {

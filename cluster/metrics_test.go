@@ -29,7 +29,7 @@ func TestHistogram(t *testing.T) {
 	(*histogram)(nil).observe(time.Second)
 }
 
-// resent is how many commands a node has sent again, for whatever reason.
+// resent returns how many commands a node has resent, for any reason.
 func resent(m Metrics) uint64 {
 	return m.ResentRoute + m.ResentRefused + m.ResentSilence + m.ResentSnapshot
 }
@@ -55,7 +55,7 @@ func TestMetrics(t *testing.T) {
 	if !m.Leader || !m.Ready || m.Term == 0 || m.LeaderChanges == 0 || m.Voters != 3 || m.Streams != 2 || m.GossipMembers != 0 {
 		t.Errorf("the leader's: %+v", m)
 	}
-	// A command that has no answer for a second is sent again, and its copy is counted, too.
+	// A command that times out is resent, and the duplicate is counted too.
 	again := resent(leader.Metrics()) - resent(before) + resent(follower.Metrics()) - resent(beside)
 	if got := m.Commands[fsm.OpAcquire] - before.Commands[fsm.OpAcquire]; got < 4 || got > 4+again {
 		t.Errorf("%d acquires, want 4, and %d commands were sent again", got, again)

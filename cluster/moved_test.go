@@ -24,7 +24,7 @@ func (w *testCluster) move(c *testNode, address string, confirmed bool) {
 	w.start(c.id)
 }
 
-// waitForAddresses waits until all nodes know the present addresses of all others.
+// waitForAddresses waits until all nodes know each other's current addresses.
 func (w *testCluster) waitForAddresses() {
 	w.t.Helper()
 	w.until("all addresses to be committed", func() bool {
@@ -61,7 +61,7 @@ func TestMemberMoves(t *testing.T) {
 			t.Errorf("%s has moved %d times", c.id, at.Move)
 		}
 		w.kill(c)
-		w.restart(c) // the move is committed: no confirmation is needed any more
+		w.restart(c) // the move is committed, so no confirmation is needed
 		w.ready(c)
 	}
 	status, err := w.leader().Status(t.Context())
@@ -130,13 +130,13 @@ func TestMoveWithoutConfirmation(t *testing.T) {
 	for id := range w.nodes {
 		w.start(id)
 	}
-	// No node is left to refuse the last one; it says what it waits for.
+	// No node is left to refuse the last one, which reports what it is waiting for.
 	for id, c := range w.nodes {
 		w.until(id+" to say why", func() bool { return strings.Contains(c.Ready().Error(), "--moved") })
 	}
 }
 
-// wantStoppedBecause waits until a node has stopped by itself, for the given reason.
+// wantStoppedBecause waits until a node has failed for the given reason.
 func (w *testCluster) wantStoppedBecause(c *testNode, why string) {
 	w.t.Helper()
 	w.until(c.id+" to stop", func() bool { return c.Err() != nil })
@@ -159,7 +159,8 @@ func (w *testCluster) copyOf(c *testNode) string {
 	return dir
 }
 
-// A copy of the only node of a cluster does not start while the node runs: nobody else would refuse it.
+// A copy of a cluster's only node does not start while that node runs, since no other node would
+// refuse it.
 func TestCopyOfAClusterOfOne(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	a := w.leader()
@@ -218,9 +219,9 @@ func TestProcessAtTheOldAddressStops(t *testing.T) {
 	w.grants(twin)
 }
 
-// A member that was down while another one moved knows only the old address. It must not stop the
+// A member that was down while another moved knows only the old address. It must not stop the
 // member at the new address. A process that still runs at the old address, or on an older copy,
-// must not profit from that.
+// must not benefit from that.
 func TestMoveIsKnownLater(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	w.leader()
@@ -229,7 +230,7 @@ func TestMoveIsKnownLater(t *testing.T) {
 	w.kill(b)
 	w.move(b, "", true)
 	w.until("b's address to be committed", func() bool {
-		// a shows it as soon as it proposes it; what b has in its log, too, is committed.
+		// a shows the change once it is proposed; it is committed once b has it too.
 		at, _ := b.members.Member("b")
 		return at.Address == b.address && a.Ready() == nil && b.Ready() == nil
 	})

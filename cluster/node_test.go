@@ -49,7 +49,7 @@ func TestInspectIsLinearizable(t *testing.T) {
 	}
 }
 
-// inFlight tells whether a round was sent and is not over.
+// inFlight reports whether a round has been sent and has not completed.
 func (r *reads) inFlight() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -90,7 +90,7 @@ func TestReadsShareRounds(t *testing.T) {
 func TestStatus(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	for _, c := range w.all() {
-		w.until("everybody to be alive at "+c.id, func() bool {
+		w.until("all nodes to be alive at "+c.id, func() bool {
 			s, err := c.Status(context.Background())
 			if err != nil || s.Node != c.id || len(s.Nodes) != 3 || s.ClusterID == "" || s.Level != fsm.LevelLatest {
 				return false
@@ -130,7 +130,7 @@ func TestTransferMovesTheLeadership(t *testing.T) {
 		old = w.leader()
 		changes = old.LeaderChanges()
 		id, _ := old.Leader()
-		return id == old.id // so changes are those after its election
+		return id == old.id // so only changes after its election count
 	})
 	ctx, cancel := w.context()
 	defer cancel()
@@ -164,13 +164,14 @@ func TestReadyNeedsALeader(t *testing.T) {
 	}
 }
 
-// hasNoRoute tells whether a node knows no leader, and has stopped to send commands to the last one.
+// hasNoRoute reports whether a node knows no leader and has stopped sending commands to the last
+// one.
 func (c *testNode) hasNoRoute() bool {
 	id, _ := c.Leader()
 	return id == "" && c.pending.Route() == nil
 }
 
-func TestCloseAnswersWaitingCallers(t *testing.T) {
+func TestCloseFailsWaitingCallers(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	alone := w.follower()
 	p := w.open(w.leader(), time.Minute)
@@ -183,11 +184,11 @@ func TestCloseAnswersWaitingCallers(t *testing.T) {
 	w.until("the leader to be missed", alone.hasNoRoute)
 	a := w.submit(alone, p.acquire("n", 0))
 	w.kill(alone)
-	if got := a.answer(); !errors.Is(got.err, lockapi.ErrClosed) || errors.Is(got.err, lockapi.ErrUnknown) {
+	if got := a.response(); !errors.Is(got.err, lockapi.ErrClosed) || errors.Is(got.err, lockapi.ErrUnknown) {
 		t.Errorf("%+v; the command was never sent", got)
 	}
 	w.closed(events)
-	if len(a.answers()) != 1 {
+	if len(a.responses()) != 1 {
 		t.Error("answered twice")
 	}
 }
@@ -226,14 +227,14 @@ func TestMalformedCommandIsNotSent(t *testing.T) {
 	if r.Status != fsm.StatusInvalid || r.Limit != fsm.LimitMaxHold || r.Index != 0 {
 		t.Errorf("%+v", r)
 	}
-	if got := w.submit(c, fsm.Command{}).answer(); got.err != nil || got.result.Status != fsm.StatusLevel {
+	if got := w.submit(c, fsm.Command{}).response(); got.err != nil || got.result.Status != fsm.StatusLevel {
 		t.Errorf("%+v", got)
 	}
 	if now := c.machine.Facts().Applied; now != before {
 		t.Errorf("%d entries for nothing", now-before)
 	}
 	forged := fsm.Command{Op: fsm.OpLevel, Nonce: backend.NewNonce(), Level: fsm.LevelLatest}
-	if got := w.submit(c, forged).answer(); !errors.Is(got.err, lockapi.ErrInvalid) {
+	if got := w.submit(c, forged).response(); !errors.Is(got.err, lockapi.ErrInvalid) {
 		t.Errorf("%+v", got)
 	}
 	ctx, cancel := context.WithCancel(context.Background())

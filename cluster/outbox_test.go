@@ -21,20 +21,20 @@ func (w *testCluster) inspect(name string) fsm.LockView {
 	return v.Locks[0]
 }
 
-// wantStatus fails the test unless the command was answered with the given status.
+// wantStatus fails the test unless the response has the given status.
 func (a *submission) wantStatus(what string, status fsm.Status) fsm.Result {
 	a.w.t.Helper()
-	got := a.answer()
+	got := a.response()
 	if got.err != nil || got.result.Status != status {
 		a.w.t.Errorf("%s: %+v, want %v", what, got, status)
 	}
 	return got.result
 }
 
-// A node is cut off with pending commands, and their clients continue through other nodes. When it
-// is back, it sends all of them, late. They must have no unexpected effect: what was withdrawn
-// stays withdrawn, and what was refused stays refused, though it would succeed now. Commands of a
-// session that has ended, or of a client process that was replaced, have no effect.
+// A node with pending commands is partitioned, and their clients continue through other nodes. When
+// it returns, it sends all of them late. They must have no unexpected effect: what was withdrawn
+// stays withdrawn, and what was refused stays refused, though it would succeed now. Commands from
+// an ended session or a replaced client process have no effect.
 func TestDelayedCommandsOfAPartitionedNode(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, cutOff := w.leaderAndFollower()
@@ -43,7 +43,7 @@ func TestDelayedCommandsOfAPartitionedNode(t *testing.T) {
 	opening := fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: short.secret, TTL: fsm.TTLMin}
 	short.id = w.do(leader, opening).Session
 	held := w.do(leader, q.acquire("refused", 0))
-	// Its answers to the next commands must not come from entries that it has yet to apply.
+	// Its next responses must not come from entries that it has yet to apply.
 	w.until("it to have applied all that", func() bool { return cutOff.machine.Facts().Applied >= held.Index })
 	w.partition(cutOff)
 	w.until("it to miss the others", func() bool { id, _ := cutOff.Leader(); return id == "" })
@@ -90,13 +90,13 @@ func TestDelayedCommandsOfAPartitionedNode(t *testing.T) {
 	if v := w.inspect("heir"); len(v.Holders) != 1 || v.Holders[0].Token != given.Token {
 		t.Errorf("what the heir holds: %+v", v)
 	}
-	w.until("the session that nobody wanted to end", func() bool { return leader.Metrics().Sessions == 3 })
+	w.until("the abandoned session to end", func() bool { return leader.Metrics().Sessions == 3 })
 }
 
-// A session loses a lock while it receives no events, and another session gets it. In one case the
-// session's node has died and it attaches elsewhere afterwards; in the other its node installs a
-// snapshot and so skips the entries with the event. In both cases the session must be told of the
-// loss, so that there are never two sessions that believe they hold the lock.
+// A session loses a lock while it receives no events, and another session acquires it. In one case
+// the session's node has died and it later attaches elsewhere; in the other its node installs a
+// snapshot and so skips the entry with the event. In both cases the session must be notified of the
+// loss, so that two sessions never consider themselves the holder.
 func TestLossIsReportedAfterAttach(t *testing.T) {
 	w := newTestCluster(t, 3, func(c *Config) { longHeartbeat(c); c.TrailingLogs = 1 })
 	leader, cutOff := w.leaderAndFollower()

@@ -8,7 +8,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A follower has applied an entry and told its client, and the leader has not applied it yet. A read at the leader shows it all the same.
+// A follower has applied an entry and responded to its client before the leader has applied it. A
+// read on the leader still reflects it.
 func TestReadShowsWhatOthersHaveApplied(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	leader, follower := w.leaderAndFollower()
@@ -34,8 +35,9 @@ func TestReadShowsWhatOthersHaveApplied(t *testing.T) {
 	}
 }
 
-// A leader whose entry is not committed for long is confirmed by heartbeats all the same. It does not answer from its state: whoever asks what became of
-// that entry would be told that it was not done. It waits for that entry, and adds none.
+// Heartbeats confirm a leader even while its entry stays uncommitted for a long time. It must not
+// serve reads from its state, which would suggest that the entry had no effect. It waits for that
+// entry, and adds none.
 func TestReadWhileNothingIsCommitted(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, wake := w.stopWriting()
@@ -53,8 +55,9 @@ func TestReadWhileNothingIsCommitted(t *testing.T) {
 	<-view
 }
 
-// A follower asks the leader, and writes nothing to the log. It shows what was acknowledged before, though raft has not told it yet that this is committed:
-// here, that takes seconds.
+// A follower asks the leader for a read index and writes nothing to the log. The read reflects
+// everything acknowledged before it, although Raft would take seconds here to notify the follower
+// of the commit.
 func TestReadAtAFollower(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	follower := w.follower()
@@ -73,7 +76,8 @@ func TestReadAtAFollower(t *testing.T) {
 	}
 }
 
-// A stale read shows at least what its node has replied before, even if the leader has returned that and the node has not applied it yet.
+// A stale read reflects at least its node's earlier responses, even those that the leader returned
+// and the node has not applied yet.
 func TestStaleReadsAreNotOlderThanReplies(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	follower := w.follower()
@@ -89,7 +93,7 @@ func TestStaleReadsAreNotOlderThanReplies(t *testing.T) {
 			}
 			views <- v
 		}()
-		time.Sleep(20 * time.Millisecond) // otherwise a wrong answer might come too late to be wrong
+		time.Sleep(20 * time.Millisecond) // give a wrong response time to arrive
 		follower.stateMachine.mu.Unlock()
 		if v := <-views; len(v.Locks) != 1 || len(v.Locks[0].Holders) != 1 || v.Locks[0].Holders[0].Token != grant.Token {
 			t.Errorf("%+v: %+v; token %d holds", q, v.Locks, grant.Token)

@@ -15,9 +15,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// X7, with a real raft and all kinds of commands: each copy of a command gets the same answer, or
-// an equivalent one.
-func TestInstalledSnapshotAnswersAllCommands(t *testing.T) {
+// X7, with real Raft and all kinds of commands: every duplicate gets the same or an equivalent
+// response.
+func TestInstalledSnapshotCompletesAllCommands(t *testing.T) {
 	w := newTestCluster(t, 3, func(c *Config) { longHeartbeat(c); c.TrailingLogs = 1 })
 	leader, follower := w.leaderAndFollower()
 	holder, p := w.open(leader, time.Minute), w.open(leader, time.Minute)
@@ -57,7 +57,7 @@ func TestInstalledSnapshotAnswersAllCommands(t *testing.T) {
 	installed := follower.Metrics().SnapshotsInstalled
 	w.partition()
 	for i, a := range waiting {
-		got := a.answer()
+		got := a.response()
 		same := got.result == want[i]
 		switch all[i].Op {
 		case fsm.OpAcquire:
@@ -81,10 +81,10 @@ func TestInstalledSnapshotAnswersAllCommands(t *testing.T) {
 	}
 }
 
-// loseNext makes a node's next command get lost.
+// loseNext drops a node's next command.
 func (w *testCluster) loseNext(at *testNode) { w.lose(at, 1) }
 
-// lose makes so many of a node's next commands get lost, unless it gets another route before.
+// lose drops that many of a node's next commands, unless its route changes first.
 func (w *testCluster) lose(at *testNode, commands int32) *lossySender {
 	lossy := &lossySender{to: at.pending.Route()}
 	lossy.left.Store(commands)
@@ -92,22 +92,21 @@ func (w *testCluster) lose(at *testNode, commands int32) *lossySender {
 	return lossy
 }
 
-// wantOK waits for an answer, which must be OK.
+// wantOK waits for a response, which must be OK.
 func (a *submission) wantOK() {
 	a.w.t.Helper()
-	if got := a.answer(); got.err != nil || got.result.Status != fsm.StatusOK {
+	if got := a.response(); got.err != nil || got.result.Status != fsm.StatusOK {
 		a.w.t.Errorf("%+v", got)
 	}
 }
 
-// X8: each reason for sending again occurs alone, except that on a busy machine a second without an answer can be
-// another one.
-func TestSentAgainOnANewStream(t *testing.T) {
+// X8: each reason for resending occurs in isolation, except that a busy host can add a timeout.
+func TestResendOnANewStream(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	follower := w.follower()
 	p := w.open(follower, time.Minute)
 	before := follower.Metrics()
-	w.lose(follower, math.MaxInt32) // so that only a new stream helps, also if that takes more than a second
+	w.lose(follower, math.MaxInt32) // so that only a new stream helps, even if it is slow to open
 	a := w.submit(follower, p.acquire("n", 0))
 	w.leader().gate.breakAll() // without an election
 	a.wantOK()
@@ -117,7 +116,7 @@ func TestSentAgainOnANewStream(t *testing.T) {
 	}
 }
 
-func TestSentAgainAfterSilence(t *testing.T) {
+func TestResendAfterTimeout(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	follower := w.follower()
 	p := w.open(follower, time.Minute)
@@ -130,7 +129,8 @@ func TestSentAgainAfterSilence(t *testing.T) {
 	}
 }
 
-// occupy gives a leader, which applies nothing, as many entries as it has in flight at a time. What comes then waits in its inbox.
+// occupy fills the in-flight window of a leader that applies nothing. Further commands wait in its
+// inbox.
 func (w *testCluster) occupy(leader *testNode) (busy []*submission) {
 	w.t.Helper()
 	inbox := leader.leadership.Current().Proposer.Inbox
@@ -140,23 +140,23 @@ func (w *testCluster) occupy(leader *testNode) (busy []*submission) {
 		return len(fsm.AppendCommand(nil, &c))
 	}
 	read()
-	w.until("an entry to be under way", func() bool { return leader.stateMachine.waits.Load() && inbox.Size() == 0 })
+	w.until("an entry to be in flight", func() bool { return leader.stateMachine.waits.Load() && inbox.Size() == 0 })
 	size := 0
-	for range 64 { // more than half of what the last entries had, for which the next one waits
+	for range 64 { // more than batchMin
 		size += read()
 	}
-	w.until("the next to be under way", func() bool { return inbox.Size() < size })
+	w.until("the next to be in flight", func() bool { return inbox.Size() < size })
 	return busy
 }
 
 // The leader's inbox is full.
-func TestSentAgainWhenTheInboxIsFull(t *testing.T) {
+func TestResendWhenTheInboxIsFull(t *testing.T) {
 	const room = 1 << 20
 	w := newTestClusterWith(t, 3, longHeartbeat, func(w *testCluster) { w.inboxBytes = room })
 	leader, follower := w.leaderAndFollower()
 	p := w.open(follower, time.Minute)
 	before := follower.Metrics()
-	leader.stateMachine.mu.Lock() // nothing is answered
+	leader.stateMachine.mu.Lock() // blocks all responses
 	leaves := sync.OnceFunc(leader.stateMachine.mu.Unlock)
 	defer leaves()
 	inbox := leader.leadership.Current().Proposer.Inbox
@@ -172,7 +172,7 @@ func TestSentAgainWhenTheInboxIsFull(t *testing.T) {
 	a, b := w.submit(follower, p.acquire("n", 0)), w.submit(leader, p.acquire("m", 0))
 	// The leader itself knows for certain that the command was not proposed.
 	full := new(lockapi.OverloadError)
-	if got := b.answer(); !errors.As(got.err, &full) || full.RetryAfter == 0 || errors.Is(got.err, lockapi.ErrUnknown) ||
+	if got := b.response(); !errors.As(got.err, &full) || full.RetryAfter == 0 || errors.Is(got.err, lockapi.ErrUnknown) ||
 		!strings.Contains(got.err.Error(), "1048576") {
 		t.Errorf("at the leader: %+v", got)
 	}
@@ -193,9 +193,9 @@ func TestSentAgainWhenTheInboxIsFull(t *testing.T) {
 	}
 }
 
-// The same node becomes the leader again in a new term, with no other leader in between. raft
+// The same node becomes the leader again in a new term, with no other leader in between. Raft
 // reports the gain without the loss. Commands in the old inbox are discarded.
-func TestSentAgainInANewTermOfTheSameLeader(t *testing.T) {
+func TestResendInANewTermOfTheSameLeader(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	leader, follower := w.leaderAndFollower()
 	p, q := w.open(follower, time.Minute), w.open(leader, time.Minute)
@@ -225,8 +225,8 @@ func TestSentAgainInANewTermOfTheSameLeader(t *testing.T) {
 	}
 }
 
-// A node is told once that all its commands are lost, and sends them once more.
-func TestSentAgainAfterARefusal(t *testing.T) {
+// A node that is notified once that its commands are lost resends them once.
+func TestResendAfterARefusal(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	leader, follower := w.leaderAndFollower()
 	p := w.open(follower, time.Minute)
@@ -234,7 +234,7 @@ func TestSentAgainAfterARefusal(t *testing.T) {
 	lossy := w.lose(follower, math.MaxInt32)
 	a := w.submit(follower, p.acquire("n", 0))
 	leader.server.RefuseAll()
-	lossy.left.Store(0) // not before, since it may have been silent for a second by now
+	lossy.left.Store(0) // not earlier, since a timeout may have resent them by now
 	a.wantOK()
 	m := follower.Metrics()
 	if m.ResentRefused == before.ResentRefused || m.ResentRoute != before.ResentRoute {

@@ -13,13 +13,13 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// awaits waits until a node says that its cluster waits for a backup.
+// awaits waits until a node reports that its cluster awaits a backup.
 func (w *testCluster) awaits(c *testNode) {
 	w.t.Helper()
 	w.until("node "+c.id+" to wait for a backup", func() bool { return errors.Is(c.Ready(), errAwaitsBackup) })
 }
 
-// newAwaitingCluster founds a cluster that waits for a backup, which only one of its nodes was told.
+// newAwaitingCluster bootstraps a cluster with AwaitBackup set on only one node.
 func newAwaitingCluster(t *testing.T, n int) *testCluster {
 	return newTestClusterWith(t, n, func(c *Config) { c.AwaitBackup = c.ID == "b" || n == 1 }, func(w *testCluster) { w.awaiting = true })
 }
@@ -33,8 +33,8 @@ func (w *testCluster) save(from *testNode) []byte {
 	return file.Bytes()
 }
 
-// A cluster that was founded to take the place of a lost one grants nothing before it has the backup, also after all nodes were restarted without a
-// word about that.
+// A cluster bootstrapped to replace a lost one grants nothing until it is restored, even after all
+// nodes restart without AwaitBackup.
 func TestAwaitBackup(t *testing.T) {
 	old := newTestCluster(t, 1, nil)
 	storeValue(t, old.leader(), "checkpoint")
@@ -56,7 +56,7 @@ func TestAwaitBackup(t *testing.T) {
 	if _, err := nodes[1].RestoreSnapshot(t.Context(), bytes.NewReader(file), admin.Restore{Epoch: 2, ClientsStopped: true}); err != nil {
 		t.Fatal(err)
 	}
-	if r := early.answer().result; r.Status != fsm.StatusOK || r.Index <= restored {
+	if r := early.response().result; r.Status != fsm.StatusOK || r.Index <= restored {
 		t.Errorf("%v at %d, the backup came after %d", r.Status, r.Index, restored)
 	}
 	lost := old.leader().identity.ClusterID().String()
@@ -71,7 +71,7 @@ func TestAwaitBackup(t *testing.T) {
 	}
 }
 
-// storeValue stores a value with the lock "job", and releases that.
+// storeValue stores a value with the lock "job" and releases the lock.
 func storeValue(t *testing.T, b backend.Backend, value string) {
 	t.Helper()
 	c, err := lockapi.New(b, lockapi.Options{})
@@ -88,7 +88,8 @@ func storeValue(t *testing.T, b backend.Backend, value string) {
 	}
 }
 
-// An operator has no backup, but knows an epoch that is greater than all before. The tokens begin there, and the numbers above those of any cluster before.
+// An operator has no backup, but knows an epoch higher than any used before. Tokens start there,
+// and IDs start above any earlier cluster's.
 func TestRestoreWithoutABackup(t *testing.T) {
 	w := newAwaitingCluster(t, 1)
 	a := w.all()[0]
@@ -109,8 +110,8 @@ func TestRestoreWithoutABackup(t *testing.T) {
 	}
 }
 
-// Nobody can tell a client of Redis that its lock is over. If that has no expiry, the client must be stopped; until then a cluster that was shown the
-// backup grants nothing.
+// A Redis client cannot be notified that it has lost its lock. If the lock never expires, the
+// client must be stopped; until then a cluster that has seen the backup grants nothing.
 func TestRestoreRefusesLastingLocks(t *testing.T) {
 	old := newTestCluster(t, 1, nil)
 	p := old.open(old.leader(), lockapi.DefaultTTL)
@@ -130,7 +131,8 @@ func TestRestoreRefusesLastingLocks(t *testing.T) {
 	w.open(a, lockapi.DefaultTTL)
 }
 
-// The epoch is the next one. An operator who skips some must mean it: there are only 32,767, and tokens above 2^53 are not for every program.
+// The epoch must be the next one unless the operator skips explicitly: there are only 32,767, and
+// not every program can handle tokens above 2^53.
 func TestRestoredEpoch(t *testing.T) {
 	for _, c := range []struct {
 		last, next fsm.Epoch
@@ -143,7 +145,7 @@ func TestRestoredEpoch(t *testing.T) {
 }
 
 // A client may have opened a session after the backup was saved, even if there was none before.
-func TestQuietWithoutSessions(t *testing.T) {
+func TestGracePeriodWithoutSessions(t *testing.T) {
 	if _, done := recovery("old", fsm.New(), admin.Restore{Epoch: 2}); done.Quiet != lockapi.DefaultTTL {
 		t.Errorf("nothing is granted for %v", done.Quiet)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// image copies the data directory of a node, as a power cut would leave it.
+// image copies a node's data directory as a power failure would leave it.
 func (w *testCluster) image(c *testNode) string {
 	w.t.Helper()
 	to := filepath.Join(w.t.TempDir(), "image")
@@ -22,7 +22,8 @@ func (w *testCluster) image(c *testNode) string {
 	return to
 }
 
-// salvage saves a backup from a data directory, and returns its state. The directory must stay as it is.
+// salvage saves a backup from a data directory and returns its state. The directory must not
+// change.
 func salvage(t *testing.T, dir string) (state *fsm.State, damage error) {
 	t.Helper()
 	before := filesIn(t, dir)
@@ -68,8 +69,9 @@ func bytesOf(t *testing.T, state *fsm.View) []byte {
 	return b.Bytes()
 }
 
-// A node dies while it writes an entry, with or without a snapshot before that. Its disk has everything that it had, and the lock of that last entry, which may have
-// been granted: the other nodes may have stored it, too.
+// A node dies while writing an entry, with or without an earlier snapshot. The backup has
+// everything that the node had, plus that entry's lock, which may have been granted because the
+// other nodes may have stored it too.
 func TestSaveDataDir(t *testing.T) {
 	w := newTestCluster(t, 1, longHeartbeat)
 	a := w.leader()
@@ -86,7 +88,7 @@ func TestSaveDataDir(t *testing.T) {
 		w.until("the entry to be written", a.writing.Load)
 		dir := w.image(a)
 		a.disk.Unlock()
-		granted := last.answer().result
+		granted := last.response().result
 		state, damage := salvage(t, dir)
 		if damage != nil || !bytes.Equal(bytesOf(t, state.View()), bytesOf(t, a.machine.View())) {
 			t.Errorf("%s: the disk has token %v, the node has granted %v; %v", name, state.LastToken(), granted.Token, damage)
@@ -102,7 +104,8 @@ func TestSaveDataDirOfARunningNode(t *testing.T) {
 	}
 }
 
-// Of a damaged directory, all is saved that makes sense without the damaged part. The operator hears of what is missing.
+// Everything that does not depend on a directory's damaged part is saved, and the damage is
+// reported.
 func TestSaveDamagedDataDir(t *testing.T) {
 	w := newTestCluster(t, 1, longHeartbeat)
 	a := w.leader()

@@ -8,7 +8,8 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A leader's disk becomes slow, and those of its followers stay fast. The leadership goes to the fastest, but not during a change of the members.
+// A leader's disk becomes slow while its followers' stay fast. Leadership moves to the fastest, but
+// not during a membership change.
 func TestSlowDiskDoesNotLead(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	slow, follower := w.leaderAndFollower()
@@ -28,7 +29,8 @@ func TestSlowDiskDoesNotLead(t *testing.T) {
 	w.until("the fastest node to lead", func() bool { return w.leader() == follower })
 }
 
-// leadership plays a cluster whose leader asks slowDisk. It returns who led in each of the next seconds, and how often the leadership was transferred.
+// leadership simulates a cluster whose leader consults slowDisk. It returns the leader in each
+// second, and the number of transfers.
 func leadership(seconds int, writeTimes func(second int) map[string]time.Duration) (led map[string]int, transfers int) {
 	led = make(map[string]int)
 	nodes := map[string]*slowDisk{"a": {}, "b": {}, "c": {}}
@@ -88,7 +90,7 @@ func TestSuccessorOfASlowDisk(t *testing.T) {
 	}
 }
 
-// A write time is the median of the latest writes, and is not known for long after them.
+// The write time is the median of the latest writes, and becomes unknown soon after them.
 func TestWriteTimes(t *testing.T) {
 	var w writeTimes
 	for i, c := range []struct{ took, want time.Duration }{

@@ -21,7 +21,7 @@ import (
 	"github.com/lockd-io/lockd/transport/service"
 )
 
-// raft itself would choose the first voter that has all entries, even if it is dead.
+// Raft itself would choose the first voter that has all entries, even if it is dead.
 func TestTransferSkipsDeadVoters(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	var leader *testNode
@@ -47,14 +47,15 @@ func TestTransferSkipsDeadVoters(t *testing.T) {
 	ctx, cancel := w.context()
 	defer cancel()
 	w.until("another leader", func() bool {
-		// On a busy machine, the successor may not be elected in the time that raft gives it, or this one may be elected again.
+		// On a busy host, the successor might not be elected within Raft's timeout, or this node
+		// might be reelected.
 		_ = leader.Transfer(ctx)
 		id, _ := leader.Leader()
 		return id != "" && id != leader.id && id != dead.id
 	})
 }
 
-// withStuckDisk returns a follower that answers, and whose disk does not until the end of the test.
+// withStuckDisk returns a follower that responds, but whose disk hangs until the test ends.
 func (w *testCluster) withStuckDisk() (leader, slow *testNode) {
 	leader, slow = w.leaderAndFollower()
 	p := w.open(leader, time.Minute)
@@ -65,7 +66,8 @@ func (w *testCluster) withStuckDisk() (leader, slow *testNode) {
 	return leader, slow
 }
 
-// A voter answers, and its disk does not. It is not asked to take over: a second request could block raft, and the leader would refuse every command.
+// A voter responds, but its disk is hung. It is not asked to take over: a second request could
+// block Raft, and the leader would refuse every command.
 func TestTransferToANodeThatLags(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, slow := w.withStuckDisk()
@@ -92,12 +94,12 @@ func TestTransferWithoutASuccessor(t *testing.T) {
 	}
 }
 
-// A node that stops answers its pending commands, refuses new ones, and stays a member.
-func TestStopAnswersPendingCommands(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat) // another leader would answer
+// A stopping node completes its pending commands, rejects new ones, and remains a member.
+func TestStopCompletesPendingCommands(t *testing.T) {
+	w := newTestCluster(t, 3, longHeartbeat) // a new leader would respond
 	leader, stops := w.leaderAndFollower()
 	p := w.open(leader, time.Minute)
-	for _, c := range []*testNode{leader, stops} { // either could answer
+	for _, c := range []*testNode{leader, stops} { // either could respond
 		c.stateMachine.mu.Lock()
 	}
 	taken := w.submit(stops, p.acquire("n", 0))
@@ -107,8 +109,8 @@ func TestStopAnswersPendingCommands(t *testing.T) {
 	stopped := make(chan error, 1)
 	go func() { stopped <- stops.Stop(ctx) }()
 	w.until("it to say that it stops", func() bool { return errors.Is(stops.Ready(), lockapi.ErrClosed) })
-	w.until("it to refuse", func() bool { // it may accept some more before
-		got := w.submit(stops, p.acquire("m", 0)).answers()
+	w.until("it to refuse", func() bool { // it may accept a few more first
+		got := w.submit(stops, p.acquire("m", 0)).responses()
 		return len(got) > 0 && errors.Is(got[0].err, lockapi.ErrClosed) && !errors.Is(got[0].err, lockapi.ErrUnknown)
 	})
 	select {
@@ -119,7 +121,7 @@ func TestStopAnswersPendingCommands(t *testing.T) {
 	for _, c := range []*testNode{leader, stops} {
 		c.stateMachine.mu.Unlock()
 	}
-	if got := taken.answer(); got.err != nil || got.result.Status != fsm.StatusOK {
+	if got := taken.response(); got.err != nil || got.result.Status != fsm.StatusOK {
 		t.Errorf("%+v", got)
 	}
 	if err := <-stopped; err != nil {
@@ -130,7 +132,7 @@ func TestStopAnswersPendingCommands(t *testing.T) {
 	}
 }
 
-// Commands that cannot be answered are answered ErrUnknown when the context ends, not before.
+// Commands that cannot complete fail with ErrUnknown when the context ends, not before.
 func TestStopEndsWithItsContext(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	stops := w.follower()
@@ -147,8 +149,8 @@ func TestStopEndsWithItsContext(t *testing.T) {
 	if err := stops.Stop(ctx); err != nil {
 		t.Error(err)
 	}
-	if got := a.answer().err; ctx.Err() == nil || !errors.Is(got, lockapi.ErrClosed) || errors.Is(got, lockapi.ErrUnknown) {
-		t.Errorf("%+v", a.answers())
+	if got := a.response().err; ctx.Err() == nil || !errors.Is(got, lockapi.ErrClosed) || errors.Is(got, lockapi.ErrUnknown) {
+		t.Errorf("%+v", a.responses())
 	}
 }
 
@@ -169,11 +171,11 @@ func (w *testCluster) serve(id string) *servedNode {
 	return s
 }
 
-// stop does what lockd serve does when it is told to stop.
+// stop shuts the node down as lockd serve does.
 func (s *servedNode) stop(w *testCluster) {
 	ctx, cancel := w.context()
 	defer cancel()
-	w.until("a transfer", func() bool { return s.Transfer(ctx) == nil }) // a successor may need several tries on a busy machine
+	w.until("a transfer", func() bool { return s.Transfer(ctx) == nil }) // may need several attempts on a busy host
 	if err := s.rpc.Shutdown(ctx); err != nil {
 		w.t.Errorf("%s: %v", s.id, err)
 	}
@@ -186,8 +188,8 @@ func (s *servedNode) stop(w *testCluster) {
 	w.mu.Unlock()
 }
 
-// All nodes are stopped and started again, one by one, the leader among them, while clients work
-// through all three. No client sees an error or loses a lock.
+// All nodes, including the leader, restart one at a time while clients work through all three. No
+// client sees an error or loses a lock.
 func TestRollingRestart(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	ids := []string{"a", "b", "c"}
@@ -212,7 +214,7 @@ func TestRollingRestart(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		client, err := lockapi.New(b, lockapi.Options{TTL: time.Minute}) // a busy machine may need long for a renewal
+		client, err := lockapi.New(b, lockapi.Options{TTL: time.Minute}) // renewals can be slow on a busy host
 		if err != nil {
 			t.Fatal(err)
 		}

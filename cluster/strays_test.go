@@ -9,9 +9,9 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
 )
 
-// While c was down, b has moved with a correct confirmation. Then b's data directory is copied, and
-// the copy is started at b's old address without a confirmation. c still has b there, and must not
-// elect it: the copy would grant again what was granted since it was made, with the same tokens.
+// While c was down, b moved with a valid confirmation. Then a copy of b's data directory is started
+// at b's old address without one. c still has b at that address, and must not elect it: the copy
+// would repeat the grants made since it was taken, with the same tokens.
 func TestCopyAtTheOldAddress(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	w.leader()
@@ -44,13 +44,13 @@ func TestCopyAtTheOldAddress(t *testing.T) {
 	})
 }
 
-// The founder still has to add its last voter. Meanwhile another member has moved. When the founder
-// is back, it must not restore that member's old address.
-func TestFounderKeepsNewAddresses(t *testing.T) {
+// The bootstrap node has yet to add its last voter when another member moves. When the bootstrap
+// node returns, it must not restore that member's old address.
+func TestBootstrapNodeKeepsNewAddresses(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	w.leader()
 	founder, b := w.nodes["a"], w.nodes["b"]
-	var owed []datadir.InitialMember // as on the disk until all of them are voters
+	var owed []datadir.InitialMember // as stored on disk until all of them are voters
 	for _, c := range w.all() {
 		owed = append(owed, datadir.InitialMember{Ref: c.identity.Record().Ref, Address: c.address})
 	}
@@ -67,14 +67,14 @@ func TestFounderKeepsNewAddresses(t *testing.T) {
 	if err := founder.identity.Save(s); err != nil {
 		t.Fatal(err)
 	}
-	for l := w.leader(); l != w.nodes["c"]; l = w.leader() { // the founder must ask another leader
+	for l := w.leader(); l != w.nodes["c"]; l = w.leader() { // the bootstrap node must ask another leader
 		ctx, cancel := w.context()
 		_ = l.Transfer(ctx)
 		cancel()
 	}
 	w.kill(founder)
 	w.restart(founder)
-	w.until("the founder owes nobody", func() bool { return len(founder.identity.Record().InitialMembers) == 0 })
+	w.until("the bootstrap node to add all initial members", func() bool { return len(founder.identity.Record().InitialMembers) == 0 })
 	if at, _ := w.nodes["c"].members.Member("b"); at.Address != b.address || b.Err() != nil {
 		t.Errorf("b is at %s, the membership has it at %s; %v", b.address, at.Address, b.Err())
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A stuckLog is the log of an application that nobody reads between stuck and free.
+// A stuckLog is a log handler that blocks between stuck and free.
 type stuckLog struct {
 	slog.Handler
 	stuck atomic.Bool
@@ -24,7 +24,7 @@ func (s *stuckLog) Handle(context.Context, slog.Record) error {
 	return nil
 }
 
-// Nodes that cannot write their logs elect leaders and serve like others, and count the lines that are missing.
+// Nodes whose log output is blocked still elect leaders and serve, and count the dropped lines.
 func TestStuckLog(t *testing.T) {
 	log := &stuckLog{Handler: slog.NewTextHandler(nil, nil), free: make(chan struct{})}
 	w := newTestCluster(t, 3, func(cfg *Config) { cfg.Logger = slog.New(log) })

@@ -38,7 +38,8 @@ func (w *testCluster) upgradeNodes(all ...*testNode) {
 	}
 }
 
-// finalize asks a node to end the upgrade. It asks again if a node that runs has not answered in time.
+// finalize asks a node to finalize the upgrade. It retries if a running node did not respond in
+// time.
 func (w *testCluster) finalize(at *testNode, dryRun bool) (u admin.Upgrade, err error) {
 	w.t.Helper()
 	w.until("all that run to answer", func() bool {
@@ -50,7 +51,7 @@ func (w *testCluster) finalize(at *testNode, dryRun bool) (u admin.Upgrade, err 
 	return u, err
 }
 
-// A new cluster has the latest level from the first moment on, and nothing to finalize.
+// A new cluster starts at the latest level and has nothing to finalize.
 func TestNewClusterHasLatestLevel(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	a := w.leader()
@@ -62,8 +63,9 @@ func TestNewClusterHasLatestLevel(t *testing.T) {
 	}
 }
 
-// The level is raised only when every member, with or without a vote, runs and knows it. Until then what needs it is refused with what
-// to do. Afterwards a node of the older build is refused and stops.
+// The level is raised only when every member, voter or not, is running and supports it. Until then,
+// commands that need it are rejected with advice. Afterwards a node with the older build is
+// rejected and stops.
 func TestFinalize(t *testing.T) {
 	w := newOlderCluster(t, 3, nil)
 	a, b, c := w.nodes["a"], w.nodes["b"], w.nodes["c"]
@@ -101,16 +103,17 @@ func TestFinalize(t *testing.T) {
 	w.wantStoppedBecause(c, fmt.Sprintf("feature level %d, and this build of lockd only supports level 1: install", fsm.LevelLatest))
 }
 
-// With AutoFinalize nobody has to give the command.
+// AutoFinalize needs no operator.
 func TestAutoFinalize(t *testing.T) {
 	w := newOlderCluster(t, 2, func(c *Config) { c.AutoFinalize = true })
 	w.upgradeNodes(w.all()...)
 	w.until("the level to be raised", func() bool { return w.nodes["a"].machine.Level() == fsm.LevelLatest })
 }
 
-// A follower that has not applied the raise yet does not refuse a command that needs it. Its client would take that for final.
+// A follower that has not yet applied the new level does not reject a command that needs it,
+// because its client would treat that as final.
 func TestNodeAtStaleLevelDoesNotReject(t *testing.T) {
-	w := newOlderCluster(t, 3, longHeartbeat) // if the one that is behind led, nothing would be committed
+	w := newOlderCluster(t, 3, longHeartbeat) // nothing would commit if the lagging node led
 	w.upgradeNodes(w.all()...)
 	leader, behind := w.leaderAndFollower()
 	one, two := w.open(leader, time.Minute), w.open(leader, time.Minute)

@@ -40,7 +40,8 @@ func TestCaughtUp(t *testing.T) {
 	}
 }
 
-// A step keeps others out however long it takes. So does a change that is half done, for a while between two steps.
+// A step excludes other changes however long it takes. So does a half-done change, for a while
+// between steps.
 func TestChangeLock(t *testing.T) {
 	var c ChangeLock
 	take := func(change uint64, now time.Duration, want bool) {
@@ -50,8 +51,8 @@ func TestChangeLock(t *testing.T) {
 		}
 	}
 	take(1, 0, true)
-	take(2, time.Hour, false) // the step is still under way
-	take(1, time.Hour, true)  // it was asked for again
+	take(2, time.Hour, false) // the step is still in progress
+	take(1, time.Hour, true)  // a retry
 	c.Release(false, time.Hour)
 	take(2, 2*time.Hour, false)
 	c.Release(false, 2*time.Hour)
@@ -64,7 +65,7 @@ func TestChangeLock(t *testing.T) {
 }
 
 func TestFailureDetector(t *testing.T) {
-	// a leads. Capital letters are voters, and a dash is before those that are dead.
+	// a is the leader. Capital letters are voters, and a dash marks a dead node.
 	nodes := func(text string) (all planner.Nodes) {
 		for _, id := range strings.Fields(text) {
 			name := strings.ToLower(strings.TrimPrefix(id, "-"))
@@ -77,15 +78,15 @@ func TestFailureDetector(t *testing.T) {
 		at         time.Duration
 		now, wants string
 	}{
-		{11 * time.Second, "A -B C s", ""}, // it has just begun to lead
+		{11 * time.Second, "A -B C s", ""}, // it has just become the leader
 		{20 * time.Second, "A B C s", ""},
 		{22 * time.Second, "A -B C s", ""},
 		{24 * time.Second, "A -B C s", ""},
 		{25 * time.Second, "A -B C -s", ""}, // the spare is dead, too
 		{26 * time.Second, "A -B C s", "promote s"},
-		{27 * time.Second, "A -B C S", "remove b"}, // also if another leader has begun it
+		{27 * time.Second, "A -B C S", "remove b"}, // even if another leader started it
 		{28 * time.Second, "A C S", ""},
-		// This process was paused, and has heard from the spare first.
+		// This process was paused, and the spare is the first to make contact.
 		{40 * time.Second, "A -B C s", ""},
 	} {
 		got := ""
@@ -98,8 +99,7 @@ func TestFailureDetector(t *testing.T) {
 	}
 }
 
-// The voter that has applied most comes first. Silent nodes and nodes that are not voters are left
-// out.
+// The voter with the highest applied index comes first. Silent nodes and non-voters are omitted.
 func TestSuccessors(t *testing.T) {
 	var voters []member.Member
 	for _, id := range []string{"a", "b", "c", "d"} {
@@ -115,12 +115,13 @@ func TestSuccessors(t *testing.T) {
 	}
 }
 
-// A fullLog is a change of the members that did not fit into the leader's log.
+// A fullLog is a membership change that did not fit in the leader's log.
 type fullLog struct{ raft.IndexFuture }
 
 func (fullLog) Error() error { return raftlog.ErrFull }
 
-// raft goes by a change of the members that it could not write. Such a leader stops, and has the old ones when it starts again.
+// Raft uses a new configuration even if it could not write it. Such a leader stops, and has the old
+// configuration when it restarts.
 func TestUnwrittenChangeStopsTheLeader(t *testing.T) {
 	var failure error
 	m := New(t.Context(), Options{Fail: func(err error) { failure = err }})

@@ -11,8 +11,9 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// A read asks the leader. The answer to an earlier read, which was given up, is none to a later one.
-func TestAsk(t *testing.T) {
+// A read asks the leader for an index. The response to an earlier, abandoned read does not complete
+// a later one.
+func TestReadIndex(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newTestLeader(10 * time.Second)
 		ask := func() (c Committed, known bool) {
@@ -27,7 +28,7 @@ func TestAsk(t *testing.T) {
 		_, end := f.last()
 		leader := transport.NewFrameWriter(end.conn)
 		if _, known := ask(); known {
-			t.Error("an answer that nobody gave")
+			t.Error("unexpected response")
 		}
 		type answer struct {
 			Committed
@@ -58,8 +59,8 @@ func TestAsk(t *testing.T) {
 	})
 }
 
-// The leader answers the reads of other nodes, and tells them what somebody waits for.
-func TestServerTells(t *testing.T) {
+// The leader serves other nodes' read index requests, and announces awaited commits.
+func TestServerAnnouncesCommits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, send, receive, end := serving(t, func(*Stream, []fsm.Encoded) bool { return true })
 		send.Write(frameRead, []byte{5})
@@ -76,7 +77,7 @@ func TestServerTells(t *testing.T) {
 		f.Announce(Committed{Index: 11, Term: 4})
 		want(Committed{Index: 11, Term: 4}, 0)
 		time.Sleep(2 * f.HeartbeatTimeout)
-		f.Announce(Committed{Index: 12, Term: 4}) // a node that does not ping is told nothing
+		f.Announce(Committed{Index: 12, Term: 4}) // a node that does not ping is not notified
 		send.Write(frameRead, []byte{6})
 		want(Committed{9, 3, 7}, 6)
 		end()

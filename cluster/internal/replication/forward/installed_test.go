@@ -23,10 +23,10 @@ func history(t *testing.T, commands ...*fsm.Command) (*fsm.State, []fsm.Result) 
 	return s, said
 }
 
-// X7: a snapshot is installed in place of the entries for which callers wait, while the leader and
-// the stream stay the same. There is one pending command of each kind. Those that the state can
-// answer are answered; all others are sent again at once, and once only.
-func TestInstalledSnapshotSendsAgain(t *testing.T) {
+// X7: a snapshot replaces the entries for which callers are waiting, while the leader and the
+// stream stay the same. There is one pending command of each kind. Those whose response is in the
+// state complete; the rest are resent immediately, and only once.
+func TestInstalledSnapshotResends(t *testing.T) {
 	acquire := func(id fsm.SessionID, seq fsm.Seq, name string) *fsm.Command {
 		return &fsm.Command{Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: 1, Wait: fsm.Forever,
 			Specs: []fsm.LockSpec{{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}}}
@@ -42,7 +42,7 @@ func TestInstalledSnapshotSendsAgain(t *testing.T) {
 	heard := make(map[*fsm.Command]*listener)
 	ask := func(c *fsm.Command, into **fsm.View) *fsm.Command {
 		heard[c] = &listener{}
-		if _, err := b.Submit(c, into, heard[c].answer); err != nil {
+		if _, err := b.Submit(c, into, heard[c].respond); err != nil {
 			t.Fatal(err)
 		}
 		return c

@@ -26,10 +26,10 @@ type testLeader struct {
 	dials []string
 	ends  []*acceptedStream
 	err   error  // returned by the next dials
-	peer  string // id of the node that answers
+	peer  string // ID of the responding node
 
 	mute   bool
-	known  []Committed // what the link was told
+	known  []Committed // commit notices that the link received
 	events []fsm.Outcome
 	term   fsm.Term
 	time   fsm.Instant
@@ -46,7 +46,7 @@ func newTestLeader(heartbeatTimeout time.Duration) *testLeader {
 	f.elect("l")
 	now := clustertest.Clock()
 	f.Link = NewLink(Options{
-		Pending: New(now), OnEvents: func(all []fsm.Outcome) { f.events = append(f.events, all...) }, OnTime: func(term fsm.Term, now fsm.Instant) { f.term, f.time = term, now }, Dial: f.answer,
+		Pending: New(now), OnEvents: func(all []fsm.Outcome) { f.events = append(f.events, all...) }, OnTime: func(term fsm.Term, now fsm.Instant) { f.term, f.time = term, now }, Dial: f.respond,
 		OnCommitted: func(c Committed) { f.known = append(f.known, c) },
 		Log:         func(string, ...any) {}, Now: now, HeartbeatTimeout: heartbeatTimeout,
 		Applied: func() fsm.Index { return 7 }, WriteTime: func() time.Duration { return 0 }, Mute: func() bool { return f.mute },
@@ -68,7 +68,7 @@ func (f *testLeader) elect(id string) {
 	f.at = Destination{ID: id, Address: id + ":1"}
 }
 
-func (f *testLeader) answer(_ context.Context, address string) (*transport.Conn, error) {
+func (f *testLeader) respond(_ context.Context, address string) (*transport.Conn, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.dials = append(f.dials, address)
@@ -109,7 +109,7 @@ func (f *testLeader) last() (n int, end acceptedStream) {
 	return len(f.ends), *f.ends[len(f.ends)-1]
 }
 
-// start runs the link and returns what ends it.
+// start runs the link and returns a function that stops it.
 func (f *testLeader) start() func() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var parts sync.WaitGroup
@@ -136,14 +136,14 @@ func (f *testLeader) start() func() {
 
 func (f *testLeader) submitted(c *fsm.Command) *listener {
 	l := &listener{}
-	if _, err := f.Pending.Submit(c, nil, l.answer); err != nil {
+	if _, err := f.Pending.Submit(c, nil, l.respond); err != nil {
 		panic(err)
 	}
 	return l
 }
 
-// Commands that a leader refuses are sent again soon, not only after a timeout.
-func TestLinkSendsAgainWhatWasRefused(t *testing.T) {
+// Commands that a leader refuses are resent promptly, without waiting for a timeout.
+func TestLinkResendsRefusedCommands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newTestLeader(300 * time.Millisecond)
 		defer f.start()()
@@ -160,8 +160,8 @@ func TestLinkSendsAgainWhatWasRefused(t *testing.T) {
 	})
 }
 
-// Without an answer and without a new leader, a command is sent again after resendAfter.
-func TestLinkSendsAgainWhatIsLost(t *testing.T) {
+// Without a response or a new leader, a command is resent after resendAfter.
+func TestLinkResendsLostCommands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newTestLeader(10 * time.Second)
 		defer f.start()()
@@ -188,7 +188,7 @@ func TestLinkFollowsTheLeader(t *testing.T) {
 		f.elect("m")
 		time.Sleep(redialMin)
 		if m, end := f.last(); m != n+2 || len(end.commands) != 1 || f.dials[len(f.dials)-1] != "m:1" {
-			t.Fatalf("%d streams, %d commands on the new one, dialled %v", m, len(end.commands), f.dials)
+			t.Fatalf("%d streams, %d commands on the new one, dialed %v", m, len(end.commands), f.dials)
 		}
 		f.elect("")
 		synctest.Wait()
@@ -198,7 +198,7 @@ func TestLinkFollowsTheLeader(t *testing.T) {
 	})
 }
 
-// More may wait for a leader than there is room for on a stream.
+// The backlog for a leader may exceed a stream's queue.
 func TestLinkSendsMoreThanAStreamHolds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newTestLeader(time.Second)
@@ -316,7 +316,7 @@ func TestLinkTakesOutcomes(t *testing.T) {
 		c := clustertest.Release(1, 1)
 		l := f.submitted(c)
 		_, end := f.last()
-		answer := answerTo(c, fsm.Result{Status: fsm.StatusOK, Index: 3, Order: 1})
+		answer := responseTo(c, fsm.Result{Status: fsm.StatusOK, Index: 3, Order: 1})
 		event := fsm.Outcome{
 			Kind: fsm.OutcomeLoss, Pos: -1, Event: 1, Key: fsm.Key{Class: fsm.ClassSeq, Session: 1, Incarnation: 1},
 			Result: fsm.Result{Status: fsm.StatusMaxHold, Index: 3, Order: 2},
@@ -335,7 +335,7 @@ func TestLinkTakesOutcomes(t *testing.T) {
 	})
 }
 
-// A node that is in doubt about the leader passes on nothing that the leader says. The commands stay pending.
+// A node with a mismatch drops the leader's outcomes. The commands stay pending.
 func TestMuteLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newTestLeader(time.Second)
@@ -344,7 +344,7 @@ func TestMuteLink(t *testing.T) {
 		c := clustertest.Release(1, 1)
 		l := f.submitted(c)
 		_, end := f.last()
-		answer := answerTo(c, fsm.Result{Status: fsm.StatusOK, Index: 3, Order: 1})
+		answer := responseTo(c, fsm.Result{Status: fsm.StatusOK, Index: 3, Order: 1})
 		transport.NewFrameWriter(end.conn).Write(frameOutcomes, outcomeBytes(&answer, fsm.Sum(fsm.AppendCommand(nil, c))))
 		synctest.Wait()
 		if len(l.all) != 0 || len(f.events) != 0 || f.Pending.outstanding() != 1 {

@@ -11,17 +11,17 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// A receivedAnswer is an answer that a caller got.
-type receivedAnswer struct {
+// A receivedResponse is a response that a caller got.
+type receivedResponse struct {
 	result fsm.Result
 	err    error
 }
 
-// A listener records its answers.
-type listener struct{ all []receivedAnswer }
+// A listener records its responses.
+type listener struct{ all []receivedResponse }
 
-func (l *listener) answer(_ fsm.Key, r fsm.Result, err error) {
-	l.all = append(l.all, receivedAnswer{r, err})
+func (l *listener) respond(_ fsm.Key, r fsm.Result, err error) {
+	l.all = append(l.all, receivedResponse{r, err})
 }
 
 // A recordingSender keeps the commands that it gets.
@@ -39,7 +39,7 @@ func (s *recordingSender) Put(_ fsm.Op, _ fsm.SessionID, raw []byte) bool {
 	return !s.deaf
 }
 
-func answerTo(c *fsm.Command, r fsm.Result) fsm.Outcome {
+func responseTo(c *fsm.Command, r fsm.Result) fsm.Outcome {
 	return fsm.Outcome{Kind: fsm.OutcomeResponse, Key: c.Key(), Result: r}
 }
 
@@ -60,28 +60,28 @@ func newTestPending(t *testing.T) *testPending {
 func (b *testPending) ask(c *fsm.Command) (*listener, pending.Ticket) {
 	b.t.Helper()
 	l := &listener{}
-	at, err := b.Submit(c, nil, l.answer)
+	at, err := b.Submit(c, nil, l.respond)
 	if err != nil {
 		b.t.Fatal(err)
 	}
 	return l, at
 }
 
-// leader and apply deliver the result of a command from the leader, or from the own apply. The
-// command is the first one in the entry that the result names.
+// leader and apply deliver a command's result from the leader and from the local apply. The command
+// is the first in the entry that the result names.
 func (b *testPending) leader(c *fsm.Command, r fsm.Result) { b.leaderAt(r.Index, 0, c, r) }
 
 func (b *testPending) apply(c *fsm.Command, r fsm.Result) error { return b.applyAt(r.Index, 0, c, r) }
 
 func (b *testPending) leaderAt(at fsm.Index, pos int, c *fsm.Command, r fsm.Result) {
-	o := answerTo(c, r)
+	o := responseTo(c, r)
 	o.Pos = pos
 	b.fromLeader([]fsm.Outcome{o}, []tag{{fsm.Sum(fsm.AppendCommand(nil, c)), at}}, &b.to)
 	b.to.Deliver()
 }
 
 func (b *testPending) applyAt(at fsm.Index, pos int, c *fsm.Command, r fsm.Result) error {
-	o := answerTo(c, r)
+	o := responseTo(c, r)
 	o.Pos = pos
 	sum := func(at int) uint32 {
 		if at != pos {
@@ -106,9 +106,8 @@ func (b *testPending) want(l *listener, results ...fsm.Result) {
 	}
 }
 
-// The leader's outcome is the answer, without waiting for the own apply. The own apply must agree
-// with it.
-func TestLeaderAnswersFirst(t *testing.T) {
+// The leader's outcome is delivered without waiting for the local apply, which must agree with it.
+func TestLeaderRespondsFirst(t *testing.T) {
 	b, c := newTestPending(t), clustertest.Release(1, 1)
 	ok := fsm.Result{Status: fsm.StatusOK, Index: 7, Order: 1}
 	l, _ := b.ask(c)
@@ -124,9 +123,9 @@ func TestLeaderAnswersFirst(t *testing.T) {
 	}
 }
 
-// A command is sent again after it was answered. What is known of the first copy only comes then, and is no
-// answer to the second.
-func TestRepeatIsNotAnsweredByAnEarlierCopy(t *testing.T) {
+// A command is retried after its response. A late outcome of the first attempt does not complete
+// the retry.
+func TestRetryIgnoresEarlierAttempt(t *testing.T) {
 	for _, test := range []struct {
 		says        string
 		c           fsm.Command
@@ -161,7 +160,7 @@ func TestRepeatIsNotAnsweredByAnEarlierCopy(t *testing.T) {
 	}
 }
 
-func TestOwnApplyAnswersFirst(t *testing.T) {
+func TestLocalApplyRespondsFirst(t *testing.T) {
 	b, c := newTestPending(t), clustertest.Release(1, 1)
 	ok := fsm.Result{Status: fsm.StatusOK, Index: 7, Order: 1}
 	l, _ := b.ask(c)
@@ -172,7 +171,7 @@ func TestOwnApplyAnswersFirst(t *testing.T) {
 	b.want(l, ok)
 }
 
-func TestLeaderAndOwnApplyDiffer(t *testing.T) {
+func TestLeaderAndLocalApplyDiffer(t *testing.T) {
 	b, c := newTestPending(t), clustertest.Release(1, 1)
 	b.ask(c)
 	b.leader(c, fsm.Result{Status: fsm.StatusOK, Index: 7, Order: 1})
@@ -201,9 +200,9 @@ func TestResultsOfDifferentEntriesAreNotCompared(t *testing.T) {
 	}
 }
 
-// Copies of a command are at two positions of an entry, and in two entries. The result of a repeat
-// names the entry of the first answer, but is not quite equal to it.
-func TestCopiesAreNoDivergence(t *testing.T) {
+// Duplicates of a command are at two positions of an entry, and in two entries. A duplicate's
+// result names the first response's entry, but differs slightly from it.
+func TestDuplicatesAreNotDivergence(t *testing.T) {
 	c := clustertest.Release(1, 1)
 	first := fsm.Result{Status: fsm.StatusQueued, Index: 25, Order: 1, Position: 2}
 	repeat := first
@@ -225,9 +224,9 @@ func TestCopiesAreNoDivergence(t *testing.T) {
 	}
 }
 
-// The own apply has answered a command, which is sent again. The leader's answer to the first copy comes only then: an acquire
-// that waits would be told its earlier place.
-func TestLeaderAnswersWhatIsApplied(t *testing.T) {
+// The local apply has responded to a command, which is then retried. Only then does the leader's
+// response to the first attempt arrive. It would give a queued acquire its earlier position.
+func TestLeaderResponseAfterLocalApply(t *testing.T) {
 	b, c := newTestPending(t), clustertest.Release(1, 1)
 	first, then := fsm.Result{Status: fsm.StatusQueued, Index: 7, Order: 1, Position: 2}, fsm.Result{Status: fsm.StatusQueued, Index: 9, Order: 1, Position: 1}
 	l, _ := b.ask(c)
@@ -278,8 +277,7 @@ func TestSeveralCallersOfOneCommand(t *testing.T) {
 	}
 }
 
-// In a repeated command, the acknowledgement of earlier answers may advance; everything else must
-// be the same.
+// A retry may acknowledge more responses than the first attempt; everything else must be the same.
 func TestOneNumberTwoCommands(t *testing.T) {
 	b := newTestPending(t)
 	b.ask(clustertest.Release(1, 5))
@@ -289,7 +287,7 @@ func TestOneNumberTwoCommands(t *testing.T) {
 	other := clustertest.Release(1, 5)
 	other.Grant = 99
 	l := &listener{}
-	if _, err := b.Submit(other, nil, l.answer); !errors.Is(err, lockapi.ErrInvalid) {
+	if _, err := b.Submit(other, nil, l.respond); !errors.Is(err, lockapi.ErrInvalid) {
 		t.Errorf("got %v, want ErrInvalid", err)
 	}
 	if len(l.all) != 0 {
@@ -297,7 +295,7 @@ func TestOneNumberTwoCommands(t *testing.T) {
 	}
 }
 
-func TestWithdrawnCommandIsNotSentAgain(t *testing.T) {
+func TestWithdrawnCommandIsNotResent(t *testing.T) {
 	b, s := newTestPending(t), &recordingSender{}
 	l, at := b.ask(clustertest.Release(1, 1))
 	if sent, withdrawn := b.Withdraw(at); sent || !withdrawn {
@@ -309,8 +307,8 @@ func TestWithdrawnCommandIsNotSentAgain(t *testing.T) {
 	}
 }
 
-// With a new route, all commands are sent again.
-func TestNewRouteSendsEverythingAgain(t *testing.T) {
+// A new route causes all commands to be resent.
+func TestNewRouteResendsEverything(t *testing.T) {
 	b, first, second := newTestPending(t), &recordingSender{}, &recordingSender{}
 	b.ask(clustertest.Release(1, 1)) // there is no leader
 	b.SetRoute(first)
@@ -329,7 +327,7 @@ func TestNewRouteSendsEverythingAgain(t *testing.T) {
 	}
 }
 
-// A command without an answer is sent again after four seconds, and then after twice the time each.
+// A command without a response is resent after four seconds, and the timeout then doubles.
 func TestResendWithoutProgress(t *testing.T) {
 	b, s := newTestPending(t), &recordingSender{}
 	b.SetRoute(s)
@@ -351,8 +349,9 @@ func TestResendWithoutProgress(t *testing.T) {
 	}
 }
 
-// If the leader answers other commands, it is slow rather than unreachable: the time is doubled.
-func TestResendWhileOthersAreAnswered(t *testing.T) {
+// If the leader responds to other commands, it is slow rather than unreachable, so the timeout
+// doubles.
+func TestResendWhileOthersComplete(t *testing.T) {
 	b, s := newTestPending(t), &recordingSender{}
 	b.SetRoute(s)
 	b.ask(clustertest.Release(1, 1))
@@ -369,7 +368,7 @@ func TestResendWhileOthersAreAnswered(t *testing.T) {
 	}
 }
 
-// After an answer that took three seconds, the next command is sent again after six.
+// After a response that took three seconds, the next command is resent after six.
 func TestResendOnSlowDisks(t *testing.T) {
 	b, s := newTestPending(t), &recordingSender{}
 	b.SetRoute(s)
@@ -399,14 +398,14 @@ func TestRefusalBeforeTheLogIsFinal(t *testing.T) {
 	}
 }
 
-// A read waits for the own apply, even if the leader has answered it, and gets the state.
-func TestReadWaitsForOwnApply(t *testing.T) {
+// A read waits for the local apply, even if the leader has responded, and gets the state.
+func TestReadWaitsForLocalApply(t *testing.T) {
 	b, s := newTestPending(t), &recordingSender{}
 	b.SetRoute(s)
 	c := &fsm.Command{Op: fsm.OpRead, Nonce: fsm.Nonce{Hi: 1, Lo: 2}}
 	var view *fsm.View
 	l := &listener{}
-	if _, err := b.Submit(c, &view, l.answer); err != nil {
+	if _, err := b.Submit(c, &view, l.respond); err != nil {
 		t.Fatal(err)
 	}
 	ok := fsm.Result{Status: fsm.StatusOK, Index: 3}
@@ -425,8 +424,8 @@ func TestReadWaitsForOwnApply(t *testing.T) {
 	}
 }
 
-// After a snapshot, commands are answered from it if possible; the others are sent again.
-func TestAnswersFromSnapshot(t *testing.T) {
+// After a snapshot install, commands get their responses from it if possible; the rest are resent.
+func TestResponsesFromSnapshot(t *testing.T) {
 	b, s := newTestPending(t), &recordingSender{}
 	known, unknown, kept := clustertest.Release(1, 1), clustertest.Release(1, 2), clustertest.Release(1, 3)
 	lk, _ := b.ask(known)
@@ -436,14 +435,14 @@ func TestAnswersFromSnapshot(t *testing.T) {
 	read := &fsm.Command{Op: fsm.OpRead, Nonce: fsm.Nonce{Hi: 1, Lo: 2}}
 	var view *fsm.View
 	lr := &listener{}
-	if _, err := b.Submit(read, &view, lr.answer); err != nil {
+	if _, err := b.Submit(read, &view, lr.respond); err != nil {
 		t.Fatal(err)
 	}
 	b.leader(read, fsm.Result{Status: fsm.StatusOK, Index: 6})
 	ok := fsm.Result{Status: fsm.StatusOK, Index: 4}
 	b.Restored(9, func(k fsm.Key) (fsm.Outcome, fsm.Found) {
 		if k == known.Key() {
-			return answerTo(known, ok), fsm.Completed
+			return responseTo(known, ok), fsm.Completed
 		}
 		return fsm.Outcome{}, fsm.NotFound
 	})
@@ -461,7 +460,7 @@ func TestAnswersFromSnapshot(t *testing.T) {
 }
 
 // An unknown outcome is never reported as definite, nor a definite one as unknown.
-func TestCloseAnswersPendingCommands(t *testing.T) {
+func TestCloseFailsPendingCommands(t *testing.T) {
 	b := newTestPending(t)
 	unsent, _ := b.ask(clustertest.Release(1, 1))
 	b.SetRoute(&recordingSender{deaf: true})
@@ -476,7 +475,7 @@ func TestCloseAnswersPendingCommands(t *testing.T) {
 	if len(late.all) != 1 || errors.Is(late.all[0].err, lockapi.ErrUnknown) || !errors.Is(late.all[0].err, why) {
 		t.Errorf("never sent: %+v, want why", late.all)
 	}
-	if _, err := b.Submit(clustertest.Release(1, 3), nil, late.answer); !errors.Is(err, why) {
+	if _, err := b.Submit(clustertest.Release(1, 3), nil, late.respond); !errors.Is(err, why) {
 		t.Errorf("after the close: %v", err)
 	}
 }
@@ -494,9 +493,9 @@ func TestTooManyPendingCommands(t *testing.T) {
 	}
 }
 
-// Two commands have the same number. Neither gets the other's answer, from whatever source and
-// however late.
-func TestAnswersOfAnotherCommandUnderTheSameNumber(t *testing.T) {
+// Two commands have the same sequence number. Neither gets the other's response, from any source
+// and however late.
+func TestResponsesWithTheSameSequenceNumber(t *testing.T) {
 	b, first := newTestPending(t), clustertest.Release(1, 1)
 	ok := fsm.Result{Status: fsm.StatusOK, Index: 7, Order: 1}
 	l, _ := b.ask(first)
@@ -508,7 +507,7 @@ func TestAnswersOfAnotherCommandUnderTheSameNumber(t *testing.T) {
 	other := clustertest.Release(1, 1)
 	other.Grant = 99
 	l, _ = b.ask(other)
-	if err := b.apply(first, ok); err != nil { // a repeat of the first command
+	if err := b.apply(first, ok); err != nil { // a duplicate of the first command
 		t.Fatal(err)
 	}
 	b.leader(first, ok)
@@ -521,8 +520,8 @@ func TestAnswersOfAnotherCommandUnderTheSameNumber(t *testing.T) {
 	}
 }
 
-// A refusal for lack of room means that the command had no effect. So it is not given for a command
-// that a second caller has sent too, even if that caller has left: the copy may be in the inbox.
+// An overload error means that the command had no effect. So it is not returned for a command that
+// a second caller has also sent, even if that caller has left: the duplicate may be in the inbox.
 func TestSharedCommandIsNotRetracted(t *testing.T) {
 	b, deaf := newTestPending(t), &recordingSender{deaf: true}
 	b.SetRoute(deaf)
@@ -550,7 +549,7 @@ func TestSentCommandIsUnknown(t *testing.T) {
 			l, _ := b.ask(clustertest.Release(1, 1))
 			return []*listener{l}
 		},
-		"when somebody leads": func(b *testPending) []*listener {
+		"when there is a leader": func(b *testPending) []*listener {
 			l, _ := b.ask(clustertest.Release(1, 1))
 			b.SetRoute(&recordingSender{})
 			return []*listener{l}
@@ -573,15 +572,15 @@ func TestSentCommandIsUnknown(t *testing.T) {
 	}
 }
 
-// If the node fails at an entry, none of the commands in that entry is answered as successful.
-func TestAnswersOfAFailedEntryAreUnknown(t *testing.T) {
+// If the node fails at an entry, none of that entry's commands is reported as successful.
+func TestFailedEntryHasUnknownOutcomes(t *testing.T) {
 	b, good, bad := newTestPending(t), clustertest.Release(1, 1), clustertest.Release(1, 2)
 	ok, no := fsm.Result{Status: fsm.StatusOK, Index: 7}, fsm.Result{Status: fsm.StatusNotHeld, Index: 7}
 	waits, _ := b.ask(good)
 	was, _ := b.ask(bad)
 	b.leaderAt(7, 1, bad, ok)
 	b.want(was, ok)
-	outcomes, commands := []fsm.Outcome{answerTo(good, ok), answerTo(bad, no)}, []*fsm.Command{good, bad}
+	outcomes, commands := []fsm.Outcome{responseTo(good, ok), responseTo(bad, no)}, []*fsm.Command{good, bad}
 	outcomes[1].Pos = 1
 	sum := func(at int) uint32 { return fsm.Sum(fsm.AppendCommand(nil, commands[at])) }
 	err := b.Applied(7, outcomes, sum, nil)
@@ -595,9 +594,9 @@ func TestAnswersOfAFailedEntryAreUnknown(t *testing.T) {
 	b.want(was, ok)
 }
 
-// This node leads and refuses some commands, because the cluster is being formed, say. The next check sends
-// them again, and no others.
-func TestRefusedCommandIsSentAgainSoon(t *testing.T) {
+// This node is the leader and refuses some commands, for example because the cluster is forming.
+// The next check resends those and no others.
+func TestRefusedCommandIsResentSoon(t *testing.T) {
 	b := newTestPending(t)
 	leader := &recordingSender{}
 	b.SetRoute(leader)

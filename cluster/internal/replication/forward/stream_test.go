@@ -117,7 +117,7 @@ func TestOnlyMembersAreServed(t *testing.T) {
 		if kind, _, err := receive.Read(); err == nil {
 			t.Errorf("answered with %d", kind)
 		}
-		if err := end(); err == nil || !strings.Contains(err.Error(), "is no member") {
+		if err := end(); err == nil || !strings.Contains(err.Error(), "is not a member") {
 			t.Errorf("its stream ends with %v", err)
 		}
 	})
@@ -156,7 +156,7 @@ func TestServerRefusesWithoutLeadership(t *testing.T) {
 		}
 		time.Sleep(forgetAfter * time.Second)
 		if f.Alive(); len(f.contacts) != 0 {
-			t.Error("remembered for ever")
+			t.Error("remembered forever")
 		}
 		end()
 		over, stop := context.WithCancel(t.Context())
@@ -195,7 +195,7 @@ func TestServerClosesInvalidStreams(t *testing.T) {
 
 // A node that does not lead refuses a frame as a whole, malformed commands included: the leader may
 // know a command that this node does not, and may have executed it.
-func TestOnlyTheLeaderAnswersMalformedCommands(t *testing.T) {
+func TestOnlyTheLeaderRejectsMalformedCommands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, send, receive, end := serving(t, func(*Stream, []fsm.Encoded) bool { return false })
 		malformed := &fsm.Command{Op: fsm.OpExtend, Session: 1, Incarnation: 1, Seq: 1}
@@ -207,7 +207,7 @@ func TestOnlyTheLeaderAnswersMalformedCommands(t *testing.T) {
 	})
 }
 
-// The leader answers malformed commands itself, and proposes the others.
+// The leader rejects malformed commands itself, and proposes the rest.
 func TestServerChecksWhatItProposes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var proposed []fsm.Encoded
@@ -226,7 +226,7 @@ func TestServerChecksWhatItProposes(t *testing.T) {
 		if rest, at, err := takeOutcome(body, &o); err != nil || len(rest) != 0 || at != (tag{sum: fsm.Sum(fsm.AppendCommand(nil, bad))}) || o.Key != bad.Key() || o.Result.Status != fsm.StatusInvalid {
 			t.Errorf("%+v, %v", o, err)
 		}
-		synctest.Wait() // the answer is sent before the other commands arrive
+		synctest.Wait() // the response is sent before the other commands arrive
 		if len(proposed) != 1 || !bytes.Equal(proposed[0].Raw, fsm.AppendCommand(nil, clustertest.Release(1, 2))) {
 			t.Errorf("proposed %+v, want one command", proposed)
 		}

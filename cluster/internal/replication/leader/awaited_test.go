@@ -10,8 +10,8 @@ import (
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
-// When a client of etcd gets a lock that it has waited for, all nodes have to apply that soon: it may watch any
-// of them. Nobody waits for other changes of the keyspace.
+// When a waiting etcd client is granted a lock, all nodes must apply that promptly, because it may
+// be watching any of them. No client waits for other keyspace changes.
 func TestEndOfWaitIsAwaited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
@@ -36,7 +36,7 @@ func TestEndOfWaitIsAwaited(t *testing.T) {
 				t.Errorf("client %d: %d entries are awaited, for a lease and a key", i, n)
 			}
 		}
-		for i, want := range []int{1, 0} { // to the second client, and to nobody
+		for i, want := range []int{1, 0} { // to the second client, then to no client
 			leave := keyspace.Op{Kind: keyspace.Delete, Interval: key(keyspace.LeaseID(i + 1))}
 			if n := awaitedAfter(keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{leave}}}); n != want {
 				t.Errorf("client %d releases: %d awaited, want %d", i+1, n, want)

@@ -45,7 +45,7 @@ func TestClock(t *testing.T) {
 		{"time does not run backwards", []step{{"advance", 100 * ms}, {"advance", 40 * ms}, {"advance", 100 * ms}}, 100 * ms, 0},
 		{"time counts while an entry is in flight for less than a heartbeat timeout",
 			join([]step{{"stamp", 0}}, ticks(50*ms, 600*ms), []step{{"done", 620 * ms}}), 620 * ms, 0},
-		{"T4: the clock stands still behind a stalled entry",
+		{"T4: the clock stops behind a stalled entry",
 			join([]step{{"stamp", 0}}, ticks(50*ms, 6*s), []step{{"done", 6 * s}}), 700 * ms, 5300 * ms},
 		{"T4: the stall ends between two advances; the rest of the interval is not counted either",
 			join([]step{{"stamp", 0}}, ticks(50*ms, 700*ms), []step{{"done", 740 * ms}, {"advance", 750 * ms}}), 710 * ms, 40 * ms},

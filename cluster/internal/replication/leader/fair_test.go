@@ -10,7 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A clientNode is another node, with clients that react to each answer.
+// A clientNode is another node, whose clients react to each response.
 type clientNode struct {
 	*testProposer
 	react func(o *fsm.Outcome, at fsm.Index)
@@ -40,8 +40,9 @@ func (r *testProposer) openFor(identity string, n int) (first fsm.SessionID) {
 	return first
 }
 
-// One client has thousands of sessions that wait for the same lock, and ask for their position after each answer. No
-// question costs much, but all of them take many entries. The renewals of another client don't wait for them.
+// One client has thousands of sessions that wait for the same lock and query their position after
+// each response. Each query is cheap, but together they fill many entries. Another client's
+// renewals do not wait for them.
 func TestClientsWithManySessionsDoNotDelayRenewals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const sessions, renewals, entriesMax = 2000, 5, 4
@@ -55,7 +56,7 @@ func TestClientsWithManySessionsDoNotDelayRenewals(t *testing.T) {
 				Specs: []fsm.LockSpec{{Name: "n", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
 			}
 		}
-		var took []fsm.Index // entries until each renewal was answered
+		var took []fsm.Index // entries until each renewal's response
 		var sent fsm.Index
 		n := &clientNode{testProposer: r}
 		n.react = func(o *fsm.Outcome, at fsm.Index) {

@@ -121,8 +121,8 @@ func TestInboxRefusesWhenFullOrClosed(t *testing.T) {
 	}
 }
 
-// Until a majority of the founding nodes are voters, no client's command is accepted, because it
-// would be acknowledged with only one copy on disk.
+// No client command is accepted until a quorum of the initial members are voters, because it would
+// be acknowledged with only one copy on disk.
 func TestInboxOfAFormingCluster(t *testing.T) {
 	forming := true
 	b, _ := testInbox(0)

@@ -15,7 +15,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 )
 
-// A testLeadership is a Leadership with a test in place of raft.
+// A testLeadership is a Leadership that is driven by a test instead of Raft.
 type testLeadership struct {
 	*Leadership
 	t         *testing.T
@@ -65,8 +65,8 @@ func (c *testLeadership) currentProposer() *Proposer {
 	return c.Current().Proposer
 }
 
-// A second gain without a loss in between makes a new proposer.
-func TestEveryGainMakesANewProposer(t *testing.T) {
+// A second gain without a loss in between creates a new proposer.
+func TestEveryGainCreatesAProposer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestLeadership(t)
 		c.gains <- true
@@ -133,8 +133,8 @@ func TestGainsAreReceivedWhileAProposerHangs(t *testing.T) {
 	})
 }
 
-// If a proposer ends because raft refuses it, a new one takes over, until raft reports that the
-// leadership is lost.
+// If a proposer ends because Raft refuses it, a new one takes over, until Raft reports the loss of
+// leadership.
 func TestTakeoverIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestLeadership(t)

@@ -10,7 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// putReleases adds n commands of session 1 at once.
+// putReleases adds n commands for session 1 atomically.
 func (r *testProposer) putReleases(from, n int) {
 	commands := make([]fsm.Command, n)
 	for i := range commands {
@@ -20,7 +20,7 @@ func (r *testProposer) putReleases(from, n int) {
 	synctest.Wait()
 }
 
-// sizesFrom are the numbers of commands of the entries from one on.
+// sizesFrom returns the command counts of the entries, starting at the given one.
 func (r *testProposer) sizesFrom(entry int) (sizes []int) {
 	for _, e := range r.committed()[entry:] {
 		sizes = append(sizes, len(e.Commands))
@@ -28,7 +28,8 @@ func (r *testProposer) sizesFrom(entry int) (sizes []int) {
 	return sizes
 }
 
-// While an entry is in flight, the next one follows when half of those have come who sent the last two. All others go into the third.
+// While an entry is in flight, the next follows once half as many commands as in the last two have
+// arrived. The rest go into the third.
 func TestNextEntryIsSentMeanwhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
@@ -50,7 +51,8 @@ func TestNextEntryIsSentMeanwhile(t *testing.T) {
 	})
 }
 
-// An entry is committed while the one after it stalls. Time stands still from when that one is too old, not from when it became the oldest.
+// An entry commits while the next one stalls. Machine time stops once that one is too old, counted
+// from its proposal, not from when it became the oldest.
 func TestStallOfTheNextEntry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
@@ -82,7 +84,7 @@ func TestStallOfTheNextEntry(t *testing.T) {
 	})
 }
 
-// raft refuses an entry and takes the next one. Both are committed once.
+// Raft refuses an entry and accepts the next one. Both are committed once.
 func TestRefusedBeforeTheNextEntry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
@@ -121,7 +123,8 @@ func TestRefusedBeforeTheNextEntry(t *testing.T) {
 	})
 }
 
-// raft refuses an entry, while the one before it stalls for longer than raft may refuse entries. The leader has not insisted yet.
+// Raft refuses an entry while the previous one stalls for longer than refusedMax allows. That time
+// does not count, since the leader has not retried yet.
 func TestRefusedDuringAStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
@@ -150,7 +153,8 @@ func TestRefusedDuringAStall(t *testing.T) {
 	})
 }
 
-// A leader is deposed with two entries in flight. One of them is committed, and its commands are answered.
+// A leader is deposed with two entries in flight. One of them commits, and its commands get
+// responses.
 func TestDeposedWithTwoEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())

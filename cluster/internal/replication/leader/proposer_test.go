@@ -19,8 +19,8 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A testProposer is a Proposer with a real Machine, and a raft that commits every entry unless gate
-// returns an error.
+// A testProposer is a Proposer with a real Machine and a fake Raft, which commits every entry
+// unless gate returns an error.
 type testProposer struct {
 	*Proposer
 	t       *testing.T
@@ -31,7 +31,7 @@ type testProposer struct {
 	awaited []fsm.Index // what OnAwaited was called with
 
 	mu      sync.Mutex
-	before  chan struct{} // closed when the last proposal is over; raft keeps their order
+	before  chan struct{} // closed when the last proposal completes, to preserve order
 	index   uint64
 	term    uint64
 	gate    func() error // called before each commit; an error is raft's
@@ -39,7 +39,7 @@ type testProposer struct {
 	over    chan error
 }
 
-// noCallers are the Callers of a machine for which nobody waits.
+// noCallers implements Callers for a machine without callers.
 type noCallers struct{}
 
 func (noCallers) Applied(fsm.Index, []fsm.Outcome, func(int) uint32, func() *fsm.View) error {
@@ -239,7 +239,7 @@ func TestEntryOfAnOlderTermDoesNotAdvanceTime(t *testing.T) {
 			t.Errorf("time moved by %v", time.Duration(now.Sub(before)))
 		}
 		if !r.sessionExists(1) || !r.sessionExists(2) {
-			t.Error("the command did not run, or somebody died of it")
+			t.Error("the command did not run, or a session expired")
 		}
 		r.end()
 	})
@@ -281,7 +281,7 @@ func TestSessionsSurviveAStalledLog(t *testing.T) {
 	})
 }
 
-// T5: the process is stopped for 9 s. The proposer does not count that time, even if it runs before
+// T5: the process is paused for 9 s. The proposer does not count that time, even if it runs before
 // the ticker.
 //
 //fault:outage-counts-as-time
@@ -292,7 +292,7 @@ func TestSessionsSurviveAStoppedLeader(t *testing.T) {
 		r := newTestProposer(t, func() time.Duration { return time.Since(born) + stopped })
 		r.start()
 		r.openSessions(10, fsm.Second)
-		r.clockMu.Lock() // nobody advances the clock meanwhile
+		r.clockMu.Lock() // keeps the clock from advancing
 		stopped = 9 * time.Second
 		r.clockMu.Unlock()
 		r.Inbox.putCommand(clustertest.Release(1, 1))
@@ -358,7 +358,7 @@ func TestDeposedProposerProposesNothing(t *testing.T) {
 	}
 }
 
-// A failed transfer of the leadership refuses entries for a while.
+// Raft refuses entries for a while during a failed leadership transfer.
 func TestRefusedEntryGetsANewStamp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
@@ -382,7 +382,7 @@ func TestRefusedEntryGetsANewStamp(t *testing.T) {
 	})
 }
 
-func TestProposerFailsIfRefusedForEver(t *testing.T) {
+func TestProposerFailsIfRefusedForever(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
 		r.setGate(func() error { return ErrRefused })
@@ -396,7 +396,7 @@ func TestProposerFailsIfRefusedForEver(t *testing.T) {
 	})
 }
 
-// The first write of a new leader has several slow fsyncs, and raft takes no other entry meanwhile.
+// A new leader's first write has several slow fsyncs, and Raft accepts no other entry meanwhile.
 func TestRefusedDuringAWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
@@ -436,8 +436,8 @@ func TestProposerStopsWhileRefused(t *testing.T) {
 	})
 }
 
-// Answers go to the stream of their command. Events go to the stream from which their session last
-// sent a command.
+// Responses go to their command's stream. Events go to the stream on which their session last sent
+// a command.
 func TestOutcomesReachTheirNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
@@ -469,7 +469,7 @@ func TestOutcomesReachTheirNode(t *testing.T) {
 		if got := b.received(); len(got) != 2 || got[1].Kind != fsm.OutcomeGranted || got[1].Event != 1 {
 			t.Errorf("b got %+v; want its grant", got)
 		}
-		// Session 2 moves to a, and b's node is gone.
+		// Session 2 moves to a, and b disconnects.
 		b.disconnect()
 		r.Inbox.PutAll(a, encoded(*clustertest.Renewal(2, 1)))
 		time.Sleep(batchDelayMax)
@@ -477,7 +477,7 @@ func TestOutcomesReachTheirNode(t *testing.T) {
 		if got := a.received(); len(got) != 4 || got[3].Event != 1 {
 			t.Errorf("a got %+v; want the renewal's answer and the event again", got)
 		}
-		// Session 1 moves to the leader's own node. Both end by themselves, and nothing about them is kept.
+		// Session 1 moves to the leader's own node. Both expire, and no state is kept for them.
 		r.Inbox.putCommand(clustertest.Renewal(1, 1))
 		time.Sleep(11 * time.Second)
 		synctest.Wait()
@@ -524,8 +524,8 @@ func (f *remoteNode) disconnect() {
 	f.gone = true
 }
 
-// The node from which a read comes answers it when it applies the entry, and is told at once that it is committed. For a read of this
-// node, nobody is told.
+// A read's node responds when it applies the entry, so it is notified of the commit immediately. A
+// local read causes no notification.
 func TestReadOfAnotherNodeIsAwaited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
@@ -543,8 +543,8 @@ func TestReadOfAnotherNodeIsAwaited(t *testing.T) {
 	})
 }
 
-// raft refuses an entry without ending the leadership: the leader proposes it again, and no command
-// is sent twice.
+// Raft refuses an entry while this node still leads. The leader retries it, and no command is sent
+// twice.
 func TestRefusedByRaft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())

@@ -12,8 +12,8 @@ import (
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
-// One client sends so many commands that cost a lot that they take ten entries. The commands of another,
-// which come after them, are in one of the first entries, and all have effect once.
+// One client sends enough expensive commands to fill ten entries. Another client's later commands
+// still land in one of the first entries, and every command takes effect once.
 func TestCostlyCommandsDoNotDelayOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const costly, cheap = 500, 50
@@ -112,7 +112,7 @@ func TestHighLoadIsWrittenOnce(t *testing.T) {
 	})
 }
 
-// write is a command of an etcd client.
+// write returns an etcd client's command.
 func write(identity string, seq, size int) []byte {
 	return fsm.AppendCommand(nil, &fsm.Command{
 		Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: fsm.Seq(seq), Mark: 1, Identity: identity,
@@ -129,8 +129,8 @@ func testQueues() queues {
 	return newQueues(func() {})
 }
 
-// Any client can name the session of another in an attach. It has the sender's queue, so a flood of them doesn't delay
-// those of the client that the session belongs to.
+// Any client can name another's session in an attach. The command goes to the sender's queue, so a
+// flood of them does not delay the session's owner.
 func TestCommandsAreChargedToTheirSender(t *testing.T) {
 	l := testQueues()
 	for _, op := range []fsm.Op{fsm.OpAttach, fsm.OpResume, fsm.OpRenew, fsm.OpAcquire, fsm.OpRelease, fsm.OpClose} {
@@ -143,7 +143,8 @@ func TestCommandsAreChargedToTheirSender(t *testing.T) {
 	}
 }
 
-// runNext composes the next entry, of which all commands run that there is time for. It returns the commands that ran.
+// runNext composes the next entry and runs as many commands as its step budget allows. It returns
+// the commands that ran.
 func (l *queues) runNext(t *testing.T, cost func(*fsm.Command) int) (ran []fsm.Command) {
 	e := &proposal{batch: batch{raw: fsm.AppendEntryHeader(nil)}}
 	start := len(e.raw)
@@ -161,8 +162,8 @@ func (l *queues) runNext(t *testing.T, cost func(*fsm.Command) int) (ran []fsm.C
 	return all[:len(e.done.Costs)]
 }
 
-// Three identities have commands of very different costs and sizes for many entries. Each gets an equal part of each
-// entry, and a fourth, which needs less than that, never waits.
+// Three identities have commands of very different costs and sizes for many entries. Each gets an
+// equal share of each entry, and a fourth, which needs less than its share, never waits.
 func TestIdentitiesShareEntries(t *testing.T) {
 	l := testQueues()
 	costs := map[string]int{"cheap": 15, "medium": 600, "costly": 10_000, "large": 100, "little": 100}
@@ -229,7 +230,7 @@ func TestFullQueuesDropTheirOwnCommands(t *testing.T) {
 	}
 }
 
-// Each entry has room for more commands than it has time for. All run once, in their order.
+// Each entry holds more commands than its step budget allows. All run once, in order.
 func TestCommandsKeepTheirOrder(t *testing.T) {
 	l := testQueues()
 	var all batch

@@ -9,10 +9,10 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A leader that gets the processor for only a tenth of each second stays the leader, because its
-// pauses are shorter than two heartbeat timeouts. Renewals wait in its socket buffers meanwhile.
-// Sessions with a TTL of half a second must survive that, whether the leader first stamps an entry
-// or first notices a deadline.
+// A leader that gets the CPU for only a tenth of each second stays the leader, because its pauses
+// are shorter than two heartbeat timeouts. Renewals wait in its socket buffers meanwhile. Sessions
+// with a TTL of half a second must survive that, whether the leader first stamps an entry or first
+// notices a deadline.
 func TestSessionsSurviveAStarvedLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n, seconds = 20, 30
@@ -24,7 +24,7 @@ func TestSessionsSurviveAStarvedLeader(t *testing.T) {
 		for second := range seconds {
 			time.Sleep(2 * clockInterval)
 			synctest.Wait()
-			r.clockMu.Lock() // nobody advances the clock meanwhile
+			r.clockMu.Lock() // keeps the clock from advancing
 			paused += 18 * clockInterval
 			r.clockMu.Unlock()
 			if second%2 == 0 {

@@ -11,8 +11,8 @@ import (
 )
 
 // Five thousand sessions expire at the same moment. Each entry ends a thousand of them, and the
-// next one follows at once.
-func TestManySessionsExpireAtOnce(t *testing.T) {
+// next follows immediately.
+func TestManySessionsExpireTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n = 5*fsm.SweepMax + 1
 		r := newTestProposer(t, clustertest.Clock())
@@ -85,8 +85,8 @@ func TestManyDeadlinesOneByOne(t *testing.T) {
 	})
 }
 
-// That limit is only for entries without commands. A command leaves at once, and its entry also
-// expires what is due.
+// That limit applies only to empty entries. A command is proposed immediately, and its entry also
+// processes due expiries.
 func TestDeadlinesExpireWithOtherEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())

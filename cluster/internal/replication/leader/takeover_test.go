@@ -9,9 +9,9 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// It takes a while until a takeover is committed. Before it in the log are entries of the previous
-// leader, who stamped them in that time. If the clock were read when the takeover is proposed, that
-// time would be counted twice.
+// A takeover takes a while to commit. It is preceded in the log by entries that the previous leader
+// stamped during that time. If the clock were read when the takeover is proposed, that time would
+// be counted twice.
 func TestNothingCountsBeforeTakeover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const theirs = fsm.Instant(40 * fsm.Second)
@@ -49,13 +49,14 @@ func TestNothingCountsBeforeTakeover(t *testing.T) {
 	})
 }
 
-// A cluster was idle for an hour, so that its last entry is as old. A lock that has a minute left then must not have an hour and a
-// minute left because the leader is lost. But if somebody else has led since, what that one has renewed must not lose the hour.
+// A cluster has been idle for an hour, so its last entry is an hour old. A lock with a minute left
+// must not gain an hour because the leader fails. But if another node has led since, the sessions
+// that it renewed must not lose that hour.
 func TestTakeoverContinuesTheClock(t *testing.T) {
 	const last, heard = fsm.Instant(60 * fsm.Second), fsm.Instant(3660 * fsm.Second)
 	for _, c := range []struct {
 		what string
-		of   fsm.Term // of the reading
+		of   fsm.Term // the reading's term
 		want fsm.Instant
 	}{
 		{"the leader before", 2, heard},

@@ -24,7 +24,8 @@ func (m *testMachine) acquireAndRelease(n int) {
 	}
 }
 
-// Changes are kept from the first entry on. A snapshot that is installed in place of entries has none, also not for who waits for them.
+// Changes are retained from the first entry on. An installed snapshot has none, even for a reader
+// that is already waiting.
 func TestChangesOfAnInstalledState(t *testing.T) {
 	m, other := newTestMachine(t), newTestMachine(t)
 	m.run(fsm.Check{}, openCommand(1))
@@ -50,7 +51,7 @@ func TestChangesOfAnInstalledState(t *testing.T) {
 		t.Fatal(err)
 	}
 	now, cancel := context.WithCancel(t.Context())
-	cancel() // it waits for nothing
+	cancel() // so that it does not block
 	if _, err := late.Next(now, nil); !errors.Is(err, lockapi.ErrTooLate) {
 		t.Errorf("%v", err)
 	}
@@ -68,8 +69,8 @@ func TestChangesOfAnInstalledState(t *testing.T) {
 	}
 }
 
-// BenchmarkChanges applies entries in which 256 names are acquired, and entries that release them, with and without keeping what happens. The time is
-// per acquire and release.
+// BenchmarkChanges applies entries that acquire 256 names and entries that release them, with and
+// without recording changes. The time is per acquire and release.
 func BenchmarkChanges(b *testing.B) {
 	const batch = 256
 	for _, keeps := range []bool{false, true} {

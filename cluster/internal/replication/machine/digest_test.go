@@ -11,10 +11,11 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// labelled has each node open a session with its own label, which no outcome shows, and compares the digests.
-func labelled(t *testing.T, labels map[string]string) *jury {
+// labelled opens a session with a different label on each node, which no outcome reveals, and
+// compares the digests.
+func labelled(t *testing.T, labels map[string]string) *voterGroup {
 	ids := slices.Sorted(maps.Keys(labels))
-	j := newJury(t, ids...)
+	j := newVoterGroup(t, ids...)
 	digests := make(map[string]fsm.Check)
 	for id, m := range j.nodes {
 		m.DigestEvery = 2

@@ -10,8 +10,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// Who is told that nobody is ahead considers the lock its own. So a node that has not applied the revision in
-// question must not say so, and neither may one that knows an older key.
+// A client that learns that no key is ahead of it considers itself the holder. So a node must not
+// report that if it has not applied the revision in question, or if it knows an older key.
 func TestNoneCreatedUntil(t *testing.T) {
 	m, queue := newTestMachine(t), keyspace.Interval{Key: "n/", End: "n0"}
 	m.run(fsm.Check{}, fsm.Command{Op: fsm.OpLevel, Level: fsm.LevelLatest}, openCommand(1))
@@ -48,8 +48,8 @@ func TestNoneCreatedUntil(t *testing.T) {
 	}
 }
 
-// A reader who has all changes up to a revision asks for those after it. So a transaction with two keys must not be torn apart where the
-// number of changes is limited.
+// A reader that has all changes up to a revision asks only for later ones, so the batch limit must
+// not split a transaction.
 func TestKeyspaceEventsOfOneRevision(t *testing.T) {
 	m := newTestMachine(t)
 	m.run(fsm.Check{}, fsm.Command{Op: fsm.OpLevel, Level: fsm.LevelLatest}, openCommand(1))

@@ -25,7 +25,7 @@ type testMachine struct {
 
 	outcomes   []fsm.Outcome // of the last entry
 	appliedErr error         // returned by Applied for the next entry
-	answered   []error       // arguments of Answer
+	responded  []error       // arguments of Respond
 	restored   int           // calls of Restored
 }
 
@@ -46,7 +46,7 @@ func (m *testMachine) Applied(_ fsm.Index, outcomes []fsm.Outcome, _ func(int) u
 
 func (m *testMachine) Restored(fsm.Index, func(fsm.Key) (fsm.Outcome, fsm.Found)) { m.restored++ }
 
-func (m *testMachine) Respond(failed error) { m.answered = append(m.answered, failed) }
+func (m *testMachine) Respond(failed error) { m.responded = append(m.responded, failed) }
 
 func (m *testMachine) run(check fsm.Check, commands ...fsm.Command) any {
 	body := fsm.AppendEntryHeader(nil)
@@ -61,13 +61,13 @@ func openCommand(n uint64) fsm.Command {
 	return fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 7, Lo: n}, TTL: 10 * fsm.Second}
 }
 
-func TestMachineAnswersCallers(t *testing.T) {
+func TestMachineRespondsToCallers(t *testing.T) {
 	m := newTestMachine(t)
 	if out := m.run(fsm.Check{}, openCommand(1)); out != nil {
 		t.Errorf("outcomes %v, though this node does not propose", out)
 	}
-	if len(m.outcomes) != 1 || m.outcomes[0].Result.Session != 1 || len(m.answered) != 1 || m.answered[0] != nil {
-		t.Errorf("got %+v, answered %v", m.outcomes, m.answered)
+	if len(m.outcomes) != 1 || m.outcomes[0].Result.Session != 1 || len(m.responded) != 1 || m.responded[0] != nil {
+		t.Errorf("got %+v, answered %v", m.outcomes, m.responded)
 	}
 	m.SetProposing(true)
 	out, ok := m.run(fsm.Check{}, openCommand(2), openCommand(3)).(*Applied)
@@ -81,8 +81,8 @@ func TestMachineAnswersCallers(t *testing.T) {
 	}
 }
 
-// A node that cannot apply an entry fails, and reports that to all callers who wait for the entry.
-func TestFailedMachineAnswersUnknown(t *testing.T) {
+// A node that cannot apply an entry fails, and notifies all callers that are waiting for the entry.
+func TestFailedMachineReportsUnknown(t *testing.T) {
 	m := newTestMachine(t)
 	m.run(fsm.Check{}, openCommand(1))
 	m.index++
@@ -90,8 +90,8 @@ func TestFailedMachineAnswersUnknown(t *testing.T) {
 	if !errors.Is(m.failure, failure.ErrCorrupt) {
 		t.Fatalf("failed with %v", m.failure)
 	}
-	if len(m.answered) != 2 || !errors.Is(m.answered[1], failure.ErrCorrupt) {
-		t.Errorf("answered %v", m.answered)
+	if len(m.responded) != 2 || !errors.Is(m.responded[1], failure.ErrCorrupt) {
+		t.Errorf("answered %v", m.responded)
 	}
 	before := m.Facts()
 	m.run(fsm.Check{}, openCommand(4))
@@ -185,7 +185,7 @@ func TestMachineRefusesADamagedSnapshot(t *testing.T) {
 	}
 }
 
-// raft#697: a follower installs one snapshot after the other and never gets an entry.
+// raft#697: a follower keeps installing snapshots and never gets an entry.
 func TestMachineNoticesEndlessInstalls(t *testing.T) {
 	var b discard
 	if err := (fsmSnapshot{fsm.New().View(), new(Machine)}).Persist(&b); err != nil {
@@ -225,7 +225,7 @@ func TestMachineKnowsTTLs(t *testing.T) {
 	}
 }
 
-// A later view has the time that it was asked for, unless an entry would end something until then.
+// A view at a later time has the requested time, unless an expiry is due by then.
 func TestViewAt(t *testing.T) {
 	m := newTestMachine(t)
 	m.run(fsm.Check{}, openCommand(1))
@@ -241,7 +241,8 @@ func TestViewAt(t *testing.T) {
 	}
 }
 
-// A leader that is deposed after its takeover has changed nothing: the next one may go on from what the leader before it has told.
+// A leader that is deposed after its takeover has changed nothing, so the next one may resume from
+// the time that the leader before it reported.
 func TestTermBeforeATakeover(t *testing.T) {
 	m := newTestMachine(t)
 	m.SetProposing(true)

@@ -13,7 +13,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A node whose outcomes differ from the leader's goes on applying entries, and answers nobody.
+// A node whose outcomes differ from the leader's keeps applying entries but withholds responses.
 //
 //fault:divergence-ignored
 func TestMachineComparesTheChain(t *testing.T) {
@@ -27,51 +27,51 @@ func TestMachineComparesTheChain(t *testing.T) {
 		t.Fatal(d.Why)
 	}
 	m.SetProposing(true)
-	answered := len(m.answered)
+	answered := len(m.responded)
 	right.Hash++
 	if _, refused := m.run(right, openCommand(4)).(error); !refused || m.Mismatch() == nil || m.failure != nil {
 		t.Errorf("refused %v, doubt %v, failure %v", refused, m.Mismatch(), m.failure)
 	}
 	m.run(fsm.Check{}, openCommand(5))
-	if len(m.answered) != answered || m.Facts().Applied != 6 {
-		t.Errorf("answered %v, applied %d", m.answered[answered:], m.Facts().Applied)
+	if len(m.responded) != answered || m.Facts().Applied != 6 {
+		t.Errorf("answered %v, applied %d", m.responded[answered:], m.Facts().Applied)
 	}
 	if _, err := m.Snapshot(); err == nil {
 		t.Error("takes a snapshot")
 	}
 }
 
-// If a caller got another answer from the leader than this node computes, that is a doubt, too. Callers who wait for the
-// entry do not know what became of their commands.
-func TestAnotherAnswerFromTheLeader(t *testing.T) {
+// A response from the leader that differs from the local one is a mismatch too. Callers waiting for
+// the entry get an unknown outcome.
+func TestDifferentResponseFromTheLeader(t *testing.T) {
 	m := newTestMachine(t)
 	m.appliedErr = errors.New("the leader answered something else")
 	m.run(fsm.Check{}, openCommand(1))
 	if d := m.Mismatch(); d == nil || !errors.Is(d.Why, m.appliedErr) || m.failure != nil {
 		t.Fatalf("doubt %v, failure %v", d, m.failure)
 	}
-	if len(m.answered) != 1 || !errors.Is(m.answered[0], m.appliedErr) {
-		t.Errorf("answered %v", m.answered)
+	if len(m.responded) != 1 || !errors.Is(m.responded[0], m.appliedErr) {
+		t.Errorf("answered %v", m.responded)
 	}
 }
 
-// A jury are machines that ask each other without a network.
-type jury struct {
+// A voterGroup is a set of machines that poll each other without a network.
+type voterGroup struct {
 	t     *testing.T
 	nodes map[string]*testMachine
 	down  map[string]bool
 }
 
-func newJury(t *testing.T, ids ...string) *jury {
-	j := &jury{t, make(map[string]*testMachine), make(map[string]bool)}
+func newVoterGroup(t *testing.T, ids ...string) *voterGroup {
+	j := &voterGroup{t, make(map[string]*testMachine), make(map[string]bool)}
 	for _, id := range ids {
 		j.nodes[id] = newTestMachine(t)
 	}
 	return j
 }
 
-// run has all nodes apply an entry, but those in wrong another one.
-func (j *jury) run(check fsm.Check, n uint64, wrong ...string) {
+// run applies an entry on all nodes, and a different one on those in wrong.
+func (j *voterGroup) run(check fsm.Check, n uint64, wrong ...string) {
 	for id, m := range j.nodes {
 		command := openCommand(n)
 		if slices.Contains(wrong, id) {
@@ -82,8 +82,8 @@ func (j *jury) run(check fsm.Check, n uint64, wrong ...string) {
 	}
 }
 
-// round has every node that is in doubt ask once.
-func (j *jury) round() {
+// round lets every node with a mismatch poll once.
+func (j *voterGroup) round() {
 	ids := slices.Sorted(maps.Keys(j.nodes))
 	for _, self := range ids {
 		m := j.nodes[self]
@@ -104,8 +104,8 @@ func (j *jury) round() {
 	}
 }
 
-// want checks which nodes have stopped and which are in doubt.
-func (j *jury) want(what string, stopped, doubt []string) {
+// want checks which nodes have stopped and which have a mismatch.
+func (j *voterGroup) want(what string, stopped, doubt []string) {
 	j.t.Helper()
 	for id, m := range j.nodes {
 		if got := errors.Is(m.failure, failure.ErrDiverged); got != slices.Contains(stopped, id) {
@@ -117,8 +117,8 @@ func (j *jury) want(what string, stopped, doubt []string) {
 	}
 }
 
-func TestMajorityDecides(t *testing.T) {
-	j := newJury(t, "a", "b", "c")
+func TestQuorumDecides(t *testing.T) {
+	j := newVoterGroup(t, "a", "b", "c")
 	j.run(fsm.Check{}, 1, "a")
 	j.run(j.nodes["a"].Facts().Chain, 2) // a leads
 	j.want("after a wrong check", nil, []string{"b", "c"})
@@ -134,8 +134,8 @@ func TestMajorityDecides(t *testing.T) {
 	j.want("with a majority", []string{"a"}, nil)
 	for _, id := range []string{"b", "c"} {
 		m := j.nodes[id]
-		if m.restored != 1 || m.answered[len(m.answered)-1] != nil {
-			t.Errorf("%s: %d times answered from the state, %v", id, m.restored, m.answered)
+		if m.restored != 1 || m.responded[len(m.responded)-1] != nil {
+			t.Errorf("%s: %d times answered from the state, %v", id, m.restored, m.responded)
 		}
 		select {
 		case <-m.SnapshotDue:
@@ -145,8 +145,8 @@ func TestMajorityDecides(t *testing.T) {
 	}
 }
 
-// With an even number of voters, half of them are no majority, neither for nor against a node.
-func TestVerdict(t *testing.T) {
+// With an even number of voters, half are not a quorum, either for or against a node.
+func TestQuorumResult(t *testing.T) {
 	names := func(n int) []string { return make([]string, n) }
 	for _, c := range []struct {
 		voters, agree, contrary int
@@ -163,9 +163,10 @@ func TestVerdict(t *testing.T) {
 	}
 }
 
-// A node reads entries 1 and 2 from its log at the start, and gets entry 3 from a leader. The last two have hashes that are not its own. Whoever
-// agrees with it about the first disputed entry has not said anything about the second. And of the first it has only read.
-func TestSecondDoubt(t *testing.T) {
+// A node replays entries 1 and 2 from its log at startup, and gets entry 3 from a leader. The last
+// two carry hashes that differ from its own. Agreement on the first disputed entry says nothing
+// about the second, and the node is not a witness for the first, which it only replayed.
+func TestSecondMismatch(t *testing.T) {
 	m := newTestMachine(t)
 	m.SetLogged(2)
 	m.run(fsm.Check{}, openCommand(1))
@@ -185,9 +186,9 @@ func TestSecondDoubt(t *testing.T) {
 	}
 }
 
-// A node that is behind, and has not applied the disputed entry yet, supports nobody.
+// A lagging node that has not applied the disputed entry supports neither side.
 func TestNodeThatIsBehindDoesNotDecide(t *testing.T) {
-	j := newJury(t, "a", "b", "c")
+	j := newVoterGroup(t, "a", "b", "c")
 	j.run(fsm.Check{}, 1)
 	behind := j.nodes["c"]
 	delete(j.nodes, "c")
@@ -206,10 +207,10 @@ func TestNodeThatIsBehindDoesNotDecide(t *testing.T) {
 	j.want("after", []string{"a"}, nil)
 }
 
-// All nodes were started with a version that applies the log otherwise. They agree, but not with what clients were told, so
-// they do not answer.
+// All nodes restarted with a version that applies the log differently. They agree with each other
+// but not with the responses that clients received, so they do not serve.
 func TestAgreementAgainstTheLog(t *testing.T) {
-	j := newJury(t, "a", "b", "c")
+	j := newVoterGroup(t, "a", "b", "c")
 	for _, m := range j.nodes {
 		m.SetLogged(10)
 	}
@@ -226,10 +227,10 @@ func TestAgreementAgainstTheLog(t *testing.T) {
 	j.want("with a witness", nil, nil)
 }
 
-// A wrong leader was stopped, and the next one has put right hashes into the log. Then nodes can read the log again, even
-// if all of them were restarted.
+// A diverged leader was stopped, and the next one has written correct hashes to the log. Nodes can
+// then replay the log, even if all of them restart.
 func TestLogWithAWrongCheck(t *testing.T) {
-	j := newJury(t, "a", "b", "c")
+	j := newVoterGroup(t, "a", "b", "c")
 	for _, m := range j.nodes {
 		m.SetLogged(10)
 	}
@@ -240,19 +241,19 @@ func TestLogWithAWrongCheck(t *testing.T) {
 	j.want("after a right check", nil, nil)
 }
 
-// One voter alone that contradicts its own log has nobody to ask.
-func TestSingleVoterInDoubt(t *testing.T) {
-	j := newJury(t, "a")
+// A sole voter that contradicts its own log has no other node to ask.
+func TestSingleVoterMismatch(t *testing.T) {
+	j := newVoterGroup(t, "a")
 	j.run(fsm.Check{}, 1)
 	j.run(fsm.Check{Index: 1, Hash: 7}, 2)
 	j.round()
 	j.want("alone", nil, []string{"a"})
 }
 
-// A snapshot that is installed during a doubt may put the state right. The others must agree with it before this node
-// answers.
-func TestSnapshotDuringADoubt(t *testing.T) {
-	j := newJury(t, "a", "b", "c")
+// A snapshot installed during a mismatch may repair the state. The other nodes must confirm it
+// before this node serves again.
+func TestSnapshotDuringAMismatch(t *testing.T) {
+	j := newVoterGroup(t, "a", "b", "c")
 	j.run(fsm.Check{}, 1, "a")
 	j.run(j.nodes["b"].Facts().Chain, 2)
 	j.want("before", nil, []string{"a"})
@@ -268,16 +269,16 @@ func TestSnapshotDuringADoubt(t *testing.T) {
 		t.Fatal(err)
 	}
 	if j.nodes["a"].restored > 0 {
-		t.Error("answers from a state that nobody has confirmed")
+		t.Error("responds from an unconfirmed state")
 	}
 	j.want("installed", nil, []string{"a"})
 	j.round()
 	j.want("confirmed", nil, nil)
 }
 
-// A node that has installed the snapshot of a wrong leader is as wrong.
-func TestSnapshotOfAWrongLeader(t *testing.T) {
-	j := newJury(t, "a", "b", "c", "d", "e")
+// A node that has installed a diverged leader's snapshot has diverged too.
+func TestSnapshotOfADivergedLeader(t *testing.T) {
+	j := newVoterGroup(t, "a", "b", "c", "d", "e")
 	j.run(fsm.Check{}, 1, "a")
 	frozen, err := j.nodes["a"].Snapshot()
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// eventsBuffered is how many events the listeners of these tests have room for.
+// eventsBuffered is the capacity of these tests' listeners.
 const eventsBuffered = 64
 
 // A listener is a Subscription with the events that it got.
@@ -41,8 +41,8 @@ var (
 	attachAnswer = []fsm.Outcome{{Kind: fsm.OutcomeResponse, Key: attachKey, Result: fsm.Result{Status: fsm.StatusOK}}}
 )
 
-// Missed events come first, in order. This node may apply an entry from before the attach after the
-// leader has answered the attach, or at the same time.
+// Missed events come first, in order. This node may apply an entry from before the attach after, or
+// while, the leader responds to the attach.
 func TestAttachGetsEventsInOrder(t *testing.T) {
 	events := func(ids ...fsm.EventID) (all []fsm.Outcome) {
 		for _, id := range ids {
@@ -75,7 +75,7 @@ func TestAttachGetsEventsInOrder(t *testing.T) {
 	}
 }
 
-// A slow reader loses no events: those that did not fit are repeated with the next renewal.
+// A slow reader loses no events: those that did not fit are redelivered with the next renewal.
 func TestSlowReaderGetsEveryEvent(t *testing.T) {
 	s := NewSubscriptions()
 	sub := listen(s, 0)
@@ -97,7 +97,7 @@ func TestSlowReaderGetsEveryEvent(t *testing.T) {
 			t.Fatalf("event %d in place %d", o.Event, i+1)
 		}
 	}
-	s.deliver(events[eventsBuffered:], fromApply) // repeated by a renewal
+	s.deliver(events[eventsBuffered:], fromApply) // resent by a renewal
 	s.deliver(events[eventsBuffered:], fromLeader)
 	other := fsm.Outcome{Kind: fsm.OutcomeLoss, Event: 99, Key: fsm.Key{Session: 1, Incarnation: 2}}
 	s.deliver([]fsm.Outcome{other, {Kind: fsm.OutcomeResponse, Key: fsm.Key{Session: 1, Incarnation: 1}}}, fromApply)
@@ -116,8 +116,8 @@ func TestSlowReaderGetsEveryEvent(t *testing.T) {
 	}
 }
 
-// An event is delivered once for each entry that contains it, whether it comes first from the
-// leader or from the own apply. When a renewal repeats it, it is delivered again.
+// An event is delivered once for each entry that contains it, whether it arrives first from the
+// leader or from the local apply. When a renewal resends it, it is delivered again.
 func TestEventsFromTwoSources(t *testing.T) {
 	s := NewSubscriptions()
 	sub := listen(s, 0)
@@ -146,8 +146,8 @@ func TestEventsFromTwoSources(t *testing.T) {
 	}
 }
 
-// A process resumes a session that two listeners of the process before have attached to. Those end, and so does one
-// whose answer comes late, but no others.
+// A process resumes a session to which the previous process had attached two listeners. Those end,
+// as does one whose response arrives late, but no others.
 func TestResumeEndsEarlierIncarnations(t *testing.T) {
 	s := NewSubscriptions()
 	ended := make(map[string]bool)
@@ -177,8 +177,8 @@ func addListener(t *testing.T, s *Subscriptions, id fsm.SessionID, n fsm.Incarna
 	return sub
 }
 
-// All clients wait while an entry is applied. So the end of a session takes no time for clients that only try to attach
-// to it, and a short time for those that have.
+// Applying an entry blocks all clients. So ending a session must cost nothing for clients that are
+// only trying to attach to it, and little for those that are attached.
 func TestManyListenersOfOneSession(t *testing.T) {
 	s, notified := NewSubscriptions(), 0
 	const many = 1 << 17

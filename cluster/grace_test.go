@@ -17,9 +17,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// After a restore, a leader that was just started does not know the quiet time before it has applied its log, and takes
-// commands. They must not be executed before that time is over.
-func TestQuietAfterRestart(t *testing.T) {
+// After a restore, a newly started leader accepts commands before it has applied its log and
+// learned of the grace period. They must not execute before the grace period ends.
+func TestGracePeriodAfterRestart(t *testing.T) {
 	old := newTestCluster(t, 1, nil)
 	old.open(old.leader(), lockapi.DefaultTTL)
 	var file bytes.Buffer
@@ -35,14 +35,15 @@ func TestQuietAfterRestart(t *testing.T) {
 	start := a.machine.Facts().Now
 	w.kill(a)
 	w.restart(a)
-	opened := w.submit(w.nodes["a"], fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), TTL: fsm.Duration(lockapi.DefaultTTL)}).answer()
+	opened := w.submit(w.nodes["a"], fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), TTL: fsm.Duration(lockapi.DefaultTTL)}).response()
 	if since := opened.result.At.Sub(start); opened.result.Status != fsm.StatusOK || since < fsm.Duration(done.Quiet)*9/10 {
 		t.Errorf("%v after %v, want after %v", opened.result.Status, since, done.Quiet)
 	}
 }
 
-// A cluster that serves gets a backup. Its nodes are not ready for a while, and then again, though nobody asks for anything.
-func TestReadyAfterQuiet(t *testing.T) {
+// A running cluster is restored. Its nodes become unready, and then ready again without any client
+// request.
+func TestReadyAfterGracePeriod(t *testing.T) {
 	old := newTestCluster(t, 1, nil)
 	old.open(old.leader(), time.Second)
 	w := newTestCluster(t, 1, nil)
@@ -69,7 +70,8 @@ func (w *testCluster) keyspaceRequest(p *testSession, r keyspace.Request) {
 	}
 }
 
-// The node that restores a backup is lost in the middle. Until the rest is restored, too, nothing is granted.
+// The node that restores a backup fails partway through. Nothing is granted until the rest is
+// restored.
 func TestInterruptedRestore(t *testing.T) {
 	old := newTestCluster(t, 1, nil)
 	p := old.open(old.leader(), lockapi.DefaultTTL)
@@ -88,7 +90,7 @@ func TestInterruptedRestore(t *testing.T) {
 	if err := a.recoverPart(t.Context(), commands[0]); err != nil || len(commands) != 2 || !a.machine.InGracePeriod() {
 		t.Fatalf("%d parts, quiet %v, %v", len(commands), a.machine.InGracePeriod(), err)
 	}
-	for range 2 { // also when it is complete, since its answer may be lost
+	for range 2 { // even when complete, since the response may be lost
 		if done, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file.Bytes()), o); err != nil || done.Keys != 1 {
 			t.Fatalf("%+v, %v", done, err)
 		}
@@ -110,8 +112,8 @@ func TestRestoreWithALongLease(t *testing.T) {
 	}
 }
 
-// A new cluster has its guarded names before its first client, who waits for the key in Redis.
-func TestFoundedWithGuardedNames(t *testing.T) {
+// A new cluster has its guarded names before its first client, which then waits for the Redis key.
+func TestBootstrapWithGuardedNames(t *testing.T) {
 	w := newTestCluster(t, 1, func(c *Config) { c.Guard = []string{"g/"} })
 	a := w.leader()
 	p := w.open(a, lockapi.DefaultTTL)
@@ -121,14 +123,16 @@ func TestFoundedWithGuardedNames(t *testing.T) {
 	if r := w.do(a, p.acquire("x", 0)); r.Status != fsm.StatusOK {
 		t.Errorf("another one is %v", r.Status)
 	}
-	// A founder is still missing when this node is started again, with other flags than the leader.
+	// An initial member is still missing when this node restarts with different flags from the
+	// leader's.
 	a.cfg.Guard = []string{"before/"}
 	if err := a.begin(t.Context(), datadir.Record{}); err != nil || !slices.Equal(a.Guarded(), []string{"g/"}) {
 		t.Errorf("it guards %q, %v", a.Guarded(), err)
 	}
 }
 
-// A client with a long TTL may have come after the backup was saved. Whoever restores it says so, and nothing is granted for that long.
+// A client with a long TTL may have connected after the backup was saved. The operator passes that
+// TTL to the restore, and nothing is granted for that long.
 func TestLongestTTL(t *testing.T) {
 	for _, longest := range []time.Duration{0, time.Second, 5 * time.Minute} {
 		want := max(longest, lockapi.DefaultTTL)

@@ -9,9 +9,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Two of three nodes are gone. The third says whom it misses, and refuses what it could only do with them; an operator does not wait for nothing.
-// When one is back, all is well.
-func TestNoMajority(t *testing.T) {
+// Two of three nodes are down. The third names them, and rejects operations that need a quorum so
+// that the operator does not wait in vain. It recovers when one of them returns.
+func TestQuorumLoss(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	nodes := w.all()
 	w.kill(nodes[1])

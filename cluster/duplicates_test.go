@@ -8,10 +8,10 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// When its leader dies, a client sends its command to several nodes, and each of them sends it to
-// the next leader. Then one entry has several copies, and their results differ in their order. That
-// must not count as divergence.
-func TestCopiesThroughSeveralNodes(t *testing.T) {
+// When its leader dies, a client sends its command to several nodes, and each forwards it to the
+// next leader. One entry then contains several duplicates, whose results depend on their order.
+// That must not count as divergence.
+func TestDuplicatesThroughSeveralNodes(t *testing.T) {
 	w := newTestCluster(t, 5, nil)
 	leader := w.leader()
 	var others []*testNode
@@ -32,12 +32,12 @@ func TestCopiesThroughSeveralNodes(t *testing.T) {
 		asked = append(asked, w.submit(n, waits), w.submit(n, renews))
 	}
 	for _, a := range asked {
-		if got := a.answer(); got.err != nil {
+		if got := a.response(); got.err != nil {
 			t.Errorf("%+v", got)
 		}
 	}
 	for _, n := range others {
-		// When this node has applied a read, it has also applied the copies.
+		// Once this node has applied a read, it has also applied the duplicates.
 		ctx, cancel := w.context()
 		if _, err := n.Inspect(ctx, backend.Query{Name: "x"}); err != nil {
 			t.Errorf("%s: %v", n.id, err)
