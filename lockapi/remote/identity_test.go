@@ -109,7 +109,7 @@ func TestTokenIsReplaced(t *testing.T) {
 		old, next := fmt.Sprint("t", i), fmt.Sprint("t", i+1)
 		replaceFile(t, file, next+"\n")
 		renew() // the nodes do not know the new token yet
-		policy.change(next, "nobody's", old, next)
+		policy.change(next, "unused", old, next)
 		renew()
 		policy.change(next, old, next)
 		first()
@@ -145,7 +145,7 @@ func TestWrongTokenInFile(t *testing.T) {
 	b := w.open(Options{TokenFile: file}, 0, 1)
 	u := w.user(b, 1)
 	policy.only = "mine/"
-	policy.change("new", "nobody's", "t", "new")
+	policy.change("new", "unused", "t", "new")
 	replaceFile(t, file, "wrong")
 	for range 2 {
 		if _, err := b.Do(t.Context(), u.acquire("x")); !is(err, lockapi.ErrForbidden) {
@@ -214,7 +214,7 @@ func TestForbiddenAfterItWasSent(t *testing.T) {
 		failed <- err
 	}()
 	until(t, "the command is sent", func() bool { return w.nodes[0].commands() > before })
-	w.setPolicy("somebody's")
+	w.setPolicy("another")
 	if err := <-failed; !is(err, lockapi.ErrForbidden, lockapi.ErrUnknown) {
 		t.Error(err)
 	}
@@ -279,7 +279,7 @@ func TestFirstPolicyForbidsAClient(t *testing.T) {
 	if _, err := waits.Position(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	w.setPolicy("somebody's")
+	w.setPolicy("another")
 	if _, err := waits.Result(); !is(err, lockapi.ErrForbidden) {
 		t.Errorf("the acquire that waits: %v", err)
 	}

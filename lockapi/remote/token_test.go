@@ -15,7 +15,7 @@ func TestTokenStaysHere(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "token")
 	for _, c := range []struct{ token, endpoint, want string }{
 		{"t", "127.0.0.1:1", ""}, {"t", "[::1]:1", ""}, {"t", "localhost:1", ""},
-		{"t", "192.0.2.1:1", "not encrypted"}, {"t", "0.0.0.0:1", "not encrypted"},
+		{"t", "192.0.2.1:1", "unencrypted"}, {"t", "0.0.0.0:1", "unencrypted"},
 		{"", "127.0.0.1:1", "contains no token"}, {"two words", "127.0.0.1:1", "contains no token"}, {"line\r\nbreak", "127.0.0.1:1", "contains no token"},
 	} {
 		if err := os.WriteFile(file, []byte(c.token+"\n"), 0o600); err != nil {

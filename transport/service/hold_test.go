@@ -83,7 +83,7 @@ func (p *people) say(lock *fsm.LockView, err error) string {
 		return err.Error()
 	}
 	if len(lock.Holders) == 0 {
-		return "nobody"
+		return "no holder"
 	}
 	h := &lock.Holders[0]
 	note, ok := admin.NoteOf(h)
@@ -109,7 +109,7 @@ func (p *people) want(got, want string) {
 func TestHold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPeople(t, nil)
-		p.want(p.free("anna", false), "false nobody")
+		p.want(p.free("anna", false), "false no holder")
 		p.want(p.hold("anna", "freeze", fsm.Duration(2*time.Hour), 0), "anna for 2h0m0s: freeze")
 		time.Sleep(time.Hour)
 		p.want(p.hold("ben", "", 0, 0), "anna for 1h0m0s: freeze, since 1h0m0s")
@@ -121,8 +121,8 @@ func TestHold(t *testing.T) {
 		p.want(p.free("anna", false), "true anna: release")
 		p.want(p.hold("ben", "", fsm.KeepTTL, 0), "ben: , since 0s")
 		p.want(p.free("anna", true), "true ben")
-		p.want(p.free("anna", true), "false nobody")
-		p.want(p.hold("", "", 0, 0), "must have a name")
+		p.want(p.free("anna", true), "false no holder")
+		p.want(p.hold("", "", 0, 0), "needs a name")
 		p.want(p.hold("anna", strings.Repeat("x", noteTextMax+1), 0, 0), "at most 1024")
 		p.hold("anna", strings.Repeat("<", noteTextMax), 0, 0) // six times as long in JSON: lists show a part
 		p.want(p.free("ben", false), "false")
@@ -193,7 +193,7 @@ func TestLateHold(t *testing.T) {
 			time.Sleep(2 * time.Minute)
 			p.want(p.hold("anna", "", fsm.Duration(10*time.Minute), 0), "anna for 10m0s")
 		})
-		p.want(p.hold("anna", "", fsm.Duration(4*time.Hour), 0), "too late")
+		p.want(p.hold("anna", "", fsm.Duration(4*time.Hour), 0), "expired before it was executed")
 		p.want(p.hold("ben", "", 0, 0), "anna for 10m0s")
 	})
 }
@@ -269,7 +269,7 @@ func TestHoldOfAGuardedName(t *testing.T) {
 		t.Fatalf("%v, %v", r.Status, err)
 	}
 	p.want(p.hold("anna", "", 0, 0), "lockd run")
-	p.want(p.free("anna", false), "false nobody")
+	p.want(p.free("anna", false), "false no holder")
 }
 
 // A person who may hold a lock does not learn the other names that its holder is waiting for.

@@ -47,7 +47,7 @@ func TestSessionBelongsToAnIdentity(t *testing.T) {
 		t.Fatal(err)
 	}
 	if v, err := s.Inspect(t.Context(), backend.Query{Name: "x"}); err != nil || v.Locks[0].Holders[0].Identity != "owner" {
-		t.Errorf("what the session holds belongs to somebody else: %+v, %v", v.Locks, err)
+		t.Errorf("what the session holds belongs to another identity: %+v, %v", v.Locks, err)
 	}
 	attach := attachCommand(opened.Session, 1)
 	resume := &fsm.Command{Op: fsm.OpResume, Session: opened.Session, Secret: secret, Nonce: fsm.Nonce{Hi: 1, Lo: 2}}

@@ -258,7 +258,7 @@ const (
 	// This node cannot execute commands now and has not executed this one. Resend it later, or to
 	// another node.
 	Refusal_REFUSAL_UNAVAILABLE Refusal = 2
-	// The command may or may not have been executed. Resend it unchanged.
+	// The command might have been executed. Resend it unchanged.
 	Refusal_REFUSAL_UNKNOWN Refusal = 3
 	// The node is overloaded and has not executed the command. Refused.overload says which limit was
 	// reached and when to retry. Add jitter.

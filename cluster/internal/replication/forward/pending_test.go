@@ -549,7 +549,7 @@ func TestSentCommandIsUnknown(t *testing.T) {
 			l, _ := b.ask(clustertest.Release(1, 1))
 			return []*listener{l}
 		},
-		"when there is a leader": func(b *testPending) []*listener {
+		"once there is a leader": func(b *testPending) []*listener {
 			l, _ := b.ask(clustertest.Release(1, 1))
 			b.SetRoute(&recordingSender{})
 			return []*listener{l}
