@@ -46,8 +46,8 @@ func TestMoveOfARemovedMember(t *testing.T) {
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.RemoveMember, ID: moved.id})
 	q := peers.Request{Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Move, ID: at.ID, Instance: at.Instance, Address: clustertest.Address(t)}}
 	w.until("the leader to answer", func() bool {
-		verdict := w.leader().members.ExecuteStep(t.Context(), q)
-		return verdict.Code != peers.RefusedNotLeader && verdict.Code != peers.RefusedUnavailable
+		refusal := w.leader().members.ExecuteStep(t.Context(), q)
+		return refusal.Code != peers.RefusedNotLeader && refusal.Code != peers.RefusedUnavailable
 	})
 	if _, back := w.leader().members.Member(moved.id); back {
 		t.Error("it has its vote again")
@@ -96,8 +96,8 @@ func TestDeposedLeaderReportsNoRemoval(t *testing.T) {
 	w.partition(leader)
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond) // any timeout will do, since there is no quorum
 	defer cancel()
-	if verdict := leader.members.ConfirmMember(ctx, stranger); verdict.Final() {
-		t.Errorf("a leader without one says %+v", verdict)
+	if refusal := leader.members.ConfirmMember(ctx, stranger); refusal.Final() {
+		t.Errorf("a leader without one says %+v", refusal)
 	}
 }
 
@@ -121,11 +121,11 @@ func TestRemovedWithoutAResponse(t *testing.T) {
 func (w *testCluster) executeStep(q peers.Request) {
 	w.t.Helper()
 	w.until("a step", func() bool {
-		verdict := w.leader().members.ExecuteStep(w.t.Context(), q)
-		if verdict.Code == peers.RefusedInvalidStep {
-			w.t.Fatal(verdict.Reason)
+		refusal := w.leader().members.ExecuteStep(w.t.Context(), q)
+		if refusal.Code == peers.RefusedInvalidStep {
+			w.t.Fatal(refusal.Reason)
 		}
-		return verdict == peers.Refusal{}
+		return refusal == peers.Refusal{}
 	})
 }
 

@@ -44,8 +44,8 @@ func (s *chaosClient) tryOnce(c fsm.Command) (fsm.Result, bool) {
 		return fsm.Result{}, false
 	}
 	a := s.w.submit(at, c)
-	if doubt := s.anyNode(); s.random.IntN(3) == 0 && doubt.Node != nil {
-		s.w.submit(doubt, c)
+	if second := s.anyNode(); s.random.IntN(3) == 0 && second.Node != nil {
+		s.w.submit(second, c)
 	}
 	for deadline := time.Now().Add(testTimeout); len(a.responses()) == 0; time.Sleep(100 * time.Microsecond) {
 		if time.Now().After(deadline) {

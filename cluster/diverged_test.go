@@ -108,7 +108,7 @@ func TestMismatchWithoutQuorum(t *testing.T) {
 	w.diverge(wrong)
 	w.submit(right, p.acquire("m", 0))
 	w.submit(right, p.acquire("o", 0))
-	w.until("both to doubt", func() bool { return wrong.hasMismatch() && right.hasMismatch() })
+	w.until("both to detect the mismatch", func() bool { return wrong.hasMismatch() && right.hasMismatch() })
 	asked := []*submission{w.submit(right, p.acquire("x", 0)), w.submit(wrong, p.acquire("y", 0))}
 	for _, c := range []*testNode{wrong, right} {
 		if err := c.Ready(); !errors.Is(err, lockapi.ErrUnavailable) {
@@ -135,7 +135,7 @@ func TestMismatchWithoutQuorum(t *testing.T) {
 	w.restart(decides)
 	w.wantStopped(wrong, failure.ErrDiverged)
 	if got := asked[0].response(); got.err != nil || got.result.Status != fsm.StatusOK {
-		t.Errorf("after the verdict: %+v", got)
+		t.Errorf("after resolution: %+v", got)
 	}
 	w.ready(right)
 	w.ready(decides)
@@ -157,7 +157,7 @@ func TestAllNodesReplayDifferently(t *testing.T) {
 		w.restart(c)
 	}
 	w.prepare = nil
-	w.until("all to doubt", func() bool { return all[0].hasMismatch() && all[1].hasMismatch() && all[2].hasMismatch() })
+	w.until("all to detect the mismatch", func() bool { return all[0].hasMismatch() && all[1].hasMismatch() && all[2].hasMismatch() })
 	asked := w.submit(all[0], p.acquire("m", 0))
 	for range 3 {
 		for _, c := range all {
@@ -173,7 +173,7 @@ func TestAllNodesReplayDifferently(t *testing.T) {
 				}
 			}
 			if !c.hasMismatch() || c.Err() != nil {
-				t.Errorf("%s: in doubt: %v, %v", c.id, c.hasMismatch(), c.Err())
+				t.Errorf("%s: mismatch: %v, %v", c.id, c.hasMismatch(), c.Err())
 			}
 		}
 	}

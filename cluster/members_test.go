@@ -230,13 +230,13 @@ func TestMemberThatIsNeededStays(t *testing.T) {
 		}
 		for _, action := range []planner.Action{planner.Remove, planner.Demote} {
 			q := peers.Request{Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Action: action, ID: m.ID}}
-			var verdict peers.Refusal
+			var refusal peers.Refusal
 			w.until("the change lock", func() bool {
-				verdict = leader.members.ExecuteStep(t.Context(), q)
-				return verdict.Code != peers.RefusedUnavailable
+				refusal = leader.members.ExecuteStep(t.Context(), q)
+				return refusal.Code != peers.RefusedUnavailable
 			})
-			if verdict.Code != peers.RefusedUnreachable || !strings.Contains(verdict.Reason, "1 of 2 voters") {
-				t.Errorf("%s: %v", action, verdict)
+			if refusal.Code != peers.RefusedUnreachable || !strings.Contains(refusal.Reason, "1 of 2 voters") {
+				t.Errorf("%s: %v", action, refusal)
 			}
 		}
 	}

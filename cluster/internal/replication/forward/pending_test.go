@@ -262,7 +262,7 @@ func TestSeveralCallersOfOneCommand(t *testing.T) {
 	second, at := b.ask(clustertest.Release(1, 1))
 	third, _ := b.ask(clustertest.Release(1, 1))
 	if len(s.sent) != 3 {
-		t.Errorf("sent %d times; a caller who doubts the path has it sent again", len(s.sent))
+		t.Errorf("sent %d times; a second caller must cause a resend", len(s.sent))
 	}
 	if sent, withdrawn := b.Withdraw(at); !sent || !withdrawn {
 		t.Error("the second caller could not leave")

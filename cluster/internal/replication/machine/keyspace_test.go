@@ -44,7 +44,7 @@ func TestNoneCreatedUntil(t *testing.T) {
 	over, cancel := context.WithCancel(context.Background())
 	cancel()
 	if events, err := m.KeyspaceEvents(over, first, nil); len(events) > 0 || !errors.Is(err, lockapi.ErrUnavailable) {
-		t.Errorf("a node in doubt reports %d changes, and %v: a reader must not take them for all", len(events), err)
+		t.Errorf("a node with a mismatch reports %d changes, and %v: a reader must not take them for all", len(events), err)
 	}
 }
 

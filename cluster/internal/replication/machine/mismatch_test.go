@@ -30,7 +30,7 @@ func TestMachineComparesTheChain(t *testing.T) {
 	answered := len(m.responded)
 	right.Hash++
 	if _, refused := m.run(right, openCommand(4)).(error); !refused || m.Mismatch() == nil || m.failure != nil {
-		t.Errorf("refused %v, doubt %v, failure %v", refused, m.Mismatch(), m.failure)
+		t.Errorf("refused %v, mismatch %v, failure %v", refused, m.Mismatch(), m.failure)
 	}
 	m.run(fsm.Check{}, openCommand(5))
 	if len(m.responded) != answered || m.Facts().Applied != 6 {
@@ -48,7 +48,7 @@ func TestDifferentResponseFromTheLeader(t *testing.T) {
 	m.appliedErr = errors.New("the leader answered something else")
 	m.run(fsm.Check{}, openCommand(1))
 	if d := m.Mismatch(); d == nil || !errors.Is(d.Why, m.appliedErr) || m.failure != nil {
-		t.Fatalf("doubt %v, failure %v", d, m.failure)
+		t.Fatalf("mismatch %v, failure %v", d, m.failure)
 	}
 	if len(m.responded) != 1 || !errors.Is(m.responded[0], m.appliedErr) {
 		t.Errorf("answered %v", m.responded)
@@ -105,14 +105,14 @@ func (j *voterGroup) round() {
 }
 
 // want checks which nodes have stopped and which have a mismatch.
-func (j *voterGroup) want(what string, stopped, doubt []string) {
+func (j *voterGroup) want(what string, stopped, mismatch []string) {
 	j.t.Helper()
 	for id, m := range j.nodes {
 		if got := errors.Is(m.failure, failure.ErrDiverged); got != slices.Contains(stopped, id) {
 			j.t.Errorf("%s: %s: failure %v", what, id, m.failure)
 		}
-		if got := m.failure == nil && m.Mismatch() != nil; got != slices.Contains(doubt, id) {
-			j.t.Errorf("%s: %s: doubt %+v", what, id, m.Mismatch())
+		if got := m.failure == nil && m.Mismatch() != nil; got != slices.Contains(mismatch, id) {
+			j.t.Errorf("%s: %s: mismatch %+v", what, id, m.Mismatch())
 		}
 	}
 }
@@ -179,10 +179,10 @@ func TestSecondMismatch(t *testing.T) {
 		t.Errorf("it was there at one of the entries, and counts for both: %+v", d)
 	}
 	if m.resolve(1) {
-		t.Error("an agreement about the first entry has settled both doubts")
+		t.Error("an agreement about the first entry has resolved both mismatches")
 	}
 	if !m.resolve(2) {
-		t.Error("an agreement about both entries has not settled the doubts")
+		t.Error("an agreement about both entries has not resolved the mismatches")
 	}
 }
 
@@ -198,7 +198,7 @@ func TestNodeThatIsBehindDoesNotDecide(t *testing.T) {
 	j.round()
 	j.want("before", nil, []string{"a", "b"})
 	if j.nodes["a"].resolve(1) {
-		t.Error("a majority that agrees about an earlier entry has settled the doubt")
+		t.Error("a majority that agrees about an earlier entry has resolved the mismatch")
 	}
 	for n := range uint64(2) {
 		behind.run(fsm.Check{}, openCommand(n+2))
@@ -298,5 +298,5 @@ func TestSnapshotOfADivergedLeader(t *testing.T) {
 	for range 2 {
 		j.round()
 	}
-	j.want("after the verdict", []string{"a", "b"}, nil)
+	j.want("after resolution", []string{"a", "b"}, nil)
 }
