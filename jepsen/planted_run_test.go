@@ -141,7 +141,7 @@ func findingKinds() map[string]string {
 		"after all clients exited": "locks outlived their sessions",
 		"before it was killed":     "a session expired early",
 		"a file is damaged":        "a process finds the log corrupt",
-		"come to another result":   "two processes diverge",
+		"state diverged from":      "two processes diverge",
 		"panic: ":                  "a process panics",
 		"got no response for":      "a call hangs",
 		"did not exit":             "a process does not exit",

@@ -17,8 +17,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// The policy changes while a client is connected, works and holds a lock. It keeps what it holds, gets nothing new while it may not, and goes on
-// when it may again, on the same connection. So does a client of a protocol without sessions.
+// The policy changes while a client is connected and holds a lock. The client keeps its lock, gets
+// no new ones while it lacks the right, and resumes on the same connection when the right is
+// restored. The same applies to a protocol without sessions.
 func TestPolicyChangesUnderClients(t *testing.T) {
 	dir := t.TempDir()
 	token, policy := filepath.Join(dir, "token"), filepath.Join(dir, "policy.yaml")
@@ -70,22 +71,23 @@ func TestPolicyChangesUnderClients(t *testing.T) {
 		})
 		want := map[string]string{"acquire": "+OK", "read": "-NOPERM"}[right]
 		got := "-TRYAGAIN"
-		for strings.HasPrefix(got, "-TRYAGAIN") { // the node has stood still, and did nothing
+		for strings.HasPrefix(got, "-TRYAGAIN") { // the node was paused and did not execute it
 			got = redis(fmt.Sprintf("SET app/r%d v NX PX 60000", round))
 		}
 		if !strings.HasPrefix(got, want) {
-			t.Errorf("round %d: Redis answers %q, want %s", round, got, want)
+			t.Errorf("round %d: Redis replies %q, want %s", round, got, want)
 		}
 		if !held.Valid() {
 			t.Fatalf("round %d: the lock that was held is lost", round)
 		}
 	}
 	if err := held.Release(t.Context()); err != nil {
-		t.Errorf("who may not acquire any more releases: %v", err)
+		t.Errorf("release after losing the right to acquire: %v", err)
 	}
 }
 
-// connectRedis returns a function that sends a line on one connection, and returns the first line of the answer.
+// connectRedis returns a function that sends a line on one connection and returns the first line of
+// the reply.
 func connectRedis(t *testing.T, address string) func(line string) string {
 	t.Helper()
 	c, err := net.Dial("tcp", address)

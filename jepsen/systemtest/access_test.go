@@ -14,8 +14,9 @@ import (
 	"testing"
 )
 
-// TestAccess: what operators do with tokens and a policy, with the programs that they use. What is not allowed is refused by
-// every protocol, and is in the audit log. A new policy takes effect without a restart, a half-written one does not.
+// TestAccess exercises tokens and a policy with the programs that operators use. Every protocol
+// rejects unauthorized requests and records them in the audit log. A new policy takes effect
+// without a restart, but a half-written one does not.
 func TestAccess(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -42,7 +43,7 @@ func TestAccess(t *testing.T) {
 		"--bootstrap-expect", "1", "--policy", path("policy.yaml"), "--audit-log", path("audit.log")))
 	eventually(t, "the node is ready", func() bool { return strings.Contains(node.out.String(), "ready ") })
 
-	// token is the file; "" is none.
+	// token names the token file; "" sends none.
 	run := func(token string, args ...string) (code int, said string) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -69,7 +70,7 @@ func TestAccess(t *testing.T) {
 	for _, c := range []struct {
 		token   string
 		command []string
-		code    int // -1 is any but 0
+		code    int // -1 means any nonzero code
 		said    string
 	}{
 		{"app", []string{binary, "run", "app/x", "--", "echo", "held"}, 0, "held"},
@@ -103,7 +104,7 @@ func TestAccess(t *testing.T) {
 		return code == 77
 	})
 	write("policy.yaml", "identities:\n  - name: ap")
-	eventually(t, "the bad policy is told", func() bool { return strings.Contains(node.log.String(), "half written") })
+	eventually(t, "the bad policy is logged", func() bool { return strings.Contains(node.log.String(), "half written") })
 	if code, said := run("app", binary, "ls", "app/"); code != 0 {
 		t.Errorf("after a bad policy: %d\n%s", code, said)
 	}

@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// Three nodes are each told to found a cluster of one and to join the others, and start
-// in any order. There must never be two clusters or two holders of one lock. No node
-// founds a cluster, unless one is told to found alone: then at most that one does.
+// Three nodes are each configured to bootstrap a single-node cluster and to join the other two, and
+// start in any order. There must never be two clusters, or two holders of one lock. No node
+// bootstraps unless it has --bootstrap-alone.
 func TestClustersOfOne(t *testing.T) {
 	t.Parallel()
 	for round := range roundsAsked(t, 2) {
@@ -35,9 +35,9 @@ func clustersOfOne(t *testing.T, flag string) {
 	}
 	for _, i := range rand.Perm(3) {
 		c.nodes[i].boot()
-		time.Sleep(rand.N(50 * time.Millisecond)) // any order, nearly at once
+		time.Sleep(rand.N(50 * time.Millisecond)) // nearly simultaneous, in any order
 	}
-	eventually(t, "each node founds or says why not", func() bool {
+	eventually(t, "each node bootstraps or logs why not", func() bool {
 		for _, n := range c.nodes {
 			if n.logged("could found a cluster")+n.logged("founds a cluster")+n.logged("it stays out") == 0 {
 				return false
@@ -45,8 +45,7 @@ func clustersOfOne(t *testing.T, flag string) {
 		}
 		return true
 	})
-	// Each client knows one node. The one that gets the lock holds it until all have
-	// tried.
+	// Each client knows one node. The winner holds the lock until all have tried.
 	inside, tried := filepath.Join(t.TempDir(), "inside"), filepath.Join(t.TempDir(), "tried")
 	var clients []*process
 	for _, n := range c.nodes {
@@ -54,7 +53,7 @@ func clustersOfOne(t *testing.T, flag string) {
 			"sh", "-c", "echo in >> "+inside+"; until [ -e "+tried+" ]; do sleep 0.1; done"))
 	}
 	entered := func() int {
-		text, _ := os.ReadFile(inside) // there is none before the first
+		text, _ := os.ReadFile(inside) // the file does not exist before the first holder
 		return strings.Count(string(text), "in\n")
 	}
 	eventually(t, "all have tried", func() bool {

@@ -22,10 +22,10 @@ import (
 	_ "github.com/lockd-io/lockd/lockapi/remote"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the tables of documents that tests compare with what they see")
+var rewrite = flag.Bool("rewrite", false, "regenerate the documentation tables that tests check")
 
-// TestBackends runs one program with five URLs: what it prints is the same. The table of backends in docs/go.md
-// has what each of them says of itself.
+// TestBackends checks that one program prints the same output with five backend URLs, and that the
+// table in docs/go.md matches each backend's capabilities.
 func TestBackends(t *testing.T) {
 	t.Parallel()
 	ports := servers.FreePorts(t, 2)
@@ -71,7 +71,7 @@ func TestBackends(t *testing.T) {
 	checkTable(t, "../../docs/go.md", "| URL | fair queues |", table)
 }
 
-// row is a backend's line in the table.
+// row returns a backend's row of the table.
 func row(url string, c lockapi.Capabilities) string {
 	scheme, _, _ := strings.Cut(url, "://")
 	cells := []string{"`" + scheme + "://`"}
@@ -81,7 +81,7 @@ func row(url string, c lockapi.Capabilities) string {
 	return "| " + strings.Join(append(cells, c.Survives.String()), " | ") + " |\n"
 }
 
-// checkTable compares the table of a page that begins so with this one, or writes it.
+// checkTable compares table with the one in page that starts with begin, or rewrites it.
 func checkTable(t *testing.T, page, begin, table string) {
 	t.Helper()
 	text, err := os.ReadFile(page)

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// sendBytes sends bytes to an address, and returns how the connection ends.
+// sendBytes sends bytes to an address and returns how the connection ends.
 func sendBytes(address string, b []byte) func(*testing.T) (string, string) {
 	return func(t *testing.T) (string, string) {
 		t.Helper()
@@ -23,7 +23,7 @@ func sendBytes(address string, b []byte) func(*testing.T) (string, string) {
 	}
 }
 
-// sendBytesAndClose is sendBytes, but closes its side of the connection afterwards.
+// sendBytesAndClose is like sendBytes, but then half-closes the connection.
 func sendBytesAndClose(address string, b []byte) func(*testing.T) (string, string) {
 	return func(t *testing.T) (string, string) {
 		t.Helper()
@@ -39,7 +39,7 @@ func exchange(t *testing.T, address string, b []byte, closes bool) (string, stri
 	}
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(patience))
-	_, _ = conn.Write(b) // the node may have closed the connection
+	_, _ = conn.Write(b) // the node might have closed the connection
 	if closes {
 		_ = conn.(*net.TCPConn).CloseWrite()
 	}
@@ -48,12 +48,12 @@ func exchange(t *testing.T, address string, b []byte, closes bool) (string, stri
 		return "open", "the node keeps waiting"
 	}
 	if len(answer) == 0 {
-		return "closed", "without an answer"
+		return "closed", "without a response"
 	}
 	return "closed", readable(answer)
 }
 
-// readable returns an answer in words.
+// readable returns a human-readable form of a response.
 func readable(answer []byte) string {
 	text := string(answer)
 	switch {
@@ -69,8 +69,8 @@ func readable(answer []byte) string {
 	return text
 }
 
-// Bytes that no client of lockd sends. The node closes the connection. It says why to
-// clients that speak HTTP, and nothing to those that speak an unknown protocol.
+// badBytes sends bytes that no lockd client would. The node closes the connection, with an
+// explanation for HTTP clients and none for unknown protocols.
 func badBytes(t *testing.T, c *cluster) []refusal {
 	n := c.leader()
 	noise := make([]byte, 1<<20)
@@ -80,7 +80,7 @@ func badBytes(t *testing.T, c *cluster) []refusal {
 		preface  = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 		settings = "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
 		request  = "POST /v1/sessions HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nConnection: close\r\n"
-		silent   = "without an answer"
+		silent   = "without a response"
 	)
 	host, port, err := net.SplitHostPort(n.listen)
 	if err != nil {
@@ -90,17 +90,17 @@ func badBytes(t *testing.T, c *cluster) []refusal {
 	return []refusal{
 		{"random bytes", sendBytes(n.listen, noise), "closed", silent},
 		{"nothing", sendBytesAndClose(n.listen, nil), "closed", silent},
-		{"TLS, which is not spoken", sendBytes(n.listen, []byte("\x16\x03\x01\x00\x05hello")), "closed", "protocol version"},
+		{"TLS on a plaintext port", sendBytes(n.listen, []byte("\x16\x03\x01\x00\x05hello")), "closed", "protocol version"},
 		{"a Redis command about data", sendBytesAndClose(n.listen, []byte("*3\r\n$5\r\nPFADD\r\n$1\r\na\r\n$1\r\nb\r\n")), "closed", "lockd supports only lock commands"},
-		{"a Redis command without its words", sendBytesAndClose(n.listen, []byte("*1\r\n$3\r\nSET\r\n")), "closed", "wrong number of arguments"},
+		{"a Redis command without its arguments", sendBytesAndClose(n.listen, []byte("*1\r\n$3\r\nSET\r\n")), "closed", "wrong number of arguments"},
 		{"a Redis command of a gigabyte", sendBytes(n.listen, []byte("*1\r\n$1000000000\r\n")), "closed", "invalid bulk length"},
 		{"Redis arrays in an array", sendBytes(n.listen, []byte("*1\r\n*1\r\n$4\r\nPING\r\n")), "closed", "expected '$'"},
 		{"half a Redis command", sendBytesAndClose(n.listen, []byte("*2\r\n$3\r\nDEL")), "closed", silent},
 		{"a Redis command in an HTTP body", sendBytes(n.listen, []byte(request+"Content-Length: 14\r\n\r\n*1\r\n$4\r\nPING\r\n")), "closed", "400 Bad Request"},
-		{"HTTP/1 that is none", sendBytes(n.listen, []byte("GET / HTTP/9\r\n\r\n")), "closed", "400 Bad Request"},
-		{"HTTP/1 that ends", sendBytesAndClose(n.listen, []byte("GET /v1/sta")), "closed", "400 Bad Request"},
+		{"malformed HTTP/1", sendBytes(n.listen, []byte("GET / HTTP/9\r\n\r\n")), "closed", "400 Bad Request"},
+		{"truncated HTTP/1", sendBytesAndClose(n.listen, []byte("GET /v1/sta")), "closed", "400 Bad Request"},
 		{"HTTP/1 and random bytes", sendBytes(n.listen, append([]byte("GET "), noise...)), "closed", "HTTP/1.1 4"},
-		{"JSON that is none", sendBytes(n.listen, []byte(request+"Content-Length: 4\r\n\r\n{\"a\"")), "closed", `400 Bad Request: {"error":"invalid body`},
+		{"malformed JSON", sendBytes(n.listen, []byte(request+"Content-Length: 4\r\n\r\n{\"a\"")), "closed", `400 Bad Request: {"error":"invalid body`},
 		{"a long HTTP header", sendBytes(n.listen, []byte("GET / HTTP/1.1\r\nHost: x\r\nA: "+strings.Repeat("a", 1<<20)+"\r\n\r\n")), "closed", "431"},
 		{"a long HTTP body", sendBytes(n.listen, []byte(request+"Content-Length: 1000000\r\n\r\n"+strings.Repeat("a", 1_000_000))), "closed", `413 Request Entity Too Large: {"error":`},
 		{"HTTP/2 with a frame of 16 MiB", sendBytes(n.listen, []byte(preface+"\xff\xff\xff\x00\x00\x00\x00\x00\x01")), "closed", "SETTINGS"},
@@ -108,14 +108,14 @@ func badBytes(t *testing.T, c *cluster) []refusal {
 		{"HTTP/2 and random bytes", sendBytes(n.listen, append([]byte(preface), noise...)), "closed", "SETTINGS"},
 		{"a node's stream and random bytes", sendBytes(n.listen, append([]byte("LKD1F"), noise...)), "closed", silent},
 		{"a node's stream that ends", sendBytesAndClose(n.listen, []byte("LKD1R\x00\x04abc")), "closed", silent},
-		{"a node's stream of no kind", sendBytes(n.listen, []byte("LKD1X")), "closed", silent},
+		{"a node's stream of an unknown kind", sendBytes(n.listen, []byte("LKD1X")), "closed", silent},
 		{"random bytes for gossip", sendBytes(gossip, noise), "closed", silent},
 		{"a node with another key", c.rejectedNode("another cluster's, 0123456789"), "not admitted", "give both nodes the same key"},
 		{"a node without a key", c.rejectedNode(""), "not admitted", "give both nodes the same key"},
 	}
 }
 
-// rejectedNode is a node that tries to join with another key, or none.
+// rejectedNode starts a node that tries to join with a different key, or none.
 func (c *cluster) rejectedNode(key string) func(*testing.T) (string, string) {
 	return func(t *testing.T) (string, string) {
 		args := []string{"serve", "--node-id", "rejected", "--data-dir", t.TempDir(), "--log-level", "info",
@@ -140,7 +140,7 @@ func (c *cluster) rejectedNode(key string) func(*testing.T) (string, string) {
 	}
 }
 
-// awaitLine waits for a line of the process's log that has both texts, and returns it.
+// awaitLine waits for a log line that contains both strings, and returns it.
 func awaitLine(t *testing.T, p *process, one, two string) (found string) {
 	t.Helper()
 	eventually(t, fmt.Sprintf("the log says %q and %q", one, two), func() bool {

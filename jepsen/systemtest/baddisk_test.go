@@ -17,7 +17,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// singleNode returns the arguments of a node that is a cluster of one.
+// singleNode returns the arguments for a single-node cluster.
 func singleNode(dir string, port int, more ...string) []string {
 	return append([]string{"serve", "--node-id", "a", "--data-dir", dir, "--listen", fmt.Sprintf("127.0.0.1:%d", port),
 		"--bootstrap-expect", "1", "--log-level", "error"}, more...)
@@ -39,8 +39,7 @@ func stoppedNode(t *testing.T, port int) string {
 	return dir
 }
 
-// checkUnchanged returns a function that wants the files of a directory to be unchanged
-// since now.
+// checkUnchanged returns a function that checks that a directory's files have not changed.
 func checkUnchanged(t *testing.T, dir string) func() {
 	t.Helper()
 	read := func() (text string) {
@@ -59,8 +58,8 @@ func checkUnchanged(t *testing.T, dir string) func() {
 	}
 }
 
-// fillLog makes a node write its log until it says something. Acquires of as many and as
-// long names as allowed need few commands for that.
+// fillLog makes a node write to its Raft log until it logs says. Maximum-size acquires keep the
+// number of commands low.
 func fillLog(t *testing.T, p *process, port int, says string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -69,7 +68,7 @@ func fillLog(t *testing.T, p *process, port int, says string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// A node whose disk is full does not answer.
+	// A node with a full disk does not respond.
 	within := func(do func(context.Context)) {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
@@ -85,8 +84,8 @@ func fillLog(t *testing.T, p *process, port int, says string) {
 	within(func(ctx context.Context) { _ = client.Close(ctx) })
 }
 
-// Directories, ports and flags that a node cannot use: it says why and what to do, and
-// changes nothing.
+// badNodes starts nodes with unusable directories, ports and flags. Each must report the cause and
+// the remedy, and change nothing.
 func badNodes(t *testing.T) []refusal {
 	port := freePorts(t, 1)[0]
 	damage := func(file string, spoil func(b []byte) []byte) func(*testing.T) (string, string) {
@@ -123,19 +122,19 @@ func badNodes(t *testing.T) []refusal {
 	config := filepath.Join(t.TempDir(), "lockd.yaml")
 	writeFile(t, config, "node-id: a\nlisten-on: 127.0.0.1:1\n")
 	return []refusal{
-		{"votes that were cut off", damage("vote", func(b []byte) []byte { return b[:4096+8] }), "exit 1", "keep a copy"},
+		{"a truncated vote file", damage("vote", func(b []byte) []byte { return b[:4096+8] }), "exit 1", "keep a copy"},
 		{"votes that are zeros", damage("vote", func(b []byte) []byte { return make([]byte, len(b)) }), "exit 1", "keep a copy"},
-		{"a log that was cut off", damage(segment, func(b []byte) []byte { return b[:200] }), "exit 1", "keep a copy"},
+		{"a truncated log", damage(segment, func(b []byte) []byte { return b[:200] }), "exit 1", "keep a copy"},
 		{"a log of zeros", damage(segment, func(b []byte) []byte { return make([]byte, len(b)) }), "exit 1", "keep a copy"},
 		{"a log with a flipped bit", damage(segment, func(b []byte) []byte { b[100] ^= 4; return b }), "exit 1", "keep a copy"},
 		{"an identity that was changed", damage("identity.json", func(b []byte) []byte {
 			return []byte(strings.Replace(string(b), `"a"`, `"b"`, 1))
 		}), "exit 1", "keep a copy"},
-		{"an identity that is no JSON", damage("identity.json", func(b []byte) []byte { return b[:len(b)/2] }), "exit 1", "keep a copy"},
+		{"an identity that is not JSON", damage("identity.json", func(b []byte) []byte { return b[:len(b)/2] }), "exit 1", "keep a copy"},
 		{"an identity that is empty", damage("identity.json", func([]byte) []byte { return nil }), "exit 1", "keep a copy"},
-		{"a directory of which the votes are gone", without("raft.db"), "exit 1", "put it back as it was"},
-		{"a directory of which the log is gone", without("log"), "exit 1", "put it back as it was"},
-		{"a log of which all is gone", without(segment), "exit 1", "keep a copy"},
+		{"a directory without its votes", without("raft.db"), "exit 1", "put it back as it was"},
+		{"a directory without its log", without("log"), "exit 1", "put it back as it was"},
+		{"a log without segments", without(segment), "exit 1", "keep a copy"},
 		{"a directory of another node", func(t *testing.T) (string, string) {
 			dir := stoppedNode(t, port)
 			defer checkUnchanged(t, dir)()
@@ -156,7 +155,7 @@ func badNodes(t *testing.T) []refusal {
 		}, "exit 1", "make room"},
 		{"a disk that becomes full", func(t *testing.T) (string, string) {
 			dir := t.TempDir()
-			// Room for one segment of the log, not for the next.
+			// Room for one log segment, but not two.
 			must(t, "mount", "-t", "tmpfs", "-o", "size=20m", "tmpfs", dir)
 			defer must(t, "umount", dir)
 			p := start(t, exec.Command(binary, singleNode(filepath.Join(dir, "data"), port, "--log-level", "warn")...))
@@ -174,7 +173,7 @@ func badNodes(t *testing.T) []refusal {
 			defer p.kill()
 			return command(singleNode(dir, freePorts(t, 1)[0])...)(t)
 		}, "exit 1", "another process"},
-		{"a directory of others", func(t *testing.T) (string, string) {
+		{"a directory with other files", func(t *testing.T) (string, string) {
 			dir := t.TempDir()
 			must(t, "touch", filepath.Join(dir, "notes"))
 			return command(singleNode(dir, port)...)(t)

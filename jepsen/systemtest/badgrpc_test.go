@@ -24,7 +24,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
-// Requests by gRPC: well-formed commands that are refused, and malformed ones.
+// badGRPC returns malformed gRPC requests, and well-formed ones that must be rejected.
 func badGRPC(c *cluster) []refusal {
 	acquire := func(wants ...fsm.LockSpec) func(*testing.T) (string, string) {
 		return c.raw(fsm.Command{Op: fsm.OpAcquire, Owner: "o", Specs: wants})
@@ -42,12 +42,12 @@ func badGRPC(c *cluster) []refusal {
 		{"a TTL out of range", c.do(fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: 3}, Secret: fsm.Secret{1}, TTL: 1}), "invalid", "500ms..24h"},
 		{"speaking for another session", c.do(fsm.Command{Op: fsm.OpClose, Session: 1, Incarnation: 1, Seq: 1}), "bad_secret", "wrong secret"},
 		{"an unknown session", c.attach(999999), "refused", "session gone"},
-		{"a message that is none", c.call(inspect, []byte("\xff\xff\xff")), "gRPC Internal", "unmarshal"},
+		{"a malformed message", c.call(inspect, []byte("\xff\xff\xff")), "gRPC Internal", "unmarshal"},
 		{"a message cut short", c.call(inspect, []byte("\x0a\x40abc")), "gRPC Internal", "unmarshal"},
 		{"a message of 2 MiB", c.call(inspect, make([]byte, 2<<20)), "gRPC ResourceExhausted", "larger than max (2097152 vs. 1048576)"},
-		{"a name of 513 bytes to look at", c.call(inspect, append([]byte("\x0a\x81\x04"), strings.Repeat("n", 513)...)), "gRPC InvalidArgument", "1..512 bytes"},
-		{"a method that there is not", c.call("/lockd.v1.Lockd/Steal", nil), "gRPC Unimplemented", "unknown method Steal"},
-		{"a service that there is not", c.call("/mvccpb.Store/Read", nil), "gRPC Unimplemented", "unknown service mvccpb.Store"},
+		{"inspecting a 513-byte name", c.call(inspect, append([]byte("\x0a\x81\x04"), strings.Repeat("n", 513)...)), "gRPC InvalidArgument", "1..512 bytes"},
+		{"an unknown method", c.call("/lockd.v1.Lockd/Steal", nil), "gRPC Unimplemented", "unknown method Steal"},
+		{"an unknown service", c.call("/mvccpb.Store/Read", nil), "gRPC Unimplemented", "unknown service mvccpb.Store"},
 		{"a client that uses reflection", c.reflectionClient, "gRPC OK", "Inspect finds"},
 	}
 }
@@ -62,12 +62,12 @@ func (c *cluster) dial(t *testing.T) *remote.Backend {
 	return b
 }
 
-// do sends one command, and returns the status that the machine answers.
+// do sends one command and returns the state machine's status.
 func (c *cluster) do(command fsm.Command) func(*testing.T) (string, string) {
 	return func(t *testing.T) (string, string) { return answered(t, c.dial(t), command) }
 }
 
-// raw is do in a session of its own.
+// raw is like do, but in a new session.
 func (c *cluster) raw(command fsm.Command) func(*testing.T) (string, string) {
 	return func(t *testing.T) (string, string) {
 		b := c.dial(t)
@@ -131,8 +131,7 @@ func (c *cluster) call(method string, message []byte) func(*testing.T) (string, 
 	}
 }
 
-// reflectionClient has no code of lockd's: it asks for the services and their messages
-// by reflection, and inspects a lock with that.
+// reflectionClient inspects a lock using only gRPC reflection, without lockd's generated code.
 func (c *cluster) reflectionClient(t *testing.T) (string, string) {
 	conn := c.conn(t)
 	names, files := reflected(t, conn)

@@ -20,17 +20,16 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// A refusal is an input that must be refused, and the expected outcome and message.
+// A refusal is an input that must be rejected, with the expected outcome and message.
 type refusal struct {
 	name    string
 	try     func(t *testing.T) (outcome, message string)
 	outcome string
-	says    string // a part of the message: what to do, or what is wrong
+	says    string // part of the message: the problem or the remedy
 }
 
-// TestBadInput sends invalid input to a cluster, its ports and its nodes: each is
-// refused with a message that helps, and changes nothing. It prints a table of all
-// inputs.
+// TestBadInput sends invalid input to a cluster, its ports and its nodes. Each must be rejected
+// with a helpful message and change nothing. The test prints a table of all inputs.
 func TestBadInput(t *testing.T) {
 	t.Parallel()
 	key := filepath.Join(t.TempDir(), "secret")
@@ -66,23 +65,22 @@ func TestBadInput(t *testing.T) {
 	h.end(t)
 }
 
-// plain puts a message on one line, and removes the test's temporary directories: their
-// names contain those of the inputs, and could be mistaken for a part of the message.
+// plain puts a message on one line and removes temporary directories, whose names contain the
+// input's name and could match by accident.
 func plain(message string) string {
 	message = strings.Join(strings.Fields(message), " ")
 	return regexp.MustCompile(regexp.QuoteMeta(os.TempDir())+`/[^ :]*/`).ReplaceAllString(message, "DIR/")
 }
 
-// shortened returns what the table shows of a message: on a slow machine a log may have
-// more than the expected line.
+// shortened truncates a message for the table. On a slow host, a log can have extra lines.
 func shortened(message string) string {
 	const lengthMax = 330
 	message = regexp.MustCompile(`n{100,}`).ReplaceAllString(message, "nnn...")
 	return message[:min(len(message), lengthMax)]
 }
 
-// heldBefore is what is held while the input is sent: a lock, and a permit of a
-// semaphore of three.
+// heldBefore tracks the locks that are held while the input is sent: a mutex, and one of a
+// semaphore's three permits.
 type heldBefore struct {
 	c       *cluster
 	holders []*process
@@ -105,14 +103,14 @@ func (c *cluster) holdBefore(t *testing.T) *heldBefore {
 	return h
 }
 
-// check wants every node to run and to grant a lock, and the locks that were held to
-// have the same holders and tokens. It returns the tokens.
+// check verifies that every node is running and grants locks, and that the held locks have the same
+// holders and tokens. It returns the tokens.
 func (h *heldBefore) check(t *testing.T) string {
 	t.Helper()
 	var probes []*process
 	for _, n := range h.c.nodes {
 		if !n.running() {
-			t.Fatalf("%s does not run any more:\n%s", n.id, tail(n.log.String(), 20))
+			t.Fatalf("%s is no longer running:\n%s", n.id, tail(n.log.String(), 20))
 		}
 		probes = append(probes, start(t, exec.Command(binary, "run", "--wait", "30s", "--endpoints", n.listen, "probe/"+n.id, "--", "true")))
 	}
@@ -132,7 +130,7 @@ func (h *heldBefore) check(t *testing.T) string {
 	return strings.Join(tokens, ", ")
 }
 
-// end releases the locks, and wants their holders to have kept them until then.
+// end releases the locks and checks that their holders never lost them.
 func (h *heldBefore) end(t *testing.T) {
 	t.Helper()
 	for i, p := range h.holders {
@@ -152,7 +150,7 @@ func command(args ...string) func(*testing.T) (string, string) {
 	}
 }
 
-// Command lines.
+// badCommands returns invalid command lines.
 func badCommands(c *cluster) []refusal {
 	run := func(args ...string) func(*testing.T) (string, string) {
 		return command(append(append([]string{"run", "--endpoints", c.endpoints()}, args...), "--", "true")...)
@@ -180,11 +178,11 @@ func badCommands(c *cluster) []refusal {
 		{"no permits", run("--permits", "0", "--limit", "3", "rooms"), "exit 64", "at least 1"},
 		{"more permits than there are", run("--permits", "4", "--limit", "3", "rooms"), "exit 64", "could never be held"},
 		{"an unknown flag", run("--exclusive", "a"), "exit 64", "unknown flag: --exclusive"},
-		{"nobody is there", command("run", "--wait", "0", "--endpoints", "127.0.0.1:1", "a", "--", "true"), "exit 69", "is it running?"},
+		{"no node is listening", command("run", "--wait", "0", "--endpoints", "127.0.0.1:1", "a", "--", "true"), "exit 69", "is it running?"},
 	}
 }
 
-// Well-formed HTTP requests that are refused.
+// badHTTP returns well-formed HTTP requests that must be rejected.
 func badHTTP(c *cluster) []refusal {
 	post := func(path, body string, headers ...string) func(*testing.T) (string, string) {
 		return func(t *testing.T) (string, string) {
@@ -198,7 +196,7 @@ func badHTTP(c *cluster) []refusal {
 		{"a long name", post("/v1/locks/"+strings.Repeat("n", 513)+"/acquire", `{"max_hold_ms":1000}`), "HTTP 400 invalid", "1..512 bytes"},
 		{"a name that is not UTF-8", post("/v1/locks/%ff/acquire", `{"max_hold_ms":1000}`), "HTTP 400 invalid", "UTF-8"},
 		{"a TTL out of range", post("/v1/sessions", `{"ttl_ms":1}`), "HTTP 400 invalid", "500ms..24h"},
-		{"a field that there is not", post("/v1/sessions", `{"ttl":10}`), "HTTP 400 invalid", `"ttl"`},
+		{"an unknown field", post("/v1/sessions", `{"ttl":10}`), "HTTP 400 invalid", `"ttl"`},
 		{"converting what is not held", post("/v1/locks/rooms/acquire", `{"converts":"99999900000000000000000001"}`), "HTTP 404 not_held", "nothing was changed"},
 		{"a lock as a semaphore", post("/v1/locks/before/acquire", `{"mode":"permits","permits":1,"limit":4,"max_hold_ms":1000}`),
 			"HTTP 409 kind_conflict", "use another name"},
@@ -208,7 +206,7 @@ func badHTTP(c *cluster) []refusal {
 	}
 }
 
-// Grants that have ended.
+// badGrants returns uses of grants that have ended.
 func badGrants(c *cluster) []refusal {
 	return []refusal{
 		{"releasing one that was lost", c.releaseEnded, "lost", "check the token at the resource"},
@@ -217,7 +215,7 @@ func badGrants(c *cluster) []refusal {
 	}
 }
 
-// client returns a client that is closed with the test.
+// client returns a client that is closed when the test ends.
 func (c *cluster) client(t *testing.T) *lockapi.Client {
 	t.Helper()
 	client, err := lockapi.Open(t.Context(), "lockd://"+c.endpoints(), lockapi.Options{})
@@ -228,14 +226,14 @@ func (c *cluster) client(t *testing.T) *lockapi.Client {
 	return client
 }
 
-// ended returns a grant whose MaxHold has passed. The client believes in it for half a
-// second only. If its answer takes longer, as on a busy machine or during an election,
-// the grant is lost at once, and another is acquired.
+// ended returns a grant whose MaxHold has passed. Its local lease lasts only half a second. If the
+// response takes longer, as on a busy host or during an election, the grant is lost immediately and
+// ended tries again.
 func (c *cluster) ended(t *testing.T) *lockapi.Grant {
 	t.Helper()
 	m := c.client(t).Mutex("fenced").WithMaxHold(1500 * time.Millisecond)
 	var g *lockapi.Grant
-	eventually(t, "a grant whose answer comes in time", func() (inTime bool) {
+	eventually(t, "a grant whose response arrives in time", func() (inTime bool) {
 		var err error
 		if g, err = m.Acquire(t.Context()); err != nil && !errors.Is(err, lockapi.ErrLost) {
 			t.Fatal(err)
@@ -268,14 +266,13 @@ func (c *cluster) releaseTwice(t *testing.T) (string, string) {
 	return "nil", "it was done before, so nothing is left to be done"
 }
 
-// resource is a script that remembers the greatest token it has seen, as in
-// docs/guarantees.md.
+// resource is a script that remembers the highest token it has seen, as in docs/guarantees.md.
 const resource = `seen=$(cat "$SEEN" 2>/dev/null || echo 0)
 if [ "$LOCKD_TOKEN" -lt "$seen" ]; then echo "resource: token $LOCKD_TOKEN is older than $seen: not written" >&2; exit 1; fi
 echo "$LOCKD_TOKEN" > "$SEEN"`
 
-// A former holder of the lock writes after its successor has written. lockd is not
-// asked, and cannot stop it; the resource refuses it.
+// A former holder writes after its successor. lockd is not involved and cannot stop it, but the
+// resource rejects the write.
 func (c *cluster) staleToken(t *testing.T) (string, string) {
 	seen := filepath.Join(t.TempDir(), "seen")
 	early := c.ended(t)

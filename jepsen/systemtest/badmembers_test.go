@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// badMembers are changes of the members that are refused. key is the file with the cluster's key.
+// badMembers returns membership changes that must be rejected. key is the cluster key file.
 func badMembers(t *testing.T, c *cluster, key string) []refusal {
 	members := func(args ...string) func(*testing.T) (string, string) {
 		return c.unchanged(command(append([]string{"members", "--endpoints", c.endpoints()}, args...)...))
@@ -22,7 +22,7 @@ func badMembers(t *testing.T, c *cluster, key string) []refusal {
 		{"removing an unknown id", members("remove", "n9"), "exit 1", `no member is named "n9": the members are n1, n2, n3`},
 		{"promoting an unknown id", members("promote", "n9"), "exit 1", `no member is named "n9"`},
 		{"replacing an unknown id", members("replace", "n9", "n4", address(2)), "exit 1", `no member is named "n9"`},
-		{"handing over to an unknown id", members("transfer", "--to", "n9"), "exit 1", `no member is named "n9"`},
+		{"transferring leadership to an unknown id", members("transfer", "--to", "n9"), "exit 1", `no member is named "n9"`},
 		{"promoting a voter", members("promote", "n1"), "exit 1", "is already a voter"},
 		{"adding a member", members("add", "n1", address(2)), "exit 1", "is already a member"},
 		{"adding a member's address", members("add", "n4", follower.listen), "exit 1", "cannot share an address"},
@@ -35,7 +35,7 @@ func badMembers(t *testing.T, c *cluster, key string) []refusal {
 	}
 }
 
-// unchanged wants the members to be the same after an input.
+// unchanged wraps an input to check that it does not change the membership.
 func (c *cluster) unchanged(try func(*testing.T) (string, string)) func(*testing.T) (string, string) {
 	list := func(t *testing.T) string {
 		var s status
@@ -52,13 +52,13 @@ func (c *cluster) unchanged(try func(*testing.T) (string, string)) func(*testing
 	}
 }
 
-// withoutLeader asks a node that waits for the others.
+// withoutLeader sends a change to a node that is still waiting for its peers.
 func withoutLeader(address string) func(*testing.T) (string, string) {
 	return func(t *testing.T) (string, string) {
 		n := &node{t: t, id: "n1", listen: address, args: []string{"--node-id", "n1", "--data-dir", filepath.Join(t.TempDir(), "data"),
 			"--listen", address, "--join", "127.0.0.1:1", "--bootstrap-expect", "3"}}
 		n.boot()
-		eventually(t, "it answers", func() bool { return query(new(status), "status", "--endpoints", address) == nil })
+		eventually(t, "it responds", func() bool { return query(new(status), "status", "--endpoints", address) == nil })
 		return command("members", "--endpoints", address, "--timeout", "5s", "remove", "n2")(t)
 	}
 }

@@ -18,14 +18,14 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// A node is one `lockd serve`, through its restarts.
+// A node is one `lockd serve`, across restarts.
 type node struct {
 	*process
 	t      *testing.T
 	id     string
 	listen string // where clients and nodes reach it
 	prefix []string
-	// program is the build that it runs; "" is the present one.
+	// program is the binary to run; "" for the current build.
 	program string
 	args    []string
 	logs    []*output // of all its processes
@@ -39,7 +39,7 @@ func (n *node) boot() {
 	n.logs = append(n.logs, &n.process.log)
 }
 
-// logged counts the lines with a text in the logs of all its processes.
+// logged counts the occurrences of text in the logs of all its processes.
 func (n *node) logged(text string) int {
 	count := 0
 	for _, log := range n.logs {
@@ -54,15 +54,14 @@ type cluster struct {
 	nodes []*node
 }
 
-// Tests run side by side, so that each gets ports which no other has had.
+// Tests run in parallel, so ports are never reused.
 var (
 	firstPort  = 20000 + 2*rand.IntN(2000)
 	portsGiven atomic.Int64
 )
 
-// freePorts returns free ports. The port above each is free too, for gossip. Both are
-// below those that the kernel gives to outgoing connections, so that they are still
-// free when a node starts again.
+// freePorts returns unused ports below the ephemeral range, so that they are still free when a node
+// restarts. The next port after each is also free, for gossip.
 func freePorts(t *testing.T, n int) []int {
 	t.Helper()
 	var ports []int
@@ -132,7 +131,7 @@ func (c *cluster) endpoints() string {
 	return strings.Join(all, ",")
 }
 
-// leader waits until a running node knows a leader that runs, and returns it.
+// leader waits until a running node reports a running leader, and returns it.
 func (c *cluster) leader() *node {
 	c.t.Helper()
 	var found *node
@@ -185,13 +184,13 @@ func (c *cluster) run(args ...string) *process {
 	return start(c.t, exec.Command(binary, append([]string{"run", "--endpoints", c.endpoints()}, args...)...))
 }
 
-// awaitReady waits until a node says that it is ready.
+// awaitReady waits until a node reports that it is ready.
 func awaitReady(t *testing.T, node *process) {
 	t.Helper()
 	eventually(t, "the node is ready", func() bool { return strings.Contains(node.out.String(), "ready node=") })
 }
 
-// longNames returns as many names as an acquire may have, each as long as it may be.
+// longNames returns the maximum number of names for an acquire, each of maximum length.
 func longNames(prefix string) (names []lockapi.LockSpec) {
 	for i := range fsm.SpecsMax {
 		name := fmt.Sprint(prefix, i)

@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// A trial is a cluster, the flags with which clients reach it, and the faults that are
-// injected while they work.
+// A trial is a cluster, the flags for its clients, and the faults to inject while they run.
 type trial struct {
 	c           *cluster
 	clientFlags []string
@@ -16,15 +15,14 @@ type trial struct {
 	after       func()
 }
 
-// trials are the faults that no workload may notice.
+// trials are the faults that every workload must survive.
 var trials = map[string]func(t *testing.T) trial{
 	"leaders die":        killLeaders,
 	"installed snapshot": installedSnapshot,
 	"resets":             resets,
 }
 
-// TestCounter runs each kind of lock under each of the faults. Each must exclude as it
-// should, and no run may fail.
+// TestCounter runs each kind of lock under each fault. Exclusion must hold, and no run may fail.
 func TestCounter(t *testing.T) {
 	for _, workload := range workloads {
 		for name, prepare := range trials {
@@ -40,8 +38,8 @@ func TestCounter(t *testing.T) {
 	}
 }
 
-// killLeaders kills the leader at a quarter and at a half of the work, and restarts it
-// a second later.
+// killLeaders kills the leader a quarter and half of the way through, and restarts it a second
+// later.
 func killLeaders(t *testing.T) trial {
 	c := startCluster(t)
 	faults := func(progress func() int) { killLeaderTwice(c, progress) }

@@ -8,8 +8,9 @@ import (
 	"testing"
 )
 
-// Three machines start the same job, each when it has ended on the one before, as their clocks have it. It runs once, and the others say nothing, or cron
-// would send a mail. The same holds if the machine that has the job dies.
+// Three hosts start the same job in turn, as if their clocks were skewed. It runs once, and the
+// other hosts print nothing, because cron would send mail. This holds even if the host that runs
+// the job dies.
 func TestCronOnSeveralMachines(t *testing.T) {
 	c := startCluster(t)
 	sent := filepath.Join(t.TempDir(), "sent")

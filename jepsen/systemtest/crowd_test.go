@@ -19,18 +19,19 @@ import (
 const (
 	crowdClients = 64
 	crowdNames   = 8
-	// crowdWork is how long a holder works: without it, the clients would only measure this machine.
+	// crowdWork is how long a holder works. Without it, the clients would only measure this host.
 	crowdWork = 2 * time.Millisecond
 )
 
-// A crowd is clients, each with a connection and a session of its own, that acquire and release all the time. Whatever happens to the
-// nodes, no call may fail, no session may end, and no two clients may have one lock.
+// A crowd is a set of clients, each with its own connection and session, that continuously acquire
+// and release. Whatever happens to the nodes, no call may fail, no session may end, and no lock may
+// have two holders.
 type crowd struct {
 	t       *testing.T
 	clients []*lockapi.Client
 	locks   [crowdNames]guarded
 	log     output
-	calls   context.Context // of all calls; it ends only when the test has failed
+	calls   context.Context // for all calls; canceled only if the test fails
 	stop    context.CancelFunc
 	done    sync.WaitGroup
 	grants  atomic.Int64
@@ -41,14 +42,14 @@ type crowd struct {
 	failed int
 }
 
-// guarded is what one lock protects. A holder reads both fields, works, and writes them.
+// guarded is the data that one lock protects. A holder reads both fields, works, and writes them.
 type guarded struct {
 	writes atomic.Int64
 	token  atomic.Uint64
 	grants atomic.Int64 // counted without the lock
 }
 
-// startCrowd starts the clients. They know only the endpoints that the cluster has now.
+// startCrowd starts the clients with the cluster's current endpoints.
 func startCrowd(c *cluster) *crowd {
 	t := c.t
 	t.Helper()
@@ -61,7 +62,7 @@ func startCrowd(c *cluster) *crowd {
 	for i := range crowdClients {
 		url := "lockd://" + c.endpoints()
 		if i%2 == 1 {
-			url += "?spread=1" // with any node, not only the leader
+			url += "?spread=1" // use any node, not only the leader
 		}
 		client, err := lockapi.Open(ctx, url, lockapi.Options{Label: fmt.Sprint("client", i), Logger: log.With("client", i)})
 		if err != nil {
@@ -86,7 +87,7 @@ func startCrowd(c *cluster) *crowd {
 	return k
 }
 
-// turn is one acquire, the work, and one release. It has no timeout: the library must get it done.
+// turn acquires, works and releases. It has no timeout: the library must see it through.
 func (k *crowd) turn(client *lockapi.Client, name int) {
 	session := client.Session()
 	grant, err := client.Mutex(fmt.Sprint("crowd", name)).Acquire(k.calls)
@@ -121,7 +122,7 @@ func (k *crowd) granted() {
 	k.gap, k.last = max(k.gap, now.Sub(k.last)), now
 }
 
-// fail notes an error. Only the first ones are printed.
+// fail records an error. Only the first few are printed.
 func (k *crowd) fail(format string, args ...any) {
 	if k.calls.Err() != nil {
 		return
@@ -135,7 +136,8 @@ func (k *crowd) fail(format string, args ...any) {
 	}
 }
 
-// during does something to the cluster, waits until every name was granted again, and says how long nobody was granted anything.
+// during runs do, waits until every lock has been granted again, and logs the longest gap between
+// grants.
 func (k *crowd) during(what string, do func()) {
 	k.t.Helper()
 	k.mu.Lock()
@@ -170,7 +172,7 @@ func (k *crowd) awaitGrants() {
 	})
 }
 
-// end stops the clients, and wants every write to be there.
+// end stops the clients and checks that no write was lost.
 func (k *crowd) end() {
 	k.t.Helper()
 	k.stop()

@@ -12,8 +12,9 @@ import (
 	"testing"
 )
 
-// Each part of what a node keeps, but raft.db, which is mended from its copy, is damaged on one node of a cluster: a bit is flipped, or the file is cut.
-// The node refuses to start and says what to do. The others go on.
+// Each of a node's files is corrupted in turn, by a bit flip or truncation, except raft.db, which
+// is repaired from its copy. The node refuses to start and names the remedy, and the other nodes
+// keep serving.
 func TestDamagedNode(t *testing.T) {
 	c := startCluster(t, "--snapshot-interval", "100ms", "--trailing-logs", "1")
 	bad, client := c.followers()[0], openClient(t, c)
@@ -42,7 +43,7 @@ func TestDamagedNode(t *testing.T) {
 	flip := func(at int) func([]byte) []byte {
 		return func(b []byte) []byte { b[at] ^= 4; return b }
 	}
-	flipTerm := func(b []byte) []byte { // in each record of term and vote
+	flipTerm := func(b []byte) []byte { // in each term and vote record
 		magic := []byte("lockdvot")
 		for at := bytes.Index(b, magic); at >= 0; {
 			b[at+40] ^= 4
@@ -73,7 +74,7 @@ func TestDamagedNode(t *testing.T) {
 				t.Fatal(found, err)
 			}
 			sound := map[string][]byte{}
-			for _, path := range found { // with one sound snapshot and enough of the log, a node can go on
+			for _, path := range found { // all of them: one good snapshot plus the log would suffice
 				sound[path] = []byte(readFile(t, path))
 				if err := os.WriteFile(path, d.spoil(bytes.Clone(sound[path])), 0o600); err != nil {
 					t.Fatal(err)
@@ -99,7 +100,7 @@ func TestDamagedNode(t *testing.T) {
 	if code := bad.wait(t); code != 0 {
 		t.Fatalf("exit %d", code)
 	}
-	// It comes back by what the refusals advise.
+	// Recover the node as the error messages advise.
 	if err := os.RemoveAll(bad.dataDir()); err != nil {
 		t.Fatal(err)
 	}

@@ -16,9 +16,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// Nodes with a low limit of open files have hundreds of idle connections. They still
-// write further segments of their logs, take snapshots and accept clients, and one that
-// is restarted comes back. At the start they log that the limit is low.
+// Nodes with a low open file limit face hundreds of idle connections. They still create log
+// segments, take snapshots, accept clients and survive a restart. They log the low limit at
+// startup.
 func TestFewDescriptors(t *testing.T) {
 	t.Parallel()
 	c := prepareCluster(t, "--snapshot-bytes", fmt.Sprint(24<<20))
@@ -29,7 +29,7 @@ func TestFewDescriptors(t *testing.T) {
 	for _, n := range c.nodes {
 		awaitReady(t, n.process)
 		if n.logged("the open file limit restricts") != 1 {
-			t.Errorf("%s does not say that it may have few files open", n.id)
+			t.Errorf("%s did not log its low open file limit", n.id)
 		}
 		openIdleConnections(t, n.listen)
 		openIdleConnections(t, gossipOf(t, n.listen))
@@ -59,7 +59,7 @@ func TestFewDescriptors(t *testing.T) {
 			}
 		}
 	}
-	// segment reports whether all nodes have a segment of their logs with that number.
+	// segment reports whether every node has reached that log segment.
 	segment := func(number int) func() bool {
 		return func() bool {
 			for _, n := range c.nodes {

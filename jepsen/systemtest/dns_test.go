@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A nameServer knows the IPv4 addresses of names, and answers in the same way until told otherwise.
+// A nameServer is a DNS server for a settable map of names to IPv4 addresses.
 type nameServer struct {
 	mu    sync.Mutex // guards the field below
 	names map[string]string
@@ -25,7 +25,7 @@ func (s *nameServer) set(names map[string]string) {
 	s.names = names
 }
 
-// serveNames starts a name server on a host, which all hosts ask.
+// serveNames starts a DNS server on a host, and makes all hosts use it.
 func (w *network) serveNames(host int, search string) *nameServer {
 	w.t.Helper()
 	s := new(nameServer)
@@ -45,7 +45,8 @@ func (w *network) serveNames(host int, search string) *nameServer {
 	return s
 }
 
-// answer returns the response to a query with one question, as the resolver of Go sends it (RFC 1035, section 4).
+// answer returns the response to a single-question query, as Go's resolver sends it (RFC 1035,
+// section 4).
 func (s *nameServer) answer(query []byte) []byte {
 	const header, typeA, nxDomain = 12, 1, 3
 	end := header + bytes.IndexByte(query[header:], 0) + 1 // of the name
@@ -61,7 +62,7 @@ func (s *nameServer) answer(query []byte) []byte {
 	case !known:
 		response[3] |= nxDomain
 	case query[end] == 0 && query[end+1] == typeA:
-		response[7] = 1 // answer: a pointer to the name, A, IN, no time to live
+		response[7] = 1 // one record: a pointer to the name, A, IN, TTL 0
 		response = append(response, 0xc0, header, 0, typeA, 0, 1, 0, 0, 0, 0, 0, 4)
 		response = append(response, net.ParseIP(address).To4()...)
 	}
@@ -73,7 +74,7 @@ func (w *network) listenUDP(host int, address string) (conn net.PacketConn) {
 	w.t.Helper()
 	opened := make(chan error)
 	go func() {
-		runtime.LockOSThread() // for ever: the thread ends with the goroutine
+		runtime.LockOSThread() // never unlocked, so the thread exits with the goroutine
 		fd, err := unix.Open(filepath.Join("/run/netns", w.host(host)), unix.O_RDONLY|unix.O_CLOEXEC, 0)
 		if err == nil {
 			err = unix.Setns(fd, unix.CLONE_NEWNET)

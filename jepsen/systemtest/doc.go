@@ -1,9 +1,8 @@
-// Package systemtest runs real lockd processes and injects the faults of real machines:
-// processes are killed, paused and restarted, networks are partitioned, and connections
-// are reset. Its tests need root (for network namespaces) and Debian's iproute2 and
-// nftables; `make test-system` runs them. They are behind the build tag `system`, so
-// that plain `go test ./...` needs neither.
+// Package systemtest runs real lockd processes under real faults: kills, pauses, restarts, network
+// partitions and connection resets. The tests need root (for network namespaces), iproute2 and
+// nftables. They are behind the build tag `system`, so `go test ./...` needs none of that. Run them
+// with `make test-system`.
 //
-// Times that a test measures are logged, not asserted, since machines are noisy. The
-// tests assert order and outcome, and lower bounds that safety needs.
+// Measured times are logged instead of asserted, because hosts are noisy. The tests assert order,
+// outcomes, and the lower bounds that safety requires.
 package systemtest

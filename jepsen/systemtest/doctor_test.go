@@ -15,7 +15,8 @@ import (
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
-// Something happens to each node of a cluster, and lockd doctor says what, the most dangerous first. What is mended it does not say any more.
+// Each node develops a problem, and lockd doctor reports them, most serious first. A problem that
+// has been fixed is no longer reported.
 func TestDoctor(t *testing.T) {
 	c := startSecureCluster(t)
 	says := func() (checks []string) {
@@ -24,12 +25,12 @@ func TestDoctor(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		defer cancel()
-		out, _ := lockd(ctx, "doctor", "--json", "--endpoints", c.endpoints()) // it has an exit code of its own if there is any
+		out, _ := lockd(ctx, "doctor", "--json", "--endpoints", c.endpoints()) // it exits nonzero if there are findings
 		if err := json.Unmarshal([]byte(out), &r); err != nil {
-			return []string{"no answer"}
+			return []string{"no response"}
 		}
 		for _, f := range r.Findings {
-			if f.Check != "lag" { // for as long as a node is behind
+			if f.Check != "lag" { // transient while a node catches up
 				checks = append(checks, strings.TrimSpace(f.Check+" "+f.Node))
 			}
 		}
@@ -47,11 +48,11 @@ func TestDoctor(t *testing.T) {
 		n.boot()
 		awaitReady(t, n.process)
 	}
-	for _, n := range c.nodes { // whoever runs the test may have less
+	for _, n := range c.nodes { // the test's own limit might be lower
 		n.prefix = []string{"sh", "-c", `ulimit -n 20000 && exec "$0" "$@"`}
 		again(n)
 	}
-	await("a cluster that is well")
+	await("a healthy cluster")
 
 	one, two, three := c.nodes[0], c.nodes[1], c.nodes[2]
 	now := time.Now()

@@ -29,15 +29,15 @@ func holdLocks(c *cluster, n int) *heldLocks {
 		name := fmt.Sprintf("kept%d", i)
 		holder, _, release := c.holdingRun(name, electionTTL.String())
 		waiter := c.run("--ttl", electionTTL.String(), name, "--", "true")
-		eventually(c.t, "somebody waits for "+name, func() bool { return len(c.show(name).Waiters) == 1 })
+		eventually(c.t, "a client waits for "+name, func() bool { return len(c.show(name).Waiters) == 1 })
 		k.names, k.before = append(k.names, name), append(k.before, c.show(name))
 		k.holders, k.waiters, k.release = append(k.holders, holder), append(k.waiters, waiter), append(k.release, release)
 	}
 	return k
 }
 
-// check wants the same sessions, tokens and places as at the beginning, and then ends
-// all clients.
+// check verifies that sessions, tokens and queue positions are unchanged, and then ends all
+// clients.
 func (k *heldLocks) check() {
 	t := k.c.t
 	t.Helper()
@@ -57,7 +57,7 @@ func (k *heldLocks) check() {
 	}
 }
 
-// An election every half TTL for two minutes costs no session.
+// No session is lost when there is an election every half TTL for two minutes.
 func TestElectionsEveryHalfTTL(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := startCluster(t)
@@ -75,8 +75,8 @@ func TestElectionsEveryHalfTTL(t *testing.T) {
 	t.Logf("%d elections; %d sessions, none lost", elections, 2*len(k.names))
 }
 
-// A leader that is paused for one and a half TTL costs no session: clients use the
-// other nodes.
+// No session is lost when the leader is paused for one and a half TTLs: clients use the other
+// nodes.
 func TestStoppedLeaderCostsNoSession(t *testing.T) {
 	c := startCluster(t)
 	k := holdLocks(c, 6)
@@ -104,7 +104,7 @@ func TestStoppedLeaderCostsNoSession(t *testing.T) {
 	t.Logf("%d runs meanwhile; %d sessions, none lost", worked, 2*len(k.names))
 }
 
-// An election neither shortens a running TTL nor starts it again.
+// An election neither shortens nor restarts a running TTL.
 func TestTTLAcrossElection(t *testing.T) {
 	t.Parallel() // it mostly waits
 	const ttl = 12 * time.Second
@@ -132,7 +132,7 @@ func TestTTLAcrossElection(t *testing.T) {
 			t.Errorf("granted %v too early", -late)
 		}
 		if late > ttl*3/4 {
-			t.Errorf("granted %v too late: the TTL was begun again", late)
+			t.Errorf("granted %v too late: the TTL was restarted", late)
 		}
 		leader.boot()
 		holder.kill()
@@ -140,7 +140,7 @@ func TestTTLAcrossElection(t *testing.T) {
 	}
 }
 
-// alive returns how many nodes the leader hears from.
+// alive returns the number of nodes that the leader reports as alive.
 func (c *cluster) alive() int {
 	var s status
 	if query(&s, "status", "--endpoints", c.endpoints()) != nil {
@@ -155,7 +155,7 @@ func (c *cluster) alive() int {
 	return n
 }
 
-// expiresIn returns when a hold ends if it is not renewed.
+// expiresIn returns the time until a hold expires if it is not renewed.
 func (c *cluster) expiresIn(name string) time.Duration {
 	c.t.Helper()
 	var s struct {

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// Three processes of examples/embed form a cluster, and exclude each other: each
-// increments the number in a file 25 times.
+// Three processes of examples/embed form a cluster, and each increments a counter file 25 times
+// under a lock.
 func TestEmbeddedNodes(t *testing.T) {
 	dir := t.TempDir()
 	program := filepath.Join(dir, "embed")

@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// startSingleNode starts a cluster of one node, and waits until it is ready.
+// startSingleNode starts a single-node cluster and waits until it is ready.
 func startSingleNode(t *testing.T, address string, flags ...string) *node {
 	t.Helper()
 	n := &node{t: t, id: "n1", listen: address, args: append([]string{"--node-id", "n1", "--data-dir", filepath.Join(t.TempDir(), "data"),
@@ -23,7 +23,7 @@ func startSingleNode(t *testing.T, address string, flags ...string) *node {
 	return n
 }
 
-// Clients have the endpoints of three clusters of one. None gets a lock, and each says
+// Clients are given the endpoints of three separate clusters. None gets a lock, and each reports
 // which endpoint belongs to which cluster.
 func TestEndpointsOfSeveralClusters(t *testing.T) {
 	c := &cluster{t: t}
@@ -52,7 +52,7 @@ func TestEndpointsOfSeveralClusters(t *testing.T) {
 			}
 		}
 		if text, err := os.ReadFile(inside); err == nil {
-			t.Fatalf("somebody held the lock: %q", text)
+			t.Fatalf("a client held the lock: %q", text)
 		}
 	}
 	for _, look := range [][]string{{"status"}, {"ls"}, {"show", "x"}, {"members"}} {
@@ -63,8 +63,8 @@ func TestEndpointsOfSeveralClusters(t *testing.T) {
 	}
 }
 
-// A name has several addresses, the first of which does not answer. Clients find
-// another, and so do nodes that form a cluster by it.
+// A name has several addresses, and the first does not respond. Both clients and bootstrapping
+// nodes fall back to another.
 func TestNameWithAMuteAddress(t *testing.T) {
 	w := newNetwork(t, 5)
 	dir := t.TempDir()
@@ -102,7 +102,7 @@ func TestNameWithAMuteAddress(t *testing.T) {
 	c.nodes[0].signal(syscall.SIGCONT)
 }
 
-// Lists of IPv6 addresses, and mixed ones.
+// Endpoint lists can contain IPv6 addresses, or a mix of IPv4 and IPv6.
 func TestEndpointsOfIPv6(t *testing.T) {
 	port := freePorts(t, 2)
 	n := startSingleNode(t, fmt.Sprintf("[::1]:%d", port[0]))

@@ -16,7 +16,7 @@ import (
 	"testing"
 )
 
-// startNode starts a cluster of one node.
+// startNode starts a single-node cluster.
 func startNode(t *testing.T, flags ...string) *node {
 	t.Helper()
 	n := &node{t: t, id: "n1", listen: net.JoinHostPort("127.0.0.1", strconv.Itoa(freePorts(t, 1)[0]))}
@@ -28,10 +28,10 @@ func startNode(t *testing.T, flags ...string) *node {
 	return n
 }
 
-// key is a key or a name as etcd's API has it in JSON.
+// key encodes a key or name for etcd's JSON API.
 func key(text string) string { return base64.StdEncoding.EncodeToString([]byte(text)) }
 
-// etcdLease makes a lease, as a client of etcd.
+// etcdLease creates a lease through the etcd API.
 func etcdLease(t *testing.T, n *node, headers ...string) string {
 	t.Helper()
 	status, answer := curl(t, n, "/v3/lease/grant", `{"TTL":60}`, headers...)
@@ -42,8 +42,8 @@ func etcdLease(t *testing.T, n *node, headers ...string) string {
 	return id
 }
 
-// TestEtcdWaysToLock: clients of etcd lock by a key that they make if it does not exist. They ask for that in different ways, and each
-// excludes `lockd run`, whoever is first.
+// etcd clients lock by creating a key if it does not exist. Every way of expressing that excludes
+// `lockd run`, and vice versa.
 func TestEtcdWaysToLock(t *testing.T) {
 	n := startNode(t)
 	for i, c := range []struct{ compare, branch string }{
@@ -56,7 +56,7 @@ func TestEtcdWaysToLock(t *testing.T) {
 		{`"target":"CREATE","result":"NOT_EQUAL","create_revision":"0"`, "failure"},
 		{`"target":"VALUE","result":"EQUAL","value":"eA=="`, "failure"},
 	} {
-		// lock tells whether a client of etcd has made the key.
+		// lock reports whether an etcd client created the key.
 		lock := func(name string) (made bool, lease string) {
 			t.Helper()
 			lease = etcdLease(t, n)
@@ -73,20 +73,20 @@ func TestEtcdWaysToLock(t *testing.T) {
 		if _, code := tried(t, func() *process {
 			return start(t, exec.Command(binary, "run", "--endpoints", n.listen, "--wait", "0", name, "--", "true"))
 		}); code != 75 {
-			t.Errorf("%s: `lockd run` ends with %d while a client of etcd has the lock", c.compare, code)
+			t.Errorf("%s: `lockd run` ends with %d while an etcd client holds the lock", c.compare, code)
 		}
 		curl(t, n, "/v3/lease/revoke", fmt.Sprintf(`{"ID":%q}`, lease))
 		holder := start(t, exec.Command(binary, "run", "--endpoints", n.listen, name, "--", "sh", "-c", "echo held; exec sleep 600"))
 		eventually(t, "`lockd run` has the lock", func() bool { return holder.out.String() != "" })
 		if made, _ := lock(name); made {
-			t.Errorf("%s: a client of etcd has the lock of `lockd run`", c.compare)
+			t.Errorf("%s: an etcd client got the lock of `lockd run`", c.compare)
 		}
 		holder.kill()
 	}
 }
 
-// twoClients returns the flags for a policy in which alice may lock "jobs", and bob only names that begin with jobs/6, as the keys of
-// alice's lock do; and the headers by which they are known.
+// twoClients returns the flags for a policy, and the two identities' headers. alice may lock
+// "jobs". bob may use only names that start with jobs/6 or jobs/7, as the keys of alice's lock do.
 func twoClients(t *testing.T) (flags []string, alice, bob string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -113,15 +113,15 @@ func twoClients(t *testing.T) (flags []string, alice, bob string) {
 	return []string{"--policy", policy}, alice, bob
 }
 
-// keyExists tells whether a client sees a key.
+// keyExists reports whether a client sees a key.
 func keyExists(t *testing.T, n *node, name, header string) bool {
 	t.Helper()
 	_, answer := curl(t, n, "/v3/kv/range", fmt.Sprintf(`{"key":%q}`, key(name)), header)
 	return answer["kvs"] != nil
 }
 
-// TestEtcdRightsOfALock: who may not lock a name can neither end nor prolong the lock of somebody else there, although he may change keys
-// that are spelled as those of the lock.
+// A client without rights on a lock can neither end nor extend another client's hold, even if it
+// has rights on keys with the same names as the lock's keys.
 func TestEtcdRightsOfALock(t *testing.T) {
 	flags, alice, bob := twoClients(t)
 	n := startNode(t, flags...)
@@ -135,7 +135,7 @@ func TestEtcdRightsOfALock(t *testing.T) {
 		t.Fatalf("alice does not get the lock: %s %v", status, answer)
 	}
 	if status, answer := curl(t, n, "/v3/kv/put", fmt.Sprintf(`{"key":%q,"lease":%q}`, key(decimal), lease), alice); status == "200" {
-		t.Logf("alice has a second place: %v", answer)
+		t.Logf("alice has a second queue position: %v", answer)
 	}
 	for _, c := range []struct{ path, body string }{
 		{"/v3/lock/unlock", fmt.Sprintf(`{"key":%q}`, key(place))},
@@ -162,7 +162,7 @@ func TestEtcdRightsOfALock(t *testing.T) {
 	}
 }
 
-// TestEtcdRightsAtANodeThatIsBehind: a node that has not heard of a lock yet does not let anybody end it.
+// A node that has not yet learned of a lock does not let an unauthorized client end it.
 func TestEtcdRightsAtANodeThatIsBehind(t *testing.T) {
 	flags, alice, bob := twoClients(t)
 	c := startCluster(t, flags...)

@@ -17,20 +17,19 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/console"
 )
 
-// roundsEnv is the variable that says how often tests try to produce two holders.
+// roundsEnv names the variable that sets how many times tests try to produce two holders.
 const (
 	roundsEnv     = "SYSTEMTEST_ROUNDS"
 	roundsDefault = 4
-	// roundsAtOnce is how many rounds run at a time: most of a round is waiting for a TTL.
+	// roundsAtOnce is the number of concurrent rounds. A round mostly waits for a TTL.
 	roundsAtOnce = 8
 )
 
-// shortTTL is the TTL of holders that are to lose their lock.
+// shortTTL is the TTL for holders that are meant to lose their lock.
 const shortTTL = "5s"
 
-// An overlapRound has a holder and a next holder, which both write their tokens to one
-// file as long as they run. If they ever ran at one time, an older token would follow a
-// newer one.
+// An overlapRound has two successive holders, which both keep appending their tokens to one file.
+// If they ever overlap, an older token follows a newer one.
 type overlapRound struct {
 	*testing.T
 	c   *cluster
@@ -38,7 +37,7 @@ type overlapRound struct {
 	dir string
 }
 
-// roundsAsked returns how many rounds to run: as roundsEnv says, or the usual number.
+// roundsAsked returns the number of rounds from roundsEnv, or usual if it is unset.
 func roundsAsked(t *testing.T, usual int) int {
 	t.Helper()
 	if asked := os.Getenv(roundsEnv); asked != "" {
@@ -47,7 +46,7 @@ func roundsAsked(t *testing.T, usual int) int {
 	return usual
 }
 
-// runRounds runs a test as often as roundsAsked says, several rounds at a time.
+// runRounds runs test for roundsAsked rounds, several at a time.
 func runRounds(t *testing.T, test func(r *overlapRound)) {
 	rounds := roundsAsked(t, roundsDefault)
 	c := startCluster(t)
@@ -69,7 +68,7 @@ func runRounds(t *testing.T, test func(r *overlapRound)) {
 	})
 }
 
-// sharedDir returns a directory to which every user may write.
+// sharedDir returns a world-writable directory.
 func sharedDir(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "beside")
@@ -89,7 +88,7 @@ func (r *overlapRound) name() string {
 func (r *overlapRound) log() string { return filepath.Join(r.dir, "log") }
 func (r *overlapRound) pid() string { return filepath.Join(r.dir, "pid") }
 
-// write is a shell loop that writes its token as fast as it can.
+// write returns a shell loop that writes its token as fast as it can.
 func (r *overlapRound) write() string { return "while :; do echo $LOCKD_TOKEN >>" + r.log() + "; done" }
 
 // startNext starts the next holder, which writes for a moment and ends.
@@ -118,7 +117,7 @@ func (r *overlapRound) tokens() []uint64 {
 	return all
 }
 
-// check wants both holders to have written, and the first never after the second.
+// check verifies that both holders wrote, and that the first never wrote after the second.
 func (r *overlapRound) check() {
 	var holders []uint64
 	for i, token := range r.tokens() {
@@ -135,9 +134,8 @@ func (r *overlapRound) check() {
 	}
 }
 
-// A pager takes keys while the command writes; the job is stopped for longer than its
-// TTL, and continued. The command must never write while the next holder does, whatever
-// the shape of the job.
+// Either a pager reads keys while the command writes, or the job is stopped for longer than its TTL
+// and resumed. Whatever the job's shape, the command must never write while the next holder does.
 func TestTerminalExclusion(t *testing.T) {
 	t.Parallel()
 	runRounds(t, func(r *overlapRound) {
@@ -159,7 +157,7 @@ func TestTerminalExclusion(t *testing.T) {
 			r.Errorf("the next one exits %d", code)
 		}
 		c.Type("fg\n")
-		r.await("nobody holds", func() bool { return len(r.c.show(r.name()).Holders) == 0 })
+		r.await("the lock is free", func() bool { return len(r.c.show(r.name()).Holders) == 0 })
 	})
 }
 
@@ -185,8 +183,8 @@ func (r *overlapRound) pager(c *console.Console, runner string) {
 	}
 }
 
-// A signal ends a command whose children ignore it. The lock is released only when all
-// of them have ended.
+// A signal ends a command whose children ignore it. The lock is released only after all of them
+// have exited.
 func TestSignalExclusion(t *testing.T) {
 	signals := []syscall.Signal{unix.SIGINT, unix.SIGTERM, unix.SIGHUP, unix.SIGQUIT, unix.SIGABRT, unix.SIGUSR1, unix.SIGUSR2, unix.SIGALRM}
 	runRounds(t, func(r *overlapRound) {
@@ -202,7 +200,7 @@ func TestSignalExclusion(t *testing.T) {
 		next := r.startNext()
 		r.await("the next one waits", func() bool { return len(r.c.show(r.name()).Waiters) == 1 })
 		holder.signal(sig)
-		holder.signal(unix.SIGCONT) // where somebody has stopped the command
+		holder.signal(unix.SIGCONT) // in case the command is stopped
 		if code := next.wait(r.T); code != 0 {
 			r.Errorf("the next one exits %d", code)
 		}
@@ -212,8 +210,8 @@ func TestSignalExclusion(t *testing.T) {
 	})
 }
 
-// The runner is killed or stopped, and cannot end its command. Its guard ends all that
-// the command has started, before the next holder writes.
+// The runner is killed or stopped and cannot terminate its command. Its guard kills everything that
+// the command started before the next holder writes.
 func TestRunnerExclusion(t *testing.T) {
 	t.Parallel()
 	runRounds(t, func(r *overlapRound) {
@@ -240,10 +238,10 @@ func TestRunnerExclusion(t *testing.T) {
 	})
 }
 
-// nobody is the id of an ordinary user.
-const nobody = 65534
+// unprivileged is the ID of an ordinary user.
+const unprivileged = 65534
 
-// setUID returns a program that any user may run, and that runs a shell as root.
+// setUID returns a set-uid program with which any user can run a shell as root.
 func setUID(t *testing.T, dir string) string {
 	t.Helper()
 	setpriv, err := exec.LookPath("setpriv")
@@ -260,7 +258,7 @@ func setUID(t *testing.T, dir string) string {
 	return path
 }
 
-// runAs starts lockd run of a set-uid command that writes.
+// runAs starts lockd run with a set-uid command that writes.
 func (r *overlapRound) runAs(uid uint32, ttl string) *process {
 	cmd := exec.Command(binary, "run", "--endpoints", r.c.endpoints(), "--ttl", ttl, r.name(), "--",
 		setUID(r.T, r.dir), "--reuid", "0", "sh", "-c", "echo $$ >"+r.pid()+"; "+r.write())
@@ -274,9 +272,8 @@ func (r *overlapRound) command() int {
 	return int(number(r.T, readFile(r.T, r.pid())))
 }
 
-// A signal does not reach a command of another user. The runner says so, and keeps the
-// lock as long as the command runs. If root runs lockd run, the command dies with its
-// runner.
+// Signals cannot reach another user's command. The runner reports that, and keeps the lock while
+// the command runs. If lockd run runs as root, the command dies with it.
 func TestSetUIDExclusion(t *testing.T) {
 	t.Parallel()
 	runRounds(t, func(r *overlapRound) {
@@ -288,15 +285,15 @@ func TestSetUIDExclusion(t *testing.T) {
 			if code := next.wait(r.T); code != 0 {
 				r.Errorf("the next one exits %d", code)
 			}
-			r.await("the command is gone", func() bool { return unix.Kill(command, 0) != nil }) // whoever collects it may be late
+			r.await("the command is gone", func() bool { return unix.Kill(command, 0) != nil }) // reaping can lag
 			return
 		}
-		holder := r.runAs(nobody, shortTTL)
+		holder := r.runAs(unprivileged, shortTTL)
 		command := r.command()
 		defer unix.Kill(-command, unix.SIGKILL)
 		next := r.startNext()
 		holder.signal([]syscall.Signal{unix.SIGTERM, unix.SIGINT, unix.SIGQUIT}[r.n/2%3])
-		r.await("it is told", func() bool { return strings.Contains(holder.log.String(), "does not reach the command") })
+		r.await("it reports that", func() bool { return strings.Contains(holder.log.String(), "does not reach the command") })
 		r.await("a TTL passes", elapsed(shortTTL))
 		if s := r.c.show(r.name()); len(s.Holders) != 1 || len(s.Waiters) != 1 || !holder.running() {
 			r.Errorf("the command runs, %+v", s)

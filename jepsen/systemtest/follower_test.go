@@ -10,7 +10,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// latency returns the median time of an acquire through a node.
+// latency returns the median latency of an acquire through a node.
 func latency(t *testing.T, n *node, name string) time.Duration {
 	t.Helper()
 	client, err := lockapi.Open(t.Context(), "lockd://"+n.listen+"?spread=1", lockapi.Options{})
@@ -34,8 +34,8 @@ func latency(t *testing.T, n *node, name string) time.Duration {
 	return all[len(all)/2]
 }
 
-// The leader returns outcomes over the forward stream, so that a follower need not wait
-// until it learns of the commit (which takes up to 100 ms on an idle cluster).
+// The leader returns outcomes over the forward stream, so a follower does not have to wait to learn
+// of the commit, which takes up to 100 ms on an idle cluster.
 func TestAcquireThroughFollower(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)

@@ -30,8 +30,7 @@ func newNetwork(t *testing.T, hosts int) *network {
 	t.Helper()
 	w := &network{t: t, prefix: fmt.Sprintf("lk%d", time.Now().UnixNano()%100000), hosts: hosts}
 	bridge := w.prefix + "b"
-	// The bridge has a namespace of its own, so that nothing of the host's
-	// network is touched.
+	// The bridge has its own namespace, so the host's network is untouched.
 	must(t, "ip", "netns", "add", bridge)
 	t.Cleanup(func() { must(t, "ip", "netns", "del", bridge) })
 	must(t, "ip", "-n", bridge, "link", "add", "br0", "type", "bridge")
@@ -90,8 +89,8 @@ func (w *network) rules(i int, text string) {
 	}
 }
 
-// Four nodes each expect three, with two different lists of addresses, and start in a
-// partition. After it they form one cluster with one leader.
+// Four nodes, each expecting three, start in a partition with two different join lists. After it
+// heals, they form one cluster with one leader.
 func TestFormationInSplitViews(t *testing.T) {
 	t.Parallel()
 	w := newNetwork(t, 4)
@@ -123,7 +122,7 @@ func TestFormationInSplitViews(t *testing.T) {
 		}
 		return s, err
 	}
-	time.Sleep(5 * time.Second) // in the partition nobody has three
+	time.Sleep(5 * time.Second) // neither side of the partition has three nodes
 	for i := 1; i <= 4; i++ {
 		if s, err := ask(i); err == nil && s.ClusterID != "" {
 			t.Errorf("n%d made a cluster of two: %+v", i, s)
@@ -141,7 +140,7 @@ func TestFormationInSplitViews(t *testing.T) {
 		return ids, leaders
 	}
 	var ids, leaders map[string]int
-	eventually(t, "three nodes are members and know one leader", func() bool { // at an election, they may know two
+	eventually(t, "three nodes are members and know one leader", func() bool { // two during an election
 		ids, leaders = members()
 		return len(ids) > 0 && largest(ids) >= 3 && (len(leaders) == 1 || len(ids) > 1)
 	})
@@ -161,15 +160,15 @@ func largest(counts map[string]int) (largest int) {
 	return largest
 }
 
-// A founder without the other nodes acknowledges nothing: only its own disk would have
-// it.
+// A bootstrap node acknowledges nothing without its peers, because only its own disk would have the
+// entry.
 func TestFounderAloneGrantsNothing(t *testing.T) {
 	c := prepareCluster(t)
 	for _, n := range c.nodes {
 		n.boot()
 	}
 	founder, others := c.nodes[0], c.nodes[1:]
-	eventually(t, "n1 founds the cluster", func() bool { return founder.logged("founds a cluster") > 0 })
+	eventually(t, "n1 bootstraps the cluster", func() bool { return founder.logged("founds a cluster") > 0 })
 	for _, n := range others {
 		n.signal(syscall.SIGKILL)
 	}
@@ -177,7 +176,7 @@ func TestFounderAloneGrantsNothing(t *testing.T) {
 		n.kill()
 	}
 	if code := c.run("--wait", "3s", "early", "--", "true").wait(t); code != 69 && code != 75 {
-		t.Errorf("a run exits %d without a majority", code)
+		t.Errorf("a run exits %d without a quorum", code)
 	}
 	for _, n := range others {
 		n.boot()

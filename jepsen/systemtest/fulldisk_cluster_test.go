@@ -21,9 +21,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// The disk of one node after the other becomes full while a client locks and unlocks. With one full
-// disk the client notices nothing, and another node leads. With two, locks stop. They go on by
-// themselves when there is space again, and nothing is lost.
+// The nodes' disks fill up one at a time while a client locks and unlocks. With one full disk,
+// leadership moves and the client notices nothing. With two, locking stops. It resumes
+// automatically when space is freed, and nothing is lost.
 func TestFullDisks(t *testing.T) {
 	t.Parallel()
 	c := prepareCluster(t, "--log-level", "info")
@@ -69,7 +69,7 @@ func TestFullDisks(t *testing.T) {
 	makeRoomOnSecond := eatDisk(t, disks[second])
 	eventually(t, "the second cannot store more", func() bool { return strings.Contains(says(second), "stores nothing") })
 	before := w.count.Load()
-	time.Sleep(3 * time.Second) // far more than one lock takes; those that were under way may end
+	time.Sleep(3 * time.Second) // let in-flight requests finish
 	during := w.count.Load()
 	time.Sleep(3 * time.Second)
 	if now := w.count.Load(); now != during {
@@ -99,8 +99,7 @@ func TestFullDisks(t *testing.T) {
 	}
 }
 
-// eatDisk takes all space that is or becomes free on a disk, like a program that logs without end,
-// until the returned function gives it back.
+// eatDisk keeps a disk full, like a runaway logger, until the returned function is called.
 func eatDisk(t *testing.T, disk string) (giveBack func()) {
 	t.Helper()
 	file, err := os.Create(filepath.Join(disk, "filler"))
@@ -189,7 +188,7 @@ func startLongWorkload(t *testing.T, c *cluster) *longWorkload {
 	return w
 }
 
-// grants waits for so many further grants.
+// grants waits for n more grants.
 func (w *longWorkload) grants(n int64) {
 	w.t.Helper()
 	until := w.count.Load() + n

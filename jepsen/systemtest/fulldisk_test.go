@@ -16,8 +16,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// A disk has no room for a snapshot. The node goes on, the failed snapshot takes no
-// room, and the next one is taken once there is room.
+// A disk has no room for a snapshot. The node keeps running, the failed snapshot leaves nothing
+// behind, and the next one succeeds once there is room.
 func TestSnapshotOnAFullDisk(t *testing.T) {
 	disk := t.TempDir()
 	must(t, "mount", "-t", "tmpfs", "-o", "size=32m", "tmpfs", disk)
@@ -32,7 +32,7 @@ func TestSnapshotOnAFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close(t.Context())
-	for i := range 8 { // 32 KiB of names each, all of which a snapshot has
+	for i := range 8 { // 32 KiB of names each, which all go into a snapshot
 		if _, err := client.All(longNames(fmt.Sprint(i, "/"))...).Acquire(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -50,9 +50,9 @@ func TestSnapshotOnAFullDisk(t *testing.T) {
 		}
 		return found
 	}
-	// There is a file for a moment, whenever the node tries again.
+	// Each retry briefly creates a file.
 	eventually(t, "nothing is left of it", func() bool { return len(snapshots(".tmp")) == 0 })
-	before := snapshots("[0-9]") // there may be one from before the disk was full
+	before := snapshots("[0-9]") // one might predate the full disk
 	if err := os.Remove(filepath.Join(disk, "filler")); err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +64,7 @@ func TestSnapshotOnAFullDisk(t *testing.T) {
 	}
 }
 
-// fillDisk leaves so many bytes free on a disk.
+// fillDisk fills a disk until left bytes are free.
 func fillDisk(t *testing.T, disk string, left int64) {
 	t.Helper()
 	file, err := os.Create(filepath.Join(disk, "filler"))
@@ -72,7 +72,7 @@ func fillDisk(t *testing.T, disk string, left int64) {
 		t.Fatal(err)
 	}
 	defer file.Close()
-	eventually(t, "the disk is full", func() bool { // the node may write in between
+	eventually(t, "the disk is full", func() bool { // the node can write concurrently
 		var free unix.Statfs_t
 		if err := unix.Statfs(disk, &free); err != nil {
 			t.Fatal(err)

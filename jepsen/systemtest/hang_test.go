@@ -10,9 +10,8 @@ import (
 	"time"
 )
 
-// The node to which a waiter is attached hangs, with its connections open. With this
-// TTL the next renewal is minutes away. The waiter must learn of its grant through
-// another node long before.
+// A waiter's node hangs with its connections open, and the next renewal is minutes away. The waiter
+// must learn of its grant through another node long before that.
 func TestWaiterBehindANodeThatHangs(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
@@ -20,8 +19,8 @@ func TestWaiterBehindANodeThatHangs(t *testing.T) {
 	holder := c.run("--ttl", "30m", "x", "--", "sh", "-c", "echo in; until test -e "+done+"; do sleep 0.1; done")
 	eventually(t, "the lock is held", func() bool { return strings.Contains(holder.out.String(), "in") })
 	waiter := c.run("--ttl", "30m", "x", "--", "echo", "granted")
-	eventually(t, "somebody waits", func() bool { return len(c.show("x").Waiters) == 1 })
-	leader := c.leader() // where both are attached
+	eventually(t, "a client waits", func() bool { return len(c.show("x").Waiters) == 1 })
+	leader := c.leader() // both clients are attached to it
 	leader.signal(syscall.SIGSTOP)
 	defer leader.signal(syscall.SIGCONT)
 	writeFile(t, done, "")

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// Somebody holds a lock by hand, a process waits for it, and another person, whose node dies with the leader. Then the lock is freed: the process gets it and, when
-// that has ended, the person.
+// A person holds a lock manually, and a process and then a second person wait for it while the
+// leader dies. When the lock is freed, the process gets it, followed by the second person.
 func TestHoldOutlivesItsLeader(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)

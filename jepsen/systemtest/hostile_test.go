@@ -22,9 +22,9 @@ import (
 
 var hostileFor = flag.Duration("lasts", 20*time.Second, "how long TestHostileClients sends hostile requests")
 
-// TestHostileClients: 16 clients lock and count, while another one, which may only lock
-// names of its own, sends whatever the protocols allow. No node ends, no lock is lost,
-// and no count either. How long the slowest cycle took is only reported.
+// Sixteen clients lock and count while another, restricted to its own names, sends anything that
+// the protocols allow. No node exits, and no lock or increment is lost. The slowest cycle is only
+// logged.
 func TestHostileClients(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -91,8 +91,8 @@ func TestHostileClients(t *testing.T) {
 		total, time.Duration(max(slowestEver, slowest.Load())).Round(time.Millisecond), memoryOf(c))
 }
 
-// countUnderLocks increments a number under a lock until the context ends. Only the lock
-// keeps it from losing an increment.
+// countUnderLocks increments a counter under a lock until ctx ends. Only the lock prevents lost
+// increments.
 func countUnderLocks(ctx context.Context, t *testing.T, c *cluster, token string, which int, count *int, cycles, slowest *atomic.Int64) {
 	backend, err := remote.Open(strings.Split(c.endpoints(), ","), remote.Options{TokenFile: token})
 	if err != nil {
@@ -137,7 +137,7 @@ func countUnderLocks(ctx context.Context, t *testing.T, c *cluster, token string
 	}
 }
 
-// memoryOf returns the largest resident size of each node so far, in MiB.
+// memoryOf returns each node's peak resident size in MiB.
 func memoryOf(c *cluster) (all []int) {
 	for _, n := range c.nodes {
 		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.cmd.Process.Pid))

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// curl posts JSON and returns HTTP's status and the answer. "-X" and a method may
-// follow the headers. A request that a node has refused because it had stood still is sent again.
+// curl posts JSON and returns the HTTP status and the response. "-X" and a method can follow the
+// headers. It retries a request that a paused node rejected as late.
 func curl(t *testing.T, n *node, path, body string, headers ...string) (status string, answer map[string]any) {
 	t.Helper()
 	eventually(t, path+" is not too late", func() bool {
@@ -29,7 +29,7 @@ func curlOnce(t *testing.T, n *node, path, body string, headers ...string) (stat
 	}
 	text, status, _ := strings.Cut(string(out), "\n#")
 	if err := json.Unmarshal([]byte(text), &answer); err != nil {
-		t.Fatalf("curl %s answers %q: %v", path, out, err)
+		t.Fatalf("curl %s returns %q: %v", path, out, err)
 	}
 	return status, answer
 }
@@ -46,7 +46,7 @@ func curlArgs(n *node, path, body string, headers ...string) []string {
 	return append(args, "http://"+n.listen+path)
 }
 
-// The metrics show one leader, and web pages of other origins get no lock.
+// The metrics show one leader, and cross-origin web pages cannot get a lock.
 func TestCurlMetricsAndOrigin(t *testing.T) {
 	c := startCluster(t)
 	eventually(t, "one of three leads, by their own count", func() bool {
@@ -78,7 +78,7 @@ func TestCurlMetricsAndOrigin(t *testing.T) {
 	}
 }
 
-// expectStatus returns curl, with the status that is expected first.
+// expectStatus returns a variant of curl whose first argument is the expected status.
 func expectStatus(t *testing.T) func(status string, n *node, path, body string, headers ...string) map[string]any {
 	return func(status string, n *node, path, body string, headers ...string) map[string]any {
 		t.Helper()
@@ -91,8 +91,8 @@ func expectStatus(t *testing.T) func(status string, n *node, path, body string, 
 	}
 }
 
-// A client with the secret of a session extends and releases its locks through any
-// node. They are free when the session is ended.
+// A client with a session's secret can extend and release its locks through any node. Closing the
+// session frees them.
 func TestCurlSession(t *testing.T) {
 	c, want := startCluster(t), expectStatus(t)
 	long := want("200", c.nodes[1], "/v1/sessions", `{"ttl_ms":600000}`)
@@ -109,9 +109,8 @@ func TestCurlSession(t *testing.T) {
 	eventually(t, "a session that was ended holds nothing", func() bool { return len(c.show("mine").Holders) == 0 })
 }
 
-// A lock is acquired, extended and released through all three nodes. A repeated request
-// with its key returns the same grant, a client that disconnects leaves the queue, and
-// a lock whose time is up is free.
+// A lock is acquired, extended and released through all three nodes. A retry with the same key
+// returns the same grant, a client that disconnects leaves the queue, and an expired lock is free.
 func TestCurlLocks(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
@@ -126,7 +125,7 @@ func TestCurlLocks(t *testing.T) {
 	waiter := start(t, exec.Command("curl", curlArgs(c.nodes[2], acquire, `{"max_hold_ms":60000,"wait_ms":60000}`)...))
 	eventually(t, "curl waits", func() bool { return len(c.show("by/curl").Waiters) == 1 })
 	waiter.kill()
-	eventually(t, "its place is gone", func() bool { return len(c.show("by/curl").Waiters) == 0 })
+	eventually(t, "it has left the queue", func() bool { return len(c.show("by/curl").Waiters) == 0 })
 
 	grant := fmt.Sprintf(`{"grant":%q}`, first["grant"])
 	want("200", c.nodes[1], "/v1/locks/by%2Fcurl/extend", fmt.Sprintf(`{"grant":%q,"max_hold_ms":120000}`, first["grant"]))
@@ -137,12 +136,12 @@ func TestCurlLocks(t *testing.T) {
 	leader.boot()
 
 	want("200", other, acquire, `{"max_hold_ms":500}`)
-	eventually(t, "its time is over", func() bool { return len(c.show("by/curl").Holders) == 0 })
+	eventually(t, "the hold expires", func() bool { return len(c.show("by/curl").Holders) == 0 })
 
 	opened := want("200", other, "/v1/sessions", `{"ttl_ms":10000,"label":"curl"}`)
 	secret := "Lockd-Session-Secret: " + opened["secret"].(string)
 	want("200", other, acquire, fmt.Sprintf(`{"session":%q}`, opened["session"]), secret)
 	want("200", other, "/v1/sessions/"+opened["session"].(string)+"/renew", "{}", secret)
-	eventually(t, "a session that nobody renews has lost it", func() bool { return len(c.show("by/curl").Holders) == 0 })
+	eventually(t, "a session that is not renewed has lost it", func() bool { return len(c.show("by/curl").Holders) == 0 })
 	want("404", other, "/v1/sessions/"+opened["session"].(string)+"/renew", "{}", secret)
 }

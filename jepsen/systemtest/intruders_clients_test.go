@@ -25,7 +25,7 @@ import (
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-// tls returns how the intruder speaks TLS as a client; nil is plain text.
+// tls returns the intruder's client TLS configuration, or nil for plaintext.
 func (i *intruder) tls() (*tls.Config, error) {
 	if !i.files.Given() {
 		return nil, nil
@@ -77,7 +77,7 @@ func (i *intruder) call(at string, do func(context.Context, *grpc.ClientConn) er
 func (i *intruder) http(at string) string {
 	_, told := i.post(at, "/v1/locks/x/acquire", `{"max_hold_ms":1}`, "")
 	if strings.Contains(told, `"busy"`) {
-		return "" // another one has it
+		return "" // another intruder holds it
 	}
 	return told
 }
@@ -87,7 +87,7 @@ func (i *intruder) etcdJSON(at string) string {
 	return told
 }
 
-// post returns the answer, or what went wrong.
+// post returns the response, or a description of the failure.
 func (i *intruder) post(at, path, body, secret string) (answer map[string]any, told string) {
 	config, err := i.tls()
 	if err != nil {
@@ -122,7 +122,7 @@ func (i *intruder) post(at, path, body, secret string) (answer map[string]any, t
 	return answer, ""
 }
 
-// redis sends a password, which the cluster does not ask for, and wants a lock.
+// redis sends a password, which the cluster does not require, and requests a lock.
 func (i *intruder) redis(at string) string {
 	config, err := i.tls()
 	if err != nil {
@@ -145,12 +145,12 @@ func (i *intruder) redis(at string) string {
 		return err.Error()
 	}
 	if answers := strings.Split(string(text), "\r\n"); len(answers) > 2 && (answers[1] == "+OK" || answers[1] == "$-1") {
-		return "" // it has the lock, or another one has it
+		return "" // it got the lock, or another intruder holds it
 	}
 	return string(text)
 }
 
-// openSession opens a session, and returns a function by which others resume it.
+// openSession opens a session and returns a function with which another client tries to resume it.
 func (i *intruder) openSession(t *testing.T, at string) (resume func(by *intruder) string) {
 	t.Helper()
 	secret := fsm.Secret{1, 2, 3}

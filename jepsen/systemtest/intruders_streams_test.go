@@ -23,7 +23,7 @@ import (
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
-// A report is what a node says of itself, as far as others check it before they talk to it.
+// A report holds the fields of a node's self-description that its peers check.
 type report struct {
 	ID       string    `json:"id"`
 	Instance string    `json:"instance"`
@@ -38,12 +38,12 @@ func (i *intruder) report() report {
 	return report{id.ID, fmt.Sprintf("%016x%016x", id.Instance.Hi, id.Instance.Lo), i.boot, i.address, fsm.LevelLatest, fmt.Sprintf("%x", id.Cluster)}
 }
 
-// A refused has why a node does not talk to another.
+// A refused carries the reason that a node rejects a peer.
 type refused struct {
 	Reason string `json:"reason"`
 }
 
-// stream opens a raft or forward stream, and does what is first on it.
+// stream opens a raft or forward stream and performs its handshake.
 func (i *intruder) stream(at string, kind transport.Kind) string {
 	c, err := i.dial(at, kind)
 	if err != nil {
@@ -57,7 +57,7 @@ func (i *intruder) stream(at string, kind transport.Kind) string {
 	return why.Reason
 }
 
-// control asks who is there, and for a change of a member that there is not. Who may not do the one may not do the other.
+// control sends a probe, and a change to a nonexistent member. Both must be allowed or both denied.
 func (i *intruder) control(at string) string {
 	var told [2]string
 	for k, kind := range []string{"probe", "change"} {
@@ -73,7 +73,7 @@ func (i *intruder) control(at string) string {
 		told[k] = why.Reason
 	}
 	if strings.Contains(told[1], "no member is named") {
-		told[1] = "" // who asked did not matter
+		told[1] = "" // the sender was accepted
 	}
 	if (told[0] == "") != (told[1] == "") {
 		return fmt.Sprintf("to ask: %q, to change members: %q", told[0], told[1])
@@ -99,7 +99,7 @@ func (i *intruder) dial(at string, kind transport.Kind) (*transport.Conn, error)
 	return c, c.SetDeadline(time.Now().Add(patience))
 }
 
-// announce is how raft and forward streams begin: a length and JSON, and the same back.
+// announce performs the handshake of raft and forward streams: length-prefixed JSON each way.
 func (i *intruder) announce(c *transport.Conn) (why refused, err error) {
 	text, err := json.Marshal(i.report())
 	if err != nil {
@@ -119,9 +119,9 @@ func (i *intruder) announce(c *transport.Conn) (why refused, err error) {
 	return why, json.Unmarshal(answer, &why)
 }
 
-// ask sends the one request of a control stream.
+// ask sends a control stream's single request.
 func (i *intruder) ask(c *transport.Conn, kind string) (from report, why refused, err error) {
-	text, err := json.Marshal(map[string]any{"kind": kind, "from": i.report(), "step": map[string]string{"action": "demote", "id": "nobody"}})
+	text, err := json.Marshal(map[string]any{"kind": kind, "from": i.report(), "step": map[string]string{"action": "demote", "id": "unknown"}})
 	if err != nil {
 		return from, why, err
 	}
@@ -140,7 +140,7 @@ func (i *intruder) ask(c *transport.Conn, kind string) (from report, why refused
 	return reply.From, reply.Refusal, err
 }
 
-// bootOf asks a node for the number of its process, as another member does.
+// bootOf asks a node for its boot ID, as another member would.
 func (i intruder) bootOf(t *testing.T, n *node, as certs.Files, who transport.Identity, address string) string {
 	t.Helper()
 	i.files, i.identity, i.address, i.boot = as, who, address, strings.Repeat("1", 32)
@@ -156,8 +156,9 @@ func (i intruder) bootOf(t *testing.T, n *node, as certs.Files, who transport.Id
 	return from.Boot
 }
 
-// gossip sends a ping, in clear if the intruder has no certificate authority, and then one that is right. Packets are handled in their order, so
-// when the second one is answered, the first one was, too, or never will be.
+// gossip sends the intruder's ping, unencrypted if it has no CA, followed by a valid one. Packets
+// are handled in order, so once the second is acknowledged, the first either has been or never will
+// be.
 func (i *intruder) gossip(at string) string {
 	host, port, _ := net.SplitHostPort(at)
 	number, _ := strconv.Atoi(port)
@@ -189,16 +190,17 @@ func (i *intruder) gossip(at string) string {
 		if _, err := right.Read(answer); err != nil {
 			continue // a packet was lost
 		}
-		_ = tried.SetReadDeadline(time.Now().Add(10 * time.Millisecond)) // the answer is here already
+		_ = tried.SetReadDeadline(time.Now().Add(10 * time.Millisecond)) // any reply has already arrived
 		if _, err := tried.Read(answer); err != nil {
-			return "no answer to gossip"
+			return "no reply to gossip"
 		}
 		return ""
 	}
-	return "nobody gossips there"
+	return "the gossip port does not respond"
 }
 
-// ping is a packet of memberlist's protocol: the label, and a ping for whoever gets it, encrypted if there is a key.
+// ping returns a memberlist packet: the label and a ping for any recipient, encrypted if there is a
+// key.
 func ping(clusterKey string) []byte {
 	const label = "lockd"
 	packet := append([]byte{244, byte(len(label))}, label...)

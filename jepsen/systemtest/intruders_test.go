@@ -15,24 +15,25 @@ import (
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
-// An intruder wants to get into a cluster with TLS. Most have all that a member has, but one thing.
+// An intruder tries to get into a cluster with TLS. Most lack just one of a member's credentials.
 type intruder struct {
 	who      string
-	files    certs.Files // no CA: it speaks plain text
-	key      string      // the cluster key that it has
+	files    certs.Files // without a CA, it uses plaintext
+	key      string      // its cluster key
 	identity transport.Identity
-	address  string // where it says that it is
-	boot     string // the number that it says its process has
-	// client tells whether it may do what clients may: its certificate is one for clients, too.
+	address  string // its claimed address
+	boot     string // its claimed boot ID
+	// client means that its certificate is also valid for clients.
 	client bool
-	// notClient tells that the protocols of clients do not apply to it.
+	// notClient means that client protocols do not apply to it.
 	notClient bool
 }
 
-// A way is a protocol, on which an intruder tries something. what is the error that he gets; "" if he is let in.
+// A way is a protocol on which an intruder tries to get in. try returns the error, or "" on
+// success.
 type way struct {
 	name string
-	// ofClients tells whether it is a protocol for clients.
+	// ofClients means that it is a client protocol.
 	ofClients bool
 	try       func(i *intruder, at string) (what string)
 }
@@ -57,7 +58,7 @@ const (
 	matrixHeading = "| who comes"
 )
 
-// refusals are the words of the table for what an intruder is told. The page explains them.
+// refusals maps an intruder's error to its word in the table. The page explains the words.
 var refusals = []struct{ told, word string }{
 	{"certificate required", "certificate"},
 	{"bad certificate", "certificate"},
@@ -67,7 +68,7 @@ var refusals = []struct{ told, word string }{
 	{"the certificate is for node", "id"},
 	{"the peer belongs to another cluster", "cluster"},
 	{"different cluster key", "key"},
-	{"no answer to gossip", "key"},
+	{"no reply to gossip", "key"},
 	{"finds another process at", "copy"},
 	{"finds another node at", "copy"},
 	{"or runs on a copy of its data directory", "copy"},
@@ -77,8 +78,9 @@ var refusals = []struct{ told, word string }{
 	{"wrong secret", "secret"},
 }
 
-// TestIntruders: whoever lacks one of the things that a member or a client has is refused by each protocol, for that reason. A member with
-// all of them gets in, so that no refusal is due to a mistake of the test. docs/security-matrix.md has the result.
+// Every protocol rejects an intruder that lacks one of a member's or client's credentials, for that
+// reason. A member with all of them gets in, which shows that no rejection is a test bug.
+// docs/security-matrix.md has the result.
 func TestIntruders(t *testing.T) {
 	c := startSecureCluster(t)
 	target, third := c.leader(), c.followers()[0] // only the leader changes members
@@ -114,11 +116,11 @@ func TestIntruders(t *testing.T) {
 	}
 }
 
-// intrudersOf returns all that come to the target. The third node is the one that they say they are.
+// intrudersOf returns all intruders for the target. They claim to be the third node.
 func intrudersOf(t *testing.T, c *secureCluster, target, third *node) []intruder {
 	t.Helper()
 	foreign := c.issueClient(t, newAuthority(t), certs.Days(1))
-	foreign.CA = c.client.CA // so that the nodes refuse him, not he the nodes
+	foreign.CA = c.client.CA // so that the nodes reject it, not the reverse
 	fourth := c.issueNode(t, c.authority, "n4", certs.Days(1))
 	member := intruder{
 		who: "a member, with all that it has", files: c.files[third.id], key: clusterKey,
@@ -147,7 +149,7 @@ func intrudersOf(t *testing.T, c *secureCluster, target, third *node) []intruder
 	}
 }
 
-// cell tries a way, and returns the word for what came of it.
+// cell tries a way and returns the word for the outcome.
 func (i *intruder) cell(t *testing.T, w *way, at string) string {
 	if w.ofClients && i.notClient {
 		return doesNotApply
@@ -170,7 +172,7 @@ func (i *intruder) cell(t *testing.T, w *way, at string) string {
 	return word
 }
 
-// wordFor returns the word for what an intruder was told, or all of it if there is none.
+// wordFor returns the word for an intruder's error, or the whole error if there is none.
 func wordFor(told string) string {
 	for _, r := range refusals {
 		if strings.Contains(told, r.told) {
@@ -180,7 +182,7 @@ func wordFor(told string) string {
 	return told
 }
 
-// stolenSession has another client use a session of which it knows all that the owner knows.
+// stolenSession has another client use a session whose ID and secret it knows.
 func stolenSession(t *testing.T, c *secureCluster, at string) []string {
 	t.Helper()
 	p, err := c.authority.Client("thief", certs.Days(1))
@@ -207,7 +209,7 @@ func stolenSession(t *testing.T, c *secureCluster, at string) []string {
 	return cells
 }
 
-// identityIn reads who a node is from its data directory.
+// identityIn reads a node's identity from its data directory.
 func identityIn(t *testing.T, dir string) (id transport.Identity) {
 	t.Helper()
 	var file struct{ Identity report }

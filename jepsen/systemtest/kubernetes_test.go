@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// Pods get other addresses: all at once, then each that of another, also while their names still lead to the old
-// ones, then one after the other. They stay one cluster, and a client holds its lock through all of it.
+// Pods change addresses: all together, then by swapping them, even while DNS still has the old
+// ones, and then one at a time. They remain one cluster, and a client holds its lock throughout.
 func TestPodsWithOtherAddresses(t *testing.T) {
 	began := time.Now()
 	p := startPods(t)
@@ -33,7 +33,7 @@ func TestPodsWithOtherAddresses(t *testing.T) {
 	for _, c := range []struct {
 		what  string
 		hosts []int
-		stale time.Duration // for which the names have the old addresses
+		stale time.Duration // how long DNS has the old addresses
 	}{
 		{"all at new addresses", []int{4, 5, 6}, 0},
 		{"each at the address of another", []int{5, 6, 4}, 0},
@@ -54,7 +54,7 @@ func TestPodsWithOtherAddresses(t *testing.T) {
 		unchanged(c.what)
 	}
 	for i := 2; i >= 0; i-- {
-		host := i + 2 // free, or where the one before was
+		host := i + 2 // free, or just vacated by the previous pod
 		what := p.nodes[i].id + " alone moves"
 		began := time.Now()
 		p.nodes[i].signal(syscall.SIGTERM)
@@ -68,13 +68,14 @@ func TestPodsWithOtherAddresses(t *testing.T) {
 	}
 	writeFile(t, done, "")
 	if code := held.wait(t); code != 0 {
-		t.Errorf("who held a lock through it exits %d: %s", code, held.log.String())
+		t.Errorf("the holder exits %d: %s", code, held.log.String())
 	}
 }
 
-// Who is outside does not know the names of pods, to which nodes send their clients. He still gets locks, from whatever
-// node he reaches: by kubectl port-forward, which leads to the loopback of a pod, or a balancer. And he changes the
-// cluster as docs/kubernetes.md says: a node whose disk is lost comes back, and two are added.
+// A client outside the cluster cannot resolve the pod names to which nodes redirect it. It still
+// gets locks from whichever node it reaches, through kubectl port-forward (the pod's loopback) or a
+// load balancer. It also changes the membership as in docs/kubernetes.md, replacing a node that
+// lost its disk and adding two.
 func TestPodsFromOutside(t *testing.T) {
 	p := startPods(t)
 	outside := func(host int) []string { return []string{"nsenter", "--net=/run/netns/" + p.w.host(host)} } // without its resolv.conf

@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// The programs of examples/http exclude each other, also when the leader dies, and each has a greater token than the one before.
+// The programs in examples/http exclude each other and get distinct tokens, even when the leader
+// dies.
 func TestLanguages(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)

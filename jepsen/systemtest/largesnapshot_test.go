@@ -19,9 +19,9 @@ import (
 // largeState is small by default, so that the test is quick.
 var largeState = flag.Int("state", 16, "MiB of state in TestSnapshotWhileANodeIsDown")
 
-// One node is down, and another has missed so much that it needs a snapshot of the whole state. While it
-// installs that, the leader leads on: there is no election, though only the installing node could
-// confirm it. Afterwards locks go on. A busy machine may cause an election too, but not each time.
+// One node is down, and another is so far behind that it needs a full snapshot. The leader keeps
+// its leadership during the install, although only the installing node can confirm it, and locking
+// then resumes. A busy host can also cause an election, but not every time.
 func TestSnapshotWhileANodeIsDown(t *testing.T) {
 	for range 3 {
 		if installWhileANodeIsDown(t) {
@@ -31,7 +31,7 @@ func TestSnapshotWhileANodeIsDown(t *testing.T) {
 	t.Error("each time there was an election")
 }
 
-// installWhileANodeIsDown tells whether the leader led on.
+// installWhileANodeIsDown reports whether the leader kept its leadership.
 func installWhileANodeIsDown(t *testing.T) bool {
 	t.Helper()
 	c := startCluster(t, "--log-level", "info", "--snapshot-bytes", fmt.Sprint(*largeState<<20/4*3), "--trailing-logs", "1")
@@ -79,7 +79,7 @@ func installWhileANodeIsDown(t *testing.T) bool {
 	return true
 }
 
-// holdMany acquires names of so many bytes in all, and holds them.
+// holdMany acquires and holds locks whose names total the given size.
 func holdMany(t *testing.T, c *cluster, bytes int) {
 	t.Helper()
 	const perAcquire, perSession = fsm.SpecsMax * fsm.NameSizeMax, fsm.SessionHoldsMax / 2 / fsm.SpecsMax
@@ -104,7 +104,7 @@ func holdMany(t *testing.T, c *cluster, bytes int) {
 	}
 }
 
-// peak returns the most memory that a node has used.
+// peak returns a node's peak memory use.
 func peak(t *testing.T, n *node) string {
 	t.Helper()
 	status := readFile(t, fmt.Sprintf("/proc/%d/status", n.cmd.Process.Pid))

@@ -17,10 +17,11 @@ import (
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-// clientPatience is how long clients of Redis wait for an answer, before they send a command again.
+// clientPatience is how long Redis clients wait for a reply before they retry.
 const clientPatience = 3 * time.Second
 
-// sends opens a connection and sends text. The function that it returns waits for the first line of the answer.
+// sends opens a connection and sends text. The returned function waits for the first line of the
+// response.
 func sends(t *testing.T, address, text string) (answer func() string) {
 	t.Helper()
 	c, err := net.Dial("tcp", address)
@@ -42,7 +43,7 @@ func sends(t *testing.T, address, text string) (answer func() string) {
 	}
 }
 
-// operates connects to a node, and returns what sends it an order to release a lock by force.
+// operates connects to a node and returns a function that sends it a force-release.
 func operates(t *testing.T, address, name string) (send func() (answer func() string)) {
 	t.Helper()
 	conn, err := grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(insecure.NewCredentials()))
@@ -51,7 +52,7 @@ func operates(t *testing.T, address, name string) (send func() (answer func() st
 	}
 	t.Cleanup(func() { conn.Close() })
 	operator := lockdv1.NewOperatorClient(conn)
-	if _, err := operator.ForceRelease(t.Context(), &lockdv1.ForceReleaseRequest{Name: "nobody's"}); err != nil {
+	if _, err := operator.ForceRelease(t.Context(), &lockdv1.ForceReleaseRequest{Name: "unused"}); err != nil {
 		t.Fatal(err)
 	}
 	return func() func() string {
@@ -64,8 +65,9 @@ func operates(t *testing.T, address, name string) (send func() (answer func() st
 	}
 }
 
-// A node is stopped with requests of clients in its hands. They send them again to another node, and go on. When the node continues, it
-// neither takes their next lock away, nor acquires one for nobody.
+// A node is paused with pending client requests, and the clients retry on another node. When the
+// node resumes, it neither releases their next lock nor acquires one for a client that has moved
+// on.
 func TestStoppedNodeExecutesNothingLate(t *testing.T) {
 	for name, choose := range map[string]func(*cluster) *node{
 		"a follower": func(c *cluster) *node { return c.followers()[0] },
@@ -107,16 +109,16 @@ func TestStoppedNodeExecutesNothingLate(t *testing.T) {
 			slow.signal(syscall.SIGCONT)
 			for what, answer := range late {
 				if a := answer(); !strings.HasPrefix(a, "-TRYAGAIN ") && !strings.HasPrefix(a, "HTTP/1.1 503 ") && !strings.Contains(a, "expired before it was executed") {
-					t.Errorf("the late %s is answered %q", what, a)
+					t.Errorf("the late %s got %q", what, a)
 				}
 			}
 			if s := c.show("k"); len(s.Holders) != 1 {
 				t.Errorf("the next lock is gone: %+v", s)
 			}
 			if s := c.show("gone"); len(s.Holders) != 0 {
-				t.Errorf("a lock for nobody: %+v", s)
+				t.Errorf("an orphaned lock: %+v", s)
 			}
-			// Its clients can go on.
+			// The node serves new requests.
 			again := connectRedis(t, slow.listen)
 			eventually(t, "the node executes what comes now", func() bool { return again("set new v nx px 600000") == "+OK" })
 		})

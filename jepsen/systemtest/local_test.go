@@ -17,8 +17,8 @@ import (
 	_ "github.com/lockd-io/lockd/lockapi/local"
 )
 
-// Processes share locks on a disk that becomes full. They go on until their log is full; then calls fail,
-// and say why, and no process dies. Once there is room, everything works again.
+// Processes share locks on a disk that fills up. They continue until their log is full. Then calls
+// fail with the reason, but no process dies. Everything recovers once there is room.
 func TestLocalLocksOnAFullDisk(t *testing.T) {
 	for _, kind := range []string{"tmpfs", "ext4"} {
 		t.Run(kind, func(t *testing.T) {
@@ -90,8 +90,8 @@ func localLocksOnAFullDisk(t *testing.T, disk string) {
 	}
 }
 
-// sharedDirectory makes a directory with an owner, a group and a mode, and returns how to run commands under
-// its locks as any user.
+// sharedDirectory creates a lock directory with the given owner, group and mode, and returns a
+// function that runs commands under its locks as any user.
 func sharedDirectory(t *testing.T, owner, group, mode string) (dir string, run func(user, group uint32, args ...string) *process) {
 	t.Helper()
 	top := t.TempDir()
@@ -107,7 +107,7 @@ func sharedDirectory(t *testing.T, owner, group, mode string) (dir string, run f
 	}
 }
 
-// Users of one group share locks through its directory. Others are refused, and told what to do.
+// Users in one group share locks through its directory. Other users get an error with the remedy.
 func TestLocalLocksOfAGroup(t *testing.T) {
 	const group, one, two, stranger = 54000, 54001, 54002, 54003
 	_, run := sharedDirectory(t, "root", "54000", "2770")
@@ -126,8 +126,8 @@ func TestLocalLocksOfAGroup(t *testing.T) {
 	}
 }
 
-// Root is the first to use locks in a directory to which only its owner has access, and replaces its log. The
-// owner can use them all the time.
+// Root is the first to use a directory that only its owner can access, and compacts its log. The
+// owner can use the locks throughout.
 func TestLocalLocksOfAUserAndRoot(t *testing.T) {
 	const user = 54001
 	dir, run := sharedDirectory(t, "54001", "54001", "700")

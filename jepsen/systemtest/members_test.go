@@ -12,10 +12,10 @@ import (
 	"time"
 )
 
-// membersRoundsDefault is how often TestMembersChangeUnderLoad goes through all changes.
+// membersRoundsDefault is how many times TestMembersChangeUnderLoad runs all changes.
 const membersRoundsDefault = 1
 
-// prepare returns a node that is not started. It finds the cluster, and waits to be added to it.
+// prepare returns an unstarted node that will find the cluster and wait to be added.
 func (c *cluster) prepare(id string) *node {
 	c.t.Helper()
 	address := fmt.Sprintf("127.0.0.1:%d", freePorts(c.t, 1)[0])
@@ -24,7 +24,7 @@ func (c *cluster) prepare(id string) *node {
 	}}
 }
 
-// members runs lockd members with the endpoints of all nodes, and wants it to succeed.
+// members runs lockd members against all nodes and checks that it succeeds.
 func (c *cluster) members(args ...string) {
 	c.t.Helper()
 	began := time.Now()
@@ -49,7 +49,7 @@ func (c *cluster) add(id string) {
 	awaitReady(c.t, n.process)
 }
 
-// forget wants a node that was removed to stop by itself, and says why.
+// forget checks that a removed node exits on its own and logs why.
 func (c *cluster) forget(n *node) {
 	c.t.Helper()
 	if code := n.wait(c.t); code == 0 || !strings.Contains(n.log.String(), "was removed from the cluster") {
@@ -62,7 +62,7 @@ func (c *cluster) drop(n *node) {
 	c.nodes = slices.DeleteFunc(c.nodes, func(o *node) bool { return o == n })
 }
 
-// replace has a new node take the place of one that lives.
+// replace replaces a live node with a new one.
 func (c *cluster) replace(old *node, id string) {
 	c.t.Helper()
 	n := c.prepare(id)
@@ -73,7 +73,7 @@ func (c *cluster) replace(old *node, id string) {
 	awaitReady(c.t, n.process)
 }
 
-// replaceDead kills a node, takes its disk away, and has another one take its place.
+// replaceDead kills a node, wipes its disk, and replaces it with a new one.
 func (c *cluster) replaceDead(old *node, id string) {
 	c.t.Helper()
 	c.lose(old)
@@ -84,7 +84,8 @@ func (c *cluster) replaceDead(old *node, id string) {
 	awaitReady(c.t, n.process)
 }
 
-// returnWiped kills a node, takes its disk away, and has it come back under its name while the command waits for it.
+// returnWiped kills a node, wipes its disk, and restarts it under the same ID while the replace
+// command waits for it.
 func (c *cluster) returnWiped(n *node) {
 	c.t.Helper()
 	c.lose(n)
@@ -98,7 +99,7 @@ func (c *cluster) returnWiped(n *node) {
 	awaitReady(c.t, n.process)
 }
 
-// lose kills a node, takes its disk away, and waits until the leader misses it.
+// lose kills a node, wipes its disk, and waits until the leader reports it as down.
 func (c *cluster) lose(n *node) {
 	c.t.Helper()
 	n.kill()
@@ -109,10 +110,10 @@ func (c *cluster) lose(n *node) {
 	c.awaitDead(n.id)
 }
 
-// awaitDead waits until the leader misses a node.
+// awaitDead waits until the leader reports a node as down.
 func (c *cluster) awaitDead(id string) {
 	c.t.Helper()
-	eventually(c.t, id+" is missed", func() bool {
+	eventually(c.t, id+" is reported as down", func() bool {
 		var s status
 		if query(&s, "status", "--endpoints", c.endpoints()) != nil || s.Leader == "" {
 			return false
@@ -126,9 +127,9 @@ func (c *cluster) awaitDead(id string) {
 	})
 }
 
-// While clients acquire and release all the time, the cluster grows to five nodes and shrinks again, loses its leader for good, has every
-// node replaced, one after the other, and gets back nodes without a disk. The clients were told only of the first three nodes, of
-// which none is left soon.
+// Under continuous load, the cluster grows to five nodes and shrinks again, permanently loses its
+// leader, has every node replaced in turn, and readmits wiped nodes. The clients know only the
+// first three nodes, which are soon all gone.
 func TestMembersChangeUnderLoad(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)

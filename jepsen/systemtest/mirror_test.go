@@ -23,7 +23,7 @@ import (
 	_ "github.com/lockd-io/lockd/lockapi/remote"
 )
 
-// A counter is a number in a file, which nothing protects: two who increment it at once lose one.
+// A counter is an unprotected number in a file: concurrent increments lose updates.
 type counter struct {
 	file string
 	done atomic.Int64 // increments
@@ -42,13 +42,13 @@ func (c *counter) increment() error {
 	}
 	n, err := strconv.Atoi(string(text))
 	if err != nil {
-		return fmt.Errorf("somebody else writes: %w", err)
+		return fmt.Errorf("concurrent write: %w", err)
 	}
 	c.done.Add(1)
 	return os.WriteFile(c.file, []byte(strconv.Itoa(n+1)), 0o600)
 }
 
-// startGuarded starts a cluster that guards names with "lock:", and waits until it does.
+// startGuarded starts a cluster that guards names with the prefix "lock:", and waits until it does.
 func startGuarded(t *testing.T, server *redistest.Server, flags ...string) *cluster {
 	t.Helper()
 	c := startCluster(t, append(flags, "--mirror", server.URL(), "--guard", "lock:")...)
@@ -56,7 +56,7 @@ func startGuarded(t *testing.T, server *redistest.Server, flags ...string) *clus
 	return c
 }
 
-// A redisLock locks as programs do that know nothing of lockd.
+// A redisLock locks like a program that is unaware of lockd.
 type redisLock struct {
 	client *redis.Client
 	key    string
@@ -72,7 +72,7 @@ func (l *redisLock) lock(ctx context.Context) {
 		if err == nil && set {
 			return
 		}
-		if err != nil { // perhaps it was set
+		if err != nil { // it might have been set
 			l.unlock(ctx)
 		}
 		time.Sleep(rand.N(20 * time.Millisecond))
@@ -100,8 +100,8 @@ func (c *cluster) openClient() *lockapi.Client {
 	return client
 }
 
-// TestMigration: eight programs still lock in Redis, eight already in lockd. They increment one number, while Redis restarts
-// and leaders are killed. No increment is lost.
+// Eight programs still lock in Redis and eight already lock in lockd. They increment one counter
+// while Redis restarts and leaders are killed. No increment is lost.
 func TestMigration(t *testing.T) {
 	t.Parallel()
 	const of, each = 8, 125
@@ -152,7 +152,7 @@ func TestMigration(t *testing.T) {
 	}
 	reached := func(share int64) {
 		eventually(t, "progress", func() bool { return number.done.Load() >= total*share/8 || t.Failed() })
-		t.Logf("after %v: %d increments, %d by clients of Redis, %d by clients of lockd", time.Since(began).Round(time.Millisecond), number.done.Load(), old.Load(), moved.Load())
+		t.Logf("after %v: %d increments, %d by Redis clients, %d by lockd clients", time.Since(began).Round(time.Millisecond), number.done.Load(), old.Load(), moved.Load())
 	}
 	reached(1)
 	server.Kill()
@@ -170,8 +170,7 @@ func TestMigration(t *testing.T) {
 	wantNumber(t, number.file, total)
 }
 
-// TestGuardedLockOutlivesItsLeader: the next leader goes on with the key of a lock that is held, also for longer than the
-// key would live.
+// The next leader keeps renewing a held lock's key, beyond the key's original TTL.
 func TestGuardedLockOutlivesItsLeader(t *testing.T) {
 	t.Parallel() // it mostly waits
 	const hold = 10 * time.Second
@@ -199,8 +198,8 @@ func TestGuardedLockOutlivesItsLeader(t *testing.T) {
 	eventually(t, "the key is deleted", func() bool { return server.Client.Exists(ctx, "lock:a").Val() == 0 })
 }
 
-// TestRedisForgets measures for how long the key of a lock that is held is missing after a restart without persistence. In
-// that time a client of Redis can get it.
+// TestRedisForgets measures how long a held lock's key is missing after Redis restarts without
+// persistence. A Redis client could take the lock during that time.
 func TestRedisForgets(t *testing.T) {
 	server := redistest.Start(t, false)
 	c := startGuarded(t, server)
@@ -221,12 +220,12 @@ func TestRedisForgets(t *testing.T) {
 	slices.Sort(missing)
 	t.Logf("the key was missing for %v, at most %v", missing[len(missing)/2], missing[len(missing)-1])
 	if !grant.Valid() {
-		t.Error("the lock was lost, although nobody else had its key")
+		t.Error("the lock was lost, although no other client had its key")
 	}
 }
 
-// TestRedisIsPaused: Redis does not answer for longer than clients may keep its locks. Guarded locks are lost, all others go on,
-// and afterwards guarded locks can be acquired again.
+// Redis is unresponsive for longer than guarded locks may be held. Guarded locks are lost, other
+// locks keep working, and guarded locks are available again afterwards.
 func TestRedisIsPaused(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t, false)

@@ -40,8 +40,7 @@ func (n *node) moveTo(address, join string) {
 	n.flag("--join", join)
 }
 
-// awaitAddresses waits until all nodes know the others at their present addresses,
-// alive.
+// awaitAddresses waits until every node reports all nodes as alive at their current addresses.
 func (c *cluster) awaitAddresses() {
 	c.t.Helper()
 	eventually(c.t, "all nodes know each other's addresses", func() bool {
@@ -50,7 +49,7 @@ func (c *cluster) awaitAddresses() {
 			if query(&s, "status", "--endpoints", asked.listen) != nil || s.Leader == "" || len(s.Nodes) != len(c.nodes) {
 				return false
 			}
-			for i, n := range s.Nodes { // both are in the order of ids
+			for i, n := range s.Nodes { // both are sorted by ID
 				if n.Address != c.nodes[i].listen || !n.Alive {
 					return false
 				}
@@ -60,7 +59,7 @@ func (c *cluster) awaitAddresses() {
 	})
 }
 
-// With --moved one member moves, then all of them, each to the address of another.
+// With --moved, one member moves, and then all of them swap addresses.
 func TestMoved(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
@@ -94,7 +93,7 @@ func TestMoved(t *testing.T) {
 	if first >= second || second >= third {
 		t.Errorf("tokens %d, %d, %d", first, second, third)
 	}
-	for _, n := range c.nodes { // and --moved is not needed any more
+	for _, n := range c.nodes { // --moved is no longer needed
 		n.kill()
 		n.args = n.args[:len(n.args)-1]
 		n.boot()
@@ -102,8 +101,7 @@ func TestMoved(t *testing.T) {
 	c.awaitAddresses()
 }
 
-// A copy of a data directory is refused without --moved, and also with it, while the
-// original runs.
+// While the original runs, a copy of its data directory is rejected, with or without --moved.
 func TestUndeclaredMoveIsRefused(t *testing.T) {
 	c := startCluster(t)
 	n := c.followers()[0]
@@ -144,8 +142,8 @@ func (n *node) dataDir() string {
 	return ""
 }
 
-// Members that advertise names move without --moved: one of three, then all three,
-// while a lock is held.
+// Members that advertise DNS names move without --moved, first one and then all three, while a lock
+// is held.
 func TestMovedWithNames(t *testing.T) {
 	t.Parallel()
 	w := newNetwork(t, 6)
@@ -194,11 +192,11 @@ func TestMovedWithNames(t *testing.T) {
 	}
 	writeFile(t, done, "")
 	if code := held.wait(t); code != 0 {
-		t.Errorf("who held a lock through it exits %d: %s", code, held.log.String())
+		t.Errorf("the holder exits %d: %s", code, held.log.String())
 	}
 }
 
-// names writes what the hosts resolve ID.lk to.
+// names sets the addresses to which all hosts resolve ID.lk.
 func (w *network) names(at map[string]int) {
 	w.t.Helper()
 	text := "127.0.0.1 localhost\n"
@@ -211,7 +209,7 @@ func (w *network) names(at map[string]int) {
 // hostsFiles writes /etc/hosts for all hosts.
 func (w *network) hostsFiles(text string) { w.t.Helper(); w.etcFiles("hosts", text) }
 
-// etcFiles writes a file of /etc for all hosts.
+// etcFiles writes a file in /etc for all hosts.
 func (w *network) etcFiles(name, text string) {
 	w.t.Helper()
 	for i := 1; i <= w.hosts; i++ {
@@ -226,7 +224,7 @@ func (w *network) etcFiles(name, text string) {
 	}
 }
 
-// startIn starts lockd, behind a prefix that may select a host.
+// startIn starts lockd behind a command prefix, which can select a host.
 func startIn(t *testing.T, prefix []string, args ...string) *process {
 	t.Helper()
 	all := append(append(append([]string{}, prefix...), binary), args...)

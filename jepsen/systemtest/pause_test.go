@@ -18,15 +18,14 @@ import (
 	_ "github.com/lockd-io/lockd/lockapi/remote" // lockd://
 )
 
-// holderEnv makes the test binary a program that holds a lock and checks its grant, as
-// a user's program would.
+// holderEnv turns the test binary into an application that holds a lock and checks its grant.
 const holderEnv = "LOCKD_SYSTEMTEST_HOLDER"
 
 // TestHolderProgram is that program. Other tests run it.
 func TestHolderProgram(t *testing.T) {
 	url := os.Getenv(holderEnv)
 	if url == "" {
-		return // not this time
+		return // not running as that program
 	}
 	client, err := lockapi.Open(t.Context(), url, lockapi.Options{TTL: pauseTTL})
 	if err != nil {
@@ -47,7 +46,7 @@ func TestHolderProgram(t *testing.T) {
 
 const (
 	pauseTTL = 6 * time.Second
-	// pauseMargin is how much earlier the client stops believing, with this TTL.
+	// pauseMargin is how much earlier the local lease expires, for this TTL.
 	pauseMargin = pauseTTL / 10
 )
 
@@ -60,8 +59,8 @@ func grantedAfter(t *testing.T, next *process, file string) time.Time {
 	return time.Unix(0, int64(number(t, readFile(t, file))))
 }
 
-// A paused Go program loses its lock no earlier than its TTL after it sent its last
-// acknowledged renewal, and notices at its first check.
+// A paused Go program loses its lock no earlier than one TTL after it sent its last acknowledged
+// renewal, and notices on its first check.
 func TestStoppedProgram(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := startCluster(t)
@@ -77,11 +76,11 @@ func TestStoppedProgram(t *testing.T) {
 	holder.signal(syscall.SIGSTOP)
 	stopped := time.Now()
 	granted := grantedAfter(t, next, file)
-	believed := lastBelief(t, holder) // all that it has said is here by now
-	// The belief ends a margin before TTL after the renewal was first sent.
+	believed := lastBelief(t, holder) // all of its output has arrived by now
+	// The local lease ends one margin short of a TTL after the renewal was first sent.
 	earliest := believed.Add(pauseMargin)
 	if granted.Before(earliest) {
-		t.Errorf("granted %v before the holder's TTL was over", earliest.Sub(granted))
+		t.Errorf("granted %v before the holder's TTL had expired", earliest.Sub(granted))
 	}
 	t.Logf("stopped; the next was granted %v later, %v after TTL since the last acknowledged renewal was sent",
 		granted.Sub(stopped), granted.Sub(earliest))
@@ -91,7 +90,7 @@ func TestStoppedProgram(t *testing.T) {
 	if out := holder.out.String(); !strings.Contains(out, "lost at") {
 		t.Errorf("the program did not find its grant lost:\n%s", tail(out, 5))
 	}
-	if belief := lastBelief(t, holder); belief.After(believed.Add(pauseMargin)) { // it is computed anew for each line, from two clocks
+	if belief := lastBelief(t, holder); belief.After(believed.Add(pauseMargin)) { // recomputed for each line, from two clocks
 		t.Errorf("after the pause the program believed until %v again", belief)
 	}
 }
@@ -110,8 +109,7 @@ func lastBelief(t *testing.T, p *process) (last time.Time) {
 	return last
 }
 
-// A paused `lockd run` loses its lock too. When it is resumed it ends its child and
-// exits 74.
+// A paused `lockd run` also loses its lock. When it resumes, it kills its child and exits with 74.
 func TestStoppedRun(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := startCluster(t)
@@ -140,8 +138,7 @@ func TestStoppedRun(t *testing.T) {
 	eventually(t, "the child is gone", func() bool { return syscall.Kill(child, 0) != nil })
 }
 
-// A paused leader that is resumed never shows a holder from before an acknowledged
-// change.
+// A paused leader that resumes never shows a holder from before an acknowledged change.
 func TestStaleLeaderShowsNothingOld(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
@@ -163,8 +160,8 @@ func TestStaleLeaderShowsNothingOld(t *testing.T) {
 			var s lockState
 			return query(&s, "show", name, "--endpoints", reach) == nil && len(s.Holders) == 0
 		})
-		// Ask the stopped one, then let it run: the question is the first
-		// thing that it finds.
+		// Query the stopped node before resuming it, so that the query is the first thing it
+		// handles.
 		asked := start(t, exec.Command(binary, "show", name, "--json", "--endpoints", old.listen))
 		old.signal(syscall.SIGCONT)
 		asked.wait(t)

@@ -25,14 +25,14 @@ const (
 	balancer  = "10.77.0.200" // the address of the service
 )
 
-// pods are the nodes of packaging/kubernetes in the namespace lockd. Each is alone on a host, whose address
-// is that of the pod.
+// pods are the nodes from packaging/kubernetes, in the namespace lockd. Each has its own host,
+// whose address is the pod's.
 type pods struct {
 	*cluster
 	w         *network
 	dns       *nameServer
 	authority *certs.CA
-	dir       string // has the secret, and the disk of each pod
+	dir       string // holds the secret and each pod's disk
 	hosts     []int
 }
 
@@ -59,12 +59,12 @@ func startPods(t *testing.T) *pods {
 	}
 	p.place(1, 2, 3)
 	p.bootAll()
-	time.Sleep(2 * time.Second) // a pod has its name a while after it has started
+	time.Sleep(2 * time.Second) // a pod's DNS name appears a while after it starts
 	p.publish()
 	return p
 }
 
-// add adds a pod, which has no address yet, and does not run.
+// add adds an unstarted pod without an address.
 func (p *pods) add() *node {
 	p.t.Helper()
 	name := fmt.Sprintf("lockd-%d", len(p.nodes))
@@ -82,7 +82,7 @@ func (p *pods) add() *node {
 	return n
 }
 
-// podArgs are the arguments of the container.
+// podArgs returns the container's arguments.
 func podArgs(t *testing.T) []string {
 	t.Helper()
 	text, err := os.ReadFile("../../packaging/kubernetes/statefulset.yaml")
@@ -102,7 +102,7 @@ func podArgs(t *testing.T) []string {
 	return set.Spec.Template.Spec.Containers[0].Args
 }
 
-// place gives the pods their addresses. At all others nothing answers.
+// place assigns the pods their addresses. All other addresses drop traffic.
 func (p *pods) place(hosts ...int) {
 	p.t.Helper()
 	p.hosts = hosts
@@ -117,8 +117,8 @@ func (p *pods) place(hosts ...int) {
 	}
 }
 
-// publish tells everybody the present addresses: those of the pods' names, and those to which connections to the
-// service go, one of them at random, as kube-proxy does it.
+// publish updates the pods' DNS records and the service's backends, which are chosen at random, as
+// by kube-proxy.
 func (p *pods) publish() {
 	p.t.Helper()
 	names := map[string]string{"lockd.lockd.svc.cluster.local": balancer}
@@ -132,13 +132,13 @@ func (p *pods) publish() {
 		" tcp dport 7600 dnat to numgen random mod "+strconv.Itoa(len(to))+" map { "+strings.Join(to, ", ")+" }\n }\n}\n")
 }
 
-// client runs a command of lockd outside of the pods, with the service as its endpoint.
+// client runs a lockd command outside the pods, with the service as its endpoint.
 func (p *pods) client(args ...string) *process {
 	p.t.Helper()
 	return startIn(p.t, p.w.in(clientHost), args...)
 }
 
-// curl returns what a host answers to a client in another namespace of Kubernetes.
+// curl returns a host's response to a client in another Kubernetes namespace.
 func (p *pods) curl(host, path string) string {
 	args := append(p.w.in(clientHost), "curl", "-s", "--cacert", os.Getenv("LOCKD_CA"), "--cert", os.Getenv("LOCKD_CERT"), "--key", os.Getenv("LOCKD_KEY"))
 	out, _ := exec.Command(args[0], append(args[1:], "https://"+host+":7600"+path)...).Output()
@@ -152,7 +152,7 @@ func (p *pods) granted(what string, since time.Time) {
 	p.t.Logf("%s: a lock is granted after %v", what, time.Since(since).Round(10*time.Millisecond))
 }
 
-// state waits until all pods are ready, and returns who is a member at which name, and who holds the lock.
+// state waits until all pods are ready, and returns the members, their names and the lock's holder.
 func (p *pods) state() string {
 	p.t.Helper()
 	for _, n := range p.nodes {

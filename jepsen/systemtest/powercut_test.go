@@ -16,8 +16,8 @@ import (
 	_ "github.com/lockd-io/lockd/lockapi/remote"
 )
 
-// A disk is an ext4 image, mounted so that the kernel writes nothing by itself while a
-// test runs: the image has only what was flushed.
+// A disk is an ext4 image that is mounted with a long commit interval, so that during a test the
+// image contains only fsynced data.
 type disk struct {
 	t                 *testing.T
 	image, after, dir string
@@ -39,17 +39,17 @@ func (d *disk) mount(image string) {
 	d.t.Cleanup(func() { must(d.t, "umount", d.dir) })
 }
 
-// copy keeps what is on the disk now: what was not flushed is lost.
+// copy saves the disk's current contents, without unsynced writes.
 func (d *disk) copy() { must(d.t, "cp", "--sparse=always", d.image, d.after) }
 
-// restore makes the disk what it was when it was copied.
+// restore reverts the disk to the copy.
 func (d *disk) restore() {
 	must(d.t, "umount", d.dir)
 	must(d.t, "mount", "-o", "loop,commit=600", d.after, d.dir)
 }
 
-// Power fails at all three machines at once while clients lock and unlock. Afterwards
-// every token that a client got is known, and a lock that was held still is.
+// Power fails on all three hosts simultaneously while clients lock and unlock. Afterwards, no token
+// is reissued, and a held lock is still held.
 func TestPowerCut(t *testing.T) {
 	const names = 16
 	c := prepareCluster(t)
@@ -65,7 +65,7 @@ func TestPowerCut(t *testing.T) {
 
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
-	var last [names]atomic.Uint64 // the last token that was answered
+	var last [names]atomic.Uint64 // the last acknowledged token
 	var given atomic.Int64
 	var clients sync.WaitGroup
 	for i := range names {

@@ -24,11 +24,11 @@ var binary string
 
 func TestMain(m *testing.M) {
 	for _, sig := range []os.Signal{syscall.SIGHUP, syscall.SIGINT} {
-		if signal.Ignored(sig) { // under nohup, and in the background of a script; lockd would ignore it, too
+		if signal.Ignored(sig) { // under nohup or in a background job; lockd would inherit that
 			signal.Notify(make(chan os.Signal, 1), sig)
 		}
 	}
-	if os.Getenv(holderEnv) != "" || os.Getenv(resumerEnv) != "" { // a program of a test, which needs no lockd of its own
+	if os.Getenv(holderEnv) != "" || os.Getenv(resumerEnv) != "" { // a helper program, which needs no lockd build
 		os.Exit(m.Run())
 	}
 	os.Exit(func() int {
@@ -52,7 +52,7 @@ func TestMain(m *testing.M) {
 	}())
 }
 
-// patience bounds every wait for a condition, far above what any takes.
+// patience bounds every wait, far above any expected time.
 const patience = 120 * time.Second
 
 // eventually waits for a condition.
@@ -66,10 +66,11 @@ func eventually(t *testing.T, what string, met func() bool) {
 	t.Fatalf("not within %v: %s", patience, what)
 }
 
-// tried returns a run without waiting that has ended. It is repeated while nobody has answered within its second.
+// tried runs a non-waiting command to completion, retrying while no node responds within its
+// one-second limit.
 func tried(t *testing.T, run func() *process) (p *process, code int) {
 	t.Helper()
-	eventually(t, "an answer", func() bool {
+	eventually(t, "a response", func() bool {
 		p = run()
 		code = p.wait(t)
 		return code != 69
@@ -77,7 +78,7 @@ func tried(t *testing.T, run func() *process) (p *process, code int) {
 	return p, code
 }
 
-// output has what a process prints. It is safe to read while the process runs.
+// output collects what a process prints. It is safe to read while the process runs.
 type output struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
@@ -95,7 +96,7 @@ func (o *output) String() string {
 	return o.buf.String()
 }
 
-// A process is one that the test started.
+// A process is a child of the test.
 type process struct {
 	cmd  *exec.Cmd
 	out  output // stdout
@@ -121,7 +122,8 @@ func start(t *testing.T, cmd *exec.Cmd) *process {
 
 func (p *process) signal(s syscall.Signal) { _ = p.cmd.Process.Signal(s) }
 
-// stop sends SIGSTOP, and waits until each thread stands still: on a busy machine some still run for a while.
+// stop sends SIGSTOP and waits until every thread has stopped, which can take a while on a busy
+// host.
 func (p *process) stop(t *testing.T) {
 	t.Helper()
 	p.signal(syscall.SIGSTOP)
@@ -134,7 +136,7 @@ func (p *process) stop(t *testing.T) {
 	})
 }
 
-// kill sends SIGKILL, and waits until the process has ended.
+// kill sends SIGKILL and waits for the process to exit.
 func (p *process) kill() {
 	p.signal(syscall.SIGKILL)
 	<-p.done
@@ -164,7 +166,7 @@ func (p *process) running() bool {
 	}
 }
 
-// lockd runs one command to its end and returns what it printed.
+// lockd runs one command to completion and returns its output.
 func lockd(ctx context.Context, args ...string) (string, error) {
 	out, err := exec.CommandContext(ctx, binary, args...).Output()
 	var exit *exec.ExitError
@@ -185,7 +187,7 @@ func query(answer any, args ...string) error {
 	return json.Unmarshal([]byte(out), answer)
 }
 
-// status has fields of `lockd status --json`.
+// status is a subset of `lockd status --json`.
 type status struct {
 	ClusterID    string   `json:"cluster_id"`
 	Leader       string   `json:"leader"`
@@ -201,7 +203,7 @@ type member struct {
 	Alive   bool   `json:"alive"`
 }
 
-// lockState has fields of `lockd show --json`.
+// lockState is a subset of `lockd show --json`.
 type lockState struct {
 	Name    string `json:"name"`
 	Kind    string `json:"kind"`

@@ -23,7 +23,7 @@ type proxy struct {
 	stop     chan struct{}
 }
 
-// startProxy resets every connection after a random time of at most life.
+// startProxy starts a proxy that resets every connection after a random time of at most life.
 func startProxy(t *testing.T, target string, life time.Duration) *proxy {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -13,12 +13,12 @@ import (
 	"time"
 )
 
-// A queueTest has ten waiters for one lock: what each acquires with the common name,
-// and the groups in which the remaining ones are granted, in order.
+// A queueTest has ten waiters for one lock. It defines what each requests, and the groups in which
+// the surviving waiters are granted, in order.
 type queueTest struct {
 	name    string
 	holder  []string             // flags and names
-	flags   func(i int) []string // of the i-th waiter, and names
+	flags   func(i int) []string // flags and names of the i-th waiter
 	granted [][]string
 }
 
@@ -38,7 +38,7 @@ func queueTests() []queueTest {
 	}
 }
 
-// Of the ten one gets SIGINT, one is killed, and one times out.
+// Of the ten waiters, one gets SIGINT, one is killed, and one times out.
 const interrupted, killed, timedOut = 3, 5, 7
 
 // Ten clients wait in a known order. Some leave the queue, and the leader is killed
@@ -71,14 +71,14 @@ func queueOfTen(t *testing.T, l queueTest) {
 		if i == timedOut {
 			again = func() *process { return c.run(args...) }
 		}
-		eventually(t, fmt.Sprintf("waiter %d stands in the queue", i), func() bool {
-			// The one that times out may have left when the next arrives.
+		eventually(t, fmt.Sprintf("waiter %d is in the queue", i), func() bool {
+			// The one that times out might have left by the time the next arrives.
 			s := c.show("queue")
 			return len(s.Waiters) >= i || i >= timedOut && len(s.Waiters) >= i-1
 		})
 	}
 	code := waiters[timedOut].wait(t)
-	if code == 69 { // nobody has answered in time
+	if code == 69 { // no node responded in time
 		waiters[timedOut], code = tried(t, again)
 	}
 	if code != 75 {
@@ -109,7 +109,7 @@ func queueOfTen(t *testing.T, l queueTest) {
 	granted(t, order, released, l.granted)
 }
 
-// granted wants the file to have the groups, one after the other.
+// granted checks that the file lists the groups in order.
 func granted(t *testing.T, order string, released time.Time, want [][]string) {
 	t.Helper()
 	var got []string

@@ -38,8 +38,8 @@ func (c *cluster) bootAll() {
 	}
 }
 
-// All nodes are killed while a lock is held. Afterwards the hold has the same token,
-// and the next token is greater.
+// All nodes are killed while a lock is held. Afterwards the hold has the same token, and the next
+// token is higher.
 func TestHoldSurvivesRestartOfAllNodes(t *testing.T) {
 	c := startCluster(t)
 	holder, token, release := c.holdingRun("kept", "30s")
@@ -64,14 +64,13 @@ func TestHoldSurvivesRestartOfAllNodes(t *testing.T) {
 		t.Fatalf("the next run exits %d", code)
 	}
 	if next := number(t, readFile(t, out)); next <= token {
-		t.Errorf("the next token %d is not greater than %d", next, token)
+		t.Errorf("the next token %d is not higher than %d", next, token)
 	} else {
 		t.Logf("token %d before and after, %d next", token, next)
 	}
 }
 
-// In an outage longer than the TTL a client gives up before another is granted its
-// lock.
+// In an outage longer than the TTL, a client gives up its lock before another client gets it.
 func TestOutageLongerThanTTL(t *testing.T) {
 	t.Parallel() // it mostly waits
 	const ttl = 6 * time.Second

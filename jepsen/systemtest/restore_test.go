@@ -10,8 +10,9 @@ import (
 	"testing"
 )
 
-// A cluster is lost while one client holds a lock and another one waits for it. Both go on, and new ones come. In the new cluster nobody gets the lock
-// before it has the backup, nor before the first client has stopped its work; then the one that has waited gets it, with a greater token.
+// A cluster is lost while one client holds a lock and another waits. Both keep running, and new
+// clients arrive. The new cluster grants nothing until the backup is restored and the first client
+// has stopped working. Then the waiter gets the lock, with a higher token.
 func TestRestoreWhileClientsLive(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := startCluster(t)
@@ -41,10 +42,10 @@ func TestRestoreWhileClientsLive(t *testing.T) {
 	}
 
 	if code := waiter.wait(t); code != 0 {
-		t.Fatalf("who has waited exits with %d: %s", code, waiter.log.String())
+		t.Fatalf("the waiter exits with %d: %s", code, waiter.log.String())
 	}
 	if code := holder.wait(t); code != 74 {
-		t.Errorf("who has held the lock exits with %d: %s", code, holder.log.String())
+		t.Errorf("the holder exits with %d: %s", code, holder.log.String())
 	}
 	worked := strings.Fields(readFile(t, first))
 	got := strings.Fields(readFile(t, second))
@@ -56,7 +57,7 @@ func TestRestoreWhileClientsLive(t *testing.T) {
 	}
 }
 
-// awaitBackup founds a new cluster on empty disks, which waits for a backup.
+// awaitBackup bootstraps a new cluster on empty disks, which waits for a backup.
 func (c *cluster) awaitBackup() {
 	c.t.Helper()
 	c.nodes[1].args = append(c.nodes[1].args, "--await-backup") // one of them is enough
@@ -67,8 +68,9 @@ func (c *cluster) awaitBackup() {
 	})
 }
 
-// Two of three disks are lost for good, there is no backup, one client holds a lock, and another one waits for it. The third disk is enough for the next cluster to
-// begin with greater tokens. Who has waited gets the lock there, and has noticed nothing.
+// Two of three disks are lost without a backup, while one client holds a lock and another waits.
+// The third disk is enough for the next cluster to start with higher tokens. The waiter gets the
+// lock there without noticing anything.
 func TestLastDisk(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := startCluster(t)
@@ -85,7 +87,7 @@ func TestLastDisk(t *testing.T) {
 		n.kill()
 	}
 	if out, err := lockd(t.Context(), "snapshot", "save", backup, "--endpoints", c.endpoints()); err == nil || !strings.Contains(err.Error(), "no response from n2, n3") {
-		t.Errorf("a backup without a majority: %v: %s", err, out)
+		t.Errorf("a backup without a quorum: %v: %s", err, out)
 	}
 	last.kill()
 	if out, err := lockd(t.Context(), "snapshot", "save", "--data-dir", last.dataDir(), backup); err != nil || !strings.Contains(out, "1 locks held") {
@@ -102,10 +104,10 @@ func TestLastDisk(t *testing.T) {
 	}
 
 	if code := holder.wait(t); code != 74 {
-		t.Errorf("who has held the lock exits with %d: %s", code, holder.log.String())
+		t.Errorf("the holder exits with %d: %s", code, holder.log.String())
 	}
 	if code := waiter.wait(t); code != 0 {
-		t.Fatalf("who has waited exits with %d: %s", code, waiter.log.String())
+		t.Fatalf("the waiter exits with %d: %s", code, waiter.log.String())
 	}
 	if token := number(t, strings.TrimSpace(readFile(t, got))); token <= before {
 		t.Errorf("token %d after %d", token, before)

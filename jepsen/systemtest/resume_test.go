@@ -16,8 +16,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// resumerEnv makes the test binary a program with a session file: with "begin" it
-// acquires locks, with "resume" it resumes the session of the process before.
+// resumerEnv turns the test binary into a program with a session file. "begin" acquires locks, and
+// "resume" resumes the previous process's session.
 const (
 	resumerEnv     = "LOCKD_SYSTEMTEST_RESUMER"
 	resumerFileEnv = "LOCKD_SYSTEMTEST_SESSION_FILE"
@@ -28,10 +28,10 @@ const (
 func TestResumerProgram(t *testing.T) {
 	mode := os.Getenv(resumerEnv)
 	if mode == "" {
-		return // not this time
+		return // not running as that program
 	}
 	client, err := lockapi.Open(t.Context(), os.Getenv(resumerURLEnv), lockapi.Options{
-		TTL: 30 * time.Second, SessionFile: os.Getenv(resumerFileEnv), // the next process may take long to start
+		TTL: 30 * time.Second, SessionFile: os.Getenv(resumerFileEnv), // the next process can be slow to start
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -65,7 +65,7 @@ func holdUntilKilled(t *testing.T, client *lockapi.Client) {
 	select {} // until it is killed
 }
 
-// resumeSession prints what it finds, goes on waiting, and says when it is fenced.
+// resumeSession prints what it resumes, keeps waiting, and reports when it is fenced.
 func resumeSession(t *testing.T, client *lockapi.Client) {
 	resumed, err := client.Resume(t.Context())
 	if err != nil {
@@ -114,9 +114,8 @@ func linesOf(p *process, prefix string) (lines []string) {
 	return lines
 }
 
-// A client is killed and resumed: it has the same session, locks and tokens, and its
-// place in the queue. A copy of its session file is resumed by another process: the
-// last process goes on, and the one before is fenced.
+// A client is killed and resumed with the same session, locks, tokens and queue position. Another
+// process then resumes a copy of its session file, which fences the previous process.
 func TestResume(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := startCluster(t)
@@ -127,7 +126,7 @@ func TestResume(t *testing.T) {
 	place := c.show("queued").Waiters[0]
 	behind := filepath.Join(t.TempDir(), "behind")
 	next := c.run("queued", "--", "sh", "-c", "echo $LOCKD_TOKEN > "+behind)
-	eventually(t, "somebody waits behind it", func() bool { return len(c.show("queued").Waiters) == 2 })
+	eventually(t, "a client waits behind it", func() bool { return len(c.show("queued").Waiters) == 2 })
 
 	first.kill()
 	second := resumer(t, c, "resume", file)
@@ -146,7 +145,7 @@ func TestResume(t *testing.T) {
 	}
 	eventually(t, "it is granted what it waited for", func() bool { return len(linesOf(second, "granted queued")) == 1 })
 	if fileExists(behind) || !next.running() {
-		t.Error("who waited behind it was granted before it")
+		t.Error("the waiter behind it was granted before it")
 	}
 
 	copied := filepath.Join(t.TempDir(), "session")
@@ -160,14 +159,13 @@ func TestResume(t *testing.T) {
 	}
 	t.Logf("it was\n%sand came back as\n%s", first.out.String(), second.out.String())
 	third.kill()
-	if code := next.wait(t); code != 0 { // by the TTL of the session that is gone
-		t.Errorf("who waited behind exits %d", code)
+	if code := next.wait(t); code != 0 { // after the dead session's TTL
+		t.Errorf("the waiter behind it exits %d", code)
 	}
 }
 
-// Power fails at a client's machine as soon as it holds a lock. The session file is on
-// the disk, and a client that resumes it has the lock. (The cluster is on other
-// machines.)
+// Power fails on a client's host as soon as it holds a lock. The session file is durable, so a
+// client that resumes it holds the lock. The cluster is unaffected.
 func TestSessionFileOutlivesAPowerCut(t *testing.T) {
 	c := startCluster(t)
 	d := newDisk(t)

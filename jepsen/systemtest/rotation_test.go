@@ -18,9 +18,9 @@ import (
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
-// All certificates are replaced while clients work, and then the authority: first everybody trusts
-// both, then all certificates are of the new one, then nobody trusts the old one. After each step a
-// node is killed and started again, so that nodes and clients connect anew. No client sees an error.
+// All certificates and then the CA are rotated while clients run: trust both CAs, switch all
+// certificates to the new one, then stop trusting the old one. After each step a node is killed and
+// restarted, to force reconnects. No client sees an error.
 func TestTLSRotation(t *testing.T) {
 	c := startSecureCluster(t)
 	clientLog := new(output)
@@ -58,14 +58,14 @@ func TestTLSRotation(t *testing.T) {
 	}
 	step("new certificates", func() { c.replace(t, c.authority) })
 	next := newAuthority(t)
-	step("both authorities", func() { c.trust(t, c.authority, next) })
+	step("both CAs", func() { c.trust(t, c.authority, next) })
 	step("certificates of the new one", func() { c.replace(t, next) })
-	step("the new authority alone", func() { c.trust(t, next) })
+	step("the new CA alone", func() { c.trust(t, next) })
 	stop.end()
 
 	old := c.issueClient(t, c.authority, certs.Days(1))
 	if out, err := lockd(t.Context(), "status", "--endpoints", c.endpoints(), "--cert", old.Cert, "--key", old.Key); err == nil {
-		t.Errorf("a client of the old authority got in: %s", out)
+		t.Errorf("a client of the old CA got in: %s", out)
 	}
 }
 
@@ -87,7 +87,7 @@ func moveOver(t *testing.T, from, to certs.Files) {
 	}
 }
 
-// trust replaces the authorities that all trust.
+// trust sets the CAs that all nodes and the client trust.
 func (c *secureCluster) trust(t *testing.T, all ...*certs.CA) {
 	t.Helper()
 	var text string
@@ -102,10 +102,10 @@ func (c *secureCluster) trust(t *testing.T, all ...*certs.CA) {
 	}
 }
 
-// A load takes and releases locks until it is ended.
+// A load acquires and releases locks until end is called.
 type load struct {
 	taken atomic.Int64
-	end   func() // also checks that there was no error, and some work
+	end   func() // also checks that there was progress and no error
 }
 
 func loadLocks(t *testing.T, b backend.Backend) *load {

@@ -13,8 +13,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
-// One process opens tens of thousands of clients at once over one backend, with contexts that do not
-// end. Each gets its session and its lock.
+// One process concurrently opens tens of thousands of clients on one backend, with contexts that
+// never end. Each gets its session and its lock.
 func TestManySessionsOfOneProcess(t *testing.T) {
 	t.Parallel()
 	const n = 34_000
@@ -43,7 +43,7 @@ func TestManySessionsOfOneProcess(t *testing.T) {
 	}
 	all.Wait()
 	t.Logf("%d sessions, and a lock for each, in %v", n, time.Since(begun))
-	if err := backend.Close(); err != nil { // so that no client closes its session: the cluster ends with the test
+	if err := backend.Close(); err != nil { // skip closing each session: the cluster ends with the test
 		t.Error(err)
 	}
 }

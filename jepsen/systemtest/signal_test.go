@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// elapsed returns a condition that is met once a time has passed from now.
+// elapsed returns a condition that becomes true once span has passed.
 func elapsed(span string) func() bool {
 	d, err := time.ParseDuration(span)
 	if err != nil {
@@ -23,14 +23,13 @@ func elapsed(span string) func() bool {
 	return func() bool { return time.Now().After(at) }
 }
 
-// A signal ends a `lockd run` that waits for a lock as it ends any program, stopped or
-// not, without a core dump, and the run leaves the queue. Signals that end no program
-// do not end it.
+// A fatal signal ends a waiting `lockd run`, stopped or not, without a core dump, and removes it
+// from the queue. Non-fatal signals do not.
 func TestSignalsWhileWaiting(t *testing.T) {
 	c := startCluster(t)
 	holder, _, release := c.holdingRun("waited-for", "10s")
-	// In a process group of its own: SIGTSTP does not stop a process of an orphaned
-	// group, as all groups in a container are.
+	// Use a separate process group: SIGTSTP does not stop a process in an orphaned group, and a
+	// container's groups are all orphaned.
 	waiting := func() *process {
 		cmd := exec.Command(binary, "run", "--endpoints", c.endpoints(), "waited-for", "--", "false")
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -72,12 +71,12 @@ func TestSignalsWhileWaiting(t *testing.T) {
 	holder.wait(t)
 }
 
-// A runner loses the lock of a command that it may not kill. It says that the command
-// may still run, and does not wait for it.
+// A runner loses the lock for a command that it lacks permission to kill. It warns that the command
+// might still be running, and does not wait for it.
 func TestSetUIDLoss(t *testing.T) {
 	t.Setenv(roundsEnv, "1")
 	runRounds(t, func(r *overlapRound) {
-		holder := r.runAs(nobody, shortTTL)
+		holder := r.runAs(unprivileged, shortTTL)
 		command := r.command()
 		defer unix.Kill(-command, unix.SIGKILL)
 		for _, n := range r.c.nodes {
@@ -91,7 +90,7 @@ func TestSetUIDLoss(t *testing.T) {
 			r.Errorf("exit %d:\n%s", code, text)
 		}
 		if err := unix.Kill(command, 0); err != nil {
-			r.Errorf("the command does not run any more: %v", err)
+			r.Errorf("the command is no longer running: %v", err)
 		}
 		_ = unix.Kill(-command, unix.SIGKILL) // as root
 		if code := r.startNext().wait(r.T); code != 0 {

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// All nodes have their data on one disk, and it stalls for some seconds, as while a hypervisor takes a snapshot. Another
-// node may lead afterwards, but none stops.
+// All nodes share one disk, which stalls for a few seconds, as during a hypervisor snapshot.
+// Leadership can move, but no node exits.
 func TestDiskOfAllNodesStandsStill(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c, d := prepareCluster(t), newDisk(t)
@@ -23,7 +23,7 @@ func TestDiskOfAllNodesStandsStill(t *testing.T) {
 	w := startLongWorkload(t, c)
 	w.grants(50)
 	must(t, "fsfreeze", "--freeze", d.dir)
-	time.Sleep(4 * time.Second) // after half of that time, a leader lets another node lead
+	time.Sleep(4 * time.Second) // a leader steps down after half of this
 	must(t, "fsfreeze", "--unfreeze", d.dir)
 	w.grants(50)
 	running := 0

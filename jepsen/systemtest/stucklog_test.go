@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A stuckPipe is a pipe that somebody has open, but does not read.
+// A stuckPipe is a pipe that is open but never read.
 type stuckPipe struct {
 	path string
 	file *os.File
@@ -35,10 +35,10 @@ func newStuckPipe(t *testing.T) *stuckPipe {
 	return p
 }
 
-// prefix is before a command whose standard error goes to the pipe.
+// prefix returns a command prefix that redirects standard error to the pipe.
 func (p *stuckPipe) prefix() []string { return []string{"sh", "-c", `exec "$@" 2>` + p.path, "sh"} }
 
-// fill fills the pipe: whoever writes to it waits from now on.
+// fill fills the pipe, so that further writes block.
 func (p *stuckPipe) fill(t *testing.T) {
 	t.Helper()
 	raw, err := p.file.SyscallConn()
@@ -55,7 +55,8 @@ func (p *stuckPipe) fill(t *testing.T) {
 	}
 }
 
-// Nobody reads the log of a node that becomes the leader. It serves like any other, and stops when it is told to.
+// A node whose log output is blocked becomes the leader. It serves normally and shuts down on
+// request.
 func TestLeaderWithAStuckLog(t *testing.T) {
 	c := prepareCluster(t)
 	stuck, pipe := c.nodes[0], newStuckPipe(t)
@@ -82,7 +83,8 @@ func TestLeaderWithAStuckLog(t *testing.T) {
 	}
 }
 
-// Nobody reads what a runner says, and it has something to say: its guard was killed. It still ends its command when the lock is lost.
+// A runner's standard error is blocked when it has to report that its guard was killed. It still
+// terminates its command when the lock is lost.
 func TestRunnerWithAStuckLog(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)

@@ -14,11 +14,11 @@ import (
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
-// A secureCluster has nodes with TLS. Its authority issues their certificates and those of clients.
+// A secureCluster is a cluster with TLS, and the CA for its nodes and clients.
 type secureCluster struct {
 	*cluster
 	authority *certs.CA
-	key       string // file of the cluster key
+	key       string // cluster key file
 	files     map[string]certs.Files
 	client    certs.Files
 }
@@ -29,8 +29,8 @@ func tlsArgs(f certs.Files) []string {
 	return []string{"--tls-ca", f.CA, "--tls-cert", f.Cert, "--tls-key", f.Key}
 }
 
-// startSecureCluster starts three nodes with TLS. All that lockd runs as a client finds the authority
-// and a certificate in the environment.
+// startSecureCluster starts three nodes with TLS, and puts the CA and a client certificate in the
+// environment.
 func startSecureCluster(t *testing.T) *secureCluster {
 	t.Helper()
 	c := &secureCluster{authority: newAuthority(t), key: filepath.Join(t.TempDir(), "key"), files: map[string]certs.Files{}}
@@ -89,9 +89,9 @@ var (
 	notValid = certs.Period{From: time.Now().AddDate(0, 0, 1), Until: time.Now().AddDate(0, 0, 2)}
 )
 
-// Nobody becomes a member of a cluster with TLS without the right certificate and the cluster key. Who
-// could see that by himself does not start; the others learn it from the members. Both say what is
-// wrong.
+// A node cannot join a TLS cluster without the right certificate and the cluster key. If it can
+// detect the problem itself, it does not start; otherwise the members reject it. Either way it logs
+// the cause.
 func TestTLSRefusesNodes(t *testing.T) {
 	c := startSecureCluster(t)
 	another := newAuthority(t)
@@ -110,14 +110,14 @@ func TestTLSRefusesNodes(t *testing.T) {
 		{"expired", tlsArgs(c.issueNode(t, c.authority, "n4", expired)), false, "has expired"},
 		{"not valid yet", tlsArgs(c.issueNode(t, c.authority, "n4", notValid)), false, "not valid before"},
 		{"another name", append(tlsArgs(right), "--advertise", "n4.example:7600"), false, "n4.example"},
-		{"another authority's certificate", tlsArgs(certs.Files{CA: right.CA, Cert: foreign.Cert, Key: foreign.Key}), false, "not signed by"},
-		{"another authority", tlsArgs(foreign), true, "unknown authority"},
-		{"another authority, which it does not check", tlsArgs(certs.Files{CA: bothAuthorities(t, c.authority, another), Cert: foreign.Cert, Key: foreign.Key}), true, "unknown certificate authority"},
+		{"another CA's certificate", tlsArgs(certs.Files{CA: right.CA, Cert: foreign.Cert, Key: foreign.Key}), false, "not signed by"},
+		{"another CA", tlsArgs(foreign), true, "unknown authority"},
+		{"another CA, which it does not check", tlsArgs(certs.Files{CA: bothAuthorities(t, c.authority, another), Cert: foreign.Cert, Key: foreign.Key}), true, "unknown certificate authority"},
 		{"plain text", nil, true, "the peer requires TLS"},
 		{"another cluster key", append(tlsArgs(right), "--gossip-key-file", wrongKey), true, "different cluster key"},
 		{"all is right", tlsArgs(right), true, "is in cluster"},
 	}
-	var all []*process // mostly they wait
+	var all []*process // run concurrently, because they mostly wait
 	for _, row := range rows {
 		args := append([]string{"serve", "--node-id", "n4", "--data-dir", filepath.Join(t.TempDir(), "n4"), "--listen", "127.0.0.1:0",
 			"--join", c.endpoints(), "--gossip-key-file", c.key}, row.flags...)
@@ -141,7 +141,7 @@ func TestTLSRefusesNodes(t *testing.T) {
 	}
 }
 
-// bothAuthorities is a file with two.
+// bothAuthorities returns a file that contains both CAs.
 func bothAuthorities(t *testing.T, a, b *certs.CA) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "ca.pem")
@@ -149,8 +149,8 @@ func bothAuthorities(t *testing.T, a, b *certs.CA) string {
 	return file
 }
 
-// Clients of every protocol get in with the cluster's authority. Those whose side is wrong are told
-// what.
+// Clients of every protocol can connect with the cluster's CA. Misconfigured clients get an error
+// that names the problem.
 func TestTLSClients(t *testing.T) {
 	c := startSecureCluster(t)
 	another := newAuthority(t)
@@ -180,16 +180,16 @@ func TestTLSClients(t *testing.T) {
 		{"lockd without a certificate", append([]string{"env", "-u", "LOCKD_CERT", "-u", "LOCKD_KEY"}, status...), "give a token or a certificate", true},
 		{"curl without a certificate", curl, "give a token or a certificate", false},
 		{"redis-cli without a certificate", append(redis, "ping"), "NOAUTH", false},
-		{"lockd in clear", append([]string{"env", "-u", "LOCKD_CA", "-u", "LOCKD_CERT", "-u", "LOCKD_KEY"}, status...), "this port needs TLS", true},
-		{"curl in clear", []string{"curl", "-sS", "http://" + at + "/v1/status"}, "this port needs TLS", false},
-		{"redis-cli in clear", []string{"redis-cli", "-h", host, "-p", port, "ping"}, "this port needs TLS", false},
-		{"etcdctl in clear", []string{"etcdctl", "--endpoints", "http://" + at, "lease", "grant", "60"}, "this port needs TLS", true},
-		{"another authority's certificate", lockd("--cert", foreign.Cert, "--key", foreign.Key), "does not trust the CA", true},
-		{"another authority", lockd("--ca", foreign.CA), "unknown authority", true},
+		{"lockd in plaintext", append([]string{"env", "-u", "LOCKD_CA", "-u", "LOCKD_CERT", "-u", "LOCKD_KEY"}, status...), "this port needs TLS", true},
+		{"curl in plaintext", []string{"curl", "-sS", "http://" + at + "/v1/status"}, "this port needs TLS", false},
+		{"redis-cli in plaintext", []string{"redis-cli", "-h", host, "-p", port, "ping"}, "this port needs TLS", false},
+		{"etcdctl in plaintext", []string{"etcdctl", "--endpoints", "http://" + at, "lease", "grant", "60"}, "this port needs TLS", true},
+		{"another CA's certificate", lockd("--cert", foreign.Cert, "--key", foreign.Key), "does not trust the CA", true},
+		{"another CA", lockd("--ca", foreign.CA), "unknown authority", true},
 		{"expired", lockd(clientArgs(old)...), "has expired", true},
 		{"not valid yet", lockd(clientArgs(early)...), "not valid yet", true},
 		{"another name", []string{binary, "status", "--endpoints", "localhost:" + port}, "localhost", true},
-		{"a key of another", lockd("--cert", c.client.Cert, "--key", foreign.Key), "does not match", true},
+		{"a mismatched key", lockd("--cert", c.client.Cert, "--key", foreign.Key), "does not match", true},
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		cmd := exec.CommandContext(ctx, row.command[0], row.command[1:]...)

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// clean has systemd-tmpfiles remove whatever it may from a directory, as if all of it were old.
+// clean runs systemd-tmpfiles on a directory as if all of its contents were old.
 func clean(t *testing.T, dir string) {
 	t.Helper()
 	rule := filepath.Join(t.TempDir(), "rule.conf")
@@ -20,8 +20,9 @@ func clean(t *testing.T, dir string) {
 	must(t, "systemd-tmpfiles", "--clean", rule)
 }
 
-// systemd-tmpfiles cleans the directory that has the locks' own. It takes nothing from a holder, and everything that nobody
-// uses. On a disk that is mounted noatime, where it may find only the log old, the next process begins anew.
+// systemd-tmpfiles cleans the lock directory's parent. It removes nothing that a holder uses, and
+// everything that is unused. On a noatime mount it might remove only the log, in which case the
+// next process starts over.
 func TestLocalLocksAndTheCleanerOfTmp(t *testing.T) {
 	disk := t.TempDir()
 	image := filepath.Join(t.TempDir(), "image")
@@ -37,7 +38,7 @@ func TestLocalLocksAndTheCleanerOfTmp(t *testing.T) {
 	eventually(t, "it holds", func() bool { return holder.out.String() != "" || !holder.running() })
 	clean(t, filepath.Dir(dir))
 	if p, code := tried(t, func() *process { return run("--wait", "0", "x", "--", "true") }); code != 75 || !holder.running() {
-		t.Errorf("code %d while somebody holds the lock: %s\nthe holder: %s", code, p.log.String(), holder.log.String())
+		t.Errorf("code %d while the lock is held: %s\nthe holder: %s", code, p.log.String(), holder.log.String())
 	}
 	holder.kill()
 	logs, err := filepath.Glob(filepath.Join(dir, "log.*"))
@@ -52,11 +53,11 @@ func TestLocalLocksAndTheCleanerOfTmp(t *testing.T) {
 	}
 	clean(t, filepath.Dir(dir))
 	if _, err := os.Stat(dir); !os.IsNotExist(err) {
-		t.Errorf("what nobody uses is still there: %v", err)
+		t.Errorf("the unused directory still exists: %v", err)
 	}
 }
 
-// A service with PrivateTmp has a /tmp of its own. run warns that others do not see its locks.
+// A service with PrivateTmp has its own /tmp. run warns that other processes cannot see its locks.
 func TestLocalLocksInAPrivateTmp(t *testing.T) {
 	top := t.TempDir()
 	own, tmp := filepath.Join(top, "systemd-private-1-a.service-2", "tmp"), filepath.Join(top, "tmp")

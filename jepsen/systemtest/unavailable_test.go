@@ -13,9 +13,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// All nodes hang until a client has lost what it held. Nobody can say then who holds a
-// lock. A caller that would leave its work to another holder, on ErrNotAcquired, 75 or
-// 409, must not be told that there is one.
+// All nodes hang until a client has lost its lock, so the holder of any lock is unknown. A caller
+// must not get ErrNotAcquired, 75 or 409, because it would leave its work to a holder that might
+// not exist.
 func TestUnavailableIsNotHeld(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := startCluster(t)
@@ -49,7 +49,7 @@ func TestUnavailableIsNotHeld(t *testing.T) {
 			cancel()
 			if g != nil || errors.Is(err, lockapi.ErrNotAcquired) || !errors.Is(err, context.DeadlineExceeded) ||
 				!errors.Is(err, lockapi.ErrUnavailable) {
-				t.Errorf("%s of %q while nobody answers: %v, %v", call, name, g, err)
+				t.Errorf("%s of %q while no node responds: %v, %v", call, name, g, err)
 			}
 		}
 	}
@@ -58,7 +58,7 @@ func TestUnavailableIsNotHeld(t *testing.T) {
 			t.Errorf("%v exits with %d: %s", p.cmd.Args[3:], code, p.log.String())
 		}
 	}
-	c.nodes[0].signal(syscall.SIGCONT) // it answers, and has no leader
+	c.nodes[0].signal(syscall.SIGCONT) // it responds, but has no leader
 	if status, answer := curl(t, c.nodes[0], "/v1/locks/job/acquire", `{"max_hold_ms":60000}`); status != "503" && status != "504" {
 		t.Errorf("over HTTP: %s %v", status, answer)
 	}
@@ -66,7 +66,7 @@ func TestUnavailableIsNotHeld(t *testing.T) {
 	for _, n := range c.nodes {
 		n.signal(syscall.SIGCONT)
 	}
-	timed, cancel := context.WithTimeout(t.Context(), patience) // if nodes have ended, their logs must be seen
+	timed, cancel := context.WithTimeout(t.Context(), patience) // so that the logs are shown if nodes have exited
 	defer cancel()
 	grant, err := client.Mutex("job").Acquire(timed)
 	if err != nil {

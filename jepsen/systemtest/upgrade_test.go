@@ -15,7 +15,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/frozen"
 )
 
-// change stops a node and starts it again as another build.
+// change restarts a node with another build.
 func (n *node) change(program string) {
 	n.t.Helper()
 	n.signal(syscall.SIGTERM)
@@ -27,8 +27,9 @@ func (n *node) change(program string) {
 	awaitReady(n.t, n.process)
 }
 
-// workers take turns under one lock until stop is called, half of them as clients of another build. Each turn writes its token and
-// increments a number. stop fails the test if a client has failed, a turn is missing, or a token is not greater than the one before.
+// workers take turns under one lock until stop is called, half of them using another build. Each
+// turn writes its token and increments a counter. stop fails the test if a client failed, a turn is
+// missing, or the tokens do not increase.
 func (c *cluster) workers(programs ...string) (turns func() int, stop func()) {
 	t, dir := c.t, c.t.TempDir()
 	writeFile(t, filepath.Join(dir, "n"), "0\n")
@@ -85,7 +86,7 @@ func TestRollingUpgrade(t *testing.T) {
 		for _, n := range c.nodes {
 			before := turns()
 			n.change(program)
-			eventually(t, fmt.Sprintf("work goes on beside %s as %s", n.id, program), func() bool { return turns() > before+4 })
+			eventually(t, fmt.Sprintf("work continues with %s as %s", n.id, program), func() bool { return turns() > before+4 })
 		}
 	}
 	if out, err := useNextLevel(); !strings.Contains(fmt.Sprint(err, out), "lockd upgrade finalize") {
@@ -115,7 +116,7 @@ func TestRollingUpgrade(t *testing.T) {
 	last.program = first
 	last.boot()
 	if last.wait(t) == 0 {
-		t.Errorf("an older node goes on:\n%s", tail(last.log.String(), 30))
+		t.Errorf("an older node keeps running:\n%s", tail(last.log.String(), 30))
 	}
 	last.program = next
 	last.boot()

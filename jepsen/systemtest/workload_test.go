@@ -30,12 +30,12 @@ var workloads = []struct {
 	{"several names", severalNames},
 }
 
-// A job is what a shell does in one turn: the flags and names of `lockd run`, and its
-// command. The command finds the common directory in $D.
+// A job is one turn of a shell: the flags and names for `lockd run`, and its command. The shared
+// directory is in $D.
 type job struct{ locks, command string }
 
-// runShells runs the jobs of every shell, while faults are injected. Each turn appends
-// a line to D/turns, which shows the progress. No turn may fail.
+// runShells runs every shell's jobs under injected faults. Each turn appends a line to $D/turns, to
+// show progress. No turn may fail.
 func runShells(t *testing.T, try trial, dir string, jobs func(shell, round int) job) {
 	t.Helper()
 	writeFile(t, filepath.Join(dir, "turns"), "")
@@ -68,7 +68,8 @@ func increment(files ...string) string {
 	return fmt.Sprintf("for f in %s; do n=$(cat $D/$f); echo $((n+1)) > $D/$f; done", strings.Join(files, " "))
 }
 
-// meet returns a command that notes how many are inside together. The first n stay until all of them have come, so that they have met.
+// meet returns a command that records the number of concurrent holders. The first n wait for each
+// other, which guarantees an overlap.
 func meet(n int) string {
 	return fmt.Sprintf("touch $D/inside/$$; echo >> $D/came; until [ $(wc -l < $D/came) -ge %d ]; do sleep 0.02; done; "+
 		"ls $D/inside | wc -l >> $D/together; sleep 0.05; rm $D/inside/$$", n)
@@ -90,9 +91,10 @@ func exclusive(t *testing.T, try trial) {
 	wantNumber(t, file, turns)
 }
 
-// About half of the turns increment two numbers, one after the other, and the others compare
-// the two under a shared lock. The numbers are always equal, no increment is lost, and readers
-// run together. The first turn of each shell is to read: the first reader waits for a second one, and no writer may stand between them.
+// About half of the turns increment two counters in sequence, and the rest compare them under a
+// shared lock. The counters are always equal, no increment is lost, and readers overlap. Each shell
+// starts with a read, because the first reader waits for a second one and no writer must queue
+// between them.
 func readersAmongWriters(t *testing.T, try trial) {
 	dir := t.TempDir()
 	for _, f := range []string{"n", "m"} {
@@ -123,7 +125,7 @@ func readersAmongWriters(t *testing.T, try trial) {
 	}
 }
 
-// There are never more than three holders at a time, and there are three.
+// The number of concurrent holders reaches three and never exceeds it.
 func semaphoreOfThree(t *testing.T, try trial) {
 	dir := t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "inside"), 0o700); err != nil {
@@ -147,8 +149,7 @@ func semaphoreOfThree(t *testing.T, try trial) {
 	}
 }
 
-// The shells lock overlapping pairs and triples of five names. The number of each name
-// is exact.
+// The shells lock overlapping pairs and triples of five names. Each name's counter is exact.
 func severalNames(t *testing.T, try trial) {
 	sets := [][]string{
 		{"a", "b"}, {"c", "b"}, {"c", "d"}, {"e", "d"}, {"e", "a"}, {"a", "c"}, {"d", "b"},

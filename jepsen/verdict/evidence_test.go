@@ -30,8 +30,8 @@ func TestEvidence(t *testing.T) {
 		"held":              {history.History{first, second}, "operation 1 still holds it: 1: acquire x", []int{3, 1}},
 		"held by a reader":  {history.History{reader, second}, "operation 1 still holds it", []int{3, 1}},
 		"released too late": {history.History{first, second, late}, "operation 1 still holds it", []int{3, 1}},
-		"an old token":      {history.History{first, release, stale}, "operation 1 was given a token before", []int{3, 1}},
-		"both, by two":      {history.History{first, release, second, third}, "operation 3 was given a token before", []int{4, 3}},
+		"an old token":      {history.History{first, release, stale}, "operation 1 got an earlier token", []int{3, 1}},
+		"both, by two":      {history.History{first, release, second, third}, "operation 3 got an earlier token", []int{4, 3}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := Linearizable(c.h, time.Minute)
