@@ -88,7 +88,7 @@ func TestLateJoinerFindsTheCluster(t *testing.T) {
 			}
 			ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 			defer cancel()
-			return n.driver.AddFounder(ctx, datadir.InitialMember{Ref: d.identity.Record().Ref, Address: d.address}) == nil
+			return n.driver.AddInitialMember(ctx, datadir.InitialMember{Ref: d.identity.Record().Ref, Address: d.address}) == nil
 		}
 		return false
 	})
@@ -112,7 +112,7 @@ func TestGossipMembers(t *testing.T) {
 	stranger := openGossiping(t, []byte("another key of theirs"), "s", third, 0, above(first))
 	clustertest.Eventually(t, "b to be heard", func() bool { return slices.Equal(a.gossip.Addresses(), []string{second}) })
 	clustertest.Eventually(t, "the stranger to have tried", func() bool {
-		return strings.Contains(stranger.driver.Status(), "no answer from")
+		return strings.Contains(stranger.driver.Status(), "no response from")
 	})
 	if got := stranger.gossip.Addresses(); len(got) != 0 {
 		t.Errorf("the stranger hears of %v", got)
@@ -154,7 +154,7 @@ func TestGossipNeedsThePortAbove(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.Close()
-	if err := open("127.0.0.1:65535"); err == nil || !strings.Contains(err.Error(), "listen on a lower one") {
+	if err := open("127.0.0.1:65535"); err == nil || !strings.Contains(err.Error(), "listen on a lower port") {
 		t.Errorf("with the last port: %v", err)
 	}
 }

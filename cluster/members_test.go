@@ -341,7 +341,7 @@ func TestInitialMemberAsNonVoter(t *testing.T) {
 	}
 	a.members.Lock.Release(false, a.now())
 	clustertest.Eventually(t, "a to have looked at b", func() bool {
-		return a.identity.Record().InitialMembers[1].Added || strings.Contains(a.driver.Status(), "no vote yet")
+		return a.identity.Record().InitialMembers[1].Added || strings.Contains(a.driver.Status(), "not a voter yet")
 	})
 	if !a.forming() {
 		t.Errorf("clients are served by %+v", a.members.Members())

@@ -149,7 +149,7 @@ func (n *Node) startRaft() (err error) {
 		Identity: n.identity, Peers: n.peers, Hints: n.hints, Logger: n.cfg.Logger,
 		Hooks: bootstrap.Hooks{
 			Bootstrap: n.members.Bootstrap, Begin: n.begin, AskLeader: n.members.AskLeader,
-			Member: n.members.IsMember, Votes: n.members.IsVoter, Answer: n.respond,
+			Member: n.members.IsMember, IsVoter: n.members.IsVoter, Respond: n.respond,
 		},
 	})
 	if err := n.members.RejectDuplicate(); err != nil {

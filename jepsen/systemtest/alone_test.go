@@ -39,7 +39,7 @@ func clustersOfOne(t *testing.T, flag string) {
 	}
 	eventually(t, "each node bootstraps or logs why not", func() bool {
 		for _, n := range c.nodes {
-			if n.logged("could found a cluster")+n.logged("founds a cluster")+n.logged("it stays out") == 0 {
+			if n.logged("nodes could bootstrap")+n.logged("bootstrapping a cluster")+n.logged("it stays out") == 0 {
 				return false
 			}
 		}
@@ -71,7 +71,7 @@ func clustersOfOne(t *testing.T, flag string) {
 	}
 	founded, holders := 0, entered()
 	for _, n := range c.nodes {
-		founded += n.logged("founds a cluster")
+		founded += n.logged("bootstrapping a cluster")
 		n.kill()
 	}
 	if limit := len(flag) / max(1, len(flag)); founded > limit || holders > limit {

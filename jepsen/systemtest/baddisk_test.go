@@ -132,8 +132,8 @@ func badNodes(t *testing.T) []refusal {
 		}), "exit 1", "keep a copy"},
 		{"an identity that is not JSON", damage("identity.json", func(b []byte) []byte { return b[:len(b)/2] }), "exit 1", "keep a copy"},
 		{"an identity that is empty", damage("identity.json", func([]byte) []byte { return nil }), "exit 1", "keep a copy"},
-		{"a directory without its votes", without("raft.db"), "exit 1", "put it back as it was"},
-		{"a directory without its log", without("log"), "exit 1", "put it back as it was"},
+		{"a directory without its votes", without("raft.db"), "exit 1", "restore it as it was"},
+		{"a directory without its log", without("log"), "exit 1", "restore it as it was"},
 		{"a log without segments", without(segment), "exit 1", "keep a copy"},
 		{"a directory of another node", func(t *testing.T) (string, string) {
 			dir := stoppedNode(t, port)
@@ -152,7 +152,7 @@ func badNodes(t *testing.T) []refusal {
 			must(t, "mount", "-t", "tmpfs", "-o", "size=16k", "tmpfs", dir)
 			defer must(t, "umount", dir)
 			return command(singleNode(filepath.Join(dir, "data"), port)...)(t)
-		}, "exit 1", "make room"},
+		}, "exit 1", "free some space"},
 		{"a disk that becomes full", func(t *testing.T) (string, string) {
 			dir := t.TempDir()
 			// Room for one log segment, but not two.

@@ -1,4 +1,4 @@
-// Package clustertest has helpers for the tests of package cluster and its parts.
+// Package clustertest provides test helpers for package cluster and its subpackages.
 package clustertest
 
 import (
@@ -12,10 +12,11 @@ import (
 	"time"
 )
 
-// Timeout bounds every wait of a test. Normally it is much longer than needed.
+// Timeout limits every wait in a test. It is normally much longer than needed.
 const Timeout = 60 * time.Second
 
-// Until waits until condition is true. It is for conditions that another goroutine fulfils.
+// Until polls until condition is true. On timeout it fails the test with the message that otherwise
+// returns.
 func Until(t testing.TB, condition func() bool, otherwise func() string) {
 	t.Helper()
 	for deadline := time.Now().Add(Timeout); !condition(); time.Sleep(time.Millisecond) {
@@ -39,7 +40,7 @@ func WantError(t testing.TB, err error, want string) {
 	}
 }
 
-// CopyDir copies a directory, as if a disk were cloned.
+// CopyDir copies a directory, to simulate a cloned disk.
 func CopyDir(t testing.TB, from, to string) {
 	t.Helper()
 	if err := os.CopyFS(to, os.DirFS(from)); err != nil {
@@ -47,15 +48,16 @@ func CopyDir(t testing.TB, from, to string) {
 	}
 }
 
-// Tests run in parallel, so each call of Address has another port. Each process begins elsewhere.
+// Tests run in parallel, so each call to Address uses a different port, and each process starts at
+// a random one.
 var (
 	firstAddress = rand.IntN(10_000)
 	addresses    atomic.Int64
 )
 
-// Address returns a loopback address that is free, and so is the port above it. No other call in this process returns
-// the same. The port is below the range that the system uses for outgoing connections, so it is still free when a node
-// is restarted.
+// Address returns a loopback address whose port, and the port above it, are free. No other call in
+// this process returns the same address. The port is below the ephemeral range, so it is still free
+// when a node restarts.
 func Address(t testing.TB) string {
 	t.Helper()
 	for {

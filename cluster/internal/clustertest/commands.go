@@ -6,7 +6,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// Release returns a command that the leader proposes at once.
+// Release returns a command that the leader proposes immediately.
 func Release(session fsm.SessionID, seq fsm.Seq) *fsm.Command {
 	return &fsm.Command{Op: fsm.OpRelease, Session: session, Incarnation: 1, Seq: seq, Grant: fsm.GrantID(seq)}
 }

@@ -16,19 +16,21 @@ import (
 	"github.com/lockd-io/lockd/cluster/raftlog"
 )
 
-// keyBallot is the only setting in raft.db. raft-boltdb writes each in a transaction of its own, so term and vote are one.
-const keyBallot = "lockd.ballot" // a record: see vote_file.go
+// keyHardState is the only key in raft.db. raft-boltdb writes each key in its own transaction, so
+// the term and the vote share one.
+const keyHardState = "lockd.ballot" // the value is a record; see vote_file.go
 
-// boltFsyncs is how many fsyncs a transaction of bbolt has: of a file that grows, of its pages, and of the page that refers to them.
+// boltFsyncs is the number of fsyncs in a bbolt transaction: to grow the file, for the data pages,
+// and for the meta page.
 const boltFsyncs = 3
 
-// readBolt reads the ballot in raft.db. sound is false if the file is missing or damaged; an error means that it could not be read
-// now. bbolt has checksums only on its first two pages, and panics on much other damage. Opened read-only, it does so in this
-// goroutine, which recovers.
-func readBolt(path string, mark raftlog.Owner) (b numberedBallot, sound bool, err error) {
+// readBolt reads the hard state from raft.db. valid is false if the file is missing or corrupt; an
+// error means that it cannot be read right now. bbolt checksums only its two meta pages, and panics
+// on many other kinds of corruption. In read-only mode it panics in this goroutine, which recovers.
+func readBolt(path string, owner raftlog.Owner) (b numberedHardState, valid bool, err error) {
 	defer func() {
 		if recover() != nil {
-			sound = false
+			valid = false
 		}
 	}()
 	db, err := openBolt(path, true)
@@ -41,16 +43,17 @@ func readBolt(path string, mark raftlog.Owner) (b numberedBallot, sound bool, er
 		return b, false, nil
 	}
 	defer db.Close()
-	record, err := db.Get([]byte(keyBallot))
+	record, err := db.Get([]byte(keyHardState))
 	if err != nil {
 		return b, false, nil
 	}
-	b, sound = decodeBallot(record, mark)
-	return b, sound, nil
+	b, valid = decodeHardState(record, owner)
+	return b, valid, nil
 }
 
-// renewBolt replaces raft.db by a new file with the record, and opens that: bbolt never writes to what may be damaged.
-func renewBolt(path string, record []byte) (_ *raftboltdb.BoltStore, err error) {
+// recreateBolt replaces raft.db with a new file that contains record, and opens it, so that bbolt
+// never writes to a file that might be corrupt.
+func recreateBolt(path string, record []byte) (_ *raftboltdb.BoltStore, err error) {
 	temporary := path + datadir.TemporarySuffix
 	if err := os.Remove(temporary); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -64,7 +67,7 @@ func renewBolt(path string, record []byte) (_ *raftboltdb.BoltStore, err error) 
 	if err != nil {
 		return nil, err
 	}
-	err = db.Set([]byte(keyBallot), record)
+	err = db.Set([]byte(keyHardState), record)
 	if err := errors.Join(err, db.Close()); err != nil {
 		return nil, err
 	}
@@ -81,7 +84,7 @@ func openBolt(path string, readOnly bool) (*raftboltdb.BoltStore, error) {
 	db, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{
 		Timeout:  boltLockWait,
 		ReadOnly: readOnly,
-		// A synced free list would be one more page to write with each commit.
+		// Syncing the freelist would add a page to every commit.
 		NoFreelistSync: true,
 		FreelistType:   bbolt.FreelistMapType,
 	}})

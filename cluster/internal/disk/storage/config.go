@@ -12,40 +12,39 @@ import (
 )
 
 const (
-	// appendEntriesMax is how many entries one message has at most. Entries have at most
-	// 256 KiB, so a follower writes at most 4 MiB before it answers the next heartbeat.
+	// appendEntriesMax limits the entries per message. An entry is at most 256 KiB, so a follower
+	// writes at most 4 MiB before it responds to the next heartbeat.
 	appendEntriesMax = 16
-	// snapshotCheckNever keeps raft from taking snapshots by its own schedule. Its check
-	// cannot be switched off, only made rare.
+	// snapshotCheckNever keeps Raft from taking snapshots on its own schedule. The check cannot be
+	// disabled, only made rare.
 	snapshotCheckNever = 1000 * time.Hour
 )
 
-// RaftOptions are the settings of raft that a node can choose.
+// RaftOptions are the Raft settings that a node can choose.
 type RaftOptions struct {
 	Self raft.ServerID
-	// HeartbeatTimeout is used for raft's heartbeat, election and lease timeouts.
+	// HeartbeatTimeout is used for Raft's heartbeat, election and lease timeouts.
 	HeartbeatTimeout time.Duration
-	// TrailingLogs is how many entries are kept behind a snapshot.
+	// TrailingLogs is the number of entries retained before a snapshot.
 	TrailingLogs uint64
-	// SnapshotInterval is the longest time between snapshots; 0: only on request.
+	// SnapshotInterval is the maximum time between snapshots. Zero means only on request.
 	SnapshotInterval time.Duration
-	// Notify receives true when this node becomes the leader, and false when it stops being
-	// the leader. A goroutine that does nothing else must receive from it: raft's main loop
-	// blocks on the send.
+	// Notify receives true when this node gains leadership, and false when it loses it. A dedicated
+	// goroutine must receive from it, because Raft's main loop blocks on the send.
 	Notify chan<- bool
 	Logger *slog.Logger
 }
 
-// config is the configuration of raft.
+// config returns the Raft configuration.
 func (o *RaftOptions) config() *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = o.Self
 	c.NotifyCh = o.Notify
 	c.Logger = hashilog.New(o.Logger)
 
-	// One value for all three. Heartbeats wait behind a follower's fsync here (see
-	// rafttransport.Transport), so a lease shorter than the election timeout would depose
-	// leaders that their followers still accept.
+	// All three timeouts are equal. Heartbeats queue behind a follower's fsync (see
+	// rafttransport.Transport), so a lease shorter than the election timeout would depose leaders
+	// that their followers still accept.
 	c.HeartbeatTimeout = o.HeartbeatTimeout
 	c.ElectionTimeout = o.HeartbeatTimeout
 	c.LeaderLeaseTimeout = o.HeartbeatTimeout
@@ -54,11 +53,11 @@ func (o *RaftOptions) config() *raft.Config {
 	c.TrailingLogs = o.TrailingLogs
 	c.ShutdownOnRemove = true
 	c.PreVoteDisabled = false
-	c.BatchApplyCh = false // with batching, the outcome of a refused entry would be unknown
+	c.BatchApplyCh = false // with batching, a refused entry's outcome would be unknown
 	c.NoLegacyTelemetry = true
 
-	// Package machine counts the bytes of the log and asks for snapshots by size. Snapshots by
-	// time are left to raft, which checks after one to two of its intervals.
+	// Package machine tracks the log's size and requests snapshots accordingly. Periodic snapshots
+	// are left to Raft, which checks after one to two intervals.
 	c.SnapshotThreshold = math.MaxUint64
 	c.SnapshotInterval = snapshotCheckNever
 	if o.SnapshotInterval > 0 {
@@ -68,8 +67,8 @@ func (o *RaftOptions) config() *raft.Config {
 	return c
 }
 
-// reload changes settings of the running raft. ReloadConfig sets all of them, so two changes at a time could undo each
-// other: every change has to go through here.
+// reload changes settings while Raft runs. ReloadConfig sets all of them, so concurrent changes
+// could undo each other; every change must go through here.
 func (s *Storage) reload(change func(*raft.ReloadableConfig)) error {
 	r := s.started.Load()
 	if r == nil {
@@ -79,19 +78,19 @@ func (s *Storage) reload(change func(*raft.ReloadableConfig)) error {
 	defer s.reloads.Unlock()
 	c := r.ReloadableConfig()
 	change(&c)
-	longer := c // raft's main loop learns of a change only if the heartbeat timeout becomes shorter
+	longer := c // Raft's main loop notices a change only if the heartbeat timeout shrinks
 	longer.HeartbeatTimeout++
 	longer.ElectionTimeout++
 	return errors.Join(r.ReloadConfig(longer), r.ReloadConfig(c))
 }
 
-// SetTrailingLogs changes how many entries are kept behind a snapshot.
+// SetTrailingLogs changes the number of entries retained before a snapshot.
 func (s *Storage) SetTrailingLogs(n uint64) error {
 	return s.reload(func(c *raft.ReloadableConfig) { c.TrailingLogs = n })
 }
 
-// SetElectionTimeout changes how long a candidate waits for votes before it campaigns again, even one that waits now.
-// It is never shorter than the heartbeat timeout.
+// SetElectionTimeout changes how long a candidate waits for votes before it campaigns again,
+// including in the current election. The result is never shorter than the heartbeat timeout.
 func (s *Storage) SetElectionTimeout(d time.Duration) error {
 	return s.reload(func(c *raft.ReloadableConfig) { c.ElectionTimeout = max(d, c.HeartbeatTimeout) })
 }

@@ -69,7 +69,7 @@ func TestFailedWriteOfEachFile(t *testing.T) {
 func raiseTerm(s *openedStorage) error {
 	term := s.votes.read().term + 1
 	err := errors.Join(s.failStop.SetUint64([]byte(keyTerm), term), s.failStop.saveTerm(term))
-	s.votes.following.Wait()
+	s.votes.boltWriter.Wait()
 	return errors.Join(err, s.failStop.err())
 }
 

@@ -19,37 +19,37 @@ import (
 	"github.com/lockd-io/lockd/cluster/raftlog"
 )
 
-// A failStop is raft's log, and its term and vote. It passes on every access to the stores beneath, so that the first
-// write that fails or hangs stops the storage for good: it calls onFail, and from then on all reads and writes return
-// that error. raft alone would go on leading after such a write; and after a failed fsync the
-// kernel may report the next one as successful, although data was lost. Only raftlog.ErrFull does not
-// stop it: nothing was written then, and raft tries again.
+// A failStop wraps Raft's log store and stable store so that the first write that fails or hangs
+// stops the storage permanently: it calls onFail, and all later reads and writes return that error.
+// Raft by itself would keep leading after such a write, and after a failed fsync the kernel might
+// report the next one as successful even though data was lost. The only exception is
+// raftlog.ErrFull: nothing was written, and Raft retries.
 type failStop struct {
 	log   logFile
 	votes raft.StableStore
-	terms *voteStore // the same as votes; nil in tests that have no votes
+	terms *voteStore // same as votes; nil in tests without votes
 
-	role         func() (runs, leads bool) // of the raft that uses it
-	writeTimeout time.Duration             // after which a leader stalls: see stalled
+	role         func() (runs, leads bool) // Raft's current role
+	writeTimeout time.Duration             // a leader's write that takes longer is a stall
 	onFail       func(error)               // may be nil
-	onWrite      func(time.Duration)       // receives the duration of each write to the log with its flush; may be nil
+	onWrite      func(time.Duration)       // receives each log write's duration, fsync included; may be nil
 	onStored     func(error)               // receives the result of each append; may be nil
 
 	latest   latestEntries
-	flushing flushing
+	unsynced asyncSync
 
 	writing  atomic.Int32             // writes in progress
-	slowness atomic.Int32             // how long a write takes at present, in ticks of its watchdog
-	logWatch atomic.Pointer[watchdog] // of the write to the end of the log that is in progress, or nil
+	latency  atomic.Int32             // recent write latency, in watchdog ticks
+	logWatch atomic.Pointer[watchdog] // watchdog of the current write to the log's tail, or nil
 	mu       sync.Mutex               // guards failed
 	failed   error
 }
 
-// A logFile is what a raftlog.Log can do.
+// A logFile is the subset of raftlog.Log that failStop uses.
 type logFile interface {
 	raft.LogStore
 	raft.MonotonicLogStore
-	Append([]*raft.Log) error // StoreLogs without the flush
+	Append([]*raft.Log) error // StoreLogs without the fsync
 	Sync() error
 }
 
@@ -59,14 +59,14 @@ var (
 	_ raft.StableStore       = (*failStop)(nil)
 )
 
-// err is the error that stopped the storage, or nil.
+// err returns the error that stopped the storage, or nil.
 func (f *failStop) err() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.failed
 }
 
-// fail stops the storage for good and returns the error. Only the first cause counts.
+// fail stops the storage permanently and returns the error. The first cause wins.
 func (f *failStop) fail(why error) error {
 	f.mu.Lock()
 	first := f.failed == nil
@@ -78,17 +78,17 @@ func (f *failStop) fail(why error) error {
 	if first && f.onFail != nil {
 		f.onFail(failed)
 	}
-	f.flushing.end(failed)
+	f.unsynced.end(failed)
 	return failed
 }
 
-// writeHangs tells whether the storage has failed and a write is still in progress.
+// writeHangs reports whether the storage has failed while a write is still in progress.
 func (f *failStop) writeHangs() bool { return f.err() != nil && f.writing.Load() > 0 }
 
-// withRecover runs op and returns a panic as an error. bbolt and raft panic on damaged data,
-// which must not end the process.
+// withRecover runs op and converts a panic to an error. bbolt and Raft panic on corrupt data, which
+// must not crash the process.
 func (f *failStop) withRecover(what string, op func() error) (err error) {
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // bbolt maps its file: reading a bad sector is a fault
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // bbolt uses mmap, so reading a bad sector faults
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("%s: damaged: %v (%s)", what, p, failure.AdviceDamaged)
@@ -97,28 +97,30 @@ func (f *failStop) withRecover(what string, op func() error) (err error) {
 	return op()
 }
 
-// withRetry returns op, repeated while it fails because the process has too many open files,
-// but for less than the write timeout.
+// withRetry wraps op so that it is retried, for less than the write timeout, while the process is
+// out of file descriptors.
 func (f *failStop) withRetry(op func() error) func() error {
 	return func() error { return datadir.RetryDescriptors(f.writeTimeout*3/4, op) }
 }
 
-// stalled reports whether a write to the log takes so long that another node should lead: longer than writeTimeout,
-// and at least twice as long as writes have taken recently. A disk that is always slow does not stall. Otherwise a
-// cluster with slow disks would elect one leader after the other.
+// stalled reports whether a log write is so slow that another node should lead: it has taken longer
+// than writeTimeout, and at least twice as long as recent writes. A consistently slow disk does not
+// count as stalled; otherwise a cluster with slow disks would keep changing leaders.
 func (f *failStop) stalled() bool {
 	w := f.logWatch.Load()
-	return w != nil && w.waited() >= max(stallTicks, 2*f.slowness.Load())
+	return w != nil && w.waited() >= max(stallTicks, 2*f.latency.Load())
 }
 
-// noteSlowness is called with the ticks that a write took. A few fast writes do not make a slow disk a fast one.
-func (f *failStop) noteSlowness(ticks int32) { f.slowness.Store(max(ticks, f.slowness.Load()-1)) }
+// recordLatency records a write's duration in ticks. The estimate decays slowly, so a few fast
+// writes do not mask a slow disk.
+func (f *failStop) recordLatency(ticks int32) { f.latency.Store(max(ticks, f.latency.Load()-1)) }
 
-// write runs a write with one fsync under a watchdog, because a write that hangs never returns an error.
+// write runs a write with a single fsync under a watchdog, because a hung write never returns an
+// error.
 func (f *failStop) write(what string, op func() error) error { return f.writeWithin(1, what, nil, op) }
 
-// writeLog is write for the end of the log, to which only one goroutine writes at a time. A write that begins
-// a new segment has several fsyncs, and each may take as long as any write.
+// writeLog is write for the log's tail, which has one writer at a time. A write that starts a new
+// segment has several fsyncs, each of which gets the full timeout.
 func (f *failStop) writeLog(what string, op func() error) error {
 	return f.writeWithin(1, what, &f.logWatch, op)
 }
@@ -130,8 +132,8 @@ func (f *failStop) progress() {
 	}
 }
 
-// writeWithin is write with several fsyncs, one after the other. While it runs, current has its
-// watchdog, if that is not nil.
+// writeWithin is write with several sequential fsyncs. If current is not nil, it holds the watchdog
+// while op runs.
 func (f *failStop) writeWithin(fsyncs int, what string, current *atomic.Pointer[watchdog], op func() error) error {
 	if err := f.err(); err != nil {
 		return err
@@ -142,7 +144,7 @@ func (f *failStop) writeWithin(fsyncs int, what string, current *atomic.Pointer[
 	w := startWatchdog(timeout, func() {
 		f.fail(fmt.Errorf("%s takes more than %v: the disk hangs", what, timeout))
 	})
-	defer func() { f.noteSlowness(w.stop()) }()
+	defer func() { f.recordLatency(w.stop()) }()
 	if current != nil {
 		current.Store(w)
 		defer current.Store(nil)
@@ -152,11 +154,11 @@ func (f *failStop) writeWithin(fsyncs int, what string, current *atomic.Pointer[
 	} else if err != nil {
 		return f.fail(fmt.Errorf("%s: %w", what, err))
 	}
-	return f.err() // the watchdog may have expired meanwhile
+	return f.err() // the watchdog might have expired in the meantime
 }
 
-// read runs a read. "Not found" is a normal result; any other error means damaged data and
-// stops the storage.
+// read runs a read. "Not found" is a normal result; any other error means corruption and stops the
+// storage.
 func (f *failStop) read(what string, op func() error) error {
 	if err := f.err(); err != nil {
 		return err
@@ -180,8 +182,9 @@ func (f *failStop) LastIndex() (index uint64, err error) {
 	return index, err
 }
 
-// GetLog ends the calling goroutine if the entry cannot be read and raft would panic, which ends
-// the program that embeds this node. That goroutine is raft's main loop. All others get the error.
+// GetLog exits the calling goroutine if the entry cannot be read and Raft would panic, which would
+// crash the program that embeds this node. That goroutine is Raft's main loop. All other callers
+// get the error.
 func (f *failStop) GetLog(index uint64, entry *raft.Log) error {
 	if f.latest.get(index, entry) {
 		return nil
@@ -194,12 +197,13 @@ func (f *failStop) GetLog(index uint64, entry *raft.Log) error {
 	return err
 }
 
-// panicking are the functions of raft's main loop that panic if GetLog returns an error. They read
-// entries to apply them: of any node, but of a leader only those that it did not propose itself, as
-// after a restart.
+// panicking lists the functions in Raft's main loop that panic if GetLog fails. They read entries
+// in order to apply them; a leader does so only for entries that it did not propose, as after a
+// restart.
 var panicking = []string{"hashicorp/raft.(*Raft).processLogs", "hashicorp/raft.(*Raft).liveBootstrap"}
 
-// raftWouldPanic reports whether one of them has called. It is slow, and only for errors.
+// raftWouldPanic reports whether one of those functions is on the stack. It is slow, so use it only
+// on error paths.
 func raftWouldPanic() bool {
 	callers := make([]uintptr, 16)
 	frames := runtime.CallersFrames(callers[:runtime.Callers(2, callers)])
@@ -213,7 +217,7 @@ func raftWouldPanic() bool {
 	return false
 }
 
-// readEntry reads an entry from the disk.
+// readEntry reads an entry from disk.
 func (f *failStop) readEntry(index uint64, entry *raft.Log) error {
 	return f.read("read the log", func() error { return f.log.GetLog(index, entry) })
 }
@@ -226,8 +230,8 @@ func (f *failStop) StoreLogs(entries []*raft.Log) (err error) {
 			return err
 		}
 	}
-	f.flushing.await(math.MaxUint64)
-	if _, leads := f.role(); leads && mayWait(entries) {
+	f.unsynced.await(math.MaxUint64)
+	if _, leads := f.role(); leads && canDeferSync(entries) {
 		err = f.storeLazily(entries)
 	} else {
 		defer f.measure(time.Now())
@@ -242,7 +246,7 @@ func (f *failStop) StoreLogs(entries []*raft.Log) (err error) {
 	return err
 }
 
-// measure reports a write to the log that has begun at a time, and is over.
+// measure reports the duration of a completed log write.
 func (f *failStop) measure(began time.Time) {
 	if f.onWrite != nil {
 		f.onWrite(time.Since(began))
@@ -253,16 +257,16 @@ func (f *failStop) DeleteRange(low, high uint64) error {
 	f.latest.clear()
 	write := f.writeLog
 	if first, err := f.log.FirstIndex(); err == nil && low <= first {
-		write = f.write // raft's snapshot goroutine removes old entries, perhaps during an append
+		write = f.write // Raft's snapshot goroutine compacts the log, possibly during an append
 	}
 	return write("delete from the log", func() error { return f.log.DeleteRange(low, high) })
 }
 
 func (f *failStop) IsMonotonic() bool { return f.log.IsMonotonic() }
 
-// writeVote writes when the log is flushed: see flushing.
+// writeVote waits until the log is synced, then writes; see asyncSync.
 func (f *failStop) writeVote(what string, op func() error) error {
-	f.flushing.await(math.MaxUint64)
+	f.unsynced.await(math.MaxUint64)
 	return f.write(what, op)
 }
 
@@ -275,8 +279,8 @@ func (f *failStop) Get(key []byte) (value []byte, err error) {
 	return value, err
 }
 
-// saveTerm writes the term before an entry or a snapshot of that term is stored. Otherwise the term
-// would be lower than the log's after a crash, which counts as damage.
+// saveTerm persists the term before an entry or a snapshot of that term is stored. Otherwise a
+// crash could leave the term lower than the log's, which is treated as corruption.
 func (f *failStop) saveTerm(term uint64) error {
 	if f.terms == nil || f.terms.hasSaved(term) {
 		return nil
@@ -284,10 +288,10 @@ func (f *failStop) saveTerm(term uint64) error {
 	return f.writeVote("write the term", f.terms.save)
 }
 
-// SetUint64 sets raft's current term, or the term of its last vote: see voteStore.
+// SetUint64 sets Raft's current term, or the term of its last vote; see voteStore.
 //
-// If the storage has stopped, it ends the calling goroutine. That is raft's main loop, which
-// would panic on an error and end the program that embeds this node.
+// If the storage has stopped, it exits the calling goroutine. That is Raft's main loop, which would
+// panic on an error and crash the program that embeds this node.
 func (f *failStop) SetUint64(key []byte, value uint64) error {
 	err := f.writeVote("write the term", func() error { return f.votes.SetUint64(key, value) })
 	if runs, _ := f.role(); err != nil && string(key) == keyTerm && runs {

@@ -6,8 +6,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// latestEntries are kept in memory for followers that are a little behind: half a second of full entries. (raft.LogCache does the same, but
-// passes on only the text of an error.)
+// latestEntries caches recent entries for followers that lag slightly: half a second's worth of
+// full entries. (raft.LogCache does the same, but flattens errors to strings.)
 type latestEntries [512]atomic.Pointer[raft.Log]
 
 func (l *latestEntries) get(index uint64, entry *raft.Log) bool {

@@ -16,9 +16,9 @@ import (
 	"github.com/lockd-io/lockd/cluster/raftlog"
 )
 
-// openLog opens raft's log. Like the vote, it holds the instance number of its directory.
+// openLog opens the Raft log. Like the vote file, the log records its directory's instance ID.
 func openLog(dir string, identity datadir.Record) (*raftlog.Log, error) {
-	path, own := filepath.Join(dir, datadir.LogDir), logMark(identity.Instance)
+	path, own := filepath.Join(dir, datadir.LogDir), logOwner(identity.Instance)
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 		if identity.InUse() {
 			return nil, errMissing(datadir.LogDir)
@@ -38,29 +38,29 @@ func openLog(dir string, identity datadir.Record) (*raftlog.Log, error) {
 	return log, nil
 }
 
-// errMissing is the error for a missing part of a data directory that was in use.
+// errMissing returns the error for a missing part of a data directory that was in use.
 func errMissing(part string) error {
-	return fmt.Errorf("%s is missing, though this node may have acknowledged what was in it (a partly wiped disk): "+
-		"put it back as it was when the node stopped, or "+failure.AdviceReplace, part)
+	return fmt.Errorf("%s is missing, but this node might have acknowledged its contents (a partly wiped disk): "+
+		"restore it as it was when the node stopped, or "+failure.AdviceReplace, part)
 }
 
-// logMark is the instance number in the form that the log stores.
-func logMark(i member.Instance) (mark raftlog.Owner) {
-	binary.BigEndian.PutUint64(mark[:], i.Hi)
-	binary.BigEndian.PutUint64(mark[8:], i.Lo)
-	return mark
+// logOwner converts an instance ID to the form that the log stores.
+func logOwner(i member.Instance) (owner raftlog.Owner) {
+	binary.BigEndian.PutUint64(owner[:], i.Hi)
+	binary.BigEndian.PutUint64(owner[8:], i.Lo)
+	return owner
 }
 
-// reconcileLog makes the log continue the newest snapshot. When raft installs a snapshot, it
-// stores it first and empties the log afterwards. After a crash in between, the log may
-// contradict the snapshot, and if this node became the leader it would send that log to
-// others. In that case reconcileLog empties the log.
+// reconcileLog ensures that the log continues the newest snapshot. When Raft installs a snapshot,
+// it stores it and then empties the log. After a crash between the two, the log might conflict with
+// the snapshot, and this node would replicate that log if it became leader. In that case
+// reconcileLog empties the log.
 //
-// It refuses a log with a gap after the snapshot, on which raft panics. And it refuses a
-// damaged newest snapshot unless the log reaches back far enough to do without it: raft would
-// silently use the previous snapshot and lose the entries in between.
+// It rejects a log with a gap after the snapshot, on which Raft panics. It also rejects a corrupt
+// newest snapshot unless the log reaches back far enough to replace it: Raft would silently use the
+// previous snapshot and lose the entries in between.
 func reconcileLog(log *raftlog.Log, snaps raft.SnapshotStore, list []*raft.SnapshotMeta) error {
-	first, _ := log.FirstIndex() // from memory
+	first, _ := log.FirstIndex() // in memory, so it cannot fail
 	last, _ := log.LastIndex()
 	if len(list) == 0 {
 		return checkNoGap(first, 0)
@@ -73,7 +73,7 @@ func reconcileLog(log *raftlog.Log, snaps raft.SnapshotStore, list []*raft.Snaps
 		}
 		if entry.Term == snapshot.Term {
 			if first <= fallbackIndex(list)+1 {
-				return nil // raft uses the snapshot, or does without it
+				return nil // Raft either uses the snapshot or does not need it
 			}
 			return checkSnapshot(snaps, snapshot.ID)
 		}
@@ -90,8 +90,7 @@ func reconcileLog(log *raftlog.Log, snaps raft.SnapshotStore, list []*raft.Snaps
 	return log.DeleteRange(first, last)
 }
 
-// fallbackIndex is the last index that is covered without the newest snapshot: the end of the
-// previous one, or 0.
+// fallbackIndex returns the last index of the second-newest snapshot, or 0.
 func fallbackIndex(list []*raft.SnapshotMeta) uint64 {
 	if len(list) > 1 {
 		return list[1].Index
@@ -99,7 +98,7 @@ func fallbackIndex(list []*raft.SnapshotMeta) uint64 {
 	return 0
 }
 
-// checkNoGap refuses a log that does not begin at or before the entry after the snapshot.
+// checkNoGap rejects a log that leaves a gap after the snapshot.
 func checkNoGap(first, snapshot uint64) error {
 	if first <= snapshot+1 {
 		return nil
@@ -108,7 +107,7 @@ func checkNoGap(first, snapshot uint64) error {
 		first, snapshot, failure.AdviceDamaged)
 }
 
-// checkSnapshot reads a snapshot and compares its checksum.
+// checkSnapshot reads a snapshot and verifies its checksum.
 func checkSnapshot(snaps raft.SnapshotStore, id string) error {
 	_, content, err := snaps.Open(id)
 	if err != nil {

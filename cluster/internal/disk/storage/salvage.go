@@ -14,17 +14,21 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// Salvage returns the last state in the data directory of a node that does not run: its newest snapshot, and every entry of the log after that. It changes
-// nothing there. The error says what could not be read. If there is a state all the same, it has everything before that.
+// Salvage returns the latest state in a stopped node's data directory: its newest snapshot plus all
+// later log entries. It does not modify the directory. The error describes what could not be read;
+// if a state is also returned, it contains everything before that point.
 //
-// This disk does not know which of the last entries were committed. All are applied, because the state is for the cluster that takes the place of the lost
-// one, and what counts there is who may believe that he holds a lock. n3 has an entry that opens a session with a TTL of an hour; the lost nodes have
-// answered its client, and n3 has not heard of that. Without the entry, the new cluster would grant the client's locks to others after ten seconds.
-// An entry that was not committed makes it wait for longer, at worst. (Or it ends a session that the lost nodes have kept. That is one of the things that they
-// have done without this disk, about which no backup can tell: an operator has to think of them, see docs/operating.md.)
+// This disk does not know which of its last entries were committed. Salvage applies them all,
+// because the state seeds a replacement cluster, where what matters is which clients might still
+// consider their leases valid. Suppose n3 has an entry that opens a session with a one-hour TTL,
+// and the lost nodes acknowledged it to the client without n3 learning that it was committed.
+// Without that entry, the new cluster would grant the client's locks to others after ten seconds.
+// An uncommitted entry at worst makes the new cluster wait longer. (It might also end a session
+// that the lost nodes kept. Like anything else that they did without this disk, no backup can
+// reveal that, and the operator must allow for it; see docs/operating.md.)
 func Salvage(dir string, identity datadir.Record) (*fsm.State, error) {
-	log, damage := raftlog.Read(filepath.Join(dir, datadir.LogDir), logMark(identity.Instance))
-	defer func() { _ = log.Close() }() // also if it is damaged
+	log, damage := raftlog.Read(filepath.Join(dir, datadir.LogDir), logOwner(identity.Instance))
+	defer func() { _ = log.Close() }() // even if it is corrupt
 	list, unreadable := namedSnapshots(filepath.Join(dir, datadir.SnapshotDir))
 	s := salvage{state: fsm.NewAt(fsm.LevelFirst)}
 	for _, name := range list {
@@ -36,7 +40,7 @@ func Salvage(dir string, identity datadir.Record) (*fsm.State, error) {
 		unreadable = errors.Join(unreadable, fmt.Errorf("snapshot %s: %w", name.id, err))
 	}
 	damage = cmp.Or(s.replay(log), damage)
-	if len(list) == 0 || s.last.index < list[0].index { // else the log makes up for a damaged snapshot
+	if len(list) == 0 || s.last.index < list[0].index { // otherwise the log replaces a corrupt snapshot
 		damage = errors.Join(unreadable, damage)
 	}
 	if s.last.index == 0 || errors.Is(damage, fsm.ErrLevel) || errors.Is(damage, fsm.ErrFormat) {
@@ -45,28 +49,28 @@ func Salvage(dir string, identity datadir.Record) (*fsm.State, error) {
 	return s.state, damage
 }
 
-// A salvage is a state, and the last entry that it has.
+// A salvage is a state and the last entry applied to it.
 type salvage struct {
 	state *fsm.State
 	last  snapshotName
 }
 
-// replay applies the entries of the log that follow. The error says why there are no more.
+// replay applies the remaining log entries. The error explains why it stopped early.
 func (s *salvage) replay(log *raftlog.Log) error {
-	first, _ := log.FirstIndex() // from memory
+	first, _ := log.FirstIndex() // in memory, so it cannot fail
 	end, _ := log.LastIndex()
 	var entry raft.Log
 	switch {
 	case end <= s.last.index:
 		return nil
 	case first > s.last.index+1:
-		return fmt.Errorf("entries %d to %d are missing, so that those after them are of no use", s.last.index+1, first-1)
+		return fmt.Errorf("entries %d to %d are missing, so later entries cannot be applied", s.last.index+1, first-1)
 	case first <= s.last.index:
 		if err := log.GetLog(s.last.index, &entry); err != nil {
 			return err
 		}
 		if entry.Term != s.last.term {
-			return nil // the snapshot came from a leader, and replaces this log: see reconcileLog
+			return nil // a leader's snapshot superseded this log; see reconcileLog
 		}
 	}
 	var decoded fsm.Entry
@@ -85,7 +89,7 @@ func (s *salvage) replay(log *raftlog.Log) error {
 	return nil
 }
 
-// readSnapshot reads the state in a snapshot, which has a checksum of its own.
+// readSnapshot reads the state from a snapshot, which has its own checksum.
 func readSnapshot(dir string) (*fsm.State, error) {
 	content, err := os.Open(filepath.Join(dir, contentFile))
 	if err != nil {

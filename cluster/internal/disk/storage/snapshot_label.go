@@ -14,13 +14,13 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 )
 
-// A snapshot begins with a label: a copy of what raft keeps in a separate file, meta.json,
-// which has no checksum. A single flipped bit there could change a member's address; the node
-// would use it, and as the leader send it to others with the snapshot. The label is part of
-// the content, which has a checksum and is sent along.
+// A snapshot begins with a label: a copy of the metadata that Raft keeps in meta.json, which has no
+// checksum. A single flipped bit there could change a member's address, which the node would use
+// and, as leader, send to other nodes with the snapshot. The label is part of the snapshot's
+// contents, which are checksummed and replicated.
 
 const (
-	contentFile = "state.bin" // raft's name for it
+	contentFile = "state.bin" // the name that Raft uses
 	labelMagic  = "lockd-snapshot-1"
 	// labelFixed is the size of the fixed fields after labelMagic: version, index, term, and
 	// the configuration's index and length.
@@ -39,17 +39,17 @@ func snapshotLabel(version raft.SnapshotVersion, index, term uint64, configurati
 	return append(b, encoded...)
 }
 
-// A storedFSM is what raft gets in place of an FSM. It applies only what is stored, and writes and skips the labels of snapshots. A snapshot that
-// comes from a leader already has its label.
+// A storedFSM wraps the FSM that Raft drives. It applies only durable entries, and writes and skips
+// snapshot labels. A snapshot received from a leader already has a label.
 type storedFSM struct {
 	raft.FSM
-	flushing *flushing
+	unsynced *asyncSync
 }
 
 // Apply implements raft.FSM.
 func (m storedFSM) Apply(entry *raft.Log) any {
 	//fault:apply-before-fsync false
-	if !m.flushing.awaitStored(entry.Index) {
+	if !m.unsynced.awaitStored(entry.Index) {
 		return failure.ErrStorage
 	}
 	return m.FSM.Apply(entry)
@@ -61,14 +61,14 @@ func (m storedFSM) Snapshot() (raft.FSMSnapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	return labelledSnapshot{s}, nil
+	return labeledSnapshot{s}, nil
 }
 
 // Restore implements raft.FSM. The inner FSM reads the content after the label. If the label
 // cannot be read, the inner FSM gets that error from its first read.
 func (m storedFSM) Restore(content io.ReadCloser) error {
 	if err := skipLabel(content); err != nil {
-		return m.FSM.Restore(labelledContent{failingReader{err}, content})
+		return m.FSM.Restore(labeledContent{failingReader{err}, content})
 	}
 	return m.FSM.Restore(content)
 }
@@ -77,10 +77,10 @@ type failingReader struct{ err error }
 
 func (b failingReader) Read([]byte) (int, error) { return 0, b.err }
 
-type labelledSnapshot struct{ raft.FSMSnapshot }
+type labeledSnapshot struct{ raft.FSMSnapshot }
 
-// Persist implements raft.FSMSnapshot. Only sinks of this storage have a label to write.
-func (s labelledSnapshot) Persist(sink raft.SnapshotSink) error {
+// Persist implements raft.FSMSnapshot. Only this package's sinks have a label to write.
+func (s labeledSnapshot) Persist(sink raft.SnapshotSink) error {
 	if own, ok := sink.(privateSink); ok {
 		if err := own.writeLabel(); err != nil {
 			return errors.Join(err, sink.Cancel())
@@ -89,17 +89,17 @@ func (s labelledSnapshot) Persist(sink raft.SnapshotSink) error {
 	return s.FSMSnapshot.Persist(sink)
 }
 
-// labelledContent joins a reader to the Closer of the file beneath it.
-type labelledContent struct {
+// labeledContent pairs a reader with the underlying file's Closer.
+type labeledContent struct {
 	io.Reader
 	io.Closer
 }
 
-// errMeta: meta.json is damaged, or not of this snapshot. The content is sound.
-var errMeta = errors.New("meta.json is not what the snapshot says of itself")
+// errMeta means that meta.json is corrupt or belongs to another snapshot. The contents are intact.
+var errMeta = errors.New("meta.json does not match the snapshot's label")
 
-// checkLabel compares the label and the size of the content in dir with meta. It returns the
-// content from its beginning, label included.
+// checkLabel verifies the label and size of the snapshot in dir against meta. It returns a reader
+// for the whole contents, including the label.
 func checkLabel(meta *raft.SnapshotMeta, content io.ReadCloser, dir string) (io.ReadCloser, error) {
 	if info, err := os.Stat(filepath.Join(dir, contentFile)); err != nil {
 		return nil, err
@@ -114,7 +114,7 @@ func checkLabel(meta *raft.SnapshotMeta, content io.ReadCloser, dir string) (io.
 	if !bytes.Equal(got, want) {
 		return nil, errMeta
 	}
-	return labelledContent{io.MultiReader(bytes.NewReader(got), content), content}, nil
+	return labeledContent{io.MultiReader(bytes.NewReader(got), content), content}, nil
 }
 
 // skipLabel reads past the label.
@@ -124,7 +124,7 @@ func skipLabel(content io.Reader) error {
 		return fmt.Errorf("label: %w", err)
 	}
 	if string(head[:len(labelMagic)]) != labelMagic {
-		return fmt.Errorf("label: it begins with %q", head[:len(labelMagic)])
+		return fmt.Errorf("label: bad magic %q", head[:len(labelMagic)])
 	}
 	length := binary.LittleEndian.Uint32(head[len(head)-4:])
 	if length > labelConfigurationMax {

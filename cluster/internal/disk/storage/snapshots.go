@@ -21,8 +21,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/raftlog"
 )
 
-// openSnapshots opens the snapshots and removes unfinished ones that a crash has left, which
-// raft never does.
+// openSnapshots opens the snapshot store and removes incomplete snapshots left by a crash, which
+// Raft never does.
 func openSnapshots(dir string, identity datadir.Record, logger *slog.Logger, f *failStop, room *space, newest *atomic.Uint64) (raft.SnapshotStore, error) {
 	path := filepath.Join(dir, datadir.SnapshotDir)
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) && identity.InUse() {
@@ -51,18 +51,19 @@ func openSnapshots(dir string, identity datadir.Record, logger *slog.Logger, f *
 		return nil, err
 	}
 	if len(names) > 0 {
-		// raft does not list a snapshot whose meta.json cannot be read, and would silently use the previous one, which lacks acknowledged
-		// entries. (A crash while raft removes old snapshots cannot cause this: it never removes the newest.)
+		// Raft does not list a snapshot whose meta.json is unreadable, and would silently use the
+		// previous one, which lacks acknowledged entries. (A crash while Raft removes old snapshots
+		// cannot cause this, because it never removes the newest.)
 		if len(list) == 0 || list[0].ID != names[0].id {
-			return nil, fmt.Errorf("snapshot %s: its meta.json does not read (%s)", names[0].id, failure.AdviceDamaged)
+			return nil, fmt.Errorf("snapshot %s: its meta.json is unreadable (%s)", names[0].id, failure.AdviceDamaged)
 		}
 		newest.Store(list[0].Index)
 	}
-	// Names that the node relies on from now on may not be on the disk yet.
+	// The directory entries that the node now depends on might not be durable yet.
 	return privateSnapshots{store, path, f, room, newest}, raftlog.SyncDir(path)
 }
 
-// A snapshotName is a snapshot's directory name, as raft builds it: term-index-milliseconds.
+// A snapshotName is a snapshot's directory name, in Raft's format: term-index-milliseconds.
 type snapshotName struct {
 	term, index uint64
 	id          string
@@ -74,7 +75,8 @@ func parseSnapshotName(id string) (snapshotName, bool) {
 	return n, err == nil && id == fmt.Sprintf("%d-%d-%d", n.term, n.index, milliseconds)
 }
 
-// namedSnapshots lists the snapshots by their names, the newest first. raft's own list begins with a test whether the directory can be written.
+// namedSnapshots lists the snapshots by name, newest first. Unlike Raft's store, it does not test
+// whether the directory is writable.
 func namedSnapshots(path string) (list []snapshotName, err error) {
 	entries, err := os.ReadDir(path)
 	for _, entry := range entries {
@@ -82,20 +84,20 @@ func namedSnapshots(path string) (list []snapshotName, err error) {
 			list = append(list, name)
 		}
 	}
-	slices.SortFunc(list, func(a, b snapshotName) int { // as raft does
+	slices.SortFunc(list, func(a, b snapshotName) int { // same order as Raft
 		return cmp.Or(cmp.Compare(b.term, a.term), cmp.Compare(b.index, a.index), cmp.Compare(b.id, a.id))
 	})
 	return list, err
 }
 
-// privateSnapshots are snapshots that only their owner can read. A snapshot is completely on
-// the disk before it gets its final name, and has that name before the log is truncated.
+// privateSnapshots is a snapshot store whose files only their owner can read. A snapshot is durable
+// before it gets its final name, and that name is durable before the log is compacted.
 type privateSnapshots struct {
 	*raft.FileSnapshotStore
 	path     string
 	failStop *failStop
 	space    *space
-	newest   *atomic.Uint64 // the greatest index that a snapshot has
+	newest   *atomic.Uint64 // the highest snapshot index
 }
 
 func (p privateSnapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
@@ -106,7 +108,7 @@ func (p privateSnapshots) Create(version raft.SnapshotVersion, index, term uint6
 	sink := privateSink{index: index, newest: p.newest, label: snapshotLabel(version, index, term, configuration, configurationIndex)}
 	err := datadir.RetryDescriptors(datadir.DescriptorTimeout, func() (err error) {
 		sink.SnapshotSink, err = p.FileSnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
-		if err != nil { // only one snapshot of an index and term is ever written at a time
+		if err != nil { // at most one snapshot per index and term is in progress
 			_, left := removeUnfinished(p.path, fmt.Sprintf("%d-%d-", term, index))
 			return errors.Join(err, left)
 		}
@@ -126,7 +128,8 @@ func (p privateSnapshots) Create(version raft.SnapshotVersion, index, term uint6
 	return sink, nil
 }
 
-// removeUnfinished removes the snapshots without a final name that begin with a prefix, and returns them.
+// removeUnfinished removes the temporary snapshots whose names start with prefix, and returns their
+// names.
 func removeUnfinished(path, prefix string) (names []string, err error) {
 	entries, err := os.ReadDir(path)
 	for _, entry := range entries {
@@ -138,7 +141,7 @@ func removeUnfinished(path, prefix string) (names []string, err error) {
 	return names, err
 }
 
-// makePrivate lets only the owner read the files in dir, and syncs dir. raft itself syncs the
+// makePrivate restricts the files in dir to their owner, and fsyncs dir. Raft itself fsyncs the
 // files and the parent directory.
 func makePrivate(dir string) error {
 	files, err := os.ReadDir(dir)
@@ -156,10 +159,9 @@ func makePrivate(dir string) error {
 	return raftlog.SyncDir(dir)
 }
 
-// Open checks a snapshot completely and refuses a damaged one. While raft runs, a damaged
-// snapshot stops the node: it could neither restore its state from it nor send it to a
-// follower. A snapshot that does not exist is no damage: raft has replaced it by newer ones
-// since it listed them, and lists them again.
+// Open verifies a whole snapshot and rejects a corrupt one. While Raft runs, a corrupt snapshot
+// stops the node, which could neither restore from it nor send it to a follower. A missing snapshot
+// is not corruption: Raft has replaced it since listing it, and will list again.
 func (p privateSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	var meta *raft.SnapshotMeta
 	var content io.ReadCloser
@@ -180,17 +182,17 @@ func (p privateSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, er
 	return nil, nil, err
 }
 
-// A privateSink leaves no files behind when a snapshot fails. raft would leave them, and on a
-// full disk they would keep it full.
+// A privateSink removes its files when a snapshot fails. Raft would leave them behind, which would
+// keep a full disk full.
 type privateSink struct {
 	raft.SnapshotSink
 	index  uint64
 	newest *atomic.Uint64
 	label  []byte
 	dir    string
-	// content is the snapshot's file, opened a second time, so that remove can truncate it.
-	// When a write fails, raft leaves its own descriptor open, and an open file occupies the
-	// disk even after it was removed.
+	// content is a second descriptor for the snapshot's file, so that remove can truncate it. After
+	// a failed write Raft leaves its own descriptor open, and an open file occupies disk space even
+	// after it is unlinked.
 	content *os.File
 }
 
@@ -199,29 +201,30 @@ func (p privateSink) writeLabel() error {
 	return err
 }
 
-// Close publishes the snapshot. It is an error if a newer one was installed meanwhile: raft would take this one for
-// the latest (hashicorp/raft 1.7.3, takeSnapshot), and as the leader it could bring nobody up to date, since the
-// log begins after the newer one. That is still possible if this process pauses just after Close, for as long as an
-// installation takes; the next snapshot mends it.
+// Close publishes the snapshot. It fails if a newer one was installed in the meantime: Raft would
+// treat this one as the latest (hashicorp/raft 1.7.3, takeSnapshot), and as leader it could not
+// catch up any follower, since the log begins after the newer one. That can still happen if the
+// process pauses just after Close for as long as an installation takes; the next snapshot repairs
+// it.
 func (p privateSink) Close() error {
 	if err := p.SnapshotSink.Close(); err != nil {
 		return errors.Join(err, p.remove())
 	}
-	_ = p.content.Close() // nothing was written through it; raft may call this method twice
+	_ = p.content.Close() // never written to; Raft might call Close twice
 	for newest := p.newest.Load(); newest != p.index; newest = p.newest.Load() {
 		if newest > p.index {
-			return fmt.Errorf("the snapshot at index %d came too late: one at %d was installed meanwhile", p.index, newest)
+			return fmt.Errorf("the snapshot at index %d is obsolete: one at %d was installed in the meantime", p.index, newest)
 		}
 		p.newest.CompareAndSwap(newest, p.index)
 	}
 	return nil
 }
 
-// Cancel gives the snapshot up.
+// Cancel abandons the snapshot.
 func (p privateSink) Cancel() error { return errors.Join(p.SnapshotSink.Cancel(), p.remove()) }
 
 func (p privateSink) remove() error {
-	if _, err := os.Lstat(strings.TrimSuffix(p.dir, datadir.TemporarySuffix)); err != nil { // it has no final name yet
+	if _, err := os.Lstat(strings.TrimSuffix(p.dir, datadir.TemporarySuffix)); err != nil { // not published yet
 		_ = p.content.Truncate(0)
 	}
 	_ = p.content.Close()

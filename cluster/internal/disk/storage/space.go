@@ -13,22 +13,22 @@ import (
 	"github.com/lockd-io/lockd/cluster/raftlog"
 )
 
-// reserveShare: the reserve takes at most one part in so many of a disk.
+// reserveShare limits the reserve to 1/reserveShare of the disk.
 const reserveShare = 8
 
-// Space is how much space the disk of the data directory has.
+// Space describes the disk that holds the data directory.
 type Space struct {
-	Free int64 // bytes, without the reserve
-	Size int64 // of the disk, in bytes; 0 if that is not known
-	// Low: the free space may not be enough for the next part of the log and a snapshot.
+	Free int64 // free bytes, excluding the reserve
+	Size int64 // total bytes, or 0 if unknown
+	// Low means that there might not be enough space for the next log segment and a snapshot.
 	Low bool
-	// Full: there was no space for the next part of the log. Nothing can be appended to it.
+	// Full means that there was no space for the next log segment, so appends fail.
 	Full bool
 }
 
-// A space keeps a reserve on the disk: a file as large as the next snapshot and the next part of the
-// log. When the disk is low, the next snapshot gets its space. After it, the beginning of the log can
-// be deleted, which frees more.
+// A space maintains a reserve on the disk: a file as large as the next snapshot plus the next log
+// segment. When space is low, the reserve is released for the next snapshot, after which compacting
+// the log frees more.
 type space struct {
 	dir string
 
@@ -42,7 +42,7 @@ func (s *space) read() Space {
 	return s.now
 }
 
-// stored notes whether the log could be appended to.
+// stored records the result of an append.
 func (s *space) stored(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -51,12 +51,12 @@ func (s *space) stored(err error) {
 	}
 }
 
-// check looks at the disk. It makes the reserve if there is space for it twice, and lets it grow with
-// the snapshots.
+// check measures the disk. It creates the reserve if there is room for twice its size, and grows it
+// along with the snapshots.
 func (s *space) check(snaps raft.SnapshotStore) (Space, error) {
 	free, total, err := datadir.DiskSpace(s.dir)
 	if err != nil || total == 0 {
-		return s.read(), err // total 0: not known on this system
+		return s.read(), err // total is 0 on unsupported platforms
 	}
 	need := int64(raftlog.SegmentSize)
 	if list, err := snaps.List(); err == nil && len(list) > 0 {
@@ -71,10 +71,10 @@ func (s *space) check(snaps raft.SnapshotStore) (Space, error) {
 	}
 	enough := 2 * need
 	if s.now.Low {
-		enough += need / 4 // so that it does not change all the time
+		enough += need / 4 // hysteresis
 	}
 	if free >= raftlog.SegmentSize {
-		s.now.Full = false // the next append will tell
+		s.now.Full = false // the next append will confirm it
 	}
 	s.now.Free, s.now.Size, s.now.Low = free, total, s.now.Full || free+reserved < enough
 	if s.now.Low || reserved >= need {
@@ -93,7 +93,7 @@ func (s *space) makeReserve(size int64) error {
 	return errors.Join(raftlog.Allocate(file, size), file.Close())
 }
 
-// release frees the reserve if the disk is low.
+// release frees the reserve if space is low.
 func (s *space) release() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

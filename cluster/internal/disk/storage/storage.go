@@ -1,8 +1,8 @@
-// Package storage holds what raft keeps on disk: the log (package raftlog), the current term
-// and vote (a file of fixed size, then bbolt), and snapshots.
+// Package storage implements Raft's durable state: the log (package raftlog), the current term and
+// vote (a fixed-size file, mirrored in bbolt), and snapshots.
 //
-// Invariants: acknowledged writes survive a power cut; after a write has failed or hung,
-// nothing more is acknowledged; damaged data is refused, never used.
+// Invariants: acknowledged writes survive a power failure; nothing is acknowledged after a write
+// has failed or hung; corrupt data is rejected, never used.
 package storage
 
 import (
@@ -22,63 +22,65 @@ import (
 )
 
 const (
-	// snapshotsKept: the newest, and one to fall back on if it is damaged.
+	// snapshotsKept covers the newest snapshot, and a fallback in case it is corrupt.
 	snapshotsKept = 2
-	// A leader's write may take writeTimeoutHeartbeats heartbeat timeouts before another node should lead, but never
-	// less than writeTimeoutMin: a busy disk is not a broken one, however short the heartbeat timeout.
+	// A leader's write can take writeTimeoutHeartbeats heartbeat timeouts, and at least
+	// writeTimeoutMin, before another node should lead. A busy disk is not a broken one, however
+	// short the heartbeat timeout.
 	writeTimeoutHeartbeats = 3
 	writeTimeoutMin        = time.Second
-	// hangFactor: after this many times as long, 6.3 s by default, the disk counts as hanging, and
-	// the storage stops. If the leader changes meanwhile, this node does not learn of it, and its
-	// clients have to use another one before their TTL ends. So the disks of all nodes can pause
-	// for some seconds, as while a hypervisor takes a snapshot.
+	// After hangFactor write timeouts (6.3 s by default) the disk is considered hung, and the
+	// storage stops. If the leader changes in the meantime, this node does not learn of it, and its
+	// clients must fail over before their TTL expires. The margin lets the disks of all nodes pause
+	// for a few seconds, as during a hypervisor snapshot.
 	hangFactor = 3
-	// boltLockWait is short: this process has already locked the data directory, so a bbolt
-	// file that is in use was opened by something else, and waiting does not help.
+	// boltLockWait is short because this process has already locked the data directory. If the
+	// bbolt file is in use, something else opened it, and waiting does not help.
 	boltLockWait = time.Second
 )
 
-// Storage is raft's log, its term and vote, and its snapshots. The first write that fails or
-// hangs stops it for good: see failStop.
+// Storage holds Raft's log, term, vote and snapshots. The first write that fails or hangs stops it
+// permanently; see failStop.
 type Storage struct {
-	failStop *failStop // the log, and term and vote
+	failStop *failStop // the log, term and vote
 	snaps    raft.SnapshotStore
 	space    *space
 	votes    *voteStore
 	log      *raftlog.Log
 	started  atomic.Pointer[raft.Raft]
 
-	reloads sync.Mutex // held while raft's configuration is changed
+	reloads sync.Mutex // serializes changes to Raft's settings
 
 	snapshotted atomic.Uint64 // see SnapshotIndex
 }
 
 // Options configure Open.
 type Options struct {
-	// WriteTimeout is how long one write of a leader may take before another node should lead.
-	// The function WriteTimeout has the usual value.
+	// WriteTimeout is how long a leader's write can take before another node should lead. The
+	// function WriteTimeout computes the usual value.
 	WriteTimeout time.Duration
 	// Fail is called once, from any goroutine, when the storage fails. From then on
 	// every read and write returns an error.
 	Fail func(error)
-	// OnWrite is called with the duration of each write to the log, the flush included; may be nil.
+	// OnWrite is called with the duration of each log write, including the fsync. It may be nil.
 	OnWrite func(time.Duration)
-	// OnStored is called by raft's main loop after each write to the log, which is perhaps not flushed yet; may be nil.
+	// OnStored is called by Raft's main loop after each log write, which might not be fsynced yet.
+	// It may be nil.
 	OnStored func()
 	Logger   *slog.Logger
 }
 
-// WriteTimeout is the write timeout for a heartbeat timeout.
+// WriteTimeout returns the write timeout for a heartbeat timeout.
 func WriteTimeout(heartbeat time.Duration) time.Duration {
 	return max(writeTimeoutMin, writeTimeoutHeartbeats*heartbeat)
 }
 
-// HangTimeout is how long one write may take before the disk counts as hanging.
+// HangTimeout returns how long a write can take before the disk is considered hung.
 func HangTimeout(writeTimeout time.Duration) time.Duration { return hangFactor * writeTimeout }
 
-// Open opens the storage in dir, which datadir.Open must have locked. It refuses storage that
-// belongs to another data directory, or of which a part is missing: a node that has forgotten
-// what it acknowledged could make the cluster lose it.
+// Open opens the storage in dir, which datadir.Open must have locked. It rejects storage that is
+// incomplete or belongs to another data directory: a node that has forgotten what it acknowledged
+// could make the cluster lose it.
 func Open(dir string, o Options) (*Storage, error) {
 	identity, err := datadir.ReadIdentity(dir)
 	if err != nil {
@@ -112,14 +114,14 @@ func Open(dir string, o Options) (*Storage, error) {
 		if err := s.votes.checkTerm(s.log, list); err != nil {
 			return err
 		}
-		if err := s.votes.settle(); err != nil {
+		if err := s.votes.repair(); err != nil {
 			return err
 		}
 		if last, _ := s.log.LastIndex(); last == 0 && len(list) == 0 && len(identity.InitialMembers) > 0 {
-			// This node has perhaps crashed while it bootstrapped a cluster. raft writes the term
-			// first and the first entry after it; with a term and no entry it would refuse to
-			// bootstrap again. Nobody can have voted in that term: the node was not yet a member of
-			// any configuration.
+			// This node might have crashed while bootstrapping a cluster. Raft writes the term
+			// before the first entry, and with a term but no entry it would refuse to bootstrap
+			// again. No vote can have been cast in that term, because the node was not yet in any
+			// configuration.
 			if err := errors.Join(s.votes.SetUint64([]byte(keyTerm), 0), s.votes.save()); err != nil {
 				return err
 			}
@@ -134,19 +136,19 @@ func Open(dir string, o Options) (*Storage, error) {
 	return s, nil
 }
 
-// CheckSpace looks how much space the disk has, and keeps the reserve. It is to be called every second
-// or so, by one goroutine.
+// CheckSpace measures free disk space and maintains the reserve. Call it about once a second, from
+// one goroutine.
 func (s *Storage) CheckSpace() (Space, error) { return s.space.check(s.snaps) }
 
-// Space returns what CheckSpace found, and whether the log could be written since.
+// Space returns the last result of CheckSpace, updated by any appends since.
 func (s *Storage) Space() Space { return s.space.read() }
 
-// StartRaft calls raft.NewRaft on this storage. raft panics if it reads damaged data; here
-// that is an error.
+// StartRaft calls raft.NewRaft on this storage. Raft panics on corrupt data; StartRaft returns an
+// error instead.
 func (s *Storage) StartRaft(o RaftOptions, machine raft.FSM, trans orderedTransport) (r *raft.Raft, err error) {
 	err = s.failStop.withRecover("start", func() (err error) {
 		log := logView{s.failStop, s.log.MakeRoom, s.SnapshotIndex}
-		r, err = raft.NewRaft(o.config(), storedFSM{machine, &s.failStop.flushing}, log, s.failStop, s.snaps, trans)
+		r, err = raft.NewRaft(o.config(), storedFSM{machine, &s.failStop.unsynced}, log, s.failStop, s.snaps, trans)
 		return err
 	})
 	if err != nil {
@@ -156,26 +158,28 @@ func (s *Storage) StartRaft(o RaftOptions, machine raft.FSM, trans orderedTransp
 	return r, nil
 }
 
-// Stalled reports whether a write takes so long that this node should not lead. It may still succeed.
+// Stalled reports whether a write is so slow that this node should not lead. The write might still
+// succeed.
 func (s *Storage) Stalled() bool { return s.failStop.stalled() }
 
 // Writing reports whether a write is in progress. If it hangs, the storage fails.
 func (s *Storage) Writing() bool { return s.failStop.writing.Load() > 0 }
 
-// role tells whether raft runs, and whether it leads.
+// role reports whether Raft is running, and whether this node leads.
 func (s *Storage) role() (runs, leads bool) {
 	r := s.started.Load()
 	return r != nil, r != nil && r.State() == raft.Leader
 }
 
-// StoredByOthers is called by a leader when a majority has the entries up to an index on its disks
-// without this node: see flushing.
-func (s *Storage) StoredByOthers(term, index uint64) { s.failStop.flushing.storedByOthers(term, index) }
+// StoredByOthers is called by the leader when a quorum has stored the entries up to index without
+// this node; see asyncSync.
+func (s *Storage) StoredByOthers(term, index uint64) { s.failStop.unsynced.storedByOthers(term, index) }
 
-// Committed returns raft's commit index without the entries that are not stored yet: see flushing.
-func (s *Storage) Committed(index uint64) uint64 { return s.failStop.flushing.bound(index) }
+// Committed lowers Raft's commit index to exclude entries that are not yet durable on a quorum; see
+// asyncSync.
+func (s *Storage) Committed(index uint64) uint64 { return s.failStop.unsynced.bound(index) }
 
-// checkSnapshots returns an error if there are snapshots, and all are damaged.
+// checkSnapshots returns an error if there are snapshots and all of them are corrupt.
 func (s *Storage) checkSnapshots() (err error) {
 	list, listed := s.snaps.List()
 	if listed != nil {
@@ -189,11 +193,11 @@ func (s *Storage) checkSnapshots() (err error) {
 	return err
 }
 
-// SnapshotIndex is the index of the last entry that a snapshot here has, which was committed.
+// SnapshotIndex returns the last index that a local snapshot covers. That entry is committed.
 func (s *Storage) SnapshotIndex() uint64 { return s.snapshotted.Load() }
 
-// Entry reads an entry of the log. Any goroutine may call it, while raft's own reads can end
-// theirs: see failStop.GetLog.
+// Entry reads a log entry. It is safe to call from any goroutine, unlike failStop.GetLog, which can
+// exit its caller.
 func (s *Storage) Entry(index uint64, entry *raft.Log) error {
 	if s.failStop.latest.get(index, entry) {
 		return nil
@@ -212,19 +216,19 @@ func (s *Storage) HasEntry(index, term uint64) bool {
 	return err == nil && entry.Term == term
 }
 
-// An orderedTransport passes heartbeats through raft's main loop. raft's own transport has a
-// fast path that bypasses the loop; it must not be used.
+// An orderedTransport routes heartbeats through Raft's main loop. Raft's own transport has a fast
+// path that bypasses the loop, and must not be used.
 type orderedTransport interface {
 	raft.Transport
 	Ordered()
 }
 
-// Close closes the files. If a write hangs it leaves them open, because closing would hang
-// too, and the process is about to end anyway.
+// Close closes the files. If a write is hung it leaves them open, because closing would hang too,
+// and the process is about to exit anyway.
 func (s *Storage) Close() error {
-	s.failStop.flushing.await(math.MaxUint64)
+	s.failStop.unsynced.await(math.MaxUint64)
 	if s.failStop.writeHangs() {
-		return fmt.Errorf("%w: left open, since a write hangs", failure.ErrStorage)
+		return fmt.Errorf("%w: files left open because a write is hung", failure.ErrStorage)
 	}
 	return s.failStop.withRecover("close", func() (err error) {
 		if s.log != nil {

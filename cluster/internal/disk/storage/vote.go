@@ -17,61 +17,65 @@ import (
 	"github.com/lockd-io/lockd/cluster/raftlog"
 )
 
-// errDamagedVote: the term or the vote cannot be what this node has written.
+// errDamagedVote means that the stored term or vote is not what this node wrote.
 var errDamagedVote = errors.New("the term or the vote is damaged")
 
-// A ballot is what raft must never forget: the current term, and for whom this node has voted.
-type ballot struct {
+// A hardState is what Raft must never forget: the current term and this node's last vote.
+type hardState struct {
 	term      uint64
-	voteTerm  uint64 // of the last vote
-	candidate string // "": nobody in voteTerm
+	voteTerm  uint64 // term of the last vote
+	candidate string // empty if there was no vote in voteTerm
 }
 
-// A voteStore is raft's StableStore. It writes each ballot to a small file with checksums, and then to raft.db, a file of raft-boltdb.
-// The number of a ballot tells which of the two is newer.
+// A voteStore is Raft's StableStore. It writes each hard state to a small checksummed file, and
+// then to raft.db, a raft-boltdb file. A sequence number determines which of the two is newer.
 //
-// One file is not enough. If the newer meta page of bbolt is damaged, it silently returns to the state before the last write. A node that
-// has forgotten its vote could vote for a second candidate in the same term. So a single damaged place in either file loses nothing:
-// without raft.db the small file decides, if it is whole; and if it is not, raft.db has what is missing there.
+// One file is not enough. If bbolt's newer meta page is corrupt, bbolt silently rolls back the last
+// write, and a node that has forgotten its vote could vote for a second candidate in the same term.
+// With two files, corruption at any single location loses nothing: without raft.db the vote file is
+// authoritative if it is complete, and if it is not, raft.db has what it lacks.
 //
-// A vote costs one fsync, however slow the disk is, because the candidate waits for it. raft sets the term,
-// the term of the vote and the candidate, one at a time, and answers after the last one. Only that one
-// writes, all three at once, to the small file, which has each record twice. raft.db follows in the
-// background.
+// A vote costs one fsync, which matters on a slow disk because the candidate waits for it. Raft
+// sets the term, the vote's term and the candidate in turn, and responds after the last. Only that
+// last call writes: it stores all three atomically in the vote file, which holds two copies of each
+// record. raft.db is updated in the background.
 //
-// So a crash can take a term in which this node has neither voted nor stored an entry (failStop.StoreLogs writes the
-// term first). That is safe:
+// A crash can therefore lose a term in which this node has neither voted nor stored an entry
+// (failStop.StoreLogs persists the term first). This is safe:
 //
-//  1. A leader has the votes of a majority, which have its term on their disks. So a leader of an earlier term, which a
-//     node with a forgotten term follows again, reaches only a minority, and commits nothing.
-//  2. A leader commits nothing before a majority has stored an entry of its own term, and with it the term. Whatever else
-//     this node has acknowledged in a forgotten term has committed nothing.
-//  3. A candidate asks for votes before its own is on the disk. After a crash it may ask again in the same term, and
-//     raft grants it the same votes without comparing the logs again. Only a leader of an earlier term can have changed
-//     its log since. Such a leader keeps every committed entry that the log had.
+//  1. A leader has votes from a quorum, all of which have persisted its term. A leader of an
+//     earlier term, which a node that forgot the term might follow again, reaches only a minority
+//     and commits nothing.
+//  2. A leader commits nothing until a quorum has stored an entry of its own term, and with it the
+//     term. Nothing else that this node acknowledged in a forgotten term has committed anything.
+//  3. A candidate requests votes before its own is durable. After a crash it might request them
+//     again in the same term, and Raft grants the same votes without comparing logs again. Only a
+//     leader of an earlier term can have changed the candidate's log since, and such a leader
+//     preserves every committed entry in it.
 //
 // TestRaftModel breaks each of these rules, and finds two leaders or a lost entry.
 type voteStore struct {
-	path string                // of raft.db
-	db   *raftboltdb.BoltStore // nil before settle
+	path string                // path of raft.db
+	db   *raftboltdb.BoltStore // nil before repair
 	file *voteFile
-	// background runs a write to raft.db. It never calls it before settle.
+	// background runs a write to raft.db. It is never called before repair.
 	background func(write func() error) error
 
-	sound bool // raft.db, before settle
+	boltValid bool // whether raft.db was valid before repair
 
-	following sync.WaitGroup // the goroutine that writes raft.db
+	boltWriter sync.WaitGroup // the goroutine that writes raft.db
 
 	mu      sync.Mutex // guards the fields below; held while writing file
-	last    numberedBallot
-	current ballot // as raft has set it: last, or not written yet
-	next    []byte // the record that raft.db has to get
-	writing bool   // following runs, or has failed
+	last    numberedHardState
+	current hardState // as set by Raft; equal to last once it is written
+	next    []byte    // the record to write to raft.db next
+	writing bool      // the raft.db writer is running, or has failed
 }
 
 var _ raft.StableStore = (*voteStore)(nil)
 
-// openVotes reads both files, and refuses them if the last ballot may be lost. It changes neither: see settle.
+// openVotes reads both files, and fails if the latest hard state might have been lost. It modifies
+// neither; see repair.
 func openVotes(dir string, identity datadir.Record) (*voteStore, error) {
 	v := &voteStore{path: filepath.Join(dir, datadir.StoreFile)}
 	if _, err := os.Lstat(v.path); errors.Is(err, fs.ErrNotExist) && identity.InUse() {
@@ -79,10 +83,10 @@ func openVotes(dir string, identity datadir.Record) (*voteStore, error) {
 	}
 	var err error
 	if v.file, err = openVoteFile(dir, identity); err == nil {
-		var stored numberedBallot
-		if stored, v.sound, err = readBolt(v.path, v.file.mark); err == nil {
-			v.last, err = latestBallot(stored, v.sound, v.file.last, v.file.whole)
-			v.current = v.last.ballot
+		var stored numberedHardState
+		if stored, v.boltValid, err = readBolt(v.path, v.file.owner); err == nil {
+			v.last, err = latestHardState(stored, v.boltValid, v.file.last, v.file.complete)
+			v.current = v.last.hardState
 		}
 		if err != nil {
 			_ = v.Close()
@@ -94,22 +98,23 @@ func openVotes(dir string, identity datadir.Record) (*voteStore, error) {
 	return v, err
 }
 
-// latestBallot chooses between raft.db and the vote file, which is written first, and so is newer after some crashes.
-func latestBallot(bolt numberedBallot, sound bool, file numberedBallot, whole bool) (numberedBallot, error) {
+// latestHardState chooses between raft.db and the vote file. The vote file is written first, so it
+// can be newer after a crash.
+func latestHardState(bolt numberedHardState, valid bool, file numberedHardState, whole bool) (numberedHardState, error) {
 	switch {
-	case sound && bolt.number > file.number: // the newest pair of the vote file is damaged
+	case valid && bolt.number > file.number: // the vote file's newest pair is corrupt
 		return bolt, nil
-	case !sound && !whole:
+	case !valid && !whole:
 		return file, fmt.Errorf("%w, and so is %s", errDamagedVote, datadir.StoreFile)
-	case sound && bolt.number == file.number && bolt != file:
-		return file, fmt.Errorf("%w: it has %+v, and %s %+v", errDamagedVote, file.ballot, datadir.StoreFile, bolt.ballot)
+	case valid && bolt.number == file.number && bolt != file:
+		return file, fmt.Errorf("%w: it has %+v, and %s %+v", errDamagedVote, file.hardState, datadir.StoreFile, bolt.hardState)
 	default:
 		return file, nil
 	}
 }
 
-// checkTerm refuses a term that is lower than that of an entry or a snapshot: raft raises the term
-// first, so the term was lost, and with it perhaps a vote.
+// checkTerm rejects a term that is lower than an entry's or a snapshot's. Raft raises the term
+// first, so the term was lost, and possibly a vote with it.
 func (v *voteStore) checkTerm(log *raftlog.Log, snapshots []*raft.SnapshotMeta) error {
 	var entry raft.Log
 	if last, _ := log.LastIndex(); last > 0 {
@@ -128,42 +133,43 @@ func (v *voteStore) checkTerm(log *raftlog.Log, snapshots []*raft.SnapshotMeta) 
 	return nil
 }
 
-// settle makes both files whole and equal, and opens raft.db for writing.
-func (v *voteStore) settle() error {
-	record, err := encodeBallot(v.last, v.file.mark)
+// repair makes both files complete and identical, and opens raft.db for writing.
+func (v *voteStore) repair() error {
+	record, err := encodeHardState(v.last, v.file.owner)
 	if err != nil {
 		return err
 	}
-	if !v.file.whole || v.file.last != v.last {
+	if !v.file.complete || v.file.last != v.last {
 		if err := v.file.write(v.last, record); err != nil {
 			return err
 		}
 	}
-	v.db, err = renewBolt(v.path, record)
-	if errors.Is(err, syscall.ENOSPC) && v.sound { // the old file has room within
+	v.db, err = recreateBolt(v.path, record)
+	if errors.Is(err, syscall.ENOSPC) && v.boltValid { // the old file has free pages
 		if v.db, err = openBolt(v.path, false); err == nil {
-			err = v.db.Set([]byte(keyBallot), record)
+			err = v.db.Set([]byte(keyHardState), record)
 		}
 	}
 	return err
 }
 
-// change changes the ballot in memory.
-func (v *voteStore) change(by func(*ballot)) {
+// change updates the hard state in memory.
+func (v *voteStore) change(by func(*hardState)) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	by(&v.current)
 }
 
-// save writes what has changed. After nil it survives a power failure; after an error it may.
+// save persists the hard state if it has changed. On success it is durable; after an error the
+// outcome is unknown.
 func (v *voteStore) save() error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.current == v.last.ballot {
+	if v.current == v.last.hardState {
 		return nil
 	}
-	next := numberedBallot{v.current, v.last.number + 1}
-	record, err := encodeBallot(next, v.file.mark)
+	next := numberedHardState{v.current, v.last.number + 1}
+	record, err := encodeHardState(next, v.file.owner)
 	if err != nil {
 		return err
 	}
@@ -173,51 +179,52 @@ func (v *voteStore) save() error {
 	v.last, v.next = next, record
 	if !v.writing {
 		v.writing = true
-		v.following.Go(v.writeBolt)
+		v.boltWriter.Go(v.writeBolt)
 	}
 	return nil
 }
 
-// hasSaved reports whether a term is on the disk, or a later one.
+// hasSaved reports whether term, or a later one, is durable.
 func (v *voteStore) hasSaved(term uint64) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.last.term >= term
 }
 
-// writeBolt writes the newest record to raft.db, until there is no newer one. After an error the storage has stopped, and it writes nothing more.
+// writeBolt writes the newest record to raft.db until none is pending. After an error the storage
+// has stopped, and nothing more is written.
 func (v *voteStore) writeBolt() {
 	for {
 		v.mu.Lock()
 		record := v.next
 		v.next, v.writing = nil, record != nil
 		v.mu.Unlock()
-		if record == nil || v.background(func() error { return v.db.Set([]byte(keyBallot), record) }) != nil {
+		if record == nil || v.background(func() error { return v.db.Set([]byte(keyHardState), record) }) != nil {
 			return
 		}
 	}
 }
 
-func (v *voteStore) read() ballot {
+func (v *voteStore) read() hardState {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.current
 }
 
-// raft's own settings.
+// Keys that Raft uses.
 const (
 	keyTerm     = "CurrentTerm"
 	keyVoteTerm = "LastVoteTerm"
 	keyVoteFor  = "LastVoteCand"
 )
 
-func errUnknownKey(key []byte) error { return fmt.Errorf("raft has no setting %q", key) }
+func errUnknownKey(key []byte) error { return fmt.Errorf("unknown Raft key %q", key) }
 
 func (v *voteStore) Set(key, value []byte) error {
 	if string(key) != keyVoteFor {
 		return errUnknownKey(key)
 	}
-	v.change(func(b *ballot) { b.candidate = string(value) })
+	v.change(func(b *hardState) { b.candidate = string(value) })
 	//fault:vote-not-persisted return
 	return v.save()
 }
@@ -229,16 +236,16 @@ func (v *voteStore) Get(key []byte) ([]byte, error) {
 	if b := v.read(); b.candidate != "" {
 		return []byte(b.candidate), nil
 	}
-	return nil, nil // raft takes anything else for a vote
+	return nil, nil // Raft treats anything else as a vote
 }
 
-// SetUint64 implements raft.StableStore. It changes the value in memory: see voteStore.
+// SetUint64 implements raft.StableStore. It only updates memory; see voteStore.
 func (v *voteStore) SetUint64(key []byte, value uint64) error {
 	switch string(key) {
 	case keyTerm:
-		v.change(func(b *ballot) { b.term = value })
+		v.change(func(b *hardState) { b.term = value })
 	case keyVoteTerm:
-		v.change(func(b *ballot) { b.voteTerm, b.candidate = value, "" }) // the candidate follows
+		v.change(func(b *hardState) { b.voteTerm, b.candidate = value, "" }) // Raft sets the candidate next
 	default:
 		return errUnknownKey(key)
 	}
@@ -256,9 +263,9 @@ func (v *voteStore) GetUint64(key []byte) (uint64, error) {
 	}
 }
 
-// Close closes the files that are open.
+// Close closes any open files.
 func (v *voteStore) Close() (err error) {
-	v.following.Wait()
+	v.boltWriter.Wait()
 	if v.db != nil {
 		err = v.db.Close()
 	}

@@ -12,13 +12,13 @@ import (
 )
 
 // votedDir is the closed directory of a node that has voted for n2 in term 6 and for n3 in term 7.
-func votedDir(t *testing.T) (dir string, identity datadir.Record, last ballot) {
+func votedDir(t *testing.T) (dir string, identity datadir.Record, last hardState) {
 	t.Helper()
 	dir = t.TempDir()
 	s := mustStorage(t, dir)
 	promiseSomebody(t, s.me)
 	vote(t, s, 6, "n2@127.0.0.1:2")
-	last = ballot{7, 7, "n3@127.0.0.1:3"}
+	last = hardState{7, 7, "n3@127.0.0.1:3"}
 	vote(t, s, last.term, last.candidate)
 	identity = s.me.Record()
 	s.close(t)
@@ -34,7 +34,7 @@ func vote(t *testing.T, s *openedStorage, term uint64, candidate string) {
 }
 
 // tryVotes opens the votes, and returns a panic over damaged data as an error, as Open does.
-func tryVotes(dir string, identity datadir.Record) (b ballot, err error) {
+func tryVotes(dir string, identity datadir.Record) (b hardState, err error) {
 	err = (&failStop{}).withRecover("open", func() error {
 		v, err := openVotes(dir, identity)
 		if err == nil {
@@ -64,12 +64,12 @@ func TestLostWriteIsRestored(t *testing.T) {
 	if err := os.WriteFile(path, data, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got, sound, _ := readBolt(path, logMark(identity.Instance)); !sound || got.ballot == last {
+	if got, sound, _ := readBolt(path, logOwner(identity.Instance)); !sound || got.hardState == last {
 		t.Fatalf("bbolt has %+v still (%v): this test damages nothing", got, sound)
 	}
 
 	mustStorage(t, dir).close(t)
-	if got, sound, _ := readBolt(path, logMark(identity.Instance)); !sound || got.ballot != last {
+	if got, sound, _ := readBolt(path, logOwner(identity.Instance)); !sound || got.hardState != last {
 		t.Fatalf("bbolt has %+v, want %+v: %v", got, last, sound)
 	}
 	if got, err := tryVotes(dir, identity); err != nil || got != last {
@@ -99,7 +99,7 @@ func TestRaftDBIsMended(t *testing.T) {
 				t.Errorf("%+v, want %+v", got, last)
 			}
 			s.close(t)
-			if got, sound, _ := readBolt(path, logMark(identity.Instance)); !sound || got.ballot != last {
+			if got, sound, _ := readBolt(path, logOwner(identity.Instance)); !sound || got.hardState != last {
 				t.Errorf("raft.db has %+v, %v", got, sound)
 			}
 		})
@@ -177,21 +177,21 @@ func TestTermBelowTheLogIsRefused(t *testing.T) {
 
 // Which of the two files counts.
 func TestLatestBallot(t *testing.T) {
-	one, two := numberedBallot{ballot{term: 1}, 3}, numberedBallot{ballot{term: 2}, 4}
+	one, two := numberedHardState{hardState{term: 1}, 3}, numberedHardState{hardState{term: 2}, 4}
 	for _, c := range []struct {
-		bolt    numberedBallot
+		bolt    numberedHardState
 		sound   bool
-		file    numberedBallot
+		file    numberedHardState
 		whole   bool
-		want    numberedBallot
+		want    numberedHardState
 		damaged bool
 	}{
 		{two, true, one, true, two, false}, {two, true, one, false, two, false}, {one, true, two, true, two, false}, {two, true, two, true, two, false},
-		{numberedBallot{}, false, two, true, two, false},
-		{numberedBallot{}, false, two, false, two, true},
-		{two, true, numberedBallot{ballot{term: 2, candidate: "n1"}, 4}, true, two, true},
+		{numberedHardState{}, false, two, true, two, false},
+		{numberedHardState{}, false, two, false, two, true},
+		{two, true, numberedHardState{hardState{term: 2, candidate: "n1"}, 4}, true, two, true},
 	} {
-		if b, err := latestBallot(c.bolt, c.sound, c.file, c.whole); errors.Is(err, errDamagedVote) != c.damaged || err == nil && b != c.want {
+		if b, err := latestHardState(c.bolt, c.sound, c.file, c.whole); errors.Is(err, errDamagedVote) != c.damaged || err == nil && b != c.want {
 			t.Errorf("%+v: %+v, %v", c, b, err)
 		}
 	}

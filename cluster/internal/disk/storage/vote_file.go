@@ -15,23 +15,23 @@ import (
 	"github.com/lockd-io/lockd/cluster/raftlog"
 )
 
-// The file of term and vote has two pairs of slots, which are written in turn. Both slots of a pair
-// get the same record in one write and one fsync. A crash during a write damages one pair at most,
-// and the other has the ballot before. A single damaged place spoils one slot, and the other one of
-// its pair decides. The file never grows, so that a node can vote although its disk is full. A slot
-// has a record and zeros. raft.db has the same record, a moment later.
+// The vote file has two pairs of slots, which are written alternately. Both slots of a pair get the
+// same record in one write and one fsync. A crash during a write corrupts at most one pair, and the
+// other holds the previous hard state. Corruption at a single location affects one slot, and its
+// twin takes over. The file never grows, so a node can vote even if its disk is full. A slot is a
+// zero-padded record; raft.db gets the same record shortly afterwards.
 const (
-	slotSize = 4096 // a page of its own
+	slotSize = 4096 // one page per slot
 	pairSize = 2 * slotSize
 	pairs    = 2
 )
 
-// A recordHeader is the beginning of a record, in little endian. The candidate follows.
+// A recordHeader is the little-endian start of a record. The candidate follows it.
 type recordHeader struct {
 	Magic                  [8]byte
-	Sum                    uint32 // CRC-32C of what follows
-	Length                 uint32 // of the candidate
-	Mark                   raftlog.Owner
+	Sum                    uint32 // CRC-32C of the rest of the record
+	Length                 uint32 // length of the candidate
+	Owner                  raftlog.Owner
 	Number, Term, VoteTerm uint64
 }
 
@@ -41,33 +41,33 @@ var (
 	castagnoli  = crc32.MakeTable(crc32.Castagnoli)
 )
 
-const summed = 12 // where the sum begins
+const checksumStart = 12 // offset of the first checksummed byte
 
-// A numberedBallot is a ballot and how many were written before it.
-type numberedBallot struct {
-	ballot
+// A numberedHardState is a hard state and its write sequence number.
+type numberedHardState struct {
+	hardState
 	number uint64
 }
 
-// A voteFile has the current term and the vote: see voteStore.
+// A voteFile stores the current term and vote; see voteStore.
 type voteFile struct {
-	handle *os.File
-	mark   raftlog.Owner
-	pair   int            // has last
-	last   numberedBallot // the newest
-	whole  bool           // both pairs have a sound slot, so that last is the last one written
+	handle   *os.File
+	owner    raftlog.Owner
+	pair     int               // the pair that holds last
+	last     numberedHardState // the newest record
+	complete bool              // both pairs have a valid slot, so last is the latest write
 }
 
-// openVoteFile opens the file, which it creates if the directory is new.
+// openVoteFile opens the vote file, and creates it if the directory is new.
 func openVoteFile(dir string, identity datadir.Record) (_ *voteFile, err error) {
-	path, f := filepath.Join(dir, datadir.VoteFile), &voteFile{mark: logMark(identity.Instance)}
+	path, f := filepath.Join(dir, datadir.VoteFile), &voteFile{owner: logOwner(identity.Instance)}
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 		if identity.InUse() {
 			return nil, errMissing(datadir.VoteFile)
 		}
-		record, err := encodeBallot(numberedBallot{}, f.mark)
+		record, err := encodeHardState(numberedHardState{}, f.owner)
 		if err == nil {
-			err = datadir.WriteDurably(path, bytes.Repeat(slotOf(record), pairs*pairSize/slotSize))
+			err = datadir.WriteDurably(path, bytes.Repeat(padToSlot(record), pairs*pairSize/slotSize))
 		}
 		if err != nil {
 			return nil, err
@@ -87,30 +87,30 @@ func (f *voteFile) read() error {
 	data := make([]byte, pairs*pairSize+1)
 	if n, err := f.handle.ReadAt(data, 0); n != pairs*pairSize {
 		if err == nil || errors.Is(err, io.EOF) {
-			return fmt.Errorf("%w: the file does not have %d bytes", errDamagedVote, pairs*pairSize)
+			return fmt.Errorf("%w: the file is not %d bytes long", errDamagedVote, pairs*pairSize)
 		}
 		return err
 	}
-	var sound [pairs]bool
+	var valid [pairs]bool
 	for at := 0; at < pairs*pairSize; at += slotSize {
-		if b, ok := decodeBallot(data[at:at+slotSize], f.mark); ok {
-			if sound == [pairs]bool{} || b.number > f.last.number {
+		if b, ok := decodeHardState(data[at:at+slotSize], f.owner); ok {
+			if valid == [pairs]bool{} || b.number > f.last.number {
 				f.pair, f.last = at/pairSize, b
 			}
-			sound[at/pairSize] = true
+			valid[at/pairSize] = true
 		}
 	}
-	if sound == [pairs]bool{} {
+	if valid == [pairs]bool{} {
 		return errDamagedVote
 	}
-	f.whole = sound == [pairs]bool{true, true}
+	f.complete = valid == [pairs]bool{true, true}
 	return nil
 }
 
-// write replaces the older pair, by one fsync. After nil the ballot survives a power failure.
-func (f *voteFile) write(b numberedBallot, record []byte) error {
+// write overwrites the older pair with one fsync. On success the hard state is durable.
+func (f *voteFile) write(b numberedHardState, record []byte) error {
 	pair := (f.pair + 1) % pairs
-	if _, err := f.handle.WriteAt(bytes.Repeat(slotOf(record), pairSize/slotSize), int64(pair)*pairSize); err != nil {
+	if _, err := f.handle.WriteAt(bytes.Repeat(padToSlot(record), pairSize/slotSize), int64(pair)*pairSize); err != nil {
 		return err
 	}
 	if err := f.handle.Sync(); err != nil {
@@ -120,27 +120,28 @@ func (f *voteFile) write(b numberedBallot, record []byte) error {
 	return nil
 }
 
-func slotOf(record []byte) []byte { return append(record, make([]byte, slotSize-len(record))...) }
+func padToSlot(record []byte) []byte { return append(record, make([]byte, slotSize-len(record))...) }
 
-// encodeBallot returns the record of a ballot, for the directory with this mark.
-func encodeBallot(b numberedBallot, mark raftlog.Owner) ([]byte, error) {
+// encodeHardState returns the record for a hard state in the given owner's directory.
+func encodeHardState(b numberedHardState, owner raftlog.Owner) ([]byte, error) {
 	if len(b.candidate) > slotSize-headerSize {
-		return nil, fmt.Errorf("a vote for a name of %d bytes", len(b.candidate))
+		return nil, fmt.Errorf("candidate name of %d bytes is too long", len(b.candidate))
 	}
-	h := recordHeader{Magic: recordMagic, Length: uint32(len(b.candidate)), Mark: mark, Number: b.number, Term: b.term, VoteTerm: b.voteTerm}
+	h := recordHeader{Magic: recordMagic, Length: uint32(len(b.candidate)), Owner: owner, Number: b.number, Term: b.term, VoteTerm: b.voteTerm}
 	data, err := binary.Append(nil, binary.LittleEndian, &h)
 	data = append(data, b.candidate...)
-	binary.LittleEndian.PutUint32(data[summed-4:], crc32.Checksum(data[summed:], castagnoli))
+	binary.LittleEndian.PutUint32(data[checksumStart-4:], crc32.Checksum(data[checksumStart:], castagnoli))
 	return data, err
 }
 
-// decodeBallot returns false if a record is damaged, or of another directory. What follows the record does not matter.
-func decodeBallot(data []byte, mark raftlog.Owner) (b numberedBallot, ok bool) {
+// decodeHardState returns false if the record is corrupt or belongs to another directory. It
+// ignores trailing bytes.
+func decodeHardState(data []byte, owner raftlog.Owner) (b numberedHardState, ok bool) {
 	var h recordHeader
-	if _, err := binary.Decode(data, binary.LittleEndian, &h); err != nil || h.Magic != recordMagic || h.Mark != mark || int64(h.Length) > int64(len(data)-headerSize) {
+	if _, err := binary.Decode(data, binary.LittleEndian, &h); err != nil || h.Magic != recordMagic || h.Owner != owner || int64(h.Length) > int64(len(data)-headerSize) {
 		return b, false
 	}
 	data = data[:headerSize+int(h.Length)]
-	b = numberedBallot{ballot{h.Term, h.VoteTerm, string(data[headerSize:])}, h.Number}
-	return b, h.Sum == crc32.Checksum(data[summed:], castagnoli)
+	b = numberedHardState{hardState{h.Term, h.VoteTerm, string(data[headerSize:])}, h.Number}
+	return b, h.Sum == crc32.Checksum(data[checksumStart:], castagnoli)
 }

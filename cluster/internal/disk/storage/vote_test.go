@@ -19,7 +19,7 @@ func TestVoteIsWrittenOnce(t *testing.T) {
 	dir := t.TempDir()
 	s := mustStorage(t, dir)
 	vote(t, s, 3, "n2")
-	s.votes.following.Wait()
+	s.votes.boltWriter.Wait()
 	before := s.votes.last.number
 	release := make(chan struct{})
 	s.votes.background = func(func() error) error { <-release; return errors.New("the power has failed") }
@@ -27,7 +27,7 @@ func TestVoteIsWrittenOnce(t *testing.T) {
 		t.Error("a term alone was written:", err)
 	}
 	vote(t, s, 4, "n3")
-	want := ballot{4, 4, "n3"}
+	want := hardState{4, 4, "n3"}
 	if s.votes.last.number != before+1 {
 		t.Errorf("%d writes", s.votes.last.number-before)
 	}
@@ -38,10 +38,10 @@ func TestVoteIsWrittenOnce(t *testing.T) {
 	if got, err := tryVotes(failed, s.me.Record()); err != nil || got != want {
 		t.Errorf("%+v, %v", got, err)
 	}
-	if stored, sound, _ := readBolt(filepath.Join(failed, datadir.StoreFile), s.votes.file.mark); !sound || stored.ballot == want {
+	if stored, sound, _ := readBolt(filepath.Join(failed, datadir.StoreFile), s.votes.file.owner); !sound || stored.hardState == want {
 		t.Errorf("raft.db has it already, so that this tests nothing: %+v", stored)
 	}
-	s.votes.change(func(b *ballot) { b.term = 5 })
+	s.votes.change(func(b *hardState) { b.term = 5 })
 	if err := s.failStop.StoreLogs([]*raft.Log{{Index: 1, Term: 5}}); err != nil || s.votes.last.term != 5 {
 		t.Error("an entry was stored before its term:", err, s.votes.last)
 	}

@@ -6,15 +6,15 @@ import (
 )
 
 const (
-	// watchdogTicks is how many ticks make up the timeout of a watchdog.
+	// watchdogTicks is the number of ticks in a watchdog's timeout.
 	watchdogTicks = stallTicks * hangFactor
-	// stallTicks is how many make up the write timeout.
+	// stallTicks is the number of ticks in the write timeout.
 	stallTicks = 3
 )
 
-// A watchdog calls onExpire if an operation takes longer than a timeout. It counts short ticks
-// instead of using one long timer: when a stopped process continues, a long timer fires at
-// once, although the disk did nothing wrong. At most one tick passes during the stop.
+// A watchdog calls onExpire if an operation exceeds a timeout. It counts short ticks instead of
+// using one long timer, which would fire as soon as a paused process resumes, even though the disk
+// is healthy. A pause costs at most one tick.
 type watchdog struct {
 	interval time.Duration // between ticks
 	onExpire func()
@@ -22,7 +22,7 @@ type watchdog struct {
 	mu      sync.Mutex // guards the fields below
 	timer   *time.Timer
 	ticks   int32
-	longest int32 // ticks before a restart
+	longest int32 // the most ticks reached before a restart
 	stopped bool
 }
 
@@ -48,7 +48,7 @@ func (w *watchdog) tick() {
 	}
 }
 
-// restart begins the timeout anew, because the operation has made progress.
+// restart resets the timeout because the operation has made progress.
 func (w *watchdog) restart() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -64,11 +64,12 @@ func (w *watchdog) waited() int32 {
 	return w.ticks
 }
 
-// stop ends the watchdog, and returns the ticks of the longest step. onExpire may already be running.
+// stop stops the watchdog and returns the ticks of the longest step. onExpire might already be
+// running.
 func (w *watchdog) stop() int32 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.stopped = true // also for a tick that waits for mu
+	w.stopped = true // also stops a tick that is waiting for mu
 	w.timer.Stop()
 	return max(w.longest, w.ticks)
 }

@@ -1,5 +1,5 @@
-// Package hashilog makes HashiCorp's libraries log to a slog.Logger, and reduces repeated errors to
-// one a minute.
+// Package hashilog routes the logs of HashiCorp's libraries to a slog.Logger, and limits repeated
+// errors to one per minute.
 package hashilog
 
 import (
@@ -19,18 +19,19 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 )
 
-// LevelTrace is for hclog's Trace. slog has no name for a level below Debug.
+// LevelTrace corresponds to hclog's Trace. slog defines no level below Debug.
 const LevelTrace = slog.LevelDebug - 4
 
-// New returns a logger for HashiCorp's libraries. Its level is that of to's handler. Messages below Error are logged as Debug, and
-// errors are not repeated within a minute: see classify.
+// New returns a logger for HashiCorp's libraries that writes to the given logger, at its handler's
+// level. Messages below Error are logged as Debug, and errors are not repeated within a minute; see
+// classify.
 func New(to *slog.Logger) hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Level: hclog.Off, Output: io.Discard})
 	l.RegisterSink(&sink{to: to, repeats: NewRepeats()})
 	return l
 }
 
-// A sink gets all messages of a logger, and of those derived from it.
+// A sink receives all messages from a logger and its subloggers.
 type sink struct {
 	to      *slog.Logger
 	repeats *Repeats
@@ -78,7 +79,7 @@ func attributes(args []any) []any {
 		case hclog.Quote:
 			out[i] = fmt.Sprintf("%q", string(v))
 		case *raft.Raft:
-			out[i] = v.String() // it changes before the line is written
+			out[i] = v.String() // it might change before the line is written
 		case raft.Server:
 			at := member.ParseServerAddress(v.Address)
 			out[i] = fmt.Sprintf("%s at %s", at.ID, at.Address)
@@ -90,14 +91,14 @@ func attributes(args []any) []any {
 }
 
 const (
-	// repeatAfter is how long an error that was logged is not logged again for the same peer.
+	// repeatAfter is how long a logged error is suppressed for the same peer.
 	repeatAfter = time.Minute
-	// repeatsMax bounds how many errors are remembered.
+	// repeatsMax limits the number of remembered errors.
 	repeatsMax = 256
 )
 
-// unreachable tells whether a message means that a peer cannot be reached. raft logs several such
-// messages for each heartbeat; they are reduced to one line.
+// unreachable reports whether a message means that a peer is unreachable. Raft logs several such
+// messages per heartbeat, which are collapsed into one line.
 func unreachable(msg string) bool {
 	switch msg {
 	case "failed to heartbeat to", "failed to appendEntries to", "failed to pipeline appendEntries",
@@ -108,10 +109,9 @@ func unreachable(msg string) bool {
 	return false
 }
 
-// classify returns the level at which to log a message of raft, and a key that is the same for
-// repeated messages ("" if it may always be logged). raft logs each step of an election and each
-// attempt to reach a node. lockd logs the results itself, so only raft's errors matter; those about
-// connections become warnings.
+// classify returns the level for a Raft message, and a deduplication key ("" if it is never
+// suppressed). Raft logs every step of an election and every attempt to reach a node. lockd logs
+// the results itself, so only Raft's errors matter, and connection errors become warnings.
 func classify(level hclog.Level, msg string, args []any) (to slog.Level, same string) {
 	to = slogLevel(level)
 	if to < slog.LevelError {
@@ -132,12 +132,12 @@ func classify(level hclog.Level, msg string, args []any) (to slog.Level, same st
 	return to, msg + "\x00" + peer
 }
 
-// Expected is an error that is a normal way for an attempt to end, so that nobody has to know.
+// Expected is an error that occurs in normal operation and is not worth an operator's attention.
 type Expected string
 
 func (e Expected) Error() string { return string(e) }
 
-// expected tells whether an error is a normal way for something to end.
+// expected reports whether an error occurs in normal operation.
 func expected(msg string, err error) bool {
 	switch {
 	case msg == "peer has newer term, stopping replication":
@@ -147,16 +147,16 @@ func expected(msg string, err error) bool {
 	case errors.As(err, new(Expected)):
 		return true
 	case errors.Is(err, raft.ErrTransportShutdown), errors.Is(err, net.ErrClosed), errors.Is(err, context.Canceled):
-		return true // this node is about to stop, or has ended the stream
+		return true // this node is stopping, or has closed the stream
 	case errors.Is(err, raft.ErrLogNotFound), errors.Is(err, raft.ErrNothingNewToSnapshot):
-		return true // the follower gets a snapshot instead; there is nothing to do
+		return true // the follower gets a snapshot instead, or there is nothing to do
 	case errors.Is(err, io.EOF):
 		return msg == "failed to decode incoming command"
 	}
-	return strings.Contains(err.Error(), net.ErrClosed.Error()) // where the codec hides it
+	return strings.Contains(err.Error(), net.ErrClosed.Error()) // the codec does not wrap errors
 }
 
-// peerAndError returns the address of the peer in the arguments of a message, and the error.
+// peerAndError extracts the peer's address and the error from a message's arguments.
 func peerAndError(args []any) (peer string, err error) {
 	for i := 1; i < len(args); i += 2 {
 		switch v := args[i].(type) {
@@ -175,7 +175,7 @@ func peerAndError(args []any) (peer string, err error) {
 	return peer, err
 }
 
-// Repeats remembers which messages were logged lately.
+// Repeats tracks recently logged messages.
 type Repeats struct {
 	mu   sync.Mutex // guards the field below
 	last map[string]time.Time
@@ -183,8 +183,8 @@ type Repeats struct {
 
 func NewRepeats() *Repeats { return &Repeats{last: make(map[string]time.Time)} }
 
-// Due tells whether a message should be logged now. When too many messages are remembered, it
-// forgets all: an extra line does less harm than a missing one.
+// Due reports whether a message should be logged now. When it tracks too many messages it forgets
+// them all, since an extra line is better than a missing one.
 func (r *Repeats) Due(same string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -10,26 +10,28 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// A leader that reads its own state must know that nobody has replaced it. After the read has begun, it sends the other voters a heartbeat of its term.
-// Whoever answers with success has not voted in a later term yet. If that is a majority, no other leader was elected before the read began (read index:
-// Ongaro's thesis, 6.4). raft's VerifyLeader also counts answers to earlier heartbeats (findings/raft-verifyleader-old-answer.sh).
+// A leader that serves a read from its own state must know that it has not been deposed. After the
+// read begins, it sends a heartbeat to the other voters. A voter that responds with success has not
+// yet voted in a later term. If a quorum does so, no other leader was elected before the read began
+// (read index: Ongaro's thesis, 6.4). Raft's VerifyLeader is unsuitable because it also counts
+// responses to earlier heartbeats (findings/raft-verifyleader-old-answer.sh).
 
-// confirmPause is how long a voter is not asked that could not be reached.
+// confirmPause is the delay before an unreachable voter is retried.
 const confirmPause = 50 * time.Millisecond
 
-// confirms is the state of the latest call of Confirm.
+// confirms is the state of the latest Confirm call.
 type confirms struct {
 	mu     sync.Mutex             // guards the fields below
-	asking map[raft.ServerID]bool // one heartbeat to each at a time
-	number uint64                 // of the question
-	among  raft.Configuration     // whose voters count
+	asking map[raft.ServerID]bool // at most one heartbeat in flight per voter
+	number uint64                 // sequence number of the round
+	among  raft.Configuration     // the configuration whose voters count
 	term   uint64
-	left   int           // how many more have to agree
-	agreed chan struct{} // closed when that is 0
+	left   int           // confirmations still needed
+	agreed chan struct{} // closed when left reaches 0
 }
 
-// Confirm returns true when a majority has said that it still follows this node as the leader of a term, and false when ctx ends. A second call
-// takes the place of the first.
+// Confirm returns true once a quorum has confirmed that this node is still the leader of term, and
+// false if ctx is done first. A later call supersedes an earlier one.
 func (t *Transport) Confirm(ctx context.Context, term uint64) bool {
 	among, voters := t.layer.Configuration(), 0
 	for _, s := range among.Servers {
@@ -65,7 +67,8 @@ func (t *Transport) Confirm(ctx context.Context, term uint64) bool {
 	return false
 }
 
-// askVoter asks a voter until it has answered the latest question, or has no vote any more.
+// askVoter sends heartbeats to a voter until it has responded in the latest round or is no longer a
+// voter.
 func (t *Transport) askVoter(s raft.Server) {
 	c, self := &t.confirms, t.layer.Self
 	for {
@@ -77,7 +80,7 @@ func (t *Transport) askVoter(s raft.Server) {
 		var a raft.AppendEntriesResponse
 		err := t.sender.AppendEntries(s.ID, s.Address, &q, &a)
 		agrees := err == nil && a.Success && a.Term == term
-		busy := err == nil && !a.Success && a.Term == term // it will know when it has written: see writing.go
+		busy := err == nil && !a.Success && a.Term == term // it can confirm after its write; see writing.go
 		if err != nil || busy {
 			wait.For(t.layer.ctx, nil, confirmPause)
 		}

@@ -8,40 +8,47 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// raft gives a candidate one to two election timeouts to collect its votes, 1.4 s at most by default. Then it campaigns again, in a later term, and
-// ignores the votes of the term before. A voter has to write each vote to its disk first:
+// elections adapts the election timeout to slow disks.
 //
-//	a, b and c are a cluster, and an fsync takes 1.5 s at b. Nobody notices, since a and c are a majority. Then a is lost.
+// Raft gives a candidate one to two election timeouts (at most 1.4 s by default) to collect votes.
+// It then campaigns again in a higher term, and ignores votes from the previous one. But a voter
+// must persist each vote first:
 //
-// c asked b for a vote, gave up before the answer, and asked again, without an end. So the election timeout is longer
+//	a, b and c are a cluster, and an fsync takes 1.5 s on b. This goes unnoticed, since a and c are
+//	a quorum. Then a is lost.
 //
-//   - while a voter that has granted the pre-vote, which needs no disk, and whose vote is needed has not answered yet;
-//   - by as much as this node's own disk is slow;
-//   - after each election that this node has lost, so that two candidates do not disturb each other with every try.
+// c would request b's vote, time out before the response, and retry forever. So the election
+// timeout is extended:
 //
-// As soon as the votes that are missing cannot be enough, it is shorter again. Rounds that fail before, for
-// lack of pre-votes, do not count: when a majority can talk again, it is to elect a leader immediately.
+//   - while a needed voter has granted its pre-vote, which requires no disk write, but has not yet
+//     responded to the vote request;
+//   - in proportion to this node's own disk latency;
+//   - after each election that this node loses, so that two candidates do not keep colliding.
 //
-// While there is a leader, it is the normal one, however slow the disk is: raft also bounds transfers of the
-// leadership by it, and a leader refuses all entries during a transfer.
+// It shrinks again as soon as the outstanding votes cannot form a quorum. Rounds that fail at the
+// pre-vote stage do not count: once a quorum can communicate again, it should elect a leader
+// immediately.
+//
+// While there is a leader the timeout is normal, however slow the disk, because Raft also uses it
+// to limit leadership transfers, during which the leader rejects all entries.
 type elections struct {
-	normal, most time.Duration       // the election timeout, and how long a voter's disk may take
-	set          func(time.Duration) // sets raft's election timeout
+	normal, limit time.Duration       // the normal election timeout, and the limit for a voter's disk
+	set           func(time.Duration) // sets Raft's election timeout
 
-	settled atomic.Bool  // there is a leader, perhaps this node, which has not campaigned since
-	written atomic.Int64 // how long this node's last write took
+	settled atomic.Bool  // there is a leader, and this node has not campaigned since
+	written atomic.Int64 // duration of this node's last write
 
-	mu      sync.Mutex                  // guards the fields below
-	timeout time.Duration               // as set
-	willing map[raft.ServerID]uint64    // in which term a member would vote for this node
-	asked   map[raft.ServerID]time.Time // when a member was last asked for its vote
-	term    uint64                      // in which this node has asked for votes last,
-	needed  int                         // how many it needs from others,
-	hopeful int                         // and how many it has, or may still get
-	tried   int                         // elections since there was a leader
+	mu       sync.Mutex                  // guards the fields below
+	timeout  time.Duration               // the current election timeout
+	preVotes map[raft.ServerID]uint64    // the term for which a member granted its pre-vote
+	asked    map[raft.ServerID]time.Time // when a member's vote was last requested
+	term     uint64                      // the term of this node's latest campaign
+	needed   int                         // votes needed from other members
+	possible int                         // votes received or still possible
+	tried    int                         // campaigns since there last was a leader
 }
 
-// lostMax bounds how often the election timeout doubles.
+// lostMax limits how many times the election timeout doubles.
 const lostMax = 2
 
 func newElections(normal, most time.Duration, set func(time.Duration)) *elections {
@@ -49,29 +56,29 @@ func newElections(normal, most time.Duration, set func(time.Duration)) *election
 		set = func(time.Duration) {}
 	}
 	return &elections{
-		normal: normal, most: max(most, normal), set: set, timeout: normal,
-		willing: make(map[raft.ServerID]uint64), asked: make(map[raft.ServerID]time.Time),
+		normal: normal, limit: max(most, normal), set: set, timeout: normal,
+		preVotes: make(map[raft.ServerID]uint64), asked: make(map[raft.ServerID]time.Time),
 	}
 }
 
-// wait sets the election timeout. mu is held.
-func (e *elections) wait() {
+// adjust recomputes the election timeout. The caller holds mu.
+func (e *elections) adjust() {
 	d := e.normal
 	switch {
 	case e.settled.Load():
-	case e.hopeful >= e.needed && e.needed > 0:
-		d = e.most
+	case e.possible >= e.needed && e.needed > 0:
+		d = e.limit
 	default:
 		lost := max(0, e.tried-1)
 		d = max(e.normal, 2*time.Duration(e.written.Load())) << min(lost, lostMax)
 	}
-	if d = min(d, e.most); d != e.timeout {
+	if d = min(d, e.limit); d != e.timeout {
 		e.timeout = d
 		e.set(d)
 	}
 }
 
-// settle is called when there is a leader, with each heartbeat.
+// settle is called on every heartbeat to record that there is a leader.
 func (e *elections) settle() {
 	if e.settled.Load() {
 		return
@@ -79,33 +86,34 @@ func (e *elections) settle() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.settled.Store(true)
-	e.wait()
+	e.adjust()
 }
 
-// prepare is called before this node asks for pre-votes.
+// prepare is called before this node requests pre-votes.
 func (e *elections) prepare() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.needed = 0
 	e.campaign()
-	e.wait()
+	e.adjust()
 }
 
-// campaign notes that this node asks for votes or pre-votes. mu is held.
+// campaign records that this node is requesting votes or pre-votes. The caller holds mu.
 func (e *elections) campaign() {
 	if e.settled.Swap(false) {
 		e.tried = 0
 	}
 }
 
-// promised notes that a member would vote for this node.
-func (e *elections) promised(id raft.ServerID, term uint64) {
+// preVoteGranted records that a member would vote for this node.
+func (e *elections) preVoteGranted(id raft.ServerID, term uint64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.willing[id] = term
+	e.preVotes[id] = term
 }
 
-// ask is called before this node asks a member for its vote. needed is how many it needs from others.
+// ask is called before this node requests a member's vote. needed is the number of votes that it
+// needs from other members.
 func (e *elections) ask(id raft.ServerID, q *raft.RequestVoteRequest, needed int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -113,42 +121,43 @@ func (e *elections) ask(id raft.ServerID, q *raft.RequestVoteRequest, needed int
 	if q.Term > e.term {
 		e.campaign()
 		e.tried++
-		e.term, e.needed, e.hopeful = q.Term, needed, 0
+		e.term, e.needed, e.possible = q.Term, needed, 0
 	}
 	if q.Term == e.term && e.mayVote(id, q) {
-		e.hopeful++
-		e.wait()
+		e.possible++
+		e.adjust()
 	}
 }
 
-// mayVote reports whether a member that was asked for its vote is likely to give it. Without pre-votes, that is any.
+// mayVote reports whether a member is likely to grant the requested vote. In an election without
+// pre-votes, any member is.
 func (e *elections) mayVote(id raft.ServerID, q *raft.RequestVoteRequest) bool {
-	return q.LeadershipTransfer || e.willing[id] == q.Term
+	return q.LeadershipTransfer || e.preVotes[id] == q.Term
 }
 
-// answered is called with the answer, or without one if there is none.
-func (e *elections) answered(id raft.ServerID, q *raft.RequestVoteRequest, granted bool) {
+// voteReturned is called when a vote request completes or fails.
+func (e *elections) voteReturned(id raft.ServerID, q *raft.RequestVoteRequest, granted bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	delete(e.asked, id)
 	if !granted && q.Term == e.term && e.mayVote(id, q) {
-		e.hopeful--
-		e.wait()
+		e.possible--
+		e.adjust()
 	}
 }
 
-// awaits reports whether a member has been asked for its vote, and may still be writing it.
+// awaits reports whether a member's vote was requested and the member might still be persisting it.
 func (e *elections) awaits(id raft.ServerID) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	at, asked := e.asked[id]
-	return asked && time.Since(at) < e.most
+	return asked && time.Since(at) < e.limit
 }
 
-// Wrote is called with the time that a write to this node's disk took, fsync included.
+// Wrote records the duration of a write to this node's disk, including the fsync.
 func (t *Transport) Wrote(took time.Duration) { t.layer.elections.written.Store(int64(took)) }
 
-// RequestVote implements raft.Transport. The voter's disk may take longer than most requests.
+// RequestVote implements raft.Transport. It allows extra time for the voter's disk.
 func (t *Transport) RequestVote(id raft.ServerID, at raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
 	voters := 0
 	for _, s := range t.layer.Configuration().Servers {
@@ -159,6 +168,6 @@ func (t *Transport) RequestVote(id raft.ServerID, at raft.ServerAddress, q *raft
 	e := t.layer.elections
 	e.ask(id, q, voters/2)
 	err := t.NetworkTransport.RequestVote(id, at, q, a)
-	e.answered(id, q, err == nil && a.Granted)
+	e.voteReturned(id, q, err == nil && a.Granted)
 	return err
 }

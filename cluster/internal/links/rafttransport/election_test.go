@@ -27,7 +27,7 @@ func TestElectionTimeout(t *testing.T) {
 		e.prepare()
 		is("no pre-vote", normal)
 	}
-	e.promised("b", 9)
+	e.preVoteGranted("b", 9)
 	e.ask("a", vote(9), 1) // it did not answer before
 	is("only a vote of a lost node is missing", normal)
 	e.ask("b", vote(9), 1)
@@ -35,7 +35,7 @@ func TestElectionTimeout(t *testing.T) {
 	if !e.awaits("b") || e.awaits("d") {
 		t.Error("who is awaited")
 	}
-	e.answered("b", vote(9), false)
+	e.voteReturned("b", vote(9), false)
 	is("it was refused", normal)
 	if e.awaits("b") {
 		t.Error("b has answered")
@@ -43,9 +43,9 @@ func TestElectionTimeout(t *testing.T) {
 	for i, want := range []time.Duration{2, 4, 4} {
 		term := uint64(10 + i)
 		e.prepare()
-		e.promised("b", term)
+		e.preVoteGranted("b", term)
 		e.ask("b", vote(term), 1)
-		e.answered("b", vote(term), false)
+		e.voteReturned("b", vote(term), false)
 		is("lost again", want*normal)
 	}
 	e.settle()
@@ -54,14 +54,14 @@ func TestElectionTimeout(t *testing.T) {
 	is("after there was a leader", normal)
 
 	for _, id := range []raft.ServerID{"b", "c", "d"} {
-		e.promised(id, 20)
+		e.preVoteGranted(id, 20)
 		e.ask(id, vote(20), 2)
 	}
 	is("of five, two are enough", most)
-	e.answered("b", vote(20), false)
-	e.answered("c", vote(20), true)
+	e.voteReturned("b", vote(20), false)
+	e.voteReturned("c", vote(20), true)
 	is("one has voted, and one writes", most)
-	e.answered("d", vote(20), false)
+	e.voteReturned("d", vote(20), false)
 	is("too few are left", normal)
 
 	e.ask("b", &raft.RequestVoteRequest{Term: 21, LeadershipTransfer: true}, 1)
@@ -70,14 +70,14 @@ func TestElectionTimeout(t *testing.T) {
 	e.written.Store(int64(3 * time.Second))
 	e.prepare()
 	is("this node's disk is slow", 6*time.Second)
-	e.promised("b", 22)
-	e.promised("c", 22)
+	e.preVoteGranted("b", 22)
+	e.preVoteGranted("c", 22)
 	e.ask("b", vote(22), 1)
 	e.ask("c", vote(22), 1)
-	e.answered("b", vote(22), true)
+	e.voteReturned("b", vote(22), true)
 	e.settle()
 	is("this node leads, and may transfer the leadership", normal)
-	e.answered("c", vote(22), false)
+	e.voteReturned("c", vote(22), false)
 	is("the last vote arrives when the election is over", normal)
 	e.prepare()
 	is("it campaigns again", 6*time.Second)

@@ -8,27 +8,33 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// raft limits a message by its number of entries alone, so that the limit must be low: an entry can have 256 KiB (storage.RaftOptions). And
-// a pipeline sends one message each time that the leader appends, or every 50 to 100 ms if it does not. A follower that has to catch up
-// would get 215 entries a second; and if its acknowledgment is needed to commit, no entry is appended meanwhile.
+// Raft limits a message only by its number of entries, and the limit must be low because an entry
+// can be 256 KiB (storage.RaftOptions). A pipeline sends one message per append on the leader, or
+// one every 50 to 100 ms when the leader is idle. A lagging follower would catch up at only 215
+// entries per second, and if its acknowledgment is needed to commit, nothing is appended in the
+// meantime.
 //
-// So a message to a member whose log probably matches gets as many of the next entries as fit. raft continues
-// after the last entry of the request, no matter which side added it.
+// So a message to a member whose log probably matches is filled with as many further entries as
+// fit. Raft continues after the request's last entry, regardless of which side added it.
 
 const (
-	// fillBytes limits the size of a message that is filled: a follower answers the next heartbeat after it has written all of it.
+	// fillBytes limits the size of a filled message, because a follower responds to the next
+	// heartbeat only after writing all of it.
 	fillBytes = 1 << 20
-	// fillEntries limits their number: raft's main loop there waits if its state machine is 2,048 entries behind.
+	// fillEntries limits the number of entries, because the follower's main loop blocks if its
+	// state machine is 2,048 entries behind.
 	fillEntries = 1024
-	// takeoverWait is how long a noop waits for the takeover at most. It takes a millisecond, or some on a
-	// busy machine.
+	// takeoverWait limits how long a no-op waits for the takeover entry, which takes a millisecond,
+	// or a few on a busy host.
 	takeoverWait = 20 * time.Millisecond
 )
 
-// fill adds the entries that follow those of a request. It stops before a change of the members, which may have to wait: see withholds.
+// fill extends a request with the entries that follow it. It stops before a membership change,
+// which might have to be withheld; see withholds.
 //
-// A leader appends two entries at the beginning of its term: raft's noop, and a moment later its takeover, before which
-// it serves nobody. A noop waits for that moment, so that both cost a follower one fsync.
+// A leader starts its term with two entries: Raft's no-op and, shortly afterwards, its takeover,
+// before which it serves no clients. The no-op waits for the takeover, so that the two cost a
+// follower one fsync.
 func (t *Transport) fill(q *raft.AppendEntriesRequest) {
 	t.fillUpTo(t.layer.LastIndex(), q)
 	for began := time.Now(); t.endsWithNoop(q) && time.Since(began) < takeoverWait; {
@@ -53,13 +59,13 @@ func (t *Transport) fillUpTo(last uint64, q *raft.AppendEntriesRequest) {
 	}
 }
 
-// endsWithNoop reports whether the last entry of a request is the first one of its term.
+// endsWithNoop reports whether a request's last entry is the first entry of its term.
 func (t *Transport) endsWithNoop(q *raft.AppendEntriesRequest) bool {
 	n := len(q.Entries)
 	return n > 0 && q.Entries[n-1].Type == raft.LogNoop && q.Entries[n-1].Term == q.Term
 }
 
-// isLevel reports whether a member has all entries but those of one message, as far as this node knows.
-func (t *Transport) isLevel(id raft.ServerID) bool {
+// isCaughtUp reports whether a member is at most one message behind, as far as this node knows.
+func (t *Transport) isCaughtUp(id raft.ServerID) bool {
 	return t.layer.LastIndex() <= t.layer.follower(id).matched+fillEntries
 }

@@ -50,7 +50,7 @@ func TestMessagesAreFilled(t *testing.T) {
 	if err != nil {
 		t.Errorf("%d entries are missing: %v", 5000-4028, err)
 	}
-	a.layer.note(placeOf("b").Server(), func(c *followerState) { c.matched = 3000 })
+	a.layer.update(placeOf("b").Server(), func(c *followerState) { c.matched = 3000 })
 	if _, err := a.AppendEntriesPipeline(placeOf("b").Server(), b.LocalAddr()); !errors.Is(err, raft.ErrPipelineReplicationNotSupported) {
 		t.Errorf("2000 entries are missing: %v", err)
 	}

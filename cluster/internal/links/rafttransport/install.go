@@ -7,26 +7,27 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A follower receives a snapshot, writes it to disk and restores its state in raft's main loop, which
-// answers nothing else until that is done. In a cluster of three voters with one down, the leader would
-// then hear from no majority and step down, and nobody could replace it, since the installing follower
-// does not vote. So the transport itself answers the heartbeats of the leader whose snapshot is being
-// installed.
+// A follower receives a snapshot, writes it to disk and restores its state in Raft's main loop,
+// which handles nothing else in the meantime. In a three-voter cluster with one node down, the
+// leader would lose contact with a quorum and step down, and no node could replace it, since the
+// installing follower does not vote. So the transport itself responds to heartbeats from the leader
+// whose snapshot is being installed.
 //
-// This does not bypass the main loop in the way of raft#695 (see Transport): the response changes
-// nothing on this node, and says nothing about its term, vote or log. raft's leader treats any response
-// to a heartbeat as a sign of life, which extends its lease. The lease only decides when the leader
-// steps down; entries are committed by the nodes that have stored them. The field Success decides only
-// whether the response confirms the leader for reads (confirm.go). It is false here, because this node has not looked at its term.
-// Heartbeats of another term or leader would change the state of this node, and wait for the main loop.
+// Unlike raft#695 (see Transport), this bypass is safe: the response changes nothing on this node,
+// and reveals nothing about its term, vote or log. The leader treats any heartbeat response as
+// contact, which extends its lease. The lease only determines when the leader steps down; entries
+// are committed by the nodes that store them. The Success field only determines whether the
+// response confirms leadership for reads (confirm.go), and it is false here, because this node has
+// not checked its term. Heartbeats from another term or leader would change this node's state, so
+// they wait for the main loop.
 //
-// From the response, the leader's transport learns that the snapshot is still being installed, and
-// waits. raft's own deadline depends on the size of the snapshot only. If restoring took longer, raft
-// would send the same snapshot again and again.
+// The response also tells the leader's transport that the installation is still in progress, so it
+// keeps waiting. Raft's own deadline depends only on the snapshot's size, so if restoring took
+// longer, Raft would resend the same snapshot indefinitely.
 
-// dispatch forwards the requests of peers to raft's main loop, in the order of their arrival.
+// dispatch forwards peers' requests to Raft's main loop in arrival order.
 func (t *Transport) dispatch() {
-	var waiting []raft.RPC // requests that arrived while raft was busy
+	var waiting []raft.RPC // requests that arrived while Raft was busy
 	for {
 		var rpc raft.RPC
 		waiting, t.arrived = append(waiting, t.arrived...), nil
@@ -35,8 +36,8 @@ func (t *Transport) dispatch() {
 		} else {
 			select {
 			case rpc = <-t.incoming:
-			case <-t.learned.news:
-				t.tellRaft()
+			case <-t.learned.notify:
+				t.notifyRaft()
 				continue
 			case <-t.layer.ctx.Done():
 				return
@@ -46,10 +47,10 @@ func (t *Transport) dispatch() {
 			waiting = append(waiting, t.install(snapshot, rpc)...)
 			continue
 		}
-		t.present(rpc)
+		t.presentAsVoter(rpc)
 		switch q := rpc.Command.(type) {
 		case *raft.TimeoutNowRequest:
-			t.takeOver(t.stalls.patience/2, rpc)
+			t.takeOver(t.pauses.threshold/2, rpc)
 			continue
 		case *raft.AppendEntriesRequest:
 			t.layer.elections.settle()
@@ -58,7 +59,7 @@ func (t *Transport) dispatch() {
 			skipSnapshot(q, t.layer.SnapshotIndex())
 			t.writing = t.writing || len(q.Entries) > 0
 		}
-		if !t.forwardOrAnswer(rpc, true) {
+		if !t.forwardOrRespond(rpc, true) {
 			return
 		}
 		if _, vote := rpc.Command.(*raft.RequestVoteRequest); vote {
@@ -67,13 +68,13 @@ func (t *Transport) dispatch() {
 	}
 }
 
-// install forwards a snapshot, and returns when it is installed, with the requests that have arrived
-// meanwhile.
+// install forwards a snapshot, waits until it is installed, and returns the requests that arrived
+// in the meantime.
 //
-// A copy of a snapshot that this node already has is answered here. raft would install it, however old
-// it is, and discard the log. If a leader gives up a connection and sends the snapshot on another, the
-// network may deliver the first copy after entries that this node has acknowledged since: a majority
-// would no longer have them.
+// It acknowledges a duplicate of a snapshot that this node already has without forwarding it. Raft
+// would install it, however old, and discard the log. If a leader abandons a connection and resends
+// the snapshot on another, the network might deliver the first attempt after entries that this node
+// has since acknowledged, and those would no longer be on a quorum.
 func (t *Transport) install(snapshot *raft.InstallSnapshotRequest, rpc raft.RPC) (waiting []raft.RPC) {
 	answer, installed := rpc.RespChan, make(chan raft.RPCResponse, 1)
 	rpc.Reader = timeoutReader{rpc.Reader, t.layer, raft.ServerID(snapshot.ID)}
@@ -91,11 +92,12 @@ func (t *Transport) install(snapshot *raft.InstallSnapshotRequest, rpc raft.RPC)
 	if !t.forward(rpc) {
 		return nil
 	}
-	return t.answerHeartbeats(snapshot, installed, answer)
+	return t.respondToHeartbeats(snapshot, installed, answer)
 }
 
-// awaitWritten waits until raft has written the entries that it has taken: they may be what the snapshot has. raft takes the next request only then,
-// and answers one that is empty with an error. It returns false if the transport was closed.
+// awaitWritten waits until Raft has written the entries that it has accepted, since the snapshot
+// might cover them. Raft accepts the next request only then, and responds to an empty one with an
+// error. awaitWritten returns false if the transport was closed.
 func (t *Transport) awaitWritten() bool {
 	if !t.writing {
 		return true
@@ -104,15 +106,15 @@ func (t *Transport) awaitWritten() bool {
 	return t.forward(raft.RPC{RespChan: make(chan raft.RPCResponse, 1)})
 }
 
-// answerHeartbeats answers the leader's heartbeats until its snapshot is installed. It returns the
-// other requests that have arrived meanwhile.
-func (t *Transport) answerHeartbeats(snapshot *raft.InstallSnapshotRequest, installed <-chan raft.RPCResponse, answer chan<- raft.RPCResponse) (waiting []raft.RPC) {
+// respondToHeartbeats responds to the leader's heartbeats until its snapshot is installed. It
+// returns the other requests that arrived in the meantime.
+func (t *Transport) respondToHeartbeats(snapshot *raft.InstallSnapshotRequest, installed <-chan raft.RPCResponse, answer chan<- raft.RPCResponse) (waiting []raft.RPC) {
 	leader := writer{snapshot.Term, snapshot.ID}
 	waiting, t.arrived = t.arrived, nil
 	for {
 		select {
 		case rpc := <-t.incoming:
-			if !leader.answer(rpc) {
+			if !leader.respond(rpc) {
 				waiting = append(waiting, rpc)
 			}
 		case response := <-installed:
@@ -132,14 +134,14 @@ func isHeartbeat(q *raft.AppendEntriesRequest) bool {
 func (t *Transport) InstallSnapshot(id raft.ServerID, at raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, data io.Reader) error {
 	err := t.replicate(id, q.Term, func() error { return t.sender.InstallSnapshot(id, at, q, a, data) })
 	if err == nil && a.Success {
-		t.layer.note(id, func(c *followerState) { c.matched = q.LastLogIndex })
+		t.layer.update(id, func(c *followerState) { c.matched = q.LastLogIndex })
 	}
 	return err
 }
 
-// AppendEntries implements raft.Transport. It notes when a member is installing a snapshot. Such a
-// member answers heartbeats with Success false in the same term; a main loop refuses only
-// heartbeats of earlier terms.
+// AppendEntries implements raft.Transport. It records when a member is installing a snapshot. Such
+// a member responds to heartbeats with Success false in the same term, whereas a main loop rejects
+// only heartbeats from earlier terms.
 func (t *Transport) AppendEntries(id raft.ServerID, at raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
 	t.boundSent(q)
 	if t.withholds(id, q) {
@@ -153,7 +155,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, at raft.ServerAddress, q *ra
 	if err != nil {
 		return err
 	}
-	t.layer.note(id, func(c *followerState) {
+	t.layer.update(id, func(c *followerState) {
 		c.release()
 		if !a.Success && a.Term == q.Term {
 			c.installing = time.Now()
@@ -162,9 +164,9 @@ func (t *Transport) AppendEntries(id raft.ServerID, at raft.ServerAddress, q *ra
 	return nil
 }
 
-// A timeoutReader reads the snapshot of a leader. Like each write at the other end, each read must
-// make progress within the timeout. Otherwise the leader's streams are closed: while this node
-// waits for a leader that has vanished, it cannot vote for another.
+// A timeoutReader reads a leader's snapshot. Like each write at the other end, each read must make
+// progress within the timeout, or the leader's streams are closed: while this node waits for a
+// leader that has vanished, it cannot vote for another.
 type timeoutReader struct {
 	io.Reader
 	layer  *streamLayer

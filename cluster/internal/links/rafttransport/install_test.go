@@ -115,7 +115,7 @@ func TestWhoseHeartbeatsAreAnswered(t *testing.T) {
 		{"a question for the log", follows, false},
 		{"a vote", &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte("a")}, Term: 7}, false},
 	} {
-		if got := isHeartbeatOf(writer{7, []byte(placeOf("a").Server())}, c.request); got != c.want {
+		if got := isHeartbeatFrom(writer{7, []byte(placeOf("a").Server())}, c.request); got != c.want {
 			t.Errorf("%s: %v", c.what, got)
 		}
 	}

@@ -8,27 +8,29 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// learned is an entry that the leader has called committed on another stream.
+// learned is an entry that the leader has reported as committed on another stream.
 type learned struct {
 	mu          sync.Mutex // guards the fields below
 	index, term uint64
-	news        chan struct{} // capacity 1
+	notify      chan struct{} // capacity 1
 }
 
-// Learn has raft know that the entry with this index and term is committed, as soon as this node has it. It does not block.
+// Learn tells Raft that the entry with this index and term is committed, as soon as this node has
+// it. It does not block.
 //
-// That is safe whoever leads by now, and whatever this node has beyond it: two logs with the same entry are the same up to it (Log Matching),
-// and boundCommit lets raft take no later one for committed.
+// This is safe regardless of which node now leads and what follows the entry in this node's log:
+// two logs that share an entry are identical up to it (Log Matching), and boundCommit keeps Raft
+// from committing any later entry.
 func (t *Transport) Learn(index, term uint64) {
 	l := &t.learned
 	l.mu.Lock()
-	latest := index >= l.index // raft may not have taken the same news before
+	latest := index >= l.index // Raft might have missed an earlier notification for this index
 	if latest {
 		l.index, l.term = index, term
 	}
 	l.mu.Unlock()
 	if latest {
-		wait.Wake(l.news)
+		wait.Wake(l.notify)
 	}
 }
 
@@ -38,7 +40,7 @@ func (l *learned) latest() (index, term uint64) {
 	return l.index, l.term
 }
 
-// learnFrom is for entries that arrive after the news that one of them is committed.
+// learnFrom handles entries that arrive after the notification that one of them is committed.
 func (l *learned) learnFrom(q *raft.AppendEntriesRequest) {
 	if n := len(q.Entries); n > 0 {
 		index, term := l.latest()
@@ -48,14 +50,15 @@ func (l *learned) learnFrom(q *raft.AppendEntriesRequest) {
 	}
 }
 
-// tellRaft tells raft of an entry that is here already, as its leader does when there is nothing to append. Only dispatch calls it.
-func (t *Transport) tellRaft() {
+// notifyRaft tells Raft that an entry already in the log is committed, as an idle leader would.
+// Only dispatch calls it.
+func (t *Transport) notifyRaft() {
 	index, term := t.learned.latest()
 	if index <= t.layer.CommitIndex() {
 		return
 	}
 	tell := func(q raft.AppendEntriesRequest) bool {
-		now, id, at := t.layer.Leader() // the last thing: whoever campaigns knows none
+		now, id, at := t.layer.Leader() // read last: a candidate knows no leader
 		if id == "" || id == t.layer.Self.Server() {
 			return false
 		}
@@ -65,7 +68,7 @@ func (t *Transport) tellRaft() {
 	}
 	here := t.layer.HasEntry(index, term)
 	if !here && t.writing {
-		t.writing = !tell(raft.AppendEntriesRequest{}) // raft takes a heartbeat when it has written
+		t.writing = !tell(raft.AppendEntriesRequest{}) // Raft accepts a heartbeat once it has written
 		here = t.layer.HasEntry(index, term)
 	}
 	if here {

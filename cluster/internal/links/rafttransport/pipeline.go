@@ -6,25 +6,26 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A pipeline has several requests to one member under way at a time.
+// A pipeline keeps several requests to one member in flight.
 //
-// Raft stops reading answers after one that is not a success. If it sends again before it stops sending, too, hashicorp/raft 1.7.3 waits for ever
-// for room in its pipeline: the member gets no more entries from this leader, and the node cannot be closed. So the pipeline
-// ends with such an answer, and raft goes on with single requests.
+// Raft stops reading responses after the first failure. If it sends again before it also stops
+// sending, hashicorp/raft 1.7.3 blocks forever on the full pipeline: the member gets no more
+// entries from this leader, and the node cannot be closed. So the pipeline closes after a failed
+// response, and Raft falls back to single requests.
 type pipeline struct {
 	raft.AppendPipeline
-	t       *Transport
-	to      raft.ServerID
-	answers chan raft.AppendFuture
-	closed  chan struct{}
-	once    sync.Once
+	t         *Transport
+	to        raft.ServerID
+	responses chan raft.AppendFuture
+	closed    chan struct{}
+	once      sync.Once
 }
 
-// AppendEntriesPipeline implements raft.Transport. A member that has to catch up gets single requests, which raft sends without a pause until the
-// member has all entries that the log had at the first one.
+// AppendEntriesPipeline implements raft.Transport. A lagging member gets single requests instead,
+// which Raft sends back to back until the member has every entry that existed at the first request.
 func (t *Transport) AppendEntriesPipeline(id raft.ServerID, at raft.ServerAddress) (raft.AppendPipeline, error) {
-	if !t.isLevel(id) {
-		return nil, raft.ErrPipelineReplicationNotSupported // raft tries again
+	if !t.isCaughtUp(id) {
+		return nil, raft.ErrPipelineReplicationNotSupported // Raft retries later
 	}
 	under, err := t.sender.AppendEntriesPipeline(id, at)
 	if err != nil {
@@ -34,12 +35,12 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, at raft.ServerAddres
 }
 
 func newPipeline(under raft.AppendPipeline, t *Transport, to raft.ServerID) *pipeline {
-	p := &pipeline{AppendPipeline: under, t: t, to: to, answers: make(chan raft.AppendFuture), closed: make(chan struct{})}
-	go p.pass()
+	p := &pipeline{AppendPipeline: under, t: t, to: to, responses: make(chan raft.AppendFuture), closed: make(chan struct{})}
+	go p.relay()
 	return p
 }
 
-// AppendEntries implements raft.AppendPipeline. After an error, raft goes on with single requests.
+// AppendEntries implements raft.AppendPipeline. After an error, Raft falls back to single requests.
 func (p *pipeline) AppendEntries(q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	p.t.boundSent(q)
 	p.t.fill(q)
@@ -50,19 +51,19 @@ func (p *pipeline) AppendEntries(q *raft.AppendEntriesRequest, a *raft.AppendEnt
 }
 
 // Consumer implements raft.AppendPipeline.
-func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.answers }
+func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.responses }
 
-// pass passes answers on to raft until one is not a success, or the pipeline is closed.
-func (p *pipeline) pass() {
+// relay forwards responses to Raft until one is a failure or the pipeline is closed.
+func (p *pipeline) relay() {
 	for {
 		select {
 		case f := <-p.AppendPipeline.Consumer():
-			last := !f.Response().Success // also if there was an error
+			last := !f.Response().Success // Success is also false after an error
 			if !last {
-				p.t.noteStored(p.to, f.Request())
+				p.t.recordStored(p.to, f.Request())
 			}
 			select {
-			case p.answers <- f:
+			case p.responses <- f:
 			case <-p.closed:
 				return
 			}

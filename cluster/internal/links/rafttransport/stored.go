@@ -7,29 +7,30 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A leader responds to its clients when a majority has an entry on its disks. raft counts the leader as one
-// of them before it is (storage.flushing), so that this package counts the followers alone. If they are
-// enough, no client waits for the leader's disk (Ongaro's thesis, 10.2.1). The exception is an entry that is
-// followed by another one before the leader has flushed it: raft's main loop then waits for the disk, and learns
-// only afterwards that the first one is committed.
+// A leader responds to clients once a quorum has stored an entry. Raft counts the leader itself
+// before its fsync completes (storage.asyncSync), so this package counts the followers separately.
+// If they form a quorum, no client waits for the leader's disk (Ongaro's thesis, 10.2.1). The
+// exception is an entry that is followed by another before the leader has fsynced it: Raft's main
+// loop then blocks on the disk, and learns only afterwards that the first is committed.
 //
-// Such an entry is committed, whatever becomes of the leader. A majority has stored it in the leader's term,
-// as it has acknowledged, and a later leader needs the vote of one of these nodes, so that it has the entry.
-// The voters are those that raft counts: a change of the members is flushed at once, so that none is among
-// the entries that wait for a flush. TestRaftModel in package storage tries this with random crashes.
+// Such an entry is committed whatever happens to the leader. A quorum has acknowledged storing it
+// in the leader's term, and any later leader needs a vote from one of those nodes, so it has the
+// entry. The voters are the same ones that Raft counts, because membership changes are fsynced
+// synchronously and so are never among the unsynced entries. TestRaftModel in package storage
+// checks this under random crashes.
 
-// storedEntries has the last entry that each member has acknowledged to the leader of a term. All
-// entries before it are the leader's, too.
+// storedEntries tracks the last entry that each member has acknowledged to the leader of a term.
+// The member's log matches the leader's up to that entry.
 type storedEntries struct {
 	mu   sync.Mutex // guards the fields below
 	term uint64
 	last map[raft.ServerID]uint64
 }
 
-// noteStored notes that a member has acknowledged a request. Its disk has the entries then.
-func (t *Transport) noteStored(id raft.ServerID, q *raft.AppendEntriesRequest) {
+// recordStored records that a member has acknowledged a request, so the entries are on its disk.
+func (t *Transport) recordStored(id raft.ServerID, q *raft.AppendEntriesRequest) {
 	if len(q.Entries) == 0 {
-		return // as after most requests
+		return // the common case
 	}
 	s := &t.stored
 	s.mu.Lock()
@@ -46,7 +47,7 @@ func (t *Transport) noteStored(id raft.ServerID, q *raft.AppendEntriesRequest) {
 	}
 }
 
-// byOthers returns the last entry that a majority of the voters has without self, or 0.
+// byOthers returns the last entry that a quorum of voters has without self, or 0.
 func (s *storedEntries) byOthers(among raft.Configuration, self raft.ServerID) uint64 {
 	var last []uint64
 	voters := 0

@@ -1,4 +1,4 @@
-// Package rafttransport carries raft's messages over streams between nodes.
+// Package rafttransport carries Raft's RPCs over streams between nodes.
 package rafttransport
 
 import (
@@ -23,39 +23,39 @@ import (
 )
 
 const (
-	// raftPool is how many idle connections to a peer are kept: one each for entries, heartbeats
+	// raftPool is the number of idle connections kept per peer: one each for entries, heartbeats
 	// and votes.
 	raftPool = 3
-	// raftTimeoutMin is the shortest timeout of a request.
+	// raftTimeoutMin is the minimum request timeout.
 	raftTimeoutMin = 2 * time.Second
-	// raftBacklog is how many incoming connections may wait until raft accepts them.
+	// raftBacklog is the number of incoming connections that can wait for Raft to accept them.
 	raftBacklog = 16
 )
 
-// Transport carries raft's messages over streams of kind raft.
+// Transport carries Raft's RPCs over Raft streams.
 //
-// It passes every heartbeat to raft's main loop. raft's own transport handles heartbeats on the
-// goroutine of the connection instead. Then the term can change after the main loop has seen that
-// this node is the leader, and before it reads the term to stamp an entry. The entry gets the term
-// of another leader. If that leader has its own entry at the same index, the two count as equal,
-// and different nodes apply different entries (hashicorp/raft#695; docs/track-record.md describes
-// how to reproduce it). The price is that heartbeats wait behind a follower's fsync; the election
-// timeout allows for that. They cannot wait behind the installation of a snapshot: see install.go.
+// It routes every heartbeat through Raft's main loop. Raft's own transport handles heartbeats on
+// the connection's goroutine, so the term can change after the main loop has checked that this node
+// leads and before it stamps an entry with the term. The entry then gets another leader's term. If
+// that leader has its own entry at the same index, the two are considered equal, and nodes apply
+// different entries (hashicorp/raft#695; docs/track-record.md shows how to reproduce it). The cost
+// is that heartbeats queue behind a follower's fsync, which the election timeout allows for. They
+// must not queue behind a snapshot installation; see install.go.
 type Transport struct {
 	*raft.NetworkTransport
-	sender   leaderSender // for all that this node sends as the leader
+	sender   leaderSender // sends all of this node's messages as leader
 	layer    *streamLayer
 	incoming <-chan raft.RPC // from peers
-	requests chan raft.RPC   // for raft's main loop
-	stalls   *stalls
+	requests chan raft.RPC   // to Raft's main loop
+	pauses   *pauseDetector
 	confirms confirms
 	learned  learned
 	stored   storedEntries
-	writing  bool // raft may still write entries that dispatch has forwarded; only for dispatch
+	writing  bool // Raft might still be writing forwarded entries; owned by dispatch
 	writer   writer
 	busy     *time.Timer
-	arrived  []raft.RPC  // see writing.go; these three are only for dispatch, too
-	asked    atomic.Bool // a request for a vote waits until raft has written
+	arrived  []raft.RPC  // see writing.go; dispatch also owns these three
+	asked    atomic.Bool // a vote request is waiting for Raft's write
 }
 
 var (
@@ -64,59 +64,62 @@ var (
 	_ raft.WithClose   = (*Transport)(nil)
 )
 
-// Options configure a Transport. All are needed.
+// Options configure a Transport. All fields are required.
 type Options struct {
-	Self member.ServerAddress // this node's place, as raft knows it
-	// Dial opens a raft stream to a member.
+	Self member.ServerAddress // this node's Raft address
+	// Dial opens a Raft stream to a member.
 	Dial func(ctx context.Context, to member.ServerAddress) (*transport.Conn, error)
-	// Locate returns where a member is. It must not block.
+	// Locate returns a member's current address. It must not block.
 	Locate func(id raft.ServerID) (member.ServerAddress, bool)
-	// Configuration returns raft's latest configuration here: see votes.go.
+	// Configuration returns this node's latest Raft configuration; see votes.go.
 	Configuration func() raft.Configuration
-	// LastIndex is the last entry of raft's log, and Entry reads one that is not later: see fill.
+	// LastIndex returns the Raft log's last index, and Entry reads an entry up to it; see fill.
 	LastIndex func() uint64
 	Entry     func(index uint64, entry *raft.Log) error
-	// HasEntry tells whether this node has a committed entry of raft's on its disk, in the log or in a
-	// snapshot: see install.
+	// HasEntry reports whether this node has a committed entry on disk, in the log or in a
+	// snapshot; see install.
 	HasEntry func(index, term uint64) bool
-	// SnapshotIndex is the index of the last entry that a snapshot here has: see entries.go.
+	// SnapshotIndex returns the last index that a local snapshot covers; see entries.go.
 	SnapshotIndex func() uint64
-	// CommitIndex is the last entry that is committed, and stored by a majority. 0 is unknown.
+	// CommitIndex returns the last entry that is committed and durable on a quorum, or 0 if
+	// unknown.
 	CommitIndex func() uint64
-	// StoredByOthers is called when a majority has the entries of a term up to an index without
-	// this node, which leads: see stored.go.
+	// StoredByOthers is called on the leader when a quorum has stored a term's entries up to index
+	// without it; see stored.go.
 	StoredByOthers func(term, index uint64)
-	// Leads reports whether this node is the leader of a term. It reads raft's state before the term: see leading.go.
+	// Leads reports whether this node is the leader of term. It must read Raft's state before the
+	// term; see leading.go.
 	Leads func(term uint64) bool
-	// Leader returns the present term and its leader, or "" if none is known.
+	// Leader returns the current term and its leader, or "" if the leader is unknown.
 	Leader func() (term uint64, id raft.ServerID, at raft.ServerAddress)
-	// DiskLow and DiskFull tell whether this node should not lead, and whether it cannot.
+	// DiskLow reports whether this node should not lead, and DiskFull whether it cannot.
 	DiskLow, DiskFull func() bool
-	// DiskStalled reports whether a write to this node's disk takes so long that another node
-	// should lead: see leading.go.
+	// DiskStalled reports whether a write to this node's disk is so slow that another node should
+	// lead; see leading.go.
 	DiskStalled func() bool
-	// Misplaced tells whether this node is not where its own log has it, and nobody has confirmed that it has moved.
+	// Misplaced reports whether this node's address differs from the one in its own log, without an
+	// operator's confirmation that it has moved.
 	Misplaced func() bool
-	// Lost is called when a stream with a member has ended. It must not block.
+	// Lost is called when a stream to or from a member ends. It must not block.
 	Lost func(with raft.ServerID)
-	// Timeout bounds one request and its response, two seconds at least. It should be longer than all but the
-	// slowest writes of a follower, and short, so that connections broken by a network partition are given up soon
-	// after it has healed.
+	// Timeout limits a request's round trip; the minimum is two seconds. It should exceed all but a
+	// follower's slowest writes, yet be short enough that connections broken by a partition are
+	// abandoned soon after it heals.
 	Timeout          time.Duration
-	HeartbeatTimeout time.Duration // raft's
-	// VoteTimeout is how long a voter may take to write its vote. SetElectionTimeout sets raft's
-	// election timeout: see election.go.
+	HeartbeatTimeout time.Duration // Raft's heartbeat timeout
+	// VoteTimeout is how long a voter can take to persist its vote. SetElectionTimeout sets Raft's
+	// election timeout; see election.go.
 	VoteTimeout        time.Duration
 	SetElectionTimeout func(time.Duration)
 	Logger             *slog.Logger
 }
 
-// New creates the transport of a node. Incoming connections must be passed to Offer.
+// New creates a node's transport. Incoming connections must be passed to Offer.
 func New(o Options) *Transport {
 	o.Timeout = max(o.Timeout, raftTimeoutMin)
 	layer := newStreamLayer(o)
 	t := &Transport{
-		layer: layer, requests: make(chan raft.RPC), learned: learned{news: make(chan struct{}, 1)}, stalls: newStalls(o.HeartbeatTimeout),
+		layer: layer, requests: make(chan raft.RPC), learned: learned{notify: make(chan struct{}, 1)}, pauses: newPauseDetector(o.HeartbeatTimeout),
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream: layer, MaxPool: raftPool, Timeout: o.Timeout, ServerAddressProvider: layer,
 			Logger: hashilog.New(o.Logger), MsgpackUseNewTimeFormat: true,
@@ -125,55 +128,55 @@ func New(o Options) *Transport {
 	t.sender = leaderSender{t.NetworkTransport, layer}
 	t.incoming = t.NetworkTransport.Consumer()
 	go t.dispatch()
-	go t.stalls.watch(layer.ctx)
+	go t.pauses.watch(layer.ctx)
 	return t
 }
 
 // Consumer implements raft.Transport.
 func (t *Transport) Consumer() <-chan raft.RPC { return t.requests }
 
-// EncodePeer encodes a place as it is: raft remembers by it for whom it has voted (see
-// member.ServerAddress), also when the member has moved since.
+// EncodePeer encodes an address unchanged, even if the member has since moved, because Raft records
+// its vote by that address (see member.ServerAddress).
 func (*Transport) EncodePeer(_ raft.ServerID, at raft.ServerAddress) []byte { return []byte(at) }
 
-// SetHeartbeatHandler does nothing: see Transport.
+// SetHeartbeatHandler does nothing; see Transport.
 func (*Transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
-// Ordered marks a transport that does not let heartbeats bypass the main loop: see Transport.
+// Ordered marks a transport that does not let heartbeats bypass the main loop; see Transport.
 func (*Transport) Ordered() {}
 
-// Offer passes a stream that a peer has opened to raft. It does not block; if too many are waiting,
-// it closes the stream.
+// Offer passes an incoming stream to Raft. It does not block; if the backlog is full, it closes the
+// stream.
 func (t *Transport) Offer(c *transport.Conn) { t.layer.offer(c) }
 
-// CloseStreams closes the streams with a member that was removed, or, if except is not zero, those
-// with other processes of it than this one.
+// CloseStreams closes the streams to and from a member. If except is not zero, it keeps those of
+// the process with that boot ID.
 func (t *Transport) CloseStreams(of member.Ref, except fsm.Nonce) {
 	t.layer.closeStreams(func(s *raftStream) bool {
 		return s.peer == of.Server() && (except == fsm.Nonce{} || s.boot != except)
 	})
 }
 
-// Close closes all streams in both directions at once, without waiting. Afterwards this node sends
-// nothing to other nodes through raft.
+// Close closes all streams in both directions without waiting. Afterwards this node sends no Raft
+// messages.
 func (t *Transport) Close() error {
 	err := t.NetworkTransport.Close()
 	t.layer.Close()
 	return err
 }
 
-// streamLayer is raft's StreamLayer. It keeps track of all streams in order to close them: raft
-// forgets idle ones when it closes, and serves incoming ones until they end.
+// streamLayer is Raft's StreamLayer. It tracks all streams in order to close them: on shutdown Raft
+// leaks idle streams, and serves incoming ones until they end.
 type streamLayer struct {
 	Options
 	incoming chan net.Conn
-	ctx      context.Context // ends with Close
+	ctx      context.Context // canceled by Close
 	cancel   context.CancelFunc
 
 	elections *elections
 
 	start   time.Time
-	stalled atomic.Int64 // when the disk was last seen to stall: nanoseconds since start
+	stalled atomic.Int64 // when the disk last stalled, in nanoseconds since start
 
 	mu        sync.Mutex // guards the fields below
 	open      map[*raftStream]struct{}
@@ -196,7 +199,7 @@ func newStreamLayer(o Options) *streamLayer {
 func (l *streamLayer) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	at, known := l.Locate(id)
 	if !known {
-		return "", fmt.Errorf("%s is no member", id)
+		return "", fmt.Errorf("%s is not a member", id)
 	}
 	return at.Raft(), nil
 }
@@ -234,7 +237,7 @@ func (l *streamLayer) add(c *transport.Conn) *raftStream {
 	l.mu.Lock()
 	l.open[s] = struct{}{}
 	l.mu.Unlock()
-	if l.ctx.Err() != nil { // Close has perhaps not seen this one
+	if l.ctx.Err() != nil { // Close might have missed this stream
 		s.Close()
 		return nil
 	}
@@ -244,7 +247,7 @@ func (l *streamLayer) add(c *transport.Conn) *raftStream {
 // Accept implements net.Listener.
 func (l *streamLayer) Accept() (net.Conn, error) {
 	if l.ctx.Err() != nil {
-		return nil, net.ErrClosed // streams that wait in incoming are closed too
+		return nil, net.ErrClosed // streams queued in incoming are closed too
 	}
 	select {
 	case c := <-l.incoming:
@@ -261,36 +264,36 @@ func (l *streamLayer) Close() error {
 	return nil
 }
 
-// closeStreams closes the streams for which gone returns true.
-func (l *streamLayer) closeStreams(gone func(*raftStream) bool) {
+// closeStreams closes the streams for which match returns true.
+func (l *streamLayer) closeStreams(match func(*raftStream) bool) {
 	l.mu.Lock()
 	open := slices.Collect(maps.Keys(l.open))
 	l.mu.Unlock()
 	for _, s := range open {
-		if gone(s) {
+		if match(s) {
 			s.Close()
 		}
 	}
 }
 
-// Addr implements net.Listener. It is this node's place.
+// Addr implements net.Listener. It returns this node's Raft address.
 func (l *streamLayer) Addr() net.Addr {
-	return advertisedPlace(l.Self.Raft())
+	return advertisedAddr(l.Self.Raft())
 }
 
-type advertisedPlace raft.ServerAddress
+type advertisedAddr raft.ServerAddress
 
-func (advertisedPlace) Network() string  { return "tcp" }
-func (a advertisedPlace) String() string { return string(a) }
+func (advertisedAddr) Network() string  { return "tcp" }
+func (a advertisedAddr) String() string { return string(a) }
 
-// A raftStream is one raft stream. raft sets one deadline for a whole snapshot, which is too long
-// if the peer has vanished and too short if the peer is slow. Here, each single write must make
-// progress within the timeout, and a read waits as long as the peer is installing a snapshot, or
-// writing what it has been sent.
+// A raftStream is one Raft connection. Raft sets a single deadline for a whole snapshot, which is
+// too long if the peer has vanished and too short if it is slow. Here each write must make progress
+// within the timeout, and a read waits as long as the peer is installing a snapshot or writing what
+// it was sent.
 type raftStream struct {
 	net.Conn
 	peer  raft.ServerID
-	boot  fsm.Nonce // the peer's process
+	boot  fsm.Nonce // the peer's boot ID
 	layer *streamLayer
 }
 
@@ -322,7 +325,7 @@ func (s *raftStream) Read(b []byte) (int, error) {
 	}
 }
 
-// Close closes the stream and forgets it.
+// Close closes and unregisters the stream.
 func (s *raftStream) Close() error {
 	s.layer.mu.Lock()
 	delete(s.layer.open, s)

@@ -8,19 +8,22 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/links/hashilog"
 )
 
-// A member gets the entry by which it loses its vote, or is removed, only when that is committed. Otherwise there may be no leader:
+// A member receives the entry that demotes or removes it only after that entry is committed.
+// Otherwise the cluster could be left without a leader:
 //
-//	a leads a, b, c and d, and takes d's vote. The entry is on the disks of a and d when a is lost.
+//	a leads a, b, c and d, and demotes d. The entry is stored on a and d when a is lost.
 //
-// For b and c, three of four votes are needed, and d refuses its vote, because its log is longer; d itself does not campaign, since it has no
-// vote by its own log. (In Raft it does, see Ongaro's thesis, 4.2.2; in hashicorp/raft it does not.) To commit the entry, d is not needed.
+// b and c need three of four votes, and d refuses its vote because its log is longer. d does not
+// campaign either, since its own log says that it is a non-voter. (In the Raft algorithm it does,
+// see Ongaro's thesis, 4.2.2; in hashicorp/raft it does not.) d is not needed to commit the entry.
 
-// errWithheld makes raft try again, after some hundredths of a second.
-const errWithheld = hashilog.Expected("a change that takes the vote of this member is not committed yet")
+// errWithheld makes Raft retry after tens of milliseconds.
+const errWithheld = hashilog.Expected("the change that demotes or removes this member is not committed yet")
 
-// withholds tells whether a request has an entry that a member must not have yet. Of earlier terms, who is a voter by now gets all, since it may
-// be needed to commit them. (In its own term a leader changes the members only when the change before is committed; and it sends a change before
-// its latest configuration has that.)
+// withholds reports whether a request contains an entry that the member must not receive yet. A
+// current voter receives all entries from earlier terms, since it might be needed to commit them.
+// (In its own term, a leader changes the membership only after the previous change is committed,
+// and it sends a change before its latest configuration reflects it.)
 func (t *Transport) withholds(id raft.ServerID, q *raft.AppendEntriesRequest) bool {
 	return slices.ContainsFunc(q.Entries, func(e *raft.Log) bool {
 		return e.Type == raft.LogConfiguration && e.Index > q.LeaderCommitIndex &&

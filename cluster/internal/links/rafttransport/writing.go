@@ -7,53 +7,58 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A follower writes entries in raft's main loop, which answers nothing else until they are on the disk. On a slow disk that takes longer than a leader
-// waits for a sign of life. A leader that needs this follower for its majority would step down at each entry, though the follower stores them all. So
-// here, as while a snapshot is being installed (install.go has the reasons why that is safe), the transport itself answers that leader's heartbeats.
+// A follower writes entries in Raft's main loop, which handles nothing else until they are durable.
+// On a slow disk that takes longer than the leader's lease, so a leader that needs this follower
+// for its quorum would step down on every entry, even though the follower stores them all. So the
+// transport itself responds to that leader's heartbeats, as it does during a snapshot installation
+// (install.go explains why this is safe).
 //
-// A disk that hangs altogether stops this node, and with it the answers: see package storage.
+// A disk that hangs completely stops this node, and with it these responses; see package storage.
 
-// busyShare is the part of a heartbeat timeout after which raft's main loop counts as busy. Until then, heartbeats wait for it, so that they confirm reads.
+// Raft's main loop is considered busy after 1/busyShare of a heartbeat timeout. Until then
+// heartbeats wait for it, so that they can confirm reads.
 const busyShare = 4
 
-// A writer is the leader whose entries raft may be writing. The zero writer is none.
+// A writer is the leader whose entries Raft might be writing. The zero value means none.
 type writer struct {
 	term uint64
 	id   []byte
 }
 
-// writerOf returns the writer while raft executes a request.
-func writerOf(request any) writer {
+// requestWriter returns the writer while Raft handles the given request.
+func requestWriter(request any) writer {
 	if q, ok := request.(*raft.AppendEntriesRequest); ok && len(q.Entries) > 0 {
 		return writer{q.Term, q.ID}
 	}
 	return writer{}
 }
 
-// answer answers a request if it is a heartbeat of this leader.
-func (w writer) answer(rpc raft.RPC) bool {
-	if !isHeartbeatOf(w, rpc.Command) {
+// respond responds to rpc if it is a heartbeat from this leader, and reports whether it did.
+func (w writer) respond(rpc raft.RPC) bool {
+	if !isHeartbeatFrom(w, rpc.Command) {
 		return false
 	}
 	rpc.Respond(&raft.AppendEntriesResponse{Term: w.term}, nil)
 	return true
 }
 
-// isHeartbeatOf reports whether a request is a heartbeat of that leader, in the same term.
-func isHeartbeatOf(w writer, request any) bool {
+// isHeartbeatFrom reports whether a request is a heartbeat from that leader, in the same term.
+func isHeartbeatFrom(w writer, request any) bool {
 	q, ok := request.(*raft.AppendEntriesRequest)
 	return ok && isHeartbeat(q) && q.Term == w.term && bytes.Equal(q.ID, w.id)
 }
 
-// forward returns when the main loop has taken a request; false if the transport was closed. While the loop is busy writing, heartbeats are answered
-// here, and whatever else arrives is added to arrived.
-func (t *Transport) forward(rpc raft.RPC) bool { return t.forwardOrAnswer(rpc, false) }
+// forward returns once the main loop has accepted a request, or false if the transport was closed.
+// While the loop is busy writing, forward responds to heartbeats itself, and queues other requests
+// in arrived.
+func (t *Transport) forward(rpc raft.RPC) bool { return t.forwardOrRespond(rpc, false) }
 
-// forwardOrAnswer is forward for a request of a peer. If that is such a heartbeat itself, it need not reach the main loop.
-func (t *Transport) forwardOrAnswer(rpc raft.RPC, ofPeer bool) bool {
+// forwardOrRespond is forward for a peer's request. If that is itself such a heartbeat, it need not
+// reach the main loop.
+func (t *Transport) forwardOrRespond(rpc raft.RPC, fromPeer bool) bool {
 	w := t.writer
-	t.writer = writerOf(rpc.Command)
-	var busy <-chan time.Time // never, if raft writes nothing
+	t.writer = requestWriter(rpc.Command)
+	var busy <-chan time.Time // nil unless Raft is writing
 	if w.term > 0 {
 		if t.busy == nil {
 			t.busy = time.NewTimer(0)
@@ -62,19 +67,19 @@ func (t *Transport) forwardOrAnswer(rpc raft.RPC, ofPeer bool) bool {
 		defer t.busy.Stop()
 		busy = t.busy.C
 	}
-	var incoming <-chan raft.RPC // once it is busy
+	var incoming <-chan raft.RPC // nil until Raft is busy
 	for {
 		select {
 		case t.requests <- rpc:
 			return true
 		case <-busy:
-			if ofPeer && w.answer(rpc) {
+			if fromPeer && w.respond(rpc) {
 				t.writer = w
 				return true
 			}
 			incoming = t.incoming
 		case next := <-incoming:
-			if !w.answer(next) {
+			if !w.respond(next) {
 				t.arrived = append(t.arrived, next)
 				if _, vote := next.Command.(*raft.RequestVoteRequest); vote {
 					t.asked.Store(true)

@@ -18,33 +18,37 @@ import (
 )
 
 const (
-	// probeInterval is how often an empty node calls the others.
+	// probeInterval is how often an empty node probes other nodes.
 	probeInterval = 250 * time.Millisecond
-	// probeIntervalIdle is how often it does so once a cluster exists, to which it must be added.
+	// probeIntervalIdle replaces probeInterval once the node has found a cluster and is waiting to
+	// be added.
 	probeIntervalIdle = 2 * time.Second
 )
 
-// Hooks are functions of the running node that a driver calls. They may be called by any goroutine.
-// Those without a context must not block for long, except Bootstrap, which waits for raft.
+// Hooks are the node's callbacks for a driver. They can be called from any goroutine. Those without
+// a context must not block for long, except Bootstrap, which waits for Raft.
 type Hooks struct {
-	// Bootstrap creates a raft cluster with this node as its only voter. It may be called again
-	// after a crash, and then does nothing if that was done.
+	// Bootstrap creates a Raft cluster with this node as its only voter. It is idempotent, and
+	// might be called again after a crash.
 	Bootstrap func() error
-	// Begin commits what the cluster has before its first client, such as its feature level. It waits for a leader until ctx ends, and may be
-	// called again.
-	Begin func(ctx context.Context, founding datadir.Record) error
-	// AskLeader has the leader take a step of a change of the membership, whichever node that is. After no refusal it is committed.
+	// Begin commits the state that the cluster needs before its first client, such as its feature
+	// level. It waits for a leader until ctx is done, and can be retried.
+	Begin func(ctx context.Context, record datadir.Record) error
+	// AskLeader asks the current leader to apply one step of a membership change. A zero Refusal
+	// means that the step is committed.
 	AskLeader func(ctx context.Context, q peers.Request) peers.Refusal
-	// Member tells whether a node is a member in the latest configuration known here, with its data directory.
+	// Member reports whether a node, with its data directory, is in this node's latest
+	// configuration.
 	Member func(who member.Ref) bool
-	// Votes tells whether a member has a vote in that configuration.
-	Votes func(who member.Ref) bool
-	// Answer answers what a driver does not know: how members are changed, what state this node has, and whether its leader is gone.
-	Answer func(ctx context.Context, who member.Ref, q peers.Request) peers.Reply
+	// IsVoter reports whether a member is a voter in that configuration.
+	IsVoter func(who member.Ref) bool
+	// Respond handles the requests that the driver does not: membership changes, state queries, and
+	// whether the leader is down.
+	Respond func(ctx context.Context, who member.Ref, q peers.Request) peers.Reply
 }
 
 type Options struct {
-	ID       string   // of this node
+	ID       string   // this node's ID
 	Seeds    []string // Config.Join
 	Expect   int      // Config.BootstrapExpect
 	Alone    bool     // Config.BootstrapAlone
@@ -52,22 +56,22 @@ type Options struct {
 	Identity *datadir.Identity
 	Peers    *peers.Peers
 	Hooks    Hooks
-	Hints    func() []string // returns addresses known from gossip; may be nil
+	Hints    func() []string // returns addresses learned from gossip; may be nil
 	Logger   *slog.Logger
 }
 
-// A Driver makes an empty node a member. It runs a formation over control streams, and answers
-// those of other nodes as long as the node lives.
+// A Driver turns an empty node into a member. It runs a formation over control streams, and serves
+// other nodes' control streams for the node's lifetime.
 type Driver struct {
 	Options
 	startedAt time.Time
-	changed   chan struct{} // capacity 1; signals that a decision may have changed
+	changed   chan struct{} // capacity 1; signals that a decision might have changed
 
 	mu         sync.Mutex // guards the fields below; held while the identity is written
 	formation  *formation
-	calls      map[string]bool  // addresses that are being called
-	callErrors map[string]error // error of the last call, by address
-	addStatus  string           // what a founding node is doing
+	calls      map[string]bool  // addresses with a call in flight
+	callErrors map[string]error // the last call's error, by address
+	addStatus  string           // what the bootstrap node is doing
 	lastStatus string           // the last status logged
 }
 
@@ -86,9 +90,9 @@ func New(o Options) *Driver {
 
 func (d *Driver) now() time.Duration { return time.Since(d.startedAt) }
 
-// Run returns nil when this node is a member. If it founded the cluster, the other founding nodes
-// are voters then too. When ctx ends, it returns the cause. Any other error means that the node
-// must stop, since its state could not be saved.
+// Run returns nil once this node is a member and, if it bootstrapped the cluster, the other initial
+// members are voters. If ctx is done first, it returns the cause. Any other error means that the
+// node's state could not be saved, and the node must stop.
 func (d *Driver) Run(ctx context.Context) error {
 	var calls sync.WaitGroup
 	defer calls.Wait()
@@ -98,7 +102,7 @@ func (d *Driver) Run(ctx context.Context) error {
 		return err
 	}
 	if len(d.Identity.Record().InitialMembers) > 0 {
-		if err := d.foundCluster(ctx); err != nil {
+		if err := d.bootstrapCluster(ctx); err != nil {
 			return err
 		}
 	}
@@ -111,7 +115,7 @@ func (d *Driver) Run(ctx context.Context) error {
 	return nil
 }
 
-// Status describes in one sentence what this node waits for before it is a member; "" if nothing.
+// Status describes in one sentence what this node is waiting for to become a member, or returns "".
 func (d *Driver) Status() string {
 	if d.Hooks.Member(d.Identity.Record().Ref) && len(d.Identity.Record().InitialMembers) == 0 {
 		return ""
@@ -126,7 +130,7 @@ func (d *Driver) waitingFor() string {
 	case d.addStatus != "":
 		return d.addStatus
 	case self.Cluster.Known():
-		return fmt.Sprintf("was admitted to cluster %s and waits until that is committed", self.Cluster)
+		return fmt.Sprintf("was admitted to cluster %s and is waiting for that to be committed", self.Cluster)
 	}
 	text := d.formation.waitingFor(d.now())
 	if len(d.callErrors) > 0 {
@@ -139,7 +143,7 @@ func (d *Driver) waitingFor() string {
 		if len(list) > 1 {
 			more = fmt.Sprintf("; nor from %d more", len(list)-1)
 		}
-		text = fmt.Sprintf("%s (no answer from %s%s)", text, list[0], more)
+		text = fmt.Sprintf("%s (no response from %s%s)", text, list[0], more)
 	}
 	return text
 }
@@ -152,7 +156,7 @@ func withoutPorts(err error) error {
 	return err
 }
 
-// logStatus logs what this node waits for, if that has changed.
+// logStatus logs what this node is waiting for, if that has changed.
 func (d *Driver) logStatus(text string) {
 	d.mu.Lock()
 	changed := d.lastStatus != text
@@ -163,7 +167,7 @@ func (d *Driver) logStatus(text string) {
 	}
 }
 
-// join runs until this node has founded a cluster or was admitted to one.
+// join runs until this node has bootstrapped a cluster or been admitted to one.
 func (d *Driver) join(ctx context.Context, calls *sync.WaitGroup) error {
 	for due := time.Duration(0); ; {
 		ask, changed, err := d.decide()
@@ -184,7 +188,7 @@ func (d *Driver) join(ctx context.Context, calls *sync.WaitGroup) error {
 	}
 }
 
-// wait waits for a delay, for a signal on changed, or for the end of ctx.
+// wait waits for the delay, a signal on changed, or ctx to be done.
 func (d *Driver) wait(ctx context.Context, delay time.Duration) error {
 	if !wait.For(ctx, d.changed, delay) {
 		return context.Cause(ctx)
@@ -195,11 +199,11 @@ func (d *Driver) wait(ctx context.Context, delay time.Duration) error {
 func (d *Driver) wake() {
 	select {
 	case d.changed <- struct{}{}:
-	default: // already signalled
+	default: // already signaled
 	}
 }
 
-// decide runs the formation until it has nothing more to do by itself. It returns the addresses to
+// decide steps the formation until it makes no more progress by itself. It returns the addresses to
 // ask for a promise.
 func (d *Driver) decide() (ask []string, changed bool, err error) {
 	d.mu.Lock()
@@ -216,7 +220,7 @@ func (d *Driver) decide() (ask []string, changed bool, err error) {
 	}
 }
 
-// save writes a decision to disk. If it fails, nobody may be told of the decision.
+// save persists a decision. If it fails, the decision must not be revealed to any other node.
 func (d *Driver) save(next datadir.Record) error {
 	before := d.formation.self
 	if next.Equal(before) {
@@ -228,7 +232,7 @@ func (d *Driver) save(next datadir.Record) error {
 	d.formation.saved(next)
 	switch {
 	case len(next.InitialMembers) > 0 && !before.Cluster.Known():
-		d.Logger.Info("founds a cluster", "cluster", next.Cluster.String(), "nodes", len(next.InitialMembers))
+		d.Logger.Info("bootstrapping a cluster", "cluster", next.Cluster.String(), "nodes", len(next.InitialMembers))
 	case next.Cluster != before.Cluster:
 		d.Logger.Info("admitted to a cluster", "cluster", next.Cluster.String())
 	case next.Promised != before.Promised:

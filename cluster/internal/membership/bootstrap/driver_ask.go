@@ -13,7 +13,7 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// probeAll calls every known address, and returns the time until the next round.
+// probeAll calls every known address, and returns the delay until the next round.
 func (d *Driver) probeAll(ctx context.Context, calls *sync.WaitGroup, ask []string) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -44,32 +44,32 @@ func (d *Driver) probeAll(ctx context.Context, calls *sync.WaitGroup, ask []stri
 	return interval + mathrand.N(interval/4)
 }
 
-// report returns what this node tells others about itself. The caller holds mu.
+// report returns this node's report. The caller holds mu.
 func (d *Driver) report() peers.Report {
 	r := d.formation.report(d.now())
 	r.MoveState = d.Peers.MoveState()
 	return r
 }
 
-// answered tells whether an error proves that a node has answered.
-func answered(err error) bool {
+// responded reports whether an error proves that a node responded.
+func responded(err error) bool {
 	var refused *transport.RefusedError
 	return errors.Is(err, transport.ErrKey) || errors.Is(err, transport.ErrCluster) || errors.Is(err, transport.ErrSelf) ||
 		errors.As(err, &refused)
 }
 
-// call sends q to an address, and records the replies. If the address is a name from Join, it calls
-// all addresses of that name.
+// call sends q to an address and records the replies. If the address is a DNS name from Join, it
+// calls all of the name's addresses.
 func (d *Driver) call(ctx context.Context, address string, q peers.Request) {
-	places := []string{address}
+	resolved := []string{address}
 	joined := slices.Contains(d.Seeds, address)
 	if joined {
-		places = member.Resolve(ctx, address)
+		resolved = member.Resolve(ctx, address)
 	}
-	heard := make([]callResult, len(places))
+	heard := make([]callResult, len(resolved))
 	var calls sync.WaitGroup
-	for i, place := range places {
-		calls.Go(func() { heard[i] = d.askAt(ctx, place, q, joined) })
+	for i, target := range resolved {
+		calls.Go(func() { heard[i] = d.askAt(ctx, target, q, joined) })
 	}
 	calls.Wait()
 	if ctx.Err() != nil && !slices.ContainsFunc(heard, func(s callResult) bool { return s.err == nil }) {
@@ -78,14 +78,14 @@ func (d *Driver) call(ctx context.Context, address string, q peers.Request) {
 	d.mu.Lock()
 	delete(d.calls, address)
 	delete(d.callErrors, address)
-	at := seedState{size: sizeOf(places)}
+	at := seedState{size: countNodes(resolved)}
 	for _, s := range heard {
 		switch {
 		case s.err == nil:
 			d.formation.observe(d.now(), s.reply.From)
 			at.nodes = append(at.nodes, s.reply.From.Ref)
-			d.formation.heardOfID(s.reply.From, s.reply.Refusal.Code == peers.RefusedIDInUse)
-			if !d.formation.self.Cluster.Known() { // else the answer is older than this node's admission
+			d.formation.recordIDConflict(s.reply.From, s.reply.Refusal.Code == peers.RefusedIDInUse)
+			if !d.formation.self.Cluster.Known() { // otherwise the reply predates this node's admission
 				_ = d.Peers.HandleRefusal(s.reply.From.ID, s.reply.Refusal)
 			}
 		case errors.Is(s.err, transport.ErrSelf):
@@ -96,7 +96,7 @@ func (d *Driver) call(ctx context.Context, address string, q peers.Request) {
 		}
 	}
 	if joined {
-		d.formation.seedAnswered(address, at)
+		d.formation.recordSeed(address, at)
 	}
 	d.mu.Unlock()
 	d.wake()
@@ -107,13 +107,13 @@ type callResult struct {
 	err   error
 }
 
-// askAt sends q to one address. If it belongs to Join and does not answer, it tries the port below.
-func (d *Driver) askAt(ctx context.Context, place string, q peers.Request, joined bool) callResult {
-	a, err := d.Peers.Ask(ctx, place, q)
-	if err != nil && !answered(err) && joined {
-		// Join may contain gossip addresses. The node itself listens on the port below.
-		if beneath, ok := member.PortBelow(place); ok {
-			if b, errBeneath := d.Peers.Ask(ctx, beneath, q); errBeneath == nil || answered(errBeneath) {
+// askAt sends q to one address. If a Join address does not respond, it tries the port below.
+func (d *Driver) askAt(ctx context.Context, target string, q peers.Request, joined bool) callResult {
+	a, err := d.Peers.Ask(ctx, target, q)
+	if err != nil && !responded(err) && joined {
+		// Join can contain gossip addresses. The node itself listens on the port below.
+		if beneath, ok := member.PortBelow(target); ok {
+			if b, errBeneath := d.Peers.Ask(ctx, beneath, q); errBeneath == nil || responded(errBeneath) {
 				a, err = b, errBeneath
 			}
 		}

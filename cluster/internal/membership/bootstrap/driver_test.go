@@ -173,7 +173,7 @@ func startNode(t *testing.T, cfg nodeConfig, tweaks nodeTweaks) *testNode {
 			}
 			return r.Refusal
 		},
-		Answer: func(_ context.Context, _ member.Ref, q peers.Request) peers.Reply {
+		Respond: func(_ context.Context, _ member.Ref, q peers.Request) peers.Reply {
 			if q.Kind == peers.RequestChange {
 				return peers.Reply{Refusal: n.found(tweaks, q)}
 			}
@@ -183,7 +183,7 @@ func startNode(t *testing.T, cfg nodeConfig, tweaks nodeTweaks) *testNode {
 			at, known := n.member(who.ID)
 			return known && at.Ref == who || tweaks.member != nil && tweaks.member(who.ID)
 		},
-		Votes: func(who member.Ref) bool {
+		IsVoter: func(who member.Ref) bool {
 			return slices.ContainsFunc(n.members(), func(m member.Member) bool { return m.Voter && m.Ref == who })
 		},
 	}})
@@ -536,7 +536,7 @@ func TestWipedFoundingNodeIsNotAdmitted(t *testing.T) {
 	}
 	configs[2].Join = nil // only the founding node tells it of the cluster
 	founder, third = startNode(t, configs[0], nodeTweaks{}), startNode(t, configs[2], nodeTweaks{})
-	untilStatus(t, founder, "has another data directory than the node that promised")
+	untilStatus(t, founder, "does not have the data directory that promised")
 	if third.me.ClusterID().Known() {
 		t.Error("admitted in the place of another disk")
 	}
@@ -571,7 +571,7 @@ func TestReplacedFounderNeedsAVote(t *testing.T) {
 	if err := founder.raft.Load().AddNonvoter(disk.Server(), disk.Raft(), 0, time.Second).Error(); err != nil {
 		t.Fatal(err)
 	}
-	if err := founder.driver.AddFounder(t.Context(), lost); err == nil || !strings.Contains(err.Error(), "no vote yet") {
+	if err := founder.driver.AddInitialMember(t.Context(), lost); err == nil || !strings.Contains(err.Error(), "not a voter yet") {
 		t.Error(err)
 	}
 }
@@ -629,7 +629,7 @@ func TestWipedDiskIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := startNode(t, configs[2], nodeTweaks{})
-	untilStatus(t, n, "with another data directory: if its disk was lost or emptied, this node can take its place: lockd members replace n3 n3 ")
+	untilStatus(t, n, "with another data directory: if its disk was lost or emptied, this node can replace it: lockd members replace n3 n3 ")
 	if n.me.ClusterID().Known() {
 		t.Fatal("was admitted")
 	}
@@ -649,7 +649,7 @@ func TestRestoredDiskIsRefused(t *testing.T) {
 	nodes[2].stop()
 	configs[2].DataDir = backup
 	n := startNode(t, configs[2], nodeTweaks{})
-	wantFailure(t, n, "was restored from before")
+	wantFailure(t, n, "was restored from an older copy")
 }
 
 func TestCopiedDirectoryIsRefused(t *testing.T) {
@@ -724,7 +724,7 @@ func TestStatusSaysWhatIsWrong(t *testing.T) {
 		founder := startNode(t, configs[0], nodeTweaks{addMember: func(*testNode, member.ServerAddress) error { return errors.New("not today") }})
 		other := startNode(t, configs[1], nodeTweaks{})
 		untilStatus(t, founder, "is adding node n1: not today")
-		untilStatus(t, other, "was admitted to cluster "+founder.me.ClusterID().String()+" and waits until that is committed")
+		untilStatus(t, other, "was admitted to cluster "+founder.me.ClusterID().String()+" and is waiting for that to be committed")
 	})
 }
 
@@ -744,15 +744,15 @@ func TestDriverRefusesStrangers(t *testing.T) {
 		q    peers.Request
 		want string
 	}{
-		{peers.Request{Kind: "dance"}, "does not know the request"},
-		{peers.Request{Kind: peers.RequestPromise}, "is a member of a cluster already"},
+		{peers.Request{Kind: "dance"}, "does not support the request"},
+		{peers.Request{Kind: peers.RequestPromise}, "is already a member of a cluster"},
 		{peers.Request{Kind: peers.RequestAdmit}, "was not asked by a member"},
-		{peers.Request{Kind: peers.RequestChange, Step: &planner.Step{Action: planner.Bootstrap, ID: "x", Instance: member.Instance{Hi: 1, Lo: 1}, Address: "127.0.0.1:1"}}, "for nodes of its cluster"},
-		{peers.Request{Kind: peers.RequestChange, Step: &planner.Step{Action: planner.Remove, ID: "n1"}}, "for nodes of its cluster"},
-		{peers.Request{Kind: peers.RequestCheckMembership}, "for nodes of its cluster"},
-		{peers.Request{Kind: peers.RequestRemoved}, "for nodes of its cluster"},
-		{peers.Request{Kind: peers.RequestCompare}, "only with that of members"},
-		{peers.Request{Kind: peers.RequestDigest}, "only with that of members"},
+		{peers.Request{Kind: peers.RequestChange, Step: &planner.Step{Action: planner.Bootstrap, ID: "x", Instance: member.Instance{Hi: 1, Lo: 1}, Address: "127.0.0.1:1"}}, "only from nodes of its cluster"},
+		{peers.Request{Kind: peers.RequestChange, Step: &planner.Step{Action: planner.Remove, ID: "n1"}}, "only from nodes of its cluster"},
+		{peers.Request{Kind: peers.RequestCheckMembership}, "only from nodes of its cluster"},
+		{peers.Request{Kind: peers.RequestRemoved}, "only from nodes of its cluster"},
+		{peers.Request{Kind: peers.RequestCompare}, "only with members"},
+		{peers.Request{Kind: peers.RequestDigest}, "only with members"},
 	} {
 		tc.q.From = p.SelfReport()
 		r, err := p.Ask(t.Context(), a.peers.Address, tc.q)
@@ -768,13 +768,13 @@ func TestDriverRefusesStrangers(t *testing.T) {
 		t.Fatal(err)
 	}
 	r, err := p.Ask(t.Context(), a.peers.Address, peers.Request{Kind: peers.RequestChange, From: p.SelfReport()})
-	if err != nil || !strings.Contains(r.Refusal.Reason, "was not told what to do") {
+	if err != nil || !strings.Contains(r.Refusal.Reason, "without a step") {
 		t.Error(r.Refusal, err)
 	}
 
 	// Nor does it count when states are compared, as long as it is no member: it is of the cluster, and no voter.
 	r, err = p.Ask(t.Context(), a.peers.Address, peers.Request{Kind: peers.RequestCompare, From: p.SelfReport()})
-	if err != nil || !strings.Contains(r.Refusal.Reason, "only with that of members") {
+	if err != nil || !strings.Contains(r.Refusal.Reason, "only with members") {
 		t.Error(r.Refusal, err)
 	}
 

@@ -1,12 +1,12 @@
-// Package bootstrap turns a node with an empty data directory into a member of a cluster. The node
+// Package bootstrap turns a node with an empty data directory into a cluster member. The node
 // either forms a new cluster with other empty nodes, or finds an existing one and waits to be
 // added.
 //
-// [Driver] runs the rules of formation.go over control streams (package peers). It saves each decision
-// in the identity (package datadir) before it tells anybody, and changes the membership through
-// [Hooks].
+// [Driver] runs the protocol in formation.go over control streams (package peers). It persists each
+// decision in the identity (package datadir) before revealing it, and changes the membership
+// through [Hooks].
 //
-// Invariant: nodes that know of each other never found two clusters. The rules are below.
+// Invariant: nodes that know of each other never bootstrap two clusters.
 package bootstrap
 
 import (
@@ -20,70 +20,68 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// Formation: how nodes with empty disks form one cluster, and never two.
+// A formation is the protocol by which nodes with empty disks form one cluster, and never two.
 //
-// It would not be safe to let every node found a cluster as soon as it sees the expected number of
-// nodes. Of four nodes that expect three, two may first see {1,2,3} and two {2,3,4}. Both groups
-// have a majority of three, both elect a leader, and the two clusters can never be merged. So
-// instead, a node promises to join one proposer, once and on disk, and the proposer needs as many
-// promises as the cluster is to have nodes.
+// It would be unsafe for a node to bootstrap as soon as it sees the expected number of nodes. Of
+// four nodes that expect three, two might first see {1,2,3} and the other two {2,3,4}. Both pairs
+// are a majority of three, both elect a leader, and the two clusters can never be merged. Instead,
+// a node durably promises to join one proposer, and a proposer needs one promise per initial
+// member.
 //
-// The rules, for nodes that all expect the same number E of nodes:
+// The rules, for nodes that all expect E nodes:
 //
-//   - F0. A node neither proposes nor founds a cluster while it knows of 2E nodes or more that
-//     could found one. It counts itself, the empty nodes that it has heard of, whatever number they
-//     expect, and one for each address of Join at which nobody answers. (So a node with E = 1 and
-//     others in Join asks those first; see founders.go.)
-//   - F1. A node without a promise proposes (it promises to join itself) when it has heard of E
-//     empty nodes, itself included, and has the lowest id of those that propose or are still free
-//     to do so.
+//   - F0. A node neither proposes nor bootstraps while it knows of 2E or more nodes that could
+//     bootstrap. It counts itself, all empty nodes that it knows of, whatever number they expect,
+//     and one for each Join address that does not respond. (So a node with E = 1 and other nodes in
+//     Join asks them first; see candidates.go.)
+//   - F1. A node without a promise proposes (promises to join itself) once it knows of E empty
+//     nodes, including itself, and has the lowest ID among those that propose or are still free to.
 //   - F2. A node without a promise gives it to any proposer that asks.
-//   - F3. A proposer that hears of a proposer with a lower id abdicates: it promises to join that
-//     one. It never proposes again.
-//   - F4. A node whose proposer has abdicated may promise to join another one that asks.
-//   - F5. A proposer with E promises, its own included, creates the cluster's id, founds the
-//     cluster alone and then adds the other E-1 nodes one by one.
-//   - F6. A node that hears of an existing cluster only waits to be added.
+//   - F3. A proposer that learns of a proposer with a lower ID abdicates: it promises to join that
+//     one, and never proposes again.
+//   - F4. A node whose proposer has abdicated can promise to join another that asks.
+//   - F5. A proposer with E promises, including its own, creates the cluster ID, bootstraps a
+//     single-node cluster, and then adds the other E-1 nodes one at a time.
+//   - F6. A node that learns of an existing cluster only waits to be added.
 //
-// Why there are never two clusters with fewer than 2E nodes (F0 ensures that, if the nodes know of
-// each other): two sets of E promises have a node in common. It can have moved its promise from one
-// proposer to the other only by F3 or F4, after the first one had abdicated. An abdication is on
-// disk before anybody is told, is never revoked, and a proposer that has abdicated never founds a
-// cluster. A proposer that has founded one never abdicates.
+// Safety: with fewer than 2E nodes (which F0 ensures if the nodes know of each other), any two sets
+// of E promises share a node. That node can have moved its promise between the proposers only by F3
+// or F4, after the first proposer abdicated. An abdication is durable before it is revealed and is
+// never revoked. A proposer that has abdicated never bootstraps, and one that has bootstrapped
+// never abdicates.
 //
-// Why it terminates if all nodes can reach each other: promises go to nodes that propose or have
-// abdicated, and abdications go to lower ids. So the lowest proposer remains, and gets every
-// promise that it asks for.
+// Liveness, if all nodes can reach each other: promises go to nodes that propose or have abdicated,
+// and abdications go to lower IDs. So the lowest proposer remains, and gets every promise that it
+// asks for.
 //
-// A promise stays valid when the proposer dies. If the proposer is lost for good before it has
-// founded the cluster, the nodes that promised wait for ever, and say so, because only an operator
-// can know that it is lost. The remedy is to empty the data directories of all nodes, which is safe
-// as long as no cluster id exists.
+// A promise stays valid if the proposer dies. If the proposer is lost permanently before it has
+// bootstrapped, the nodes that promised wait forever and report it, because only an operator can
+// know that it is lost. The remedy is to empty the data directories of all nodes, which is safe as
+// long as no cluster ID exists.
 //
-// A formation is this protocol as a value, without clock, files or network. Driver runs it. The
-// driver must write each state that a method returns to disk, and report that with saved, before it
-// says or does anything else.
+// A formation has no clock, disk or network; Driver runs it. The driver must persist each state
+// that a method returns, and report that with saved, before it sends or does anything else.
 type formation struct {
 	self datadir.Record
 	formationOptions
-	seen          map[observationKey]observation
-	hints         map[string]time.Duration // addresses that others have reported, and when
-	seeds         map[string]seedState     // by address of Join
-	knownFounders map[string]string        // addresses, by id, of nodes that could found a cluster when last heard from
-	takenBy       string                   // the node that has said that its cluster has a member with this node's id and another data directory; or ""
-	abdicated     member.Ref               // the proposer that this node promised to join, if it has abdicated
+	seen            map[observationKey]observation
+	hints           map[string]time.Duration // addresses reported by other nodes, and when
+	seeds           map[string]seedState     // by Join address
+	knownCandidates map[string]string        // addresses, by ID, of nodes that could bootstrap at last contact
+	conflictSource  string                   // the node that reported this node's ID to be in use, or ""
+	abdicated       member.Ref               // the proposer that has this node's promise, if it has abdicated
 }
 
-// formationOptions are the parameters of a formation that never change.
+// formationOptions are a formation's immutable parameters.
 type formationOptions struct {
 	boot         member.Instance
 	address      string
-	level        fsm.Level // the highest that this build knows
+	level        fsm.Level // the highest level that this build supports
 	expect       int
-	newClusterID member.ClusterID // 16 random bytes, used if this node founds a cluster
+	newClusterID member.ClusterID // random; used if this node bootstraps a cluster
 	join         []string
-	alone        bool // do not wait for addresses of join that do not answer
-	awaitBackup  bool // the cluster is to take the place of a lost one
+	alone        bool // do not wait for unresponsive join addresses
+	awaitBackup  bool // the cluster replaces a lost one
 	started      time.Duration
 }
 
@@ -92,33 +90,32 @@ func newFormation(me datadir.Record, o formationOptions) *formation {
 	return &formation{
 		self: me, formationOptions: o,
 		seen: make(map[observationKey]observation), hints: make(map[string]time.Duration), seeds: make(map[string]seedState),
-		knownFounders: make(map[string]string),
+		knownCandidates: make(map[string]string),
 	}
 }
 
-// Durations and limits of a formation.
+// Formation timeouts and limits.
 const (
-	// recentFor is how long a node counts after it was last heard from: several rounds of probes.
+	// recentFor is how long a node counts after the last contact with it: several probe rounds.
 	recentFor = 5 * time.Second
-	// stuckAfter is how long a proposer may be silent before the nodes that wait for it report
-	// that.
+	// stuckAfter is how long a proposer can be silent before the nodes that wait for it report a
+	// problem.
 	stuckAfter = 30 * time.Second
-	// seenMax bounds how many nodes are remembered. It is far above the size of any cluster.
+	// seenMax limits the number of tracked nodes. It far exceeds the size of any cluster.
 	seenMax = 256
-	// hintsMax bounds how many addresses are learnt from others, so that nobody can make a node
-	// dial without end.
+	// hintsMax limits the addresses learned from other nodes, so that a peer cannot make this node
+	// dial without bound.
 	hintsMax = 64
 )
 
-// saved reports that s is on disk.
+// saved records that s is durable.
 func (f *formation) saved(s datadir.Record) { f.self = s }
 
-// step decides what to do next without a request from outside. It returns the next state to save,
-// equal to the present one if nothing changes, and the addresses to ask for a promise. After a
-// change, call it again.
+// step decides the next spontaneous action. It returns the state to save, which equals the current
+// one if nothing changes, and the addresses to ask for a promise. Call it again after a change.
 func (f *formation) step(now time.Duration) (next datadir.Record, ask []string) {
 	next = f.self
-	if f.self.Cluster.Known() || f.expect == 0 || f.takenBy != "" || len(f.sameID(now, f.self.ID)) > 0 {
+	if f.self.Cluster.Known() || f.expect == 0 || f.conflictSource != "" || len(f.sameID(now, f.self.ID)) > 0 {
 		return next, nil
 	}
 	if _, found := f.cluster(now); found { // F6
@@ -130,7 +127,7 @@ func (f *formation) step(now time.Duration) (next datadir.Record, ask []string) 
 			next.Promised = f.self.Ref
 		}
 	case f.self.Ref:
-		if promised := f.promisedPeers(now); len(promised) >= f.expect-1 && !f.tooManyFounders(now) {
+		if promised := f.promisedPeers(now); len(promised) >= f.expect-1 && !f.tooManyCandidates(now) {
 			next.Cluster = f.newClusterID // F5
 			next.InitialMembers = append([]datadir.InitialMember{{Ref: f.self.Ref, Address: f.address, Level: f.level}}, promised[:f.expect-1]...)
 			next.AwaitBackup = f.awaitBackup || slices.ContainsFunc(f.peers(now), func(s observation) bool { return s.AwaitBackup && s.Promised == f.self.Ref })
@@ -151,8 +148,8 @@ func (f *formation) step(now time.Duration) (next datadir.Record, ask []string) 
 	return next, ask
 }
 
-// mayPropose is F1. Nodes with a lower id that have promised to join another one do not count: if
-// that other one is lost, they can only follow.
+// mayPropose implements F1. Nodes with a lower ID that have promised to join another node do not
+// count: if that node is lost, they can only follow.
 func (f *formation) mayPropose(now time.Duration) bool {
 	peers := f.peers(now)
 	for _, s := range peers {
@@ -160,10 +157,10 @@ func (f *formation) mayPropose(now time.Duration) bool {
 			return false
 		}
 	}
-	return len(peers)+1 >= f.expect && !f.tooManyFounders(now)
+	return len(peers)+1 >= f.expect && !f.tooManyCandidates(now)
 }
 
-// promisedPeers returns the nodes that have promised to join this one, by id.
+// promisedPeers returns the nodes that have promised to join this one, sorted by ID.
 func (f *formation) promisedPeers(now time.Duration) []datadir.InitialMember {
 	var list []datadir.InitialMember
 	for _, s := range f.peers(now) {
@@ -174,20 +171,20 @@ func (f *formation) promisedPeers(now time.Duration) []datadir.InitialMember {
 	return list
 }
 
-// promise answers a proposer that asks for a promise. It returns the next state to save, and the
-// reason for a refusal, or "".
+// promise handles a proposer's request for a promise. It returns the state to save, and the reason
+// for a refusal or "".
 func (f *formation) promise(now time.Duration, r peers.Report) (next datadir.Record, refusal string) {
 	next = f.self
 	switch {
 	case f.self.Cluster.Known():
-		return next, "is a member of a cluster already"
+		return next, "is already a member of a cluster"
 	case f.expect == 0:
 		return next, "does not form a cluster (its bootstrap-expect is 0)"
 	case r.Expect != f.expect:
 		return next, fmt.Sprintf("expects %d nodes, not %d", f.expect, r.Expect)
 	case !r.Proposing():
 		return next, "was not asked by a proposer"
-	case f.takenBy != "" || len(f.sameID(now, f.self.ID)) > 0 || r.ID == f.self.ID:
+	case f.conflictSource != "" || len(f.sameID(now, f.self.ID)) > 0 || r.ID == f.self.ID:
 		return next, "is not the only node with its id"
 	}
 	if s, found := f.cluster(now); found { // F6
@@ -206,12 +203,12 @@ func (f *formation) promise(now time.Duration, r peers.Report) (next datadir.Rec
 	}
 }
 
-// admit handles a member's message that this node belongs to its cluster. It returns the next state
-// to save, and the reason for a refusal, or "". A promise to another node does not matter any more:
-// since this cluster exists, the other node will never found one.
+// admit handles a member's notice that this node belongs to its cluster. It returns the state to
+// save, and the reason for a refusal or "". A promise to another node no longer matters: since this
+// cluster exists, that node will never bootstrap one.
 //
-// as is the node that the member wants to add. If this node's disk was wiped since it promised, it
-// is not that node: it would join a cluster that never makes it a voter.
+// as is the node that the member wants to add. If this node's disk was wiped after it promised, it
+// is not that node, and would join a cluster that never makes it a voter.
 func (f *formation) admit(r peers.Report, as member.Ref) (next datadir.Record, refusal string) {
 	next = f.self
 	switch {
@@ -220,8 +217,8 @@ func (f *formation) admit(r peers.Report, as member.Ref) (next datadir.Record, r
 	case f.self.Cluster.Known() && f.self.Cluster != r.Cluster:
 		return next, fmt.Sprintf("is a member of cluster %s", f.self.Cluster)
 	case as != f.self.Ref:
-		return next, "has another data directory than the node that promised: its disk was wiped or exchanged. " +
-			"Bring the old directory back, or let it join the cluster as a new node"
+		return next, "does not have the data directory that promised: its disk was wiped or exchanged. " +
+			"Restore the old directory, or add it to the cluster as a new node"
 	}
 	next.Cluster = r.Cluster
 	return next, ""

@@ -168,7 +168,7 @@ func (w *simWorld) deliver(m simMail) {
 		n.up.abdicated = m.report.Ref
 	}
 	if m.reply {
-		n.up.seedAnswered(simAddress(m.from), seedState{nodes: []member.Ref{m.report.Ref}})
+		n.up.recordSeed(simAddress(m.from), seedState{nodes: []member.Ref{m.report.Ref}})
 		return
 	}
 	next := n.up.self

@@ -107,15 +107,15 @@ func TestTakenIDFoundsNothing(t *testing.T) {
 	f.observe(0, testReport("n5", ""))
 	member4 := testReport("n4", "n4")
 	member4.Cluster = member.ClusterID{9}
-	f.heardOfID(member4, true)
-	f.heardOfID(testReport("n5", ""), false)
+	f.recordIDConflict(member4, true)
+	f.recordIDConflict(testReport("n5", ""), false)
 	if next, _ := f.step(1); !next.Equal(f.self) {
 		t.Errorf("proposes: %+v", next)
 	}
 	if next, refusal := f.promise(1, testReport("n4", "n4")); refusal == "" || !next.Equal(f.self) {
 		t.Errorf("promises: %+v", next)
 	}
-	f.heardOfID(testReport("n4", ""), false) // its disk was emptied, too
+	f.recordIDConflict(testReport("n4", ""), false) // its disk was emptied, too
 	if next, _ := f.step(1); next.Equal(f.self) {
 		t.Error("waits for a cluster that nobody has")
 	}
@@ -213,7 +213,7 @@ func TestFormationWaitingFor(t *testing.T) {
 		{"proposing", "n3", []peers.Report{testReport("n4", "n3"), testReport("n5", "")}, "has 2 of 3 promises"},
 		{"promised", "n2", []peers.Report{testReport("n2", "n2"), testReport("n4", "n2")}, "has promised to join n2, which forms the cluster"},
 		{"left out", "n3", []peers.Report{founded}, "n2 is in cluster ab000000000000000000000000000000, and this node waits to be added to it"},
-		{"chosen", "n2", []peers.Report{choosing}, "founded cluster ab000000000000000000000000000000 and is about to add this node"},
+		{"chosen", "n2", []peers.Report{choosing}, "bootstrapped cluster ab000000000000000000000000000000 and is about to add this node"},
 		{"rival", "", []peers.Report{rival}, "has the id n3 too"},
 		{"copied", "", []peers.Report{copied}, "another process runs on a copy of this data directory, at 10.0.0.3:7600"},
 	} {
@@ -236,7 +236,7 @@ func TestFormationWaitingFor(t *testing.T) {
 		t.Error("too early:", got)
 	}
 	got := f.waitingFor(time.Second + stuckAfter + 1)
-	if !strings.Contains(got, "n1, which does not answer") || !strings.Contains(got, "empty the data directories of all nodes") {
+	if !strings.Contains(got, "n1, which does not respond") || !strings.Contains(got, "empty the data directories of all nodes") {
 		t.Error(got)
 	}
 }

@@ -20,7 +20,7 @@ type observation struct {
 	at time.Duration
 }
 
-// report returns what this node tells others about itself.
+// report returns this node's report.
 func (f *formation) report(now time.Duration) peers.Report {
 	r := peers.Report{
 		Ref: f.self.Ref, Boot: f.boot, Address: f.address, Expect: f.expect, Level: f.level, AwaitBackup: f.awaitBackup,
@@ -37,20 +37,20 @@ func (f *formation) report(now time.Duration) peers.Report {
 	return r
 }
 
-// observe records what another node has reported about itself.
+// observe records another node's report.
 func (f *formation) observe(now time.Duration, r peers.Report) {
 	if r.Boot == f.boot {
 		return // the report is this process's own
 	}
 	if r.Ref == f.self.Promised && r.Promised != (member.Ref{}) && r.Promised != r.Ref {
-		// It will never found a cluster (F3). A report without any promise proves nothing: it may
-		// be older than the proposal.
+		// It will never bootstrap a cluster (F3). A report without a promise proves nothing,
+		// because it might predate the proposal.
 		f.abdicated = r.Ref
 	}
 	if !r.Empty() || r.Expect == 0 || r.ID == f.self.ID {
-		delete(f.knownFounders, r.ID)
-	} else if _, ok := f.knownFounders[r.ID]; ok || len(f.knownFounders) < seenMax {
-		f.knownFounders[r.ID] = r.Address
+		delete(f.knownCandidates, r.ID)
+	} else if _, ok := f.knownCandidates[r.ID]; ok || len(f.knownCandidates) < seenMax {
+		f.knownCandidates[r.ID] = r.Address
 	}
 	key := observationKey{r.Ref, r.Address}
 	if _, ok := f.seen[key]; ok || len(f.seen) < seenMax {
@@ -64,18 +64,18 @@ func (f *formation) observe(now time.Duration, r peers.Report) {
 	}
 }
 
-// heardOfID records whether a node says that this one's id is taken. It holds until another member says otherwise, or that node has lost its disk, too.
-func (f *formation) heardOfID(from peers.Report, taken bool) {
+// recordIDConflict records whether a node reports this node's ID as in use. That holds until
+// another member contradicts it, or the reporting node also loses its disk.
+func (f *formation) recordIDConflict(from peers.Report, taken bool) {
 	switch {
 	case taken && !from.Empty():
-		f.takenBy = from.ID
-	case !from.Empty() || from.ID == f.takenBy:
-		f.takenBy = ""
+		f.conflictSource = from.ID
+	case !from.Empty() || from.ID == f.conflictSource:
+		f.conflictSource = ""
 	}
 }
 
-// addHints records addresses that others have reported, and forgets those that were not reported
-// lately.
+// addHints records addresses reported by other nodes, and forgets those not reported recently.
 func (f *formation) addHints(now time.Duration, addresses []string) {
 	for address, at := range f.hints {
 		if now-at > stuckAfter {
@@ -89,7 +89,7 @@ func (f *formation) addHints(now time.Duration, addresses []string) {
 	}
 }
 
-// addresses returns the addresses to probe: those of Join, of nodes heard from, and of hints.
+// addresses returns the addresses to probe: Join addresses, contacted nodes, and hints.
 func (f *formation) addresses() []string {
 	all := slices.Clone(f.join)
 	for key := range f.seen {
@@ -103,15 +103,16 @@ func (f *formation) addresses() []string {
 	return slices.DeleteFunc(all, func(a string) bool { return a == f.address })
 }
 
-// heard returns all that were heard from lately, by id. Several may have one id, or this node's, since one of them is a copy or misconfigured.
-func (f *formation) heard(now time.Duration) []observation {
+// contacted returns all recently contacted nodes, sorted by ID. If a node is a copy or
+// misconfigured, several can share an ID, even this node's.
+func (f *formation) contacted(now time.Duration) []observation {
 	list := slices.SortedFunc(maps.Values(f.seen), func(a, b observation) int { return strings.Compare(a.ID, b.ID) })
 	return slices.DeleteFunc(list, func(s observation) bool { return now-s.at > recentFor })
 }
 
-// recent returns the nodes that were heard from lately, by id. It leaves out ids that several nodes have.
+// recent returns the recently contacted nodes, sorted by ID. It omits IDs that several nodes share.
 func (f *formation) recent(now time.Duration) (alone []observation) {
-	all := f.heard(now)
+	all := f.contacted(now)
 	for i, s := range all {
 		if s.ID != f.self.ID && (i == 0 || all[i-1].ID != s.ID) && (i+1 == len(all) || all[i+1].ID != s.ID) {
 			alone = append(alone, s)
@@ -120,12 +121,12 @@ func (f *formation) recent(now time.Duration) (alone []observation) {
 	return alone
 }
 
-// sameID returns other nodes that have a node's id.
+// sameID returns the other nodes that have the given ID.
 func (f *formation) sameID(now time.Duration, id string) []observation {
-	return slices.DeleteFunc(f.heard(now), func(s observation) bool { return s.ID != id })
+	return slices.DeleteFunc(f.contacted(now), func(s observation) bool { return s.ID != id })
 }
 
-// cluster returns a node that is in a cluster, if one was heard from lately.
+// cluster returns a recently contacted node that is in a cluster, if there is one.
 func (f *formation) cluster(now time.Duration) (observation, bool) {
 	for _, s := range f.recent(now) {
 		if !s.Empty() {
@@ -140,7 +141,7 @@ func (f *formation) peers(now time.Duration) []observation {
 	return slices.DeleteFunc(f.recent(now), func(s observation) bool { return !s.Empty() || s.Expect != f.expect })
 }
 
-// last returns the latest report of a node; the zero one if there was none for a while.
+// last returns a node's latest report, or the zero value if there is no recent one.
 func (f *formation) last(r member.Ref) (latest observation) {
 	for key, s := range f.seen {
 		if key.Ref == r && s.at >= latest.at {

@@ -10,7 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// delegate has the callbacks for memberlist. They must not block.
+// delegate implements memberlist's callbacks, which must not block.
 type delegate struct{ g *Gossip }
 
 func (d delegate) NodeMeta(int) []byte { return d.g.self.encode() }
@@ -32,7 +32,7 @@ func (d delegate) NotifyAlive(n *memberlist.Node) error {
 		return fmt.Errorf("meta of %q: %w", n.Name, err)
 	}
 	if meta.address != n.Name {
-		return fmt.Errorf("meta of %q is of %q", n.Name, meta.address)
+		return fmt.Errorf("meta of %q belongs to %q", n.Name, meta.address)
 	}
 	d.g.mu.Lock()
 	defer d.g.mu.Unlock()
@@ -47,7 +47,7 @@ func (d delegate) NotifyJoin(n *memberlist.Node) { d.NotifyUpdate(n) }
 func (d delegate) NotifyUpdate(n *memberlist.Node) {
 	meta, err := decodeMeta(n.Meta)
 	if err != nil {
-		return // impossible: NotifyAlive has refused it
+		return // unreachable: NotifyAlive has rejected it
 	}
 	d.g.mu.Lock()
 	defer d.g.mu.Unlock()
@@ -63,10 +63,10 @@ func (d delegate) NotifyLeave(n *memberlist.Node) {
 	delete(d.g.nodes, n.Name)
 }
 
-// A nodeMeta is what gossip tells about a node. Anybody with the cluster key can claim it, so it is
-// only used to find nodes to ask. Its encoding, in at most the 512 bytes that memberlist allows, is:
+// A nodeMeta is what gossip says about a node. Any holder of the cluster key can forge it, so it is
+// used only to discover nodes. Its encoding fits in memberlist's limit of 512 bytes:
 //
-//	fsm.FormatVersion u8, length of the id u8, id, advertised address
+//	fsm.FormatVersion u8, ID length u8, ID, advertised address
 type nodeMeta struct {
 	id      string
 	address string // advertised address; also the node's name in memberlist
@@ -79,7 +79,7 @@ func (g nodeMeta) encode() []byte {
 	return append(b, g.address...)
 }
 
-// decodeMeta decodes what encode has written, and rejects everything else.
+// decodeMeta is the inverse of encode, and rejects any other input.
 func decodeMeta(b []byte) (g nodeMeta, err error) {
 	switch {
 	case len(b) < 2:

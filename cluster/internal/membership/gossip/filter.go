@@ -13,42 +13,43 @@ import (
 	"net"
 )
 
-// The filter checks everything before memberlist sees it, because memberlist does not protect
-// itself against malicious input: it decompresses without a limit (a packet of 64 KiB can become
-// gigabytes), reads up to 20 MiB from a stream before it checks anything, and recurses into nested
-// compound messages. lockd neither compresses nor nests messages, so both are refused, and streams
-// have their own limit. The filter knows the key, because it must decrypt messages to check them.
+// The filter checks all input before memberlist sees it, because memberlist is not hardened against
+// malicious input: it decompresses without a limit (a 64 KiB packet can expand to gigabytes), reads
+// up to 20 MiB from a stream before checking anything, and recurses into nested compound messages.
+// lockd neither compresses nor nests messages, so the filter rejects both, and imposes its own
+// limit on streams. It needs the key because it must decrypt messages to check them.
 
-// gossipLabel begins every packet and stream, and is authenticated with it. It keeps out other
+// gossipLabel prefixes every packet and stream, and is authenticated with it. It excludes other
 // programs that use memberlist on the same network.
 const gossipLabel = "lockd"
 
 const (
-	// gossipStreamMax bounds one exchange over a stream. It is several times the size of all
-	// members with their meta data.
+	// gossipStreamMax limits the size of one stream exchange. It is several times the size of the
+	// full member list with metadata.
 	gossipStreamMax = 1 << 20
 	// gossipCipher is memberlist's encryption version 1: version u8, nonce, AES-GCM.
 	gossipCipher = 1
 	nonceSize    = 12
 )
 
-// Message types of memberlist's protocol that the filter must know.
+// The memberlist message types that the filter recognizes.
 const (
 	gossipCompound   = 7
 	gossipCompressed = 9
 	gossipEncrypted  = 10
 	gossipChecksum   = 12
-	gossipLabelled   = 244
+	gossipLabeled    = 244
 )
 
 var (
 	errGossip = errors.New("refused")
-	// errNoLabel: the peer uses another protocol, for example because it was given this address as
-	// that of a node.
+	// errNoLabel means that the peer speaks another protocol, for example because it mistook the
+	// gossip port for a node's port.
 	errNoLabel = fmt.Errorf("%w: without this program's label", errGossip)
 )
 
-// gossipKey derives the gossip key from the cluster key; nil from an empty one.
+// gossipKey derives the gossip key from the cluster key. It returns nil if the cluster key is
+// empty.
 func gossipKey(clusterKey []byte) []byte {
 	if len(clusterKey) == 0 {
 		return nil
@@ -60,15 +61,15 @@ func gossipKey(clusterKey []byte) []byte {
 	return key
 }
 
-// A filter decides what may reach memberlist. Without a key it accepts plain text that is not
-// compressed; that is for loopback only.
+// A filter decides what reaches memberlist. Without a key it accepts uncompressed plaintext, which
+// is for loopback only.
 type filter struct {
 	aead   cipher.AEAD // nil without a key
 	prefix []byte      // the label with its header
 }
 
 func newFilter(key []byte) (*filter, error) {
-	f := &filter{prefix: append([]byte{gossipLabelled, byte(len(gossipLabel))}, gossipLabel...)}
+	f := &filter{prefix: append([]byte{gossipLabeled, byte(len(gossipLabel))}, gossipLabel...)}
 	if key == nil {
 		return f, nil
 	}
@@ -79,7 +80,7 @@ func newFilter(key []byte) (*filter, error) {
 	return f, err
 }
 
-// open decrypts sealed without changing it. extra is the additional authenticated data.
+// open decrypts sealed without modifying it. extra is the additional authenticated data.
 func (f *filter) open(sealed, extra []byte) ([]byte, error) {
 	if len(sealed) < 1+nonceSize || sealed[0] != gossipCipher {
 		return nil, fmt.Errorf("%w: not encrypted as it should be", errGossip)
@@ -91,10 +92,10 @@ func (f *filter) open(sealed, extra []byte) ([]byte, error) {
 	return plain, nil
 }
 
-// packet returns an error if a packet must be refused.
+// packet returns an error if a packet must be rejected.
 func (f *filter) packet(b []byte) (err error) {
-	rest, labelled := bytes.CutPrefix(b, f.prefix)
-	if !labelled {
+	rest, labeled := bytes.CutPrefix(b, f.prefix)
+	if !labeled {
 		return errNoLabel
 	}
 	if f.aead != nil {
@@ -142,11 +143,11 @@ func message(b []byte) error {
 	return nil
 }
 
-// stream reads the one message that the peer sends on a stream, and returns a reader of the same
-// bytes for memberlist. labelled tells whether the label comes first.
-func (f *filter) stream(c net.Conn, labelled bool) (io.Reader, error) {
+// stream reads the single message that the peer sends on a stream, and returns a reader of the same
+// bytes for memberlist. labeled indicates that the label comes first.
+func (f *filter) stream(c net.Conn, labeled bool) (io.Reader, error) {
 	var prefix []byte
-	if labelled {
+	if labeled {
 		prefix = make([]byte, len(f.prefix))
 		if _, err := io.ReadFull(c, prefix); err != nil {
 			return nil, err
@@ -173,7 +174,7 @@ func (f *filter) stream(c net.Conn, labelled bool) (io.Reader, error) {
 	if header[0] != gossipEncrypted || size > gossipStreamMax {
 		return nil, fmt.Errorf("%w: not encrypted, or longer than %d bytes", errGossip, gossipStreamMax)
 	}
-	// The buffer grows with the bytes that arrive, not with the announced size.
+	// The buffer grows with the bytes received, not with the announced size.
 	var body bytes.Buffer
 	if _, err := io.CopyN(&body, c, int64(size)); err != nil {
 		return nil, err

@@ -56,7 +56,7 @@ func bomb() []byte {
 func TestGossipFilter(t *testing.T) {
 	key := gossipKey(testKey)
 	other := gossipKey([]byte("another cluster's"))
-	label := append([]byte{gossipLabelled, byte(len(gossipLabel))}, gossipLabel...)
+	label := append([]byte{gossipLabeled, byte(len(gossipLabel))}, gossipLabel...)
 	ping := []byte{0, 0x80}
 	checked := func(b []byte) []byte { return append([]byte{gossipChecksum, 1, 2, 3, 4}, b...) }
 	for _, c := range []struct {
@@ -94,7 +94,7 @@ func TestGossipFilter(t *testing.T) {
 	for name, b := range map[string][]byte{
 		"in clear":             append(bytes.Clone(label), ping...),
 		"with another key":     append(bytes.Clone(label), seal(other, ping, []byte(gossipLabel))...),
-		"for another program":  append([]byte{gossipLabelled, 1, 'x'}, seal(key, ping, []byte("x"))...),
+		"for another program":  append([]byte{gossipLabeled, 1, 'x'}, seal(key, ping, []byte("x"))...),
 		"without a label":      seal(key, ping, nil),
 		"with a label as such": append(bytes.Clone(label), seal(key, ping, []byte("x"))...),
 	} {
@@ -106,7 +106,7 @@ func TestGossipFilter(t *testing.T) {
 
 func TestGossipFilterOfStreams(t *testing.T) {
 	key := gossipKey(testKey)
-	label := append([]byte{gossipLabelled, byte(len(gossipLabel))}, gossipLabel...)
+	label := append([]byte{gossipLabeled, byte(len(gossipLabel))}, gossipLabel...)
 	sealed := func(plain []byte) []byte {
 		size := 1 + nonceSize + len(plain) + 16
 		header := binary.BigEndian.AppendUint32([]byte{gossipEncrypted}, uint32(size))
@@ -158,7 +158,7 @@ func TestGossipFilterOfStreams(t *testing.T) {
 }
 
 func FuzzGossipFilter(f *testing.F) {
-	f.Add(append([]byte{gossipLabelled, 5, 'l', 'o', 'c', 'k', 'd'}, packed([]byte{0}, bomb()[:50])...))
+	f.Add(append([]byte{gossipLabeled, 5, 'l', 'o', 'c', 'k', 'd'}, packed([]byte{0}, bomb()[:50])...))
 	open, _ := newFilter(nil)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if err := open.packet(b); err == nil && bytes.HasPrefix(b, open.prefix) && len(b) > len(open.prefix) && b[len(open.prefix)] == gossipCompressed {

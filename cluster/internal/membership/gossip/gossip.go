@@ -1,7 +1,7 @@
-// Package gossip spreads the addresses of nodes, with HashiCorp's memberlist.
+// Package gossip disseminates node addresses using HashiCorp's memberlist.
 //
-// Invariant: its information is only a hint. Anybody with the cluster key can claim anything, so
-// nobody becomes a member by gossip, and nobody's identity is proved by it.
+// Invariant: gossip is only a hint. Any holder of the cluster key can claim anything, so gossip
+// never grants membership or proves an identity.
 package gossip
 
 import (
@@ -27,32 +27,30 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// Addresses from gossip are used like those of Join: the node there is asked for its identity over
-// a stream that proves it. A cluster works as well if gossip is silent or wrong.
+// Gossiped addresses are used like Join addresses: the node there is asked for its identity over an
+// authenticated stream. A cluster keeps working if gossip is silent or wrong.
 //
-// A node takes part as long as it lives, member or not. So a node is found even if its own Join has
-// only dead addresses: members keep trying the addresses of their own Join, and tell the nodes
-// there whom they know.
+// A node gossips for its whole lifetime, whether or not it is a member. So a node is discovered
+// even if its own Join addresses are all dead: members keep trying their Join addresses, and share
+// their member lists with the nodes there.
 
 const (
-	// aloneInterval is how often a node without contacts tries all addresses that it knows.
+	// aloneInterval is how often a node without peers retries all known addresses.
 	aloneInterval = time.Second
-	// missingInterval is how often a node with contacts tries the addresses of those that are
-	// missing.
+	// missingInterval is how often a node with peers retries the addresses of missing nodes.
 	missingInterval = 10 * time.Second
-	// gossipMembersMax bounds how many nodes are remembered. It is far above the size of any
-	// cluster.
+	// gossipMembersMax limits the number of tracked nodes. It far exceeds the size of any cluster.
 	gossipMembersMax = 256
-	// With gossipProbeInterval and gossipProbeTimeout a dead node is noticed within seconds. That
-	// is soon enough, since no decision depends on it. When the node is closed, a probe ends within
-	// the interval.
+	// With gossipProbeInterval and gossipProbeTimeout, a dead node is detected within seconds,
+	// which suffices because no decision depends on it. After Close, a probe ends within the
+	// interval.
 	gossipProbeInterval = 500 * time.Millisecond
 	gossipProbeTimeout  = 200 * time.Millisecond
-	// gossipLeaveTimeout is how long a node that stops waits until another one has heard of it.
+	// gossipLeaveTimeout is how long a stopping node waits for its departure to be broadcast.
 	gossipLeaveTimeout = time.Second
 )
 
-// A Gossip is this node's part in the gossip.
+// A Gossip is this node's gossip endpoint.
 type Gossip struct {
 	Options
 	self      nodeMeta
@@ -68,14 +66,14 @@ type Gossip struct {
 }
 
 type Options struct {
-	ID, Address string          // this node's id and advertised address
+	ID, Address string          // this node's ID and advertised address
 	ClusterKey  []byte          // may be empty on loopback only
-	Join        []string        // addresses of nodes or of their gossip
-	Known       func() []string // returns the members' addresses, as raft knows them
+	Join        []string        // node or gossip addresses
+	Known       func() []string // returns the members' addresses from Raft's configuration
 	Logger      *slog.Logger
 }
 
-// New opens the sockets, on the port above the one that is bound.
+// New opens the gossip sockets on the port above bound.
 func New(bound net.Addr, o Options) (*Gossip, error) {
 	key := gossipKey(o.ClusterKey)
 	filter, err := newFilter(key)
@@ -84,7 +82,7 @@ func New(bound net.Addr, o Options) (*Gossip, error) {
 	}
 	address, ok := member.PortAbove(bound.String())
 	if !ok {
-		return nil, fmt.Errorf("cluster: gossip needs the port above %s: listen on a lower one, or go without gossip", bound)
+		return nil, fmt.Errorf("cluster: gossip needs the port above %s: listen on a lower port, or disable gossip", bound)
 	}
 	g := &Gossip{
 		Options: o, self: nodeMeta{o.ID, o.Address}, key: key,
@@ -96,7 +94,7 @@ func New(bound net.Addr, o Options) (*Gossip, error) {
 	return g, nil
 }
 
-// Run takes part in the gossip until ctx ends.
+// Run gossips until ctx is done.
 func (g *Gossip) Run(ctx context.Context) {
 	defer g.Close()
 	list := g.create(ctx)
@@ -113,7 +111,8 @@ func (g *Gossip) Run(ctx context.Context) {
 	}
 }
 
-// create starts memberlist, as soon as this node knows its own address. It returns nil if ctx ends first, or if memberlist fails to start.
+// create starts memberlist once this node knows its own address. It returns nil if ctx is done
+// first or memberlist fails to start.
 func (g *Gossip) create(ctx context.Context) *memberlist.Memberlist {
 	above, _ := member.PortAbove(g.self.address)
 	host, port, _ := net.SplitHostPort(above)
@@ -146,7 +145,7 @@ func (g *Gossip) config(port int) *memberlist.Config {
 	return c
 }
 
-// joinMissing tries the addresses of nodes that gossip does not know.
+// joinMissing contacts the nodes that gossip does not know yet.
 func (g *Gossip) joinMissing(ctx context.Context, list *memberlist.Memberlist) {
 	var missing []string
 	present := g.Members()
@@ -159,7 +158,7 @@ func (g *Gossip) joinMissing(ctx context.Context, list *memberlist.Memberlist) {
 	slices.Sort(missing)
 	for _, address := range slices.Compact(missing) {
 		above, _ := member.PortAbove(address)
-		for _, try := range []string{above, address} { // address may be a node's or that of its gossip
+		for _, try := range []string{above, address} { // address can be a node's or a gossip address
 			if g.joinAt(ctx, list, try) {
 				break
 			}
@@ -170,13 +169,13 @@ func (g *Gossip) joinMissing(ctx context.Context, list *memberlist.Memberlist) {
 	}
 }
 
-// joinAt contacts all addresses of a DNS name. It returns true if any of them answered.
+// joinAt contacts all addresses of a DNS name, and reports whether any responded.
 func (g *Gossip) joinAt(ctx context.Context, list *memberlist.Memberlist, name string) (joined bool) {
 	for _, address := range member.Resolve(ctx, name) {
 		if ctx.Err() != nil || g.left.Load() {
 			return joined
 		}
-		if _, err := netip.ParseAddrPort(address); err == nil { // else it could not be resolved
+		if _, err := netip.ParseAddrPort(address); err == nil { // otherwise it did not resolve
 			n, _ := list.Join([]string{address})
 			joined = joined || n > 0
 		}
@@ -184,7 +183,7 @@ func (g *Gossip) joinAt(ctx context.Context, list *memberlist.Memberlist, name s
 	return joined
 }
 
-// Members returns the live nodes, this one included, by address.
+// Members returns the live nodes, including this one, sorted by address.
 func (g *Gossip) Members() []nodeMeta {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -207,8 +206,8 @@ func (g *Gossip) Addresses() []string {
 	return all
 }
 
-// Leave tells the others that this node stops. It waits for gossipLeaveTimeout at most. Afterwards
-// the node still receives gossip, but no longer takes part.
+// Leave announces that this node is stopping, and waits for at most gossipLeaveTimeout. Afterwards
+// the node still receives gossip, but no longer participates.
 func (g *Gossip) Leave() error {
 	list := g.list.Load()
 	if list == nil || g.left.Swap(true) {
@@ -217,7 +216,7 @@ func (g *Gossip) Leave() error {
 	return list.Leave(gossipLeaveTimeout)
 }
 
-// Close stops the gossip. It may be called again.
+// Close stops gossiping. It is idempotent.
 func (g *Gossip) Close() error {
 	g.left.Store(true)
 	if list := g.list.Load(); list != nil {
@@ -226,15 +225,15 @@ func (g *Gossip) Close() error {
 	return g.transport.Shutdown()
 }
 
-// libraryLog receives the log lines of memberlist. They are logged for debugging only, since no
-// decision depends on them. The exception is a peer with another key, which is logged as a warning,
-// once a minute.
+// libraryLog receives memberlist's log lines. They are logged only for debugging, since no decision
+// depends on them. The exception is a peer with a different key, which is logged as a warning once
+// a minute.
 type libraryLog struct {
 	to      *slog.Logger
 	repeats *hashilog.Repeats
 }
 
-// Write implements io.Writer: one line, with its level in brackets.
+// Write implements io.Writer. Each call is one line, with its level in brackets.
 func (l *libraryLog) Write(line []byte) (int, error) {
 	level, text := hashilog.LevelTrace, strings.TrimSpace(string(line))
 	if rest, found := strings.CutPrefix(text, "["); found {
@@ -244,11 +243,11 @@ func (l *libraryLog) Write(line []byte) (int, error) {
 		}
 		text = strings.TrimPrefix(message, "memberlist: ")
 	}
-	l.to.Log(context.Background(), level, "gossip", "said", text)
+	l.to.Log(context.Background(), level, "gossip", "message", text)
 	return len(line), nil
 }
 
-// refused logs what the filter has refused.
+// refused logs input that the filter rejected.
 func (l *libraryLog) refused(from net.Addr, why error) {
 	host, _, _ := net.SplitHostPort(from.String())
 	if !errors.Is(why, errNoLabel) && l.repeats.Due(host+"\x00"+why.Error()) {

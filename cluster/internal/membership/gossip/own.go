@@ -10,22 +10,23 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// oldNameTimeout is how long a name may still lead to the address that a node had before it moved: as long as two name
-// servers, one behind the other, keep an answer for half a minute each, as those of Kubernetes do.
+// oldNameTimeout is how long a DNS name might still resolve to a node's previous address: two
+// chained DNS caches of 30 s each, as in Kubernetes.
 const oldNameTimeout = time.Minute
 
-// ownAddress returns the IP address of this node's host, to which others will send their gossip as long as it lives. It
-// returns nil if ctx ends first.
+// ownAddress returns the IP address of this node's host, to which other nodes will gossip for this
+// node's lifetime. It returns nil if ctx is done first.
 //
-// A node that has moved finds its own name too soon: n1 starts again elsewhere, its name still leads to the old address,
-// and others would look for it there until it stops, and may find n2 instead. So an address that this machine does not
-// have only counts after a while. Then it is that of a router before this machine.
+// A node that has moved can resolve its own name too early: n1 restarts elsewhere while its name
+// still resolves to the old address, and other nodes would look for it there until it stops, and
+// might find n2 instead. So an address that this host does not have is accepted only after a
+// timeout, when it presumably belongs to a router in front of this host.
 func (g *Gossip) ownAddress(ctx context.Context, host string) net.IP {
 	if ip := net.ParseIP(host); ip != nil {
 		return ip
 	}
 	for began := time.Now(); ; {
-		ips, err := lookUp(ctx, host)
+		ips, err := lookupIP(ctx, host)
 		if i := slices.IndexFunc(ips, isLocal); i >= 0 {
 			return ips[i]
 		}
@@ -41,7 +42,7 @@ func (g *Gossip) ownAddress(ctx context.Context, host string) net.IP {
 	}
 }
 
-// isLocal tells whether this machine has an address.
+// isLocal reports whether ip belongs to this host.
 func isLocal(ip net.IP) bool {
 	own, _ := net.InterfaceAddrs()
 	return ip.IsLoopback() || slices.ContainsFunc(own, func(a net.Addr) bool {
@@ -50,7 +51,7 @@ func isLocal(ip net.IP) bool {
 	})
 }
 
-func lookUp(ctx context.Context, host string) ([]net.IP, error) {
+func lookupIP(ctx context.Context, host string) ([]net.IP, error) {
 	ctx, cancel := context.WithTimeout(ctx, gossipTimeout)
 	defer cancel()
 	return net.DefaultResolver.LookupIP(ctx, "ip", host)

@@ -18,18 +18,18 @@ import (
 const (
 	// gossipPacketMax is the size of the largest UDP packet.
 	gossipPacketMax = 1 << 16
-	// gossipStreamsMax is how many incoming streams may be open at a time. Each is one short
-	// exchange; a cluster has a few in a minute.
+	// gossipStreamsMax limits concurrent incoming streams. Each is one short exchange, and a
+	// cluster has a few per minute.
 	gossipStreamsMax = 32
-	// gossipTimeout bounds one exchange over a stream, connecting included.
+	// gossipTimeout limits one stream exchange, including the dial.
 	gossipTimeout = 3 * time.Second
 	// gossipPause is the delay after a temporary socket error.
 	gossipPause = 50 * time.Millisecond
 )
 
 // A gossipTransport is memberlist's transport: a UDP and a TCP socket on the port above the node's.
-// Unlike memberlist's own transport, it filters what it receives, limits the number of streams, and
-// closes everything at Shutdown.
+// Unlike memberlist's own transport, it filters its input, limits the number of streams, and closes
+// everything on Shutdown.
 type gossipTransport struct {
 	filter  *filter
 	udp     *net.UDPConn
@@ -39,10 +39,10 @@ type gossipTransport struct {
 	packets chan *memberlist.Packet
 	streams chan net.Conn
 
-	ctx    context.Context // ends with Shutdown, and closes all streams
+	ctx    context.Context // canceled by Shutdown, which closes all streams
 	cancel context.CancelFunc
 	loops  sync.WaitGroup
-	slots  chan struct{} // has one for each incoming stream
+	slots  chan struct{} // semaphore for incoming streams
 
 	advertised net.IP
 	port       int
@@ -69,8 +69,8 @@ func listenGossip(address string, filter *filter, refused func(net.Addr, error))
 }
 
 func gossipInUse(address string, err error) error {
-	return fmt.Errorf("cluster: gossip needs the port above the one that is listened on, in TCP and UDP: %s: %w "+
-		"(free it, listen on another port, or go without gossip)", address, err)
+	return fmt.Errorf("cluster: gossip needs the port above the listen port, for TCP and UDP: %s: %w "+
+		"(free it, listen on another port, or disable gossip)", address, err)
 }
 
 func (t *gossipTransport) start(advertised net.IP, port int) {
@@ -84,7 +84,7 @@ func (t *gossipTransport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 }
 
 func (t *gossipTransport) WriteTo(b []byte, address string) (time.Time, error) {
-	to, err := net.ResolveUDPAddr("udp", address) // always an IP address, so this never asks DNS
+	to, err := net.ResolveUDPAddr("udp", address) // always an IP address, so there is no DNS lookup
 	if err == nil {
 		_, err = t.udp.WriteTo(b, to)
 	}
@@ -105,7 +105,7 @@ func (t *gossipTransport) DialTimeout(address string, timeout time.Duration) (ne
 	return t.stream(c, false), nil
 }
 
-// Shutdown implements memberlist.Transport. It may be called again.
+// Shutdown implements memberlist.Transport. It is idempotent.
 func (t *gossipTransport) Shutdown() error {
 	t.cancel()
 	_ = t.udp.Close()
@@ -164,14 +164,14 @@ func (t *gossipTransport) stream(c net.Conn, incoming bool) net.Conn {
 	return &gossipConn{Conn: c, transport: t, incoming: incoming, release: context.AfterFunc(t.ctx, func() { _ = c.Close() })}
 }
 
-// A gossipConn is a stream. What the peer sends is filtered at the first Read.
+// A gossipConn is a stream whose input is filtered on the first Read.
 type gossipConn struct {
 	net.Conn
 	transport *gossipTransport
 	incoming  bool
-	release   func() bool // tells whether the stream was open
+	release   func() bool // reports whether the stream was open
 
-	content io.Reader // what the peer sent, once filtered; used by memberlist's only reader
+	content io.Reader // the filtered input; memberlist is the only reader
 	err     error
 }
 

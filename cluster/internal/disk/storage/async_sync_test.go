@@ -43,7 +43,7 @@ func TestUnflushedEntriesCountNowhere(t *testing.T) {
 			store := &lazyStore{fakeStore: newFakeStore(), flushes: make(chan error)}
 			logs, _ := newFailStop(store, time.Hour)
 			logs.votes, logs.role = store, func() (runs, leads bool) { return false, true } // whoever fails to raise the term returns
-			f := &logs.flushing
+			f := &logs.unsynced
 			machine := new(countingFSM)
 			if err := logs.StoreLogs([]*raft.Log{{Index: 1, Term: 1, Type: raft.LogNoop}}); err != nil || store.lazy != 0 {
 				t.Fatal("the first entry of a term is flushed at once:", err, store.lazy)
@@ -90,7 +90,7 @@ func TestFlushHangs(t *testing.T) {
 		if err := logs.StoreLogs(testLogs(1, 1)); err != nil {
 			t.Fatal(err)
 		}
-		if err := (storedFSM{new(countingFSM), &logs.flushing}).Apply(&raft.Log{Index: 1}); err == nil || len(failures) != 1 {
+		if err := (storedFSM{new(countingFSM), &logs.unsynced}).Apply(&raft.Log{Index: 1}); err == nil || len(failures) != 1 {
 			t.Error(err, len(failures))
 		}
 		if err := logs.StoreLogs(testLogs(2, 2)); !errors.Is(err, failure.ErrStorage) {
@@ -98,7 +98,7 @@ func TestFlushHangs(t *testing.T) {
 		}
 		store.flushes <- nil
 		synctest.Wait()
-		if at := logs.flushing.bound(1); at != 0 {
+		if at := logs.unsynced.bound(1); at != 0 {
 			t.Error("it counts after it was given up")
 		}
 	})
@@ -110,7 +110,7 @@ func TestLeaderNeedNotStore(t *testing.T) {
 		store := &lazyStore{fakeStore: newFakeStore(), flushes: make(chan error)}
 		logs, _ := newFailStop(store, time.Hour)
 		logs.votes, logs.role = store, leading
-		f, machine := &logs.flushing, new(countingFSM)
+		f, machine := &logs.unsynced, new(countingFSM)
 		entries := testLogs(1, 3)
 		for _, e := range entries {
 			e.Term = 2

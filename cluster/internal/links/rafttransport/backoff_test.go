@@ -70,7 +70,7 @@ func TestMemberComesBack(t *testing.T) {
 		if err := send(heartbeatOf("a", 7)); err != nil {
 			t.Fatal(err)
 		}
-		if err := <-second; !errors.Is(err, errBack) {
+		if err := <-second; !errors.Is(err, errReconnected) {
 			t.Errorf("after a heartbeat was answered: %v, want a new attempt", err)
 		}
 		if err := send(entries); err != nil {
@@ -88,7 +88,7 @@ func TestMemberComesBack(t *testing.T) {
 		waits := attempt()
 		synctest.Wait()
 		ended := a.Hurry(placeOf("b").Server())
-		if err := <-waits; !errors.Is(err, errBack) {
+		if err := <-waits; !errors.Is(err, errReconnected) {
 			t.Fatal(err)
 		}
 		for _, then := range []func(){func() {}, ended, func() { last.Add(1) }} {
@@ -103,7 +103,7 @@ func TestMemberComesBack(t *testing.T) {
 		if waits = attempt(); isOver(waits) {
 			t.Error("the transfer has ended, and an attempt does not wait")
 		}
-		a.layer.note(placeOf("b").Server(), (*followerState).release)
+		a.layer.update(placeOf("b").Server(), (*followerState).release)
 		<-waits
 
 		// Who no longer leads stops waiting, and so does a leader whose member was removed.

@@ -43,21 +43,21 @@ func TestFormationWithTooManyFounders(t *testing.T) {
 		{"nobody to ask", 1, false, nil, nil, nil, true, ""},
 		{"nobody but itself", 1, false, []string{testPlace("n3")}, nil, nil, true, ""},
 		{"itself under another name", 1, false, []string{seat2}, map[string]seedState{seat2: answered("n3")}, nil, true, ""},
-		{"not asked yet", 1, false, []string{seat2}, nil, nil, false, "nobody answers at " + seat2},
-		{"not asked yet, and told to found alone", 1, true, []string{seat2}, nil, nil, false, "nobody answers"},
+		{"not asked yet", 1, false, []string{seat2}, nil, nil, false, "no response from " + seat2},
+		{"not asked yet, and told to found alone", 1, true, []string{seat2}, nil, nil, false, "no response from"},
 		{"silent", 1, false, []string{seat2}, map[string]seedState{seat2: {silent: 1}}, nil, false, "bootstrap-alone"},
 		{"silent, and told to found alone", 1, true, []string{seat2}, map[string]seedState{seat2: {silent: 1}}, nil, true, ""},
-		{"one address of a name is silent", 1, false, []string{seat2}, map[string]seedState{seat2: {nodes: []member.Ref{testRef("n3")}, silent: 1}}, nil, false, "nobody answers"},
+		{"one address of a name is silent", 1, false, []string{seat2}, map[string]seedState{seat2: {nodes: []member.Ref{testRef("n3")}, silent: 1}}, nil, false, "no response from"},
 		{"another founder", 1, false, []string{seat2}, map[string]seedState{seat2: answered("n2")}, []peers.Report{testReport("n2", "")}, false, "n2 at " + seat2 + " expects 3"},
 		{"another founder, and told to found alone", 1, true, []string{seat2}, map[string]seedState{seat2: answered("n2")}, []peers.Report{testReport("n2", "")}, false, "expects 3"},
 		{"another founder of whom somebody else told", 1, false, nil, nil, []peers.Report{testReport("n2", "")}, false, "expects 3"},
 		{"who waits to be added", 1, false, []string{seat2}, map[string]seedState{seat2: answered("n2")}, []peers.Report{waits}, true, ""},
 		{"a cluster", 1, true, []string{seat2}, map[string]seedState{seat2: answered("n2")}, []peers.Report{founded}, false, "is in cluster"},
-		{"who answered once and is not heard any more", 1, false, []string{seat2}, map[string]seedState{seat2: answered("n2")}, nil, false, "nobody answers"},
+		{"who answered once and is not heard any more", 1, false, []string{seat2}, map[string]seedState{seat2: answered("n2")}, nil, false, "no response from"},
 		{"two of three", 2, false, []string{seat2, seat4}, map[string]seedState{seat2: answered("n2")}, []peers.Report{testReport("n2", "n3")}, true, ""},
-		{"two of four", 2, false, []string{seat2, seat4, "x:1"}, map[string]seedState{seat2: answered("n2")}, []peers.Report{testReport("n2", "n3")}, false, "4 nodes could found a cluster"},
-		{"two of four behind one name", 2, false, []string{"lockd:1"}, map[string]seedState{"lockd:1": behind(4, 2, "n2", "n3")}, []peers.Report{testReport("n2", "n3")}, false, "4 nodes could found a cluster"},
-		{"two of four behind one name, one of them is heard at another address", 2, false, []string{"lockd:1"}, map[string]seedState{"lockd:1": behind(4, 3, "n3")}, []peers.Report{testReport("n2", "n3")}, false, "4 nodes could found a cluster"},
+		{"two of four", 2, false, []string{seat2, seat4, "x:1"}, map[string]seedState{seat2: answered("n2")}, []peers.Report{testReport("n2", "n3")}, false, "4 nodes could bootstrap"},
+		{"two of four behind one name", 2, false, []string{"lockd:1"}, map[string]seedState{"lockd:1": behind(4, 2, "n2", "n3")}, []peers.Report{testReport("n2", "n3")}, false, "4 nodes could bootstrap"},
+		{"two of four behind one name, one of them is heard at another address", 2, false, []string{"lockd:1"}, map[string]seedState{"lockd:1": behind(4, 3, "n3")}, []peers.Report{testReport("n2", "n3")}, false, "4 nodes could bootstrap"},
 		{"two behind one name, with second addresses that nobody serves", 2, false, []string{"lockd:1"}, map[string]seedState{"lockd:1": behind(2, 2, "n2", "n3")}, []peers.Report{testReport("n2", "n3")}, true, ""},
 		{"two behind a second name that is of use elsewhere", 2, false, []string{seat2, "lockd:1"}, map[string]seedState{seat2: answered("n2"), "lockd:1": behind(2, 2)}, []peers.Report{testReport("n2", "n3")}, true, ""},
 	} {
@@ -69,7 +69,7 @@ func TestFormationWithTooManyFounders(t *testing.T) {
 			f := testFormation("n3", promised)
 			f.expect, f.alone, f.join = tc.expect, tc.alone, tc.join
 			for address, s := range tc.seats {
-				f.seedAnswered(address, s)
+				f.recordSeed(address, s)
 			}
 			for _, r := range tc.heard {
 				if tc.expect > 1 {
@@ -109,7 +109,7 @@ func TestFormationRemembersSilentFounders(t *testing.T) {
 	if next, _ := f.step(later); next.Promised != (member.Ref{}) {
 		t.Errorf("proposes, and n3 and n4 may too: %+v", next)
 	}
-	if says := f.waitingFor(later); !strings.Contains(says, "nobody answers at "+testPlace("n3")) {
+	if says := f.waitingFor(later); !strings.Contains(says, "no response from "+testPlace("n3")) {
 		t.Errorf("says %q", says)
 	}
 	waits := testReport("n3", "")
@@ -133,7 +133,7 @@ func TestClustersOfOneAreRefused(t *testing.T) {
 		nodes = append(nodes, startNode(t, configs[i], nodeTweaks{}))
 	}
 	for _, n := range nodes {
-		untilStatus(t, n, "3 nodes could found")
+		untilStatus(t, n, "3 nodes could bootstrap")
 		untilStatus(t, n, "the same bootstrap-expect")
 	}
 	if slices.ContainsFunc(nodes, func(n *testNode) bool { return n.me.Record().InUse() }) {
@@ -165,7 +165,7 @@ func TestNodesOfAName(t *testing.T) {
 		{[]string{"10.0.0.1:1", "[fd00::1]:1"}, 1},
 		{[]string{"10.0.0.1:1", "[fd00::1]:1", "[fd00::2]:1", "[fd00::3]:1"}, 3},
 	} {
-		if got := sizeOf(c.places); got != c.want {
+		if got := countNodes(c.places); got != c.want {
 			t.Errorf("%v: %d nodes, want %d", c.places, got, c.want)
 		}
 	}

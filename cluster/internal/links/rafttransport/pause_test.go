@@ -28,14 +28,14 @@ func TestOldTakeover(t *testing.T) {
 		ask := func() error {
 			return a.TimeoutNow(placeOf("b").Server(), b.LocalAddr(), &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3}}, new(raft.TimeoutNowResponse))
 		}
-		time.Sleep(b.stalls.patience)
+		time.Sleep(b.pauses.threshold)
 		if err := ask(); err != nil {
 			t.Fatal(err)
 		}
 		// As after SIGSTOP and SIGCONT: the process last ran long ago.
-		b.stalls.looked.Store(int64(time.Since(b.stalls.start) - 2*b.stalls.patience))
-		clustertest.WantError(t, ask(), "has stood still")
-		time.Sleep(2 * b.stalls.patience)
+		b.pauses.checked.Store(int64(time.Since(b.pauses.start) - 2*b.pauses.threshold))
+		clustertest.WantError(t, ask(), "was paused")
+		time.Sleep(2 * b.pauses.threshold)
 		if err := ask(); err != nil {
 			t.Errorf("later: %v", err)
 		}

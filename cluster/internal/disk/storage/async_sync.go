@@ -1,0 +1,124 @@
+package storage
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// An asyncSync tracks a leader's entries that are written but not yet fsynced.
+//
+// In hashicorp/raft, a leader fsyncs an entry before sending it to its followers, which then fsync
+// it too. Here a leader's append returns once the entry is written, and its fsync runs in parallel
+// with the followers'. Raft therefore counts the entry as stored locally too early. This is safe
+// because, until the fsync completes, this node:
+//
+//  1. neither applies these entries (so no client gets a response) nor reports them as committed
+//     to other nodes (await, bound). The exception is an entry that a quorum has stored without
+//     this node: it is committed, however slow the local disk is (storedByOthers);
+//  2. neither changes its term nor votes (writeVote). Following another leader requires a higher
+//     term, so by then the whole log is durable;
+//  3. writes no other entry, so a power failure leaves at most one torn write;
+//  4. has unsynced entries only from its own term: a term's first entry, which commits entries
+//     from earlier terms (Ongaro's thesis, figure 3.7), is fsynced synchronously;
+//  5. starts no membership change, since Raft allows the next one as soon as it considers the
+//     previous one committed.
+//
+// So only commands are fsynced asynchronously. If an fsync fails or hangs, the node stops, and
+// these entries never count.
+type asyncSync struct {
+	mu      sync.Mutex    // guards the fields below
+	first   uint64        // the first unsynced entry, or 0
+	term    uint64        // the term of all unsynced entries
+	others  uint64        // the last of them that a quorum has without this node, or 0
+	failed  bool          // the storage has failed, so unsynced entries stay unsynced
+	changed chan struct{} // closed on any change; nil if all is synced or the storage has failed
+}
+
+// canDeferSync reports whether the entries can be fsynced asynchronously.
+func canDeferSync(entries []*raft.Log) bool {
+	return !slices.ContainsFunc(entries, func(e *raft.Log) bool { return e.Type != raft.LogCommand })
+}
+
+// storeLazily returns once the entries are written, and fsyncs them in the background.
+func (f *failStop) storeLazily(entries []*raft.Log) error {
+	began := time.Now()
+	if err := f.writeLog("append to the log", func() error { return f.log.Append(entries) }); err != nil {
+		return err
+	}
+	f.unsynced.begin(entries[0])
+	go func() {
+		f.unsynced.end(f.writeLog("fsync the log", f.log.Sync))
+		f.measure(began)
+	}()
+	return nil
+}
+
+// begin records that the entries starting at first are unsynced until end is called.
+func (f *asyncSync) begin(first *raft.Log) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.first, f.term, f.others, f.changed = first.Index, first.Term, 0, make(chan struct{})
+}
+
+// storedByOthers records that the leader of term knows that a quorum has stored the entries up to
+// index without this node.
+func (f *asyncSync) storedByOthers(term, index uint64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.changed != nil && term == f.term && index >= f.first && index > f.others {
+		f.others = index
+		close(f.changed)
+		f.changed = make(chan struct{})
+	}
+}
+
+// end is called with the result of the fsync, or with an error when the storage fails.
+func (f *asyncSync) end(err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.failed = f.failed || err != nil; !f.failed {
+		f.first = 0
+	}
+	if f.changed != nil {
+		close(f.changed)
+		f.changed = nil
+	}
+}
+
+// awaitStored is like await, but does not wait for entries that a quorum has without this node.
+func (f *asyncSync) awaitStored(index uint64) bool {
+	return f.awaitUntil(func() bool { return f.first == 0 || index < f.first || index <= f.others })
+}
+
+// await waits until the entries up to index are fsynced. It returns false if the storage fails
+// first.
+func (f *asyncSync) await(index uint64) bool {
+	return f.awaitUntil(func() bool { return f.first == 0 || index < f.first })
+}
+
+// awaitUntil waits until done returns true or the storage fails. It calls done with mu held.
+func (f *asyncSync) awaitUntil(done func() bool) bool {
+	for {
+		f.mu.Lock()
+		now, failed, over := done(), f.failed, f.changed
+		f.mu.Unlock()
+		if now || failed {
+			return now
+		}
+		<-over
+	}
+}
+
+// bound lowers Raft's commit index to exclude entries whose quorum depends on this node's pending
+// fsync.
+func (f *asyncSync) bound(committed uint64) uint64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.first > 0 {
+		return min(committed, max(f.others, f.first-1))
+	}
+	return committed
+}
