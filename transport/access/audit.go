@@ -152,7 +152,7 @@ func (a *Audit) run() {
 				}
 			}
 			if time.Since(second) >= time.Second {
-				second, lines = time.Now(), 0
+				second, lines = time.Now(), 1
 			}
 			a.write(l)
 		case <-a.stop:

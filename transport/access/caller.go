@@ -108,10 +108,7 @@ func (c *Caller) decide() *decision {
 	d := &decision{policy: policy}
 	switch {
 	case policy == nil:
-		d.identity = &Identity{}
-		if len(c.names) > 0 {
-			d.identity.Name = cmp.Or(c.names...)
-		}
+		d.identity = &Identity{Name: cmp.Or(c.names...)}
 		if !c.secure || len(c.names) > 0 || c.proven {
 			d.identity.rules = everything()
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
+	"github.com/lockd-io/lockd/transport/usage"
 )
 
 // openGuard returns a guard with a policy, or without one if policy is empty.
@@ -56,14 +57,19 @@ func TestPolicyChanges(t *testing.T) {
 		if may() {
 			t.Error("ops may acquire")
 		}
+		hash := g.PolicyHash()
 		write(strings.ReplaceAll(sample, "[read, admin]", "[read, acquire, admin]"))
-		if !may() {
-			t.Error("the new policy does not let ops acquire")
+		if !may() || g.PolicyHash() == hash || g.Failure() != nil {
+			t.Errorf("new policy: ops may acquire: %t, hash %q, failure %v", may(), g.PolicyHash(), g.Failure())
 		}
+		hash = g.PolicyHash()
 		for _, bad := range []string{sample[:len(sample)/2], "", "identities: 1\n"} {
 			write(bad)
 			if said := log.Take(); !may() || !strings.Contains(said, "level=ERROR") {
 				t.Errorf("the policy %q has taken effect, or nothing was said:\n%s", bad, said)
+			}
+			if g.PolicyHash() != hash || g.Failure() == nil {
+				t.Errorf("policy %q: hash %q, failure %v", bad, g.PolicyHash(), g.Failure())
 			}
 		}
 		if err := os.Remove(file); err != nil {
@@ -74,6 +80,24 @@ func TestPolicyChanges(t *testing.T) {
 			t.Errorf("after the file was removed:\n%s", said)
 		}
 	})
+}
+
+func TestGuardWithoutPolicy(t *testing.T) {
+	if g := openGuard(t, ""); g.PolicyHash() != "" || g.Failure() != nil {
+		t.Errorf("hash %q, failure %v", g.PolicyHash(), g.Failure())
+	}
+}
+
+func TestRank(t *testing.T) {
+	g := openGuard(t, "")
+	for action, want := range map[string]usage.Rank{
+		"renew": usage.Urgent, "GET /v1/events": usage.Ordinary, "unknown": usage.Ordinary,
+		"POST /v1/leader": usage.Operator, "GET /metrics": usage.Operator,
+	} {
+		if got := g.Rank(action); got != want {
+			t.Errorf("%s has rank %v, want %v", action, got, want)
+		}
+	}
 }
 
 // auditLines reads an audit log.

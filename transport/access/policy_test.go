@@ -44,6 +44,7 @@ func TestPolicy(t *testing.T) {
 		{app, Acquire, "app", true}, {app, Acquire, "ap", false}, {app, Acquire, "apple", false}, {app, Acquire, "", false},
 		{app, Read, "logs", true}, {app, Read, "logs2", true}, {app, Acquire, "logs", false}, {app, Read, "log", false},
 		{app, Read, "public/x", true}, {app, Acquire, "public/x", false}, {p.anyone, Read, "public/x", true}, {p.anyone, Read, "app/x", false},
+		{app, Acquire | Read, "logs", false}, {ops, Read | Release, "anything", false}, // only some of the rights
 		{ops, Read, "anything", true}, {ops, Acquire, "anything", false}, {ops, Admin, "", true}, {ops, Read, "", true},
 	} {
 		if got := c.who.May(c.rights, c.name); got != c.may {
@@ -62,6 +63,9 @@ func TestPolicy(t *testing.T) {
 		if got := c.who.MayAll(Read, c.from, c.to); got != c.may {
 			t.Errorf("%q may read from %q to %q: %t", c.who.Name, c.from, c.to, got)
 		}
+	}
+	if app.MayAll(Acquire|Read, "logs", "logt") || !app.MayAll(Acquire|Release, "app/", "app0") {
+		t.Error("a range needs all the rights, from any rules that cover it")
 	}
 	if got := after("a\xff"); got != "b" {
 		t.Errorf("after a, ff: %q", got)
@@ -90,7 +94,7 @@ func TestParseErrors(t *testing.T) {
 		{one("") + "  - name: a\n    certificates: [a]\n", `line 5: duplicate identity name "a"`},
 		{one("") + "  - name: b\n    tokens: [" + hash + "]\n", `line 6: this token already belongs to "a"`},
 		{one("certificates: [c, c]"), `line 4: the certificate "c" already belongs to "a"`},
-		{"identities:\n  - name: a\n    tokens: [lockd_SECRET]\n", "line 3: a token must be given as its SHA-256"},
+		{"identities:\n  - name: a\n    tokens: [lockd_SECRET]\n", "line 3: a token must be given as its SHA-256, 64 hexadecimal digits"},
 		{one("rules: [{rights: [read]}]"), "line 4: a rule needs a prefix"},
 		{one("rules: [{prefix: , rights: [read]}]"), "line 4: a rule needs a prefix"},
 		{one(`rules: [{prefix: ""}]`), "line 4: a rule needs rights"},
@@ -107,8 +111,32 @@ func TestParseErrors(t *testing.T) {
 			t.Errorf("%q:\n%v\nwant %s", c.text, err, c.want)
 		}
 	}
-	if _, err := Parse([]byte(one("") + "    rules:\n" + strings.Repeat(`      - {prefix: x, rights: [read]}`+"\n", rulesMax+1))); err == nil {
-		t.Error("too many rules were accepted")
+	if _, err := Parse([]byte("anyone: []\n")); err == nil || strings.Contains(err.Error(), "line") {
+		t.Errorf("a problem without a line: %v", err)
+	}
+}
+
+// A policy may reach each limit, but not exceed it.
+func TestPolicyLimits(t *testing.T) {
+	identity := func(name string, rules int) string {
+		return "identities:\n  - name: " + name + "\n    certificates: [c]\n    rules:\n" +
+			strings.Repeat("      - {prefix: x, rights: [read]}\n", rules)
+	}
+	for _, c := range []struct {
+		limit int
+		text  func(n int) string
+		want  string
+	}{
+		{rulesMax, func(n int) string { return identity("a", n) }, "at most 256"},
+		{fsm.IdentitySizeMax, func(n int) string { return identity(strings.Repeat("a", n), 1) }, "is limited to"},
+		{policySizeMax, func(n int) string { return strings.Repeat("#", n) }, "exceeds"},
+	} {
+		for _, n := range []int{c.limit, c.limit + 1} {
+			_, err := Parse([]byte(c.text(n)))
+			if got := err != nil && strings.Contains(err.Error(), c.want); got != (n > c.limit) {
+				t.Errorf("%d, with a limit of %d: %v", n, c.limit, err)
+			}
+		}
 	}
 }
 

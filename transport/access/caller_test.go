@@ -1,0 +1,108 @@
+package access
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// sampleCallers returns clients of the sample policy. The stranger's token is invalid.
+func sampleCallers(t *testing.T) (app, ops, anyone, stranger *Caller) {
+	anyone = openGuard(t, sample).Anonymous("test")
+	return anyone.With("new"), anyone.With("ops"), anyone, anyone.With("wrong")
+}
+
+func TestChecks(t *testing.T) {
+	app, ops, anyone, stranger := sampleCallers(t)
+	const leases, get = "/etcdserverpb.Lease/LeaseLeases", "/etcdserverpb.KV/Range"
+	for i, c := range []struct {
+		err  error
+		want string // the denial; "" if allowed
+	}{
+		{stranger.Check("release"), ""},
+		{anyone.Check("renew"), ""},
+		{stranger.Check("renew"), "this token is not in the node's policy"},
+		{app.Check("open"), ""},
+		{ops.Check("open"), "ops needs the right to acquire names"},
+		{ops.Check("acquire"), "ops needs the right to acquire names"},
+		{ops.CheckCommand(&fsm.Command{Op: fsm.OpAcquire}), "ops needs the right to acquire names"},
+		{ops.Check(leases), ""},
+		{app.Check(leases), "app needs the right to read all names"},
+		{ops.Check("POST /v1/leader"), ""},
+		{app.Check("POST /v1/leader"), "app needs the right to administer the cluster"},
+		{app.CheckAs("login", "acquire", "app/x"), ""},
+		{app.CheckAs("login", "acquire", "x"), `app needs the right to acquire "x"`},
+		{app.CheckPrefix(get, "app/"), ""},
+		{app.CheckPrefix(get, "app"), `app needs the right to read all names that begin with "app"`},
+		{app.CheckPrefix(get, ""), "app needs the right to read all names"},
+		{app.CheckRange(get, "", "b"), `app needs the right to read all names from "" to "b"`},
+		{app.CheckRange(get, "a", afterAll), `app needs the right to read all names from "a" to "\x00"`},
+	} {
+		if c.want == "" && c.err == nil {
+			continue
+		}
+		if fmt.Sprint(c.err) != c.want || !errors.Is(c.err, backend.ErrForbidden) {
+			t.Errorf("case %d: got %v, want %q", i, c.err, c.want)
+		}
+	}
+	for i, err := range []error{
+		ops.Check("new"), ops.CheckAs("login", "new"), ops.CheckPrefix("new", ""),
+		ops.CheckCommand(&fsm.Command{Op: fsm.OpTakeover}),
+	} {
+		if !errors.Is(err, backend.ErrUnsupported) {
+			t.Errorf("unlisted action %d: %v", i, err)
+		}
+	}
+	for who, want := range map[*Caller]bool{anyone: true, ops: false} {
+		denied, _ := errors.AsType[*Denied](who.Check("open"))
+		if denied.Unknown() != want || strings.HasSuffix(denied.Error(), WhoAreYou) != want {
+			t.Errorf("%v: anonymous: %t", denied, denied.Unknown())
+		}
+	}
+}
+
+func TestPredicates(t *testing.T) {
+	app, _, anyone, stranger := sampleCallers(t)
+	for i, c := range [][2]bool{ // got, want
+		{anyone.Known(), true}, {stranger.Known(), false},
+		{app.MayDo("acquire", "app/x"), true}, {app.MayDo("acquire", "x"), false}, {app.MayDo("new", "app/x"), false},
+		{app.Owns("app"), true}, {app.Owns("ops"), false}, {anyone.Owns(""), false},
+		{openGuard(t, "").Anonymous("test").Owns("app"), true},
+	} {
+		if c[0] != c[1] {
+			t.Errorf("case %d: got %t", i, c[0])
+		}
+	}
+}
+
+// Every acquire is checked, so an allowed one must not allocate, however many names it has.
+func TestCheckCommandDoesNotAllocate(t *testing.T) {
+	app, _, _, _ := sampleCallers(t)
+	c := fsm.Command{Op: fsm.OpAcquire, Specs: slices.Repeat([]fsm.LockSpec{{Name: "app/x"}}, 8)}
+	if n := testing.AllocsPerRun(10, func() { _ = app.CheckCommand(&c) }); n > 0 {
+		t.Errorf("%v allocations", n)
+	}
+}
+
+// Deadlock cycles and wait chains reveal only the locks that the client may read.
+func TestRedact(t *testing.T) {
+	app, _, _, _ := sampleCallers(t)
+	links := []fsm.Link{{Name: "app/x", Since: 1}, {Name: "secret", Blocker: fsm.Party{Owner: "o"}, Waits: true}}
+	want := []fsm.Link{links[0], {Waits: true}}
+	body := fsm.EncodeLinks(links)
+	if got := app.Redact(fsm.Result{Status: fsm.StatusDeadlock, Body: body}); got.Body != fsm.EncodeLinks(want) {
+		t.Errorf("cycle: %q", got.Body)
+	}
+	if got := app.Redact(fsm.Result{Status: fsm.StatusOK, Body: body}); got.Body != body {
+		t.Errorf("another result was changed to %q", got.Body)
+	}
+	if app.RedactLocks([]fsm.LockView{{WaitChain: links}}); !reflect.DeepEqual(links, want) {
+		t.Errorf("wait chain: %+v", links)
+	}
+}

@@ -1,0 +1,98 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+)
+
+func TestCallerOf(t *testing.T) {
+	g := openGuard(t, sample)
+	for _, c := range []struct {
+		metadata []string
+		want     string
+	}{
+		{nil, ""},
+		{[]string{"authorization", "Bearer ops"}, "ops"},
+		{[]string{"authorization", "bearer "}, ""}, // no token, rather than an invalid one
+		{[]string{"token", "ops"}, "ops"},
+		{[]string{"token", "ops", "authorization", "new"}, "app"},
+	} {
+		who := g.CallerOf(metadata.NewIncomingContext(t.Context(), metadata.Pairs(c.metadata...)))
+		if who.Identity() != c.want || !who.Known() || g.CallerOf(who.Context(t.Context())) != who {
+			t.Errorf("%q: identity %q, known: %t", c.metadata, who.Identity(), who.Known())
+		}
+	}
+}
+
+// A fakeStream returns err for each message.
+type fakeStream struct {
+	grpc.ServerStream
+	err error
+}
+
+func (fakeStream) Context() context.Context { return context.Background() }
+func (s fakeStream) RecvMsg(any) error      { return s.err }
+
+// Each kind of call passes the gate once before it runs, and reports its outcome afterwards.
+func TestGuarded(t *testing.T) {
+	failure := status.Error(codes.Internal, "failed")
+	for _, c := range []struct {
+		decode, gate, handler error
+		audited               bool
+		unary, server, client string
+	}{
+		{nil, nil, nil, false, "/S/U(r) run", "/S/S(r) run", "/S/C(<nil>) run"},
+		{nil, nil, nil, true, "/S/U(r) run effect:<nil>", "/S/S(r) run :<nil>", "/S/C(<nil>) run :<nil>"},
+		{nil, nil, failure, true, "/S/U(r) run effect:failed", "/S/S(r) run :failed", "/S/C(<nil>) run :failed"},
+		{nil, failure, nil, false, "/S/U(r)", "/S/S(r)", "/S/C(<nil>)"},
+		{failure, nil, nil, false, "", "", "/S/C(<nil>)"},
+	} {
+		var steps []string
+		serve := func(ctx context.Context, decode func(any) error) error {
+			if err := decode("r"); err != nil {
+				return err
+			}
+			steps = append(steps, "run")
+			SetEffect(ctx, "effect")
+			return c.handler
+		}
+		unary := func(_ any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
+			return nil, serve(ctx, decode)
+		}
+		streaming := func(_ any, s grpc.ServerStream) error { return serve(s.Context(), s.RecvMsg) }
+		service := Guarded(grpc.ServiceDesc{
+			ServiceName: "S",
+			Methods:     []grpc.MethodDesc{{MethodName: "U", Handler: unary}},
+			Streams: []grpc.StreamDesc{
+				{StreamName: "S", Handler: streaming}, {StreamName: "C", Handler: streaming, ClientStreams: true},
+			},
+		}, func(_ context.Context, method string, request any) (done Done, _ error) {
+			steps = append(steps, fmt.Sprintf("%s(%v)", method, request))
+			if c.audited {
+				done = func(effect string, err error) { steps = append(steps, fmt.Sprint(effect, ":", err)) }
+			}
+			return done, c.gate
+		})
+		check := func(err error, want string) {
+			t.Helper()
+			if got := strings.Join(steps, " "); got != want || !errors.Is(err, cmp.Or(c.decode, c.gate, c.handler)) {
+				t.Errorf("got %q and %v, want %q", got, err, want)
+			}
+			steps = nil
+		}
+		stream := fakeStream{err: c.decode}
+		_, err := service.Methods[0].Handler(nil, t.Context(), stream.RecvMsg, nil)
+		check(err, c.unary)
+		check(service.Streams[0].Handler(nil, stream), c.server)
+		check(service.Streams[1].Handler(nil, stream), c.client)
+	}
+}
