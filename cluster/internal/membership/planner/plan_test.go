@@ -2,6 +2,7 @@ package planner
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -70,6 +71,7 @@ func TestPlan(t *testing.T) {
 		{"n1* n2 n3", replace("n3", "n3"), "is alive: stop it"},
 		{"n1* n2 n3", replace("n1", "n4"), "join n4, catch_up n4, promote n4, transfer , remove n1"},
 		{"n1* n2 n3-", replace("n3", "n4"), "join n4, remove n3"},
+		{"n1* n2 n3!- n4-", replace("n3", "n4"), "remove n3"}, // it was interrupted
 		{"n1* n2 n3", replace("n9", "n4"), "no member is named"},
 		{"n1* n2 n4-", replace("n3", "n4"), "add n4 to complete the change"}, // it was interrupted
 		{"n1* n2 n3", change("dissolve", "n1"), "unknown membership change"},
@@ -149,5 +151,30 @@ func TestJoinTakesNoPlace(t *testing.T) {
 	step := Step{Action: Join, ID: "n2", Address: "elsewhere:1"}
 	if now := cluster("n1* n2 n3"); step.Done(now) || !errors.Is(step.Check(now), backend.ErrRefused) {
 		t.Errorf("%v: %v", step, step.Check(now))
+	}
+}
+
+func TestMembersAreLimited(t *testing.T) {
+	now := make(Nodes, member.Max)
+	for _, action := range []Action{Join, Bootstrap} {
+		s := Step{Action: action, ID: "n", Address: "n:1"}
+		if last, extra := s.Check(now[1:]), s.Check(now); last != nil || !errors.Is(extra, backend.ErrRefused) {
+			t.Errorf("%s: the last member: %v; one more: %v", action, last, extra)
+		}
+	}
+}
+
+// A step changes only its target, even if that is the first member.
+func TestAfter(t *testing.T) {
+	for _, c := range []struct {
+		action    Action
+		now, want string
+	}{
+		{Remove, "n1 n2*", "n2*"}, {Remove, "n2*", "n2*"}, {Transfer, "n1 n2*", "n1* n2"},
+		{Promote, "n1- n2*", "n1 n2*"}, {Demote, "n1 n2*", "n1- n2*"}, {CatchUp, "n1 n2*", "n1 n2*"},
+	} {
+		if got := (Step{Action: c.action, ID: "n1"}).After(cluster(c.now)); !slices.Equal(got, cluster(c.want)) {
+			t.Errorf("%s n1 in %s: got %v, want %s", c.action, c.now, got, c.want)
+		}
 	}
 }
