@@ -1,11 +1,9 @@
 package machine
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
@@ -37,19 +35,11 @@ func TestChangesOfAnInstalledState(t *testing.T) {
 	if all, err := early.Next(t.Context(), make([]fsm.Change, 0, 10)); err != nil || len(all) != 6 || all[0].Name != "n2" || all[5].Index != 4 {
 		t.Errorf("%+v, %v", all, err)
 	}
-	var sink discard
-	if frozen, err := m.Snapshot(); err != nil {
-		t.Fatal(err)
-	} else if err := frozen.Persist(&sink); err != nil {
-		t.Fatal(err)
-	}
 	late, err := other.Changes.Follow(0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := other.Restore(io.NopCloser(bytes.NewReader(sink.Bytes()))); err != nil {
-		t.Fatal(err)
-	}
+	other.installSnapshotOf(m)
 	now, cancel := context.WithCancel(t.Context())
 	cancel() // so that it does not block
 	if _, err := late.Next(now, nil); !errors.Is(err, lockapi.ErrTooLate) {
@@ -62,7 +52,6 @@ func TestChangesOfAnInstalledState(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	other.index = m.index
 	other.acquireAndRelease(2)
 	if all, err := next.Next(t.Context(), nil); err != nil || len(all) != 2 || all[0].Index != 5 {
 		t.Errorf("%+v, %v", all, err)

@@ -3,8 +3,11 @@ package machine
 import (
 	"context"
 	"errors"
+	"io"
+	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -59,6 +62,52 @@ func TestDigests(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				labelled(t, c.labels).want(c.name, c.stopped, nil)
 			})
+		})
+	}
+}
+
+// A node digests its state once per interval and keeps the latest digests, unless it is alone.
+func TestDigestsAreKept(t *testing.T) {
+	for _, ids := range [][]string{{"a"}, {"a", "b"}} {
+		synctest.Test(t, func(t *testing.T) {
+			m := newTestMachine(t)
+			m.DigestEvery = 3
+			go m.Audit(t.Context(), Voters{
+				Self: "a", IDs: func() []string { return ids },
+				Digest: func(context.Context, string, fsm.Index) (uint64, error) { return 0, io.EOF },
+			})
+			const entries = 3 * (digestsKept + 1)
+			for range entries {
+				m.run(fsm.Check{})
+				synctest.Wait()
+			}
+			for i := range fsm.Index(entries + 1) {
+				if _, known := m.DigestAt(i); known != (len(ids) > 1 && i%3 == 0 && i > 3) {
+					t.Errorf("voters %v: has a digest at %d: %t", ids, i, known)
+				}
+			}
+		})
+	}
+}
+
+// Without a quorum, an audit gives up after a few rounds, and logs only if digests differ.
+func TestAuditWithoutQuorum(t *testing.T) {
+	for digest, want := range map[uint64]bool{1: false, 2: true} {
+		synctest.Test(t, func(t *testing.T) {
+			m, log, asked := newTestMachine(t), new(strings.Builder), map[string]int{}
+			m.Logger = slog.New(slog.NewTextHandler(log, nil))
+			m.audit(t.Context(), Voters{
+				Self: "a", IDs: func() []string { return []string{"a", "b", "c", "d"} },
+				Digest: func(_ context.Context, voter string, _ fsm.Index) (uint64, error) {
+					if asked[voter]++; voter != "b" {
+						return 0, io.EOF
+					}
+					return digest, nil
+				},
+			}, fsm.Check{Index: 1, Hash: 1})
+			if asked["b"] != 1 || asked["c"] != digestRounds || m.failure != nil || log.Len() > 0 != want {
+				t.Errorf("digest %d: asked %v, failure %v, logged %q", digest, asked, m.failure, log)
+			}
 		})
 	}
 }

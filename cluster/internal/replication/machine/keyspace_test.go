@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/keyspace"
@@ -70,6 +71,59 @@ func TestKeyspaceEventsOfOneRevision(t *testing.T) {
 	put("x")
 	events, err := m.KeyspaceEvents(t.Context(), 1, nil)
 	if err != nil || len(events) != 256+1 { // entries wait until they are read
-		t.Errorf("%d changes: %v", len(events), err)
+		t.Fatalf("%d changes: %v", len(events), err)
+	}
+	if events, err = m.KeyspaceEvents(t.Context(), events[1].Revision, nil); err != nil || len(events) != 256 {
+		t.Errorf("%d changes from the second revision on: %v", len(events), err)
+	}
+}
+
+// A waiting watcher wakes for a new key, and for a restored backup, which discards the history.
+func TestKeyspaceWatcherWakes(t *testing.T) {
+	put := keyspace.Request{Kind: keyspace.Transact}
+	put.Txn.Then = []keyspace.Op{{Kind: keyspace.Put, Interval: keyspace.Interval{Key: "k"}}}
+	for _, c := range []struct {
+		command fsm.Command
+		events  int
+		err     error
+	}{
+		{fsm.Command{
+			Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: 1, Mark: 1,
+			Body: string(fsm.AppendKeyspaceRequest(nil, &put)),
+		}, 1, nil},
+		{fsm.Command{Op: fsm.OpRecover, Nonce: fsm.Nonce{Hi: 1}, Past: &fsm.Past{Epoch: 9}}, 0, keyspace.ErrCompacted},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m := newTestMachine(t)
+			m.run(fsm.Check{}, openCommand(1))
+			go func() {
+				synctest.Wait()
+				idle := m.keysChanged.wait()
+				if m.run(fsm.Check{}, openCommand(2)); m.keysChanged.wait() != idle {
+					t.Error("an entry without key changes woke the watchers")
+				}
+				m.run(fsm.Check{}, c.command)
+			}()
+			events, err := m.KeyspaceEvents(t.Context(), 1, make([]*keyspace.Event, eventBatchMax))
+			if n := len(events) - eventBatchMax; n != c.events || !errors.Is(err, c.err) {
+				t.Errorf("%v: %d events, %v", c.command.Op, n, err)
+			}
+		})
+	}
+}
+
+// While a lost cluster's clients might still hold locks, no etcd client is first in its queue.
+func TestGracePeriod(t *testing.T) {
+	m := newTestMachine(t)
+	m.run(fsm.Check{}, fsm.Command{Op: fsm.OpRecover, Nonce: fsm.Nonce{Hi: 1}, Past: &fsm.Past{Epoch: 9}, MaxHold: 2})
+	for _, want := range []bool{true, true, false} { // each entry takes one unit of time
+		_, _, none := m.NoneCreatedUntil(m.KeyspaceRevision(), keyspace.Interval{Key: "n/", End: "n0"})
+		if m.InGracePeriod() != want || none == want {
+			t.Errorf("at %d: grace period: %t, first: %t", m.Facts().Now, m.InGracePeriod(), none)
+		}
+		m.run(fsm.Check{})
+	}
+	if newTestMachine(t).InGracePeriod() {
+		t.Error("a new machine is in a grace period")
 	}
 }

@@ -2,12 +2,14 @@ package machine
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"log/slog"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -164,15 +166,7 @@ func TestMachineKeepsAJournal(t *testing.T) {
 			t.Errorf("after entry %d: %v, want %v", i+1, got, want)
 		}
 	}
-	var sink discard
-	if frozen, err := m.Snapshot(); err != nil {
-		t.Fatal(err)
-	} else if err := frozen.Persist(&sink); err != nil {
-		t.Fatal(err)
-	}
-	if err := other.Restore(io.NopCloser(&sink.Buffer)); err != nil {
-		t.Fatal(err)
-	}
+	other.installSnapshotOf(m)
 	if want := journal[2:]; !slices.Equal(others, want) {
 		t.Errorf("after the snapshot: %v, want %v", others, want)
 	}
@@ -208,9 +202,14 @@ func TestMachineNoticesEndlessInstalls(t *testing.T) {
 	} else if strings.Contains(err.Error(), "too slow") {
 		t.Errorf("a restore of nothing is not slow: %v", err)
 	}
-	m.lastRestore = time.Minute
-	if err := m.stuck(); !errors.Is(err, failure.ErrStuck) || !strings.Contains(err.Error(), "1m0s to restore: this host or its disk is too slow") {
-		t.Errorf("%v", err)
+	for took, want := range map[time.Duration]string{
+		2 * time.Second: "5 snapshots installed and no entry applied after any of them: Raft keeps resending",
+		time.Minute:     "1m0s to restore: this host or its disk is too slow",
+	} {
+		m.lastRestore = took
+		if err := m.stuck(); !errors.Is(err, failure.ErrStuck) || !strings.Contains(err.Error(), want) {
+			t.Errorf("after a restore of %v: %v", took, err)
+		}
 	}
 }
 
@@ -265,4 +264,77 @@ func TestTermBeforeATakeover(t *testing.T) {
 	if apply(3, openCommand(2)); apply(4, takeover(4)) != 3 {
 		t.Error("what the leader of term 3 has done does not count")
 	}
+}
+
+func TestRecycle(t *testing.T) {
+	m := newTestMachine(t)
+	m.SetProposing(true)
+	out := m.run(fsm.Check{}, openCommand(1)).(*Applied)
+	buffer := out.Outcomes
+	out.Recycle()
+	out.Recycle()
+	if out.Outcomes != nil || buffer[0] != (fsm.Outcome{}) {
+		t.Errorf("the outcomes are still referenced: %+v", buffer)
+	}
+}
+
+func TestAwaitApplied(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newTestMachine(t)
+		ctx, cancel := context.WithCancel(t.Context())
+		var second, third bool
+		go func() { second = m.AwaitApplied(ctx, 2) }()
+		go func() { third = m.AwaitApplied(ctx, 3) }()
+		for range 2 {
+			synctest.Wait()
+			m.run(fsm.Check{})
+		}
+		synctest.Wait()
+		cancel()
+		if synctest.Wait(); !second || third {
+			t.Errorf("after two entries: the second is applied: %t, the third: %t", second, third)
+		}
+	})
+}
+
+// A snapshot is due when the log since the last one reaches SnapshotBytes.
+func TestSnapshotIsDueBySize(t *testing.T) {
+	m := newTestMachine(t)
+	m.SnapshotBytes = 10
+	for _, want := range []int{0, 1} {
+		if m.addLogBytes(5); len(m.SnapshotDue) != want {
+			t.Errorf("%d requests after %d bytes", len(m.SnapshotDue), m.bytesSinceSnapshot)
+		}
+	}
+}
+
+// Only the statuses of expiries count as expiries, and unknown ops and statuses share the last slot.
+func TestCounts(t *testing.T) {
+	var got Counts
+	for kind, expired := range map[fsm.OutcomeKind]fsm.Status{
+		fsm.OutcomeGranted: fsm.StatusTimeout, fsm.OutcomeLoss: fsm.StatusMaxHold,
+		fsm.OutcomeEnded: fsm.StatusSessionGone, fsm.OutcomeResponse: 255,
+	} {
+		ok := fsm.Outcome{Kind: kind, Result: fsm.Result{Status: fsm.StatusOK}}
+		got.count(10, []fsm.Command{{Op: 255}}, []fsm.Outcome{ok, ok, {Kind: kind, Result: fsm.Result{Status: expired}}})
+	}
+	want := Counts{Entries: 4, EntryBytes: 40, ExpiredSessions: 1, ExpiredGrants: 1, ExpiredWaits: 1}
+	want.Commands[OpsCounted-1], want.Responses[fsm.StatusOK], want.Responses[StatusesCounted-1] = 4, 2, 1
+	if got != want {
+		t.Errorf("got %+v\nwant %+v", got, want)
+	}
+}
+
+// installSnapshotOf replaces m's state with the leader's.
+func (m *testMachine) installSnapshotOf(leader *testMachine) {
+	m.t.Helper()
+	var sink discard
+	frozen, err := leader.Snapshot()
+	if err == nil {
+		err = errors.Join(frozen.Persist(&sink), m.Restore(io.NopCloser(&sink.Buffer)))
+	}
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	m.index = leader.index
 }

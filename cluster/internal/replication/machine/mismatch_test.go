@@ -3,7 +3,6 @@ package machine
 import (
 	"context"
 	"errors"
-	"io"
 	"maps"
 	"slices"
 	"sync"
@@ -155,6 +154,7 @@ func TestQuorumResult(t *testing.T) {
 	}{
 		{4, 2, 2, true, undecided}, {4, 1, 3, true, diverged}, {4, 3, 1, true, confirmed}, {4, 3, 1, false, undecided}, {4, 4, 0, false, unwitnessed},
 		{2, 1, 1, true, undecided}, {2, 2, 0, true, confirmed}, {3, 1, 1, true, undecided}, {3, 1, 2, false, diverged}, {1, 1, 0, true, unwitnessed},
+		{0, 0, 0, true, undecided},
 	} {
 		counted := tally{voters: c.voters, agree: names(c.agree), disagree: names(c.contrary), witnessed: c.witnessed}
 		if got := counted.result(); got != c.want {
@@ -257,17 +257,7 @@ func TestSnapshotDuringAMismatch(t *testing.T) {
 	j.run(fsm.Check{}, 1, "a")
 	j.run(j.nodes["b"].Facts().Chain, 2)
 	j.want("before", nil, []string{"a"})
-	var sink discard
-	frozen, err := j.nodes["b"].Snapshot()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := frozen.Persist(&sink); err != nil {
-		t.Fatal(err)
-	}
-	if err := j.nodes["a"].Restore(io.NopCloser(&sink.Buffer)); err != nil {
-		t.Fatal(err)
-	}
+	j.nodes["a"].installSnapshotOf(j.nodes["b"])
 	if j.nodes["a"].restored > 0 {
 		t.Error("responds from an unconfirmed state")
 	}
@@ -280,19 +270,8 @@ func TestSnapshotDuringAMismatch(t *testing.T) {
 func TestSnapshotOfADivergedLeader(t *testing.T) {
 	j := newVoterGroup(t, "a", "b", "c", "d", "e")
 	j.run(fsm.Check{}, 1, "a")
-	frozen, err := j.nodes["a"].Snapshot()
-	if err != nil {
-		t.Fatal(err)
-	}
-	var sink discard
-	if err := frozen.Persist(&sink); err != nil {
-		t.Fatal(err)
-	}
 	j.nodes["b"] = newTestMachine(t)
-	if err := j.nodes["b"].Restore(io.NopCloser(&sink.Buffer)); err != nil {
-		t.Fatal(err)
-	}
-	j.nodes["b"].index = 1
+	j.nodes["b"].installSnapshotOf(j.nodes["a"])
 	j.run(j.nodes["a"].Facts().Chain, 2)
 	j.want("after a wrong check", nil, []string{"c", "d", "e"})
 	for range 2 {

@@ -88,9 +88,10 @@ func TestSlowReaderGetsEveryEvent(t *testing.T) {
 		})
 	}
 	s.deliver(events, fromLeader)
+	_, dropped := s.Counts()
 	s.deliver(events, fromApply)
-	if len(sub.Events) != eventsBuffered {
-		t.Fatalf("%d in the channel", len(sub.Events))
+	if len(sub.Events) != eventsBuffered || dropped != n-eventsBuffered {
+		t.Fatalf("%d in the channel, %d dropped", len(sub.Events), dropped)
 	}
 	for i := range eventsBuffered {
 		if o := <-sub.Events; o.Event != fsm.EventID(i+1) {
@@ -138,6 +139,10 @@ func TestEventsFromTwoSources(t *testing.T) {
 		for len(sub.Events) > 0 {
 			<-sub.Events
 		}
+	}
+	next := []fsm.Outcome{{Kind: fsm.OutcomeLoss, Event: 7 + eventsRemembered, Key: event[0].Key}}
+	if s.deliver(next, fromLeader); len(sub.Events) != 1 {
+		t.Error("a new event was mistaken for the one that it replaces in memory")
 	}
 	later := listen(s, 7)
 	s.deliver(attachAnswer, fromApply)
@@ -200,5 +205,32 @@ func TestManyListenersOfOneSession(t *testing.T) {
 	s.deliver(ended, fromApply)
 	if took := time.Since(start); took > 2*time.Second || notified != many || len(s.bySession) != 0 {
 		t.Errorf("%d of %d were notified in %v", notified, many, took)
+	}
+}
+
+// Listeners get the events that a snapshot has replaced: a grant, and the end of the session.
+func TestEventsFromASnapshot(t *testing.T) {
+	m, leader := newTestMachine(t), newTestMachine(t)
+	sub := listen(m.Subs, 0)
+	m.Subs.deliver(attachAnswer, fromApply)
+	acquire := func(id fsm.SessionID) fsm.Command {
+		return fsm.Command{
+			Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: 1, Mark: 1, Wait: fsm.Forever,
+			Specs: []fsm.LockSpec{backend.Exclusive("n")},
+		}
+	}
+	leader.run(fsm.Check{}, openCommand(1), openCommand(2), acquire(2), acquire(1))
+	for i, want := range []fsm.OutcomeKind{fsm.OutcomeGranted, fsm.OutcomeEnded} {
+		leader.run(fsm.Check{}, fsm.Command{Op: fsm.OpClose, Session: fsm.SessionID(2 - i), Incarnation: 1, Seq: 2, Mark: 1})
+		if m.installSnapshotOf(leader); len(sub.Events) != 1 {
+			t.Fatalf("snapshot %d: %d events", i, len(sub.Events))
+		}
+		if got := <-sub.Events; got.Kind != want || want == fsm.OutcomeEnded && got.Pos != -1 {
+			t.Errorf("snapshot %d: %+v", i, got)
+		}
+	}
+	attached, _ := m.Subs.Counts()
+	if taken, installed := leader.Counts().SnapshotsTaken, m.Counts().SnapshotsInstalled; attached != 0 || taken != 2 || installed != 2 {
+		t.Errorf("%d sessions attached; %d snapshots taken, %d installed", attached, taken, installed)
 	}
 }
