@@ -160,10 +160,10 @@ func badNodes(t *testing.T) []refusal {
 			defer must(t, "umount", dir)
 			p := start(t, exec.Command(binary, singleNode(filepath.Join(dir, "data"), port, "--log-level", "warn")...))
 			awaitReady(t, p)
-			fillLog(t, p, port, "make room")
+			fillLog(t, p, port, "until space is freed")
 			defer p.kill()
 			return fmt.Sprintf("running: %v", p.running()), p.log.String()
-		}, "running: true", "make room"},
+		}, "running: true", "until space is freed"},
 		{"a port in use", occupied(port), "exit 1", "on another port"},
 		{"a gossip port in use", occupied(port + 1), "exit 1", "on another port"},
 		{"a directory in use", func(t *testing.T) (string, string) {

@@ -168,7 +168,7 @@ func TestFounderAloneGrantsNothing(t *testing.T) {
 		n.boot()
 	}
 	founder, others := c.nodes[0], c.nodes[1:]
-	eventually(t, "n1 bootstraps the cluster", func() bool { return founder.logged("founds a cluster") > 0 })
+	eventually(t, "n1 bootstraps the cluster", func() bool { return founder.logged("bootstrapping a cluster") > 0 })
 	for _, n := range others {
 		n.signal(syscall.SIGKILL)
 	}
