@@ -1,8 +1,7 @@
 //go:build linux
 
-// Package console is a terminal for tests, with an interactive shell and keys that the
-// test types: job control, Ctrl-C and Ctrl-Z come from the kernel and the shell, as for
-// a person.
+// Package console runs an interactive shell on a pseudo-terminal, for tests. Job control, Ctrl-C
+// and Ctrl-Z go through the kernel and the shell, as they do for a user.
 //
 //	c := console.New(t, "dash", "RUNNER="+path)
 //	c.Type("$RUNNER x | less\n")
@@ -10,8 +9,8 @@
 //	c.Type(console.CtrlZ)
 //	c.Await("Stopped")
 //
-// The terminal echoes what is typed. The shell should put together a text that is
-// awaited, as in echo d""one: otherwise Await finds the echo of the command.
+// The terminal echoes its input. Have the shell assemble any awaited string, as in echo d""one, or
+// Await matches the echo of the command.
 package console
 
 import (
@@ -28,7 +27,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Keys for which the terminal sends signals or an end of file.
+// Keys that make the terminal send a signal or EOF.
 const (
 	CtrlC         = "\x03"
 	CtrlD         = "\x04"
@@ -46,18 +45,18 @@ var shells = map[string][]string{
 // patience bounds a wait.
 const patience = 30 * time.Second
 
-// A Console is an interactive shell on a terminal of its own.
+// A Console is an interactive shell on its own terminal.
 type Console struct {
 	t     testing.TB
 	keys  *os.File
 	shell *exec.Cmd
 
 	mu     sync.Mutex
-	screen strings.Builder // since the last text that was awaited
+	screen strings.Builder // output since the last Await
 }
 
-// New starts a shell, bash or dash, with additional environment. It ends with the test,
-// and all processes on the terminal with it.
+// New starts bash or dash with additional environment variables. All processes on the terminal are
+// killed when the test ends.
 func New(t testing.TB, shell string, environment ...string) *Console {
 	t.Helper()
 	keys, tty := open(t)
@@ -78,7 +77,7 @@ func New(t testing.TB, shell string, environment ...string) *Console {
 		_ = c.shell.Process.Kill()
 		_ = c.shell.Wait()
 		hangUp(c.shell.Process.Pid)
-		<-read // it ends with the last process on the terminal
+		<-read // ends when the terminal's last process exits
 		keys.Close()
 	})
 	return c
@@ -105,7 +104,7 @@ func open(t testing.TB) (keys, tty *os.File) {
 	return keys, tty
 }
 
-// hangUp kills the processes that are left of a session.
+// hangUp kills a session's remaining processes.
 func hangUp(session int) {
 	dir, err := os.ReadDir("/proc")
 	if err != nil {
@@ -122,7 +121,7 @@ func hangUp(session int) {
 	}
 }
 
-// Write adds output of the terminal to the screen.
+// Write appends terminal output to the screen.
 func (c *Console) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -137,7 +136,7 @@ func (c *Console) Type(keys string) {
 	}
 }
 
-// Await waits for a text that follows what was awaited before.
+// Await waits for a string to appear after the previously awaited one.
 func (c *Console) Await(text string) {
 	c.t.Helper()
 	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
@@ -159,7 +158,7 @@ func (c *Console) found(text string) bool {
 	return found
 }
 
-// Screen returns the output since the last text that was awaited.
+// Screen returns the output since the last Await.
 func (c *Console) Screen() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()

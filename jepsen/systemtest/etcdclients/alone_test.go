@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// aloneTrials ask a node whose cluster has no quorum.
+// aloneTrials query a node whose cluster has no quorum.
 func aloneTrials() []trial {
 	return []trial{
 		{"no quorum: range, and a serializable one", aloneRange, alone},
@@ -27,7 +27,7 @@ func aloneTrials() []trial {
 	}
 }
 
-// wantLeader asks for a leader, as Go's client does on streams.
+// wantLeader requires a leader, as the Go client does on streams.
 func (p *probe) wantLeader() { p.ctx = metadata.AppendToOutgoingContext(p.ctx, "hasleader", "true") }
 
 func aloneRange(p *probe) {

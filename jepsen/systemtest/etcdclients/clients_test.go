@@ -12,27 +12,26 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/servers"
 )
 
-// A client is a lock client, and a program that uses it.
+// A client is a lock library and a program that uses it.
 type client struct {
-	name    string // for people, with its version
+	name    string // human-readable, with its version
 	command func(addresses, scenario string, rest ...string) []string
-	one     bool   // it takes one address
-	elects  bool   // it has elections
-	keys    string // what it puts before a lock's name
+	one     bool   // it accepts only one address
+	elects  bool   // it supports elections
+	keys    string // its prefix for lock names
 }
 
-// id is the client's name as a part of names of locks.
+// id returns the client's name in a form suitable for lock names.
 func (c client) id() string { return strings.NewReplacer(" ", "-", "(", "", ")", "").Replace(c.name) }
 
-// A target is a cluster that clients are run against.
+// A target is a cluster under test.
 type target struct {
 	*servers.Cluster
 	name  string
-	lockd string // the program, if the cluster is lockd
+	lockd string // the binary, if the cluster is lockd
 }
 
-// addresses are what the client is given: all nodes, or a load balancer that leads to one which
-// runs.
+// addresses returns the client's endpoints: all nodes, or a load balancer in front of them.
 func (s target) addresses(t *testing.T, c client, turn int) string {
 	t.Helper()
 	if c.one {
@@ -72,7 +71,7 @@ func clients(t *testing.T) []client {
 	}
 }
 
-// etcdctl is its own program: it runs commands while it holds a lock.
+// etcdctl needs no wrapper program: it runs commands while it holds a lock.
 func etcdctl(binary string) func(string, string, ...string) []string {
 	return func(addresses, scenario string, rest ...string) []string {
 		to := []string{binary, "--endpoints", addresses}
@@ -90,8 +89,8 @@ func etcdctl(binary string) func(string, string, ...string) []string {
 	}
 }
 
-// TestClients runs each client against each server. With -update it keeps what came of it for the
-// table in the manual.
+// TestClients runs each client against each server. With -update it records the results for the
+// table in the documentation.
 func TestClients(t *testing.T) {
 	all := clients(t)
 	t.Run("etcd 3.4", func(t *testing.T) {

@@ -17,8 +17,8 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/servers"
 )
 
-// cached is a program where make deps WITH=clients puts it: of etcd 3.7 in etcd, the server that
-// Debian packages in etcd-server.
+// cached returns the path of a program installed by make deps WITH=clients: etcd 3.7 in etcd, or
+// Debian's server in etcd-server.
 func cached(t *testing.T, path ...string) string {
 	t.Helper()
 	program, err := installed.Cached(path...)
@@ -28,7 +28,7 @@ func cached(t *testing.T, path ...string) string {
 	return program
 }
 
-// startEtcd starts three members, and waits until all are ready. They end with the test.
+// startEtcd starts three members for the duration of the test, and waits until all are ready.
 func startEtcd(t *testing.T, program string) *servers.Cluster {
 	t.Helper()
 	var nodes []*servers.Node
@@ -68,7 +68,7 @@ func startEtcd(t *testing.T, program string) *servers.Cluster {
 	}, nodes...)
 }
 
-// ask asks one node, and reports whether it answered.
+// ask queries one node and reports whether it responded.
 func ask(t *testing.T, n *servers.Node, question func(context.Context, *clientv3.Client) error) bool {
 	client := connect(t, n.Address)
 	defer client.Close()
@@ -77,7 +77,7 @@ func ask(t *testing.T, n *servers.Node, question func(context.Context, *clientv3
 	return question(ctx, client) == nil
 }
 
-// connect returns a client of nodes, which it does not wait for.
+// connect returns a client for the nodes, without waiting for a connection.
 func connect(t *testing.T, addresses ...string) *clientv3.Client {
 	t.Helper()
 	client, err := clientv3.New(clientv3.Config{Endpoints: addresses, Logger: zap.NewNop()})

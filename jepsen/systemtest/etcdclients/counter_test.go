@@ -19,19 +19,18 @@ import (
 )
 
 const (
-	processes  = 8  // that count at the same time
-	increments = 25 // of each process
+	processes  = 8  // concurrent processes
+	increments = 25 // per process
 	total      = processes * increments
-	natives    = 2  // processes that use lockd run instead of the client, with lockd
-	countTTL   = 10 // seconds that a lock lasts which nobody can release
+	natives    = 2  // against lockd: processes that use lockd run instead of the client
+	countTTL   = 10 // TTL in seconds, for locks that cannot be released
 )
 
-// countTimeout is far above what counting takes.
+// countTimeout is far above the expected duration.
 const countTimeout = 3 * time.Minute
 
-// testCount has processes add to a number that nothing but the lock protects, while two leaders
-// are killed and started again. With lockd, some of them are its own clients. It returns what
-// came of it.
+// testCount has processes increment a counter that only the lock protects, while two leaders are
+// killed and restarted. Against lockd, some of them are native clients. It returns the result.
 func testCount(t *testing.T, c client, s target) string {
 	n := startCounting(t, func(process int, file string) []string {
 		if s.lockd != "" && process < natives {
@@ -55,13 +54,12 @@ func testCount(t *testing.T, c client, s target) string {
 	}
 	n.running.Wait()
 	if number := n.number(); number != total {
-		t.Errorf("the number is %d after %d increments: two processes held the lock at once", number, total)
+		t.Errorf("the number is %d after %d increments: two processes held the lock at the same time", number, total)
 	}
 	return fmt.Sprintf("%d, %d errors", n.number(), n.errors)
 }
 
-// TestCounter shows that the counter notices processes that hold the lock at once: here they
-// need none.
+// TestCounter checks that the counter detects concurrent holders, by running without a lock.
 func TestCounter(t *testing.T) {
 	servers.Eventually(t, "processes that do not exclude each other count wrong", func() bool {
 		n := startCounting(t, func(_ int, file string) []string {
@@ -72,15 +70,15 @@ func TestCounter(t *testing.T) {
 	})
 }
 
-// A counter is a file with a number, and processes that add to it.
+// A counter is a file with a number, and the processes that increment it.
 type counter struct {
 	file    string
 	running sync.WaitGroup
 	mu      sync.Mutex // guards errors
-	errors  int        // that the processes' callers saw
+	errors  int        // errors that the libraries returned
 }
 
-// startCounting starts processes that count, by their commands.
+// startCounting starts a counting process for each command.
 func startCounting(t *testing.T, command func(process int, file string) []string) *counter {
 	t.Helper()
 	n := &counter{file: filepath.Join(t.TempDir(), "number")}
@@ -95,7 +93,7 @@ func startCounting(t *testing.T, command func(process int, file string) []string
 	return n
 }
 
-// count runs one process to its end.
+// count runs one process to completion.
 func (n *counter) count(t *testing.T, line []string) {
 	ctx, cancel := context.WithTimeout(t.Context(), countTimeout)
 	defer cancel()
@@ -115,7 +113,7 @@ func (n *counter) count(t *testing.T, line []string) {
 	n.errors += errors
 }
 
-// number reads the file, which is empty at the moment when a program writes it.
+// number reads the file, which is briefly empty while a program writes it.
 func (n *counter) number() int {
 	for {
 		text, err := os.ReadFile(n.file)

@@ -29,7 +29,7 @@ func (p *probe) election() (*concurrency.Session, *concurrency.Election) {
 	return s, concurrency.NewElection(s, p.prefix+"e")
 }
 
-// leader says who leads, by what he proclaimed.
+// leader records the current leader's proclaimed value.
 func (p *probe) leader(e *concurrency.Election) {
 	r, err := e.Leader(p.ctx)
 	if err != nil {
@@ -110,7 +110,7 @@ func electionLost(p *probe) {
 	p.leader(first)
 }
 
-// observe returns a function that says the next leader that the observer sees.
+// observe returns a function that records the next leader that the observer sees.
 func (p *probe) observe(e *concurrency.Election) (next func()) {
 	seen := e.Observe(p.ctx)
 	return func() {

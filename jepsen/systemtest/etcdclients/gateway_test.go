@@ -85,7 +85,7 @@ func gatewayBase64(p *probe) {
 	}
 }
 
-// The texts of errors are those of JSON libraries.
+// The error messages come from the JSON libraries.
 func gatewayBodies(p *probe) {
 	for _, body := range []string{"", "{", "[]", "null"} {
 		p.say(strings.Fields(p.sent("POST", "/v3/lease/leases", body))[0])

@@ -14,10 +14,10 @@ import (
 	"strings"
 )
 
-// b64 is a key of the trial as JSON has it.
+// b64 encodes one of the trial's keys for JSON.
 func (p *probe) b64(name string) string { return base64.StdEncoding.EncodeToString(p.k(name)) }
 
-// request sends JSON, as curl does. The answer's body is open.
+// request sends JSON, as curl does. The caller closes the response body.
 func (p *probe) request(ctx context.Context, method, path, body string) (*http.Response, error) {
 	r, err := http.NewRequestWithContext(ctx, method, "http://"+p.address+path, strings.NewReader(body))
 	if err != nil {
@@ -27,13 +27,13 @@ func (p *probe) request(ctx context.Context, method, path, body string) (*http.R
 	return http.DefaultClient.Do(r)
 }
 
-// post says status and body of the answer.
+// post records the response's status and body.
 func (p *probe) post(path, body string) {
 	p.t.Helper()
 	p.say(p.sent("POST", path, body))
 }
 
-// sent is what a request was answered.
+// sent sends a request and returns its response.
 func (p *probe) sent(method, path, body string) string {
 	p.t.Helper()
 	r, err := p.request(p.ctx, method, path, body)
@@ -44,7 +44,7 @@ func (p *probe) sent(method, path, body string) string {
 	return strconv.Itoa(r.StatusCode) + " " + renderJSON(text)
 }
 
-// lines sends a request whose answer is a stream, and returns its next line.
+// lines sends a streaming request and returns a function that reads the next line.
 func (p *probe) lines(path, body string) (next func() string) {
 	p.t.Helper()
 	r, err := p.request(p.ctx, "POST", path, body)
@@ -59,7 +59,7 @@ func (p *probe) lines(path, body string) (next func() string) {
 	}
 }
 
-// renderJSON leaves out headers, and names keys and revisions as render does.
+// renderJSON omits headers, and formats keys and revisions as render does.
 func renderJSON(text []byte) string {
 	var value any
 	if json.Unmarshal(text, &value) != nil {

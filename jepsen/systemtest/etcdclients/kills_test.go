@@ -9,7 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// killTrials kill leaders. Go's client knows all nodes, bare messages go to a follower.
+// killTrials kill leaders. The Go client knows all nodes, and raw requests go to a follower.
 func killTrials() []trial {
 	return []trial{
 		{"leader killed: a holder keeps its lock, and the next one gets it from him", killHolder, withKills},
@@ -38,7 +38,7 @@ func killHolder(p *probe) {
 	b.end()
 }
 
-// A client whose keep-alives were lost in the change must not lose its lock.
+// A client whose keep-alives were lost in the failover must not lose its lock.
 func killLease(p *probe) {
 	id := p.lease(60)
 	time.Sleep(10 * time.Second)
@@ -74,7 +74,7 @@ func killObserver(p *probe) {
 	next()
 }
 
-// The answer to the second request tells that the place was kept: the third lease queued later.
+// The second response shows that the queue position survived: the third lease queued later.
 func killServing(p *probe) {
 	p.post("/v3/lock/lock", p.lockBody(p.lease(60)))
 	elsewhere := *p

@@ -51,7 +51,7 @@ func leaseNamed(p *probe) {
 	}
 }
 
-// Seconds left are rounded down: 60 are 59 at once.
+// Remaining seconds are rounded down, so 60 immediately becomes 59.
 func leaseTimeToLive(p *probe) {
 	id := p.lease(60)
 	p.putWith(id, "a")

@@ -12,7 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// lockTrials are of the locks and elections that the server runs for its client.
+// lockTrials cover the server-side lock and election services.
 func lockTrials() []trial {
 	return []trial{
 		{"lock service: lock, the same again, unlock", lockAgain, inOrder},
@@ -27,7 +27,7 @@ func lockTrials() []trial {
 	}
 }
 
-// lockBody is a request for the lock m.
+// lockBody returns a request for the lock m.
 func (p *probe) lockBody(lease int64) string {
 	return fmt.Sprintf(`{"name":%q,"lease":%d}`, p.b64("m"), lease)
 }
@@ -42,7 +42,7 @@ func lockAgain(p *probe) {
 	p.keys()
 }
 
-// The server makes one, of 60 s.
+// The server creates a 60 s lease.
 func lockWithoutLease(p *probe) {
 	r, err := p.request(p.ctx, "POST", "/v3/lock/lock", fmt.Sprintf(`{"name":%q}`, p.b64("m")))
 	p.check(err)

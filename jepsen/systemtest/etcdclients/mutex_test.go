@@ -33,7 +33,7 @@ func mutexTrials() []trial {
 	}
 }
 
-// mutex is one of the trial, with a session of its own.
+// mutex returns a mutex for the trial, with its own session.
 func (p *probe) mutex(seconds int) (*concurrency.Session, *concurrency.Mutex) {
 	p.t.Helper()
 	s := p.session(seconds)
@@ -90,7 +90,7 @@ func mutexCancel(p *probe) {
 	p.keys()
 }
 
-// Its lock call does not notice before its turn would have come.
+// Its lock call does not notice until it reaches the front of the queue.
 func mutexWaiterEnds(p *probe) {
 	_, first := p.mutex(60)
 	s, second := p.mutex(60)
@@ -125,7 +125,7 @@ func mutexClose(p *probe) {
 	p.say("close again", s.Close())
 }
 
-// Both have one key, which the first unlock removes.
+// Both share one key, which the first unlock removes.
 func mutexSameSession(p *probe) {
 	s, first := p.mutex(60)
 	second := concurrency.NewMutex(s, p.prefix+"m")
@@ -167,7 +167,7 @@ func mutexTokens(p *probe) {
 	}
 }
 
-// The keys of the lock m/n are beneath m/, where those of m are.
+// The keys of lock m/n are under m/, like the keys of lock m.
 func mutexBeneath(p *probe) {
 	inner := concurrency.NewMutex(p.session(60), p.prefix+"m/n")
 	_, outer := p.mutex(60)
@@ -204,7 +204,7 @@ func mutexDies(p *probe) {
 	s, first := p.mutex(2)
 	_, second := p.mutex(60)
 	p.check(first.Lock(p.ctx))
-	s.Orphan() // nobody renews it any more
+	s.Orphan() // stop renewing it
 	p.say("lock", second.Lock(p.ctx), "early:", time.Since(began) < 2*time.Second)
 }
 

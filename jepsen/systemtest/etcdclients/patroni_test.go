@@ -17,8 +17,9 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/servers"
 )
 
-// testPatroni has Patroni run two PostgreSQL servers, with its leader key in the cluster. While the cluster elects leaders, the primary stays the same.
-// When that is killed, the other one takes over. At no time do both accept writes.
+// testPatroni runs two PostgreSQL servers under Patroni, with its leader key in the cluster. The
+// primary stays the same across the cluster's elections. When it is killed, the other server takes
+// over. The two never accept writes at the same time.
 func testPatroni(t *testing.T, s target) {
 	p := unpackPatroni(t)
 	ports := servers.FreePorts(t, 2)
@@ -62,17 +63,18 @@ func testPatroni(t *testing.T, s target) {
 	}
 }
 
-// patroniServers are Patroni and PostgreSQL, unpacked, and the servers that they run.
+// patroniServers are the unpacked Patroni and PostgreSQL packages, and their running servers.
 type patroniServers struct {
 	home    string
-	user    []string // the beginning of a command that is run as an ordinary user: PostgreSQL refuses root
+	user    []string // command prefix for an ordinary user, because PostgreSQL refuses root
 	servers map[int]*postgres
 }
 
-// unpackPatroni unpacks what make deps WITH=clients has downloaded. Installed packages would start servers of their own.
+// unpackPatroni unpacks the packages that make deps WITH=clients downloaded. Installing them would
+// start servers.
 func unpackPatroni(t *testing.T) *patroniServers {
 	t.Helper()
-	home, err := os.MkdirTemp("", "patroni") // t.TempDir is only for the user of the test
+	home, err := os.MkdirTemp("", "patroni") // other users cannot access t.TempDir
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,16 +94,16 @@ func unpackPatroni(t *testing.T) *patroniServers {
 		t.Fatal(err)
 	}
 	if os.Getuid() == 0 {
-		const nobody = 65534
-		p.user = []string{"setpriv", "--reuid", strconv.Itoa(nobody), "--regid", strconv.Itoa(nobody), "--clear-groups"}
-		if err := os.Chown(data, nobody, nobody); err != nil {
+		const unprivileged = 65534
+		p.user = []string{"setpriv", "--reuid", strconv.Itoa(unprivileged), "--regid", strconv.Itoa(unprivileged), "--clear-groups"}
+		if err := os.Chown(data, unprivileged, unprivileged); err != nil {
 			t.Fatal(err)
 		}
 	}
 	return p
 }
 
-// configuration is that of docs/etcd.md, with a shorter TTL and more frequent looks.
+// configuration matches docs/etcd.md, with a shorter TTL and more frequent polling.
 const configuration = `
 scope: demo
 name: pg%[1]d
@@ -122,7 +124,7 @@ postgresql:
   parameters: {unix_socket_directories: %[5]s/data}
 `
 
-// start starts a server, which ends with the test.
+// start starts a server for the duration of the test.
 func (p *patroniServers) start(t *testing.T, number, port int, cluster []string) {
 	t.Helper()
 	programs, err := filepath.Glob(filepath.Join(p.home, "usr/lib/postgresql/*/bin"))
@@ -145,19 +147,19 @@ func (p *patroniServers) start(t *testing.T, number, port int, cluster []string)
 	p.servers[port] = s
 }
 
-// A postgres is a PostgreSQL server, and the process of Patroni that runs it.
+// A postgres is a PostgreSQL server and its Patroni process.
 type postgres struct {
 	*servers.Process
 	number, port int
 	data         string
 }
 
-// kill kills Patroni and PostgreSQL, as the end of their machine does.
+// kill kills Patroni and PostgreSQL, as a host failure would.
 func (s *postgres) kill() {
 	s.Kill()
 	file := filepath.Join(s.data, "postmaster.pid")
 	text, _ := os.ReadFile(file)
-	_ = os.Remove(file) // so that another process with this number is not killed later
+	_ = os.Remove(file) // so that a reused pid is not killed later
 	first, _, _ := strings.Cut(string(text), "\n")
 	if id, err := strconv.Atoi(first); err == nil {
 		if process, err := os.FindProcess(id); err == nil {
@@ -166,7 +168,8 @@ func (s *postgres) kill() {
 	}
 }
 
-// renew has Patroni take a new lease, for another TTL. It moves its leader key to that by a transaction of its own kind.
+// renew changes the TTL, which makes Patroni move its leader key to a new lease with a special
+// transaction.
 func (s *postgres) renew(t *testing.T, with target) {
 	t.Helper()
 	client := connect(t, with.Addresses()...)
@@ -188,7 +191,7 @@ func (s *postgres) renew(t *testing.T, with target) {
 	s.Await(t, "the leader key has the new lease", func() bool { return lease() != old })
 }
 
-// replicates tells whether the server follows the primary.
+// replicates reports whether the server follows the primary.
 func (s *postgres) replicates() bool {
 	r, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/replica?lag=1MB", s.port+1))
 	if err != nil {
@@ -198,10 +201,10 @@ func (s *postgres) replicates() bool {
 	return r.StatusCode == http.StatusOK
 }
 
-// writes are those that servers have accepted, from a program that tries all the time.
+// writes are the accepted writes of a program that keeps trying both servers.
 type writes struct{ *servers.Process }
 
-// A write was accepted by the server at a port.
+// A write records which server accepted it, and when.
 type write struct {
 	port int
 	at   float64 // seconds
@@ -222,7 +225,7 @@ func (w *writes) last() int {
 	return all[len(all)-1].port
 }
 
-// goOn waits until there are more, so that Patroni has looked at the cluster again.
+// goOn waits for more writes, so that Patroni has polled the cluster again.
 func (w *writes) goOn(t *testing.T) {
 	t.Helper()
 	begun := w.all()
@@ -232,7 +235,8 @@ func (w *writes) goOn(t *testing.T) {
 	})
 }
 
-// switches counts how often the next write was accepted by another server. If both did at the same time, they are many.
+// switches counts how often consecutive writes went to different servers. Two concurrent primaries
+// cause many.
 func (w *writes) switches() (n int) {
 	all := w.all()
 	for i := 1; i < len(all); i++ {
@@ -243,7 +247,7 @@ func (w *writes) switches() (n int) {
 	return n
 }
 
-// since says for people what happened after so many writes.
+// since describes what happened after the given number of writes.
 func (w *writes) since(begun int) string {
 	all, longest := w.all()[begun:], 0.0
 	for i := 1; i < len(all); i++ {

@@ -22,11 +22,11 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/servers"
 )
 
-// probeTimeout bounds one trial. The longest waits for etcd's own timeouts, of 7 s, and leases.
+// probeTimeout bounds one trial. The longest ones wait for etcd's 7 s timeouts and for leases.
 const probeTimeout = 60 * time.Second
 
-// A probe is what a trial asks a server with: bare messages, the Go client, and JSON. It
-// keeps what the server answers.
+// A probe lets a trial query a server with raw gRPC, the Go client or JSON, and records the
+// responses.
 type probe struct {
 	pb.KVClient
 	pb.LeaseClient
@@ -36,15 +36,15 @@ type probe struct {
 	ctx     context.Context
 	cluster *servers.Cluster
 	address string
-	prefix  string // of all keys of the trial
+	prefix  string // of all the trial's keys
 	base    int64  // revision at its start
 	said    []string
 	leases  []clientv3.LeaseID
-	watches chan struct{} // one for each watch of the Go client
+	watches chan struct{} // one element per watch that the Go client starts
 }
 
-// newProbe asks one node; the Go client knows others, too. Each trial has keys of its own,
-// which are gone afterwards.
+// newProbe returns a probe for one node; the Go client also knows the others. Each trial has its
+// own keys, which are deleted afterwards.
 func newProbe(t *testing.T, c *servers.Cluster, n *servers.Node, prefix string, others ...string) *probe {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), probeTimeout)
@@ -60,28 +60,28 @@ func newProbe(t *testing.T, c *servers.Cluster, n *servers.Node, prefix string, 
 	return p
 }
 
-// begin notes the revision from which those of the answers are counted.
+// begin records the base for the revisions in responses.
 func (p *probe) begin(when phase) {
 	if when == alone {
-		return // it cannot be asked for its revision
+		return // its revision is unavailable
 	}
 	r, err := p.Range(p.ctx, &pb.RangeRequest{Key: p.k("")})
 	p.check(err)
 	p.base = r.Header.Revision
 }
 
-// end removes what the trial left.
+// end removes the trial's leftovers.
 func (p *probe) end(when phase) {
 	if when == alone {
 		return
 	}
 	for _, id := range p.leases {
-		_, _ = p.LeaseRevoke(p.ctx, &pb.LeaseRevokeRequest{ID: int64(id)}) // it may be gone
+		_, _ = p.LeaseRevoke(p.ctx, &pb.LeaseRevokeRequest{ID: int64(id)}) // it might have expired
 	}
 	_, _ = p.DeleteRange(p.ctx, &pb.DeleteRangeRequest{Key: p.k(""), RangeEnd: p.afterAll()})
 }
 
-// check ends the test on an error that is no answer of the trial.
+// check fails the test on an error that is not part of the trial's result.
 func (p *probe) check(err error) {
 	p.t.Helper()
 	if err != nil {
@@ -89,7 +89,7 @@ func (p *probe) check(err error) {
 	}
 }
 
-// say adds to the answer. Its arguments may be all that a call returns.
+// say appends to the trial's result. It accepts all of a call's return values.
 func (p *probe) say(what ...any) {
 	var words []string
 	for _, w := range what {
@@ -100,15 +100,15 @@ func (p *probe) say(what ...any) {
 	p.said = append(p.said, strings.Join(words, " "))
 }
 
-// revision is printed as its rank among those of the answer: r0 is the one at the start of
-// the trial. So gaps between revisions make no difference.
+// A revision is printed as its rank within the result, where r0 is the revision at the start of the
+// trial. This hides gaps between revisions.
 type revision int64
 
 func (r revision) String() string { return fmt.Sprintf("«%d»", int64(r)) }
 
 var revisions = regexp.MustCompile("«(-?[0-9]+)»")
 
-// answer is all that was said, without what differs from run to run.
+// answer returns the trial's result, without the details that vary between runs.
 func (p *probe) answer() string {
 	text := strings.ReplaceAll(strings.Join(p.said, "; "), p.prefix, "")
 	all := []int64{p.base}
@@ -126,8 +126,7 @@ func (p *probe) answer() string {
 	return p.nameLeases(text)
 }
 
-// nameLeases names those of the trial LEASE1 and so on, in keys, where they are the last part,
-// and in JSON.
+// nameLeases replaces the trial's lease IDs with LEASE1 and so on, in key suffixes and in JSON.
 func (p *probe) nameLeases(text string) string {
 	for i, id := range p.leases {
 		in := regexp.MustCompile(fmt.Sprintf(`(/)%x\b|("(?:lease|ID)":")%d\b`, int64(id), int64(id)))
@@ -136,13 +135,13 @@ func (p *probe) nameLeases(text string) string {
 	return text
 }
 
-// k is a key of the trial.
+// k returns one of the trial's keys.
 func (p *probe) k(name string) []byte { return []byte(p.prefix + name) }
 
-// afterAll is the end of the range of all its keys: a prefix ends in "/".
+// afterAll returns the range end for all of the trial's keys. Its prefix ends in "/".
 func (p *probe) afterAll() []byte { return []byte(strings.TrimSuffix(p.prefix, "/") + "0") }
 
-// put sets keys to v, one after the other, and returns the revision of the last.
+// put sets the keys to v in order, and returns the last revision.
 func (p *probe) put(names ...string) (at int64) {
 	p.t.Helper()
 	for _, name := range names {
@@ -153,7 +152,7 @@ func (p *probe) put(names ...string) (at int64) {
 	return at
 }
 
-// remove deletes a key, and returns the revision of that.
+// remove deletes a key and returns the revision.
 func (p *probe) remove(name string) int64 {
 	p.t.Helper()
 	r, err := p.DeleteRange(p.ctx, &pb.DeleteRangeRequest{Key: p.k(name)})
@@ -161,12 +160,12 @@ func (p *probe) remove(name string) int64 {
 	return r.Header.Revision
 }
 
-// keys says all keys of the trial.
+// keys records all of the trial's keys.
 func (p *probe) keys() {
 	p.say(p.Range(p.ctx, &pb.RangeRequest{Key: p.k(""), RangeEnd: p.afterAll()}))
 }
 
-// lease grants a lease of some seconds, which ends with the trial.
+// lease grants a lease with a TTL in seconds, which is revoked when the trial ends.
 func (p *probe) lease(seconds int64) int64 {
 	p.t.Helper()
 	r, err := p.LeaseGrant(p.ctx, &pb.LeaseGrantRequest{TTL: seconds})
@@ -175,7 +174,7 @@ func (p *probe) lease(seconds int64) int64 {
 	return r.ID
 }
 
-// putWith sets a key that a lease holds.
+// putWith sets a key that is attached to a lease.
 func (p *probe) putWith(lease int64, name string) int64 {
 	p.t.Helper()
 	r, err := p.Put(p.ctx, &pb.PutRequest{Key: p.k(name), Value: []byte("v"), Lease: lease})
@@ -183,7 +182,7 @@ func (p *probe) putWith(lease int64, name string) int64 {
 	return r.Header.Revision
 }
 
-// A pending call was started, and may wait for somebody.
+// A pending is a call that was started and might be blocked.
 type pending struct {
 	p    *probe
 	name string
@@ -196,7 +195,7 @@ func (p *probe) start(name string, call func() error) *pending {
 	return c
 }
 
-// still says whether the call waits.
+// still records whether the call is still blocked.
 func (c *pending) still() {
 	select {
 	case err := <-c.done:
@@ -207,7 +206,7 @@ func (c *pending) still() {
 	}
 }
 
-// end waits for the end of the call, and says it.
+// end waits for the call to return and records its result.
 func (c *pending) end() {
 	c.p.t.Helper()
 	select {
@@ -218,7 +217,7 @@ func (c *pending) end() {
 	}
 }
 
-// queued waits until the trial has so many keys.
+// queued waits until the trial has that many keys.
 func (p *probe) queued(n int64) {
 	p.t.Helper()
 	servers.Eventually(p.t, fmt.Sprint(n, " keys"), func() bool {
@@ -228,8 +227,8 @@ func (p *probe) queued(n int64) {
 	})
 }
 
-// A watcher tells when the client watches. Before that, a call that waits for a lock does not
-// know yet that it has a place, and would leave it if it were canceled.
+// A watcher signals when the client starts a watch. Until then, a waiting lock call does not know
+// that it is queued, and would leave its key behind if it were canceled.
 type watcher struct {
 	clientv3.Watcher
 	began chan<- struct{}
@@ -240,7 +239,7 @@ func (w watcher) Watch(ctx context.Context, key string, options ...clientv3.OpOp
 	return w.Watcher.Watch(ctx, key, options...)
 }
 
-// watched waits until the Go client watches.
+// watched waits until the Go client starts a watch.
 func (p *probe) watched() {
 	p.t.Helper()
 	select {
@@ -250,14 +249,14 @@ func (p *probe) watched() {
 	}
 }
 
-// revoke ends a lease before its time.
+// revoke revokes a lease.
 func (p *probe) revoke(id clientv3.LeaseID) {
 	p.t.Helper()
 	_, err := p.LeaseRevoke(p.ctx, &pb.LeaseRevokeRequest{ID: int64(id)})
 	p.check(err)
 }
 
-// session starts a session of Go's concurrency package.
+// session starts a session of the Go concurrency package.
 func (p *probe) session(seconds int) *concurrency.Session {
 	p.t.Helper()
 	s, err := concurrency.NewSession(p.client, concurrency.WithTTL(seconds))

@@ -31,7 +31,7 @@ func rangeTrials() []trial {
 	}
 }
 
-// all asks for all keys of the trial, with what else the request says.
+// all sends the request for all of the trial's keys.
 func (p *probe) all(r *pb.RangeRequest) {
 	r.Key, r.RangeEnd = p.k(""), p.afterAll()
 	p.say(p.Range(p.ctx, r))
@@ -51,7 +51,7 @@ func rangeBackwards(p *probe) {
 	p.say(p.Range(p.ctx, &pb.RangeRequest{Key: p.k("b"), RangeEnd: p.k("b")}))
 }
 
-// npm's etcd3 asks so for the keys of an election.
+// This is how npm's etcd3 lists an election's keys.
 func rangeFromZero(p *probe) {
 	p.put("a", "b")
 	p.say(p.Range(p.ctx, &pb.RangeRequest{Key: p.k("\x00"), RangeEnd: p.afterAll()}))
@@ -83,7 +83,7 @@ func rangeLimit(p *probe) {
 	}
 }
 
-// So a waiter finds whom it waits for. The count is that of the whole range.
+// This is how a waiter finds its predecessor. The count covers the whole range.
 func rangePredecessor(p *probe) {
 	p.put("c", "b")
 	last := p.put("a")
@@ -114,7 +114,7 @@ func rangeRevisions(p *probe) {
 	p.all(&pb.RangeRequest{Revision: now + 1000})
 }
 
-// compact says what came of it, and whether the history is compacted.
+// compact records the result, and whether the history was compacted.
 func (p *probe) compact(at int64) bool {
 	_, err := p.Compact(p.ctx, &pb.CompactionRequest{Revision: at})
 	p.say("compact", err)

@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-// The file has a paragraph for each trial: its name, and beneath it a line for each server.
-// "etcd" is both versions. Without a line of its own, lockd has to answer as etcd 3.7 does;
-// one of its own ends in " # " and the reason.
+// The file has one paragraph per trial: its name, then one line per server. "etcd" stands for both
+// versions. lockd must respond like etcd 3.7 unless it has its own line, which ends in " # " and
+// the reason.
 const answersFile = "testdata/answers.txt"
 
 const answersHead = `# What servers answer to etcd clients. TestAnswers compares it, and writes it with -update.
@@ -20,8 +20,7 @@ const answersHead = `# What servers answer to etcd clients. TestAnswers compares
 # and so on are later ones, without gaps.
 `
 
-// A recording is the file: what each server answers to each trial, and why lockd's
-// answer is its own.
+// A recording is the parsed file: each server's response to each trial, and why lockd's differs.
 type recording struct {
 	answers map[string]map[string]string // by trial, then by server
 	reasons map[string]string            // by trial
@@ -64,7 +63,7 @@ func (r *recording) set(name, server, answer string) {
 	r.answers[name]["3.4"], r.answers[name]["3.7"] = answer, answer
 }
 
-// expected is what a server has to answer.
+// expected returns the response that a server must give.
 func (r *recording) expected(name, server string) (answer string, known bool) {
 	answer, known = r.answers[name][server]
 	if !known && server == "lockd" {
@@ -73,19 +72,19 @@ func (r *recording) expected(name, server string) (answer string, known bool) {
 	return answer, known
 }
 
-// compare reports each answer that is not as recorded, or records it.
+// compare reports each response that differs from the recording, or records it.
 func (r *recording) compare(t *testing.T, server string, found map[string]string) {
 	t.Helper()
 	for _, trial := range trials() {
 		answer, asked := found[trial.name]
 		if !asked {
-			continue // -run selected others, or it failed
+			continue // skipped by -run, or failed
 		}
 		expected, known := r.expected(trial.name, server)
 		switch {
 		case known && answer == expected:
 			if server == "lockd" && r.answers[trial.name]["lockd"] != "" && r.reasons[trial.name] == "" {
-				t.Errorf("%s: %s does not say why lockd's answer is its own", trial.name, answersFile)
+				t.Errorf("%s: %s does not say why lockd's response differs", trial.name, answersFile)
 			}
 		case *update:
 			r.change(trial.name, server, answer)
@@ -98,7 +97,7 @@ func (r *recording) compare(t *testing.T, server string, found map[string]string
 	}
 }
 
-// change records an answer. A reason for another answer is not one for this.
+// change records a response, and drops the reason for the previous one.
 func (r *recording) change(name, server, answer string) {
 	if r.answers[name] == nil {
 		r.answers[name] = map[string]string{}

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// render prints what a server answered in few words. What is not there is no word.
+// render formats a response concisely, omitting unset fields.
 func render(what any) string {
 	if m, ok := what.(proto.Message); ok && !m.ProtoReflect().IsValid() {
 		return ""
@@ -46,7 +46,7 @@ func render(what any) string {
 	return fmt.Sprint(what)
 }
 
-// renderError has code and text of what a server answered, or only the text.
+// renderError returns a server error's code and message, or only the message.
 func renderError(err error) string {
 	var known rpctypes.EtcdError
 	if errors.As(err, &known) {

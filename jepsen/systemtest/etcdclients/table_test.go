@@ -16,7 +16,7 @@ const (
 	tableEnd    = "<!-- end of clients -->\n"
 )
 
-// A row is what came of one client with one server.
+// A row is the result of one client against one server.
 type row struct {
 	client, server          string
 	counted, freed, elected string
@@ -26,7 +26,7 @@ func (r row) String() string {
 	return strings.Join([]string{r.client, r.server, r.counted, r.freed, r.elected}, " | ")
 }
 
-// results reads all rows that were recorded.
+// results reads all recorded rows.
 func results(t *testing.T) (all []row) {
 	t.Helper()
 	text, err := os.ReadFile(resultsFile)
@@ -41,7 +41,7 @@ func results(t *testing.T) (all []row) {
 	return all
 }
 
-// record changes the row of a client and a server, or adds it.
+// record adds or updates the row for a client and a server.
 func record(t *testing.T, r row) {
 	t.Helper()
 	all := slices.DeleteFunc(results(t), func(old row) bool { return old.client == r.client && old.server == r.server })
@@ -56,7 +56,8 @@ func record(t *testing.T, r row) {
 	}
 }
 
-// TestTable compares the table in the manual to what was recorded. With -update it writes it.
+// TestTable compares the table in the documentation with the recording. With -update it rewrites
+// it.
 func TestTable(t *testing.T) {
 	text, err := os.ReadFile(manual)
 	if err != nil {

@@ -12,10 +12,10 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/servers"
 )
 
-// deathTTL is the time of the lock of a process that is killed, in seconds.
+// deathTTL is the TTL of a killed process's lock, in seconds.
 const deathTTL = 5
 
-// testDeath kills a holder with SIGKILL, and returns after how long the next one had the lock.
+// testDeath kills a holder with SIGKILL and returns how long the next client took to get the lock.
 func testDeath(t *testing.T, c client, s target) string {
 	name := "death-" + c.id()
 	hold := func(turn int) *servers.Process {
@@ -30,7 +30,7 @@ func testDeath(t *testing.T, c client, s target) string {
 	}
 	time.Sleep(keeping) // the first renews its lock meanwhile
 	if strings.Contains(second.Said(), name) {
-		t.Fatalf("two held the lock at once:\n%s", second.Said())
+		t.Fatalf("two held the lock at the same time:\n%s", second.Said())
 	}
 	first.Kill()
 	killed := time.Now()
@@ -38,7 +38,7 @@ func testDeath(t *testing.T, c client, s target) string {
 	return fmt.Sprintf("%.1f s", time.Since(killed).Seconds())
 }
 
-// testElection has two candidates, and an observer at each node, who has to see both leaders.
+// testElection runs two candidates, and an observer on each node that must see both leaders.
 func testElection(t *testing.T, c client, s target) string {
 	name := "election-" + c.id()
 	var observers []*servers.Process
@@ -55,7 +55,7 @@ func testElection(t *testing.T, c client, s target) string {
 		o.AwaitText(t, "one")
 	}
 	if strings.Contains(second.Said(), "two") {
-		t.Fatalf("two led at once:\n%s", second.Said())
+		t.Fatalf("two led at the same time:\n%s", second.Said())
 	}
 	first.Interrupt()
 	second.AwaitText(t, "two")

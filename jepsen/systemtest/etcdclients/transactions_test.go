@@ -44,7 +44,7 @@ func opDelete(key []byte) *pb.RequestOp {
 
 func ops(all ...*pb.RequestOp) []*pb.RequestOp { return all }
 
-// holds says for each comparison whether it holds.
+// holds records whether each comparison holds.
 func (p *probe) holds(all ...*pb.Compare) {
 	for _, c := range all {
 		r, err := p.Txn(p.ctx, &pb.TxnRequest{Compare: []*pb.Compare{c}})
@@ -168,8 +168,8 @@ func txnNested(p *probe) {
 	p.keys()
 }
 
-// So Python's clients and npm's lock: a name is a key. The first release is that of one who
-// has not got the lock.
+// This is how the Python and npm clients lock: a name is a key. The first release comes from a
+// client that does not hold the lock.
 func txnLockByValue(p *probe) {
 	free := []*pb.Compare{created(p.k("name"), pb.Compare_EQUAL, 0)}
 	for range 2 {

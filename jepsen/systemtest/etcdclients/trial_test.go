@@ -15,33 +15,33 @@ import (
 var (
 	etcdOnly = flag.Bool("etcd-only", false, "run against etcd alone")
 	patroni  = flag.String("patroni", "", "the sources of another version of Patroni than Debian's")
-	update   = flag.Bool("update", false, "write what the servers answer to testdata/answers.txt")
+	update   = flag.Bool("update", false, "write the servers' responses to testdata/answers.txt")
 )
 
-// A trial is one edge of the protocol: what a client does, and what it sees.
+// A trial is one edge case of the protocol: what a client does, and what it sees.
 type trial struct {
 	name string
 	run  func(*probe)
 	when phase
 }
 
-// A phase is when a trial runs, because of what it needs or does.
+// A phase determines when a trial runs.
 type phase int
 
 const (
-	inOrder   phase = iota // it names revisions
-	together               // it waits for the end of leases, and names no revisions
-	withKills              // it kills nodes, and starts them again
+	inOrder   phase = iota // its result contains revisions
+	together               // it waits for leases to expire; its result has no revisions
+	withKills              // it kills and restarts nodes
 	alone                  // its node has no quorum
 )
 
-// trials are all of them.
+// trials lists all trials.
 func trials() []trial {
 	return slices.Concat(leaseTrials(), rangeTrials(), txnTrials(), watchTrials(), lockTrials(), mutexTrials(), electionTrials(),
 		gatewayTrials(), killTrials(), aloneTrials())
 }
 
-// TestAnswers has each server answer the same requests, and compares the answers with
+// TestAnswers sends the same requests to each server and compares the responses with
 // testdata/answers.txt.
 func TestAnswers(t *testing.T) {
 	recorded := readAnswers(t)
@@ -54,14 +54,14 @@ func TestAnswers(t *testing.T) {
 	}
 }
 
-// An asking is a cluster that answers trials.
+// An asking runs trials against one cluster.
 type asking struct {
 	*servers.Cluster
 	mu    sync.Mutex        // guards found
-	found map[string]string // by the trials' names
+	found map[string]string // by trial name
 }
 
-// answersOf runs all trials with a cluster, and returns the answers by the trials' names.
+// answersOf runs all trials against a cluster and returns the results by trial name.
 func answersOf(t *testing.T, c *servers.Cluster) map[string]string {
 	a := &asking{Cluster: c, found: map[string]string{}}
 	follower, _ := c.Roles(t)
@@ -80,7 +80,7 @@ func answersOf(t *testing.T, c *servers.Cluster) map[string]string {
 	return a.found
 }
 
-// run runs the trials of one phase, each with the node that who returns.
+// run runs the trials of one phase, each against the node that who returns.
 func (a *asking) run(t *testing.T, when phase, who func() *servers.Node) {
 	for i, this := range trials() {
 		if this.when != when {

@@ -27,13 +27,13 @@ func watchTrials() []trial {
 	}
 }
 
-// A watching is a stream of watches.
+// A watching is a watch stream.
 type watching struct {
 	p      *probe
 	stream pb.Watch_WatchClient
 }
 
-// watching opens a stream, and says nothing over it.
+// watching opens a stream without sending anything.
 func (p *probe) watching() *watching {
 	p.t.Helper()
 	stream, err := p.Watch(p.ctx)
@@ -62,7 +62,7 @@ func (w *watching) cancel(id int64) {
 	w.p.check(w.stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: id}}}))
 }
 
-// next is the next message.
+// next returns the next message.
 func (w *watching) next() *pb.WatchResponse {
 	w.p.t.Helper()
 	m, err := w.stream.Recv()
@@ -70,7 +70,7 @@ func (w *watching) next() *pb.WatchResponse {
 	return m
 }
 
-// events says n of them, in whatever messages they come.
+// events records n events, regardless of how they are batched.
 func (w *watching) events(n int) {
 	w.p.t.Helper()
 	for n > 0 {
@@ -125,7 +125,7 @@ func watchCompactedAt(p *probe) {
 	p.watch(&pb.WatchCreateRequest{Key: p.k("a"), StartRevision: at}).events(1)
 }
 
-// The second watch, whose event comes, shows that the first is silent.
+// The second watch's event proves that the first is silent.
 func watchFuture(p *probe) {
 	w := p.watch(&pb.WatchCreateRequest{Key: p.k(""), RangeEnd: p.afterAll(), StartRevision: p.put("a") + 1000})
 	w.create(&pb.WatchCreateRequest{Key: p.k("b")})

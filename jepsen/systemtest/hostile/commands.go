@@ -10,8 +10,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// commands opens a session and sends what no client library would: numbers with large gaps, acknowledgments
-// that never come, repeats, and attaches by the hundred. The session is never closed.
+// commands opens a session and sends what no client library would: sequence numbers with large
+// gaps, missing acknowledgments, duplicates, and hundreds of attaches. It never closes the session.
 func commands(ctx context.Context, c *client) error {
 	b, err := backend.Open(ctx, c.address())
 	if err != nil {

@@ -6,14 +6,15 @@ import (
 	"time"
 )
 
-// greedyConnections is how many connections a greedy client has at a time, and greedyCommands how many
-// commands it sends on each.
+// A greedy client keeps greedyConnections connections open and sends greedyCommands commands on
+// each.
 const (
 	greedyConnections = 500
 	greedyCommands    = 500
 )
 
-// greedy opens hundreds of connections, sends hundreds of commands on each at once, and reads no reply.
+// greedy opens hundreds of connections, pipelines hundreds of commands on each, and reads no
+// replies.
 func greedy(ctx context.Context, c *client) error {
 	var all []net.Conn
 	defer func() {

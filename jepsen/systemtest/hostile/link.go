@@ -6,23 +6,24 @@ import (
 	"time"
 )
 
-// A manner is how a connection behaves, whatever it sends.
+// A manner is a connection's behavior, independent of its payload.
 type manner struct {
-	burst  int           // requests before it waits for data
-	reads  bool          // it reads what it gets
+	burst  int           // requests sent before waiting for data
+	reads  bool          // it reads responses
 	pause  time.Duration // between bursts
-	bursts int           // until it closes the connection, abruptly
+	bursts int           // bursts before it resets the connection
 }
 
 var manners = []manner{
 	{burst: 1, reads: true, bursts: 100},
 	{burst: 200, reads: true, bursts: 20},
 	{burst: 1000, reads: false, bursts: 3, pause: 2 * time.Second},
-	{burst: 5, reads: false, bursts: 1},                         // it closes at once
+	{burst: 5, reads: false, bursts: 1},                         // it closes immediately
 	{burst: 0, reads: false, bursts: 1, pause: 5 * time.Second}, // it sends nothing
 }
 
-// batchSizeMax is how much a client sends without reading: more than a node keeps for one connection.
+// batchSizeMax is how much a client sends without reading. It exceeds a node's per-connection
+// buffer.
 const batchSizeMax = 4 << 20
 
 // stream opens a connection and sends requests in one of the manners.
@@ -46,12 +47,12 @@ func (c *client) stream(ctx context.Context, login []byte, request func() []byte
 		}
 		_ = conn.SetWriteDeadline(time.Now().Add(10 * time.Second))
 		c.sent.Add(int64(sent))
-		if how.reads { // while it writes, or both ends would wait for each other
+		if how.reads { // concurrently with writing, or both ends would block
 			go func() { _, _ = conn.Write(batch) }()
 		} else if _, err := conn.Write(batch); err != nil {
 			return nil // the node stopped reading, as it should
 		}
-		for how.reads { // until there is nothing for a while
+		for how.reads { // until the connection goes quiet
 			_ = conn.SetReadDeadline(time.Now().Add(300 * time.Millisecond))
 			n, err := conn.Read(buffer)
 			c.received.Add(int64(n))

@@ -1,14 +1,13 @@
-// Command hostile sends well-formed requests that are as expensive and as
-// inconvenient for a cluster as its protocols allow, from a client that may only
-// lock names below a prefix. Tests run it next to clients that must not notice.
+// Command hostile sends the most expensive and disruptive well-formed requests that lockd's
+// protocols allow, as a client that may only lock names under a prefix. Tests run it alongside
+// clients that must not be affected.
 //
-// What is sent (a payload) and how the connection behaves are chosen separately, so
-// that each kind of request also comes from clients that do not read their
-// responses, close early, or pipeline thousands of requests. Everything follows from
-// a seed, except for the timing.
+// The payload and the connection's behavior are chosen independently, so every kind of request also
+// comes from clients that do not read responses, close early, or pipeline thousands of requests. A
+// seed determines everything but the timing.
 //
-// It knows no bug of lockd or of a library: a payload is a request of the protocol's
-// grammar with extreme but valid values.
+// It targets no known bug: each payload follows the protocol's grammar, with extreme but valid
+// values.
 package main
 
 import (
@@ -27,7 +26,7 @@ import (
 	"time"
 )
 
-// A protocol sends requests until its context ends or the connection does.
+// A protocol sends requests until its context ends or the connection closes.
 type protocol struct {
 	name string
 	run  func(context.Context, *client) error
@@ -43,14 +42,13 @@ var protocols = []protocol{
 	{"greedy", greedy},
 }
 
-// A client is one connection (of "native" and "commands": one session) with a random source of its
-// own.
+// A client is one connection (for "native" and "commands", one session) with its own random source.
 type client struct {
 	*rand.Rand
 	endpoint string
 	all      []string // endpoints
 	token    string
-	file     string // the token's
+	file     string // the token file
 	prefix   string
 	sent     *atomic.Int64 // requests
 	received *atomic.Int64 // bytes

@@ -11,8 +11,8 @@ import (
 	_ "github.com/lockd-io/lockd/lockapi/remote" // lockd://
 )
 
-// native opens a session, and acquires many names many times for one owner, while
-// many of its own requests wait. Half of the sessions are never closed.
+// native opens a session and repeatedly acquires many locks for one owner, while many of its own
+// requests are waiting. Half of the sessions are never closed.
 func native(ctx context.Context, c *client) error {
 	session, err := lockapi.Open(ctx, c.address(), lockapi.Options{TTL: pick(c, time.Second, 10*time.Second, time.Minute)})
 	if err != nil {
@@ -54,7 +54,7 @@ func native(ctx context.Context, c *client) error {
 	return nil
 }
 
-// address is the URL of all nodes, with the client's token.
+// address returns a URL with all nodes and the client's token.
 func (c *client) address() string {
 	address := "lockd://" + strings.Join(c.all, ",")
 	if c.file != "" {

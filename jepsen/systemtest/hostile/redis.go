@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// encode returns a command of the Redis protocol.
+// encode encodes a Redis command.
 func encode(words ...string) []byte {
 	b := fmt.Appendf(nil, "*%d\r\n", len(words))
 	for _, word := range words {
@@ -22,7 +22,8 @@ func (c *client) redisLogin() []byte {
 	return encode("AUTH", c.token)
 }
 
-// redisCommands are commands of the Redis protocol. K is a key, V a value, N a number, P a pattern; a last word in brackets is repeated.
+// redisCommands are command templates. K is a key, V a value, N a number and P a pattern. A final
+// word in brackets is repeated.
 var redisCommands = strings.Split(strings.TrimSpace(`
 GET K
 SET K V NX PX N
@@ -72,7 +73,7 @@ INFO
 CLUSTER SLOTS
 PING V`), "\n")
 
-// commandSizeMax is below what a node accepts as one command, with one more value.
+// commandSizeMax leaves room for one more value within a node's command size limit.
 const commandSizeMax = 160 << 10
 
 func sizeOf(words []string) (size int) {

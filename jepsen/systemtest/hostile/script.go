@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// script returns a Lua script: nested loops around statements that use CPU time and
-// memory, change shared state, or write keys. Most scripts end soon.
+// script returns a Lua script of nested loops around statements that use CPU time and memory,
+// change shared state, or write keys. Most scripts finish quickly.
 func (c *client) script() string {
 	var b strings.Builder
 	b.WriteString("local all, text, n = {}, ARGV[1], 0\n")

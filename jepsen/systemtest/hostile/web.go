@@ -10,16 +10,16 @@ import (
 // object is a JSON object, or a part of one.
 type object = map[string]any
 
-// post returns an HTTP/1.1 request. An Idempotency-Key is often one that was used before.
+// post returns an HTTP/1.1 request. It often reuses an Idempotency-Key.
 func (c *client) post(method, path string, body any) []byte {
-	text, _ := json.Marshal(body) // of strings, numbers and maps
+	text, _ := json.Marshal(body) // cannot fail for strings, numbers and maps
 	if body == nil {
 		text = nil
 	}
 	head := fmt.Sprintf("%s %s HTTP/1.1\r\nHost: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n", method, path, c.endpoint, len(text))
 	if c.token != "" {
 		bearer := "Bearer "
-		if len(path) > 3 && path[:4] == "/v3/" { // as etcd's gateway has it
+		if len(path) > 3 && path[:4] == "/v3/" { // etcd's gateway
 			bearer = ""
 		}
 		head += "Authorization: " + bearer + c.token + "\r\n"
@@ -30,7 +30,7 @@ func (c *client) post(method, path string, body any) []byte {
 	return append([]byte(head+"\r\n"), text...)
 }
 
-// httpRequest returns a request of lockd's own HTTP API.
+// httpRequest returns a request for lockd's native HTTP API.
 func (c *client) httpRequest() []byte {
 	lock := "/v1/locks/" + url.PathEscape(c.key())
 	grant := strconv.Itoa(c.IntN(100_000))
@@ -103,7 +103,7 @@ func (c *client) compare() object {
 	return object{"key": encoded(c.key()), "target": "CREATE", "result": pick(c, "EQUAL", "GREATER", "NOT_EQUAL"), "create_revision": "0"}
 }
 
-// operations returns up to the 128 that a transaction may have.
+// operations returns up to 128 operations, the limit for a transaction.
 func (c *client) operations() []any {
 	all := []any{}
 	reads := c.IntN(2) == 0

@@ -1,4 +1,4 @@
-// Package installed says which versions of outside software tests run, and where it is.
+// Package installed reports the versions and locations of the third-party software that tests run.
 package installed
 
 import (
@@ -13,19 +13,20 @@ import (
 	"strings"
 )
 
-// Cached is a path in the directory where `make deps WITH=clients` puts what is no package of Debian.
+// Cached returns a path in the directory where `make deps WITH=clients` puts software that is not a
+// Debian package.
 func Cached(path ...string) (string, error) {
 	cache, err := os.UserCacheDir()
 	return filepath.Join(append([]string{cache, "lockd-clients"}, path...)...), err
 }
 
-// DebianVersion leaves out what Debian has added to the version.
+// DebianVersion returns a package's upstream version, without Debian's additions.
 func DebianVersion(name string) (string, error) {
 	out, err := exec.Command("dpkg-query", "--show", "--showformat", "${Version}", name).Output()
 	return regexp.MustCompile(`[0-9.]+`).FindString(string(out)), err
 }
 
-// NPMVersion is for packages in a directory node_modules.
+// NPMVersion returns the version of a package in node_modules.
 func NPMVersion(modules string) func(string) (string, error) {
 	return func(name string) (string, error) {
 		text, err := os.ReadFile(filepath.Join(modules, name, "package.json"))
@@ -38,7 +39,7 @@ func NPMVersion(modules string) func(string) (string, error) {
 	}
 }
 
-// GoVersion is for modules that a program was built with.
+// GoVersion returns the version of a module that a program was built with.
 func GoVersion(binary string) func(string) (string, error) {
 	return func(name string) (string, error) {
 		info, err := buildinfo.ReadFile(binary)

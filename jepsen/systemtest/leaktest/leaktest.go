@@ -1,4 +1,4 @@
-// Package leaktest is for packages whose tests must not leave goroutines behind.
+// Package leaktest fails a package's tests if they leak goroutines.
 package leaktest
 
 import (
@@ -8,16 +8,16 @@ import (
 	"go.uber.org/goleak"
 )
 
-// patience is how long goroutines have after the last test to end. goleak itself gives them less than half a second, and on a busy
-// machine they may not run at all in that time.
+// patience is how long goroutines may take to exit after the last test. goleak allows less than
+// half a second, in which they might not even be scheduled on a busy host.
 const patience = 10 * time.Second
 
-// Main runs the tests of a package from its TestMain, and fails if goroutines of theirs go on.
+// Main runs a package's tests from its TestMain, and fails if they leave goroutines running.
 func Main(m *testing.M, options ...goleak.Option) {
 	goleak.VerifyTestMain(patient{m, options}, options...)
 }
 
-// patient are tests that have run when their goroutines have ended, too.
+// patient runs the tests and then waits for their goroutines to exit.
 type patient struct {
 	*testing.M
 	options []goleak.Option

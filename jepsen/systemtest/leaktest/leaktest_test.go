@@ -7,7 +7,7 @@ import (
 
 func TestMain(m *testing.M) { Main(m) }
 
-// A goroutine that still runs after the test, but not for long, is no leak.
+// A goroutine that exits shortly after the test is not a leak.
 func TestSlowEnd(*testing.T) {
 	go time.Sleep(time.Second)
 }

@@ -1,4 +1,4 @@
-// Package logtest is for tests that read what a program logs.
+// Package logtest captures log output for tests.
 package logtest
 
 import (
@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// A Buffer is a log that can be read while it is written. The zero value is empty.
+// A Buffer is a log that is safe to read while it is being written. The zero value is empty.
 type Buffer struct {
 	mu   sync.Mutex // guards text
 	text bytes.Buffer
@@ -26,7 +26,7 @@ func (b *Buffer) String() string {
 	return b.text.String()
 }
 
-// Take is String, and empties the buffer.
+// Take is like String, but also empties the buffer.
 func (b *Buffer) Take() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()

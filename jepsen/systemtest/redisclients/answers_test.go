@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// testAnswers compares what a caller of the client sees with lockd to what he sees with
-// redis-server, and that to what is recorded.
+// testAnswers compares what the client's caller sees against lockd and against redis-server, and
+// the latter with the recording.
 func testAnswers(t *testing.T, c client, s targets) {
 	redis, ok := c.run(t, s.redis, "answers", c.name+"-answers")
 	if !ok {
@@ -39,7 +39,7 @@ func testAnswers(t *testing.T, c client, s targets) {
 	compare(t, "redis-server", redis, "lockd", lockd)
 }
 
-// compare reports each line that differs: both have the same steps.
+// compare reports each line that differs. Both have the same steps.
 func compare(t *testing.T, nameA string, a []string, nameB string, b []string) {
 	t.Helper()
 	if len(a) != len(b) {
@@ -52,7 +52,7 @@ func compare(t *testing.T, nameA string, a []string, nameB string, b []string) {
 	}
 }
 
-// record changes the recording of a client, or creates it.
+// record creates or updates a client's recording.
 func record(t *testing.T, c client, change func(*recording)) {
 	t.Helper()
 	r, err := recorded(c.name)

@@ -12,10 +12,10 @@ import (
 
 var redisOnly = flag.Bool("redis-only", false, "run the clients against redis-server alone")
 
-// A client is a lock client, and a program that uses it.
+// A client is a lock library and a program that uses it.
 type client struct {
-	name      string    // of the test, and of the recording
-	libraries []library // the client, and what it speaks to Redis with
+	name      string    // of the test and the recording
+	libraries []library // the lock library and its Redis driver
 	version   func(packaged string) (string, error)
 	command   []string
 }
@@ -29,7 +29,7 @@ func TestClients(t *testing.T) {
 		name string
 		test func(*testing.T, client, targets)
 	}{{"answers", testAnswers}, {"count", testCount}, {"kills", testKills}}
-	if *redisOnly || testing.Short() { // it is no cluster; counting kills a leader, too
+	if *redisOnly || testing.Short() { // the kills step needs a cluster; counting also kills a leader
 		scenarios = scenarios[:2]
 	}
 	for _, c := range slices.Concat(goClients(t), pythonClients(), phpClients(), npmClients(t)) {
@@ -45,8 +45,7 @@ func TestClients(t *testing.T) {
 	}
 }
 
-// targets are the servers that all clients are tested with. Without lockd there is only
-// redis-server.
+// targets are the servers that all clients are tested against. lockd is optional.
 type targets struct {
 	redis address
 	lockd *servers.Lockd

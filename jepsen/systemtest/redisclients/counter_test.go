@@ -16,13 +16,13 @@ import (
 )
 
 const (
-	processes  = 4  // that count at the same time
-	increments = 50 // of each process
+	processes  = 4  // concurrent processes
+	increments = 50 // per process
 	total      = processes * increments
 )
 
-// testCount has processes add to a number that nothing but the lock protects. With
-// lockd, the leader is killed and started again meanwhile.
+// testCount has processes increment a counter that only the lock protects. Against lockd, the
+// leader is killed and restarted during the run.
 func testCount(t *testing.T, c client, s targets) {
 	key := func(int) string { return c.name + "-count" }
 	var counting *counter
@@ -40,12 +40,12 @@ func testCount(t *testing.T, c client, s targets) {
 	}
 	counting.running.Wait()
 	if number := counting.number(); number != total {
-		t.Errorf("the number is %d after %d increments: two processes held the lock at once", number, total)
+		t.Errorf("the number is %d after %d increments: two processes held the lock at the same time", number, total)
 	}
 }
 
-// TestCounter shows that the counter notices processes that hold the lock at once: here
-// each has a lock of its own.
+// TestCounter checks that the counter detects concurrent holders, by giving each process its own
+// lock.
 func TestCounter(t *testing.T) {
 	server := startRedis(t)
 	servers.Eventually(t, "processes that do not exclude each other count wrong", func() bool {
@@ -55,13 +55,13 @@ func TestCounter(t *testing.T) {
 	})
 }
 
-// A counter is a file with a number, and processes that add to it.
+// A counter is a file with a number, and the processes that increment it.
 type counter struct {
 	file    string
 	running sync.WaitGroup
 }
 
-// startCounting starts processes of one client, each with the lock that key says.
+// startCounting starts one client's processes, each with the lock that key returns.
 func startCounting(t *testing.T, c client, at address, key func(process int) string) *counter {
 	t.Helper()
 	n := &counter{file: filepath.Join(t.TempDir(), "number")}
@@ -80,7 +80,7 @@ func startCounting(t *testing.T, c client, at address, key func(process int) str
 	return n
 }
 
-// number reads the file, which is empty at the moment when a program writes it.
+// number reads the file, which is briefly empty while a program writes it.
 func (n *counter) number() int {
 	for {
 		text, err := os.ReadFile(n.file)

@@ -8,23 +8,23 @@ import (
 	"testing"
 )
 
-// A cycle is a line of a program of failover: a lock that was taken and released, or what came instead.
+// A cycle is one output line of a failover program: an acquire and release, or its failure.
 type cycle struct {
 	span
-	held, left int64 // between them, nobody else had the lock
+	held, left int64 // no other client may hold the lock between these
 	key        string
-	answer     string // of the release; or "taken", or an error
+	answer     string // the reply to the release, "taken", or an error
 }
 
-// A span is from and to a time, in milliseconds by the clock of this machine.
+// A span is an interval, in milliseconds on this host's clock.
 type span struct{ from, to int64 }
 
 func (s span) meets(o span) bool { return s.from <= o.to && o.from <= s.to }
 
 const (
 	released  = "1"
-	gone      = "0"     // the lock was not there any more
-	taken     = "taken" // by another, or by somebody who does not know it
+	gone      = "0"     // the lock no longer existed
+	taken     = "taken" // another client holds it, possibly unknowingly
 	lockLasts = 30_000  // milliseconds
 )
 
@@ -39,8 +39,9 @@ func cyclesOf(printed string) (all []cycle) {
 	return all
 }
 
-// wrong finds what must not happen: two holders of a key at once, and a lock that is gone before its holder releases it.
-// A client may send a release twice if it loses the answer to the first, which happens only while no node leads.
+// wrong finds overlapping holders of a key, and locks that vanish before their holder releases
+// them. A client can send a release twice if the first reply is lost, which happens only while
+// there is no leader.
 func wrong(cycles []cycle, leaderless []span) (found []string) {
 	cycles = slices.DeleteFunc(slices.Clone(cycles), func(c cycle) bool {
 		return c.answer != released && c.answer != gone || c.left-c.from >= lockLasts
@@ -48,7 +49,7 @@ func wrong(cycles []cycle, leaderless []span) (found []string) {
 	slices.SortFunc(cycles, func(a, b cycle) int { return cmp.Or(strings.Compare(a.key, b.key), cmp.Compare(a.held, b.held)) })
 	for i, c := range cycles {
 		if i > 0 && cycles[i-1].key == c.key && c.held < cycles[i-1].left {
-			found = append(found, fmt.Sprintf("two holders at once: %v and %v", cycles[i-1], c))
+			found = append(found, fmt.Sprintf("overlapping holders: %v and %v", cycles[i-1], c))
 		}
 		if c.answer == gone && !slices.ContainsFunc(leaderless, span{c.left, c.to}.meets) {
 			found = append(found, fmt.Sprintf("gone before its release: %v", c))

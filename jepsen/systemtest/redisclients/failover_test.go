@@ -11,15 +11,16 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/servers"
 )
 
-// goesOnWithin is how long a killed node stays down for a client that does not go on without it. It is far above what
-// the others take.
+// goesOnWithin is how long a killed node stays down if a client does not fail over. It is far above
+// what other clients need.
 const goesOnWithin = 15 * time.Second
 
-// aWhile is how long after each event a lock is taken that counts: then the programs have taken some before it, too.
+// aWhile is how long after each event a lock must be taken to count, so that the programs have also
+// taken some before it.
 const aWhile = time.Second
 
-// TestFailover kills one leader after the other while clients that know several nodes lock and release, and prints
-// what they noticed as the table of the manual. With -update it writes it there.
+// TestFailover kills successive leaders while multi-node clients lock and release, and prints the
+// results as the table in the documentation. With -update it rewrites that table.
 func TestFailover(t *testing.T) {
 	cluster := servers.StartLockd(t)
 	var rows []string
@@ -47,7 +48,7 @@ func failOver(t *testing.T, c knowing, cluster *servers.Lockd) outcome {
 	for range lockers {
 		programs = append(programs, servers.Launch(t, slices.Concat(c.command, []string{strings.Join(cluster.Addresses(), ","), c.name})...))
 	}
-	// allLock is whether every one has locked and released since then.
+	// allLock reports whether every process has locked and released since then.
 	allLock := func(since time.Time) bool {
 		for end := time.Now().Add(goesOnWithin); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
 			if !slices.ContainsFunc(programs, func(p *servers.Process) bool { return !locksSince(p.Said(), since) }) {
@@ -90,7 +91,7 @@ func failOver(t *testing.T, c knowing, cluster *servers.Lockd) outcome {
 	return o
 }
 
-// locksSince looks only at the last lines: there are thousands.
+// locksSince reads only the last lines, because there are thousands.
 func locksSince(printed string, since time.Time) bool {
 	return slices.ContainsFunc(cyclesOf(printed[max(0, len(printed)-4096):]), func(c cycle) bool {
 		return c.answer == released && c.from > since.UnixMilli()

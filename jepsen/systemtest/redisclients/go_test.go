@@ -10,7 +10,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/servers"
 )
 
-// goClients are one program, in go/, whose first argument says which it is.
+// goClients share one program in go/, whose first argument selects the client.
 func goClients(t *testing.T) []client {
 	binary := filepath.Join(t.TempDir(), "client")
 	servers.Build(t, binary, "go", ".")

@@ -15,16 +15,16 @@ import (
 
 const (
 	kills    = 3
-	lockers  = 4  // processes that lock names of their own
-	progress = 40 // entries of the log between kills: each acquire is two
+	lockers  = 4  // processes, each with its own lock names
+	progress = 40 // log entries between kills; each acquire takes two
 )
 
-// A tally is what happened to the acquires of one process, or of several.
+// A tally counts the outcomes of one or more processes' acquires.
 type tally struct {
 	acquired int
-	cut      int // connections of killed nodes
-	failed   int // acquires and releases that were refused, or ended in an error
-	left     int // locks that nobody knows to hold
+	cut      int // connections to killed nodes
+	failed   int // acquires and releases that were refused or failed
+	left     int // locks whose holder is unaware of them
 }
 
 func (a *tally) add(b tally) {
@@ -38,9 +38,9 @@ func (a tally) String() string {
 	return fmt.Sprintf("%d acquired, %d connections cut, %d failed, %d locks left", a.acquired, a.cut, a.failed, a.left)
 }
 
-// testKills kills one leader after the other while processes lock names that nobody else
-// locks. Only who was connected to the killed node may notice it: his last command may have
-// been executed without an answer, so that he does not know that he has the lock.
+// testKills kills successive leaders while processes take uncontended locks. Only a client that was
+// connected to the killed node may notice: its last command might have been executed without a
+// reply, leaving it unaware that it holds the lock.
 func testKills(t *testing.T, c client, s targets) {
 	working := filepath.Join(t.TempDir(), "working")
 	if err := os.WriteFile(working, nil, 0o644); err != nil {
@@ -78,7 +78,7 @@ func testKills(t *testing.T, c client, s targets) {
 	}
 }
 
-// lockAndCount runs one process until the file is gone.
+// lockAndCount runs one process until the file is removed.
 func lockAndCount(t *testing.T, c client, cluster *servers.Lockd, process int, working string) (all tally) {
 	key := fmt.Sprintf("%s-kills-%d", c.name, process)
 	r := servers.RouteTo(t, cluster.Cluster, process)

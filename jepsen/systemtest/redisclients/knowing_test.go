@@ -10,14 +10,14 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/servers"
 )
 
-// A knowing client is given several nodes.
+// A knowing client is configured with several nodes.
 type knowing struct {
 	client
-	by  string // what makes it
-	why string // it does not go on at another node, or takes more than two seconds
+	by  string // its constructor
+	why string // why it does not fail over, or takes more than two seconds
 }
 
-// severalNodes are the programs failover of each language, whose first argument says how the client is made.
+// severalNodes are each language's failover programs, whose first argument selects the client.
 func severalNodes(t *testing.T) []knowing {
 	binary := filepath.Join(t.TempDir(), "failover")
 	servers.Build(t, binary, "go", "./failover")

@@ -8,7 +8,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/installed"
 )
 
-// npmClients are programs in node/. The packages are where make deps WITH=clients puts them.
+// npmClients are the programs in node/. make deps WITH=clients installs their packages.
 func npmClients(t *testing.T) []client {
 	modules, err := installed.Cached("node", "node_modules")
 	if err != nil {

@@ -11,22 +11,22 @@ import (
 	"time"
 )
 
-// Where a client goes on when the leader that it has used is killed.
+// Whether a client resumes after its leader is killed.
 const (
-	yes   = "yes"             // at another node
-	later = "when it is back" // only at that node
+	yes   = "yes"             // on another node
+	later = "when it is back" // only on the same node
 	never = "not by itself"
 )
 
-// An outcome is what a client's programs noticed of killed leaders.
+// An outcome is what a client's programs observed while leaders were killed.
 type outcome struct {
 	goesOn         string
 	cycles, errors int
-	gap            time.Duration // the longest in which one of them released no lock
-	last           string        // error
+	gap            time.Duration // longest time in which one of them released no lock
+	last           string        // the last error
 }
 
-// add takes the cycles of one program, which ended then.
+// add adds the cycles of one program, which ended at the given time.
 func (o *outcome) add(cycles []cycle, ended int64) {
 	success := cycles[0].from
 	note := func(now int64) {
@@ -58,7 +58,7 @@ func (o outcome) row(title, by, why string) string {
 	return fmt.Sprintf("| %s | %s | %s | %d | %d | %.1f s | %.70s | %s |\n", title, by, o.goesOn, o.cycles, o.errors, o.gap.Seconds(), last, why)
 }
 
-// rowOf is the client's row in the manual, whatever its version is there.
+// rowOf returns the client's row in the documentation, ignoring its version.
 func rowOf(t *testing.T, c knowing) string {
 	text, err := os.ReadFile(manual)
 	if err != nil {

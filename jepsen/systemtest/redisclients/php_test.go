@@ -4,8 +4,8 @@ package redisclients
 
 import "github.com/lockd-io/lockd/jepsen/systemtest/installed"
 
-// phpClients are programs in php/, whose first argument is the library that speaks to
-// Redis. They run with Debian's packages.
+// phpClients are the programs in php/, whose first argument selects the Redis driver. They use
+// Debian's packages.
 func phpClients() []client {
 	symfony, laravel := library{"Symfony Lock", "php-symfony-lock"}, library{"Laravel", "php-illuminate-cache"}
 	phpredis, predis := library{"phpredis", "php-redis"}, library{"Predis", "php-nrk-predis"}

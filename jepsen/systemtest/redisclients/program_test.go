@@ -11,11 +11,11 @@ import (
 	"time"
 )
 
-// programTimeout is far above what any program takes.
+// programTimeout is far above any program's expected duration.
 const programTimeout = 3 * time.Minute
 
-// run runs the client's program to its end and returns what it printed. It may be
-// called from any goroutine.
+// run runs the client's program to completion and returns its output. It can be called from any
+// goroutine.
 func (c client) run(t *testing.T, at address, arguments ...string) (lines []string, ok bool) {
 	ctx, cancel := context.WithTimeout(t.Context(), programTimeout)
 	defer cancel()
@@ -35,7 +35,7 @@ func (c client) run(t *testing.T, at address, arguments ...string) (lines []stri
 	return strings.Split(strings.TrimRight(printed.String(), "\n"), "\n"), true
 }
 
-// last is run for a program whose last line tells all.
+// last is like run, but returns only the last line.
 func (c client) last(t *testing.T, at address, arguments ...string) (line string, ok bool) {
 	lines, ok := c.run(t, at, arguments...)
 	if !ok {

@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// A recording is what is kept of the runs of a client, as a file in testdata.
+// A recording is a client's results, stored as a file in testdata.
 type recording struct {
 	title   string   // the libraries with their versions
 	kills   string   // what happened while leaders were killed
-	answers []string // what the program printed with redis-server
+	answers []string // the program's output against redis-server
 }
 
 func recorded(name string) (r recording, err error) {

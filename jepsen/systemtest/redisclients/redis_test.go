@@ -19,7 +19,7 @@ func addressOf(hostPort string) address {
 	return address{host, port}
 }
 
-// startRedis starts a redis-server that keeps nothing on disk.
+// startRedis starts a redis-server without persistence.
 func startRedis(t *testing.T) address {
 	t.Helper()
 	host, port, _ := net.SplitHostPort(redistest.Start(t, false).Address)

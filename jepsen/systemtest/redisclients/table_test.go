@@ -12,8 +12,7 @@ import (
 
 var update = flag.Bool("update", false, "write what the clients print with redis-server to testdata, and the table in docs/redis-clients.md")
 
-// operations are the columns of the table. A step of a client's program belongs to the last
-// one that it matches.
+// operations are the table's columns. A program's step belongs to the last one that it matches.
 var operations = []struct {
 	name  string
 	steps *regexp.Regexp
@@ -34,14 +33,16 @@ const (
 	tableBegin = "| client |"
 )
 
-// TestTable compares the table in the manual to the recordings. With -update it writes it.
+// TestTable compares the table in the documentation with the recordings. With -update it rewrites
+// it.
 func TestTable(t *testing.T) {
 	if was := manualWith(t, tableBegin, table(t)); !was && !*update {
 		t.Fatalf("the table in %s is not that of the recordings: run this test with -update", manual)
 	}
 }
 
-// manualWith says whether the manual has this table where it has one that begins like that. With -update it writes it there.
+// manualWith reports whether the documentation's table with this beginning is up to date. With
+// -update it rewrites it.
 func manualWith(t *testing.T, begin, table string) bool {
 	text, err := os.ReadFile(manual)
 	if err != nil {
@@ -88,7 +89,7 @@ func table(t *testing.T) string {
 	return head + strings.Repeat("|---", strings.Count(head, "|")-1) + "|\n" + strings.Join(rows, "")
 }
 
-// cells mark the operations that a client's program has steps of.
+// cells marks the operations that a client's program exercises.
 func cells(answers []string) []string {
 	row := make([]string, len(operations))
 	for _, answer := range answers {

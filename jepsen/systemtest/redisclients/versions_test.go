@@ -7,10 +7,10 @@ import (
 	"testing"
 )
 
-// A library is known to people by its name, and to its package manager by another.
+// A library has a display name and a package name.
 type library struct{ name, packaged string }
 
-// title names the client's libraries with the versions that are installed.
+// title names the client's libraries with their installed versions.
 func (c client) title(t *testing.T) string {
 	t.Helper()
 	var parts []string

@@ -12,29 +12,29 @@ import (
 	"time"
 )
 
-// A Node is one server of a cluster, through its restarts.
+// A Node is one server in a cluster, across restarts.
 type Node struct {
 	*Process
 	ID      string
 	Address string // HOST:PORT for clients
 	Command []string
-	Down    atomic.Bool // killed, and not yet started again
+	Down    atomic.Bool // killed and not yet restarted
 }
 
-// A Cluster is servers that elect a leader.
+// A Cluster is a set of servers that elect a leader.
 type Cluster struct {
 	Nodes []*Node
-	t     *testing.T // whose end is that of the nodes, which are started again in tests of its own
+	t     *testing.T // owns the nodes, even if a subtest restarts them
 	kind  Kind
 }
 
-// A Kind is what a cluster has to know about its program.
+// A Kind adapts a Cluster to one server program.
 type Kind struct {
-	Ready  func(*Node) bool   // whether it serves clients, after its start
-	Leader func(*Node) string // its ID, if it leads; else nothing, if it knows no leader
+	Ready  func(*Node) bool   // reports whether a started node serves clients
+	Leader func(*Node) string // the node's ID if it leads; "" if it knows no leader
 }
 
-// Start starts all nodes, and waits until they are ready. They end with the test.
+// Start starts all nodes for the duration of the test, and waits until they are ready.
 func Start(t *testing.T, kind Kind, nodes ...*Node) *Cluster {
 	t.Helper()
 	c := &Cluster{Nodes: nodes, t: t, kind: kind}
@@ -47,7 +47,7 @@ func Start(t *testing.T, kind Kind, nodes ...*Node) *Cluster {
 	return c
 }
 
-// Addresses are those of all nodes, for clients.
+// Addresses returns the client addresses of all nodes.
 func (c *Cluster) Addresses() (all []string) {
 	for _, n := range c.Nodes {
 		all = append(all, n.Address)
@@ -55,7 +55,7 @@ func (c *Cluster) Addresses() (all []string) {
 	return all
 }
 
-// Leader is the node's ID if it leads, and nothing if it knows no leader.
+// Leader returns the node's ID if it leads, and "" if it knows no leader.
 func (c *Cluster) Leader(n *Node) string { return c.kind.Leader(n) }
 
 // Roles waits until there is a leader, and returns it and another node.
@@ -63,7 +63,7 @@ func (c *Cluster) Roles(t *testing.T) (follower, leader *Node) {
 	t.Helper()
 	Eventually(t, "a leader", func() bool {
 		for _, n := range c.Nodes {
-			if !n.Down.Load() && c.kind.Leader(n) == n.ID { // asking a killed one would take as long as the timeout
+			if !n.Down.Load() && c.kind.Leader(n) == n.ID { // querying a killed node would wait for the timeout
 				leader = n
 			} else {
 				follower = n
@@ -80,13 +80,13 @@ func (c *Cluster) Kill(n *Node) {
 	n.Process.Kill()
 }
 
-// Pause has a node stand still until Continue.
+// Pause pauses a node until Continue.
 func (c *Cluster) Pause(n *Node) {
 	n.Down.Store(true)
 	_ = n.Process.command.Process.Signal(syscall.SIGSTOP)
 }
 
-// Continue ends a Pause.
+// Continue resumes a paused node.
 func (c *Cluster) Continue(n *Node) {
 	_ = n.Process.command.Process.Signal(syscall.SIGCONT)
 	n.Down.Store(false)
@@ -100,7 +100,7 @@ func (c *Cluster) Restart(t *testing.T, n *Node) {
 	n.Down.Store(false)
 }
 
-// Crash kills the leader, and starts it again when another node leads.
+// Crash kills the leader, and restarts it once another node leads.
 func (c *Cluster) Crash(t *testing.T, leader *Node) {
 	t.Helper()
 	began := time.Now()
@@ -111,9 +111,8 @@ func (c *Cluster) Crash(t *testing.T, leader *Node) {
 	t.Logf("%s was killed; %s led after %v, and it was back after %v", leader.ID, next.ID, elected.Round(time.Millisecond), time.Since(began).Round(time.Millisecond))
 }
 
-// FreePorts returns free ports, each with a free one above it, which servers use among
-// themselves. They are below those that the kernel gives to outgoing connections, so that
-// they are still free when a server starts again.
+// FreePorts returns unused ports below the ephemeral range, so that they are still free when a
+// server restarts. The next port after each is also free, for peer traffic.
 func FreePorts(t *testing.T, n int) (ports []int) {
 	t.Helper()
 	for port := 20000 + 2*rand.IntN(5000); len(ports) < n; port += 2 {

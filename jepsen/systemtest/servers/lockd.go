@@ -13,14 +13,14 @@ import (
 	"time"
 )
 
-// Lockd is three nodes of lockd.
+// Lockd is a three-node lockd cluster.
 type Lockd struct {
 	*Cluster
-	Binary string // of lockd
+	Binary string // path of lockd
 }
 
-// StartLockd builds lockd, starts three nodes, and waits until all are ready. They end
-// with the test.
+// StartLockd builds lockd, starts three nodes for the duration of the test, and waits until all are
+// ready.
 func StartLockd(t *testing.T) *Lockd {
 	t.Helper()
 	c := &Lockd{Binary: filepath.Join(t.TempDir(), "lockd")}
@@ -43,13 +43,13 @@ func StartLockd(t *testing.T) *Lockd {
 	return c
 }
 
-// Status has fields of `lockd status --json`.
+// Status is a subset of `lockd status --json`.
 type Status struct {
 	Leader       string
 	AppliedIndex uint64 `json:"applied_index"`
 }
 
-// Status is what a node says, or nothing.
+// Status returns a node's status, or the zero value if it does not respond.
 func (c *Lockd) Status(n *Node) (s Status) {
 	if n.Down.Load() {
 		return Status{}

@@ -1,7 +1,7 @@
 //go:build unix
 
-// Package servers runs programs for tests that talk to them: single ones, and clusters on
-// loopback whose leaders can be killed.
+// Package servers runs server programs for tests, singly or as clusters on loopback whose leaders
+// can be killed.
 package servers
 
 import (
@@ -14,10 +14,10 @@ import (
 	"time"
 )
 
-// patience bounds every wait, far above what any takes.
+// patience bounds every wait, far above any expected time.
 const patience = 60 * time.Second
 
-// Eventually waits for a condition, and ends the test if it is not met within a minute.
+// Eventually waits for a condition, and fails the test if it is not met within a minute.
 func Eventually(t *testing.T, what string, met func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
@@ -28,7 +28,7 @@ func Eventually(t *testing.T, what string, met func() bool) {
 	t.Fatalf("not within %v: %s", patience, what)
 }
 
-// output has what a process prints. It is safe to read while the process runs.
+// output collects what a process prints. It is safe to read while the process runs.
 type output struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -53,7 +53,7 @@ type Process struct {
 	ended   chan struct{}
 }
 
-// Launch starts a program, which is killed at the end of the test at the latest.
+// Launch starts a program, and kills it when the test ends.
 func Launch(t *testing.T, command ...string) *Process {
 	t.Helper()
 	p := &Process{command: exec.Command(command[0], command[1:]...), ended: make(chan struct{})}
@@ -64,16 +64,16 @@ func Launch(t *testing.T, command ...string) *Process {
 	}
 	go func() {
 		defer close(p.ended)
-		_ = p.command.Wait() // it is killed, or its output says why it ended
+		_ = p.command.Wait() // either it was killed, or its output shows why it exited
 	}()
 	t.Cleanup(p.Kill)
 	return p
 }
 
-// Said returns what the process has printed until now.
+// Said returns the process's output so far.
 func (p *Process) Said() string { return p.said.String() }
 
-// Await waits for a condition, and ends the test if the process ends before.
+// Await waits for a condition, and fails the test if the process exits first.
 func (p *Process) Await(t *testing.T, what string, met func() bool) {
 	t.Helper()
 	Eventually(t, what, func() bool {
@@ -86,25 +86,25 @@ func (p *Process) Await(t *testing.T, what string, met func() bool) {
 	})
 }
 
-// AwaitText waits until the process has printed a text.
+// AwaitText waits until the process has printed a string.
 func (p *Process) AwaitText(t *testing.T, text string) {
 	t.Helper()
 	p.Await(t, text, func() bool { return strings.Contains(p.Said(), text) })
 }
 
-// Kill sends SIGKILL, and waits until the process has ended.
+// Kill sends SIGKILL and waits for the process to exit.
 func (p *Process) Kill() {
 	_ = p.command.Process.Kill()
 	<-p.ended
 }
 
-// Interrupt asks the process to end, as Ctrl-C does, and waits until it has.
+// Interrupt sends SIGINT and waits for the process to exit.
 func (p *Process) Interrupt() {
 	_ = p.command.Process.Signal(os.Interrupt)
 	<-p.ended
 }
 
-// Build compiles a Go program of the module in a directory.
+// Build compiles a Go program from the module in a directory.
 func Build(t *testing.T, binary, dir, path string) {
 	t.Helper()
 	compile := exec.Command("go", "build", "-o", binary, path)

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// A Route is an address that leads to the cluster, as that of a load balancer does: each
-// connection goes to the next node that accepts it.
+// A Route is a round-robin load balancer for a cluster: each connection goes to the next node that
+// accepts it.
 type Route struct {
 	Address string // HOST:PORT
 	nodes   []*Node
@@ -18,7 +18,7 @@ type Route struct {
 	Cut     atomic.Int64 // connections that ended because their node was killed
 }
 
-// RouteTo begins with the node at turn. It ends with the test.
+// RouteTo starts a Route for the duration of the test, beginning with the node at index turn.
 func RouteTo(t *testing.T, c *Cluster, turn int) *Route {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

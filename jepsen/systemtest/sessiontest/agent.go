@@ -35,7 +35,7 @@ func (w *World) Beneficiary(n byte) agent.Beneficiary {
 	return b
 }
 
-// Request is for one name, exclusively.
+// Request returns an exclusive request for one name.
 func Request(to agent.Beneficiary, name string, wait time.Duration) agent.Request {
 	r := agent.Request{For: to, Specs: []fsm.LockSpec{backend.Exclusive(name)}, Wait: wait}
 	if to.Session == 0 {
@@ -49,7 +49,7 @@ type Result struct {
 	Err error
 }
 
-// Asks is Agent.Acquire in the background.
+// Asks runs Agent.Acquire in the background.
 func (w *World) Asks(ctx context.Context, a *agent.Agent, r agent.Request) <-chan Result {
 	answered := make(chan Result, 1)
 	go func() {
@@ -63,7 +63,7 @@ func (w *World) Asks(ctx context.Context, a *agent.Agent, r agent.Request) <-cha
 // NoSession is a beneficiary without a session, with a proof like an HTTP client's.
 var NoSession = agent.Beneficiary{Proof: 7}
 
-// Gets is Agent.Acquire, which must return the status.
+// Gets calls Agent.Acquire and checks its status.
 func (w *World) Gets(a *agent.Agent, r agent.Request, status fsm.Status) fsm.Result {
 	w.T.Helper()
 	got, err := a.Acquire(w.Ctx, r)
@@ -73,7 +73,7 @@ func (w *World) Gets(a *agent.Agent, r agent.Request, status fsm.Status) fsm.Res
 	return got
 }
 
-// LostAnswer executes the first command of an op, and no other; its response is lost.
+// LostAnswer executes only the first command with the given op, and drops its response.
 func LostAnswer(op fsm.Op) Doing {
 	var mu sync.Mutex
 	done := false

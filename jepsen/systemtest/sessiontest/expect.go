@@ -19,7 +19,7 @@ func (w *World) WantPosition(p *lockapi.Pending, want int) {
 	}
 }
 
-// Limited is a backend that guarantees only what it says.
+// Limited is a backend with reduced capabilities.
 type Limited struct {
 	backend.Backend
 	Has lockapi.Capabilities
@@ -33,8 +33,8 @@ func (w *World) Timeout(d time.Duration) context.Context {
 	return ctx
 }
 
-// WantSettled fails if a number of the client's session is not settled although it is no longer
-// needed: otherwise the window would fill up.
+// WantSettled fails if the client's session leaves a sequence number unsettled that it no longer
+// needs, which would fill up the window.
 func (w *World) WantSettled(c *lockapi.Client, l *Line) {
 	w.T.Helper()
 	for range 2 {
@@ -55,7 +55,7 @@ func (w *World) WantNoWaiters(name string) {
 	}
 }
 
-// WantWindowKept fails if the client has used a number twice, or an invalid one.
+// WantWindowKept fails if the client has reused a sequence number or used an invalid one.
 func (w *World) WantWindowKept(l *Line) {
 	w.T.Helper()
 	for _, s := range l.Executed() {
@@ -70,7 +70,7 @@ func Hang(ctx context.Context) (fsm.Result, error) {
 	return fsm.Result{}, errors.Join(ErrLine, ctx.Err())
 }
 
-// Granted is the grant of a pending acquire that must succeed.
+// Granted returns the grant of a pending acquire, which must succeed.
 func (w *World) Granted(p *lockapi.Pending) *lockapi.Grant {
 	w.T.Helper()
 	g, err := p.Result()
@@ -87,7 +87,7 @@ func (w *World) Granted(p *lockapi.Pending) *lockapi.Grant {
 // An Acquiring is any handle's Acquire.
 type Acquiring = func(context.Context) (*lockapi.Grant, error)
 
-// Take is an acquire that must succeed.
+// Take performs an acquire that must succeed.
 func (w *World) Take(acquire Acquiring) *lockapi.Grant {
 	w.T.Helper()
 	g, err := acquire(w.Ctx)
@@ -100,7 +100,7 @@ func (w *World) Take(acquire Acquiring) *lockapi.Grant {
 	return g
 }
 
-// Taking is take in the background.
+// Taking runs Take in the background.
 func (w *World) Taking(acquire Acquiring) <-chan *lockapi.Grant {
 	taken := make(chan *lockapi.Grant, 1)
 	go func() {
@@ -112,11 +112,11 @@ func (w *World) Taking(acquire Acquiring) <-chan *lockapi.Grant {
 		}
 		taken <- g
 	}()
-	synctest.Wait() // it waits, or has it
+	synctest.Wait() // until it is queued or granted
 	return taken
 }
 
-// PermitsOf is a semaphore's Acquire of n.
+// PermitsOf returns an Acquiring for n of a semaphore's permits.
 func PermitsOf(s *lockapi.Semaphore, n int) Acquiring {
 	return func(ctx context.Context) (*lockapi.Grant, error) { return s.Acquire(ctx, n) }
 }

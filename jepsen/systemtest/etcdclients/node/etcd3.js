@@ -1,16 +1,16 @@
-// npm's etcd3; doc.go in the folder above says what it prints.
+// npm's etcd3; see ../doc.go for the output.
 'use strict';
 
 const fs = require('node:fs');
 const { setTimeout: sleep } = require('node:timers/promises');
 const { Etcd3, EtcdLockFailedError } = require('etcd3');
 
-const TTL = 10; // seconds that a lock lasts which nobody can release
+const TTL = 10; // seconds, for locks that cannot be released
 
 const [addresses, scenario, name, ...rest] = process.argv.slice(2);
 const client = new Etcd3({ hosts: addresses.split(',').map((address) => `http://${address}`) });
 
-// acquire asks until it has the lock, which does not wait itself.
+// acquire polls for the lock, because the library does not wait.
 async function acquire(ttl, onError) {
   for (;;) {
     const lock = client.lock(name).ttl(ttl);

@@ -1,13 +1,13 @@
-"""What every client's program does; doc.go in the folder above says what it prints."""
+"""Shared code for the client programs; see ../doc.go for the output."""
 
 import sys
 import time
 
-TTL = 10  # seconds that a lock lasts which nobody can release
+TTL = 10  # seconds, for locks that cannot be released
 
 
 def main(connect):
-    """Runs what the command line asks for.
+    """Runs the action that the command line selects.
 
     connect(host, port) returns lock(name, ttl), which returns a lock of a new owner. It has
     acquire(), which waits or returns False, refresh() and release().
@@ -32,7 +32,7 @@ def count(lock, name, file, times):
                 time.sleep(0.05)
                 continue
             with open(file) as f:
-                number = int(f.read() or 0)  # empty if a second holder writes it now
+                number = int(f.read() or 0)  # empty if a second holder is writing it
             time.sleep(0.001)  # so that a second holder would be noticed
             with open(file, "w") as f:
                 f.write(str(number + 1))

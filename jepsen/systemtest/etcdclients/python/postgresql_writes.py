@@ -1,4 +1,4 @@
-"""Writes to PostgreSQL servers on loopback, as often as they let it.
+"""Writes to PostgreSQL servers on loopback, as often as possible.
 
 The arguments are ports. For each write that is committed, it prints the port and the time in seconds.
 """
@@ -20,7 +20,7 @@ def write(port):
             with connection.cursor() as cursor:
                 cursor.execute("CREATE TABLE IF NOT EXISTS writes (at timestamptz)")
                 cursor.execute("INSERT INTO writes VALUES (now())")
-            sys.stdout.write(f"{port} {time.monotonic():.3f}\n")  # in one piece, also with several threads
+            sys.stdout.write(f"{port} {time.monotonic():.3f}\n")  # a single write, because threads share stdout
             sys.stdout.flush()
         except psycopg2.Error:  # it is down, or a replica
             if connection is not None and connection.closed:

@@ -10,7 +10,7 @@ etcd3gw.client = etcd3gw.Etcd3Client
 
 
 class Lock:
-    """A lock of tooz is refreshed by the heartbeat of its coordinator."""
+    """A tooz lock is refreshed by its coordinator's heartbeat."""
 
     def __init__(self, coordinator, name):
         self.lock = coordinator.get_lock(name.encode())
@@ -18,7 +18,7 @@ class Lock:
 
 
 def connect(host, port):
-    # Every lock of a coordinator lasts as long as its URL says.
+    # The coordinator's URL sets the TTL of all its locks.
     def lock(name, ttl):
         if ttl not in coordinators:
             url = f"etcd3+http://{host}:{port}?api_version=v3&lock_timeout={ttl}"

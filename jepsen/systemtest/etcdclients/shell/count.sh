@@ -5,7 +5,7 @@ file=$1 times=$2
 shift 2
 done=0 errors=0
 while [ "$done" -lt "$times" ]; do
-  # Only the process itself says that it ran: COMMAND may fail afterwards.
+  # Only the process itself can confirm that it ran: COMMAND might fail afterwards.
   if "$@" sh "$(dirname "$0")/increment.sh" "$file" | grep -q counted; then
     done=$((done + 1))
   else

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// failures counts errors, and prints the first five that differ.
+// failures counts errors and prints the first five distinct ones.
 type failures struct {
 	count     int
 	different map[string]bool

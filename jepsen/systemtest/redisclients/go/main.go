@@ -1,5 +1,5 @@
-// Command go runs a Go lock client of Redis; its first argument says which. The others
-// are those of every client's program: see doc.go in the folder above.
+// Command go runs the Go Redis lock client that its first argument selects. See ../doc.go for the
+// remaining arguments.
 package main
 
 import (
@@ -8,12 +8,12 @@ import (
 	"strconv"
 )
 
-// A library is one client, connected.
+// A library is a connected client.
 type library struct {
-	// lock waits as the library does it, for a lock that lasts five seconds; tryLock
-	// does not wait, and locks for five minutes. A lock is released by calling what they return.
+	// lock waits, in the library's own way, for a lock with a five-second TTL. tryLock does not
+	// wait, and uses a five-minute TTL. Both return a function that releases the lock.
 	lock, tryLock func(key string) (release func() error, err error)
-	isRefusal     func(error) bool // the error of tryLock says that another has the lock
+	isRefusal     func(error) bool // reports whether tryLock failed because the lock is held
 	answers       func(key string)
 }
 

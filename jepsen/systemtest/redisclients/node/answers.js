@@ -3,7 +3,7 @@
 
 const { setTimeout: sleep } = require('node:timers/promises');
 
-const LONG = 10_000; // milliseconds: no step here takes as long
+const LONG = 10_000; // milliseconds: longer than any step
 const SHORT = 500;
 
 // answers is called on one owner; other is a second one, with its own connection.
@@ -21,8 +21,8 @@ module.exports = async function answers(step, other, key) {
   if (this.several) await several(this, step, other, [`${key}-1`, `${key}-2`]);
 };
 
-// extension comes while the first TTL runs, and is looked at when that is over.
-// Some libraries extend by the TTL of the beginning, whatever is asked.
+// extension extends a lock during its first TTL, and checks it after that TTL.
+// Some libraries extend by the original TTL, whatever is requested.
 async function extension(owner, step, other, key) {
   const lock = await step('acquire to extend', () => owner.acquire(key, 3 * SHORT));
   await sleep(2 * SHORT);
@@ -32,8 +32,8 @@ async function extension(owner, step, other, key) {
   await step('release what was extended', () => owner.release(longer));
 }
 
-// loss lets a lock expire. It returns that of the next owner, which must stand
-// whatever the first one does.
+// loss lets a lock expire. It returns the next owner's lock, which must survive
+// whatever the first owner does.
 async function loss(owner, step, other, key) {
   const lost = await step('acquire for a short time', () => owner.acquire(key, SHORT));
   await sleep(2 * SHORT);
@@ -47,10 +47,10 @@ async function loss(owner, step, other, key) {
   return next;
 }
 
-// waiting ends by the release of another, not by the end of the TTL.
+// waiting checks that a wait ends with the holder's release, not with the TTL.
 async function waiting(owner, step, other, key, lock) {
   const wanted = owner.wait(key, LONG);
-  wanted.catch(() => {}); // it is told below
+  wanted.catch(() => {}); // reported below
   await sleep(SHORT);
   await step('release while one waits', () => other.release(lock));
   const late = sleep(LONG / 2, 'still waiting');
@@ -58,7 +58,7 @@ async function waiting(owner, step, other, key, lock) {
   await step('release by who waited', () => owner.release(got));
 }
 
-// several are refused as long as one is held, and then none is left taken.
+// several checks that a multi-key acquire fails while one key is held, and leaves none taken.
 async function several(owner, step, other, keys) {
   const second = await step('acquire the second by another', () => other.acquire(keys[1], LONG));
   await step('acquire both', () => owner.several(keys, LONG));

@@ -1,6 +1,6 @@
-// The Redis clients below the lock clients, each with its defaults. They report
-// a lost connection as an event that ends the process if nobody listens; the
-// command that suffers from it tells the same by its own error.
+// The Redis drivers for the lock clients, each with its defaults. They report
+// a lost connection as an event that ends the process if it is unhandled. The
+// affected command also returns an error.
 'use strict';
 
 const ignore = () => {};
@@ -14,7 +14,7 @@ exports.ioredis = (host, port) => {
 exports.nodeRedis = (createClient) => (host, port) =>
   createClient({ socket: { host, port } }).on('error', ignore).connect();
 
-// nodeRedis3 answers by callbacks.
+// nodeRedis3 uses callbacks.
 exports.nodeRedis3 = (host, port) => require('redis-3').createClient(port, host).on('error', ignore);
 
 // address is for libraries that connect by themselves.

@@ -1,30 +1,30 @@
-// What the programs of this directory have in common: see doc.go in the folder
-// above for their arguments and what they print.
+// Shared code for the programs in this directory. See ../doc.go for their
+// arguments and output.
 //
-// A program gives run a way to connect and a function that makes an owner of
-// locks out of a connection. An owner has
+// A program passes run a connect function, and a function that creates a lock
+// owner from a connection. An owner has these methods:
 //
-//     acquire(key, ttl)    one attempt: the lock, or else false, null or an error
+//     acquire(key, ttl)    one attempt: the lock, or false, null or an error
 //     release(lock)
 //     several(keys, ttl)   all of them or none
 //     wait(key, ttl)       the library's own way to wait for a lock
 //     extend(lock, ttl)
 //     held(lock)
 //     token(lock)          the fencing token
-//     refusal(error)       is this error of acquire only "another has it"?
-//     answers(step, other, key)    steps in place of those of a mutex
+//     refusal(error)       whether an acquire error only means "held"
+//     answers(step, other, key)    replaces the default mutex steps
 //
-// All but the first two may be missing.
+// All but the first two are optional.
 'use strict';
 
 const fs = require('node:fs');
 const { setTimeout: sleep } = require('node:timers/promises');
 const mutexAnswers = require('./answers');
 
-const COUNT_TTL = 5_000; // milliseconds: what a lock costs that nobody can release
+const COUNT_TTL = 5_000; // milliseconds, for locks that cannot be released
 const ACQUIRE_TTL = 300_000;
 
-// errors are those that the library told, by a return or by an event.
+// errors are those that the library returned or emitted.
 const errors = { count: 0, texts: new Set() };
 
 function report(error) {
@@ -32,7 +32,7 @@ function report(error) {
   errors.texts.add(described(error));
 }
 
-// described leaves out what some errors add on further lines.
+// described returns only the first line of an error.
 const described = (error) => `${error.constructor.name}: ${error.message.split('\n')[0]}`;
 
 async function run(connect, ownerOf) {
@@ -40,7 +40,7 @@ async function run(connect, ownerOf) {
   const open = async () => ownerOf(await connect(host, Number(port)), report);
   await { answers, count, acquire }[command](open, key, ...rest);
   for (const text of [...errors.texts].slice(0, 5)) console.error(text);
-  process.exit(0); // some libraries keep connections that nobody else can close
+  process.exit(0); // some libraries keep connections that the caller cannot close
 }
 
 async function answers(open, key) {
@@ -56,11 +56,11 @@ async function answers(open, key) {
     }
   };
   await (owner.answers ?? mutexAnswers).call(owner, step, other, key);
-  // Some libraries say "refused" whatever the server said, but for an event.
+  // Some libraries report every failure as "refused", and emit the cause as an event.
   for (const text of errors.texts) console.log(`event: ${text}`);
 }
 
-// shown gives the class of what has no text that is the same on every run.
+// shown returns the class name for values without a deterministic string form.
 function shown(value) {
   if (typeof value === 'function') return 'function';
   if (Array.isArray(value)) return value.map(shown).join(', ');
@@ -74,15 +74,15 @@ async function count(open, key, file, times) {
     if (lock) {
       await increment(file);
       done++;
-      // A lock that stays would stop everybody until its TTL ends: ask twice.
+      // An unreleased lock would block all clients until it expires, so try twice.
       (await released(owner, lock)) || (await released(owner, lock));
     }
-    await sleep((lock ? 10 : 100) * Math.random()); // lets the others have a turn
+    await sleep((lock ? 10 : 100) * Math.random()); // lets other processes take a turn
   }
   console.log(`done=${times} errors=${errors.count}`);
 }
 
-// increment leaves another process time to come between, if the lock lets it.
+// increment sleeps between read and write, so that a second holder would be noticed.
 async function increment(file) {
   const number = Number(fs.readFileSync(file, 'utf8'));
   await sleep(1);

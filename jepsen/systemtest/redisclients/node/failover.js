@@ -1,5 +1,5 @@
-// Locks and releases through a client of Redis that knows several nodes: its first argument says which. The others, and
-// what it prints, are in doc.go in the folder above.
+// Locks and releases with the multi-node Redis client that the first argument selects.
+// See ../doc.go for the remaining arguments and the output.
 'use strict';
 
 const { setTimeout: sleep } = require('node:timers/promises');
@@ -8,7 +8,7 @@ const { randomInt, randomUUID } = require('node:crypto');
 const TTL = 30_000; // milliseconds
 const SCRIPT = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end";
 
-// The clients report what happens to a connection as events, which end the process if nobody listens.
+// The clients report connection problems as events, which end the process if they are unhandled.
 const ignore = () => {};
 
 const ioredis = (redis) => ({

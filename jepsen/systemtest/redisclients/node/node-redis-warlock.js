@@ -1,4 +1,4 @@
-// node-redis-warlock 1.0.2 over node-redis 3, whose callbacks it wants.
+// node-redis-warlock 1.0.2 over node-redis 3, whose callback API it requires.
 'use strict';
 
 const { promisify } = require('node:util');
@@ -18,7 +18,7 @@ run(nodeRedis3, (redis) => {
     extend: async (lock, ttl) => (await touch(lock.key, lock.id, ttl)) && lock,
     release: async ({ key, id }) => {
       const released = await unlock(key, id);
-      // It keeps the error to itself.
+      // It swallows the error.
       if (released === undefined) throw new Error('unlock had no answer');
       return released;
     },

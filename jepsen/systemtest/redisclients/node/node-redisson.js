@@ -24,7 +24,7 @@ run(address, (options) => {
   };
 });
 
-// answers has the re-entry, too: as many releases as acquires free the lock.
+// answers also covers reentrancy: the lock is free after as many releases as acquires.
 async function answers(step, other, key) {
   await mutexAnswers.call(this, step, other, key);
   const lock = await step('acquire', () => this.acquire(`${key}-again`, 10_000));

@@ -1,4 +1,4 @@
-// redis-lock 1.0.0 over node-redis 4, which it wants.
+// redis-lock 1.0.0 over node-redis 4, which it requires.
 'use strict';
 
 const { setTimeout: sleep } = require('node:timers/promises');
@@ -10,8 +10,8 @@ const { run } = require('./contract');
 run(nodeRedis(createClient), (redis) => {
   const lock = redisLock(redis);
   return {
-    // It asks for ever and cannot be told to stop: what comes too late is given back.
-    // An answer may take as long as an election.
+    // It retries forever and cannot be canceled, so a late grant is released.
+    // A reply can take as long as an election.
     acquire: async (key, ttl) => {
       const wanted = lock(key, ttl);
       const done = await Promise.race([wanted, sleep(10_000)]);

@@ -1,6 +1,6 @@
 // redis-semaphore 5.8.0 over ioredis. The class comes before the other
 // arguments: Mutex, RedlockMutex, Semaphore or MultiSemaphore. A semaphore is a
-// mutex here when one holder takes all there is.
+// mutex here when one holder takes all permits.
 'use strict';
 
 const { Mutex, RedlockMutex, Semaphore, MultiSemaphore } = require('redis-semaphore');

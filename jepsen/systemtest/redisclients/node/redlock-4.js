@@ -15,6 +15,6 @@ run(ioredis, (redis, report) => {
     wait: (key, ttl) => patient.lock(key, ttl),
     extend: (lock, ttl) => lock.extend(ttl),
     release: (lock) => lock.unlock(),
-    refusal: (error) => error instanceof Redlock.LockError, // clientError told of the rest
+    refusal: (error) => error instanceof Redlock.LockError, // other errors arrive as clientError
   };
 });

@@ -1,4 +1,4 @@
-// redlock 5.0.0-beta.2, and @sesamecare-oss/redlock 1.4.0, which was made from
+// redlock 5.0.0-beta.2, and @sesamecare-oss/redlock 1.4.0, which was forked from
 // it, over ioredis. The name of the package comes before the other arguments.
 'use strict';
 
@@ -19,6 +19,6 @@ run(ioredis, (redis, report) => {
     wait: (key, ttl) => patient.acquire([key], ttl),
     extend: (lock, ttl) => lock.extend(ttl),
     release: (lock) => lock.release(),
-    refusal: (error) => error instanceof ExecutionError, // the event told of the rest
+    refusal: (error) => error instanceof ExecutionError, // other errors arrive as events
   };
 });

@@ -7,7 +7,7 @@ const { nodeRedis } = require('./connect');
 const { run } = require('./contract');
 
 run(nodeRedis(createClient), (redis, report) => {
-  // An error of an attempt inside lock() reaches nobody; it tries again later.
+  // lock() swallows a failed attempt's error and retries later.
   process.on('unhandledRejection', report);
   return {
     acquire: async (key, ttl) => {

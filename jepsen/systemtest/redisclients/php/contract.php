@@ -1,12 +1,12 @@
 <?php
 
-// What every client's program does; doc.go in the folder above says what it prints.
+// Shared code for the client programs; see ../doc.go for the output.
 
 /**
- * Runs what the command line asks for.
+ * Runs the action that the command line selects.
  *
- * $hold($key, $work) waits for a lock of five seconds and calls $work while it is held.
- * $attempt($key) does not wait: it returns a lock of five minutes, or null if another has it.
+ * $hold($key, $work) waits for a lock with a five-second TTL and calls $work while it is held.
+ * $attempt($key) does not wait: it returns a lock with a five-minute TTL, or null if it is held.
  */
 function run(array $arguments, callable $answers, callable $hold, callable $attempt): void
 {
@@ -35,7 +35,7 @@ function text_of(Exception $error): string
     return $error->getPrevious() ? $text . ' <- ' . text_of($error->getPrevious()) : $text;
 }
 
-/** Counts errors, and prints the first five that differ. */
+/** Counts errors, and prints the first five distinct ones. */
 class Errors
 {
     public int $count = 0;
@@ -87,7 +87,7 @@ function acquire(callable $attempt, string $key, string $file): void
             $errors->add($error);
         }
         usleep(10_000);
-        clearstatcache(); // it would remember that there is a file
+        clearstatcache(); // PHP caches the file's existence
     }
     echo "acquired=$acquired refused=$refused errors=$errors->count\n";
 }

@@ -1,7 +1,7 @@
 <?php
 
-// Locks and releases through phpredis, which knows several nodes: the first argument says how. The others, and what it
-// prints, are in doc.go in the folder above.
+// Locks and releases through phpredis, in the multi-node mode that the first argument selects.
+// See ../doc.go for the remaining arguments and the output.
 
 const TTL = 30_000; // milliseconds
 const SCRIPT = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end";
@@ -45,7 +45,7 @@ while (true) {
         }
     } catch (Exception $error) {
         $answer = strtr(get_class($error) . ': ' . $error->getMessage(), "\n", ' ');
-        $redis = null; // as the next request of a web server would have it
+        $redis = null; // reconnect, as a web server's next request would
     }
     echo "$asked $held $left ", now(), " $key $answer\n";
     usleep(15_000);

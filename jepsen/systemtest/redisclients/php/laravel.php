@@ -1,6 +1,6 @@
 <?php
 
-// The locks of Laravel's cache; the first argument is the library that speaks to Redis.
+// The locks of Laravel's cache; the first argument selects the Redis driver.
 
 require_once 'Illuminate/Cache/autoload.php';
 require_once 'Illuminate/Redis/autoload.php';

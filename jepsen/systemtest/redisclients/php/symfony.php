@@ -1,6 +1,6 @@
 <?php
 
-// Symfony's Lock component; the first argument is the library that speaks to Redis.
+// Symfony's Lock component; the first argument selects the Redis driver.
 
 require_once 'Symfony/Component/Lock/autoload.php';
 require_once 'Predis/autoload.php';

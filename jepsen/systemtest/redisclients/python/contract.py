@@ -1,4 +1,4 @@
-"""What every client's program does; doc.go in the folder above says what it prints."""
+"""Shared code for the client programs; see ../doc.go for the output."""
 
 import itertools
 import os
@@ -7,7 +7,7 @@ import time
 
 
 def main(connect, answers):
-    """Runs what the command line asks for.
+    """Runs the action that the command line selects.
 
     connect(host, port) returns lock(key, timeout), which returns a lock of a new owner.
     """
@@ -33,7 +33,7 @@ def step(name, call):
 
 
 class Errors:
-    """Counts errors, and prints the first five that differ."""
+    """Counts errors, and prints the first five distinct ones."""
 
     def __init__(self):
         self.count = 0
@@ -53,7 +53,7 @@ def count(lock, key, file, times):
         try:
             with lock(key, timeout=5):
                 with open(file) as f:
-                    number = int(f.read() or 0)  # empty if a second holder writes it now
+                    number = int(f.read() or 0)  # empty if a second holder is writing it
                 time.sleep(0.001)  # so that a second holder would be noticed
                 with open(file, "w") as f:
                     f.write(str(number + 1))

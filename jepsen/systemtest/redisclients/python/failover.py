@@ -1,5 +1,5 @@
-"""Locks and releases through redis-py, which knows several nodes: the first argument says how. The others, and what it
-prints, are in doc.go in the folder above."""
+"""Locks and releases through redis-py, in the multi-node mode that the first argument selects.
+See ../doc.go for the remaining arguments and the output."""
 
 import random
 import sys

@@ -8,7 +8,7 @@ from contract import main, step
 
 
 def connect(host, port):
-    # Every lock of a coordinator lasts as long as its URL says.
+    # The coordinator's URL sets the TTL of all its locks.
     def lock(key, timeout):
         if timeout not in coordinators:
             url = f"redis://{host}:{port}?lock_timeout={timeout}"

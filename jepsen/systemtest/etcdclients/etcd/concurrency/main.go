@@ -1,5 +1,4 @@
-// Concurrency uses the locks and elections of etcd's Go client; doc.go two folders above says
-// what it prints.
+// Concurrency uses the locks and elections of etcd's Go client. See ../../doc.go for its output.
 package main
 
 import (
@@ -15,7 +14,7 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 )
 
-// ttl is how many seconds a lock lasts which nobody can release.
+// ttl is the lifetime, in seconds, of a lock that cannot be released.
 const ttl = 10
 
 func main() {
@@ -44,12 +43,12 @@ func main() {
 	}
 }
 
-// session lasts for a number of seconds without a connection.
+// session opens a session with a TTL in seconds.
 func session(client *clientv3.Client, seconds string) *concurrency.Session {
 	return must(concurrency.NewSession(client, concurrency.WithTTL(must(strconv.Atoi(seconds)))))
 }
 
-// count locks by turns as a mutex does that waits, and as one that does not.
+// count alternates between blocking and non-blocking locking.
 func count(client *clientv3.Client, name, file string, times int) {
 	done, errors := 0, 0
 	for done < times {
@@ -67,7 +66,7 @@ func one(client *clientv3.Client, name, file string, try bool, done *int) error 
 	if err != nil {
 		return err
 	}
-	defer s.Close() // the lock goes with it, whatever became of the release
+	defer s.Close() // frees the lock even if the release failed
 	m := concurrency.NewMutex(s, name)
 	lock := m.Lock
 	if try {

@@ -1,4 +1,4 @@
-// Etcd is the server of etcd.
+// Etcd is the etcd server.
 package main
 
 import (

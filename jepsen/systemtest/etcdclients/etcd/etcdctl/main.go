@@ -1,4 +1,4 @@
-// Etcdctl is the command line of etcd.
+// Etcdctl is the etcd command-line client.
 package main
 
 import "go.etcd.io/etcd/etcdctl/v3/ctlv3"

@@ -19,7 +19,7 @@ func goredisCluster(nodes []string) locker {
 	return goredis(redis.NewUniversalClient(&redis.UniversalOptions{Addrs: nodes}))
 }
 
-// goredisAsking asks more often than once a minute who leads.
+// goredisAsking polls for the leader more often than the default of once a minute.
 func goredisAsking(nodes []string) locker {
 	return goredis(redis.NewClusterClient(&redis.ClusterOptions{Addrs: nodes, ClusterStateReloadInterval: time.Second}))
 }

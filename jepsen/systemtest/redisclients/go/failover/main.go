@@ -1,5 +1,5 @@
-// Command failover locks and releases through a Go client of Redis that knows several nodes; its first argument says
-// which. The others, and what it prints, are in doc.go two folders above.
+// Command failover locks and releases with the multi-node Go Redis client that its first argument
+// selects. See ../../doc.go for the remaining arguments and the output.
 package main
 
 import (
@@ -16,9 +16,9 @@ const (
 	script = `if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end`
 )
 
-// A locker is a client, connected.
+// A locker is a connected client.
 type locker struct {
-	lock    func(key, value string) (taken bool, err error) // taken: another has it
+	lock    func(key, value string) (taken bool, err error) // taken: another client holds it
 	release func(key, value string) (answer int64, err error)
 }
 
