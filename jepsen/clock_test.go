@@ -28,7 +28,7 @@ func TestWallClock(t *testing.T) {
 		t.Fatal("this test steps the host's clock and restores it afterwards: run it with -clock, as make jepsen WITH=clock does")
 	}
 	chooseSeed()
-	correct, err := timeOfDay()
+	correct, err := readWallClock()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +73,7 @@ func TestWallClock(t *testing.T) {
 // A wallClock records the correct offset between wall-clock time and the time since boot.
 type wallClock struct{ ahead time.Duration }
 
-func timeOfDay() (w wallClock, err error) {
+func readWallClock() (w wallClock, err error) {
 	wall, err := clock(unix.CLOCK_REALTIME)
 	if err != nil {
 		return w, err

@@ -42,7 +42,7 @@ func (f *figures) add(more *figures) {
 	}
 }
 
-const powerCut = "power fails everywhere" // a rig fault that also ends every trial
+const powerFailure = "power fails everywhere" // a rig fault that also ends every trial
 
 // list returns the figures with their names.
 func (f *figures) list() []report.Figure {
@@ -54,7 +54,7 @@ func (f *figures) list() []report.Figure {
 		{What: "sessions expired", Count: f.expired},
 		{What: "faults", Count: f.faults},
 		{What: "kinds of faults", Count: len(f.kinds)},
-		{What: "cluster-wide power failures", Count: f.kinds[powerCut]},
+		{What: "cluster-wide power failures", Count: f.kinds[powerFailure]},
 		{What: "node processes", Count: f.processes},
 		{What: "terms", Count: f.terms},
 		{What: "snapshots installed", Count: f.snapshots},
@@ -67,7 +67,7 @@ func (f *figures) String() string {
 	return fmt.Sprintf("%s, %d of them searched (%d by the witness's order), %d by their positions; %s expired; %s of %s, %s cluster-wide; "+
 		"%s, %s, %s installed; %s compared",
 		many(f.operations, "operation", "operations"), f.searched, f.shown, f.witnessed, many(f.expired, "session", "sessions"),
-		many(f.faults, "fault", "faults"), many(len(f.kinds), "kind", "kinds"), many(f.kinds[powerCut], "power failure", "power failures"),
+		many(f.faults, "fault", "faults"), many(len(f.kinds), "kind", "kinds"), many(f.kinds[powerFailure], "power failure", "power failures"),
 		many(f.processes, "node process", "node processes"), many(f.terms, "term", "terms"), many(f.snapshots, "snapshot", "snapshots"), many(f.compared, "state", "states"))
 }
 
@@ -85,7 +85,7 @@ func (f *figures) checkEnough(t *testing.T) {
 		{"sessions expired", f.expired, 300},
 		{"terms", f.terms, 10},
 		{"snapshots installed", f.snapshots, 5},
-		{"cluster-wide power failures", f.kinds[powerCut], 3},
+		{"cluster-wide power failures", f.kinds[powerFailure], 3},
 	} {
 		if want.got < want.least {
 			t.Errorf("this run tested too little: %d %s, want at least %d", want.got, want.what, want.least)

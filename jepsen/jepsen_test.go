@@ -133,7 +133,7 @@ func TestEngine(t *testing.T) {
 	defer machine.Close()
 	resource := new(workload.Resource)
 	e := workload.Engine{
-		Resource: resource, Clock: history.MachineClock, Work: 100 * time.Microsecond,
+		Resource: resource, Clock: history.HostClock, Work: 100 * time.Microsecond,
 		Seed: 1, Clients: 6, Time: 3 * time.Second, TTL: 600 * time.Millisecond, Name: "resource",
 		Open: func(int) (backend.Backend, error) { return machine.Another(), nil },
 	}

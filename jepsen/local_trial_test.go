@@ -25,9 +25,9 @@ import (
 const (
 	localProcesses = 8 // at a time
 	localClients   = 4 // per process
-	// localPatience is how long a call may take in the absence of faults before it counts as a
+	// localCallTimeout is how long a call may take in the absence of faults before it counts as a
 	// hang.
-	localPatience = time.Minute
+	localCallTimeout = time.Minute
 	// localSearch is the search timeout per group of names.
 	localSearch = time.Minute
 )
@@ -81,11 +81,11 @@ type localProcess struct {
 func newLocalTrial(t *testing.T, binary, workload string, ext4 bool, seed uint64) *localTrial {
 	return &localTrial{
 		t: t, binary: binary, workload: workload, histories: t.TempDir(), locks: mountLocks(t, ext4),
-		rng: rand.New(rand.NewPCG(seed, 4)), began: history.MachineClock(),
+		rng: rand.New(rand.NewPCG(seed, 4)), began: history.HostClock(),
 	}
 }
 
-func (l *localTrial) now() int64 { return history.MachineClock() - l.began }
+func (l *localTrial) now() int64 { return history.HostClock() - l.began }
 
 // run runs the processes for the given duration or until ctx ends, and collects their history.
 func (l *localTrial) run(ctx context.Context, lasts time.Duration) {
@@ -99,7 +99,7 @@ func (l *localTrial) run(ctx context.Context, lasts time.Duration) {
 	for place := range l.running {
 		l.start(place)
 	}
-	for end := l.now() + int64(lasts); l.now() < end && ctx.Err() == nil; l.awaitAnswers() {
+	for end := l.now() + int64(lasts); l.now() < end && ctx.Err() == nil; l.awaitResponses() {
 		l.replace(l.rng.IntN(localProcesses), false)
 		time.Sleep(aloneFor)
 		for range faultsInARow {
@@ -155,7 +155,7 @@ func (l *localTrial) historyOf(p *localProcess) string {
 // await waits for a process that was killed or terminated at time from, and adds its history.
 func (l *localTrial) await(place int, from int64, killed bool) {
 	p := l.running[place]
-	hanging := time.AfterFunc(2*localPatience, func() { _ = p.cmd.Process.Kill() })
+	hanging := time.AfterFunc(2*localCallTimeout, func() { _ = p.cmd.Process.Kill() })
 	err := p.cmd.Wait()
 	to := l.now()
 	l.running[place] = nil
@@ -169,16 +169,16 @@ func (l *localTrial) await(place int, from int64, killed bool) {
 	l.add(p, l.load(p), from, to)
 }
 
-// awaitAnswers ends all faults and waits until every earlier call has returned.
-func (l *localTrial) awaitAnswers() {
+// awaitResponses ends all faults and waits until every earlier call has returned.
+func (l *localTrial) awaitResponses() {
 	l.endFull(math.MaxInt64)
-	asked := history.MachineClock()
+	asked := history.HostClock()
 	for {
-		late := l.unanswered(asked)
+		late := l.pendingCall(asked)
 		if late == nil {
 			return
 		}
-		if waited := time.Duration(history.MachineClock() - asked); waited > localPatience {
+		if waited := time.Duration(history.HostClock() - asked); waited > localCallTimeout {
 			l.failed = append(l.failed, fmt.Sprintf("%s got no response for %v without faults", late, waited))
 			return
 		}
@@ -186,8 +186,8 @@ func (l *localTrial) awaitAnswers() {
 	}
 }
 
-// unanswered returns a pending call that a running process made before the given time, or nil.
-func (l *localTrial) unanswered(before int64) *history.Op {
+// pendingCall returns a pending call that a running process made before the given time, or nil.
+func (l *localTrial) pendingCall(before int64) *history.Op {
 	for _, p := range l.running {
 		var last [localClients]history.Op
 		for _, o := range l.load(p) {

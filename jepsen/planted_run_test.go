@@ -64,13 +64,13 @@ type clientRun struct {
 
 func (e *experiment) startClients(t *testing.T, lasts time.Duration, more ...string) *clientRun {
 	t.Helper()
-	patience := 2 * time.Second
-	if e.patience > 0 {
-		patience = e.patience
+	timeout := 2 * time.Second
+	if e.timeout > 0 {
+		timeout = e.timeout
 	}
 	args := append([]string{e.clients, "jepsen", "--endpoints", e.nodes.Endpoints(), "--workload", e.workload,
 		"--seed", fmt.Sprint(e.seed*100 + e.runs), "--time", lasts.String(), "--clients", "12", "--ttl", sessionTTL.String(),
-		"--timeout", patience.String(), "--search-time", searchMax, "--json"}, more...)
+		"--timeout", timeout.String(), "--search-time", searchMax, "--json"}, more...)
 	if p := protocolOf(e.workload); p != nil {
 		clients := p.command(t, e.nodes.Endpoints(), uint64(e.seed*100+e.runs), lasts)
 		args = []string{"sh", "-c", strings.Join(clients, " ") + " | " + e.clients + " jepsen judge --search-time " + searchMax + " --json -"}

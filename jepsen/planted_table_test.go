@@ -14,7 +14,7 @@ type plantedFault struct {
 	workload string
 	faults   string        // regexp of rig faults; "" uses a fault-free cluster on loopback
 	clients  bool          // plant it in the clients, not in the nodes
-	patience time.Duration // the clients' --timeout; 0: the default of the test
+	timeout  time.Duration // the clients' --timeout; 0: the default of the test
 	paused   bool          // run two client processes and occasionally pause one
 
 	mutant overlay.Mutant
@@ -42,7 +42,7 @@ func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 		{name: "snapshot-drops-grants", workload: "mixed", faults: restarts},
 		{name: "ack-before-fsync", workload: "mixed", faults: "power fails everywhere"},
 		{name: "stale-read", workload: "mutex", faults: "cut .* off"},
-		{name: "unknown-reported-as-failure", workload: "mutex", clients: true, patience: 5 * time.Millisecond},
+		{name: "unknown-reported-as-failure", workload: "mutex", clients: true, timeout: 5 * time.Millisecond},
 		{name: "local-lease-never-expires", workload: "engine", clients: true, paused: true},
 		{name: "order-lock-stolen", workload: "mutex"},
 		{name: "compaction-drops-tail", workload: "mutex"},

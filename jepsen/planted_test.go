@@ -36,8 +36,8 @@ func (p *plantedFault) command() string {
 		// A Markdown table needs bars escaped, even in code spans.
 		text = fmt.Sprintf("make jepsen WORKLOAD=%s ONLY=\"%s\"", p.workload, strings.ReplaceAll(p.faults, "|", `\|`))
 	}
-	if p.patience > 0 {
-		text += fmt.Sprintf(" --timeout %v", p.patience)
+	if p.timeout > 0 {
+		text += fmt.Sprintf(" --timeout %v", p.timeout)
 	}
 	text = "`" + text + "`"
 	if p.paused {

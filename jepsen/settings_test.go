@@ -19,7 +19,7 @@ type setting struct {
 var settings = []setting{
 	{"certificates", func(_ *testing.T, r *rig.Rig, _ string) error { return r.Encrypt() }},
 	{"versions", func(t *testing.T, r *rig.Rig, _ string) error {
-		r.FoundWith(frozen.Build(t))
+		r.BootstrapWith(frozen.Build(t))
 		return nil
 	}},
 	{together, prepareTogether},

@@ -24,9 +24,9 @@ import (
 // operators and intruders.
 const together = "together"
 
-// togetherPatience is how long a requested lock may stay free in a healthy cluster. It exceeds both
+// togetherIdleMax is how long a requested lock may stay free in a healthy cluster. It exceeds both
 // an election and the lifetime of anything that clients leave behind when they give up.
-const togetherPatience = 12 * time.Second
+const togetherIdleMax = 12 * time.Second
 
 // faultsOfTogether returns this workload's default faults. ONLY can select any fault.
 func faultsOfTogether() []string {
@@ -164,13 +164,13 @@ func (run *trial) endEmbedded(clients *exec.Cmd) {
 // judgeTogether checks and saves the clients' story.
 func (run *trial) judgeTogether(story *history.Story, began time.Time) clientResult {
 	t := run.t
-	run.tellFaults(story, began)
+	run.addFaults(story, began)
 	if err := saveStory(filepath.Join(run.dir, "story.json"), story); err != nil {
 		t.Error(err)
 	}
 	run.page.Holds, run.page.History = true, holdsOf(story, began)
 	got := clientResult{Verdict: verdict.Pass.String(), Began: began, Operations: len(story.Turns)}
-	for _, found := range verdict.Turns(story, togetherPatience) {
+	for _, found := range verdict.Turns(story, togetherIdleMax) {
 		got.Verdict = verdict.Violated.String()
 		got.Findings = append(got.Findings, found.String())
 		t.Error(found)
@@ -179,9 +179,9 @@ func (run *trial) judgeTogether(story *history.Story, began time.Time) clientRes
 	return got
 }
 
-// tellFaults adds the faults to a story, along with the calm periods between them.
-func (run *trial) tellFaults(story *history.Story, began time.Time) {
-	now, clock := time.Now(), history.MachineClock()
+// addFaults adds the faults to a story, along with the calm periods between them.
+func (run *trial) addFaults(story *history.Story, began time.Time) {
+	now, clock := time.Now(), history.HostClock()
 	at := func(t time.Time) int64 { return clock - int64(now.Sub(t)) }
 	calm := history.Act{What: "the cluster works", Kind: history.Calm, From: at(began)}
 	for _, e := range run.events {
@@ -205,7 +205,7 @@ func (run *trial) tellFaults(story *history.Story, began time.Time) {
 
 // holdsOf returns the clients' hold intervals, for the report.
 func holdsOf(story *history.Story, began time.Time) (h history.History) {
-	start := history.MachineClock() - int64(time.Since(began))
+	start := history.HostClock() - int64(time.Since(began))
 	for i, t := range story.Turns {
 		if t.From > 0 {
 			h = append(h, history.Op{ID: i, Client: t.Client, Kind: history.Acquire, Call: t.From - start, Return: t.To - start, Status: history.OK})

@@ -197,10 +197,10 @@ func (run *trial) injectFaults(ctx context.Context, faults []rig.Fault) []rig.Ev
 	}
 	if *only == "" {
 		at := time.Now()
-		if err := run.rig.PowerCut(run.rig.Nodes...); err != nil {
+		if err := run.rig.FailPower(run.rig.Nodes...); err != nil {
 			t.Fatal(err)
 		}
-		events = append(events, rig.Event{Fault: powerCut, Target: "all nodes", Begin: at, End: time.Now()})
+		events = append(events, rig.Event{Fault: powerFailure, Target: "all nodes", Begin: at, End: time.Now()})
 	}
 	if err := run.rig.Start(); err != nil {
 		t.Fatal(err)

@@ -4,6 +4,6 @@ package history
 
 import "time"
 
-// MachineClock returns the wall-clock time in nanoseconds. All processes on the host share this
+// HostClock returns the wall-clock time in nanoseconds. All processes on the host share this
 // clock. It must not be set during a run.
-func MachineClock() int64 { return time.Now().UnixNano() }
+func HostClock() int64 { return time.Now().UnixNano() }

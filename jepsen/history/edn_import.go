@@ -174,9 +174,9 @@ func (f *importer) invoke(i int, process int64, kind Kind, event ednMap) error {
 		o.Grant = anyGrant
 	} else {
 		o.Wait = -1
-		o.Wants = []Want{{Name: name, Mode: Exclusive}}
+		o.Wants = []LockSpec{{Name: name, Mode: Exclusive}}
 		if f.lock.Limit > 0 {
-			o.Wants[0] = Want{Name: name, Mode: Permits, Permits: 1, Limit: f.lock.Limit}
+			o.Wants[0] = LockSpec{Name: name, Mode: Permits, Permits: 1, Limit: f.lock.Limit}
 		}
 		if !f.lock.Reentrant {
 			o.Owner = fmt.Sprint(i) // a distinct owner per acquire

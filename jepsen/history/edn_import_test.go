@@ -21,7 +21,7 @@ func TestFromEDN(t *testing.T) {
 		`{:type :info, :f :release, :process 3, :time 50, :error #error {:cause "no response" :of #object[java.net.Socket 0x3f "closed"]}, :index 6}`,
 	}
 	want := History{
-		{ID: 0, Client: 3, Kind: Acquire, Session: 3, Owner: "0", Wants: []Want{{Name: "lock", Mode: Exclusive}}, Wait: -1, Grant: 1,
+		{ID: 0, Client: 3, Kind: Acquire, Session: 3, Owner: "0", Wants: []LockSpec{{Name: "lock", Mode: Exclusive}}, Wait: -1, Grant: 1,
 			Call: 10, Return: 20, Status: OK, Tokens: []uint64{7}},
 		{ID: 2, Client: 1, Kind: Release, Session: 1, Grant: 1, Call: 11, Return: 30, Status: Fail, Code: "not_held"},
 		{ID: 5, Client: 3, Kind: Release, Session: 3, Grant: 1, Call: 40, Status: Unknown},
@@ -53,7 +53,7 @@ func TestFromEDNWithClients(t *testing.T) {
 	if err != nil || len(h) != 4 {
 		t.Fatal(h, err)
 	}
-	x := []Want{{Name: "x", Mode: Permits, Permits: 1, Limit: 4}}
+	x := []LockSpec{{Name: "x", Mode: Permits, Permits: 1, Limit: 4}}
 	switch {
 	case !reflect.DeepEqual(h[0].Wants, x) || h[0].Owner != "":
 		t.Error(h[0])

@@ -71,8 +71,8 @@ const (
 	Permits   Mode = "permits"
 )
 
-// A Want specifies one lock of an acquire.
-type Want struct {
+// A LockSpec specifies one lock of an acquire.
+type LockSpec struct {
 	Name    string `json:"name"`
 	Mode    Mode   `json:"mode"`
 	Permits uint32 `json:"permits,omitempty"`
@@ -105,18 +105,18 @@ func (p Position) String() string { return fmt.Sprintf("%d.%d", p.Index, p.Order
 
 // An Op is one operation. The fields after Status are meaningful only if it is not Unknown.
 type Op struct {
-	ID      int    `json:"id"`
-	Client  int    `json:"client"`         // a client has one operation in flight at a time
-	Node    string `json:"node,omitempty"` // the node that received the call
-	Kind    Kind   `json:"kind"`
-	Session uint64 `json:"session,omitempty"`
-	Owner   string `json:"owner,omitempty"` // within the session; holds are reentrant per owner
-	Wants   []Want `json:"wants,omitempty"`
-	Wait    int64  `json:"wait,omitempty"`  // nanoseconds; 0 for a try, negative to wait forever
-	TTL     int64  `json:"ttl,omitempty"`   // nanoseconds
-	Grant   uint64 `json:"grant,omitempty"` // the result of an acquire, otherwise the grant operated on
-	Name    string `json:"name,omitempty"`  // inspect
-	Value   string `json:"value,omitempty"` // store, inspect: the lock's value; "" for none
+	ID      int        `json:"id"`
+	Client  int        `json:"client"`         // a client has one operation in flight at a time
+	Node    string     `json:"node,omitempty"` // the node that received the call
+	Kind    Kind       `json:"kind"`
+	Session uint64     `json:"session,omitempty"`
+	Owner   string     `json:"owner,omitempty"` // within the session; holds are reentrant per owner
+	Wants   []LockSpec `json:"wants,omitempty"`
+	Wait    int64      `json:"wait,omitempty"`  // nanoseconds; 0 for a try, negative to wait forever
+	TTL     int64      `json:"ttl,omitempty"`   // nanoseconds
+	Grant   uint64     `json:"grant,omitempty"` // the result of an acquire, otherwise the grant operated on
+	Name    string     `json:"name,omitempty"`  // inspect
+	Value   string     `json:"value,omitempty"` // store, inspect: the lock's value; "" for none
 
 	Call   int64  `json:"call"`             // nanoseconds
 	Return int64  `json:"return,omitempty"` // 0 if it never returned

@@ -16,10 +16,10 @@ func all() History {
 	return History{
 		{ID: 1, Client: 1, Kind: Open, Session: 7, TTL: 1e9, Call: 1, Return: 2, Status: OK},
 		{ID: 2, Client: 1, Node: "n1", Kind: Acquire, Session: 7, Owner: `o"\` + "\n", Wait: -1, Grant: 3, Call: 3, Return: 9, Status: OK,
-			Wants:  []Want{{Name: "a", Mode: Exclusive}, {Name: "b", Mode: Shared}, {Name: "s", Mode: Permits, Permits: 2, Limit: 3}},
+			Wants:  []LockSpec{{Name: "a", Mode: Exclusive}, {Name: "b", Mode: Shared}, {Name: "s", Mode: Permits, Permits: 2, Limit: 3}},
 			Tokens: []uint64{4, 5, 6}, Count: 1, Queued: &Position{Index: 4, Order: 1}, At: &Position{Index: 5, Order: 2}},
 		{ID: 3, Client: 2, Kind: Inspect, Name: "a", Call: 4, Return: 8, Status: OK, Holders: []Holder{{Session: 7, Mode: Exclusive, Token: 4}}},
-		{ID: 4, Client: 2, Kind: Acquire, Session: 8, Wants: []Want{{Name: "a", Mode: Exclusive}}, Call: 9, Return: 10, Status: Fail, Code: NoSession},
+		{ID: 4, Client: 2, Kind: Acquire, Session: 8, Wants: []LockSpec{{Name: "a", Mode: Exclusive}}, Call: 9, Return: 10, Status: Fail, Code: NoSession},
 		{ID: 5, Client: 1, Kind: Release, Session: 7, Grant: 3, Call: 10, Status: Unknown},
 		{ID: 6, Client: 1, Kind: Ended, Session: 7, Call: 11, Return: 12, Status: OK},
 	}

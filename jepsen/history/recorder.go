@@ -24,16 +24,16 @@ func NewRecorder() *Recorder {
 
 // RecordEach starts a history that outlives its process. It passes every operation to each twice:
 // at the call, with an unknown outcome, and at the return. LoadEach reads the result. Timestamps
-// come from MachineClock, so histories of several processes can be merged.
+// come from HostClock, so histories of several processes can be merged.
 func RecordEach(each func(Op)) *Recorder {
-	return &Recorder{start: time.Now(), now: MachineClock, each: each}
+	return &Recorder{start: time.Now(), now: HostClock, each: each}
 }
 
 // Began returns the wall-clock time at which the history began.
 func (r *Recorder) Began() time.Time { return r.start }
 
 // Now returns the time on the history's clock: nanoseconds since the start or, after RecordEach,
-// MachineClock.
+// HostClock.
 func (r *Recorder) Now() int64 { return r.now() }
 
 // Call assigns the operation an ID and records the current time as its call time.

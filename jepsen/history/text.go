@@ -56,7 +56,7 @@ func (o *Op) outcome() string {
 	}
 }
 
-func wanted(wants []Want) string {
+func wanted(wants []LockSpec) string {
 	var all []string
 	for _, w := range wants {
 		text := w.Name

@@ -5,7 +5,7 @@ import (
 	"io"
 )
 
-// A Turn is one attempt to acquire a lock, as the client saw it. All times come from MachineClock.
+// A Turn is one attempt to acquire a lock, as the client saw it. All times come from HostClock.
 type Turn struct {
 	Client int    `json:"client"`
 	By     string `json:"by"` // the protocol and the client's usage pattern

@@ -15,7 +15,7 @@ import (
 
 // A hold is one lock of a grant.
 type hold struct {
-	want  history.Want
+	want  history.LockSpec
 	token uint64 // 0 if unknown
 	after uint64 // for a first hold with an unknown token: an exclusive lower bound
 }
@@ -136,7 +136,7 @@ func (s State) give(o *history.Op) (State, bool) {
 
 // admits reports whether o's owner can acquire a lock now. n is the number of grants that the owner
 // already has for the lock, and own is their token. An unknown token is set to token.
-func (s *State) admits(o *history.Op, want *history.Want, token uint64) (own uint64, n uint32, ok bool) {
+func (s *State) admits(o *history.Op, want *history.LockSpec, token uint64) (own uint64, n uint32, ok bool) {
 	taken := uint64(want.Permits)
 	for i := range s.grants {
 		g := &s.grants[i]

@@ -31,7 +31,7 @@ func (d *drawing) rate() {
 	var counts [barsMax]int
 	total := 0
 	for i := range d.History {
-		if o := &d.History[i]; answered(o) {
+		if o := &d.History[i]; responded(o) {
 			counts[min(barsMax-1, int(float64(o.Return)/float64(d.end)*barsMax))]++
 			total++
 		}
@@ -110,7 +110,7 @@ func (d *drawing) intervals() {
 	for i := range d.History {
 		o := &d.History[i]
 		switch {
-		case answered(o):
+		case responded(o):
 			all[at(o.Return)].Answers++
 			took[at(o.Return)] = append(took[at(o.Return)], o.Return-o.Call)
 		case o.Status == history.Unknown:

@@ -42,7 +42,7 @@ func (p *Page) gaps(first, last int64) (all []gap) {
 		switch o := &p.History[i]; {
 		case p.Holds:
 			busy = append(busy, gap{Begin: o.Call, End: o.Return})
-		case answered(o):
+		case responded(o):
 			busy = append(busy, gap{Begin: o.Return, End: o.Return})
 		}
 	}

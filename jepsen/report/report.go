@@ -142,7 +142,7 @@ func (p *Page) clamp(last int64) {
 	p.Terms, p.Processes = terms, processes
 }
 
-// answered reports whether the service responded to o.
-func answered(o *history.Op) bool {
+// responded reports whether the service responded to o.
+func responded(o *history.Op) bool {
 	return o.Status != history.Unknown && o.Code != history.Unavailable && o.Return > 0
 }

@@ -168,7 +168,7 @@ type termRow struct {
 func (d *drawing) tables() {
 	var answers []int64
 	for i := range d.History {
-		if o := &d.History[i]; answered(o) {
+		if o := &d.History[i]; responded(o) {
 			answers = append(answers, o.Return)
 		}
 	}

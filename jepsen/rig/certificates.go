@@ -14,28 +14,28 @@ import (
 
 // A trust holds a rig's CA and the certificate files of its nodes and clients.
 type trust struct {
-	dir       string
-	issued    int // directories created in dir
-	authority *certs.CA
-	nodes     []certs.Files // parallel to Rig.Nodes
-	client    certs.Files
+	dir    string
+	issued int // directories created in dir
+	ca     *certs.CA
+	nodes  []certs.Files // parallel to Rig.Nodes
+	client certs.Files
 }
 
 // Encrypt issues certificates to all nodes and clients and enables TLS. Call it before Start.
 func (r *Rig) Encrypt() (err error) {
 	r.trust = &trust{dir: filepath.Join(r.dir, "certificates")}
-	if r.trust.authority, err = certs.NewCA(certs.Days(9)); err != nil {
+	if r.trust.ca, err = certs.NewCA(certs.Days(9)); err != nil {
 		return err
 	}
 	for _, n := range r.Nodes {
-		f, err := r.trust.issue(r.trust.authority, n)
+		f, err := r.trust.issue(r.trust.ca, n)
 		if err != nil {
 			return err
 		}
 		r.trust.nodes = append(r.trust.nodes, f)
 		n.args = append(n.args, "--tls-ca", f.CA, "--tls-cert", f.Cert, "--tls-key", f.Key)
 	}
-	r.trust.client, err = r.trust.issue(r.trust.authority, nil)
+	r.trust.client, err = r.trust.issue(r.trust.ca, nil)
 	return err
 }
 
@@ -43,7 +43,7 @@ func (r *Rig) Encrypt() (err error) {
 // embedded node. It requires Encrypt.
 func (r *Rig) Embedding(id string) (address, key string, files certs.Files, err error) {
 	n := &Node{ID: id, Address: r.ClientsHost() + ":" + port}
-	files, err = r.trust.issue(r.trust.authority, n)
+	files, err = r.trust.issue(r.trust.ca, n)
 	return n.Address, filepath.Join(r.dir, "key"), files, err
 }
 

@@ -21,30 +21,30 @@ func certificateFaults() []Fault {
 	}
 	return []Fault{
 		{Name: "all certificates are replaced", target: targetProcess, probe: possible, begin: replaceCertificates},
-		{Name: "the CA is replaced", target: targetProcess, probe: possible, begin: replaceAuthority},
+		{Name: "the CA is replaced", target: targetProcess, probe: possible, begin: replaceCA},
 	}
 }
 
-// readAgainTime is how long nodes and clients may take to reload changed files.
-const readAgainTime = 3 * time.Second
+// reloadTime is how long nodes and clients may take to reload changed files.
+const reloadTime = 3 * time.Second
 
 func replaceCertificates(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
-	return r.Start, idsOf(r.Nodes), r.replaceStep(rng, func() error { return r.replaceAll(r.trust.authority) })
+	return r.Start, idsOf(r.Nodes), r.replaceStep(rng, func() error { return r.replaceAll(r.trust.ca) })
 }
 
-// replaceAuthority follows the documented procedure: trust both CAs, switch all certificates to the
+// replaceCA follows the documented procedure: trust both CAs, switch all certificates to the
 // new CA, then stop trusting the old one.
-func replaceAuthority(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
+func replaceCA(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 	next, err := certs.NewCA(certs.Days(9))
 	if err != nil {
 		return nil, "", err
 	}
 	err = errors.Join(
-		r.replaceStep(rng, func() error { return r.trust.trustOnly(r.trust.authority, next) }),
+		r.replaceStep(rng, func() error { return r.trust.trustOnly(r.trust.ca, next) }),
 		r.replaceStep(rng, func() error { return r.replaceAll(next) }),
 		r.replaceStep(rng, func() error { return r.trust.trustOnly(next) }),
 	)
-	r.trust.authority = next
+	r.trust.ca = next
 	return r.Start, idsOf(r.Nodes), err
 }
 
@@ -54,7 +54,7 @@ func (r *Rig) replaceStep(rng *rand.Rand, change func() error) error {
 	if err := change(); err != nil {
 		return err
 	}
-	time.Sleep(readAgainTime)
+	time.Sleep(reloadTime)
 	n := r.Nodes[rng.IntN(len(r.Nodes))]
 	n.stop(syscall.SIGKILL, stopTimeout)
 	return n.start()

@@ -14,13 +14,13 @@ import (
 func diskFaults() []Fault {
 	return []Fault{
 		{Name: "power fails everywhere", target: targetDisk, begin: func(_ context.Context, r *Rig, _ *rand.Rand) (func() error, string, error) {
-			return r.Start, idsOf(r.Nodes), r.PowerCut(r.Nodes...)
+			return r.Start, idsOf(r.Nodes), r.FailPower(r.Nodes...)
 		}},
 		{Name: "power fails at a node", target: targetDisk, begin: func(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 			n := r.anyNode(rng)
-			return r.Start, n.ID, r.PowerCut(n)
+			return r.Start, n.ID, r.FailPower(n)
 		}},
-		{Name: "a disk is full", target: targetDisk, begin: fillDisks(anyone)},
+		{Name: "a disk is full", target: targetDisk, begin: fillDisks(randomNode)},
 		{Name: "the disks of a majority are full", target: targetDisk, begin: fillDisks(majority)},
 		{Name: "a disk hangs", target: targetDisk, probe: canFreeze, begin: freezeDisk},
 		{Name: "a disk is wiped", target: targetDisk, begin: wipeDisk},
@@ -43,8 +43,8 @@ func diskFaults() []Fault {
 	}
 }
 
-// PowerCut kills nodes and discards their unsynced writes. Call Start to restart them.
-func (r *Rig) PowerCut(nodes ...*Node) error {
+// FailPower kills nodes and discards their unsynced writes. Call Start to restart them.
+func (r *Rig) FailPower(nodes ...*Node) error {
 	for _, n := range nodes {
 		n.signal(syscall.SIGSTOP)
 	}

@@ -37,7 +37,7 @@ type churn struct {
 
 // memberFaults change the membership repeatedly. Undoing them makes all nodes voters again.
 func memberFaults() []Fault {
-	votes := []func(*churn, context.Context){(*churn).demoteAndPromote, (*churn).handOver, (*churn).twoOperators}
+	votes := []func(*churn, context.Context){(*churn).demoteAndPromote, (*churn).transferLeadership, (*churn).twoOperators}
 	return []Fault{
 		changeMembers("voters and leadership change", votes...),
 		changeMembers("members leave and come back", (*churn).leaveAndReturn),
@@ -85,7 +85,9 @@ func (c *churn) demoteAndPromote(ctx context.Context) {
 	_ = c.change(ctx, "promote", n.ID)
 }
 
-func (c *churn) handOver(ctx context.Context) { _ = c.change(ctx, "transfer", "--to", c.node().ID) }
+func (c *churn) transferLeadership(ctx context.Context) {
+	_ = c.change(ctx, "transfer", "--to", c.node().ID)
+}
 
 // twoOperators demotes two nodes concurrently, which would leave one of three voters.
 func (c *churn) twoOperators(ctx context.Context) {

@@ -16,7 +16,7 @@ func networkFaults() []Fault {
 	cut, gossip := drop{percent: 100}, drop{percent: 100, gossip: true}
 	return []Fault{
 		packetLoss("cut the leader off", atNode(leader, true, true, cut)),
-		packetLoss("cut a node off", atNode(anyone, true, true, cut)),
+		packetLoss("cut a node off", atNode(randomNode, true, true, cut)),
 		packetLoss("the leader cannot receive", atNode(leader, true, false, cut)),
 		packetLoss("the leader cannot send", atNode(leader, false, true, cut)),
 		packetLoss("two nodes see only the third", func(_ context.Context, r *Rig, rng *rand.Rand) ([]drop, string) {

@@ -17,8 +17,8 @@ func leader(ctx context.Context, r *Rig, rng *rand.Rand) []*Node {
 func follower(ctx context.Context, r *Rig, rng *rand.Rand) []*Node {
 	return []*Node{r.follower(ctx, rng)}
 }
-func anyone(_ context.Context, r *Rig, rng *rand.Rand) []*Node { return []*Node{r.anyNode(rng)} }
-func all(_ context.Context, r *Rig, _ *rand.Rand) []*Node      { return r.Nodes }
+func randomNode(_ context.Context, r *Rig, rng *rand.Rand) []*Node { return []*Node{r.anyNode(rng)} }
+func all(_ context.Context, r *Rig, _ *rand.Rand) []*Node          { return r.Nodes }
 
 func majority(_ context.Context, r *Rig, rng *rand.Rand) (some []*Node) {
 	for _, i := range rng.Perm(len(r.Nodes))[:len(r.Nodes)/2+1] {

@@ -119,7 +119,7 @@ func loseAndRestore(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, 
 	if out, err := r.Lockd(ctx, "snapshot", "save", backup, "--endpoints", r.Endpoints()).CombinedOutput(); err != nil {
 		return nil, "", fmt.Errorf("snapshot save: %w: %s", err, out)
 	}
-	if err := r.foundAgain(); err != nil {
+	if err := r.rebootstrap(); err != nil {
 		return nil, "", err
 	}
 	if rng.IntN(2) == 0 { // a human operator instead of a script
@@ -135,8 +135,8 @@ func loseAndRestore(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, 
 	return r.Start, idsOf(r.Nodes) + said, err
 }
 
-// foundAgain kills all nodes, wipes their disks, and lets them bootstrap a new cluster.
-func (r *Rig) foundAgain() error {
+// rebootstrap kills all nodes, wipes their disks, and lets them bootstrap a new cluster.
+func (r *Rig) rebootstrap() error {
 	for _, n := range r.Nodes {
 		n.kill()
 	}

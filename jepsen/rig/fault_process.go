@@ -24,7 +24,7 @@ func processFaults() []Fault {
 		{Name: "restart one at a time", target: targetProcess, begin: rollingRestart},
 		{Name: "repeated leadership transfers", target: targetProcess, begin: transferLeadership},
 		{Name: "frequent snapshots", target: targetProcess, begin: frequentSnapshots},
-		{Name: "starve the CPU", target: targetProcess, begin: starveProcessor},
+		{Name: "starve the CPU", target: targetProcess, begin: starveCPU},
 	}
 }
 
@@ -108,7 +108,7 @@ func frequentSnapshots(ctx context.Context, r *Rig, _ *rand.Rand) (func() error,
 	return func() error { return set() }, idsOf(r.Nodes), set("--snapshot-bytes", "5000", "--snapshot-interval", "100ms", "--trailing-logs", "1")
 }
 
-func starveProcessor(context.Context, *Rig, *rand.Rand) (func() error, string, error) {
+func starveCPU(context.Context, *Rig, *rand.Rand) (func() error, string, error) {
 	var busy []*exec.Cmd
 	undo := func() error {
 		for _, cmd := range busy {

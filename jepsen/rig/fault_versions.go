@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// FoundWith bootstraps the cluster with an older build of lockd. Nodes can then switch between that
+// BootstrapWith bootstraps the cluster with an older build of lockd. Nodes can then switch between that
 // build and the current one, because the upgrade is never finalized. Call it before Start.
-func (r *Rig) FoundWith(older string) {
+func (r *Rig) BootstrapWith(older string) {
 	r.older = older
 	for _, n := range r.Nodes {
 		n.program = older
@@ -27,7 +27,7 @@ func versionFaults() []Fault {
 		return nil
 	}
 	return []Fault{
-		{Name: "a node changes its version repeatedly", target: targetProcess, probe: possible, begin: changeVersions(anyone)},
+		{Name: "a node changes its version repeatedly", target: targetProcess, probe: possible, begin: changeVersions(randomNode)},
 		{Name: "all change their version in turn", target: targetProcess, probe: possible, begin: changeVersions(all)},
 	}
 }

@@ -25,7 +25,7 @@ type Rig struct {
 	dir    string
 	binary string
 	net    *network
-	older  string // an earlier build of lockd: see FoundWith
+	older  string // an earlier build of lockd: see BootstrapWith
 	trust  *trust // see Encrypt; nil without TLS
 	epoch  int    // see AllowRestore; 0 if the cluster must not be lost
 	// OnLost, if not nil, is called after all of the rig's nodes are lost and before they bootstrap

@@ -104,20 +104,20 @@ func (s *scenario) checkExclusion(beliefs ...history.Belief) {
 	}
 }
 
-// errNoAnswer is the error for a command with an unknown outcome.
-var errNoAnswer = errors.Join(errors.New("response lost"), lockapi.ErrUnknown)
+// errNoResponse is the error for a command with an unknown outcome.
+var errNoResponse = errors.Join(errors.New("response lost"), lockapi.ErrUnknown)
 
 // A renewal is applied immediately, but its response is delayed. The client keeps retrying and
 // finally gets the original response. It must count its lease from the first attempt, and give up
 // before the next client gets the lock.
-func TestDelayedRenewalAnswer(t *testing.T) {
+func TestDelayedRenewalResponse(t *testing.T) {
 	s := newScenario(t)
-	for !s.delayedRenewalAnswer() { // on a busy host, the client can give up before it has retried enough
+	for !s.delayedRenewalResponse() { // on a busy host, the client can give up before it has retried enough
 	}
 }
 
-// delayedRenewalAnswer reports whether the client got the response before it gave up.
-func (s *scenario) delayedRenewalAnswer() bool {
+// delayedRenewalResponse reports whether the client got the response before it gave up.
+func (s *scenario) delayedRenewalResponse() bool {
 	t := s.t
 	const ttl = 6 * time.Second
 	a, backend := s.newLockClient(s.nodes[0], ttl)
@@ -147,7 +147,7 @@ func (s *scenario) delayedRenewalAnswer() bool {
 			given++
 			return first.answer, nil, true
 		}
-		return fsm.Result{}, errNoAnswer, true
+		return fsm.Result{}, errNoResponse, true
 	})
 	theirs := make(chan history.Belief, 1)
 	go func() {
@@ -159,7 +159,7 @@ func (s *scenario) delayedRenewalAnswer() bool {
 		}
 		theirs <- s.observe(2, g, ttl/10)
 	}()
-	s.checkExclusion(s.observe(1, g, patience), <-theirs)
+	s.checkExclusion(s.observe(1, g, waitTimeout), <-theirs)
 	mu.Lock()
 	defer mu.Unlock()
 	if cause := context.Cause(g.Context()); !errors.Is(cause, lockapi.ErrLost) {
@@ -173,19 +173,19 @@ func (s *scenario) delayedRenewalAnswer() bool {
 // machine time stops. But the client has reported the lock as lost, so its user will not release
 // it. The client must release it first thing, so that the next waiter does not have to wait for the
 // session to end.
-func TestOutageLongerThanBelief(t *testing.T) {
+func TestOutageLongerThanLocalLease(t *testing.T) {
 	s := newScenario(t)
 	const ttl = 5 * time.Second
 	a, backend := s.newLockClient(s.nodes[0], ttl)
-	b := s.newClient(s.nodes[1], patience)
+	b := s.newClient(s.nodes[1], waitTimeout)
 	g, err := a.Mutex("x").Acquire(s.ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
 	believed := make(chan history.Belief, 1)
-	go func() { believed <- s.observe(1, g, patience) }() // start now, because stopping the nodes can be slow
+	go func() { believed <- s.observe(1, g, waitTimeout) }() // start now, because stopping the nodes can be slow
 	w := b.wait(s.nodes[2], "x")
-	backend.route(nil, func(fsm.Command) (fsm.Result, error, bool) { return fsm.Result{}, errNoAnswer, true })
+	backend.route(nil, func(fsm.Command) (fsm.Result, error, bool) { return fsm.Result{}, errNoResponse, true })
 	for _, n := range s.nodes {
 		s.close(n)
 	}

@@ -88,7 +88,7 @@ func (a *client) acquireCommand(name string, wait fsm.Duration) fsm.Command {
 }
 
 func acquireOp(name string, wait fsm.Duration) history.Op {
-	return history.Op{Kind: history.Acquire, Owner: "o", Wait: int64(wait), Wants: []history.Want{{Name: name, Mode: history.Exclusive}}}
+	return history.Op{Kind: history.Acquire, Owner: "o", Wait: int64(wait), Wants: []history.LockSpec{{Name: name, Mode: history.Exclusive}}}
 }
 
 // try acquires without waiting.
@@ -162,7 +162,7 @@ func (w *queuedAcquire) abandon(at *node) {
 
 func (a *client) release(at *node, name string, g fsm.GrantID) fsm.Result {
 	a.s.t.Helper()
-	op := a.call(at, history.Op{Kind: history.Release, Grant: uint64(g), Wants: []history.Want{{Name: name, Mode: history.Exclusive}}})
+	op := a.call(at, history.Op{Kind: history.Release, Grant: uint64(g), Wants: []history.LockSpec{{Name: name, Mode: history.Exclusive}}})
 	r := a.send(at, a.numbered(fsm.Command{Op: fsm.OpRelease, Grant: g}))
 	a.returned(op, r)
 	return r

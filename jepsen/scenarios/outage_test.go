@@ -14,7 +14,7 @@ import (
 func TestLongWaitSurvivesRestarts(t *testing.T) {
 	s := newScenario(t)
 	at := func(i int) *node { return s.nodes[i%len(s.nodes)] }
-	holder, first, second := s.newClient(at(0), patience), s.newClient(at(1), patience), s.newClient(at(2), patience)
+	holder, first, second := s.newClient(at(0), waitTimeout), s.newClient(at(1), waitTimeout), s.newClient(at(2), waitTimeout)
 	held := holder.try(at(0), "x")
 	waits := first.wait(at(1), "x")
 	then := second.wait(at(2), "x")
@@ -60,7 +60,7 @@ func TestLongWaitSurvivesRestarts(t *testing.T) {
 // elected. Clients could not renew during the outage, so that time must not count: all sessions and
 // their locks survive. If a leader counted from its previous term or from its start, they would
 // expire in its first entry.
-func TestLeaderWithoutMajorityCountsNoTime(t *testing.T) {
+func TestLeaderWithoutQuorumCountsNoTime(t *testing.T) {
 	s := newScenario(t)
 	const ttl = 5 * time.Second // longer than it takes to close the followers
 	var all []*client

@@ -26,7 +26,7 @@ func (a *client) resendAll() {
 func TestResentCommandsHaveNoEffect(t *testing.T) {
 	s := newScenario(t)
 	at := func(i int) *node { return s.nodes[i%len(s.nodes)] }
-	a, b := s.newClient(at(0), patience), s.newClient(at(1), patience)
+	a, b := s.newClient(at(0), waitTimeout), s.newClient(at(1), waitTimeout)
 	look := func(names ...string) {
 		t.Helper()
 		for i, name := range names {
@@ -75,7 +75,7 @@ func TestResentCommandsHaveNoEffect(t *testing.T) {
 // An acquire is delayed at one node until another has acknowledged its withdrawal.
 func TestAbandonOvertakesAcquire(t *testing.T) {
 	s := newScenario(t)
-	a, b := s.newClient(s.nodes[0], patience), s.newClient(s.nodes[1], patience)
+	a, b := s.newClient(s.nodes[0], waitTimeout), s.newClient(s.nodes[1], waitTimeout)
 	for i, from := range s.nodes {
 		c := a.acquireCommand("x", fsm.Forever) // it is not sent yet
 		w := &queuedAcquire{a: a, op: a.call(from, acquireOp("x", fsm.Forever)), seq: c.Seq}
@@ -99,7 +99,7 @@ func TestAbandonOvertakesAcquire(t *testing.T) {
 // the Open then creates has a different ID and holds nothing.
 func TestLateCommandsOfAnExpiredSession(t *testing.T) {
 	s := newScenario(t)
-	b, a := s.newClient(s.nodes[1], patience), s.newClient(s.nodes[0], 5*time.Second) // until b waits
+	b, a := s.newClient(s.nodes[1], waitTimeout), s.newClient(s.nodes[0], 5*time.Second) // until b waits
 	if r := a.try(s.nodes[0], "x"); r.Status != fsm.StatusOK {
 		t.Fatalf("%+v", r)
 	}

@@ -16,8 +16,8 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// patience bounds every wait. No test depends on speed.
-const patience = time.Minute
+// waitTimeout bounds every wait. No test depends on speed.
+const waitTimeout = time.Minute
 
 // A scenario has three nodes and records its clients' history.
 type scenario struct {
@@ -36,7 +36,7 @@ type node struct {
 
 func newScenario(t *testing.T, tune ...func(*cluster.Config)) *scenario {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*waitTimeout)
 	s := &scenario{t: t, ctx: ctx, record: history.NewRecorder()}
 	addresses := freeAddresses(t, 3)
 	for i, address := range addresses {
@@ -112,7 +112,7 @@ func (s *scenario) ready() {
 
 func (s *scenario) until(what string, holds func() bool) {
 	s.t.Helper()
-	for deadline := time.Now().Add(patience); !holds(); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); !holds(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			s.t.Fatalf("timed out waiting for %s", what)
 		}
@@ -153,7 +153,7 @@ func (s *scenario) transferLeadership() {
 func (s *scenario) judge() {
 	s.t.Helper()
 	h := s.record.History()
-	l := verdict.Linearizable(h, patience)
+	l := verdict.Linearizable(h, waitTimeout)
 	w := verdict.Witnessed(h)
 	if l.Verdict != verdict.Pass || w.Verdict != verdict.Pass {
 		s.t.Errorf("the search says %v, the witness %v", l.Verdict, w.Verdict)

@@ -39,7 +39,7 @@ func TestSecretsAreNotExposed(t *testing.T) {
 		c.SnapshotBytes, c.TrailingLogs = 4<<10, 1
 		c.Logger = slog.New(slog.NewTextHandler(logs, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	})
-	holder, waiter := s.newClient(s.nodes[0], patience), s.newClient(s.nodes[1], patience)
+	holder, waiter := s.newClient(s.nodes[0], waitTimeout), s.newClient(s.nodes[1], waitTimeout)
 	g := holder.try(s.nodes[0], "x")
 	waiter.wait(s.nodes[1], "x")
 	secrets := []fsm.Secret{holder.secret, waiter.secret}

@@ -98,7 +98,7 @@ func connectRedis(t *testing.T, address string) func(line string) string {
 	answers := bufio.NewReader(c)
 	return func(line string) string {
 		t.Helper()
-		_ = c.SetDeadline(time.Now().Add(patience))
+		_ = c.SetDeadline(time.Now().Add(waitTimeout))
 		if _, err := fmt.Fprintf(c, "%s\r\n", line); err != nil {
 			t.Fatal(err)
 		}

@@ -46,7 +46,7 @@ func TestAccess(t *testing.T) {
 	// token names the token file; "" sends none.
 	run := func(token string, args ...string) (code int, said string) {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 		defer cancel()
 		c := exec.CommandContext(ctx, args[0], args[1:]...)
 		c.Env = append(os.Environ(), "LOCKD_ENDPOINTS="+address, "ETCDCTL_API=3")

@@ -38,7 +38,7 @@ func exchange(t *testing.T, address string, b []byte, closes bool) (string, stri
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(patience))
+	_ = conn.SetDeadline(time.Now().Add(waitTimeout))
 	_, _ = conn.Write(b) // the node might have closed the connection
 	if closes {
 		_ = conn.(*net.TCPConn).CloseWrite()

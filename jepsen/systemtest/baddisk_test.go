@@ -62,7 +62,7 @@ func checkUnchanged(t *testing.T, dir string) func() {
 // number of commands low.
 func fillLog(t *testing.T, p *process, port int, says string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	client, err := lockapi.Open(ctx, fmt.Sprintf("lockd://127.0.0.1:%d", port), lockapi.Options{})
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 // Three hosts start the same job in turn, as if their clocks were skewed. It runs once, and the
 // other hosts print nothing, because cron would send mail. This holds even if the host that runs
 // the job dies.
-func TestCronOnSeveralMachines(t *testing.T) {
+func TestCronOnSeveralHosts(t *testing.T) {
 	c := startCluster(t)
 	sent := filepath.Join(t.TempDir(), "sent")
 	machine := func(name, script string) int {

@@ -20,7 +20,7 @@ func TestDamagedNode(t *testing.T) {
 	bad, client := c.followers()[0], openClient(t, c)
 	lock := func() {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 		defer cancel()
 		grant, err := client.Mutex("n").Acquire(ctx)
 		if err == nil {

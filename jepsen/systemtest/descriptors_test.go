@@ -34,7 +34,7 @@ func TestFewDescriptors(t *testing.T) {
 		openIdleConnections(t, n.listen)
 		openIdleConnections(t, gossipOf(t, n.listen))
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*waitTimeout)
 	defer cancel()
 	client, err := lockapi.Open(ctx, "lockd://"+c.endpoints(), lockapi.Options{TTL: time.Minute})
 	if err != nil {

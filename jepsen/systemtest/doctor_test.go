@@ -23,7 +23,7 @@ func TestDoctor(t *testing.T) {
 		var r struct {
 			Findings []struct{ Check, Node string }
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 		defer cancel()
 		out, _ := lockd(ctx, "doctor", "--json", "--endpoints", c.endpoints()) // it exits nonzero if there are findings
 		if err := json.Unmarshal([]byte(out), &r); err != nil {

@@ -65,7 +65,7 @@ func TestEndpointsOfSeveralClusters(t *testing.T) {
 
 // A name has several addresses, and the first does not respond. Both clients and bootstrapping
 // nodes fall back to another.
-func TestNameWithAMuteAddress(t *testing.T) {
+func TestNameWithAnUnresponsiveAddress(t *testing.T) {
 	w := newNetwork(t, 5)
 	dir := t.TempDir()
 	key := filepath.Join(dir, "key")

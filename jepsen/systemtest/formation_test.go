@@ -162,7 +162,7 @@ func largest(counts map[string]int) (largest int) {
 
 // A bootstrap node acknowledges nothing without its peers, because only its own disk would have the
 // entry.
-func TestFounderAloneGrantsNothing(t *testing.T) {
+func TestBootstrapNodeAloneGrantsNothing(t *testing.T) {
 	c := prepareCluster(t)
 	for _, n := range c.nodes {
 		n.boot()

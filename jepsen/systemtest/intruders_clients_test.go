@@ -66,7 +66,7 @@ func (i *intruder) call(at string, do func(context.Context, *grpc.ClientConn) er
 		return err.Error()
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	if err := do(ctx, c); err != nil {
 		return err.Error()
@@ -103,7 +103,7 @@ func (i *intruder) post(at, path, body, secret string) (answer map[string]any, t
 	}
 	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set("Lockd-Session-Secret", secret)
-	client := http.Client{Timeout: patience, Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}}
+	client := http.Client{Timeout: waitTimeout, Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}}
 	got, err := client.Do(r)
 	if err != nil {
 		return nil, err.Error()
@@ -136,7 +136,7 @@ func (i *intruder) redis(at string) string {
 		c = tls.Client(c, config)
 	}
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(patience))
+	_ = c.SetDeadline(time.Now().Add(waitTimeout))
 	if _, err := io.WriteString(c, "*2\r\n$4\r\nAUTH\r\n$1\r\nx\r\n*6\r\n$3\r\nSET\r\n$1\r\nx\r\n$1\r\nv\r\n$2\r\nNX\r\n$2\r\nPX\r\n$1\r\n1\r\n*1\r\n$4\r\nQUIT\r\n"); err != nil {
 		return err.Error()
 	}
@@ -179,7 +179,7 @@ func (i *intruder) command(at string, c fsm.Command) (fsm.Result, error) {
 		return fsm.Result{}, err
 	}
 	defer b.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	return b.Do(ctx, c)
 }

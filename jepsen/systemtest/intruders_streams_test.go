@@ -90,13 +90,13 @@ func (i *intruder) dial(at string, kind transport.Kind) (*transport.Conn, error)
 		}
 		defer credentials.Close()
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	c, err := transport.Dial(ctx, at, kind, i.identity, transport.NewKey([]byte(strings.TrimSpace(i.key))), credentials, nil)
 	if err != nil {
 		return nil, err
 	}
-	return c, c.SetDeadline(time.Now().Add(patience))
+	return c, c.SetDeadline(time.Now().Add(waitTimeout))
 }
 
 // announce performs the handshake of raft and forward streams: length-prefixed JSON each way.
@@ -178,7 +178,7 @@ func (i *intruder) gossip(at string) string {
 		key = ""
 	}
 	answer := make([]byte, 1<<10)
-	for end := time.Now().Add(patience); time.Now().Before(end); {
+	for end := time.Now().Add(waitTimeout); time.Now().Before(end); {
 		_, err := tried.Write(ping(key))
 		if err == nil {
 			_, err = right.Write(ping(clusterKey))

@@ -119,7 +119,7 @@ func TestIntruders(t *testing.T) {
 // intrudersOf returns all intruders for the target. They claim to be the third node.
 func intrudersOf(t *testing.T, c *secureCluster, target, third *node) []intruder {
 	t.Helper()
-	foreign := c.issueClient(t, newAuthority(t), certs.Days(1))
+	foreign := c.issueClient(t, newCA(t), certs.Days(1))
 	foreign.CA = c.client.CA // so that the nodes reject it, not the reverse
 	fourth := c.issueNode(t, c.authority, "n4", certs.Days(1))
 	member := intruder{

@@ -56,12 +56,12 @@ func installWhileANodeIsDown(t *testing.T) bool {
 	behind.boot()
 	eventually(t, "the snapshot arrives", func() bool { return snapshots(behind) > installed })
 	down.kill()
-	deadline := start.Add(10 * time.Minute) // a large one takes longer than patience
+	deadline := start.Add(10 * time.Minute) // a large one takes longer than waitTimeout
 	for done := false; !done && time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
 		done = behind.logged("snapshot restored") > 0
 	}
 	took := time.Since(start)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	if _, err := openClient(t, c).Mutex("after").Acquire(ctx); err != nil {
 		t.Fatal(err)

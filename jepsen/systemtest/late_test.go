@@ -17,8 +17,8 @@ import (
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-// clientPatience is how long Redis clients wait for a reply before they retry.
-const clientPatience = 3 * time.Second
+// redisClientTimeout is how long Redis clients wait for a reply before they retry.
+const redisClientTimeout = 3 * time.Second
 
 // sends opens a connection and sends text. The returned function waits for the first line of the
 // response.
@@ -34,7 +34,7 @@ func sends(t *testing.T, address, text string) (answer func() string) {
 	}
 	return func() string {
 		t.Helper()
-		_ = c.SetDeadline(time.Now().Add(patience))
+		_ = c.SetDeadline(time.Now().Add(waitTimeout))
 		line, err := bufio.NewReader(c).ReadString('\n')
 		if err != nil {
 			t.Fatal(err)
@@ -99,7 +99,7 @@ func TestStoppedNodeExecutesNothingLate(t *testing.T) {
 				"force":   force(),
 				"acquire": sends(t, slow.listen, fmt.Sprintf("POST /v1/locks/gone/acquire HTTP/1.1\r\nHost: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", slow.listen, len(body), body)),
 			}
-			time.Sleep(clientPatience)
+			time.Sleep(redisClientTimeout)
 			if a := redis(unlock); a != ":1" {
 				t.Fatalf("unlock through another node: %s", a)
 			}

@@ -78,7 +78,7 @@ func localLocksOnAFullDisk(t *testing.T, disk string) {
 	if err := os.Remove(filepath.Join(disk, "filler")); err != nil {
 		t.Fatal(err)
 	}
-	if err := use(patience); err != nil {
+	if err := use(waitTimeout); err != nil {
 		t.Error(err)
 	}
 	if _, err := client.Mutex("held").TryAcquire(t.Context()); !errors.Is(err, lockapi.ErrNotAcquired) {

@@ -93,7 +93,7 @@ func (c *cluster) openClient() *lockapi.Client {
 		c.t.Fatal(err)
 	}
 	c.t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		defer cancel()
 		_ = client.Close(ctx)
 	})
@@ -108,7 +108,7 @@ func TestMigration(t *testing.T) {
 	const total = 2 * of * each
 	server := redistest.Start(t, true)
 	c := startGuarded(t, server)
-	ctx, cancel := context.WithTimeout(context.Background(), 5*patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 5*waitTimeout)
 	defer cancel()
 	number := newCounter(t)
 	var old, moved atomic.Int64
@@ -176,7 +176,7 @@ func TestGuardedLockOutlivesItsLeader(t *testing.T) {
 	const hold = 10 * time.Second
 	server := redistest.Start(t, false)
 	c := startGuarded(t, server, "--guard-hold", hold.String())
-	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*waitTimeout)
 	defer cancel()
 	grant, err := c.openClient().Mutex("lock:a").Acquire(ctx)
 	if err != nil {
@@ -203,7 +203,7 @@ func TestGuardedLockOutlivesItsLeader(t *testing.T) {
 func TestRedisForgets(t *testing.T) {
 	server := redistest.Start(t, false)
 	c := startGuarded(t, server)
-	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*waitTimeout)
 	defer cancel()
 	grant, err := c.openClient().Mutex("lock:a").Acquire(ctx)
 	if err != nil {
@@ -230,7 +230,7 @@ func TestRedisIsPaused(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t, false)
 	c := startGuarded(t, server, "--guard-hold", "5s")
-	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*waitTimeout)
 	defer cancel()
 	client := c.openClient()
 	guarded, err := client.Mutex("lock:a").Acquire(ctx)

@@ -76,7 +76,7 @@ func TestStoppedProgram(t *testing.T) {
 	holder.signal(syscall.SIGSTOP)
 	stopped := time.Now()
 	granted := grantedAfter(t, next, file)
-	believed := lastBelief(t, holder) // all of its output has arrived by now
+	believed := lastLeaseEnd(t, holder) // all of its output has arrived by now
 	// The local lease ends one margin short of a TTL after the renewal was first sent.
 	earliest := believed.Add(pauseMargin)
 	if granted.Before(earliest) {
@@ -90,12 +90,12 @@ func TestStoppedProgram(t *testing.T) {
 	if out := holder.out.String(); !strings.Contains(out, "lost at") {
 		t.Errorf("the program did not find its grant lost:\n%s", tail(out, 5))
 	}
-	if belief := lastBelief(t, holder); belief.After(believed.Add(pauseMargin)) { // recomputed for each line, from two clocks
+	if belief := lastLeaseEnd(t, holder); belief.After(believed.Add(pauseMargin)) { // recomputed for each line, from two clocks
 		t.Errorf("after the pause the program believed until %v again", belief)
 	}
 }
 
-func lastBelief(t *testing.T, p *process) (last time.Time) {
+func lastLeaseEnd(t *testing.T, p *process) (last time.Time) {
 	t.Helper()
 	lines := bufio.NewScanner(strings.NewReader(p.out.String()))
 	for lines.Scan() {

@@ -44,7 +44,7 @@ const (
 
 func startPods(t *testing.T) *pods {
 	t.Helper()
-	p := &pods{cluster: &cluster{t: t}, w: newNetwork(t, clientHost), authority: newAuthority(t), dir: t.TempDir()}
+	p := &pods{cluster: &cluster{t: t}, w: newNetwork(t, clientHost), authority: newCA(t), dir: t.TempDir()}
 	p.dns = p.w.serveNames(dnsHost, "lockd.svc.cluster.local svc.cluster.local cluster.local")
 	must(t, "mkdir", filepath.Join(p.dir, "secret"))
 	writeFile(t, filepath.Join(p.dir, "secret/key"), clusterKey)

@@ -52,18 +52,18 @@ func TestMain(m *testing.M) {
 	}())
 }
 
-// patience bounds every wait, far above any expected time.
-const patience = 120 * time.Second
+// waitTimeout bounds every wait, far above any expected time.
+const waitTimeout = 120 * time.Second
 
 // eventually waits for a condition.
 func eventually(t *testing.T, what string, met func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
 		if met() {
 			return
 		}
 	}
-	t.Fatalf("not within %v: %s", patience, what)
+	t.Fatalf("not within %v: %s", waitTimeout, what)
 }
 
 // tried runs a non-waiting command to completion, retrying while no node responds within its
@@ -147,7 +147,7 @@ func (p *process) wait(t *testing.T) int {
 	t.Helper()
 	select {
 	case <-p.done:
-	case <-time.After(2 * patience):
+	case <-time.After(2 * waitTimeout):
 		t.Fatalf("%v does not end; it said:\n%s", p.cmd.Args, p.log.String())
 	}
 	status := p.cmd.ProcessState.Sys().(syscall.WaitStatus)

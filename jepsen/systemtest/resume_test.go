@@ -166,7 +166,7 @@ func TestResume(t *testing.T) {
 
 // Power fails on a client's host as soon as it holds a lock. The session file is durable, so a
 // client that resumes it holds the lock. The cluster is unaffected.
-func TestSessionFileOutlivesAPowerCut(t *testing.T) {
+func TestSessionFileSurvivesPowerFailure(t *testing.T) {
 	c := startCluster(t)
 	d := newDisk(t)
 	open := func() *lockapi.Client {

@@ -57,7 +57,7 @@ func TestTLSRotation(t *testing.T) {
 		t.Logf("%s: %d locks so far", what, stop.taken.Load())
 	}
 	step("new certificates", func() { c.replace(t, c.authority) })
-	next := newAuthority(t)
+	next := newCA(t)
 	step("both CAs", func() { c.trust(t, c.authority, next) })
 	step("certificates of the new one", func() { c.replace(t, next) })
 	step("the new CA alone", func() { c.trust(t, next) })

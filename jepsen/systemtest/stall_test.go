@@ -10,7 +10,7 @@ import (
 
 // All nodes share one disk, which stalls for a few seconds, as during a hypervisor snapshot.
 // Leadership can move, but no node exits.
-func TestDiskOfAllNodesStandsStill(t *testing.T) {
+func TestSharedDiskStalls(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c, d := prepareCluster(t), newDisk(t)
 	for _, n := range c.nodes {

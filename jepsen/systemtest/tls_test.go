@@ -33,7 +33,7 @@ func tlsArgs(f certs.Files) []string {
 // environment.
 func startSecureCluster(t *testing.T) *secureCluster {
 	t.Helper()
-	c := &secureCluster{authority: newAuthority(t), key: filepath.Join(t.TempDir(), "key"), files: map[string]certs.Files{}}
+	c := &secureCluster{authority: newCA(t), key: filepath.Join(t.TempDir(), "key"), files: map[string]certs.Files{}}
 	writeFile(t, c.key, clusterKey)
 	c.cluster = prepareCluster(t, "--gossip-key-file", c.key)
 	for _, n := range c.nodes {
@@ -51,7 +51,7 @@ func startSecureCluster(t *testing.T) *secureCluster {
 	return c
 }
 
-func newAuthority(t *testing.T) *certs.CA {
+func newCA(t *testing.T) *certs.CA {
 	t.Helper()
 	a, err := certs.NewCA(certs.Days(9))
 	if err != nil {
@@ -94,7 +94,7 @@ var (
 // the cause.
 func TestTLSRefusesNodes(t *testing.T) {
 	c := startSecureCluster(t)
-	another := newAuthority(t)
+	another := newCA(t)
 	right := c.issueNode(t, c.authority, "n4", certs.Days(1))
 	foreign := c.issueNode(t, another, "n4", certs.Days(1))
 	wrongKey := filepath.Join(t.TempDir(), "key")
@@ -112,7 +112,7 @@ func TestTLSRefusesNodes(t *testing.T) {
 		{"another name", append(tlsArgs(right), "--advertise", "n4.example:7600"), false, "n4.example"},
 		{"another CA's certificate", tlsArgs(certs.Files{CA: right.CA, Cert: foreign.Cert, Key: foreign.Key}), false, "not signed by"},
 		{"another CA", tlsArgs(foreign), true, "unknown authority"},
-		{"another CA, which it does not check", tlsArgs(certs.Files{CA: bothAuthorities(t, c.authority, another), Cert: foreign.Cert, Key: foreign.Key}), true, "unknown certificate authority"},
+		{"another CA, which it does not check", tlsArgs(certs.Files{CA: bothCAs(t, c.authority, another), Cert: foreign.Cert, Key: foreign.Key}), true, "unknown certificate authority"},
 		{"plain text", nil, true, "the peer requires TLS"},
 		{"another cluster key", append(tlsArgs(right), "--gossip-key-file", wrongKey), true, "different cluster key"},
 		{"all is right", tlsArgs(right), true, "is in cluster"},
@@ -141,8 +141,8 @@ func TestTLSRefusesNodes(t *testing.T) {
 	}
 }
 
-// bothAuthorities returns a file that contains both CAs.
-func bothAuthorities(t *testing.T, a, b *certs.CA) string {
+// bothCAs returns a file that contains both CAs.
+func bothCAs(t *testing.T, a, b *certs.CA) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "ca.pem")
 	writeFile(t, file, string(a.Cert)+string(b.Cert))
@@ -153,7 +153,7 @@ func bothAuthorities(t *testing.T, a, b *certs.CA) string {
 // that names the problem.
 func TestTLSClients(t *testing.T) {
 	c := startSecureCluster(t)
-	another := newAuthority(t)
+	another := newCA(t)
 	foreign := c.issueClient(t, another, certs.Days(1))
 	at := c.nodes[1].listen
 	host, port, _ := strings.Cut(at, ":")
@@ -191,7 +191,7 @@ func TestTLSClients(t *testing.T) {
 		{"another name", []string{binary, "status", "--endpoints", "localhost:" + port}, "localhost", true},
 		{"a mismatched key", lockd("--cert", c.client.Cert, "--key", foreign.Key), "does not match", true},
 	} {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 		cmd := exec.CommandContext(ctx, row.command[0], row.command[1:]...)
 		cmd.Env = append(cmd.Environ(), "ETCDCTL_API=3")
 		out, err := cmd.CombinedOutput()

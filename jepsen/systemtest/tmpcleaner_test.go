@@ -23,7 +23,7 @@ func clean(t *testing.T, dir string) {
 // systemd-tmpfiles cleans the lock directory's parent. It removes nothing that a holder uses, and
 // everything that is unused. On a noatime mount it might remove only the log, in which case the
 // next process starts over.
-func TestLocalLocksAndTheCleanerOfTmp(t *testing.T) {
+func TestLocalLocksSurviveTmpfiles(t *testing.T) {
 	disk := t.TempDir()
 	image := filepath.Join(t.TempDir(), "image")
 	must(t, "truncate", "-s", "64M", image)

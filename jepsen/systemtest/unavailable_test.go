@@ -66,7 +66,7 @@ func TestUnavailableIsNotHeld(t *testing.T) {
 	for _, n := range c.nodes {
 		n.signal(syscall.SIGCONT)
 	}
-	timed, cancel := context.WithTimeout(t.Context(), patience) // so that the logs are shown if nodes have exited
+	timed, cancel := context.WithTimeout(t.Context(), waitTimeout) // so that the logs are shown if nodes have exited
 	defer cancel()
 	grant, err := client.Mutex("job").Acquire(timed)
 	if err != nil {

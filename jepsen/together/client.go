@@ -59,8 +59,8 @@ type hold struct {
 	from, to int64
 }
 
-// believes reports whether the client considers its lease valid at the given time.
-func (h *hold) believes(at int64) bool {
+// validAt reports whether the client considers its lease valid at the given time.
+func (h *hold) validAt(at int64) bool {
 	if h.valid != nil {
 		return h.valid()
 	}
@@ -101,9 +101,9 @@ func (c *client) run(ctx context.Context) {
 
 // turn makes one attempt, through to the release, and reports whether the client held the lock.
 func (c *client) turn(ctx context.Context) bool {
-	t := history.Turn{Client: c.number, By: c.way.name, Name: c.name, Asked: history.MachineClock()}
+	t := history.Turn{Client: c.number, By: c.way.name, Name: c.name, Asked: history.HostClock()}
 	defer func() {
-		t.Left = history.MachineClock()
+		t.Left = history.HostClock()
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.story.Turns = append(c.story.Turns, t)
@@ -139,10 +139,10 @@ func (c *client) workTime(lasts time.Duration) time.Duration {
 // work holds the lock and records the client's belief. It reads the clock before each check, so the
 // recorded belief never exceeds the real one.
 func (c *client) work(ctx context.Context, h *hold, t *history.Turn) {
-	now := history.MachineClock()
+	now := history.HostClock()
 	end, renewed := now+int64(c.workTime(h.lasts)), now
-	for ; ctx.Err() == nil; now = history.MachineClock() {
-		if !h.believes(now) {
+	for ; ctx.Err() == nil; now = history.HostClock() {
+		if !h.validAt(now) {
 			return
 		}
 		if t.From == 0 {

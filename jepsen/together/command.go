@@ -60,9 +60,9 @@ func holdAsCommand(args []string) error {
 	if err != nil {
 		return err
 	}
-	b := history.Belief{Token: token, From: history.MachineClock()}
+	b := history.Belief{Token: token, From: history.HostClock()}
 	for {
-		b.To = history.MachineClock()
+		b.To = history.HostClock()
 		if err := history.WriteBelief(os.Stdout, b); err != nil || b.To > b.From+int64(*lasts) {
 			return err
 		}

@@ -27,7 +27,7 @@ func revisionOf(answer fields) uint64 {
 // newLease returns a lease and its local expiry. If the response is lost, the lease is left to
 // expire.
 func (c *client) newLease(ctx context.Context) (id string, until int64, err error) {
-	until = history.MachineClock() + int64(ttl)
+	until = history.HostClock() + int64(ttl)
 	got, err := c.nodes.etcd(ctx, c.anyNode(), "lease/grant", fields{"TTL": int(ttl / time.Second)})
 	return got.text("ID"), until, err
 }
@@ -99,7 +99,7 @@ func (c *client) lockWith(ctx context.Context, name, lease string, until int64) 
 func (c *client) keepAlive(ctx context.Context, lease string) (until int64) {
 	ctx, done := context.WithTimeout(ctx, ttl/3)
 	defer done()
-	sent := history.MachineClock()
+	sent := history.HostClock()
 	got, err := c.nodes.etcd(ctx, c.anyNode(), "lease/keepalive", fields{"ID": lease})
 	result, _ := got["result"].(map[string]any)
 	left, _ := strconv.Atoi(fields(result).text("TTL"))

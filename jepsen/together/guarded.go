@@ -8,12 +8,12 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// beside locks a guarded name directly in the Redis server that lockd mirrors to, like a program
+// directInRedis locks a guarded name directly in the Redis server that lockd mirrors to, like a program
 // that is unaware of lockd.
-func beside(ctx context.Context, c *client, name string) (*hold, error) {
+func directInRedis(ctx context.Context, c *client, name string) (*hold, error) {
 	value := fmt.Sprintf("client %d/%d", c.number, c.rng.Uint64())
 	for ; ctx.Err() == nil; sleep(ctx, time.Duration(c.rng.Int64N(int64(50*time.Millisecond)))) {
-		sent := history.MachineClock()
+		sent := history.HostClock()
 		trying, done := context.WithTimeout(ctx, resendAfter)
 		said, err := c.nodes.redis(trying, c.server, "SET", name, value, "NX", "PX", fmt.Sprint(ttl.Milliseconds()))
 		done()

@@ -49,9 +49,9 @@ func main() {
 	}
 }
 
-// patience is how long a requested lock may stay free in a healthy cluster. It exceeds the lifetime
+// idleMax is how long a requested lock may stay free in a healthy cluster. It exceeds the lifetime
 // of anything that clients leave behind.
-const patience = 4 * ttl
+const idleMax = 4 * ttl
 
 // judge checks a saved story.
 func judge(name string) error {
@@ -64,7 +64,7 @@ func judge(name string) error {
 	if err != nil {
 		return err
 	}
-	for _, found := range verdict.Turns(&story, patience) {
+	for _, found := range verdict.Turns(&story, idleMax) {
 		err = errors.Join(err, errors.New(found.String()))
 	}
 	return err
@@ -204,7 +204,7 @@ func (w *world) ways() []way {
 		{name: "lockapi, in a node", begin: beNode, lock: inNode, on: everything},
 		{name: "lockd run", lock: runner(false), on: everything},
 		{name: "lockd run, its log blocks", lock: runner(true), on: everything},
-		{name: "Redis, beside lockd", lock: beside, on: guardedOnly},
+		{name: "Redis, beside lockd", lock: directInRedis, on: guardedOnly},
 		{name: "HTTP", lock: webTimed},
 		{name: "HTTP, with a key", lock: webKeyed},
 		{name: "HTTP, with a session", lock: webSession},

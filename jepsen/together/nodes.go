@@ -142,10 +142,10 @@ func resend[T any](ctx context.Context, c *client, call func(ctx context.Context
 	for i := c.rng.IntN(len(c.nodes.addresses)); ; i++ {
 		address := c.nodes.addresses[i%len(c.nodes.addresses)]
 		go func() {
-			sent := history.MachineClock()
+			sent := history.HostClock()
 			answer, err := call(life, address)
 			if err == nil && over.Load() {
-				c.act(history.Act{What: fmt.Sprintf("client %d gets a late response to a request that it no longer needs", c.number), Name: name, From: sent, To: history.MachineClock()})
+				c.act(history.Act{What: fmt.Sprintf("client %d gets a late response to a request that it no longer needs", c.number), Name: name, From: sent, To: history.HostClock()})
 			}
 			if err != nil && !isRefused(err) {
 				time.Sleep(resendAfter / 12) // the node is down

@@ -39,10 +39,10 @@ func (w *world) operate(ctx context.Context, rng *rand.Rand) {
 		return
 	}
 	for sleep(ctx, 4*time.Second); ctx.Err() == nil; sleep(ctx, time.Duration(rng.Int64N(int64(10*time.Second)))) {
-		a := history.Act{What: "an operator force-releases it", Name: w.names[rng.IntN(len(w.names))], Kind: history.Forced, From: history.MachineClock()}
+		a := history.Act{What: "an operator force-releases it", Name: w.names[rng.IntN(len(w.names))], Kind: history.Forced, From: history.HostClock()}
 		command := exec.CommandContext(ctx, w.lockd, "release", "--force", a.Name, "--endpoints", strings.Join(w.nodes.addresses, ","))
 		_ = command.Run() // fails if the lock is free
-		a.To = history.MachineClock()
+		a.To = history.HostClock()
 		w.act(a)
 	}
 }
@@ -56,7 +56,7 @@ func (w *world) observe(ctx context.Context) {
 			if err == nil && got == said[name] {
 				continue
 			}
-			now := history.MachineClock()
+			now := history.HostClock()
 			if (err == nil || ctx.Err() != nil) && said[name] != "" && now-since[name] > int64(2*ttl) {
 				w.act(history.Act{What: "the cluster reports the same " + said[name], Name: name, From: since[name], To: now})
 			}
@@ -136,13 +136,13 @@ func (w *world) intrude(ctx context.Context, token string, rng *rand.Rand) {
 
 // try sends an attempt and waits up to lateFor for the response.
 func (w *world) try(ctx context.Context, token, address, name string, what attempt) {
-	a := history.Act{What: "an intruder is allowed " + what.path, Name: name, From: history.MachineClock()}
+	a := history.Act{What: "an intruder is allowed " + what.path, Name: name, From: history.HostClock()}
 	ctx, done := context.WithTimeout(ctx, lateFor)
 	defer done()
 	if _, err := w.nodes.request(ctx, what.method, address, what.path, what.body, "Authorization", "Bearer "+token); err != nil {
 		return
 	}
-	if a.To = history.MachineClock(); !what.harmless {
+	if a.To = history.HostClock(); !what.harmless {
 		a.Kind = history.Forbidden
 	}
 	w.act(a)

@@ -39,7 +39,7 @@ func (r redisLock) lock(ctx context.Context, c *client, name string) (*hold, err
 		value += fmt.Sprintf("/%d", c.rng.Uint64())
 	}
 	command, until := []string{"SET", name, value, "NX"}, int64(never)
-	sent := history.MachineClock()
+	sent := history.HostClock()
 	if r.px {
 		command, until = append(command, "PX", fmt.Sprint(ttl.Milliseconds())), sent+int64(ttl)
 	}
@@ -73,7 +73,7 @@ func (r redisLock) lock(ctx context.Context, c *client, name string) (*hold, err
 // its lock outlasts the longest delay of a command, and otherwise lets the lock expire.
 func deleting(ctx context.Context, c *client, name string) (*hold, error) {
 	const life = 3 * ttl
-	sent := history.MachineClock()
+	sent := history.HostClock()
 	trying, done := context.WithTimeout(ctx, resendAfter)
 	defer done()
 	said, err := c.nodes.redis(trying, c.anyNode(), "SET", name, "held", "NX", "PX", fmt.Sprint(life.Milliseconds()))
@@ -88,7 +88,7 @@ func deleting(ctx context.Context, c *client, name string) (*hold, error) {
 	}
 	until := sent + int64(life)
 	return &hold{until: until, blunt: true, release: func(ctx context.Context) {
-		if history.MachineClock()+int64(resendAfter) < until {
+		if history.HostClock()+int64(resendAfter) < until {
 			_, _ = c.nodes.redis(ctx, c.anyNode(), "DEL", name)
 		}
 	}}, nil
@@ -104,7 +104,7 @@ const (
 // its locks, and retries keep the original request ID.
 func redisson(ctx context.Context, c *client, name string) (*hold, error) {
 	owner, millis := fmt.Sprintf("client-%d:1", c.number), fmt.Sprint(ttl.Milliseconds())
-	sent := history.MachineClock()
+	sent := history.HostClock()
 	trying, done := context.WithTimeout(ctx, resendAfter)
 	defer done()
 	said, err := c.nodes.redis(trying, c.anyNode(), "EVALSHA", redissonLock, "1", name, millis, owner)
@@ -121,14 +121,14 @@ func redisson(ctx context.Context, c *client, name string) (*hold, error) {
 		return nil, err
 	case err != nil:
 		return nil, err
-	case said != nothing:
+	case said != nullReply:
 		return nil, errTaken
 	}
 	return &hold{until: sent + int64(ttl), release: release}, nil
 }
 
-// nothing represents the null reply.
-const nothing = "\x00"
+// nullReply represents the null reply.
+const nullReply = "\x00"
 
 // redis sends a command to a node and returns the reply. If ctx ends first, it closes the
 // connection.
@@ -178,7 +178,7 @@ func readReply(in *bufio.Reader) (string, error) {
 	case '$':
 		size, err := strconv.Atoi(line[1:])
 		if err != nil || size < 0 {
-			return nothing, err
+			return nullReply, err
 		}
 		value := make([]byte, size+2)
 		_, err = io.ReadFull(in, value)

@@ -51,7 +51,7 @@ func (g *guest) allow(may bool) error {
 		return err
 	}
 	if g.revoked = 0; !may {
-		g.revoked = history.MachineClock()
+		g.revoked = history.HostClock()
 	}
 	return nil
 }
@@ -74,7 +74,7 @@ func (w *world) changeRights(ctx context.Context) error {
 // asGuest locks over HTTP with the guest's token. A node checks its policy file every second,
 // unless it is paused.
 func asGuest(ctx context.Context, c *client, name string) (*hold, error) {
-	sent := history.MachineClock()
+	sent := history.HostClock()
 	since := c.guest.revokedAt()
 	header := []string{"Authorization", "Bearer " + c.guest.token}
 	ctx, done := context.WithTimeout(ctx, 2*webWait)
@@ -82,7 +82,7 @@ func asGuest(ctx context.Context, c *client, name string) (*hold, error) {
 	got, err := c.nodes.request(ctx, "POST", c.anyNode(), pathOf(name, "acquire"), fields{"max_hold_ms": ttl.Milliseconds(), "wait_ms": webWait.Milliseconds()}, header...)
 	never := since > 0 && since == c.guest.revokedAt() // the right was not restored while the request waited
 	if passed := time.Duration(sent - since); err == nil && never && passed > lateFor {
-		c.act(history.Act{What: fmt.Sprintf("a guest got the lock %v after its right was revoked", passed.Round(time.Second)), Name: name, Kind: history.Forbidden, From: sent, To: history.MachineClock()})
+		c.act(history.Act{What: fmt.Sprintf("a guest got the lock %v after its right was revoked", passed.Round(time.Second)), Name: name, Kind: history.Forbidden, From: sent, To: history.HostClock()})
 	}
 	return c.webHold(name, got, sent, err, nil, header...)
 }

@@ -17,9 +17,9 @@ type aside struct {
 	shared      bool
 }
 
-// tell records the client's belief in an aside, which extends to now if valid is set.
-func (c *client) tell(a *aside, valid bool) {
-	now := history.MachineClock()
+// recordAside records the client's belief in an aside, which extends to now if valid is set.
+func (c *client) recordAside(a *aside, valid bool) {
+	now := history.HostClock()
 	t := history.Turn{
 		Client: c.number, By: c.way.name, Name: a.grant.Name, Token: uint64(a.grant.Token), Asked: a.asked, From: a.from, To: a.from, Left: now, Shared: a.shared,
 	}
@@ -31,9 +31,9 @@ func (c *client) tell(a *aside, valid bool) {
 	c.story.Turns = append(c.story.Turns, t)
 }
 
-// letGo records and releases an aside.
-func (c *client) letGo(ctx context.Context, a *aside) {
-	c.tell(a, a.grant.Valid())
+// releaseAside records and releases an aside.
+func (c *client) releaseAside(ctx context.Context, a *aside) {
+	c.recordAside(a, a.grant.Valid())
 	_ = a.grant.Release(ctx)
 }
 
@@ -49,28 +49,28 @@ func upgraded(ctx context.Context, c *client, name string) (*hold, error) {
 	if err != nil {
 		return nil, err
 	}
-	reads := &aside{asked: history.MachineClock(), shared: true}
+	reads := &aside{asked: history.HostClock(), shared: true}
 	if reads.grant, err = client.RWMutex(name).RAcquire(ctx); err != nil {
 		return nil, err
 	}
-	reads.from = history.MachineClock()
+	reads.from = history.HostClock()
 	c.moment(ctx)
 	waiting, done := context.WithTimeout(ctx, time.Duration(c.rng.Int64N(int64(ttl))))
 	defer done()
 	writes, err := reads.grant.Upgrade(waiting)
 	if err != nil {
-		c.letGo(ctx, reads)
+		c.releaseAside(ctx, reads)
 		return nil, err
 	}
-	c.tell(reads, true)
+	c.recordAside(reads, true)
 	return &hold{token: uint64(writes.Token), valid: writes.Valid, release: func(ctx context.Context) {
 		again, err := writes.Downgrade(ctx)
 		if err != nil {
 			return
 		}
-		after := &aside{grant: again, asked: reads.asked, from: history.MachineClock(), shared: true}
+		after := &aside{grant: again, asked: reads.asked, from: history.HostClock(), shared: true}
 		c.moment(ctx)
-		c.letGo(ctx, after)
+		c.releaseAside(ctx, after)
 	}}, nil
 }
 
@@ -102,21 +102,21 @@ func nested(ctx context.Context, c *client, name string) (*hold, error) {
 	if first == name {
 		return c.acquire(ctx, client, name)
 	}
-	outer := &aside{asked: history.MachineClock()}
+	outer := &aside{asked: history.HostClock()}
 	if outer.grant, err = client.Mutex(first).Acquire(ctx); err != nil {
 		return nil, err
 	}
-	outer.from = history.MachineClock()
+	outer.from = history.HostClock()
 	waiting, done := context.WithCancel(outer.grant.Context())
 	defer done()
 	defer context.AfterFunc(ctx, done)()
 	inner, err := client.Mutex(name).Acquire(waiting)
 	if err != nil {
-		c.letGo(ctx, outer)
+		c.releaseAside(ctx, outer)
 		return nil, err
 	}
 	return &hold{token: uint64(inner.Token), valid: inner.Valid, release: func(ctx context.Context) {
 		_ = inner.Release(ctx)
-		c.letGo(ctx, outer)
+		c.releaseAside(ctx, outer)
 	}}, nil
 }

@@ -18,7 +18,7 @@ const webWait = 2 * time.Second
 // webTimed locks for a limited time. If there is no response, it gives up and closes the
 // connection.
 func webTimed(ctx context.Context, c *client, name string) (*hold, error) {
-	sent := history.MachineClock()
+	sent := history.HostClock()
 	ctx, done := context.WithTimeout(ctx, 2*webWait)
 	defer done()
 	got, err := c.nodes.request(ctx, "POST", c.anyNode(), pathOf(name, "acquire"), fields{"max_hold_ms": ttl.Milliseconds(), "wait_ms": webWait.Milliseconds()})
@@ -27,7 +27,7 @@ func webTimed(ctx context.Context, c *client, name string) (*hold, error) {
 
 // webKeyed retries its acquire with the same idempotency key until it gets a response.
 func webKeyed(ctx context.Context, c *client, name string) (*hold, error) {
-	sent, key := history.MachineClock(), fmt.Sprintf("%d-%d", c.number, c.rng.Uint64())
+	sent, key := history.HostClock(), fmt.Sprintf("%d-%d", c.number, c.rng.Uint64())
 	ctx, done := context.WithTimeout(ctx, 4*webWait)
 	defer done()
 	got, err := resend(ctx, c, func(ctx context.Context, address string) (fields, error) {
@@ -38,7 +38,7 @@ func webKeyed(ctx context.Context, c *client, name string) (*hold, error) {
 
 // webHold converts an acquire response to a hold. life is the session, or nil. header is sent with
 // the release.
-func (c *client) webHold(name string, got fields, sent int64, err error, life *webLife, header ...string) (*hold, error) {
+func (c *client) webHold(name string, got fields, sent int64, err error, life *webSessionState, header ...string) (*hold, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -55,8 +55,8 @@ func (c *client) webHold(name string, got fields, sent int64, err error, life *w
 	}}, err
 }
 
-// A webLife is an HTTP session.
-type webLife struct {
+// A webSessionState is an HTTP session.
+type webSessionState struct {
 	id, secret string
 	until      int64 // one TTL after the last acknowledged renewal was sent
 }
@@ -65,14 +65,14 @@ type webLife struct {
 func webSession(ctx context.Context, c *client, name string) (*hold, error) {
 	ctx, done := context.WithTimeout(ctx, 2*webWait)
 	defer done()
-	life, _ := c.session.(*webLife)
+	life, _ := c.session.(*webSessionState)
 	if life == nil || !c.renewWeb(ctx, life) {
-		sent := history.MachineClock()
+		sent := history.HostClock()
 		got, err := c.nodes.request(ctx, "POST", c.anyNode(), "/v1/sessions", fields{"ttl_ms": ttl.Milliseconds()})
 		if err != nil {
 			return nil, err
 		}
-		life = &webLife{got.text("session"), got.text("secret"), sent + int64(ttl)}
+		life = &webSessionState{got.text("session"), got.text("secret"), sent + int64(ttl)}
 		c.session = life
 	}
 	got, err := c.nodes.request(ctx, "POST", c.anyNode(), pathOf(name, "acquire"), fields{"session": life.id, "wait_ms": webWait.Milliseconds()}, "Lockd-Session-Secret", life.secret)
@@ -93,10 +93,10 @@ func webSession(ctx context.Context, c *client, name string) (*hold, error) {
 	return h, nil
 }
 
-func (c *client) renewWeb(ctx context.Context, life *webLife) bool {
+func (c *client) renewWeb(ctx context.Context, life *webSessionState) bool {
 	ctx, done := context.WithTimeout(ctx, ttl/3)
 	defer done()
-	sent := history.MachineClock()
+	sent := history.HostClock()
 	_, err := c.nodes.request(ctx, "POST", c.anyNode(), "/v1/sessions/"+life.id+"/renew", fields{}, "Lockd-Session-Secret", life.secret)
 	if err == nil {
 		life.until = sent + int64(ttl)

@@ -20,7 +20,7 @@ func evidence(part history.History, o *history.Op) (why string, ops []int) {
 		}
 		mine := other.Session == o.Session && other.Owner == o.Owner
 		for j, want := range other.Wants {
-			at := slices.IndexFunc(o.Wants, func(w history.Want) bool { return w.Name == want.Name })
+			at := slices.IndexFunc(o.Wants, func(w history.LockSpec) bool { return w.Name == want.Name })
 			if at < 0 || mine || want.Mode == history.Permits {
 				continue
 			}

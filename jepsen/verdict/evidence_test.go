@@ -11,8 +11,8 @@ import (
 
 // A finding names the obvious reason, if there is one.
 func TestEvidence(t *testing.T) {
-	x := []history.Want{{Name: "x", Mode: history.Exclusive}}
-	shared := []history.Want{{Name: "x", Mode: history.Shared}}
+	x := []history.LockSpec{{Name: "x", Mode: history.Exclusive}}
+	shared := []history.LockSpec{{Name: "x", Mode: history.Shared}}
 	first := history.Op{ID: 1, Client: 1, Session: 1, Kind: history.Acquire, Wants: x, Grant: 1, Tokens: []uint64{7}, Call: 1, Return: 2, Status: history.OK}
 	release := history.Op{ID: 2, Client: 1, Session: 1, Kind: history.Release, Grant: 1, Call: 3, Return: 4, Status: history.OK}
 	late := history.Op{ID: 2, Client: 1, Session: 1, Kind: history.Release, Grant: 1, Call: 30, Return: 40, Status: history.OK}

@@ -68,7 +68,7 @@ func TestBadHistories(t *testing.T) {
 
 // A finding singles out the operation whose response cannot be explained.
 func TestFirstViolation(t *testing.T) {
-	x := []history.Want{{Name: "x", Mode: history.Exclusive}}
+	x := []history.LockSpec{{Name: "x", Mode: history.Exclusive}}
 	h := slices.Clone(histories(t, "good")["mutex_turns"]) // ends at 8 ms with the lock free
 	for i, o := range []history.Op{
 		{Client: 1, Session: 1, Kind: history.Acquire, Wants: x, Grant: 3, Tokens: []uint64{3}},

@@ -136,7 +136,7 @@ func (c *client) call() {
 			c.command.Wait = fsm.Duration(1 + rng.Int64N(int64(100*time.Millisecond)))
 			c.op.Wait = int64(c.command.Wait)
 		}
-		c.op.Wants = workload.Wants(wants)
+		c.op.Wants = workload.LockSpecs(wants)
 	case n < 7:
 		at := rng.IntN(len(c.grants))
 		c.op.Kind, c.command.Op, c.command.Grant = history.Release, fsm.OpRelease, c.grants[at]

@@ -20,14 +20,14 @@ import (
 //     passed over for longer than that.
 //
 // It returns one finding per pair of protocols, along with the surrounding events.
-func Turns(s *history.Story, patience time.Duration) (found []Finding) {
-	s = &history.Story{Turns: s.Turns, Acts: slices.Concat(s.Acts, blows(s))}
+func Turns(s *history.Story, timeout time.Duration) (found []Finding) {
+	s = &history.Story{Turns: s.Turns, Acts: slices.Concat(s.Acts, staleReleases(s))}
 	names := make(map[string][]history.Turn)
 	for _, t := range s.Turns {
 		names[t.Name] = append(names[t.Name], t)
 	}
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		j := turnJudge{story: s, name: name, turns: names[name], patience: int64(patience), seen: make(map[string]bool)}
+		j := turnJudge{story: s, name: name, turns: names[name], timeout: int64(timeout), seen: make(map[string]bool)}
 		slices.SortFunc(j.turns, func(a, b history.Turn) int { return cmp.Compare(a.From, b.From) })
 		j.idle()
 		j.passedOver()
@@ -44,9 +44,9 @@ func Turns(s *history.Story, patience time.Duration) (found []Finding) {
 	return found
 }
 
-// blows returns the unconditional releases of clients whose locks had been force-released. Such a
+// staleReleases returns the unconditional releases of clients whose locks had been force-released. Such a
 // client unknowingly force-releases the next holder's lock.
-func blows(s *history.Story) (all []history.Act) {
+func staleReleases(s *history.Story) (all []history.Act) {
 	blunt := slices.DeleteFunc(slices.Clone(s.Turns), func(t history.Turn) bool { return !t.Blunt || t.From == 0 })
 	slices.SortFunc(blunt, func(a, b history.Turn) int { return cmp.Compare(a.To, b.To) })
 	for _, t := range blunt {
@@ -79,12 +79,12 @@ func excused(s *history.Story, t history.Turn) history.Turn {
 
 // A turnJudge checks one lock.
 type turnJudge struct {
-	story    *history.Story
-	name     string
-	turns    []history.Turn // sorted by From, so failed attempts come first
-	patience int64
-	seen     map[string]bool
-	found    []Finding
+	story   *history.Story
+	name    string
+	turns   []history.Turn // sorted by From, so failed attempts come first
+	timeout int64
+	seen    map[string]bool
+	found   []Finding
 }
 
 func (j *turnJudge) holders() []history.Turn {
@@ -126,17 +126,17 @@ func (j *turnJudge) idle() {
 		}
 		free := calm.From
 		check := func(until int64) {
-			if until-free <= j.patience || j.seen["idle"] {
+			if until-free <= j.timeout || j.seen["idle"] {
 				return
 			}
 			// There must be demand at both the start and the end.
 			wanted := func(from, to int64) bool {
 				return slices.ContainsFunc(j.turns, func(t history.Turn) bool { return t.Asked < to && t.Left > from && (t.From == 0 || t.From >= until) })
 			}
-			if wanted(free, free+j.patience/2) && wanted(until-j.patience/2, until) {
+			if wanted(free, free+j.timeout/2) && wanted(until-j.timeout/2, until) {
 				j.seen["idle"] = true
 				j.found = append(j.found, Finding{What: fmt.Sprintf("no client gets %q from %.3f s to %.3f s, although it is free and the cluster is healthy%s",
-					j.name, seconds(free), seconds(until), j.tell(free, until, nil, nil))})
+					j.name, seconds(free), seconds(until), j.timeline(free, until, nil, nil))})
 			}
 		}
 		for _, t := range j.holders() {
@@ -158,7 +158,7 @@ func (j *turnJudge) passedOver() {
 		}
 		for i := range j.turns {
 			waits := &j.turns[i]
-			since := max(waits.Asked, calm.From) + j.patience
+			since := max(waits.Asked, calm.From) + j.timeout
 			for _, t := range j.holders() {
 				if t.Asked > since && t.From < min(waits.Left, calm.To) && (waits.From == 0 || waits.From > t.From) {
 					j.add(waits, &t, fmt.Sprintf("%q goes to a client that came %.3f s after one that is still waiting", j.name, seconds(t.Asked-waits.Asked)))
@@ -177,15 +177,15 @@ func (j *turnJudge) add(a, b *history.Turn, what string) {
 		return
 	}
 	j.seen[kind] = true
-	j.found = append(j.found, Finding{What: what + j.tell(min(a.Asked, b.Asked), max(a.From, b.From), a, b)})
+	j.found = append(j.found, Finding{What: what + j.timeline(min(a.Asked, b.Asked), max(a.From, b.From), a, b)})
 }
 
-// told limits how far back the context of a finding reaches.
-const told = int64(15 * time.Second)
+// contextMax limits how far back the context of a finding reaches.
+const contextMax = int64(15 * time.Second)
 
-// tell returns a timeline of the two turns and of the acts on the cluster and the lock between from
+// timeline returns a timeline of the two turns and of the acts on the cluster and the lock between from
 // and to.
-func (j *turnJudge) tell(from, to int64, a, b *history.Turn) (text string) {
+func (j *turnJudge) timeline(from, to int64, a, b *history.Turn) (text string) {
 	type line struct {
 		at   int64
 		text string
@@ -202,7 +202,7 @@ func (j *turnJudge) tell(from, to int64, a, b *history.Turn) (text string) {
 		}
 	}
 	for _, act := range j.story.Acts {
-		if act.Kind != history.Calm && (act.Name == "" || act.Name == j.name) && act.To > max(from, to-told) && act.From <= to {
+		if act.Kind != history.Calm && (act.Name == "" || act.Name == j.name) && act.To > max(from, to-contextMax) && act.From <= to {
 			lines = append(lines, line{act.From, fmt.Sprintf("%s, until %.3f s", act.What, seconds(act.To))})
 		}
 	}

@@ -39,8 +39,8 @@ func (s *builder) history() (h history.History) {
 	return h
 }
 
-func wantOf(name string) []history.Want {
-	return []history.Want{{Name: name, Mode: history.Exclusive}}
+func wantOf(name string) []history.LockSpec {
+	return []history.LockSpec{{Name: name, Mode: history.Exclusive}}
 }
 
 // try adds an acquire that is granted immediately, with the given grant ID and token.
@@ -139,7 +139,7 @@ func TestWitnessRules(t *testing.T) {
 		"two who were let in at one place": {func(s *builder) {
 			s.try(1, 1, "x", 10)
 			one, two := s.wait(2, 2, "x", 20, 31), s.wait(3, 3, "x", 25, 31)
-			one.Wants, two.Wants = []history.Want{{Name: "x", Mode: history.Shared}}, []history.Want{{Name: "x", Mode: history.Shared}}
+			one.Wants, two.Wants = []history.LockSpec{{Name: "x", Mode: history.Shared}}, []history.LockSpec{{Name: "x", Mode: history.Shared}}
 			s.release(1, 1, 30)
 		}, ""},
 

@@ -9,7 +9,7 @@ import (
 
 func acquired(id int, session, token uint64, call, back int64, queued, at *history.Position) history.Op {
 	return history.Op{
-		ID: id, Client: int(session), Kind: history.Acquire, Session: session, Wants: []history.Want{{Name: "x", Mode: history.Exclusive}},
+		ID: id, Client: int(session), Kind: history.Acquire, Session: session, Wants: []history.LockSpec{{Name: "x", Mode: history.Exclusive}},
 		Grant: uint64(id), Tokens: []uint64{token}, Call: call, Return: back, Status: history.OK, Wait: -1, Queued: queued, At: at,
 	}
 }
@@ -85,7 +85,7 @@ func TestWitness(t *testing.T) {
 }
 
 // The witness nearly always detects a single falsified response in a valid history.
-func TestWitnessFindsFalseAnswers(t *testing.T) {
+func TestWitnessFindsFalseResponses(t *testing.T) {
 	lies, seen := 0, 0
 	for seed := range uint64(100) {
 		w := newSimulation(seed, 4)

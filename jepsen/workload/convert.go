@@ -10,10 +10,10 @@ import (
 
 var modes = map[fsm.Mode]history.Mode{fsm.Exclusive: history.Exclusive, fsm.Shared: history.Shared, fsm.Counted: history.Permits}
 
-// Wants converts the lock specs of an acquire.
-func Wants(wants []fsm.LockSpec) (all []history.Want) {
+// LockSpecs converts the lock specs of an acquire.
+func LockSpecs(wants []fsm.LockSpec) (all []history.LockSpec) {
 	for _, w := range wants {
-		all = append(all, history.Want{Name: w.Name, Mode: modes[w.Mode], Permits: uint32(w.Permits), Limit: uint32(w.Limit)})
+		all = append(all, history.LockSpec{Name: w.Name, Mode: modes[w.Mode], Permits: uint32(w.Permits), Limit: uint32(w.Limit)})
 	}
 	return all
 }

@@ -18,7 +18,7 @@ func engine(t *testing.T, r AnyResource) (e *Engine, reported *[]history.Belief)
 	t.Cleanup(func() { machine.Close() })
 	reported = new([]history.Belief)
 	return &Engine{
-		Seed: 1, Clients: 1, FirstClient: 7, Time: time.Minute, TTL: time.Minute, Name: "resource", Resource: r, Clock: history.MachineClock,
+		Seed: 1, Clients: 1, FirstClient: 7, Time: time.Minute, TTL: time.Minute, Name: "resource", Resource: r, Clock: history.HostClock,
 		Open:     func(int) (backend.Backend, error) { return machine.Another(), nil },
 		OnBelief: func(b history.Belief) error { *reported = append(*reported, b); return nil },
 	}, reported

@@ -141,7 +141,7 @@ func (c *leaseClient) tryOnce(ctx context.Context) (alive bool) {
 	var lease Lease
 	// The session opens before the acquire, because its TTL counts from that call.
 	_, _ = c.call(ctx, history.Op{Kind: history.Open, Session: session, TTL: int64(c.TTL)}, "", func(context.Context, *history.Op) error { return nil })
-	try := history.Op{Kind: history.Acquire, Session: session, Wait: int64(c.Wait), Wants: []history.Want{{Name: name, Mode: history.Exclusive}}}
+	try := history.Op{Kind: history.Acquire, Session: session, Wait: int64(c.Wait), Wants: []history.LockSpec{{Name: name, Mode: history.Exclusive}}}
 	err, known := c.call(ctx, try, history.Unavailable, func(ctx context.Context, o *history.Op) (err error) {
 		if lease, err = c.Lock(ctx, name, c.TTL); err == nil {
 			o.Grant = session

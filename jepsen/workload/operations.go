@@ -91,7 +91,7 @@ func (s *session) acquire(ctx context.Context) (alive bool) {
 	c := s.client
 	wants := s.randomWants()
 	cmd := s.numbered(fsm.Command{Op: fsm.OpAcquire, Specs: wants, Owner: fmt.Sprintf("o%d", c.rng.IntN(2))})
-	op := history.Op{Kind: history.Acquire, Session: uint64(s.id), Owner: cmd.Owner, Wants: Wants(wants)}
+	op := history.Op{Kind: history.Acquire, Session: uint64(s.id), Owner: cmd.Owner, Wants: LockSpecs(wants)}
 	if c.rng.IntN(2) == 0 {
 		cmd.Wait = fsm.Duration(c.load.Wait)
 		op.Wait = int64(c.load.Wait)
@@ -102,7 +102,7 @@ func (s *session) acquire(ctx context.Context) (alive bool) {
 		waitCtx, cancel = context.WithTimeout(ctx, time.Duration(c.rng.Int64N(int64(cmd.Wait))>>c.rng.IntN(12)))
 	}
 	defer cancel()
-	r, err := c.sendUntilAnswered(waitCtx, s, cmd)
+	r, err := c.sendWithRetry(waitCtx, s, cmd)
 	if err == nil && r.Status == fsm.StatusQueued {
 		if r.Order > 0 { // a response to a duplicate has no queue position
 			recorded.Queued = Position(r)
@@ -126,7 +126,7 @@ func (s *session) abandon(ctx context.Context, acquire *history.Op, seq fsm.Seq)
 	c.switchBackend()
 	cmd := s.numbered(fsm.Command{Op: fsm.OpAbandon, Target: seq})
 	cmd.Mark = seq // the acquire got no response
-	r, err := c.sendUntilAnswered(ctx, s, cmd)
+	r, err := c.sendWithRetry(ctx, s, cmd)
 	acquire.Queued = nil // its position no longer matters
 	if err != nil {
 		c.load.record.Return(acquire, history.Unknown, history.Abandoned)
@@ -146,7 +146,7 @@ func (s *session) release(ctx context.Context) (alive bool) {
 		s.held = slices.Delete(s.held, at, at+1)
 	}
 	op := c.call(history.Op{Kind: history.Release, Session: uint64(s.id), Grant: uint64(h.grant), Wants: h.wants})
-	r, err := c.sendUntilAnswered(ctx, s, s.numbered(fsm.Command{Op: fsm.OpRelease, Grant: h.grant}))
+	r, err := c.sendWithRetry(ctx, s, s.numbered(fsm.Command{Op: fsm.OpRelease, Grant: h.grant}))
 	return c.record(op, r, err) && r.Status != fsm.StatusSessionGone
 }
 
@@ -165,7 +165,7 @@ func (s *session) store(ctx context.Context) (alive bool) {
 		value = fmt.Sprintf("%d#%d", s.id, s.seq)
 	}
 	op := c.call(history.Op{Kind: history.Store, Session: uint64(s.id), Grant: uint64(h.grant), Wants: h.wants[at : at+1], Tokens: h.tokens[at : at+1], Value: value})
-	r, err := c.sendUntilAnswered(ctx, s, s.numbered(fsm.Command{
+	r, err := c.sendWithRetry(ctx, s, s.numbered(fsm.Command{
 		Op: fsm.OpStore, Specs: []fsm.LockSpec{{Name: h.wants[at].Name}}, Body: value,
 		Within: []fsm.GrantRef{(&agent.Beneficiary{Session: s.id, Secret: s.secret}).Ref(h.grant)},
 	}))
@@ -180,21 +180,21 @@ func (s *session) releaseForeign(ctx context.Context) (alive bool) {
 		return true
 	}
 	op := s.client.call(history.Op{Kind: history.Release, Session: uint64(s.id), Grant: uint64(grant)})
-	r, err := s.client.sendUntilAnswered(ctx, s, s.numbered(fsm.Command{Op: fsm.OpRelease, Grant: grant}))
+	r, err := s.client.sendWithRetry(ctx, s, s.numbered(fsm.Command{Op: fsm.OpRelease, Grant: grant}))
 	return s.client.record(op, r, err) && r.Status != fsm.StatusSessionGone
 }
 
 func (s *session) renew(ctx context.Context) (alive bool) {
 	s.renewal++
 	op := s.client.call(history.Op{Kind: history.Renew, Session: uint64(s.id)})
-	r, err := s.client.sendUntilAnswered(ctx, s, fsm.Command{Op: fsm.OpRenew, Session: s.id, Incarnation: 1, Seq: s.renewal, Seen: s.seen})
+	r, err := s.client.sendWithRetry(ctx, s, fsm.Command{Op: fsm.OpRenew, Session: s.id, Incarnation: 1, Seq: s.renewal, Seen: s.seen})
 	return s.client.record(op, r, err) && r.Status != fsm.StatusSessionGone
 }
 
 func (s *session) close(ctx context.Context) {
 	s.closed = true
 	op := s.client.call(history.Op{Kind: history.Close, Session: uint64(s.id)})
-	r, err := s.client.sendUntilAnswered(ctx, s, s.numbered(fsm.Command{Op: fsm.OpClose}))
+	r, err := s.client.sendWithRetry(ctx, s, s.numbered(fsm.Command{Op: fsm.OpClose}))
 	s.client.record(op, r, err)
 }
 

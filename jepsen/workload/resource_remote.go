@@ -30,10 +30,10 @@ func network(address string) string {
 // Serve is ServeResource.
 func (r *Resource) Serve(l net.Listener) error { return ServeResource(l, r) }
 
-// A question is a request to a remote resource. If both fields are nil, it asks for the tally.
+// A request is a request to a remote resource. If both fields are nil, it asks for the tally.
 // net/rpc is avoided because it looks methods up by name, which stops the linker from removing
 // unused ones.
-type question struct {
+type request struct {
 	Read  *ReadRequest
 	Write *WriteRequest
 }
@@ -61,8 +61,8 @@ func ServeResource(l net.Listener, r AnyResource) error {
 			defer conn.Close()
 			from, to := gob.NewDecoder(conn), gob.NewEncoder(conn)
 			for {
-				var q question
-				if from.Decode(&q) != nil || to.Encode(answer(r, q)) != nil {
+				var q request
+				if from.Decode(&q) != nil || to.Encode(respond(r, q)) != nil {
 					return
 				}
 			}
@@ -70,7 +70,7 @@ func ServeResource(l net.Listener, r AnyResource) error {
 	}
 }
 
-func answer(r AnyResource, q question) (a reply) {
+func respond(r AnyResource, q request) (a reply) {
 	var err error
 	switch {
 	case q.Read != nil:
@@ -104,7 +104,7 @@ func DialResource(address string) (*RemoteResource, error) {
 	return &RemoteResource{conn: conn, to: gob.NewEncoder(conn), from: gob.NewDecoder(conn)}, nil
 }
 
-func (s *RemoteResource) ask(q question) (a reply, err error) {
+func (s *RemoteResource) ask(q request) (a reply, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.to.Encode(q); err != nil {
@@ -121,19 +121,19 @@ func (s *RemoteResource) ask(q question) (a reply, err error) {
 
 // Read is Resource.Read. After an error, the resource might have seen the token.
 func (s *RemoteResource) Read(by ReadRequest) (ReadResult, error) {
-	a, err := s.ask(question{Read: &by})
+	a, err := s.ask(request{Read: &by})
 	return a.Seen, err
 }
 
 // Write is Resource.Write. After an error, the write might have been applied.
 func (s *RemoteResource) Write(w WriteRequest) error {
-	_, err := s.ask(question{Write: &w})
+	_, err := s.ask(request{Write: &w})
 	return err
 }
 
 // Tally is Resource.Tally.
 func (s *RemoteResource) Tally() (Tally, error) {
-	a, err := s.ask(question{})
+	a, err := s.ask(request{})
 	return a.Tally, err
 }
 

@@ -36,14 +36,14 @@ type session struct {
 
 type held struct {
 	grant  fsm.GrantID
-	wants  []history.Want
+	wants  []history.LockSpec
 	tokens []uint64 // parallel to wants
 }
 
-// sendUntilAnswered retries a command until it gets a response. Each attempt can use a different
+// sendWithRetry retries a command until it gets a response. Each attempt can use a different
 // backend, or two at the same time. The error is ErrUnknown if the timeout expired and the command
 // might have been executed. s is the sending session, or nil if it is not open yet.
-func (c *client) sendUntilAnswered(ctx context.Context, s *session, cmd fsm.Command) (fsm.Result, error) {
+func (c *client) sendWithRetry(ctx context.Context, s *session, cmd fsm.Command) (fsm.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.load.Timeout)
 	defer cancel()
 	sent := false
@@ -122,7 +122,7 @@ func (c *client) open(ctx context.Context) *session {
 		open.TTL = int64(s.ttl)
 	}
 	op := c.call(open)
-	r, err := c.sendUntilAnswered(ctx, nil, cmd)
+	r, err := c.sendWithRetry(ctx, nil, cmd)
 	if err != nil || r.Status != fsm.StatusOK {
 		c.record(op, r, err)
 		return nil

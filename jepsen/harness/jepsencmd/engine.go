@@ -37,7 +37,7 @@ func (f *jepsenFlags) engine(ctx context.Context, stderr io.Writer) (_ jepsenRes
 			return jepsenResult{}, cli.Usagef("--resource %s: %w", f.resource, err)
 		}
 		defer shared.Close()
-		e.Resource, e.Clock, e.Work = shared, history.MachineClock, workload.RemoteWork
+		e.Resource, e.Clock, e.Work = shared, history.HostClock, workload.RemoteWork
 	}
 	if f.out != "" {
 		file, err := f.create("beliefs.jsonl")

@@ -42,8 +42,8 @@ var shells = map[string][]string{
 	"dash": {"-i"},
 }
 
-// patience bounds a wait.
-const patience = 30 * time.Second
+// waitTimeout bounds a wait.
+const waitTimeout = 30 * time.Second
 
 // A Console is an interactive shell on its own terminal.
 type Console struct {
@@ -139,7 +139,7 @@ func (c *Console) Type(keys string) {
 // Await waits for a string to appear after the previously awaited one.
 func (c *Console) Await(text string) {
 	c.t.Helper()
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
 		if c.found(text) {
 			return
 		}

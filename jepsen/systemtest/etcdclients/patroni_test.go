@@ -141,7 +141,7 @@ func (p *patroniServers) start(t *testing.T, number, port int, cluster []string)
 	s := &postgres{Process: servers.Launch(t, command...), number: number, port: port, data: filepath.Join(p.home, "data", strconv.Itoa(number))}
 	t.Cleanup(func() {
 		if s.kill(); t.Failed() {
-			t.Logf("Patroni at port %d:\n%s", port, s.Said())
+			t.Logf("Patroni at port %d:\n%s", port, s.Output())
 		}
 	})
 	p.servers[port] = s
@@ -211,7 +211,7 @@ type write struct {
 }
 
 func (w *writes) all() (all []write) {
-	for line := range strings.Lines(w.Said()) {
+	for line := range strings.Lines(w.Output()) {
 		var one write
 		if _, err := fmt.Sscanf(line, "%d %f\n", &one.port, &one.at); err == nil {
 			all = append(all, one)

@@ -29,8 +29,8 @@ func testDeath(t *testing.T, c client, s target) string {
 		keeping = (deathTTL + 2) * time.Second
 	}
 	time.Sleep(keeping) // the first renews its lock meanwhile
-	if strings.Contains(second.Said(), name) {
-		t.Fatalf("two held the lock at the same time:\n%s", second.Said())
+	if strings.Contains(second.Output(), name) {
+		t.Fatalf("two held the lock at the same time:\n%s", second.Output())
 	}
 	first.Kill()
 	killed := time.Now()
@@ -54,8 +54,8 @@ func testElection(t *testing.T, c client, s target) string {
 	for _, o := range observers {
 		o.AwaitText(t, "one")
 	}
-	if strings.Contains(second.Said(), "two") {
-		t.Fatalf("two led at the same time:\n%s", second.Said())
+	if strings.Contains(second.Output(), "two") {
+		t.Fatalf("two led at the same time:\n%s", second.Output())
 	}
 	first.Interrupt()
 	second.AwaitText(t, "two")

@@ -8,9 +8,9 @@ import (
 	"go.uber.org/goleak"
 )
 
-// patience is how long goroutines may take to exit after the last test. goleak allows less than
+// exitTimeout is how long goroutines may take to exit after the last test. goleak allows less than
 // half a second, in which they might not even be scheduled on a busy host.
-const patience = 10 * time.Second
+const exitTimeout = 10 * time.Second
 
 // Main runs a package's tests from its TestMain, and fails if they leave goroutines running.
 func Main(m *testing.M, options ...goleak.Option) {
@@ -25,7 +25,7 @@ type patient struct {
 
 func (p patient) Run() int {
 	code := p.M.Run()
-	for end := time.Now().Add(patience); code == 0 && goleak.Find(p.options...) != nil && time.Now().Before(end); {
+	for end := time.Now().Add(exitTimeout); code == 0 && goleak.Find(p.options...) != nil && time.Now().Before(end); {
 	}
 	return code
 }

@@ -51,14 +51,14 @@ func failOver(t *testing.T, c knowing, cluster *servers.Lockd) outcome {
 	// allLock reports whether every process has locked and released since then.
 	allLock := func(since time.Time) bool {
 		for end := time.Now().Add(goesOnWithin); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-			if !slices.ContainsFunc(programs, func(p *servers.Process) bool { return !locksSince(p.Said(), since) }) {
+			if !slices.ContainsFunc(programs, func(p *servers.Process) bool { return !locksSince(p.Output(), since) }) {
 				return true
 			}
 		}
 		return false
 	}
 	if !allLock(time.Now().Add(aWhile)) {
-		t.Fatalf("it does not lock:\n%s", programs[0].Said())
+		t.Fatalf("it does not lock:\n%s", programs[0].Output())
 	}
 	o := outcome{goesOn: yes}
 	var leaderless []span
@@ -81,7 +81,7 @@ func failOver(t *testing.T, c knowing, cluster *servers.Lockd) outcome {
 	var all []cycle
 	for _, p := range programs {
 		p.Kill()
-		cycles := cyclesOf(p.Said())
+		cycles := cyclesOf(p.Output())
 		o.add(cycles, time.Now().UnixMilli())
 		all = append(all, cycles...)
 	}

@@ -37,7 +37,7 @@ func StartLockd(t *testing.T) *Lockd {
 			"--listen", n.Address, "--join", strings.Join(all, ","), "--bootstrap-expect", "3"}
 	}
 	c.Cluster = Start(t, Kind{
-		Ready:  func(n *Node) bool { return strings.Contains(n.Said(), "ready node=") },
+		Ready:  func(n *Node) bool { return strings.Contains(n.Output(), "ready node=") },
 		Leader: func(n *Node) string { return c.Status(n).Leader },
 	}, nodes...)
 	return c

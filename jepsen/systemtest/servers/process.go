@@ -14,18 +14,18 @@ import (
 	"time"
 )
 
-// patience bounds every wait, far above any expected time.
-const patience = 60 * time.Second
+// waitTimeout bounds every wait, far above any expected time.
+const waitTimeout = 60 * time.Second
 
 // Eventually waits for a condition, and fails the test if it is not met within a minute.
 func Eventually(t *testing.T, what string, met func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
 		if met() {
 			return
 		}
 	}
-	t.Fatalf("not within %v: %s", patience, what)
+	t.Fatalf("not within %v: %s", waitTimeout, what)
 }
 
 // output collects what a process prints. It is safe to read while the process runs.
@@ -70,8 +70,8 @@ func Launch(t *testing.T, command ...string) *Process {
 	return p
 }
 
-// Said returns the process's output so far.
-func (p *Process) Said() string { return p.said.String() }
+// Output returns the process's output so far.
+func (p *Process) Output() string { return p.said.String() }
 
 // Await waits for a condition, and fails the test if the process exits first.
 func (p *Process) Await(t *testing.T, what string, met func() bool) {
@@ -79,7 +79,7 @@ func (p *Process) Await(t *testing.T, what string, met func() bool) {
 	Eventually(t, what, func() bool {
 		select {
 		case <-p.ended:
-			t.Fatalf("%v ended:\n%s", p.command.Args, p.Said())
+			t.Fatalf("%v ended:\n%s", p.command.Args, p.Output())
 		default:
 		}
 		return met()
@@ -89,7 +89,7 @@ func (p *Process) Await(t *testing.T, what string, met func() bool) {
 // AwaitText waits until the process has printed a string.
 func (p *Process) AwaitText(t *testing.T, text string) {
 	t.Helper()
-	p.Await(t, text, func() bool { return strings.Contains(p.Said(), text) })
+	p.Await(t, text, func() bool { return strings.Contains(p.Output(), text) })
 }
 
 // Kill sends SIGKILL and waits for the process to exit.

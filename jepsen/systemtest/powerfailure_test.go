@@ -50,7 +50,7 @@ func (d *disk) restore() {
 
 // Power fails on all three hosts simultaneously while clients lock and unlock. Afterwards, no token
 // is reissued, and a held lock is still held.
-func TestPowerCut(t *testing.T) {
+func TestPowerFailure(t *testing.T) {
 	const names = 16
 	c := prepareCluster(t)
 	var disks []*disk

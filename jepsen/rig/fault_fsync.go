@@ -13,10 +13,10 @@ import (
 	"syscall"
 )
 
-// flushFaults use strace to make a process's fsyncs fail.
-func flushFaults() []Fault {
+// fsyncFaults use strace to make a process's fsyncs fail.
+func fsyncFaults() []Fault {
 	return []Fault{
-		flushFault("fsyncs fail", "error=EIO", anyone, func(r *Rig, nodes []*Node) error {
+		fsyncFault("fsyncs fail", "error=EIO", randomNode, func(r *Rig, nodes []*Node) error {
 			for _, n := range nodes { // it should have exited already
 				n.stop(syscall.SIGTERM, stopTimeout)
 			}
@@ -25,8 +25,8 @@ func flushFaults() []Fault {
 	}
 }
 
-// flushFault changes the result of every fsync and fdatasync until it is undone.
-func flushFault(name, inject string, who selector, then func(*Rig, []*Node) error) Fault {
+// fsyncFault changes the result of every fsync and fdatasync until it is undone.
+func fsyncFault(name, inject string, who selector, then func(*Rig, []*Node) error) Fault {
 	const calls = "fsync,fdatasync"
 	begin := func(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 		nodes := who(ctx, r, rng)
