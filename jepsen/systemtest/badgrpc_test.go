@@ -33,7 +33,7 @@ func badGRPC(c *cluster) []refusal {
 	return []refusal{
 		{"an empty name", acquire(backend.Exclusive("")), "invalid", "1..512 bytes"},
 		{"a name that is not UTF-8", acquire(backend.Exclusive("\xff")), "invalid", "UTF-8"},
-		{"a name twice", acquire(backend.Exclusive("a"), backend.Shared("a")), "invalid", "no name twice"},
+		{"a name twice", acquire(backend.Exclusive("a"), backend.Shared("a")), "invalid", "all distinct"},
 		{"no name", acquire(), "invalid", "1..64"},
 		{"a semaphore as a lock", acquire(backend.Exclusive("rooms")), "kind_conflict", "is currently a semaphore"},
 		{"a lock as a semaphore", acquire(backend.Permits("before", 1, 4)), "kind_conflict", "use another name"},

@@ -15,7 +15,7 @@ func TestMutualExclusion(t *testing.T) {
 		beliefs []history.Belief
 		want    string
 	}{
-		"one after the other":            {[]history.Belief{b(2, 2, 20, 30), b(1, 1, 1, 10)}, ""},
+		"sequential":                     {[]history.Belief{b(2, 2, 20, 30), b(1, 1, 1, 10)}, ""},
 		"overlapping":                    {[]history.Belief{b(1, 1, 1, 10), b(2, 2, 9, 30)}, "was sure"},
 		"within another":                 {[]history.Belief{b(1, 1, 1, 40), b(2, 2, 9, 30)}, "was sure"},
 		"one that outlives two":          {[]history.Belief{b(1, 1, 1, 40), b(1, 1, 2, 3), b(2, 2, 9, 30)}, "was sure"},

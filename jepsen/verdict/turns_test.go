@@ -30,7 +30,7 @@ func TestTurns(t *testing.T) {
 		acts  acts
 		want  string
 	}{
-		"one after the other":                    {turns{had(2, 2, 20, 30), had(1, 1, 1, 10)}, nil, ""},
+		"sequential":                             {turns{had(2, 2, 20, 30), had(1, 1, 1, 10)}, nil, ""},
 		"the next one at the moment of the end":  {turns{had(1, 1, 1, 10), had(2, 2, 10, 30)}, nil, ""},
 		"overlapping":                            {turns{had(1, 1, 1, 10), had(2, 2, 9, 30)}, nil, "two clients hold"},
 		"overlapping, different locks":           {turns{had(1, 1, 1, 10), on("y", had(2, 2, 9, 30))}, nil, ""},

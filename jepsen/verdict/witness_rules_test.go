@@ -206,7 +206,7 @@ func TestWitnessRules(t *testing.T) {
 		}, "was stored last"},
 
 		// Each operation has a unique position that respects real time.
-		"one place for two, one after the other": {func(s *builder) {
+		"two sequential operations share a position": {func(s *builder) {
 			s.try(1, 1, "x", 10)
 			o := s.release(1, 1, 10)
 			o.Call, o.Return = 15, 16

@@ -46,7 +46,7 @@ var sequences = map[string]struct {
 	steps                    string
 	refused, lost, twinsLost int
 }{
-	"one after the other":                  {"r1 w1 r1 w1 r2 w2", 0, 0, 0},
+	"sequential":                           {"r1 w1 r1 w1 r2 w2", 0, 0, 0},
 	"paused before it writes":              {"r1 r2 w2 r2 w2 r2 w2 w1", 1, 0, 3},
 	"paused, and writes after it was read": {"r1 r2 w1 w2", 1, 0, 1},
 	"paused, and reads and writes on":      {"r1 w1 r2 w2 r1 w1", 1, 0, 0},

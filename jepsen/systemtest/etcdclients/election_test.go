@@ -10,7 +10,7 @@ import (
 
 func electionTrials() []trial {
 	return []trial{
-		{"election: nobody leads", electionNobody, inOrder},
+		{"election: no leader", electionNobody, inOrder},
 		{"election: campaign, proclaim, resign", electionLead, inOrder},
 		{"election: the leader campaigns again with another value", electionAgain, inOrder},
 		{"election: proclaim and resign after resigning", electionAfterResign, inOrder},

@@ -12,10 +12,10 @@ import (
 // killTrials kill leaders. The Go client knows all nodes, and raw requests go to a follower.
 func killTrials() []trial {
 	return []trial{
-		{"leader killed: a holder keeps its lock, and the next one gets it from him", killHolder, withKills},
-		{"leader killed: a lease begins anew", killLease, withKills},
+		{"leader killed: a holder keeps its lock, and the next one gets it afterwards", killHolder, withKills},
+		{"leader killed: a lease's TTL restarts", killLease, withKills},
 		{"leader killed: a watch over a follower misses nothing", killWatch, withKills},
-		{"leader killed: who waited for its lock service has his place, and asks again elsewhere", killServing, withKills},
+		{"leader killed: a waiter in its lock service keeps its position, and retries elsewhere", killServing, withKills},
 		{"leader killed: an observer sees the next leader of an election", killObserver, withKills},
 	}
 }

@@ -22,7 +22,7 @@ func lockTrials() []trial {
 		{"lock service: a waiting one's lease ends, and then the holder unlocks", lockWaiterEnds, inOrder},
 		{"lock service: unlock an absent key, an ordinary key, and the empty one", unlockOthers, inOrder},
 		{"election service: campaign, leader, proclaim, resign", campaignJSON, inOrder},
-		{"election service: nobody leads, or who campaigns has no lease", campaignNobody, inOrder},
+		{"election service: no leader, or a candidate without a lease", campaignNobody, inOrder},
 		{"election service: proclaim and resign with a wrong revision, and without a leader", proclaimWrong, inOrder},
 	}
 }

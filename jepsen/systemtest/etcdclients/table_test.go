@@ -76,7 +76,7 @@ func TestTable(t *testing.T) {
 	switch {
 	case want == string(text):
 	case !*update:
-		t.Fatalf("the table in %s is not that of the runs: run this test with -update", manual)
+		t.Fatalf("the table in %s does not match the runs: run this test with -update", manual)
 	default:
 		if err := os.WriteFile(manual, []byte(want), 0o644); err != nil {
 			t.Fatal(err)

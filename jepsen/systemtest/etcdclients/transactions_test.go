@@ -26,7 +26,7 @@ func txnTrials() []trial {
 		{"txn: comparison with a range, which holds if it does for all its keys", txnCompareRange, inOrder},
 		{"txn: two comparisons of which one fails", txnCompareBoth, inOrder},
 		{"txn: a transaction in a transaction", txnNested, inOrder},
-		{"txn: take a name for a lease, if nobody has it; release by value", txnLockByValue, inOrder},
+		{"txn: take a name for a lease, if it is free; release by value", txnLockByValue, inOrder},
 	}
 }
 

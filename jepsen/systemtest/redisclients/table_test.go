@@ -37,7 +37,7 @@ const (
 // it.
 func TestTable(t *testing.T) {
 	if was := manualWith(t, tableBegin, table(t)); !was && !*update {
-		t.Fatalf("the table in %s is not that of the recordings: run this test with -update", manual)
+		t.Fatalf("the table in %s does not match the recordings: run this test with -update", manual)
 	}
 }
 

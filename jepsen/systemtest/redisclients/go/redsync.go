@@ -86,9 +86,9 @@ func redsyncAnswers(rs *redsync.Redsync, key string) {
 	show("unlock by the other", second.Unlock)
 
 	again := rs.NewMutex(key, redsync.WithExpiry(500*time.Millisecond), redsync.WithSetNXOnExtend())
-	step("lock for 500 ms, to be set anew", again.Lock())
+	step("lock for 500 ms, to be set again", again.Lock())
 	time.Sleep(time.Second)
-	show("extend after the loss sets it anew", again.Extend)
+	show("extend after the loss sets it again", again.Extend)
 	step("try lock by another", second.TryLock())
 	show("unlock", again.Unlock)
 }
