@@ -39,7 +39,7 @@ func clustersOfOne(t *testing.T, flag string) {
 	}
 	eventually(t, "each node bootstraps or logs why not", func() bool {
 		for _, n := range c.nodes {
-			if n.logged("nodes could bootstrap")+n.logged("bootstrapping a cluster")+n.logged("it stays out") == 0 {
+			if n.logged("nodes could bootstrap")+n.logged("bootstrapping a cluster")+n.logged("waits to be added") == 0 {
 				return false
 			}
 		}

@@ -14,9 +14,9 @@ import (
 // the reason.
 const answersFile = "testdata/answers.txt"
 
-const answersHead = `# What servers answer to etcd clients. TestAnswers compares it, and writes it with -update.
-# A name, and beneath it the answer of each server; "etcd" is 3.4 and 3.7. lockd answers as
-# 3.7 unless it has a line, which ends in the reason. r0 is the revision at the start, and r1
+const answersHead = `# Server responses to etcd clients. TestAnswers checks this file, and rewrites it with -update.
+# Each name is followed by each server's response; "etcd" is both 3.4 and 3.7. lockd matches
+# 3.7 unless it has its own line, which ends in the reason. r0 is the revision at the start, and r1
 # and so on are later ones, without gaps.
 `
 

@@ -54,7 +54,7 @@ func severalNodes(t *testing.T) []knowing {
 		node("node-redis-cluster", "`createCluster`", "it never asks others who leads: take `createSentinel`", nodeRedis),
 		node("glide-cluster", "`GlideClusterClient`", "", library{"valkey-glide", "@valkey/valkey-glide"}),
 		made("redis-py-sentinel", "`Sentinel`", "", redisPy, installed.DebianVersion, "/usr/bin/python3", "-B", "python/failover.py", "sentinel"),
-		made("redis-py-cluster", "`RedisCluster`", "an error of this version: 8.0.0 goes on", redisPy, installed.DebianVersion, "/usr/bin/python3", "-B", "python/failover.py", "cluster"),
+		made("redis-py-cluster", "`RedisCluster`", "a bug in this version: 8.0.0 fails over", redisPy, installed.DebianVersion, "/usr/bin/python3", "-B", "python/failover.py", "cluster"),
 		made("phpredis-sentinel", "`RedisSentinel`, again after an error", "", phpredis, installed.DebianVersion, "php", "php/failover.php", "sentinel"),
 		made("phpredis-cluster", "`RedisCluster`, again after an error", "", phpredis, installed.DebianVersion, "php", "php/failover.php", "cluster"),
 	}
