@@ -11,8 +11,13 @@ import (
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-// specsPerAllocation is how many lock names share one allocation in a CommandReader.
-const specsPerAllocation = 32
+const (
+	// specsPerAllocation is the most lock names that share one allocation in a CommandReader.
+	specsPerAllocation = 32
+	// acquireSizeMin is about the size of the shortest acquire. It limits the allocation for a
+	// small frame.
+	acquireSizeMin = 24
+)
 
 var errMalformed = errors.New("malformed frame")
 
@@ -26,8 +31,14 @@ type CommandReader struct {
 // Reset starts reading a frame. The strings in its commands share one copy of it.
 func (r *CommandReader) Reset(frame *lockdv1.ClientFrame) { r.rest = string(frame.GetCommands()) }
 
-// More reports whether the frame has another command.
-func (r *CommandReader) More() bool { return r.rest != "" }
+// More reports whether the frame has another command. If not, it releases the frame, which a single
+// retained name would keep in memory. The last Command is then no longer valid.
+func (r *CommandReader) More() bool {
+	if r.rest == "" {
+		*r = CommandReader{}
+	}
+	return r.rest != ""
+}
 
 // Next decodes the next command, which is untrusted and not validated. The next call overwrites the
 // Command, but not its slices. If the error is fsm.ErrLevel, the command comes from a later build
@@ -41,7 +52,7 @@ func (r *CommandReader) Next() (*fsm.Command, error) {
 	raw := r.rest[n:][:size]
 	r.rest = r.rest[n+len(raw):]
 	if len(r.specs) == 0 {
-		r.specs = make([]fsm.LockSpec, specsPerAllocation)
+		r.specs = make([]fsm.LockSpec, min(specsPerAllocation, 1+len(r.rest)/acquireSizeMin))
 	}
 	c := &r.command
 	c.Specs = r.specs

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -208,4 +209,31 @@ func TestEnumerationsAgree(t *testing.T) {
 	if int(lockdv1.Kind_KIND_LOCK) != int(fsm.KindLock) || int(lockdv1.Kind_KIND_SEMAPHORE) != int(fsm.KindSemaphore) {
 		t.Error("the kinds differ")
 	}
+}
+
+// A lock name is a substring of its frame. If the reader kept names, a client could pad its frames and
+// make each idle stream hold many megabytes that no quota counts.
+func TestReaderReleasesFrames(t *testing.T) {
+	heap := func() int {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int(m.HeapAlloc)
+	}
+	padding := append(fsm.AppendCommand(nil, &fsm.Command{Op: fsm.OpRenew}), make([]byte, FrameSizeMax-100)...)
+	commands := slices.Concat(pack(padding), pack(fsm.AppendCommand(nil, acquire(1, "x"))))
+	frame, r := &lockdv1.ClientFrame{Commands: commands}, &CommandReader{}
+	before := heap()
+	for range specsPerAllocation - 1 {
+		for r.Reset(frame); r.More(); {
+			if _, err := r.Next(); err != nil && !errors.Is(err, fsm.ErrLevel) {
+				t.Fatal(err)
+			}
+		}
+	}
+	if kept := heap() - before; kept > FrameSizeMax/2 {
+		t.Errorf("an idle reader keeps %d bytes", kept)
+	}
+	runtime.KeepAlive(r)
+	runtime.KeepAlive(frame)
 }
