@@ -50,7 +50,7 @@ func (o *outcome) add(cycles []cycle, ended int64) {
 
 const (
 	failoverBegin = "| library |"
-	failoverHead  = failoverBegin + " made by | goes on at another node | cycles | errors | longest gap | last error | why |\n|---|---|---|---|---|---|---|---|\n"
+	failoverHead  = failoverBegin + " constructor | fails over to another node | cycles | errors | longest gap | last error | why |\n|---|---|---|---|---|---|---|---|\n"
 )
 
 func (o outcome) row(title, by, why string) string {
