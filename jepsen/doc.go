@@ -5,4 +5,8 @@
 //
 // The tests in this package run against real lockd processes, either with injected faults (build
 // tag jepsen, package rig) or with a bug planted in the code (build tag planted).
+//
+// This tree also holds the other checks of the whole project: systemtest, the architecture rules
+// (rules), mutation tests (faults), the frozen formats (frozen), and the benchmarks (harness), which
+// includes the subcommands "lockd bench" and "lockd jepsen".
 package jepsen

@@ -4,4 +4,6 @@
 //   - storage stores Raft's term, vote, snapshots and log (package raftlog), and monitors free
 //     space and write latency.
 //   - failure defines the errors with which a node stops when it can no longer trust its state.
+//
+// Package cluster polls these for its Condition, which transport/findings reports to operators.
 package disk
