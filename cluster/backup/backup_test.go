@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
-// sample returns a state with a held lock, and keys of a client of etcd, of which one has a lease.
+// sample returns a state with a held lock and some etcd keys, one of which has a lease.
 func sample(t testing.TB) *fsm.State {
 	t.Helper()
 	s := fsm.New()
@@ -47,7 +47,7 @@ func write(t testing.TB) []byte {
 	return file.Bytes()
 }
 
-// What is read is what was written. Any change of the file is noticed.
+// A backup round-trips, and any modification of the file is detected.
 func TestRead(t *testing.T) {
 	file := write(t)
 	origin, state, err := Read(bytes.NewReader(file))
@@ -58,7 +58,7 @@ func TestRead(t *testing.T) {
 		flipped := slices.Clone(file)
 		flipped[i] ^= 1
 		if _, _, err := Read(bytes.NewReader(flipped)); err == nil {
-			t.Errorf("byte %d of %d was changed, and nobody noticed", i, len(file))
+			t.Errorf("byte %d of %d was changed, but it went undetected", i, len(file))
 		}
 		if _, _, err := Read(bytes.NewReader(file[:i])); !errors.Is(err, fsm.ErrCorrupt) {
 			t.Errorf("cut after %d of %d bytes: %v", i, len(file), err)
@@ -73,7 +73,7 @@ func TestRead(t *testing.T) {
 	}
 }
 
-// Only keys without a lease are written again, in requests that the lock machine takes.
+// Only keys without a lease are recreated, in requests that the state machine accepts.
 func TestKeys(t *testing.T) {
 	requests, keys := Keys(sample(t))
 	if keys != 1 || len(requests) != 1 {
@@ -85,7 +85,7 @@ func TestKeys(t *testing.T) {
 	}
 }
 
-// There are more keys than one request can have, by one. Each is written again, once.
+// There is one key more than fits in a request. Each is recreated exactly once.
 func TestKeysOfSeveralRequests(t *testing.T) {
 	s := sample(t) // with one key
 	for i := range keyspace.OpsMax {
@@ -121,8 +121,9 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-// Somebody writes to the key with which a client of etcd holds a lock, without its lease. So the lock has no end. A restore has to ask about it, and the key
-// is no other key afterwards, which would be in everybody's way.
+// Another client overwrites an etcd lock key without its lease, so the lock never expires. A
+// restore must ask about that lock, and must not recreate its key as an ordinary key, which would
+// block all clients.
 func TestLockWithoutALease(t *testing.T) {
 	s := sample(t)
 	for i, lease := range []keyspace.LeaseID{7, 0} {

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Appends entries of a few commands, one at a time, on the disk of TMPDIR.
+// Appends small entries one at a time, on the disk that holds TMPDIR.
 func BenchmarkAppend(b *testing.B) {
 	dir := filepath.Join(b.TempDir(), "log")
 	if err := Create(dir, testMark); err != nil {

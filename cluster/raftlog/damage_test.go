@@ -14,8 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A writtenLog is the files of a log, with the entries that were acknowledged before its last write
-// and with it.
+// A writtenLog holds a log's files, and the entries acknowledged before and after its last write.
 type writtenLog struct {
 	files  map[string][]byte
 	before []*raft.Log
@@ -59,7 +58,8 @@ func writeLog(t testing.TB) writtenLog {
 	return w
 }
 
-// put writes the files to a directory, with one of them replaced, or missing if data is nil.
+// put writes the files to a directory, replacing one of them with data, or omitting it if data is
+// nil.
 func (w writtenLog) put(t testing.TB, dir, name string, data []byte) {
 	t.Helper()
 	if err := os.RemoveAll(dir); err != nil {
@@ -81,8 +81,8 @@ func (w writtenLog) put(t testing.TB, dir, name string, data []byte) {
 	}
 }
 
-// wantEither opens the log. Its content must be that from before the last write or from after it,
-// and it must accept further entries.
+// wantEither opens the log, which must match its state either before or after the last write, and
+// must accept further entries.
 func (w writtenLog) wantEither(t testing.TB, dir, what string) {
 	t.Helper()
 	l, err := open(dir, testMark, testSize, nil)
@@ -112,7 +112,7 @@ func (w writtenLog) wantEither(t testing.TB, dir, what string) {
 	wantContent(t, again, append(append([]*raft.Log{}, want...), more...))
 }
 
-// A process that dies during a write leaves the first part of it.
+// A process that dies during a write leaves a prefix of it.
 func TestTornWriteIsDropped(t *testing.T) {
 	w, dir := writeLog(t), filepath.Join(t.TempDir(), "log")
 	for cut := w.from; cut <= w.to; cut += 3 {
@@ -123,8 +123,8 @@ func TestTornWriteIsDropped(t *testing.T) {
 	}
 }
 
-// A power cut during a write leaves any of its sectors. Here a sector has 32 bytes, so that there
-// are many.
+// A power failure during a write leaves an arbitrary subset of its sectors. Sectors are 32 bytes
+// here, so that there are many.
 func TestTornSectorsAreDropped(t *testing.T) {
 	const sector = 32
 	w, dir := writeLog(t), filepath.Join(t.TempDir(), "log")
@@ -141,7 +141,7 @@ func TestTornSectorsAreDropped(t *testing.T) {
 	}
 }
 
-// The rest of an incomplete write must not be read as entries when the log becomes longer again.
+// The remains of a torn write must not be read as entries when the log grows again.
 func TestTornWriteLeavesNothing(t *testing.T) {
 	dir := testDir(t)
 	l := mustOpen(t, dir)
@@ -160,8 +160,8 @@ func TestTornWriteLeavesNothing(t *testing.T) {
 	wantContent(t, mustOpen(t, dir), testEntries(1, 4, 1))
 }
 
-// If any byte is damaged, the log is refused, or it has everything that was acknowledged before the
-// write with that byte, and that was the last write.
+// If any byte is corrupt, either the log is rejected, or the byte is in the last write and all
+// earlier writes are intact.
 func TestDamageIsAnError(t *testing.T) {
 	w, dir := writeLog(t), filepath.Join(t.TempDir(), "log")
 	rng := rand.New(rand.NewPCG(3, 4))
@@ -206,7 +206,7 @@ func TestDamageOfFiles(t *testing.T) {
 			}
 			w.put(t, dir, name, data)
 			// If a segment in the middle is missing, the earlier ones look like a deleted prefix.
-			// Then the log must at least not seem to begin earlier than it did.
+			// The log must then at least not appear to begin earlier than it did.
 			before := readAll(t, dir)
 			l, err := open(dir, testMark, testSize, nil)
 			if !maps.EqualFunc(before, readAll(t, dir), bytes.Equal) {
@@ -247,8 +247,8 @@ func readAll(t testing.TB, dir string) map[string][]byte {
 	return files
 }
 
-// Removed segments that are there again after a power cut do no harm, and are removed at the next
-// deletion.
+// Removed segments that reappear after a power failure are harmless, and the next deletion removes
+// them.
 func TestRemovedSegmentsThatReappear(t *testing.T) {
 	dir := testDir(t)
 	l := mustOpen(t, dir)
@@ -280,7 +280,7 @@ func TestRemovedSegmentsThatReappear(t *testing.T) {
 	}
 }
 
-// Damage of a log that is open is an error of GetLog.
+// GetLog detects corruption that occurs while the log is open.
 func TestReadDetectsDamage(t *testing.T) {
 	dir := testDir(t)
 	l := mustOpen(t, dir)
@@ -299,8 +299,8 @@ func TestReadDetectsDamage(t *testing.T) {
 
 var errCrash = errors.New("crash")
 
-// A crash before any step of an append that creates a segment, or of Create, loses no acknowledged
-// entry, and the log can be continued.
+// A crash before any step of a rotation or of Create loses no acknowledged entry, and the log
+// remains usable.
 func TestCrashAtEveryStepOfRotation(t *testing.T) {
 	for steps := 1; ; steps++ {
 		dir := testDir(t)
@@ -346,9 +346,9 @@ func TestCrashAtEveryStepOfRotation(t *testing.T) {
 	}
 }
 
-// A process dies after it has written the end record of a segment, before it has flushed it. The
-// next process continues in the new segment, and then the power fails.
-func TestEndOfASegmentIsDurable(t *testing.T) {
+// A process dies between writing a segment's seal and fsyncing it. The next process continues in
+// the new segment, and then the power fails.
+func TestSealIsDurable(t *testing.T) {
 	dir := testDir(t)
 	l := mustOpen(t, dir)
 	mustStore(t, l, testEntries(1, 3, 1)...)

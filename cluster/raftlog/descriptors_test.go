@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// useAllDescriptors opens files until the process cannot open any more. release closes them.
+// useAllDescriptors opens files until the process runs out of descriptors. release closes them.
 func useAllDescriptors(t *testing.T) (release func()) {
 	t.Helper()
 	var before unix.Rlimit
@@ -45,9 +45,9 @@ func useAllDescriptors(t *testing.T) (release func()) {
 	}
 }
 
-// The file for the next segment is created early. So a log whose tail is half full can continue in
-// it even if no more files can be opened. An append that fails for that reason has changed nothing,
-// and works later.
+// The next segment's file is created early, so a log whose tail is half full can rotate even
+// without free descriptors. An append that fails for lack of descriptors changes nothing, and
+// succeeds later.
 func TestLogContinuesWithoutDescriptors(t *testing.T) {
 	dir := testDir(t)
 	l := mustOpen(t, dir)
@@ -83,7 +83,7 @@ func TestLogContinuesWithoutDescriptors(t *testing.T) {
 	wantContent(t, mustOpen(t, dir), testEntries(1, next-1, 1))
 }
 
-// Even a long log has only few open files.
+// Even a long log keeps few files open.
 func TestLogUsesFewDescriptors(t *testing.T) {
 	dir := testDir(t)
 	l := mustOpen(t, dir)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// An append for which the disk has no space changes nothing, and works once there is space.
+// An append that finds the disk full changes nothing, and succeeds once there is space.
 func TestFullDiskChangesNothing(t *testing.T) {
 	dir, full := testDir(t), false
 	l, err := open(dir, testMark, testSize, func(name string) error {
@@ -49,8 +49,8 @@ func TestFullDiskChangesNothing(t *testing.T) {
 	}
 }
 
-// An append that fails in the middle for lack of space is not such an error: part of it may be on the
-// disk, and nothing more can be appended.
+// Running out of space in the middle of a write is different: part of it might be on disk, so all
+// later appends fail.
 func TestWriteWithoutSpaceIsFinal(t *testing.T) {
 	full := false
 	l, err := open(testDir(t), testMark, testSize, func(name string) error {

@@ -41,7 +41,7 @@ func mustOpen(t testing.TB, dir string) *Log {
 	return l
 }
 
-// testEntries returns the entries first to last of a term. All have different content.
+// testEntries returns the entries from first to last in a term, each with different contents.
 func testEntries(first, last, term uint64) (entries []*raft.Log) {
 	for i := first; i <= last; i++ {
 		data := bytes.Repeat([]byte(fmt.Sprintf("entry %d of term %d,", i, term)), int(1+i%7))
@@ -223,8 +223,7 @@ func segmentFiles(t testing.TB, dir string) []string {
 	return names
 }
 
-// Any sequence of Raft's operations, with any number of restarts, leaves exactly the stored
-// entries.
+// Any sequence of Raft operations and restarts leaves exactly the stored entries.
 func TestLogProperties(t *testing.T) {
 	root := t.TempDir()
 	n := 0
@@ -293,12 +292,12 @@ func TestLogProperties(t *testing.T) {
 				}
 				want := append(append([]*raft.Log{}, entries...), tail...)
 				if len(entries) == 0 && len(got) < len(want) {
-					want = want[len(want)-len(got):] // segments of the others may have been removed
+					want = want[len(want)-len(got):] // the other entries' segments might have been removed
 				}
 				if len(got) < len(want) || !same(got[len(got)-len(want):], want) {
 					t.Fatalf("the log ends with %v, want %v", got, want)
 				}
-				entries, tail = nil, nil // including deleted entries that are there again
+				entries, tail = nil, nil // including deleted entries that reappeared
 				for i := range got {
 					entries = append(entries, &got[i])
 				}

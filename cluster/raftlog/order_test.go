@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Records that are intact and in their place, but not the ones that were written next, are damage
-// too. A faulty disk or a restored copy may have them, with correct checksums.
+// Records that are intact and at the right offset, but out of sequence, are also corruption. A
+// faulty disk or a restored copy can contain them, with valid checksums.
 
 // Writes and entries are numbered without gaps.
 func TestWritesAreNumbered(t *testing.T) {
@@ -61,7 +61,7 @@ func TestSegmentsFollowEachOther(t *testing.T) {
 	}
 }
 
-// GetLog never returns another entry than the requested one, even if the index in memory is wrong.
+// GetLog never returns the wrong entry, even if the in-memory index is wrong.
 func TestReadDetectsTheWrongEntry(t *testing.T) {
 	l := mustOpen(t, testDir(t))
 	mustStore(t, l, testEntries(1, 7, 1)...)

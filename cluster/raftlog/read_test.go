@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// Read finds the same entries as Open, also at the end of a write that was cut off, and of a damaged log those before the damage. It changes nothing.
+// Read finds the same entries as Open, even after a torn write. In a corrupt log it finds the
+// entries before the corruption. It modifies nothing.
 func TestReadChangesNothing(t *testing.T) {
 	w, dir := writeLog(t), filepath.Join(t.TempDir(), "log")
 	tail := w.files[w.tail]

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// unflushable returns a file with the given name that accepts writes, but cannot be flushed.
-func unflushable(t *testing.T, name string) *os.File {
+// unsyncable returns a file with the given name that accepts writes, but fails to fsync.
+func unsyncable(t *testing.T, name string) *os.File {
 	t.Helper()
 	fd, err := unix.Open(os.DevNull, unix.O_RDWR|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -23,14 +23,14 @@ func unflushable(t *testing.T, name string) *os.File {
 	return os.NewFile(uintptr(fd), name)
 }
 
-// If a flush fails, the append is not acknowledged.
+// If the fsync fails, the append is not acknowledged.
 //
 //fault:ack-before-fsync
-func TestAppendIsFlushed(t *testing.T) {
+func TestAppendIsSynced(t *testing.T) {
 	l := mustOpen(t, testDir(t))
 	mustStore(t, l, testEntries(1, 1, 1)...)
 	sound := l.tail.file
-	l.tail.file = unflushable(t, sound.Name())
+	l.tail.file = unsyncable(t, sound.Name())
 	sound.Close()
 	if err := l.StoreLogs(testEntries(2, 2, 1)); !errors.Is(err, syscall.EINVAL) {
 		t.Fatal("a write that was not flushed is acknowledged:", err)
@@ -40,10 +40,10 @@ func TestAppendIsFlushed(t *testing.T) {
 	}
 }
 
-// What is appended without a flush is flushed by Flush, or else before the next write.
+// Entries written by Append are fsynced by Sync, or otherwise before the next write.
 //
 //fault:ack-before-fsync
-func TestLaterFlush(t *testing.T) {
+func TestDeferredSync(t *testing.T) {
 	for what, next := range map[string]func(l *Log) error{
 		"Flush":          (*Log).Sync,
 		"the next write": func(l *Log) error { return l.Append(testEntries(2, 2, 1)) },
@@ -53,7 +53,7 @@ func TestLaterFlush(t *testing.T) {
 			t.Fatal(err)
 		}
 		sound := l.tail.file
-		l.tail.file = unflushable(t, sound.Name())
+		l.tail.file = unsyncable(t, sound.Name())
 		sound.Close()
 		if err := l.Append(testEntries(2, 2, 1)); err != nil {
 			t.Fatal(err)
@@ -67,19 +67,19 @@ func TestLaterFlush(t *testing.T) {
 	}
 }
 
-// A segment is flushed before it gets its name, and the name before anything is written to it.
-func TestSegmentIsFlushed(t *testing.T) {
+// A segment is fsynced before it is renamed, and its directory before anything is written to it.
+func TestSegmentIsSynced(t *testing.T) {
 	const content = "its content"
 	for what, spoil := range map[string]func(l *Log){
 		content: func(l *Log) {
-			l.spare = unflushable(t, filepath.Join(l.dir, spareName))
+			l.spare = unsyncable(t, filepath.Join(l.dir, spareName))
 			if err := os.WriteFile(l.spare.Name(), nil, 0o600); err != nil {
 				t.Fatal(err)
 			}
 		},
 		"its name": func(l *Log) {
 			l.directory.Close()
-			l.directory = unflushable(t, l.dir)
+			l.directory = unsyncable(t, l.dir)
 		},
 	} {
 		dir := testDir(t)
@@ -98,8 +98,8 @@ func TestSegmentIsFlushed(t *testing.T) {
 	}
 }
 
-// A record is valid only in its segment and at its offset. Old data in a reused file, or data from
-// elsewhere, is never taken for a record.
+// A record is valid only in its segment and at its offset, so stale or misdirected data is never
+// mistaken for a record.
 func TestRecordIsValidOnlyAtItsPosition(t *testing.T) {
 	h := entryHead(&raft.Log{Index: 1, Term: 1}, 1)
 	data := appendRecord(nil, 7, 640, h, []byte("payload"))

@@ -53,7 +53,7 @@ func TestIdentitySurvivesARestart(t *testing.T) {
 	}
 }
 
-// A directory that is not a node's is left unchanged, including its mode.
+// A directory that does not belong to a node is left unchanged, including its mode.
 func TestDirectoryWithOtherFilesIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	at := func(names ...string) string { return filepath.Join(append([]string{dir}, names...)...) }
@@ -86,7 +86,7 @@ func TestDirectoryWithOtherFilesIsRefused(t *testing.T) {
 	if err := os.WriteFile(at("mounted", "notes"), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	mustIdentity(t, mounted, "n1") // now it is a node's, and other files do not matter
+	mustIdentity(t, mounted, "n1") // now it belongs to a node, and other files do not matter
 }
 
 func TestIdentityIsPrivate(t *testing.T) {
@@ -122,7 +122,7 @@ func TestIdentityCrashes(t *testing.T) {
 				t.Fatal(err)
 			}
 			if !me.Record().Equal(before) {
-				t.Fatal("told what may not be on disk")
+				t.Fatal("exposed a record that might not be on disk")
 			}
 			me.Step = nil
 			if err := me.Save(after); !errors.Is(err, crash) {
@@ -131,7 +131,7 @@ func TestIdentityCrashes(t *testing.T) {
 			if err := me.Close(); err != nil {
 				t.Fatal(err)
 			}
-			// Data that was not synced may be missing or garbage.
+			// Unsynced data might be missing or garbage.
 			if step == "write" || step == "sync" {
 				if err := os.WriteFile(filepath.Join(dir, IdentityFile+TemporarySuffix), []byte("rubb"), 0o600); err != nil {
 					t.Fatal(err)
@@ -232,7 +232,7 @@ func TestIdentityRefusesDirectories(t *testing.T) {
 	clustertest.WantError(t, err, "data directory")
 }
 
-// A decision that differs in any field from the one before is written to the disk.
+// A record that differs from the previous one in any field is written to disk.
 func TestEveryFieldOfARecordCounts(t *testing.T) {
 	changes := []func(*Record){
 		func(r *Record) { r.Version++ },
@@ -253,8 +253,9 @@ func TestEveryFieldOfARecordCounts(t *testing.T) {
 	}
 }
 
-// The cluster begins at a level that every founding node knows, also if the one that does not know the latest is neither the first nor the last.
-func TestRecordFoundingLevel(t *testing.T) {
+// The cluster starts at a level that every initial member supports, even if the oldest build is
+// neither first nor last.
+func TestRecordInitialLevel(t *testing.T) {
 	for _, c := range []struct {
 		known []fsm.Level
 		want  fsm.Level
@@ -274,7 +275,7 @@ func TestRecordFoundingLevel(t *testing.T) {
 	}
 }
 
-// At first the founder is the only voter. Half of the founding nodes are not a majority.
+// At first the bootstrap node is the only voter. Half of the initial members are not a majority.
 func TestFormed(t *testing.T) {
 	for _, c := range []struct {
 		added, founders int

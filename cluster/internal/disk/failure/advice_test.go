@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// Errors that an operator can do something about say what to do.
+// Errors that an operator can fix include advice.
 func TestAdvice(t *testing.T) {
 	for _, c := range []struct {
 		err  error

@@ -12,11 +12,11 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 )
 
-// A lazyStore flushes when the test says so, with the result that it gives.
+// A lazyStore completes an fsync when the test says so, with the result that the test chooses.
 type lazyStore struct {
 	*fakeStore
 	flushes chan error
-	lazy    int // how many entries were written without a flush
+	lazy    int // entries written without an fsync
 }
 
 func (s *lazyStore) Append(entries []*raft.Log) error {
@@ -33,16 +33,17 @@ type countingFSM struct {
 
 func (m *countingFSM) Apply(*raft.Log) any { m.applied++; return nil }
 
-// While a leader's entries are not flushed, it applies none of them, tells nobody that they are committed, writes no other, does not change its term, and
-// does not vote. When they are, all that goes on; when the flush fails, it never does.
+// While a leader's entries are unsynced, it does not apply them, report them as committed, write
+// other entries, change its term or vote. All of that resumes after the fsync, and never if the
+// fsync fails.
 //
 //fault:apply-before-fsync
-func TestUnflushedEntriesCountNowhere(t *testing.T) {
+func TestUnsyncedEntriesDoNotCount(t *testing.T) {
 	for _, result := range []error{nil, syscall.EIO} {
 		synctest.Test(t, func(t *testing.T) {
 			store := &lazyStore{fakeStore: newFakeStore(), flushes: make(chan error)}
 			logs, _ := newFailStop(store, time.Hour)
-			logs.votes, logs.role = store, func() (runs, leads bool) { return false, true } // whoever fails to raise the term returns
+			logs.votes, logs.role = store, func() (runs, leads bool) { return false, true } // a failed term update then returns
 			f := &logs.unsynced
 			machine := new(countingFSM)
 			if err := logs.StoreLogs([]*raft.Log{{Index: 1, Term: 1, Type: raft.LogNoop}}); err != nil || store.lazy != 0 {
@@ -81,8 +82,8 @@ func TestUnflushedEntriesCountNowhere(t *testing.T) {
 	}
 }
 
-// A flush that hangs stops the storage, and nobody waits for it any more.
-func TestFlushHangs(t *testing.T) {
+// A hung fsync stops the storage and releases its waiters.
+func TestSyncHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &lazyStore{fakeStore: newFakeStore(), flushes: make(chan error)}
 		logs, failures := newFailStop(store, time.Second)
@@ -104,7 +105,8 @@ func TestFlushHangs(t *testing.T) {
 	})
 }
 
-// Entries that a majority has without the leader do not wait for its disk, as long as they are those of its own term. Its vote does.
+// Entries from the leader's own term do not wait for its disk if a quorum has them without it. Its
+// vote still waits.
 func TestLeaderNeedNotStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &lazyStore{fakeStore: newFakeStore(), flushes: make(chan error)}

@@ -36,7 +36,8 @@ func TestRaftConfig(t *testing.T) {
 	}
 }
 
-// The free space and elections change raft's settings at any moment. Neither undoes what the other has set.
+// Disk monitoring and elections change Raft's settings concurrently. Neither undoes the other's
+// change.
 func TestSettingsAreChangedOneAtATime(t *testing.T) {
 	s := mustStorage(t, t.TempDir())
 	_, own := raft.NewInmemTransport("n1")

@@ -14,9 +14,10 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 )
 
-// Every file of a node is on a disk that refuses one write and takes the next ones again. Nobody is told that the first one was
-// done. If the file is part of what the node has promised to others, nothing more is written to it: what the disk has now is
-// unknown until the node starts again. Then it has what it had before, or the term that it has told nobody.
+// For each of a node's files, the disk fails one write and then recovers. The failed write is never
+// acknowledged. If the file is part of what the node has promised to others, nothing more is
+// written to it, because the disk's state is unknown until a restart. After the restart the node
+// has its previous state, or a term that it never revealed.
 func TestFailedWriteOfEachFile(t *testing.T) {
 	if !inOwnProcess(t) {
 		return
@@ -27,14 +28,14 @@ func TestFailedWriteOfEachFile(t *testing.T) {
 	}
 	for _, c := range []struct {
 		file  string
-		fail  func(*openedStorage) (mend func())
+		fail  func(*openedStorage) (repair func())
 		write func(*openedStorage) error
 		final bool
 	}{
 		{datadir.IdentityFile, beyond(0), func(s *openedStorage) error { return s.me.Save(s.me.Record()) }, true},
 		{datadir.LogDir, beyond(0), func(s *openedStorage) error { return s.failStop.StoreLogs(testLogs(4, 5)) }, true},
-		{datadir.StoreFile, refuseBolt, raiseTerm, true},    // the vote file takes the term
-		{datadir.VoteFile, refuseVoteFile, raiseTerm, true}, // raft.db never hears of it
+		{datadir.StoreFile, refuseBolt, raiseTerm, true},    // the vote file accepts the term
+		{datadir.VoteFile, refuseVoteFile, raiseTerm, true}, // raft.db never gets it
 		{datadir.SnapshotDir, beyond(0), trySnapshot, false},
 		{datadir.ReserveFile, beyond(0), func(s *openedStorage) error { _, err := s.CheckSpace(); return err }, false},
 	} {
@@ -44,11 +45,11 @@ func TestFailedWriteOfEachFile(t *testing.T) {
 			if err := s.failStop.StoreLogs(testLogs(1, 3)); err != nil {
 				t.Fatal(err)
 			}
-			mend := c.fail(s)
+			repair := c.fail(s)
 			err := c.write(s)
-			mend()
+			repair()
 			if err == nil {
-				t.Error("the write failed, and nobody was told")
+				t.Error("the write failed, but no error was reported")
 			}
 			if err := c.write(s); (err != nil) != c.final {
 				t.Errorf("the next write: %v", err)
@@ -74,13 +75,13 @@ func raiseTerm(s *openedStorage) error {
 }
 
 // refuseBolt closes raft.db.
-func refuseBolt(s *openedStorage) (mend func()) {
+func refuseBolt(s *openedStorage) (repair func()) {
 	_ = s.votes.db.Close()
 	return func() {}
 }
 
 // refuseVoteFile makes the vote file read-only, though raft.db can be written.
-func refuseVoteFile(s *openedStorage) (mend func()) {
+func refuseVoteFile(s *openedStorage) (repair func()) {
 	sound := s.votes.file.handle
 	refusing, err := os.Open(filepath.Join(s.space.dir, datadir.VoteFile))
 	if err != nil {

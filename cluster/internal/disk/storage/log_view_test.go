@@ -69,8 +69,9 @@ func TestSnapshotReplacesALongerLog(t *testing.T) {
 	}
 }
 
-// A node whose disk is full has entries that contradict the leader's. If it deleted them, raft would
-// still assume that it has them, and acknowledge entries that follow them in a third node's log.
+// A node with a full disk has entries that conflict with the leader's. If it deleted them, Raft
+// would still assume that it has them, and would acknowledge entries that follow them in a third
+// node's log.
 func TestContradictedEntriesStayOnAFullDisk(t *testing.T) {
 	for name, c := range map[string]struct {
 		snapshot, first uint64

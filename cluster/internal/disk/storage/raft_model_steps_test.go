@@ -9,7 +9,7 @@ import (
 // receive handles a message as hashicorp/raft does.
 func (m *raftModel) receive(q modelMessage) {
 	n := &m.nodes[q.to]
-	if q.kind < 'a' { // a response comes on the connection of the process that has asked
+	if q.kind < 'a' { // a response goes to the process that sent the request
 		if n.boot == q.boot && n.term == q.term {
 			m.response(n, q)
 		}
@@ -56,7 +56,7 @@ func (m *raftModel) vote(n *modelNode, q modelMessage) bool {
 		return false
 	}
 	n.voteTerm, n.votedFor = q.term, q.from
-	return !m.voteOnDisk || m.saveBallot(n)
+	return !m.voteOnDisk || m.saveHardState(n)
 }
 
 func (m *raftModel) appendTo(n *modelNode, q modelMessage) bool {
@@ -116,7 +116,7 @@ func (m *raftModel) step() {
 	case p < 4 && n.applied > 0:
 		n.snapshot = n.log[:n.applied]
 		n.disk.snapshot = n.snapshot
-	case p < 8: // a flush ends
+	case p < 8: // an fsync completes
 		n.disk.log = n.log
 		if n.role == 'l' {
 			m.advance(id)
@@ -129,7 +129,7 @@ func (m *raftModel) step() {
 			i = len(m.flight) - 1
 		}
 		q := m.flight[i]
-		if m.IntN(10) > 0 { // otherwise it comes again
+		if m.IntN(10) > 0 { // otherwise it is duplicated
 			m.flight = slices.Delete(m.flight, i, i+1)
 		}
 		m.receive(q)
@@ -170,8 +170,8 @@ func (r rules) run(runs uint64) (wrong string, elected, acknowledged int) {
 	return "", elected, acknowledged
 }
 
-// However the power fails, one node leads in a term, every leader has all entries that were applied, and all
-// nodes apply the same.
+// Under any power failures, each term has at most one leader, every leader has all applied entries,
+// and all nodes apply the same entries.
 func TestRaftModel(t *testing.T) {
 	wrong, elected, acknowledged := allRules.run(3000)
 	t.Log(elected, "leaders,", acknowledged, "entries")
@@ -197,7 +197,7 @@ func TestRaftModel(t *testing.T) {
 	}
 }
 
-// deliver passes on the first message of a kind from one node to another, and the response.
+// deliver delivers the first message of a kind from one node to another, and its response.
 func (m *raftModel) deliver(kind byte, from, to int) {
 	for _, k := range []byte{kind, kind - 'a' + 'A'} {
 		i := slices.IndexFunc(m.flight, func(q modelMessage) bool { return q.kind == k && q.from == from && q.to == to })
@@ -211,7 +211,7 @@ func (m *raftModel) deliver(kind byte, from, to int) {
 	}
 }
 
-// elect has a node campaign, and others receive its request for a vote.
+// elect makes a node campaign, and delivers its vote request to the given nodes.
 func (m *raftModel) elect(id int, by ...int) {
 	m.flight = nil
 	m.campaign(id)
@@ -228,9 +228,9 @@ func (m *raftModel) sendLog(id int, to ...int) {
 	}
 }
 
-// Node 0 has entries that no other node has, and installs a snapshot that contradicts them. Until it
-// gets the next entry, it requests and grants votes as if it still had them. Random steps seldom
-// lead here.
+// Node 0 has entries that no other node has, and installs a snapshot that conflicts with them.
+// Until it gets the next entry, it requests and grants votes as if it still had them. Random steps
+// rarely reach this state.
 func TestVotesAfterASnapshotHasReplacedALongerLog(t *testing.T) {
 	replaced := 0
 	for seed := range uint64(5000) {
@@ -258,9 +258,9 @@ func TestVotesAfterASnapshotHasReplacedALongerLog(t *testing.T) {
 	}
 }
 
-// Node 0 leads in term 2, and does not learn that node 3 leads in term 3. Node 1 has voted for the first, and
-// then stores an entry of the second, which commits it. If it forgets term 3 in a crash, it replaces that
-// entry by one of term 2. Random steps seldom find that.
+// Node 0 leads in term 2, and does not learn that node 3 leads in term 3. Node 1 has voted for node
+// 0, and then stores an entry from node 3, which commits it. If node 1 forgets term 3 in a crash,
+// it overwrites that entry with one from term 2. Random steps rarely find this.
 func TestTermIsWrittenBeforeItsEntries(t *testing.T) {
 	for _, written := range []bool{true, false} {
 		r, lost := allRules, 0

@@ -7,34 +7,35 @@ import (
 	"slices"
 )
 
-// A model of Raft as it runs on this package's files: a power failure takes everything that was not written with an
-// fsync. Steps, crashes, and delayed and repeated messages come in random order. It differs from the paper where lockd
-// does: terms are written with votes and entries only (voteStore), and a leader applies entries before its own fsync
-// (flushing, rafttransport/stored.go). hashicorp/raft's own deviations are in it, too: a second request for a vote is
-// granted without a look at the log.
+// A model of Raft on this package's files: a power failure loses everything that was not fsynced.
+// Steps, crashes, and delayed or duplicated messages occur in random order. The model differs from
+// the paper where lockd does: terms are persisted only with votes and entries (voteStore), and a
+// leader applies entries before its own fsync (asyncSync, rafttransport/stored.go). It also
+// includes hashicorp/raft's deviations: a repeated vote request is granted without checking the
+// log.
 
-// rules are what the argument for safety rests on. A test breaks each of them.
+// rules are the premises of the safety argument. A test breaks each of them.
 type rules struct {
 	voteOnDisk      bool // a vote is written before the response
 	termWithEntries bool // the term is written before an entry of that term
-	flushBeforeTerm bool // a leader flushes its log before it enters another term
-	boundCommit     bool // a leader applies entries that it has flushed, or a majority without it
+	flushBeforeTerm bool // a leader fsyncs its log before it enters another term
+	boundCommit     bool // a leader applies only entries that it, or a quorum without it, has fsynced
 	countOthers     bool // for that, it does not count itself
-	flushNoop       bool // the first entry of a term, and changes of the members, are flushed at once
-	replaceRemoved  bool // the leader's entries replace those that raft still assumes after a snapshot: see logView
+	flushNoop       bool // a term's first entry and membership changes are fsynced synchronously
+	replaceRemoved  bool // the leader's entries replace those that Raft assumes after a snapshot; see logView
 }
 
 var allRules = rules{true, true, true, true, true, true, true}
 
 type modelEntry struct {
 	term, id int
-	voters   uint8 // not 0: a change of the members
+	voters   uint8 // nonzero for a membership change
 }
 
 type modelDisk struct {
 	term, voteTerm, votedFor int
 	log                      []modelEntry // never changed in place
-	snapshot                 []modelEntry // the entries that it stands for
+	snapshot                 []modelEntry // the entries that it covers
 }
 
 type modelNode struct {
@@ -43,9 +44,9 @@ type modelNode struct {
 	boot      int
 	role      byte // 'f', 'c' or 'l'
 	votes     uint8
-	removed   int // raft's last index, if a snapshot has replaced a longer log; otherwise 0
+	removed   int // Raft's last index if a snapshot replaced a longer log; otherwise 0
 	lastTerm  int // of the entry there
-	start     int // first entry of the own term
+	start     int // first entry of its own term
 	commit    int
 	applied   int
 	match     [modelNodes]int // acknowledged by each
@@ -112,7 +113,7 @@ func (n *modelNode) last() (index, term int) {
 
 func (m *raftModel) send(q modelMessage) { m.flight = append(m.flight, q) }
 
-// crash is a power failure. What was being written may be on the disk.
+// crash simulates a power failure. A write in progress might reach the disk.
 func (m *raftModel) crash(n *modelNode) {
 	if m.IntN(2) == 0 {
 		n.disk.log = n.log
@@ -125,8 +126,8 @@ func (m *raftModel) crash(n *modelNode) {
 	n.commit, n.applied = len(n.snapshot), len(n.snapshot)
 }
 
-// saveBallot returns false if the power fails in the middle.
-func (m *raftModel) saveBallot(n *modelNode) bool {
+// saveHardState returns false if the power fails during the write.
+func (m *raftModel) saveHardState(n *modelNode) bool {
 	fails := m.IntN(20) == 0
 	if !fails || m.IntN(2) == 0 {
 		n.disk.term, n.disk.voteTerm, n.disk.votedFor = n.term, n.voteTerm, n.votedFor
@@ -147,7 +148,7 @@ func (m *raftModel) enter(n *modelNode, term int) {
 
 // store writes the log of a node.
 func (m *raftModel) store(n *modelNode, log []modelEntry) bool {
-	if m.termWithEntries && n.disk.term < log[len(log)-1].term && !m.saveBallot(n) {
+	if m.termWithEntries && n.disk.term < log[len(log)-1].term && !m.saveHardState(n) {
 		return false
 	}
 	if m.IntN(30) == 0 {
@@ -172,7 +173,7 @@ func (m *raftModel) campaign(id int) {
 		}
 	}
 	n.voteTerm, n.votedFor = n.term, id
-	if m.voteOnDisk && !m.saveBallot(n) { // the others have been asked already
+	if m.voteOnDisk && !m.saveHardState(n) { // the vote requests have already been sent
 		return
 	}
 	m.count(id, id)
@@ -201,7 +202,7 @@ func (m *raftModel) count(id, by int) {
 	m.propose(id, 0)
 }
 
-// propose appends an entry to the log of a leader. Only commands are flushed later.
+// propose appends an entry to a leader's log. Only commands are fsynced asynchronously.
 func (m *raftModel) propose(id int, voters uint8) {
 	n := &m.nodes[id]
 	n.disk.log = n.log // one write at a time
@@ -225,7 +226,7 @@ func (m *raftModel) advance(id int) {
 	m.apply(n, n.known(m.rules, id))
 }
 
-// storedBy returns the last entry that a majority has stored, of which only some nodes count.
+// storedBy returns the last entry that a quorum has stored, counting only some nodes.
 func (n *modelNode) storedBy(counted uint8) int {
 	var last []int
 	for i, at := range n.match {
@@ -240,7 +241,7 @@ func (n *modelNode) storedBy(counted uint8) int {
 	return last[(len(last)-1)/2]
 }
 
-// known is the commit index that a leader acts on, and tells others.
+// known returns the commit index that a leader acts on and reports.
 func (n *modelNode) known(r rules, id int) int {
 	counted := n.voters()
 	if r.countOthers {

@@ -20,8 +20,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/raftlog"
 )
 
-// If a write fails because too many files are open, it is tried again, and the storage does not
-// fail. If that lasts as long as a write may take, the error says so.
+// A write that fails for lack of file descriptors is retried, and the storage does not fail. If
+// that lasts for the write timeout, the error explains why.
 func TestWritesWaitForDescriptors(t *testing.T) {
 	var failed atomic.Int32
 	g := &failStop{role: idle, writeTimeout: time.Hour, onFail: func(error) { failed.Add(1) }}
@@ -91,7 +91,7 @@ func TestFilesWaitForDescriptors(t *testing.T) {
 	}
 }
 
-// useAllDescriptors opens files until the process cannot open any more. release closes them.
+// useAllDescriptors opens files until the process runs out of descriptors. release closes them.
 func useAllDescriptors(t *testing.T) (release func()) {
 	t.Helper()
 	lift := setLimit(t, unix.RLIMIT_NOFILE, 64)

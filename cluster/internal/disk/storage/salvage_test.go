@@ -8,7 +8,8 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A node died after it had stored a snapshot of its leader, and before it had emptied its log, which the snapshot replaces. That log must not be applied to the snapshot.
+// A node died between storing its leader's snapshot and emptying the log that the snapshot
+// supersedes. That log must not be applied on top of the snapshot.
 func TestSalvageAfterAnInterruptedInstall(t *testing.T) {
 	dir := t.TempDir()
 	s := writtenStorage(t, dir)

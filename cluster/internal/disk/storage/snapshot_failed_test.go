@@ -114,8 +114,9 @@ func wantNoSnapshots(t *testing.T, dir, after string) {
 	}
 }
 
-// A node may take a snapshot while it gets a newer one from the leader. raft must not take the older one for its
-// latest: a leader whose log begins after a snapshot that it does not know can bring nobody up to date.
+// A node can take a snapshot while it receives a newer one from the leader. Raft must not treat the
+// older one as its latest: a leader whose log begins after a snapshot that it does not know cannot
+// catch up any follower.
 func TestSnapshotAfterANewerOneFails(t *testing.T) {
 	s := mustStorage(t, t.TempDir())
 	_, trans := raft.NewInmemTransport("")

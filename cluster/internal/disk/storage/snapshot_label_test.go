@@ -17,8 +17,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 )
 
-// Any flipped bit in the files next to a snapshot is either harmless, or the snapshot is refused.
-// It never changes a member's address or an index.
+// A flipped bit in a snapshot's metadata is either harmless or gets the snapshot rejected. It never
+// changes a member's address or an index.
 func TestDamagedMetaIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	logger := slog.New(slog.DiscardHandler)
@@ -78,8 +78,8 @@ func TestDamagedMetaIsRefused(t *testing.T) {
 	}
 }
 
-// The reader of a snapshot finds that it was replaced by newer ones since it was listed.
-func TestRemovedSnapshotIsNoDamage(t *testing.T) {
+// A snapshot is replaced by newer ones between being listed and being opened.
+func TestRemovedSnapshotIsNotCorruption(t *testing.T) {
 	s := mustStorage(t, t.TempDir())
 	takeSnapshotOf(t, s, 5, 1)
 	list, err := s.snaps.List()
@@ -95,7 +95,7 @@ func TestRemovedSnapshotIsNoDamage(t *testing.T) {
 }
 
 // A running node that cannot read its snapshot stops. Otherwise a follower that needs the snapshot
-// would wait for ever.
+// would wait forever.
 func TestDamagedSnapshotStopsTheNode(t *testing.T) {
 	s := mustStorage(t, t.TempDir())
 	takeSnapshotOf(t, s, 5, 1)

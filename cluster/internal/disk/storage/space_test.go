@@ -15,9 +15,9 @@ import (
 	"github.com/lockd-io/lockd/cluster/raftlog"
 )
 
-// A log without space for its next part does not stop the storage: nothing was written. It is told, and
-// forgotten when an append works again.
-func TestFullLogIsNoFailure(t *testing.T) {
+// Having no space for the next segment does not stop the storage, since nothing was written. The
+// condition is reported until an append succeeds again.
+func TestFullLogIsNotAFailure(t *testing.T) {
 	store, room := newFakeStore(), &space{}
 	logs, failures := newFailStop(store, time.Hour)
 	logs.onStored = room.stored
@@ -29,13 +29,13 @@ func TestFullLogIsNoFailure(t *testing.T) {
 	if err := logs.StoreLogs(testLogs(1, 1)); err != nil || room.read().Full || len(failures) != 0 {
 		t.Fatal(err, room.read(), len(failures))
 	}
-	store.err = syscall.ENOSPC // in the middle of a write: the content of the disk is unknown
+	store.err = syscall.ENOSPC // in the middle of a write, so the disk's state is unknown
 	if err := logs.StoreLogs(testLogs(2, 2)); err == nil || len(failures) != 1 {
 		t.Fatal(err, len(failures))
 	}
 }
 
-// The node keeps a reserve, which a snapshot gets when the disk is low.
+// The node keeps a reserve, which it releases for a snapshot when space is low.
 func TestReserveIsForSnapshots(t *testing.T) {
 	dir := t.TempDir()
 	s := writtenStorage(t, dir)
@@ -64,7 +64,7 @@ func TestReserveIsForSnapshots(t *testing.T) {
 	}
 }
 
-// raft is told why an append has failed. What it could not append is not in memory either.
+// Raft gets the cause of a failed append, and the failed entries are not cached.
 func TestLogKeepsErrors(t *testing.T) {
 	store, room := newFakeStore(), &space{}
 	logs, _ := newFailStop(store, time.Hour)
@@ -82,7 +82,7 @@ func TestLogKeepsErrors(t *testing.T) {
 	}
 }
 
-// A badSector is a log of which one entry cannot be read while raft runs.
+// A badSector is a log with one entry that cannot be read while Raft runs.
 type badSector struct {
 	logFile
 	role func() (runs, leads bool)
@@ -96,8 +96,9 @@ func (l badSector) GetLog(index uint64, entry *raft.Log) error {
 	return l.logFile.GetLog(index, entry)
 }
 
-// After a restart, a node reads entries from the disk to apply them as soon as it leads, and raft panics if it cannot. The storage stops instead; this
-// test runs on, and raft can shut down. Others that read the log, such as those who replicate it, get an error.
+// After a restart, a node reads entries from disk to apply them as soon as it leads, and Raft
+// panics if that fails. The storage stops instead: the process survives, and Raft can shut down.
+// Other readers, such as replication, get an error.
 func TestUnreadableEntryEndsRaftsLoop(t *testing.T) {
 	for _, why := range []error{syscall.EIO, raft.ErrLogNotFound} {
 		s := mustStorage(t, t.TempDir())

@@ -69,7 +69,7 @@ func writtenStorage(t *testing.T, dir string) *openedStorage {
 	return s
 }
 
-// raiseTerm raises raft's term, and writes it as for an entry of that term.
+// raiseTerm raises Raft's term and persists it, as storing an entry of that term would.
 func (s *openedStorage) raiseTerm(t *testing.T, term uint64) {
 	t.Helper()
 	if err := errors.Join(s.failStop.SetUint64([]byte(keyTerm), term), s.failStop.saveTerm(term)); err != nil {
@@ -171,8 +171,8 @@ func takeSnapshotOf(t *testing.T, s *openedStorage, index, term uint64) {
 	}
 }
 
-// A node whose log has entries 3 to 5 of term 1, after a snapshot, is asked which entries it has. If it said that it had the next
-// one, it would not take the snapshot that brings it.
+// A node has a snapshot and entries 3 to 5 of term 1. If it claimed to have the next entry, it
+// would skip the snapshot that contains it.
 func TestStorageHasEntry(t *testing.T) {
 	s := mustStorage(t, t.TempDir())
 	s.snapshotted.Store(2)
@@ -211,7 +211,7 @@ func TestStorageSnapshots(t *testing.T) {
 	}
 	content.Close()
 
-	// A node that crashes while it takes a snapshot leaves a part of it.
+	// A crash during a snapshot leaves a partial one.
 	_, trans := raft.NewInmemTransport("")
 	if _, err := s.snaps.Create(1, 14, 1, raft.Configuration{}, 1, trans); err != nil {
 		t.Fatal(err)
@@ -400,8 +400,8 @@ func TestStorageRefusesADamagedSnapshotBeforeAGap(t *testing.T) {
 	}
 }
 
-// A snapshot whose meta.json is damaged, or makes it look older than the previous one, is not
-// skipped either.
+// Nor is a snapshot skipped if its meta.json is corrupt, or makes it look older than the previous
+// one.
 func TestStorageRefusesASnapshotThatIsNotListed(t *testing.T) {
 	for name, damage := range map[string]func(data []byte) []byte{
 		"empty":         func([]byte) []byte { return nil },
@@ -435,7 +435,7 @@ func TestStorageRefusesASnapshotThatIsNotListed(t *testing.T) {
 	}
 }
 
-// A founding node that crashed between the two writes of its bootstrap can bootstrap again.
+// A bootstrap node that crashed between the two bootstrap writes can bootstrap again.
 func TestStorageUndoesAPartialBootstrap(t *testing.T) {
 	dir := t.TempDir()
 	s := mustStorage(t, dir)
@@ -472,7 +472,7 @@ func TestStorageUndoesAPartialBootstrap(t *testing.T) {
 type fakeStore struct {
 	raft.InmemStore
 	deleted [][2]uint64
-	steps   func() // of a deletion, may be nil
+	steps   func() // called during a deletion; may be nil
 	err     error
 	panics  bool
 	hang    chan struct{}
@@ -577,7 +577,7 @@ func TestStorageStopsAtTheFirstFailure(t *testing.T) {
 	}
 }
 
-// A write that hangs is noticed while it hangs. A write that is only slow is accepted, by a leader, too.
+// A hung write is detected while it hangs. A merely slow write succeeds, even on a leader.
 func TestStorageStopsWhileAWriteHangs(t *testing.T) {
 	for _, role := range []func() (runs, leads bool){leading, following} {
 		synctest.Test(t, func(t *testing.T) {
@@ -608,7 +608,8 @@ func TestStorageStopsWhileAWriteHangs(t *testing.T) {
 	}
 }
 
-// A write that takes much longer than the latest ones is a stall: another node should lead. On a disk that has been slow for a while, it is not.
+// A write that takes much longer than recent ones is a stall, so another node should lead. On a
+// consistently slow disk it is not.
 func TestStalled(t *testing.T) {
 	const timeout = 3 * time.Second
 	synctest.Test(t, func(t *testing.T) {
@@ -642,7 +643,8 @@ func TestStalled(t *testing.T) {
 	})
 }
 
-// A slow disk needs seconds for each fsync, and the log needs several to begin a new segment. That is no hang, as long as one after the other ends.
+// A slow disk takes seconds per fsync, and a rotation needs several. That is not a hang as long as
+// each one completes.
 func TestSlowWriteMakesProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		logs, failures := newFailStop(newFakeStore(), 3*time.Second)
@@ -665,8 +667,8 @@ func TestSlowWriteMakesProgress(t *testing.T) {
 	})
 }
 
-// An append that makes progress is not a hang, even if raft's snapshot goroutine removes old entries
-// meanwhile. Nor is the deletion of the last entries, which can begin a new segment, too.
+// An append that makes progress is not a hang, even if Raft's snapshot goroutine compacts the log
+// in the meantime. Nor is deleting a suffix, which can also start a new segment.
 func TestCompactionDuringASlowWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := newFakeStore()
@@ -696,7 +698,7 @@ func TestCompactionDuringASlowWrite(t *testing.T) {
 	})
 }
 
-// Close does not wait for a write that hangs.
+// Close does not wait for a hung write.
 func TestStorageClosesWhileAWriteHangs(t *testing.T) {
 	s := mustStorage(t, t.TempDir())
 	entered, leave := make(chan struct{}), make(chan struct{})

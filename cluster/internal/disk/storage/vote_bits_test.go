@@ -1,7 +1,8 @@
 //go:build !race
 
-// With the race detector, Go checks pointers too, and a length that bbolt reads from a damaged page ends the process, which nothing can
-// recover from. So a node that was built with -race does not start with such a raft.db.
+// The race detector also enables pointer checks, so a length that bbolt reads from a corrupt page
+// is a fatal error that cannot be recovered. A node built with -race therefore does not start with
+// such a raft.db.
 
 package storage
 

@@ -45,8 +45,8 @@ func tryVotes(dir string, identity datadir.Record) (b hardState, err error) {
 	return b, err
 }
 
-// If the newer meta page is damaged, bbolt returns to the state before the last write. The vote file has
-// that write, and it is there again in both files after the start.
+// If the newer meta page is corrupt, bbolt rolls back the last write. The vote file has that write,
+// and both files have it after a restart.
 func TestLostWriteIsRestored(t *testing.T) {
 	dir, identity, last := votedDir(t)
 	path := filepath.Join(dir, datadir.StoreFile)
@@ -55,7 +55,7 @@ func TestLostWriteIsRestored(t *testing.T) {
 		t.Fatal(err)
 	}
 	page, txid := len(data), uint64(0)
-	for _, at := range []int{0, os.Getpagesize()} { // the transaction is at 48 in the meta, behind the page's header of 16
+	for _, at := range []int{0, os.Getpagesize()} { // the transaction ID is at 48, after a 16-byte page header
 		if id := binary.NativeEndian.Uint64(data[at+16+48:]); id > txid {
 			page, txid = at, id
 		}
@@ -77,11 +77,11 @@ func TestLostWriteIsRestored(t *testing.T) {
 	}
 }
 
-// However raft.db is damaged, the vote file has the last vote, and raft.db is whole again after the start.
-func TestRaftDBIsMended(t *testing.T) {
+// However raft.db is corrupted, the vote file has the last vote, and a restart repairs raft.db.
+func TestRaftDBIsRepaired(t *testing.T) {
 	for name, spoil := range map[string]func(t *testing.T, path string){
 		"zeros":      func(t *testing.T, path string) { writeAll(t, path, make([]byte, 32<<10)) },
-		"no page":    func(t *testing.T, path string) { damageFile(t, path, 2*4096) }, // but the first two, which have checksums
+		"no page":    func(t *testing.T, path string) { damageFile(t, path, 2*4096) }, // except the first two, which have checksums
 		"it was cut": func(t *testing.T, path string) { writeAll(t, path, make([]byte, 100)) },
 		"another node's": func(t *testing.T, path string) {
 			other, _, _ := votedDir(t)
@@ -113,10 +113,10 @@ func writeAll(t *testing.T, path string, data []byte) {
 	}
 }
 
-// If the last vote may be lost, the files are refused and not changed.
+// If the last vote might have been lost, the files are rejected and left unchanged.
 func TestDamagedVoteIsRefused(t *testing.T) {
 	for name, spoil := range map[string]func(t *testing.T, dir string){
-		"no raft.db, and one pair": func(t *testing.T, dir string) { // it may have had a later vote than the other
+		"no raft.db, and one pair": func(t *testing.T, dir string) { // that pair might have had a later vote
 			damageFile(t, filepath.Join(dir, datadir.StoreFile), 0)
 			damageFile(t, filepath.Join(dir, datadir.VoteFile), pairSize)
 		},
@@ -175,8 +175,8 @@ func TestTermBelowTheLogIsRefused(t *testing.T) {
 	}
 }
 
-// Which of the two files counts.
-func TestLatestBallot(t *testing.T) {
+// Which of the two files wins.
+func TestLatestHardState(t *testing.T) {
 	one, two := numberedHardState{hardState{term: 1}, 3}, numberedHardState{hardState{term: 2}, 4}
 	for _, c := range []struct {
 		bolt    numberedHardState
@@ -197,7 +197,8 @@ func TestLatestBallot(t *testing.T) {
 	}
 }
 
-// A file that cannot be opened now is not damaged: it may have the last vote alone.
+// A file that cannot be opened right now is not corrupt: it might be the only one with the last
+// vote.
 func TestRaftDBInUse(t *testing.T) {
 	dir, identity, last := votedDir(t)
 	path := filepath.Join(dir, datadir.StoreFile)

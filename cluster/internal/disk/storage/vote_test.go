@@ -11,8 +11,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 )
 
-// A vote is on the disk before it is answered, by one write, even if the power fails before raft.db has it. Terms are written with the next vote or
-// entry.
+// A vote is made durable in one write before the response, even if the power fails before raft.db
+// has it. Terms are persisted with the next vote or entry.
 //
 //fault:vote-not-persisted
 func TestVoteIsWrittenOnce(t *testing.T) {
@@ -31,7 +31,7 @@ func TestVoteIsWrittenOnce(t *testing.T) {
 	if s.votes.last.number != before+1 {
 		t.Errorf("%d writes", s.votes.last.number-before)
 	}
-	failed := t.TempDir() // what the disk has when the answer leaves
+	failed := t.TempDir() // the disk's state when the response is sent
 	if err := os.CopyFS(failed, os.DirFS(dir)); err != nil {
 		t.Fatal(err)
 	}

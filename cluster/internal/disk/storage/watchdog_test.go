@@ -12,12 +12,11 @@ import (
 	"time"
 )
 
-// writesPaused is set in the process that TestStoppedProcessIsNoHangingDisk stops.
+// writesPaused is set in the process that TestPausedProcessIsNotAHungDisk stops.
 const writesPaused = "LOCKD_TEST_WRITES_PAUSED"
 
-// A process that is stopped during a write and then continued does not consider its disk to be
-// hanging.
-func TestStoppedProcessIsNoHangingDisk(t *testing.T) {
+// A process that is paused during a write and then resumed does not consider its disk hung.
+func TestPausedProcessIsNotAHungDisk(t *testing.T) {
 	const timeout = 2 * time.Second
 	if os.Getenv(writesPaused) != "" {
 		g := &failStop{role: idle, writeTimeout: timeout / hangFactor}

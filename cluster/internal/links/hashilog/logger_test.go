@@ -68,7 +68,7 @@ func TestLogger(t *testing.T) {
 	want(`level=DEBUG msg=line`)
 }
 
-// A peer that cannot be reached causes one line a minute. The normal end of a stream causes none.
+// An unreachable peer produces one line per minute. A stream that ends normally produces none.
 func TestRepeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer

@@ -12,13 +12,13 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// The rules one by one, with what the acceptor knows of b.
+// Each rule in turn, given what the acceptor knows about b.
 func TestCheckMove(t *testing.T) {
 	known := newMemberList()
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
 	old := clustertest.Address(t)
-	at := member.ServerAddress{Ref: b.place().Ref, Move: 4, Address: old}
+	at := member.ServerAddress{Ref: b.serverAddress().Ref, Move: 4, Address: old}
 	known.set(at)
 	announce := func(s MoveState) Report {
 		said := b.SelfReport()
@@ -30,7 +30,7 @@ func TestCheckMove(t *testing.T) {
 			t.Errorf("%+v: %+v", s, verdict)
 		}
 	}
-	// M2: another process answers at the announced address.
+	// M2: another process responds at the announced address.
 	said := announce(MoveState{Moved: true})
 	said.Boot.Hi++
 	if verdict := a.Check(t.Context(), said); verdict.Code != refusedDuplicate {
@@ -71,17 +71,18 @@ func TestCheckMove(t *testing.T) {
 	}
 }
 
-// The name of b leads to another process, which runs on a copy of its disk. The first one may still run: its streams are closed.
+// b's DNS name resolves to another process, which runs on a copy of its disk. The original might
+// still be running, so its streams are closed.
 //
 //fault:disk-copy-votes
 func TestNameOfAnotherProcess(t *testing.T) {
 	known := newMemberList()
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
-	known.set(b.place())
+	known.set(b.serverAddress())
 	var kept []fsm.Nonce
 	a.CloseStreams = func(of member.Ref, except fsm.Nonce) {
-		if of == b.place().Ref {
+		if of == b.serverAddress().Ref {
 			kept = append(kept, except)
 		}
 	}
@@ -97,11 +98,12 @@ func TestNameOfAnotherProcess(t *testing.T) {
 	b.Boot.Hi++
 	check()
 	if want := []fsm.Nonce{first, fsm.Nonce(b.Boot)}; !slices.Equal(kept, want) {
-		t.Errorf("only streams with %v are left, one after the other, not with %v", kept, want)
+		t.Errorf("only streams with %v are left, in turn, not with %v", kept, want)
 	}
 }
 
-// After a restart, b's name leads to another member for a moment, or to the node that checks it. b is refused until the name is right, and does not stop.
+// After a restart, b's DNS name briefly resolves to another member, or to the checking node. b is
+// refused until the name is correct, but does not stop.
 func TestNameOfAnotherMember(t *testing.T) {
 	known := newMemberList()
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
@@ -110,12 +112,12 @@ func TestNameOfAnotherMember(t *testing.T) {
 	for _, wrong := range []string{c.Address, a.Address} {
 		said := b.SelfReport()
 		said.Address = wrong
-		known.set(member.ServerAddress{Ref: b.place().Ref, Address: wrong})
+		known.set(member.ServerAddress{Ref: b.serverAddress().Ref, Address: wrong})
 		if verdict := a.Check(t.Context(), said); verdict == (Refusal{}) || verdict.Final() {
 			t.Errorf("at %s: %+v", wrong, verdict)
 		}
 	}
-	known.set(b.place())
+	known.set(b.serverAddress())
 	if verdict := a.Check(t.Context(), b.SelfReport()); verdict != (Refusal{}) {
 		t.Errorf("the name is right: %+v", verdict)
 	}
@@ -128,7 +130,7 @@ func TestStreamIsToAMember(t *testing.T) {
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
 	_, err := a.DialAt(t.Context(), transport.KindRaft, member.ServerAddress{Ref: member.Ref{ID: "c"}, Address: b.Address})
 	clustertest.WantError(t, err, "responded at "+b.Address+", where node c/")
-	c, err := a.DialAt(t.Context(), transport.KindRaft, b.place())
+	c, err := a.DialAt(t.Context(), transport.KindRaft, b.serverAddress())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -136,14 +138,14 @@ func TestStreamIsToAMember(t *testing.T) {
 }
 
 // A copy of a moved member's directory runs at a third address, without confirmation. The moves in
-// its log led to the address of the original, not to its own. Nodes that have not heard of those
-// moves must not accept them as a confirmation.
+// its log lead to the original's address, not its own. Nodes that do not know of those moves must
+// not treat them as a confirmation.
 func TestCopyOfAMovedMember(t *testing.T) {
 	known := newMemberList()
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
-	a.knows(member.ServerAddress{Ref: b.place().Ref, Address: clustertest.Address(t)})
-	b.knows(member.ServerAddress{Ref: b.place().Ref, Move: 1, Address: clustertest.Address(t)})
+	a.knows(member.ServerAddress{Ref: b.serverAddress().Ref, Address: clustertest.Address(t)})
+	b.knows(member.ServerAddress{Ref: b.serverAddress().Ref, Move: 1, Address: clustertest.Address(t)})
 	clustertest.WantError(t, b.open(t, a), "--moved")
 	clustertest.WantError(t, <-b.failed, "permanently refused")
 }
@@ -154,23 +156,23 @@ func TestMoveTakenBack(t *testing.T) {
 	known := newMemberList()
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
-	known.set(b.place())
-	a.moves["b"] = move{from: b.Address, to: member.ServerAddress{Ref: b.place().Ref, Move: 1, Address: clustertest.Address(t)}}
+	known.set(b.serverAddress())
+	a.moves["b"] = move{from: b.Address, to: member.ServerAddress{Ref: b.serverAddress().Ref, Move: 1, Address: clustertest.Address(t)}}
 	b.Moved = true
 	if err := b.open(t, a); err != nil {
 		t.Errorf("b, where the membership has it, with confirmation: %v", err)
 	}
 }
 
-// a was the leader, and has "b is at X by its 1st move" in its own log only. Another leader has
-// committed "b is at Y by its 1st move". b, at Y, contacts a before a has caught up. It is refused
-// then, but not for good.
-func TestUncommittedMoveStopsNobody(t *testing.T) {
+// a was the leader, and only its log has "b is at X after its first move". Another leader has
+// committed "b is at Y after its first move". b, at Y, contacts a before a has caught up. It is
+// refused, but not permanently.
+func TestUncommittedMoveStopsNoNode(t *testing.T) {
 	known := newMemberList()
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
-	a.knows(member.ServerAddress{Ref: b.place().Ref, Move: 1, Address: clustertest.Address(t)})
-	b.knows(member.ServerAddress{Ref: b.place().Ref, Move: 1, Address: b.Address})
+	a.knows(member.ServerAddress{Ref: b.serverAddress().Ref, Move: 1, Address: clustertest.Address(t)})
+	b.knows(member.ServerAddress{Ref: b.serverAddress().Ref, Move: 1, Address: b.Address})
 	_ = b.open(t, a)
 	select {
 	case err := <-b.failed:
@@ -179,7 +181,7 @@ func TestUncommittedMoveStopsNobody(t *testing.T) {
 	}
 }
 
-// Each refusal that only an operator can end stops the node, and no other does.
+// Exactly the refusals that need an operator stop the node.
 func TestFinalRefusals(t *testing.T) {
 	for code, final := range map[refusalCode]bool{
 		RefusedRemoved: true, RefusedIncompatible: true, refusedMoved: true, refusedDuplicate: true,

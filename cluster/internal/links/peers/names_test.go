@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// A node still finds the others while name servers are silent, or answer late. It notices that one has moved.
-func TestNamesWhileNameServersAreSilent(t *testing.T) {
+// A node still finds its peers while DNS is down or slow, and notices when one has moved.
+func TestDNSCacheDuringOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		answer, delay := "10.0.0.1:76", time.Duration(0)
 		n := &dnsCache{resolve: func(_ context.Context, name string) []string {

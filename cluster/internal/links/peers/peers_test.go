@@ -34,7 +34,7 @@ type testPeer struct {
 	stop    func()
 }
 
-// A memberList is what all peers of a test know of the members.
+// A memberList is the membership that all peers in a test share.
 type memberList struct {
 	mu      sync.Mutex
 	members map[string]member.ServerAddress
@@ -55,12 +55,12 @@ func (r *memberList) get(id string) (member.ServerAddress, bool) {
 
 func newMemberList() *memberList { return &memberList{members: map[string]member.ServerAddress{}} }
 
-// place returns where the peer is.
-func (p *testPeer) place() member.ServerAddress {
+// serverAddress returns the peer's address as a member.
+func (p *testPeer) serverAddress() member.ServerAddress {
 	return member.ServerAddress{Ref: p.Identity.Record().Ref, Address: p.Address}
 }
 
-// knows makes a peer know of another member than the others do.
+// knows gives a peer its own view of one member.
 func (p *testPeer) knows(at member.ServerAddress) {
 	p.Member = func(id string) (member.ServerAddress, bool) { return at, id == at.ID }
 }
@@ -144,7 +144,7 @@ func TestPeersOfOneCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range []*testPeer{a, b} {
-		known.set(p.place())
+		known.set(p.serverAddress())
 	}
 	if err := errors.Join(a.open(t, b), b.open(t, a)); err != nil {
 		t.Fatal(err)
@@ -155,27 +155,27 @@ func TestPeersOfOneCluster(t *testing.T) {
 		c.Close()
 	}
 
-	// The members have b at another address: a does not talk to it.
-	moved := b.place()
+	// The membership has b at another address, so a does not talk to it.
+	moved := b.serverAddress()
 	moved.Address = "127.0.0.1:1"
 	known.set(moved)
 	clustertest.WantError(t, a.open(t, b), "but is a member at 127.0.0.1:1")
 }
 
-// A node that is not in the configuration of another one is heard, since that one may lack entries. But nobody takes its data directory for
-// the one that the configuration has under its name.
+// A node outside a peer's configuration is accepted, since that peer might be behind. But its data
+// directory is never mistaken for the one configured under its ID.
 func TestReplacedPeer(t *testing.T) {
 	known := newMemberList()
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
-	other := b.place()
+	other := b.serverAddress()
 	other.Instance.Hi++
 	known.set(other)
 	if err := b.open(t, a); err != nil {
 		t.Error(err)
 	}
 	_, err := a.DialAt(t.Context(), transport.KindRaft, other)
-	clustertest.WantError(t, err, fmt.Sprintf("node %s responded at %s, where node %s was expected", b.place().Ref, b.Address, other.Ref))
+	clustertest.WantError(t, err, fmt.Sprintf("node %s responded at %s, where node %s was expected", b.serverAddress().Ref, b.Address, other.Ref))
 	if len(a.failed)+len(b.failed) > 0 {
 		t.Error("a peer was refused for good")
 	}
@@ -194,8 +194,8 @@ func TestPeersOfNoCluster(t *testing.T) {
 	c.Close()
 }
 
-// An acceptor that cannot call back refuses the peer, but may accept it later.
-func TestPeersCallBack(t *testing.T) {
+// An acceptor that cannot dial back refuses the peer, but might accept it later.
+func TestPeersDialBack(t *testing.T) {
 	known := newMemberList()
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
@@ -211,7 +211,8 @@ func TestPeersCallBack(t *testing.T) {
 	if err := b.open(t, a); err != nil {
 		t.Fatal(err)
 	}
-	// It announces the acceptor's address, or that of a third node. A name that leads there may be right in a moment.
+	// It announces the acceptor's address, or a third node's. That could be a DNS name that is
+	// about to be updated.
 	b.Address = a.Address
 	clustertest.WantError(t, b.open(t, a), "finds another node at "+a.Address)
 	c := startPeer(t, t.TempDir(), "c", member.ClusterID{1}, known)
@@ -222,7 +223,7 @@ func TestPeersCallBack(t *testing.T) {
 	}
 }
 
-// A restarted node is a new process, and is called back again.
+// A restarted node is a new process, and is dialed back again.
 func TestPeersRestart(t *testing.T) {
 	known := newMemberList()
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
@@ -235,7 +236,7 @@ func TestPeersRestart(t *testing.T) {
 	if err := b.open(t, a); err != nil {
 		t.Fatal(err)
 	}
-	// A copy of its directory announces the number of the old process and the same address.
+	// A copy of its directory announces the old boot ID and the same address.
 	dir := filepath.Join(t.TempDir(), "copy")
 	clustertest.CopyDir(t, b.dir, dir)
 	clone := startPeer(t, dir, "b", member.ClusterID{1}, known)
@@ -261,7 +262,7 @@ func TestPeersWithAnotherKey(t *testing.T) {
 	}
 }
 
-func TestNotes(t *testing.T) {
+func TestPreambles(t *testing.T) {
 	var buf bytes.Buffer
 	said := Report{Boot: member.Instance{Hi: 3, Lo: 4}, Address: "127.0.0.1:1", Level: 2, MoveState: MoveState{5, true, false, 0}}
 	if err := writePreamble(&buf, said); err != nil {
@@ -288,7 +289,7 @@ func TestNotes(t *testing.T) {
 	}
 }
 
-// A peer sends nothing after the handshake, or nonsense.
+// After the handshake, a peer sends nothing, or garbage.
 func TestPeersThatDoNotAnnounce(t *testing.T) {
 	known := newMemberList()
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
@@ -305,7 +306,7 @@ func TestPeersThatDoNotAnnounce(t *testing.T) {
 		clustertest.WantError(t, <-a.errs, "forward stream from node b")
 		c.Close()
 	}
-	// An acceptor closes the connection instead of answering.
+	// An acceptor closes the connection instead of responding.
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -327,9 +328,9 @@ func TestPeersThatDoNotAnnounce(t *testing.T) {
 	<-done
 }
 
-// An announcement counts only for the data directory of the handshake. A peer cannot pass for
+// An announcement applies only to the data directory in the handshake. A peer cannot impersonate
 // another node by announcing that node's instance and address.
-func TestAnnouncementIsOfTheHandshake(t *testing.T) {
+func TestAnnouncementIsBoundToHandshake(t *testing.T) {
 	known := newMemberList()
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)

@@ -15,7 +15,8 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// After a member was away, raft composes its next attempt to replicate as soon as the member answers heartbeats, however long that took.
+// After an outage of any length, Raft builds its next replication attempt as soon as the member
+// responds to heartbeats.
 func TestMemberComesBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		two := newTransports(t, "a", "b")
@@ -45,7 +46,7 @@ func TestMemberComesBack(t *testing.T) {
 		entries := heartbeatOf("a", 7)
 		entries.PrevLogEntry = 1
 		send := func(q *raft.AppendEntriesRequest) error {
-			return a.AppendEntries(placeOf("b").Server(), b.LocalAddr(), q, new(raft.AppendEntriesResponse))
+			return a.AppendEntries(testAddress("b").Server(), b.LocalAddr(), q, new(raft.AppendEntriesResponse))
 		}
 		attempt := func() <-chan error {
 			ended := make(chan error, 1)
@@ -77,17 +78,18 @@ func TestMemberComesBack(t *testing.T) {
 			t.Errorf("the new attempt: %v", err)
 		}
 
-		// Attempts do not wait for a member that is to take over, until raft accepts entries again.
+		// Attempts do not block for a leadership transfer's target until Raft accepts entries
+		// again.
 		var last atomic.Uint64
 		a.layer.LastIndex = last.Load
 		a.layer.Options.Dial = unreachable
-		a.CloseStreams(placeOf("b").Ref, fsm.Nonce{})
+		a.CloseStreams(testAddress("b").Ref, fsm.Nonce{})
 		if err := send(entries); err == nil {
 			t.Fatal("an answer on a closed stream")
 		}
 		waits := attempt()
 		synctest.Wait()
-		ended := a.Hurry(placeOf("b").Server())
+		ended := a.Hurry(testAddress("b").Server())
 		if err := <-waits; !errors.Is(err, errReconnected) {
 			t.Fatal(err)
 		}
@@ -103,12 +105,12 @@ func TestMemberComesBack(t *testing.T) {
 		if waits = attempt(); isOver(waits) {
 			t.Error("the transfer has ended, and an attempt does not wait")
 		}
-		a.layer.update(placeOf("b").Server(), (*followerState).release)
+		a.layer.update(testAddress("b").Server(), (*followerState).release)
 		<-waits
 
-		// Who no longer leads stops waiting, and so does a leader whose member was removed.
+		// A node stops waiting when it loses leadership, or when the member is removed.
 		for _, end := range []*atomic.Bool{&removed, &deposed} {
-			a.layer.failed(placeOf("b").Server())
+			a.layer.failed(testAddress("b").Server())
 			ended := attempt()
 			synctest.Wait()
 			end.Store(true)

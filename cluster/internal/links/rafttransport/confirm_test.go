@@ -17,12 +17,13 @@ import (
 
 // voteFor makes two nodes the voters that the first one knows.
 func voteFor(a, b *Transport) {
-	servers := []raft.Server{{ID: placeOf("a").Server(), Address: a.LocalAddr()}, {ID: placeOf("b").Server(), Address: b.LocalAddr()}}
+	servers := []raft.Server{{ID: testAddress("a").Server(), Address: a.LocalAddr()}, {ID: testAddress("b").Server(), Address: b.LocalAddr()}}
 	a.layer.Configuration = func() raft.Configuration { return raft.Configuration{Servers: servers} }
 }
 
-// Only answers that were asked for after the question confirm a leader, and only those that follow it in its term.
-func TestOnlyLaterAnswersConfirm(t *testing.T) {
+// A leader is confirmed only by responses to heartbeats sent after the call, from voters that
+// follow it in its term.
+func TestOnlyLaterResponsesConfirm(t *testing.T) {
 	two := newTransports(t, "a", "b")
 	a, b := two[0], two[1]
 	voteFor(a, b)
@@ -64,8 +65,8 @@ func TestOnlyLaterAnswersConfirm(t *testing.T) {
 	}
 }
 
-// A voter that cannot be reached is not called for each read.
-func TestDeadVoterIsAskedSeldom(t *testing.T) {
+// An unreachable voter is not retried for every read.
+func TestDeadVoterIsRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		two := newTransports(t, "a", "b")
 		a := two[0]
@@ -78,7 +79,7 @@ func TestDeadVoterIsAskedSeldom(t *testing.T) {
 		for range 100 {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 			if a.Confirm(ctx, 7) {
-				t.Error("confirmed by nobody")
+				t.Error("confirmed without a response")
 			}
 			cancel()
 		}

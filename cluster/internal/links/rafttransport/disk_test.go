@@ -7,20 +7,20 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A node whose disk is low does not take over the leadership. One whose disk is full does not ask for
-// votes, and neither does one that may be a copy.
+// A node that is low on disk space does not accept a leadership transfer. A node with a full disk
+// does not request votes, nor does one that might be a copy.
 func TestNodeWithoutSpaceDoesNotLead(t *testing.T) {
 	two := newTransports(t, "a", "b")
 	a, b := two[0], two[1]
 	yes, no := func() bool { return true }, func() bool { return false }
 	b.layer.DiskLow = yes
-	err := a.TimeoutNow(placeOf("b").Server(), b.LocalAddr(), &raft.TimeoutNowRequest{}, new(raft.TimeoutNowResponse))
+	err := a.TimeoutNow(testAddress("b").Server(), b.LocalAddr(), &raft.TimeoutNowRequest{}, new(raft.TimeoutNowResponse))
 	if err == nil || !strings.Contains(err.Error(), errDiskLow.Error()) {
 		t.Fatal(err)
 	}
 	asked := make(chan error, 1)
 	ask := func() {
-		asked <- a.RequestPreVote(placeOf("b").Server(), b.LocalAddr(), &raft.RequestPreVoteRequest{}, new(raft.RequestPreVoteResponse))
+		asked <- a.RequestPreVote(testAddress("b").Server(), b.LocalAddr(), &raft.RequestPreVoteRequest{}, new(raft.RequestPreVoteResponse))
 	}
 	a.layer.DiskFull = yes
 	if ask(); <-asked != errDiskFull {

@@ -11,22 +11,22 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// sendSnapshot has a transport send a snapshot up to index to b. The channel has the response.
+// sendSnapshot sends b a snapshot up to index. The channel receives the response.
 func sendSnapshot(from, b *Transport, index uint64) <-chan raft.InstallSnapshotResponse {
 	answered := make(chan raft.InstallSnapshotResponse, 1)
 	q := snapshotOf("a", 7)
 	q.LastLogIndex, q.LastLogTerm = index, 7
 	go func() {
 		var a raft.InstallSnapshotResponse
-		if from.InstallSnapshot(placeOf("b").Server(), b.LocalAddr(), q, &a, strings.NewReader(content)) == nil {
+		if from.InstallSnapshot(testAddress("b").Server(), b.LocalAddr(), q, &a, strings.NewReader(content)) == nil {
 			answered <- a
 		}
 	}()
 	return answered
 }
 
-// TestDuplicateSnapshot: a copy of a snapshot that the node has is answered, and not installed. The
-// stream remains usable.
+// A duplicate of a snapshot that the node has is acknowledged but not installed. The stream remains
+// usable.
 func TestDuplicateSnapshot(t *testing.T) {
 	two := newTransports(t, "a", "b")
 	a, b := two[0], two[1]
@@ -51,8 +51,8 @@ func TestDuplicateSnapshot(t *testing.T) {
 	}
 }
 
-// TestRequestsKeepTheirOrder: requests that wait for a snapshot are forwarded in the order of their
-// arrival, although some of them are snapshots, too.
+// Requests that wait for a snapshot are forwarded in arrival order, even if some of them are
+// snapshots too.
 func TestRequestsKeepTheirOrder(t *testing.T) {
 	incoming := make(chan raft.RPC)
 	b := &Transport{layer: newStreamLayer(Options{HasEntry: func(uint64, uint64) bool { return false }}), incoming: incoming, requests: make(chan raft.RPC)}
@@ -78,8 +78,8 @@ func TestRequestsKeepTheirOrder(t *testing.T) {
 	}
 }
 
-// TestSnapshotOfWhatIsBeingWritten: a snapshot arrives while raft still writes the entries that it has. It is not installed: raft would lose the entries
-// after it.
+// A snapshot arrives while Raft is still writing the entries that it covers. It is not installed,
+// because Raft would lose the entries after it.
 func TestSnapshotOfWhatIsBeingWritten(t *testing.T) {
 	two := newTransports(t, "a", "b")
 	a, b := two[0], two[1]
@@ -87,7 +87,7 @@ func TestSnapshotOfWhatIsBeingWritten(t *testing.T) {
 	b.layer.HasEntry = func(index, _ uint64) bool { return index <= written.Load() }
 	go func() {
 		q := &raft.AppendEntriesRequest{Term: 7, PrevLogEntry: 4, PrevLogTerm: 7, Entries: entriesFrom(5, 6)}
-		_ = a.AppendEntries(placeOf("b").Server(), b.LocalAddr(), q, new(raft.AppendEntriesResponse))
+		_ = a.AppendEntries(testAddress("b").Server(), b.LocalAddr(), q, new(raft.AppendEntriesResponse))
 	}()
 	entries := <-b.Consumer()
 	answered := sendSnapshot(a, b, 5)

@@ -9,7 +9,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 )
 
-// An election of three or five voters, one step per call. After each, raft's election timeout is the expected one.
+// Elections among three or five voters, one step per call. Raft's election timeout is checked after
+// each step.
 func TestElectionTimeout(t *testing.T) {
 	const normal, most = time.Second, 20 * time.Second
 	var timeout time.Duration
@@ -23,12 +24,12 @@ func TestElectionTimeout(t *testing.T) {
 		}
 	}
 	e.settled.Store(true)
-	for range 9 { // nobody can be reached
+	for range 9 { // no node is reachable
 		e.prepare()
 		is("no pre-vote", normal)
 	}
 	e.preVoteGranted("b", 9)
-	e.ask("a", vote(9), 1) // it did not answer before
+	e.ask("a", vote(9), 1) // it did not respond before
 	is("only a vote of a lost node is missing", normal)
 	e.ask("b", vote(9), 1)
 	is("a voter writes its vote", most)
@@ -85,7 +86,8 @@ func TestElectionTimeout(t *testing.T) {
 	is("another node leads", normal)
 }
 
-// While raft writes entries to a slow disk, their leader gets answers to its heartbeats. All other requests wait, in their order.
+// While Raft writes entries to a slow disk, the leader gets responses to its heartbeats. All other
+// requests wait, in order.
 func TestHeartbeatsWhileEntriesAreWritten(t *testing.T) {
 	three := newTransports(t, "a", "b", "c")
 	a, b, c := three[0], three[1], three[2]
@@ -118,7 +120,7 @@ func TestHeartbeatsWhileEntriesAreWritten(t *testing.T) {
 	}
 	confirmed := heartbeat(a, b, heartbeatOf("a", 8))
 	select {
-	case rpc := <-b.Consumer(): // raft is idle, and answers itself
+	case rpc := <-b.Consumer(): // Raft is idle, and responds itself
 		rpc.Respond(&raft.AppendEntriesResponse{Term: 8, Success: true}, nil)
 	case <-time.After(clustertest.Timeout):
 		t.Fatal("raft gets no heartbeat")

@@ -9,13 +9,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// sendEntries has a send a request to b, which gives one answer after the other. It returns what raft was told at b, and the error at a.
+// sendEntries sends a request from a to b, which gives the responses in turn. It returns the
+// request that b's Raft received, and a's error.
 func sendEntries(t *testing.T, a, b *Transport, q raft.AppendEntriesRequest, answers ...raft.AppendEntriesResponse) (told *raft.AppendEntriesRequest, err error) {
 	t.Helper()
 	q.RPCHeader = raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("a"), Addr: []byte(a.LocalAddr())}
 	answered := make(chan error, 1)
 	go func() {
-		answered <- a.AppendEntries(placeOf("b").Server(), b.LocalAddr(), &q, new(raft.AppendEntriesResponse))
+		answered <- a.AppendEntries(testAddress("b").Server(), b.LocalAddr(), &q, new(raft.AppendEntriesResponse))
 	}()
 	for _, answer := range answers {
 		select {
@@ -37,18 +38,20 @@ func entriesFrom(first, last uint64) (all []*raft.Log) {
 	return all
 }
 
-// The end of a follower's log may be of a deposed leader. It is not committed because later entries of the new leader are.
+// A follower's log might end with a deposed leader's entries. The new leader's higher commit index
+// does not commit them.
 func TestCommitEndsWithTheRequest(t *testing.T) {
 	two := newTransports(t, "a", "b")
 	for _, c := range []struct{ leader, want uint64 }{{9, 5}, {5, 5}, {2, 2}} {
 		q := raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 4, PrevLogTerm: 1, LeaderCommitIndex: c.leader, Entries: entriesFrom(5, 5)}
 		if told, err := sendEntries(t, two[0], two[1], q, raft.AppendEntriesResponse{Term: 3, Success: true}); err != nil || told.LeaderCommitIndex != c.want {
-			t.Errorf("the leader has committed %d, and the request ends with 5: raft is told %d, %v", c.leader, told.LeaderCommitIndex, err)
+			t.Errorf("the leader has committed %d, and the request ends with 5: Raft got %d, %v", c.leader, told.LeaderCommitIndex, err)
 		}
 	}
 }
 
-// What a snapshot has was committed. raft is not asked whether the leader has the same, and gets only what is new.
+// Entries that a snapshot covers are committed, so Raft skips the consistency check and receives
+// only the new entries.
 func TestEntriesOfASnapshotAreSkipped(t *testing.T) {
 	two := newTransports(t, "a", "b")
 	two[1].layer.SnapshotIndex = func() uint64 { return 7 }
@@ -75,7 +78,8 @@ func TestEntriesOfASnapshotAreSkipped(t *testing.T) {
 	}
 }
 
-// A member with a full disk refuses entries though it has all before them. It gets the same ones again, as long as this node leads.
+// A member with a full disk rejects entries even though it has all preceding ones. The same entries
+// are resent as long as this node leads.
 func TestEntriesThatAreNotStored(t *testing.T) {
 	two := newTransports(t, "a", "b")
 	full, differs := raft.AppendEntriesResponse{Term: 3}, raft.AppendEntriesResponse{Term: 3, NoRetryBackoff: true}
@@ -100,8 +104,9 @@ func TestEntriesThatAreNotStored(t *testing.T) {
 	}
 }
 
-// A leader may count entries as committed that its own disk does not have yet. Others do not hear of it.
-func TestOnlyFlushedEntriesAreSentAsCommitted(t *testing.T) {
+// A leader's Raft can consider entries committed before its own disk has them. That commit index is
+// not sent.
+func TestOnlySyncedEntriesAreSentAsCommitted(t *testing.T) {
 	committed := uint64(0)
 	o := &Transport{layer: newStreamLayer(Options{CommitIndex: func() uint64 { return committed }})}
 	for _, c := range []struct{ known, sent, want uint64 }{{0, 7, 7}, {5, 7, 5}, {5, 4, 4}, {5, 0, 0}} {

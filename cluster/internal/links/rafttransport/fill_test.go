@@ -9,7 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A member that has to catch up gets as many entries with a message as fit, once it has acknowledged those before them.
+// A lagging member gets as many entries per message as fit, once it has acknowledged the preceding
+// ones.
 func TestMessagesAreFilled(t *testing.T) {
 	two := newTransports(t, "a", "b")
 	a, b := two[0], two[1]
@@ -24,8 +25,8 @@ func TestMessagesAreFilled(t *testing.T) {
 		{100, 16, 16},           // it is not known yet whether its log matches
 		{116, 16, fillEntries},  // now it is
 		{2900, 16, 16},          // as after an election
-		{2916, 16, 2999 - 2916}, // changes of the members are not added
-		{2999, 16, 1001 + 4},    // but raft may send them. It has 1 MiB now
+		{2916, 16, 2999 - 2916}, // membership changes are not added
+		{2999, 16, 1001 + 4},    // but Raft can send them; 1 MiB is reached
 		{4004, 3, 4},
 		{4008, 16, 16}, // nor is anything removed
 		{4024, 0, 4},   // as after a heartbeat with a commit index
@@ -45,13 +46,14 @@ func TestMessagesAreFilled(t *testing.T) {
 		}
 	}
 
-	// A pipeline sends one message for each append of the leader. It is for members that have all but the latest entries.
-	_, err := a.AppendEntriesPipeline(placeOf("b").Server(), b.LocalAddr())
+	// A pipeline sends one message per append on the leader, so it is only for members that are
+	// nearly caught up.
+	_, err := a.AppendEntriesPipeline(testAddress("b").Server(), b.LocalAddr())
 	if err != nil {
 		t.Errorf("%d entries are missing: %v", 5000-4028, err)
 	}
-	a.layer.update(placeOf("b").Server(), func(c *followerState) { c.matched = 3000 })
-	if _, err := a.AppendEntriesPipeline(placeOf("b").Server(), b.LocalAddr()); !errors.Is(err, raft.ErrPipelineReplicationNotSupported) {
+	a.layer.update(testAddress("b").Server(), func(c *followerState) { c.matched = 3000 })
+	if _, err := a.AppendEntriesPipeline(testAddress("b").Server(), b.LocalAddr()); !errors.Is(err, raft.ErrPipelineReplicationNotSupported) {
 		t.Errorf("2000 entries are missing: %v", err)
 	}
 }

@@ -19,7 +19,7 @@ import (
 const content = "the state"
 
 func snapshotOf(leader string, term uint64) *raft.InstallSnapshotRequest {
-	return &raft.InstallSnapshotRequest{RPCHeader: raft.RPCHeader{ID: []byte(placeOf(leader).Server())}, Term: term, Size: int64(len(content))}
+	return &raft.InstallSnapshotRequest{RPCHeader: raft.RPCHeader{ID: []byte(testAddress(leader).Server())}, Term: term, Size: int64(len(content))}
 }
 
 // heartbeat sends b a heartbeat. The returned channel is closed without a value if there is no
@@ -29,7 +29,7 @@ func heartbeat(from, b *Transport, q *raft.AppendEntriesRequest) <-chan raft.App
 	go func() {
 		defer close(answered)
 		var a raft.AppendEntriesResponse
-		if from.AppendEntries(placeOf("b").Server(), b.LocalAddr(), q, &a) == nil {
+		if from.AppendEntries(testAddress("b").Server(), b.LocalAddr(), q, &a) == nil {
 			answered <- a
 		}
 	}()
@@ -57,7 +57,7 @@ func TestHeartbeatsWhileASnapshotIsInstalled(t *testing.T) {
 	}
 	sent, taken := make(chan error, 1), make(chan struct{})
 	go func() { // the snapshot arrives slowly
-		sent <- a.InstallSnapshot(placeOf("b").Server(), b.LocalAddr(), snapshotOf("a", 7), new(raft.InstallSnapshotResponse),
+		sent <- a.InstallSnapshot(testAddress("b").Server(), b.LocalAddr(), snapshotOf("a", 7), new(raft.InstallSnapshotResponse),
 			readerAfter{strings.NewReader(content), func() { <-taken; lives() }})
 	}()
 	install := <-b.Consumer()
@@ -94,7 +94,7 @@ func TestHeartbeatsWhileASnapshotIsInstalled(t *testing.T) {
 	<-answered
 }
 
-func TestWhoseHeartbeatsAreAnswered(t *testing.T) {
+func TestWhichHeartbeatsGetResponses(t *testing.T) {
 	entries := heartbeatOf("a", 7)
 	entries.Entries = []*raft.Log{{Index: 1, Term: 7}}
 	commits := heartbeatOf("a", 7)
@@ -115,20 +115,20 @@ func TestWhoseHeartbeatsAreAnswered(t *testing.T) {
 		{"a question for the log", follows, false},
 		{"a vote", &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte("a")}, Term: 7}, false},
 	} {
-		if got := isHeartbeatFrom(writer{7, []byte(placeOf("a").Server())}, c.request); got != c.want {
+		if got := isHeartbeatFrom(writer{7, []byte(testAddress("a").Server())}, c.request); got != c.want {
 			t.Errorf("%s: %v", c.what, got)
 		}
 	}
 }
 
-// raft itself would send the same snapshot again and again.
+// Raft by itself would resend the same snapshot indefinitely.
 func TestSnapshotThatTakesLongerThanTheTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		two := newTransports(t, "a", "b")
 		a, b := two[0], two[1]
 		sent := make(chan error, 1)
 		go func() {
-			sent <- a.InstallSnapshot(placeOf("b").Server(), b.LocalAddr(), snapshotOf("a", 7), new(raft.InstallSnapshotResponse), strings.NewReader(content))
+			sent <- a.InstallSnapshot(testAddress("b").Server(), b.LocalAddr(), snapshotOf("a", 7), new(raft.InstallSnapshotResponse), strings.NewReader(content))
 		}()
 		install := <-b.Consumer()
 		if _, err := io.ReadAll(install.Reader); err != nil {
@@ -160,11 +160,11 @@ func TestRaftStreamWaitsForAnInstall(t *testing.T) {
 	if _, err := s.Read(make([]byte, 1)); err == nil || !os.IsTimeout(err) {
 		t.Fatal(err)
 	}
-	layer.followers[placeOf("b").Server()] = followerState{installing: time.Now().Add(-2 * time.Hour)}
+	layer.followers[testAddress("b").Server()] = followerState{installing: time.Now().Add(-2 * time.Hour)}
 	if _, err := s.Read(make([]byte, 1)); err == nil || !os.IsTimeout(err) {
 		t.Fatal(err)
 	}
-	layer.followers[placeOf("b").Server()] = followerState{installing: time.Now()}
+	layer.followers[testAddress("b").Server()] = followerState{installing: time.Now()}
 	late()
 	go there.Write([]byte("!"))
 	if n, err := s.Read(make([]byte, 1)); n != 1 || err != nil {
@@ -203,7 +203,7 @@ func TestSnapshotOfALeaderThatVanishes(t *testing.T) {
 	b.layer.Timeout = time.Millisecond
 	back, end := context.WithTimeout(context.Background(), 10*time.Second)
 	defer end()
-	go a.InstallSnapshot(placeOf("b").Server(), b.LocalAddr(), snapshotOf("a", 7), new(raft.InstallSnapshotResponse),
+	go a.InstallSnapshot(testAddress("b").Server(), b.LocalAddr(), snapshotOf("a", 7), new(raft.InstallSnapshotResponse),
 		readerAfter{strings.NewReader(content), func() { <-back.Done() }})
 	install := <-b.Consumer()
 	if got, err := io.ReadAll(install.Reader); err == nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A message of a leader is not sent if the node was deposed while raft composed it, whatever kind of message it is.
+// No kind of leader message is sent if the node was deposed while Raft built it.
 func TestDeposedLeaderSendsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		two := newTransports(t, "a", "b")
@@ -19,7 +19,7 @@ func TestDeposedLeaderSendsNothing(t *testing.T) {
 		var deposed atomic.Bool
 		a.layer.Leads = func(term uint64) bool { return !deposed.Load() && term == 7 }
 		a.layer.Leader = func() (uint64, raft.ServerID, raft.ServerAddress) {
-			return 7, placeOf("a").Server(), placeOf("a").Raft()
+			return 7, testAddress("a").Server(), testAddress("a").Raft()
 		}
 		var received atomic.Int32
 		go func() {
@@ -41,7 +41,7 @@ func TestDeposedLeaderSendsNothing(t *testing.T) {
 				}
 			}
 		}()
-		id, at := placeOf("b").Server(), placeOf("b").Raft()
+		id, at := testAddress("b").Server(), testAddress("b").Raft()
 		pipeline, err := a.AppendEntriesPipeline(id, at)
 		if err != nil {
 			t.Fatal(err)
@@ -114,7 +114,7 @@ func TestLeaderIsSilentWhileItsDiskStalls(t *testing.T) {
 				}
 			}
 		}()
-		id, at := placeOf("b").Server(), placeOf("b").Raft()
+		id, at := testAddress("b").Server(), testAddress("b").Raft()
 		pipeline, err := a.AppendEntriesPipeline(id, at)
 		if err != nil {
 			t.Fatal(err)
@@ -136,7 +136,7 @@ func TestLeaderIsSilentWhileItsDiskStalls(t *testing.T) {
 				t.Errorf("%s: sent during the stall", kind)
 			}
 			stalled.Store(false)
-			time.Sleep(2 * a.layer.HeartbeatTimeout) // as long as a follower may wait before it campaigns
+			time.Sleep(2 * a.layer.HeartbeatTimeout) // the longest that a follower waits before it campaigns
 			if n := received.Load(); n > 0 || len(sent) > 0 {
 				t.Errorf("%s: sent before another node could campaign", kind)
 			}

@@ -7,12 +7,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A follower has the entries 1 to 5 of term 3, and raft takes the first two for committed. The leader of term 4 calls others committed on another stream.
+// A follower has entries 1 to 5 of term 3, and Raft considers the first two committed. The leader
+// of term 4 reports others as committed on another stream.
 func TestLearn(t *testing.T) {
 	for _, test := range []struct {
 		says        string
 		index, term uint64
-		told        uint64 // what raft hears then; 0 is nothing
+		told        uint64 // the commit index that Raft gets; 0 for none
 	}{
 		{"an entry that is here", 4, 3, 4},
 		{"one that raft knows of", 2, 3, 0},
@@ -26,14 +27,14 @@ func TestLearn(t *testing.T) {
 				f.layer.HasEntry = func(index, term uint64) bool { return index <= 5 && term == 3 }
 				f.layer.Leader = func() (uint64, raft.ServerID, raft.ServerAddress) { return 4, "l", "l:1" }
 				f.Learn(test.index, test.term)
-				f.Learn(1, 3) // an earlier one comes late
+				f.Learn(1, 3) // an earlier one arrives late
 				synctest.Wait()
 				var told uint64
 				select {
 				case rpc := <-f.Consumer():
 					q := rpc.Command.(*raft.AppendEntriesRequest)
 					if told = q.LeaderCommitIndex; q.Term != 4 || q.PrevLogEntry != told || q.PrevLogTerm != 3 || string(q.ID) != "l" || string(q.Addr) != "l:1" {
-						t.Errorf("raft is told %+v", q)
+						t.Errorf("Raft got %+v", q)
 					}
 				default:
 				}
@@ -47,7 +48,8 @@ func TestLearn(t *testing.T) {
 	}
 }
 
-// The entry arrives after the news that it is committed. One in its place, from a leader that was deposed, is not.
+// The entry arrives after the notification that it is committed. A deposed leader's entry at the
+// same index is not committed.
 func TestLearnFromEntries(t *testing.T) {
 	for _, test := range []struct{ first, term, committed uint64 }{{6, 4, 7}, {7, 4, 7}, {8, 4, 1}, {4, 4, 1}, {6, 3, 1}} {
 		l := learned{index: 7, term: 4}

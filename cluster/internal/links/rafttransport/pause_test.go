@@ -10,8 +10,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 )
 
-// A request to take over that a node finds when it goes on after a long stop is old, and is not obeyed.
-func TestOldTakeover(t *testing.T) {
+// A TimeoutNow request that a node reads after a long pause is stale, and is rejected.
+func TestStaleTakeover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		two := newTransports(t, "a", "b")
 		a, b := two[0], two[1]
@@ -26,7 +26,7 @@ func TestOldTakeover(t *testing.T) {
 			}
 		}()
 		ask := func() error {
-			return a.TimeoutNow(placeOf("b").Server(), b.LocalAddr(), &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3}}, new(raft.TimeoutNowResponse))
+			return a.TimeoutNow(testAddress("b").Server(), b.LocalAddr(), &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3}}, new(raft.TimeoutNowResponse))
 		}
 		time.Sleep(b.pauses.threshold)
 		if err := ask(); err != nil {
@@ -42,17 +42,17 @@ func TestOldTakeover(t *testing.T) {
 	})
 }
 
-// The leader's process has ended while this node writes to a slow disk. Another node has asked for its vote
-// meanwhile, so this node does not campaign.
+// The leader's process exits while this node is writing to a slow disk. Another node has requested
+// its vote in the meantime, so this node does not campaign.
 func TestNoCampaignAgainstACandidate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		two := newTransports(t, "a", "b")
 		a, b := two[0], two[1]
 		go sendEntries(t, a, b, raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 4, PrevLogTerm: 1, Entries: entriesFrom(5, 5)}, raft.AppendEntriesResponse{Term: 3, Success: true})
-		synctest.Wait() // b's raft writes, and takes no more requests
+		synctest.Wait() // b's Raft is writing, and accepts no requests
 		go sendEntries(t, a, b, raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 5, PrevLogTerm: 1, Entries: entriesFrom(6, 6)})
 		time.Sleep(b.layer.HeartbeatTimeout)
-		go a.RequestVote(placeOf("b").Server(), b.LocalAddr(), &raft.RequestVoteRequest{Term: 4}, new(raft.RequestVoteResponse))
+		go a.RequestVote(testAddress("b").Server(), b.LocalAddr(), &raft.RequestVoteRequest{Term: 4}, new(raft.RequestVoteResponse))
 		time.Sleep(b.layer.HeartbeatTimeout)
 		go b.Campaign()
 		synctest.Wait()

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// An underlay is a pipeline that has room for no request.
+// An underlay is a pipeline that is always full.
 type underlay struct {
 	answers chan raft.AppendFuture
 	closed  chan struct{}
@@ -38,7 +38,8 @@ func (a answered) Response() *raft.AppendEntriesResponse {
 	return &raft.AppendEntriesResponse{Success: a.success}
 }
 
-// Raft reads answers until one is no success. A request that waits for room then ends with an error, and does not wait for ever.
+// Raft reads responses until the first failure. A request that is blocked on the full pipeline then
+// fails instead of waiting forever.
 func TestPipelineEndsWithAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		under := &underlay{answers: make(chan raft.AppendFuture), closed: make(chan struct{})}
@@ -64,7 +65,7 @@ func TestPipelineEndsWithAFailure(t *testing.T) {
 				t.Error("it has no error")
 			}
 		default:
-			t.Error("the request waits for ever")
+			t.Error("the request waits forever")
 			p.Close()
 		}
 	})

@@ -17,7 +17,8 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// A testRaft is a real one on a Transport, with its log in memory. It is for synctest bubbles.
+// A testRaft is a real Raft node on a Transport, with an in-memory log, for use in synctest
+// bubbles.
 type testRaft struct {
 	*raft.Raft
 	started atomic.Pointer[raft.Raft] // same as Raft; for callbacks that raft makes while it starts
@@ -29,8 +30,8 @@ type testRaft struct {
 // A pausingLog can pause a goroutine that reads an entry, as on a busy machine.
 type pausingLog struct {
 	*raft.InmemStore
-	pauseAt atomic.Uint64 // the index of the entry; 0 after the first read, which is the one that is paused
-	paused  chan struct{} // closed when that has begun
+	pauseAt atomic.Uint64 // the entry whose first read pauses; 0 afterwards
+	paused  chan struct{} // closed when the pause begins
 	resume  chan struct{}
 }
 
@@ -74,7 +75,7 @@ func startRafts(t *testing.T, ids ...string) *testRafts {
 	w := &testRafts{t: t, cut: func(*testRaft, *testRaft) bool { return false }}
 	var members raft.Configuration
 	for _, id := range ids {
-		members.Servers = append(members.Servers, raft.Server{ID: placeOf(id).Server(), Address: placeOf(id).Raft()})
+		members.Servers = append(members.Servers, raft.Server{ID: testAddress(id).Server(), Address: testAddress(id).Raft()})
 	}
 	for i, trans := range newTransports(t, ids...) {
 		n := &testRaft{id: ids[i], trans: trans, log: &pausingLog{InmemStore: raft.NewInmemStore(), paused: make(chan struct{}), resume: make(chan struct{})}}
@@ -98,7 +99,7 @@ func startRafts(t *testing.T, ids ...string) *testRafts {
 	}
 	for _, n := range w.all {
 		c := raft.DefaultConfig()
-		c.LocalID, c.LogOutput, c.MaxAppendEntries = placeOf(n.id).Server(), io.Discard, 16
+		c.LocalID, c.LogOutput, c.MaxAppendEntries = testAddress(n.id).Server(), io.Discard, 16
 		c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = testHeartbeat, testHeartbeat, testHeartbeat
 		stable, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
 		if err := raft.BootstrapCluster(c, n.log, stable, snapshots, n.trans, members); err != nil {
@@ -125,7 +126,8 @@ func (w *testRafts) isCut(from, to *testRaft) bool {
 	return w.cut(from, to)
 }
 
-// connect lets all nodes connect to each other but those for which cut returns true. It closes the connections between nodes that were not cut before.
+// connect connects all pairs of nodes except those for which cut returns true. It closes the
+// connections between nodes that were not cut before.
 func (w *testRafts) connect(cut func(from, to *testRaft) bool) {
 	w.mu.Lock()
 	before := w.cut
@@ -164,7 +166,8 @@ func (w *testRafts) but(some ...*testRaft) []*testRaft {
 	return slices.DeleteFunc(slices.Clone(w.all), func(n *testRaft) bool { return slices.Contains(some, n) })
 }
 
-// A leader reads an entry of its own in order to send it, then the next leader replaces what follows, then it reads that.
+// A leader reads one of its own entries in order to send it. The next leader then replaces the
+// entries after it, and the old leader reads those.
 //
 //fault:deposed-leader-replicates
 func TestDeposedLeaderSendsNoEntriesOfTheNext(t *testing.T) {
@@ -205,8 +208,8 @@ func TestDeposedLeaderSendsNoEntriesOfTheNext(t *testing.T) {
 	})
 }
 
-// A follower was away while thousands of entries were appended. When it is back, another one fails, so that nothing is committed, and little
-// appended, until the first has caught up.
+// A follower is down while thousands of entries are appended. When it returns another one fails, so
+// nothing is committed, and little is appended, until the first has caught up.
 func TestQuorumNeedsAFollowerThatWasAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := startRafts(t, "a", "b", "c")

@@ -6,7 +6,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A leader whose disk is slow counts the acknowledgments of the other voters alone, and those of its own term only.
+// A leader with a slow disk counts only the other voters' acknowledgments, and only from its own
+// term.
 func TestStoredByOthers(t *testing.T) {
 	type stored struct{ term, index uint64 }
 	var got stored
@@ -15,9 +16,9 @@ func TestStoredByOthers(t *testing.T) {
 	voters := func(ids ...string) {
 		var all raft.Configuration
 		for _, id := range ids {
-			all.Servers = append(all.Servers, raft.Server{ID: placeOf(id).Server()})
+			all.Servers = append(all.Servers, raft.Server{ID: testAddress(id).Server()})
 		}
-		all.Servers = append(all.Servers, raft.Server{ID: placeOf("spare").Server(), Suffrage: raft.Nonvoter})
+		all.Servers = append(all.Servers, raft.Server{ID: testAddress("spare").Server(), Suffrage: raft.Nonvoter})
 		a.layer.Configuration = func() raft.Configuration { return all }
 	}
 	for _, c := range []struct {
@@ -26,7 +27,7 @@ func TestStoredByOthers(t *testing.T) {
 		last uint64
 		want stored
 	}{
-		{"b", 3, 7, stored{}}, // of three, a and b are a majority, but a may not have it
+		{"b", 3, 7, stored{}}, // a and b are a quorum, but a might not have it
 		{"spare", 3, 7, stored{}},
 		{"c", 3, 5, stored{3, 5}},
 		{"c", 3, 9, stored{3, 7}},
@@ -36,7 +37,7 @@ func TestStoredByOthers(t *testing.T) {
 		{"c", 4, 9, stored{4, 8}},
 	} {
 		voters("a", "b", "c")
-		a.recordStored(placeOf(c.by).Server(), &raft.AppendEntriesRequest{Term: c.term, PrevLogEntry: c.last - 1, Entries: entriesFrom(c.last, c.last)})
+		a.recordStored(testAddress(c.by).Server(), &raft.AppendEntriesRequest{Term: c.term, PrevLogEntry: c.last - 1, Entries: entriesFrom(c.last, c.last)})
 		if got != c.want {
 			t.Errorf("%s has entry %d in term %d: %v, want %v", c.by, c.last, c.term, got, c.want)
 		}
@@ -44,7 +45,7 @@ func TestStoredByOthers(t *testing.T) {
 	voters("a", "b", "c", "d", "e")
 	got = stored{}
 	for i, id := range []string{"b", "c", "d", "e"} {
-		a.recordStored(placeOf(id).Server(), &raft.AppendEntriesRequest{Term: 5, PrevLogEntry: 9, Entries: entriesFrom(10, 10)})
+		a.recordStored(testAddress(id).Server(), &raft.AppendEntriesRequest{Term: 5, PrevLogEntry: 9, Entries: entriesFrom(10, 10)})
 		if (got == stored{5, 10}) != (i >= 2) {
 			t.Errorf("%d of five have it without the leader: %v", i+1, got)
 		}

@@ -17,8 +17,8 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// placeOf is where a test's node is. All have the same address.
-func placeOf(id string) member.ServerAddress {
+// testAddress returns a test node's address. All nodes share one HOST:PORT.
+func testAddress(id string) member.ServerAddress {
 	return member.ServerAddress{Ref: member.Ref{ID: id}, Address: "10.0.0.1:7600"}
 }
 
@@ -28,12 +28,12 @@ func newTransports(t *testing.T, ids ...string) (all []*Transport) {
 	byID, unknown, no := make(map[string]*Transport), func() uint64 { return 0 }, func() bool { return false }
 	for _, id := range ids {
 		byID[id] = New(Options{
-			Self: placeOf(id),
+			Self: testAddress(id),
 			Locate: func(id raft.ServerID) (member.ServerAddress, bool) {
 				return member.ServerAddress{Ref: member.ParseRef(string(id)), Address: "10.0.0.1:7600"}, true
 			},
 			Configuration: func() raft.Configuration {
-				return raft.Configuration{Servers: []raft.Server{{ID: placeOf(ids[len(ids)-1]).Server()}}}
+				return raft.Configuration{Servers: []raft.Server{{ID: testAddress(ids[len(ids)-1]).Server()}}}
 			},
 			Dial: func(_ context.Context, to member.ServerAddress) (*transport.Conn, error) {
 				here, there := net.Pipe()
@@ -53,7 +53,7 @@ func newTransports(t *testing.T, ids ...string) (all []*Transport) {
 
 func heartbeatOf(leader string, term uint64) *raft.AppendEntriesRequest {
 	return &raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte(placeOf(leader).Server()), Addr: []byte(leader + ":1")}, Term: term,
+		RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte(testAddress(leader).Server()), Addr: []byte(leader + ":1")}, Term: term,
 	}
 }
 
@@ -69,7 +69,7 @@ func TestHeartbeatsGoThroughTheMainLoop(t *testing.T) {
 	beat := func() chan error {
 		sent := make(chan error, 1)
 		go func() {
-			sent <- a.AppendEntries(placeOf("b").Server(), b.LocalAddr(), heartbeatOf("a", 7), new(raft.AppendEntriesResponse))
+			sent <- a.AppendEntries(testAddress("b").Server(), b.LocalAddr(), heartbeatOf("a", 7), new(raft.AppendEntriesResponse))
 		}()
 		return sent
 	}
@@ -121,7 +121,7 @@ func TestRaftTransportCloses(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := b.layer.Dial(a.LocalAddr(), time.Second); err == nil {
-		t.Fatal("dialled after Close")
+		t.Fatal("dialed after Close")
 	}
 	if err := out.Close(); err != nil {
 		t.Fatal(err)
@@ -134,8 +134,9 @@ func TestRaftTransportCloses(t *testing.T) {
 	}
 }
 
-// A member moves while there are several streams with it, as always: for entries, heartbeats and votes, in both directions. What
-// runs at its old address must hear nothing more on any of them. The streams with other members stay.
+// A member moves while it has several streams, as usual: for entries, heartbeats and votes, in both
+// directions. The process at its old address must receive nothing more on any of them. Other
+// members' streams stay open.
 func TestAllStreamsOfAMemberClose(t *testing.T) {
 	three := newTransports(t, "a", "b", "c")
 	a := three[0]
@@ -154,7 +155,7 @@ func TestAllStreamsOfAMemberClose(t *testing.T) {
 	for s := range a.layer.open {
 		open[s.peer] = append(open[s.peer], s)
 	}
-	moved, other := placeOf("b").Ref, placeOf("c").Ref
+	moved, other := testAddress("b").Ref, testAddress("c").Ref
 	if len(open[moved.Server()]) != 2*raftPool || len(open[other.Server()]) != raftPool {
 		t.Fatal(open)
 	}

@@ -26,7 +26,7 @@ func TestVoteIsNotForAnAddress(t *testing.T) {
 		servers = append(servers, raft.Server{ID: c.layer.Self.Server(), Address: c.LocalAddr()})
 	}
 	conf := raft.DefaultConfig()
-	conf.LocalID, conf.Logger = placeOf("n3").Server(), hclog.NewNullLogger()
+	conf.LocalID, conf.Logger = testAddress("n3").Server(), hclog.NewNullLogger()
 	store, snaps := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
 	if err := raft.BootstrapCluster(conf, store, store, snaps, all[2], raft.Configuration{Servers: servers}); err != nil {
 		t.Fatal(err)

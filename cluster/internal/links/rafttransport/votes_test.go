@@ -6,13 +6,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A candidate of whose vote this node has not heard asks first whether it would be elected, and then for the vote. Both times it is
-// judged by its log alone, so raft takes it for a voter.
+// A candidate whose promotion this node has not seen requests a pre-vote and then a vote. Both
+// times Raft treats it as a voter, and judges it by its log.
 func TestUnknownCandidateIsPresented(t *testing.T) {
 	two := newTransports(t, "a", "b")
 	a, b := two[0], two[1]
 	from := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("unknown"), Addr: []byte(a.LocalAddr())}
-	to, at := placeOf("b").Server(), b.LocalAddr()
+	to, at := testAddress("b").Server(), b.LocalAddr()
 	answered := make(chan error, 1)
 	for _, ask := range []func() error{
 		func() error {

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Only who keeps its vote gets a change of the members before that is committed, by whichever way raft sends it.
+// Only members that remain voters receive an uncommitted membership change, however Raft sends it.
 func TestLostVoteIsWithheld(t *testing.T) {
 	two := newTransports(t, "a", "b")
 	a, b := two[0], two[1]
@@ -24,7 +24,7 @@ func TestLostVoteIsWithheld(t *testing.T) {
 			}
 		}
 	}()
-	to := placeOf("b").Server()
+	to := testAddress("b").Server()
 	var latest atomic.Pointer[raft.Configuration]
 	a.layer.Configuration = func() raft.Configuration { return *latest.Load() }
 	member := func(id raft.ServerID, s raft.ServerSuffrage) raft.Server {

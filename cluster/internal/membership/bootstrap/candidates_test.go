@@ -9,16 +9,16 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 )
 
-// F0, case by case: a node expects one node, or two of four, and knows something about those in its
-// Join.
+// F0, case by case: a node expects one node, or two of four, and has some knowledge of its Join
+// addresses.
 //
 //fault:split-bootstrap
-func TestFormationWithTooManyFounders(t *testing.T) {
+func TestFormationWithTooManyCandidates(t *testing.T) {
 	founded := testReport("n2", "n2")
 	founded.Cluster = member.ClusterID{9}
 	waits := testReport("n2", "")
 	waits.Expect = 0
-	seat2, seat4 := testPlace("n2"), testPlace("n4")
+	seat2, seat4 := testAddress("n2"), testAddress("n4")
 	answered := func(ids ...string) (s seedState) {
 		for _, id := range ids {
 			s.nodes = append(s.nodes, testRef(id))
@@ -40,8 +40,8 @@ func TestFormationWithTooManyFounders(t *testing.T) {
 		found  bool
 		says   string
 	}{
-		{"nobody to ask", 1, false, nil, nil, nil, true, ""},
-		{"nobody but itself", 1, false, []string{testPlace("n3")}, nil, nil, true, ""},
+		{"no join addresses", 1, false, nil, nil, nil, true, ""},
+		{"only its own address", 1, false, []string{testAddress("n3")}, nil, nil, true, ""},
 		{"itself under another name", 1, false, []string{seat2}, map[string]seedState{seat2: answered("n3")}, nil, true, ""},
 		{"not asked yet", 1, false, []string{seat2}, nil, nil, false, "no response from " + seat2},
 		{"not asked yet, and told to found alone", 1, true, []string{seat2}, nil, nil, false, "no response from"},
@@ -50,15 +50,15 @@ func TestFormationWithTooManyFounders(t *testing.T) {
 		{"one address of a name is silent", 1, false, []string{seat2}, map[string]seedState{seat2: {nodes: []member.Ref{testRef("n3")}, silent: 1}}, nil, false, "no response from"},
 		{"another founder", 1, false, []string{seat2}, map[string]seedState{seat2: answered("n2")}, []peers.Report{testReport("n2", "")}, false, "n2 at " + seat2 + " expects 3"},
 		{"another founder, and told to found alone", 1, true, []string{seat2}, map[string]seedState{seat2: answered("n2")}, []peers.Report{testReport("n2", "")}, false, "expects 3"},
-		{"another founder of whom somebody else told", 1, false, nil, nil, []peers.Report{testReport("n2", "")}, false, "expects 3"},
+		{"another candidate, reported by a third node", 1, false, nil, nil, []peers.Report{testReport("n2", "")}, false, "expects 3"},
 		{"who waits to be added", 1, false, []string{seat2}, map[string]seedState{seat2: answered("n2")}, []peers.Report{waits}, true, ""},
 		{"a cluster", 1, true, []string{seat2}, map[string]seedState{seat2: answered("n2")}, []peers.Report{founded}, false, "is in cluster"},
-		{"who answered once and is not heard any more", 1, false, []string{seat2}, map[string]seedState{seat2: answered("n2")}, nil, false, "no response from"},
+		{"a node that responded once and is now silent", 1, false, []string{seat2}, map[string]seedState{seat2: answered("n2")}, nil, false, "no response from"},
 		{"two of three", 2, false, []string{seat2, seat4}, map[string]seedState{seat2: answered("n2")}, []peers.Report{testReport("n2", "n3")}, true, ""},
 		{"two of four", 2, false, []string{seat2, seat4, "x:1"}, map[string]seedState{seat2: answered("n2")}, []peers.Report{testReport("n2", "n3")}, false, "4 nodes could bootstrap"},
 		{"two of four behind one name", 2, false, []string{"lockd:1"}, map[string]seedState{"lockd:1": behind(4, 2, "n2", "n3")}, []peers.Report{testReport("n2", "n3")}, false, "4 nodes could bootstrap"},
 		{"two of four behind one name, one of them is heard at another address", 2, false, []string{"lockd:1"}, map[string]seedState{"lockd:1": behind(4, 3, "n3")}, []peers.Report{testReport("n2", "n3")}, false, "4 nodes could bootstrap"},
-		{"two behind one name, with second addresses that nobody serves", 2, false, []string{"lockd:1"}, map[string]seedState{"lockd:1": behind(2, 2, "n2", "n3")}, []peers.Report{testReport("n2", "n3")}, true, ""},
+		{"two behind one name, with unused second addresses", 2, false, []string{"lockd:1"}, map[string]seedState{"lockd:1": behind(2, 2, "n2", "n3")}, []peers.Report{testReport("n2", "n3")}, true, ""},
 		{"two behind a second name that is of use elsewhere", 2, false, []string{seat2, "lockd:1"}, map[string]seedState{seat2: answered("n2"), "lockd:1": behind(2, 2)}, []peers.Report{testReport("n2", "n3")}, true, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -80,7 +80,7 @@ func TestFormationWithTooManyFounders(t *testing.T) {
 			next, _ := f.step(0)
 			got := next.Promised == f.self.Ref // whether it proposes
 			if tc.expect > 1 {
-				got = next.Cluster.Known() // it has proposed already, and has its promises
+				got = next.Cluster.Known() // it has already proposed, and has its promises
 			}
 			if got != tc.found {
 				t.Errorf("%+v, want found %t", next, tc.found)
@@ -92,9 +92,9 @@ func TestFormationWithTooManyFounders(t *testing.T) {
 	}
 }
 
-// Four nodes that expect two know of each other, and F0 keeps them from founding a cluster. A node
-// that is silent may found one on the other side of a network partition.
-func TestFormationRemembersSilentFounders(t *testing.T) {
+// Four nodes that expect two know of each other, and F0 keeps them from bootstrapping. A silent
+// node might bootstrap on the other side of a partition.
+func TestFormationRemembersSilentCandidates(t *testing.T) {
 	f := testFormation("n1", "")
 	f.expect = 2
 	for _, id := range []string{"n2", "n3", "n4"} {
@@ -109,7 +109,7 @@ func TestFormationRemembersSilentFounders(t *testing.T) {
 	if next, _ := f.step(later); next.Promised != (member.Ref{}) {
 		t.Errorf("proposes, and n3 and n4 may too: %+v", next)
 	}
-	if says := f.waitingFor(later); !strings.Contains(says, "no response from "+testPlace("n3")) {
+	if says := f.waitingFor(later); !strings.Contains(says, "no response from "+testAddress("n3")) {
 		t.Errorf("says %q", says)
 	}
 	waits := testReport("n3", "")
@@ -120,7 +120,7 @@ func TestFormationRemembersSilentFounders(t *testing.T) {
 	}
 }
 
-// Three nodes were each told to form a cluster of one, and to join the others.
+// Three nodes are each configured to form a cluster of one, and to join the others.
 func TestClustersOfOneAreRefused(t *testing.T) {
 	configs := testConfigs(t, 3)
 	var all []string
@@ -141,9 +141,9 @@ func TestClustersOfOneAreRefused(t *testing.T) {
 	}
 }
 
-// A node with BootstrapAlone does not wait for nodes that never answer. Nodes that come later are
+// A node with BootstrapAlone does not wait for nodes that never respond. Nodes that start later are
 // not added.
-func TestFoundAlone(t *testing.T) {
+func TestBootstrapAlone(t *testing.T) {
 	configs := testConfigs(t, 2)
 	for i := range configs {
 		configs[i].Join, configs[i].BootstrapExpect = []string{configs[0].Listen, configs[1].Listen}, 1
@@ -154,7 +154,7 @@ func TestFoundAlone(t *testing.T) {
 	untilStatus(t, late, "waits to be added to it")
 }
 
-// A node may have an address of each kind.
+// A node can have both an IPv4 and an IPv6 address.
 func TestNodesOfAName(t *testing.T) {
 	for _, c := range []struct {
 		places []string

@@ -43,7 +43,7 @@ type testNode struct {
 	transport *rafttransport.Transport
 	raft      atomic.Pointer[raft.Raft]
 	driver    *Driver
-	level     atomic.Uint32 // to which it has raised the cluster
+	level     atomic.Uint32 // the level to which it has raised the cluster
 	failed    chan error    // errors of peers, storage and driver
 	formed    chan error    // result of driver.Run
 
@@ -219,7 +219,7 @@ func startNode(t *testing.T, cfg nodeConfig, tweaks nodeTweaks) *testNode {
 	return n
 }
 
-// stop stops the node without telling the others.
+// stop stops the node without notifying the other nodes.
 func (n *testNode) stop() {
 	n.once.Do(func() {
 		n.cancel()
@@ -262,7 +262,7 @@ func (n *testNode) addMember(at member.ServerAddress) error {
 	return n.raft.Load().AddVoter(at.Server(), at.Raft(), 0, time.Second).Error()
 }
 
-// found takes a step by which a founding node becomes a voter.
+// found applies a step that makes an initial member a voter.
 func (n *testNode) found(tweaks nodeTweaks, q peers.Request) peers.Refusal {
 	at := member.ServerAddress{Ref: member.Ref{ID: q.Step.ID, Instance: q.Step.Instance}, Address: q.Step.Address}
 	var err error
@@ -278,7 +278,7 @@ func (n *testNode) found(tweaks nodeTweaks, q peers.Request) peers.Refusal {
 	return peers.Refusal{}
 }
 
-// noState is a state machine without a state.
+// noState is an empty state machine.
 type noState struct{}
 
 func (noState) Apply(*raft.Log) any                  { return nil }
@@ -328,13 +328,13 @@ func untilStatus(t *testing.T, n *testNode, text string) {
 		func() string { return fmt.Sprintf("%s: status %q, want %q", n.cfg.ID, n.driver.Status(), text) })
 }
 
-// A cluster begins at the highest feature level that all founding nodes know.
-func TestFoundingLevel(t *testing.T) {
+// A cluster starts at the highest feature level that all initial members support.
+func TestInitialLevel(t *testing.T) {
 	for _, older := range []fsm.Level{fsm.LevelFirst, fsm.LevelLatest} {
 		configs := testConfigs(t, 2)
 		nodes := []*testNode{startNode(t, configs[0], nodeTweaks{}), startNode(t, configs[1], nodeTweaks{knows: older})}
 		wantFormed(t, nodes...)
-		if level := fsm.Level(nodes[0].level.Load() + nodes[1].level.Load()); level != older { // one of them has founded it
+		if level := fsm.Level(nodes[0].level.Load() + nodes[1].level.Load()); level != older { // one of them bootstrapped it
 			t.Errorf("with a node that knows %d: level %d", older, level)
 		}
 	}
@@ -381,7 +381,7 @@ func TestDriverFormsThreeNodes(t *testing.T) {
 	wantFormed(t, nodes...)
 }
 
-// A fourth node is not added, and says why.
+// A fourth node is not added, and reports why.
 func TestDriverLeavesExtraNodesOut(t *testing.T) {
 	configs := testConfigs(t, 3)
 	var nodes []*testNode
@@ -413,7 +413,8 @@ func TestDriverCrashesAtEveryStep(t *testing.T) {
 		steps = []string{"rename", "done"} // the last step with the old content, and the first with the new one
 	}
 	var points []point
-	// The founder promises, founds, has added itself, the last one, and all; another node promises and is admitted.
+	// The bootstrap node saves after it promises, bootstraps, and adds itself, the last node and
+	// all nodes. The other nodes save after they promise and are admitted.
 	for node, saves := range [][]int{{0, 1, 2, 4, 5}, {0, 1}} {
 		for _, save := range saves {
 			for _, step := range steps {
@@ -462,8 +463,8 @@ func crashAt(save int, step string, crashed chan struct{}) func(*testNode, strin
 	}
 }
 
-// The founding node crashes before it bootstraps, and before each node that it adds.
-func TestFounderCrashes(t *testing.T) {
+// The bootstrap node crashes before it bootstraps, and before each node that it adds.
+func TestBootstrapNodeCrashes(t *testing.T) {
 	for _, at := range []string{"bootstrap", "n1", "n2", "n3"} {
 		t.Run(at, func(t *testing.T) {
 			configs := testConfigs(t, 3)
@@ -485,7 +486,7 @@ func TestFounderCrashes(t *testing.T) {
 			}
 			select {
 			case <-crashed:
-			case <-nodes[0].formed: // another node was elected on a busy machine, and has added the third
+			case <-nodes[0].formed: // on a busy host, another leader has added the third
 			}
 			nodes[0].stop()
 			nodes[0] = startNode(t, configs[0], nodeTweaks{})
@@ -494,9 +495,9 @@ func TestFounderCrashes(t *testing.T) {
 	}
 }
 
-// The founding node's log has an uncommitted entry that makes the third node a voter. The next
-// leader's log does not have it. The founding node must add that node again.
-func TestFounderWaitsForCommittedMembers(t *testing.T) {
+// The bootstrap node's log has an uncommitted entry that makes the third node a voter. The next
+// leader's log lacks it, so the bootstrap node must add that node again.
+func TestBootstrapNodeWaitsForCommittedMembers(t *testing.T) {
 	configs := testConfigs(t, 3)
 	var lost atomic.Bool
 	addMember := func(_ *testNode, at member.ServerAddress) error {
@@ -507,7 +508,7 @@ func TestFounderWaitsForCommittedMembers(t *testing.T) {
 	}
 	nodes := []*testNode{
 		startNode(t, configs[0], nodeTweaks{addMember: addMember, member: func(id string) bool { return id == "n3" && lost.Load() }}),
-		startNode(t, configs[1], nodeTweaks{addMember: addMember}), // which may lead by then
+		startNode(t, configs[1], nodeTweaks{addMember: addMember}), // which might lead by then
 		startNode(t, configs[2], nodeTweaks{}),
 	}
 	wantFormed(t, nodes...)
@@ -516,27 +517,27 @@ func TestFounderWaitsForCommittedMembers(t *testing.T) {
 	}
 }
 
-// A node's disk is wiped between its promise and the moment when the founding node adds it. The
-// empty disk is not admitted, and the node says what to do: once it was added as a new node, the
-// founding node is content.
-func TestWipedFoundingNodeIsNotAdmitted(t *testing.T) {
+// A node's disk is wiped after it promises and before the bootstrap node adds it. The empty disk is
+// not admitted, and the status says what to do. Once it is added as a new node, the bootstrap
+// completes.
+func TestWipedInitialMemberIsNotAdmitted(t *testing.T) {
 	configs := testConfigs(t, 3)
 	crashed := make(chan struct{})
 	var once sync.Once
-	founder := startNode(t, configs[0], nodeTweaks{addMember: func(_ *testNode, at member.ServerAddress) error {
+	bootstrapper := startNode(t, configs[0], nodeTweaks{addMember: func(_ *testNode, at member.ServerAddress) error {
 		once.Do(func() { close(crashed) })
 		return errors.New("crash")
 	}})
 	second, third := startNode(t, configs[1], nodeTweaks{}), startNode(t, configs[2], nodeTweaks{})
 	<-crashed
-	founder.stop()
+	bootstrapper.stop()
 	third.stop()
 	if err := os.RemoveAll(configs[2].DataDir); err != nil {
 		t.Fatal(err)
 	}
-	configs[2].Join = nil // only the founding node tells it of the cluster
-	founder, third = startNode(t, configs[0], nodeTweaks{}), startNode(t, configs[2], nodeTweaks{})
-	untilStatus(t, founder, "does not have the data directory that promised")
+	configs[2].Join = nil // it learns of the cluster only from the bootstrap node
+	bootstrapper, third = startNode(t, configs[0], nodeTweaks{}), startNode(t, configs[2], nodeTweaks{})
+	untilStatus(t, bootstrapper, "does not have the data directory that promised")
 	if third.me.ClusterID().Known() {
 		t.Error("admitted in the place of another disk")
 	}
@@ -544,19 +545,20 @@ func TestWipedFoundingNodeIsNotAdmitted(t *testing.T) {
 		t.Error("the second was kept out by the third")
 	}
 	who := member.ServerAddress{Ref: third.me.Record().Ref, Address: third.peers.Address}
-	if r, err := founder.peers.Ask(t.Context(), who.Address, peers.Request{Kind: peers.RequestAdmit, From: founder.peers.SelfReport(), Member: who.Ref}); err != nil || r.Refusal != (peers.Refusal{}) {
+	if r, err := bootstrapper.peers.Ask(t.Context(), who.Address, peers.Request{Kind: peers.RequestAdmit, From: bootstrapper.peers.SelfReport(), Member: who.Ref}); err != nil || r.Refusal != (peers.Refusal{}) {
 		t.Fatal(r.Refusal, err)
 	}
-	clustertest.Until(t, func() bool { return founder.addMember(who) == nil || second.addMember(who) == nil },
-		func() string { return "nobody adds the new disk" })
-	wantFormed(t, founder, second, third)
+	clustertest.Until(t, func() bool { return bootstrapper.addMember(who) == nil || second.addMember(who) == nil },
+		func() string { return "the new disk was not added" })
+	wantFormed(t, bootstrapper, second, third)
 }
 
-// While the founding node is the only voter, a new disk in the place of another founder is no part of a majority before it has a vote.
-func TestReplacedFounderNeedsAVote(t *testing.T) {
+// While the bootstrap node is the only voter, an initial member's replacement does not count toward
+// a quorum until it is promoted.
+func TestReplacedInitialMemberMustBeVoter(t *testing.T) {
 	configs := testConfigs(t, 3)
 	begun := make(chan struct{}, 99)
-	founder := startNode(t, configs[0], nodeTweaks{addMember: func(_ *testNode, at member.ServerAddress) error {
+	bootstrapper := startNode(t, configs[0], nodeTweaks{addMember: func(_ *testNode, at member.ServerAddress) error {
 		if at.ID == "n1" {
 			return nil
 		}
@@ -566,18 +568,18 @@ func TestReplacedFounderNeedsAVote(t *testing.T) {
 	startNode(t, configs[1], nodeTweaks{})
 	startNode(t, configs[2], nodeTweaks{})
 	<-begun
-	lost := founder.me.Record().InitialMembers[2]
+	lost := bootstrapper.me.Record().InitialMembers[2]
 	disk := member.ServerAddress{Ref: member.Ref{ID: lost.ID, Instance: member.Instance{Hi: 1, Lo: 1}}, Address: lost.Address}
-	if err := founder.raft.Load().AddNonvoter(disk.Server(), disk.Raft(), 0, time.Second).Error(); err != nil {
+	if err := bootstrapper.raft.Load().AddNonvoter(disk.Server(), disk.Raft(), 0, time.Second).Error(); err != nil {
 		t.Fatal(err)
 	}
-	if err := founder.driver.AddInitialMember(t.Context(), lost); err == nil || !strings.Contains(err.Error(), "not a voter yet") {
+	if err := bootstrapper.driver.AddInitialMember(t.Context(), lost); err == nil || !strings.Contains(err.Error(), "not a voter yet") {
 		t.Error(err)
 	}
 }
 
-// A founding node that has lost the leadership to the second node asks that one to add the third.
-func TestFounderThatDoesNotLead(t *testing.T) {
+// A bootstrap node that has lost leadership to the second node asks that node to add the third.
+func TestBootstrapNodeThatDoesNotLead(t *testing.T) {
 	configs := testConfigs(t, 3)
 	var nodes []*testNode
 	var asked atomic.Int32
@@ -688,7 +690,7 @@ func TestStatusSaysWhatIsWrong(t *testing.T) {
 		startNode(t, configs[0], nodeTweaks{})
 		untilStatus(t, startNode(t, configs[1], nodeTweaks{}), "different cluster key")
 	})
-	t.Run("nobody there", func(t *testing.T) {
+	t.Run("no listener", func(t *testing.T) {
 		configs := testConfigs(t, 2)
 		untilStatus(t, startNode(t, configs[1], nodeTweaks{}), "found 1 of 2 empty nodes to form a cluster (no response from "+configs[0].Listen+": connect: connection refused)")
 	})
@@ -721,10 +723,10 @@ func TestStatusSaysWhatIsWrong(t *testing.T) {
 	})
 	t.Run("waits to be added", func(t *testing.T) {
 		configs := testConfigs(t, 2)
-		founder := startNode(t, configs[0], nodeTweaks{addMember: func(*testNode, member.ServerAddress) error { return errors.New("not today") }})
+		bootstrapper := startNode(t, configs[0], nodeTweaks{addMember: func(*testNode, member.ServerAddress) error { return errors.New("not today") }})
 		other := startNode(t, configs[1], nodeTweaks{})
-		untilStatus(t, founder, "is adding node n1: not today")
-		untilStatus(t, other, "was admitted to cluster "+founder.me.ClusterID().String()+" and is waiting for that to be committed")
+		untilStatus(t, bootstrapper, "is adding node n1: not today")
+		untilStatus(t, other, "was admitted to cluster "+bootstrapper.me.ClusterID().String()+" and is waiting for that to be committed")
 	})
 }
 
@@ -761,7 +763,7 @@ func TestDriverRefusesStrangers(t *testing.T) {
 		}
 	}
 
-	// A member of the same cluster does not say what to change.
+	// A member of the same cluster sends a change without a step.
 	admitted := stranger.Record()
 	admitted.Cluster = a.me.ClusterID()
 	if err := stranger.Save(admitted); err != nil {
@@ -772,13 +774,14 @@ func TestDriverRefusesStrangers(t *testing.T) {
 		t.Error(r.Refusal, err)
 	}
 
-	// Nor does it count when states are compared, as long as it is no member: it is of the cluster, and no voter.
+	// Nor can it compare states while it is in the cluster but not a member.
 	r, err = p.Ask(t.Context(), a.peers.Address, peers.Request{Kind: peers.RequestCompare, From: p.SelfReport()})
 	if err != nil || !strings.Contains(r.Refusal.Reason, "only with members") {
 		t.Error(r.Refusal, err)
 	}
 
-	// A copy of a member's disk is not where it says that it is. It changes no members.
+	// A copy of a member's disk is not at the address that it announces, so it cannot change the
+	// membership.
 	for _, q := range []peers.Request{
 		{Kind: peers.RequestChange, Step: &planner.Step{Action: planner.Bootstrap, ID: "y", Instance: stranger.Record().Instance, Address: "127.0.0.1:2"}},
 		{Kind: peers.RequestChange, Step: &planner.Step{Action: planner.Remove, ID: "n0"}},
@@ -790,7 +793,7 @@ func TestDriverRefusesStrangers(t *testing.T) {
 		}
 	}
 
-	// A report is invalid, or belongs to another node than the handshake.
+	// A report is invalid, or does not match the handshake.
 	for name, change := range map[string]func(*peers.Report){
 		"id":      func(r *peers.Report) { r.ID = "y" },
 		"disk":    func(r *peers.Report) { r.Instance.Lo++ },
@@ -813,7 +816,8 @@ func TestDriverRefusesStrangers(t *testing.T) {
 	}
 }
 
-// A node of no cluster is asked to change members, by one that is in none either, and by one that is. There is nothing that they have in common.
+// A node without a cluster is asked to change the membership, first by another such node and then
+// by a member of a cluster. It shares a cluster with neither.
 func TestEmptyNodeChangesNoMembers(t *testing.T) {
 	empty := startNode(t, testConfigs(t, 2)[0], nodeTweaks{})
 	stranger, err := datadir.Open(filepath.Join(t.TempDir(), "x"), "x")
@@ -850,9 +854,9 @@ func TestDriverStopsWhenItCannotSave(t *testing.T) {
 	configs := testConfigs(t, 2)
 	full := errors.New("no space left on device")
 	broken := func(*testNode, string) error { return full }
-	founder := startNode(t, configs[0], nodeTweaks{step: broken})
+	bootstrapper := startNode(t, configs[0], nodeTweaks{step: broken})
 	startNode(t, configs[1], nodeTweaks{})
-	wantFailure(t, founder, full.Error())
+	wantFailure(t, bootstrapper, full.Error())
 
 	configs = testConfigs(t, 2)
 	startNode(t, configs[0], nodeTweaks{})

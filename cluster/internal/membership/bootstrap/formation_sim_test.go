@@ -13,9 +13,9 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 )
 
-// simWorld simulates the formation of many nodes with lost, late and repeated messages, network
-// partitions, crashes at every point between a decision and its message, and nodes that know of
-// different others. It uses no network and no real time.
+// simWorld simulates the formation of many nodes with lost, delayed and duplicated messages,
+// partitions, crashes at every point between a decision and its message, and nodes that know
+// different peers. It uses no network and no real time.
 type simWorld struct {
 	rng    *rand.Rand
 	now    time.Duration
@@ -42,7 +42,7 @@ type simMail struct {
 	reply    bool
 }
 
-// A simFault is a mistake that is built into the simulation on purpose.
+// A simFault is a bug that is deliberately built into the simulation.
 type simFault string
 
 const (
@@ -51,7 +51,7 @@ const (
 	repromisesOnSilence  simFault = "a silent proposer is taken for one that abdicated"
 	silenceIsAbdication  simFault = "a report without a promise is taken for an abdication"
 	proposesAgain        simFault = "a node proposes after it has promised to join another"
-	tellsBeforeItIsSaved simFault = "a promise is told before it is on disk"
+	tellsBeforeItIsSaved simFault = "a promise is revealed before it is on disk"
 	mintsAfterAbdicating simFault = "an abdication is forgotten in a crash"
 )
 
@@ -65,8 +65,8 @@ func newSimWorld(seed uint64, nodes, expect int, fault simFault) *simWorld {
 	ids := w.rng.Perm(nodes)
 	for n := range nodes {
 		node := &simNode{number: n, disk: datadir.Record{Ref: member.Ref{ID: fmt.Sprintf("n%d", ids[n]), Instance: member.Instance{Hi: 1, Lo: uint64(n + 1)}}}}
-		// The chain connects all nodes by the addresses that they know. The rest is random, and so
-		// are the nodes that they hear of first.
+		// The chain connects all nodes through the addresses that they know. The rest is random,
+		// including which nodes they discover first.
 		if n > 0 {
 			node.join = append(node.join, simAddress(w.rng.IntN(n)))
 		}
@@ -220,16 +220,16 @@ func (w *simWorld) chaos() {
 		}
 		at := w.rng.IntN(len(w.mail))
 		m := w.mail[at]
-		if w.rng.IntN(8) > 0 { // else the message is repeated later
+		if w.rng.IntN(8) > 0 { // otherwise the message is duplicated later
 			w.mail = slices.Delete(w.mail, at, at+1)
 		}
-		if w.rng.IntN(8) > 0 { // else the message is lost
+		if w.rng.IntN(8) > 0 { // otherwise the message is lost
 			w.deliver(m)
 		}
 	}
 }
 
-// heal starts all nodes and lets all of them reach each other at once.
+// heal starts all nodes and removes all partitions.
 func (w *simWorld) heal() {
 	w.cut = map[[2]int]bool{}
 	w.now += 250 * time.Millisecond
@@ -257,7 +257,7 @@ func (w *simWorld) members() map[member.ClusterID]int {
 	return count
 }
 
-// formed tells whether there is one cluster with as many nodes as expected.
+// formed reports whether there is one cluster with the expected number of nodes.
 func (w *simWorld) formed() bool {
 	members := w.members()
 	for id := range w.minted {

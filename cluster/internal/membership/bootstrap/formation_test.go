@@ -18,14 +18,14 @@ func testRef(id string) member.Ref {
 
 // testReport returns the report of an empty node that expects three nodes.
 func testReport(id, promised string) peers.Report {
-	r := peers.Report{Ref: testRef(id), Boot: member.Instance{Hi: 2, Lo: uint64(id[1])}, Address: testPlace(id), Expect: 3}
+	r := peers.Report{Ref: testRef(id), Boot: member.Instance{Hi: 2, Lo: uint64(id[1])}, Address: testAddress(id), Expect: 3}
 	if promised != "" {
 		r.Promised = testRef(promised)
 	}
 	return r
 }
 
-func testPlace(id string) string { return "10.0.0." + id[1:] + ":7600" }
+func testAddress(id string) string { return "10.0.0." + id[1:] + ":7600" }
 
 func testFormation(id, promised string) *formation {
 	me := datadir.Record{Ref: testRef(id)}
@@ -33,11 +33,11 @@ func testFormation(id, promised string) *formation {
 		me.Promised = testRef(promised)
 	}
 	return newFormation(me, formationOptions{
-		boot: member.Instance{Hi: 2, Lo: uint64(id[1])}, address: testPlace(id), expect: 3, newClusterID: member.ClusterID{1},
+		boot: member.Instance{Hi: 2, Lo: uint64(id[1])}, address: testAddress(id), expect: 3, newClusterID: member.ClusterID{1},
 	})
 }
 
-// Each rule of step: which nodes were heard from, and what follows.
+// Each rule of step: the nodes that were contacted, and the resulting decision.
 func TestFormationStep(t *testing.T) {
 	founded := testReport("n8", "n8")
 	founded.Cluster = member.ClusterID{9}
@@ -63,14 +63,14 @@ func TestFormationStep(t *testing.T) {
 		{"a free lower one goes first", "", []peers.Report{testReport("n2", ""), testReport("n5", "")}, "", nil, nil},
 		{"a lower one that proposes goes first", "", []peers.Report{testReport("n2", "n2"), testReport("n5", "")}, "", nil, nil},
 		{"a lower one that is bound does not", "", []peers.Report{testReport("n2", "n1"), testReport("n5", "")}, "n3", nil, nil},
-		{"F6: nobody proposes beside a cluster", "", []peers.Report{testReport("n4", ""), testReport("n5", ""), founded}, "", nil, nil},
-		{"nobody proposes beside a copy of himself", "", []peers.Report{testReport("n4", ""), testReport("n5", ""), copied}, "", nil, nil},
-		{"a proposer asks all that are not his", "n3", []peers.Report{testReport("n2", ""), testReport("n4", "n3"), testReport("n5", "n4"), other}, "n3", []string{"n2", "n5"}, nil},
+		{"F6: no proposal if a cluster exists", "", []peers.Report{testReport("n4", ""), testReport("n5", ""), founded}, "", nil, nil},
+		{"no proposal if the node has a copy", "", []peers.Report{testReport("n4", ""), testReport("n5", ""), copied}, "", nil, nil},
+		{"a proposer asks all nodes that have not promised to join it", "n3", []peers.Report{testReport("n2", ""), testReport("n4", "n3"), testReport("n5", "n4"), other}, "n3", []string{"n2", "n5"}, nil},
 		{"F3: a proposer abdicates to a lower one", "n3", []peers.Report{testReport("n2", "n2"), testReport("n4", "n3")}, "n2", nil, nil},
 		{"and to no higher one", "n3", []peers.Report{testReport("n4", "n4")}, "n3", []string{"n4"}, nil},
 		{"F5: with three promises it mints, and takes the lowest", "n3", []peers.Report{testReport("n6", "n3"), testReport("n5", "n3"), testReport("n4", "n3"), testReport("n2", "n2")}, "n3", nil, []string{"n3", "n4", "n5"}},
 		{"F6: and not beside a cluster", "n3", []peers.Report{testReport("n4", "n3"), testReport("n5", "n3"), founded}, "n3", nil, nil},
-		{"whoever promised does nothing", "n2", []peers.Report{testReport("n2", "n1"), testReport("n4", ""), testReport("n5", "")}, "n2", nil, nil},
+		{"a node that has promised does nothing", "n2", []peers.Report{testReport("n2", "n1"), testReport("n4", ""), testReport("n5", "")}, "n2", nil, nil},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			f := testFormation("n3", tc.promised)
@@ -83,7 +83,7 @@ func TestFormationStep(t *testing.T) {
 			}
 			var asked, owed []string
 			for _, id := range tc.ask {
-				asked = append(asked, testPlace(id))
+				asked = append(asked, testAddress(id))
 			}
 			for _, p := range next.InitialMembers {
 				owed = append(owed, p.ID)
@@ -99,9 +99,10 @@ func TestFormationStep(t *testing.T) {
 	}
 }
 
-// A node with an empty disk and the id of a member founds no other cluster, also if the member that said so is silent: others that have lost
-// their disks could found it, too.
-func TestTakenIDFoundsNothing(t *testing.T) {
+// A node with an empty disk and a member's ID does not bootstrap another cluster, even if the
+// member that reported the conflict goes silent: other nodes that have lost their disks could join
+// it.
+func TestIDInUsePreventsBootstrap(t *testing.T) {
 	f := testFormation("n3", "")
 	f.observe(0, testReport("n4", ""))
 	f.observe(0, testReport("n5", ""))
@@ -117,7 +118,7 @@ func TestTakenIDFoundsNothing(t *testing.T) {
 	}
 	f.recordIDConflict(testReport("n4", ""), false) // its disk was emptied, too
 	if next, _ := f.step(1); next.Equal(f.self) {
-		t.Error("waits for a cluster that nobody has")
+		t.Error("waits for a cluster that no longer exists")
 	}
 }
 
@@ -226,7 +227,7 @@ func TestFormationWaitingFor(t *testing.T) {
 		}
 	}
 
-	// The proposer is lost for good: the message names it and the remedy.
+	// The proposer is permanently lost. The message names it and the remedy.
 	f := testFormation("n3", "n1")
 	f.started = time.Second
 	for _, id := range []string{"n2", "n4"} {
@@ -241,23 +242,23 @@ func TestFormationWaitingFor(t *testing.T) {
 	}
 }
 
-// Addresses from others are probed, but not without limit and not for ever.
+// Addresses reported by other nodes are probed, but only up to a limit and not forever.
 func TestFormationAddresses(t *testing.T) {
 	f := testFormation("n3", "")
-	f.join = []string{"seed:1", testPlace("n3")}
+	f.join = []string{"seed:1", testAddress("n3")}
 	r := testReport("n4", "")
 	for i := range 2 * hintsMax {
 		r.KnownPeers = append(r.KnownPeers, fmt.Sprintf("hint:%d", i+1))
 	}
 	f.observe(0, r)
-	if got := f.addresses(); len(got) != 2+hintsMax || !slices.Contains(got, "seed:1") || !slices.Contains(got, testPlace("n4")) || slices.Contains(got, testPlace("n3")) {
+	if got := f.addresses(); len(got) != 2+hintsMax || !slices.Contains(got, "seed:1") || !slices.Contains(got, testAddress("n4")) || slices.Contains(got, testAddress("n3")) {
 		t.Errorf("%d: %v", len(got), got)
 	}
-	if got := f.report(0).KnownPeers; !slices.Equal(got, []string{testPlace("n4")}) {
+	if got := f.report(0).KnownPeers; !slices.Equal(got, []string{testAddress("n4")}) {
 		t.Error(got)
 	}
 	f.observe(stuckAfter+1, testReport("n5", ""))
-	if got := f.addresses(); !slices.Equal(got, []string{testPlace("n5"), "seed:1"}) {
+	if got := f.addresses(); !slices.Equal(got, []string{testAddress("n5"), "seed:1"}) {
 		t.Error(got)
 	}
 }

@@ -181,7 +181,7 @@ func FuzzGossipMeta(f *testing.F) {
 	})
 }
 
-// The number of members is limited, and so is the size of their meta data.
+// The number of members is limited, and so is the size of their metadata.
 func TestGossipMembersAreBounded(t *testing.T) {
 	d := delegate{&Gossip{nodes: make(map[string]nodeMeta)}}
 	for i := range gossipMembersMax + 1 {

@@ -2,7 +2,7 @@ package member
 
 import "testing"
 
-// A node that advertised an address of all hosts would be looked for by each of the others at itself.
+// If a node advertised a wildcard address, every other node would dial itself instead.
 func TestDialableAddresses(t *testing.T) {
 	for address, dialable := range map[string]bool{
 		"127.0.0.1:1": true, "node:65535": true, "[::1]:7600": true,

@@ -12,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// cluster parses members: n1* leads, n2 is a voter, n3! is a dead one, n4- has no vote.
+// cluster parses members: n1* leads, n2 is a voter, n3! is a dead voter, n4- is a non-voter.
 func cluster(text string) (all Nodes) {
 	for word := range strings.FieldsSeq(text) {
 		id := strings.TrimRight(word, "*!-")
@@ -90,7 +90,7 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-// n3 is replaced by itself. A copy of its removal that comes late is about the disk that was taken out.
+// n3 is replaced by itself. A delayed duplicate of its removal applies only to the old disk.
 func TestStepIsForOneDisk(t *testing.T) {
 	now := cluster("n1* n2 n3!")
 	steps, err := Plan(now, admin.MemberChange{Action: admin.ReplaceMember, Old: "n3", ID: "n3", Address: "n3:1"})
@@ -103,12 +103,12 @@ func TestStepIsForOneDisk(t *testing.T) {
 	}
 	for _, s := range steps[1:] {
 		if s.Instance != (member.Instance{}) {
-			t.Errorf("%v is for a disk that nobody knows yet", s)
+			t.Errorf("%v is for a disk that is not known yet", s)
 		}
 	}
 }
 
-// n1 has handed over the leadership, as planned, and was elected again before the next step.
+// n1 has transferred leadership as planned, and was reelected before the next step.
 func TestStepThatFindsALeader(t *testing.T) {
 	for _, do := range []Action{Remove, Demote} {
 		if err := (Step{Action: do, ID: "n1"}).Check(cluster("n1* n2 n3")); !errors.Is(err, backend.ErrRefused) {
@@ -117,7 +117,7 @@ func TestStepThatFindsALeader(t *testing.T) {
 	}
 }
 
-// FuzzPlan: whatever is asked, a majority of the voters is alive after each step if it was before.
+// For any change, a majority of the voters is alive after each step if it was before.
 func FuzzPlan(f *testing.F) {
 	f.Add([]byte("\x00\x01\x02"), byte(5), byte(1), byte(3))
 	f.Fuzz(func(t *testing.T, nodes []byte, action, id, old byte) {
@@ -145,9 +145,9 @@ func FuzzPlan(f *testing.F) {
 	})
 }
 
-// Somebody else has added the node at another address since this was planned. Its vote would go to a disk that knows nothing of the
-// votes that it has given.
-func TestJoinTakesNoPlace(t *testing.T) {
+// Another operator has added the node at a different address since this step was planned. Its vote
+// would pass to a disk that has no record of its earlier votes.
+func TestJoinDoesNotReplaceAMember(t *testing.T) {
 	step := Step{Action: Join, ID: "n2", Address: "elsewhere:1"}
 	if now := cluster("n1* n2 n3"); step.Done(now) || !errors.Is(step.Check(now), backend.ErrRefused) {
 		t.Errorf("%v: %v", step, step.Check(now))

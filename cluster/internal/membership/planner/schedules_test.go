@@ -10,7 +10,7 @@ import (
 
 var deeper = flag.Int("deeper", 0, "by how many steps the schedules of TestSchedules are longer")
 
-// elect has a candidate ask for votes in its next term, and some disks answer.
+// elect makes a candidate request votes in its next term, and some disks respond.
 func (r *rules) elect(w *world, candidate int, asked set) (problem string) {
 	c := &w.disks[candidate]
 	if c.length == 0 || !c.last().voters.has(candidate) {
@@ -41,7 +41,8 @@ func (r *rules) elect(w *world, candidate int, asked set) (problem string) {
 	return ""
 }
 
-// replicate has a leader append an entry, unless its configuration is the zero one, and send its log to some disks.
+// replicate makes a leader append an entry, unless its configuration is zero, and send its log to
+// some disks.
 func (r *rules) replicate(w *world, leader int, next entry, to set) (problem string) {
 	l := &w.disks[leader]
 	if next.voters != 0 {
@@ -79,7 +80,7 @@ func (r *rules) replicate(w *world, leader int, next entry, to set) (problem str
 	return ""
 }
 
-// store has a disk take over the first entries of a leader's log.
+// store copies a prefix of a leader's log to a disk.
 func (r *rules) store(l, f *disk, at int, length uint8, stored *set) {
 	if f == l || f.term > l.term || r.answers(l, one(at)) == 0 {
 		return
@@ -94,8 +95,8 @@ func (r *rules) store(l, f *disk, at int, length uint8, stored *set) {
 	*stored |= one(at)
 }
 
-// entries are those that a leader may append: a command, or a change of the members by one. For the latter its configuration must be
-// committed, and an entry of its term.
+// entries returns the entries that a leader can append: a command, or a single-member change. A
+// change requires that the current configuration and an entry of the leader's term are committed.
 func (r *rules) entries(w *world, leader int) []entry {
 	l := &w.disks[leader]
 	now := l.last()
@@ -123,11 +124,12 @@ func (r *rules) entries(w *world, leader int) []entry {
 	return all
 }
 
-// silent tells whether nobody can be elected, although the disks that run are a majority of each configuration that may be in force.
+// silent reports whether no leader can be elected, even though the running disks are a quorum in
+// every configuration that might be in effect.
 func (r *rules) silent(w *world) (problem string) {
 	for runs := w.runs; runs != 0; runs = (runs - 1) & w.runs {
 		if r.sound(w, runs) && !r.electable(w, runs) {
-			return fmt.Sprintf("disks %b are a majority, and elect nobody", runs)
+			return fmt.Sprintf("disks %b are a majority, and elect no leader", runs)
 		}
 	}
 	return ""
@@ -150,7 +152,7 @@ func (r *rules) electable(w *world, runs set) bool {
 			continue
 		}
 		try := *w
-		for d := range disksMax { // it asks again and again: its term will be the greatest
+		for d := range disksMax { // it keeps campaigning, so its term becomes the highest
 			try.disks[c].term = max(try.disks[c].term, w.disks[d].term)
 		}
 		if r.elect(&try, c, runs); try.disks[c].leads {
@@ -176,7 +178,7 @@ func (s step) String() string {
 	return fmt.Sprintf("%s (heard by %b)", text, s.to)
 }
 
-// take takes a step.
+// take applies a step.
 func (r *rules) take(w *world, s step) (problem string) {
 	switch s.does {
 	case "asks for votes":
@@ -190,11 +192,11 @@ func (r *rules) take(w *world, s step) (problem string) {
 	return ""
 }
 
-// steps returns what may happen next.
+// steps returns the possible next steps.
 func (r *rules) steps(w *world) (all []step) {
 	for d := range 2 * r.nodes {
 		if !w.runs.has(d) {
-			all = append(all, step{does: "takes the place of the node's other disk", disk: d})
+			all = append(all, step{does: "replaces the node's other disk", disk: d})
 			continue
 		}
 		others := w.runs &^ one(d)
@@ -213,7 +215,8 @@ func (r *rules) steps(w *world) (all []step) {
 	return all
 }
 
-// search looks at all schedules of at most so many steps. It returns a shortest one with a problem, if there is any.
+// search explores all schedules up to a given length, and returns a shortest one with a problem, if
+// any.
 func (r *rules) search(from *world, depth int) (schedule []string, states int) {
 	type reached struct {
 		from int
@@ -256,8 +259,9 @@ func (r *rules) search(from *world, depth int) (schedule []string, states int) {
 	return nil, len(seen)
 }
 
-// Members are replaced, removed, added, promoted and demoted, and disks that were taken out come back, at any moment. Whatever the order: two
-// leaders never both commit in one term, no committed entry is lost, and a majority that runs on its disks can elect a leader.
+// Members are replaced, removed, added, promoted and demoted, and removed disks return, at any
+// moment. In every order, two leaders never both commit in one term, no committed entry is lost,
+// and a running quorum can elect a leader.
 func TestSchedules(t *testing.T) {
 	for _, c := range []struct{ nodes, depth int }{{3, 4}, {4, 3}, {5, 2}} {
 		for name, from := range map[string]*world{"a new cluster": newWorld(c.nodes), "after a replacement": replacedWorld(c.nodes)} {
@@ -270,7 +274,7 @@ func TestSchedules(t *testing.T) {
 	}
 }
 
-// The check finds what other rules do: those that lockd had, and that of hashicorp/raft.
+// The check finds the bugs in other rules: lockd's earlier ones, and hashicorp/raft's.
 func TestSchedulesFindWrongRules(t *testing.T) {
 	names := func(r *rules, _ *disk, of, from int) bool { return r.ref(of).ID == r.ref(from).ID }
 	for _, c := range []struct {
@@ -287,7 +291,7 @@ func TestSchedulesFindWrongRules(t *testing.T) {
 		}, "without all committed entries"},
 		{"only known voters are heard", replacedWorld(3), func(r *rules) {
 			r.hears = func(voter *disk, candidate int) bool { return voter.length == 0 || voter.last().voters.has(candidate) }
-		}, "elect nobody"},
+		}, "elect no leader"},
 	} {
 		r := thisProgram(3)
 		c.set(r)

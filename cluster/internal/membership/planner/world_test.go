@@ -6,9 +6,10 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 )
 
-// A world is a cluster whose disks are exchanged, as small as it can be: nodes that have several disks each, with logs of few entries. A
-// message is sent to a member, and may be answered by any process that runs, since members move and take over each other's addresses.
-// What a node learns from a snapshot does not matter here: raft's configuration is the last one in the log, however it was restored.
+// A world is a minimal cluster whose disks get swapped: each node has several disks, with short
+// logs. A message to a member can be handled by any running process, since members move and take
+// over each other's addresses. Snapshots do not matter here, because Raft's configuration is the
+// last one in the log, however that was restored.
 
 const (
 	disksMax   = 10 // of all nodes together; two of each
@@ -28,13 +29,13 @@ func (s set) count() (n int) {
 	return n
 }
 
-// An entry of the log has the configuration that holds from it on.
+// An entry is a log entry, with the configuration in effect from there on.
 type entry struct {
 	term, leader uint8
-	voters, rest set // rest are members without a vote
+	voters, rest set // rest are the non-voters
 }
 
-// A disk has what raft keeps.
+// A disk holds Raft's durable state.
 type disk struct {
 	term, vote uint8 // vote is the candidate of this term, plus 1
 	length     uint8
@@ -45,7 +46,7 @@ type disk struct {
 
 func (d *disk) last() entry { return d.log[d.length-1] }
 
-// complete tells whether d's log is at least as complete as another (Raft, 5.4.1).
+// complete reports whether d's log is at least as up to date as another (Raft, 5.4.1).
 func (d *disk) complete(other *disk) bool {
 	if other.length == 0 || d.length == 0 {
 		return other.length == 0
@@ -54,7 +55,7 @@ func (d *disk) complete(other *disk) bool {
 	return a > b || a == b && d.length >= other.length
 }
 
-// A world is comparable, so that no state is looked at twice.
+// A world is comparable, so that no state is visited twice.
 type world struct {
 	disks     [disksMax]disk
 	runs      set // the disk that each node runs on
@@ -97,18 +98,18 @@ func (w *world) key() [2]uint64 {
 	return [2]uint64{maphash.Comparable(seeds[0], *w), maphash.Comparable(seeds[1], *w)}
 }
 
-// Rules are what the check varies: the right ones are those of this program.
+// Rules are what the check varies. The correct ones are lockd's.
 type rules struct {
 	nodes int
-	// counts tells whether an answer from one disk counts as that of a member, for a node with this log.
+	// counts reports whether a node with this log counts a disk's response as a member's.
 	counts func(r *rules, asks *disk, of, from int) bool
-	// hears tells whether a node considers a candidate.
+	// hears reports whether a node considers a candidate.
 	hears func(voter *disk, candidate int) bool
-	// withholds: a member gets the entry by which it loses its vote only when that is committed.
+	// withholds means that a member gets the entry that demotes it only after it is committed.
 	withholds bool
 }
 
-// ref names a disk: disk i and disk i+nodes are of one node.
+// ref names a disk. Disks i and i+nodes belong to the same node.
 func (r *rules) ref(disk int) member.Ref {
 	return member.Ref{ID: string(rune('a' + disk%r.nodes)), Instance: member.Instance{Lo: uint64(disk) + 1}}
 }
@@ -124,7 +125,7 @@ func thisProgram(nodes int) *rules {
 	}
 }
 
-// answers returns the members whose answers a node counts, if the given disks answer.
+// responders returns the members whose responses a node counts if the given disks respond.
 func (r *rules) answers(asks *disk, from set) (of set) {
 	members := asks.last().voters | asks.last().rest
 	for m := range disksMax {

@@ -11,9 +11,9 @@ import (
 	"testing"
 )
 
-// A file is replaced only by one that is on the disk. If the new file accepts writes but cannot be
-// flushed, like /dev/null, that is an error, and the old file stays.
-func TestWriteDurablyFlushes(t *testing.T) {
+// A file is replaced only by a durable one. If the new file accepts writes but fails to fsync, like
+// /dev/null, the write fails and the old file stays.
+func TestWriteDurablySyncsFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "identity.json")
 	if err := writeDurably(path, []byte("old"), nil); err != nil {
 		t.Fatal(err)
@@ -32,9 +32,9 @@ func TestWriteDurablyFlushes(t *testing.T) {
 	}
 }
 
-// The new name is flushed too; otherwise a power cut could bring back the old file. If the
-// directory cannot be flushed, that is an error.
-func TestWriteDurablyFlushesTheName(t *testing.T) {
+// The directory is fsynced too, or a power failure could bring back the old file. If that fails,
+// the write fails.
+func TestWriteDurablySyncsDirectory(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "n1")
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)

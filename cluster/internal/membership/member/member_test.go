@@ -8,7 +8,7 @@ import (
 
 const instance = "00000000000000010000000000000002"
 
-func TestPlace(t *testing.T) {
+func TestServerAddress(t *testing.T) {
 	who := Ref{ID: "n-1.a_b", Instance: Instance{Hi: 1, Lo: 2}}
 	for text, want := range map[string]ServerAddress{
 		"n-1.a_b/" + instance + "@10.0.0.1:7600":            {Ref: who, Address: "10.0.0.1:7600"},
