@@ -177,7 +177,7 @@ func badNodes(t *testing.T) []refusal {
 			dir := t.TempDir()
 			must(t, "touch", filepath.Join(dir, "notes"))
 			return command(singleNode(dir, port)...)(t)
-		}, "exit 1", `it has "notes"`},
+		}, "exit 1", `it contains "notes"`},
 		{"an unknown key", command("serve", "--config", config), "exit 64", `unknown key "listen-on"`},
 		{"an unknown flag", command("serve", "--listen-on", "x"), "exit 64", "unknown flag"},
 	}
