@@ -2,4 +2,5 @@
 
 package fsm
 
-const simulatedLevels = 0 // see level_next.go
+// simulatedLevels is only for tests of upgrades: see level_next.go. Real levels are in level.go.
+const simulatedLevels = 0

@@ -24,9 +24,11 @@
 //
 // # Guarantees
 //
+// These hold for a cluster. The redis and etcd packages list what breaks them there.
+//
 //   - While [Grant.Valid] is true, the service has granted no conflicting lock, unless an operator
 //     forced a release. This holds for any network delay, if clock rates differ by less than 0.1%.
-//   - Each hold has a higher token than every earlier hold. Waiters are served in FIFO order.
+//   - Each holder gets a higher token than every earlier holder. Waiters are served in FIFO order.
 //   - A grant that has ended never becomes valid again.
 //   - A failed or canceled acquire leaves neither a hold nor a position in the queue. If the
 //     service is unreachable, the client withdraws it in the background.
@@ -44,8 +46,8 @@
 //
 // # Errors
 //
-// Test errors with [errors.Is]. [ErrNotAcquired] means that another owner holds the lock.
-// [ErrUnavailable] means that the command had no effect, [ErrUnknown] that it might have had one.
-// [ErrLost] means that a grant ended before it was released. If a call's context has ended, its
-// error also matches the context's error.
+// Test errors with [errors.Is]. [ErrNotAcquired] means that another owner holds the lock, or is
+// ahead in the queue. [ErrUnavailable] means that the command had no effect, [ErrUnknown] that it
+// might have had one. [ErrLost] means that a grant ended before it was released. If a call's
+// context has ended, its error also matches the context's error.
 package lockapi
