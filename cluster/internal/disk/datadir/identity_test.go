@@ -69,8 +69,8 @@ func TestDirectoryWithOtherFilesIsRefused(t *testing.T) {
 		}
 	}
 	for path, text := range map[string]string{
-		at("file"): "is not a directory", at("file", "below"): "not a directory", others: `it has "notes"`,
-		at("foreign"): "damaged", at("locked"): `it has "lock"`, at("lost"): "part of it was lost",
+		at("file"): "is not a directory", at("file", "below"): "not a directory", others: `it contains "notes"`,
+		at("foreign"): "damaged", at("locked"): `it contains "lock"`, at("lost"): "part of it was lost",
 	} {
 		before, _ := os.Lstat(path)
 		_, err := Open(path, "n1")

@@ -28,7 +28,7 @@ func TestPausedProcessIsNotAHungDisk(t *testing.T) {
 		fmt.Println("written", err)
 		return
 	}
-	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^TestStoppedProcessIsNoHangingDisk$")
+	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^TestPausedProcessIsNotAHungDisk$")
 	child.Env = append(os.Environ(), writesPaused+"=1")
 	in, err := child.StdinPipe()
 	if err != nil {

@@ -76,7 +76,7 @@ func (t *Transport) dispatch() {
 // the snapshot on another, the network might deliver the first attempt after entries that this node
 // has since acknowledged, and those would no longer be on a quorum.
 func (t *Transport) install(snapshot *raft.InstallSnapshotRequest, rpc raft.RPC) (waiting []raft.RPC) {
-	answer, installed := rpc.RespChan, make(chan raft.RPCResponse, 1)
+	reply, installed := rpc.RespChan, make(chan raft.RPCResponse, 1)
 	rpc.Reader = timeoutReader{rpc.Reader, t.layer, raft.ServerID(snapshot.ID)}
 	if !t.awaitWritten() {
 		return nil
@@ -92,7 +92,7 @@ func (t *Transport) install(snapshot *raft.InstallSnapshotRequest, rpc raft.RPC)
 	if !t.forward(rpc) {
 		return nil
 	}
-	return t.respondToHeartbeats(snapshot, installed, answer)
+	return t.respondToHeartbeats(snapshot, installed, reply)
 }
 
 // awaitWritten waits until Raft has written the entries that it has accepted, since the snapshot
@@ -108,7 +108,7 @@ func (t *Transport) awaitWritten() bool {
 
 // respondToHeartbeats responds to the leader's heartbeats until its snapshot is installed. It
 // returns the other requests that arrived in the meantime.
-func (t *Transport) respondToHeartbeats(snapshot *raft.InstallSnapshotRequest, installed <-chan raft.RPCResponse, answer chan<- raft.RPCResponse) (waiting []raft.RPC) {
+func (t *Transport) respondToHeartbeats(snapshot *raft.InstallSnapshotRequest, installed <-chan raft.RPCResponse, reply chan<- raft.RPCResponse) (waiting []raft.RPC) {
 	leader := writer{snapshot.Term, snapshot.ID}
 	waiting, t.arrived = t.arrived, nil
 	for {
@@ -118,7 +118,7 @@ func (t *Transport) respondToHeartbeats(snapshot *raft.InstallSnapshotRequest, i
 				waiting = append(waiting, rpc)
 			}
 		case response := <-installed:
-			answer <- response
+			reply <- response
 			return waiting
 		case <-t.layer.ctx.Done():
 			return nil

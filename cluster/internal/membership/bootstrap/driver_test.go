@@ -704,8 +704,8 @@ func TestStatusSaysWhatIsWrong(t *testing.T) {
 		configs := testConfigs(t, 2)
 		configs[1].ID = configs[0].ID
 		n := startNode(t, configs[0], nodeTweaks{})
-		untilStatus(t, startNode(t, configs[1], nodeTweaks{}), "has the id n1 too")
-		untilStatus(t, n, "has the id n1 too")
+		untilStatus(t, startNode(t, configs[1], nodeTweaks{}), "also has the id n1")
+		untilStatus(t, n, "also has the id n1")
 	})
 	t.Run("two others with the same id", func(t *testing.T) {
 		configs := testConfigs(t, 3)

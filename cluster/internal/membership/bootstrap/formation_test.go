@@ -215,7 +215,7 @@ func TestFormationWaitingFor(t *testing.T) {
 		{"promised", "n2", []peers.Report{testReport("n2", "n2"), testReport("n4", "n2")}, "has promised to join n2, which forms the cluster"},
 		{"left out", "n3", []peers.Report{founded}, "n2 is in cluster ab000000000000000000000000000000, and this node waits to be added to it"},
 		{"chosen", "n2", []peers.Report{choosing}, "bootstrapped cluster ab000000000000000000000000000000 and is about to add this node"},
-		{"rival", "", []peers.Report{rival}, "has the id n3 too"},
+		{"rival", "", []peers.Report{rival}, "also has the id n3"},
 		{"copied", "", []peers.Report{copied}, "another process runs on a copy of this data directory, at 10.0.0.3:7600"},
 	} {
 		f := testFormation("n3", tc.promised)

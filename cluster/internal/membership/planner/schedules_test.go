@@ -31,7 +31,7 @@ func (r *rules) elect(w *world, candidate int, asked set) (problem string) {
 			granted |= one(d)
 		}
 	}
-	if !r.answers(c, granted).majority(c.last().voters) {
+	if !r.responders(c, granted).majority(c.last().voters) {
 		return ""
 	}
 	c.leads, c.committed = true, 0
@@ -57,7 +57,7 @@ func (r *rules) replicate(w *world, leader int, next entry, to set) (problem str
 			r.store(l, &w.disks[d], d, l.length, &stored)
 		}
 	}
-	if last.term == l.term && r.answers(l, stored).majority(last.voters) {
+	if last.term == l.term && r.responders(l, stored).majority(last.voters) {
 		for i := range min(w.length, l.length) {
 			if w.committed[i] != l.log[i] {
 				return fmt.Sprintf("disk %d commits another entry %d in term %d", leader, i, l.term)
@@ -82,7 +82,7 @@ func (r *rules) replicate(w *world, leader int, next entry, to set) (problem str
 
 // store copies a prefix of a leader's log to a disk.
 func (r *rules) store(l, f *disk, at int, length uint8, stored *set) {
-	if f == l || f.term > l.term || r.answers(l, one(at)) == 0 {
+	if f == l || f.term > l.term || r.responders(l, one(at)) == 0 {
 		return
 	}
 	if f.term < l.term {

@@ -126,7 +126,7 @@ func thisProgram(nodes int) *rules {
 }
 
 // responders returns the members whose responses a node counts if the given disks respond.
-func (r *rules) answers(asks *disk, from set) (of set) {
+func (r *rules) responders(asks *disk, from set) (of set) {
 	members := asks.last().voters | asks.last().rest
 	for m := range disksMax {
 		for d := range disksMax {
