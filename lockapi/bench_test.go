@@ -9,8 +9,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
-// BenchmarkCycle is an acquire and a release of an uncontended name: the client and the
-// machine, with nothing in between.
+// BenchmarkCycle acquires and releases an uncontended name, with the client calling the state
+// machine directly.
 func BenchmarkCycle(b *testing.B) {
 	for _, kind := range []string{"background", "cancellable"} {
 		b.Run(kind, func(b *testing.B) {

@@ -65,7 +65,7 @@ func TestOpenWithoutRequiredCapability(t *testing.T) {
 	}
 }
 
-// What a backend says about itself is in the log.
+// A backend's caveat is logged.
 func TestCaveatIsLogged(t *testing.T) {
 	var log strings.Builder
 	c, err := lockapi.New(&sessiontest.Limited{Has: lockapi.Capabilities{Caveat: "other hosts do not see it"}}, lockapi.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
@@ -80,7 +80,7 @@ func TestCaveatIsLogged(t *testing.T) {
 	}
 }
 
-// asked counts how often a backend was asked what it guarantees.
+// asked counts calls to Capabilities.
 type asked struct {
 	backend.Backend
 	times atomic.Int32

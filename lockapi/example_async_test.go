@@ -14,8 +14,8 @@ func ExampleMutex_AcquireAsync() {
 
 	pending := client.Mutex("build").AcquireAsync(ctx)
 	defer pending.Cancel() // a no-op once Result has returned the grant
-	place, err := pending.Position(ctx)
-	fmt.Println("place", place, err)
+	position, err := pending.Position(ctx)
+	fmt.Println("position", position, err)
 	_ = held.Release(ctx)
 
 	select {
@@ -29,6 +29,6 @@ func ExampleMutex_AcquireAsync() {
 	case <-ctx.Done(): // or any other event
 	}
 	// Output:
-	// place 1 <nil>
+	// position 1 <nil>
 	// granted build <nil>
 }

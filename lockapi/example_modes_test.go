@@ -28,7 +28,7 @@ func ExampleRWMutex() {
 	// true <nil>
 }
 
-// Jobs share eight graphics cards.
+// Jobs share eight GPUs.
 func ExampleSemaphore() {
 	ctx := context.Background()
 	client := open()

@@ -37,7 +37,7 @@ func ExampleClient_Resume() {
 			for _, grant := range found.Grants {
 				fmt.Println("still held:", grant.Name)
 			}
-			for _, wait := range found.Waits { // or wait.Acquire; otherwise this process could get a lock unawares
+			for _, wait := range found.Waits { // or wait.Acquire; otherwise this process could hold a lock unknowingly
 				if err := wait.Abandon(ctx); err != nil {
 					log.Fatal(err)
 				}

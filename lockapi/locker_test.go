@@ -16,7 +16,7 @@ import (
 // neverLost is for a Locker whose lock must not be lost.
 func (w *world) neverLost(err error) { w.T.Errorf("lost: %v", err) }
 
-// recovered is the error with which f panics; nil if it does not.
+// recovered returns the error that f panics with, or nil.
 func recovered(f func()) (err error) {
 	defer func() { err, _ = recover().(error) }()
 	f()

@@ -128,7 +128,7 @@ func TestSemaphore(t *testing.T) {
 }
 
 // A name is a semaphore or a lock as long as it is in use.
-func TestSemaphoreIsNoLock(t *testing.T) {
+func TestSemaphoreIsNotALock(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.Client(lockapi.Options{})
 		g := w.Take(sessiontest.PermitsOf(c.Semaphore("pool", 8), 1))
@@ -181,7 +181,7 @@ func TestAll(t *testing.T) {
 	})
 }
 
-// tokenOf is the token that the state machine has for what a session holds of a name.
+// tokenOf returns the state machine's token for a session's hold on a name.
 func (w *world) tokenOf(name string, id fsm.SessionID) fsm.Token {
 	for _, h := range w.Show(name).Holders {
 		if h.Session == id {
@@ -220,7 +220,7 @@ func TestAllLeavesNothing(t *testing.T) {
 		w.WantIdle("b")
 		mine := c.All(lockapi.Exclusive("a"), lockapi.Exclusive("b")).WithOwner("me")
 		outer := w.Take(c.Mutex("b").WithOwner("me").Acquire)
-		both := w.Take(mine.Acquire) // b is entered again
+		both := w.Take(mine.Acquire) // reenters b
 		if both.TokenOf("b") != outer.Token || both.TokenOf("a") == outer.Token {
 			t.Errorf("%+v after token %d", both.Held(), outer.Token)
 		}
@@ -230,7 +230,7 @@ func TestAllLeavesNothing(t *testing.T) {
 	})
 }
 
-// The error of one of several names says which, and why.
+// When one of several names conflicts, the error says which and why.
 func TestAllConflict(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.Client(lockapi.Options{})
@@ -283,7 +283,7 @@ func TestBadRequests(t *testing.T) {
 		if n := len(l.Sent()); n != 0 {
 			t.Errorf("%d commands were sent", n)
 		}
-		w.Release(w.Take(c.All(many[:fsm.SpecsMax]...).Acquire)) // as many as there may be
+		w.Release(w.Take(c.All(many[:fsm.SpecsMax]...).Acquire)) // the maximum
 	})
 }
 

@@ -121,9 +121,9 @@ func TestLog(t *testing.T) {
 	}
 }
 
-// The event of a session's end may come before the response to its close: there is no
-// warning, and the session file is removed.
-func TestEndEventBeforeCloseAnswer(t *testing.T) {
+// A session's end event can arrive before the response to its close. No warning is logged, and the
+// session file is removed.
+func TestEndEventBeforeCloseResponse(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "session")
 	var log bytes.Buffer
 	inWorld(t, func(t *testing.T, w *world) {
@@ -132,7 +132,7 @@ func TestEndEventBeforeCloseAnswer(t *testing.T) {
 		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			r, err := pass()
 			if c.Op == fsm.OpClose {
-				<-ctx.Done() // the session's end ends it
+				<-ctx.Done() // canceled when the session ends
 				return fsm.Result{}, sessiontest.ErrLine
 			}
 			return r, err
@@ -187,7 +187,7 @@ func (b *blind) Inspect(ctx context.Context, q backend.Query) (backend.View, err
 	return b.Backend.Inspect(ctx, q)
 }
 
-// ErrorOf has an error forevery status.
+// ErrorOf has an error for every status.
 func TestErrorOf(t *testing.T) {
 	for status := fsm.StatusOK; status <= fsm.StatusLevel; status++ {
 		err := backend.ErrorOf(fsm.Result{Status: status, Limit: fsm.LimitName, Value: 7})

@@ -125,8 +125,8 @@ func TestCancelInEveryState(t *testing.T) {
 	}
 }
 
-// Cancel and the grant come at the same moment. One of Result and Cancel has the grant, and
-// the lock is never left held.
+// Cancel races with the grant. Exactly one of Result and Cancel gets it, and the lock is never
+// leaked.
 func TestCancelRacesWithGrant(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		other, _ := w.Client(lockapi.Options{})
@@ -153,7 +153,7 @@ func TestCancelRacesWithGrant(t *testing.T) {
 	})
 }
 
-// A Cancel that is deferred does not release the grant that Result has returned.
+// A deferred Cancel does not release a grant that Result has returned.
 func TestCancelAfterResult(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.Client(lockapi.Options{})
@@ -169,7 +169,7 @@ func TestCancelAfterResult(t *testing.T) {
 }
 
 // The grant is in flight when the acquire is canceled, and Result is never called.
-func TestCancelBeforeTheAnswer(t *testing.T) {
+func TestCancelBeforeResponse(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
 		w.Release(w.Acquire(c.Mutex("warm")))
@@ -241,7 +241,7 @@ func TestPendingWithoutCertainty(t *testing.T) {
 	}
 }
 
-// The session ends while an acquire waits: it queues again, and Position knows.
+// The session ends while an acquire waits. The acquire requeues, and Position reflects that.
 func TestPendingOutlivesItsSession(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		other, _ := w.Client(lockapi.Options{})

@@ -77,7 +77,7 @@ func TestPositionUnanswered(t *testing.T) {
 		beside.Wait()
 		together := map[fsm.Seq]bool{}
 		for _, s := range l.Sent(fsm.OpAcquire) {
-			if s.At.Before(end) { // then the first give up, and others get their numbers
+			if s.At.Before(end) { // later, the first ones time out and free their sequence numbers
 				together[s.Seq] = true
 			}
 		}

@@ -25,15 +25,15 @@ import (
 
 // TestMain makes the test binary behave as lockd if it is called by that name.
 func TestMain(m *testing.M) {
-	testscript.Main(attendedTests{m}, map[string]func(){"lockd": main, "lockd-guard": main, "lockd-script": main, "again": again})
+	testscript.Main(foregroundTests{m}, map[string]func(){"lockd": main, "lockd-guard": main, "lockd-script": main, "again": again})
 }
 
-// attendedTests run as at a terminal. Under nohup, or in the background of a script, signals
-// are ignored that the tests send to stop lockd, and lockd would ignore them, too. Those
-// that this process catches have the default action in its children.
-type attendedTests struct{ *testing.M }
+// foregroundTests runs the tests as if from a terminal. Under nohup or in a background job, the
+// signals that the tests use to stop lockd are ignored, and lockd would inherit that. Catching them
+// here restores their default action in child processes.
+type foregroundTests struct{ *testing.M }
 
-func (a attendedTests) Run() int {
+func (a foregroundTests) Run() int {
 	for _, s := range []os.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT} {
 		if signal.Ignored(s) {
 			signal.Notify(make(chan os.Signal, 1), s)
@@ -73,7 +73,7 @@ func program(t *testing.T, cmd *exec.Cmd) (*exec.Cmd, *bufio.Scanner) {
 	return cmd, bufio.NewScanner(out)
 }
 
-// awaitLine reads up to the line with a prefix, and returns the rest of that line.
+// awaitLine reads until a line has the prefix, and returns the rest of that line.
 func awaitLine(t *testing.T, lines *bufio.Scanner, prefix string) string {
 	t.Helper()
 	for lines.Scan() {
@@ -85,8 +85,8 @@ func awaitLine(t *testing.T, lines *bufio.Scanner, prefix string) string {
 	return ""
 }
 
-// endProgram stops a program by a signal, and checks that it exits with 0.
-func endProgram(t *testing.T, cmd *exec.Cmd, sig syscall.Signal) {
+// stopProgram stops a program with a signal and checks that it exits with 0.
+func stopProgram(t *testing.T, cmd *exec.Cmd, sig syscall.Signal) {
 	t.Helper()
 	if err := cmd.Process.Signal(sig); err != nil {
 		t.Fatal(err)
@@ -96,7 +96,7 @@ func endProgram(t *testing.T, cmd *exec.Cmd, sig syscall.Signal) {
 	}
 }
 
-// TestScripts runs testdata/*.txtar against one cluster that they share.
+// TestScripts runs testdata/*.txtar against one shared cluster.
 func TestScripts(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	dev, lines := lockd(t, "dev", "--listen", "127.0.0.1:0", "--log-level", "error")
@@ -110,7 +110,7 @@ func TestScripts(t *testing.T) {
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){"code": code, "await": await, "shows": shows},
 	})
 	t.Cleanup(func() {
-		endProgram(t, dev, syscall.SIGINT)
+		stopProgram(t, dev, syscall.SIGINT)
 		left, err := filepath.Glob(filepath.Join(os.Getenv("TMPDIR"), "lockd*")) // the scripts' own files are there, too
 		if err != nil || len(left) > 0 {
 			t.Errorf("dev leaves %v in the temporary directory (%v)", left, err)
@@ -118,8 +118,8 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// code N COMMAND...: the command ends with exit code N. On a busy machine, --wait 0 may get
-// no answer within its second: code retries then.
+// code N COMMAND...: asserts that the command exits with N. On a busy host, --wait 0 might get no
+// response within its one second; code then retries.
 func code(ts *testscript.TestScript, _ bool, args []string) {
 	want, err := strconv.Atoi(args[0])
 	ts.Check(err)
@@ -164,8 +164,8 @@ func shows(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Fatalf("not %d of %s", want, pattern)
 }
 
-// again TEXT COMMAND... is a program that runs the command until it prints the text. On a busy machine, what has little time may end before
-// anything has happened, or before it knows. Every other failure is one.
+// again TEXT COMMAND... is a program that reruns the command until it prints the text. On a busy
+// host, a command with a short timeout can exit before it has a result. Any other failure is fatal.
 func again() {
 	for {
 		out, err := exec.Command(os.Args[2], os.Args[3:]...).CombinedOutput()

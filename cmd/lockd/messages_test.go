@@ -29,16 +29,16 @@ func TestEmptyVariable(t *testing.T) {
 	}
 }
 
-// Whichever flag has a wrong value, the error says which values it accepts, not which function of the Go library
-// rejected it.
-func TestWrongValues(t *testing.T) {
+// The error for an invalid flag value lists the accepted values, not the Go function that rejected
+// it.
+func TestInvalidFlagValues(t *testing.T) {
 	checked := 0
 	walk(newRoot(), func(command *cobra.Command) {
 		command.LocalFlags().VisitAll(func(f *pflag.Flag) {
 			for _, value := range []string{"no value\"", "-99999999999999999999", ""} {
 				err := command.ParseFlags([]string{"--" + f.Name + "=" + value})
 				if err == nil {
-					continue // it is a text
+					continue // a string flag
 				}
 				checked++
 				said := command.FlagErrorFunc()(command, err).Error()
@@ -54,8 +54,9 @@ func TestWrongValues(t *testing.T) {
 	}
 }
 
-// A node speaks the Redis protocol, but the client for Redis needs a Redis server. Who gives it the address of a node is told so.
-func TestNodeIsNoRedis(t *testing.T) {
+// A node speaks the Redis protocol, but the redis:// backend needs a real Redis server. Pointing it
+// at a node returns an error that says so.
+func TestRedisBackendRejectsNode(t *testing.T) {
 	t.Parallel()
 	node, lines := lockd(t, "serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0", "--bootstrap-expect", "1")
 	client, err := lockapi.Open(t.Context(), "redis://"+awaitLine(t, lines, "ready node=a listen="), lockapi.Options{})
@@ -70,12 +71,12 @@ func TestNodeIsNoRedis(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	endProgram(t, node, syscall.SIGTERM)
+	stopProgram(t, node, syscall.SIGTERM)
 }
 
-// Locks that lockd's client makes of etcd's keys would not exclude the other clients of a node. So it gets none there, and its user
-// learns which URL is right.
-func TestNodeIsNoEtcd(t *testing.T) {
+// Locks that the etcd:// backend builds from keys would not exclude a node's other clients. The
+// backend therefore fails against a node, and the error names the right URL.
+func TestEtcdBackendRejectsNode(t *testing.T) {
 	t.Parallel()
 	node, lines := lockd(t, "serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0", "--bootstrap-expect", "1")
 	address := awaitLine(t, lines, "ready node=a listen=")
@@ -89,11 +90,11 @@ func TestNodeIsNoEtcd(t *testing.T) {
 			t.Errorf("%q: %v", prefix, err)
 		}
 	}
-	endProgram(t, node, syscall.SIGTERM)
+	stopProgram(t, node, syscall.SIGTERM)
 }
 
-// The most and longest names fit into the command's environment. If they do not, that is
-// an error before anything is acquired.
+// The maximum number of maximum-length names fits in the command's environment. If it does not, run
+// fails before it acquires anything.
 func TestLargestEnvironment(t *testing.T) {
 	names := func(of string) (names []string) {
 		for i := range fsm.SpecsMax {
@@ -103,7 +104,7 @@ func TestLargestEnvironment(t *testing.T) {
 	}
 	run := func(where string, names []string) (code int, said string) {
 		command := exec.Command("lockd", append(append([]string{"run", "--wait", "1m", where}, names...), "--", "true")...)
-		out, _ := command.CombinedOutput() // its code says it
+		out, _ := command.CombinedOutput() // the exit code is checked instead
 		return command.ProcessState.ExitCode(), string(out)
 	}
 	if code, said := run("--backend=mem://", names("<")); code != 0 {
@@ -115,11 +116,11 @@ func TestLargestEnvironment(t *testing.T) {
 	}
 }
 
-// The last words of a program that nobody listens to do not keep it from ending.
+// A blocked stderr does not prevent the program from exiting.
 func TestStuckStandardError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		nobody, stuck := io.Pipe()
-		defer nobody.Close()
+		unread, stuck := io.Pipe()
+		defer unread.Close()
 		if code := execute([]string{"run"}, io.Discard, stuck); code != cli.ExitUsage {
 			t.Errorf("exit code %d", code)
 		}

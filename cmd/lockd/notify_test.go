@@ -19,8 +19,8 @@ import (
 	"github.com/lockd-io/lockd/cmd/lockd/internal/serve"
 )
 
-// systemd is notified when a node is ready, not earlier, and when it stops; through a path,
-// and through an abstract socket. (Profiles are served, too.)
+// A node notifies systemd once it is ready, not earlier, and when it stops, over both a path and an
+// abstract socket. The test also covers --pprof.
 func TestNotify(t *testing.T) {
 	for _, name := range []string{filepath.Join(t.TempDir(), "notify"), fmt.Sprintf("@lockd-test-%d", os.Getpid())} {
 		conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: name, Net: "unixgram"})
@@ -50,7 +50,7 @@ func TestNotify(t *testing.T) {
 		} else {
 			_ = answer.Body.Close()
 		}
-		endProgram(t, node, syscall.SIGTERM)
+		stopProgram(t, node, syscall.SIGTERM)
 		if state := heard(); state != "STOPPING=1" {
 			t.Errorf("%s hears %q", name, state)
 		}

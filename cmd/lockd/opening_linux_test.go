@@ -14,8 +14,8 @@ import (
 	"github.com/lockd-io/lockd/internal/cli"
 )
 
-// Another process stands still while it opens the directory of the locks. run ends with --wait, and by a signal.
-func TestOpeningStandsStill(t *testing.T) {
+// Another process is paused while it opens the lock directory. run still honors --wait and signals.
+func TestOpenBlockedByPausedProcess(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "locks")
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)

@@ -7,13 +7,13 @@ import (
 	"testing"
 )
 
-// An operator whose command cannot do its work is told what to do next.
-func TestOperatorIsToldWhatToDo(t *testing.T) {
+// When an operator command fails, the error says what to do next.
+func TestOperatorErrorHints(t *testing.T) {
 	data := t.TempDir()
 	_, lines := lockd(t, "serve", "--node-id", "a", "--data-dir", data, "--listen", "127.0.0.1:0", "--bootstrap-expect", "1")
 	endpoint := awaitLine(t, lines, "ready node=a listen=")
 	file := filepath.Join(t.TempDir(), "backup")
-	t.Setenv("LOCKD_DATA_DIR", "elsewhere") // is meant for the node, not for who saves a backup
+	t.Setenv("LOCKD_DATA_DIR", "elsewhere") // applies to the node, not to snapshot save
 	if out, err := exec.Command("lockd", "snapshot", "save", file, "--endpoints", endpoint).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
@@ -21,7 +21,7 @@ func TestOperatorIsToldWhatToDo(t *testing.T) {
 		{"members add b 127.0.0.1:1 --timeout 5s", "nothing was changed"},
 		{"snapshot restore " + file + " --epoch 1", "--epoch must be greater than 1"},
 		{"snapshot restore " + file + " --epoch 3", "--skip-epochs"},
-		{"snapshot restore --no-backup", "give --epoch N"},
+		{"snapshot restore --no-backup", "needs --epoch N"},
 		{"snapshot save --data-dir " + data + " " + file, "its node is running"},
 	} {
 		args := append(strings.Fields(c.command), "--endpoints", endpoint)

@@ -13,8 +13,8 @@ import (
 	"github.com/lockd-io/lockd/internal/cli"
 )
 
-// TestProbe: with the settings of a node, --probe says whether that is ready, also by TLS, and at the address on which it
-// listens, whatever it advertises. It touches no data.
+// Given a node's settings, --probe reports whether the node is ready, with or without TLS. It dials
+// the listen address, not the advertised one, and touches no data.
 func TestProbe(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -33,15 +33,15 @@ func TestProbe(t *testing.T) {
 		if code, said := probe(settings); code != 0 || said != "ready\n" {
 			t.Errorf("%s: %d, %s", name, code, said)
 		}
-		endProgram(t, node, syscall.SIGTERM)
+		stopProgram(t, node, syscall.SIGTERM)
 		if code, said := probe(settings); code != cli.ExitUnavailable {
 			t.Errorf("%s, when the node has stopped: %d, %s", name, code, said)
 		}
 	}
 }
 
-// TestProbeOfANodeThatWaits: it runs, and is not ready.
-func TestProbeOfANodeThatWaits(t *testing.T) {
+// The node is running but not ready.
+func TestProbeNotReady(t *testing.T) {
 	t.Parallel()
 	log, stderr := io.Pipe()
 	lockdTo(t, stderr, "serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0", "--bootstrap-expect", "3", "--log-format", "json")
@@ -58,7 +58,7 @@ func TestProbeOfANodeThatWaits(t *testing.T) {
 	}
 }
 
-// probe runs the program with args, and returns its exit code and what it said.
+// probe runs the program with args and returns its exit code and output.
 func probe(args []string) (code int, said string) {
 	cmd := exec.Command("lockd", args...)
 	out, _ := cmd.CombinedOutput()

@@ -17,7 +17,7 @@ import (
 	"github.com/lockd-io/lockd/internal/cli"
 )
 
-// TestServe: a node serves, stops on a signal, and keeps its state when it is started again.
+// A node serves, stops on a signal, and keeps its state across a restart.
 func TestServe(t *testing.T) {
 	t.Parallel()
 	args := []string{"serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0",
@@ -32,12 +32,12 @@ func TestServe(t *testing.T) {
 			t.Errorf("run: %v\n%s, after token %d", err, out, last)
 		}
 		last = token
-		endProgram(t, node, syscall.SIGTERM)
+		stopProgram(t, node, syscall.SIGTERM)
 	}
 }
 
-// TestServeLog: a healthy node logs no warning from its start to its stop, by either signal;
-// each line names the node; and it accepts HTTP requests for its advertised host name.
+// A healthy node logs no warnings between startup and shutdown by either signal. Every line names
+// the node, and the node accepts HTTP requests for its advertised host name.
 func TestServeLog(t *testing.T) {
 	t.Parallel()
 	key := filepath.Join(t.TempDir(), "key")
@@ -64,9 +64,9 @@ func TestServeLog(t *testing.T) {
 				t.Errorf("as %s: %s", host, answer.Status)
 			}
 		}
-		endProgram(t, node, sig)
+		stopProgram(t, node, sig)
 		text := log.String()
-		if at := strings.Index(text, "the open file limit restricts"); at >= 0 { // it depends on who runs the test
+		if at := strings.Index(text, "the open file limit restricts"); at >= 0 { // depends on the environment
 			begin, end := strings.LastIndex(text[:at], "\n")+1, at+strings.Index(text[at:], "\n")+1
 			text = text[:begin] + text[end:]
 		}
@@ -84,22 +84,22 @@ func TestServeRefusesAnotherID(t *testing.T) {
 		"--log-level", "error", "--node-id"}
 	node, lines := lockd(t, append(args, "a")...)
 	awaitLine(t, lines, "ready ")
-	endProgram(t, node, syscall.SIGTERM)
+	stopProgram(t, node, syscall.SIGTERM)
 	out, err := exec.Command("lockd", append(args, "b")...).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), `"a"`) && !strings.Contains(string(out), " a") {
 		t.Errorf("as b: %v\n%s", err, out)
 	}
 }
 
-// The nodes of a kept cluster know each other by their addresses. With others dev returns
-// an error: it would wait for ever for a leader.
+// The nodes of a persisted cluster identify each other by address. dev rejects different addresses,
+// because it would wait forever for a leader.
 func TestDevRefusesOtherAddresses(t *testing.T) {
 	t.Parallel()
 	args := []string{"dev", "--listen", "127.0.0.1:0", "--dir", t.TempDir(), "--log-level", "error"}
 	dev, lines := lockd(t, args...)
 	first, _, _ := strings.Cut(awaitLine(t, lines, "ready endpoints="), ",")
-	endProgram(t, dev, syscall.SIGINT)
-	taken, err := net.Listen("tcp", first) // so that port 0 is another this time
+	stopProgram(t, dev, syscall.SIGINT)
+	taken, err := net.Listen("tcp", first) // forces port 0 to pick another port
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -112,7 +112,7 @@ func TestDevRefusesOtherAddresses(t *testing.T) {
 	}
 }
 
-// With --redis-password-file, Redis clients have to know the password.
+// With --redis-password-file, Redis clients must authenticate.
 func TestRedisPassword(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "password")
@@ -131,7 +131,7 @@ func TestRedisPassword(t *testing.T) {
 		{"SET a 1 NX", "-NOAUTH"}, {"AUTH wrong", "-WRONGPASS"}, {"AUTH admin tr0ub4dor", "-WRONGPASS"}, {"SET a 1 NX", "-NOAUTH"},
 		{"AUTH tr0ub4dor", "+OK"}, {"SET a 1 NX", "+OK"},
 	} {
-		got, err := "-TRYAGAIN", error(nil) // as a node says that stood still: it takes commands for too old at first
+		got, err := "-TRYAGAIN", error(nil) // after a pause, a node briefly rejects commands as too old
 		for strings.HasPrefix(got, "-TRYAGAIN") {
 			fmt.Fprintf(client, "%s\r\n", c.line)
 			got, err = answers.ReadString('\n')
@@ -140,5 +140,5 @@ func TestRedisPassword(t *testing.T) {
 			t.Errorf("%s: %q, %v; want %s", c.line, got, err, c.want)
 		}
 	}
-	endProgram(t, node, syscall.SIGTERM)
+	stopProgram(t, node, syscall.SIGTERM)
 }

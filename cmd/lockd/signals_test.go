@@ -35,7 +35,7 @@ func TestIgnoredSignalsStayIgnored(t *testing.T) {
 			if err := bench.Wait(); err != nil {
 				t.Errorf("bench, after HUP and INT: %v", err)
 			}
-			endProgram(t, serving, syscall.SIGTERM) // it would be killed if it had handled a signal before
+			stopProgram(t, serving, syscall.SIGTERM) // an earlier handled signal would make this one fatal
 		})
 	}
 }

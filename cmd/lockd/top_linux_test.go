@@ -7,7 +7,8 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/console"
 )
 
-// lockd top on a terminal: it shows a lock that somebody takes meanwhile, opens it, and leaves the terminal as it was.
+// On a terminal, lockd top shows a newly acquired lock, opens its details, and restores the
+// terminal on exit.
 func TestTopOnATerminal(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	dev, lines := lockd(t, "dev", "--listen", "127.0.0.1:0", "--log-level", "error")
@@ -27,11 +28,11 @@ func TestTopOnATerminal(t *testing.T) {
 	c.Type("fg\n")
 	c.Await("WAITING")
 	c.Type("q")
-	c.Await("\x1b[?1049l") // top reads what is typed before
+	c.Await("\x1b[?1049l") // top consumes any input typed before this
 	c.Code(0)
 	if err := holder.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Error(err)
 	}
 	_ = holder.Wait()
-	endProgram(t, dev, syscall.SIGINT)
+	stopProgram(t, dev, syscall.SIGINT)
 }

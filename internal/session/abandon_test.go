@@ -152,13 +152,13 @@ func TestAbandonOvertakesItsAcquire(t *testing.T) {
 				t.Errorf("the late acquire: %+v, %v", r, err)
 			}
 			w.WantIdle("x")
-			w.Release(w.Acquire(c.Mutex("later"))) // moves the mark
+			w.Release(w.Acquire(c.Mutex("later"))) // advances the mark
 		}
 	})
 }
 
-// The grant is in flight as an event when the wait is given up, and the event
-// is acknowledged before the abandon arrives. Its MinHold does not count, since the application never had it.
+// The grant event is in flight when the wait is abandoned, and is acknowledged before the abandon
+// arrives. Its MinHold does not apply, since the application never held the lock.
 func TestGrantThatCrossesItsAbandon(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		other, _ := w.Client(lockapi.Options{})
@@ -331,8 +331,8 @@ func TestReleaseWithoutResponse(t *testing.T) {
 	})
 }
 
-// holdMany acquires many locks, and returns a function that releases them. If acquires wait for a
-// sequence number meanwhile, no further release or withdrawal gets a number before one of them.
+// holdMany acquires many locks and returns a function that releases them. If acquires are waiting
+// for a sequence number by then, one of them goes before any further release or withdrawal.
 func (w *world) holdMany(c *lockapi.Client) (releaseAll func()) {
 	grants := make([]*lockapi.Grant, fsm.WindowSize/8)
 	for i := range grants {
@@ -376,7 +376,7 @@ func TestAbandonBehindAWaitingAcquire(t *testing.T) {
 	})
 }
 
-// Unanswered acquires fill the window, and all are given up: the abandons find no room, and
+// Unanswered acquires fill the window and are all canceled. The abandons find no free slot, and
 // must not wait for each other.
 func TestAbandonWithAFullWindow(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {

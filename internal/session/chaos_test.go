@@ -48,7 +48,7 @@ func (c *chaos) n(n int) int {
 	return c.rng.IntN(n)
 }
 
-// some is a duration up to most, mostly short.
+// some returns a random duration up to most, usually short.
 func (c *chaos) some(most time.Duration) time.Duration {
 	d := time.Duration(c.n(int(most)))
 	for range c.n(4) {
@@ -238,7 +238,7 @@ func (c *chaos) convert(ctx context.Context, g *lockapi.Grant) *lockapi.Grant {
 	return g
 }
 
-// A holding is one name of a grant that a client has got.
+// A holding is one name in a grant that a client has received.
 type holding struct {
 	lockapi.HeldLock
 	grant *lockapi.Grant

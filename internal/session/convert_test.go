@@ -120,8 +120,8 @@ func TestUpgradeInDoubt(t *testing.T) {
 	}
 }
 
-// An upgrade was granted, and an operator has ended it before the response came.
-func TestUpgradeForcedBeforeItsAnswer(t *testing.T) {
+// An upgrade is granted, and an operator revokes it before the response arrives.
+func TestUpgradeForcedBeforeResponse(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
 		a, _ := w.Agent()
@@ -171,7 +171,7 @@ func TestExtendDuringUpgrade(t *testing.T) {
 	})
 }
 
-// A process resumes a session in which an upgrade waits. That is granted just when it is given up.
+// A process resumes a session with a pending upgrade, which is granted just as it is abandoned.
 func TestResumeDuringUpgrade(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		saved := lockapi.Options{SessionFile: filepath.Join(t.TempDir(), "session")}
@@ -202,15 +202,15 @@ func TestResumeDuringUpgrade(t *testing.T) {
 		if err != nil || len(found.Grants) != 1 || len(found.Waits) != 0 {
 			t.Fatalf("%+v, %v", found, err)
 		}
-		time.Sleep(500 * time.Millisecond) // the upgrade is granted by then, and not yet given up
+		time.Sleep(500 * time.Millisecond) // the upgrade is granted by then, but not yet abandoned
 		w.Release(found.Grants[0])
 		time.Sleep(2 * time.Second)
 		w.WantIdle("x")
 	})
 }
 
-// Two readers want to write, and use the same key. The second must not get the grant of the first.
-func TestUpgradeWithKeyOfAnother(t *testing.T) {
+// Two readers upgrade with the same key. The second must not get the first one's grant.
+func TestUpgradeWithDuplicateKey(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a, _ := w.Agent()
 		noSession := agent.Beneficiary{}

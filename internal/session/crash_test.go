@@ -15,14 +15,14 @@ import (
 // receives nothing.
 type mortal struct {
 	backend.Backend
-	crash func() bool // called once a step, until it is true
+	crash func() bool // called at each step until it returns true
 	after bool        // the step is executed, but its response is lost
 
 	mu   sync.Mutex // guards the field below
 	dead bool
 }
 
-// mortal is a client that crashes. bury stops its goroutines.
+// mortal returns a client that crashes. bury stops its goroutines.
 func (w *world) mortal(o lockapi.Options, crash func() bool, after bool) (c *lockapi.Client, bury func()) {
 	w.T.Helper()
 	m := &mortal{Backend: w.Machine.Another(), crash: crash, after: after}

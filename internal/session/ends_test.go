@@ -37,7 +37,7 @@ func TestEarlyLossIsRemembered(t *testing.T) {
 	}
 	for _, c := range []struct {
 		what     string
-		seen     fsm.EventID // all events up to this one have come
+		seen     fsm.EventID // all events up to this one have arrived
 		answered bool        // the acquires that were sent before
 		kept     bool
 	}{

@@ -25,8 +25,8 @@ func forbid(l *sessiontest.Line, only ...fsm.Op) {
 	}, func(fsm.Outcome) bool { return false })
 }
 
-// A new policy does not know a client that holds one lock and waits for another. The client is
-// never notified that its session has expired.
+// A new policy omits a client that holds one lock and waits for another. The client is never
+// notified that its session has expired.
 func TestForbiddenForLong(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		other, _ := w.Client(lockapi.Options{})
@@ -56,7 +56,7 @@ func TestForbiddenForLong(t *testing.T) {
 	})
 }
 
-// A right that comes back within the TTL saves the session.
+// The session survives if the right is restored within the TTL.
 func TestForbiddenForAWhile(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		other, _ := w.Client(lockapi.Options{})
@@ -81,7 +81,8 @@ func TestForbiddenForAWhile(t *testing.T) {
 	})
 }
 
-// There was no leader for longer than the TTL. The first node that answers again has an old policy, which does not know the client.
+// There was no leader for longer than the TTL. The first node to respond has an old policy that
+// omits the client.
 func TestForbiddenAfterAnOutage(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		other, _ := w.Client(lockapi.Options{})
@@ -112,7 +113,8 @@ func TestForbiddenAfterAnOutage(t *testing.T) {
 	})
 }
 
-// An acquire is executed, and its response lost. Then the policy forbids the name, so that it cannot be repeated.
+// An acquire is executed and its response is lost. Then the policy denies the name, so the acquire
+// cannot be retried.
 func TestForbiddenAfterItWasSent(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
@@ -184,7 +186,7 @@ func TestForbiddenPosition(t *testing.T) {
 	})
 }
 
-// A session is opened, and then the policy forbids to attach to it.
+// A session is opened, and then the policy denies attaching to it.
 func TestForbiddenAttach(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
@@ -204,7 +206,7 @@ func (noAttach) Attach(context.Context, backend.Attachment) (<-chan fsm.Outcome,
 	return nil, lockapi.ErrForbidden
 }
 
-// A resume that the policy forbids ends immediately, and can be tried again.
+// A resume that the policy denies fails immediately and can be retried.
 func TestForbiddenResume(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		path := sessionFile(t)

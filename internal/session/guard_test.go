@@ -15,8 +15,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// keyLives is how long a mirror's confirmation lasts in these tests.
-const keyLives = 30 * time.Second
+// keyTTL is how long a mirror's confirmation lasts in these tests.
+const keyTTL = 30 * time.Second
 
 // A mirror confirms the keys of guarded names, as if it had written them to another lock service.
 type mirror struct {
@@ -60,7 +60,7 @@ func (m *mirror) do(c fsm.Command) fsm.Result {
 	return r
 }
 
-// confirmAll confirms the holder of each name, or the first that waits.
+// confirmAll confirms each name's holder or first waiter.
 func (m *mirror) confirmAll() {
 	for _, name := range m.names {
 		l := m.w.Show(name)
@@ -71,7 +71,7 @@ func (m *mirror) confirmAll() {
 			turn = l.Waiters[0].Turn
 		}
 		if turn != 0 {
-			m.confirm(name, turn, keyLives)
+			m.confirm(name, turn, keyTTL)
 		}
 	}
 }
@@ -99,7 +99,7 @@ func TestGuardedGrantIsKept(t *testing.T) {
 		m.off.Store(true)
 		stopped := time.Now()
 		<-g.Context().Done()
-		if held := time.Since(stopped); held >= keyLives || !errors.Is(context.Cause(g.Context()), lockapi.ErrLost) {
+		if held := time.Since(stopped); held >= keyTTL || !errors.Is(context.Cause(g.Context()), lockapi.ErrLost) {
 			t.Errorf("ended after %v: %v", held, context.Cause(g.Context()))
 		}
 		if err := g.Release(w.Ctx); !errors.Is(err, lockapi.ErrLost) {
@@ -134,7 +134,7 @@ func TestClockStopsBeforeGrantArrives(t *testing.T) {
 			got <- err
 		}()
 		time.Sleep(time.Second)
-		if status := m.confirm("x", w.Show("x").Waiters[0].Turn, keyLives); status != fsm.StatusOK {
+		if status := m.confirm("x", w.Show("x").Waiters[0].Turn, keyTTL); status != fsm.StatusOK {
 			t.Fatal(status)
 		}
 		w.Stall(time.Minute)
@@ -158,10 +158,10 @@ func TestClockStopsWhileHeld(t *testing.T) {
 		defer m.stop()
 		c, _ := w.Client(lockapi.Options{TTL: long})
 		// It would end between the acquire of other and the end of the test.
-		plain := w.Take(c.Mutex("plain").WithMaxHold(sessiontest.MarginOf(long) + keyLives + 3*time.Second).Acquire)
+		plain := w.Take(c.Mutex("plain").WithMaxHold(sessiontest.MarginOf(long) + keyTTL + 3*time.Second).Acquire)
 		g := w.Acquire(c.Mutex("x")) // at 3 s, when the mirror first polls
 		m.off.Store(true)
-		w.Stall(keyLives - 5*time.Second)
+		w.Stall(keyTTL - 5*time.Second)
 		time.Sleep(3 * time.Second)
 		w.Release(w.Acquire(c.Mutex("other")))
 		time.Sleep(3 * time.Second)
@@ -177,7 +177,7 @@ func TestClockStopsWhileHeld(t *testing.T) {
 	})
 }
 
-// An acquire that does not want to wait, or not for long, gets the key if it can be set, and otherwise ends.
+// An acquire with a zero or short wait succeeds if the key can be set, and fails otherwise.
 func TestTryGuarded(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		m := w.guard("x")

@@ -104,7 +104,7 @@ func TestLeaseEndsBeforeTheKey(t *testing.T) {
 func TestLeaseForgetsOldSamples(t *testing.T) {
 	const ttl = 10 * time.Second
 	b := localLease{margin: marginOf(ttl)}
-	// The client's clock loses 100 parts in a million on the state machine's.
+	// The client's clock runs 100 ppm slower than machine time.
 	for machine := time.Duration(0); machine < 7*24*time.Hour; machine += ttl / 3 {
 		at := fsm.Instant(machine)
 		b.credit(machine-machine/10_000, at)
@@ -122,7 +122,7 @@ func TestLeaseUsesTheBestSample(t *testing.T) {
 	b.credit(10*time.Second, at)
 	b.renewed(at, 10*time.Second)
 	want := b.sessionUntil()
-	// The end of a long wait was sent long before it was applied. It says less.
+	// An acquire that waited was sent long before its grant was applied, so it is a worse sample.
 	b.credit(10*time.Second, fsm.Instant(60*fsm.Second))
 	if got := b.sessionUntil(); got != want {
 		t.Errorf("a bad pair moved the belief from %v to %v", want, got)
@@ -135,7 +135,7 @@ func TestLeaseUsesTheBestSample(t *testing.T) {
 	}
 }
 
-// A delayed response moves back neither the session's deadline nor the clock offset.
+// A delayed response moves neither the session's deadline nor the clock offset backward.
 func TestLeaseDoesNotMoveBack(t *testing.T) {
 	b := localLease{margin: marginOf(10 * time.Second)}
 	b.credit(5*time.Second, fsm.Instant(5*fsm.Second))
@@ -221,7 +221,7 @@ func TestWindow(t *testing.T) {
 	})
 }
 
-func TestLabelIsCut(t *testing.T) {
+func TestLabelIsTruncated(t *testing.T) {
 	long := make([]byte, 0, 300)
 	for range 100 {
 		long = append(long, "ä\x00"...)

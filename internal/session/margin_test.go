@@ -9,8 +9,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// A resumed session has the TTL that the earlier process has set, and the margin that belongs
-// to that TTL, not to this process's options.
+// A resumed session keeps the earlier process's TTL and the matching margin, regardless of this
+// process's options.
 func TestMarginOfAResumedSession(t *testing.T) {
 	for _, test := range []struct {
 		session, options time.Duration // TTLs

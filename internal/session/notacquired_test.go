@@ -16,7 +16,7 @@ import (
 
 // ErrNotAcquired means that another owner holds the lock, so an application can leave its work to
 // the holder. It must not be returned without a response: there might be no holder.
-func TestNotAcquiredNeedsAnAnswer(t *testing.T) {
+func TestNotAcquiredNeedsResponse(t *testing.T) {
 	for _, test := range []struct {
 		name  string
 		stage func(w *world, c *lockapi.Client, l *sessiontest.Line) (ctx context.Context, name string)
@@ -87,7 +87,7 @@ func fullAndCut(w *world, c *lockapi.Client, l *sessiontest.Line) (context.Conte
 	return w.Timeout(time.Second), "x"
 }
 
-// withdrawnUnanswered answers the abandon only.
+// withdrawnUnanswered responds only to the abandon.
 func withdrawnUnanswered(w *world, c *lockapi.Client, l *sessiontest.Line) (context.Context, string) {
 	w.Release(w.Acquire(c.Mutex("warm")))
 	l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
@@ -99,7 +99,7 @@ func withdrawnUnanswered(w *world, c *lockapi.Client, l *sessiontest.Line) (cont
 	return w.Timeout(time.Second), "x"
 }
 
-// grantedTooLate answers at the moment when the context ends.
+// grantedTooLate responds just as the context ends.
 func grantedTooLate(w *world, c *lockapi.Client, l *sessiontest.Line) (context.Context, string) {
 	w.Release(w.Acquire(c.Mutex("warm")))
 	l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
@@ -112,8 +112,8 @@ func grantedTooLate(w *world, c *lockapi.Client, l *sessiontest.Line) (context.C
 	return w.Timeout(time.Second), "x"
 }
 
-// grantedAndNeverValid answers so late that the session must be renewed first, and does not
-// answer renewals.
+// grantedAndNeverValid responds so late that the session must be renewed first, and ignores
+// renewals.
 func grantedAndNeverValid(w *world, c *lockapi.Client, l *sessiontest.Line) (context.Context, string) {
 	w.Release(w.Acquire(c.Mutex("warm")))
 	l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
@@ -122,7 +122,7 @@ func grantedAndNeverValid(w *world, c *lockapi.Client, l *sessiontest.Line) (con
 		}
 		r, err := pass()
 		if c.Op == fsm.OpAcquire {
-			time.Sleep(believes + ttl/20)
+			time.Sleep(leaseDuration + ttl/20)
 		}
 		return r, err
 	}, nil)

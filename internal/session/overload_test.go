@@ -25,7 +25,7 @@ func TestOverloadErrorKinds(t *testing.T) {
 	}
 }
 
-// The pause is at least RetryAfter, has a random part, and is limited.
+// The backoff is at least RetryAfter, jittered and capped.
 func TestPauseAfter(t *testing.T) {
 	for _, c := range []struct{ asked, least, most time.Duration }{
 		{0, 0, 10 * time.Millisecond},
@@ -47,8 +47,7 @@ func TestPauseAfter(t *testing.T) {
 	}
 }
 
-// The client waits for RetryAfter and repeats the acquire, which then succeeds, and was only
-// executed once.
+// The client retries the acquire after RetryAfter. It succeeds and is executed only once.
 func TestOverloadDelaysRetries(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})

@@ -17,12 +17,12 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// filed are options with a session file.
+// filed returns options with a session file.
 func filed(path string) lockapi.Options { return lockapi.Options{SessionFile: path} }
 
 func sessionFile(t *testing.T) string { return filepath.Join(t.TempDir(), "session") }
 
-// resume is Resume that must succeed.
+// resume calls Resume and fails the test on error.
 func (w *world) resume(c *lockapi.Client) *lockapi.Resumed {
 	w.T.Helper()
 	found, err := c.Resume(w.Ctx)
@@ -93,7 +93,7 @@ func TestResume(t *testing.T) {
 			t.Fatalf("%+v", found.Waits)
 		}
 
-		again := w.Take(c.Mutex("kept").WithOwner("me").Acquire) // the owner is who it was
+		again := w.Take(c.Mutex("kept").WithOwner("me").Acquire) // the owner is unchanged
 		if again.Token != kept.Token || again.Count() != 3 {
 			t.Errorf("%+v", again)
 		}
@@ -193,7 +193,7 @@ func TestCloneIsFenced(t *testing.T) {
 		if g := found.Grants[0]; !g.Valid() || g.Token != kept.Token || len(found.Waits) != 1 {
 			t.Errorf("%+v", found)
 		}
-		// If several processes resume the session, the last one has it.
+		// If several processes resume the session, the last one wins.
 		third, _ := w.Client(filed(path))
 		last := w.resume(third)
 		<-found.Grants[0].Context().Done()
@@ -208,8 +208,8 @@ func TestCloneIsFenced(t *testing.T) {
 	})
 }
 
-// Grants are lost before the session is resumed, and lost or granted while it is, before and
-// after each page is read: what Resume returns is held, and later losses are reported.
+// Grants are lost before the resume, and lost or granted during it, before and after each page is
+// read. Everything that Resume returns is held, and later losses are reported.
 func TestEventsWhileResuming(t *testing.T) {
 	for step := 1; ; step++ {
 		var reached atomic.Bool // set by whichever goroutine of the engine takes that step
@@ -253,7 +253,7 @@ func TestEventsWhileResuming(t *testing.T) {
 				g := w.Take(found.Waits[0].Acquire)
 				held[g.Name] = g
 			}
-			time.Sleep(ttl / 2) // an event that was missed has come again
+			time.Sleep(ttl / 2) // a missed event has been redelivered by now
 			for _, name := range []string{"kept", "wanted"} {
 				if g := held[name]; g == nil || !g.Valid() || w.Show(name).Holders[0].Token != fsm.Token(g.Token) {
 					t.Errorf("step %d: %q: %+v", step, name, held)
@@ -286,7 +286,7 @@ func TestResumeReadsSlowly(t *testing.T) {
 		old, l := w.Client(filed(path))
 		w.Take(old.Mutex("x").Acquire)
 		l.Cut()
-		slow := &slowly{Line: &sessiontest.Line{Backend: w.Machine.Another()}, by: believes + 200*time.Millisecond}
+		slow := &slowly{Line: &sessiontest.Line{Backend: w.Machine.Another()}, by: leaseDuration + 200*time.Millisecond}
 		c, err := lockapi.New(w.Clocked(slow), lockapi.Options{TTL: ttl, Label: "slow", SessionFile: path})
 		if err != nil {
 			t.Fatal(err)
@@ -378,7 +378,7 @@ func TestCrashAtEveryStep(t *testing.T) {
 					return acquired
 				}
 				life()
-				life() // it resumes, and may die as well
+				life() // it resumes, and might crash too
 				ran = ran || n >= step
 				c, _ := w.Client(filed(path))
 				found, err := c.Resume(w.Ctx)
@@ -546,6 +546,6 @@ func TestResumedWaits(t *testing.T) {
 		}
 		w.Release(blocking)
 		w.Release(<-taken)
-		w.wantFile(path, true) // of the session after
+		w.wantFile(path, true) // for the next session
 	})
 }

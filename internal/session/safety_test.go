@@ -14,9 +14,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// believes is how long the local lease lasts after the last acknowledged command was sent, if that
+// leaseDuration is how long the local lease lasts after the last acknowledged command was sent, if that
 // was applied immediately.
-var believes = ttl - ttl/sessiontest.DriftShare - sessiontest.MarginOf(ttl)
+var leaseDuration = ttl - ttl/sessiontest.DriftShare - sessiontest.MarginOf(ttl)
 
 // near reports whether a equals b, allowing for a minute of clock drift.
 func near(a, b time.Duration) bool { return max(a-b, b-a) <= time.Minute/sessiontest.DriftShare }
@@ -44,19 +44,19 @@ func TestLeaseCountsFromFirstAttempt(t *testing.T) {
 			}
 		}, nil)
 		time.Sleep(8500 * time.Millisecond)
-		if got := g.ValidUntil().Sub(first.At); !near(got, believes) {
-			t.Errorf("valid until %v after the first sending, want %v", got, believes)
+		if got := g.ValidUntil().Sub(first.At); !near(got, leaseDuration) {
+			t.Errorf("valid until %v after the first sending, want %v", got, leaseDuration)
 		}
-		time.Sleep(time.Until(first.At.Add(believes + 20*time.Millisecond)))
+		time.Sleep(time.Until(first.At.Add(leaseDuration + 20*time.Millisecond)))
 		if g.Valid() {
 			t.Error("valid for longer than the service may hold it")
 		}
 	})
 }
 
-// A renewal that is not answered within TTL/6 is given to the backend a
-// second time, with its number, while the first hangs.
-func TestRenewalIsSentAgainWithItsNumber(t *testing.T) {
+// A renewal without a response within TTL/6 is resent with the same sequence number while the first
+// attempt hangs.
+func TestRenewalRetryKeepsSeq(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
 		g := w.Acquire(c.Mutex("x"))
@@ -103,14 +103,14 @@ func TestContextOfALateGrant(t *testing.T) {
 				return sessiontest.Hang(ctx)
 			}
 			r, err := pass()
-			time.Sleep(believes - ttl/100)
+			time.Sleep(leaseDuration - ttl/100)
 			return r, err
 		}, nil)
 		sent := time.Now()
 		g := w.Acquire(c.Mutex("x"))
 		<-g.Context().Done()
-		if d := time.Since(sent); !near(d, believes) {
-			t.Errorf("the context ended after %v, not after %v", d, believes)
+		if d := time.Since(sent); !near(d, leaseDuration) {
+			t.Errorf("the context ended after %v, not after %v", d, leaseDuration)
 		}
 	})
 }
@@ -130,8 +130,8 @@ func TestExpiredGrantIsReleasedFirstAndNeverRevived(t *testing.T) {
 		if cause := context.Cause(ctx); !errors.Is(cause, lockapi.ErrLost) {
 			t.Errorf("cause %v", cause)
 		}
-		if d := time.Since(cut); !near(d, believes) {
-			t.Errorf("the context ended after %v, not after %v", d, believes)
+		if d := time.Since(cut); !near(d, leaseDuration) {
+			t.Errorf("the context ended after %v, not after %v", d, leaseDuration)
 		}
 		if g.Valid() || len(w.Show("x").Holders) != 1 {
 			t.Error("the grant must have ended for the client and not for the service")
@@ -140,7 +140,7 @@ func TestExpiredGrantIsReleasedFirstAndNeverRevived(t *testing.T) {
 		synctest.Wait()
 		l.Forget()
 		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-			if c.Op == fsm.OpRelease { // whatever does not wait for it comes first
+			if c.Op == fsm.OpRelease { // anything that does not wait for the release overtakes it
 				time.Sleep(800 * time.Millisecond)
 			}
 			if ctx.Err() != nil {
@@ -186,7 +186,7 @@ func TestValidChecksTheClock(t *testing.T) {
 		if !g.Valid() {
 			t.Fatal("not valid at first")
 		}
-		ahead.Store(int64(believes + 10*time.Millisecond))
+		ahead.Store(int64(leaseDuration + 10*time.Millisecond))
 		if g.Valid() {
 			t.Error("valid after a sleep of nearly a TTL")
 		}
@@ -212,7 +212,7 @@ func TestLateResponseDoesNotReviveGrant(t *testing.T) {
 		g := w.Acquire(c.Mutex("x"))
 		l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			if c.Op == fsm.OpRenew {
-				slept.Store(int64(believes - ttl/5))
+				slept.Store(int64(leaseDuration - ttl/5))
 			}
 			return pass()
 		}, nil)
@@ -233,7 +233,7 @@ func TestAcquireRenewsBeforeItSucceeds(t *testing.T) {
 		late := time.Now().Add(9500 * time.Millisecond)
 		open := late.Add(2 * time.Second)
 		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-			r, err := pass() // the session lives on at the state machine
+			r, err := pass() // the state machine keeps the session open
 			until := late
 			if c.Op == fsm.OpRenew {
 				until = open
@@ -300,7 +300,7 @@ func TestMaxHoldAfterALongWait(t *testing.T) {
 }
 
 // A grant that expired before it arrived is an error, and leaves nothing behind.
-func TestMaxHoldPassedBeforeTheAnswer(t *testing.T) {
+func TestMaxHoldExpiresBeforeResponse(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
 		w.Release(w.Acquire(c.Mutex("warm")))
@@ -334,7 +334,7 @@ func TestExtend(t *testing.T) {
 		if !g.Valid() {
 			t.Error("lost although it was extended")
 		}
-		// An answer that ctx does not wait for counts all the same.
+		// A response takes effect even if it arrives after ctx has ended.
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()
 		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
@@ -418,10 +418,10 @@ func TestRenewalLoopChecksTheClock(t *testing.T) {
 		}
 		w.Clients, w.Lines = append(w.Clients, c), append(w.Lines, l)
 		ended := w.Acquire(c.Mutex("x")).Context()
-		for n := len(l.Executed(fsm.OpRenew)); len(l.Executed(fsm.OpRenew)) == n; { // the next is far
+		for n := len(l.Executed(fsm.OpRenew)); len(l.Executed(fsm.OpRenew)) == n; { // so that the next renewal is far off
 			time.Sleep(10 * time.Millisecond)
 		}
-		slept.Store(int64(believes + 10*time.Millisecond))
+		slept.Store(int64(leaseDuration + 10*time.Millisecond))
 		time.Sleep(ttl/6 + 20*time.Millisecond)
 		if ended.Err() == nil {
 			t.Error("the clock was not checked")

@@ -8,8 +8,8 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// Several processes start with the same file immediately: one of them gets it, and the others get
-// errors. None overwrites the file of another, or two would use each other's sessions.
+// Several processes start concurrently with the same file: one gets it, and the rest fail. None
+// overwrites another's file, or they would use each other's sessions.
 func TestConcurrentSessionFileWriters(t *testing.T) {
 	for range 20 {
 		path := filepath.Join(t.TempDir(), "session")

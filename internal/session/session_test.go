@@ -111,8 +111,7 @@ func TestSessionEnds(t *testing.T) {
 	})
 }
 
-// The response that grants is lost, and the session with it, before Acquire
-// could return.
+// The response with the grant is lost, and so is the session, before Acquire returns.
 func TestSessionEndsUnderAnUnansweredAcquire(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
@@ -138,8 +137,7 @@ func TestSessionEndsUnderAnUnansweredAcquire(t *testing.T) {
 	})
 }
 
-// A loss comes as an event, perhaps more than once; it counts once, and is
-// acknowledged.
+// A loss event can arrive more than once. It is handled once and acknowledged.
 func TestLossIsHandledOnce(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
@@ -189,7 +187,7 @@ func TestLossIsHandledOnce(t *testing.T) {
 	})
 }
 
-// grantOf is the state machine's number of a grant.
+// grantOf returns the state machine's ID for a grant.
 func grantOf(l *sessiontest.Line, g *lockapi.Grant) fsm.GrantID {
 	for _, s := range l.Executed(fsm.OpAcquire) {
 		if s.Result.Token == fsm.Token(g.Token) {
@@ -199,7 +197,7 @@ func grantOf(l *sessiontest.Line, g *lockapi.Grant) fsm.GrantID {
 	return 0
 }
 
-// The loss overtakes the response that grants.
+// The loss event overtakes the response with the grant.
 func TestLossBeforeItsGrant(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
@@ -222,8 +220,8 @@ func TestLossBeforeItsGrant(t *testing.T) {
 	})
 }
 
-// The end of a wait is dropped on the way: the next renewal brings it.
-func TestDroppedEventComesAgain(t *testing.T) {
+// The event that ends a wait is dropped, and the next renewal redelivers it.
+func TestDroppedEventIsRedelivered(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		other, _ := w.Client(lockapi.Options{})
 		held := w.Acquire(other.Mutex("x"))
@@ -238,9 +236,9 @@ func TestDroppedEventComesAgain(t *testing.T) {
 	})
 }
 
-// Many waits end immediately, and the backend has room for few events: the client
-// asks for the others as soon as it sees that, not with the renewal to come.
-func TestEventsThatFindNoRoom(t *testing.T) {
+// Many waits end together, and the backend can buffer only a few events. The client requests the
+// rest as soon as it notices, without waiting for the next renewal.
+func TestEventOverflow(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		const n = 100
 		other, _ := w.Client(lockapi.Options{})
@@ -273,7 +271,7 @@ func TestEventsThatFindNoRoom(t *testing.T) {
 	})
 }
 
-// narrow gives events in bursts to a channel with room for few.
+// narrow delivers events in bursts to a small channel.
 type narrow struct {
 	backend.Backend
 	dropped atomic.Int32
@@ -299,7 +297,7 @@ func (b *narrow) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.O
 			case <-time.After(time.Millisecond):
 			}
 			for _, o := range burst {
-				if len(out) < 3 { // the last place is for the end
+				if len(out) < 3 { // the last slot is reserved for the end event
 					out <- o
 				} else {
 					b.dropped.Add(1)
@@ -311,8 +309,8 @@ func (b *narrow) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.O
 	return out, nil
 }
 
-// The response "queued" is lost, and the grant comes before it is asked for again.
-func TestGrantBeforeTheAnswer(t *testing.T) {
+// The "queued" response is lost, and the grant arrives before the retry.
+func TestGrantBeforeResponse(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		other, _ := w.Client(lockapi.Options{})
 		held := w.Acquire(other.Mutex("x"))
@@ -336,7 +334,7 @@ func TestGrantBeforeTheAnswer(t *testing.T) {
 	})
 }
 
-// The stream of events breaks: the client attaches again and misses nothing.
+// The event stream breaks. The client reattaches and misses nothing.
 func TestStreamBreaks(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		other, _ := w.Client(lockapi.Options{})
@@ -391,7 +389,7 @@ func TestCloseEndsEverything(t *testing.T) {
 	})
 }
 
-// Close is deferred with a context that a signal has ended. It is sent nevertheless.
+// A deferred Close runs with a context that a signal has canceled. The close is still sent.
 func TestCloseWithEndedContext(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.Client(lockapi.Options{})
@@ -427,7 +425,7 @@ func TestCloseWithoutResponse(t *testing.T) {
 	})
 }
 
-// Close ends by itself if the service is gone, even with a context that never does.
+// Close times out if the service is unreachable, even if its context never ends.
 func TestCloseWithoutDeadline(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{TTL: 10 * time.Second})
@@ -452,7 +450,7 @@ func TestCloseBeforeAnything(t *testing.T) {
 		if err := c.Close(t.Context()); err != nil || len(l.Sent()) != 0 {
 			t.Errorf("%v", err)
 		}
-		// And while it opens.
+		// Close while the session is being opened.
 		c, l = w.Client(lockapi.Options{})
 		l.Cut()
 		failed := make(chan error)
@@ -470,7 +468,7 @@ func TestCloseBeforeAnything(t *testing.T) {
 	})
 }
 
-// A backend that was closed under the client is no reason to hang.
+// The client does not hang if its backend is closed underneath it.
 func TestBackendCloses(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
@@ -509,8 +507,7 @@ func TestFenced(t *testing.T) {
 	})
 }
 
-// The engine calls the backend and the logger without its locks: both may call
-// the engine back.
+// The engine holds no locks when it calls the backend or the logger, so both may call back into it.
 func TestNoLockIsHeldOutside(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		var held atomic.Pointer[lockapi.Grant] // the engine's goroutines log before there is one

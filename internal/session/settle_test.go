@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/transport/agent"
 )
 
-// The number of a command that was not sent is settled: of an acquire, of an extension.
+// The sequence number of an unsent acquire or extension is settled.
 func TestNeverSentIsSettled(t *testing.T) {
 	down := func(context.Context, fsm.Command, sessiontest.Pass) (fsm.Result, error) {
 		return fsm.Result{}, lockapi.ErrUnavailable
@@ -65,8 +65,8 @@ func TestNeverSentIsSettled(t *testing.T) {
 	})
 }
 
-// Many commands wait for a number, and their contexts end when there is room: numbers that are
-// not used are settled.
+// Many commands wait for a sequence number, and their contexts end just as slots become free. The
+// unused numbers are settled.
 func TestNumberThatCameTooLate(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
@@ -134,7 +134,7 @@ func TestAbandonedNumberStays(t *testing.T) {
 		if v := w.Show("x"); len(v.Holders) != 1 {
 			t.Fatalf("it was to be granted: %+v", v)
 		}
-		for range 3 { // the mark moves as far as it may
+		for range 3 { // the mark advances as far as it can
 			w.Gets(a, sessiontest.Request(agent.Beneficiary{}, "warm", 0), fsm.StatusBusy)
 		}
 		close(open)
@@ -142,7 +142,7 @@ func TestAbandonedNumberStays(t *testing.T) {
 	})
 }
 
-// A grant for which the client knows no acquire is released.
+// A grant that matches no known acquire is released.
 func TestUnwantedGrantIsReleased(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
@@ -204,8 +204,8 @@ func TestGrantWhileClosing(t *testing.T) {
 	})
 }
 
-// Another process has resumed the session. Its grants do not belong to this one, even if
-// they have the number of a wait here.
+// Another process has resumed the session. Its grants do not belong to this process, even if their
+// IDs match a wait here.
 func TestEventOfAnotherIncarnation(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		other, _ := w.Client(lockapi.Options{})

@@ -14,7 +14,7 @@ import (
 
 // A value whose outcome is unknown cannot overwrite a later one, which waits until the first is no
 // longer in flight.
-func TestValuesDoNotComeBack(t *testing.T) {
+func TestStaleStoreCannotOverwrite(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
 		g := w.Acquire(c.Mutex("x"))
@@ -88,7 +88,8 @@ func TestStoreOfALostGrant(t *testing.T) {
 	})
 }
 
-// The response to a value is lost, and then the session of the agent that has stored it. It is not stored again: there may be another one by then.
+// The response to a store is lost, and then so is the agent's session. The store is not retried,
+// because it could overwrite a newer value.
 func TestAgentStoresAtMostOnce(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a, l := w.Agent()

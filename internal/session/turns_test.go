@@ -8,9 +8,9 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// A session through which a node serves all of its Redis, etcd and HTTP clients gives its numbers to their
-// identities in turn. One that sends thousands of commands delays neither the acquire nor the release of
-// another one by more than a few.
+// A node serves all Redis, etcd and HTTP clients through one session, which allocates sequence
+// numbers to their identities round-robin. An identity that sends thousands of commands delays
+// another's acquire or release by only a few commands.
 func TestIdentitiesTakeTurns(t *testing.T) {
 	for _, flood := range []Priority{Ordinary, Urgent} {
 		for _, modest := range []Priority{Ordinary, Urgent} {

@@ -12,9 +12,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// One node receives an acquire and then fails. The others refuse it, and have certainly done
-// nothing. The first may have executed it, so the error is ErrUnknown, and the acquire is
-// withdrawn in the end.
+// One node receives an acquire and then fails. The other nodes reject it without effect. The first
+// might have executed it, so the error is ErrUnknown, and the acquire is eventually withdrawn.
 func TestRejectionAfterUnknownOutcome(t *testing.T) {
 	for name, refusal := range map[string]error{
 		"unavailable": lockapi.ErrUnavailable,

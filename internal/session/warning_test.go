@@ -16,7 +16,7 @@ import (
 type warned struct {
 	lockapi.Warning
 	at    time.Time
-	valid int // grants that were valid when it came
+	valid int // grants that were valid at the time
 }
 
 // warning returns a client that warns, and its warnings.
@@ -46,7 +46,7 @@ func (w *world) quiet(heard <-chan warned) {
 	}
 }
 
-func (w *world) hears(heard <-chan warned, kind lockapi.WarningKind, grants, valid int) warned {
+func (w *world) awaitWarning(heard <-chan warned, kind lockapi.WarningKind, grants, valid int) warned {
 	w.T.Helper()
 	select {
 	case said := <-heard:
@@ -60,8 +60,8 @@ func (w *world) hears(heard <-chan warned, kind lockapi.WarningKind, grants, val
 	}
 }
 
-// The service does not respond: a warning comes WarnBefore before the loss, and then a
-// second one: the service answers again, or everything is lost.
+// The service does not respond. One warning comes WarnBefore ahead of the loss, and a second when
+// the service recovers or everything is lost.
 func TestWarning(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		const before = 4 * time.Second
@@ -71,22 +71,22 @@ func TestWarning(t *testing.T) {
 		w.quiet(heard) // all is well
 		for range 5 {  // renewal times include jitter
 			l.Cut()
-			said := w.hears(heard, lockapi.WarnEndangered, 2, 2)
+			said := w.awaitWarning(heard, lockapi.WarnEndangered, 2, 2)
 			if left := g.ValidUntil().Sub(said.at); !near(left, before) || !near(said.Until.Sub(said.at), before) {
 				t.Errorf("warned %v before the end, and said %v", left, said.Until.Sub(said.at))
 			}
 			time.Sleep(before / 2)
 			w.quiet(heard) // once is enough
 			l.Heal()
-			w.hears(heard, lockapi.WarnAverted, 2, 2)
+			w.awaitWarning(heard, lockapi.WarnAverted, 2, 2)
 			time.Sleep(ttl)
 		}
 		time.Sleep(time.Minute)
 		w.quiet(heard)
 
 		l.Cut()
-		w.hears(heard, lockapi.WarnEndangered, 2, 2)
-		lost := w.hears(heard, lockapi.WarnLost, 2, 0)
+		w.awaitWarning(heard, lockapi.WarnEndangered, 2, 2)
+		lost := w.awaitWarning(heard, lockapi.WarnLost, 2, 0)
 		if !errors.Is(lost.Cause, lockapi.ErrLost) || context.Cause(g.Context()) != lost.Cause {
 			t.Errorf("cause %v, of the grant %v", lost.Cause, context.Cause(g.Context()))
 		}
@@ -107,30 +107,30 @@ func TestWarningEnds(t *testing.T) {
 		l.Heal()
 		g := w.Take(c.Mutex("x").Acquire)
 		l.Cut()
-		said := w.hears(heard, lockapi.WarnEndangered, 1, 1)
+		said := w.awaitWarning(heard, lockapi.WarnEndangered, 1, 1)
 		if left := said.Until.Sub(said.at); !near(left, (ttl-sessiontest.MarginOf(ttl))/3) {
 			t.Errorf("warned %v before the end", left)
 		}
 		ended, cancel := context.WithCancel(w.Ctx)
 		cancel()
 		_ = g.Release(ended)
-		w.hears(heard, lockapi.WarnAverted, 0, 0)
+		w.awaitWarning(heard, lockapi.WarnAverted, 0, 0)
 		l.Heal()
 
 		g = w.Take(c.Mutex("x").Acquire)
 		l.Cut()
-		w.hears(heard, lockapi.WarnEndangered, 1, 1)
+		w.awaitWarning(heard, lockapi.WarnEndangered, 1, 1)
 		l.Behave(func(context.Context, fsm.Command, sessiontest.Pass) (fsm.Result, error) {
 			return fsm.Result{Status: fsm.StatusSessionGone}, nil
 		}, nil)
-		if lost := w.hears(heard, lockapi.WarnLost, 1, 0); !errors.Is(lost.Cause, lockapi.ErrSessionGone) {
+		if lost := w.awaitWarning(heard, lockapi.WarnLost, 1, 0); !errors.Is(lost.Cause, lockapi.ErrSessionGone) {
 			t.Errorf("cause %v", lost.Cause)
 		}
 		l.Heal()
 		w.Release(w.Take(c.Mutex("y").Acquire))
 		w.Take(c.Mutex("y").Acquire)
 		l.Cut()
-		w.hears(heard, lockapi.WarnEndangered, 1, 1)
+		w.awaitWarning(heard, lockapi.WarnEndangered, 1, 1)
 		l.Heal()
 		if err := c.Close(w.Ctx); err != nil {
 			t.Fatal(err)
@@ -148,7 +148,7 @@ func TestWarningEnds(t *testing.T) {
 	})
 }
 
-// The function may do anything: release, acquire, and close the client.
+// The callback may release, acquire, and close the client.
 func TestWarningCallback(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		var c *lockapi.Client

@@ -293,7 +293,7 @@ func TestSetUIDExclusion(t *testing.T) {
 		defer unix.Kill(-command, unix.SIGKILL)
 		next := r.startNext()
 		holder.signal([]syscall.Signal{unix.SIGTERM, unix.SIGINT, unix.SIGQUIT}[r.n/2%3])
-		r.await("it reports that", func() bool { return strings.Contains(holder.log.String(), "does not reach the command") })
+		r.await("it reports that", func() bool { return strings.Contains(holder.log.String(), "cannot be delivered to the command") })
 		r.await("a TTL passes", elapsed(shortTTL))
 		if s := r.c.show(r.name()); len(s.Holders) != 1 || len(s.Waiters) != 1 || !holder.running() {
 			r.Errorf("the command runs, %+v", s)

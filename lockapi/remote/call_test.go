@@ -67,8 +67,8 @@ func TestAttachAfterRefusal(t *testing.T) {
 	}
 }
 
-// If a node does not let clients open sessions, that does not say whether an earlier node has
-// executed the open.
+// A node that does not support opening sessions says nothing about whether an earlier node executed
+// the open.
 func TestUnsupportedAfterUnknown(t *testing.T) {
 	for _, unknown := range []bool{false, true} {
 		b, l := idleBackend()
@@ -86,7 +86,7 @@ func TestUnsupportedAfterUnknown(t *testing.T) {
 	}
 }
 
-// A command that is repeated within urgentWithin is urgent.
+// A command that is retried within urgentWithin is urgent.
 func TestEarlyRetryIsUrgent(t *testing.T) {
 	for _, soon := range []bool{true, false} {
 		b, l := idleBackend()

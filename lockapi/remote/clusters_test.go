@@ -34,8 +34,8 @@ func openCommand(n uint64) fsm.Command {
 	return fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 7, Lo: n}, Secret: fsm.Secret{byte(n), 9}, TTL: fsm.Hour}
 }
 
-// A client whose endpoints belong to two clusters opens no session and reads nothing, whichever
-// answers first, and the error has both ids. It works when both have the same id.
+// If a client's endpoints belong to two clusters, opens and reads fail with both cluster IDs in the
+// error, whichever responds first. They succeed when the IDs match.
 func TestEndpointsOfTwoClusters(t *testing.T) {
 	t.Parallel()
 	for range 20 {
@@ -77,8 +77,8 @@ func TestEndpointsOfTwoClusters(t *testing.T) {
 	}
 }
 
-// An endpoint answers only after a session is open, and belongs to another cluster. Then no
-// more sessions are opened, and the open one continues.
+// An endpoint from another cluster responds only after a session is open. That session continues,
+// but no new ones are opened.
 func TestLateEndpointOfAnotherCluster(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
@@ -134,9 +134,8 @@ func TestEndpointLeavesItsCluster(t *testing.T) {
 	}
 }
 
-// An endpoint belongs to no cluster yet, and may form another than the client's. While the
-// client's cluster cannot be reached, no command is sent there: that node could execute it
-// later.
+// An endpoint has no cluster yet and might form a different one. While the client's cluster is
+// unreachable, no command is sent there, because that node could execute it later.
 func TestNodeThatFormsAnotherCluster(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)

@@ -48,8 +48,8 @@ func TestTimeoutAfterSlowResponse(t *testing.T) {
 	}
 }
 
-// A node answers, but has lost the leader, so it gets no events. A client that waits for events
-// connects to another node.
+// A node responds but has lost the leader, so it gets no events. A client that is waiting for
+// events connects to another node.
 func TestNodeWithoutLeaderIsReplaced(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)

@@ -27,7 +27,7 @@ type policyFile struct {
 	only  string // the prefix of the names that the identity may use
 }
 
-// setPolicy restarts all nodes with a policy in which these tokens are those of one identity.
+// setPolicy restarts all nodes with a policy that assigns these tokens to one identity.
 func (w *world) setPolicy(tokens ...string) *policyFile {
 	w.t.Helper()
 	p := &policyFile{t: w.t, path: filepath.Join(w.t.TempDir(), "policy.yaml")}
@@ -74,8 +74,8 @@ func replaceFile(t *testing.T, path, text string) {
 	}
 }
 
-// TestTokenIsReplaced: an operator replaces the token of a client that is connected, in the order of the documentation. The client sees no refusal,
-// whatever it asks for first, and keeps its session.
+// An operator rotates a connected client's token in the documented order. The client sees no
+// denial, whichever request it sends first, and keeps its session.
 func TestTokenIsReplaced(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)
@@ -95,7 +95,7 @@ func TestTokenIsReplaced(t *testing.T) {
 	}
 	for i, first := range []func(){
 		renew,
-		func() { // the session is not attached on the present link
+		func() { // the session is not attached on the current link
 			if r := idle.do(idle.acquire("x")); r.Status != fsm.StatusOK {
 				t.Errorf("acquire: %+v", r)
 			}
@@ -116,7 +116,7 @@ func TestTokenIsReplaced(t *testing.T) {
 		renew()
 	}
 
-	// A refusal that is not due to an old token is a response.
+	// A denial that is not caused by an old token is returned to the caller.
 	policy.change("other", "t3", "other")
 	for _, text := range []string{"t3\n", "two words\n"} {
 		replaceFile(t, file, text)
@@ -199,8 +199,8 @@ func TestNoLinkWithNewToken(t *testing.T) {
 	}
 }
 
-// TestForbiddenAfterItWasSent: a node executes a command, and does not respond. When the client connects again, there is a policy that does not know
-// it. So it cannot learn whether the command has taken effect.
+// A node executes a command but does not respond. When the client reconnects, a new policy denies
+// it, so it cannot learn whether the command took effect.
 func TestForbiddenAfterItWasSent(t *testing.T) {
 	w := newWorld(t, 1)
 	b := w.open(Options{}, 0)
@@ -220,7 +220,7 @@ func TestForbiddenAfterItWasSent(t *testing.T) {
 	}
 }
 
-// TestCertificateIsReplaced: a client is known by its certificate, too.
+// A client can also be identified by its certificate.
 func TestCertificateIsReplaced(t *testing.T) {
 	t.Parallel()
 	authority, err := certs.NewCA(certs.Days(2))
@@ -260,7 +260,7 @@ func TestCertificateIsReplaced(t *testing.T) {
 	until(t, "the certificate is replaced", func() bool { return b.isReplaced(shown) })
 }
 
-// TestFirstPolicyForbidsAClient: the nodes restart with a policy that does not know a client, which holds a lock and waits for another.
+// The nodes restart with a policy that omits a client that holds one lock and waits for another.
 func TestFirstPolicyForbidsAClient(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)

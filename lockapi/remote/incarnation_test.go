@@ -85,8 +85,7 @@ func TestLateResponseKeepsIncarnation(t *testing.T) {
 	}
 }
 
-// If a node answers that it does not know whether a command has taken effect, a caller that
-// gives up gets ErrUnknown.
+// If a node responds that a command's outcome is unknown, a caller that gives up gets ErrUnknown.
 func TestUnknownRefusal(t *testing.T) {
 	for refusal, unknown := range map[lockdv1.Refusal]bool{
 		lockdv1.Refusal_REFUSAL_UNKNOWN: true, lockdv1.Refusal_REFUSAL_UNAVAILABLE: false, lockdv1.Refusal(99): true,

@@ -56,7 +56,7 @@ func TestOpensWaitForOverdueCommands(t *testing.T) {
 		if _, err := b.start(&first); err != nil {
 			t.Fatal(err)
 		}
-		l.received.Add(1) // else the node seems to hang, and the link would be replaced
+		l.received.Add(1) // otherwise the node seems hung, and the link is replaced
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()

@@ -21,8 +21,8 @@ func (withStatus) Status(context.Context) (admin.Status, error) {
 	return admin.Status{ClusterID: "c1", Node: "n1", Leader: "n1"}, nil
 }
 
-// The clients at an address have used up its connections to a node. An operator at the same address can still ask the
-// node for its status and take locks away.
+// Clients have used up an address's connection quota. An operator at that address can still read
+// the node's status and revoke locks.
 func TestOperatorWithoutAFreeConnection(t *testing.T) {
 	machine := mem.New()
 	t.Cleanup(func() { _ = machine.Close() })
@@ -68,7 +68,7 @@ func TestOperatorWithoutAFreeConnection(t *testing.T) {
 	if s, err := operator.Status(ctx); err != nil || s.Node != "n1" {
 		t.Errorf("status: %+v, %v", s, err)
 	}
-	// This server cannot do it. So the error is its response.
+	// This server does not support the call, so the error proves that it responded.
 	if _, err := operator.ForceRelease(ctx, "x", 0, 0); !errors.Is(err, lockapi.ErrUnsupported) {
 		t.Errorf("release: %v", err)
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// An overloaded node's refusal reaches the caller, who knows that the command has no effect and when
-// to retry. The client stays with the node.
+// An overload error tells the caller that the command had no effect and when to retry. The client
+// stays with the node.
 func TestOverloadIsReported(t *testing.T) {
 	w := newWorld(t, 1)
 	b := w.open(Options{}, 0)
@@ -79,7 +79,7 @@ func TestClientRetriesAfterOverload(t *testing.T) {
 	}
 }
 
-// TestNoBehalf: a client cannot act on behalf of others, nor send commands of nodes.
+// A client can neither act on behalf of others nor send node-only commands.
 func TestNoBehalf(t *testing.T) {
 	w := newWorld(t, 1)
 	b := w.open(Options{}, 0)
@@ -117,9 +117,9 @@ func TestResumedSessionIsReattached(t *testing.T) {
 	}
 }
 
-// TestRefusalAfterUnknown: the leader executes an acquire, and its connection breaks before it
-// answers. The next node refuses the same acquire. A caller that gives up then gets ErrUnknown,
-// though the last node did nothing.
+// The leader executes an acquire, and the connection breaks before the response. The next node
+// rejects the retry. A caller that then gives up gets ErrUnknown, although the last node did
+// nothing.
 func TestRefusalAfterUnknown(t *testing.T) {
 	for _, refusal := range []error{lockapi.ErrUnavailable, &lockapi.OverloadError{What: "a queue: 1", RetryAfter: time.Minute}} {
 		w := newWorld(t, 2)
@@ -128,7 +128,7 @@ func TestRefusalAfterUnknown(t *testing.T) {
 		first, second := w.nodes[0], w.nodes[1]
 		until(t, "connected to the leader", func() bool { return b.connectedTo() == "n0" })
 		refused := second.commands()
-		second.setFault(refusingAcquires, refusal) // first: the client soon leaves a node that does not answer
+		second.setFault(refusingAcquires, refusal) // first, since the client soon leaves a silent node
 		first.setFault(notResponding, nil)
 		c, before := u.acquire("x"), first.commands()
 		ctx, cancel := context.WithCancel(context.Background())

@@ -7,8 +7,8 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// Events that a slow reader has no room for are dropped, since a renewal repeats them.
-// OutcomeEnded must not be dropped: nothing repeats it.
+// Events that overflow a slow reader are dropped, since a renewal redelivers them. OutcomeEnded is
+// never redelivered, so it must not be dropped.
 func TestFullReaderGetsTheEnd(t *testing.T) {
 	var work sync.WaitGroup
 	f := newReader(&work)

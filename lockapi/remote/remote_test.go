@@ -133,7 +133,7 @@ func TestRestarts(t *testing.T) {
 func TestFollowsTheLeader(t *testing.T) {
 	w := newWorld(t, 3)
 	w.setLeader(2)
-	b := w.open(Options{}, 0) // the others are learnt
+	b := w.open(Options{}, 0) // the other nodes are discovered
 	u := w.user(b, 1)
 	u.attach()
 	until(t, "connected to n2", func() bool { return b.connectedTo() == "n2" })
@@ -157,7 +157,7 @@ func TestFollowsTheLeader(t *testing.T) {
 	}
 }
 
-// TestSpread: the client stays with a node that does not lead.
+// The client stays with a follower.
 func TestSpread(t *testing.T) {
 	w := newWorld(t, 2)
 	w.setLeader(1)
@@ -172,14 +172,14 @@ func TestSpread(t *testing.T) {
 	b.book.mu.Lock()
 	_, failed := b.book.avoided[w.nodes[0].proxy.address()]
 	b.book.mu.Unlock()
-	if failed { // on a busy machine it may be silent for so long that the client leaves it
+	if failed { // on a busy host, the node can stall until the client leaves it
 		TestSpread(t)
 		return
 	}
 	t.Errorf("connected to %s; the leader has %d commands", b.connectedTo(), w.nodes[1].commands())
 }
 
-// TestSilentServers: servers that accept connections but do not answer are not used.
+// Servers that accept connections but never respond are not used.
 func TestSilentServers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)
@@ -204,8 +204,8 @@ func TestSilentServers(t *testing.T) {
 	}
 }
 
-// TestRetriedCommand: a node does not respond a command. When a second caller sends the same
-// command, it goes to another node, and both callers get the response.
+// A node does not respond to a command. When a second caller sends the same command, it goes to
+// another node, and both callers get the response.
 func TestRetriedCommand(t *testing.T) {
 	w := newWorld(t, 2)
 	b := w.open(Options{}, 0, 1)
@@ -360,8 +360,7 @@ func TestDraining(t *testing.T) {
 	}
 }
 
-// TestSessionOfAnotherClient: a client sends commands for a session whose secret it does not
-// have. The machine refuses them.
+// The state machine rejects commands for a session whose secret the client does not have.
 func TestSessionOfAnotherClient(t *testing.T) {
 	w := newWorld(t, 1)
 	mine, others := w.open(Options{}, 0), w.open(Options{}, 0)
@@ -546,7 +545,7 @@ func TestInspectAndStatus(t *testing.T) {
 	if err != nil || s.ClusterID != "c1" || s.Leader != "n0" || len(s.Nodes) != 2 {
 		t.Errorf("%+v, %v", s, err)
 	}
-	// If the node hangs, the client connects to another, which answers.
+	// If the node hangs, the client fails over to another.
 	w.nodes[0].setFault(ignoring, nil)
 	if v, err := b.Inspect(ctx, backend.Query{Prefix: "x"}); err != nil || len(v.Locks) != 1 {
 		t.Errorf("%+v, %v", v, err)

@@ -252,7 +252,7 @@ func TestAddressBook(t *testing.T) {
 	for hello, want := range map[*lockdv1.Hello]string{
 		{Node: "n1", Leader: "n1", LeaderAddress: "q:1"}: "",
 		{Node: "n1"}: "",
-		{Node: "n1", Leader: "n2", LeaderAddress: "q:1"}: "b:1", // where it has answered
+		{Node: "n1", Leader: "n2", LeaderAddress: "q:1"}: "b:1", // where it last responded
 		{Node: "n2", Leader: "n1", LeaderAddress: "q:1"}: "q:1", // a:1 has failed since
 		{Node: "n1", Leader: "n3", LeaderAddress: "q:1"}: "q:1",
 	} {
@@ -306,7 +306,7 @@ func TestSecretBecomesKnown(t *testing.T) {
 			t.Errorf("%+v", a)
 		}
 	}
-	// After a change of link, refusals on the old link are ignored; answers are not.
+	// After a link change, refusals on the old link are ignored, but responses are not.
 	b.link = &link{out: wire.NewPacker(), attaches: make(map[fsm.Key]pendingAttach)}
 	b.mu.Lock()
 	b.reattach(a.State.session, b.link)

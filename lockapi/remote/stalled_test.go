@@ -53,7 +53,8 @@ func TestStalledLeaderIsAvoided(t *testing.T) {
 	until(t, "connected to the leader again", func() bool { return b.connectedTo() == "n0" })
 }
 
-// A stalled node answers first. The client waits for the leader that it names, and for any other node if that one has failed recently.
+// A stalled node responds first. The client waits for the leader that it names, or for any other
+// node if that leader failed recently.
 func TestStalledNodeDecidesNoRace(t *testing.T) {
 	w := newWorld(t, 2)
 	leader, other := w.nodes[0].proxy.address(), w.nodes[1].proxy.address()

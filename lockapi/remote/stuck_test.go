@@ -9,8 +9,8 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// TestQueuedIsNotStuck: a node answers in order, and slowly. Callers repeat commands that wait
-// in its queue. The client stays with the node, since another would need as long.
+// A node responds slowly but in order, and callers retry commands that are in its queue. The client
+// stays with the node, since another would take as long.
 func TestQueuedIsNotStuck(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)
@@ -29,11 +29,12 @@ func TestQueuedIsNotStuck(t *testing.T) {
 		all = append(all, c)
 		answered.Go(func() { u.do(c) })
 	}
-	// On a busy machine the link may be silent for so long that it is replaced. Then nothing more comes on it.
+	// On a busy host, the link can be silent long enough to be replaced. Nothing arrives on it
+	// after that.
 	replaced := func() bool { return l.ctx.Err() != nil }
 	until(t, "all are sent", func() bool { return w.nodes[0].commands() > len(all) || replaced() }) // and the session was opened
 	received := l.received.Load()
-	until(t, "the node answers", func() bool { return l.received.Load() > received || replaced() }) // else it looks like a node that hangs
+	until(t, "the node answers", func() bool { return l.received.Load() > received || replaced() }) // or it seems hung
 	for _, c := range all {
 		answered.Go(func() { u.do(c) })
 	}
@@ -50,7 +51,7 @@ func TestIsStuck(t *testing.T) {
 	now := clock()
 	for _, test := range []struct {
 		name          string
-		ago, answered time.Duration // when it was sent, and when what is answered was
+		ago, answered time.Duration // age of this command, and of the last answered one
 		received      uint64        // frames since
 		urgent, stuck bool
 	}{
@@ -71,9 +72,8 @@ func TestIsStuck(t *testing.T) {
 	}
 }
 
-// TestStuckCommandOnBusyLink: the leader answers everything but one acquire, so that its link
-// is never silent. When the caller repeats that command, it is answered by the other node.
-// Otherwise one stuck command could cost the session.
+// The leader responds to everything but one acquire, so its link is never silent. The caller's
+// retry goes to the other node. Otherwise one stuck command could cost the session.
 func TestStuckCommandOnBusyLink(t *testing.T) {
 	w := newWorld(t, 2)
 	b := w.open(Options{}, 0, 1)

@@ -8,7 +8,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// become changes what the only node says of its cluster.
+// become changes the cluster that the only node reports.
 func (w *world) become(cluster string, awaits bool, after ...string) {
 	w.mu.Lock()
 	w.nodes[0].cluster, w.nodes[0].awaits, w.nodes[0].after = cluster, awaits, after
@@ -66,8 +66,9 @@ func TestSuccessor(t *testing.T) {
 	}
 }
 
-// A node of the lost cluster still runs. Whichever answers first, a new client uses the successor.
-func TestSuccessorBesideLostCluster(t *testing.T) {
+// A node of the lost cluster is still running. A new client uses the successor, whichever responds
+// first.
+func TestSuccessorAlongsideLostCluster(t *testing.T) {
 	w := newWorld(t, 1)
 	next := w.otherCluster(t)
 	next.become("c2", false, "c1")
@@ -96,7 +97,8 @@ func (b *Backend) cluster() string {
 	return b.link.hello.Load().GetClusterId()
 }
 
-// A node that awaits its backup answers before one of a cluster that works. The client chooses the latter.
+// A node that awaits its backup responds before a node of a working cluster. The client chooses the
+// working cluster.
 func TestClusterBeforeOneThatAwaits(t *testing.T) {
 	w := newWorld(t, 1)
 	next := w.otherCluster(t)
@@ -121,7 +123,8 @@ func TestClusterBeforeOneThatAwaits(t *testing.T) {
 	r.discard()
 }
 
-// Only a node that awaits its backup answers, so the client uses it. It leaves when a cluster that works can be reached.
+// Only a node that awaits its backup responds, so the client uses it until a working cluster is
+// reachable.
 func TestLeavesClusterThatAwaits(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)

@@ -11,7 +11,7 @@ import (
 )
 
 // Without encryption, a token is only sent to this host. A file without a token fails immediately.
-func TestTokenStaysHere(t *testing.T) {
+func TestPlaintextTokenStaysLocal(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "token")
 	for _, c := range []struct{ token, endpoint, want string }{
 		{"t", "127.0.0.1:1", ""}, {"t", "[::1]:1", ""}, {"t", "localhost:1", ""},

@@ -13,8 +13,8 @@ import (
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
-// TestWebIsTheSameClient: requests by HTTP have the certificate and the token of the client, and no redirection can take them elsewhere.
-func TestWebIsTheSameClient(t *testing.T) {
+// HTTP requests carry the client's certificate and token, and never follow a redirect elsewhere.
+func TestWebUsesClientCredentials(t *testing.T) {
 	authority, err := certs.NewCA(certs.Days(2))
 	if err != nil {
 		t.Fatal(err)

@@ -31,7 +31,7 @@ type world struct {
 	nodes   []*node
 
 	mu     sync.Mutex
-	leader int // index of the node that leads; -1 is none
+	leader int // the leader's index, or -1
 }
 
 func newWorld(t *testing.T, nodes int) *world {
@@ -94,8 +94,8 @@ type node struct {
 	fault      fault
 	failure    error // the error with which commands are refused; nil refuses none
 	received   int   // number of commands
-	leaderless bool  // says that there is no leader
-	stalled    bool  // says that its disk stalls
+	leaderless bool  // reports no leader
+	stalled    bool  // reports a stalled disk
 	queue      []func()
 }
 
@@ -104,8 +104,8 @@ type fault int
 
 const (
 	healthy          fault = iota
-	ignoring               // does not execute commands, and never answers
-	notResponding          // executes commands, and never answers
+	ignoring               // neither executes commands nor responds
+	notResponding          // executes commands but never responds
 	refusingAcquires       // refuses only acquires with its failure
 	ignoringAcquires       // ignores only acquires
 	slow                   // executes one command every 10 ms
@@ -324,7 +324,7 @@ func (p *proxy) serve(c net.Conn) {
 	p.mu.Unlock()
 }
 
-// track notes connections for cut. It returns false if the proxy is closed.
+// track records connections for cut. It returns false if the proxy is closed.
 func (p *proxy) track(conns ...net.Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -472,7 +472,7 @@ func (w *world) user(b backend.Backend, n byte) *user {
 	return u
 }
 
-// number completes a command with the session and its next number.
+// number sets a command's session and next sequence number.
 func (u *user) number(c fsm.Command) fsm.Command {
 	u.mu.Lock()
 	defer u.mu.Unlock()

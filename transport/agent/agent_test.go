@@ -43,7 +43,7 @@ func TestAgentActsForOthers(t *testing.T) {
 		short := sessiontest.Request(sessiontest.NoSession, "x", 0)
 		short.MaxHold = time.Second
 		w.Gets(a, short, fsm.StatusOK)
-		w.Gets(a, sessiontest.Request(someone, "x", time.Minute), fsm.StatusOK) // when that is over
+		w.Gets(a, sessiontest.Request(someone, "x", time.Minute), fsm.StatusOK) // after it expires
 		if err := a.Close(w.Ctx); err != nil {
 			t.Fatal(err)
 		}
@@ -127,7 +127,7 @@ func TestAgentWithdraws(t *testing.T) {
 }
 
 // A context ends just before the grant arrives. The caller has left and would never release it.
-func TestAgentWithdrawsWhatIsGrantedTooLate(t *testing.T) {
+func TestAgentWithdrawsLateGrant(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a, l := w.Agent()
 		w.Gets(a, sessiontest.Request(sessiontest.NoSession, "other", 0), fsm.StatusOK) // opens the agent's session
@@ -218,8 +218,8 @@ func TestAgentOutlivesItsSession(t *testing.T) {
 	})
 }
 
-// The agent's session ends while an acquire waits, and no other can be opened for a while. The acquire ends when it was
-// asked to, or as soon as a node answers again.
+// The agent's session ends while an acquire waits, and no new one can be opened for a while. The
+// acquire ends at its deadline, or as soon as a node responds again.
 func TestAgentKeepsTheDeadline(t *testing.T) {
 	for _, cut := range []time.Duration{0, ttl, 2 * ttl} {
 		for _, lasts := range []time.Duration{ttl / 2, 5 * ttl / 4, 2 * ttl} {
@@ -242,8 +242,8 @@ func TestAgentKeepsTheDeadline(t *testing.T) {
 	}
 }
 
-// An acquire of a session that has ended may have been granted. If no other session can be
-// opened to repeat it, the result is unknown, not ErrUnavailable.
+// An acquire in an ended session might have been granted. If no new session can be opened to retry
+// it, the result is unknown, not ErrUnavailable.
 func TestAgentReportsUnknownOutcome(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a, l := w.Agent()
@@ -262,7 +262,7 @@ func TestAgentReportsUnknownOutcome(t *testing.T) {
 	})
 }
 
-// grantID is the number of a name's grant, from the logs of all lines.
+// grantID returns the ID of a name's grant, from the logs of all lines.
 func (w *world) grantID(name string) fsm.GrantID {
 	for _, l := range w.Lines {
 		for _, s := range l.Executed(fsm.OpAcquire) {
@@ -343,7 +343,7 @@ func TestAgentErrors(t *testing.T) {
 		}
 		l.Heal()
 		time.Sleep(time.Second)
-		w.WantIdle("warm") // it went on
+		w.WantIdle("warm") // it continued
 		held = w.Gets(a, sessiontest.Request(sessiontest.NoSession, "x", 0), fsm.StatusOK)
 		keyed := sessiontest.Request(sessiontest.NoSession, "x", time.Hour)
 		keyed.Key = fsm.Nonce{Hi: 1}
@@ -366,7 +366,8 @@ func TestAgentErrors(t *testing.T) {
 	})
 }
 
-// A node stops while the response to an HTTP client is in flight. That client has the lock then, for its MinHold at least.
+// A node stops while the response to an HTTP client is in flight. That client then holds the lock
+// for at least its MinHold.
 func TestAgentClosesDuringAnAcquire(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a, l := w.Agent()

@@ -15,7 +15,7 @@ import (
 
 // A client gives up a command that has an expiry. It might retry through another node, so this
 // agent stops sending it.
-func TestAgentGivesUpWhatExpires(t *testing.T) {
+func TestAgentAbandonsExpiringCommand(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a, l := w.Agent()
 		acquire := []fsm.Write{{Name: "x", Kind: fsm.WritePut, Value: "program"}}

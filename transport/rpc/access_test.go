@@ -16,7 +16,7 @@ import (
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-// A securedListener accepts connections as a port with TLS does.
+// A securedListener accepts connections like a TLS port.
 type securedListener struct {
 	net.Listener
 	certificate *x509.Certificate

@@ -24,7 +24,7 @@ type machine struct {
 	start       time.Time
 	subscribers map[fsm.SessionID][]chan fsm.Outcome
 	fault       func(c *fsm.Command) error // if not nil, returns the error of a command, or nil to run it
-	held        []func()                   // delayed answers
+	held        []func()                   // delayed responses
 	holding     bool
 	seen        []fsm.Op // commands that reached the machine
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // An OverloadError of the backend reaches the client with its details, for commands and for calls.
-func TestOverloadOfTheBackend(t *testing.T) {
+func TestBackendOverload(t *testing.T) {
 	m := newMachine()
 	_, conn := serve(t, m, service.Options{})
 	c := dial(t, conn)

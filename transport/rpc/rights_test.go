@@ -17,8 +17,9 @@ import (
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-// TestRightsOfCalls: a client that may release the locks below a prefix asks for these, for others, and for all.
-func TestRightsOfCalls(t *testing.T) {
+// A client that may release locks under a prefix makes calls for those locks, for other locks, and
+// for all locks.
+func TestCallRights(t *testing.T) {
 	text := "identities: [{name: me, tokens: [" + access.HashToken("me") + "], rules: [{prefix: mine/, rights: [release]}, {prefix: ours/, rights: [acquire]}]}]\n"
 	guard := accesstest.Open(t, text)
 	s := newServer(t, newMachine(), service.Options{Guard: guard})
@@ -36,7 +37,7 @@ func TestRightsOfCalls(t *testing.T) {
 		{hold, &lockdv1.HoldRequest{Name: "mine/x"}, false}, // it acquires
 		{hold, &lockdv1.HoldRequest{Name: "ours/x"}, true},
 		{free, &lockdv1.FreeRequest{Name: "ours/x"}, true},
-		{free, &lockdv1.FreeRequest{Name: "other"}, true}, // if it is one's own
+		{free, &lockdv1.FreeRequest{Name: "other"}, true}, // if the caller holds it
 		{inspect, &lockdv1.InspectRequest{Name: "mine/x"}, true},
 		{inspect, &lockdv1.InspectRequest{Name: "other"}, false},
 		{inspect, &lockdv1.InspectRequest{Prefix: "mine/x"}, true},

@@ -43,13 +43,13 @@ func newServer(t *testing.T, b backend.Backend, o service.Options) *Server {
 	return New(svc, Options{Logger: o.Logger})
 }
 
-// serve starts a server for b on a listener in memory, and connects to it.
+// serve starts a server for b on an in-memory listener and connects to it.
 func serve(t *testing.T, b backend.Backend, o service.Options) (*Server, *grpc.ClientConn) {
 	t.Helper()
 	return serveOn(t, b, o, func(l net.Listener) net.Listener { return l })
 }
 
-// serveOn is serve with another listener, which accepts from the one in memory.
+// serveOn is like serve, but wraps the in-memory listener.
 func serveOn(t *testing.T, b backend.Backend, o service.Options, listener func(net.Listener) net.Listener) (*Server, *grpc.ClientConn) {
 	t.Helper()
 	l := bufconn.Listen(1 << 20)
@@ -166,7 +166,7 @@ func attach(id fsm.SessionID, nonce uint64, secret fsm.Secret) fsm.Command {
 	return fsm.Command{Op: fsm.OpAttach, Session: id, Incarnation: 1, Nonce: fsm.Nonce{Hi: 5, Lo: nonce}, Secret: secret}
 }
 
-// withBothBackends runs a test with a backend that has Submit, and with one that has not.
+// withBothBackends runs a test against backends with and without Submit.
 func withBothBackends(t *testing.T, f func(*testing.T, *machine, backend.Backend)) {
 	t.Run("do", func(t *testing.T) { m := newMachine(); f(t, m, m) })
 	t.Run("submit", func(t *testing.T) { m := newMachine(); f(t, m, asyncMachine{m}) })
@@ -225,8 +225,7 @@ func TestLockCycle(t *testing.T) {
 	})
 }
 
-// Commands of a client that knows a session's number but not its secret are refused and do not
-// reach the state machine.
+// Commands with a session's ID but not its secret are rejected before they reach the state machine.
 func TestCommandsWithoutSecret(t *testing.T) {
 	withBothBackends(t, func(t *testing.T, m *machine, b backend.Backend) {
 		_, conn := serve(t, b, service.Options{})
@@ -270,7 +269,7 @@ func TestCommandsWithoutSecret(t *testing.T) {
 		if o := two.do(acquire(id, 2, "y")); o.Result.Status != fsm.StatusOK {
 			t.Errorf("after an attach: %+v", o)
 		}
-		// Also after the same open is resent with the same secret.
+		// The same holds after the open is resent with the same secret.
 		three := dial(t, conn)
 		if again := three.open(1); again != id {
 			t.Errorf("opened session %v, not %v", again, id)
@@ -549,7 +548,7 @@ func TestInspectAndStatus(t *testing.T) {
 	}
 }
 
-// A page of locks is cut off at a maximum size.
+// A page of locks is truncated at a maximum size.
 func TestLongPages(t *testing.T) {
 	label := strings.Repeat("l", 128)
 	big := fsm.LockView{Name: "big", Waiters: make([]fsm.WaiterView, 30000)}
@@ -562,7 +561,7 @@ func TestLongPages(t *testing.T) {
 	}
 }
 
-// Streams and the health service are told when the leader changes.
+// Streams and the health service are notified of leader changes.
 func TestLeaderInHelloAndHealth(t *testing.T) {
 	var mu sync.Mutex
 	now, failure := admin.Status{Node: "n1", ClusterID: "c", Nodes: []admin.NodeStatus{{ID: "n1", Address: "a:1"}}}, error(nil)
@@ -599,7 +598,7 @@ func TestLeaderInHelloAndHealth(t *testing.T) {
 		t.Errorf("hello %v, serving %v", c.hello, serving())
 	}
 
-	// Shutdown tells clients to go, and waits for them.
+	// Shutdown asks clients to leave, and waits for them.
 	stopped := make(chan error)
 	go func() { stopped <- s.Shutdown(context.Background()) }()
 	for !c.hello.GetDraining() {
@@ -645,7 +644,7 @@ func TestLeaderChanges(t *testing.T) {
 	}
 }
 
-// Streams of clients that stay are ended when the context of Shutdown ends.
+// The remaining streams are closed when Shutdown's context ends.
 func TestShutdownTimeout(t *testing.T) {
 	s, conn := serve(t, newMachine(), service.Options{})
 	c := dial(t, conn)

@@ -26,7 +26,7 @@ func TestCallsWithoutBody(t *testing.T) {
 	s, conn := serve(t, newMachine(), service.Options{})
 	ctx, stop := context.WithTimeout(t.Context(), 20*time.Second)
 	defer stop()
-	const incomplete = 1100 // more than the calls of an identity that may run at a time
+	const incomplete = 1100 // more than an identity's limit on concurrent calls
 	var last grpc.ClientStream
 	for range incomplete {
 		var err error
@@ -50,8 +50,8 @@ func TestCallsWithoutBody(t *testing.T) {
 	}
 }
 
-// TestStreamsBeginInTurn: few streams of an identity begin at a time. Once they wait for their clients, they
-// keep no others from it, however many there are.
+// Only a few of an identity's streams start at a time. Streams that are waiting for their clients
+// do not block new ones, however many there are.
 func TestStreamsBeginInTurn(t *testing.T) {
 	s, conn := serve(t, newMachine(), service.Options{})
 	ctx, stop := context.WithTimeout(t.Context(), 20*time.Second)
@@ -129,7 +129,7 @@ func (l countedListener) Accept() (net.Conn, error) {
 	return countedConn{c, l.table.Open("one client", nil), l.mu}, nil
 }
 
-// A slowReader answers all reads at the same moment, with 50 KiB each.
+// A slowReader responds to all reads simultaneously, with 50 KiB each.
 type slowReader struct {
 	*machine
 	reads   *atomic.Int64
@@ -142,9 +142,9 @@ func (b slowReader) Inspect(context.Context, backend.Query) (backend.View, error
 	return backend.View{Locks: []fsm.LockView{{Name: strings.Repeat("n", 50<<10)}}}, nil
 }
 
-// TestRepliesAtTheSameMoment: calls that begin while nothing is unread cannot exceed the quota when all of
-// them are answered.
-func TestRepliesAtTheSameMoment(t *testing.T) {
+// Calls that start while no response is unread cannot exceed the quota when they all complete
+// together.
+func TestSimultaneousReplies(t *testing.T) {
 	var unread sync.Mutex
 	const limit, n = 4 << 20, 200
 	b, table := slowReader{newMachine(), new(atomic.Int64), make(chan struct{})}, usage.New().WithLimit(usage.UnreadBytes, limit)
@@ -184,8 +184,8 @@ type dated struct {
 
 func (d *dated) Expiry() fsm.Instant { d.now++; return d.now }
 
-// TestCallsAgeInTheGate: a call that waits until earlier ones have ended is as old as when it arrived. Its
-// client may have given up, and have sent another one.
+// A call that queues behind earlier ones keeps its arrival time, because its client might have
+// given up and sent another.
 func TestCallsAgeInTheGate(t *testing.T) {
 	s, _ := serve(t, &dated{machine: newMachine()}, service.Options{})
 	call, err := s.begin(t.Context(), "/etcdserverpb.KV/Put", false)
@@ -198,7 +198,7 @@ func TestCallsAgeInTheGate(t *testing.T) {
 	}
 }
 
-// TestIncompleteRequestsEnd: a client cannot have a node keep thousands of large requests that never end.
+// A client cannot make a node buffer thousands of large, incomplete requests.
 func TestIncompleteRequestsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, conn := serve(t, newMachine(), service.Options{})

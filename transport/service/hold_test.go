@@ -19,20 +19,20 @@ import (
 	"github.com/lockd-io/lockd/transport/access/accesstest"
 )
 
-// An interrupting backend does something else before the next write of a key.
+// An interrupting backend runs a hook before the next key write.
 type interrupting struct {
 	*mem.Backend
-	before   atomic.Pointer[func()]
-	patience fsm.Duration // with requests; 0 is without end
+	before  atomic.Pointer[func()]
+	timeout fsm.Duration // request timeout; 0 means none
 }
 
 // Expiry behaves like a node's.
 func (b *interrupting) Expiry() fsm.Instant {
-	if b.patience == 0 {
+	if b.timeout == 0 {
 		return 0
 	}
 	view, _ := b.Inspect(context.Background(), backend.Query{Name: "x"})
-	return view.At.Add(b.patience)
+	return view.At.Add(b.timeout)
 }
 
 func (b *interrupting) interrupt(f func()) { b.before.Store(&f) }
@@ -67,7 +67,7 @@ func newPeople(t *testing.T, guard *access.Guard) *people {
 
 func (p *people) as(token string) *access.Caller { return p.guard.Caller("gRPC", nil, nil).With(token) }
 
-// hold returns who has x afterwards.
+// hold returns the holder of x afterward.
 func (p *people) hold(who, why string, life fsm.Duration, wait time.Duration) string {
 	_, lock, err := p.Hold(p.Context(), p.as(who), admin.Hold{Name: "x", By: admin.Person{User: who}, Why: why, Life: life, Wait: wait})
 	return p.say(&lock, err)
@@ -159,7 +159,7 @@ func TestHoldWaits(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p.want(p.free("anna", true), "false job") // by hand it is not held
+		p.want(p.free("anna", true), "false job") // not a manual hold
 		if err := later.Release(t.Context()); err != nil {
 			t.Error(err)
 		}
@@ -183,11 +183,11 @@ func TestLateFree(t *testing.T) {
 	}
 }
 
-// A change of the end that comes late, after its sender has given up and sent another one, has no effect.
+// A delayed expiry change has no effect once its sender has given up and sent another.
 func TestLateHold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPeople(t, nil)
-		p.backend.patience = fsm.Duration(time.Minute)
+		p.backend.timeout = fsm.Duration(time.Minute)
 		p.want(p.hold("anna", "", fsm.Duration(time.Hour), 0), "anna for 1h0m0s")
 		p.backend.interrupt(func() {
 			time.Sleep(2 * time.Minute)
@@ -261,7 +261,7 @@ func TestHoldIsRefused(t *testing.T) {
 	}
 }
 
-// A name that is locked in a Redis server, too, needs a process that renews the key there.
+// A name that is also locked in Redis needs a process to renew the key there.
 func TestHoldOfAGuardedName(t *testing.T) {
 	p := newPeople(t, nil)
 	guard := fsm.Command{Op: fsm.OpGuard, Nonce: backend.NewNonce(), Specs: []fsm.LockSpec{{Name: "x"}}}

@@ -14,8 +14,8 @@ import (
 	"github.com/lockd-io/lockd/transport/access/accesstest"
 )
 
-// A session belongs to the identity that has opened it. With its secret alone, which may have been stolen, no other identity can use
-// it, and the same one can from any connection.
+// A session belongs to the identity that opened it, which can use it from any connection. Another
+// identity cannot, even with a stolen secret.
 func TestSessionBelongsToAnIdentity(t *testing.T) {
 	text := "identities:\n"
 	for _, name := range []string{"owner", "thief"} {
@@ -38,7 +38,7 @@ func TestSessionBelongsToAnIdentity(t *testing.T) {
 		return l.lastResult, errors.Join(append(l.errs, backend.ErrorOf(l.lastResult))...)
 	}
 	open := openCommand(1)
-	open.Identity = "thief" // it is not the client's to choose
+	open.Identity = "thief" // the client cannot choose this
 	opened, err := send("owner", open)
 	if err != nil {
 		t.Fatal(err)

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// Behind a gateway, a request may still run when its client has left. What its reply would need must not stay in use.
+// Behind a gateway, a request can still be running after its client has disconnected. Whatever was
+// reserved for its reply must be released.
 func TestUntilReplied(t *testing.T) {
 	s, _ := newService(t)
 	ctx, replied := s.Arrived(t.Context())

@@ -78,7 +78,7 @@ type recorder struct {
 	lastResult fsm.Result
 	errs       []error
 	full       bool
-	fails      bool // Answer panics
+	fails      bool // Respond panics
 	ended      bool
 }
 
@@ -128,7 +128,8 @@ func attachCommand(id fsm.SessionID, n fsm.Seq) *fsm.Command {
 	return &fsm.Command{Op: fsm.OpAttach, Session: id, Incarnation: 1, Seq: n, Secret: secret}
 }
 
-// A panic while a response is passed on ends the connection, and not the node, whose goroutine does that.
+// A panic while delivering a response closes the connection. It does not crash the node, whose
+// goroutine delivers it.
 func TestResponsePanics(t *testing.T) {
 	s, _ := newService(t)
 	l := &recorder{fails: true}
@@ -145,7 +146,7 @@ func TestResponsePanics(t *testing.T) {
 // up to twice the limit. Refused commands do not reach the state machine.
 func TestOverload(t *testing.T) {
 	s, b := newService(t)
-	s.Usage.WithLimit(usage.Commands, 8) // of which one client can have half, for acquires a quarter
+	s.Usage.WithLimit(usage.Commands, 8) // one client can use half, and a quarter for acquires
 	one, two := &recorder{}, &recorder{}
 	a, other := s.NewConn(anyone(s), one, 9), s.NewConn(anyone(s), two, 9)
 	a.Submit(openCommand(1))
@@ -286,10 +287,10 @@ func TestCloseDuringAttach(t *testing.T) {
 	}
 }
 
-// anyone is a client of a service that lets all do everything.
+// anyone is a client of a service without a policy.
 func anyone(s *Service) *access.Caller { return s.Guard.Caller("test", nil, nil) }
 
-// A connection has few attaches of one session in flight, because each costs something with every event of the session.
+// A connection's in-flight attaches per session are limited, because each adds work to every event.
 func TestAttachesAreLimited(t *testing.T) {
 	s, b := newService(t)
 	l := &recorder{}
@@ -310,7 +311,8 @@ func TestAttachesAreLimited(t *testing.T) {
 	}
 }
 
-// Each command says who has sent it, whatever the client claims and whose session it names.
+// Each command carries its sender's identity, whatever the client claims and whichever session it
+// names.
 func TestCommandsHaveTheirSender(t *testing.T) {
 	s, b := newService(t)
 	l := &recorder{}

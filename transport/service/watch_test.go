@@ -17,7 +17,7 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// watchAction is one that a client without a policy may do.
+// watchAction is allowed when there is no policy.
 const watchAction = "GET /v1/events"
 
 // The number of watches is limited across all protocols. They end with the service, so that clients

@@ -12,7 +12,7 @@ import (
 func readerClauses() []clause {
 	return []clause{
 		{"readers have their own tokens, and wait behind a writer", shared | fair | fencing, sharedMode},
-		{"a writer waits forevery reader", shared, readersShare},
+		{"a writer waits for every reader", shared, readersShare},
 		{"a writer excludes readers", shared, writerExcludesReaders},
 		{"readers behind a writer are granted together", shared | fair, readersWaitBehindWriter},
 		{"a withdrawn writer lets the readers behind it in", shared | fair, withdrawnWriterLetsReadersIn},

@@ -19,9 +19,9 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
 )
 
-// runnerVar makes the test binary run the shell script in it under a grant, so that
-// tests can kill a runner or give it a terminal. validVar is how long the grant is
-// valid. With renewedVar it is renewed while the runner is not stopped.
+// runnerVar holds a shell script that the test binary runs under a grant, so that tests can kill a
+// runner or give it a terminal. validVar is the grant's validity. If renewedVar is set, the grant
+// is renewed unless the runner is stopped.
 const runnerVar, validVar, renewedVar = "CHILD_TEST_SCRIPT", "CHILD_TEST_VALID", "CHILD_TEST_RENEWED"
 
 func TestMain(m *testing.M) {
@@ -32,9 +32,8 @@ func TestMain(m *testing.M) {
 	if script := os.Getenv(runnerVar); script != "" {
 		os.Exit(runScript(script))
 	}
-	// A shell cannot trap signals that were ignored when it started, as under nohup or
-	// in the background of a script. Those that this process catches have the default
-	// action in its children.
+	// A shell cannot trap signals that were ignored at startup, as under nohup or in a background
+	// job. Catching them here restores their default action in child processes.
 	for _, s := range []os.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT} {
 		if signal.Ignored(s) {
 			signal.Notify(make(chan os.Signal, 1), s)
@@ -43,7 +42,7 @@ func TestMain(m *testing.M) {
 	leaktest.Main(m, goleak.IgnoreCurrent())
 }
 
-// markOf is the mark of the commands of a runner.
+// markOf returns the mark that a runner's commands carry.
 func markOf(runner int) string { return fmt.Sprintf("CHILD_TEST_OF=%d.", runner) }
 
 // runScript does what lockd run does once it has its grant.
@@ -61,7 +60,8 @@ func runScript(script string) int {
 	g := newGrant(valid)
 	if os.Getenv(renewedVar) != "" {
 		go func() {
-			// An expired grant is not renewed, also if this process is stopped between the two.
+			// Never renew an expired grant, even if this process is stopped between the check and
+			// the renewal.
 			for now := time.Now(); now.Before(g.ValidUntil()); now = time.Now() {
 				g.until.Store(now.Add(valid).UnixNano())
 				time.Sleep(valid / 20)
@@ -83,7 +83,7 @@ func runScript(script string) int {
 // lostCode is the exit code of a runner that has lost its grant.
 const lostCode = 74
 
-// A grant is valid until the test says.
+// A grant is a fake whose validity the test controls.
 type grant struct {
 	until  atomic.Int64 // Unix nanoseconds
 	ctx    context.Context
@@ -145,7 +145,7 @@ func TestNotStarted(t *testing.T) {
 	}
 }
 
-// startRun runs the command beside the test.
+// startRun runs the command in the background.
 func startRun(t *testing.T, g Grant, c Command) <-chan Result {
 	t.Helper()
 	done := make(chan Result, 1)
@@ -159,7 +159,7 @@ func startRun(t *testing.T, g Grant, c Command) <-chan Result {
 	return done
 }
 
-// testTimeout is longer than anything takes that a test waits for.
+// testTimeout is longer than any wait in these tests.
 const testTimeout = 20 * time.Second
 
 func awaitEnd(t *testing.T, done <-chan Result) Result {
@@ -173,7 +173,7 @@ func awaitEnd(t *testing.T, done <-chan Result) Result {
 	}
 }
 
-// SIGTERM is sent while the grant is valid, so that the command can end in time.
+// SIGTERM is sent while the grant is still valid, so that the command can exit in time.
 func TestSIGTERMBeforeValidityEnds(t *testing.T) {
 	g := newGrant(time.Hour)
 	c := shell(`trap 'echo told; exit 5' TERM; echo up; while :; do sleep 0.01; done`)
@@ -190,7 +190,7 @@ func TestSIGTERMBeforeValidityEnds(t *testing.T) {
 	}
 }
 
-// A command that ignores SIGTERM is killed when validity ends, with its children.
+// A command that ignores SIGTERM is killed, along with its children, when the grant expires.
 func TestSIGKILLAtEndOfValidity(t *testing.T) {
 	g := newGrant(time.Hour)
 	c := shell(`trap '' TERM; sleep 60 & echo $!; while :; do sleep 1; done`)
@@ -204,9 +204,9 @@ func TestSIGKILLAtEndOfValidity(t *testing.T) {
 	awaitDeath(t, grandchild)
 }
 
-// After a pause in which validity passed there is no SIGTERM: there may be another
-// holder already.
-func TestSIGKILLAtOncePastValidity(t *testing.T) {
+// If the grant expired during a pause, SIGTERM is skipped: another client might already hold the
+// lock.
+func TestImmediateSIGKILLAfterExpiry(t *testing.T) {
 	g := newGrant(time.Hour)
 	c := shell(`trap 'echo told' TERM; echo up; while :; do sleep 0.01; done`)
 	out := outputOf(t, &c)
@@ -250,7 +250,7 @@ func TestRestOfGroupIsKilled(t *testing.T) {
 	awaitDeath(t, grandchild)
 }
 
-// A command that ends by itself may leave processes running.
+// A command that exits on its own may leave processes running.
 func TestBackgroundProcessSurvivesExit(t *testing.T) {
 	c := shell(`sleep 60 >&- 2>&- & echo $!`)
 	out := outputOf(t, &c)
@@ -283,7 +283,7 @@ func TestSignals(t *testing.T) {
 	}
 }
 
-// awaitDeath returns when a process is dead, collected or not.
+// awaitDeath waits until a process is dead, whether or not it has been reaped.
 func awaitDeath(t *testing.T, pid string) {
 	t.Helper()
 	for deadline := time.Now().Add(testTimeout); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {

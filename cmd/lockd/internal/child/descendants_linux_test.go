@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// compileC builds a C program: no other can end its first thread, or fork every half
-// millisecond. The race detector needs the compiler, too.
+// compileC builds a C program, because Go cannot exit its main thread or fork every half
+// millisecond. The race detector already requires a C compiler.
 func compileC(t *testing.T, source string) (program string) {
 	t.Helper()
 	program = filepath.Join(t.TempDir(), "program")
@@ -50,12 +50,12 @@ func wantNoWritesAfterLoss(t *testing.T, program string) {
 	}
 	before := size(written)
 	time.Sleep(100 * time.Millisecond)
-	if after := size(written); after > before+1 { // one may have been in its system call
+	if after := size(written); after > before+1 { // one write might have been in progress
 		t.Errorf("the lock is lost, and %d bytes were written since", after-before)
 	}
 }
 
-// A process whose first thread has ended is a zombie in /proc, but still runs.
+// A process whose main thread has exited is a zombie in /proc, but is still running.
 func TestZombieLeaderWithThreadsIsKilled(t *testing.T) {
 	wantNoWritesAfterLoss(t, compileC(t, `
 #include <pthread.h>
@@ -73,7 +73,7 @@ int main(int n, char **v) {
 }`))
 }
 
-// Each process forks the next one and ends: one search in /proc may miss the last.
+// Each process forks the next and exits, so a single scan of /proc can miss the last one.
 func TestForkChainIsKilled(t *testing.T) {
 	program := compileC(t, `
 #include <stdio.h>
@@ -91,8 +91,8 @@ int main(int n, char **v) {
 	}
 }
 
-// On a busy machine, every search can miss the live process of a fork chain. The zombies that the
-// chain leaves show that it continues, and in which group.
+// On a busy host, every scan can miss the live process of a fork chain. The zombies that the chain
+// leaves behind reveal that it is still running, and in which group.
 func TestZombieLeadsToItsGroup(t *testing.T) {
 	var signaled []int
 	p := &process{pid: math.MaxInt32, otherChildren: ownChildren()}
@@ -116,7 +116,7 @@ func TestZombieLeadsToItsGroup(t *testing.T) {
 	}
 }
 
-// TestYoungestFirst: the youngest processes have small pids after the greatest pid was given.
+// After pids wrap around, the youngest processes have low pids.
 func TestYoungestFirst(t *testing.T) {
 	names := []string{"1", "3", "30", "32767", "9", "loadavg", "self"}
 	for last, want := range map[int][]int{9: {9, 3, 1, 32767, 30}, 32767: {32767, 30, 9, 3, 1}} {
@@ -126,7 +126,7 @@ func TestYoungestFirst(t *testing.T) {
 	}
 }
 
-// The runner was stopped, or the machine slept, between the grant and the start.
+// The runner was stopped, or the host slept, between the grant and the command's start.
 func TestLostGrantStartsNothing(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "ran")
 	c := shell("")
@@ -140,8 +140,8 @@ func TestLostGrantStartsNothing(t *testing.T) {
 	}
 }
 
-// TestEarlierChildrenSurvive: a shell has started a job and then become the runner by
-// exec, as in entry points of containers. The job does not belong to the command.
+// A shell starts a job and then execs the runner, as container entry points do. The job does not
+// belong to the command.
 func TestEarlierChildrenSurvive(t *testing.T) {
 	job := exec.Command("sleep", "60")
 	if err := job.Start(); err != nil {

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Check has the system's limits, or nearly so.
+// Check enforces approximately the system's limits.
 func TestCheck(t *testing.T) {
 	path, err := exec.LookPath("true")
 	if err != nil {
@@ -26,7 +26,7 @@ func TestCheck(t *testing.T) {
 		}
 		return args
 	}
-	low, high := 0, 8<<20 // fits, and does not
+	low, high := 0, 8<<20 // low fits, high does not
 	for high-low > 1 {
 		if at := (low + high) / 2; Check(path, filled(at), []string{"A=b"}) == nil {
 			low = at

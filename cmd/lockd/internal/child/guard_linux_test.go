@@ -15,14 +15,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// guardOf is the guard that a runner has started. This process also becomes the parent of guards whose runners were killed, until they have done
-// their work: the mark tells them apart.
+// guardOf returns a runner's guard. This process also adopts the guards of killed runners until
+// they finish, so the mark is needed to tell them apart.
 func guardOf(t *testing.T, runner *exec.Cmd) (pid int) {
 	t.Helper()
 	eventually(t, "the runner has a guard", func() bool {
 		for _, r := range processTable() {
-			// Until it runs the guard's program, it holds up the runner: a test that stopped it
-			// then would wait for ever.
+			// The child blocks the runner until it execs the guard program. A test that stopped it
+			// before then would hang.
 			program, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", r.pid))
 			if r.parent == runner.Process.Pid && r.session == r.pid && bytes.HasPrefix(program, []byte(guardName)) &&
 				bytes.Contains(program, []byte(markOf(runner.Process.Pid))) {
@@ -34,8 +34,8 @@ func guardOf(t *testing.T, runner *exec.Cmd) (pid int) {
 	return pid
 }
 
-// TestRunnerKilled: if the runner is killed, all processes of its command are, also those
-// that are stopped or have a process group of their own.
+// Killing the runner kills all of its command's processes, including stopped ones and those in
+// their own process group.
 func TestRunnerKilled(t *testing.T) {
 	for _, shape := range commandShapes {
 		t.Run(shape.name, func(t *testing.T) {
@@ -54,15 +54,15 @@ func TestRunnerKilled(t *testing.T) {
 	}
 }
 
-// TestRunnerStopped: a runner that was stopped by SIGSTOP does not renew the grant, and
-// its command is killed when it expires. The runner reports that when it is continued.
+// A runner stopped by SIGSTOP does not renew the grant, so its command is killed when the grant
+// expires. The runner reports the loss when it resumes.
 func TestRunnerStopped(t *testing.T) {
-	const valid = 5 * time.Second // longer than a busy machine stands still
+	const valid = 5 * time.Second // longer than any pause on a busy host
 	t.Setenv(validVar, valid.String())
 	t.Setenv(renewedVar, "yes")
 	for _, shape := range commandShapes {
 		t.Run(shape.name, func(t *testing.T) {
-			t.Parallel() // the runners are processes of their own
+			t.Parallel() // each runner is a separate process
 			runner, out := startRunner(t, shape.script)
 			pids := strings.Fields(readLine(t, out))
 			_ = runner.Process.Signal(unix.SIGSTOP)
@@ -70,7 +70,7 @@ func TestRunnerStopped(t *testing.T) {
 			for _, pid := range pids {
 				awaitDeath(t, pid)
 			}
-			time.Sleep(time.Until(expired)) // the guard may not have heard of the last renewal
+			time.Sleep(time.Until(expired)) // the guard might have missed the last renewal
 			_ = runner.Process.Signal(unix.SIGCONT)
 			if status := awaitRunner(t, runner); exitCode(status) != lostCode {
 				t.Errorf("the runner ends with %d", exitCode(status))
@@ -88,8 +88,7 @@ func TestRunnerKilledWithItsGuard(t *testing.T) {
 	awaitDeath(t, pid)
 }
 
-// TestGuardKillsOnlyTheCommand: it kills neither other processes nor those that a command
-// has left when it ended by itself.
+// The guard kills neither unrelated processes nor those left by a command that exited on its own.
 func TestGuardKillsOnlyTheCommand(t *testing.T) {
 	beside := exec.Command("sleep", "60")
 	beside.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -100,7 +99,7 @@ func TestGuardKillsOnlyTheCommand(t *testing.T) {
 	seen := filepath.Join(t.TempDir(), "seen")
 	runner, out := startRunner(t, "sleep 60 >&- 2>&- & echo $!; until [ -e "+seen+" ]; do sleep .01; done")
 	left := readLine(t, out)
-	guard := guardOf(t, runner) // which ends with the command
+	guard := guardOf(t, runner) // exits with the command
 	if err := os.WriteFile(seen, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -36,13 +36,13 @@ func runGuarded(t *testing.T, valid time.Duration, c Command) (guard int, done <
 	return guardOf(t, &exec.Cmd{Process: &os.Process{Pid: os.Getpid()}}), done
 }
 
-// TestGuardHearsOfRenewalInTime: the runner checks the grant long before it ends. Otherwise
-// the guard would kill a command whose grant was renewed meanwhile.
-func TestGuardHearsOfRenewalInTime(t *testing.T) {
+// The runner checks the grant well before it expires. Otherwise the guard would kill a command
+// whose grant had been renewed.
+func TestGuardLearnsOfRenewalInTime(t *testing.T) {
 	grant := newGrant(time.Hour)
 	s, _, _ := newTestSupervisor(t, grant, "sleep 60")
 	s.grace = 0
-	grant.renew(200 * time.Millisecond) // not before, since starting the command may take longer
+	grant.renew(200 * time.Millisecond) // only now, since the command can be slow to start
 	if next := s.checkGrant(); next > 50*time.Millisecond {
 		t.Errorf("the next check is after %v", next)
 	}
@@ -55,9 +55,9 @@ func untilSeen(t *testing.T) (c Command, seen func()) {
 	return shell("until [ -e " + file + " ]; do sleep 0.01; done"), func() { _ = os.WriteFile(file, nil, 0o600) }
 }
 
-// TestGuardStopped: when it is continued, it first reads the updates that came meanwhile.
+// A guard that resumes first reads the updates that arrived while it was stopped.
 func TestGuardStopped(t *testing.T) {
-	const valid = 6 * time.Second // longer than a busy machine stands still
+	const valid = 6 * time.Second // longer than any pause on a busy host
 	c, seen := untilSeen(t)
 	guard, done := runGuarded(t, valid, c)
 	_ = unix.Kill(guard, unix.SIGSTOP)
@@ -66,7 +66,7 @@ func TestGuardStopped(t *testing.T) {
 	eventually(t, "the guard has read its updates", func() bool {
 		pipe, err := unix.Open(fmt.Sprintf("/proc/%d/fd/0", guard), unix.O_RDONLY|unix.O_NONBLOCK, 0)
 		if err != nil {
-			return true // it ended with the command, whose result says why
+			return true // it exited with the command, whose result says why
 		}
 		defer unix.Close(pipe)
 		unread, err := unix.IoctlGetInt(pipe, unix.TIOCINQ)
@@ -78,20 +78,20 @@ func TestGuardStopped(t *testing.T) {
 	}
 }
 
-// TestFullGuardPipeDoesNotBlock: the runner goes on if its guard does not read, and warns the user.
+// If the guard stops reading, the runner warns the user and continues.
 func TestFullGuardPipeDoesNotBlock(t *testing.T) {
 	c, seen := untilSeen(t)
 	c.Warn = func(string) { seen() }
 	guard, done := runGuarded(t, time.Minute, c)
 	_ = unix.Kill(guard, unix.SIGSTOP)
 	defer func() { _ = unix.Kill(guard, unix.SIGKILL) }()
-	awaitState(t, strconv.Itoa(guard), 'T') // now it reads no more
+	awaitState(t, strconv.Itoa(guard), 'T') // it has stopped reading
 	pipe, _ := os.Readlink(fmt.Sprintf("/proc/%d/fd/0", guard))
 	own, _ := os.ReadDir("/proc/self/fd")
 	for _, f := range own {
 		if at, _ := os.Readlink("/proc/self/fd/" + f.Name()); at == pipe {
 			fd, _ := strconv.Atoi(f.Name())
-			for _, size := range []int{4096, 1} { // an update may have come between two large ones, and left room for others
+			for _, size := range []int{4096, 1} { // an update between two large writes can leave room in the pipe
 				for _, err := unix.Write(fd, make([]byte, size)); err == nil; _, err = unix.Write(fd, make([]byte, size)) {
 				}
 			}
@@ -102,8 +102,8 @@ func TestFullGuardPipeDoesNotBlock(t *testing.T) {
 	}
 }
 
-// TestGuardDoesNotOutliveRun: it has inherited the runner's descriptors, and a later
-// parent may never reap it.
+// The guard must exit with Run: it inherits the runner's descriptors, and its next parent might
+// never reap it.
 func TestGuardDoesNotOutliveRun(t *testing.T) {
 	c, seen := untilSeen(t)
 	guard, done := runGuarded(t, time.Hour, c)
@@ -144,10 +144,9 @@ func TestGuardWithoutDevNull(t *testing.T) {
 	awaitEnd(t, done)
 }
 
-// TestGuardFindsDescendantsWithoutMark: a process with neither the mark nor the group is
-// found by its parent.
+// A process with neither the mark nor the group is found through its parent.
 func TestGuardFindsDescendantsWithoutMark(t *testing.T) {
-	t.Setenv(validVar, "5s") // longer than a busy machine stands still
+	t.Setenv(validVar, "5s") // longer than any pause on a busy host
 	t.Setenv(renewedVar, "yes")
 	runner, out := startRunner(t, `env -i /usr/bin/timeout 60 /bin/sleep 60 >&- 2>&- & echo $!; wait`)
 	pid := readLine(t, out)

@@ -36,7 +36,7 @@ func startRunner(t *testing.T, script string) (*exec.Cmd, *bufio.Scanner) {
 	return runner, bufio.NewScanner(pipe)
 }
 
-// endingSignals are those that Notify asks for, without most of the real-time ones.
+// endingSignals are the signals that Notify subscribes to, except most real-time ones.
 var endingSignals = []syscall.Signal{
 	unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGABRT, unix.SIGTERM,
 	unix.SIGUSR1, unix.SIGUSR2, unix.SIGALRM, unix.SIGVTALRM, unix.SIGIO, unix.SIGPWR, unix.SIGXCPU, unix.SIGXFSZ,
@@ -47,14 +47,14 @@ var endingSignals = []syscall.Signal{
 // processes that must not outlive the lock.
 var commandShapes = []struct{ name, script string }{
 	{"plain", `ulimit -c 0; echo $$; exec sleep 60`},
-	// Shells have a background command ignore INT and QUIT.
+	// Shells make background commands ignore INT and QUIT.
 	{"with a background child", `ulimit -c 0; sleep 60 >&- 2>&- & echo $$ $!; wait`},
 	{"with a group of its own", `ulimit -c 0; timeout 60 sleep 60 >&- 2>&- & echo $$ $!; wait`},
 	{"stopped", `ulimit -c 0; sleep 60 >&- 2>&- & echo $$ $!; kill -STOP $$; wait`},
 }
 
-// TestSignalsEndAllProcesses: every signal that ends a program reaches the command, and
-// when the runner has ended, all processes of the command are dead.
+// Every terminating signal reaches the command, and all of the command's processes are dead when
+// the runner exits.
 func TestSignalsEndAllProcesses(t *testing.T) {
 	for _, shape := range commandShapes {
 		t.Run(shape.name, func(t *testing.T) {
@@ -65,7 +65,7 @@ func TestSignalsEndAllProcesses(t *testing.T) {
 				case "stopped":
 					awaitState(t, pids[0], 'T')
 				case "with a group of its own":
-					awaitOwnGroup(t, pids[1]) // until then the signal reaches it with the others
+					awaitOwnGroup(t, pids[1]) // until then it gets the group's signals
 				}
 				_ = runner.Process.Signal(sig)
 				if shape.name == "stopped" && !needsContinue(sig) {
@@ -89,9 +89,8 @@ func TestSignalsEndAllProcesses(t *testing.T) {
 	}
 }
 
-// TestGraceOfRemainingProcesses: a process that ignores the signals is killed after the
-// grace, and the runner waits for that.
-func TestGraceOfRemainingProcesses(t *testing.T) {
+// A process that ignores the signals is killed after the grace period, and the runner waits for it.
+func TestRemainingProcessesGetGracePeriod(t *testing.T) {
 	runner, out := startRunner(t, `sh -c "trap \"\" HUP TERM; echo \$\$; exec sleep 60 >&- 2>&-" & wait`)
 	left := readLine(t, out)
 	_ = runner.Process.Signal(unix.SIGHUP)
@@ -101,8 +100,8 @@ func TestGraceOfRemainingProcesses(t *testing.T) {
 	}
 }
 
-// TestSignalsAreForwarded: signals that do not end a program reach the command, too. If the
-// command exits after one that does, its background processes are ended.
+// Non-terminating signals reach the command too. If the command exits after a terminating signal,
+// its background processes are terminated.
 func TestSignalsAreForwarded(t *testing.T) {
 	runner, out := startRunner(t, `trap "echo winch" WINCH; trap "echo cont" CONT; trap "exit 0" USR1
 		sleep 60 >&- 2>&- & echo $!; while :; do sleep 0.01; done`)
@@ -122,8 +121,7 @@ func TestSignalsAreForwarded(t *testing.T) {
 	}
 }
 
-// TestStopSignals: each signal that stops programs stops all processes of the command, and
-// then the runner. They continue together.
+// Each stop signal stops all of the command's processes, then the runner. They resume together.
 func TestStopSignals(t *testing.T) {
 	for _, sig := range stopSignals {
 		runner, out := startRunner(t, `timeout 60 sleep 60 >&- 2>&- & echo $$ $!; exec sleep 60`)
@@ -159,7 +157,7 @@ func alive(t *testing.T, pid string) bool {
 	return found && after[0] != 'Z' && after[0] != 'X'
 }
 
-// eventually wants a condition met.
+// eventually waits for a condition and fails the test on timeout.
 func eventually(t *testing.T, what string, met func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(testTimeout); !met(); time.Sleep(time.Millisecond) {
@@ -216,12 +214,11 @@ func awaitRunner(t *testing.T, runner *exec.Cmd) unix.WaitStatus {
 	return unix.WaitStatus(runner.ProcessState.Sys().(syscall.WaitStatus))
 }
 
-// TestOtherSessionSurvives: a process that has opened a session of its own no longer
-// belongs to the command.
+// A process that starts its own session no longer belongs to the command.
 func TestOtherSessionSurvives(t *testing.T) {
 	runner, out := startRunner(t, `setsid sleep 60 >&- 2>&- & sleep 0.1; echo $!; exec sleep 60`)
 	daemon := readLine(t, out)
-	for { // setsid may have forked, or not yet have done it
+	for { // setsid might have forked, or not have run yet
 		of, err := unix.Getsid(pidOf(t, daemon))
 		if err != nil {
 			t.Fatal(err)

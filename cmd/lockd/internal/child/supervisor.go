@@ -120,7 +120,7 @@ func (s *supervisor) forwardRest() {
 // signal sends a signal to the command's group, and warns if that is not allowed.
 func (s *supervisor) signal(sig unix.Signal) {
 	if err := s.process.signalGroup(sig); errors.Is(err, unix.EPERM) {
-		s.warnOnce(fmt.Sprintf("%s does not reach the command: %v (it runs as another user)", unix.SignalName(sig), err))
+		s.warnOnce(fmt.Sprintf("%s cannot be delivered to the command: %v (it runs as another user)", unix.SignalName(sig), err))
 	}
 }
 

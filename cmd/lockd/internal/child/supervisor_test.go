@@ -45,8 +45,8 @@ func awaitExit(t *testing.T, p *process) {
 	}
 }
 
-// If the grant is lost when the command's end is noticed, it may have been lost before:
-// background processes are killed.
+// If the grant is lost by the time the command's exit is noticed, the loss might have come first,
+// so background processes are killed.
 func TestLossKillsBackgroundProcesses(t *testing.T) {
 	for name, lose := range map[string]func(*grant){
 		"lost": func(g *grant) { g.cancel() },
@@ -73,7 +73,7 @@ func TestRenewalAfterSIGTERMIsIgnored(t *testing.T) {
 	g := newGrant(time.Hour)
 	s, out, _ := newTestSupervisor(t, g, `trap '' TERM; echo up; while :; do sleep 0.01; done`)
 	readLine(t, out)
-	g.renew(30 * time.Second) // of a minute's grace
+	g.renew(30 * time.Second) // within the one-minute grace period
 	s.checkGrant()
 	if !s.terminating || !s.killAt.Equal(g.ValidUntil()) {
 		t.Fatalf("told to end: %t, by %v, not %v", s.terminating, s.killAt, g.ValidUntil())
@@ -84,14 +84,14 @@ func TestRenewalAfterSIGTERMIsIgnored(t *testing.T) {
 	awaitExit(t, s.process)
 }
 
-// A loss kills a command at once, whether or not it got SIGTERM before.
-func TestLossKillsAtOnce(t *testing.T) {
+// A loss kills the command immediately, whether or not it already got SIGTERM.
+func TestLossKillsImmediately(t *testing.T) {
 	for _, told := range []bool{false, true} {
 		g := newGrant(time.Hour)
 		s, out, _ := newTestSupervisor(t, g, `trap '' TERM; echo up; while :; do sleep 0.01; done`)
 		readLine(t, out)
 		if told {
-			g.renew(30 * time.Second) // of a minute's grace
+			g.renew(30 * time.Second) // within the one-minute grace period
 			s.checkGrant()
 		}
 		g.cancel()
@@ -103,7 +103,7 @@ func TestLossKillsAtOnce(t *testing.T) {
 	}
 }
 
-// If validity ends earlier than planned after SIGTERM, SIGKILL comes earlier, too.
+// If the grant's deadline moves earlier after SIGTERM, so does SIGKILL.
 func TestKillFollowsEarlierEnd(t *testing.T) {
 	g := newGrant(time.Hour)
 	s, out, _ := newTestSupervisor(t, g, `trap '' TERM; echo up; while :; do sleep 0.01; done`)
@@ -115,11 +115,11 @@ func TestKillFollowsEarlierEnd(t *testing.T) {
 	awaitExit(t, s.process)
 }
 
-// killDenied makes kill(2) answer as it does about a process of another user.
+// killDenied makes kill(2) fail as it does for another user's process.
 func killDenied(int, unix.Signal) error { return unix.EPERM }
 
-// If the command may not be killed, the user is warned at once, and Run does not wait for
-// it when the lock is lost.
+// If killing the command is not permitted, the user is warned immediately, and Run does not wait
+// for the command when the lock is lost.
 func TestRefusedKill(t *testing.T) {
 	g := newGrant(time.Hour)
 	s, out, _ := newTestSupervisor(t, g, `echo up; while :; do sleep 0.01; done`)
@@ -143,7 +143,7 @@ func TestRefusedKill(t *testing.T) {
 	s.process.send = unix.Kill
 }
 
-// A command that may not be stopped is reported as such.
+// A command that cannot be stopped is reported as such.
 func TestRefusedStop(t *testing.T) {
 	s, out, _ := newTestSupervisor(t, newGrant(time.Hour), `echo up; while :; do sleep 0.01; done`)
 	readLine(t, out)
@@ -157,7 +157,7 @@ func TestRefusedStop(t *testing.T) {
 	}
 }
 
-// The grant is checked before the command is continued: an expired one kills it.
+// The grant is checked before the command resumes. If it has expired, the command is killed.
 func TestGrantIsCheckedBeforeResume(t *testing.T) {
 	g := newGrant(time.Hour)
 	s, out, _ := newTestSupervisor(t, g, `echo up; while :; do sleep 0.01; done`)
@@ -195,8 +195,8 @@ func TestRunnerKillsPastValidity(t *testing.T) {
 	awaitExit(t, s.process)
 }
 
-// A service manager signals the runner and the command. The command has ended with 0 before the runner reads its signal: what the command has
-// started is ended nevertheless, before the lock is released.
+// A service manager signals both the runner and the command, which exits with 0 before the runner
+// reads its own signal. The command's descendants are still terminated before the lock is released.
 func TestSignalAtTheEnd(t *testing.T) {
 	s, out, _ := newTestSupervisor(t, newGrant(time.Hour), `sleep 60 >&- 2>&- <&- & echo $!`)
 	s.grace = 0

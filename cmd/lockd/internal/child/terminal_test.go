@@ -13,18 +13,18 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/console"
 )
 
-// eachShell runs a test in each shell that has job control. There, $RUNNER runs the shell
-// script that the variable before it contains.
+// eachShell runs a test in each shell that has job control. In that shell, $RUNNER runs the script
+// in the variable assigned before it.
 func eachShell(t *testing.T, test func(t *testing.T, shell string, c *console.Console)) {
 	for _, shell := range []string{"bash", "dash"} {
 		t.Run(shell, func(t *testing.T) {
-			t.Parallel() // the runners are processes of their own
+			t.Parallel() // each runner is a separate process
 			test(t, shell, console.New(t, shell, "RUNNER="+os.Args[0]))
 		})
 	}
 }
 
-// run is the command line to type to run a script, which must have no single quotes.
+// run returns the command line that runs a script, which must not contain single quotes.
 func run(script string) string { return runnerVar + "='" + script + "' $RUNNER" }
 
 // TestTerminal: the command reads what is typed and gets Ctrl-C, the runner passes its exit
@@ -58,13 +58,12 @@ func TestStopAndContinue(t *testing.T) {
 	})
 }
 
-// TestBackground: a job that was started in the background stops when it reads, and goes
-// on when it is brought to the foreground.
+// A background job stops when it reads from the terminal, and resumes in the foreground.
 func TestBackground(t *testing.T) {
 	eachShell(t, func(t *testing.T, _ string, c *console.Console) {
 		c.Type(run(`echo u""p; read x; echo r""ead $x`) + " &\n")
 		c.Await("up")
-		jobs := filepath.Join(t.TempDir(), "jobs") // dash has none in a pipe
+		jobs := filepath.Join(t.TempDir(), "jobs") // dash lists no jobs in a pipeline
 		c.Type(fmt.Sprintf("until jobs >%[1]s; grep -q Stopped %[1]s; do sleep 0.05; done; echo s\"\"een\n", jobs))
 		c.Await("seen")
 		c.Type("fg\n")
@@ -84,7 +83,7 @@ func scriptOf(t *testing.T, shell string, lines ...string) string {
 	return shell + " " + file
 }
 
-// A jobShape is a kind of job that has a runner in it.
+// A jobShape is a kind of shell job that contains a runner.
 type jobShape struct {
 	name string
 	line func(t *testing.T, shell, runner string) string
@@ -109,8 +108,7 @@ func eachShape(t *testing.T, test func(t *testing.T, shell string, c *console.Co
 	}
 }
 
-// TestPrompt: a command can ask on the terminal, wherever its input comes from and its
-// output goes.
+// A command can prompt on the terminal, however its input and output are redirected.
 func TestPrompt(t *testing.T) {
 	eachShape(t, func(t *testing.T, _ string, c *console.Console, line func(string) string) {
 		c.Type(line(run(`stty -echo </dev/tty; echo w""ord: >/dev/tty; read y </dev/tty; stty echo </dev/tty; echo g""ot $y`)))
@@ -121,8 +119,8 @@ func TestPrompt(t *testing.T) {
 	})
 }
 
-// TestPager: another program of the runner's job can read keys, as a pager does, while the
-// command runs. Ctrl-C, which a pager ignores, ends the command.
+// Another program in the runner's job, such as a pager, can read keys while the command runs.
+// Ctrl-C, which the pager ignores, terminates the command.
 func TestPager(t *testing.T) {
 	eachShell(t, func(t *testing.T, _ string, c *console.Console) {
 		c.Type(run(`echo one; echo two; read never`) + ` </dev/zero | sh -c 'trap "" INT; read a; stty -echo </dev/tty; echo f""irst $a; read key </dev/tty; stty echo </dev/tty; read b; echo n""ext $b, key $key'` + "\n")
@@ -150,13 +148,13 @@ func TestTerminalAlternates(t *testing.T) {
 	c.Code(0)
 }
 
-// TestStoppedCommandWritesNothing: once the runner is stopped, no process of the command
-// runs, and if validity passes meanwhile, none is continued.
+// While the runner is stopped, none of the command's processes run. If the grant expires meanwhile,
+// none of them resume.
 func TestStoppedCommandWritesNothing(t *testing.T) {
 	eachShape(t, func(t *testing.T, _ string, c *console.Console, line func(string) string) {
 		dir := t.TempDir()
 		log, pid := filepath.Join(dir, "log"), filepath.Join(dir, "pid")
-		// A child in a group of its own, as of timeout, writes too.
+		// A child in its own process group, like the one timeout creates, also writes.
 		script := fmt.Sprintf(`echo $PPID >%[2]s; timeout 60 sh -c "while :; do echo c >>%[1]s; done" & while :; do echo p >>%[1]s; done`, log, pid)
 		const valid = 5 * time.Second
 		c.Type(fmt.Sprintf("export %s=%v %s=yes; ", validVar, valid, renewedVar) + line(run(script)))
@@ -166,10 +164,10 @@ func TestStoppedCommandWritesNothing(t *testing.T) {
 		c.Type(console.CtrlZ)
 		c.Await("Stopped")
 		runner := strings.TrimSpace(contents(t, pid))
-		for state(t, runner) != 'T' { // the shell of a script is stopped before its runner
+		for state(t, runner) != 'T' { // a script's shell stops before its runner
 			time.Sleep(time.Millisecond)
 		}
-		past := time.Now().Add(valid) // the grant is not renewed any more
+		past := time.Now().Add(valid) // the grant is no longer renewed
 		stopped := len(contents(t, log))
 		time.Sleep(time.Until(past))
 		c.Type("fg; echo b\"\"ack $?\n")
@@ -227,8 +225,7 @@ func TestCtrlCEndsScript(t *testing.T) {
 	}
 }
 
-// TestSIGQUITLeavesNoCoreDump: Ctrl-\ ends the command and the runner, of which nobody
-// needs a core dump.
+// Ctrl-\ terminates the command and the runner, and the runner dumps no core.
 func TestSIGQUITLeavesNoCoreDump(t *testing.T) {
 	eachShell(t, func(t *testing.T, _ string, c *console.Console) {
 		dir := t.TempDir()

@@ -120,7 +120,7 @@ func issuing(command *cobra.Command, usualDays int, issue func(certs.Period) (sa
 	}
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		if *days < 1 {
-			return cli.Usagef("--days %d: at least 1", *days)
+			return cli.Usagef("--days %d: must be at least 1", *days)
 		}
 		valid := certs.Days(*days)
 		save, err := issue(valid)

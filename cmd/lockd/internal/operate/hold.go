@@ -52,11 +52,11 @@ func (f *holdFlags) use(ctx context.Context, wait time.Duration, do func(context
 	return f.Use(ctx, func(ctx context.Context, b backend.Backend) error {
 		cluster, ok := b.(manualHolder)
 		if !ok {
-			instead := "lockd run NAME -- sleep 2h holds one as long as it runs"
+			instead := "lockd run NAME -- sleep 2h holds a lock while it runs"
 			if b.Capabilities().MinHold {
-				instead += ", and lockd run --at-least 2h NAME -- true for exactly two hours"
+				instead += ", and lockd run --at-least 2h NAME -- true holds it for exactly two hours"
 			}
-			return cli.Usagef("%s: locks there end with their process. Only a cluster (--endpoints) has others. Instead, %s", f, instead)
+			return cli.Usagef("%s: locks there end with their process; manual holds need a cluster (--endpoints). Instead, %s", f, instead)
 		}
 		return do(ctx, cluster)
 	})
@@ -105,7 +105,7 @@ it joins the queue instead.` + asHelp,
 				return cli.Usagef("--for and --wait must not be negative")
 			}
 			if life > 0 && life < holdMin {
-				return cli.Usagef("--for %v: give at least %v, or 0 to hold the lock until you free it", life, holdMin)
+				return cli.Usagef("--for %v: must be at least %v, or 0 to hold the lock until you free it", life, holdMin)
 			}
 			if !utf8.ValidString(h.Why + f.as) {
 				return cli.Usagef("--why and --as must be UTF-8")
@@ -122,7 +122,7 @@ it joins the queue instead.` + asHelp,
 				case err != nil:
 					return err
 				case !held:
-					hint := "; --wait 30m waits for it"
+					hint := "; to wait for it, use --wait 30m"
 					if h.Wait > 0 {
 						hint = fmt.Sprintf(" (--wait %v)", h.Wait)
 					}
@@ -153,7 +153,7 @@ func notMine(lock *fsm.LockView, hint string) error {
 
 func printHeld(out io.Writer, lock *fsm.LockView) error {
 	if len(lock.Holders) == 0 { // freed immediately
-		return cli.Error(cli.ExitFailure, fmt.Errorf("%s was held, and is free again: "+
+		return cli.Error(cli.ExitFailure, fmt.Errorf("%s was acquired but is already free again: "+
 			"another user freed it, or --for has elapsed", cli.Printable(lock.Name)))
 	}
 	h, more := &lock.Holders[0], ""
@@ -207,7 +207,7 @@ In both cases nothing changes.` + asHelp,
 // instead suggests how to free another holder's lock.
 func instead(lock *fsm.LockView) string {
 	if n, ok := admin.NoteOf(&lock.Holders[0]); ok && n.Operation == admin.NoteByHand {
-		return "; --force frees it anyway"
+		return "; use --force to free it anyway"
 	}
-	return "; to take it away, use lockd release --force"
+	return "; to revoke it, use lockd release --force"
 }

@@ -57,7 +57,7 @@ func (l *readFlags) status(ctx context.Context, show func(admin.Status) error) e
 			Status(context.Context) (admin.Status, error)
 		})
 		if !ok {
-			return cli.Usagef("%s has no nodes: only a cluster has (lockd://HOST:PORT,...). For its locks, use lockd ls", l)
+			return cli.Usagef("%s has no nodes: this command needs a cluster (lockd://HOST:PORT,...). To list its locks, use lockd ls", l)
 		}
 		s, err := cluster.Status(ctx)
 		if err != nil {
@@ -80,12 +80,12 @@ func (f *operatorFlags) add(command *cobra.Command, timeout time.Duration) {
 
 // operate calls do once the cluster is reachable.
 func (f *operatorFlags) operate(ctx context.Context, do func(context.Context, admin.Operator) error) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, f.timeout, fmt.Errorf("not done within %v (--timeout)", f.timeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, f.timeout, fmt.Errorf("timed out after %v (--timeout)", f.timeout))
 	defer cancel()
 	return f.Use(ctx, func(ctx context.Context, b backend.Backend) error {
 		cluster, ok := b.(admin.Operator)
 		if !ok {
-			return cli.Usagef("%s has no nodes: only a cluster has (lockd://HOST:PORT,...)", f)
+			return cli.Usagef("%s has no nodes: this command needs a cluster (lockd://HOST:PORT,...)", f)
 		}
 		err := do(ctx, cluster)
 		if errors.Is(err, backend.ErrRefused) {

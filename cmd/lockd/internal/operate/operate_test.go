@@ -11,7 +11,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
-// ls and show count holders and waiters that are not listed, and show has the modes.
+// ls and show count unlisted holders and waiters, and show prints the modes.
 func TestShowCountsUnlisted(t *testing.T) {
 	lock := fsm.LockView{
 		Name: "a", Kind: fsm.KindSemaphore, Limit: 3, Holds: 1500, Waits: 2500,
@@ -44,8 +44,8 @@ func TestShowCountsUnlisted(t *testing.T) {
 	}
 }
 
-// show hides owners that the client has generated. status of a node that is not a member
-// yet says what it is waiting for.
+// show hides client-generated owners. status on a node that is not yet a member says what it is
+// waiting for.
 func TestShowOwnersAndWaiting(t *testing.T) {
 	var out bytes.Buffer
 	lock := fsm.LockView{Name: "a", Holds: 2, Holders: []fsm.HolderView{{Owner: "~1.7", Mode: fsm.Shared}, {Owner: "cron", Mode: fsm.Shared}}}
@@ -53,12 +53,12 @@ func TestShowOwnersAndWaiting(t *testing.T) {
 		t.Errorf("%v\n%s", err, &out)
 	}
 	out.Reset()
-	lock.Holders = []fsm.HolderView{{Mode: fsm.Exclusive, Expires: fsm.KeyTTLMax}} // of a client of Redis
+	lock.Holders = []fsm.HolderView{{Mode: fsm.Exclusive, Expires: fsm.KeyTTLMax}} // a Redis client
 	if err := show(&out, lock); err != nil || !strings.Contains(out.String(), " -\n") {
 		t.Errorf("%v\n%s", err, &out)
 	}
 	out.Reset()
-	bad := "\x1b]0;x\a" // a node can say anything
+	bad := "\x1b]0;x\a" // a node's output is untrusted
 	if err := printStatus(&out, admin.Status{ClusterID: bad, Leader: bad, Node: bad, Waiting: bad, Nodes: []admin.NodeStatus{{ID: bad, Address: bad}}}); err != nil || strings.ContainsAny(out.String(), bad[:1]+"\a") {
 		t.Errorf("%v\n%q", err, &out)
 	}
@@ -67,8 +67,9 @@ func TestShowOwnersAndWaiting(t *testing.T) {
 	}
 }
 
-// From some epoch on, programs that read tokens as floating-point numbers take two for one. The operator hears of it.
-func TestRestoreWarnsOfGreatTokens(t *testing.T) {
+// restore warns when the epoch is so high that tokens collide in programs that read them as
+// floating-point numbers.
+func TestRestoreWarnsOfHighTokens(t *testing.T) {
 	for epoch, warns := range map[fsm.Epoch]bool{31: false, 32: true} {
 		var out strings.Builder
 		printRestored(&out, backup.Origin{}, admin.Restored{Epoch: epoch})
@@ -79,7 +80,7 @@ func TestRestoreWarnsOfGreatTokens(t *testing.T) {
 	}
 }
 
-// A text in another encoding is a mistake in the command line, not a trouble of the cluster for which a script waits.
+// Invalid UTF-8 is a usage error, not a cluster failure that a script would retry.
 func TestHoldNeedsUTF8(t *testing.T) {
 	for _, flag := range []string{"--why", "--as"} {
 		command := newHold()

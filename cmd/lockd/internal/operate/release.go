@@ -39,12 +39,12 @@ Exits with 1 if the lock is not held. The release is recorded in the audit log.`
 			name := args[0]
 			switch {
 			case !force:
-				return cli.Usagef("only the holder can release a lock. To take it away from the holder, give --force")
+				return cli.Usagef("only the holder can release a lock. To revoke it, use --force")
 			case session == 0 && command.Flags().Changed("session"):
-				return cli.Usagef("--session 0: give a session ID; omit --session to release %q regardless of its holder", name)
+				return cli.Usagef("--session 0: not a session ID; omit --session to release %q regardless of its holder", name)
 			}
 			if token == 0 && command.Flags().Changed("token") {
-				return cli.Usagef("--token 0: give the token of a hold (see lockd show)")
+				return cli.Usagef("--token 0: not a valid token (see lockd show)")
 			}
 			return f.operate(command.Context(), func(ctx context.Context, cluster admin.Operator) error {
 				ended, err := cluster.ForceRelease(ctx, name, fsm.SessionID(session), fsm.Token(token))

@@ -41,7 +41,7 @@ func (f *sessionFlags) add(command *cobra.Command) {
 func (f *sessionFlags) validate(command *cobra.Command) error {
 	for _, name := range []string{"client", "identity"} {
 		if flag := command.Flags().Lookup(name); flag.Changed && flag.Value.String() == "" {
-			return cli.Usagef("--%s is empty: give a value, or leave the flag out", name)
+			return cli.Usagef("--%s is empty: specify a value or omit the flag", name)
 		}
 	}
 	return nil
@@ -109,7 +109,7 @@ Exits with 1 if there was nothing to end. The action is audited.`,
 				return err
 			}
 			if (len(args) == 0) == (f.client == "" && f.identity == "") {
-				return cli.Usagef("give the numbers of sessions, or --client or --identity (see lockd sessions)")
+				return cli.Usagef("specify session IDs, --client or --identity (see lockd sessions)")
 			}
 			return f.each(func(w *remote.Web) error {
 				ctx := command.Context()
@@ -171,7 +171,7 @@ func (f *sessionFlags) preview(out io.Writer, all web.Clients) error {
 	if !found {
 		return cmp.Or(err, cli.Error(cli.ExitFailure, errNothingToEnd))
 	}
-	return cmp.Or(err, cli.Usagef("nothing was ended: add --yes to end this"))
+	return cmp.Or(err, cli.Usagef("nothing was ended: add --yes to confirm"))
 }
 
 // report prints how many things were ended, and returns an error if none were.
@@ -179,7 +179,7 @@ func (f *sessionFlags) report(out io.Writer, ended int) (err error) {
 	if f.asJSON {
 		err = printJSON(out, web.Ended{Ended: ended})
 	} else if ended > 0 {
-		fmt.Fprintf(out, "ended %d: sessions, and locks, keys and leases that belong to none\n", ended)
+		fmt.Fprintf(out, "ended %d: sessions, and sessionless locks, keys and leases\n", ended)
 	}
 	if err == nil && ended == 0 {
 		return cli.Error(cli.ExitFailure, errNothingToEnd)
@@ -196,7 +196,7 @@ func what(path string) string {
 func endsOf(ids []string) (paths []string, err error) {
 	for _, id := range ids {
 		if n, err := strconv.ParseUint(id, 10, 64); err != nil || n == 0 {
-			return nil, cli.Usagef("%q is not the number of a session: see lockd sessions", id)
+			return nil, cli.Usagef("%q is not a session ID: see lockd sessions", id)
 		}
 		paths = append(paths, "/v1/sessions/"+id+"/end")
 	}

@@ -56,7 +56,7 @@ highest epoch, and then the highest entry.`,
 				return cli.WithExitCode(saveBackup(command, args[0], func(to io.Writer) error {
 					damage, err := cluster.SaveDataDir(dir, to)
 					if damage != nil {
-						fmt.Fprintf(command.ErrOrStderr(), "lockd: warning: a part of %s is damaged; the backup has everything before that: %v\n", dir, damage)
+						fmt.Fprintf(command.ErrOrStderr(), "lockd: warning: part of %s is damaged; the backup contains everything before the damage: %v\n", dir, damage)
 					}
 					return err
 				}))
@@ -208,7 +208,7 @@ func (c *contents) print(out io.Writer) error {
 	}
 	for i, n := range c.Names {
 		if i == listedPrefixes {
-			fmt.Fprintf(w, "%d more (--json has all)\t\n", len(c.Names)-i)
+			fmt.Fprintf(w, "%d more (--json lists all)\t\n", len(c.Names)-i)
 			break
 		}
 		fmt.Fprintf(w, "%s\t%d\n", cli.Printable(n.Prefix), n.Names)
@@ -240,7 +240,7 @@ fails and names them. Pass --clients-stopped once no old client is running.
 --epoch is the high part of all new tokens, and must be higher than any epoch
 this service has used. Normally it is one more than "lockd snapshot inspect"
 shows. If another restore has happened since FILE was saved, use the epoch that
-it told you to use next, with --skip-epochs.
+it printed as the next one, with --skip-epochs.
 
 Without any backup, pass --no-backup and an epoch that is certainly higher (a
 token's epoch is the token divided by 2^48), and restart all clients.`,
@@ -276,13 +276,13 @@ token's epoch is the token divided by 2^48), and restart all clients.`,
 func chosenBackup(o admin.Restore, args []string) (file *os.File, origin backup.Origin, err error) {
 	switch {
 	case o.NoBackup && len(args) > 0:
-		return nil, origin, cli.Usagef("--no-backup: there is no FILE then")
+		return nil, origin, cli.Usagef("--no-backup cannot be used with a FILE")
 	case o.NoBackup && o.Epoch <= fsm.New().LastToken().Epoch():
-		return nil, origin, cli.Usagef("--no-backup: give --epoch N, greater than any that this service has ever had: 2, if no backup was ever restored")
+		return nil, origin, cli.Usagef("--no-backup needs --epoch N, higher than any epoch this service has used (2 if it was never restored)")
 	case o.NoBackup:
 		return nil, origin, nil
 	case len(args) == 0:
-		return nil, origin, cli.Usagef("give the file that lockd snapshot save has written")
+		return nil, origin, cli.Usagef("missing FILE: specify a backup from lockd snapshot save")
 	}
 	origin, state, err := readBackup(args[0])
 	if err == nil {
@@ -296,11 +296,11 @@ func chosenBackup(o admin.Restore, args []string) (file *os.File, origin backup.
 
 // checkEpoch checks --epoch against the last epoch of the backup, as the cluster does.
 func checkEpoch(o admin.Restore, last fsm.Epoch) error {
-	const otherwise = "If no backup of this service was restored since this one was saved, give --epoch %d; " +
-		"otherwise the epoch that the last restore told you to use next, with --skip-epochs"
+	const otherwise = "If this service has not been restored since the backup was saved, use --epoch %d; " +
+		"otherwise use the next epoch that the last restore printed, with --skip-epochs"
 	switch {
 	case o.Epoch <= last:
-		return cli.Usagef("--epoch must be greater than %d, the epoch of the backup. "+otherwise, last, last+1)
+		return cli.Usagef("--epoch must be greater than %d, the backup's epoch. "+otherwise, last, last+1)
 	case o.Epoch > last+1 && !o.SkipEpochs:
 		return cli.Usagef("--epoch %d: the backup has epoch %d. "+otherwise, o.Epoch, last, last+1)
 	}
@@ -310,7 +310,7 @@ func checkEpoch(o admin.Restore, last fsm.Epoch) error {
 // printRestored prints what was restored, and what the operator must check.
 func printRestored(out io.Writer, origin backup.Origin, done admin.Restored) {
 	if origin.ClusterID == "" {
-		fmt.Fprintln(out, "the cluster begins without a backup: restart all clients of the lost one, since they wait for that")
+		fmt.Fprintln(out, "the cluster starts without a backup: restart all clients of the lost cluster, because they are waiting for it to return")
 	} else {
 		fmt.Fprintf(out, "restored the backup of cluster %s from %s: %d etcd keys\n", origin.ClusterID, origin.SavedAt.Format(time.DateTime), done.Keys)
 	}

@@ -78,7 +78,7 @@ func printUpgrade(out io.Writer, u admin.Upgrade) error {
 	case u.Level < u.Latest && len(u.Missing()) > 0:
 		next = fmt.Sprintf("level %d is available once all nodes run the new version", u.Latest)
 	case u.Level < u.Latest:
-		next = fmt.Sprintf("all nodes know level %d: run lockd upgrade finalize", u.Latest)
+		next = fmt.Sprintf("all nodes support level %d: run lockd upgrade finalize", u.Latest)
 	}
 	_, err := fmt.Fprintf(out, "The cluster is at feature level %d; %s.\n", u.Level, next)
 	return err

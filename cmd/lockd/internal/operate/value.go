@@ -48,9 +48,9 @@ Exits with 66, changing nothing, if no enclosing lockd run holds the lock.` + re
 			set, from := command.Flags().Changed("set"), command.Flags().Changed("from")
 			switch {
 			case set && from:
-				return cli.Usagef("give either --set or --from, not both")
+				return cli.Usagef("use either --set or --from, not both")
 			case (set || from) && l.asJSON:
-				return cli.Usagef("--json is for reading")
+				return cli.Usagef("--json cannot be used with --set or --from")
 			case from:
 				var err error
 				if text, err = readValue(command.InOrStdin(), file); err != nil {
@@ -114,10 +114,10 @@ func storeValue(ctx context.Context, client *lockapi.Client, name, value string)
 	err := client.Store(cli.Within(ctx), name, value)
 	switch {
 	case errors.Is(err, lockapi.ErrNotHeld):
-		return cli.Error(cli.ExitNotHeld, fmt.Errorf("%q is not held by a lockd run around this command, or no longer, so nothing was stored: "+
+		return cli.Error(cli.ExitNotHeld, fmt.Errorf("%q is not currently held by an enclosing lockd run, so nothing was stored: "+
 			"use lockd run %s -- COMMAND, with the same --endpoints or --backend", name, cli.Printable(name)))
 	case errors.Is(err, lockapi.ErrUnknown):
-		return fmt.Errorf("%w. It might be stored: check with lockd value %s", err, name)
+		return fmt.Errorf("%w. The value might have been stored: check with lockd value %s", err, name)
 	}
 	return err
 }

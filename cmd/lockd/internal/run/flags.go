@@ -106,9 +106,9 @@ func (f *runFlags) parse(words []string, dash int) error {
 	case dash < 0:
 		return cli.Usagef("put -- before the command: lockd run NAME -- COMMAND [ARG...]")
 	case dash == 0:
-		return cli.Usagef("give a NAME before --")
+		return cli.Usagef("missing NAME before --")
 	case len(words) == dash && !f.dry:
-		return cli.Usagef("give a COMMAND after --")
+		return cli.Usagef("missing COMMAND after --")
 	}
 	f.request.names, f.args = words[:dash], words[dash:]
 	return nil

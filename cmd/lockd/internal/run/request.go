@@ -34,7 +34,7 @@ func (r *lockRequest) check(permits, limit bool) error {
 	case permits && r.permits == 0:
 		return cli.Usagef("--permits 0: must be at least 1")
 	case r.permits > r.limit:
-		return cli.Usagef("--permits %d is more than the semaphore has (--limit %d): they could never be held", r.permits, r.limit)
+		return cli.Usagef("--permits %d exceeds --limit %d: the permits could never be held", r.permits, r.limit)
 	case int(r.need) > len(r.names):
 		return cli.Usagef("--need %d: there are only %d names", r.need, len(r.names))
 	case len(r.names) > fsm.SpecsMax:

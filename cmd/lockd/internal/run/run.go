@@ -33,7 +33,7 @@ func run(ctx context.Context, f *runFlags, stderr io.Writer) error {
 	child.Notify(signals)
 	defer signal.Stop(signals)
 	if how := child.Privileged(f.path); how != "" {
-		fmt.Fprintf(stderr, "lockd: warning: %s is %s: it may keep running after the lock is lost; use sudo lockd run ... instead\n", f.args[0], how)
+		fmt.Fprintf(stderr, "lockd: warning: %s is %s: it might keep running after the lock is lost; use sudo lockd run ... instead\n", f.args[0], how)
 	}
 	b, err := f.openInTime(ctx, signals)
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
-// A silentBackend answers commands before the Op from, and no others.
+// A silentBackend responds only to commands that precede the op in from.
 type silentBackend struct {
 	*mem.Backend
 	from fsm.Op
@@ -34,12 +34,12 @@ func (g silentBackend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error
 	return fsm.Result{}, lockapi.ErrUnknown
 }
 
-// If the cluster stops answering after the first contact, run does not wait longer than
-// --wait, and does not report that somebody else holds the lock.
-func TestServiceStopsAnswering(t *testing.T) {
+// If the cluster stops responding after the first contact, run waits no longer than --wait and does
+// not report that another client holds the lock.
+func TestServiceStopsResponding(t *testing.T) {
 	for _, test := range []struct {
 		name string
-		from fsm.Op // what is not answered any more
+		from fsm.Op // the first op that gets no response
 		wait time.Duration
 		code int
 	}{
@@ -75,12 +75,12 @@ func TestServiceStopsAnswering(t *testing.T) {
 	}
 }
 
-// Contradictory flags are errors: --permits and --limit never mean a lock.
+// Contradictory flags are errors: --permits and --limit always mean a semaphore.
 func TestLockRequestCheck(t *testing.T) {
 	many := strings.Split(strings.Repeat("n", fsm.SpecsMax+1), "")
 	for _, test := range []struct {
 		request        lockRequest
-		permits, limit bool // given
+		permits, limit bool // whether the flags are set
 		says           string
 	}{
 		{lockRequest{names: []string{"a"}, shared: true}, true, true, "one or the other"},
@@ -104,7 +104,7 @@ func TestLockRequestCheck(t *testing.T) {
 
 // Some supervisors start programs with an empty environment.
 func TestCommandWithoutPATH(t *testing.T) {
-	t.Setenv("PATH", "") // so that it comes back
+	t.Setenv("PATH", "") // restores PATH after the test
 	if err := os.Unsetenv("PATH"); err != nil {
 		t.Fatal(err)
 	}
@@ -116,11 +116,11 @@ func TestCommandWithoutPATH(t *testing.T) {
 	}
 }
 
-// A user who waits at a terminal is told who holds the lock.
+// While it waits at a terminal, run prints who holds the lock.
 func TestWaitReason(t *testing.T) {
 	b := mem.New()
 	defer b.Close()
-	holder, err := lockapi.New(b, lockapi.Options{Label: "somebody"})
+	holder, err := lockapi.New(b, lockapi.Options{Label: "other"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,13 +129,13 @@ func TestWaitReason(t *testing.T) {
 		t.Fatal(err)
 	}
 	f := runFlags{request: lockRequest{names: []string{"a", "b"}}}
-	if got := f.waitReason(t.Context(), b); !strings.HasPrefix(got, `"b" is held by somebody since `) {
+	if got := f.waitReason(t.Context(), b); !strings.HasPrefix(got, `"b" is held by other since `) {
 		t.Error(got)
 	}
 }
 
 // If the system cannot execute a command that a shell could, the error says what to do.
-func TestNotExecutedSaysWhy(t *testing.T) {
+func TestExecErrorHints(t *testing.T) {
 	there := filepath.Join(t.TempDir(), "script")
 	if err := os.WriteFile(there, nil, 0o700); err != nil {
 		t.Fatal(err)
@@ -157,9 +157,9 @@ func TestNotExecutedSaysWhy(t *testing.T) {
 	}
 }
 
-// A nested run removes the outer run's variables: if one is there twice, some programs use
-// the first.
-func TestEnvironmentOfANestedRun(t *testing.T) {
+// A nested run removes the outer run's variables, because some programs use the first of two
+// duplicates.
+func TestNestedRunEnvironment(t *testing.T) {
 	t.Setenv("LOCKD_NAME", "outer")
 	t.Setenv("LOCKD_TOKEN", "1")
 	t.Setenv("LOCKD_GRANTS", "[]")

@@ -18,8 +18,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
-// TestSessionsBelongToIdentities: whoever knows the number and the secret of a session, and has all rights, but is another
-// identity, cannot use it. The owner can, by any protocol.
+// Another identity cannot use a session, even with its ID, its secret and all rights. The owner
+// can, over any protocol.
 func TestSessionsBelongToIdentities(t *testing.T) {
 	t.Parallel()
 	s := startGuarded(t)
@@ -58,7 +58,7 @@ func TestSessionsBelongToIdentities(t *testing.T) {
 	}
 }
 
-// TestForbiddenAcquire: an acquire that the policy forbids returns at once, and the client can be used for others.
+// An acquire that the policy denies fails immediately, and the client remains usable.
 func TestForbiddenAcquire(t *testing.T) {
 	t.Parallel()
 	s := startGuarded(t)
@@ -92,7 +92,7 @@ func TestForbiddenAcquire(t *testing.T) {
 	}
 }
 
-// backend is a client of the node with a token.
+// backend returns a client that authenticates with a token.
 func (s *guardedServer) backend(t *testing.T, token string) *remote.Backend {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "token")
@@ -107,7 +107,8 @@ func (s *guardedServer) backend(t *testing.T, token string) *remote.Backend {
 	return b
 }
 
-// post sends JSON with a token and the secret of a session. A node that stood still takes requests for too old at first: then it sends it again.
+// post sends JSON with a token and a session secret. It retries if the node rejects the request as
+// too old, which happens briefly after a pause.
 func (s *guardedServer) post(t *testing.T, token, path, secret, body string, want int) (response map[string]any) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+s.address()+path, strings.NewReader(body))
@@ -136,7 +137,8 @@ func (s *guardedServer) post(t *testing.T, token, path, secret, body string, wan
 	return response
 }
 
-// TestReferencesOfIdentities: also who has an identity can say what he does within his grants, here in another session. He waits for himself otherwise.
+// An authenticated client can also declare which grants it is acting within, here from another
+// session. Otherwise it would wait for itself.
 func TestReferencesOfIdentities(t *testing.T) {
 	t.Parallel()
 	s := startGuarded(t)

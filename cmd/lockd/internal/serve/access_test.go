@@ -35,7 +35,8 @@ import (
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-// A rightsClient is an identity of TestRights. Its token is its name. It has its rights on names that begin with mine/.
+// A rightsClient is an identity in TestRights. Its token is its name, and its rights apply to names
+// under mine/.
 type rightsClient struct {
 	name   string
 	rights access.Rights
@@ -53,7 +54,7 @@ func rightsClients() []rightsClient {
 	}
 }
 
-// may is what the table promises.
+// may reports whether the rights table allows the action.
 func (c *rightsClient) may(n *access.Need, name string) bool {
 	switch enough := c.rights&n.Rights == n.Rights; n.Scope {
 	case access.Public:
@@ -69,8 +70,8 @@ func (c *rightsClient) may(n *access.Need, name string) bool {
 	}
 }
 
-// TestRights does everything that there is with every right, over the protocol that it belongs to, and gets the answer that
-// the table promises.
+// TestRights tries every action with every right, over the action's protocol, and checks the result
+// against the rights table.
 func TestRights(t *testing.T) {
 	t.Parallel()
 	s := startGuarded(t)
@@ -82,7 +83,7 @@ func TestRights(t *testing.T) {
 			for _, folder := range []string{"mine/", "others/"} {
 				name := folder + strings.ReplaceAll(strings.Trim(n.Action, "/"), "/", ".") + c.name // free
 				refusal := do[n.Protocol](t, &n, c.name, name)
-				if endsOwn(n.Action) { // here the lock is free, and only its holder needs no right
+				if endsOwn(n.Action) { // the lock is free here, and only its holder is exempt
 					n.Rights, n.Scope = access.Acquire, access.Named
 				}
 				if may := c.may(&n, name); may != (refusal == "") {
@@ -93,7 +94,7 @@ func TestRights(t *testing.T) {
 	}
 }
 
-// A guardedServer is a node with the rightsClients.
+// A guardedServer is a node whose policy defines the rightsClients.
 type guardedServer struct {
 	*server
 	conn *grpc.ClientConn
@@ -141,7 +142,7 @@ func startWithGuard(t *testing.T, guard *access.Guard) *guardedServer {
 	return &guardedServer{s, conn}
 }
 
-// with is the context of a gRPC call with a token.
+// with returns a gRPC context that carries a token.
 func with(t *testing.T, token string) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
@@ -151,7 +152,7 @@ func with(t *testing.T, token string) context.Context {
 	return ctx
 }
 
-// command sends a command of a session, and returns why it is forbidden.
+// command sends a session command and returns the reason if it is denied.
 func (s *guardedServer) command(t *testing.T, n *access.Need, token, name string) string {
 	ctx, cancel := context.WithCancel(with(t, token))
 	defer cancel()
@@ -159,7 +160,7 @@ func (s *guardedServer) command(t *testing.T, n *access.Need, token, name string
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Without a secret a node refuses an open before it looks at rights.
+	// A node rejects an open without a secret before it checks rights.
 	c := fsm.Command{Secret: fsm.Secret{1}}
 	for c.Op.String() != n.Action {
 		c.Op++
@@ -185,12 +186,13 @@ func (s *guardedServer) command(t *testing.T, n *access.Need, token, name string
 	}
 }
 
-// endsOwn reports whether an action ends what its client holds, which tells others about a lock.
+// endsOwn reports whether an action releases the client's own hold. It reveals a lock's state to
+// other clients.
 func endsOwn(action string) bool {
 	return action == "/lockd.v1.Operator/Free" || action == "UNLOCK /v1/terraform/{name}"
 }
 
-// call calls a method with a request that only has a name, and returns why it is forbidden.
+// call calls a method with only a name in the request, and returns the reason if it is denied.
 func (s *guardedServer) call(t *testing.T, n *access.Need, token, name string) string {
 	method, ofRange := strings.CutSuffix(n.Action, " of a range")
 	method, ofAnother := strings.CutSuffix(method, " (other holder)")
@@ -214,7 +216,7 @@ func (s *guardedServer) call(t *testing.T, n *access.Need, token, name string) s
 	if ofAnother && n.Protocol == "etcd" {
 		setName(request, fmt.Sprintf("%s/%x", name, s.lease(t, name+"/")))
 	} else if ofAnother {
-		held := &lockdv1.HoldRequest{Name: name, By: &lockdv1.Person{As: "somebody"}}
+		held := &lockdv1.HoldRequest{Name: name, By: &lockdv1.Person{As: "anna"}}
 		if _, err := lockdv1.NewOperatorClient(s.conn).Hold(with(t, "all"), held); err != nil {
 			t.Fatal(err)
 		}
@@ -232,13 +234,13 @@ func (s *guardedServer) call(t *testing.T, n *access.Need, token, name string) s
 	if err := stream.SendMsg(request); err != nil && !errors.Is(err, io.EOF) {
 		t.Fatal(err)
 	}
-	if short != "Stream" { // says who the node is, if it does not end at once
+	if short != "Stream" { // Stream sends a hello unless it fails immediately
 		_ = stream.CloseSend()
 	}
 	return refusal(stream.RecvMsg(dynamicpb.NewMessage(m.Output())))
 }
 
-// setName sets the field that says what a request is about.
+// setName sets the field that names a request's target.
 func setName(request *dynamicpb.Message, name string) {
 	fields := request.Descriptor().Fields()
 	if leader := fields.ByName("leader"); leader != nil {
@@ -260,7 +262,7 @@ func setName(request *dynamicpb.Message, name string) {
 	}
 }
 
-// setLease has a request be about a new lease with one key.
+// setLease points a request at a new lease with one key.
 func (s *guardedServer) setLease(t *testing.T, request *dynamicpb.Message, key string) {
 	fields := request.Descriptor().Fields()
 	request.Set(fields.ByName("ID"), protoreflect.ValueOfInt64(s.lease(t, key)))
@@ -269,15 +271,15 @@ func (s *guardedServer) setLease(t *testing.T, request *dynamicpb.Message, key s
 	}
 }
 
-// lease has the identity with all rights make a key with a lease, and returns that. If the key is NAME/, it
-// gets the lease's ID behind it, and so locks NAME.
+// lease creates a key with a lease as the all-rights identity, and returns the lease. A key NAME/
+// gets the lease ID appended, and so locks NAME.
 func (s *guardedServer) lease(t *testing.T, key string) int64 {
 	ctx := with(t, "all")
 	lease, err := pb.NewLeaseClient(s.conn).LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: 600})
 	if strings.HasSuffix(key, "/") {
 		key += fmt.Sprintf("%x", lease.GetID())
 	}
-	for again := err == nil; again; again = errors.Is(err, rpctypes.ErrGRPCTimeout) { // a node that stood still takes changes for too old at first
+	for again := err == nil; again; again = errors.Is(err, rpctypes.ErrGRPCTimeout) { // too old, after a pause
 		_, err = pb.NewKVClient(s.conn).Put(ctx, &pb.PutRequest{Key: []byte(key), Lease: lease.ID})
 	}
 	if err != nil {
@@ -286,7 +288,7 @@ func (s *guardedServer) lease(t *testing.T, key string) int64 {
 	return lease.ID
 }
 
-// refusal is the text of an error, if that is about rights.
+// refusal returns the error's message if it is a permission error.
 func refusal(err error) string {
 	s := status.Convert(err)
 	if s.Code() == codes.PermissionDenied || strings.Contains(s.Message(), "user name is empty") || strings.Contains(s.Message(), "table of rights") {
@@ -310,7 +312,7 @@ func (s *guardedServer) watch(t *testing.T, token, name string) string {
 	return refusal(err) + r.GetCancelReason()
 }
 
-// request sends a request over HTTP, and returns why it is forbidden.
+// request sends an HTTP request and returns the reason if it is denied.
 func (s *guardedServer) request(t *testing.T, n *access.Need, token, name string) string {
 	method, path, _ := strings.Cut(n.Action, " ")
 	path, ofAnother := strings.CutSuffix(path, " (other holder)")
@@ -343,22 +345,23 @@ func (s *guardedServer) request(t *testing.T, n *access.Need, token, name string
 	if err := json.NewDecoder(response.Body).Decode(&why); err != nil || response.StatusCode == http.StatusUnauthorized && token != "" && why.Code != "secret" {
 		t.Errorf("%s as %q: %s, %v", n.Action, token, response.Status, err)
 	}
-	if why.Code == "secret" { // it lacks that of the session
+	if why.Code == "secret" { // the session's secret is missing
 		return ""
 	}
 	return why.Error
 }
 
-// redisWords are commands that do the actions of the Redis protocol. KEY is the name of a lock, which others hold if the action says so.
+// redisWords maps the Redis protocol's actions to commands. KEY is a lock name, held by another
+// client if the action says so.
 func redisWords() map[string]string {
 	return map[string]string{
-		"read or delete one's own key": "PING", // to have one needs more: see TestReleaseWithoutTheRight in transport/resp
+		"read or delete one's own key": "PING", // creating one needs more: see TestReleaseWithoutTheRight in transport/resp
 		"read a key":                   "GET KEY", "write a key that is free or one's own": "SET KEY 1 NX", "write another client's key": "SET KEY 2",
 		"delete or expire another client's key": "DEL KEY", "any other command": "PING", "run a script": "SCRIPT EXISTS x", "HELLO": "HELLO", "AUTH": "AUTH x", "QUIT": "QUIT", "RESET": "RESET",
 	}
 }
 
-// redis sends a command of the Redis protocol, and returns why it is forbidden.
+// redis sends a Redis command and returns the reason if it is denied.
 func (s *guardedServer) redis(t *testing.T, n *access.Need, token, name string) string {
 	nc, err := net.Dial("tcp", s.address())
 	if err != nil {
@@ -401,7 +404,7 @@ func (s *guardedServer) redis(t *testing.T, n *access.Need, token, name string) 
 	return ""
 }
 
-// login gives the token as a password of etcd.
+// login sends the token as an etcd password.
 func (s *guardedServer) login(t *testing.T, _ *access.Need, token, _ string) string {
 	r, err := pb.NewAuthClient(s.conn).Authenticate(with(t, ""), &pb.AuthenticateRequest{Name: "any", Password: token})
 	if err == nil && r.Token != token {

@@ -15,7 +15,7 @@ import (
 	"github.com/lockd-io/lockd/transport/access"
 )
 
-// The audit log has each request once, under its own name, and with its effect.
+// The audit log records each request once, with its action and effect.
 func TestAuditLines(t *testing.T) {
 	t.Parallel()
 	policy := "identities:\n"
@@ -45,7 +45,7 @@ func TestAuditLines(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.post(t, "a", "/v1/locks/x/force-release", "", "{}", http.StatusOK)
-	s.post(t, "a", "/v1/identities/nobody/end", "", "{}", http.StatusOK)
+	s.post(t, "a", "/v1/identities/unknown/end", "", "{}", http.StatusOK)
 
 	conn, err := net.Dial("tcp", s.address())
 	if err != nil {

@@ -140,7 +140,7 @@ func checkDevDir(dir string) error {
 		switch entry.Name() {
 		case "n1", "n2", "n3", "lost+found":
 		default:
-			return cli.Usagef("--dir %s contains %q, which is not a file of lockd dev. Nothing was changed; give an empty or a new directory",
+			return cli.Usagef("--dir %s contains %q, which lockd dev did not create. Nothing was changed; use an empty or new directory",
 				dir, entry.Name())
 		}
 	}
@@ -158,7 +158,7 @@ func checkAddresses(ctx context.Context, nodes []*server, addresses []string) er
 		for _, member := range status.Nodes {
 			if member.ID == status.Node && member.Address != addresses[i] {
 				return cli.Usagef("--listen %s: in the cluster in --dir, %s has the address %s: "+
-					"give the same --listen as before, or another --dir", addresses[0], member.ID, member.Address)
+					"use the same --listen as before, or a different --dir", addresses[0], member.ID, member.Address)
 			}
 		}
 	}
@@ -184,7 +184,7 @@ func devPorts(first string) (ports []*transport.Port, addresses []string, err er
 		return nil, nil, err
 	}
 	if last := number + (devNodes-1)*devPortsStep; last > math.MaxUint16 {
-		return nil, nil, cli.Usagef("--listen %s: the last node would have port %d; leave room for +%d", first, last, (devNodes-1)*devPortsStep)
+		return nil, nil, cli.Usagef("--listen %s: the last node would need port %d; leave room for +%d", first, last, (devNodes-1)*devPortsStep)
 	}
 	for i := range devNodes {
 		port := 0

@@ -115,7 +115,7 @@ func (f *serveFlags) check() error {
 	}
 	f.config.Guard = f.mirror.options.Guard
 	if f.access.policy != "" && f.passwordFile != "" {
-		return cli.Usagef("with --policy, the password of Redis clients is a token of an identity there, not in --redis-password-file: "+
+		return cli.Usagef("--redis-password-file cannot be used with --policy; add the password to the policy as a token: "+
 			"lockd token %s prints its hash", f.passwordFile)
 	}
 	if insideDir(f.journal, f.config.DataDir) {

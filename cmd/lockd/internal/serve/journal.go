@@ -97,7 +97,7 @@ func (j *journal) add(at fsm.Check) {
 	select {
 	case j.entries <- entry:
 	case <-timer.C:
-		j.end(fmt.Errorf("not within %v", journalPause))
+		j.end(fmt.Errorf("timed out after %v", journalPause))
 	}
 }
 

@@ -66,8 +66,8 @@ func (s *server) warnOfNoMirror() {
 			return
 		}
 		if guarded := s.node.Guarded(); len(guarded) > 0 && s.node.Metrics().Leader {
-			s.log.Error("this node leads and has no --mirror, so guarded names cannot be granted: "+
-				"restart it with their --mirror and --guard; to guard nothing, with --mirror alone", "guarded", guarded)
+			s.log.Error("the leader (this node) has no --mirror, so guarded names cannot be granted: "+
+				"restart it with --mirror and --guard, or with --mirror alone to stop guarding them", "guarded", guarded)
 		}
 		select {
 		case <-changed:

@@ -47,7 +47,7 @@ func (p *toy) Serve(l net.Listener) error {
 
 func (p *toy) Shutdown(context.Context) error { p.conns.Wait(); return nil }
 
-// A protocol that nothing knows of is spoken on a node's port: it is a package and a line.
+// Serving a new protocol on a node's port takes only a package and one line.
 func TestAnotherProtocol(t *testing.T) {
 	t.Parallel()
 	port, err := transport.Listen("127.0.0.1:0", transport.Options{})
@@ -65,7 +65,7 @@ func TestAnotherProtocol(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	s.serve(toyProtocol, &toy{service: s.service}) // the line
+	s.serve(toyProtocol, &toy{service: s.service}) // that one line
 	for _, want := range []string{"ok", "busy"} {
 		nc, err := net.Dial("tcp", s.address())
 		if err != nil {

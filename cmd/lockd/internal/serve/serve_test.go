@@ -13,8 +13,8 @@ import (
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
-// Addresses other than loopback need TLS or --insecure, and a key. These are also wildcards, and
-// all host names but localhost, whatever they resolve to.
+// Non-loopback addresses need a key, and either TLS or --insecure. That includes wildcards and
+// every host name except localhost, whatever it resolves to.
 func TestOffLoopback(t *testing.T) {
 	for address, loopback := range map[string]bool{
 		"127.0.0.1:7600": true, "127.8.8.8:7600": true, "[::1]:7600": true, "localhost:7600": true,
@@ -43,10 +43,10 @@ func TestOffLoopback(t *testing.T) {
 	}
 }
 
-// A journal that cannot be written ends, and does not keep the node from applying entries.
+// A blocked journal is abandoned, so that the node keeps applying entries.
 func TestStuckJournal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		nobody, stuck := io.Pipe()
+		unread, stuck := io.Pipe()
 		j := &journal{to: stuck, entries: make(chan history.Entry, journalQueue), stop: make(chan struct{}), stopped: make(chan struct{}), log: slog.New(slog.DiscardHandler)}
 		go j.run()
 		start := time.Now()
@@ -57,7 +57,7 @@ func TestStuckJournal(t *testing.T) {
 		if took := time.Since(start); took > time.Minute || !j.ended.Load() {
 			t.Errorf("the node waited for %v", took)
 		}
-		_ = nobody.Close()
+		_ = unread.Close()
 		<-j.stopped
 	})
 }

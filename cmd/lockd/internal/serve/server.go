@@ -161,7 +161,7 @@ func (s *server) drain(ctx context.Context) {
 	}
 	if s.service != nil {
 		if err := s.service.Close(ctx); err != nil && ctx.Err() == nil {
-			s.log.Warn("locks of clients without sessions may be left to their deadlines", "error", err)
+			s.log.Warn("locks of sessionless clients might stay held until they expire", "error", err)
 		}
 	}
 	if s.gateway != nil {

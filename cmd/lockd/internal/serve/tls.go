@@ -50,7 +50,7 @@ func (f *serveFlags) checkOffLoopback() error {
 			continue
 		}
 		if !f.tls.Given() && !f.insecure {
-			return cli.Usagef("%s is not on loopback, and nothing would be encrypted. Give --tls-ca, --tls-cert and --tls-key "+
+			return cli.Usagef("%s is not on loopback, and traffic would be unencrypted. Use --tls-ca, --tls-cert and --tls-key "+
 				"(see lockd cert --help), or --insecure to accept that", address)
 		}
 		if f.keyFile == "" {
