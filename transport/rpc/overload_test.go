@@ -73,7 +73,8 @@ func TestResume(t *testing.T) {
 		sessionless.Behalf = fsm.BehalfNobody
 		another.Behalf, another.For = fsm.BehalfAnother, id+1
 		own := fsm.Command{Op: fsm.OpRelease, Session: id, Incarnation: 2, Seq: 2, Own: true}
-		for _, command := range []fsm.Command{sessionless, another, own} {
+		expiring := fsm.Command{Op: fsm.OpStore, Session: id, Incarnation: 2, Seq: 2, Specs: next.Specs, Expires: 1}
+		for _, command := range []fsm.Command{sessionless, another, own, expiring} {
 			before := m.reached(command.Op)
 			if o := c.do(command); o.Result.Status != fsm.StatusLevel || m.reached(command.Op) != before {
 				t.Errorf("%+v reached the backend: %+v", command, o)
