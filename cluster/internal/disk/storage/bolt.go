@@ -18,7 +18,7 @@ import (
 
 // keyHardState is the only key in raft.db. raft-boltdb writes each key in its own transaction, so
 // the term and the vote share one.
-const keyHardState = "lockd.ballot" // the value is a record; see vote_file.go
+const keyHardState = "lockd.hard_state" // the value is a record; see vote_file.go
 
 // boltFsyncs is the number of fsyncs in a bbolt transaction: to grow the file, for the data pages,
 // and for the meta page.
