@@ -25,7 +25,8 @@ func TestWaitingChangeDoesNotBlockOthers(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	waits, done := make(chan string, 9), make(chan error, 1)
 	go func() {
-		done <- w.leader().ChangeMembers(ctx, admin.MemberChange{Action: admin.AddMember, ID: "d", Address: clustertest.Address(t)}, func(text string) { waits <- text })
+		done <- w.leader().ChangeMembers(ctx, admin.MemberChange{Action: admin.AddMember, ID: "d",
+			Address: clustertest.Address(t)}, func(text string) { waits <- text })
 	}()
 	for !strings.Contains(<-waits, "to respond at") {
 	}
@@ -44,7 +45,11 @@ func TestMoveOfARemovedMember(t *testing.T) {
 	moved := w.follower()
 	at, _ := w.leader().members.Member(moved.id)
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.RemoveMember, ID: moved.id})
-	q := peers.Request{Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Move, ID: at.ID, Instance: at.Instance, Address: clustertest.Address(t)}}
+	q := peers.Request{
+		Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{
+			Action: planner.Move, ID: at.ID, Instance: at.Instance, Address: clustertest.Address(t),
+		},
+	}
 	w.until("the leader to answer", func() bool {
 		refusal := w.leader().members.ExecuteStep(t.Context(), q)
 		return refusal.Code != peers.RefusedNotLeader && refusal.Code != peers.RefusedUnavailable
@@ -61,7 +66,11 @@ func TestNonVoterMoves(t *testing.T) {
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.DemoteMember, ID: moved.id})
 	before, _ := w.leader().members.Member(moved.id)
 	to := clustertest.Address(t)
-	w.executeStep(peers.Request{Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Move, ID: moved.id, Instance: before.Instance, Address: to}})
+	w.executeStep(peers.Request{
+		Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{
+			Action: planner.Move, ID: moved.id, Instance: before.Instance, Address: to,
+		},
+	})
 	if at, _ := w.leader().members.Member(moved.id); at.Voter || at.Address != to || at.Move != before.Move+1 {
 		t.Errorf("%+v, and was %+v", at, before)
 	}
@@ -75,7 +84,9 @@ func TestStepWithUnknownOutcome(t *testing.T) {
 	w.blockStreams(transport.KindControl, true)
 	ctx, cancel := w.context()
 	defer cancel()
-	q := peers.Request{Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Demote, ID: asked.id}}
+	q := peers.Request{
+		Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Demote, ID: asked.id},
+	}
 	err := asked.members.RequestStep(ctx, q, true, func(text string) {
 		if strings.Contains(text, "waiting for leader ") {
 			cancel()
@@ -91,7 +102,9 @@ func TestStepWithUnknownOutcome(t *testing.T) {
 func TestDeposedLeaderReportsNoRemoval(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	stranger := member.Ref{ID: "new"}
-	w.until("a leader with a majority says so", func() bool { return w.leader().members.ConfirmMember(t.Context(), stranger).Final() })
+	w.until("a leader with a majority says so", func() bool {
+		return w.leader().members.ConfirmMember(t.Context(), stranger).Final()
+	})
 	leader := w.leader()
 	w.partition(leader)
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond) // any timeout will do, since there is no quorum
@@ -107,7 +120,9 @@ func TestRemovedWithoutAResponse(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	gone := w.follower()
 	defer gone.members.DeferExit()()
-	q := peers.Request{Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Remove, ID: gone.id}}
+	q := peers.Request{
+		Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Remove, ID: gone.id},
+	}
 	w.executeStep(q)
 	ctx, cancel := w.context()
 	defer cancel()
@@ -146,7 +161,9 @@ func TestHalfDoneChangeWaits(t *testing.T) {
 	w.kill(c)
 	w.until("the leader to miss it", func() bool { n, _ := leader.members.Nodes().Find(c.id); return !n.Alive })
 	rest := slices.DeleteFunc(w.all(), func(n *testNode) bool { return n == leader })[0]
-	q := peers.Request{Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Demote, ID: rest.id}}
+	q := peers.Request{
+		Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Demote, ID: rest.id},
+	}
 	if err := leader.members.RequestStep(t.Context(), q, true, func(string) {}); !errors.Is(err, backend.ErrRefused) || !leader.isVoter(rest.id) {
 		t.Errorf("the first step: %v", err)
 	}

@@ -62,7 +62,8 @@ func (s *chaosClient) tryOnce(c fsm.Command) (fsm.Result, bool) {
 	switch {
 	case got.err == nil:
 		return got.result, true
-	case !errors.Is(got.err, lockapi.ErrUnknown) && !errors.Is(got.err, lockapi.ErrUnavailable) && !errors.Is(got.err, lockapi.ErrClosed):
+	case !errors.Is(got.err, lockapi.ErrUnknown) && !errors.Is(got.err, lockapi.ErrUnavailable) &&
+		!errors.Is(got.err, lockapi.ErrClosed):
 		s.errorf("%s: %w", at.id, got.err)
 	}
 	return fsm.Result{}, false

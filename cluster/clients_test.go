@@ -21,7 +21,10 @@ func TestClients(t *testing.T) {
 	ctx, cancel := w.context()
 	defer cancel()
 	open := func() fsm.SessionID {
-		return w.do(n, fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Hour, Label: "batch on web-1", Identity: "mallory"}).Session
+		return w.do(n, fsm.Command{
+			Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Hour, Label: "batch on web-1",
+			Identity: "mallory",
+		}).Session
 	}
 	opened := open()
 	delegate, err := agent.New(n, agent.Options{Label: "node"})
@@ -30,11 +33,15 @@ func TestClients(t *testing.T) {
 	}
 	defer delegate.Close(ctx)
 	for _, identity := range []string{"mallory", "alice"} {
-		r, err := delegate.Acquire(ctx, agent.Request{For: agent.Beneficiary{Identity: identity}, Specs: []fsm.LockSpec{backend.Exclusive("http " + identity)}, MaxHold: time.Hour})
+		r, err := delegate.Acquire(ctx, agent.Request{
+			For: agent.Beneficiary{Identity: identity}, Specs: []fsm.LockSpec{backend.Exclusive("http " + identity)},
+			MaxHold: time.Hour,
+		})
 		if err != nil || r.Status != fsm.StatusOK {
 			t.Fatal(r.Status, err)
 		}
-		if r, err := delegate.Write(ctx, identity, []fsm.Write{{Name: "redis " + identity, Kind: fsm.WritePut, Value: "v"}}, 0); err != nil || r.Status != fsm.StatusOK {
+		if r, err := delegate.Write(ctx, identity, []fsm.Write{{Name: "redis " + identity, Kind: fsm.WritePut, Value: "v"}},
+			0); err != nil || r.Status != fsm.StatusOK {
 			t.Fatal(r.Status, err)
 		}
 		lease, err := delegate.Keyspace(ctx, identity, &keyspace.Request{Kind: keyspace.Grant, TTL: 60}, 0)
@@ -42,8 +49,12 @@ func TestClients(t *testing.T) {
 			t.Fatal(err)
 		}
 		put := keyspace.Op{Kind: keyspace.Put, Interval: keyspace.Interval{Key: "plain " + identity}}
-		locks := keyspace.Op{Kind: keyspace.Put, Interval: keyspace.Interval{Key: "etcd " + identity + "/1"}, Lease: lease.Leases[0].ID}
-		if a, err := delegate.Keyspace(ctx, identity, &keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{put, locks}}}, 0); err != nil || a.Code != keyspace.OK {
+		locks := keyspace.Op{
+			Kind: keyspace.Put, Interval: keyspace.Interval{Key: "etcd " + identity + "/1"}, Lease: lease.Leases[0].ID,
+		}
+		if a, err := delegate.Keyspace(ctx, identity, &keyspace.Request{
+			Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{put, locks}},
+		}, 0); err != nil || a.Code != keyspace.OK {
 			t.Fatal(a, err)
 		}
 	}
@@ -80,7 +91,8 @@ func TestClients(t *testing.T) {
 	for _, identity := range []string{"mallory", "alice"} {
 		go func() {
 			r, _ := delegate.Acquire(ctx, agent.Request{
-				For: agent.Beneficiary{Identity: identity}, Specs: []fsm.LockSpec{backend.Exclusive("redis alice")}, MaxHold: time.Hour, Wait: time.Hour,
+				For: agent.Beneficiary{Identity: identity}, Specs: []fsm.LockSpec{backend.Exclusive("redis alice")},
+				MaxHold: time.Hour, Wait: time.Hour,
 			})
 			waits <- r
 		}()

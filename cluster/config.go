@@ -210,19 +210,24 @@ func (c *Config) validate() error {
 	for _, other := range c.Join {
 		address("Join", other, member.ValidAddress(other, member.Dialable))
 	}
-	refuse(c.BootstrapExpect < 0 || c.BootstrapExpect > bootstrapExpectMax, "BootstrapExpect", fmt.Sprint(c.BootstrapExpect), "not in 0..%d", bootstrapExpectMax)
+	refuse(c.BootstrapExpect < 0 || c.BootstrapExpect > bootstrapExpectMax, "BootstrapExpect",
+		fmt.Sprint(c.BootstrapExpect), "not in 0..%d", bootstrapExpectMax)
 	refuse(c.BootstrapAlone && c.BootstrapExpect != 1, "BootstrapAlone", "", "requires BootstrapExpect 1")
 	for _, prefix := range c.Guard {
 		refuse(!fsm.ValidName(prefix), "Guard", strconv.Quote(prefix), "must be a valid name prefix (%s)", fsm.LimitName)
 	}
 	key := len(c.ClusterKey)
 	refuse(key == 0 && !c.onLoopback(), "ClusterKey", "", "required for non-loopback addresses")
-	refuse(key > 0 && key < clusterKeySizeMin, "ClusterKey", "", "%d bytes, at least %d are needed", key, clusterKeySizeMin)
+	refuse(key > 0 && key < clusterKeySizeMin, "ClusterKey", "", "%d bytes, at least %d are needed",
+		key, clusterKeySizeMin)
 	beat, dead, every := c.HeartbeatTimeout, c.ReplaceDeadAfter, c.SnapshotInterval
-	refuse(beat != 0 && (beat < heartbeatTimeoutMin || beat > heartbeatTimeoutMax), "HeartbeatTimeout", beat.String(), "not in %v..%v", heartbeatTimeoutMin, heartbeatTimeoutMax)
-	refuse(dead != 0 && dead < replaceDeadMin*cmp.Or(beat, heartbeatTimeoutDefault), "ReplaceDeadAfter", dead.String(), "less than %d heartbeat timeouts", replaceDeadMin)
+	refuse(beat != 0 && (beat < heartbeatTimeoutMin || beat > heartbeatTimeoutMax), "HeartbeatTimeout", beat.String(),
+		"not in %v..%v", heartbeatTimeoutMin, heartbeatTimeoutMax)
+	refuse(dead != 0 && dead < replaceDeadMin*cmp.Or(beat, heartbeatTimeoutDefault), "ReplaceDeadAfter", dead.String(),
+		"less than %d heartbeat timeouts", replaceDeadMin)
 	refuse(c.SnapshotBytes < 0, "SnapshotBytes", fmt.Sprint(c.SnapshotBytes), "negative")
-	refuse(every != 0 && every < snapshotIntervalMin, "SnapshotInterval", every.String(), "less than %v", snapshotIntervalMin)
+	refuse(every != 0 && every < snapshotIntervalMin, "SnapshotInterval", every.String(), "less than %v",
+		snapshotIntervalMin)
 	refuse(c.TrailingLogs > trailingLogsMax, "TrailingLogs", fmt.Sprint(c.TrailingLogs), "more than %d", trailingLogsMax)
 	if len(wrong) == 0 {
 		return nil

@@ -14,7 +14,8 @@ func testConfig() Config {
 
 func TestConfigReportsAllMistakes(t *testing.T) {
 	c := Config{
-		ID: "a b", Listen: "nowhere", Advertise: "0.0.0.0:1", Join: []string{"10.0.0.1:7600", "10.0.0.1:0", "10.0.0.1", ":7600"},
+		ID: "a b", Listen: "nowhere", Advertise: "0.0.0.0:1",
+		Join:            []string{"10.0.0.1:7600", "10.0.0.1:0", "10.0.0.1", ":7600"},
 		BootstrapExpect: 10, ClusterKey: []byte("short"), HeartbeatTimeout: time.Hour, SnapshotBytes: -1,
 		SnapshotInterval: time.Millisecond, TrailingLogs: 1 << 20,
 	}
@@ -23,7 +24,8 @@ func TestConfigReportsAllMistakes(t *testing.T) {
 		t.Fatal("accepted")
 	}
 	for _, field := range []string{
-		"ID:", "DataDir:", "Listen \"nowhere\":", "Advertise \"0.0.0.0:1\":", "Join \"10.0.0.1:0\":", "Join \"10.0.0.1\":", "Join \":7600\":",
+		"ID:", "DataDir:", "Listen \"nowhere\":", "Advertise \"0.0.0.0:1\":", "Join \"10.0.0.1:0\":", "Join \"10.0.0.1\":",
+		"Join \":7600\":",
 		"BootstrapExpect", "ClusterKey", "HeartbeatTimeout", "SnapshotBytes", "SnapshotInterval", "TrailingLogs",
 	} {
 		if !strings.Contains(err.Error(), field) {
@@ -48,7 +50,9 @@ func TestConfigFields(t *testing.T) {
 		{"localhost", func(c *Config) { c.Listen = "localhost:7600" }, ""},
 		{"IPv6", func(c *Config) { c.Listen, c.Advertise = "[::1]:7600", "[::1]:7600" }, ""},
 		{"all addresses", func(c *Config) { c.Listen, c.ClusterKey = ":7600", key }, "Advertise: required"},
-		{"all addresses, advertised", func(c *Config) { c.Listen, c.Advertise, c.ClusterKey = ":7600", "n1.example:7600", key }, ""},
+		{"all addresses, advertised", func(c *Config) {
+			c.Listen, c.Advertise, c.ClusterKey = ":7600", "n1.example:7600", key
+		}, ""},
 		{"off loopback without key", func(c *Config) { c.Listen = "10.0.0.1:7600" }, "ClusterKey: required"},
 		{"advertised off loopback without key", func(c *Config) { c.Advertise = "n1.example:7600" }, "ClusterKey: required"},
 		{"non-loopback", func(c *Config) { c.Listen, c.ClusterKey = "10.0.0.1:7600", key }, ""},
@@ -78,7 +82,8 @@ func TestConfigFields(t *testing.T) {
 
 func TestConfigDefaults(t *testing.T) {
 	c := testConfig().withDefaults()
-	if c.Logger == nil || c.HeartbeatTimeout != 700*time.Millisecond || c.SnapshotBytes != 64<<20 || c.SnapshotInterval != 0 || c.TrailingLogs != 1024 {
+	if c.Logger == nil || c.HeartbeatTimeout != 700*time.Millisecond || c.SnapshotBytes != 64<<20 ||
+		c.SnapshotInterval != 0 || c.TrailingLogs != 1024 {
 		t.Fatalf("%+v", c)
 	}
 	bound := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 4711}

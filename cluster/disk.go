@@ -69,7 +69,8 @@ func diskProblem(s storage.Space) string {
 	case s.Full:
 		return "the disk is full; this node stores nothing until space is freed"
 	case s.Low:
-		return fmt.Sprintf("the disk is nearly full (%d MiB free); this node avoids leadership until space is freed", s.Free>>20)
+		return fmt.Sprintf("the disk is nearly full (%d MiB free); this node avoids leadership until space is freed",
+			s.Free>>20)
 	default:
 		return ""
 	}

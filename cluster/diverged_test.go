@@ -157,7 +157,9 @@ func TestAllNodesReplayDifferently(t *testing.T) {
 		w.restart(c)
 	}
 	w.prepare = nil
-	w.until("all to detect the mismatch", func() bool { return all[0].hasMismatch() && all[1].hasMismatch() && all[2].hasMismatch() })
+	w.until("all to detect the mismatch", func() bool {
+		return all[0].hasMismatch() && all[1].hasMismatch() && all[2].hasMismatch()
+	})
 	asked := w.submit(all[0], p.acquire("m", 0))
 	for range 3 {
 		for _, c := range all {
@@ -210,7 +212,8 @@ func TestSilentDifference(t *testing.T) {
 	w.until("it to stop", func() bool {
 		ctx, cancel := w.context()
 		defer cancel()
-		if _, err := right.Do(ctx, fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()}); err != nil { // an entry that advances time
+		// an entry that advances time
+		if _, err := right.Do(ctx, fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()}); err != nil {
 			t.Error(err)
 		}
 		return wrong.Err() != nil

@@ -20,8 +20,8 @@ func isInternal(o fsm.Op) bool {
 
 // Do implements backend.Backend. It resends c to each new leader until there is a response. If ctx
 // ends first, the error wraps its cause, and ErrUnknown if c was sent or ErrUnavailable if not. If
-// the node has stopped or failed, the error is ErrClosed, along with ErrUnknown if this call sent c.
-// A malformed command is rejected locally, with a Result that has no Index.
+// the node has stopped or failed, the error is ErrClosed, along with ErrUnknown if this call sent
+// c. A malformed command is rejected locally, with a Result that has no Index.
 func (n *Node) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if isInternal(c.Op) {
 		return fsm.Result{}, errInternalCommand
@@ -52,8 +52,8 @@ func (n *Node) do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 
 // Submit is Do without a blocked goroutine. It calls respond exactly once, possibly before it
 // returns, with c's key and what Do would return. respond runs on the goroutine that receives the
-// response, so it must not block or call the node. There is no timeout: the command waits while there
-// is no leader. c's slices must not be modified afterwards.
+// response, so it must not block or call the node. There is no timeout: the command waits while
+// there is no leader. c's slices must not be modified afterwards.
 func (n *Node) Submit(c fsm.Command, respond func(fsm.Key, fsm.Result, error)) {
 	if isInternal(c.Op) {
 		respond(c.Key(), fsm.Result{}, errInternalCommand)

@@ -33,11 +33,14 @@ func TestHasEntry(t *testing.T) {
 	}
 	w.partition()
 	g := w.do(leader, p.acquire("n", 0))
-	w.until("the follower has caught up", func() bool { return behind.Err() != nil || behind.machine.AppliedIndex() >= g.Index })
+	w.until("the follower has caught up", func() bool {
+		return behind.Err() != nil || behind.machine.AppliedIndex() >= g.Index
+	})
 	if err := behind.Err(); err != nil {
 		t.Fatalf("the follower stopped after it had installed a snapshot: %v", err)
 	}
-	if !behind.storage.HasEntry(meta.Index, meta.Term) || !behind.storage.HasEntry(uint64(g.Index), leader.raft.CurrentTerm()) {
+	if !behind.storage.HasEntry(meta.Index, meta.Term) ||
+		!behind.storage.HasEntry(uint64(g.Index), leader.raft.CurrentTerm()) {
 		t.Error("the follower does not know what it has")
 	}
 	if behind.storage.HasEntry(uint64(g.Index), leader.raft.CurrentTerm()+1) {
@@ -70,8 +73,10 @@ func TestEntriesResentAfterASnapshot(t *testing.T) {
 	at, _ := leader.members.Member(behind.id)
 	self, _ := leader.members.Member(leader.id)
 	q := &raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(self.Server()), Addr: []byte(self.Raft())},
-		Term:      leader.raft.CurrentTerm(), PrevLogEntry: before, PrevLogTerm: leader.raft.CurrentTerm(),
+		RPCHeader: raft.RPCHeader{
+			ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(self.Server()), Addr: []byte(self.Raft()),
+		},
+		Term: leader.raft.CurrentTerm(), PrevLogEntry: before, PrevLogTerm: leader.raft.CurrentTerm(),
 	}
 	var a raft.AppendEntriesResponse
 	if err := leader.raftTransport.AppendEntries(at.Server(), at.Raft(), q, &a); err != nil || !a.Success {

@@ -55,7 +55,8 @@ func TestBrokenConnectionsKeepTheLeader(t *testing.T) {
 	}
 }
 
-// A firewall refuses one follower's connections to the leader. The other follower still reaches the leader, so this one does not campaign.
+// A firewall refuses one follower's connections to the leader. The other follower still reaches the
+// leader, so this one does not campaign.
 func TestRefusedByAFirewall(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	l, follower := w.leaderAndFollower()

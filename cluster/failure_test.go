@@ -50,7 +50,9 @@ func TestDivergedNodeStops(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat) // the altered node must stay a follower
 	follower := w.follower()
 	p := w.open(w.leader(), time.Minute)
-	w.until("the follower to catch up", func() bool { return follower.Metrics().AppliedIndex >= w.leader().Metrics().AppliedIndex })
+	w.until("the follower to catch up", func() bool {
+		return follower.Metrics().AppliedIndex >= w.leader().Metrics().AppliedIndex
+	})
 	alter := func(log *raft.Log) { // diverge from the other nodes
 		var e fsm.Entry
 		if err := fsm.DecodeEntry(log.Data, &e); err != nil {

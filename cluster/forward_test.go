@@ -151,7 +151,8 @@ func TestDeposedLeaderAcknowledgesNothing(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
 	defer cancel()
 	_, err := old.Do(ctx, p.acquire("m", 0))
-	if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, lockapi.ErrUnknown) && !errors.Is(err, lockapi.ErrUnavailable) {
+	if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, lockapi.ErrUnknown) &&
+		!errors.Is(err, lockapi.ErrUnavailable) {
 		t.Errorf("at the old leader: %v", err)
 	}
 	if got := lost.responses(); len(got) != 0 {

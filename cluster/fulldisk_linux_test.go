@@ -29,7 +29,8 @@ func TestFullDisk(t *testing.T) {
 	fillDisk(t, filepath.Join(w.dir, c.id))
 	w.submit(c, p.acquire("m", 0))
 	<-c.Done()
-	if err := c.Err(); !errors.Is(err, failure.ErrStorage) || !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "free some space") {
+	if err := c.Err(); !errors.Is(err, failure.ErrStorage) || !errors.Is(err, syscall.ENOSPC) ||
+		!strings.Contains(err.Error(), "free some space") {
 		t.Error(err)
 	}
 	w.kill(c)

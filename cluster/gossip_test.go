@@ -75,7 +75,8 @@ func TestLateJoinerFindsTheCluster(t *testing.T) {
 		})
 		clustertest.Eventually(t, late.cfg.ID+" to hear of all members", func() bool {
 			heard := late.gossip.Addresses()
-			return slices.Contains(heard, addresses[0]) && slices.Contains(heard, addresses[1]) && slices.Contains(heard, addresses[2])
+			return slices.Contains(heard, addresses[0]) && slices.Contains(heard, addresses[1]) &&
+				slices.Contains(heard, addresses[2])
 		})
 		if late.identity.ClusterID().Known() || len(a.members.Members()) != 3 {
 			t.Errorf("%s is a member but was never added: %+v", late.cfg.ID, a.members.Members())
@@ -101,7 +102,9 @@ func TestGossipPortsForm(t *testing.T) {
 	a := openGossiping(t, nil, "a", first, 2, above(second))
 	b := openGossiping(t, nil, "b", second, 2, above(first))
 	clustertest.Eventually(t, "a cluster", func() bool { return a.Ready() == nil && b.Ready() == nil })
-	clustertest.Eventually(t, "company", func() bool { return len(a.gossip.Members()) == 2 && len(b.gossip.Members()) == 2 })
+	clustertest.Eventually(t, "company", func() bool {
+		return len(a.gossip.Members()) == 2 && len(b.gossip.Members()) == 2
+	})
 }
 
 // Gossip does not list nodes with another key, nor nodes that have left.
@@ -176,7 +179,9 @@ func TestJoinByGossipPortWithoutGossip(t *testing.T) {
 }
 
 func TestNoGossipOpensNoPort(t *testing.T) {
-	n, err := Open(Config{ID: "a", DataDir: t.TempDir(), Listen: clustertest.Address(t), BootstrapExpect: 1, NoGossip: true})
+	n, err := Open(Config{
+		ID: "a", DataDir: t.TempDir(), Listen: clustertest.Address(t), BootstrapExpect: 1, NoGossip: true,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

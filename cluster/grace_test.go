@@ -35,7 +35,9 @@ func TestGracePeriodAfterRestart(t *testing.T) {
 	start := a.machine.Facts().Now
 	w.kill(a)
 	w.restart(a)
-	opened := w.submit(w.nodes["a"], fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), TTL: fsm.Duration(lockapi.DefaultTTL)}).response()
+	opened := w.submit(w.nodes["a"], fsm.Command{
+		Op: fsm.OpOpen, Nonce: backend.NewNonce(), TTL: fsm.Duration(lockapi.DefaultTTL),
+	}).response()
 	if since := opened.result.At.Sub(start); opened.result.Status != fsm.StatusOK || since < fsm.Duration(done.Quiet)*9/10 {
 		t.Errorf("%v after %v, want after %v", opened.result.Status, since, done.Quiet)
 	}
@@ -75,7 +77,11 @@ func (w *testCluster) keyspaceRequest(p *testSession, r keyspace.Request) {
 func TestInterruptedRestore(t *testing.T) {
 	old := newTestCluster(t, 1, nil)
 	p := old.open(old.leader(), lockapi.DefaultTTL)
-	old.keyspaceRequest(p, keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{{Kind: keyspace.Put, Interval: keyspace.Interval{Key: "config"}, Value: "1"}}}})
+	old.keyspaceRequest(p, keyspace.Request{
+		Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{{
+			Kind: keyspace.Put, Interval: keyspace.Interval{Key: "config"}, Value: "1",
+		}}},
+	})
 	var file bytes.Buffer
 	if err := old.leader().SaveSnapshot(t.Context(), &file); err != nil {
 		t.Fatal(err)
@@ -142,7 +148,8 @@ func TestLongestTTL(t *testing.T) {
 		}
 	}
 	node := newTestCluster(t, 1, nil).leader()
-	if _, err := node.RestoreSnapshot(t.Context(), nil, admin.Restore{NoBackup: true, Epoch: 2, LongestTTL: 25 * time.Hour}); !errors.Is(err, lockapi.ErrInvalid) {
+	if _, err := node.RestoreSnapshot(t.Context(), nil,
+		admin.Restore{NoBackup: true, Epoch: 2, LongestTTL: 25 * time.Hour}); !errors.Is(err, lockapi.ErrInvalid) {
 		t.Errorf("25h: %v", err)
 	}
 }

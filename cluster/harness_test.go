@@ -186,7 +186,8 @@ func (w *testCluster) elect() {
 			longer := config
 			longer.HeartbeatTimeout++
 			longer.ElectionTimeout++
-			if err := errors.Join(c.raft.ReloadConfig(longer), c.raft.ReloadConfig(config)); err != nil { // shortening it resets Raft's timer
+			// shortening it resets Raft's timer
+			if err := errors.Join(c.raft.ReloadConfig(longer), c.raft.ReloadConfig(config)); err != nil {
 				w.t.Fatal(err)
 			}
 			return true
@@ -252,7 +253,8 @@ func (w *testCluster) start(id string) {
 	}
 	n, err := openNode(cfg, testHooks{
 		measuredWrite: func() time.Duration { return time.Duration(c.writeTime.Load()) },
-		writeTimeout:  testTimeout, oldAddressTimeout: testTimeout, inboxBytes: w.inboxBytes, knows: w.knows, digestEvery: 100 * time.Millisecond,
+		writeTimeout:  testTimeout, oldAddressTimeout: testTimeout, inboxBytes: w.inboxBytes, knows: w.knows,
+		digestEvery: 100 * time.Millisecond,
 		refuseStream: func(kind transport.Kind, peer string) bool {
 			w.mu.Lock()
 			defer w.mu.Unlock()
@@ -393,7 +395,9 @@ func (w *testCluster) open(at *testNode, ttl time.Duration) *testSession {
 	w.t.Helper()
 	p := &testSession{w: w}
 	rand.Read(p.secret[:])
-	r := w.do(at, fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: p.secret, TTL: fsm.Duration(ttl), Label: "test"})
+	r := w.do(at, fsm.Command{
+		Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: p.secret, TTL: fsm.Duration(ttl), Label: "test",
+	})
 	if r.Status != fsm.StatusOK {
 		w.t.Fatalf("open: %+v", r)
 	}

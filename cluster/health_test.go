@@ -22,7 +22,8 @@ func TestHealth(t *testing.T) {
 		}
 	}
 	w.until("both to have applied the same, and to know their disks", func() bool {
-		return leader.machine.AppliedIndex() == follower.machine.AppliedIndex() && leader.storage.Space().Size > 0 && follower.storage.Space().Size > 0
+		return leader.machine.AppliedIndex() == follower.machine.AppliedIndex() && leader.storage.Space().Size > 0 &&
+			follower.storage.Space().Size > 0
 	})
 	for _, c := range []*testNode{leader, follower} {
 		answers := 0

@@ -282,7 +282,9 @@ func (n *Node) KeyspaceRevision() keyspace.Revision { return n.machine.KeyspaceR
 // also returns the number of keys in i and the current revision. It reads only the local state, yet
 // true is reliable, because new keys have higher revisions. False may just mean that this node is
 // behind or that there are too many keys.
-func (n *Node) NoneCreatedUntil(last keyspace.Revision, i keyspace.Interval) (now keyspace.Revision, count int64, none bool) {
+func (n *Node) NoneCreatedUntil(
+	last keyspace.Revision, i keyspace.Interval,
+) (now keyspace.Revision, count int64, none bool) {
 	return n.machine.NoneCreatedUntil(last, i)
 }
 
@@ -290,6 +292,8 @@ func (n *Node) NoneCreatedUntil(last keyspace.Revision, i keyspace.Interval) (no
 // and in whole revisions. It returns keyspace.ErrCompacted if some are no longer retained,
 // ErrClosed if the node has stopped, or the cause of ctx. If ctx has already ended, it returns the
 // available changes. The changes are local; other nodes may be ahead or behind.
-func (n *Node) KeyspaceEvents(ctx context.Context, from keyspace.Revision, dst []*keyspace.Event) ([]*keyspace.Event, error) {
+func (n *Node) KeyspaceEvents(
+	ctx context.Context, from keyspace.Revision, dst []*keyspace.Event,
+) ([]*keyspace.Event, error) {
 	return n.machine.KeyspaceEvents(ctx, from, dst)
 }

@@ -38,7 +38,9 @@ func TestWipedNodeHasNoVote(t *testing.T) {
 	w.restart(late)
 	w.until("it to want to be elected", func() bool { return late.raft.State() == raft.Candidate })
 	asks := late.now()
-	w.until("it to have asked for votes again and again", func() bool { return late.now()-asks > 10*late.cfg.HeartbeatTimeout })
+	w.until("it to have asked for votes again and again", func() bool {
+		return late.now()-asks > 10*late.cfg.HeartbeatTimeout
+	})
 	if id, _ := late.Leader(); id != "" {
 		t.Errorf("%s leads", id)
 	}
@@ -66,11 +68,12 @@ func TestGrowFromOneNode(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	a := w.leader()
 	ctx, cancel := context.WithCancel(t.Context())
-	err := a.ChangeMembers(ctx, admin.MemberChange{Action: admin.AddMember, ID: "b", Address: "127.0.0.1:1"}, func(text string) {
-		if text != "b joins at 127.0.0.1:1 as a non-voter" {
-			cancel() // it waits for the node
-		}
-	})
+	err := a.ChangeMembers(ctx, admin.MemberChange{Action: admin.AddMember, ID: "b", Address: "127.0.0.1:1"},
+		func(text string) {
+			if text != "b joins at 127.0.0.1:1 as a non-voter" {
+				cancel() // it waits for the node
+			}
+		})
 	if !errors.Is(err, backend.ErrRefused) || len(a.members.Nodes()) != 1 {
 		t.Errorf("%v; %+v", err, a.members.Nodes())
 	}

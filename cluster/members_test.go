@@ -126,7 +126,9 @@ func TestReplaceWipedMember(t *testing.T) {
 			done <- err
 		}()
 		if !before {
-			w.until("the command to wait for it", func() bool { return strings.Contains(said.String(), "check that it is running") })
+			w.until("the command to wait for it", func() bool {
+				return strings.Contains(said.String(), "check that it is running")
+			})
 			w.restart(c)
 		}
 		if err := <-done; err != nil {
@@ -210,7 +212,8 @@ func TestRefusedChanges(t *testing.T) {
 	} {
 		before := leader.members.Members()
 		_, err := w.change(rest, c.change)
-		if err == nil || !strings.Contains(err.Error(), c.why) || !errors.Is(err, backend.ErrRefused) && !errors.Is(err, lockapi.ErrInvalid) {
+		if err == nil || !strings.Contains(err.Error(), c.why) || !errors.Is(err, backend.ErrRefused) &&
+			!errors.Is(err, lockapi.ErrInvalid) {
 			t.Errorf("%+v: %v, want %q", c.change, err, c.why)
 		}
 		if !slices.Equal(leader.members.Members(), before) {
@@ -316,7 +319,8 @@ func TestBackup(t *testing.T) {
 	if _, err := restore(w.leader(), admin.Restore{Epoch: 2, ClientsStopped: true}); !errors.Is(err, backend.ErrRefused) {
 		t.Errorf("into a cluster that was restored: %v", err)
 	}
-	if _, err := w.leader().RestoreSnapshot(t.Context(), bytes.NewReader(file.Bytes()[:file.Len()-9]), admin.Restore{Epoch: 3}); !errors.Is(err, lockapi.ErrInvalid) {
+	if _, err := w.leader().RestoreSnapshot(t.Context(), bytes.NewReader(file.Bytes()[:file.Len()-9]),
+		admin.Restore{Epoch: 3}); !errors.Is(err, lockapi.ErrInvalid) {
 		t.Errorf("a file that was cut: %v", err)
 	}
 }
@@ -331,7 +335,9 @@ func TestInitialMemberAsNonVoter(t *testing.T) {
 	}
 	b := openGossiping(t, gossipTestKey, "b", at[1], 3, at[0])
 	c := openGossiping(t, gossipTestKey, "c", at[2], 3, at[0])
-	clustertest.Eventually(t, "a to wait for the operator", func() bool { return strings.Contains(a.driver.Status(), "the operator's change") })
+	clustertest.Eventually(t, "a to wait for the operator", func() bool {
+		return strings.Contains(a.driver.Status(), "the operator's change")
+	})
 	if err := c.Close(); err != nil {
 		t.Fatal(err)
 	}

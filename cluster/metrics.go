@@ -104,10 +104,13 @@ func (n *Node) Metrics() Metrics {
 	m.LeaderChanges, m.Uncounted = n.leadership.Counts()
 	facts, machine := n.machine.Facts(), n.machine.Counts()
 	m.AppliedIndex, m.MachineTime = facts.Applied, time.Duration(facts.Now)
-	m.Entries, m.EntryBytes, m.Commands, m.Responses = machine.Entries, machine.EntryBytes, machine.Commands, machine.Responses
-	m.ExpiredSessions, m.ExpiredGrants, m.ExpiredWaits = machine.ExpiredSessions, machine.ExpiredGrants, machine.ExpiredWaits
+	m.Entries, m.EntryBytes, m.Commands, m.Responses = machine.Entries, machine.EntryBytes, machine.Commands,
+		machine.Responses
+	m.ExpiredSessions, m.ExpiredGrants, m.ExpiredWaits = machine.ExpiredSessions, machine.ExpiredGrants,
+		machine.ExpiredWaits
 	m.Unchecked, m.EntryStepsMax = machine.Unchecked, machine.StepsMax
-	m.SnapshotsTaken, m.SnapshotsInstalled, m.ApplyPauseMax = machine.SnapshotsTaken, machine.SnapshotsInstalled, machine.ApplyPauseMax
+	m.SnapshotsTaken, m.SnapshotsInstalled, m.ApplyPauseMax = machine.SnapshotsTaken, machine.SnapshotsInstalled,
+		machine.ApplyPauseMax
 	m.Sessions, m.Grants, m.Waiters = machine.Sessions, machine.Grants, machine.Waiters
 	m.Keys, m.Leases = machine.Keys, machine.Leases
 	space := n.storage.Space()

@@ -16,7 +16,8 @@ func TestHistogram(t *testing.T) {
 		before := h.read()
 		h.observe(d)
 		after := h.read()
-		if after.Buckets[bucket] != before.Buckets[bucket]+1 || after.Count() != before.Count()+1 || after.Sum != before.Sum+d {
+		if after.Buckets[bucket] != before.Buckets[bucket]+1 || after.Count() != before.Count()+1 ||
+			after.Sum != before.Sum+d {
 			t.Errorf("%v went from %v to %v, want bucket %d", d, before, after, bucket)
 		}
 		if bound := after.Bound(bucket); bound != 0 && d > bound || bucket > 0 && d <= after.Bound(bucket-1) {
@@ -40,7 +41,8 @@ func TestMetrics(t *testing.T) {
 	holder, waiter := w.open(leader, time.Minute), w.open(follower, time.Minute)
 	before, beside := leader.Metrics(), follower.Metrics()
 	w.open(leader, time.Second/2) // ends soon
-	if w.do(follower, holder.acquire("n", 0)).Status != fsm.StatusOK || w.do(leader, waiter.acquire("n", fsm.Forever)).Status != fsm.StatusQueued {
+	if w.do(follower, holder.acquire("n", 0)).Status != fsm.StatusOK ||
+		w.do(leader, waiter.acquire("n", fsm.Forever)).Status != fsm.StatusQueued {
 		t.Fatal("not held")
 	}
 	w.do(leader, waiter.acquire("n", fsm.Millisecond))
@@ -49,10 +51,12 @@ func TestMetrics(t *testing.T) {
 	w.do(follower, short)
 	w.until("three ends", func() bool {
 		m := leader.Metrics()
-		return m.ExpiredSessions == before.ExpiredSessions+1 && m.ExpiredGrants == before.ExpiredGrants+1 && m.ExpiredWaits == before.ExpiredWaits+1
+		return m.ExpiredSessions == before.ExpiredSessions+1 && m.ExpiredGrants == before.ExpiredGrants+1 &&
+			m.ExpiredWaits == before.ExpiredWaits+1
 	})
 	m := leader.Metrics()
-	if !m.Leader || !m.Ready || m.Term == 0 || m.LeaderChanges == 0 || m.Voters != 3 || m.Streams != 2 || m.GossipMembers != 0 {
+	if !m.Leader || !m.Ready || m.Term == 0 || m.LeaderChanges == 0 || m.Voters != 3 || m.Streams != 2 ||
+		m.GossipMembers != 0 {
 		t.Errorf("the leader's: %+v", m)
 	}
 	// A command that times out is resent, and the duplicate is counted too.
@@ -66,7 +70,8 @@ func TestMetrics(t *testing.T) {
 	if m.Sessions != 2 || m.Grants != 1 || m.Waiters != 1 {
 		t.Errorf("%d sessions, %d grants, %d waiters", m.Sessions, m.Grants, m.Waiters)
 	}
-	if m.Entries <= before.Entries || m.EntryBytes <= before.EntryBytes || m.Proposals.Count() <= before.Proposals.Count() ||
+	if m.Entries <= before.Entries || m.EntryBytes <= before.EntryBytes ||
+		m.Proposals.Count() <= before.Proposals.Count() ||
 		m.LogWrites.Count() <= before.LogWrites.Count() || m.MachineTime <= before.MachineTime {
 		t.Errorf("nothing moved: %+v", m)
 	}

@@ -167,7 +167,8 @@ func TestCopyOfAClusterOfOne(t *testing.T) {
 	w.grants(a)
 	for _, confirmed := range []bool{false, true} {
 		n, err := openNode(Config{
-			ID: "a", DataDir: w.copyOf(a), Listen: clustertest.Address(t), ClusterKey: w.key, BootstrapExpect: 1, NoGossip: true, Moved: confirmed,
+			ID: "a", DataDir: w.copyOf(a), Listen: clustertest.Address(t), ClusterKey: w.key, BootstrapExpect: 1, NoGossip: true,
+			Moved: confirmed,
 		}, testHooks{oldAddressTimeout: testTimeout})
 		if err == nil {
 			n.Close()

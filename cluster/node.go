@@ -115,7 +115,8 @@ func openNode(cfg Config, hooks testHooks) (*Node, error) {
 	cfg = cfg.withDefaults()
 	n := &Node{
 		cfg: cfg, hooks: hooks, startedAt: time.Now(), port: cfg.Port,
-		leadershipChanges: make(chan bool), opened: make(chan struct{}), raftStopped: make(chan struct{}), done: make(chan struct{}),
+		leadershipChanges: make(chan bool), opened: make(chan struct{}), raftStopped: make(chan struct{}),
+		done: make(chan struct{}),
 	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	err := n.open()
@@ -154,7 +155,8 @@ func (n *Node) now() time.Duration { return time.Since(n.startedAt) }
 // Capabilities implements backend.Backend.
 func (n *Node) Capabilities() backend.Capabilities {
 	return backend.Capabilities{
-		Backend: "cluster", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true, MinHold: true, Deadlocks: true,
+		Backend: "cluster", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true,
+		MinHold: true, Deadlocks: true,
 		Conversions: true, Choice: true, Resizing: true, Values: true, Events: true,
 		Survives: backend.SurvivesMinority,
 	}

@@ -30,7 +30,8 @@ func TestInspectIsLinearizable(t *testing.T) {
 		name := fmt.Sprintf("n/%d", i)
 		got := w.do(w.leader(), p.acquire(name, 0))
 		v, err := w.follower().Inspect(ctx, backend.Query{Name: name})
-		if err != nil || v.Index < got.Index || len(v.Locks) != 1 || len(v.Locks[0].Holders) != 1 || v.Locks[0].Holders[0].Token != got.Token {
+		if err != nil || v.Index < got.Index || len(v.Locks) != 1 || len(v.Locks[0].Holders) != 1 ||
+			v.Locks[0].Holders[0].Token != got.Token {
 			t.Fatalf("%+v, %v; granted %+v", v, err, got)
 		}
 	}
@@ -145,7 +146,8 @@ func TestTransferMovesTheLeadership(t *testing.T) {
 	if r := w.do(old, p.acquire("n", 0)); r.Status != fsm.StatusOK {
 		t.Errorf("%+v", r)
 	}
-	w.until("a transfer from who does not lead", func() bool { return old.Transfer(ctx) == nil }) // it may have been elected again
+	// it may have been elected again
+	w.until("a transfer from who does not lead", func() bool { return old.Transfer(ctx) == nil })
 }
 
 func TestReadyNeedsALeader(t *testing.T) {
@@ -243,7 +245,8 @@ func TestMalformedCommandIsNotSent(t *testing.T) {
 		t.Error(err)
 	}
 	cancel()
-	if _, err := c.Do(ctx, *clustertest.Release(1, 1)); !errors.Is(err, lockapi.ErrUnavailable) || !errors.Is(err, context.Canceled) {
+	if _, err := c.Do(ctx, *clustertest.Release(1, 1)); !errors.Is(err, lockapi.ErrUnavailable) ||
+		!errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
 }

@@ -58,7 +58,9 @@ func (n *Node) SaveSnapshot(ctx context.Context, to io.Writer) error {
 	if err != nil {
 		return err
 	}
-	return backup.Write(to, backup.Origin{ClusterID: n.identity.ClusterID().String(), Node: n.cfg.ID, SavedAt: time.Now().UTC()}, state)
+	return backup.Write(to, backup.Origin{
+		ClusterID: n.identity.ClusterID().String(), Node: n.cfg.ID, SavedAt: time.Now().UTC(),
+	}, state)
 }
 
 // SaveDataDir writes a backup from a stopped node's data directory. Use it on a surviving disk
@@ -75,13 +77,17 @@ func SaveDataDir(dir string, to io.Writer) (damage, err error) {
 	}
 	defer lock.Close()
 	if !identity.Cluster.Known() {
-		return nil, fmt.Errorf("cluster: data directory %s: node %s was never in a cluster: nothing to save", dir, identity.ID)
+		return nil, fmt.Errorf("cluster: data directory %s: node %s was never in a cluster: nothing to save",
+			dir, identity.ID)
 	}
 	state, damage := storage.Salvage(dir, identity)
 	if state == nil {
-		return nil, fmt.Errorf("cluster: data directory %s: no recoverable state: %w (to recover without a backup: lockd snapshot restore --no-backup --epoch N)", dir, damage)
+		return nil, fmt.Errorf("cluster: data directory %s: no recoverable state: %w (to recover without a backup: lockd "+
+			"snapshot restore --no-backup --epoch N)", dir, damage)
 	}
-	return damage, backup.Write(to, backup.Origin{ClusterID: identity.Cluster.String(), Node: identity.ID, SavedAt: time.Now().UTC()}, state.View())
+	return damage, backup.Write(to, backup.Origin{
+		ClusterID: identity.Cluster.String(), Node: identity.ID, SavedAt: time.Now().UTC(),
+	}, state.View())
 }
 
 // RestoreSnapshot implements admin.Operator. It reads the whole backup before changing anything.
@@ -116,7 +122,8 @@ func (n *Node) RestoreSnapshot(ctx context.Context, from io.Reader, o admin.Rest
 			return admin.Restored{}, err
 		}
 	}
-	n.cfg.Logger.Warn("restored a backup", "from_cluster", origin.ClusterID, "saved", origin.SavedAt, "epoch", o.Epoch, "grace_period", done.Quiet)
+	n.cfg.Logger.Warn("restored a backup", "from_cluster", origin.ClusterID, "saved", origin.SavedAt, "epoch", o.Epoch,
+		"grace_period", done.Quiet)
 	return done, nil
 }
 
@@ -126,12 +133,14 @@ func checkEpoch(last fsm.Epoch, o admin.Restore) error {
 	case o.NoBackup && o.Epoch > last:
 		return nil // only the operator can know
 	case o.NoBackup:
-		return fmt.Errorf("%w: epoch %d: without a backup, the epoch must be higher than any used before, and at least %d", backend.ErrInvalid, o.Epoch, last+1)
+		return fmt.Errorf("%w: epoch %d: without a backup, the epoch must be higher than any used before, and at least %d",
+			backend.ErrInvalid, o.Epoch, last+1)
 	case o.Epoch <= last:
 		return fmt.Errorf("%w: epoch %d: the backup has epoch %d, and the new epoch must be higher than any used before",
 			backend.ErrInvalid, o.Epoch, last)
 	case o.Epoch > last+1 && !o.SkipEpochs:
-		return fmt.Errorf("%w: epoch %d: the backup has epoch %d, so the next one is %d, unless this service has been restored since the backup was saved; "+
+		return fmt.Errorf("%w: epoch %d: the backup has epoch %d, so the next one is %d, unless this service has been "+
+			"restored since the backup was saved; "+
 			"in that case, use --skip-epochs", backend.ErrInvalid, o.Epoch, last, last+1)
 	}
 	return nil
@@ -148,7 +157,8 @@ const (
 // checkLasting rejects a backup with locks whose holders may consider them valid for longer than
 // the cluster can wait.
 func checkLasting(old *fsm.State, quiet time.Duration) error {
-	const remedy = "Stop all clients of the old cluster, then restore with --clients-stopped. Until then this cluster grants nothing"
+	const remedy = "Stop all clients of the old cluster, then restore with --clients-stopped. Until then this " +
+		"cluster grants nothing"
 	if list, all := old.Lasting(fsm.Duration(graceMax), lastingListed); all > 0 {
 		names := make([]string, len(list))
 		for i, l := range list {
@@ -160,11 +170,13 @@ func checkLasting(old *fsm.State, quiet time.Duration) error {
 		if all > len(list) {
 			names = append(names, fmt.Sprintf("and %d more", all-len(list)))
 		}
-		return fmt.Errorf("%w: the backup has locks that never expire or last longer than %v, and their holders cannot be notified: %s. %s",
+		return fmt.Errorf("%w: the backup has locks that never expire or last longer than %v, and their holders "+
+			"cannot be notified: %s. %s",
 			backend.ErrRefused, graceMax, strings.Join(names, ", "), remedy)
 	}
 	if quiet > graceMax {
-		return fmt.Errorf("%w: an etcd lease or a queued HTTP acquire in the backup can last for %v, which would block all grants for that long. %s", backend.ErrRefused, quiet, remedy)
+		return fmt.Errorf("%w: an etcd lease or a queued HTTP acquire in the backup can last for %v, which would block all "+
+			"grants for that long. %s", backend.ErrRefused, quiet, remedy)
 	}
 	return nil
 }
@@ -200,7 +212,9 @@ func recovery(cluster string, old *fsm.State, o admin.Restore) (commands []fsm.C
 // awaitBackup stops the cluster from granting locks until a backup is restored. It returns
 // ErrRefused if the cluster is in use or was already restored. It is idempotent.
 func (n *Node) awaitBackup(ctx context.Context) error {
-	return n.recoverPart(ctx, fsm.Command{Op: fsm.OpRecover, Nonce: fsm.Nonce{Hi: backend.NewNonce().Hi | 1}, Past: new(fsm.Past), MaxHold: fsm.Forever})
+	return n.recoverPart(ctx, fsm.Command{
+		Op: fsm.OpRecover, Nonce: fsm.Nonce{Hi: backend.NewNonce().Hi | 1}, Past: new(fsm.Past), MaxHold: fsm.Forever,
+	})
 }
 
 // recoverPart retries one recovery command until it gets a response.

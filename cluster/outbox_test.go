@@ -145,7 +145,8 @@ func TestLossIsReportedAfterAttach(t *testing.T) {
 	if o := w.next(heard); o.Kind != fsm.OutcomeLoss || o.Result.Token != second.Token || o.Event != 1 {
 		t.Errorf("through the snapshot: %+v", o)
 	}
-	if o := w.next(moves.attach(dies, ctx, 2)); o.Kind != fsm.OutcomeLoss || o.Result.Token != first.Token || o.Event != 1 {
+	if o := w.next(moves.attach(dies, ctx, 2)); o.Kind != fsm.OutcomeLoss || o.Result.Token != first.Token ||
+		o.Event != 1 {
 		t.Errorf("elsewhere: %+v", o)
 	}
 	for i, p := range []*testSession{moves, stays} {

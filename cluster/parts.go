@@ -40,7 +40,8 @@ func (n *Node) open() error {
 
 func (n *Node) openPorts() (err error) {
 	if n.port == nil {
-		if n.port, err = transport.Listen(n.cfg.Listen, transport.Options{Logger: n.cfg.Logger, Credentials: n.cfg.Credentials}); err != nil {
+		if n.port, err = transport.Listen(n.cfg.Listen,
+			transport.Options{Logger: n.cfg.Logger, Credentials: n.cfg.Credentials}); err != nil {
 			return fmt.Errorf("cluster: %w", err)
 		}
 		n.closers = append(n.closers, n.port.Close)
@@ -88,7 +89,8 @@ func (n *Node) createParts(writeTimeout time.Duration) {
 			m, known := table.Member(id)
 			return m.ServerAddress, known
 		}, Moved: n.cfg.Moved,
-		CloseStreams: func(of member.Ref, except fsm.Nonce) { n.raftTransport.CloseStreams(of, except) }, Fail: n.fail, Logger: n.cfg.Logger,
+		CloseStreams: func(of member.Ref, except fsm.Nonce) { n.raftTransport.CloseStreams(of, except) }, Fail: n.fail,
+		Logger: n.cfg.Logger,
 	})
 	n.raftTransport = rafttransport.New(rafttransport.Options{
 		Self: member.ServerAddress{Ref: self, Address: n.address}, Locate: n.locate, Configuration: table.Configuration,
@@ -99,7 +101,8 @@ func (n *Node) createParts(writeTimeout time.Duration) {
 		DiskStalled: n.storage.Stalled,
 		Misplaced:   func() bool { return n.members.Misplaced() },
 		Lost:        func(id raft.ServerID) { n.members.StreamLost(id) },
-		HasEntry:    n.storage.HasEntry, Leader: n.leaderOfTerm, SnapshotIndex: n.storage.SnapshotIndex, CommitIndex: n.commitIndex, Leads: n.leads,
+		HasEntry:    n.storage.HasEntry, Leader: n.leaderOfTerm, SnapshotIndex: n.storage.SnapshotIndex,
+		CommitIndex: n.commitIndex, Leads: n.leads,
 		LastIndex: n.lastIndex, Entry: n.storage.Entry, StoredByOthers: n.storage.StoredByOthers,
 		Timeout: writeTimeout + n.cfg.HeartbeatTimeout, HeartbeatTimeout: n.cfg.HeartbeatTimeout, Logger: n.cfg.Logger,
 		VoteTimeout: storage.HangTimeout(writeTimeout) + n.cfg.HeartbeatTimeout, SetElectionTimeout: n.setElectionTimeout,
@@ -107,11 +110,13 @@ func (n *Node) createParts(writeTimeout time.Duration) {
 	n.closers = append(n.closers, n.raftTransport.Close)
 	n.leadership = leader.NewLeadership(n.ctx, n.cfg.ID, n.address, n.raftLeader)
 	n.server = forward.NewServer(forward.ServerOptions{
-		Self: n.cfg.ID, Now: n.now, HeartbeatTimeout: n.cfg.HeartbeatTimeout, IsMember: table.IsServer, Propose: n.proposeFor, Level: n.machine.Level, Time: n.leadingTime, Read: n.readIndex,
+		Self: n.cfg.ID, Now: n.now, HeartbeatTimeout: n.cfg.HeartbeatTimeout, IsMember: table.IsServer, Propose: n.proposeFor,
+		Level: n.machine.Level, Time: n.leadingTime, Read: n.readIndex,
 	})
 	n.leadership.NewProposer, n.leadership.OnEnd = n.newProposer, n.leadershipLost
 	n.link = forward.NewLink(forward.Options{
-		Pending: n.pending, OnEvents: n.subs.FromLeader, OnTime: n.recordLeaderTime, OnCommitted: n.learnCommitted, Mute: n.hasMismatch, Applied: n.machine.AppliedIndex,
+		Pending: n.pending, OnEvents: n.subs.FromLeader, OnTime: n.recordLeaderTime, OnCommitted: n.learnCommitted,
+		Mute: n.hasMismatch, Applied: n.machine.AppliedIndex,
 		WriteTime: n.writeTime,
 		Dial: func(ctx context.Context, address string) (*transport.Conn, error) {
 			return n.peers.Dial(ctx, transport.KindForward, address)
@@ -224,14 +229,17 @@ func (n *Node) setElectionTimeout(d time.Duration) {
 
 func (n *Node) raftOptions() storage.RaftOptions {
 	return storage.RaftOptions{
-		Self: n.members.Self().Server(), HeartbeatTimeout: n.cfg.HeartbeatTimeout, TrailingLogs: n.cfg.TrailingLogs, SnapshotInterval: n.cfg.SnapshotInterval,
-		Notify: n.leadershipChanges, Logger: n.cfg.Logger,
+		Self: n.members.Self().Server(), HeartbeatTimeout: n.cfg.HeartbeatTimeout, TrailingLogs: n.cfg.TrailingLogs,
+		SnapshotInterval: n.cfg.SnapshotInterval,
+		Notify:           n.leadershipChanges, Logger: n.cfg.Logger,
 	}
 }
 
 // start starts the background goroutines. All of them end with n.ctx.
 func (n *Node) start() {
-	n.background.Go(func() { n.leadership.Run(n.routeCommands, n.catchUp, n.members.CheckAddresses, n.members.ReplaceDead) })
+	n.background.Go(func() {
+		n.leadership.Run(n.routeCommands, n.catchUp, n.members.CheckAddresses, n.members.ReplaceDead)
+	})
 	n.background.Go(func() { n.link.Maintain(n.ctx) })
 	n.background.Go(func() { n.watchArrivals(n.ctx) })
 	n.background.Go(func() { n.takeSnapshots(n.ctx) })
@@ -260,8 +268,10 @@ func (n *Node) start() {
 
 func (n *Node) newProposer() *leader.Proposer {
 	return leader.NewProposer(leader.Options{
-		Machine: n.machine, Propose: n.propose, Writing: n.storage.Writing, Now: n.now, HeartbeatTimeout: n.cfg.HeartbeatTimeout,
-		Fail: n.fail, LastReading: n.lastLeaderTime, OnAwaited: n.announceCommitted, Forming: n.forming, OnFull: func() { n.counters.inboxRefused.Add(1) }, InboxBytes: n.hooks.inboxBytes, Logger: n.cfg.Logger,
+		Machine: n.machine, Propose: n.propose, Writing: n.storage.Writing, Now: n.now,
+		HeartbeatTimeout: n.cfg.HeartbeatTimeout,
+		Fail:             n.fail, LastReading: n.lastLeaderTime, OnAwaited: n.announceCommitted, Forming: n.forming,
+		OnFull: func() { n.counters.inboxRefused.Add(1) }, InboxBytes: n.hooks.inboxBytes, Logger: n.cfg.Logger,
 	})
 }
 

@@ -30,7 +30,8 @@ const (
 var errStopping = fmt.Errorf("cluster: the node is shutting down: %w", backend.ErrClosed)
 
 // errAwaitsBackup means that the cluster replaces a lost one and has not been restored yet.
-var errAwaitsBackup = errors.New("the cluster grants nothing until a backup is restored: lockd snapshot restore FILE --epoch N (if there is none: lockd snapshot restore --no-backup --epoch N)")
+var errAwaitsBackup = errors.New("the cluster grants nothing until a backup is restored: lockd snapshot restore FILE " +
+	"--epoch N (if there is none: lockd snapshot restore --no-backup --epoch N)")
 
 // errRecovering means that the grace period after a restore has not ended.
 var errRecovering = errors.New("a backup was restored: nothing is granted until the old cluster's leases have expired")
@@ -50,9 +51,9 @@ func (n *Node) catchUp(ctx context.Context, current *leader.Leader) {
 }
 
 // forming reports whether this node must not serve clients yet. A bootstrap node starts as the only
-// voter, so until it has added a quorum of the initial members, anything it acknowledged would be on
-// one disk only. It adds no member before the log has the cluster's first entries (see begin). The
-// grace period after a restore counts as forming too.
+// voter, so until it has added a quorum of the initial members, anything it acknowledged would be
+// on one disk only. It adds no member before the log has the cluster's first entries (see begin).
+// The grace period after a restore counts as forming too.
 func (n *Node) forming() bool {
 	if !n.formed.Load() && n.identity.Record().Formed() {
 		n.formed.Store(true) // permanent; later calls avoid the identity's lock

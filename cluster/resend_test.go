@@ -111,7 +111,8 @@ func TestResendOnANewStream(t *testing.T) {
 	w.leader().gate.breakAll() // without an election
 	a.wantOK()
 	m := follower.Metrics()
-	if m.ResentRoute == before.ResentRoute || m.ResentRefused != before.ResentRefused || m.LeaderChanges != before.LeaderChanges {
+	if m.ResentRoute == before.ResentRoute || m.ResentRefused != before.ResentRefused ||
+		m.LeaderChanges != before.LeaderChanges {
 		t.Errorf("after %+v, before %+v", m, before)
 	}
 }
@@ -124,7 +125,8 @@ func TestResendAfterTimeout(t *testing.T) {
 	w.loseNext(follower)
 	w.submit(follower, p.acquire("n", 0)).wantOK()
 	m := follower.Metrics()
-	if m.ResentSilence == before.ResentSilence || m.ResentRoute != before.ResentRoute || m.ResentRefused != before.ResentRefused {
+	if m.ResentSilence == before.ResentSilence || m.ResentRoute != before.ResentRoute ||
+		m.ResentRefused != before.ResentRefused {
 		t.Errorf("after %+v, before %+v", m, before)
 	}
 }
@@ -163,9 +165,12 @@ func TestResendWhenTheInboxIsFull(t *testing.T) {
 	w.occupy(leader)
 	crowd := fsm.Command{Op: fsm.OpAcquire, Session: 1 << 40, Incarnation: 1} // the session does not exist
 	for i := range fsm.SpecsMax {
-		crowd.Specs = append(crowd.Specs, fsm.LockSpec{Name: fmt.Sprintf("%0*d", fsm.NameSizeMax, i), Kind: fsm.KindLock, Mode: fsm.Exclusive})
+		crowd.Specs = append(crowd.Specs, fsm.LockSpec{
+			Name: fmt.Sprintf("%0*d", fsm.NameSizeMax, i), Kind: fsm.KindLock, Mode: fsm.Exclusive,
+		})
 	}
-	for _, c := range []fsm.Command{crowd, {Op: fsm.OpRelease, Session: 1 << 40, Incarnation: 1, Grant: 1}} { // until there is no byte left
+	// until there is no byte left
+	for _, c := range []fsm.Command{crowd, {Op: fsm.OpRelease, Session: 1 << 40, Incarnation: 1, Grant: 1}} {
 		for c.Seq++; inbox.Put(c.Op, c.Session, fsm.AppendCommand(nil, &c)); c.Seq++ {
 		}
 	}

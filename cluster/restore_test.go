@@ -21,7 +21,8 @@ func (w *testCluster) awaits(c *testNode) {
 
 // newAwaitingCluster bootstraps a cluster with AwaitBackup set on only one node.
 func newAwaitingCluster(t *testing.T, n int) *testCluster {
-	return newTestClusterWith(t, n, func(c *Config) { c.AwaitBackup = c.ID == "b" || n == 1 }, func(w *testCluster) { w.awaiting = true })
+	return newTestClusterWith(t, n, func(c *Config) { c.AwaitBackup = c.ID == "b" || n == 1 },
+		func(w *testCluster) { w.awaiting = true })
 }
 
 func (w *testCluster) save(from *testNode) []byte {
@@ -40,7 +41,9 @@ func TestAwaitBackup(t *testing.T) {
 	storeValue(t, old.leader(), "checkpoint")
 	file := old.save(old.leader())
 	w := newAwaitingCluster(t, 3)
-	early := w.submit(w.all()[0], fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), TTL: fsm.Duration(lockapi.DefaultTTL)})
+	early := w.submit(w.all()[0], fsm.Command{
+		Op: fsm.OpOpen, Nonce: backend.NewNonce(), TTL: fsm.Duration(lockapi.DefaultTTL),
+	})
 	w.tune = nil
 	nodes := w.all()
 	for _, c := range nodes[1:] {
@@ -53,7 +56,8 @@ func TestAwaitBackup(t *testing.T) {
 		w.awaits(c)
 	}
 	restored := nodes[1].machine.AppliedIndex()
-	if _, err := nodes[1].RestoreSnapshot(t.Context(), bytes.NewReader(file), admin.Restore{Epoch: 2, ClientsStopped: true}); err != nil {
+	if _, err := nodes[1].RestoreSnapshot(t.Context(), bytes.NewReader(file),
+		admin.Restore{Epoch: 2, ClientsStopped: true}); err != nil {
 		t.Fatal(err)
 	}
 	if r := early.response().result; r.Status != fsm.StatusOK || r.Index <= restored {
@@ -115,7 +119,9 @@ func TestRestoreWithoutABackup(t *testing.T) {
 func TestRestoreRefusesLastingLocks(t *testing.T) {
 	old := newTestCluster(t, 1, nil)
 	p := old.open(old.leader(), lockapi.DefaultTTL)
-	lasting := p.next(fsm.Command{Op: fsm.OpWrite, Writes: []fsm.Write{{Name: "job", Kind: fsm.WritePut, Value: "v", TTL: fsm.Hour}}})
+	lasting := p.next(fsm.Command{
+		Op: fsm.OpWrite, Writes: []fsm.Write{{Name: "job", Kind: fsm.WritePut, Value: "v", TTL: fsm.Hour}},
+	})
 	lasting.Writes[0].TTL = 0
 	old.do(old.leader(), lasting)
 	file := old.save(old.leader())
@@ -137,7 +143,8 @@ func TestRestoredEpoch(t *testing.T) {
 	for _, c := range []struct {
 		last, next fsm.Epoch
 		skip, ok   bool
-	}{{1, 0, false, false}, {2, 1, true, false}, {2, 2, true, false}, {2, 3, false, true}, {2, 4, false, false}, {2, 4, true, true}} {
+	}{{1, 0, false, false}, {2, 1, true, false}, {2, 2, true, false}, {2, 3, false, true}, {2, 4, false, false},
+		{2, 4, true, true}} {
 		if err := checkEpoch(c.last, admin.Restore{Epoch: c.next, SkipEpochs: c.skip}); err == nil != c.ok {
 			t.Errorf("%+v: %v", c, err)
 		}

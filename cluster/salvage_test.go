@@ -96,7 +96,8 @@ func TestSaveDataDir(t *testing.T) {
 	}
 }
 
-// While a node runs, its directory changes: a backup from it could lack what the node is about to grant.
+// While a node runs, its directory changes: a backup from it could lack what the node is about to
+// grant.
 func TestSaveDataDirOfARunningNode(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	if _, err := SaveDataDir(filepath.Join(w.dir, "a"), new(bytes.Buffer)); err == nil || !strings.Contains(err.Error(), "its node is running") {

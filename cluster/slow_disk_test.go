@@ -58,14 +58,18 @@ func TestSuccessorOfASlowDisk(t *testing.T) {
 		atLeast int    // transfers
 		atMost  int
 	}{
-		{"all are fast", func(int) map[string]time.Duration { return map[string]time.Duration{"a": fast, "b": fast, "c": fast} }, "a", 0, 0},
+		{"all are fast", func(int) map[string]time.Duration {
+			return map[string]time.Duration{"a": fast, "b": fast, "c": fast}
+		}, "a", 0, 0},
 		{"all are slow", func(int) map[string]time.Duration {
 			return map[string]time.Duration{"a": slow, "b": slow / 2, "c": slow}
 		}, "a", 0, 0},
 		{"the leader's is slow", func(int) map[string]time.Duration {
 			return map[string]time.Duration{"a": slow, "b": 2 * fast, "c": fast}
 		}, "c", 1, 1},
-		{"another one's is slow", func(int) map[string]time.Duration { return map[string]time.Duration{"a": fast, "b": slow, "c": fast} }, "a", 0, 0},
+		{"another one's is slow", func(int) map[string]time.Duration {
+			return map[string]time.Duration{"a": fast, "b": slow, "c": fast}
+		}, "a", 0, 0},
 		{"slower, but not slow", func(int) map[string]time.Duration {
 			return map[string]time.Duration{"a": slowWriteMin - 1, "b": fast, "c": fast}
 		}, "a", 0, 0},
@@ -76,7 +80,9 @@ func TestSuccessorOfASlowDisk(t *testing.T) {
 			}
 			return all
 		}, "a", 0, 0},
-		{"nothing is known of others", func(int) map[string]time.Duration { return map[string]time.Duration{"a": slow, "b": 0} }, "a", 0, 0},
+		{"nothing is known of others", func(int) map[string]time.Duration {
+			return map[string]time.Duration{"a": slow, "b": 0}
+		}, "a", 0, 0},
 		{"all but one are slow, another one each ten seconds", func(s int) map[string]time.Duration {
 			all := map[string]time.Duration{"a": slow, "b": slow, "c": slow}
 			all[string(rune('a'+s/10%3))] = fast

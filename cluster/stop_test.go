@@ -43,7 +43,9 @@ func TestTransferSkipsDeadVoters(t *testing.T) {
 		}
 	}
 	w.kill(dead)
-	w.until("its silence to be noticed", func() bool { return len(leader.members.Successors()) == 1 || leader.raft.State() != raft.Leader })
+	w.until("its silence to be noticed", func() bool {
+		return len(leader.members.Successors()) == 1 || leader.raft.State() != raft.Leader
+	})
 	ctx, cancel := w.context()
 	defer cancel()
 	w.until("another leader", func() bool {
@@ -149,7 +151,8 @@ func TestStopEndsWithItsContext(t *testing.T) {
 	if err := stops.Stop(ctx); err != nil {
 		t.Error(err)
 	}
-	if got := a.response().err; ctx.Err() == nil || !errors.Is(got, lockapi.ErrClosed) || errors.Is(got, lockapi.ErrUnknown) {
+	if got := a.response().err; ctx.Err() == nil || !errors.Is(got, lockapi.ErrClosed) ||
+		errors.Is(got, lockapi.ErrUnknown) {
 		t.Errorf("%+v", a.responses())
 	}
 }
@@ -278,7 +281,8 @@ func work(ctx context.Context, client *lockapi.Client, i int, rounds *atomic.Int
 	return errors.Join(kept.Release(last), client.Close(last))
 }
 
-// oneRound acquires and releases a lock. Each round has a time limit of its own, since all of them together may take long.
+// oneRound acquires and releases a lock. Each round has a time limit of its own, since all of them
+// together may take long.
 func oneRound(m *lockapi.Mutex) error {
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()

@@ -74,7 +74,9 @@ func TestBootstrapNodeKeepsNewAddresses(t *testing.T) {
 	}
 	w.kill(founder)
 	w.restart(founder)
-	w.until("the bootstrap node to add all initial members", func() bool { return len(founder.identity.Record().InitialMembers) == 0 })
+	w.until("the bootstrap node to add all initial members", func() bool {
+		return len(founder.identity.Record().InitialMembers) == 0
+	})
 	if at, _ := w.nodes["c"].members.Member("b"); at.Address != b.address || b.Err() != nil {
 		t.Errorf("b is at %s, the membership has it at %s; %v", b.address, at.Address, b.Err())
 	}

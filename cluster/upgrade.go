@@ -34,7 +34,8 @@ func (n *Node) Finalize(ctx context.Context, dryRun bool) (admin.Upgrade, error)
 		return u, nil
 	}
 	if missing := u.Missing(); len(missing) > 0 {
-		return u, fmt.Errorf("%w: the cluster stays at feature level %d: %s. Start the same version on all nodes, or remove permanently lost nodes, "+
+		return u, fmt.Errorf("%w: the cluster stays at feature level %d: %s. Start the same version on all nodes, or "+
+			"remove permanently lost nodes, "+
 			"and retry", backend.ErrRefused, u.Level, strings.Join(missing, "; "))
 	}
 	if err := n.raise(ctx, u.Latest); err != nil {

@@ -46,7 +46,9 @@ func (w *testCluster) finalize(at *testNode, dryRun bool) (u admin.Upgrade, err 
 		ctx, cancel := w.context()
 		defer cancel()
 		u, err = at.Finalize(ctx, dryRun)
-		return !slices.ContainsFunc(u.Nodes, func(n admin.NodeLevel) bool { return n.Latest == 0 && w.nodes[n.ID].Node != nil })
+		return !slices.ContainsFunc(u.Nodes, func(n admin.NodeLevel) bool {
+			return n.Latest == 0 && w.nodes[n.ID].Node != nil
+		})
 	})
 	return u, err
 }
@@ -71,7 +73,8 @@ func TestFinalize(t *testing.T) {
 	a, b, c := w.nodes["a"], w.nodes["b"], w.nodes["c"]
 	refused := func(at *testNode, why string) {
 		t.Helper()
-		if u, err := w.finalize(at, false); !errors.Is(err, backend.ErrRefused) || !strings.Contains(err.Error(), why) || u.Level != fsm.LevelFirst {
+		if u, err := w.finalize(at, false); !errors.Is(err, backend.ErrRefused) || !strings.Contains(err.Error(), why) ||
+			u.Level != fsm.LevelFirst {
 			t.Errorf("%+v, %v, want %q", u, err, why)
 		}
 		r := w.do(at, w.open(at, time.Minute).acquireAtLatest())
@@ -100,7 +103,8 @@ func TestFinalize(t *testing.T) {
 	w.kill(c)
 	w.knows = fsm.LevelFirst
 	w.restart(c)
-	w.wantStoppedBecause(c, fmt.Sprintf("feature level %d, and this build of lockd only supports level 1: install", fsm.LevelLatest))
+	w.wantStoppedBecause(c, fmt.Sprintf("feature level %d, and this build of lockd only supports level 1: install",
+		fsm.LevelLatest))
 }
 
 // AutoFinalize needs no operator.

@@ -302,7 +302,8 @@ func TestBackup(t *testing.T) {
 	machine, all := open(t, here), open(t, cluster)
 	held := hold(t, all, "archive")
 	processes := []*process{
-		start(t, "backup", here, cluster, archive), start(t, "backup", here, cluster, archive), start(t, "backup", there, cluster, archive),
+		start(t, "backup", here, cluster, archive), start(t, "backup", here, cluster, archive),
+		start(t, "backup", there, cluster, archive),
 	}
 	awaitWaits(t, machine, "data", 1)
 	awaitWaits(t, all, "archive", 2)
@@ -322,7 +323,9 @@ func TestScheduler(t *testing.T) {
 		berta := start(t, "scheduler", url, "berta")
 		berta.await(`the leader is "anna"`)
 		anna.signal(syscall.SIGINT)
-		if lines := anna.success(); !slices.ContainsFunc(lines, func(l string) bool { return strings.HasPrefix(l, "no longer leading: ") }) {
+		if lines := anna.success(); !slices.ContainsFunc(lines, func(l string) bool {
+			return strings.HasPrefix(l, "no longer leading: ")
+		}) {
 			t.Errorf("anna: %q", lines)
 		}
 		if second := berta.await("leading with token "); second <= first {

@@ -64,7 +64,8 @@ func (s *State) acquire(ss *session, c *Command, hash uint64) Result {
 	}
 	r := request{
 		holder: holder{session: to.id, owner: c.Owner}, identity: by, turn: turnLast,
-		sender: ss.id, seq: c.Seq, key: c.Nonce, maxHold: c.MaxHold, minHold: c.MinHold, proof: c.Proof, need: c.Need, within: s.proven(c.Within),
+		sender: ss.id, seq: c.Seq, key: c.Nonce, maxHold: c.MaxHold, minHold: c.MinHold, proof: c.Proof, need: c.Need,
+		within: s.proven(c.Within),
 	}
 	if c.Converts != 0 {
 		if refusal := s.convertible(&r, c); refusal.Status != 0 {

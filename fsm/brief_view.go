@@ -80,7 +80,10 @@ func (v *View) Sessions(after SessionID, limit int, visit func(SessionSummary)) 
 		if limit == 0 {
 			return last
 		}
-		visit(SessionSummary{ID: ss.id, Label: ss.label, Identity: ss.identity.Title(), Holds: ss.grants, Waits: ss.waiting, TTL: ss.ttl, Left: ss.deadline.Sub(v.now)})
+		visit(SessionSummary{
+			ID: ss.id, Label: ss.label, Identity: ss.identity.Title(), Holds: ss.grants, Waits: ss.waiting, TTL: ss.ttl,
+			Left: ss.deadline.Sub(v.now),
+		})
 		last = ss.id
 		limit--
 	}
@@ -92,7 +95,8 @@ func (v *View) Sessions(after SessionID, limit int, visit func(SessionSummary)) 
 func (b BriefView) Queues(after string, limit int, visit func(name string, waits Duration)) (last string) {
 	for ; limit > 0; limit-- {
 		found := ""
-		for e := range from(b.of.queues, &queueEntry{waiter: &waiter{}, spec: &LockSpec{Name: after + "\x00"}}) { // the next possible name
+		// the next possible name
+		for e := range from(b.of.queues, &queueEntry{waiter: &waiter{}, spec: &LockSpec{Name: after + "\x00"}}) {
 			found = e.spec.Name
 			visit(found, b.of.now.Sub(e.waiter.since))
 			break

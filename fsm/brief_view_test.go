@@ -11,7 +11,8 @@ import (
 func TestBriefViewPages(t *testing.T) {
 	s := exampleState(t)
 	v := s.PeekAt(Instant(Hour))
-	if x := v.Summary("x", 1); len(x.Holders) != 1 || len(x.Waiters) != 1 || x.Holds != 1 || x.Waits != 4 || x.Waiters[0].Waiting != Hour-2*Second {
+	if x := v.Summary("x", 1); len(x.Holders) != 1 || len(x.Waiters) != 1 || x.Holds != 1 || x.Waits != 4 ||
+		x.Waiters[0].Waiting != Hour-2*Second {
 		t.Errorf("%+v", x)
 	}
 	locks, _ := s.peekAt(v.Now()).Locks("", "", 100)
@@ -41,7 +42,8 @@ func TestBriefViewPages(t *testing.T) {
 		for after, more := SessionID(0), true; more; more = after != 0 {
 			after = v.Sessions(after, limit, func(got SessionSummary) {
 				ss := s.session(next)
-				if want := (SessionSummary{next, ss.label, ss.identity.Title(), ss.grants, ss.waiting, ss.ttl, ss.deadline.Sub(Instant(Hour))}); got != want {
+				if want := (SessionSummary{next, ss.label, ss.identity.Title(), ss.grants, ss.waiting, ss.ttl,
+					ss.deadline.Sub(Instant(Hour))}); got != want {
 					t.Errorf("%d at a time: %+v, want %+v", limit, got, want)
 				}
 				next++
@@ -53,8 +55,8 @@ func TestBriefViewPages(t *testing.T) {
 	}
 }
 
-// TestBriefViewIsBounded: a client cannot make a BriefView visit thousands of grants or waits, because entries wait for it.
-// What it returns shows how many it has visited.
+// TestBriefViewIsBounded: a client cannot make a BriefView visit thousands of grants or waits,
+// because entries wait for it. What it returns shows how many it has visited.
 func TestBriefViewIsBounded(t *testing.T) {
 	const many = 500
 	s, e := New(), Entry{Term: 1}
@@ -90,7 +92,8 @@ func TestBriefViewIsBounded(t *testing.T) {
 		t.Fatalf("%+v", all)
 	}
 	v := s.PeekAt(0)
-	if x := v.Summary("x", 2); len(x.Holders) != 2 || x.Holders[0].Count > 20 || x.Holders[1].Owner != "b" || x.Holds != 2 {
+	if x := v.Summary("x", 2); len(x.Holders) != 2 || x.Holders[0].Count > 20 || x.Holders[1].Owner != "b" ||
+		x.Holds != 2 {
 		t.Errorf("of a hold with %d grants, many were visited, or the next hold is missing: %+v", many, x)
 	}
 	if ss := v.Session(1, 3); len(ss.Grants) != 3 || len(ss.Waits) != 0 {

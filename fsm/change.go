@@ -23,7 +23,10 @@ const (
 
 // String returns the kind as one word.
 func (k ChangeKind) String() string {
-	words := [...]string{ChangeGranted: "granted", ChangeEnded: "ended", ChangeExtended: "extended", ChangeQueued: "queued", ChangeLeft: "left", ChangeMessage: "message"}
+	words := [...]string{
+		ChangeGranted: "granted", ChangeEnded: "ended", ChangeExtended: "extended", ChangeQueued: "queued",
+		ChangeLeft: "left", ChangeMessage: "message",
+	}
 	if int(k) < len(words) {
 		return words[k]
 	}
@@ -72,7 +75,8 @@ func (s *State) labelOf(id SessionID) string {
 func (s *State) noteGrant(kind ChangeKind, g *grant, why Status) {
 	if s.watched {
 		s.changes = append(s.changes, Change{
-			Index: s.applied, At: s.now, Kind: kind, Reason: why, Name: g.name, Session: g.session, Label: s.labelOf(g.session), Owner: g.holder().shown(), ByValue: g.kind == holderValue,
+			Index: s.applied, At: s.now, Kind: kind, Reason: why, Name: g.name, Session: g.session, Label: s.labelOf(g.session),
+			Owner: g.holder().shown(), ByValue: g.kind == holderValue,
 			Mode: g.mode, Permits: g.permits, Grant: g.id, Token: g.token, Until: g.until,
 			Turn: g.turn(),
 		})
@@ -97,7 +101,8 @@ func innermost(within []GrantRef) GrantRef {
 func (s *State) noteMessage(w *Write) {
 	if s.watched {
 		s.changes = append(s.changes, Change{
-			Index: s.applied, At: s.now, Kind: ChangeMessage, Name: strings.Clone(w.Name), Owner: strings.Clone(w.Value), // do not pin the entry
+			// do not pin the entry
+			Index: s.applied, At: s.now, Kind: ChangeMessage, Name: strings.Clone(w.Name), Owner: strings.Clone(w.Value),
 		})
 	}
 }
@@ -111,8 +116,9 @@ func (s *State) noteWait(kind ChangeKind, w *waiter, why Status) {
 	for i := range w.specs {
 		spec := &w.specs[i]
 		s.changes = append(s.changes, Change{
-			Index: s.applied, At: s.now, Kind: kind, Reason: why, Name: spec.Name, Session: w.session, Label: label, Owner: w.shown(),
-			Mode: spec.Mode, Permits: spec.Permits, Turn: w.turn, Within: innermost(w.within),
+			Index: s.applied, At: s.now, Kind: kind, Reason: why, Name: spec.Name, Session: w.session, Label: label,
+			Owner: w.shown(),
+			Mode:  spec.Mode, Permits: spec.Permits, Turn: w.turn, Within: innermost(w.within),
 		})
 	}
 }

@@ -49,8 +49,9 @@ func (f *follower) compare(s *State) error {
 	s.grants.Ascend(func(g *grant) bool {
 		owner := g.holder().shown()
 		want.held[fmt.Sprintf("%d %q", g.id, g.name)] = Change{
-			Kind: ChangeGranted, Reason: StatusOK, Name: g.name, Session: g.session, Owner: owner, ByValue: g.kind == holderValue,
-			Mode: g.mode, Permits: g.permits, Grant: g.id, Token: g.token, Until: g.until, Turn: g.turn(),
+			Kind: ChangeGranted, Reason: StatusOK, Name: g.name, Session: g.session, Owner: owner,
+			ByValue: g.kind == holderValue,
+			Mode:    g.mode, Permits: g.permits, Grant: g.id, Token: g.token, Until: g.until, Turn: g.turn(),
 		}
 		return true
 	})
@@ -73,7 +74,10 @@ func TestChangesNeedWatch(t *testing.T) {
 	s := New()
 	e := Entry{Commands: []Command{
 		{Op: OpOpen, Nonce: Nonce{Lo: 1}, TTL: Hour},
-		{Op: OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Mark: 1, Specs: []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}}},
+		{
+			Op: OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Mark: 1,
+			Specs: []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}},
+		},
 	}}
 	if s.Apply(1, 1, &e); len(s.Changes()) != 0 {
 		t.Error(s.Changes())
@@ -81,7 +85,8 @@ func TestChangesNeedWatch(t *testing.T) {
 	s.Watch(true)
 	e.Commands = []Command{{Op: OpRelease, Session: 1, Incarnation: 1, Seq: 2, Mark: 1, Grant: 1}}
 	s.Apply(2, 1, &e)
-	if all := s.Changes(); len(all) != 1 || all[0].Kind != ChangeEnded || all[0].Reason != StatusOK || all[0].Index != 2 || all[0].Name != "x" {
+	if all := s.Changes(); len(all) != 1 || all[0].Kind != ChangeEnded || all[0].Reason != StatusOK || all[0].Index != 2 ||
+		all[0].Name != "x" {
 		t.Error(all)
 	}
 }
@@ -91,11 +96,15 @@ func TestChangesHaveLabels(t *testing.T) {
 	s := New()
 	s.Watch(true)
 	acquire := func(session SessionID) Command {
-		return Command{Op: OpAcquire, Session: session, Incarnation: 1, Seq: 1, Mark: 1, Wait: Forever, Specs: []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}}}
+		return Command{
+			Op: OpAcquire, Session: session, Incarnation: 1, Seq: 1, Mark: 1, Wait: Forever,
+			Specs: []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}},
+		}
 	}
 	var got []string
 	for i, commands := range [][]Command{
-		{{Op: OpOpen, Nonce: Nonce{Lo: 1}, TTL: Hour, Label: "one"}, {Op: OpOpen, Nonce: Nonce{Lo: 2}, TTL: Hour, Label: "two"}},
+		{{Op: OpOpen, Nonce: Nonce{Lo: 1}, TTL: Hour, Label: "one"},
+			{Op: OpOpen, Nonce: Nonce{Lo: 2}, TTL: Hour, Label: "two"}},
 		{acquire(1), acquire(2)},
 		{{Op: OpClose, Session: 1, Incarnation: 1, Seq: 2, Mark: 2}},
 		{{Op: OpClose, Session: 2, Incarnation: 1, Seq: 2, Mark: 2}},
@@ -117,16 +126,19 @@ func TestChangesWithinAGrant(t *testing.T) {
 	secret := Secret{1}
 	acquire := func(session SessionID, seq Seq, name string, within ...GrantRef) Command {
 		return Command{
-			Op: OpAcquire, Session: session, Incarnation: 1, Seq: seq, Mark: 1, Wait: Forever, Within: within, Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}},
+			Op: OpAcquire, Session: session, Incarnation: 1, Seq: seq, Mark: 1, Wait: Forever, Within: within,
+			Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}},
 		}
 	}
 	outer := GrantRef{Session: 1, Grant: 1, Proof: secret.Proof()}
 	s.Apply(1, 1, &Entry{Commands: []Command{
-		{Op: OpOpen, Nonce: Nonce{Lo: 1}, Secret: secret, TTL: Hour}, {Op: OpOpen, Nonce: Nonce{Lo: 2}, Secret: Secret{2}, TTL: Hour},
+		{Op: OpOpen, Nonce: Nonce{Lo: 1}, Secret: secret, TTL: Hour},
+		{Op: OpOpen, Nonce: Nonce{Lo: 2}, Secret: Secret{2}, TTL: Hour},
 		acquire(1, 1, "a"), acquire(2, 1, "b", outer), acquire(1, 2, "b", outer),
 	}})
 	want := GrantRef{Session: 1, Grant: 1}
-	if all := s.Changes(); len(all) != 3 || all[0].Within != (GrantRef{}) || all[1].Within != want || all[2].Within != want || all[2].Kind != ChangeQueued {
+	if all := s.Changes(); len(all) != 3 || all[0].Within != (GrantRef{}) || all[1].Within != want ||
+		all[2].Within != want || all[2].Kind != ChangeQueued {
 		t.Errorf("%+v", all)
 	}
 }

@@ -106,7 +106,9 @@ func (n *network) step() {
 	c := n.clients[pick(n.t, "client", len(n.clients))]
 	switch pick(n.t, "step", 13) {
 	case 12:
-		if seq := c.pickAcquire(func(a *clientAcquire) bool { return a.held() && a.command.Specs[0].Kind == KindLock }); seq != 0 {
+		if seq := c.pickAcquire(func(a *clientAcquire) bool {
+			return a.held() && a.command.Specs[0].Kind == KindLock
+		}); seq != 0 {
 			c.convert(c.acquires[seq])
 		}
 	case 0, 1:
@@ -116,7 +118,9 @@ func (n *network) step() {
 			c.release(seq)
 		}
 	case 3:
-		if seq := c.pickAcquire(func(a *clientAcquire) bool { return a.grant == 0 && !a.done && a.abandon == 0 && !a.downgrades() }); seq != 0 {
+		if seq := c.pickAcquire(func(a *clientAcquire) bool {
+			return a.grant == 0 && !a.done && a.abandon == 0 && !a.downgrades()
+		}); seq != 0 {
 			c.abandon(seq)
 		}
 	case 4:
@@ -257,7 +261,8 @@ func (c *client) acquire() {
 // convert sends a request that converts a grant.
 func (c *client) convert(of *clientAcquire) {
 	m := Command{
-		Op: OpAcquire, Wait: choose(c.network.t, "wait", Forever, Forever, 0), Converts: of.grant, Specs: slices.Clone(of.command.Specs),
+		Op: OpAcquire, Wait: choose(c.network.t, "wait", Forever, Forever, 0), Converts: of.grant,
+		Specs:  slices.Clone(of.command.Specs),
 		Behalf: of.command.Behalf, For: of.command.For,
 	}
 	mode := choose(c.network.t, "mode", Exclusive, Exclusive, Shared)

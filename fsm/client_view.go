@@ -99,7 +99,8 @@ type SessionlessWait struct {
 // false.
 func (v *View) SessionlessWaits(name string, visit func(SessionlessWait) bool) {
 	for w := range from(v.parked, &waiter{}) {
-		if w.session == ReservedSession && !w.isEtcdKey() && w.identity.Title() == name && !visit(SessionlessWait{w.sender, w.seq}) {
+		if w.session == ReservedSession && !w.isEtcdKey() && w.identity.Title() == name &&
+			!visit(SessionlessWait{w.sender, w.seq}) {
 			return
 		}
 	}

@@ -91,7 +91,8 @@ func fixed[T string | []byte, N ~int64 | ~uint64](x *coder[T], n *N) {
 	}
 	*n = 0
 	if p := x.take(8); len(p) == 8 {
-		*n = N(uint64(p[0]) | uint64(p[1])<<8 | uint64(p[2])<<16 | uint64(p[3])<<24 | uint64(p[4])<<32 | uint64(p[5])<<40 | uint64(p[6])<<48 | uint64(p[7])<<56)
+		*n = N(uint64(p[0]) | uint64(p[1])<<8 | uint64(p[2])<<16 | uint64(p[3])<<24 | uint64(p[4])<<32 | uint64(
+			p[5])<<40 | uint64(p[6])<<48 | uint64(p[7])<<56)
 	}
 }
 

@@ -82,7 +82,8 @@ func decodeCommand(src []byte, c *Command) (n int, err error) {
 	return len(src) - len(x.in), nil
 }
 
-// TestCommandsRoundTrip: a decoded command encodes to the same bytes, and a truncated one is rejected.
+// TestCommandsRoundTrip: a decoded command encodes to the same bytes, and a truncated one is
+// rejected.
 func TestCommandsRoundTrip(t *testing.T) {
 	frame := []byte{}
 	all := slices.Clone(collect(t).commands)
@@ -196,7 +197,8 @@ func TestCommandsDecodeBounded(t *testing.T) {
 	}
 }
 
-// TestOutcomesRoundTrip: a decoded outcome encodes to the same bytes, and a truncated one is rejected.
+// TestOutcomesRoundTrip: a decoded outcome encodes to the same bytes, and a truncated one is
+// rejected.
 func TestOutcomesRoundTrip(t *testing.T) {
 	for _, b := range collect(t).outcomes {
 		var o Outcome
@@ -217,7 +219,10 @@ func TestOutcomesRoundTrip(t *testing.T) {
 
 // TestOutcomeHasOneForm: other encodings of the same outcome are rejected.
 func TestOutcomeHasOneForm(t *testing.T) {
-	o := Outcome{Kind: OutcomeResponse, Key: Key{Class: ClassSeq, Session: 1, Incarnation: 1, Seq: 1}, Result: Result{Status: StatusOK}}
+	o := Outcome{
+		Kind: OutcomeResponse, Key: Key{Class: ClassSeq, Session: 1, Incarnation: 1, Seq: 1},
+		Result: Result{Status: StatusOK},
+	}
 	good := AppendOutcome(nil, &o)
 	var decoded Outcome
 	if _, err := DecodeOutcome(good, &decoded); err != nil || decoded != o {
@@ -311,8 +316,8 @@ func fixChecksum(b []byte) []byte {
 	return b
 }
 
-// TestSnapshotsRoundTrip: a restored state writes the same snapshot. A snapshot that was cut off, that
-// is followed by something, or of which one bit has changed, is rejected.
+// TestSnapshotsRoundTrip: a restored state writes the same snapshot. A snapshot that was cut off,
+// that is followed by something, or of which one bit has changed, is rejected.
 func TestSnapshotsRoundTrip(t *testing.T) {
 	for n, b := range collect(t).snapshots {
 		s, err := Restore(bytes.NewReader(b))
@@ -359,8 +364,8 @@ func rewriteRecords(b []byte, change func([][]byte) [][]byte) []byte {
 	return fixChecksum(append(out, 0, 0, 0, 0))
 }
 
-// TestSnapshotIsStrict: a snapshot with a wrong content is rejected even if its checksum is right, as
-// a bug in the writer would produce it.
+// TestSnapshotIsStrict: a snapshot with a wrong content is rejected even if its checksum is right,
+// as a bug in the writer would produce it.
 func TestSnapshotIsStrict(t *testing.T) {
 	b := snapshot(t, exampleState(t))
 	if same := rewriteRecords(b, func(all [][]byte) [][]byte { return all }); !bytes.Equal(same, b) {
@@ -398,7 +403,9 @@ func TestSnapshotIsStrict(t *testing.T) {
 	}
 	refused("an unknown record", func(all [][]byte) [][]byte { return append(all, []byte{recordEnd + 1}) })
 	refused("an empty record", func(all [][]byte) [][]byte { return append(all, nil) })
-	refused("a record above the size limit", func(all [][]byte) [][]byte { return append(all, make([]byte, recordSizeMax+1)) })
+	refused("a record above the size limit", func(all [][]byte) [][]byte {
+		return append(all, make([]byte, recordSizeMax+1))
+	})
 }
 
 // TestRestoreNeedsAMark: a session without a mark is rejected. Restore once looped forever on it,
@@ -428,7 +435,8 @@ func TestSnapshotReportsTheWriter(t *testing.T) {
 	broken := errors.New("broken")
 	s := New()
 	for i := range 2000 { // about 64 KiB, so that there are several writes
-		s.Apply(Index(i+1), 1, &Entry{Commands: []Command{{Op: OpOpen, Nonce: Nonce{Lo: uint64(i)}, TTL: Second, Label: "label"}}})
+		s.Apply(Index(i+1), 1,
+			&Entry{Commands: []Command{{Op: OpOpen, Nonce: Nonce{Lo: uint64(i)}, TTL: Second, Label: "label"}}})
 	}
 	size := len(snapshot(t, s))
 	for _, limit := range []int{0, 1, size / 2, size - 1} {

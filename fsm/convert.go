@@ -172,7 +172,8 @@ func (s *State) exchange(id SessionID, old GrantID, becomes func(*grant) former,
 			changed.former = &former{g.id, g.seq, g.mode, g.token}
 		}
 		changed.key = key
-		later.era, later.id, later.seq, later.mode, later.token, later.timer, later.terms = s.era, f.id, f.seq, f.mode, f.token, timer, changed.keep()
+		later.era, later.id, later.seq, later.mode, later.token, later.timer, later.terms = s.era, f.id, f.seq, f.mode,
+			f.token, timer, changed.keep()
 		s.noteGrant(ChangeEnded, g, StatusOK)
 		s.grants.Delete(g)
 		s.grants.ReplaceOrInsert(&later)

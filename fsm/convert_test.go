@@ -40,7 +40,10 @@ func (r *rig) do(all ...Command) Result {
 }
 
 func acquireOf(id SessionID, mode Mode, converts GrantID) Command {
-	return Command{Op: OpAcquire, Session: id, Specs: []LockSpec{{Name: "x", Kind: KindLock, Mode: mode}}, Converts: converts, Wait: Forever}
+	return Command{
+		Op: OpAcquire, Session: id, Specs: []LockSpec{{Name: "x", Kind: KindLock, Mode: mode}}, Converts: converts,
+		Wait: Forever,
+	}
 }
 
 // TestPermitsAreNotConverted: a semaphore's holder is neither a reader nor a writer.

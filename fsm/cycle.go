@@ -31,7 +31,8 @@ func (l Link) String() string {
 	}
 	how := map[Mode]string{Exclusive: "", Shared: " (shared)", Counted: " (permits)"}
 	if l.Waits {
-		return fmt.Sprintf("%s waits for %q%s, and %s%s is ahead of it in the queue", l.Waiter, l.Name, how[l.Mode], l.Blocker, how[l.Has])
+		return fmt.Sprintf("%s waits for %q%s, and %s%s is ahead of it in the queue",
+			l.Waiter, l.Name, how[l.Mode], l.Blocker, how[l.Has])
 	}
 	return fmt.Sprintf("%s waits for %q%s, held by %s%s", l.Waiter, l.Name, how[l.Mode], l.Blocker, how[l.Has])
 }
@@ -102,7 +103,10 @@ func (f *deadlockSearch) blockerOf(w *waiter, free *deadlockSearch) (link Link, 
 		consider := func(by *waiter, h holder, has Mode, waits bool, since Instant) {
 			if by != nil && rank(by) < best {
 				best, next = rank(by), by
-				link = Link{Name: spec.Name, Mode: spec.Mode, Waiter: f.s.party(w.holder), Blocker: f.s.party(h), Has: has, Waits: waits, Since: since}
+				link = Link{
+					Name: spec.Name, Mode: spec.Mode, Waiter: f.s.party(w.holder), Blocker: f.s.party(h), Has: has, Waits: waits,
+					Since: since,
+				}
 			}
 		}
 		blocks := func(mode Mode) bool { return spec.Mode != Shared || mode != Shared }
@@ -114,7 +118,8 @@ func (f *deadlockSearch) blockerOf(w *waiter, free *deadlockSearch) (link Link, 
 			}
 			return f.s.visitsLeft > 0
 		})
-		if w != f.asked && f.asked.converts != 0 && slices.ContainsFunc(f.asked.specs, func(o LockSpec) bool { return o.Name == spec.Name }) {
+		if w != f.asked && f.asked.converts != 0 &&
+			slices.ContainsFunc(f.asked.specs, func(o LockSpec) bool { return o.Name == spec.Name }) {
 			consider(f.asked, f.asked.holder, Exclusive, true, f.asked.since) // an upgrade would go to the head of the queue
 		}
 		f.s.walkQueue(&f.s.probe.ahead, spec.Name, func(e *queueEntry) bool {

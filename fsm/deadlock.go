@@ -158,7 +158,8 @@ func (s *State) mayCloseCycle(r *request, specs []LockSpec) bool {
 	s.waitsOf(&r.holder, func(*waiter) bool { may = true; return false })
 	check := func(g *grant) {
 		s.visitsLeft--
-		may = may || s.lock(g.name).waiting > 0 || slices.ContainsFunc(specs, func(w LockSpec) bool { return w.Name == g.name })
+		may = may || s.lock(g.name).waiting > 0 ||
+			slices.ContainsFunc(specs, func(w LockSpec) bool { return w.Name == g.name })
 	}
 	for g := range from(s.grants, &grant{session: r.session}) {
 		if seen++; may || g.session != r.session || seen > ownGrantsMax {
@@ -185,7 +186,9 @@ func (s *State) waitsOf(h *holder, visit func(*waiter) bool) {
 	p := &s.probe.waits
 	p.spec.Name, p.waiter.holder, p.waiter.turn = "", *h, 0
 	p.entry = queueEntry{waiter: &p.waiter, spec: &p.spec}
-	s.ownerQueues.AscendGreaterOrEqual(&p.entry, func(e *queueEntry) bool { return e.waiter.holder == *h && visit(e.waiter) })
+	s.ownerQueues.AscendGreaterOrEqual(&p.entry, func(e *queueEntry) bool {
+		return e.waiter.holder == *h && visit(e.waiter)
+	})
 }
 
 // nest indexes a waiter by its enclosing grants.
@@ -198,6 +201,8 @@ func (s *State) nest(w *waiter) {
 // waitsWithin visits the waits nested in a grant, until visit returns false.
 func (s *State) waitsWithin(ref GrantRef, visit func(*waiter) bool) {
 	if s.nested.Len() > 0 {
-		s.nested.AscendGreaterOrEqual(nestedWait{ref, &waiter{}}, func(n nestedWait) bool { return n.GrantRef == ref && visit(n.waiter) })
+		s.nested.AscendGreaterOrEqual(nestedWait{ref, &waiter{}}, func(n nestedWait) bool {
+			return n.GrantRef == ref && visit(n.waiter)
+		})
 	}
 }

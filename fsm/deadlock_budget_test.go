@@ -11,7 +11,10 @@ func TestSearchBudgetIsPerEntry(t *testing.T) {
 	p := newLockers(t, 0)
 	const waiting = 200
 	acquire := func(id SessionID, owner, name string) Command {
-		return p.numbered(id, Command{Op: OpAcquire, Owner: owner, Wait: Forever, Detect: true, Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}}})
+		return p.numbered(id, Command{
+			Op: OpAcquire, Owner: owner, Wait: Forever, Detect: true,
+			Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}},
+		})
 	}
 	apply(p.s, acquire(1, "o", "a"))
 	apply(p.s, acquire(2, "o", "b"))
@@ -41,7 +44,10 @@ func TestDeadlockIsReportedWithoutItsCycle(t *testing.T) {
 	for readers := 2000; readers < 5000; readers += 100 {
 		p := newLockers(t, 0)
 		acquire := func(id SessionID, owner, name string, mode Mode) Status {
-			c := Command{Op: OpAcquire, Owner: owner, Wait: Forever, Detect: true, Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: mode}}}
+			c := Command{
+				Op: OpAcquire, Owner: owner, Wait: Forever, Detect: true,
+				Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: mode}},
+			}
 			return apply(p.s, p.numbered(id, c)).Status
 		}
 		acquire(1, "me", "mine", Exclusive)
@@ -84,7 +90,10 @@ func TestNestedWaitsHaveALimit(t *testing.T) {
 	owners := 0
 	acquire := func(id SessionID, within []GrantRef) {
 		owners++
-		c := Command{Op: OpAcquire, Owner: fmt.Sprint(owners), Wait: Forever, Within: within, Specs: []LockSpec{{Name: "a", Kind: KindLock, Mode: Exclusive}}}
+		c := Command{
+			Op: OpAcquire, Owner: fmt.Sprint(owners), Wait: Forever, Within: within,
+			Specs: []LockSpec{{Name: "a", Kind: KindLock, Mode: Exclusive}},
+		}
 		apply(p.s, p.numbered(id, c))
 	}
 	acquire(1, nil)

@@ -30,7 +30,10 @@ type waiterState struct {
 }
 
 func newDeadlockSearch(s *State, asked *waiter, free bool) *deadlockSearch {
-	return &deadlockSearch{s: s, asked: asked, free: free, waiters: make(map[*waiter]*waiterState), queues: make(map[string]*waiter), due: make(map[string]bool)}
+	return &deadlockSearch{
+		s: s, asked: asked, free: free, waiters: make(map[*waiter]*waiterState), queues: make(map[string]*waiter),
+		due: make(map[string]bool),
+	}
 }
 
 // run reports whether the new request will be granted. known is false if the budget ran out.
@@ -163,7 +166,10 @@ func (f *deadlockSearch) converted(name string) (id GrantID, to Mode) {
 	if f.asked.converts != 0 && i >= 0 {
 		return f.asked.converts, f.asked.specs[i].Mode
 	}
-	f.s.walkQueue(&f.s.probe.ahead, name, func(e *queueEntry) bool { id, to = e.waiter.converts, e.spec.Mode; return false })
+	f.s.walkQueue(&f.s.probe.ahead, name, func(e *queueEntry) bool {
+		id, to = e.waiter.converts, e.spec.Mode
+		return false
+	})
 	return id, to
 }
 

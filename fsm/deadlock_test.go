@@ -89,7 +89,8 @@ func (p *lockers) acquire() Command {
 	return c
 }
 
-// convert makes c an upgrade or a downgrade of a grant, if it only has locks. An owner does nothing else meanwhile.
+// convert makes c an upgrade or a downgrade of a grant, if it only has locks. An owner does nothing
+// else meanwhile.
 func (p *lockers) convert(c *Command, g *grant) bool {
 	c.Converts, c.Need, c.Specs, c.Owner, c.Detect = g.id, 0, nil, g.owner, true // a second upgrade is always rejected
 	mode := Exclusive + Mode(p.r.IntN(4)/3)
@@ -201,10 +202,12 @@ func TestDeadlocksAreFound(t *testing.T) {
 			c := p.acquire()
 			p.log = append(p.log, fmt.Sprintf("#%d of %v wants %v within %v", c.Seq, holderOf(&c), c.Specs, c.Within))
 			deadlock := c.Detect && !p.ends(c, false)
-			deadlock = deadlock && (p.ends(c, true) || p.dependsOnOrder(&c) && apply(restored(t, p.s), c).Status == StatusDeadlock)
+			deadlock = deadlock &&
+				(p.ends(c, true) || p.dependsOnOrder(&c) && apply(restored(t, p.s), c).Status == StatusDeadlock)
 			r := apply(p.s, c)
 			if (r.Status == StatusDeadlock) != deadlock {
-				t.Fatalf("program %d: %v, and it is %v that it is a deadlock:\n%s", seed, r.Status, deadlock, strings.Join(p.log, "\n"))
+				t.Fatalf("program %d: %v, and it is %v that it is a deadlock:\n%s",
+					seed, r.Status, deadlock, strings.Join(p.log, "\n"))
 			}
 			switch r.Status {
 			case StatusDeadlock:
@@ -256,7 +259,8 @@ func TestNoFalseDeadlocksWithNeed(t *testing.T) {
 // waiter or keeps a lock until that wait ends.
 func checkLinks(t *testing.T, c *Command, body string) {
 	links, ok := DecodeLinks(body)
-	if !ok || links[0].Waiter.Session != holderOf(c).session || !slices.ContainsFunc(c.Specs, func(w LockSpec) bool { return w.Name == links[0].Name }) {
+	if !ok || links[0].Waiter.Session != holderOf(c).session ||
+		!slices.ContainsFunc(c.Specs, func(w LockSpec) bool { return w.Name == links[0].Name }) {
 		t.Fatalf("%v: %v", c, links)
 	}
 	last := links[len(links)-1].Blocker

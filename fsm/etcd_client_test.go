@@ -83,7 +83,8 @@ func (c *etcdClient) renew() {
 	})
 }
 
-// end is when the client thinks that its lease ends: it counts from the response, unless that is late.
+// end is when the client thinks that its lease ends: it counts from the response, unless that is
+// late.
 func (c *etcdClient) end(sent Instant) Instant {
 	return min(c.m.clock, sent.Add(keyspace.LeaseGrace)).Add(etcdTTL * Second)
 }
@@ -143,7 +144,9 @@ func (c *etcdClient) list() {
 // read asks by a transaction or, as most reads, a View.
 func (c *etcdClient) read(i keyspace.Interval, r keyspace.Range, then func([]keyspace.Pair, keyspace.Revision)) {
 	if rare(c.m.t, "read by the log", 3) {
-		c.do(&keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{get(i, r)}}}, func(a *keyspace.Response) {
+		c.do(&keyspace.Request{
+			Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{get(i, r)}},
+		}, func(a *keyspace.Response) {
 			then(a.Results[0].Pairs, a.Revision)
 		})
 		return

@@ -34,7 +34,8 @@ func (s *State) force(c *Command) Result {
 	if l := s.lock(name); l != nil {
 		l.holders.each(nil, func(g *grant) bool {
 			s.steps++
-			if (c.For == ReservedSession || g.session == c.For) && (c.Token == 0 || g.token == c.Token) && (c.LastToken == 0 || g.token <= c.LastToken) {
+			if (c.For == ReservedSession || g.session == c.For) && (c.Token == 0 || g.token == c.Token) &&
+				(c.LastToken == 0 || g.token <= c.LastToken) {
 				copied := *g // an ended grant's memory is reused
 				ended = append(ended, &copied)
 			}

@@ -13,7 +13,8 @@ import (
 func TestOtherFormats(t *testing.T) {
 	for _, version := range []byte{FormatVersion - 1, FormatVersion + 1} {
 		check := func(what string, err error) {
-			if !errors.Is(err, ErrFormat) || errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), fmt.Sprintf("format version %d,", version)) {
+			if !errors.Is(err, ErrFormat) || errors.Is(err, ErrCorrupt) ||
+				!strings.Contains(err.Error(), fmt.Sprintf("format version %d,", version)) {
 				t.Errorf("%s of format version %d: %v", what, version, err)
 			}
 		}

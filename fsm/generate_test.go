@@ -350,7 +350,10 @@ func (h *harness) randomWrite(name string) Write {
 
 // chainedWrite changes what another Write leaves.
 func (h *harness) chainedWrite(before *Write) Write {
-	w := Write{Name: before.Name, Kind: WritePut, Chained: true, Value: choose(h.t, "next value", "o", "v"), TTL: choose(h.t, "next life", 4*Second, 0, 1)}
+	w := Write{
+		Name: before.Name, Kind: WritePut, Chained: true, Value: choose(h.t, "next value", "o", "v"),
+		TTL: choose(h.t, "next life", 4*Second, 0, 1),
+	}
 	if before.Kind != WriteDelete {
 		w.Kind = choose(h.t, "next", WritePut, WriteDelete, WriteDelete, WriteEnd)
 	}

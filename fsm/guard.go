@@ -58,7 +58,8 @@ func (g *grant) guardIsValid(s *State) bool {
 		return true
 	}
 	_, ends := k.join(k.own)
-	return k.turn > 0 && k.turn <= s.lastWaiter && k.since <= s.now && g.until > 0 && g.until == ends && g.mode == Exclusive && s.guards(g.name)
+	return k.turn > 0 && k.turn <= s.lastWaiter && k.since <= s.now && g.until > 0 && g.until == ends &&
+		g.mode == Exclusive && s.guards(g.name)
 }
 
 // sameKey reports whether two grants of one hold have the same key, or both have none.
@@ -191,7 +192,9 @@ func (s *State) turnOf(name string, turn WaiterID) (holds []*grant, w *waiter) {
 		}
 		return true
 	})
-	if e, found := s.queues.Get(&queueEntry{waiter: &waiter{request: request{turn: turn}}, spec: &LockSpec{Name: name}}); found {
+	if e, found := s.queues.Get(&queueEntry{
+		waiter: &waiter{request: request{turn: turn}}, spec: &LockSpec{Name: name},
+	}); found {
 		w = e.waiter
 	}
 	return holds, w
@@ -245,5 +248,7 @@ func (s *State) setGuarded(c *Command) Result {
 
 // etcdClientWaits reports whether an etcd client waits for a name with this prefix.
 func (s *State) etcdClientWaits(prefix string) bool {
-	return slices.ContainsFunc(s.waitersOf(ReservedSession), func(w *waiter) bool { return strings.HasPrefix(w.specs[0].Name, prefix) })
+	return slices.ContainsFunc(s.waitersOf(ReservedSession), func(w *waiter) bool {
+		return strings.HasPrefix(w.specs[0].Name, prefix)
+	})
 }

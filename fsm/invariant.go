@@ -24,7 +24,8 @@ func (s *State) Check() (err error) {
 	if c.grants != s.grants.Len() || c.keys != len(s.keys) {
 		broken("I4: %d grants, of which names know %d; %d keys of %d", s.grants.Len(), c.grants, len(s.keys), c.keys)
 	}
-	if c.entries != s.queues.Len() || c.waiting != s.queues.Len() || s.ownerQueues.Len() != s.queues.Len() || c.onBehalf != s.onBehalf.Len() {
+	if c.entries != s.queues.Len() || c.waiting != s.queues.Len() || s.ownerQueues.Len() != s.queues.Len() ||
+		c.onBehalf != s.onBehalf.Len() {
 		broken("I5: parked acquires have %d queue entries, locks count %d, queues have %d; %d of %d on behalf of others",
 			c.entries, c.waiting, s.queues.Len(), s.onBehalf.Len(), c.onBehalf)
 	}
@@ -122,7 +123,8 @@ func (c *checker) held(counted *lock, g, last *grant) bool {
 	case !again && !l.fits(g.mode, g.permits, g.limit):
 		return c.broken("I1: %q is held by more than it admits", l.name)
 	}
-	if row, found := c.s.grants.Get(g); !found || row != g || !c.s.isKnown(g.session) || g.id > c.s.lastGrant || g.kind != holderClient && g.session != ReservedSession {
+	if row, found := c.s.grants.Get(g); !found || row != g || !c.s.isKnown(g.session) || g.id > c.s.lastGrant ||
+		g.kind != holderClient && g.session != ReservedSession {
 		return c.broken("I4: grant %d of %q has no session", g.id, l.name)
 	}
 	if !again {
@@ -195,7 +197,8 @@ func (c *checker) parked(w *waiter) bool {
 // grant checks one row of a grant. It is called for a grant's rows consecutively.
 func (c *checker) grant(g *grant) bool {
 	first := c.last == nil || c.last.session != g.session || c.last.id != g.id
-	if !first && (c.last.timer != g.timer || c.last.until != g.until || c.last.holder() != g.holder() || c.last.key != g.key) {
+	if !first && (c.last.timer != g.timer || c.last.until != g.until || c.last.holder() != g.holder() ||
+		c.last.key != g.key) {
 		return c.broken("I4: the names of grant %d differ", g.id)
 	}
 	c.last = g
@@ -229,7 +232,8 @@ func (c *checker) session(ss *session) bool {
 		return c.broken("I4: session %d counts %d grants of %d", ss.id, ss.grants, grants)
 	}
 	if ss.id == ReservedSession {
-		return len(ss.events) == 0 && int(ss.waiting) == waiting || c.broken("I9: ReservedSession has events, or counts %d queue entries of %d", ss.waiting, waiting)
+		return len(ss.events) == 0 && int(ss.waiting) == waiting ||
+			c.broken("I9: ReservedSession has events, or counts %d queue entries of %d", ss.waiting, waiting)
 	}
 	switch {
 	case int(ss.waiting) != waiting:

@@ -31,7 +31,8 @@ func (c *checker) etcdKeys() {
 		}
 		return !l.shown || c.shownQueue(l, &placeholders)
 	})
-	if keys[keyspace.Queued]+keys[keyspace.Single] != owners || placeholders != s.placeholders.Len() || keys[keyspace.Placeholder] != placeholders+named {
+	if keys[keyspace.Queued]+keys[keyspace.Single] != owners || placeholders != s.placeholders.Len() ||
+		keys[keyspace.Placeholder] != placeholders+named {
 		c.broken("I11: %v keys by use; %d hold or wait, %d of %d placeholders have an owner, %d are names",
 			keys, owners, placeholders, s.placeholders.Len(), named)
 	}

@@ -55,7 +55,8 @@ func firstGrant(s *State, name string) *grant {
 
 // addSecondHold adds a hold of x by s2 to that of s1, with correct counters.
 func addSecondHold(s *State, mode Mode) {
-	s.grantAll([]LockSpec{{Name: "x", Kind: KindLock, Mode: mode}}, &request{holder: holder{session: 2}, sender: 2, seq: 9}, nil, 0)
+	s.grantAll([]LockSpec{{Name: "x", Kind: KindLock, Mode: mode}},
+		&request{holder: holder{session: 2}, sender: 2, seq: 9}, nil, 0)
 }
 
 // TestCheck violates each invariant. Check must report the right one.
@@ -157,11 +158,14 @@ func TestCheck(t *testing.T) {
 		}},
 		{"a nonce with another session", "I9", func(s *State) { s.opens[s.session(1).nonce] = 2 }},
 		{"a nonce that no session has", "I9", func(s *State) { s.opens[Nonce{9, 9}] = 1 }},
-		{"a guarded grant that outlives its key", "I10", func(s *State) { firstGrant(s, "g").guard = &guard{turn: 6, since: 1, until: 2} }},
+		{"a guarded grant that outlives its key", "I10", func(s *State) {
+			firstGrant(s, "g").guard = &guard{turn: 6, since: 1, until: 2}
+		}},
 		{"a guarded grant of no turn", "I10", func(s *State) { firstGrant(s, "g").guard.turn = 0 }},
 		{"two keys of one hold", "I10", func(s *State) { firstGrant(s, "g").guard.turn = 5 }},
 		{"a key of a name that is not guarded", "I10", func(s *State) { s.guarded = nil }},
-		{"a waiter that wants a guarded name as it cannot be had", "I2", func(s *State) { s.waiter(2, 3).specs[0].Mode = Shared }},
+		{"a waiter that wants a guarded name as it cannot be had", "I2",
+			func(s *State) { s.waiter(2, 3).specs[0].Mode = Shared }},
 	} {
 		t.Run(strings.ReplaceAll(c.name, " ", "_"), func(t *testing.T) {
 			s := exampleState(t)

@@ -43,8 +43,8 @@ func (w *keyspaceLoad) unlock(i int) {
 	}})
 }
 
-// BenchmarkKeyspace applies the transactions with which etcd's own library locks and unlocks, and renewals, while
-// there are 100,000 other locks. The time is per request.
+// BenchmarkKeyspace applies the transactions with which etcd's own library locks and unlocks, and
+// renewals, while there are 100,000 other locks. The time is per request.
 func BenchmarkKeyspace(b *testing.B) {
 	const held, batch = 100_000, 256
 	w := &keyspaceLoad{workload: newWorkload(b, 1, 0)}
@@ -89,7 +89,8 @@ func BenchmarkKeyspace(b *testing.B) {
 	})
 }
 
-// BenchmarkKeyspaceMemory reports the bytes of an idle lease, and of a held lock of etcd's own library without its lease.
+// BenchmarkKeyspaceMemory reports the bytes of an idle lease, and of a held lock of etcd's own
+// library without its lease.
 func BenchmarkKeyspaceMemory(b *testing.B) {
 	const n = 100_000
 	for range b.N {

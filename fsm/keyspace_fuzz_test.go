@@ -13,7 +13,8 @@ func keyspaceState(t testing.TB) *State {
 	e := Entry{Term: 1, Now: s.Now()}
 	for _, line := range []string{
 		"s4#5 keyspace grant 7 ttl=60", "s4#6 keyspace grant 8 ttl=60", "s4#7 keyspace lock x/7", "s4#8 keyspace lock a/7",
-		"s4#9 keyspace lock a/8", "s4#10 keyspace single b 8", "s4#11 keyspace single y 8", "s4#12 keyspace then put:a=1 put:c/1@8",
+		"s4#9 keyspace lock a/8", "s4#10 keyspace single b 8", "s4#11 keyspace single y 8",
+		"s4#12 keyspace then put:a=1 put:c/1@8",
 	} {
 		e.Commands = append(e.Commands, parseCommand(t, line))
 	}

@@ -10,7 +10,9 @@ import (
 
 // keyspaceCommand is a request of session 4 of the example state.
 func keyspaceCommand(seq Seq, r *keyspace.Request) Command {
-	return Command{Op: OpKeyspace, Session: 4, Incarnation: 1, Seq: seq, Mark: 20, Body: string(AppendKeyspaceRequest(nil, r))}
+	return Command{
+		Op: OpKeyspace, Session: 4, Incarnation: 1, Seq: seq, Mark: 20, Body: string(AppendKeyspaceRequest(nil, r)),
+	}
 }
 
 func put(key, value string, lease keyspace.LeaseID) keyspace.Op {
@@ -63,13 +65,16 @@ func TestLargeResponsesRestore(t *testing.T) {
 	restored(t, s)
 }
 
-// TestLeaseIDIsNotALockName lets the keyspace generate a lease ID, and uses it in the name of a single-key
-// lock. The key must not join another lock's queue, or other clients could acquire its own lock.
+// TestLeaseIDIsNotALockName lets the keyspace generate a lease ID, and uses it in the name of a
+// single-key lock. The key must not join another lock's queue, or other clients could acquire its
+// own lock.
 func TestLeaseIDIsNotALockName(t *testing.T) {
 	s := keyspaceState(t)
 	number := s.LastToken() + 1
 	name := fmt.Sprintf("/locks/%d", number)
-	out := s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []Command{keyspaceCommand(20, &keyspace.Request{Kind: keyspace.Grant, TTL: 60})}})
+	out := s.Apply(s.Applied()+1, 1, &Entry{
+		Term: 1, Commands: []Command{keyspaceCommand(20, &keyspace.Request{Kind: keyspace.Grant, TTL: 60})},
+	})
 	a, err := DecodeKeyspaceResponse(out[0].Result.Body)
 	if err != nil {
 		t.Fatal(err)
@@ -78,15 +83,18 @@ func TestLeaseIDIsNotALockName(t *testing.T) {
 	lock.Txn.If = []keyspace.Compare{{Interval: keyspace.Interval{Key: name}, Field: keyspace.FieldCreated}}
 	out = s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []Command{
 		keyspaceCommand(21, lock),
-		{Op: OpAcquire, Session: 4, Incarnation: 1, Seq: 22, Mark: 20, Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}}},
+		{
+			Op: OpAcquire, Session: 4, Incarnation: 1, Seq: 22, Mark: 20,
+			Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}},
+		},
 	}})
 	if got := out[1].Result.Status; got != StatusBusy {
 		t.Fatalf("a client of etcd has %q by lease %d, and another acquired it: %v", name, a.Leases[0].ID, got)
 	}
 }
 
-// TestHistoryIsInOrder deletes a key whose hold has a placeholder, and makes another key in the same transaction. The
-// state machine deletes the placeholder, at a later revision.
+// TestHistoryIsInOrder deletes a key whose hold has a placeholder, and makes another key in the
+// same transaction. The state machine deletes the placeholder, at a later revision.
 func TestHistoryIsInOrder(t *testing.T) {
 	s, seq := New(), Seq(0)
 	apply := func(c Command) {
@@ -98,7 +106,9 @@ func TestHistoryIsInOrder(t *testing.T) {
 	do := func(r *keyspace.Request) {
 		t.Helper()
 		seq++
-		apply(Command{Op: OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Mark: seq, Body: string(AppendKeyspaceRequest(nil, r))})
+		apply(Command{
+			Op: OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Mark: seq, Body: string(AppendKeyspaceRequest(nil, r)),
+		})
 	}
 	apply(Command{Op: OpOpen, Nonce: Nonce{1, 1}, TTL: Second})
 	do(&keyspace.Request{Kind: keyspace.Grant, Lease: 7, TTL: 60})
@@ -116,12 +126,14 @@ func TestHistoryIsInOrder(t *testing.T) {
 	}
 }
 
-// TestLongQueuesHideNoOtherKeys: more clients share a lock than can get keys in one transaction. Others still
-// use single keys below its name.
+// TestLongQueuesHideNoOtherKeys: more clients share a lock than can get keys in one transaction.
+// Others still use single keys below its name.
 func TestLongQueuesHideNoOtherKeys(t *testing.T) {
 	c := newCosts()
 	for i := range keyspace.ShownMax + 1 {
-		c.do(Command{Op: OpAcquire, Session: 2, Owner: fmt.Sprint(i), Specs: []LockSpec{{Name: "config", Kind: KindLock, Mode: Shared}}})
+		c.do(Command{
+			Op: OpAcquire, Session: 2, Owner: fmt.Sprint(i), Specs: []LockSpec{{Name: "config", Kind: KindLock, Mode: Shared}},
+		})
 	}
 	c.do(c.keyspace(&keyspace.Request{Kind: keyspace.Grant, Lease: 7, TTL: 60}))
 	code := func(r *keyspace.Request) keyspace.Code {
@@ -137,7 +149,8 @@ func TestLongQueuesHideNoOtherKeys(t *testing.T) {
 	create := thenRequest(put("config/db", "v", 7))
 	create.Txn.If = []keyspace.Compare{{Interval: db, Field: keyspace.FieldCreated}}
 	for name, r := range map[string]*keyspace.Request{
-		"put": thenRequest(put("config/db", "v", 0)), "get": get, "delete": thenRequest(keyspace.Op{Kind: keyspace.Delete, Interval: db}), "put if new, with a lease": create,
+		"put": thenRequest(put("config/db", "v", 0)), "get": get,
+		"delete": thenRequest(keyspace.Op{Kind: keyspace.Delete, Interval: db}), "put if new, with a lease": create,
 	} {
 		if got := code(r); got != keyspace.OK {
 			t.Errorf("%s: code %d", name, got)

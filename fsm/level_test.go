@@ -15,7 +15,9 @@ import (
 func TestRaise(t *testing.T) {
 	s := NewAt(LevelBasic)
 	open := Command{Op: OpOpen, Nonce: Nonce{Lo: 1}, TTL: Second}
-	write := Command{Op: OpWrite, Session: 1, Incarnation: 1, Seq: 1, Mark: 1, Writes: []Write{{Name: "a", Kind: WritePut}}}
+	write := Command{
+		Op: OpWrite, Session: 1, Incarnation: 1, Seq: 1, Mark: 1, Writes: []Write{{Name: "a", Kind: WritePut}},
+	}
 	next := write
 	next.Seq = 2
 	before := s.View()
@@ -75,17 +77,19 @@ func TestBasicLevelRejectsOptions(t *testing.T) {
 		c := Command{Op: OpAcquire, Session: 1, Incarnation: 1, Seq: 1}
 		c.Specs = []LockSpec{{Name: "a", Kind: KindLock, Mode: Exclusive}}
 		set(&c)
-		if basic, first := c.Validate(LevelBasic), c.Validate(LevelFirst); basic != (Result{Status: StatusLevel}) || first.Status != 0 {
+		if basic, first := c.Validate(LevelBasic), c.Validate(LevelFirst); basic != (Result{Status: StatusLevel}) ||
+			first.Status != 0 {
 			t.Errorf("%s: %+v at LevelBasic, %+v at LevelFirst", name, basic, first)
 		}
 	}
 }
 
-// TestLaterLevel: an entry that raises the level above what this build knows, and a snapshot of such a
-// level, are not taken for damaged. The error says what to do.
+// TestLaterLevel: an entry that raises the level above what this build knows, and a snapshot of
+// such a level, are not taken for damaged. The error says what to do.
 func TestLaterLevel(t *testing.T) {
 	check := func(what string, err error) {
-		if !errors.Is(err, ErrLevel) || errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), fmt.Sprintf("feature level %d, this build supports %d: install", LevelLatest+1, LevelLatest)) {
+		if !errors.Is(err, ErrLevel) || errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(),
+			fmt.Sprintf("feature level %d, this build supports %d: install", LevelLatest+1, LevelLatest)) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}

@@ -104,7 +104,8 @@ func (l *lock) countLimit(limit Permits, more int) {
 	if uses == nil {
 		uses = []limitUse{{l.limit, l.holds}}
 	}
-	at, found := slices.BinarySearchFunc(uses, limit, func(u limitUse, limit Permits) int { return cmp.Compare(u.limit, limit) })
+	at, found := slices.BinarySearchFunc(uses, limit,
+		func(u limitUse, limit Permits) int { return cmp.Compare(u.limit, limit) })
 	if !found {
 		uses = slices.Insert(uses, at, limitUse{limit: limit})
 	}

@@ -131,5 +131,7 @@ func (s *State) CloseCommand(id SessionID) (Command, bool) {
 	if ss == nil || id == ReservedSession {
 		return Command{}, false
 	}
-	return Command{Op: OpClose, Session: id, Incarnation: ss.incarnation, Seq: ss.lastSeq + 1, Mark: ss.mark, Seen: ss.seen}, true
+	return Command{
+		Op: OpClose, Session: id, Incarnation: ss.incarnation, Seq: ss.lastSeq + 1, Mark: ss.mark, Seen: ss.seen,
+	}, true
 }

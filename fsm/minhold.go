@@ -28,9 +28,12 @@ func (s *State) keepHold(l *lock, ended *grant, until Instant) {
 	s.lastGrant++
 	g := s.spareGrants.take()
 	*g = grant{
-		era: s.era, id: s.lastGrant, session: ReservedSession, kind: holderNobody, owner: "min hold of grant " + strconv.FormatUint(uint64(ended.id), 10),
-		name: ended.name, mode: ended.mode, permits: ended.permits, limit: ended.limit, token: s.newToken(ReservedSession), since: ended.since,
-		until: until, terms: terms{span: s.spanTo(until), identity: ended.identity}.keep(), timer: s.timers.add(until, timerGrant, uint64(s.lastGrant), ReservedSession),
+		era: s.era, id: s.lastGrant, session: ReservedSession, kind: holderNobody,
+		owner: "min hold of grant " + strconv.FormatUint(uint64(ended.id), 10),
+		name:  ended.name, mode: ended.mode, permits: ended.permits, limit: ended.limit, token: s.newToken(ReservedSession),
+		since: ended.since,
+		until: until, terms: terms{span: s.spanTo(until), identity: ended.identity}.keep(),
+		timer: s.timers.add(until, timerGrant, uint64(s.lastGrant), ReservedSession),
 	}
 	s.grants.ReplaceOrInsert(g)
 	l.holders.put(g)

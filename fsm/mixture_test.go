@@ -185,7 +185,8 @@ func (m *mixture) nativeCommand(n *native) Command {
 	}
 }
 
-// conversion changes the mode of a grant, mostly one of the session itself. Its client gives some of them up.
+// conversion changes the mode of a grant, mostly one of the session itself. Its client gives some
+// of them up.
 func (m *mixture) conversion(n *native) Command {
 	t := m.t
 	all := m.s.grantsOf(n.id)
@@ -201,7 +202,8 @@ func (m *mixture) conversion(n *native) Command {
 	c := n.command(OpAcquire)
 	c.Converts, c.Wait = g.id, choose(t, "wait", Forever, 4*Second, 0)
 	if g.session == ReservedSession {
-		c.Behalf, c.Nonce = BehalfNobody, choose(t, "key", Nonce{}, Nonce{Lo: 1}, Nonce{Lo: 2}.Remembered(), Nonce{Lo: 3}.Remembered())
+		c.Behalf, c.Nonce = BehalfNobody,
+			choose(t, "key", Nonce{}, Nonce{Lo: 1}, Nonce{Lo: 2}.Remembered(), Nonce{Lo: 3}.Remembered())
 	}
 	mode := choose(t, "mode", Exclusive, Exclusive, Shared)
 	for _, row := range m.s.namesOf(g.session, g.id) {
@@ -225,7 +227,8 @@ func (m *mixture) mirror() {
 	m.s.walkQueue(new(queueProbe), "a", func(e *queueEntry) bool { first = e.waiter; return false })
 	if first != nil && m.s.Now() > 0 {
 		m.e.Commands = append(m.e.Commands, Command{
-			Op: OpConfirm, Nonce: Nonce{Lo: m.nonces}, Specs: []LockSpec{{Name: "a"}}, Turn: first.turn, Since: m.s.Now(), MaxHold: 4 * Second,
+			Op: OpConfirm, Nonce: Nonce{Lo: m.nonces}, Specs: []LockSpec{{Name: "a"}}, Turn: first.turn, Since: m.s.Now(),
+			MaxHold: 4 * Second,
 		})
 	}
 }
@@ -235,7 +238,9 @@ func (m *mixture) intrude() {
 	t := m.t
 	lease := keyspace.LeaseID(7 + pick(t, "lease", 2))
 	if rare(t, "lease", 3) {
-		m.send(&keyspace.Request{Kind: choose(t, "kind", keyspace.Grant, keyspace.Revoke), Lease: lease, TTL: 5}, func(*keyspace.Response) {})
+		m.send(&keyspace.Request{
+			Kind: choose(t, "kind", keyspace.Grant, keyspace.Revoke), Lease: lease, TTL: 5,
+		}, func(*keyspace.Response) {})
 		return
 	}
 	name := choose(t, "name", "a", "b")
@@ -256,7 +261,8 @@ func (m *mixture) intrude() {
 	m.send(r, func(*keyspace.Response) {})
 }
 
-// apply applies the entry to the state machine and its replica, delivers the responses, and checks everything.
+// apply applies the entry to the state machine and its replica, delivers the responses, and checks
+// everything.
 func (m *mixture) apply() {
 	t := m.t
 	m.index++
@@ -349,7 +355,8 @@ func (m *mixture) acquired(c *etcdClient, at keyspace.Revision) {
 		return
 	}
 	if at <= m.seen[c.name] || at < keyspace.Revision(m.tokens[c.name]) {
-		m.t.Fatalf("%q sees revision %d as the holder; earlier holders had %d and token %d", c.key, at, m.seen[c.name], m.tokens[c.name])
+		m.t.Fatalf("%q sees revision %d as the holder; earlier holders had %d and token %d",
+			c.key, at, m.seen[c.name], m.tokens[c.name])
 	}
 	m.seen[c.name] = at
 }

@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// convertible rejects a conversion that can never be granted. It has the owner of its grant afterwards.
+// convertible rejects a conversion that can never be granted. It has the owner of its grant
+// afterwards.
 func (m *model) convertible(w *modelWaiter) Result {
 	g := m.grant(w.converts)
 	switch {
@@ -30,13 +31,15 @@ func (m *model) convertible(w *modelWaiter) Result {
 
 func (m *model) canConvert(w *modelWaiter, want *LockSpec) bool {
 	own := m.hold(want.Name, w.session, w.owner)
-	return own[0].named(want.Name).Mode == want.Mode || len(own) == 1 && (want.Mode == Shared || len(m.holders(want.Name)) == 1)
+	return own[0].named(want.Name).Mode == want.Mode ||
+		len(own) == 1 && (want.Mode == Shared || len(m.holders(want.Name)) == 1)
 }
 
 // opposed reports whether another conversion waits for one of the names.
 func (m *model) opposed(w *modelWaiter) bool {
 	return w.converts != 0 && slices.ContainsFunc(m.waiters, func(o *modelWaiter) bool {
-		return o.converts != 0 && o.converts != w.converts && slices.ContainsFunc(w.wants, func(want LockSpec) bool { return o.want(want.Name) != nil })
+		return o.converts != 0 && o.converts != w.converts &&
+			slices.ContainsFunc(w.wants, func(want LockSpec) bool { return o.want(want.Name) != nil })
 	})
 }
 
@@ -75,7 +78,8 @@ func (m *model) exchange(old, by *modelGrant) {
 	m.grants[slices.Index(m.grants, old)] = by
 	slices.SortFunc(m.grants, func(a, b *modelGrant) int { return cmp.Compare(a.id, b.id) })
 	for _, n := range by.byName() {
-		m.wakeups = append(m.wakeups, modelWakeup{name: n.Name}, modelWakeup{name: n.Name, entered: true, session: by.session, owner: by.owner})
+		m.wakeups = append(m.wakeups, modelWakeup{name: n.Name},
+			modelWakeup{name: n.Name, entered: true, session: by.session, owner: by.owner})
 	}
 	m.endConversions(old, by.key)
 }
@@ -99,11 +103,12 @@ func (m *model) void(g *modelGrant) {
 	m.exchange(g, &back)
 }
 
-// releaseConverted makes undoing an upgrade leave nothing, since the client has released the original
-// grant.
+// releaseConverted makes undoing an upgrade leave nothing, since the client has released the
+// original grant.
 func (m *model) releaseConverted(c *Command, to SessionID) {
 	all := m.holders(c.Specs[0].Name)
-	if len(all) != 1 || all[0].session != to || all[0].former == nil || all[0].former.id != c.Grant || all[0].proof != c.Proof {
+	if len(all) != 1 || all[0].session != to || all[0].former == nil || all[0].former.id != c.Grant ||
+		all[0].proof != c.Proof {
 		return
 	}
 	all[0].former = nil
@@ -113,7 +118,8 @@ func (m *model) releaseConverted(c *Command, to SessionID) {
 	}
 }
 
-// endConversions rejects the conversions of a grant that has ended, except for copies of the one with the key by, which has replaced it.
+// endConversions rejects the conversions of a grant that has ended, except for copies of the one
+// with the key by, which has replaced it.
 func (m *model) endConversions(g *modelGrant, by Nonce) {
 	for _, w := range slices.Clone(m.waiters) {
 		if w.converts == g.id && w.session == g.session && (by == Nonce{} || w.key != by) {

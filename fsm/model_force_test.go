@@ -15,7 +15,8 @@ func (m *model) force(c *Command) Result {
 		return Result{Status: StatusNotHeld}
 	}
 	slices.SortFunc(held, func(a, b *modelGrant) int {
-		return cmp.Or(cmp.Compare(a.session, b.session), cmp.Compare(a.kind(), b.kind()), cmp.Compare(a.owner, b.owner), cmp.Compare(a.id, b.id))
+		return cmp.Or(cmp.Compare(a.session, b.session), cmp.Compare(a.kind(), b.kind()), cmp.Compare(a.owner, b.owner),
+			cmp.Compare(a.id, b.id))
 	})
 	r := Result{Status: StatusOK, Value: uint64(len(held))}
 	for _, g := range held {

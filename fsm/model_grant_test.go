@@ -69,8 +69,8 @@ func (m *model) declaration(name string) *LockSpec {
 	return nil
 }
 
-// compatible reports whether w can be held together with what is held: shared with shared, exclusive
-// with nothing, permits up to the smallest limit.
+// compatible reports whether w can be held together with what is held: shared with shared,
+// exclusive with nothing, permits up to the smallest limit.
 func (m *model) compatible(w *LockSpec) bool { return compatibleWith(w, m.holders(w.Name)) }
 
 func compatibleWith(w *LockSpec, holders []*modelGrant) bool {
@@ -114,7 +114,8 @@ func (m *model) canGrantEnough(w *modelWaiter) bool {
 // available returns the indexes of a waiter's names that can be granted.
 func (m *model) available(w *modelWaiter) (places []int) {
 	for i := range w.wants {
-		if w.converts != 0 && m.canConvert(w, &w.wants[i]) || w.converts == 0 && m.canGrant(w.session, w.owner, &w.wants[i], w.turn) {
+		if w.converts != 0 && m.canConvert(w, &w.wants[i]) ||
+			w.converts == 0 && m.canGrant(w.session, w.owner, &w.wants[i], w.turn) {
 			places = append(places, i)
 		}
 	}
@@ -138,8 +139,10 @@ func (m *model) acquire(ss *modelSession, to SessionID, c *Command, content stri
 		return Result{Status: StatusGuarded, Position: place}
 	}
 	w := &modelWaiter{
-		sender: ss.id, seq: c.Seq, content: content, session: to, owner: c.Owner, key: c.Nonce, proof: c.Proof, turn: m.lastWaiter + 1,
-		wants: slices.Clone(c.Specs), need: c.Need, converts: c.Converts, maxHold: c.MaxHold, minHold: c.MinHold, since: m.now,
+		sender: ss.id, seq: c.Seq, content: content, session: to, owner: c.Owner, key: c.Nonce, proof: c.Proof,
+		turn:  m.lastWaiter + 1,
+		wants: slices.Clone(c.Specs), need: c.Need, converts: c.Converts, maxHold: c.MaxHold, minHold: c.MinHold,
+		since: m.now,
 	}
 	if r := m.never(w); r.Status != 0 {
 		return r
@@ -229,7 +232,8 @@ func (m *model) grantedBefore(to SessionID, key Nonce, proof uint64, wants []Loc
 	return Result{}, false
 }
 
-// grantAll grants the names of w, as many as it needs. A re-entered hold keeps its token; a new hold gets a new one.
+// grantAll grants the names of w, as many as it needs. A re-entered hold keeps its token; a new
+// hold gets a new one.
 func (m *model) grantAll(w *modelWaiter) Result {
 	if w.converts != 0 {
 		return m.convert(w)
@@ -318,7 +322,10 @@ func (m *model) endWithMinHold(g *modelGrant) {
 		} else if until := max(n.least, n.left); until > m.now {
 			m.lastGrant++
 			m.lastToken++
-			kept := &modelGrant{id: m.lastGrant, kept: true, owner: fmt.Sprint("min hold of grant ", g.id), own: until, names: []grantedName{{LockSpec: n.LockSpec, token: m.lastToken}}}
+			kept := &modelGrant{
+				id: m.lastGrant, kept: true, owner: fmt.Sprint("min hold of grant ", g.id), own: until,
+				names: []grantedName{{LockSpec: n.LockSpec, token: m.lastToken}},
+			}
 			kept.setEnd()
 			m.grants = append(m.grants, kept)
 		} else {
@@ -390,8 +397,9 @@ func (m *model) handOver() {
 	}
 }
 
-// next returns the next waiter that a wakeup can grant, or nil. In the queue of a name, that can be the first one that does not re-enter the
-// name. Of an owner's waiters, it is the first after a turn that re-enters the name and can be granted.
+// next returns the next waiter that a wakeup can grant, or nil. In the queue of a name, that can be
+// the first one that does not re-enter the name. Of an owner's waiters, it is the first after a
+// turn that re-enters the name and can be granted.
 func (m *model) next(wakeup modelWakeup, after WaiterID) *modelWaiter {
 	if wakeup.entered {
 		for _, w := range m.waiters {

@@ -116,7 +116,8 @@ func (m *model) confirm(c *Command) Status {
 	return StatusOK
 }
 
-// mightBeFree reports whether a waiter would have got a guarded name if the mirror had said anything.
+// mightBeFree reports whether a waiter would have got a guarded name if the mirror had said
+// anything.
 func (m *model) mightBeFree(w *modelWaiter) bool {
 	name := w.wants[0].Name
 	return m.guards(name) && !w.denied && len(m.holders(name)) == 0 && m.queue(name)[0] == w

@@ -68,7 +68,8 @@ func (m *model) addEvent(ss *modelSession, kind OutcomeKind, seq Seq, r Result) 
 	ss.events = append(ss.events, e)
 }
 
-// isSettled reports whether the client needs nothing more of a command: it has said so, or used its slot again.
+// isSettled reports whether the client needs nothing more of a command: it has said so, or used its
+// slot again.
 func (ss *modelSession) isSettled(seq Seq) bool {
 	for later := range ss.done {
 		if later > seq && later%WindowSize == seq%WindowSize {

@@ -22,7 +22,8 @@ func (m *model) store(c *Command) Result {
 		if g == nil || g.session != ref.Session || g.kept || g.byValue() || g.named(c.Specs[0].Name) == nil {
 			continue
 		}
-		if g.session != ReservedSession && m.sessions[g.session].secret.Proof() != ref.Proof || g.session == ReservedSession && ref.Proof != g.proof {
+		if g.session != ReservedSession && m.sessions[g.session].secret.Proof() != ref.Proof ||
+			g.session == ReservedSession && ref.Proof != g.proof {
 			continue
 		}
 		n := g.named(c.Specs[0].Name)

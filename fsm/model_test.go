@@ -96,7 +96,9 @@ type modelWaiter struct {
 }
 
 func newModel(level Level) *model {
-	return &model{level: level, sessions: map[SessionID]*modelSession{}, values: map[string]modelValue{}, lastToken: makeToken(1, 0)}
+	return &model{
+		level: level, sessions: map[SessionID]*modelSession{}, values: map[string]modelValue{}, lastToken: makeToken(1, 0),
+	}
 }
 
 // withoutTime returns an outcome without its time and position, which the model does not predict.
@@ -161,7 +163,8 @@ func (m *model) expireOne() bool {
 	first := due{at: m.now + 1}
 	end := func() {}
 	offer := func(d due, f func()) {
-		if d.at != 0 && cmp.Or(cmp.Compare(d.at, first.at), cmp.Compare(d.kind, first.kind), cmp.Compare(d.number, first.number)) < 0 {
+		if d.at != 0 && cmp.Or(cmp.Compare(d.at, first.at), cmp.Compare(d.kind, first.kind),
+			cmp.Compare(d.number, first.number)) < 0 {
 			first, end = d, f
 		}
 	}
@@ -293,7 +296,8 @@ func contentOf(c *Command) string {
 	if c.Behalf == BehalfSelf {
 		return fmt.Sprint(c.Op, c.Specs, c.Need, c.Converts, c.Owner, c.Wait, c.MaxHold, c.MinHold, c.Void, c.Grant, c.Target)
 	}
-	return fmt.Sprint(c.Op, c.Specs, c.Need, c.Converts, c.Owner, c.Wait, c.MaxHold, c.MinHold, c.Void, c.Grant, c.Target, c.Behalf, c.For, c.Nonce, c.Proof, c.Expires)
+	return fmt.Sprint(c.Op, c.Specs, c.Need, c.Converts, c.Owner, c.Wait, c.MaxHold, c.MinHold, c.Void, c.Grant, c.Target,
+		c.Behalf, c.For, c.Nonce, c.Proof, c.Expires)
 }
 
 // malformed rejects invalid commands, as far as the tests generate them.
@@ -344,7 +348,8 @@ func (m *model) execute(ss *modelSession, c *Command, content string) Result {
 		return m.acquire(ss, to, c, content)
 	}
 	g := m.grant(c.Grant)
-	if g == nil || g.session != to || g.proof != c.Proof || c.Behalf != BehalfSelf && (g.named(c.Specs[0].Name) == nil || g.byValue() || g.kept) {
+	if g == nil || g.session != to || g.proof != c.Proof || c.Behalf != BehalfSelf &&
+		(g.named(c.Specs[0].Name) == nil || g.byValue() || g.kept) {
 		if c.Op == OpRelease && c.Behalf != BehalfSelf {
 			m.releaseConverted(c, to)
 		}

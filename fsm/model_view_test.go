@@ -42,7 +42,8 @@ func (m *model) printName(b *strings.Builder, name string) {
 			count = len(m.hold(name, g.session, g.owner))
 		}
 		n := g.named(name)
-		holds = append(holds, fmt.Sprintf(" s%d/%s %d:%d %d x%d turn %d %d", g.session, strings.TrimPrefix(g.owner, ofValue("")),
+		holds = append(holds, fmt.Sprintf(" s%d/%s %d:%d %d x%d turn %d %d",
+			g.session, strings.TrimPrefix(g.owner, ofValue("")),
 			n.Mode, n.Permits, n.token, count, g.guard.turn, g.guard.since))
 		i += count
 	}
@@ -69,7 +70,8 @@ func locksOf(v *View) string {
 		}
 		fmt.Fprintf(&b, "%s %d of %d, %d+%d:", l.Name, l.Kind, l.Limit, l.Holds, l.Waits)
 		for _, h := range l.Holders {
-			fmt.Fprintf(&b, " s%d/%s %d:%d %d x%d turn %d %d", h.Session, h.Owner, h.Mode, h.Permits, h.Token, h.Count, h.Turn, h.Since)
+			fmt.Fprintf(&b, " s%d/%s %d:%d %d x%d turn %d %d", h.Session, h.Owner, h.Mode, h.Permits, h.Token, h.Count,
+				h.Turn, h.Since)
 		}
 		for _, w := range l.Waiters {
 			fmt.Fprintf(&b, " < s%d/%s %d:%d turn %d %v", w.Session, w.Owner, w.Mode, w.Permits, w.Turn, w.Denied)

@@ -42,7 +42,8 @@ func (m *model) before(w *Write) *modelGrant {
 		return nil
 	}
 	g := all[0]
-	if g.session != 0 || g.kept || m.guards(w.Name) || len(g.names) != 1 || g.names[0].Mode != Exclusive || max(g.names[0].least, g.names[0].left) > m.now {
+	if g.session != 0 || g.kept || m.guards(w.Name) || len(g.names) != 1 || g.names[0].Mode != Exclusive ||
+		max(g.names[0].least, g.names[0].left) > m.now {
 		return nil
 	}
 	return g
@@ -55,7 +56,8 @@ func (m *model) firstHolder(name string) *modelGrant {
 		return nil
 	}
 	return slices.MinFunc(all, func(a, b *modelGrant) int {
-		return cmp.Or(cmp.Compare(a.session, b.session), cmp.Compare(a.kind(), b.kind()), cmp.Compare(a.owner, b.owner), cmp.Compare(a.id, b.id))
+		return cmp.Or(cmp.Compare(a.session, b.session), cmp.Compare(a.kind(), b.kind()), cmp.Compare(a.owner, b.owner),
+			cmp.Compare(a.id, b.id))
 	})
 }
 

@@ -20,7 +20,9 @@ func TestNumbering(t *testing.T) {
 	var sessions []SessionID
 	for _, id := range []SessionID{900, 70} {
 		s.NextSession(id)
-		sessions = append(sessions, apply(Command{Op: OpOpen, Nonce: Nonce{Hi: uint64(id)}, Secret: Secret{1}, TTL: Hour}).Session)
+		sessions = append(sessions, apply(Command{
+			Op: OpOpen, Nonce: Nonce{Hi: uint64(id)}, Secret: Secret{1}, TTL: Hour,
+		}).Session)
 	}
 	if !slices.Equal(sessions, []SessionID{900, 70}) {
 		t.Errorf("sessions %v", sessions)
@@ -44,7 +46,8 @@ func TestNumbering(t *testing.T) {
 	if tokens := append([]Token{r.Token}, r.Rest.All()...); !slices.Equal(tokens, []Token{40, 60, 61}) {
 		t.Errorf("tokens %v", tokens)
 	}
-	for _, other := range [][]LockSpec{wants("d", "strange"), {{Name: "a", Kind: KindSemaphore, Mode: Counted, Permits: 1, Limit: 1}}} {
+	for _, other := range [][]LockSpec{wants("d", "strange"),
+		{{Name: "a", Kind: KindSemaphore, Mode: Counted, Permits: 1, Limit: 1}}} {
 		if acquire.Specs = other; s.Admits(&acquire) {
 			t.Errorf("%+v is admitted", other)
 		}
@@ -56,8 +59,8 @@ func TestNumbering(t *testing.T) {
 	}
 }
 
-// Clients choose the seqs of their commands, and how often they resume a session. No choice wraps a number around to 0,
-// with which a node could neither continue nor start from a snapshot.
+// Clients choose the seqs of their commands, and how often they resume a session. No choice wraps a
+// number around to 0, with which a node could neither continue nor start from a snapshot.
 func TestNumbersNeverWrapAround(t *testing.T) {
 	c := newCosts()
 	release := Command{Op: OpRelease, Session: 1, Incarnation: 1}

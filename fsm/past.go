@@ -12,7 +12,8 @@ const idGap = 1 << 40
 func (s *State) Past(epoch Epoch) Past {
 	lost := idGap * uint64(epoch-s.epoch)
 	return Past{
-		Epoch: epoch, Session: s.lastSession + SessionID(lost), Grant: s.lastGrant + GrantID(lost), Waiter: s.lastWaiter + WaiterID(lost),
+		Epoch: epoch, Session: s.lastSession + SessionID(lost), Grant: s.lastGrant + GrantID(lost),
+		Waiter:   s.lastWaiter + WaiterID(lost),
 		Clusters: s.recovery.clusters,
 	}
 }

@@ -13,10 +13,14 @@ func TestPastHolds(t *testing.T) {
 	s := New()
 	acquire := func(name, value string, hold Duration) Command {
 		return Command{
-			Op: OpWrite, Session: 1, Incarnation: 1, Seq: Seq(name[0]), Writes: []Write{{Name: name, Kind: WritePut, Value: value, TTL: hold}},
+			Op: OpWrite, Session: 1, Incarnation: 1, Seq: Seq(name[0]),
+			Writes: []Write{{Name: name, Kind: WritePut, Value: value, TTL: hold}},
 		}
 	}
-	s.Apply(1, 1, &Entry{Term: 1, Commands: []Command{{Op: OpOpen, Nonce: Nonce{Hi: 1}, TTL: 10 * Second}, acquire("a", "first", 60*Second), acquire("b", "second", 20*Second)}})
+	s.Apply(1, 1, &Entry{
+		Term: 1, Commands: []Command{{Op: OpOpen, Nonce: Nonce{Hi: 1}, TTL: 10 * Second}, acquire("a", "first", 60*Second),
+			acquire("b", "second", 20*Second)},
+	})
 	if longest := s.LongestLease(); longest != 60*Second {
 		t.Errorf("the longest localLease is %v", longest)
 	}
@@ -65,7 +69,8 @@ func TestPastNumbers(t *testing.T) {
 	open := func(n uint64) Command { return Command{Op: OpOpen, Nonce: Nonce{Hi: n}, TTL: 10 * Second} }
 	acquire := func(id SessionID) Command {
 		return Command{
-			Op: OpAcquire, Session: id, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o", Wait: Forever, Specs: []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}},
+			Op: OpAcquire, Session: id, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o", Wait: Forever,
+			Specs: []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}},
 		}
 	}
 	old := New()
@@ -73,9 +78,13 @@ func TestPastNumbers(t *testing.T) {
 	past := old.Past(2).After("old")
 	past.Session, past.Grant, past.Waiter = old.lastSession, old.lastGrant, old.lastWaiter
 	s := New()
-	s.Apply(1, 1, &Entry{Term: 1, Commands: []Command{{Op: OpRecover, Nonce: Nonce{Hi: 1}, Past: &past}, open(1), open(2), acquire(3), acquire(4)}})
+	s.Apply(1, 1, &Entry{
+		Term: 1, Commands: []Command{{Op: OpRecover, Nonce: Nonce{Hi: 1}, Past: &past}, open(1), open(2), acquire(3),
+			acquire(4)},
+	})
 	before, after := old.View().Lock("x"), s.View().Lock("x")
-	if len(after.Waiters) != 1 || after.Waiters[0].Turn <= before.Waiters[0].Turn || after.Holders[0].Token <= before.Holders[0].Token {
+	if len(after.Waiters) != 1 || after.Waiters[0].Turn <= before.Waiters[0].Turn ||
+		after.Holders[0].Token <= before.Holders[0].Token {
 		t.Errorf("%+v after %+v", after, before)
 	}
 	if id := s.grantsOf(3)[0].id; id <= old.grantsOf(1)[0].id {
@@ -89,7 +98,8 @@ func TestPastOfSeveralClusters(t *testing.T) {
 	old := New()
 	first, second := old.Past(2), old.Past(3)
 	given := uint64(1 << 39)
-	if second.Session <= first.Session+SessionID(given) || second.Grant <= first.Grant+GrantID(given) || second.Waiter <= first.Waiter+WaiterID(given) {
+	if second.Session <= first.Session+SessionID(given) || second.Grant <= first.Grant+GrantID(given) ||
+		second.Waiter <= first.Waiter+WaiterID(given) {
 		t.Errorf("%+v after %+v", second, first)
 	}
 }
@@ -104,7 +114,8 @@ func TestPartsOfOneBackup(t *testing.T) {
 		}})
 		return s.out[0].Result.Status
 	}
-	if begun, other, next := part(1, 0), part(2, 1), part(1, 1); begun != StatusOK || other != StatusBusy || next != StatusOK {
+	if begun, other, next := part(1, 0), part(2, 1), part(1, 1); begun != StatusOK || other != StatusBusy ||
+		next != StatusOK {
 		t.Errorf("begun: %v, of another: %v, next: %v", begun, other, next)
 	}
 }
@@ -136,7 +147,9 @@ func TestOverdueHoldInASnapshot(t *testing.T) {
 	late := write(SweepMax, Write{Kind: WritePut, Value: "o", Token: s.LastToken(), TTL: KeepTTL})
 	late.Seq, late.Mark = SweepMax+2, SweepMax+2
 	s.Apply(2, 1, &Entry{Term: 1, Now: Instant(60 * Second), Commands: []Command{late}})
-	if !slices.ContainsFunc(s.out, func(o Outcome) bool { return o.Kind == OutcomeResponse && o.Result.Status == StatusOK }) {
+	if !slices.ContainsFunc(s.out, func(o Outcome) bool {
+		return o.Kind == OutcomeResponse && o.Result.Status == StatusOK
+	}) {
 		t.Fatalf("it was not extended: %+v", s.out)
 	}
 	var file bytes.Buffer

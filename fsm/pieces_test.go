@@ -11,13 +11,17 @@ import (
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
-// TestPieces applies random entries to a state that leaves nearly everything that can wait to the next entries. The invariants hold all the time, a
-// replica that is sometimes restored stays equal, no token repeats, a session that has ended gets nothing, and in the end nothing is left.
+// TestPieces applies random entries to a state that leaves nearly everything that can wait to the
+// next entries. The invariants hold all the time, a replica that is sometimes restored stays equal,
+// no token repeats, a session that has ended gets nothing, and in the end nothing is left.
 func TestPieces(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h := newHarness(t)
 		p := &pieces{t: t, s: New(), replica: New(), ended: map[SessionID]bool{}, tokens: map[Token]string{}}
-		p.s.budget = stepLimits{expiry: pick(t, "expiry", 100), backlog: 1 + pick(t, "backlog", 60), command: pick(t, "command", 60), waits: 1 + pick(t, "waits", 2), commands: pick(t, "commands", 100)}
+		p.s.budget = stepLimits{
+			expiry: pick(t, "expiry", 100), backlog: 1 + pick(t, "backlog", 60), command: pick(t, "command", 60),
+			waits: 1 + pick(t, "waits", 2), commands: pick(t, "commands", 100),
+		}
 		for range 1 + pick(t, "entries", 40) {
 			e := h.step()
 			p.apply(h.term, e)
@@ -89,12 +93,16 @@ func (p *pieces) applyOnce(term Term, e *Entry) {
 	}
 }
 
-// TestEndedInPieces: a session that has ended is unknown immediately, and gets nothing that becomes free. What it holds stays held until it is released.
+// TestEndedInPieces: a session that has ended is unknown immediately, and gets nothing that becomes
+// free. What it holds stays held until it is released.
 func TestEndedInPieces(t *testing.T) {
 	r := newRig(t, 3)
 	r.s.budget = stepLimits{backlog: 1, command: 15, waits: 1, commands: 100}
 	acquire := func(id SessionID, name string, wait Duration) Command {
-		return Command{Op: OpAcquire, Session: id, Owner: "o" + name, Wait: wait, Detect: true, Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}}}
+		return Command{
+			Op: OpAcquire, Session: id, Owner: "o" + name, Wait: wait, Detect: true,
+			Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}},
+		}
 	}
 	for _, name := range []string{"a", "b", "c"} {
 		r.do(acquire(2, name, 0))
@@ -132,8 +140,8 @@ func TestEndedInPieces(t *testing.T) {
 	}
 }
 
-// TestBacklogIsNotChargedToCommands: cleaning up an ended session, including its placeholders, is not
-// charged to the entry's first command.
+// TestBacklogIsNotChargedToCommands: cleaning up an ended session, including its placeholders, is
+// not charged to the entry's first command.
 func TestBacklogIsNotChargedToCommands(t *testing.T) {
 	c := newCosts()
 	c.s.budget = stepLimits{backlog: 200, command: 15, waits: 1, commands: 100}
@@ -155,17 +163,21 @@ func TestBacklogIsNotChargedToCommands(t *testing.T) {
 	}
 }
 
-// TestIdleSemaphoreIsFree: a semaphore is free, and will be deleted by a later entry. An etcd client can
-// already use its name for a lock.
+// TestIdleSemaphoreIsFree: a semaphore is free, and will be deleted by a later entry. An etcd
+// client can already use its name for a lock.
 func TestIdleSemaphoreIsFree(t *testing.T) {
 	c := newCosts()
 	c.s.budget = stepLimits{commands: 1000}
-	c.do(Command{Op: OpAcquire, Session: 2, Specs: []LockSpec{{Name: "a", Kind: KindSemaphore, Mode: Counted, Permits: 1, Limit: 1}}})
+	c.do(Command{
+		Op: OpAcquire, Session: 2, Specs: []LockSpec{{Name: "a", Kind: KindSemaphore, Mode: Counted, Permits: 1, Limit: 1}},
+	})
 	c.do(c.keyspace(&keyspace.Request{Kind: keyspace.Grant, Lease: 1, TTL: 60}))
 	put := keyspace.Op{Kind: keyspace.Put, Interval: keyspace.Interval{Key: "a/1"}, Lease: 1}
 	all := []Command{
 		{Op: OpRelease, Session: 2, Grant: 1},
-		c.keyspace(&keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{If: ifAbsent("a/1"), Then: []keyspace.Op{put}}}),
+		c.keyspace(&keyspace.Request{
+			Kind: keyspace.Transact, Txn: keyspace.Txn{If: ifAbsent("a/1"), Then: []keyspace.Op{put}},
+		}),
 	}
 	c.do(all...)
 	if l := c.s.lock("a"); l == nil || l.kind != KindLock || l.holds != 1 {

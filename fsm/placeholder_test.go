@@ -23,13 +23,17 @@ func TestPlaceholderKeepsNoEntry(t *testing.T) {
 	}
 	apply(Command{Op: OpOpen, Nonce: Nonce{Lo: 1}, Secret: Secret{1}, TTL: Hour})
 	put := func(seq Seq, value string, token Token) {
-		apply(Command{Op: OpWrite, Session: 1, Incarnation: 1, Seq: seq, Mark: seq, Writes: []Write{{Name: "x", Token: token, Kind: WritePut, Value: value, TTL: Hour}}})
+		apply(Command{
+			Op: OpWrite, Session: 1, Incarnation: 1, Seq: seq, Mark: seq,
+			Writes: []Write{{Name: "x", Token: token, Kind: WritePut, Value: value, TTL: Hour}},
+		})
 	}
 	put(1, "first", 0)
 	look := keyspace.Op{Kind: keyspace.Get, Interval: keyspace.Interval{Key: "x/", End: "x0"}}
-	apply(Command{Op: OpKeyspace, Session: 1, Incarnation: 1, Seq: 2, Mark: 2, Body: string(AppendKeyspaceRequest(nil, &keyspace.Request{
-		Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{look}},
-	}))})
+	apply(Command{Op: OpKeyspace, Session: 1, Incarnation: 1, Seq: 2, Mark: 2,
+		Body: string(AppendKeyspaceRequest(nil, &keyspace.Request{
+			Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{look}},
+		}))})
 	put(3, "second", s.keyHold("x").token)
 	p, found := s.placeholders.Min()
 	if !found || p.owner != "second" {

@@ -13,7 +13,8 @@ func printKeyspace(b *strings.Builder, s *State) {
 	v := s.View().Keyspace()
 	v.AllLeases(func(l *keyspace.Lease) bool {
 		look, _ := v.Lease(l.ID)
-		fmt.Fprintf(b, "lease %x of %s, %s left\n", int64(l.ID), time.Duration(l.TTL)*time.Second, time.Duration(look.Left)*time.Second)
+		fmt.Fprintf(b, "lease %x of %s, %s left\n",
+			int64(l.ID), time.Duration(l.TTL)*time.Second, time.Duration(look.Left)*time.Second)
 		return true
 	})
 	v.Pairs(func(p *keyspace.Pair) bool {
@@ -38,7 +39,8 @@ func pair(p *keyspace.Pair) string {
 }
 
 var codes = [...]string{
-	"", "lease not found", "lease exists", "key not found", "future revision", "compacted", "read-only", "semaphore", "guarded",
+	"", "lease not found", "lease exists", "key not found", "future revision", "compacted", "read-only",
+	"semaphore", "guarded",
 	"answer too large", "full", "duplicate", "ordinary key", "barred",
 }
 

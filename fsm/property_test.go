@@ -63,7 +63,10 @@ func newHarness(t *rapid.T) *harness { return newHarnessAt(t, LevelLatest) }
 
 // newHarnessAt is newHarness for a feature level: there are only commands that it has.
 func newHarnessAt(t *rapid.T, level Level) *harness {
-	h := &harness{t: t, s: NewAt(level), replica: NewAt(level), model: newModel(level), term: 1, holds: map[Token]string{}, follower: newFollower()}
+	h := &harness{
+		t: t, s: NewAt(level), replica: NewAt(level), model: newModel(level), term: 1, holds: map[Token]string{},
+		follower: newFollower(),
+	}
 	h.guarding = level > LevelBasic && rare(t, "guarding", 2)
 	h.s.Watch(true) // but not the replica: watching must not change the state
 	for i := range 1 + pick(t, "senders", 5) {
@@ -145,7 +148,8 @@ func (h *harness) checkTokens() {
 				h.holds[holder.Token] = hold
 				newest = max(newest, holder.Token)
 			case known != hold:
-				h.t.Fatalf("token %d belongs to %q, and belonged to %q; the last token was %d", holder.Token, hold, known, h.lastToken)
+				h.t.Fatalf("token %d belongs to %q, and belonged to %q; the last token was %d",
+					holder.Token, hold, known, h.lastToken)
 			}
 		}
 	}

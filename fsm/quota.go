@@ -21,7 +21,10 @@ func (s *State) checkQuota(i *identity, r quota.Resource, n int) Result {
 	if ok {
 		return Result{}
 	}
-	return Result{Status: StatusLimit, Limit: limitOf[r], Value: uint64(excess.Used), Count: uint32(excess.Allowed), Body: excess.Identity}
+	return Result{
+		Status: StatusLimit, Limit: limitOf[r], Value: uint64(excess.Used), Count: uint32(excess.Allowed),
+		Body: excess.Identity,
+	}
 }
 
 // checkAcquireLimits returns a rejection if an acquire would exceed a limit on grants.
@@ -48,7 +51,8 @@ func (s *State) longestQueue(specs []LockSpec) (longest uint32) {
 }
 
 func (s *State) checkWaitLimits(ss *session, r *request, c *Command) Result {
-	if k := (idempotencyKey{r.session, r.key}); r.key != (Nonce{}) && len(s.duplicatesOf(k)) >= OwnerWaitersMax { // they end together
+	// they end together
+	if k := (idempotencyKey{r.session, r.key}); r.key != (Nonce{}) && len(s.duplicatesOf(k)) >= OwnerWaitersMax {
 		return Result{Status: StatusLimit, Limit: LimitNameWaiters, Value: OwnerWaitersMax + 1}
 	}
 	for i := range c.Specs {

@@ -9,8 +9,9 @@ import (
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
-// TestKeptEventsCount: a client lets waits time out, and acknowledges none of these events. They count like grants, so that
-// another session does not help it, until it acknowledges them or its session ends.
+// TestKeptEventsCount: a client lets waits time out, and acknowledges none of these events. They
+// count like grants, so that another session does not help it, until it acknowledges them or its
+// session ends.
 func TestKeptEventsCount(t *testing.T) {
 	s, seqs := New(), map[SessionID]Seq{}
 	apply := func(c Command) Result {
@@ -42,7 +43,9 @@ func TestKeptEventsCount(t *testing.T) {
 	if got := wait(2, 0); got != StatusLimit {
 		t.Errorf("another session of the identity: %v", got)
 	}
-	if got := apply(Command{Op: OpAcquire, Session: 2, Specs: []LockSpec{{Name: "y", Kind: KindLock, Mode: Exclusive}}}).Status; got != StatusLimit {
+	if got := apply(Command{
+		Op: OpAcquire, Session: 2, Specs: []LockSpec{{Name: "y", Kind: KindLock, Mode: Exclusive}},
+	}).Status; got != StatusLimit {
 		t.Errorf("a free lock, whose loss would be an event, too: %v", got)
 	}
 	if got := apply(Command{Op: OpRelease, Session: 3, Grant: held.Grant}).Status; got != StatusOK {
@@ -70,7 +73,9 @@ func TestKeptDeadlocksAreSmall(t *testing.T) {
 	p := newLockers(t, 0)
 	long := strings.Repeat("n", NameSizeMax-1)
 	acquire := func(id SessionID, name string) Command {
-		return p.numbered(id, Command{Op: OpAcquire, Wait: Forever, Detect: true, Specs: []LockSpec{{Name: long + name, Kind: KindLock, Mode: Exclusive}}})
+		return p.numbered(id, Command{
+			Op: OpAcquire, Wait: Forever, Detect: true, Specs: []LockSpec{{Name: long + name, Kind: KindLock, Mode: Exclusive}},
+		})
 	}
 	apply(p.s, acquire(1, "a"))
 	apply(p.s, acquire(2, "b"))
@@ -104,7 +109,9 @@ func TestKeptResponsesCount(t *testing.T) {
 		return send(id, Command{Op: OpRelease, Seq: seq, Mark: 1, Grant: 1 << 40})
 	}
 	acquire := func(id SessionID, seq Seq, name SessionID) Status {
-		return send(id, Command{Op: OpAcquire, Seq: seq, Mark: 1, Specs: []LockSpec{{Name: name.String(), Kind: KindLock, Mode: Exclusive}}})
+		return send(id, Command{
+			Op: OpAcquire, Seq: seq, Mark: 1, Specs: []LockSpec{{Name: name.String(), Kind: KindLock, Mode: Exclusive}},
+		})
 	}
 	open := func(id SessionID, by string) {
 		if got := apply(Command{Op: OpOpen, Nonce: Nonce{Lo: uint64(id)}, TTL: Hour, Identity: by}); got != StatusOK {

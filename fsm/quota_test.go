@@ -38,25 +38,40 @@ func TestQuotas(t *testing.T) {
 			return Command{Op: OpWrite, Identity: by, Writes: []Write{{Name: name, Kind: WritePut, Value: "v"}}}
 		}},
 		"Redis keys of several clients": {quota.Grants, quota.GrantsMax, func(by, name string) Command {
-			return Command{Op: OpWrite, Identity: "another", Writes: []Write{{Name: name, Kind: WritePut, Value: "v", Identity: by}}}
+			return Command{
+				Op: OpWrite, Identity: "another", Writes: []Write{{Name: name, Kind: WritePut, Value: "v", Identity: by}},
+			}
 		}},
 		"values of Redis keys": {quota.KeyBytes, quota.KeyBytesMax, func(by, name string) Command {
 			return Command{Op: OpWrite, Identity: by, Writes: []Write{{Name: name, Kind: WritePut, Value: "v"}}}
 		}},
 		"locks without a session": {quota.Grants, quota.GrantsMax, func(by, name string) Command {
-			return Command{Op: OpAcquire, Identity: by, Behalf: BehalfNobody, MaxHold: Hour, Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}}}
+			return Command{
+				Op: OpAcquire, Identity: by, Behalf: BehalfNobody, MaxHold: Hour,
+				Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}},
+			}
 		}},
 		"waiters without a session": {quota.Waiters, quota.WaitersMax, func(by, name string) Command {
-			return Command{Op: OpAcquire, Identity: by, Behalf: BehalfNobody, MaxHold: Hour, Wait: Hour, Owner: name, Specs: []LockSpec{{Name: "held", Kind: KindLock, Mode: Exclusive}}}
+			return Command{
+				Op: OpAcquire, Identity: by, Behalf: BehalfNobody, MaxHold: Hour, Wait: Hour, Owner: name,
+				Specs: []LockSpec{{Name: "held", Kind: KindLock, Mode: Exclusive}},
+			}
 		}},
 		"etcd keys": {quota.Pairs, quota.PairsMax, func(by, name string) Command {
-			return Command{Op: OpKeyspace, Identity: by, Body: string(AppendKeyspaceRequest(nil, thenRequest(put(name+"/x", "v", 0))))}
+			return Command{
+				Op: OpKeyspace, Identity: by, Body: string(AppendKeyspaceRequest(nil, thenRequest(put(name+"/x", "v", 0)))),
+			}
 		}},
 		"etcd values": {quota.PairBytes, quota.PairBytesMax, func(by, name string) Command {
-			return Command{Op: OpKeyspace, Identity: by, Body: string(AppendKeyspaceRequest(nil, thenRequest(put(name+"/x", "v", 0))))}
+			return Command{
+				Op: OpKeyspace, Identity: by, Body: string(AppendKeyspaceRequest(nil, thenRequest(put(name+"/x", "v", 0)))),
+			}
 		}},
 		"etcd leases": {quota.Leases, quota.LeasesMax, func(by, name string) Command {
-			return Command{Op: OpKeyspace, Identity: by, Body: string(AppendKeyspaceRequest(nil, &keyspace.Request{Kind: keyspace.Grant, TTL: 60}))}
+			return Command{
+				Op: OpKeyspace, Identity: by,
+				Body: string(AppendKeyspaceRequest(nil, &keyspace.Request{Kind: keyspace.Grant, TTL: 60})),
+			}
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -79,7 +94,10 @@ func TestQuotas(t *testing.T) {
 				return fmt.Sprintf("%v %s %s", r.Status, r.Limit, r.Body)
 			}
 			do(Command{Op: OpOpen, Nonce: Nonce{Lo: 1}, TTL: Hour}) // a node
-			do(Command{Op: OpAcquire, Behalf: BehalfNobody, MaxHold: Hour, Specs: []LockSpec{{Name: "held", Kind: KindLock, Mode: Exclusive}}})
+			do(Command{
+				Op: OpAcquire, Behalf: BehalfNobody, MaxHold: Hour,
+				Specs: []LockSpec{{Name: "held", Kind: KindLock, Mode: Exclusive}},
+			})
 			for i := range 50 { // as many as they can have
 				by := s.quotas.Identify(fmt.Sprint("greedy", i))
 				s.quotas.Add(by, c.resource, quota.Share(s.quotas.Total(c.resource), c.limit))
@@ -90,7 +108,8 @@ func TestQuotas(t *testing.T) {
 			if why := refused(do(c.command("modest", "ab"))); why != "" {
 				t.Errorf("another client: %s", why)
 			}
-			s.quotas.Add(s.quotas.Identify("greedy0"), c.resource, c.limit-c.limit/64-s.quotas.Total(c.resource)) // cannot happen
+			// cannot happen
+			s.quotas.Add(s.quotas.Identify("greedy0"), c.resource, c.limit-c.limit/64-s.quotas.Total(c.resource))
 			if why := refused(do(c.command("late", "abc"))); why == "" {
 				t.Error("a client has a part of the reserve")
 			}
@@ -105,8 +124,8 @@ func TestQuotas(t *testing.T) {
 	}
 }
 
-// TestChainedWritesAddNoKeys: a node commits the scripts of several clients in one command. Keys that they
-// set again are no more keys, and what one client adds does not count for another.
+// TestChainedWritesAddNoKeys: a node commits the scripts of several clients in one command. Keys
+// that they set again are no more keys, and what one client adds does not count for another.
 func TestChainedWritesAddNoKeys(t *testing.T) {
 	set := func(name, by string, token Token) Write {
 		return Write{Name: name, Kind: WritePut, Value: "v", Identity: by, Token: token}
@@ -120,9 +139,13 @@ func TestChainedWritesAddNoKeys(t *testing.T) {
 			writes  func(a Token) []Write
 			refused bool
 		}{
-			"set again":             {func(a Token) []Write { return []Write{set("a", "full", a), again("a", "full"), again("a", "full")} }, false},
-			"deleted and set again": {func(a Token) []Write { return []Write{set("a", "full", a), remove, again("a", "full")} }, false},
-			"new":                   {func(a Token) []Write { return []Write{set("a", "full", a), set("b", "full", 0)} }, true},
+			"set again": {func(a Token) []Write {
+				return []Write{set("a", "full", a), again("a", "full"), again("a", "full")}
+			}, false},
+			"deleted and set again": {func(a Token) []Write {
+				return []Write{set("a", "full", a), remove, again("a", "full")}
+			}, false},
+			"new": {func(a Token) []Write { return []Write{set("a", "full", a), set("b", "full", 0)} }, true},
 			"one has room for 2": {func(a Token) []Write {
 				return []Write{set("b", "other", 0), set("c", "other", 0), set("d", "last", 0), set("e", "last", 0)}
 			}, false},

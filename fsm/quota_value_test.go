@@ -9,7 +9,8 @@ import (
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
-// A valueDriver sends the commands of several identities, and checks after each that an identity only got what it may have.
+// A valueDriver sends the commands of several identities, and checks after each that an identity
+// only got what it may have.
 type valueDriver struct {
 	*testing.T
 	s        *State
@@ -41,7 +42,8 @@ func (d *valueDriver) keyToken(name string) Token {
 	return 0
 }
 
-// A valueWriter replaces the value of a name, or deletes it if value is "". It reports whether the quota had room.
+// A valueWriter replaces the value of a name, or deletes it if value is "". It reports whether the
+// quota had room.
 type valueWriter func(d *valueDriver, by, name, value string) bool
 
 func writeRedisKey(d *valueDriver, by, name, value string) bool {
@@ -52,7 +54,8 @@ func writeRedisKey(d *valueDriver, by, name, value string) bool {
 	return d.do(Command{Op: OpWrite, Identity: by, Writes: []Write{w}}).Status == StatusOK
 }
 
-// rewriteRedisKey writes a key twice in one command, as a node does that commits the scripts of several clients together.
+// rewriteRedisKey writes a key twice in one command, as a node does that commits the scripts of
+// several clients together.
 func rewriteRedisKey(d *valueDriver, by, name, value string) bool {
 	token := d.keyToken(name)
 	if value == "" || token == 0 {
@@ -77,19 +80,28 @@ func writeEtcdKey(d *valueDriver, by, name, value string) bool {
 }
 
 func writeLockValue(d *valueDriver, by, name, value string) bool {
-	c := Command{Op: OpAcquire, Identity: by, Behalf: BehalfNobody, Proof: 7, MaxHold: Hour, Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}}}
+	c := Command{
+		Op: OpAcquire, Identity: by, Behalf: BehalfNobody, Proof: 7, MaxHold: Hour,
+		Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}},
+	}
 	held := d.do(c)
-	stored := d.do(Command{Op: OpStore, Identity: by, Specs: []LockSpec{{Name: name}}, Body: value, Within: []GrantRef{{Session: ReservedSession, Grant: held.Grant, Proof: 7}}})
-	c = Command{Op: OpRelease, Identity: by, Behalf: BehalfNobody, Proof: 7, Grant: held.Grant, Specs: []LockSpec{{Name: name}}}
+	stored := d.do(Command{
+		Op: OpStore, Identity: by, Specs: []LockSpec{{Name: name}}, Body: value,
+		Within: []GrantRef{{Session: ReservedSession, Grant: held.Grant, Proof: 7}},
+	})
+	c = Command{
+		Op: OpRelease, Identity: by, Behalf: BehalfNobody, Proof: 7, Grant: held.Grant, Specs: []LockSpec{{Name: name}},
+	}
 	if r := d.do(c); r.Status != StatusOK {
 		d.Fatalf("release: %v", r.Status)
 	}
 	return stored.Status == StatusOK
 }
 
-// TestReplacedValuesNeedRoom: identities a and b replace each other's values. The one that gets a larger value needs room for all
-// of it: if only the difference had to fit, the two could use up what all share, since a has room again for whatever b
-// has taken over. Renewals and releases of a shared value never need room.
+// TestReplacedValuesNeedRoom: identities a and b replace each other's values. The one that gets a
+// larger value needs room for all of it: if only the difference had to fit, the two could use up
+// what all share, since a has room again for whatever b has taken over. Renewals and releases of a
+// shared value never need room.
 func TestReplacedValuesNeedRoom(t *testing.T) {
 	for name, c := range map[string]struct {
 		resource quota.Resource
@@ -123,7 +135,8 @@ func TestReplacedValuesNeedRoom(t *testing.T) {
 				return nil
 			}
 
-			if !c.write(d, "a", "first", value(2, "v")) || !c.write(d, "b", "first", value(2, "w")) || d.used("a") > 0 || d.used("b") == 0 {
+			if !c.write(d, "a", "first", value(2, "v")) || !c.write(d, "b", "first", value(2, "w")) || d.used("a") > 0 ||
+				d.used("b") == 0 {
 				t.Fatalf("b has replaced a's value, and has %d; a has %d", d.used("b"), d.used("a"))
 			}
 			ofA, ofB := keys("a"), keys("b")

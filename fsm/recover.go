@@ -100,7 +100,8 @@ func (s *State) recover(c *Command) Result {
 	switch {
 	case r.id == c.Nonce.Hi && c.Nonce.Lo < r.next:
 		return Result{Status: StatusOK} // a duplicate
-	case begins && (r.id != 0 || !s.isUnused()), !begins && (r.id != c.Nonce.Hi || c.Nonce.Lo != r.next || r.graceEnd != instantMax):
+	case begins && (r.id != 0 || !s.isUnused()), !begins &&
+		(r.id != c.Nonce.Hi || c.Nonce.Lo != r.next || r.graceEnd != instantMax):
 		return Result{Status: StatusBusy}
 	case past.Epoch == 0:
 		r.graceEnd = instantMax // await a backup
@@ -110,7 +111,8 @@ func (s *State) recover(c *Command) Result {
 	}
 	if begins {
 		r.id, s.epoch = c.Nonce.Hi, past.Epoch // I3: all later tokens are higher
-		s.lastSession, s.lastGrant, s.lastWaiter = max(s.lastSession, past.Session), max(s.lastGrant, past.Grant), max(s.lastWaiter, past.Waiter)
+		s.lastSession, s.lastGrant, s.lastWaiter = max(s.lastSession, past.Session), max(s.lastGrant, past.Grant),
+			max(s.lastWaiter, past.Waiter)
 		r.clusters = slices.Clone(past.Clusters)
 		s.space.Forget((*etcdLocks)(s).Latest()) // or watchers of the lost cluster's keys would wait forever
 	}

@@ -218,7 +218,8 @@ func (s *State) loadWaiter(w *waiter) bool {
 			return false
 		}
 	}
-	if w.try && w.denied || (w.sender == ReservedSession) != (w.kind == holderKey) || !s.isKnown(w.sender) || !s.isKnown(w.session) ||
+	if w.try && w.denied || (w.sender == ReservedSession) != (w.kind == holderKey) || !s.isKnown(w.sender) ||
+		!s.isKnown(w.session) ||
 		s.waiter(w.sender, w.seq) != nil || len(w.specs) == 0 {
 		return false
 	}

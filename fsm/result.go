@@ -47,8 +47,8 @@ const (
 	StatusLevel
 	// StatusLimitConflict: the semaphore has a different limit, Result.Value.
 	StatusLimitConflict
-	// StatusBadBeneficiary: session Command.For does not exist, or the secret is wrong. The response does
-	// not say which.
+	// StatusBadBeneficiary: session Command.For does not exist, or the secret is wrong. The
+	// response does not say which.
 	StatusBadBeneficiary
 	// StatusGuarded: a guarded name can only be acquired alone, exclusively, and by a session for
 	// itself.

@@ -45,8 +45,10 @@ func (s *State) endSession(ss *session, why Status) {
 // as the budget allows. In the reverse order, its own waits could block the locks that it releases.
 // It returns true when nothing is left.
 func (s *State) endPiece(e *endedSession) (done bool) {
-	waits, more := s.someWaits(s.parked, &waiter{request: request{sender: e.id}}, func(w *waiter) bool { return w.sender == e.id })
-	onBehalf, others := s.someWaits(s.onBehalf, &waiter{request: request{holder: holder{session: e.id}}}, func(w *waiter) bool { return w.session == e.id })
+	waits, more := s.someWaits(s.parked, &waiter{request: request{sender: e.id}},
+		func(w *waiter) bool { return w.sender == e.id })
+	onBehalf, others := s.someWaits(s.onBehalf, &waiter{request: request{holder: holder{session: e.id}}},
+		func(w *waiter) bool { return w.session == e.id })
 	slices.SortFunc(onBehalf, func(a, b *waiter) int { return cmp.Compare(a.turn, b.turn) })
 	for _, w := range waits {
 		s.withdraw(w, e.why)
@@ -95,7 +97,9 @@ func (s *State) firstGrant(id SessionID) (first *grant) {
 
 // someWaits returns one batch of consecutive wanted waiters, starting at first. more reports
 // whether another batch follows.
-func (s *State) someWaits(table *btree.BTreeG[*waiter], first *waiter, wanted func(*waiter) bool) (all []*waiter, more bool) {
+func (s *State) someWaits(
+	table *btree.BTreeG[*waiter], first *waiter, wanted func(*waiter) bool,
+) (all []*waiter, more bool) {
 	places := 0
 	for w := range from(table, first) {
 		if !wanted(w) {

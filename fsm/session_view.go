@@ -46,7 +46,9 @@ type WaitView struct {
 // Session returns a page of up to limit items: the session's grants with IDs above afterGrant, then
 // its waits with seqs above afterWait. more reports whether others follow. found is false if there
 // is no such session.
-func (v *View) Session(id SessionID, afterGrant GrantID, afterWait Seq, limit int) (page SessionView, more, found bool) {
+func (v *View) Session(
+	id SessionID, afterGrant GrantID, afterWait Seq, limit int,
+) (page SessionView, more, found bool) {
 	if page, found = v.sessionHead(id); !found {
 		return page, false, false
 	}
@@ -104,7 +106,8 @@ func (v *View) waitsOf(id SessionID, after Seq, limit, visits int) (page []WaitV
 			return page, true
 		}
 		page = append(page, WaitView{
-			Seq: w.seq, Owner: w.owner, Specs: w.specs, Need: w.need, Converts: w.converts, MaxHold: w.maxHold, MinHold: w.minHold,
+			Seq: w.seq, Owner: w.owner, Specs: w.specs, Need: w.need, Converts: w.converts, MaxHold: w.maxHold,
+			MinHold: w.minHold,
 			Waiting: v.now.Sub(w.since), Deadline: w.deadline,
 		})
 	}

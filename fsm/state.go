@@ -237,9 +237,9 @@ func (s *State) lock(name string) *lock {
 // recentGrants is how many of the latest grants remember their lock.
 const recentGrants = 1024
 
-// lockOf returns the lock that g holds. Most grants end soon, so it first tries the lock that addHold
-// remembered, which saves a tree lookup. A held lock from the current era is always the one in the
-// tree: only idle locks are deleted, and only those from earlier eras are replaced.
+// lockOf returns the lock that g holds. Most grants end soon, so it first tries the lock that
+// addHold remembered, which saves a tree lookup. A held lock from the current era is always the one
+// in the tree: only idle locks are deleted, and only those from earlier eras are replaced.
 func (s *State) lockOf(g *grant) *lock {
 	if l := s.granted[g.id%recentGrants]; l != nil && l.era == s.era && l.holds > 0 && l.name == g.name {
 		s.found = found{l.name, l}

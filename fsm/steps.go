@@ -51,7 +51,8 @@ type stepLimits struct {
 
 // standardSteps are the limits on every node. Only tests use others.
 var standardSteps = stepLimits{
-	entry: StepsMax / 2, commands: StepsMax / 5, expiry: StepsMax * 6 / 10, backlog: StepsMax / 5, command: 500, waits: 2048, scan: 64,
+	entry: StepsMax / 2, commands: StepsMax / 5, expiry: StepsMax * 6 / 10, backlog: StepsMax / 5, command: 500,
+	waits: 2048, scan: 64,
 }
 
 // Steps returns how many steps the last entry took.

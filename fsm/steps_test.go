@@ -17,8 +17,8 @@ var nodeSteps = standardSteps
 type costs struct {
 	s   *State
 	seq [4]Seq
-	// vary makes a command the nth of an entry that is full of them, if copies of it would have no effect.
-	// nil leaves them equal.
+	// vary makes a command the nth of an entry that is full of them, if copies of it would have no
+	// effect. nil leaves them equal.
 	vary func(n int, next *Command)
 }
 
@@ -39,8 +39,8 @@ func (c *costs) do(all ...Command) Result {
 	return c.apply(all...)
 }
 
-// number makes a command the next one of its session, unless it has a number. One that is not to acknowledge
-// events has a Mark.
+// number makes a command the next one of its session, unless it has a number. One that is not to
+// acknowledge events has a Mark.
 func (c *costs) number(next *Command) {
 	if id := next.Session; id != 0 && next.Seq == 0 {
 		c.seq[id]++
@@ -81,24 +81,26 @@ func (c *costs) fill(keys int, lease keyspace.LeaseID) {
 	}
 }
 
-// costly has, for each op, the states in which it costs most, as far as the limits allow; a scaled one where
-// it says so. An entry that is full of the same command costs most if each has effect: see costs.vary.
+// costly has, for each op, the states in which it costs most, as far as the limits allow; a scaled
+// one where it says so. An entry that is full of the same command costs most if each has effect:
+// see costs.vary.
 var costly = []struct {
 	op      Op
 	name    string
 	prepare func(c *costs) Command
 }{
-	{OpRelease, "release of 64 names that were re-entered 1,000 times, for all of which their owner waits", func(c *costs) Command {
-		c.do(Command{Op: OpAcquire, Session: 2, Owner: "other", Specs: names(64, Exclusive)[63:]})
-		first := c.do(Command{Op: OpAcquire, Session: 1, Owner: "me", Specs: names(63, Exclusive)}).Grant
-		for range ReentryMax - 1 {
-			c.do(Command{Op: OpAcquire, Session: 1, Owner: "me", Specs: names(63, Exclusive)})
-		}
-		for range OwnerWaitersMax {
-			c.do(Command{Op: OpAcquire, Session: 1, Owner: "me", Specs: names(64, Exclusive), Wait: Forever})
-		}
-		return Command{Op: OpRelease, Session: 1, Grant: first}
-	}},
+	{OpRelease, "release of 64 names that were re-entered 1,000 times, for all of which their owner waits",
+		func(c *costs) Command {
+			c.do(Command{Op: OpAcquire, Session: 2, Owner: "other", Specs: names(64, Exclusive)[63:]})
+			first := c.do(Command{Op: OpAcquire, Session: 1, Owner: "me", Specs: names(63, Exclusive)}).Grant
+			for range ReentryMax - 1 {
+				c.do(Command{Op: OpAcquire, Session: 1, Owner: "me", Specs: names(63, Exclusive)})
+			}
+			for range OwnerWaitersMax {
+				c.do(Command{Op: OpAcquire, Session: 1, Owner: "me", Specs: names(64, Exclusive), Wait: Forever})
+			}
+			return Command{Op: OpRelease, Session: 1, Grant: first}
+		}},
 	{OpRelease, "release for which 60,000 readers wait", func(c *costs) Command {
 		g := c.do(Command{Op: OpAcquire, Session: 1, Specs: names(1, Exclusive)}).Grant
 		for i := range 60_000 {
@@ -121,9 +123,14 @@ var costly = []struct {
 	}},
 	{OpAcquire, "acquire of 64 names behind 900 waiters for each, with a search for deadlocks", func(c *costs) Command {
 		c.do(Command{Op: OpAcquire, Session: 2, Owner: "o", Specs: names(64, Exclusive)})
-		c.do(Command{Op: OpAcquire, Session: 1, Owner: "me", Specs: []LockSpec{{Name: "mine", Kind: KindLock, Mode: Exclusive}}})
+		c.do(Command{
+			Op: OpAcquire, Session: 1, Owner: "me", Specs: []LockSpec{{Name: "mine", Kind: KindLock, Mode: Exclusive}},
+		})
 		for i := range 900 {
-			c.do(Command{Op: OpAcquire, Session: 2, Owner: fmt.Sprint(i), Specs: append(names(63, Exclusive), LockSpec{Name: "mine", Kind: KindLock, Mode: Exclusive}), Wait: Forever})
+			c.do(Command{
+				Op: OpAcquire, Session: 2, Owner: fmt.Sprint(i),
+				Specs: append(names(63, Exclusive), LockSpec{Name: "mine", Kind: KindLock, Mode: Exclusive}), Wait: Forever,
+			})
 		}
 		return Command{Op: OpAcquire, Session: 1, Owner: "me", Specs: names(64, Exclusive), Wait: Forever, Detect: true}
 	}},
@@ -159,7 +166,9 @@ var costly = []struct {
 		c.fill(8000, 0)
 		ops := []keyspace.Op{put("x", "", 0)}
 		for range keyspace.OpsMax - 1 {
-			ops = append(ops, keyspace.Op{Kind: keyspace.Get, Interval: keyspace.Interval{Key: "k/", End: "k0"}, Range: keyspace.Range{CountOnly: true}})
+			ops = append(ops, keyspace.Op{
+				Kind: keyspace.Get, Interval: keyspace.Interval{Key: "k/", End: "k0"}, Range: keyspace.Range{CountOnly: true},
+			})
 		}
 		return c.keyspace(thenRequest(ops...))
 	}},
@@ -167,7 +176,9 @@ var costly = []struct {
 		for i := range keyspace.ShownMax {
 			c.do(Command{Op: OpAcquire, Session: 2, Owner: fmt.Sprint(i), Specs: names(1, Exclusive), Wait: Forever})
 		}
-		return c.keyspace(thenRequest(keyspace.Op{Kind: keyspace.Get, Interval: keyspace.Interval{Key: "n000/", End: "n0000"}, Range: keyspace.Range{CountOnly: true}}))
+		return c.keyspace(thenRequest(keyspace.Op{
+			Kind: keyspace.Get, Interval: keyspace.Interval{Key: "n000/", End: "n0000"}, Range: keyspace.Range{CountOnly: true},
+		}))
 	}},
 	{OpOpen, "open", func(c *costs) Command {
 		c.vary = func(n int, next *Command) { next.Nonce.Lo = uint64(n + 100) }
@@ -252,7 +263,10 @@ var costly = []struct {
 		enter := Command{Op: OpAcquire, Session: 1, Owner: "me", Specs: names(1, Exclusive), Wait: Forever}
 		c.do(enter)
 		c.s.Apply(c.s.Applied()+1, 1, &Entry{Term: 1, Now: Instant(Second)})
-		confirm := Command{Op: OpConfirm, Nonce: Nonce{Lo: 1}, Specs: names(1, Exclusive), Turn: c.s.lastWaiter, Since: Instant(Second), MaxHold: 20 * Second}
+		confirm := Command{
+			Op: OpConfirm, Nonce: Nonce{Lo: 1}, Specs: names(1, Exclusive), Turn: c.s.lastWaiter, Since: Instant(Second),
+			MaxHold: 20 * Second,
+		}
 		c.do(confirm)
 		for range ReentryMax - 1 {
 			c.do(enter)
@@ -276,7 +290,8 @@ var costly = []struct {
 		ops := []keyspace.Op{put("x", "", 0)}
 		for range 30 {
 			ops = append(ops, keyspace.Op{
-				Kind: keyspace.Get, Interval: keyspace.Interval{Key: "v/", End: "v0"}, Range: keyspace.Range{Limit: 1, Sort: keyspace.FieldValue, KeysOnly: true},
+				Kind: keyspace.Get, Interval: keyspace.Interval{Key: "v/", End: "v0"},
+				Range: keyspace.Range{Limit: 1, Sort: keyspace.FieldValue, KeysOnly: true},
 			})
 		}
 		return c.keyspace(thenRequest(ops...))
@@ -286,14 +301,16 @@ var costly = []struct {
 		r := thenRequest(put("x", "", 0))
 		for range 7 {
 			r.Txn.If = append(r.Txn.If, keyspace.Compare{
-				Interval: keyspace.Interval{Key: "v/", End: "v0"}, Field: keyspace.FieldValue, Relation: keyspace.Less, Value: strings.Repeat("v", keyspace.ValueSizeMax),
+				Interval: keyspace.Interval{Key: "v/", End: "v0"}, Field: keyspace.FieldValue, Relation: keyspace.Less,
+				Value: strings.Repeat("v", keyspace.ValueSizeMax),
 			})
 		}
 		return c.keyspace(r)
 	}},
 	{OpKeyspace, "large answer", func(c *costs) Command {
 		c.large(3)
-		return c.keyspace(thenRequest(put("x", "", 0), keyspace.Op{Kind: keyspace.Get, Interval: keyspace.Interval{Key: "v/", End: "v0"}}))
+		return c.keyspace(thenRequest(put("x", "", 0),
+			keyspace.Op{Kind: keyspace.Get, Interval: keyspace.Interval{Key: "v/", End: "v0"}}))
 	}},
 	{OpKeyspace, "renewal of 4,096 leases", func(c *costs) Command {
 		r := &keyspace.Request{Kind: keyspace.Renew}
@@ -323,9 +340,9 @@ func (c *costs) large(n int) {
 	}
 }
 
-// TestEntriesAreBounded fills an entry with each costly command, and applies what is left of it. In the end,
-// everything expires immediately. No entry may cost much more than StepsMax: what its last command does itself
-// comes on top.
+// TestEntriesAreBounded fills an entry with each costly command, and applies what is left of it. In
+// the end, everything expires immediately. No entry may cost much more than StepsMax: what its last
+// command does itself comes on top.
 func TestEntriesAreBounded(t *testing.T) {
 	var tested [opEnd]bool
 	for _, row := range costly {
@@ -378,7 +395,8 @@ func TestEntriesAreBounded(t *testing.T) {
 			}
 			c.s.now += Instant(2 * Hour)
 			expired := expire()
-			t.Logf("%6d steps, %5.1f ms, %4.0f ns a step; %d commands in the first entry, %d entries later, %d until all has expired",
+			t.Logf("%6d steps, %5.1f ms, %4.0f ns a step; %d commands in the first entry, %d entries later, %d "+
+				"until all has expired",
 				most, float64(longest)/1e6, worst, ran, later, expired)
 			if most > 3*StepsMax/2 {
 				t.Errorf("an entry takes %d steps, and the limit is %d", most, StepsMax)
@@ -392,8 +410,8 @@ func TestEntriesAreBounded(t *testing.T) {
 	}
 }
 
-// BenchmarkSteps reports how long an entry of StepsMax steps takes: the shortest of those that hand a lock to
-// 60,000 readers, and of those that end a session with 60,000 locks.
+// BenchmarkSteps reports how long an entry of StepsMax steps takes: the shortest of those that hand
+// a lock to 60,000 readers, and of those that end a session with 60,000 locks.
 func BenchmarkSteps(b *testing.B) {
 	for _, row := range costly[1:3] {
 		b.Run(row.name, func(b *testing.B) {
@@ -412,8 +430,8 @@ func BenchmarkSteps(b *testing.B) {
 	}
 }
 
-// TestReadsDoNotCount: a node reads the keyspace between two entries, and the others do not. It still runs
-// the same commands of the next entry.
+// TestReadsDoNotCount: a node reads the keyspace between two entries, and the others do not. It
+// still runs the same commands of the next entry.
 func TestReadsDoNotCount(t *testing.T) {
 	c := newCosts()
 	c.fill(4000, 0)
@@ -423,7 +441,8 @@ func TestReadsDoNotCount(t *testing.T) {
 		c.s.space.IsFirst(keyspace.Revision(c.s.LastToken()), keyspace.Interval{Key: "k/", End: "k0"})
 		c.s.space.IsFirst(0, keyspace.Interval{Key: "k/", End: "k0"})
 	}
-	first, second := c.keyspace(thenRequest(put("x", "", 0))), Command{Op: OpAcquire, Session: 1, Specs: names(1, Exclusive)}
+	first, second := c.keyspace(thenRequest(put("x", "", 0))),
+		Command{Op: OpAcquire, Session: 1, Specs: names(1, Exclusive)}
 	c.number(&first)
 	c.number(&second)
 	e := &Entry{Term: 1, Commands: []Command{first, second}}
@@ -450,8 +469,8 @@ func TestOldAcquiresCount(t *testing.T) {
 	}
 }
 
-// TestLeasesExpireInPieces: a client has left many leases with as many keys as possible, which are all due at
-// the same time.
+// TestLeasesExpireInPieces: a client has left many leases with as many keys as possible, which are
+// all due at the same time.
 func TestLeasesExpireInPieces(t *testing.T) {
 	c := newCosts()
 	const leases = 12

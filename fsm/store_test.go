@@ -11,11 +11,16 @@ import (
 // storedIn returns a state in which each of n locks has a value, and is held.
 func storedIn(n int, value string) *State {
 	s := New()
-	e := Entry{Term: 1, Now: Instant(Hour), Commands: []Command{{Op: OpOpen, Nonce: Nonce{Lo: 1}, Secret: Secret{1}, TTL: Second}}}
+	e := Entry{
+		Term: 1, Now: Instant(Hour), Commands: []Command{{Op: OpOpen, Nonce: Nonce{Lo: 1}, Secret: Secret{1}, TTL: Second}},
+	}
 	for i := range n {
 		name := "job/" + strconv.Itoa(i)
 		command := func(op Op) Command {
-			return Command{Op: op, Session: 1, Incarnation: 1, Seq: Seq(len(e.Commands)), Mark: Seq(len(e.Commands)), Specs: []LockSpec{{Name: name}}}
+			return Command{
+				Op: op, Session: 1, Incarnation: 1, Seq: Seq(len(e.Commands)), Mark: Seq(len(e.Commands)),
+				Specs: []LockSpec{{Name: name}},
+			}
 		}
 		acquire := command(OpAcquire)
 		acquire.Specs = []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}}
@@ -28,8 +33,8 @@ func storedIn(n int, value string) *State {
 	return s
 }
 
-// TestValuesAreRecovered: a new cluster takes over all values from a backup of the lost one, in several commands, whose repeats do nothing. What its own
-// holders store then replaces them.
+// TestValuesAreRecovered: a new cluster takes over all values from a backup of the lost one, in
+// several commands, whose repeats do nothing. What its own holders store then replaces them.
 func TestValuesAreRecovered(t *testing.T) {
 	const locks = 100 // with more than one command can have
 	old, s := storedIn(locks, strings.Repeat("v", StoredSizeMax)), New()
@@ -51,7 +56,8 @@ func TestValuesAreRecovered(t *testing.T) {
 	for i := range locks {
 		name := "job/" + strconv.Itoa(i)
 		if was, is := old.View().Lock(name).Stored, s.View().Lock(name).Stored; was.Value == "" || is != was {
-			t.Fatalf("%q had %.20q of %d, %d old, and has %.20q of %d, %d old", name, was.Value, was.Token, was.Age, is.Value, is.Token, is.Age)
+			t.Fatalf("%q had %.20q of %d, %d old, and has %.20q of %d, %d old",
+				name, was.Value, was.Token, was.Age, is.Value, is.Token, is.Age)
 		}
 	}
 	if err := s.Check(); err != nil {
@@ -63,7 +69,8 @@ func TestValuesAreRecovered(t *testing.T) {
 	}
 }
 
-// TestStoredLimit: when the values of all locks have reached their limit, they can be replaced by shorter ones, and removed, but not grow.
+// TestStoredLimit: when the values of all locks have reached their limit, they can be replaced by
+// shorter ones, and removed, but not grow.
 func TestStoredLimit(t *testing.T) {
 	s := storedIn(2, "value")
 	s.quotas.Add(nil, quota.StoredBytes, quota.StoredBytesMax) // as if others had them
@@ -79,7 +86,8 @@ func TestStoredLimit(t *testing.T) {
 	for _, step := range []struct {
 		value string
 		want  Status
-	}{{"longer", StatusLimit}, {"other", StatusOK}, {"less", StatusOK}, {"other", StatusLimit}, {"", StatusOK}, {"", StatusOK}, {"x", StatusLimit}} {
+	}{{"longer", StatusLimit}, {"other", StatusOK}, {"less", StatusOK}, {"other", StatusLimit}, {"", StatusOK},
+		{"", StatusOK}, {"x", StatusLimit}} {
 		if got := store(step.value); got != step.want {
 			t.Errorf("%q: %v, not %v", step.value, got, step.want)
 		}

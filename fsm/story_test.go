@@ -11,15 +11,16 @@ import (
 	"github.com/cockroachdb/datadriven"
 )
 
-// The parser of storybooks is in package story, which imports fsm. So tests in package fsm cannot import
-// it: parser_test.go, in package fsm_test, can, and sets it here.
+// The parser of storybooks is in package story, which imports fsm. So tests in package fsm cannot
+// import it: parser_test.go, in package fsm_test, can, and sets it here.
 var (
 	parseEntry   func(t testing.TB, d *datadriven.TestData, now Instant, term Term) (e Entry, in Term, print string)
 	parseCommand func(t testing.TB, line string) Command
 	parseNumber  func(t testing.TB, word, prefix string) uint64
 )
 
-// ParseWith sets the parser of storybooks. It returns true, so that a variable can call it before any test.
+// ParseWith sets the parser of storybooks. It returns true, so that a variable can call it before
+// any test.
 func ParseWith(
 	entry func(t testing.TB, d *datadriven.TestData, now Instant, term Term) (Entry, Term, string),
 	command func(t testing.TB, line string) Command, number func(t testing.TB, word, prefix string) uint64,

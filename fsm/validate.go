@@ -65,7 +65,8 @@ func (c *Command) Validate(level Level) Result {
 		return c.validateGuard()
 	case OpForce:
 		switch {
-		case len(c.Specs) == 0 && (c.For == ReservedSession || c.For == c.Session || c.Token != 0 || c.LastToken != 0), len(c.Specs) > 0 && c.Target != 0:
+		case len(c.Specs) == 0 && (c.For == ReservedSession || c.For == c.Session || c.Token != 0 || c.LastToken != 0),
+			len(c.Specs) > 0 && c.Target != 0:
 			return Result{Status: StatusInvalid}
 		case len(c.Specs) > 1 || len(c.Specs) == 1 && !ValidName(c.Specs[0].Name):
 			return invalid(LimitName)
@@ -118,7 +119,8 @@ func (c *Command) validateAcquire() Result {
 		return invalid(LimitWithin)
 	case c.MinHold < 0 || c.MinHold > MaxHoldMax || c.MaxHold > 0 && c.MinHold > c.MaxHold:
 		return invalid(LimitMinHold)
-	case c.Converts != 0 && (c.MaxHold != 0 || c.MinHold != 0 || c.Need != 0 || slices.ContainsFunc(c.Specs, func(w LockSpec) bool { return w.Kind != KindLock || w.Mode != c.Specs[0].Mode })):
+	case c.Converts != 0 && (c.MaxHold != 0 || c.MinHold != 0 || c.Need != 0 ||
+		slices.ContainsFunc(c.Specs, func(w LockSpec) bool { return w.Kind != KindLock || w.Mode != c.Specs[0].Mode })):
 		return Result{Status: StatusInvalid} // a conversion changes only the mode, in one direction
 	}
 	return c.validateSpecs()
@@ -200,7 +202,8 @@ func (c *Command) validateNames() Result {
 func (c *Command) validateRecover() Result {
 	past := c.past()
 	switch {
-	case c.Nonce.Hi == 0, past.Epoch > epochMax, len(past.Clusters) > clustersMax, past.Epoch == 0 && (c.Nonce.Lo > 0 || c.Body != "" || c.MaxHold != Forever):
+	case c.Nonce.Hi == 0, past.Epoch > epochMax, len(past.Clusters) > clustersMax, past.Epoch == 0 &&
+		(c.Nonce.Lo > 0 || c.Body != "" || c.MaxHold != Forever):
 		return Result{Status: StatusInvalid}
 	case slices.ContainsFunc(past.Clusters, func(id string) bool { return len(id) > clusterSizeMax }):
 		return Result{Status: StatusInvalid}

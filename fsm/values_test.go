@@ -8,7 +8,8 @@ import (
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
-// TestValuesSize: all keys together have a limit, also after a restart, and room again when keys are deleted.
+// TestValuesSize: all keys together have a limit, also after a restart, and room again when keys
+// are deleted.
 func TestValuesSize(t *testing.T) {
 	s := New()
 	do := func(c Command) Result {

@@ -183,7 +183,8 @@ func (v *View) waiters(l *lock, listed int) []WaiterView {
 		label, _ := v.client(&w.holder)
 		all = append(all, WaiterView{
 			Session: w.session, Label: label, Owner: w.shown(), Mode: e.spec.Mode, Permits: e.spec.Permits,
-			Position: uint32(len(all)) + 1, Waiting: v.now.Sub(w.since), Turn: w.turn, Denied: w.denied, Within: sessionsOf(w.within),
+			Position: uint32(len(all)) + 1, Waiting: v.now.Sub(w.since), Turn: w.turn, Denied: w.denied,
+			Within: sessionsOf(w.within),
 		})
 	}
 	return all

@@ -63,7 +63,8 @@ func TestViewTime(t *testing.T) {
 	}
 }
 
-// TestViewProves: Proves is only true for the secret of the session itself, and never for session 0.
+// TestViewProves: Proves is only true for the secret of the session itself, and never for session
+// 0.
 func TestViewProves(t *testing.T) {
 	v := exampleState(t).View()
 	for _, c := range []struct {
@@ -102,7 +103,8 @@ func TestApplyKeepsNothing(t *testing.T) {
 	}
 }
 
-// TestApplyRefusesOldIndex: Apply panics if the index does not increase, since that is a bug of the caller.
+// TestApplyRefusesOldIndex: Apply panics if the index does not increase, since that is a bug of the
+// caller.
 func TestApplyRefusesOldIndex(t *testing.T) {
 	s := New()
 	s.Apply(7, 1, &Entry{})
@@ -118,8 +120,8 @@ func TestApplyRefusesOldIndex(t *testing.T) {
 	}
 }
 
-// TestChain: the hash chain covers all outcomes. It is known for the recent indexes, and differs for
-// ever after one outcome has differed.
+// TestChain: the hash chain covers all outcomes. It is known for the recent indexes, and differs
+// for ever after one outcome has differed.
 func TestChain(t *testing.T) {
 	s, other := New(), New()
 	if s.Chain() != (Check{}) {
@@ -199,12 +201,16 @@ func TestHashCoversOutcome(t *testing.T) {
 // TestCommandHashCoversContent: the hash of a command covers what it asks for and on whose behalf,
 // since a retry must be equal in that. It does not cover the sender or what is acknowledged.
 func TestCommandHashCoversContent(t *testing.T) {
-	c := Command{Behalf: BehalfAnother, Specs: []LockSpec{{}}, Writes: []Write{{}}, Within: []GrantRef{{}}, Past: &Past{Clusters: []string{""}}}
+	c := Command{
+		Behalf: BehalfAnother, Specs: []LockSpec{{}}, Writes: []Write{{}}, Within: []GrantRef{{}},
+		Past: &Past{Clusters: []string{""}},
+	}
 	covered, before := 0, c.hash()
 	changeEachField("", reflect.ValueOf(&c).Elem(), func(field string) {
 		now := c.hash()
 		switch field, _, _ := strings.Cut(field[1:], "."); field {
-		case "Session", "Incarnation", "Seq", "Mark", "Seen", "Secret", "TTL", "Label", "Identity", "Turn", "Since", "Past", "Level",
+		case "Session", "Incarnation", "Seq", "Mark", "Seen", "Secret", "TTL", "Label", "Identity", "Turn", "Since",
+			"Past", "Level",
 			"Detect", "Within": // they only affect deadlock detection
 			if now != before {
 				t.Errorf("%s is in the hash", field)
@@ -221,7 +227,8 @@ func TestCommandHashCoversContent(t *testing.T) {
 	}
 }
 
-// TestCommandHashIsNeverReserved: no command has the hash hashAbandoned, which matches every command.
+// TestCommandHashIsNeverReserved: no command has the hash hashAbandoned, which matches every
+// command.
 func TestCommandHashIsNeverReserved(t *testing.T) {
 	texts := []string{"", "a", "b", "1234567", "12345678", "123456789", "1234567812345678", "\x00", "\x00\x00"}
 	seen := map[uint64]bool{}
@@ -259,7 +266,10 @@ func TestDeadlineAtGreatestInstant(t *testing.T) {
 	s := New()
 	s.Apply(1, 1, &Entry{Term: 1, Now: math.MaxInt64 - 1, Commands: []Command{
 		{Op: OpOpen, TTL: TTLMax},
-		{Op: OpAcquire, Session: 1, Incarnation: 1, Seq: 1, MaxHold: Hour, Specs: []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}}},
+		{
+			Op: OpAcquire, Session: 1, Incarnation: 1, Seq: 1, MaxHold: Hour,
+			Specs: []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}},
+		},
 	}})
 	if at, ok := s.NextDeadline(); !ok || at != math.MaxInt64 || s.Check() != nil {
 		t.Errorf("due at %d, %v", at, s.Check())

@@ -65,7 +65,10 @@ func (v *View) reason(w *waiter) (link Link, next *waiter) {
 			if g.holder() == w.holder && l.kind == KindLock {
 				return true
 			}
-			link = Link{Name: spec.Name, Mode: spec.Mode, Waiter: v.party(w.holder), Blocker: v.party(g.holder()), Has: g.mode, Since: g.since}
+			link = Link{
+				Name: spec.Name, Mode: spec.Mode, Waiter: v.party(w.holder), Blocker: v.party(g.holder()), Has: g.mode,
+				Since: g.since,
+			}
 			next = v.waitOf(g)
 			return next == nil // prefer a holder that is waiting
 		})
@@ -81,7 +84,8 @@ func (v *View) reason(w *waiter) (link Link, next *waiter) {
 			}
 			ahead := e.waiter
 			return Link{
-				Name: name, Mode: w.specs[i].Mode, Waiter: v.party(w.holder), Blocker: v.party(ahead.holder), Has: e.spec.Mode, Waits: true, Since: ahead.since,
+				Name: name, Mode: w.specs[i].Mode, Waiter: v.party(w.holder), Blocker: v.party(ahead.holder), Has: e.spec.Mode,
+				Waits: true, Since: ahead.since,
 			}, ahead
 		}
 	}

@@ -2,8 +2,8 @@ package fsm
 
 import "testing"
 
-// TestEventsCountAsWaits: the event for the end of a wait counts against the limit of waits until it
-// is acknowledged. Otherwise a session that acknowledges nothing would grow without a bound.
+// TestEventsCountAsWaits: the event for the end of a wait counts against the limit of waits until
+// it is acknowledged. Otherwise a session that acknowledges nothing would grow without a bound.
 func TestEventsCountAsWaits(t *testing.T) {
 	s := New()
 	c := &Command{Op: OpAcquire, Specs: []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}}, Wait: Forever}
@@ -41,13 +41,16 @@ func TestWaitEndedBelowMarkTakesNoSlot(t *testing.T) {
 	}
 }
 
-// TestManyEventsRestore: others can have sent waits on behalf of a session, so that it loses more grants than it may acquire.
+// TestManyEventsRestore: others can have sent waits on behalf of a session, so that it loses more
+// grants than it may acquire.
 func TestManyEventsRestore(t *testing.T) {
 	s := exampleState(t)
 	ss := s.own(s.session(1))
 	for len(ss.events) <= EventsMax {
 		ss.lastEvent++
-		ss.events = append(ss.events, &event{id: ss.lastEvent, kind: OutcomeLoss, result: Result{Status: StatusMaxHold, Grant: 1, Token: 1}})
+		ss.events = append(ss.events, &event{
+			id: ss.lastEvent, kind: OutcomeLoss, result: Result{Status: StatusMaxHold, Grant: 1, Token: 1},
+		})
 	}
 	restored(t, s)
 }

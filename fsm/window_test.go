@@ -12,7 +12,9 @@ import (
 // arrived, or waited.
 func TestSlotsAreReused(t *testing.T) {
 	c := newCosts()
-	holds := c.do(Command{Op: OpAcquire, Session: 2, Specs: []LockSpec{{Name: "held", Kind: KindLock, Mode: Exclusive}}}).Grant
+	holds := c.do(Command{
+		Op: OpAcquire, Session: 2, Specs: []LockSpec{{Name: "held", Kind: KindLock, Mode: Exclusive}},
+	}).Grant
 	numbered := func(seq Seq, name string) Command {
 		return Command{
 			Op: OpAcquire, Session: 1, Incarnation: 1, Seq: seq, Mark: 1, Seen: 1 << 62, Wait: Forever,
@@ -49,8 +51,8 @@ func TestSlotsAreReused(t *testing.T) {
 	restored(t, c.s)
 }
 
-// A command whose slot a later acquire has taken has no effect, even while that acquire waits: the client has given it
-// up, and would not know what it holds.
+// A command whose slot a later acquire has taken has no effect, even while that acquire waits: the
+// client has given it up, and would not know what it holds.
 func TestWaitsTakeTheirSlot(t *testing.T) {
 	c := newCosts()
 	c.do(Command{Op: OpAcquire, Session: 2, Specs: []LockSpec{{Name: "held", Kind: KindLock, Mode: Exclusive}}})

@@ -86,7 +86,8 @@ func (c *Command) validateWrites() Result {
 	for i := range c.Writes {
 		size += len(c.Writes[i].Name) + len(c.Writes[i].Value) + len(c.Writes[i].Identity) + writeOverhead
 	}
-	if len(c.Writes) == 0 || len(c.Writes) > WritesMax || size > KeyspaceSizeMax { // an oversized command would block the log
+	// an oversized command would block the log
+	if len(c.Writes) == 0 || len(c.Writes) > WritesMax || size > KeyspaceSizeMax {
 		return invalid(LimitKeyspace)
 	}
 	names := map[string]WriteKind(nil) // the last Write to each name
@@ -210,7 +211,8 @@ func (s *State) holdBefore(w *Write) *grant {
 		return nil
 	}
 	g = l.holders.one
-	plain := g.kind == holderClient && g.session == ReservedSession && g.mode == Exclusive && g.keptUntil(StatusOK) <= s.now && !s.guards(w.Name)
+	plain := g.kind == holderClient && g.session == ReservedSession && g.mode == Exclusive &&
+		g.keptUntil(StatusOK) <= s.now && !s.guards(w.Name)
 	if !plain || len(s.namesOf(g.session, g.id)) > 1 {
 		return nil
 	}
@@ -294,7 +296,8 @@ func (s *State) writeKey(w *Write) Token {
 		if g != nil {
 			s.endValue(g, next)
 		}
-		return s.grantAll([]LockSpec{{Name: w.Name, Kind: KindLock, Mode: Exclusive}}, &request{holder: next, identity: s.chargedTo, maxHold: ttl}, nil, 0).Token
+		return s.grantAll([]LockSpec{{Name: w.Name, Kind: KindLock, Mode: Exclusive}},
+			&request{holder: next, identity: s.chargedTo, maxHold: ttl}, nil, 0).Token
 	}
 	return 0
 }

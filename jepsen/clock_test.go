@@ -25,7 +25,8 @@ var (
 // host.
 func TestWallClock(t *testing.T) {
 	if !*steps {
-		t.Fatal("this test steps the host's clock and restores it afterwards: run it with -clock, as make jepsen WITH=clock does")
+		t.Fatal("this test steps the host's clock and restores it afterwards: run it with -clock, as make " +
+			"jepsen WITH=clock does")
 	}
 	chooseSeed()
 	correct, err := readWallClock()
@@ -49,7 +50,10 @@ func TestWallClock(t *testing.T) {
 	rng := rand.New(rand.NewPCG(*seed, 3))
 	made := 0
 	for i, workload := range []string{"mixed", "engine"} {
-		run := trial{t: t, dir: filepath.Join(dir, "clock", workload), binary: lockdBinary(t), workload: workload, number: i, stepped: true}
+		run := trial{
+			t: t, dir: filepath.Join(dir, "clock", workload), binary: lockdBinary(t), workload: workload, number: i,
+			stepped: true,
+		}
 		var all figures
 		run.with(ctx, &all, func(ctx context.Context) {
 			for end := time.Now().Add(*lasts - quietTime); time.Until(end) > 0 && ctx.Err() == nil; made++ { // monotonic clock

@@ -7,6 +7,6 @@
 // tag jepsen, package rig) or with a bug planted in the code (build tag planted).
 //
 // This tree also holds the other checks of the whole project: systemtest, the architecture rules
-// (rules), mutation tests (faults), the frozen formats (frozen), and the benchmarks (harness), which
-// includes the subcommands "lockd bench" and "lockd jepsen".
+// (rules), mutation tests (faults), the frozen formats (frozen), and the benchmarks (harness),
+// which includes the subcommands "lockd bench" and "lockd jepsen".
 package jepsen

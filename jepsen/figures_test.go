@@ -64,11 +64,15 @@ func (f *figures) list() []report.Figure {
 
 func (f *figures) String() string {
 	many := report.Plural
-	return fmt.Sprintf("%s, %d of them searched (%d by the witness's order), %d by their positions; %s expired; %s of %s, %s cluster-wide; "+
+	return fmt.Sprintf("%s, %d of them searched (%d by the witness's order), %d by their positions; %s expired; %s of "+
+		"%s, %s cluster-wide; "+
 		"%s, %s, %s installed; %s compared",
-		many(f.operations, "operation", "operations"), f.searched, f.shown, f.witnessed, many(f.expired, "session", "sessions"),
-		many(f.faults, "fault", "faults"), many(len(f.kinds), "kind", "kinds"), many(f.kinds[powerFailure], "power failure", "power failures"),
-		many(f.processes, "node process", "node processes"), many(f.terms, "term", "terms"), many(f.snapshots, "snapshot", "snapshots"), many(f.compared, "state", "states"))
+		many(f.operations, "operation", "operations"), f.searched, f.shown, f.witnessed,
+		many(f.expired, "session", "sessions"),
+		many(f.faults, "fault", "faults"), many(len(f.kinds), "kind", "kinds"),
+		many(f.kinds[powerFailure], "power failure", "power failures"),
+		many(f.processes, "node process", "node processes"), many(f.terms, "term", "terms"),
+		many(f.snapshots, "snapshot", "snapshots"), many(f.compared, "state", "states"))
 }
 
 // checkEnough fails a run that tested too little, regardless of its verdict.

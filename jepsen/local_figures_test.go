@@ -104,7 +104,9 @@ func (l *localTrial) waitsForDead() (all []time.Duration) {
 				next = min(next, o.Return)
 			}
 		}
-		disturbed := slices.ContainsFunc(l.faults, func(f report.Fault) bool { return f.Name != killed && f.Begin < next && f.End > from })
+		disturbed := slices.ContainsFunc(l.faults, func(f report.Fault) bool {
+			return f.Name != killed && f.Begin < next && f.End > from
+		})
 		if next < math.MaxInt64 && !disturbed {
 			all = append(all, time.Duration(next-from))
 		}

@@ -223,7 +223,8 @@ func (l *localTrial) add(p *localProcess, h history.History, from, to int64) {
 		l.history = append(l.history, o)
 		if o.Kind == history.Open && o.Status == history.OK {
 			l.history = append(l.history, history.Op{
-				ID: len(l.history) + 1, Client: o.Client, Kind: history.Ended, Session: o.Session, Call: from, Return: to, Status: history.OK,
+				ID: len(l.history) + 1, Client: o.Client, Kind: history.Ended, Session: o.Session, Call: from, Return: to,
+				Status: history.OK,
 			})
 		}
 	}

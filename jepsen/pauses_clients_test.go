@@ -66,7 +66,10 @@ type clientProcess struct {
 
 // startPausedClients starts all processes.
 func startPausedClients(t *testing.T, r *rig.Rig, dir, resource string, clientAtWork func() int) *pausedClients {
-	p := &pausedClients{t: t, r: r, dir: dir, resource: resource, clientAtWork: clientAtWork, rng: rand.New(rand.NewPCG(*seed, 3)), end: time.Now().Add(*lasts)}
+	p := &pausedClients{
+		t: t, r: r, dir: dir, resource: resource, clientAtWork: clientAtWork, rng: rand.New(rand.NewPCG(*seed, 3)),
+		end: time.Now().Add(*lasts),
+	}
 	t.Cleanup(p.killAll) // before the resource waits for them to disconnect
 	for i := range p.running {
 		p.start(i)
@@ -79,8 +82,10 @@ func (p *pausedClients) start(place int) {
 	p.t.Helper()
 	c := &clientProcess{firstClient: 1 + len(p.all)*clientsPerProcess, done: make(chan error, 1)}
 	c.dir = filepath.Join(p.dir, fmt.Sprintf("clients-%d", c.firstClient))
-	c.cmd = p.r.Lockd(context.Background(), "jepsen", "--endpoints", p.r.Endpoints(), "--workload", "engine", "--prefix", "pauses/",
-		"--resource", p.resource, "--first-client", fmt.Sprint(c.firstClient), "--clients", fmt.Sprint(clientsPerProcess), "--ttl", pausedTTL.String(),
+	c.cmd = p.r.Lockd(context.Background(), "jepsen", "--endpoints", p.r.Endpoints(), "--workload", "engine",
+		"--prefix", "pauses/",
+		"--resource", p.resource, "--first-client", fmt.Sprint(c.firstClient), "--clients", fmt.Sprint(clientsPerProcess),
+		"--ttl", pausedTTL.String(),
 		"--time", time.Until(p.end).String(), "--seed", fmt.Sprint(*seed), "--out", c.dir, "--json")
 	c.cmd.Stdout, c.cmd.Stderr = &c.stdout, &c.stderr
 	if err := c.cmd.Start(); err != nil {

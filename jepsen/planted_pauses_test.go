@@ -39,7 +39,8 @@ func (e *experiment) runPaused(t *testing.T, lasts time.Duration) (finding strin
 	var all [2]*clientRun
 	for i := range all {
 		// The paused process has most of the clients, so that it usually holds the lock.
-		all[i] = e.startClients(t, lasts, "--resource", address, "--prefix", "turns/", "--first-client", fmt.Sprint(1+100*i), "--clients", fmt.Sprint(6-4*i),
+		all[i] = e.startClients(t, lasts, "--resource", address, "--prefix", "turns/", "--first-client", fmt.Sprint(1+100*i),
+			"--clients", fmt.Sprint(6-4*i),
 			"--out", filepath.Join(dir, fmt.Sprint(i)))
 	}
 	ctx, done := context.WithTimeout(context.Background(), lasts)

@@ -73,7 +73,8 @@ func (e *experiment) startClients(t *testing.T, lasts time.Duration, more ...str
 		"--timeout", timeout.String(), "--search-time", searchMax, "--json"}, more...)
 	if p := protocolOf(e.workload); p != nil {
 		clients := p.command(t, e.nodes.Endpoints(), uint64(e.seed*100+e.runs), lasts)
-		args = []string{"sh", "-c", strings.Join(clients, " ") + " | " + e.clients + " jepsen judge --search-time " + searchMax + " --json -"}
+		args = []string{"sh", "-c", strings.Join(clients, " ") + " | " + e.clients + " jepsen judge --search-time " +
+			searchMax + " --json -"}
 	}
 	c := &clientRun{cmd: e.nodes.Command(context.Background(), args...)}
 	c.cmd.Stdout, c.cmd.Stderr = &c.stdout, &c.stderr
@@ -116,7 +117,8 @@ func (e *experiment) injectFaults(t *testing.T, lasts time.Duration) {
 	}
 	ctx, done := context.WithTimeout(context.Background(), lasts)
 	defer done()
-	n := rig.Nemesis{Rig: r, Faults: faultsMatching(t, e.faults), Seed: uint64(e.seed*100 + e.runs), FaultMax: 2 * time.Second, PauseMax: time.Second,
+	n := rig.Nemesis{Rig: r, Faults: faultsMatching(t, e.faults), Seed: uint64(e.seed*100 + e.runs),
+		FaultMax: 2 * time.Second, PauseMax: time.Second,
 		Log: func(text string) { t.Log(text) }}
 	if _, err := n.Run(ctx, lasts); err != nil {
 		t.Fatal(err)

@@ -83,8 +83,8 @@ func TestPlanted(t *testing.T) {
 	}
 }
 
-// planter builds lockd once with all these faults. It returns a function that writes a copy with one
-// of them active, or none, and returns its path.
+// planter builds lockd once with all these faults. It returns a function that writes a copy with
+// one of them active, or none, and returns its path.
 func planter(t *testing.T, all []plantedFault) func(t *testing.T, fault int) string {
 	t.Helper()
 	mutants := make([]overlay.Mutant, len(all))
@@ -171,7 +171,8 @@ func (p *plantedFault) catch(t *testing.T, start func(seed int) (run func(time.D
 		}
 	}
 	mean := sum / time.Duration(*tries)
-	fmt.Printf("| %s | `%s` | %s | %v | %s |\n", p.name, p.mutant[0].File, p.command(), mean.Round(time.Second), strings.Join(how, "; "))
+	fmt.Printf("| %s | `%s` | %s | %v | %s |\n", p.name, p.mutant[0].File, p.command(), mean.Round(time.Second),
+		strings.Join(how, "; "))
 }
 
 // An experiment runs clients against a cluster that might have a planted fault.

@@ -31,7 +31,8 @@ const togetherIdleMax = 12 * time.Second
 // faultsOfTogether returns this workload's default faults. ONLY can select any fault.
 func faultsOfTogether() []string {
 	return []string{
-		"kill the leader", "pause a follower", "pause the leader", "cut the leader off", "a replaced node comes back with its old disk",
+		"kill the leader", "pause a follower", "pause the leader", "cut the leader off",
+		"a replaced node comes back with its old disk",
 		"a node is replaced, and then another disk is lost", "the leader's log output blocks", rig.LostAndRestored,
 	}
 }
@@ -85,7 +86,8 @@ func prepareTogether(t *testing.T, r *rig.Rig, dir string) error {
 			return err
 		}
 	}
-	server := r.Command(context.Background(), "redis-server", "--port", redisPort, "--bind", r.ClientsHost(), "--protected-mode", "no", "--save", "", "--dir", dir)
+	server := r.Command(context.Background(), "redis-server", "--port", redisPort, "--bind", r.ClientsHost(),
+		"--protected-mode", "no", "--save", "", "--dir", dir)
 	if err := server.Start(); err != nil {
 		return fmt.Errorf("%w: make deps installs it", err)
 	}
@@ -93,7 +95,8 @@ func prepareTogether(t *testing.T, r *rig.Rig, dir string) error {
 		_ = server.Process.Kill()
 		_ = server.Wait()
 	})
-	r.AddFlags("--policy", policy, "--mirror", "redis://"+r.ClientsHost()+":"+redisPort+"/0", "--guard", guardedName, "--guard-hold", "5s")
+	r.AddFlags("--policy", policy, "--mirror", "redis://"+r.ClientsHost()+":"+redisPort+"/0", "--guard", guardedName,
+		"--guard-hold", "5s")
 	return nil
 }
 
@@ -106,9 +109,12 @@ func (run *trial) startTogether() func(context.Context) clientResult {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	args := []string{
-		binary, "-endpoints", run.rig.Endpoints(), "-names", strings.Join(togetherNames(), ","), "-lockd", run.binary, "-time", lasts.String(),
-		"-seed", fmt.Sprint(*seed), "-only", *clients, "-intruder", filepath.Join(run.dir, intruderToken), "-guest", filepath.Join(run.dir, guestToken),
-		"-policy", filepath.Join(run.dir, policyFile), "-guarded", guardedName, "-redis", run.rig.ClientsHost() + ":" + redisPort,
+		binary, "-endpoints", run.rig.Endpoints(), "-names", strings.Join(togetherNames(), ","), "-lockd", run.binary,
+		"-time", lasts.String(),
+		"-seed", fmt.Sprint(*seed), "-only", *clients, "-intruder", filepath.Join(run.dir, intruderToken), "-guest",
+		filepath.Join(run.dir, guestToken),
+		"-policy", filepath.Join(run.dir, policyFile), "-guarded", guardedName, "-redis",
+		run.rig.ClientsHost() + ":" + redisPort,
 	}
 	if *lockd == "" { // this build might not be able to join a cluster of another build
 		address, key, files, err := run.rig.Embedding("embedded")
@@ -208,7 +214,9 @@ func holdsOf(story *history.Story, began time.Time) (h history.History) {
 	start := history.HostClock() - int64(time.Since(began))
 	for i, t := range story.Turns {
 		if t.From > 0 {
-			h = append(h, history.Op{ID: i, Client: t.Client, Kind: history.Acquire, Call: t.From - start, Return: t.To - start, Status: history.OK})
+			h = append(h, history.Op{
+				ID: i, Client: t.Client, Kind: history.Acquire, Call: t.From - start, Return: t.To - start, Status: history.OK,
+			})
 		}
 	}
 	return h

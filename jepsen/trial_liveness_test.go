@@ -22,7 +22,8 @@ func (run *trial) checkLiveness() verdict.Journals {
 	ctx, done := context.WithTimeout(context.Background(), time.Minute)
 	defer done()
 	for _, n := range run.rig.Nodes {
-		out, err := run.rig.Lockd(ctx, "run", "--endpoints", n.Address, "--wait", "20s", "served/"+n.ID, "--", "true").CombinedOutput()
+		out, err := run.rig.Lockd(ctx, "run", "--endpoints", n.Address, "--wait", "20s", "served/"+n.ID, "--",
+			"true").CombinedOutput()
 		if err != nil {
 			t.Errorf("without faults, %s does not serve: %v: %s", n.ID, err, out)
 		}

@@ -17,7 +17,9 @@ import (
 // reportFaults adds the faults to the report. began is the start of the history.
 func (run *trial) reportFaults(began time.Time) {
 	for _, e := range run.events {
-		run.page.Faults = append(run.page.Faults, report.Fault{Name: e.Fault, Target: e.Target, Begin: int64(e.Begin.Sub(began)), End: int64(e.End.Sub(began))})
+		run.page.Faults = append(run.page.Faults, report.Fault{
+			Name: e.Fault, Target: e.Target, Begin: int64(e.Begin.Sub(began)), End: int64(e.End.Sub(began)),
+		})
 	}
 }
 
@@ -32,14 +34,16 @@ func (run *trial) reportTimeline(timeline rig.Timeline, began time.Time) {
 		return int64(t.Sub(began))
 	}
 	for _, r := range timeline.Terms {
-		run.page.Terms = append(run.page.Terms, report.Term{Node: r.Node, Number: r.Number, Begin: at(r.Start), End: at(r.End)})
+		run.page.Terms = append(run.page.Terms,
+			report.Term{Node: r.Node, Number: r.Number, Begin: at(r.Start), End: at(r.End)})
 	}
 	for _, l := range timeline.Processes {
 		ready := l.Ready
 		if ready.IsZero() {
 			ready = l.End
 		}
-		run.page.Processes = append(run.page.Processes, report.Process{Node: l.Node, Begin: at(l.Start), Ready: at(ready), End: at(l.End)})
+		run.page.Processes = append(run.page.Processes,
+			report.Process{Node: l.Node, Begin: at(l.Start), Ready: at(ready), End: at(l.End)})
 	}
 }
 

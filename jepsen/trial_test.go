@@ -70,7 +70,8 @@ func (run *trial) with(ctx context.Context, all *figures, disturb func(context.C
 	t := run.t
 	defer func() { // runs even if the cluster does not recover
 		if t.Failed() {
-			t.Logf("to reproduce: make jepsen SEED=%d WORKLOAD=%s LASTS=%v; REPORT=DIR keeps the logs of the nodes", *seed, run.workload, *lasts)
+			t.Logf("to reproduce: make jepsen SEED=%d WORKLOAD=%s LASTS=%v; REPORT=DIR keeps the logs of the nodes",
+				*seed, run.workload, *lasts)
 		}
 	}()
 	if err := os.MkdirAll(run.dir, 0o700); err != nil {
@@ -103,7 +104,8 @@ func (run *trial) with(ctx context.Context, all *figures, disturb func(context.C
 	awaitReady(t, run.rig)
 	got := work(ctx)
 	if got.Idle > quietTime.Seconds()/2 {
-		t.Errorf("no client used the lock for %.1f s after the last fault: it is granted to a client that is unaware of it", got.Idle)
+		t.Errorf("no client used the lock for %.1f s after the last fault: it is granted to a client that is unaware of it",
+			got.Idle)
 	}
 	agreed := run.checkLiveness()
 
@@ -113,7 +115,8 @@ func (run *trial) with(ctx context.Context, all *figures, disturb func(context.C
 	}
 	sum := figures{
 		operations: got.Operations, searched: got.Searched, shown: got.Shown, witnessed: got.Witnessed, expired: got.Expired,
-		terms: len(timeline.Terms), snapshots: timeline.SnapshotsInstalled, processes: len(timeline.Processes), compared: agreed.Entries,
+		terms: len(timeline.Terms), snapshots: timeline.SnapshotsInstalled, processes: len(timeline.Processes),
+		compared: agreed.Entries,
 	}
 	for _, e := range run.events {
 		sum.fault(e.Fault)
@@ -124,9 +127,11 @@ func (run *trial) with(ctx context.Context, all *figures, disturb func(context.C
 	if !run.stepped {
 		run.reportTimeline(timeline, got.Began)
 	}
-	run.page.Title, run.page.Service, run.page.Verdict, run.page.Findings = "lockd, "+run.workload, "lockd", got.Verdict, got.Findings
+	run.page.Title, run.page.Service, run.page.Verdict, run.page.Findings = "lockd, "+run.workload, "lockd", got.Verdict,
+		got.Findings
 	run.page.Findings = append(run.page.Findings, findingsOf(agreed)...)
-	run.page.Facts = append(run.page.Facts, fmt.Sprintf("to reproduce: make jepsen SEED=%d WORKLOAD=%s LASTS=%v", *seed, run.workload, *lasts))
+	run.page.Facts = append(run.page.Facts, fmt.Sprintf("to reproduce: make jepsen SEED=%d WORKLOAD=%s LASTS=%v",
+		*seed, run.workload, *lasts))
 	run.page.Clients, run.page.Figures, run.page.Outcomes = trialClients, sum.list(), got.Outcomes
 	run.writeReport()
 }
@@ -148,8 +153,10 @@ func (run *trial) startClients() func(context.Context) clientResult {
 		ttl = "4s" // these clients should keep their locks
 	}
 	var stdout, stderr bytes.Buffer
-	cmd := run.rig.Lockd(context.Background(), "jepsen", "--endpoints", run.rig.Endpoints(), "--workload", load, "--seed", fmt.Sprint(*seed),
-		"--time", lasts.String(), "--clients", fmt.Sprint(trialClients), "--ttl", ttl, "--wait", "100ms", "--timeout", "2s", "--out", filepath.Join(run.dir, "history"), "--json")
+	cmd := run.rig.Lockd(context.Background(), "jepsen", "--endpoints", run.rig.Endpoints(), "--workload", load, "--seed",
+		fmt.Sprint(*seed),
+		"--time", lasts.String(), "--clients", fmt.Sprint(trialClients), "--ttl", ttl, "--wait", "100ms", "--timeout", "2s",
+		"--out", filepath.Join(run.dir, "history"), "--json")
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // forward Ctrl-C only after recovery
 	if err := cmd.Start(); err != nil {
@@ -187,8 +194,9 @@ func (run *trial) injectFaults(ctx context.Context, faults []rig.Fault) []rig.Ev
 		faultMax = 7 * time.Second // longer than these clients' timeout
 	}
 	n := rig.Nemesis{
-		Rig: run.rig, Faults: faults, Seed: *seed, Skip: run.number * len(faults) / 6, FaultMax: faultMax, PauseMax: 2 * time.Second,
-		Log: func(text string) { t.Log(text) },
+		Rig: run.rig, Faults: faults, Seed: *seed, Skip: run.number * len(faults) / 6, FaultMax: faultMax,
+		PauseMax: 2 * time.Second,
+		Log:      func(text string) { t.Log(text) },
 	}
 	events, err := n.Run(ctx, some)
 	if err != nil {

@@ -36,15 +36,19 @@ func TestRequiredCapabilities(t *testing.T) {
 		{lockapi.Capabilities{Backend: "most"}, `being "most"`},
 	} {
 		o := lockapi.Options{Require: test.require}
-		_, err := lockapi.New(&sessiontest.Limited{Backend: machine, Has: lockapi.Capabilities{Backend: "little", Survives: lockapi.SurvivesClient}}, o)
-		if !errors.Is(err, lockapi.ErrUnsupported) || !strings.Contains(err.Error(), test.says) || !strings.Contains(err.Error(), `"little"`) {
+		_, err := lockapi.New(&sessiontest.Limited{
+			Backend: machine, Has: lockapi.Capabilities{Backend: "little", Survives: lockapi.SurvivesClient},
+		}, o)
+		if !errors.Is(err, lockapi.ErrUnsupported) || !strings.Contains(err.Error(), test.says) ||
+			!strings.Contains(err.Error(), `"little"`) {
 			t.Errorf("%+v: %v", test.require, err)
 		}
 		if _, err := lockapi.New(&sessiontest.Limited{Backend: machine, Has: all}, o); err != nil {
 			t.Errorf("%+v: %v", test.require, err)
 		}
 	}
-	_, err := lockapi.New(&sessiontest.Limited{Backend: machine, Has: lockapi.Capabilities{}}, lockapi.Options{Require: all})
+	_, err := lockapi.New(&sessiontest.Limited{Backend: machine, Has: lockapi.Capabilities{}},
+		lockapi.Options{Require: all})
 	if err == nil || strings.Count(err.Error(), ", ") != 7 {
 		t.Errorf("not all that is missing: %v", err)
 	}
@@ -68,7 +72,8 @@ func TestOpenWithoutRequiredCapability(t *testing.T) {
 // A backend's caveat is logged.
 func TestCaveatIsLogged(t *testing.T) {
 	var log strings.Builder
-	c, err := lockapi.New(&sessiontest.Limited{Has: lockapi.Capabilities{Caveat: "other hosts do not see it"}}, lockapi.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	c, err := lockapi.New(&sessiontest.Limited{Has: lockapi.Capabilities{Caveat: "other hosts do not see it"}},
+		lockapi.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	if err != nil {
 		t.Fatal(err)
 	}

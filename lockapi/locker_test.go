@@ -76,7 +76,8 @@ func TestLockerReportsLoss(t *testing.T) {
 			time.Sleep(2 * ttl)
 			l.Heal()
 		}, lockapi.ErrLost},
-		"the max hold passes": {func(*world, *lockapi.Client, *sessiontest.Line) { time.Sleep(time.Minute) }, lockapi.ErrLost},
+		"the max hold passes": {func(*world, *lockapi.Client, *sessiontest.Line) { time.Sleep(time.Minute) },
+			lockapi.ErrLost},
 		"the client is closed": {func(w *world, c *lockapi.Client, _ *sessiontest.Line) {
 			if err := c.Close(w.Ctx); err != nil {
 				w.T.Error(err)

@@ -80,7 +80,8 @@ func TestReaderReentry(t *testing.T) {
 		}
 		_, err := mine.Acquire(t.Context())
 		conflict := new(lockapi.ConflictError)
-		if !errors.Is(err, lockapi.ErrConflict) || !errors.As(err, &conflict) || conflict.Mode != lockapi.ModeShared || conflict.Spec.Name != "x" {
+		if !errors.Is(err, lockapi.ErrConflict) || !errors.As(err, &conflict) || conflict.Mode != lockapi.ModeShared ||
+			conflict.Spec.Name != "x" {
 			t.Errorf("another mode: %v", err)
 		}
 		if want := `the owner holds "x" in shared mode, and requested it in exclusive mode`; !strings.Contains(err.Error(), want) {
@@ -134,7 +135,8 @@ func TestSemaphoreIsNotALock(t *testing.T) {
 		g := w.Take(sessiontest.PermitsOf(c.Semaphore("pool", 8), 1))
 		_, err := c.Mutex("pool").TryAcquire(t.Context())
 		conflict := new(lockapi.ConflictError)
-		if !errors.As(err, &conflict) || !conflict.Semaphore || !strings.Contains(err.Error(), "is currently a semaphore, and was requested as a lock") {
+		if !errors.As(err, &conflict) || !conflict.Semaphore ||
+			!strings.Contains(err.Error(), "is currently a semaphore, and was requested as a lock") {
 			t.Errorf("a semaphore as a lock: %v", err)
 		}
 		w.Release(g)
@@ -151,7 +153,8 @@ func TestAll(t *testing.T) {
 		held := w.Take(two.Mutex("b").Acquire)
 		reading := w.Take(two.RWMutex("c").RAcquire)
 		all := one.All(lockapi.Exclusive("a"), lockapi.Exclusive("b"), lockapi.Shared("c"), lockapi.Permits("d", 2, 3))
-		if _, err := all.TryAcquire(t.Context()); !errors.Is(err, lockapi.ErrNotAcquired) || !strings.Contains(err.Error(), `"b": not acquired`) {
+		if _, err := all.TryAcquire(t.Context()); !errors.Is(err, lockapi.ErrNotAcquired) ||
+			!strings.Contains(err.Error(), `"b": not acquired`) {
 			t.Errorf("try: %v", err)
 		}
 		taken := w.Taking(all.Acquire)
@@ -165,7 +168,8 @@ func TestAll(t *testing.T) {
 		}
 		last := held.Token
 		for i, name := range []string{"a", "b", "c", "d"} {
-			if h := g.Held()[i]; h.Name != name || h.Token <= last || h.Token != g.TokenOf(name) || fsm.Token(h.Token) != w.tokenOf(name, fsm.SessionID(one.Session())) {
+			if h := g.Held()[i]; h.Name != name || h.Token <= last || h.Token != g.TokenOf(name) ||
+				fsm.Token(h.Token) != w.tokenOf(name, fsm.SessionID(one.Session())) {
 				t.Errorf("%q: %+v, %d, after %d", name, h, g.TokenOf(name), last)
 			}
 			last = g.TokenOf(name)
@@ -196,7 +200,8 @@ func (w *world) tokenOf(name string, id fsm.SessionID) fsm.Token {
 func TestAllLeavesNothing(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.Client(lockapi.Options{})
-		forth, back := c.All(lockapi.Exclusive("a"), lockapi.Exclusive("b")), c.All(lockapi.Exclusive("b"), lockapi.Exclusive("a"))
+		forth, back := c.All(lockapi.Exclusive("a"), lockapi.Exclusive("b")),
+			c.All(lockapi.Exclusive("b"), lockapi.Exclusive("a"))
 		for range 20 {
 			g, other := w.Taking(forth.Acquire), w.Taking(back.Acquire)
 			w.Release(<-g)
@@ -205,7 +210,8 @@ func TestAllLeavesNothing(t *testing.T) {
 		held := w.Take(c.Mutex("b").Acquire)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := forth.Acquire(ctx); !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, lockapi.ErrNotAcquired) {
+		if _, err := forth.Acquire(ctx); !errors.Is(err, context.DeadlineExceeded) ||
+			!errors.Is(err, lockapi.ErrNotAcquired) {
 			t.Errorf("canceled: %v", err)
 		}
 		w.WantIdle("a")
@@ -254,23 +260,25 @@ func TestBadRequests(t *testing.T) {
 			many[i] = lockapi.Exclusive(fmt.Sprint(i))
 		}
 		for want, acquire := range map[string]sessiontest.Acquiring{
-			"the name is empty":                        c.Mutex("").Acquire,
-			"the name has 513 bytes":                   c.RWMutex(strings.Repeat("n", 513)).RAcquire,
-			`the name "a\xff" is not UTF-8`:            c.Mutex("a\xff").TryAcquire,
-			`the name "a\x00" has a NUL byte`:          c.Mutex("a\x00").Acquire,
-			"0 permits: must be at least 1":            sessiontest.PermitsOf(c.Semaphore("s", 3), 0),
-			"-1 permits: must be at least 1":           sessiontest.PermitsOf(c.Semaphore("s", 3), -1),
-			"4 permits are more than the limit of 3":   sessiontest.PermitsOf(c.Semaphore("s", 3), 4),
-			"a semaphore's limit must be 1 to":         sessiontest.PermitsOf(c.Semaphore("s", 0), 1),
-			"must be 1 to 4294967295, not -5":          sessiontest.PermitsOf(c.Semaphore("s", -5), 1),
-			"must be 1 to 4294967295, not 4294967296":  sessiontest.PermitsOf(c.Semaphore("s", math.MaxUint32+1), 1),
-			"no names (names per acquire":              c.All().Acquire,
-			"65 names (names per acquire":              c.All(many...).Acquire,
-			`names 1 and 3 are both "a"`:               c.All(lockapi.Exclusive("a"), lockapi.Shared("b"), lockapi.Permits("a", 1, 1)).Acquire,
-			"the name is empty (name":                  c.All(lockapi.Exclusive("a"), lockapi.Shared("")).TryAcquire,
-			"2 permits are more than the limit of 1":   c.All(lockapi.Permits("s", 2, 1)).Acquire,
-			`an owner must not begin with "~"`:         c.All(lockapi.Exclusive("a")).WithOwner("~1").Acquire,
-			"a max hold must be longer than 1s":        sessiontest.PermitsOf(c.Semaphore("s", 1).WithMaxHold(time.Millisecond), 1),
+			"the name is empty":                       c.Mutex("").Acquire,
+			"the name has 513 bytes":                  c.RWMutex(strings.Repeat("n", 513)).RAcquire,
+			`the name "a\xff" is not UTF-8`:           c.Mutex("a\xff").TryAcquire,
+			`the name "a\x00" has a NUL byte`:         c.Mutex("a\x00").Acquire,
+			"0 permits: must be at least 1":           sessiontest.PermitsOf(c.Semaphore("s", 3), 0),
+			"-1 permits: must be at least 1":          sessiontest.PermitsOf(c.Semaphore("s", 3), -1),
+			"4 permits are more than the limit of 3":  sessiontest.PermitsOf(c.Semaphore("s", 3), 4),
+			"a semaphore's limit must be 1 to":        sessiontest.PermitsOf(c.Semaphore("s", 0), 1),
+			"must be 1 to 4294967295, not -5":         sessiontest.PermitsOf(c.Semaphore("s", -5), 1),
+			"must be 1 to 4294967295, not 4294967296": sessiontest.PermitsOf(c.Semaphore("s", math.MaxUint32+1), 1),
+			"no names (names per acquire":             c.All().Acquire,
+			"65 names (names per acquire":             c.All(many...).Acquire,
+			`names 1 and 3 are both "a"`: c.All(lockapi.Exclusive("a"), lockapi.Shared("b"),
+				lockapi.Permits("a", 1, 1)).Acquire,
+			"the name is empty (name":                c.All(lockapi.Exclusive("a"), lockapi.Shared("")).TryAcquire,
+			"2 permits are more than the limit of 1": c.All(lockapi.Permits("s", 2, 1)).Acquire,
+			`an owner must not begin with "~"`:       c.All(lockapi.Exclusive("a")).WithOwner("~1").Acquire,
+			"a max hold must be longer than 1s": sessiontest.PermitsOf(c.Semaphore("s", 1).WithMaxHold(time.Millisecond),
+				1),
 			"invalid request (owner: at most 128":      c.RWMutex("a").WithOwner(strings.Repeat("o", 129)).RAcquire,
 			"invalid request (max hold: 0..8760h":      c.RWMutex("a").WithMaxHold(-1).Acquire,
 			`lockapi: acquire "0", "1", "2", and 62 m`: c.All(many...).TryAcquire,
@@ -294,11 +302,13 @@ func TestCloseEndsEveryMode(t *testing.T) {
 		w.Take(other.RWMutex("read").RAcquire)
 		c, _ := w.Client(lockapi.Options{})
 		grants := []*lockapi.Grant{
-			w.Take(c.RWMutex("read").RAcquire), w.Take(sessiontest.PermitsOf(c.Semaphore("pool", 3), 2)), w.Take(c.Mutex("x").Acquire),
+			w.Take(c.RWMutex("read").RAcquire), w.Take(sessiontest.PermitsOf(c.Semaphore("pool", 3), 2)),
+			w.Take(c.Mutex("x").Acquire),
 			w.Take(c.All(lockapi.Exclusive("a"), lockapi.Shared("b")).Acquire),
 		}
 		failed := make(chan error)
-		waits := []sessiontest.Acquiring{c.RWMutex("read").Acquire, sessiontest.PermitsOf(c.Semaphore("pool", 3), 3), c.All(lockapi.Exclusive("a"), lockapi.Exclusive("y")).Acquire}
+		waits := []sessiontest.Acquiring{c.RWMutex("read").Acquire, sessiontest.PermitsOf(c.Semaphore("pool", 3), 3),
+			c.All(lockapi.Exclusive("a"), lockapi.Exclusive("y")).Acquire}
 		for _, acquire := range waits {
 			go func() {
 				_, err := acquire(t.Context())

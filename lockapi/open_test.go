@@ -111,7 +111,8 @@ func TestLog(t *testing.T) {
 		w.Release(w.Acquire(c.Mutex("y")))
 	})
 	text := log.String()
-	for _, want := range []string{`msg="session opened" session=1 `, `msg="grant lost" name=x token=`, `msg="session ended" session=1 `, `msg="session opened" session=2 `} {
+	for _, want := range []string{`msg="session opened" session=1 `, `msg="grant lost" name=x token=`,
+		`msg="session ended" session=1 `, `msg="session opened" session=2 `} {
 		if strings.Count(text, want) != 1 {
 			t.Errorf("not once %q in\n%s", want, text)
 		}
@@ -164,7 +165,8 @@ func TestInspectRetries(t *testing.T) {
 		failing.fails = 1 << 30
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if _, err := c.Inspect(ctx, "x"); !errors.Is(err, lockapi.ErrUnavailable) || !errors.Is(err, context.DeadlineExceeded) {
+		if _, err := c.Inspect(ctx, "x"); !errors.Is(err, lockapi.ErrUnavailable) ||
+			!errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("error %v", err)
 		}
 		failing.fails = 0
@@ -197,7 +199,8 @@ func TestErrorOf(t *testing.T) {
 	}
 	err := backend.ErrorOf(fsm.Result{Status: fsm.StatusLimit, Limit: fsm.LimitReentry, Value: 1025})
 	var limit *backend.LimitError
-	if !errors.Is(err, lockapi.ErrLimit) || !errors.As(err, &limit) || limit.Value != 1025 || !strings.Contains(err.Error(), "1025") {
+	if !errors.Is(err, lockapi.ErrLimit) || !errors.As(err, &limit) || limit.Value != 1025 ||
+		!strings.Contains(err.Error(), "1025") {
 		t.Errorf("limit: %v", err)
 	}
 	if err := backend.ErrorOf(fsm.Result{Status: 200}); !errors.Is(err, lockapi.ErrUnsupported) {

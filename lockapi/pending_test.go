@@ -76,7 +76,8 @@ func TestCancelInEveryState(t *testing.T) {
 	for name, stage := range map[string]func(w *world, l *sessiontest.Line, held *lockapi.Grant, p *lockapi.Pending){
 		"just started": func(*world, *sessiontest.Line, *lockapi.Grant, *lockapi.Pending) {},
 		"queued":       func(w *world, _ *sessiontest.Line, _ *lockapi.Grant, p *lockapi.Pending) { w.wantPending(p) },
-		"granted, and the client does not know": func(w *world, l *sessiontest.Line, held *lockapi.Grant, p *lockapi.Pending) {
+		"granted, and the client does not know": func(w *world, l *sessiontest.Line, held *lockapi.Grant,
+			p *lockapi.Pending) {
 			w.wantPending(p)
 			l.Behave(nil, func(fsm.Outcome) bool { return false })
 			w.Release(held)

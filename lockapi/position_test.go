@@ -69,7 +69,8 @@ func TestPositionUnanswered(t *testing.T) {
 		end := time.Now().Add(time.Second)
 		for _, p := range all {
 			beside.Go(func() {
-				if _, err := p.Position(w.Timeout(time.Second)); !errors.Is(err, lockapi.ErrUnavailable) || !errors.Is(err, context.DeadlineExceeded) {
+				if _, err := p.Position(w.Timeout(time.Second)); !errors.Is(err, lockapi.ErrUnavailable) ||
+					!errors.Is(err, context.DeadlineExceeded) {
 					t.Error(err)
 				}
 			})

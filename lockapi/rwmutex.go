@@ -12,7 +12,8 @@ import (
 //
 // A reader that arrives while a writer waits queues behind it, so readers cannot starve writers.
 // Adjacent readers in the queue are granted together. As with sync.RWMutex, a reader must not take
-// the read lock again unless it has an explicit owner: a writer queued in between would deadlock it.
+// the read lock again unless it has an explicit owner: a writer queued in between would deadlock
+// it.
 type RWMutex struct{ q request }
 
 // RWMutex returns the read-write lock with the given name: see Client.Mutex.

@@ -38,7 +38,10 @@ func (p *Port) acceptLoop() {
 }
 
 func (p *Port) newConn(nc net.Conn) *conn {
-	c := &conn{replay: replay{Conn: nc}, socket: nc, port: p, address: usage.AddressOf(nc.RemoteAddr()), level: p.descriptors.level()}
+	c := &conn{
+		replay: replay{Conn: nc}, socket: nc, port: p, address: usage.AddressOf(nc.RemoteAddr()),
+		level: p.descriptors.level(),
+	}
 	c.usage = p.usage.Open(c.address, func() { p.pending.remove(c) })
 	return c
 }

@@ -47,8 +47,10 @@ func TestDescriptorLevel(t *testing.T) {
 		limit, open int
 		want        descriptorLevel
 	}{
-		{64, 10, levelNormal}, {64, 32, levelNormal}, {64, 33, levelLow}, {64, 48, levelLow}, {64, 49, levelCritical}, {64, 64, levelCritical},
-		{1024, 960, levelNormal}, {1024, 961, levelLow}, {1024, 1009, levelCritical}, {10, 3, levelCritical}, {1 << 30, 1 << 20, levelNormal},
+		{64, 10, levelNormal}, {64, 32, levelNormal}, {64, 33, levelLow}, {64, 48, levelLow}, {64, 49, levelCritical},
+		{64, 64, levelCritical},
+		{1024, 960, levelNormal}, {1024, 961, levelLow}, {1024, 1009, levelCritical}, {10, 3, levelCritical},
+		{1 << 30, 1 << 20, levelNormal},
 	} {
 		if got := levelFor(c.limit, c.open); got != c.want {
 			t.Errorf("%d of %d descriptors in use: level %d, want %d", c.open, c.limit, got, c.want)

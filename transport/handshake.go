@@ -72,7 +72,9 @@ func dialHandshake(nc net.Conn, kind Kind, me Identity, key Key) (peer Identity,
 
 // acceptHandshake performs the acceptor's side of the handshake. A rejected peer is notified, but
 // learns the reason only if it has proved that it knows the key.
-func acceptHandshake(nc net.Conn, identity func() Identity, key Key, admit func(Kind, Identity) error) (kind Kind, peer Identity, err error) {
+func acceptHandshake(
+	nc net.Conn, identity func() Identity, key Key, admit func(Kind, Identity) error,
+) (kind Kind, peer Identity, err error) {
 	if err := key.checkLoopback(nc); err != nil {
 		return 0, peer, err
 	}
@@ -121,7 +123,8 @@ func acceptHandshake(nc net.Conn, identity func() Identity, key Key, admit func(
 		refusal = fmt.Errorf("node %q was refused: %w", peer.ID, refusal)
 	}
 	admissionBytes := appendAdmission(nil, &v)
-	admissionBytes = append(admissionBytes, key.prove(roleAcceptor, opening, helloBytes, challengeBytes, proof, admissionBytes)...)
+	admissionBytes = append(admissionBytes,
+		key.prove(roleAcceptor, opening, helloBytes, challengeBytes, proof, admissionBytes)...)
 	if err := writeMessage(nc, "", admissionBytes); err != nil && refusal == nil {
 		return kind, peer, err
 	}

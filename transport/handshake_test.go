@@ -72,12 +72,15 @@ func TestHandshake(t *testing.T) {
 	var asked []any
 	e := handshake(
 		participant{id: nodeA, key: someKey, want: func(peer Identity) error { asked = append(asked, peer); return nil }},
-		participant{id: nodeB, key: someKey, admit: func(k Kind, peer Identity) error { asked = append(asked, k, peer); return nil }})
+		participant{
+			id: nodeB, key: someKey, admit: func(k Kind, peer Identity) error { asked = append(asked, k, peer); return nil },
+		})
 	defer e.close()
 	if e.dialErr != nil || e.acceptErr != nil {
 		t.Fatal(e.dialErr, e.acceptErr)
 	}
-	if e.dialed.Peer != nodeB || e.accepted.Peer != nodeA || e.dialed.Kind != KindForward || e.accepted.Kind != KindForward {
+	if e.dialed.Peer != nodeB || e.accepted.Peer != nodeA || e.dialed.Kind != KindForward ||
+		e.accepted.Kind != KindForward {
 		t.Errorf("%+v %+v", e.dialed, e.accepted)
 	}
 	if !slices.Equal(asked, []any{KindForward, nodeA, nodeB}) {
@@ -201,7 +204,8 @@ func TestRefused(t *testing.T) {
 		"by the acceptor": {a: nodeA, admit: removed, reason: removed.Error(), kind: removed},
 		"at length":       {a: nodeA, admit: long, reason: strings.Repeat("é", ReasonSizeMax/2), kind: long},
 	} {
-		e := handshake(participant{id: c.a, key: someKey}, participant{id: nodeB, key: someKey, admit: func(Kind, Identity) error { return c.admit }})
+		e := handshake(participant{id: c.a, key: someKey},
+			participant{id: nodeB, key: someKey, admit: func(Kind, Identity) error { return c.admit }})
 		e.close()
 		if c.reason == "" {
 			if e.dialErr != nil || e.acceptErr != nil {
@@ -242,7 +246,9 @@ func TestSameIDIsNotSelf(t *testing.T) {
 // The dialer can reject the peer.
 func TestDialerRejectsPeer(t *testing.T) {
 	unwanted := errors.New("not b")
-	e := handshake(participant{id: nodeA, key: someKey, want: func(Identity) error { return unwanted }}, participant{id: nodeB, key: someKey})
+	e := handshake(participant{
+		id: nodeA, key: someKey, want: func(Identity) error { return unwanted },
+	}, participant{id: nodeB, key: someKey})
 	defer e.close()
 	if !errors.Is(e.dialErr, unwanted) || e.dialed != nil {
 		t.Error(e.dialErr)
@@ -558,10 +564,11 @@ func FuzzAccept(f *testing.F) {
 	f.Add(append(whole, make([]byte, proofSize)...))
 	f.Add([]byte("LKD1R\xff\xff"))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		_, _, err := acceptHandshake(&scriptedConn{in: bytes.NewReader(text)}, fixedIdentity(nodeB), someKey, func(Kind, Identity) error {
-			t.Error("admitted")
-			return nil
-		})
+		_, _, err := acceptHandshake(&scriptedConn{in: bytes.NewReader(text)}, fixedIdentity(nodeB), someKey,
+			func(Kind, Identity) error {
+				t.Error("admitted")
+				return nil
+			})
 		if err == nil {
 			t.Error("admitted")
 		}
@@ -589,7 +596,8 @@ func FuzzDialed(f *testing.F) {
 func FuzzMessages(f *testing.F) {
 	f.Add(appendHello(nil, &hello{identity: nodeA}))
 	f.Add(appendAdmission(nil, &admission{code: admissionWrongKey}))
-	f.Add(append(appendAdmission(nil, &admission{code: admissionRefused, identity: nodeB, reason: "no"}), make([]byte, proofSize)...))
+	f.Add(append(appendAdmission(nil, &admission{code: admissionRefused, identity: nodeB, reason: "no"}),
+		make([]byte, proofSize)...))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if h, err := decodeHello(b); err == nil && !bytes.Equal(appendHello(nil, &h), b) {
 			t.Errorf("hello %x", b)
@@ -640,7 +648,8 @@ func TestAdmittedByAnotherCluster(t *testing.T) {
 		_ = writeMessage(y, "", challengeBytes)
 		proof, _ := readMessage(y)
 		admitted := appendAdmission(nil, &admission{code: admissionGranted, identity: other})
-		_ = writeMessage(y, "", append(admitted, someKey.prove(roleAcceptor, opening, helloBytes, challengeBytes, proof, admitted)...))
+		_ = writeMessage(y, "",
+			append(admitted, someKey.prove(roleAcceptor, opening, helloBytes, challengeBytes, proof, admitted)...))
 	}()
 	if _, err := Connect(context.Background(), x, KindRaft, nodeA, someKey, nil); !errors.Is(err, ErrCluster) {
 		t.Error(err)

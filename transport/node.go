@@ -64,7 +64,10 @@ type Conn struct {
 //
 // The error wraps ErrKey, ErrCluster, ErrSelf, ErrHandshake, a *RefusedError, or an error from
 // verify, ctx or the network. On error the connection is closed.
-func Dial(ctx context.Context, address string, kind Kind, me Identity, key Key, credentials *certs.Credentials, verify func(peer Identity) error) (*Conn, error) {
+func Dial(
+	ctx context.Context, address string, kind Kind, me Identity, key Key, credentials *certs.Credentials,
+	verify func(peer Identity) error,
+) (*Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, HandshakeTimeout)
 	defer cancel()
 	dialer := net.Dialer{KeepAliveConfig: keepAlive()}
@@ -80,7 +83,9 @@ func Dial(ctx context.Context, address string, kind Kind, me Identity, key Key, 
 
 // Connect performs Dial's handshake on an existing connection. It takes ownership of nc: on error
 // nc is closed, on success it belongs to the Conn.
-func Connect(ctx context.Context, nc net.Conn, kind Kind, me Identity, key Key, verify func(peer Identity) error) (*Conn, error) {
+func Connect(
+	ctx context.Context, nc net.Conn, kind Kind, me Identity, key Key, verify func(peer Identity) error,
+) (*Conn, error) {
 	var peer Identity
 	err := withDeadline(ctx, nc, func() (err error) {
 		if peer, err = dialHandshake(nc, kind, me, key); err != nil {
@@ -109,7 +114,9 @@ func Connect(ctx context.Context, nc net.Conn, kind Kind, me Identity, key Key, 
 //
 // A peer that knows the cluster key can claim any node ID. admit must verify the claim by comparing
 // the instance with the one on record for that ID.
-func Accept(ctx context.Context, nc net.Conn, me func() Identity, key Key, admit func(Kind, Identity) error) (*Conn, error) {
+func Accept(
+	ctx context.Context, nc net.Conn, me func() Identity, key Key, admit func(Kind, Identity) error,
+) (*Conn, error) {
 	var kind Kind
 	var peer Identity
 	err := withDeadline(ctx, nc, func() (err error) {

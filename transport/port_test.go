@@ -50,7 +50,9 @@ func dialAndSend(t *testing.T, p *Port, text string) net.Conn {
 // split.
 func TestRouting(t *testing.T) {
 	p := openPort(t, Options{})
-	listeners := map[string]net.Listener{"node": p.NodeListener(), "grpc": p.Listener(GRPC), "http": p.Listener(HTTP), "resp": p.Listener(RESP)}
+	listeners := map[string]net.Listener{
+		"node": p.NodeListener(), "grpc": p.Listener(GRPC), "http": p.Listener(HTTP), "resp": p.Listener(RESP),
+	}
 	for _, c := range []struct {
 		text string
 		want Protocol
@@ -117,7 +119,8 @@ func TestRefusals(t *testing.T) {
 		}
 		defer response.Body.Close()
 		body, err := io.ReadAll(response.Body)
-		if err != nil || response.StatusCode != http.StatusServiceUnavailable || !response.Close || !bytes.Contains(body, []byte("HTTP")) {
+		if err != nil || response.StatusCode != http.StatusServiceUnavailable || !response.Close ||
+			!bytes.Contains(body, []byte("HTTP")) {
 			t.Errorf("%+v %q %v", response, body, err)
 		}
 	})
@@ -280,7 +283,8 @@ func TestClientsMax(t *testing.T) {
 			return served.(*conn)
 		}
 		first, second := connect(), connect()
-		if err := second.Usage().Admit(second.address, usage.Urgent); !errors.Is(err, lockapi.ErrOverloaded) || p.Stats().Clients != 1 {
+		if err := second.Usage().Admit(second.address, usage.Urgent); !errors.Is(err, lockapi.ErrOverloaded) ||
+			p.Stats().Clients != 1 {
 			t.Errorf("%v, %+v", err, p.Stats())
 		}
 		if err := second.Usage().Admit(second.address, usage.Operator); err != nil || p.Stats().Clients != 1 {

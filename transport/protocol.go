@@ -36,7 +36,10 @@ var (
 	// Node is the protocol between nodes: Raft, forwarded commands and control requests. It has no
 	// Refusal, because a node trusts nothing before the handshake. Its PlaintextRefusal only
 	// explains why the handshake fails.
-	Node = Protocol{Name: "node", Prefixes: []string{nodeMagic}, ALPN: certs.ProtocolNode, PlaintextRefusal: string([]byte{1, 0, versionTLS})}
+	Node = Protocol{
+		Name: "node", Prefixes: []string{nodeMagic}, ALPN: certs.ProtocolNode,
+		PlaintextRefusal: string([]byte{1, 0, versionTLS}),
+	}
 	// GRPC is HTTP/2, recognized by its connection preface.
 	GRPC = Protocol{
 		Name: "grpc", Prefixes: []string{"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"}, ALPN: certs.ProtocolGRPC,
@@ -45,9 +48,11 @@ var (
 	}
 	// HTTP is HTTP/1.
 	HTTP = Protocol{
-		Name: "http", Prefixes: []string{"GET ", "HEAD ", "POST ", "PUT ", "PATCH ", "DELETE ", "LOCK ", "UNLOCK ", "OPTIONS ", "CONNECT ", "TRACE "}, ALPN: certs.ProtocolHTTP,
-		Refusal:          httpResponse("503 Service Unavailable", "unavailable", "lockd: HTTP is not served at this time"),
-		PlaintextRefusal: httpResponse("400 Bad Request", "invalid", "lockd: this port needs TLS: use https:// (curl --cacert ca.pem https://...)"),
+		Name: "http", Prefixes: []string{"GET ", "HEAD ", "POST ", "PUT ", "PATCH ", "DELETE ", "LOCK ", "UNLOCK ",
+			"OPTIONS ", "CONNECT ", "TRACE "}, ALPN: certs.ProtocolHTTP,
+		Refusal: httpResponse("503 Service Unavailable", "unavailable", "lockd: HTTP is not served at this time"),
+		PlaintextRefusal: httpResponse("400 Bad Request", "invalid",
+			"lockd: this port needs TLS: use https:// (curl --cacert ca.pem https://...)"),
 	}
 	// RESP is the Redis protocol. Client libraries send arrays; health checks and humans send
 	// inline commands. No prefix can also start an HTTP request, because a web page can make a
@@ -56,7 +61,8 @@ var (
 	// A starting node refuses with LOADING, as Redis does, so that clients retry. On any other
 	// error they would give up, even on a release.
 	RESP = Protocol{
-		Name: "resp", Prefixes: append([]string{"*"}, inline("PING", "AUTH ", "HELLO", "INFO", "SELECT ", "SET ", "SETNX ", "DEL ", "EXISTS ", "PTTL ", "TTL ", "QUIT")...),
+		Name: "resp", Prefixes: append([]string{"*"}, inline("PING", "AUTH ", "HELLO", "INFO", "SELECT ", "SET ", "SETNX ",
+			"DEL ", "EXISTS ", "PTTL ", "TTL ", "QUIT")...),
 		Refusal:          "-LOADING lockd does not serve the Redis protocol at this time\r\n",
 		PlaintextRefusal: "-ERR lockd: this port needs TLS: use rediss:// (redis-cli --tls --cacert ca.pem)\r\n",
 	}
@@ -73,7 +79,8 @@ var (
 // any other error's.
 func httpResponse(status, code, text string) string {
 	body := fmt.Sprintf("{\"error\":%q,\"code\":%q}\n", text, code)
-	return fmt.Sprintf("HTTP/1.1 %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s", status, len(body), body)
+	return fmt.Sprintf("HTTP/1.1 %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n"+
+		"Connection: close\r\n\r\n%s", status, len(body), body)
 }
 
 // negotiatedBy reports whether p is allowed on a connection with the given ALPN result. Without
@@ -102,7 +109,8 @@ func (p *Protocol) mustBeValid(others []*protocolListener) {
 		for _, l := range others {
 			for _, taken := range l.protocol.Prefixes {
 				if strings.HasPrefix(prefix, taken) || strings.HasPrefix(taken, prefix) {
-					panic(fmt.Sprintf("transport: protocols %s and %s both begin with %q", p.Name, l.protocol.Name, min(prefix, taken)))
+					panic(fmt.Sprintf("transport: protocols %s and %s both begin with %q",
+						p.Name, l.protocol.Name, min(prefix, taken)))
 				}
 			}
 		}

@@ -83,7 +83,8 @@ const (
 // (RFC 7541, 6.2.2), except :status 200, which is entry 8 in the static table.
 func callError(text, code string) string {
 	all := "\x88"
-	for _, header := range [][2]string{{"content-type", "application/grpc"}, {"grpc-status", code}, {"grpc-message", text}} {
+	for _, header := range [][2]string{{"content-type", "application/grpc"}, {"grpc-status", code},
+		{"grpc-message", text}} {
 		all += "\x00" + string([]byte{byte(len(header[0]))}) + header[0] + string([]byte{byte(len(header[1]))}) + header[1]
 	}
 	return all

@@ -74,7 +74,9 @@ func clientCredentials(t *testing.T, files certs.Files) *certs.Credentials {
 func TestSecureRouting(t *testing.T) {
 	a := newCA(t)
 	p := openPort(t, Options{Credentials: nodeCredentials(t, a, "b")})
-	listeners := map[string]net.Listener{"grpc": p.Listener(GRPC), "http": p.Listener(HTTP), "resp": p.Listener(RESP), "node": p.NodeListener()}
+	listeners := map[string]net.Listener{
+		"grpc": p.Listener(GRPC), "http": p.Listener(HTTP), "resp": p.Listener(RESP), "node": p.NodeListener(),
+	}
 	pair, err := a.Client("me", certs.Days(1))
 	named := saved(t, a, pair, err)
 	for _, c := range []struct {
@@ -118,7 +120,8 @@ func TestSecureRouting(t *testing.T) {
 				t.Errorf("%v: %q, %v", c, text, err)
 			}
 			accepted := got.(*conn)
-			if cert := accepted.PeerCertificate(); !accepted.Secure() || (cert != nil) != (files == named) || cert != nil && cert.Subject.CommonName != "me" {
+			if cert := accepted.PeerCertificate(); !accepted.Secure() || (cert != nil) != (files == named) ||
+				cert != nil && cert.Subject.CommonName != "me" {
 				t.Errorf("%v: secure %v, %v", c, accepted.Secure(), cert)
 			}
 			_, _ = got.Close(), nc.Close()
@@ -131,7 +134,8 @@ func TestSecureRouting(t *testing.T) {
 func callHealth(t *testing.T, o Options) (accepted uint64, err error) {
 	withPipePort(t, o, func(t *testing.T, p *Port, l *pipeListener) {
 		dial := func(context.Context, string) (net.Conn, error) { return l.dial(), nil }
-		client, dialErr := grpc.NewClient("passthrough:///port", grpc.WithContextDialer(dial), grpc.WithTransportCredentials(insecure.NewCredentials()))
+		client, dialErr := grpc.NewClient("passthrough:///port", grpc.WithContextDialer(dial),
+			grpc.WithTransportCredentials(insecure.NewCredentials()))
 		if dialErr != nil {
 			t.Fatal(dialErr)
 		}
@@ -153,7 +157,8 @@ func TestPlaintextRefusals(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
-	if body, err := io.ReadAll(response.Body); err != nil || response.StatusCode != http.StatusBadRequest || !strings.Contains(string(body), want) {
+	if body, err := io.ReadAll(response.Body); err != nil || response.StatusCode != http.StatusBadRequest ||
+		!strings.Contains(string(body), want) {
 		t.Errorf("HTTP: %v %q %v", response, body, err)
 	}
 	line, err := bufio.NewReader(dialAndSend(t, p, "*1\r\n$4\r\nPING\r\n")).ReadString('\n')
@@ -194,11 +199,14 @@ func TestNodeCertificates(t *testing.T) {
 		"a client's":          {"b", client, someKey, "bad certificate"},
 		"another node's":      {"b", node(ours, "c", certs.Days(1)), someKey, "for node c, not for node a"},
 		"another authority's": {"b", foreign, someKey, "unknown certificate authority"},
-		"expired":             {"b", node(ours, "a", certs.Period{From: now.AddDate(0, 0, -2), Until: now.AddDate(0, 0, -1)}), someKey, "expired"},
-		"not valid yet":       {"b", node(ours, "a", certs.Period{From: now.AddDate(0, 0, 1), Until: now.AddDate(0, 0, 2)}), someKey, "not valid yet"},
-		"another key":         {"b", right, otherKey, ErrKey.Error()},
-		"another answers":     {"c", right, someKey, "for node c, not for node b"},
-		"authority unknown":   {"b", certs.Files{CA: otherCA(t, other), Cert: right.Cert, Key: right.Key}, someKey, "unknown authority"},
+		"expired": {"b", node(ours, "a", certs.Period{From: now.AddDate(0, 0, -2), Until: now.AddDate(0, 0, -1)}),
+			someKey, "expired"},
+		"not valid yet": {"b", node(ours, "a", certs.Period{From: now.AddDate(0, 0, 1), Until: now.AddDate(0, 0, 2)}),
+			someKey, "not valid yet"},
+		"another key":     {"b", right, otherKey, ErrKey.Error()},
+		"another answers": {"c", right, someKey, "for node c, not for node b"},
+		"authority unknown": {"b", certs.Files{CA: otherCA(t, other), Cert: right.Cert, Key: right.Key}, someKey,
+			"unknown authority"},
 	} {
 		p := openPort(t, Options{Credentials: nodeCredentials(t, ours, c.acceptor)})
 		accepted := make(chan error, 1)
@@ -222,7 +230,8 @@ func TestNodeCertificates(t *testing.T) {
 			_ = p.Close() // a connection might never have reached Accept
 			theirs = <-accepted
 		}
-		if c.want == "" && (err != nil || theirs != nil) || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
+		if c.want == "" && (err != nil || theirs != nil) ||
+			c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v; the other side: %v", what, err, theirs)
 		}
 	}

@@ -40,7 +40,8 @@ type Origin struct {
 // Write writes a backup of state. It fails if the cluster is still waiting to be restored.
 func Write(to io.Writer, o Origin, state *fsm.View) error {
 	if state.Unrestored() {
-		return errors.New("this cluster has not been fully restored: use its original backup, with an epoch higher than any it was restored with")
+		return errors.New("this cluster has not been fully restored: use its original backup, with an epoch higher than " +
+			"any it was restored with")
 	}
 	line, err := json.Marshal(o)
 	if err != nil {
@@ -70,7 +71,8 @@ func Read(from io.Reader) (o Origin, state *fsm.State, err error) {
 	if err := fsm.CheckFormat(format); err != nil {
 		return o, nil, fmt.Errorf("backup: %w: restore it with the build that saved it", err)
 	}
-	content, exact := strings.CutPrefix(strings.TrimSuffix(text, "\n"), fmt.Sprintf("%s %d %08x ", magic, fsm.FormatVersion, sum))
+	content, exact := strings.CutPrefix(strings.TrimSuffix(text, "\n"), fmt.Sprintf("%s %d %08x ",
+		magic, fsm.FormatVersion, sum))
 	if !exact || crc32.Checksum([]byte(content), castagnoli) != sum || json.Unmarshal([]byte(content), &o) != nil {
 		return o, nil, fmt.Errorf("the first line of the backup is damaged (%w)", fsm.ErrCorrupt)
 	}
@@ -102,7 +104,9 @@ func Keys(state *fsm.State) (requests []string, keys int) {
 		}
 		size += len(p.Key) + len(p.Value) + pairOverhead
 		keys++
-		batch.Txn.Then = append(batch.Txn.Then, keyspace.Op{Kind: keyspace.Put, Interval: keyspace.Interval{Key: p.Key}, Value: p.Value})
+		batch.Txn.Then = append(batch.Txn.Then, keyspace.Op{
+			Kind: keyspace.Put, Interval: keyspace.Interval{Key: p.Key}, Value: p.Value,
+		})
 		return true
 	})
 	flush()

@@ -19,14 +19,24 @@ func sample(t testing.TB) *fsm.State {
 	t.Helper()
 	s := fsm.New()
 	put := func(key string, lease keyspace.LeaseID) string {
-		r := &keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{{Kind: keyspace.Put, Interval: keyspace.Interval{Key: key}, Value: "v", Lease: lease}}}}
+		r := &keyspace.Request{
+			Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{{
+				Kind: keyspace.Put, Interval: keyspace.Interval{Key: key}, Value: "v", Lease: lease,
+			}}},
+		}
 		return string(fsm.AppendKeyspaceRequest(nil, r))
 	}
 	entry := &fsm.Entry{Term: 1, Now: 1, Commands: []fsm.Command{
 		{Op: fsm.OpLevel, Nonce: fsm.Nonce{Lo: 1}, Level: fsm.LevelLatest},
 		{Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: 2}, Secret: fsm.Secret{1}, TTL: fsm.Hour},
-		{Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Mark: 1, Specs: []fsm.LockSpec{{Name: "x", Kind: fsm.KindLock, Mode: fsm.Exclusive}}},
-		{Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: 2, Mark: 1, Body: string(fsm.AppendKeyspaceRequest(nil, &keyspace.Request{Kind: keyspace.Grant, Lease: 7, TTL: 60}))},
+		{
+			Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Mark: 1,
+			Specs: []fsm.LockSpec{{Name: "x", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+		},
+		{
+			Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: 2, Mark: 1,
+			Body: string(fsm.AppendKeyspaceRequest(nil, &keyspace.Request{Kind: keyspace.Grant, Lease: 7, TTL: 60})),
+		},
 		{Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: 3, Mark: 1, Body: put("config/a", 0)},
 		{Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: 4, Mark: 1, Body: put("config/b", 7)},
 	}}
@@ -65,9 +75,11 @@ func TestRead(t *testing.T) {
 		}
 	}
 	for _, version := range []string{"1", "99"} {
-		other := bytes.Replace(file, fmt.Appendf(nil, "lockd-backup %d ", fsm.FormatVersion), []byte("lockd-backup "+version+" "), 1)
+		other := bytes.Replace(file, fmt.Appendf(nil, "lockd-backup %d ", fsm.FormatVersion),
+			[]byte("lockd-backup "+version+" "), 1)
 		_, _, err := Read(bytes.NewReader(other))
-		if !errors.Is(err, fsm.ErrFormat) || errors.Is(err, fsm.ErrCorrupt) || !strings.Contains(err.Error(), "format version "+version+",") {
+		if !errors.Is(err, fsm.ErrFormat) || errors.Is(err, fsm.ErrCorrupt) ||
+			!strings.Contains(err.Error(), "format version "+version+",") {
 			t.Errorf("format version %s: %v", version, err)
 		}
 	}
@@ -93,7 +105,10 @@ func TestKeysOfSeveralRequests(t *testing.T) {
 		r := &keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{put}}}
 		seq := fsm.Seq(i + 5)
 		s.Apply(s.Applied()+1, 1, &fsm.Entry{Term: 1, Commands: []fsm.Command{
-			{Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Mark: seq, Body: string(fsm.AppendKeyspaceRequest(nil, r))},
+			{
+				Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Mark: seq,
+				Body: string(fsm.AppendKeyspaceRequest(nil, r)),
+			},
 		}})
 	}
 	requests, keys := Keys(s)
@@ -130,7 +145,12 @@ func TestLockWithoutALease(t *testing.T) {
 		put := keyspace.Op{Kind: keyspace.Put, Interval: keyspace.Interval{Key: "q/7"}, Value: "v", Lease: lease}
 		r := &keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{put}}}
 		seq := fsm.Seq(i + 5)
-		s.Apply(s.Applied()+1, 1, &fsm.Entry{Term: 1, Commands: []fsm.Command{{Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Mark: seq, Body: string(fsm.AppendKeyspaceRequest(nil, r))}}})
+		s.Apply(s.Applied()+1, 1, &fsm.Entry{
+			Term: 1, Commands: []fsm.Command{{
+				Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Mark: seq,
+				Body: string(fsm.AppendKeyspaceRequest(nil, r)),
+			}},
+		})
 		if list, all := s.Lasting(fsm.Hour, 9); all != i || i > 0 && list[0].Name != "q" {
 			t.Errorf("with lease %d, %v lasts", lease, list)
 		}

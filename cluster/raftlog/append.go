@@ -215,7 +215,8 @@ func (l *Log) rotate(need int64) error {
 	} else {
 		l.spare = nil
 	}
-	next, err := publishSegment(file, l.directory, segment{number: number, firstWrite: l.lastWrite + 2, size: size}, l.owner, l.step)
+	next, err := publishSegment(file, l.directory, segment{number: number, firstWrite: l.lastWrite + 2, size: size},
+		l.owner, l.step)
 	if err != nil {
 		return err
 	}

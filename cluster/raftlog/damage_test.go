@@ -361,7 +361,8 @@ func TestSealIsDurable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	next, err := publishSegment(spare, l.directory, segment{number: 2, firstWrite: l.lastWrite + 2, size: testSize}, testMark, nil)
+	next, err := publishSegment(spare, l.directory, segment{number: 2, firstWrite: l.lastWrite + 2, size: testSize},
+		testMark, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -232,7 +232,8 @@ func (l *Log) deleteInMemory(low, high uint64) (dead []uint64, err error) {
 	case high >= last:
 		l.locations = l.locations[:low-l.first]
 	default:
-		return nil, fmt.Errorf("entries %d to %d are neither a prefix nor a suffix of the log (%d to %d)", low, high, l.first, last)
+		return nil, fmt.Errorf("entries %d to %d are neither a prefix nor a suffix of the log (%d to %d)",
+			low, high, l.first, last)
 	}
 	used := l.segments[len(l.segments)-1]
 	if len(l.locations) > 0 {

@@ -109,7 +109,10 @@ func TestLogKeepsEveryField(t *testing.T) {
 	dir := testDir(t)
 	l := mustOpen(t, dir)
 	entries := []*raft.Log{
-		{Index: 7, Term: 3, Type: raft.LogConfiguration, Data: []byte("data"), Extensions: []byte("ext"), AppendedAt: time.Unix(5, 6)},
+		{
+			Index: 7, Term: 3, Type: raft.LogConfiguration, Data: []byte("data"), Extensions: []byte("ext"),
+			AppendedAt: time.Unix(5, 6),
+		},
 		{Index: 8, Term: 4, Type: raft.LogNoop},
 		{Index: 9, Term: 4, Extensions: []byte("only")},
 		{Index: 10, Term: 5, Data: make([]byte, 3*testSize)}, // larger than a segment

@@ -207,7 +207,8 @@ func (r *recovery) checkTorn(s *segment) error {
 	at := r.log.offset
 	for end := usedSize(r.data); at < end; at += recordAlign {
 		if h, _, err := readRecord(r.data[at:], s.seed, at); err == nil && h.write > r.log.lastWrite+1 {
-			return damagedf("%s has no valid write %d at offset %d, but write %d follows", segmentName(s.number), r.log.lastWrite+1, r.log.offset, h.write)
+			return damagedf("%s has no valid write %d at offset %d, but write %d follows",
+				segmentName(s.number), r.log.lastWrite+1, r.log.offset, h.write)
 		}
 	}
 	return nil

@@ -144,7 +144,8 @@ func readSegment(dir string, owner Owner, number uint64) (*segment, error) {
 	if _, err := file.ReadAt(header, 0); err != nil {
 		return nil, damagedf("%s has no header: %v", name, err)
 	}
-	if string(header[:8]) != segmentMagic || binary.LittleEndian.Uint32(header[8:]) != crc32.Checksum(header[12:], castagnoli) {
+	if string(header[:8]) != segmentMagic ||
+		binary.LittleEndian.Uint32(header[8:]) != crc32.Checksum(header[12:], castagnoli) {
 		return nil, damagedf("%s has no valid header", name)
 	}
 	if err := fsm.CheckFormat(uint64(binary.LittleEndian.Uint32(header[12:]))); err != nil {
@@ -160,7 +161,9 @@ func readSegment(dir string, owner Owner, number uint64) (*segment, error) {
 	if size < segmentHeader || size > segmentSizeMax || uint64(info.Size()) < size {
 		return nil, damagedf("%s has %d bytes, want %d", name, info.Size(), size)
 	}
-	return &segment{number: number, firstWrite: binary.LittleEndian.Uint64(header[24:]), seed: checksumSeed(header), size: int64(size)}, nil
+	return &segment{
+		number: number, firstWrite: binary.LittleEndian.Uint64(header[24:]), seed: checksumSeed(header), size: int64(size),
+	}, nil
 }
 
 // checksumSeed returns the initial value for a segment's record checksums. It differs between

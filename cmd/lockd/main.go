@@ -80,7 +80,8 @@ A flag on the command line takes precedence.`,
 		SilenceUsage:      true,
 		PersistentPreRunE: fromEnvironment,
 	}
-	root.AddCommand(serve.Command(), serve.Dev(), run.Command(), top.Command(), watch.Command(), doctor.Advise(), benchcmd.Command(), jepsencmd.Command(), doctor.Command(), newVersion(), newManual())
+	root.AddCommand(serve.Command(), serve.Dev(), run.Command(), top.Command(), watch.Command(), doctor.Advise(),
+		benchcmd.Command(), jepsencmd.Command(), doctor.Command(), newVersion(), newManual())
 	root.AddCommand(operate.Commands()...)
 	root.SetFlagErrorFunc(cli.FlagError)
 	walk(root, cli.CheckArguments)

@@ -25,7 +25,9 @@ import (
 
 // TestMain makes the test binary behave as lockd if it is called by that name.
 func TestMain(m *testing.M) {
-	testscript.Main(foregroundTests{m}, map[string]func(){"lockd": main, "lockd-guard": main, "lockd-script": main, "again": again})
+	testscript.Main(foregroundTests{m}, map[string]func(){
+		"lockd": main, "lockd-guard": main, "lockd-script": main, "again": again,
+	})
 }
 
 // foregroundTests runs the tests as if from a terminal. Under nohup or in a background job, the
@@ -170,7 +172,8 @@ func again() {
 	for {
 		out, err := exec.Command(os.Args[2], os.Args[3:]...).CombinedOutput()
 		text := string(out)
-		undecided := strings.Contains(text, "did not pass: undecided") || strings.Contains(text, context.DeadlineExceeded.Error())
+		undecided := strings.Contains(text, "did not pass: undecided") ||
+			strings.Contains(text, context.DeadlineExceeded.Error())
 		if err != nil && !undecided {
 			fmt.Print(text)
 			os.Exit(cli.ExitFailure)

@@ -14,7 +14,8 @@ func newManual() *cobra.Command {
 		Use: "manual", Short: "Print the manual page", Hidden: true,
 		RunE: func(command *cobra.Command, _ []string) error {
 			out, root := command.OutOrStdout(), command.Root()
-			fmt.Fprintf(out, ".TH LOCKD 1 \"\" \"lockd %s\"\n.SH NAME\nlockd \\- %s\n", thisBuild().Version, roff(strings.ToLower(root.Short)))
+			fmt.Fprintf(out, ".TH LOCKD 1 \"\" \"lockd %s\"\n.SH NAME\nlockd \\- %s\n",
+				thisBuild().Version, roff(strings.ToLower(root.Short)))
 			fmt.Fprintln(out, ".SH DESCRIPTION")
 			printHelp(out, root)
 			walk(root, func(one *cobra.Command) {
@@ -36,7 +37,8 @@ func printHelp(out io.Writer, command *cobra.Command) {
 	fmt.Fprintf(out, ".nf\n%s\n\n%s.fi\n", roff(about), roff(command.UsageString()))
 }
 
-// roff escapes text for troff, in which a line that begins with a dot or an apostrophe is a request.
+// roff escapes text for troff, in which a line that begins with a dot or an apostrophe is a
+// request.
 func roff(text string) string {
 	text = strings.NewReplacer(`\`, `\e`, "-", `\-`, "\n.", "\n\\&.", "\n'", "\n\\&'").Replace(text)
 	if strings.HasPrefix(text, ".") || strings.HasPrefix(text, "'") {

@@ -58,7 +58,8 @@ func TestInvalidFlagValues(t *testing.T) {
 // at a node returns an error that says so.
 func TestRedisBackendRejectsNode(t *testing.T) {
 	t.Parallel()
-	node, lines := lockd(t, "serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0", "--bootstrap-expect", "1")
+	node, lines := lockd(t, "serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0",
+		"--bootstrap-expect", "1")
 	client, err := lockapi.Open(t.Context(), "redis://"+awaitLine(t, lines, "ready node=a listen="), lockapi.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -78,7 +79,8 @@ func TestRedisBackendRejectsNode(t *testing.T) {
 // backend therefore fails against a node, and the error names the right URL.
 func TestEtcdBackendRejectsNode(t *testing.T) {
 	t.Parallel()
-	node, lines := lockd(t, "serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0", "--bootstrap-expect", "1")
+	node, lines := lockd(t, "serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0",
+		"--bootstrap-expect", "1")
 	address := awaitLine(t, lines, "ready node=a listen=")
 	for _, prefix := range []string{"", "?prefix=team/"} {
 		client, err := lockapi.Open(t.Context(), "etcd://"+address+prefix, lockapi.Options{})

@@ -63,7 +63,8 @@ func TestNotify(t *testing.T) {
 
 // --pprof must be on loopback, and NOTIFY_SOCKET a socket.
 func TestServeRefusesBadAddresses(t *testing.T) {
-	args := []string{"serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0", "--bootstrap-expect", "1"}
+	args := []string{"serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0",
+		"--bootstrap-expect", "1"}
 	out, err := exec.Command("lockd", append(args, "--pprof", "192.0.2.1:6060")...).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "must be HOST:PORT on loopback") {
 		t.Errorf("%v\n%s", err, out)

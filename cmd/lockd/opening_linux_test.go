@@ -48,7 +48,8 @@ func TestOpenBlockedByPausedProcess(t *testing.T) {
 			if err := run.Wait(); !errors.As(err, &end) {
 				t.Fatal(err)
 			}
-			if status := end.Sys().(syscall.WaitStatus); c.signal == 0 && status.ExitStatus() != cli.ExitUnavailable || c.signal != 0 && status.Signal() != c.signal {
+			if status := end.Sys().(syscall.WaitStatus); c.signal == 0 && status.ExitStatus() != cli.ExitUnavailable ||
+				c.signal != 0 && status.Signal() != c.signal {
 				t.Errorf("%v", end)
 			}
 		})

@@ -10,7 +10,8 @@ import (
 // When an operator command fails, the error says what to do next.
 func TestOperatorErrorHints(t *testing.T) {
 	data := t.TempDir()
-	_, lines := lockd(t, "serve", "--node-id", "a", "--data-dir", data, "--listen", "127.0.0.1:0", "--bootstrap-expect", "1")
+	_, lines := lockd(t, "serve", "--node-id", "a", "--data-dir", data, "--listen", "127.0.0.1:0",
+		"--bootstrap-expect", "1")
 	endpoint := awaitLine(t, lines, "ready node=a listen=")
 	file := filepath.Join(t.TempDir(), "backup")
 	t.Setenv("LOCKD_DATA_DIR", "elsewhere") // applies to the node, not to snapshot save

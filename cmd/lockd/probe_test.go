@@ -19,14 +19,17 @@ func TestProbe(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	ca, own := filepath.Join(dir, "ca"), filepath.Join(dir, "own")
-	for _, args := range [][]string{{"ca", "--out", ca}, {"node", "--ca", ca, "--id", "a", "--host", "localhost", "--out", own}} {
+	for _, args := range [][]string{{"ca", "--out", ca},
+		{"node", "--ca", ca, "--id", "a", "--host", "localhost", "--out", own}} {
 		if out, err := exec.Command("lockd", append([]string{"cert"}, args...)...).CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
 	}
-	secure := []string{"--tls-ca", filepath.Join(own, "ca.pem"), "--tls-cert", filepath.Join(own, "cert.pem"), "--tls-key", filepath.Join(own, "key.pem")}
+	secure := []string{"--tls-ca", filepath.Join(own, "ca.pem"), "--tls-cert", filepath.Join(own, "cert.pem"), "--tls-key",
+		filepath.Join(own, "key.pem")}
 	for name, more := range map[string][]string{"plain text": nil, "TLS": secure} {
-		settings := append([]string{"serve", "--node-id", "a", "--data-dir", filepath.Join(t.TempDir(), "data"), "--advertise", "localhost:7600",
+		settings := append([]string{"serve", "--node-id", "a", "--data-dir", filepath.Join(t.TempDir(), "data"),
+			"--advertise", "localhost:7600",
 			"--bootstrap-expect", "1", "--log-level", "error"}, more...)
 		node, lines := lockd(t, append(settings, "--listen", "127.0.0.1:0")...)
 		settings = append(settings, "--probe", "--listen", awaitLine(t, lines, "ready node=a listen="))
@@ -44,7 +47,8 @@ func TestProbe(t *testing.T) {
 func TestProbeNotReady(t *testing.T) {
 	t.Parallel()
 	log, stderr := io.Pipe()
-	lockdTo(t, stderr, "serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0", "--bootstrap-expect", "3", "--log-format", "json")
+	lockdTo(t, stderr, "serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0",
+		"--bootstrap-expect", "3", "--log-format", "json")
 	lines := bufio.NewScanner(log)
 	var started struct{ Msg, Listen string }
 	for started.Msg != "started" {

@@ -26,7 +26,8 @@ func TestServe(t *testing.T) {
 	for range 2 {
 		node, lines := lockd(t, args...)
 		address := awaitLine(t, lines, "ready node=a listen=")
-		out, err := exec.Command("lockd", "run", "--endpoints", address, "x", "--", "sh", "-c", "echo $LOCKD_TOKEN").CombinedOutput()
+		out, err := exec.Command("lockd", "run", "--endpoints", address, "x", "--", "sh", "-c",
+			"echo $LOCKD_TOKEN").CombinedOutput()
 		token, _ := strconv.Atoi(strings.TrimSpace(string(out)))
 		if err != nil || token <= last {
 			t.Errorf("run: %v\n%s, after token %d", err, out, last)
@@ -107,7 +108,8 @@ func TestDevRefusesOtherAddresses(t *testing.T) {
 	var told bytes.Buffer
 	again := exec.Command("lockd", args...)
 	again.Stderr = &told
-	if _ = again.Run(); again.ProcessState.ExitCode() != cli.ExitUsage || !strings.Contains(told.String(), "has the address "+first) {
+	if _ = again.Run(); again.ProcessState.ExitCode() != cli.ExitUsage ||
+		!strings.Contains(told.String(), "has the address "+first) {
 		t.Errorf("exit code %d:\n%s", again.ProcessState.ExitCode(), &told)
 	}
 }
@@ -128,7 +130,8 @@ func TestRedisPassword(t *testing.T) {
 	defer client.Close()
 	answers := bufio.NewReader(client)
 	for _, c := range []struct{ line, want string }{
-		{"SET a 1 NX", "-NOAUTH"}, {"AUTH wrong", "-WRONGPASS"}, {"AUTH admin tr0ub4dor", "-WRONGPASS"}, {"SET a 1 NX", "-NOAUTH"},
+		{"SET a 1 NX", "-NOAUTH"}, {"AUTH wrong", "-WRONGPASS"}, {"AUTH admin tr0ub4dor", "-WRONGPASS"},
+		{"SET a 1 NX", "-NOAUTH"},
 		{"AUTH tr0ub4dor", "+OK"}, {"SET a 1 NX", "+OK"},
 	} {
 		got, err := "-TRYAGAIN", error(nil) // after a pause, a node briefly rejects commands as too old

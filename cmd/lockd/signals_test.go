@@ -15,7 +15,8 @@ func TestIgnoredSignalsStayIgnored(t *testing.T) {
 		began string
 		args  []string
 	}{
-		"serve": {"ready node=a listen=", []string{"serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0",
+		"serve": {"ready node=a listen=", []string{"serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen",
+			"127.0.0.1:0",
 			"--bootstrap-expect", "1", "--log-level", "error"}},
 		"dev": {"ready endpoints=", []string{"dev", "--listen", "127.0.0.1:0"}},
 	} {
@@ -27,7 +28,8 @@ func TestIgnoredSignalsStayIgnored(t *testing.T) {
 			if err != nil {
 				t.Errorf("after HUP and INT: %v\n%s", err, out)
 			}
-			bench, rows := hangupIgnored(t, "bench", "--endpoints", address, "--clients", "1", "--duration", "1s", "--warmup", "1ms")
+			bench, rows := hangupIgnored(t, "bench", "--endpoints", address, "--clients", "1", "--duration", "1s",
+				"--warmup", "1ms")
 			awaitLine(t, rows, "")
 			hangUp(t, bench)
 			for rows.Scan() {

@@ -24,7 +24,8 @@ func newVersion() *cobra.Command {
 				e.SetIndent("", "  ")
 				return cli.WithExitCode(e.Encode(thisBuild()))
 			}
-			_, err := fmt.Fprintf(command.OutOrStdout(), "%s version %s\n", command.Root().Name(), thisBuild()) // as --version does
+			// as --version does
+			_, err := fmt.Fprintf(command.OutOrStdout(), "%s version %s\n", command.Root().Name(), thisBuild())
 			return cli.WithExitCode(err)
 		},
 	}

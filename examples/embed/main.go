@@ -22,7 +22,9 @@ func main() {
 	if len(os.Args) != 6 {
 		log.Fatal("usage: embed ID DIRECTORY LISTEN JOIN,... COUNTER")
 	}
-	node, err := cluster.Open(cluster.Config{ID: os.Args[1], DataDir: os.Args[2], Listen: os.Args[3], Join: strings.Split(os.Args[4], ","), BootstrapExpect: 3})
+	node, err := cluster.Open(cluster.Config{
+		ID: os.Args[1], DataDir: os.Args[2], Listen: os.Args[3], Join: strings.Split(os.Args[4], ","), BootstrapExpect: 3,
+	})
 	must(err)
 	defer node.Close()
 	client, err := lockapi.New(node, lockapi.Options{})

@@ -67,7 +67,8 @@ func main() {
 
 	fmt.Println("Several locks are acquired together, or not at all:")
 	b := report("anna acquires b")(anna.Mutex("tour/b").Acquire(ctx))
-	report("bob tries to acquire a and b")(bob.All(lockapi.Exclusive("tour/a"), lockapi.Exclusive("tour/b")).TryAcquire(ctx))
+	report("bob tries to acquire a and b")(bob.All(lockapi.Exclusive("tour/a"),
+		lockapi.Exclusive("tour/b")).TryAcquire(ctx))
 	a := report("anna acquires a, which is still free")(anna.Mutex("tour/a").TryAcquire(ctx))
 	release(ctx, a, b)
 

@@ -84,7 +84,8 @@ func (x *execution) visitsTooMany() bool {
 // that deletes nothing.
 func (x *execution) readsQueue(o *Op) bool {
 	deletes := func(o Op) bool { return o.Kind == Delete }
-	return o.Kind == Get && readsQueue(o.Interval, &o.Range) && !slices.ContainsFunc(x.txn.Then, deletes) && !slices.ContainsFunc(x.txn.Else, deletes)
+	return o.Kind == Get && readsQueue(o.Interval, &o.Range) && !slices.ContainsFunc(x.txn.Then, deletes) &&
+		!slices.ContainsFunc(x.txn.Else, deletes)
 }
 
 // visitsAtMost returns how many keys and events the transaction would visit if every interval

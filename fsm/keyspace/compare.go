@@ -16,7 +16,10 @@ func (d *data) Holds(c *Compare) bool {
 }
 
 func (c *Compare) of(p *Pair) bool {
-	given := Pair{Value: c.Value, Created: Revision(c.Number), Modified: Revision(c.Number), Version: c.Number, Lease: LeaseID(c.Number)}
+	given := Pair{
+		Value: c.Value, Created: Revision(c.Number), Modified: Revision(c.Number), Version: c.Number,
+		Lease: LeaseID(c.Number),
+	}
 	switch order := c.Field.compare(p, &given); c.Relation {
 	case Equal:
 		return order == 0

@@ -80,7 +80,8 @@ func (d *data) checkCreations() error {
 		}
 	}
 	if wrong() || all != d.pairs.Len() {
-		return fmt.Errorf("%d of %d keys are in the order of their creation; %q has %d, not %d", all, d.pairs.Len(), head.key, folder, head.keys)
+		return fmt.Errorf("%d of %d keys are in the order of their creation; %q has %d, not %d",
+			all, d.pairs.Len(), head.key, folder, head.keys)
 	}
 	return nil
 }
@@ -100,7 +101,8 @@ type queueRead struct {
 // including its subfolders.
 func readsQueue(i Interval, r *Range) bool {
 	n := len(i.Key) - 1
-	return r.Limit == 1 && r.Sort == FieldCreated && r.Revision <= 0 && !r.CountOnly && r.ModifiedMin <= 0 && r.ModifiedMax == 0 &&
+	return r.Limit == 1 && r.Sort == FieldCreated && r.Revision <= 0 && !r.CountOnly && r.ModifiedMin <= 0 &&
+		r.ModifiedMax == 0 &&
 		n >= 0 && i.Key[n] == '/' && len(i.End) == n+1 && i.End[:n] == i.Key[:n] && i.End[n] == '/'+1
 }
 

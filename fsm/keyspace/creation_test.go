@@ -12,7 +12,8 @@ import (
 func TestQueueReads(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s, n, c := New(), newNaive(), new(counter)
-		folders := rapid.SliceOfN(rapid.SampledFrom([]string{"q/", "q/r/", "q/r/s/", "q/t", "q0", "q", "/", ""}), 1, 4).Draw(t, "folders")
+		folders := rapid.SliceOfN(rapid.SampledFrom([]string{"q/", "q/r/", "q/r/s/", "q/t", "q0", "q", "/", ""}), 1,
+			4).Draw(t, "folders")
 		number := rapid.IntRange(0, folderWalkMax+4)
 		run := func(r *Request) {
 			if got, want := s.Do(r, 0, c), n.do(r); fmt.Sprintf("%+v", got) != fmt.Sprintf("%+v", want) {
@@ -43,7 +44,8 @@ func TestQueueReads(t *testing.T) {
 	})
 }
 
-// TestLongQueue: the first key of a queue, and the one before another, are found without a visit to all of them.
+// TestLongQueue: the first key of a queue, and the one before another, are found without a visit to
+// all of them.
 func TestLongQueue(t *testing.T) {
 	s, c := New(), new(counter)
 	for i := range 10_000 {
@@ -62,7 +64,8 @@ func TestLongQueue(t *testing.T) {
 	}
 }
 
-// TestManyQueueReads: a transaction that writes may read a queue many times, and costs no more for that.
+// TestManyQueueReads: a transaction that writes may read a queue many times, and costs no more for
+// that.
 func TestManyQueueReads(t *testing.T) {
 	s, c := New(), new(counter)
 	for i := range 10_000 {

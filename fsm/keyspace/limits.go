@@ -70,8 +70,8 @@ const (
 	TooLarge
 	// Full: Response.Name is a limit that would be exceeded.
 	Full
-	// Duplicate: Response.Name is a key that the transaction would put twice, or put and delete; or a lock that
-	// it would acquire twice.
+	// Duplicate: Response.Name is a key that the transaction would put twice, or put and delete; or
+	// a lock that it would acquire twice.
 	Duplicate
 	// Ordinary: Response.Name is a plain key, created without its lease, where a queue key would
 	// go.

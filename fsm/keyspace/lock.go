@@ -79,7 +79,8 @@ func (x *execution) use(o *Op) (Use, string) {
 	var number [20]byte
 	if slash := strings.LastIndexByte(o.Key, '/'); slash > 0 {
 		id := o.Key[slash+1:]
-		if id == string(strconv.AppendInt(number[:0], int64(o.Lease), 16)) || id == string(strconv.AppendInt(number[:0], int64(o.Lease), 10)) {
+		if id == string(strconv.AppendInt(number[:0], int64(o.Lease), 16)) ||
+			id == string(strconv.AppendInt(number[:0], int64(o.Lease), 10)) {
 			return Queued, o.Key[:slash]
 		}
 	}

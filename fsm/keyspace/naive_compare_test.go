@@ -75,7 +75,8 @@ func pairsOf(v *View) (all []Pair) {
 }
 
 func randomRequest(t *rapid.T, n *naive) *Request {
-	r := &Request{Kind: rapid.SampledFrom([]Kind{Transact, Transact, Transact, Transact, Grant, Revoke, Renew, TimeToLive}).Draw(t, "kind")}
+	r := &Request{Kind: rapid.SampledFrom([]Kind{Transact, Transact, Transact, Transact, Grant, Revoke, Renew,
+		TimeToLive}).Draw(t, "kind")}
 	r.By = randomIdentity(t)
 	switch r.Kind {
 	case Transact:

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// A naive keyspace keeps a copy of all keys for each revision, and does everything in the simplest way.
+// A naive keyspace keeps a copy of all keys for each revision, and does everything in the simplest
+// way.
 type naive struct {
 	now     int64
 	latest  Revision
@@ -43,7 +44,8 @@ func (n *naive) in(i Interval, at Revision) (all []Pair) {
 	return all
 }
 
-// ends is when a lease ends: half a second after its TTL, counted from its renewal or the last election.
+// ends is when a lease ends: half a second after its TTL, counted from its renewal or the last
+// election.
 func (n *naive) ends(l naiveLease) int64 {
 	return max(l.renewed, n.resumed) + l.ttl*1_000_000_000 + 500_000_000
 }
@@ -154,7 +156,9 @@ func (n *naive) transact(by Identity, t *Txn) Response {
 		case Put:
 			changed = true
 			old, had := after[o.Key]
-			p := Pair{Key: o.Key, Value: o.Value, Lease: o.Lease, Created: before + 1, Modified: before + 1, Version: old.Version + 1}
+			p := Pair{
+				Key: o.Key, Value: o.Value, Lease: o.Lease, Created: before + 1, Modified: before + 1, Version: old.Version + 1,
+			}
 			if had {
 				p.Created = old.Created
 			}
@@ -224,13 +228,16 @@ func (n *naive) compare(c Compare) bool {
 	}
 	for _, p := range all {
 		numbers := map[Field]int64{
-			FieldVersion: p.Version, FieldCreated: int64(p.Created), FieldModified: int64(p.Modified), FieldLease: int64(p.Lease),
+			FieldVersion: p.Version, FieldCreated: int64(p.Created), FieldModified: int64(p.Modified),
+			FieldLease: int64(p.Lease),
 		}
 		order := cmp.Compare(numbers[c.Field], c.Number)
 		if c.Field == FieldValue {
 			order = strings.Compare(p.Value, c.Value)
 		}
-		if holds := map[Relation]bool{Equal: order == 0, NotEqual: order != 0, Greater: order > 0, Less: order < 0}; !holds[c.Relation] {
+		if holds := map[Relation]bool{
+			Equal: order == 0, NotEqual: order != 0, Greater: order > 0, Less: order < 0,
+		}; !holds[c.Relation] {
 			return false
 		}
 	}

@@ -37,7 +37,8 @@ const (
 	Queued
 	// Single holds the lock of its own name.
 	Single
-	// Placeholder stands for a holder or a waiter that has no key of its own. Requests cannot change it.
+	// Placeholder stands for a holder or a waiter that has no key of its own. Requests cannot
+	// change it.
 	Placeholder
 	useEnd
 )
@@ -223,7 +224,8 @@ func (c *Compare) Valid() bool {
 // Valid reports whether the operation is well formed.
 func (o *Op) Valid() bool {
 	return o.Key != "" && o.Kind > 0 && o.Kind < opEnd && o.Range.Sort < FieldLease && o.Range.Order < orderEnd &&
-		o.Barred >= 0 && o.Barred < len(o.Key) && o.Own >= 0 && o.Own <= len(o.Key) && (o.Barred == 0 && o.Own == 0 || o.Kind != Get) && (o.Kind != Put || o.End == "") && !(o.KeepValue && o.Value != "") && !(o.KeepLease && o.Lease != 0)
+		o.Barred >= 0 && o.Barred < len(o.Key) && o.Own >= 0 && o.Own <= len(o.Key) && (o.Barred == 0 && o.Own == 0 ||
+		o.Kind != Get) && (o.Kind != Put || o.End == "") && !(o.KeepValue && o.Value != "") && !(o.KeepLease && o.Lease != 0)
 }
 
 // bars reports whether the sender has no right to a lock.

@@ -37,7 +37,10 @@ func (s *State) transact(asked *Request, locks Locks) Response {
 		return Response{Code: TooLarge}
 	}
 	if name := x.show(); name != "" {
-		return Response{Code: Full, Name: "holders and waiters of " + strconv.Quote(name) + " that need a key each: " + strconv.Itoa(ShownMax)}
+		return Response{
+			Code: Full, Name: "holders and waiters of " + strconv.Quote(name) + " that need a key each: " +
+				strconv.Itoa(ShownMax),
+		}
 	}
 	r := Response{Succeeded: true}
 	for i := range t.If {

@@ -20,7 +20,9 @@ func TestGreedy(t *testing.T) {
 			}
 			q.Add(greedy, r, share)
 			most = max(most, share)
-			needs := map[int]int{1: limits[r].max / 20, 10: limits[r].max / 150, 100: limits[r].max / 10_000, 999: limits[r].max / 1_000_000}
+			needs := map[int]int{
+				1: limits[r].max / 20, 10: limits[r].max / 150, 100: limits[r].max / 10_000, 999: limits[r].max / 1_000_000,
+			}
 			if e, ok := q.Check(q.Identify("modest"), r, needs[n]); !ok {
 				t.Errorf("%s: after %d greedy identities another one cannot have %d: %v", r.Name(), n+1, needs[n], e)
 			}
@@ -37,7 +39,8 @@ func TestGreedy(t *testing.T) {
 	}
 }
 
-// TestAccounts: an account is there as long as its identity has something, and a clone of the accounts does not change.
+// TestAccounts: an account is there as long as its identity has something, and a clone of the
+// accounts does not change.
 func TestAccounts(t *testing.T) {
 	q := New(func(i *Identity) any { return i.Name })
 	a := q.Identify("a")

@@ -6,7 +6,8 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// scheduleAction does something random from time to time, or releases everything when the simulation ends.
+// scheduleAction does something random from time to time, or releases everything when the
+// simulation ends.
 func (p *process) scheduleAction() {
 	if !p.alive {
 		return
@@ -58,12 +59,16 @@ func (p *process) randomAction() {
 			p.release(a)
 		}
 	case 12, 13:
-		if a := p.pickAcquire(func(a *acquire) bool { return a.grant == 0 && !a.done && !a.abandoned && a.httpClient == nil }); a != nil {
+		if a := p.pickAcquire(func(a *acquire) bool {
+			return a.grant == 0 && !a.done && !a.abandoned && a.httpClient == nil
+		}); a != nil {
 			p.abandon(a)
 		}
 	case 14, 15, 16:
 		if a := p.pickAcquire(func(a *acquire) bool { return p.believes(a) && a.until != 0 }); a != nil {
-			p.send(fsm.Command{Op: fsm.OpExtend, Grant: a.grant, MaxHold: fsm.Duration(sim.between(300*time.Millisecond, 3*time.Second))})
+			p.send(fsm.Command{
+				Op: fsm.OpExtend, Grant: a.grant, MaxHold: fsm.Duration(sim.between(300*time.Millisecond, 3*time.Second)),
+			})
 		}
 	case 17:
 		p.acquireForOther()
@@ -101,7 +106,8 @@ func (p *process) acquire(c fsm.Command) *acquire {
 	return a
 }
 
-// randomAcquire returns an acquire of one to three names. There are few names, so that many conflict.
+// randomAcquire returns an acquire of one to three names. There are few names, so that many
+// conflict.
 func (p *process) randomAcquire() fsm.Command {
 	sim := p.sim
 	c := fsm.Command{
@@ -127,7 +133,8 @@ const poolLimit = 4
 func (sim *simulation) randomWant(name string) fsm.LockSpec {
 	if name == "pool" {
 		return fsm.LockSpec{
-			Name: name, Kind: fsm.KindSemaphore, Mode: fsm.Counted, Permits: pick[fsm.Permits](sim, 1, 1, 2, 4), Limit: poolLimit,
+			Name: name, Kind: fsm.KindSemaphore, Mode: fsm.Counted, Permits: pick[fsm.Permits](sim, 1, 1, 2, 4),
+			Limit: poolLimit,
 		}
 	}
 	return fsm.LockSpec{Name: name, Kind: fsm.KindLock, Mode: pick(sim, fsm.Exclusive, fsm.Exclusive, fsm.Shared)}

@@ -59,7 +59,8 @@ func (h *historyChecker) checkEntry(s *fsm.State, r *logEntry, e *fsm.Entry, out
 		h.sim.fail("entry %d: machine time %d is ahead of real time %d", r.index, s.Now(), h.sim.now)
 	}
 	for i := range e.Commands { // a session with a command in the entry is renewed before anything expires
-		if c := &e.Commands[i]; c.Op == fsm.OpResume && h.resumes[c.Nonce] == 0 || c.Incarnation > 0 && c.Incarnation == h.incarnations[c.Session] {
+		if c := &e.Commands[i]; c.Op == fsm.OpResume && h.resumes[c.Nonce] == 0 ||
+			c.Incarnation > 0 && c.Incarnation == h.incarnations[c.Session] {
 			h.renewedAt[c.Session] = s.Now()
 		}
 	}
@@ -115,7 +116,8 @@ func (h *historyChecker) checkAnswer(s *fsm.State, c *fsm.Command, o *fsm.Outcom
 			h.sim.fail("session %d is gone, but it has not ended", c.Session)
 		}
 	case (c.Incarnation != h.incarnations[c.Session]) != (r.Status == fsm.StatusFenced):
-		h.sim.fail("a command of incarnation %d of session %d, which has incarnation %d, is answered %v", c.Incarnation, c.Session,
+		h.sim.fail("a command of incarnation %d of session %d, which has incarnation %d, is answered %v",
+			c.Incarnation, c.Session,
 			h.incarnations[c.Session], r.Status)
 	case r.Status != fsm.StatusFenced:
 		if o.Key.Class == fsm.ClassSeq {
@@ -124,7 +126,8 @@ func (h *historyChecker) checkAnswer(s *fsm.State, c *fsm.Command, o *fsm.Outcom
 	}
 }
 
-// checkNumbered checks that a command takes effect at most once, and always gets the same response. Only the first one says who is in a deadlock.
+// checkNumbered checks that a command takes effect at most once, and always gets the same response.
+// Only the first one says who is in a deadlock.
 func (h *historyChecker) checkNumbered(c *fsm.Command, r *fsm.Result) {
 	if r.Status == fsm.StatusDeadlock {
 		kept := *r
@@ -169,7 +172,8 @@ func (h *historyChecker) checkNumbered(c *fsm.Command, r *fsm.Result) {
 	}
 }
 
-// checkWrite checks that a key was what its program has seen, and that its new value has a new token.
+// checkWrite checks that a key was what its program has seen, and that its new value has a new
+// token.
 func (h *historyChecker) checkWrite(n commandID, w *fsm.Write, r *fsm.Result) {
 	if w.Token != 0 && !strings.HasPrefix(h.holdOf[w.Token], holdText(w.Name, fsm.ReservedSession, "")) {
 		h.sim.fail("%v writes the key of %q", n, h.holdOf[w.Token])
@@ -190,7 +194,8 @@ func (h *historyChecker) checkDeadline(r *fsm.Result) {
 	h.deadlines[r.Grant] = r.Until
 }
 
-// checkWaitEnd checks the event for the end of a wait, which is the response to its acquire from then on.
+// checkWaitEnd checks the event for the end of a wait, which is the response to its acquire from
+// then on.
 func (h *historyChecker) checkWaitEnd(n commandID, r *fsm.Result) {
 	if r.Status == fsm.StatusAbandoned {
 		return // the event of an earlier entry, abandoned since
@@ -263,7 +268,8 @@ func holdText(name string, by fsm.SessionID, owner string) string {
 	return fmt.Sprintf("%s by s%d/%s", name, by, owner)
 }
 
-// checkSessionEnd checks that a session does not expire before its TTL has passed since the last renewal.
+// checkSessionEnd checks that a session does not expire before its TTL has passed since the last
+// renewal.
 func (h *historyChecker) checkSessionEnd(s *fsm.State, o *fsm.Outcome) {
 	id := o.Key.Session
 	h.ended[id] = true

@@ -90,8 +90,8 @@ func (c *httpClient) receiveOver(key fsm.Nonce) {
 	}
 }
 
-// release releases the grant through a random process, or forgets it, so that its deadline ends it. Then a copy of the acquire may come
-// that was delayed.
+// release releases the grant through a random process, or forgets it, so that its deadline ends it.
+// Then a copy of the acquire may come that was delayed.
 func (c *httpClient) release() {
 	if copied := *c; c.sim.chance(3) {
 		c.sim.after(c.sim.between(0, 3*time.Second), func() { copied.acquire() })
@@ -121,7 +121,8 @@ func (p *process) acquireForOther() {
 	p.acquire(c).forProcess = other
 }
 
-// deliverGrant sends a grant to the HTTP client or process that it was acquired for. The message may be lost.
+// deliverGrant sends a grant to the HTTP client or process that it was acquired for. The message
+// may be lost.
 func (p *process) deliverGrant(a *acquire, r *fsm.Result) {
 	switch {
 	case a.httpClient != nil:

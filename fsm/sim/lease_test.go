@@ -85,7 +85,8 @@ func (sim *simulation) believedHolds() []believedHold {
 	}
 	for _, b := range sim.programs {
 		if b.believes() {
-			all = append(all, believedHold{fsm.LockSpec{Name: b.name, Kind: fsm.KindLock, Mode: fsm.Exclusive}, fsm.GrantID(b.token), fsm.ReservedSession, b.value, -1 - b.id})
+			all = append(all, believedHold{fsm.LockSpec{Name: b.name, Kind: fsm.KindLock, Mode: fsm.Exclusive},
+				fsm.GrantID(b.token), fsm.ReservedSession, b.value, -1 - b.id})
 		}
 	}
 	return all

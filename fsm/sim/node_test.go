@@ -50,7 +50,8 @@ func (n *node) scheduleApply() {
 	})
 }
 
-// scheduleFault takes a snapshot, restarts the node, or installs another node's snapshot, from time to time.
+// scheduleFault takes a snapshot, restarts the node, or installs another node's snapshot, from time
+// to time.
 func (n *node) scheduleFault() {
 	n.sim.after(n.sim.between(200*time.Millisecond, 3*time.Second), func() {
 		if n.sim.quiescing {

@@ -186,8 +186,8 @@ func (p *process) receive(o fsm.Outcome) {
 	p.sim.checkProcess(p)
 }
 
-// receiveEvent handles each event once, in any order. The process acknowledges the events before the
-// first gap.
+// receiveEvent handles each event once, in any order. The process acknowledges the events before
+// the first gap.
 func (p *process) receiveEvent(o *fsm.Outcome) {
 	if !p.active() || o.Key.Incarnation != p.incarnation || o.Event <= p.seen || p.eventsAhead[o.Event] {
 		return

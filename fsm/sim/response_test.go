@@ -39,7 +39,8 @@ func (p *process) resume(first *outgoing, r *fsm.Result) {
 		p.outstanding = nil
 		p.incarnation, p.next, p.seen = r.Incarnation, fsm.Seq(r.Value), page.Seen
 		p.credit(first.firstSent, r.At, p.ttl)
-		p.sim.logf("p%d resumes s%d.%d with %d grants and %d waits", p.id, p.session, p.incarnation, len(page.Grants), len(page.Waits))
+		p.sim.logf("p%d resumes s%d.%d with %d grants and %d waits",
+			p.id, p.session, p.incarnation, len(page.Grants), len(page.Waits))
 		p.adopt(&page)
 		return
 	}
@@ -107,10 +108,10 @@ func (p *process) receiveResponse(o *fsm.Outcome) {
 	}
 }
 
-// acquireEnded records the result of an acquire, once. If the acquire was abandoned, only the response
-// to the abandon counts. But a grant on behalf of another session is released as well: the
-// state machine finds it only by the response and the event, and a renewal that acknowledges them may
-// arrive before the abandon.
+// acquireEnded records the result of an acquire, once. If the acquire was abandoned, only the
+// response to the abandon counts. But a grant on behalf of another session is released as well: the
+// state machine finds it only by the response and the event, and a renewal that acknowledges them
+// may arrive before the abandon.
 func (p *process) acquireEnded(seq fsm.Seq, r *fsm.Result) {
 	a := p.pickAcquire(func(a *acquire) bool { return a.command.Seq == seq })
 	if a == nil {

@@ -51,7 +51,8 @@ func (sim *simulation) logf(format string, args ...any) {
 	}
 }
 
-// A task runs at a simulated time. Tasks of the same time run in the order in which they were added.
+// A task runs at a simulated time. Tasks of the same time run in the order in which they were
+// added.
 type task struct {
 	at    time.Duration
 	order int
@@ -101,7 +102,8 @@ func (sim *simulation) between(least, most time.Duration) time.Duration {
 // pick returns one of the values at random.
 func pick[T any](sim *simulation, all ...T) T { return all[sim.rng.IntN(len(all))] }
 
-// send delivers a message never, once or twice, each time after a random delay, so messages are reordered.
+// send delivers a message never, once or twice, each time after a random delay, so messages are
+// reordered.
 func (sim *simulation) send(deliver func()) {
 	if sim.quiescing {
 		sim.after(sim.between(time.Millisecond, 5*time.Millisecond), deliver)

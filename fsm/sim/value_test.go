@@ -49,7 +49,8 @@ func (b *program) localTime() time.Duration { return b.clock.read(b.sim.now) }
 
 func (b *program) believes() bool { return b.token != 0 && b.localTime() < b.until }
 
-// write sends a write of its key through a random process, and calls answered if it was executed. The answer may be lost.
+// write sends a write of its key through a random process, and calls answered if it was executed.
+// The answer may be lost.
 func (b *program) write(w fsm.Write, answered func(sent time.Duration, r *fsm.Result)) {
 	p := b.sim.pickProcess()
 	if p == nil {

@@ -34,10 +34,12 @@ func request(t testing.TB, words []string) string {
 	case "lock": // like etcd's own library
 		slash := strings.LastIndexByte(rest[0], '/')
 		first := "first:" + rest[0][:slash+1]
-		words = []string{"if", "created:" + rest[0] + "=0", "then", "put:" + rest[0] + "@" + rest[0][slash+1:], first, "else", "get:" + rest[0], first}
+		words = []string{"if", "created:" + rest[0] + "=0", "then", "put:" + rest[0] + "@" + rest[0][slash+1:], first, "else",
+			"get:" + rest[0], first}
 		r.Kind, r.Txn = keyspace.Transact, txn(t, words)
 	case "single": // like the Python clients
-		r.Kind, r.Txn = keyspace.Transact, txn(t, []string{"if", "created:" + rest[0] + "=0", "then", "put:" + rest[0] + "=mine@" + rest[1], "else", "get:" + rest[0]})
+		r.Kind, r.Txn = keyspace.Transact, txn(t,
+			[]string{"if", "created:" + rest[0] + "=0", "then", "put:" + rest[0] + "=mine@" + rest[1], "else", "get:" + rest[0]})
 	default:
 		r.Kind, r.Txn = keyspace.Transact, txn(t, words)
 	}

@@ -199,7 +199,8 @@ func parseOption(t testing.TB, c *fsm.Command, key, value string) {
 		c.Grant = fsm.GrantID(Number(t, value, "g"))
 	case "turn":
 		c.Turn = fsm.WaiterID(Number(t, value, ""))
-	case "of", "token", "proof", "part", "epoch", "sessions", "put", "expires", "kept", "detect", "within", "waiters", "need", "converts", "value":
+	case "of", "token", "proof", "part", "epoch", "sessions", "put", "expires", "kept", "detect", "within", "waiters",
+		"need", "converts", "value":
 		parseRareOption(t, c, key, value)
 	case "since":
 		c.Since = fsm.Instant(parseDuration(t, value))
@@ -273,7 +274,8 @@ func parseRareOption(t testing.TB, c *fsm.Command, key, value string) {
 		for ref := range strings.SplitSeq(value, ",") {
 			parts := strings.SplitN(ref+"//", "/", 4)
 			c.Within = append(c.Within, fsm.GrantRef{
-				Session: fsm.SessionID(Number(t, parts[0], "s")), Grant: fsm.GrantID(Number(t, parts[1], "g")), Proof: secret(parts[2]).Proof(),
+				Session: fsm.SessionID(Number(t, parts[0], "s")), Grant: fsm.GrantID(Number(t, parts[1], "g")),
+				Proof: secret(parts[2]).Proof(),
 			})
 		}
 	case "put":

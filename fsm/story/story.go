@@ -97,7 +97,9 @@ func Books() map[string]string {
 
 // Entry parses the directive "entry". now is machine time, and term is the previous entry's. It
 // returns the entry, its term in the log, and the output mode: "", "terse" or "quiet".
-func Entry(t testing.TB, d *datadriven.TestData, now fsm.Instant, term fsm.Term) (e fsm.Entry, in fsm.Term, print string) {
+func Entry(
+	t testing.TB, d *datadriven.TestData, now fsm.Instant, term fsm.Term,
+) (e fsm.Entry, in fsm.Term, print string) {
 	t.Helper()
 	e.Now = now
 	for _, arg := range d.CmdArgs {

@@ -94,7 +94,8 @@ func TestAdviceForUnknownClient(t *testing.T) {
 
 // Without a leader, the hint is to query a node that responds.
 func TestAdviceWithoutLeader(t *testing.T) {
-	err := unreachedError(&remote.UnreachedError{Endpoints: []remote.EndpointError{{Endpoint: "a:1", Err: errors.New("connection refused")}, {Endpoint: "b:2"}}})
+	err := unreachedError(&remote.UnreachedError{Endpoints: []remote.EndpointError{{Endpoint: "a:1",
+		Err: errors.New("connection refused")}, {Endpoint: "b:2"}}})
 	if !strings.HasSuffix(err.Error(), "run lockd status --endpoints b:2") {
 		t.Error(err)
 	}

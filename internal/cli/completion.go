@@ -23,7 +23,9 @@ const (
 // CompleteNames completes the name of a lock that has a holder or a waiter, for commands with one
 // such argument. If the service is unreachable it suggests nothing, because an error message would
 // garble the line being typed.
-func (s *Service) CompleteNames(command *cobra.Command, args []string, prefix string) (names []string, _ cobra.ShellCompDirective) {
+func (s *Service) CompleteNames(
+	command *cobra.Command, args []string, prefix string,
+) (names []string, _ cobra.ShellCompDirective) {
 	const directive = cobra.ShellCompDirectiveNoFileComp
 	if len(args) > 0 {
 		return nil, directive

@@ -40,7 +40,8 @@ type exitError struct {
 	fromTerminal bool
 }
 
-// Error returns an error that ends the program with an exit code. If err is nil, nothing is printed.
+// Error returns an error that ends the program with an exit code. If err is nil, nothing is
+// printed.
 func Error(code int, err error) error { return &exitError{code: code, err: err} }
 
 func (e *exitError) Error() string {
@@ -109,7 +110,9 @@ func unreachedError(e *remote.UnreachedError) error {
 	}) {
 		return Error(ExitUnavailable, fmt.Errorf("no node accepts this client: %s", strings.Join(endpoints, ", ")))
 	}
-	if slices.ContainsFunc(e.Endpoints, func(p remote.EndpointError) bool { return errors.As(p.Err, new(*certs.Problem)) }) {
+	if slices.ContainsFunc(e.Endpoints, func(p remote.EndpointError) bool {
+		return errors.As(p.Err, new(*certs.Problem))
+	}) {
 		hint = "check --ca, --cert and --key"
 	}
 	if e.Failed() && other >= 0 {

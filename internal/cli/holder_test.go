@@ -19,15 +19,30 @@ func TestHolding(t *testing.T) {
 		holder fsm.HolderView
 		want   string
 	}{
-		{fsm.HolderView{Owner: note(admin.Note{Operation: admin.NoteByHand, Who: "anna", Info: "freeze"}), Held: hour, Expires: 2 * hour}, "anna since 13:02 until 16:02: freeze"},
-		{fsm.HolderView{Owner: note(admin.Note{Operation: admin.NoteByHand, Who: "anna", Identity: "ops", Before: 24 * time.Hour}), Held: hour, Expires: fsm.KeyTTLMax}, "anna (ops) since 30 December 13:02"},
-		{fsm.HolderView{Owner: note(admin.Note{Operation: admin.NoteByHand, Who: "a\x1b[2J", Info: "b\nc"}), Expires: 24 * hour}, "a�[2J since 14:02 until 1 January 2027 14:02: b�c"},
-		{fsm.HolderView{Owner: `{"ID":"1","Operation":"OperationTypeApply","Info":"","Who":"ben@host","Path":""}`, Expires: fsm.KeyTTLMax}, "ben@host since 14:02: terraform Apply"},
-		{fsm.HolderView{Owner: note(admin.Note{Who: "anna"}), Expires: 400 * 24 * hour}, "anna since 14:02 until 4 February 2028 14:02"},
+		{fsm.HolderView{
+			Owner: note(admin.Note{Operation: admin.NoteByHand, Who: "anna", Info: "freeze"}), Held: hour, Expires: 2 * hour,
+		}, "anna since 13:02 until 16:02: freeze"},
+		{fsm.HolderView{
+			Owner: note(admin.Note{
+				Operation: admin.NoteByHand, Who: "anna", Identity: "ops", Before: 24 * time.Hour,
+			}), Held: hour, Expires: fsm.KeyTTLMax,
+		}, "anna (ops) since 30 December 13:02"},
+		{fsm.HolderView{
+			Owner: note(admin.Note{Operation: admin.NoteByHand, Who: "a\x1b[2J", Info: "b\nc"}), Expires: 24 * hour,
+		}, "a�[2J since 14:02 until 1 January 2027 14:02: b�c"},
+		{fsm.HolderView{
+			Owner: `{"ID":"1","Operation":"OperationTypeApply","Info":"","Who":"ben@host","Path":""}`, Expires: fsm.KeyTTLMax,
+		}, "ben@host since 14:02: terraform Apply"},
+		{fsm.HolderView{Owner: note(admin.Note{Who: "anna"}), Expires: 400 * 24 * hour},
+			"anna since 14:02 until 4 February 2028 14:02"},
 		{fsm.HolderView{Owner: `{"no":"note"}`, Expires: hour}, "(no session) since 14:02"},
 		{fsm.HolderView{Identity: "10.0.0.7", Owner: "5f0c", Expires: hour}, "10.0.0.7 (no session) since 14:02"},
-		{fsm.HolderView{Label: "an ended job", Owner: "min hold of grant 3", Held: hour, Expires: hour}, "an ended job since 13:02 until 15:02"},
-		{fsm.HolderView{Session: 7, Label: "host/1/job", Owner: note(admin.Note{Who: "anna"}), Expires: hour}, "host/1/job since 14:02"},
+		{fsm.HolderView{
+			Label: "an ended job", Owner: "min hold of grant 3", Held: hour, Expires: hour,
+		}, "an ended job since 13:02 until 15:02"},
+		{fsm.HolderView{
+			Session: 7, Label: "host/1/job", Owner: note(admin.Note{Who: "anna"}), Expires: hour,
+		}, "host/1/job since 14:02"},
 	} {
 		if got := Holding(&c.holder, now); got != c.want {
 			t.Errorf("%q, not %q", got, c.want)

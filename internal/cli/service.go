@@ -55,8 +55,10 @@ type Service struct {
 // AddFlags adds the flags that select the lock service.
 func (s *Service) AddFlags(command *cobra.Command) {
 	s.flags = command.Flags()
-	s.flags.StringSliceVar(&s.endpoints, "endpoints", []string{EndpointDefault}, "connect to nodes at `HOST:PORT,...`; one reachable node is enough")
-	s.flags.StringVar(&s.backend, "backend", "", "use the lock service at `URL` instead of --endpoints: local:///DIRECTORY (host-local, no server), redis://HOST:PORT/DB or etcd://HOST:PORT,...")
+	s.flags.StringSliceVar(&s.endpoints, "endpoints", []string{EndpointDefault},
+		"connect to nodes at `HOST:PORT,...`; one reachable node is enough")
+	s.flags.StringVar(&s.backend, "backend", "", "use the lock service at `URL` instead of --endpoints: "+
+		"local:///DIRECTORY (host-local, no server), redis://HOST:PORT/DB or etcd://HOST:PORT,...")
 	s.flags.StringVar(&s.tls.CA, "ca", "", "use TLS, and verify the nodes with the CA certificate in `FILE`")
 	s.flags.StringVar(&s.tls.Cert, "cert", "", "use TLS, with the client certificate in `FILE`")
 	s.flags.StringVar(&s.tls.Key, "key", "", "read the private key for --cert from `FILE`")
@@ -71,7 +73,8 @@ func (s *Service) Check() error {
 	}
 	if s.backend != "" {
 		if slices.ContainsFunc(tlsFlags, s.flags.Changed) {
-			return Usagef("--ca, --cert and --key are for --endpoints. In a URL, write %s://HOST:PORT?ca=FILE&cert=FILE&key=FILE", remote.Scheme)
+			return Usagef("--ca, --cert and --key are for --endpoints. In a URL, write "+
+				"%s://HOST:PORT?ca=FILE&cert=FILE&key=FILE", remote.Scheme)
 		}
 		return nil
 	}
@@ -114,7 +117,8 @@ func (s *Service) Open(ctx context.Context, at ...string) (backend.Backend, erro
 
 // url returns --backend, with the token file added for a cluster.
 func (s *Service) url() string {
-	if s.tokenFile == "" || !strings.HasPrefix(s.backend, remote.Scheme+"://") || strings.Contains(s.backend, "token-file=") {
+	if s.tokenFile == "" || !strings.HasPrefix(s.backend, remote.Scheme+"://") ||
+		strings.Contains(s.backend, "token-file=") {
 		return s.backend
 	}
 	separator := "?"
@@ -166,7 +170,8 @@ func (s *Service) checkExists() error {
 		return nil // Open will report any problem
 	}
 	if !local.Used(u.Path) {
-		return Error(ExitUnavailable, fmt.Errorf("--backend %s: no process has used that directory for locks; check the path", s))
+		return Error(ExitUnavailable, fmt.Errorf("--backend %s: no process has used that directory for locks; check the path",
+			s))
 	}
 	return nil
 }

@@ -43,7 +43,8 @@ func SetFromVariables(flags *pflag.FlagSet) error {
 	typed := slices.ContainsFunc(serviceFlags, flags.Changed)
 	flags.VisitAll(func(f *pflag.Flag) {
 		text := os.Getenv(Variable(f.Name))
-		if f.Changed || text == "" || f.Name == "help" || f.Name == "version" || f.Annotations[TypedOnly] != nil || typed && slices.Contains(serviceFlags, f.Name) ||
+		if f.Changed || text == "" || f.Name == "help" || f.Name == "version" || f.Annotations[TypedOnly] != nil ||
+			typed && slices.Contains(serviceFlags, f.Name) ||
 			flags.Changed("backend") && slices.Contains(tlsFlags, f.Name) {
 			return
 		}

@@ -27,7 +27,8 @@ type line struct {
 // report returns a record that says how many lines were dropped, at a level that the handler
 // accepts.
 func (l *line) report() slog.Record {
-	r := slog.NewRecord(time.Now(), max(l.record.Level, slog.LevelWarn), "lines are missing here, because the log could not be written", 0)
+	r := slog.NewRecord(time.Now(), max(l.record.Level, slog.LevelWarn),
+		"lines are missing here, because the log could not be written", 0)
 	r.Add("lines", l.missing)
 	return r
 }

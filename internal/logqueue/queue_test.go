@@ -77,7 +77,8 @@ func TestFullLog(t *testing.T) {
 				t.Fatalf("%q is not %q", line, want)
 			}
 		}
-		if line := p.lines[linesMax+1]; !strings.HasPrefix(line, "level=WARN msg=\"lines are missing") || !strings.HasSuffix(line, " lines=3\n") {
+		if line := p.lines[linesMax+1]; !strings.HasPrefix(line, "level=WARN msg=\"lines are missing") ||
+			!strings.HasSuffix(line, " lines=3\n") {
 			t.Error(line)
 		}
 		if line := p.lines[linesMax+2]; line != "level=INFO msg=last\n" {
@@ -154,7 +155,8 @@ func TestFullWriter(t *testing.T) {
 		}
 		close(p.full)
 		w.Flush()
-		if last := p.lines[len(p.lines)-1]; !strings.HasPrefix(last, "lines are missing") || !strings.HasSuffix(last, ": lines=3\n") {
+		if last := p.lines[len(p.lines)-1]; !strings.HasPrefix(last, "lines are missing") ||
+			!strings.HasSuffix(last, ": lines=3\n") {
 			t.Errorf("%q", last)
 		}
 	})

@@ -55,8 +55,8 @@ func newWaiter() *waiter {
 	return w
 }
 
-// Do calls submit and waits for the response. If ctx ends first, Do calls withdraw, which returns the
-// error for the caller, or nil if it is too late and the response is being delivered.
+// Do calls submit and waits for the response. If ctx ends first, Do calls withdraw, which returns
+// the error for the caller, or nil if it is too late and the response is being delivered.
 func (p *Waiters) Do(
 	ctx context.Context, submit func(Func) (Ticket, error), withdraw func(Ticket) error,
 ) (fsm.Result, error) {

@@ -30,8 +30,8 @@ var ErrKeyReused = fmt.Errorf("%w: another command with the same number is in fl
 // block.
 type Func = func(fsm.Key, fsm.Result, error)
 
-// A Command is an entry in a Table. It is reused after its removal, so it must only be accessed while
-// it is in the table, with the table's mutex held.
+// A Command is an entry in a Table. It is reused after its removal, so it must only be accessed
+// while it is in the table, with the table's mutex held.
 type Command[S any] struct {
 	Key   fsm.Key
 	Op    fsm.Op
@@ -95,8 +95,8 @@ func (t *Table[S]) All() iter.Seq[*Command[S]] {
 	}
 }
 
-// Add registers a caller for an encoded command, which it copies. If the command is already pending,
-// the caller joins it, and Callers is greater than 1. The error is ErrKeyReused.
+// Add registers a caller for an encoded command, which it copies. If the command is already
+// pending, the caller joins it, and Callers is greater than 1. The error is ErrKeyReused.
 func (t *Table[S]) Add(k fsm.Key, op fsm.Op, raw []byte, respond Func) (*Command[S], Ticket, error) {
 	c := t.byKey[k]
 	if c == nil {
@@ -124,8 +124,8 @@ func (t *Table[S]) insert(k fsm.Key) (c *Command[S]) {
 	return c
 }
 
-// Find returns the command that a caller is waiting for. It returns nil if the caller has withdrawn,
-// or if its response has been or is about to be delivered.
+// Find returns the command that a caller is waiting for. It returns nil if the caller has
+// withdrawn, or if its response has been or is about to be delivered.
 func (t *Table[S]) Find(ticket Ticket) *Command[S] {
 	if c := t.byKey[ticket.key]; c != nil && slices.ContainsFunc(c.callers, ticket.is) {
 		return c

@@ -81,8 +81,8 @@ func TestOrder(t *testing.T) {
 	}
 }
 
-// A caller whose context ends gets the response if it is too late to withdraw. Otherwise the response
-// would wake the next user of the pooled waiter.
+// A caller whose context ends gets the response if it is too late to withdraw. Otherwise the
+// response would wake the next user of the pooled waiter.
 func TestWithdrawRacesWithResponse(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -35,7 +35,8 @@ func TestCanceledWaitLeavesQueue(t *testing.T) {
 		}
 		cancel()
 		err := <-failed
-		if !errors.Is(err, context.Canceled) || !errors.Is(err, lockapi.ErrNotAcquired) || errors.Is(err, lockapi.ErrUnknown) {
+		if !errors.Is(err, context.Canceled) || !errors.Is(err, lockapi.ErrNotAcquired) ||
+			errors.Is(err, lockapi.ErrUnknown) {
 			t.Errorf("error %v", err)
 		}
 		if v := w.Show("x"); len(v.Waiters) != 0 {
@@ -144,7 +145,8 @@ func TestAbandonOvertakesItsAcquire(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := c.Mutex("x").Acquire(ctx)
-		if !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, lockapi.ErrUnknown) || errors.Is(err, lockapi.ErrNotAcquired) {
+		if !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, lockapi.ErrUnknown) ||
+			errors.Is(err, lockapi.ErrNotAcquired) {
 			t.Errorf("error %v", err)
 		}
 		for range 3 {
@@ -260,7 +262,8 @@ func TestNeverSent(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			_, err := c.Mutex("x").Acquire(ctx)
 			cancel()
-			if !errors.Is(err, lockapi.ErrUnavailable) || !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, lockapi.ErrUnknown) {
+			if !errors.Is(err, lockapi.ErrUnavailable) || !errors.Is(err, context.DeadlineExceeded) ||
+				errors.Is(err, lockapi.ErrUnknown) {
 				t.Errorf("%s: %v", what, err)
 			}
 			l.Heal()
@@ -272,7 +275,8 @@ func TestNeverSent(t *testing.T) {
 		}
 		// The client does not retry a permanent rejection.
 		refusal := errors.New("no such thing here")
-		l.Behave(func(context.Context, fsm.Command, sessiontest.Pass) (fsm.Result, error) { return fsm.Result{}, refusal }, nil)
+		l.Behave(func(context.Context, fsm.Command, sessiontest.Pass) (fsm.Result, error) { return fsm.Result{}, refusal },
+			nil)
 		if _, err := c.Mutex("x").Acquire(t.Context()); !errors.Is(err, refusal) {
 			t.Errorf("refused by the backend: %v", err)
 		}

@@ -173,7 +173,8 @@ func (c *chaos) handle(client *lockapi.Client, maxHold time.Duration) sessiontes
 		return sessiontest.PermitsOf(client.Semaphore(pool, poolSize).WithMaxHold(maxHold), 1+c.n(poolSize))
 	case 2:
 		other := lockapi.Shared(fmt.Sprintf("other %d", c.n(2)))
-		return client.All(lockapi.Exclusive(lock), lockapi.Permits(pool, 1+c.n(poolSize), poolSize), other).WithMaxHold(maxHold).Acquire
+		return client.All(lockapi.Exclusive(lock), lockapi.Permits(pool, 1+c.n(poolSize), poolSize),
+			other).WithMaxHold(maxHold).Acquire
 	default:
 		return client.Mutex(lock).WithMaxHold(maxHold).Acquire
 	}
@@ -232,7 +233,8 @@ func (c *chaos) convert(ctx context.Context, g *lockapi.Grant) *lockapi.Grant {
 		c.enter(next, g)
 		return next
 	}
-	if !errors.Is(err, lockapi.ErrInvalid) && !errors.Is(err, lockapi.ErrDeadlock) && !errors.Is(err, lockapi.ErrNotAcquired) && !errors.Is(err, lockapi.ErrNotHeld) {
+	if !errors.Is(err, lockapi.ErrInvalid) && !errors.Is(err, lockapi.ErrDeadlock) &&
+		!errors.Is(err, lockapi.ErrNotAcquired) && !errors.Is(err, lockapi.ErrNotHeld) {
 		c.allowed(ctx, err)
 	}
 	return g

@@ -66,7 +66,8 @@ func checkSpecs(specs []fsm.LockSpec) error {
 		}
 		for k := range i {
 			if specs[k].Name == specs[i].Name {
-				return fmt.Errorf("%w: names %d and %d are both %q (%s)", backend.ErrInvalid, k+1, i+1, specs[i].Name, fsm.LimitSpecs)
+				return fmt.Errorf("%w: names %d and %d are both %q (%s)",
+					backend.ErrInvalid, k+1, i+1, specs[i].Name, fsm.LimitSpecs)
 			}
 		}
 	}
@@ -123,7 +124,8 @@ func checkMaxHold(d, ttl time.Duration) error {
 	case d < 0 || fsm.Duration(d) > fsm.MaxHoldMax:
 		return fmt.Errorf("%w (%s)", backend.ErrInvalid, fsm.LimitMaxHold)
 	case d <= margin:
-		return fmt.Errorf("%w: a max hold must be longer than %v, the margin by which a holder stops early; it is %v", backend.ErrInvalid, margin, d)
+		return fmt.Errorf("%w: a max hold must be longer than %v, the margin by which a holder stops early; it is %v",
+			backend.ErrInvalid, margin, d)
 	}
 	return nil
 }

@@ -60,7 +60,8 @@ func (s *Session) attachOnce() (<-chan fsm.Outcome, error) {
 
 // isPermanent reports whether retrying after err is pointless.
 func isPermanent(err error) bool {
-	for _, kind := range [...]error{backend.ErrSessionGone, backend.ErrFenced, backend.ErrDenied, backend.ErrClosed, backend.ErrInvalid, backend.ErrLimit, backend.ErrUnsupported} {
+	for _, kind := range [...]error{backend.ErrSessionGone, backend.ErrFenced, backend.ErrDenied, backend.ErrClosed,
+		backend.ErrInvalid, backend.ErrLimit, backend.ErrUnsupported} {
 		if errors.Is(err, kind) {
 			return true
 		}

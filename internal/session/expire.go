@@ -26,7 +26,8 @@ func (s *Session) expire(now time.Duration) {
 		s.expireGrant(s.maxHolds[0], fmt.Errorf("%w: its max hold expired", backend.ErrLost))
 	}
 	for len(s.guards.grantHeap) > 0 && now >= s.guards.grantHeap[0].ends {
-		s.expireGrant(s.guards.grantHeap[0], fmt.Errorf("%w: its key in the other lock service was not confirmed in time", backend.ErrLost))
+		s.expireGrant(s.guards.grantHeap[0], fmt.Errorf("%w: its key in the other lock service was not confirmed in time",
+			backend.ErrLost))
 	}
 }
 

@@ -127,7 +127,8 @@ func TestForbiddenAfterItWasSent(t *testing.T) {
 			forbid(l, fsm.OpAcquire)
 			return fsm.Result{}, sessiontest.ErrLine
 		}, nil)
-		if _, err := c.Mutex("x").Acquire(w.Ctx); !errors.Is(err, lockapi.ErrForbidden) || errors.Is(err, lockapi.ErrUnknown) {
+		if _, err := c.Mutex("x").Acquire(w.Ctx); !errors.Is(err, lockapi.ErrForbidden) ||
+			errors.Is(err, lockapi.ErrUnknown) {
 			t.Errorf("%v", err)
 		}
 		w.WantIdle("x")

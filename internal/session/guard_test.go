@@ -84,8 +84,8 @@ func (m *mirror) confirm(name string, turn fsm.WaiterID, hold time.Duration) fsm
 	}).Status
 }
 
-// While a mirror confirms a name, its holder keeps it. When the mirror stops, the grant ends for the
-// client before the key can.
+// While a mirror confirms a name, its holder keeps it. When the mirror stops, the grant ends for
+// the client before the key can.
 func TestGuardedGrantIsKept(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		m := w.guard("x")
@@ -185,11 +185,13 @@ func TestTryGuarded(t *testing.T) {
 		c, _ := w.Client(lockapi.Options{})
 		w.Release(w.Take(c.Mutex("x").TryAcquire))
 		m.off.Store(true)
-		if _, err := c.Mutex("x").TryAcquire(w.Ctx); !errors.Is(err, lockapi.ErrUnavailable) || errors.Is(err, lockapi.ErrNotAcquired) {
+		if _, err := c.Mutex("x").TryAcquire(w.Ctx); !errors.Is(err, lockapi.ErrUnavailable) ||
+			errors.Is(err, lockapi.ErrNotAcquired) {
 			t.Errorf("no mirror: %v", err)
 		}
 		_, err := c.Mutex("x").Acquire(w.Timeout(10 * time.Second))
-		if !errors.Is(err, lockapi.ErrUnavailable) || errors.Is(err, lockapi.ErrNotAcquired) || !errors.Is(err, context.DeadlineExceeded) {
+		if !errors.Is(err, lockapi.ErrUnavailable) || errors.Is(err, lockapi.ErrNotAcquired) ||
+			!errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("no mirror, and a wait with a limit: %v", err)
 		}
 		if _, err := c.RWMutex("x").RAcquire(w.Ctx); !errors.Is(err, lockapi.ErrUnsupported) {
@@ -216,11 +218,13 @@ func TestGuardedWaitEnds(t *testing.T) {
 			return err
 		}
 		err := wait(func() {})
-		if !errors.Is(err, lockapi.ErrUnavailable) || errors.Is(err, lockapi.ErrNotAcquired) || !errors.Is(err, context.Canceled) {
+		if !errors.Is(err, lockapi.ErrUnavailable) || errors.Is(err, lockapi.ErrNotAcquired) ||
+			!errors.Is(err, context.Canceled) {
 			t.Errorf("no mirror: %v", err)
 		}
 		err = wait(func() { m.confirm("x", w.Show("x").Waiters[0].Turn, 0) })
-		if !errors.Is(err, lockapi.ErrNotAcquired) || errors.Is(err, lockapi.ErrUnavailable) || !errors.Is(err, context.Canceled) {
+		if !errors.Is(err, lockapi.ErrNotAcquired) || errors.Is(err, lockapi.ErrUnavailable) ||
+			!errors.Is(err, context.Canceled) {
 			t.Errorf("another client has the key: %v", err)
 		}
 		w.WantIdle("x")

@@ -56,7 +56,8 @@ func TestLeaseNeverOutlivesTheSession(t *testing.T) {
 		real += time.Duration(left)
 		machine = serviceEnds
 		if believed() {
-			t.Fatalf("the service ends at %v real, the client believes until %v of its clock, which shows %v", real, b.sessionUntil(), local(real))
+			t.Fatalf("the service ends at %v real, the client believes until %v of its clock, which shows %v",
+				real, b.sessionUntil(), local(real))
 		}
 	})
 }

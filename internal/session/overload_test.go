@@ -15,7 +15,8 @@ import (
 
 func TestOverloadErrorKinds(t *testing.T) {
 	err := fmt.Errorf("node n1: %w", &lockapi.OverloadError{What: "streams of one node: 4096", RetryAfter: time.Second})
-	if !errors.Is(err, lockapi.ErrOverloaded) || !errors.Is(err, lockapi.ErrUnavailable) || errors.Is(err, lockapi.ErrUnknown) ||
+	if !errors.Is(err, lockapi.ErrOverloaded) || !errors.Is(err, lockapi.ErrUnavailable) ||
+		errors.Is(err, lockapi.ErrUnknown) ||
 		errors.Is(err, lockapi.ErrLimit) {
 		t.Errorf("kinds of %v", err)
 	}

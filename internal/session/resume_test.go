@@ -80,16 +80,20 @@ func TestResume(t *testing.T) {
 		for _, g := range found.Grants[1:] { // the first is kept
 			byName[g.Name] = g
 		}
-		if len(found.Grants) != 5 || byName["kept"] == nil || byName["a"] == nil || byName["soon"] == nil || byName["unheard"] == nil {
+		if len(found.Grants) != 5 || byName["kept"] == nil || byName["a"] == nil || byName["soon"] == nil ||
+			byName["unheard"] == nil {
 			t.Fatalf("%+v", found.Grants)
 		}
-		if g := found.Grants[0]; g.Token != kept.Token || g.Owner() != "me" || g.Count() != 1 || byName["kept"].Count() != 2 || byName["kept"].Token != inner.Token {
+		if g := found.Grants[0]; g.Token != kept.Token || g.Owner() != "me" || g.Count() != 1 ||
+			byName["kept"].Count() != 2 || byName["kept"].Token != inner.Token {
 			t.Errorf("%+v, %+v", g, byName["kept"])
 		}
-		if g := byName["a"]; g.TokenOf("b") != all.TokenOf("b") || g.TokenOf("a") != all.TokenOf("a") || len(g.Held()) != 2 || g.Held()[0].Permits != 2 || g.Held()[0].Limit != 3 || g.Owner() != "" {
+		if g := byName["a"]; g.TokenOf("b") != all.TokenOf("b") || g.TokenOf("a") != all.TokenOf("a") || len(g.Held()) != 2 ||
+			g.Held()[0].Permits != 2 || g.Held()[0].Limit != 3 || g.Owner() != "" {
 			t.Errorf("%+v", g.Held())
 		}
-		if len(found.Waits) != 1 || found.Waits[0].Specs()[0] != lockapi.Exclusive("wanted") || found.Waits[0].Owner() != "" || found.Waits[0].MaxHold() != 0 {
+		if len(found.Waits) != 1 || found.Waits[0].Specs()[0] != lockapi.Exclusive("wanted") ||
+			found.Waits[0].Owner() != "" || found.Waits[0].MaxHold() != 0 {
 			t.Fatalf("%+v", found.Waits)
 		}
 
@@ -309,7 +313,8 @@ func TestUnknownGrantIsIgnored(t *testing.T) {
 		w.dying(old.Mutex("x").Acquire)
 		l.Cut()
 		w.Release(held)
-		c, err := lockapi.New(w.Clocked(&later{&sessiontest.Line{Backend: w.Machine.Another()}}), lockapi.Options{TTL: ttl, SessionFile: path})
+		c, err := lockapi.New(w.Clocked(&later{&sessiontest.Line{Backend: w.Machine.Another()}}),
+			lockapi.Options{TTL: ttl, SessionFile: path})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -393,7 +398,8 @@ func TestCrashAtEveryStep(t *testing.T) {
 						}
 					}
 					holders := w.Show(name).Holders
-					if have := len(holders); have > 1 || have == 1 && (holders[0].Session != fsm.SessionID(c.Session()) || int(holders[0].Count) != mine) || have == 0 && mine > 0 {
+					if have := len(holders); have > 1 || have == 1 && (holders[0].Session != fsm.SessionID(c.Session()) ||
+						int(holders[0].Count) != mine) || have == 0 && mine > 0 {
 						t.Errorf("step %d: %+v, and %d grants were resumed", step, holders, mine)
 					}
 				}
@@ -522,7 +528,8 @@ func TestResumedWaits(t *testing.T) {
 		}
 		ctx, stop := context.WithTimeout(w.Ctx, time.Second)
 		defer stop()
-		if _, err := found.Waits[1].Acquire(ctx); !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, lockapi.ErrNotAcquired) {
+		if _, err := found.Waits[1].Acquire(ctx); !errors.Is(err, context.DeadlineExceeded) ||
+			!errors.Is(err, lockapi.ErrNotAcquired) {
 			t.Errorf("its context ends: %v", err)
 		}
 		if _, err := found.Waits[4].Acquire(w.Ctx); !errors.Is(err, lockapi.ErrNotAcquired) {

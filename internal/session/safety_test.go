@@ -14,8 +14,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// leaseDuration is how long the local lease lasts after the last acknowledged command was sent, if that
-// was applied immediately.
+// leaseDuration is how long the local lease lasts after the last acknowledged command was sent, if
+// that was applied immediately.
 var leaseDuration = ttl - ttl/sessiontest.DriftShare - sessiontest.MarginOf(ttl)
 
 // near reports whether a equals b, allowing for a minute of clock drift.

@@ -69,7 +69,8 @@ func (s *Session) do(ctx context.Context, c *fsm.Command, retry retryPolicy) (fs
 // endsSessionError reports whether err means that the backend will accept no further command from
 // the session.
 func endsSessionError(err error) bool {
-	return errors.Is(err, backend.ErrClosed) || errors.Is(err, backend.ErrSessionGone) || errors.Is(err, backend.ErrFenced) || errors.Is(err, backend.ErrDenied)
+	return errors.Is(err, backend.ErrClosed) || errors.Is(err, backend.ErrSessionGone) ||
+		errors.Is(err, backend.ErrFenced) || errors.Is(err, backend.ErrDenied)
 }
 
 // deniedByPolicy reports whether the access policy denies the session and its local lease has
@@ -199,7 +200,9 @@ func (s *Session) retryDelay(c *fsm.Command, err error, n int) time.Duration {
 // command sends c within this session until there is a response. sent reports whether c might take
 // effect despite the error, or might have done so before the session ended. over is called once c
 // is no longer in flight, which can be after command returns.
-func (s *Session) command(ctx context.Context, c *fsm.Command, p Priority, retry retryPolicy, over func()) (r fsm.Result, sent bool, err error) {
+func (s *Session) command(
+	ctx context.Context, c *fsm.Command, p Priority, retry retryPolicy, over func(),
+) (r fsm.Result, sent bool, err error) {
 	continues := false
 	defer func() {
 		if !continues {

@@ -53,7 +53,8 @@ func readRecord(path string) (record, error) {
 	}
 	r, err := parseRecord(data)
 	if err != nil {
-		return record{}, fmt.Errorf("%w %s: %w; it was not changed: move it away, or use another file", ErrSessionFile, path, err)
+		return record{}, fmt.Errorf("%w %s: %w; it was not changed: move it away, or use another file",
+			ErrSessionFile, path, err)
 	}
 	return r, nil
 }
@@ -117,7 +118,8 @@ func checkOwnFile(path string, ours record) error {
 		return fmt.Errorf("%w %s: it has session %d of an earlier process: call Client.Resume "+
 			"before the first acquire, or remove the file", ErrSessionFile, path, there.session)
 	}
-	return fmt.Errorf("%w %s: it has session %d of another process: each process needs its own file", ErrSessionFile, path, there.session)
+	return fmt.Errorf("%w %s: it has session %d of another process: each process needs its own file",
+		ErrSessionFile, path, there.session)
 }
 
 // remove removes the file if its content is r.

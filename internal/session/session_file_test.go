@@ -20,14 +20,20 @@ func TestUnrecognizedSessionFiles(t *testing.T) {
 		`my diary`:                    "it is damaged, or not a session file",
 		`{"a":1}`:                     "it is damaged, or not a session file",
 		`[]`:                          "it is damaged, or not a session file",
-		`{"format":"diary","version":1,"session":"7","secret":"` + secret + `"}`:                                     "it is not a session file",
-		`{"format":"lockd session","version":0,"session":"7","secret":"` + secret + `"}`:                             "it is not a session file",
-		`{"format":"lockd session","version":1,"session":"7","secret":"` + secret + `"} more`:                        "it is not a session file",
-		`{"format":"lockd session","version":1,"session":"7","secret":"` + secret + `"}` + strings.Repeat(" ", 5000): "it is not a session file",
-		`{"format":"lockd session","version":2,"session":"7","secret":"","new":1}`:                                   "it has a later version, 2",
-		`{"format":"lockd session","version":1,"session":"0","secret":"` + secret + `"}`:                             "the session or the secret is missing",
-		`{"format":"lockd session","version":1,"session":"7","secret":"abcd"}`:                                       "the session or the secret is missing",
-		`{"format":"lockd session","version":1,"session":"7","secret":"` + strings.Repeat("xy", 32) + `"}`:           "it is damaged, or not a session file",
+		`{"format":"diary","version":1,"session":"7","secret":"` + secret +
+			`"}`: "it is not a session file",
+		`{"format":"lockd session","version":0,"session":"7","secret":"` + secret +
+			`"}`: "it is not a session file",
+		`{"format":"lockd session","version":1,"session":"7","secret":"` + secret +
+			`"} more`: "it is not a session file",
+		`{"format":"lockd session","version":1,"session":"7","secret":"` + secret + `"}` +
+			strings.Repeat(" ", 5000): "it is not a session file",
+		`{"format":"lockd session","version":2,"session":"7","secret":"","new":1}`: "it has a later version, 2",
+		`{"format":"lockd session","version":1,"session":"0","secret":"` + secret +
+			`"}`: "the session or the secret is missing",
+		`{"format":"lockd session","version":1,"session":"7","secret":"abcd"}`: "the session or the secret is missing",
+		`{"format":"lockd session","version":1,"session":"7","secret":"` + strings.Repeat("xy", 32) +
+			`"}`: "it is damaged, or not a session file",
 	} {
 		inWorld(t, func(t *testing.T, w *world) {
 			path := sessionFile(t)
@@ -38,7 +44,8 @@ func TestUnrecognizedSessionFiles(t *testing.T) {
 			_, resume := c.Resume(w.Ctx)
 			_, acquire := c.Mutex("x").TryAcquire(w.Ctx)
 			for what, err := range map[string]error{"resume": resume, "acquire": acquire} {
-				if !errors.Is(err, lockapi.ErrSessionFile) || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), path) {
+				if !errors.Is(err, lockapi.ErrSessionFile) || !strings.Contains(err.Error(), want) ||
+					!strings.Contains(err.Error(), path) {
 					t.Errorf("%s of %q: %v", what, content, err)
 				}
 			}

@@ -97,7 +97,8 @@ func TestSessionEnds(t *testing.T) {
 		w.WantIdle("x")
 		l.Heal()
 		time.Sleep(ttl)
-		if v := w.Show("wanted"); len(v.Waiters) != 1 || v.Waiters[0].Session == fsm.SessionID(first) || v.Waiters[0].Session != fsm.SessionID(c.Session()) {
+		if v := w.Show("wanted"); len(v.Waiters) != 1 || v.Waiters[0].Session == fsm.SessionID(first) ||
+			v.Waiters[0].Session != fsm.SessionID(c.Session()) {
 			t.Errorf("waiters %+v", v.Waiters)
 		}
 		if cause := context.Cause(g.Context()); !errors.Is(cause, lockapi.ErrLost) {
@@ -414,7 +415,8 @@ func TestCloseWithoutResponse(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		err := c.Close(ctx)
-		if !errors.Is(err, lockapi.ErrUnknown) || !errors.Is(err, context.DeadlineExceeded) || w.Now() != time.Second+100*time.Millisecond {
+		if !errors.Is(err, lockapi.ErrUnknown) || !errors.Is(err, context.DeadlineExceeded) ||
+			w.Now() != time.Second+100*time.Millisecond {
 			t.Errorf("close: %v after %v", err, w.Now())
 		}
 		if g.Valid() {

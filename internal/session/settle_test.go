@@ -148,7 +148,8 @@ func TestUnwantedGrantIsReleased(t *testing.T) {
 		c, l := w.Client(lockapi.Options{})
 		w.Release(w.Acquire(c.Mutex("warm")))
 		r, err := w.Machine.Do(w.Ctx, fsm.Command{
-			Op: fsm.OpAcquire, Session: fsm.SessionID(c.Session()), Incarnation: 1, Seq: 900, Mark: 1, Owner: "o", Specs: []fsm.LockSpec{backend.Exclusive("x")},
+			Op: fsm.OpAcquire, Session: fsm.SessionID(c.Session()), Incarnation: 1, Seq: 900, Mark: 1, Owner: "o",
+			Specs: []fsm.LockSpec{backend.Exclusive("x")},
 		})
 		if err != nil || r.Status != fsm.StatusOK {
 			t.Fatalf("%+v, %v", r, err)

@@ -65,7 +65,9 @@ func (c *Client) CheckValue(name, value string) error {
 
 // store sends the values for one name in order. sent reports whether the value might have been
 // stored despite an error.
-func (s *Session) store(ctx context.Context, name, value string, within []fsm.GrantRef) (r fsm.Result, sent bool, err error) {
+func (s *Session) store(
+	ctx context.Context, name, value string, within []fsm.GrantRef,
+) (r fsm.Result, sent bool, err error) {
 	if err := s.client.CheckValue(name, value); err != nil {
 		return r, false, err
 	}

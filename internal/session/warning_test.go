@@ -51,7 +51,8 @@ func (w *world) awaitWarning(heard <-chan warned, kind lockapi.WarningKind, gran
 	select {
 	case said := <-heard:
 		if said.Kind != kind || len(said.Grants) != grants || said.valid != valid {
-			w.T.Errorf("warned of %v with %d grants, %d valid; want %v with %d, %d valid", said.Kind, len(said.Grants), said.valid, kind, grants, valid)
+			w.T.Errorf("warned of %v with %d grants, %d valid; want %v with %d, %d valid",
+				said.Kind, len(said.Grants), said.valid, kind, grants, valid)
 		}
 		return said
 	case <-time.After(3 * ttl):

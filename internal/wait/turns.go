@@ -57,7 +57,8 @@ func (q *Turns[T]) Next(may func(identity string) bool) *Turn[T] {
 	if l == nil {
 		return nil
 	}
-	if before := q.lines[q.latest]; before != nil && before != l { // only now: others might have arrived since it was served
+	// only now: others might have arrived since it was served
+	if before := q.lines[q.latest]; before != nil && before != l {
 		q.order.MoveToBack(before.element)
 	}
 	q.latest = l.identity

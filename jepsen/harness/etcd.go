@@ -27,8 +27,8 @@ func EtcdSession(ctx, alive context.Context, client *clientv3.Client, ttl time.D
 	return concurrency.NewSession(client, concurrency.WithLease(lease.ID), concurrency.WithContext(alive))
 }
 
-// EtcdMutex is the adapter for etcd's concurrency.Mutex. Each client has its own session, opened
-// on first use and again after it expires. The token is the revision at which the lock was acquired.
+// EtcdMutex is the adapter for etcd's concurrency.Mutex. Each client has its own session, opened on
+// first use and again after it expires. The token is the revision at which the lock was acquired.
 func EtcdMutex(config clientv3.Config, ttl time.Duration) load.Dial {
 	return func(context.Context) (load.Conn, error) {
 		client, err := clientv3.New(config)

@@ -145,7 +145,8 @@ func isName(value any) bool {
 func (f *importer) event(i int, process int64, event ednMap) error {
 	kind, _ := event.get("f").(keyword)
 	if kind != "acquire" && kind != "release" {
-		return fmt.Errorf(":f is %v, want :acquire or :release: remove other operations (for a history that lockd recorded, use history.jsonl)", event.get("f"))
+		return fmt.Errorf(":f is %v, want :acquire or :release: remove other operations (for a history that lockd "+
+			"recorded, use history.jsonl)", event.get("f"))
 	}
 	at, open := f.open[process]
 	switch how, _ := event.get("type").(keyword); {

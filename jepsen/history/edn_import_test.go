@@ -21,7 +21,8 @@ func TestFromEDN(t *testing.T) {
 		`{:type :info, :f :release, :process 3, :time 50, :error #error {:cause "no response" :of #object[java.net.Socket 0x3f "closed"]}, :index 6}`,
 	}
 	want := History{
-		{ID: 0, Client: 3, Kind: Acquire, Session: 3, Owner: "0", Wants: []LockSpec{{Name: "lock", Mode: Exclusive}}, Wait: -1, Grant: 1,
+		{ID: 0, Client: 3, Kind: Acquire, Session: 3, Owner: "0", Wants: []LockSpec{{Name: "lock", Mode: Exclusive}},
+			Wait: -1, Grant: 1,
 			Call: 10, Return: 20, Status: OK, Tokens: []uint64{7}},
 		{ID: 2, Client: 1, Kind: Release, Session: 1, Grant: 1, Call: 11, Return: 30, Status: Fail, Code: "not_held"},
 		{ID: 5, Client: 3, Kind: Release, Session: 3, Grant: 1, Call: 40, Status: Unknown},
@@ -125,7 +126,8 @@ func TestReadersAgree(t *testing.T) {
 
 // No input causes a panic, and every accepted input is a valid history.
 func FuzzFromEDN(f *testing.F) {
-	f.Add([]byte(`[{:process 1 :type :invoke :f :acquire} {:process 1 :type :ok :f :acquire :value ["k" {:fence 2}]}]`), true)
+	f.Add([]byte(`[{:process 1 :type :invoke :f :acquire} {:process 1 :type :ok :f :acquire :value ["k" {:fence 2}]}]`),
+		true)
 	f.Add([]byte(`#jepsen.history.Op{:process 0, :type :fail :error [:x "\u0041"] #_ \} :value #{1 2.5}} ; end`), false)
 	f.Fuzz(func(t *testing.T, text []byte, keyed bool) {
 		h, err := FromEDN(bytes.NewReader(text), Lock{Keyed: keyed})

@@ -218,8 +218,9 @@ func (h History) Validate() error {
 			}
 			// The two clients would count as one reentrant holder, and any lock would pass.
 			if sessionless.Client != o.Client {
-				errs = append(errs, fmt.Errorf(`operation %d: clients %d and %d have no session, or both 0: give each a "session" of its own, such as its number`,
-					o.ID, sessionless.Client, o.Client))
+				errs = append(errs,
+					fmt.Errorf(`operation %d: clients %d and %d have no session, or both 0: give each a "session" of its own, such as its number`,
+						o.ID, sessionless.Client, o.Client))
 			}
 		}
 		busy[o.Client] = o.Return
@@ -255,7 +256,8 @@ func (o *Op) validate() error {
 			return errors.New(`inspect has no name: set "name"`)
 		}
 	default:
-		return fmt.Errorf("unknown kind %q: want open, renew, close, acquire, release, extend, store, inspect, loss or ended", o.Kind)
+		return fmt.Errorf("unknown kind %q: want open, renew, close, acquire, release, extend, store, inspect, loss or ended",
+			o.Kind)
 	}
 	if meant := strings.ReplaceAll(strings.ToLower(o.Code), "-", "_"); meant != o.Code && slices.Contains(checkedCodes, meant) {
 		return fmt.Errorf("code %q is not checked: use %q", o.Code, meant)

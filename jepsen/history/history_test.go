@@ -15,11 +15,19 @@ import (
 func all() History {
 	return History{
 		{ID: 1, Client: 1, Kind: Open, Session: 7, TTL: 1e9, Call: 1, Return: 2, Status: OK},
-		{ID: 2, Client: 1, Node: "n1", Kind: Acquire, Session: 7, Owner: `o"\` + "\n", Wait: -1, Grant: 3, Call: 3, Return: 9, Status: OK,
-			Wants:  []LockSpec{{Name: "a", Mode: Exclusive}, {Name: "b", Mode: Shared}, {Name: "s", Mode: Permits, Permits: 2, Limit: 3}},
+		{ID: 2, Client: 1, Node: "n1", Kind: Acquire, Session: 7, Owner: `o"\` + "\n", Wait: -1, Grant: 3, Call: 3, Return: 9,
+			Status: OK,
+			Wants: []LockSpec{{Name: "a", Mode: Exclusive}, {Name: "b", Mode: Shared},
+				{Name: "s", Mode: Permits, Permits: 2, Limit: 3}},
 			Tokens: []uint64{4, 5, 6}, Count: 1, Queued: &Position{Index: 4, Order: 1}, At: &Position{Index: 5, Order: 2}},
-		{ID: 3, Client: 2, Kind: Inspect, Name: "a", Call: 4, Return: 8, Status: OK, Holders: []Holder{{Session: 7, Mode: Exclusive, Token: 4}}},
-		{ID: 4, Client: 2, Kind: Acquire, Session: 8, Wants: []LockSpec{{Name: "a", Mode: Exclusive}}, Call: 9, Return: 10, Status: Fail, Code: NoSession},
+		{
+			ID: 3, Client: 2, Kind: Inspect, Name: "a", Call: 4, Return: 8, Status: OK,
+			Holders: []Holder{{Session: 7, Mode: Exclusive, Token: 4}},
+		},
+		{
+			ID: 4, Client: 2, Kind: Acquire, Session: 8, Wants: []LockSpec{{Name: "a", Mode: Exclusive}}, Call: 9, Return: 10,
+			Status: Fail, Code: NoSession,
+		},
 		{ID: 5, Client: 1, Kind: Release, Session: 7, Grant: 3, Call: 10, Status: Unknown},
 		{ID: 6, Client: 1, Kind: Ended, Session: 7, Call: 11, Return: 12, Status: OK},
 	}
@@ -84,10 +92,12 @@ func TestReadme(t *testing.T) {
 
 func TestLoadRefuses(t *testing.T) {
 	for name, c := range map[string]struct{ text, want string }{
-		"no JSON":                {"{", "line 1"},
-		"two on a line":          {`{"id":1,"kind":"close","call":1,"return":2,"status":"ok"} {"id":2}`, "more than one JSON object"},
-		"trailing data":          {`{"id":1,"kind":"close","call":1,"return":2,"status":"ok"}]`, "more than one JSON object"},
-		"an unknown field":       {`{"id":1,"kind":"close","call":1,"return":2,"status":"ok","speed":9}`, `unknown field "speed"`},
+		"no JSON": {"{", "line 1"},
+		"two on a line": {`{"id":1,"kind":"close","call":1,"return":2,"status":"ok"} {"id":2}`,
+			"more than one JSON object"},
+		"trailing data": {`{"id":1,"kind":"close","call":1,"return":2,"status":"ok"}]`, "more than one JSON object"},
+		"an unknown field": {`{"id":1,"kind":"close","call":1,"return":2,"status":"ok","speed":9}`,
+			`unknown field "speed"`},
 		"a store without a lock": {`{"id":1,"kind":"store","value":"v","call":1,"return":2,"status":"ok"}`, "one name"},
 		"an unknown kind":        {`{"id":1,"kind":"seize","call":1,"return":2,"status":"ok"}`, "unknown kind"},
 		"no status":              {`{"id":1,"kind":"close","call":1,"return":2}`, "unknown status"},
@@ -96,15 +106,20 @@ func TestLoadRefuses(t *testing.T) {
 		"an acquire of nothing":  {`{"id":1,"kind":"acquire","call":1,"return":2,"status":"ok"}`, "has no locks"},
 		"too few tokens": {`{"id":1,"kind":"acquire","wants":[{"name":"a","mode":"shared"},{"name":"b","mode":"shared"}],"tokens":[1],"call":1,"return":2,"status":"ok"}`,
 			"1 tokens for 2 names"},
-		"no permits":           {`{"id":1,"kind":"acquire","wants":[{"name":"a","mode":"permits"}],"call":1,"return":2,"status":"ok"}`, "no permits"},
-		"no mode":              {`{"id":1,"kind":"acquire","wants":[{"name":"a"}],"call":1,"return":2,"status":"ok"}`, "unknown mode"},
-		"an empty name":        {`{"id":1,"kind":"acquire","wants":[{"mode":"shared"}],"call":1,"return":2,"status":"ok"}`, "empty name"},
+		"no permits": {`{"id":1,"kind":"acquire","wants":[{"name":"a","mode":"permits"}],"call":1,"return":2,"status":"ok"}`,
+			"no permits"},
+		"no mode": {`{"id":1,"kind":"acquire","wants":[{"name":"a"}],"call":1,"return":2,"status":"ok"}`,
+			"unknown mode"},
+		"an empty name": {`{"id":1,"kind":"acquire","wants":[{"mode":"shared"}],"call":1,"return":2,"status":"ok"}`,
+			"empty name"},
 		"inspect without name": {`{"id":1,"kind":"inspect","call":1,"return":2,"status":"ok"}`, "no name"},
-		"one twice":            {`{"id":1,"kind":"close","call":1,"return":2,"status":"ok"}` + "\n" + `{"id":1,"kind":"close","call":3,"return":4,"status":"ok"}`, "twice"},
+		"one twice": {`{"id":1,"kind":"close","call":1,"return":2,"status":"ok"}` + "\n" +
+			`{"id":1,"kind":"close","call":3,"return":4,"status":"ok"}`, "twice"},
 		"two calls in flight": {`{"id":1,"client":1,"kind":"close","call":1,"return":4,"status":"ok"}` + "\n" +
 			`{"id":2,"client":1,"kind":"close","call":3,"return":5,"status":"ok"}`, "operation pending"},
 		"two without a session": {`{"client":1,"kind":"acquire","wants":[{"name":"a","mode":"exclusive"}],"call":1,"return":2,"status":"ok"}` + "\n" +
-			`{"client":2,"kind":"acquire","wants":[{"name":"a","mode":"exclusive"}],"call":3,"return":4,"status":"ok"}`, `a "session" of its own`},
+			`{"client":2,"kind":"acquire","wants":[{"name":"a","mode":"exclusive"}],"call":3,"return":4,"status":"ok"}`,
+			`a "session" of its own`},
 		"too many errors": {strings.Repeat(`{"id":1,"kind":"seize","call":1,"return":2,"status":"ok"}`+"\n", 100), "more"},
 		"more after the unknown": {`{"id":1,"client":1,"kind":"close","call":1,"status":"unknown"}` + "\n" +
 			`{"id":2,"client":1,"kind":"close","call":3,"return":5,"status":"ok"}`, "operation pending"},
@@ -157,7 +172,8 @@ func TestEDN(t *testing.T) {
 		open[e.Process] = e.Type == "invoke"
 		switch {
 		case e.Type == "ok" && e.F == "acquire":
-			if e.Value.Owner != all()[1].Owner || len(e.Value.Wants) != 3 || e.Value.Wants[2].Limit != 3 || len(e.Value.Tokens) != 3 {
+			if e.Value.Owner != all()[1].Owner || len(e.Value.Wants) != 3 || e.Value.Wants[2].Limit != 3 ||
+				len(e.Value.Tokens) != 3 {
 				t.Fatalf("%+v", e)
 			}
 		case e.Type == "fail" && e.Value.Error != "no-session":

@@ -24,7 +24,8 @@ func main() {
 	load := workload.Load{
 		Time: time.Hour, TTL: 200 * time.Millisecond, Wait: 50 * time.Millisecond,
 		Rest: time.Millisecond, RenameEvery: 200 * time.Millisecond,
-		// Longer than the suite waits for a response: a client that gave up first would hide a hang.
+		// Longer than the suite waits for a response: a client that gave up first would hide a
+		// hang.
 		Timeout: 2 * time.Minute,
 	}
 	dir := flag.String("dir", "", "lock directory")

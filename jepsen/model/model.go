@@ -127,7 +127,8 @@ func (s State) give(o *history.Op) (State, bool) {
 		}
 		depth += n
 	}
-	if o.Status == history.OK && o.Count != 0 && len(o.Wants) == 1 && o.Wants[0].Mode != history.Permits && o.Count != depth {
+	if o.Status == history.OK && o.Count != 0 && len(o.Wants) == 1 && o.Wants[0].Mode != history.Permits &&
+		o.Count != depth {
 		return s, false
 	}
 	next.grants = append(next.grants, g)

@@ -34,7 +34,9 @@ func (s State) holders(name string) (all []history.Holder) {
 			if h.want.Name != name {
 				continue
 			}
-			holder := history.Holder{Session: g.session, Owner: g.owner, Mode: h.want.Mode, Permits: h.want.Permits, Token: h.token}
+			holder := history.Holder{
+				Session: g.session, Owner: g.owner, Mode: h.want.Mode, Permits: h.want.Permits, Token: h.token,
+			}
 			again := h.want.Mode != history.Permits && slices.ContainsFunc(all, func(other history.Holder) bool {
 				return other.Session == holder.Session && other.Owner == holder.Owner
 			})

@@ -43,11 +43,13 @@ func (d *drawing) rate() {
 	var path strings.Builder
 	for i, n := range counts {
 		if n > 0 {
-			fmt.Fprintf(&path, "M%g %gh%gV%gh-%gz", width/barsMax*float64(i), height, width/barsMax, height*(1-float64(n)*perSecond/top), width/barsMax)
+			fmt.Fprintf(&path, "M%g %gh%gV%gh-%gz",
+				width/barsMax*float64(i), height, width/barsMax, height*(1-float64(n)*perSecond/top), width/barsMax)
 		}
 	}
 	d.Rate.Bars = path.String()
-	d.Rate.Summary = fmt.Sprintf("%s per second on average, %s at most", grouped(int(float64(total)/d.Time.Last+.5)), grouped(int(most+.5)))
+	d.Rate.Summary = fmt.Sprintf("%s per second on average, %s at most",
+		grouped(int(float64(total)/d.Time.Last+.5)), grouped(int(most+.5)))
 }
 
 // dotsMax limits the operations that are plotted. Larger histories are sampled.
@@ -86,7 +88,8 @@ func (d *drawing) latencies() {
 	}
 	slices.Sort(took)
 	if n := len(took); n > 0 {
-		d.Latency.Summary = fmt.Sprintf("median %s, 99th percentile %s, maximum %s", formatDuration(took[n/2]), formatDuration(took[n*99/100]), formatDuration(took[n-1]))
+		d.Latency.Summary = fmt.Sprintf("median %s, 99th percentile %s, maximum %s",
+			formatDuration(took[n/2]), formatDuration(took[n*99/100]), formatDuration(took[n-1]))
 	}
 	if unknown > 0 && !d.Holds {
 		d.Latency.Summary += fmt.Sprintf("; %s got no response", Plural(unknown, "operation", "operations"))

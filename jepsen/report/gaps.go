@@ -65,7 +65,8 @@ func (p *Page) reasons(begin, end int64) (why []string) {
 	}
 	for _, e := range p.elections() {
 		if during(e.Begin, e.End) || e.End >= begin && e.End < end {
-			why = append(why, fmt.Sprintf("election: no leader for %s, then %s (term %d) from %s", formatDuration(e.End-e.Begin), e.won.Node, e.won.Number, formatTime(e.End)))
+			why = append(why, fmt.Sprintf("election: no leader for %s, then %s (term %d) from %s",
+				formatDuration(e.End-e.Begin), e.won.Node, e.won.Number, formatTime(e.End)))
 		}
 	}
 	if n := len(p.Terms); n > 0 && during(p.Terms[n-1].End, end) {
@@ -103,7 +104,8 @@ func (p *Page) downtimes() (all []downtime) {
 		}
 		before := len(all) - 1
 		switch {
-		case l.Ready > begin && before >= 0 && all[before].Node == l.Node && all[before].End == begin: // it exited during startup
+		case l.Ready > begin && before >= 0 && all[before].Node == l.Node && all[before].End == begin:
+			// it exited during startup
 			all[before].End, all[before].Recovered = l.Ready, l.Ready < l.End
 		case l.Ready > begin:
 			all = append(all, downtime{l.Node, begin, l.Ready, l.Ready < l.End})

@@ -21,11 +21,13 @@ func sample() Page {
 		Figures:  []Figure{{"cluster-wide power failures", 1}, {"operations", 12345}},
 		Outcomes: Outcomes{"acquire ok": 1200, "acquire busy": 300, "acquire no_session": 1, "close ok": 2},
 		Faults: []Fault{
-			{"pause all", "n1 n2 n3", 8000 * ms, 8300 * ms}, {"kill the leader", "n1", 2000 * ms, 4000 * ms}, {"kill the leader", "n2", 9000 * ms, 9100 * ms},
+			{"pause all", "n1 n2 n3", 8000 * ms, 8300 * ms}, {"kill the leader", "n1", 2000 * ms, 4000 * ms},
+			{"kill the leader", "n2", 9000 * ms, 9100 * ms},
 		},
 		Terms: []Term{{"n1", 2, -500 * ms, 2000 * ms}, {"n2", 3, 4200 * ms, 20000 * ms}, {"n9", 4, 30000 * ms, 40000 * ms}},
 		Processes: []Process{
-			{"n1", -900 * ms, -100 * ms, 2000 * ms}, {"n1", 4000 * ms, 4100 * ms, 4100 * ms}, {"n1", 4100 * ms, 4400 * ms, 20000 * ms}, {"n2", -900 * ms, -100 * ms, 20000 * ms},
+			{"n1", -900 * ms, -100 * ms, 2000 * ms}, {"n1", 4000 * ms, 4100 * ms, 4100 * ms},
+			{"n1", 4100 * ms, 4400 * ms, 20000 * ms}, {"n2", -900 * ms, -100 * ms, 20000 * ms},
 		},
 	}
 	for t := int64(0); t <= 10000; t += 100 {
@@ -33,13 +35,20 @@ func sample() Page {
 			continue
 		}
 		p.History = append(p.History, history.Op{
-			ID: len(p.History), Client: 1 + int(t/100%2), Kind: history.Renew, Call: (t - 20) * ms, Return: t * ms, Status: history.OK})
+			ID: len(p.History), Client: 1 + int(t/100%2), Kind: history.Renew, Call: (t - 20) * ms, Return: t * ms,
+			Status: history.OK})
 	}
 	p.History[0].Call, p.History[0].Return = 0, ms
 	p.History = append(p.History,
 		history.Op{ID: 200, Client: 3, Kind: history.Acquire, Call: 5000 * ms, Status: history.Unknown},
-		history.Op{ID: 201, Client: 4, Kind: history.Acquire, Call: 2500 * ms, Return: 3000 * ms, Status: history.Fail, Code: history.Unavailable},
-		history.Op{ID: 202, Client: 5, Kind: history.Acquire, Call: 5000 * ms, Return: 5050 * ms, Status: history.Fail, Code: history.Busy})
+		history.Op{
+			ID: 201, Client: 4, Kind: history.Acquire, Call: 2500 * ms, Return: 3000 * ms, Status: history.Fail,
+			Code: history.Unavailable,
+		},
+		history.Op{
+			ID: 202, Client: 5, Kind: history.Acquire, Call: 5000 * ms, Return: 5050 * ms, Status: history.Fail,
+			Code: history.Busy,
+		})
 	return p
 }
 
@@ -57,10 +66,12 @@ func TestPage(t *testing.T) {
 	for _, want := range []string{
 		"<title>lockd, &lt;mixed&gt;: pass</title>", `<span class="verdict pass">pass</span>`, "<li>seed 7</li>",
 		// Terms, elections and recoveries.
-		`<title>n2 led in term 3 from 4.2 s to 10.0 s</title>`, "n1 (2)</text>", `class="vacant"`, "election: no leader for 2.2 s, then n2 in term 3",
+		`<title>n2 led in term 3 from 4.2 s to 10.0 s</title>`,
+		"n1 (2)</text>", `class="vacant"`, "election: no leader for 2.2 s, then n2 in term 3",
 		"<title>n1 does not serve from 2.0 s to 4.4 s</title>", "<td class=\"n\">3</td><td>n2</td>",
 		// Faults with their nodes.
-		`<title>kill the leader (n1) from 2.0 s to 4.0 s</title>`, ">n1 n2 n3</text>", "<td>pause all</td><td>n1 n2 n3</td>", ">kill the leader</text>",
+		`<title>kill the leader (n1) from 2.0 s to 4.0 s</title>`, ">n1 n2 n3</text>", "<td>pause all</td><td>n1 n2 n3</td>",
+		">kill the leader</text>",
 		// Gaps and their reasons.
 		`<tr><td class="n">2.0 s</td><td class="n">2.5 s</td><td>kill the leader (n1); election: no leader for 2.2 s, then n2 (term 3) from 4.2 s</td></tr>`,
 		`<tr><td class="n">6.0 s</td><td class="n">1.5 s</td><td><strong>unexplained</strong></td></tr>`,
@@ -75,7 +86,9 @@ func TestPage(t *testing.T) {
 			t.Errorf("no %q in the page", want)
 		}
 	}
-	for what, want := range map[string]int{`class="fault"`: 3, `class="term `: 2, `class="down"`: 1, `class="mark"`: 2, `class="won"`: 3, `class="gap"`: 6} {
+	for what, want := range map[string]int{
+		`class="fault"`: 3, `class="term `: 2, `class="down"`: 1, `class="mark"`: 2, `class="won"`: 3, `class="gap"`: 6,
+	} {
 		if n := strings.Count(text, what); n != want {
 			t.Errorf("%d times %s, want %d", n, what, want)
 		}
@@ -84,14 +97,17 @@ func TestPage(t *testing.T) {
 
 // The page is self-contained and well formed, and its charts have text alternatives.
 func TestPageIsSelfContained(t *testing.T) {
-	for name, p := range map[string]Page{"full": sample(), "empty": {}, "holds": {Holds: true, History: sample().History}} {
+	for name, p := range map[string]Page{
+		"full": sample(), "empty": {}, "holds": {Holds: true, History: sample().History},
+	} {
 		text := written(t, p)
 		for _, never := range []string{"http:", "https:", "src=", "url(", "@import", "<script", "map[", "NaN", "Inf", "%!"} {
 			if strings.Contains(text, never) {
 				t.Errorf("%s: there is %q in the page", name, never)
 			}
 		}
-		for _, always := range []string{`lang="en"`, `name="viewport"`, "prefers-color-scheme: dark", "color-scheme: light dark"} {
+		for _, always := range []string{`lang="en"`, `name="viewport"`, "prefers-color-scheme: dark",
+			"color-scheme: light dark"} {
 			if !strings.Contains(text, always) {
 				t.Errorf("%s: there is no %q in the page", name, always)
 			}
@@ -110,7 +126,8 @@ func TestPageIsSelfContained(t *testing.T) {
 			if is && tag.Name.Local == "svg" && (attribute(tag, "role") != "img" || attribute(tag, "aria-label") == "") {
 				t.Errorf("%s: a drawing without words: %v", name, tag)
 			}
-			if is && attribute(tag, "class") == "scroll" && (attribute(tag, "tabindex") != "0" || attribute(tag, "aria-label") == "") {
+			if is && attribute(tag, "class") == "scroll" &&
+				(attribute(tag, "tabindex") != "0" || attribute(tag, "aria-label") == "") {
 				t.Errorf("%s: it cannot be scrolled by keys: %v", name, tag)
 			}
 		}
@@ -131,12 +148,19 @@ func TestSummary(t *testing.T) {
 		change func(*Page)
 		want   string
 	}{
-		"it is right": {func(*Page) {}, "For 10 seconds 5 clients asked 2 nodes of lockd for locks 66 times, while 3 faults of 2 kinds were injected, such as \"pause all\". " +
-			"Another leader took over 1 time. No violation was found: no lock had conflicting holders, and every response can be explained. Verdict: pass."},
-		"one fault":         {func(p *Page) { p.Faults, p.Clients = p.Faults[:1], 1 }, "1 client asked 2 nodes of lockd for locks 66 times, while 1 fault was injected: pause all."},
-		"it is left alone":  {func(p *Page) { p.Faults = nil }, "66 times, without faults."},
-		"it is wrong":       {func(p *Page) { p.Verdict, p.Findings = "violated", []string{"two held x."} }, "1 violation was found; the first: two held x. Verdict: violated."},
-		"very wrong":        {func(p *Page) { p.Verdict, p.Findings = "violated", []string{"two held x", "and y"} }, "2 violations were found; the first: two held x. Verdict"},
+		"it is right": {func(*Page) {}, "For 10 seconds 5 clients asked 2 nodes of lockd for locks 66 times, while 3 " +
+			"faults of 2 kinds were injected, such as \"pause all\". " +
+			"Another leader took over 1 time. No violation was found: no lock had conflicting holders, and every response can " +
+			"be explained. Verdict: pass."},
+		"one fault": {func(p *Page) { p.Faults, p.Clients = p.Faults[:1], 1 },
+			"1 client asked 2 nodes of lockd for locks 66 times, while 1 fault was injected: pause all."},
+		"it is left alone": {func(p *Page) { p.Faults = nil }, "66 times, without faults."},
+		"it is wrong": {func(p *Page) {
+			p.Verdict, p.Findings = "violated", []string{"two held x."}
+		}, "1 violation was found; the first: two held x. Verdict: violated."},
+		"very wrong": {func(p *Page) {
+			p.Verdict, p.Findings = "violated", []string{"two held x", "and y"}
+		}, "2 violations were found; the first: two held x. Verdict"},
 		"timed out":         {func(p *Page) { p.Verdict = "undecided" }, "such a run counts as failed. Verdict: undecided."},
 		"passed by mistake": {func(p *Page) { p.Findings = []string{"two held x"} }, "1 violation was found"},
 		"holds":             {func(p *Page) { p.Holds = true }, "5 clients held a lock of 2 nodes of lockd 66 times"},
@@ -156,7 +180,9 @@ func TestOutcomes(t *testing.T) {
 	if got := sample().Outcomes.String(); got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
-	for n, want := range map[int]string{0: "0 kills", 1: "1 kill", 2: "2 kills", 999: "999 kills", 1000: "1,000 kills", 1234567: "1,234,567 kills"} {
+	for n, want := range map[int]string{
+		0: "0 kills", 1: "1 kill", 2: "2 kills", 999: "999 kills", 1000: "1,000 kills", 1234567: "1,234,567 kills",
+	} {
 		if got := Plural(n, "kill", "kills"); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}

@@ -70,7 +70,8 @@ func (d *drawing) rows() {
 		nodes[l.Node] = nil
 	}
 	for _, a := range d.downtimes() {
-		s := d.span(a.Begin, a.End, "down", "down", fmt.Sprintf("%s does not serve from %s to %s", a.Node, formatTime(a.Begin), formatTime(a.End)))
+		s := d.span(a.Begin, a.End, "down", "down", fmt.Sprintf("%s does not serve from %s to %s",
+			a.Node, formatTime(a.Begin), formatTime(a.End)))
 		s.Mark = a.Recovered
 		nodes[a.Node] = append(nodes[a.Node], s)
 	}
@@ -114,7 +115,8 @@ func (d *drawing) termSpans() (spans []span) {
 			fmt.Sprintf("%s led in term %d from %s to %s", r.Node, r.Number, formatTime(r.Begin), formatTime(r.End))))
 	}
 	for _, e := range d.elections() {
-		s := d.span(min(e.Begin, e.End), e.End, "vacant", "", fmt.Sprintf("election: no leader for %s, then %s in term %d", formatDuration(e.End-e.Begin), e.won.Node, e.won.Number))
+		s := d.span(min(e.Begin, e.End), e.End, "vacant", "", fmt.Sprintf("election: no leader for %s, then %s in term %d",
+			formatDuration(e.End-e.Begin), e.won.Node, e.won.Number))
 		s.Mark = true
 		spans = append(spans, s)
 	}
@@ -133,7 +135,8 @@ type frame struct {
 func (d *drawing) Frame(height float64) frame {
 	f := frame{Height: height, Ticks: d.Time.Ticks}
 	for _, g := range d.Gaps {
-		f.Gaps = append(f.Gaps, d.span(g.Begin, g.End, "gap", "", fmt.Sprintf("no response for %s from %s", formatDuration(g.End-g.Begin), formatTime(g.Begin))))
+		f.Gaps = append(f.Gaps, d.span(g.Begin, g.End, "gap", "", fmt.Sprintf("no response for %s from %s",
+			formatDuration(g.End-g.Begin), formatTime(g.Begin))))
 	}
 	for _, e := range d.elections() {
 		f.Won = append(f.Won, d.Time.at(e.End))

@@ -40,7 +40,8 @@ func (p *Page) summary(last int64) string {
 	case len(p.Faults) == 1:
 		text += fmt.Sprintf(", while 1 fault was injected: %s. ", p.Faults[0].Name)
 	default:
-		text += fmt.Sprintf(", while %d faults of %s were injected, such as %q. ", len(p.Faults), Plural(len(kinds), "kind", "kinds"), p.Faults[0].Name)
+		text += fmt.Sprintf(", while %d faults of %s were injected, such as %q. ",
+			len(p.Faults), Plural(len(kinds), "kind", "kinds"), p.Faults[0].Name)
 	}
 	if n := len(p.elections()); n > 0 {
 		text += fmt.Sprintf("Another leader took over %s. ", Plural(n, "time", "times"))
@@ -53,7 +54,8 @@ func (p *Page) summary(last int64) string {
 	case n == 0:
 		text += "No reason was given for the verdict."
 	default:
-		text += fmt.Sprintf("%s found; the first: %s.", Plural(n, "violation was", "violations were"), strings.TrimSuffix(p.Findings[0], "."))
+		text += fmt.Sprintf("%s found; the first: %s.",
+			Plural(n, "violation was", "violations were"), strings.TrimSuffix(p.Findings[0], "."))
 	}
 	return text + " Verdict: " + p.Verdict + "."
 }
@@ -118,7 +120,9 @@ func (o Outcomes) kinds() (all []kindOutcomes) {
 			all = append(all, kindOutcomes{Kind: kind})
 		}
 		all[i].Total += n
-		all[i].Answers = append(all[i].Answers, outcome{Answer: strings.ReplaceAll(answer, "_", " "), Meaning: meanings[answer], Count: n})
+		all[i].Answers = append(all[i].Answers, outcome{
+			Answer: strings.ReplaceAll(answer, "_", " "), Meaning: meanings[answer], Count: n,
+		})
 	}
 	slices.SortFunc(all, func(a, b kindOutcomes) int { return cmp.Compare(a.Kind, b.Kind) })
 	for i := range all {

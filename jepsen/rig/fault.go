@@ -46,7 +46,8 @@ func (f Fault) takesDisk() bool { return f.target == targetDisk || f.target == t
 // Faults returns all faults. After any of them is undone, all nodes are running and their disks
 // contain everything that they acknowledged.
 func Faults() []Fault {
-	return slices.Concat(memberFaults(), operatorFaults(), processFaults(), versionFaults(), certificateFaults(), networkFaults(), diskFaults(), fsyncFaults(), slowFaults())
+	return slices.Concat(memberFaults(), operatorFaults(), processFaults(), versionFaults(), certificateFaults(),
+		networkFaults(), diskFaults(), fsyncFaults(), slowFaults())
 }
 
 // Possible returns nil if this host and cluster support the fault, or an error that says what is

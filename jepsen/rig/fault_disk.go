@@ -13,13 +13,15 @@ import (
 
 func diskFaults() []Fault {
 	return []Fault{
-		{Name: "power fails everywhere", target: targetDisk, begin: func(_ context.Context, r *Rig, _ *rand.Rand) (func() error, string, error) {
-			return r.Start, idsOf(r.Nodes), r.FailPower(r.Nodes...)
-		}},
-		{Name: "power fails at a node", target: targetDisk, begin: func(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
-			n := r.anyNode(rng)
-			return r.Start, n.ID, r.FailPower(n)
-		}},
+		{Name: "power fails everywhere", target: targetDisk,
+			begin: func(_ context.Context, r *Rig, _ *rand.Rand) (func() error, string, error) {
+				return r.Start, idsOf(r.Nodes), r.FailPower(r.Nodes...)
+			}},
+		{Name: "power fails at a node", target: targetDisk,
+			begin: func(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
+				n := r.anyNode(rng)
+				return r.Start, n.ID, r.FailPower(n)
+			}},
 		{Name: "a disk is full", target: targetDisk, begin: fillDisks(randomNode)},
 		{Name: "the disks of a majority are full", target: targetDisk, begin: fillDisks(majority)},
 		{Name: "a disk hangs", target: targetDisk, probe: canFreeze, begin: freezeDisk},
@@ -115,32 +117,33 @@ func wipeDisk(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, 
 // its old disk is restored. Otherwise it keeps the damaged disk, which holds what it has
 // acknowledged since.
 func damageFile(name string, damage func(path string, rng *rand.Rand) error) Fault {
-	return Fault{Name: name, target: targetDisk, begin: func(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
-		n := r.anyNode(rng)
-		before, err := r.stopAndCopy(n)
-		if err != nil {
-			return nil, n.ID, err
-		}
-		var files []string
-		err = filepath.WalkDir(n.disk.data(), func(path string, entry os.DirEntry, err error) error {
-			if err == nil && entry.Type().IsRegular() && entry.Name() != "lock" {
-				files = append(files, path)
+	return Fault{Name: name, target: targetDisk,
+		begin: func(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
+			n := r.anyNode(rng)
+			before, err := r.stopAndCopy(n)
+			if err != nil {
+				return nil, n.ID, err
 			}
-			return err
-		})
-		if err != nil || len(files) == 0 {
-			return nil, n.ID, fmt.Errorf("no files: %w", err)
-		}
-		file := files[rng.IntN(len(files))]
-		if err := damage(file, rng); err != nil {
-			return nil, n.ID, err
-		}
-		return func() error {
-			n.awaitOpened(stopTimeout)
-			if n.Running() {
-				return n.disk.discard(before)
+			var files []string
+			err = filepath.WalkDir(n.disk.data(), func(path string, entry os.DirEntry, err error) error {
+				if err == nil && entry.Type().IsRegular() && entry.Name() != "lock" {
+					files = append(files, path)
+				}
+				return err
+			})
+			if err != nil || len(files) == 0 {
+				return nil, n.ID, fmt.Errorf("no files: %w", err)
 			}
-			return r.restoreDisk(n, before)
-		}, n.ID + " " + filepath.Base(file), n.start()
-	}}
+			file := files[rng.IntN(len(files))]
+			if err := damage(file, rng); err != nil {
+				return nil, n.ID, err
+			}
+			return func() error {
+				n.awaitOpened(stopTimeout)
+				if n.Running() {
+					return n.disk.discard(before)
+				}
+				return r.restoreDisk(n, before)
+			}, n.ID + " " + filepath.Base(file), n.start()
+		}}
 }

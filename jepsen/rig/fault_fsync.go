@@ -43,7 +43,8 @@ func fsyncFault(name, inject string, who selector, then func(*Rig, []*Node) erro
 			if pid == 0 {
 				continue
 			}
-			cmd := exec.Command("strace", "-f", "-qq", "-o", os.DevNull, "-e", "trace="+calls, "-e", "inject="+calls+":"+inject, "-p", strconv.Itoa(pid))
+			cmd := exec.Command("strace", "-f", "-qq", "-o", os.DevNull, "-e", "trace="+calls, "-e", "inject="+calls+":"+inject,
+				"-p", strconv.Itoa(pid))
 			if err := cmd.Start(); err != nil {
 				return nil, "", fmt.Errorf("%w (%w)", err, undo())
 			}

@@ -48,7 +48,8 @@ func memberFaults() []Fault {
 }
 
 func changeMembers(name string, changes ...func(*churn, context.Context)) Fault {
-	return Fault{Name: name, target: targetMembers, begin: func(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
+	return Fault{Name: name, target: targetMembers, begin: func(ctx context.Context, r *Rig, rng *rand.Rand) (func() error,
+		string, error) {
 		ctx, stop := context.WithCancel(ctx)
 		// The faults that follow must not depend on how many changes there are.
 		c := churn{Rig: r, rng: rand.New(rand.NewPCG(rng.Uint64(), 0))}
@@ -124,10 +125,12 @@ func (c *churn) loseAndReplace(ctx context.Context) {
 // members runs `lockd members` against all nodes, and logs the command in the file "members".
 func (r *Rig) members(ctx context.Context, args ...string) error {
 	began := time.Now()
-	command := r.Lockd(ctx, append([]string{"members", "--endpoints", r.Endpoints(), "--timeout", changeTimeout.String()}, args...)...)
+	command := r.Lockd(ctx, append([]string{"members", "--endpoints", r.Endpoints(), "--timeout", changeTimeout.String()},
+		args...)...)
 	out, err := command.CombinedOutput()
 	if log, failed := os.OpenFile(filepath.Join(r.dir, "members"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600); failed == nil {
-		fmt.Fprintf(log, "%s %.1fs %s: %v\n%s", began.UTC().Format(time.RFC3339Nano), time.Since(began).Seconds(), strings.Join(args, " "), err, out)
+		fmt.Fprintf(log, "%s %.1fs %s: %v\n%s", began.UTC().Format(time.RFC3339Nano), time.Since(began).Seconds(),
+			strings.Join(args, " "), err, out)
 		log.Close()
 	}
 	if err != nil {

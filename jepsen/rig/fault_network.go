@@ -22,7 +22,8 @@ func networkFaults() []Fault {
 		packetLoss("two nodes see only the third", func(_ context.Context, r *Rig, rng *rand.Rand) ([]drop, string) {
 			a := 1 + rng.IntN(len(r.Nodes))
 			b := 1 + a%len(r.Nodes)
-			return []drop{{from: a, to: b, percent: 100}, {from: b, to: a, percent: 100}}, r.Nodes[a-1].ID + " " + r.Nodes[b-1].ID
+			return []drop{{from: a, to: b, percent: 100}, {from: b, to: a, percent: 100}},
+				r.Nodes[a-1].ID + " " + r.Nodes[b-1].ID
 		}),
 		packetLoss("one-way ring", func(_ context.Context, r *Rig, _ *rand.Rand) (lost []drop, _ string) {
 			for i := range r.Nodes { // in a ring
@@ -44,7 +45,8 @@ func networkFaults() []Fault {
 }
 
 func packetLoss(name string, selected dropSelector) Fault {
-	return Fault{Name: name, target: targetNetwork, begin: func(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
+	return Fault{Name: name, target: targetNetwork, begin: func(ctx context.Context, r *Rig, rng *rand.Rand) (func() error,
+		string, error) {
 		drops, hit := selected(ctx, r, rng)
 		undo, err := r.net.addRules(rules{drops: drops})
 		return undo, hit, err

@@ -28,7 +28,9 @@ func returnOldDisk(ctx context.Context, r *Rig, rng *rand.Rand) (undo func() err
 		return nil, "", err
 	}
 	if err := r.replace(ctx, replaced); err != nil {
-		return func() error { return errors.Join(r.restoreMembers(), replaced.disk.discard(before)) }, replaced.ID + " (failed)", nil
+		return func() error {
+			return errors.Join(r.restoreMembers(), replaced.disk.discard(before))
+		}, replaced.ID + " (failed)", nil
 	}
 	reconnect, err := r.net.addRules(rules{drops: r.dropsAt(r.hostOf(late), true, true, drop{percent: 100})})
 	if err != nil {
@@ -44,7 +46,9 @@ func returnOldDisk(ctx context.Context, r *Rig, rng *rand.Rand) (undo func() err
 		r.Nodes[i].stop(syscall.SIGKILL, 0)
 	}
 	err = errors.Join(replaced.disk.restore(before), reconnect(), late.start(), replaced.start())
-	return func() error { return errors.Join(r.restoreDisk(replaced, after), r.restoreMembers()) }, replaced.ID + ", late " + late.ID, err
+	return func() error {
+		return errors.Join(r.restoreDisk(replaced, after), r.restoreMembers())
+	}, replaced.ID + ", late " + late.ID, err
 }
 
 // lateFor is how long the partitioned node misses acknowledged entries.

@@ -29,7 +29,10 @@ func operatorFaults() []Fault {
 	}
 	return []Fault{
 		{Name: "the leader's log output blocks", target: targetProcess, probe: possible, serves: true, begin: blockLog},
-		{Name: "a node is replaced, and then another disk is lost", target: targetMembers, probe: possible, begin: replaceAndLose},
+		{
+			Name: "a node is replaced, and then another disk is lost", target: targetMembers, probe: possible,
+			begin: replaceAndLose,
+		},
 		{Name: LostAndRestored, target: targetMembers, probe: possible, serves: true, begin: loseAndRestore},
 	}
 }

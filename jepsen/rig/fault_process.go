@@ -29,7 +29,8 @@ func processFaults() []Fault {
 }
 
 func signalNodes(name string, s syscall.Signal, who selector) Fault {
-	return Fault{Name: name, target: targetProcess, begin: func(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
+	return Fault{Name: name, target: targetProcess, begin: func(ctx context.Context, r *Rig, rng *rand.Rand) (func() error,
+		string, error) {
 		nodes := who(ctx, r, rng)
 		var gone []<-chan struct{}
 		for _, n := range nodes {
@@ -45,7 +46,8 @@ func signalNodes(name string, s syscall.Signal, who selector) Fault {
 }
 
 func pauseNodes(name string, who selector) Fault {
-	return Fault{Name: name, target: targetProcess, begin: func(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
+	return Fault{Name: name, target: targetProcess, begin: func(ctx context.Context, r *Rig, rng *rand.Rand) (func() error,
+		string, error) {
 		nodes := who(ctx, r, rng)
 		for _, n := range nodes {
 			n.signal(syscall.SIGSTOP)
@@ -105,7 +107,8 @@ func frequentSnapshots(ctx context.Context, r *Rig, _ *rand.Rand) (func() error,
 		}
 		return r.restartEach(ctx)
 	}
-	return func() error { return set() }, idsOf(r.Nodes), set("--snapshot-bytes", "5000", "--snapshot-interval", "100ms", "--trailing-logs", "1")
+	return func() error { return set() }, idsOf(r.Nodes),
+		set("--snapshot-bytes", "5000", "--snapshot-interval", "100ms", "--trailing-logs", "1")
 }
 
 func starveCPU(context.Context, *Rig, *rand.Rand) (func() error, string, error) {

@@ -31,33 +31,36 @@ const (
 
 // slowness lists the maximum write latencies from which the nemesis chooses. A node considers a
 // disk hung if it stalls for a few seconds.
-var slowness = []time.Duration{30 * time.Millisecond, 100 * time.Millisecond, 300 * time.Millisecond, 800 * time.Millisecond, 1500 * time.Millisecond, 4 * time.Second}
+var slowness = []time.Duration{30 * time.Millisecond, 100 * time.Millisecond, 300 * time.Millisecond,
+	800 * time.Millisecond, 1500 * time.Millisecond, 4 * time.Second}
 
 func slowFaults() []Fault {
 	beside := slowDisks("a follower's disk is slow", follower)
 	beside.serves = true // the other nodes form a quorum
-	return []Fault{beside, slowDisks("the leader's disk is slow", leader), slowDisks("all disks but one are slow", allButOne), slowDisks("all disks are slow", all)}
+	return []Fault{beside, slowDisks("the leader's disk is slow", leader),
+		slowDisks("all disks but one are slow", allButOne), slowDisks("all disks are slow", all)}
 }
 
 func slowDisks(name string, who selector) Fault {
-	return Fault{Name: name, target: targetSlow, probe: canFreeze, begin: func(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
-		nodes, most, hit := who(ctx, r, rng), slowness[rng.IntN(len(slowness))], ""
-		pause := func(time.Duration) time.Duration { return most }
-		if hit = fmt.Sprintf("%s, %v", idsOf(nodes), most); rng.IntN(2) == 0 {
-			hit += " after a ramp-up"
-			pause = func(since time.Duration) time.Duration { return most * min(since, growsFor) / growsFor }
-		}
-		var ends []func()
-		for _, n := range nodes {
-			ends = append(ends, n.disk.slow(pause))
-		}
-		return func() error {
-			for _, end := range ends {
-				end()
+	return Fault{Name: name, target: targetSlow, probe: canFreeze,
+		begin: func(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
+			nodes, most, hit := who(ctx, r, rng), slowness[rng.IntN(len(slowness))], ""
+			pause := func(time.Duration) time.Duration { return most }
+			if hit = fmt.Sprintf("%s, %v", idsOf(nodes), most); rng.IntN(2) == 0 {
+				hit += " after a ramp-up"
+				pause = func(since time.Duration) time.Duration { return most * min(since, growsFor) / growsFor }
 			}
-			return r.Start() // a node might have exited, taking the disk for hung
-		}, hit, nil
-	}}
+			var ends []func()
+			for _, n := range nodes {
+				ends = append(ends, n.disk.slow(pause))
+			}
+			return func() error {
+				for _, end := range ends {
+					end()
+				}
+				return r.Start() // a node might have exited, taking the disk for hung
+			}, hit, nil
+		}}
 }
 
 // slow repeatedly freezes the file system until end is called. pause maps the time since the start

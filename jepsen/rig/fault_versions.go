@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// BootstrapWith bootstraps the cluster with an older build of lockd. Nodes can then switch between that
-// build and the current one, because the upgrade is never finalized. Call it before Start.
+// BootstrapWith bootstraps the cluster with an older build of lockd. Nodes can then switch between
+// that build and the current one, because the upgrade is never finalized. Call it before Start.
 func (r *Rig) BootstrapWith(older string) {
 	r.older = older
 	for _, n := range r.Nodes {
@@ -27,7 +27,10 @@ func versionFaults() []Fault {
 		return nil
 	}
 	return []Fault{
-		{Name: "a node changes its version repeatedly", target: targetProcess, probe: possible, begin: changeVersions(randomNode)},
+		{
+			Name: "a node changes its version repeatedly", target: targetProcess, probe: possible,
+			begin: changeVersions(randomNode),
+		},
 		{Name: "all change their version in turn", target: targetProcess, probe: possible, begin: changeVersions(all)},
 	}
 }
@@ -38,7 +41,8 @@ func versionFaults() []Fault {
 func changeVersions(who selector) func(context.Context, *Rig, *rand.Rand) (func() error, string, error) {
 	return func(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 		ctx, stop := context.WithCancel(ctx)
-		nodes, own := who(ctx, r, rng), rand.New(rand.NewPCG(rng.Uint64(), 0)) // later faults must not depend on the number of changes
+		// later faults must not depend on the number of changes
+		nodes, own := who(ctx, r, rng), rand.New(rand.NewPCG(rng.Uint64(), 0))
 		ended := make(chan error)
 		go func() {
 			var err error

@@ -72,7 +72,8 @@ func TestTimeline(t *testing.T) {
 		}
 	}
 	if len(timeline.Terms) != 3 || len(timeline.Processes) != 3 || timeline.SnapshotsInstalled != 1 {
-		t.Errorf("%d terms, %d processes, %d snapshots installed", len(timeline.Terms), len(timeline.Processes), timeline.SnapshotsInstalled)
+		t.Errorf("%d terms, %d processes, %d snapshots installed",
+			len(timeline.Terms), len(timeline.Processes), timeline.SnapshotsInstalled)
 	}
 }
 

@@ -69,7 +69,8 @@ func (w *network) rulesetLocked(host int) string {
 	text.WriteString(" }\n")
 	for _, n := range slices.Sorted(maps.Keys(w.active)) {
 		if at := w.active[n].redirects[host]; at > 0 {
-			fmt.Fprintf(&text, " chain out { type nat hook output priority -100;\n  ip daddr %s/24 tcp dport %s meta mark != %d redirect to :%d\n }\n",
+			fmt.Fprintf(&text, " chain out { type nat hook output priority -100;\n  ip daddr %s/24 tcp dport %s meta mark != "+
+				"%d redirect to :%d\n }\n",
 				w.address(0), port, proxyMark, at)
 			break
 		}

@@ -158,7 +158,8 @@ func (n *Node) awaitOpened(timeout time.Duration) {
 // opened reports whether the log shows that the latest process opened its data directory.
 func (n *Node) opened() bool {
 	log, err := os.ReadFile(n.log.Name())
-	return err == nil && bytes.Contains(log[max(0, bytes.LastIndex(log, []byte(markPrefix+startMark+" "))):], []byte("msg=started "))
+	return err == nil &&
+		bytes.Contains(log[max(0, bytes.LastIndex(log, []byte(markPrefix+startMark+" "))):], []byte("msg=started "))
 }
 
 // kill sends SIGKILL and waits for the process to exit.

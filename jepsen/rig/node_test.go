@@ -42,7 +42,8 @@ func TestAwaitOpened(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer text.Close()
-	if err := timeline.read("n1", text); err != nil || len(timeline.Processes) != 2 || timeline.Processes[0].End.IsZero() || timeline.Processes[1].End.IsZero() {
+	if err := timeline.read("n1", text); err != nil || len(timeline.Processes) != 2 ||
+		timeline.Processes[0].End.IsZero() || timeline.Processes[1].End.IsZero() {
 		t.Errorf("%+v %v", timeline, err)
 	}
 }
@@ -65,7 +66,8 @@ func TestReadyIsMarked(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer text.Close()
-	if err := timeline.read("n1", text); err != nil || len(timeline.Processes) != 1 || timeline.Processes[0].Ready.IsZero() {
+	if err := timeline.read("n1", text); err != nil || len(timeline.Processes) != 1 ||
+		timeline.Processes[0].Ready.IsZero() {
 		t.Errorf("%+v %v", timeline, err)
 	}
 }

@@ -129,7 +129,8 @@ func (r *Rig) Command(ctx context.Context, args ...string) *exec.Cmd {
 	full := r.net.command(0, args...)
 	cmd := exec.CommandContext(ctx, full[0], full[1:]...)
 	if r.trust != nil {
-		cmd.Env = append(os.Environ(), "LOCKD_CA="+r.trust.client.CA, "LOCKD_CERT="+r.trust.client.Cert, "LOCKD_KEY="+r.trust.client.Key)
+		cmd.Env = append(os.Environ(), "LOCKD_CA="+r.trust.client.CA, "LOCKD_CERT="+r.trust.client.Cert,
+			"LOCKD_KEY="+r.trust.client.Key)
 	}
 	return cmd
 }
@@ -140,7 +141,8 @@ func (r *Rig) Get(ctx context.Context, n *Node, path string, args ...string) *ex
 	url := "http://" + n.Address + path
 	if r.trust != nil {
 		url = "https://" + n.Address + path
-		args = append([]string{"--cacert", r.trust.client.CA, "--cert", r.trust.client.Cert, "--key", r.trust.client.Key}, args...)
+		args = append([]string{"--cacert", r.trust.client.CA, "--cert", r.trust.client.Cert, "--key", r.trust.client.Key},
+			args...)
 	}
 	return r.Command(ctx, append(append([]string{"curl", "-s", "-m", "2"}, args...), url)...)
 }

@@ -40,14 +40,17 @@ var layers = []layer{
 	{60, "tools", nil},
 
 	// The program, its mutually independent commands, and their shared code.
-	{50, "cmd/lockd", []string{"github.com/redis/go-redis/v9/logging", "github.com/spf13/cobra", "github.com/spf13/pflag", "go.yaml.in/yaml/v3"}},
+	{50, "cmd/lockd", []string{"github.com/redis/go-redis/v9/logging", "github.com/spf13/cobra", "github.com/spf13/pflag",
+		"go.yaml.in/yaml/v3"}},
 	{45, "jepsen/harness/benchcmd", []string{"github.com/spf13/cobra"}},
 	{45, "cmd/lockd/internal/doctor", []string{"github.com/spf13/cobra"}},
 	{45, "jepsen/harness/jepsencmd", []string{"github.com/spf13/cobra", "github.com/spf13/pflag"}},
 	{45, "cmd/lockd/internal/operate", []string{"github.com/spf13/cobra"}},
 	{45, "cmd/lockd/internal/run", []string{"github.com/spf13/cobra", "golang.org/x/sys/unix"}},
-	{45, "cmd/lockd/internal/serve", []string{"github.com/prometheus/client_golang", "github.com/spf13/cobra", "github.com/spf13/pflag"}},
-	{45, "cmd/lockd/internal/top", []string{"github.com/gdamore/tcell/v2", "github.com/rivo/uniseg", "github.com/spf13/cobra"}},
+	{45, "cmd/lockd/internal/serve", []string{"github.com/prometheus/client_golang", "github.com/spf13/cobra",
+		"github.com/spf13/pflag"}},
+	{45, "cmd/lockd/internal/top",
+		[]string{"github.com/gdamore/tcell/v2", "github.com/rivo/uniseg", "github.com/spf13/cobra"}},
 	{45, "cmd/lockd/internal/watch", []string{"github.com/spf13/cobra"}},
 	{44, "cmd/lockd/internal/nodes", nil},
 	{43, "internal/cli", []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/term"}},
@@ -78,7 +81,8 @@ var layers = []layer{
 	{36, "cluster/internal/replication/leader", []string{"github.com/hashicorp/raft"}},
 	{35, "cluster/internal/replication/machine", []string{"github.com/hashicorp/raft"}},
 	{35, "cluster/internal/links/rafttransport", []string{"github.com/hashicorp/raft"}},
-	{35, "cluster/internal/disk/storage", []string{"github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb/v2", "go.etcd.io/bbolt"}},
+	{35, "cluster/internal/disk/storage", []string{"github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb/v2",
+		"go.etcd.io/bbolt"}},
 	{34, "cluster/internal/links/peers", nil},
 	{33, "cluster/internal/membership/planner", nil},
 	{33, "cluster/internal/disk/datadir", []string{"golang.org/x/sys/unix"}},
@@ -92,7 +96,8 @@ var layers = []layer{
 	{40, "lockapi/mem", nil},
 	{40, "lockapi/redis/mirror", []string{"github.com/redis/go-redis/v9"}},
 	{40, "lockapi/redis", []string{"github.com/redis/go-redis/v9"}},
-	{40, "lockapi/etcd", []string{"go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", "google.golang.org/grpc"}},
+	{40, "lockapi/etcd", []string{"go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap",
+		"google.golang.org/grpc"}},
 	// For backends with an in-process state machine.
 	{12, "lockapi/backend/feed", nil},
 	{15, "lockapi/internal/delivery", nil},
@@ -104,7 +109,8 @@ var layers = []layer{
 	{40, "lockapi/remote", []string{"google.golang.org/grpc", "google.golang.org/protobuf"}},
 
 	{30, "transport", []string{"google.golang.org/grpc", "google.golang.org/protobuf", "golang.org/x/sys/unix"}},
-	{30, "transport/etcd", []string{"go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/server/v3/etcdserver/api", "github.com/grpc-ecosystem/grpc-gateway/v2", "google.golang.org/grpc", "google.golang.org/protobuf"}},
+	{30, "transport/etcd", []string{"go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/server/v3/etcdserver/api",
+		"github.com/grpc-ecosystem/grpc-gateway/v2", "google.golang.org/grpc", "google.golang.org/protobuf"}},
 	// The Redis keyspace and scripts. Only a main package may import the worker, which contains the
 	// interpreter: see TestInterpreter.
 	{29, "transport/resp/script", []string{"golang.org/x/sys/unix"}},
@@ -162,7 +168,8 @@ var layers = []layer{
 }
 
 // clusterOnly lists the modules that only cluster may import, even in tests.
-var clusterOnly = []string{"github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb", "github.com/hashicorp/raft-wal",
+var clusterOnly = []string{"github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb",
+	"github.com/hashicorp/raft-wal",
 	"github.com/hashicorp/memberlist", "github.com/boltdb/bolt", "go.etcd.io/bbolt"}
 
 // TestImports checks every import against the table. Tests may use any backend, but only cluster's
@@ -222,8 +229,10 @@ func TestInterpreter(t *testing.T) {
 	mayImport := map[string]func(f *source) bool{
 		"github.com/yuin/gopher-lua": func(f *source) bool { return f.dir == "transport/resp/script/interpreter" },
 		scripts + "interpreter":      func(f *source) bool { return f.dir == "transport/resp/script/worker" },
-		scripts + "worker":           func(f *source) bool { return f.ast.Name.Name == "main" || f.dir == "transport/resp/script/scripttest" },
-		scripts + "scripttest":       func(*source) bool { return false },
+		scripts + "worker": func(f *source) bool {
+			return f.ast.Name.Name == "main" || f.dir == "transport/resp/script/scripttest"
+		},
+		scripts + "scripttest": func(*source) bool { return false },
 	}
 	for _, f := range sources(t) {
 		for _, spec := range f.ast.Imports {

@@ -86,7 +86,8 @@ func TestDocumentsNameFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	named := regexp.MustCompile("`((?:[\\w.-]+/)*[\\w-]+\\.(?:go|proto)|(?:cluster|cmd|fsm|jepsen|lockapi|transport)/[\\w./-]*\\w)/?`")
+	named := regexp.MustCompile(
+		"`((?:[\\w.-]+/)*[\\w-]+\\.(?:go|proto)|(?:cluster|cmd|fsm|jepsen|lockapi|transport)/[\\w./-]*\\w)/?`")
 	eachFile(t, func(document string, text []byte) {
 		if document == "docs/track-record.md" {
 			return // it also names files in hashicorp/raft

@@ -32,7 +32,10 @@ func (s *scenario) newClient(at *node, ttl time.Duration) *client {
 	s.clients++
 	a := &client{s: s, number: s.clients, ttl: ttl}
 	_, _ = rand.Read(a.secret[:])
-	c := fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: a.secret, TTL: fsm.Duration(ttl), Label: fmt.Sprint("client ", a.number)}
+	c := fsm.Command{
+		Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: a.secret, TTL: fsm.Duration(ttl),
+		Label: fmt.Sprint("client ", a.number),
+	}
 	op := s.record.Call(history.Op{Client: a.number, Node: at.cfg.ID, Kind: history.Open, TTL: int64(ttl)})
 	r := a.send(at, c)
 	a.id = r.Session
@@ -71,7 +74,8 @@ func (a *client) returned(o *history.Op, r fsm.Result) {
 	a.s.t.Helper()
 	o.At = workload.Position(r)
 	status, code := workload.Outcome(r.Status)
-	if !slices.Contains([]string{"", history.Busy, history.Timeout, history.NotHeld, history.NoSession, history.Abandoned}, code) {
+	if !slices.Contains([]string{"", history.Busy, history.Timeout, history.NotHeld, history.NoSession, history.Abandoned},
+		code) {
 		a.s.t.Fatalf("%s: %+v", o.Kind, r)
 	}
 	a.s.record.Return(o, status, code)
@@ -84,11 +88,16 @@ func (a *client) numbered(c fsm.Command) fsm.Command {
 }
 
 func (a *client) acquireCommand(name string, wait fsm.Duration) fsm.Command {
-	return a.numbered(fsm.Command{Op: fsm.OpAcquire, Wait: wait, Owner: "o", Specs: []fsm.LockSpec{backend.Exclusive(name)}})
+	return a.numbered(fsm.Command{
+		Op: fsm.OpAcquire, Wait: wait, Owner: "o", Specs: []fsm.LockSpec{backend.Exclusive(name)},
+	})
 }
 
 func acquireOp(name string, wait fsm.Duration) history.Op {
-	return history.Op{Kind: history.Acquire, Owner: "o", Wait: int64(wait), Wants: []history.LockSpec{{Name: name, Mode: history.Exclusive}}}
+	return history.Op{
+		Kind: history.Acquire, Owner: "o", Wait: int64(wait),
+		Wants: []history.LockSpec{{Name: name, Mode: history.Exclusive}},
+	}
 }
 
 // try acquires without waiting.
@@ -134,7 +143,9 @@ func (w *queuedAcquire) awaitGrant(at *node) fsm.Result {
 	ctx, cancel := context.WithCancel(w.a.s.ctx)
 	defer cancel()
 	w.a.renewal++
-	events, err := at.Attach(ctx, backend.Attachment{Session: w.a.id, Incarnation: 1, Renewal: w.a.renewal, Secret: w.a.secret})
+	events, err := at.Attach(ctx, backend.Attachment{
+		Session: w.a.id, Incarnation: 1, Renewal: w.a.renewal, Secret: w.a.secret,
+	})
 	if err != nil {
 		w.a.s.t.Fatal(err)
 	}
@@ -162,7 +173,9 @@ func (w *queuedAcquire) abandon(at *node) {
 
 func (a *client) release(at *node, name string, g fsm.GrantID) fsm.Result {
 	a.s.t.Helper()
-	op := a.call(at, history.Op{Kind: history.Release, Grant: uint64(g), Wants: []history.LockSpec{{Name: name, Mode: history.Exclusive}}})
+	op := a.call(at, history.Op{
+		Kind: history.Release, Grant: uint64(g), Wants: []history.LockSpec{{Name: name, Mode: history.Exclusive}},
+	})
 	r := a.send(at, a.numbered(fsm.Command{Op: fsm.OpRelease, Grant: g}))
 	a.returned(op, r)
 	return r

@@ -14,7 +14,8 @@ import (
 func TestLongWaitSurvivesRestarts(t *testing.T) {
 	s := newScenario(t)
 	at := func(i int) *node { return s.nodes[i%len(s.nodes)] }
-	holder, first, second := s.newClient(at(0), waitTimeout), s.newClient(at(1), waitTimeout), s.newClient(at(2), waitTimeout)
+	holder, first, second := s.newClient(at(0), waitTimeout), s.newClient(at(1), waitTimeout),
+		s.newClient(at(2), waitTimeout)
 	held := holder.try(at(0), "x")
 	waits := first.wait(at(1), "x")
 	then := second.wait(at(2), "x")

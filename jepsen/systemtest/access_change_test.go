@@ -29,7 +29,9 @@ func TestPolicyChangesUnderClients(t *testing.T) {
 	}
 	allow := func(right string) {
 		t.Helper()
-		writeFile(t, policy+".new", fmt.Sprintf("identities:\n  - name: app\n    tokens: [%s]\n    rules: [{prefix: app/, rights: [%s]}]\n", strings.Fields(hash)[1], right))
+		writeFile(t, policy+".new",
+			fmt.Sprintf("identities:\n  - name: app\n    tokens: [%s]\n    rules: [{prefix: app/, rights: [%s]}]\n",
+				strings.Fields(hash)[1], right))
 		if err := os.Rename(policy+".new", policy); err != nil {
 			t.Fatal(err)
 		}
@@ -37,7 +39,8 @@ func TestPolicyChangesUnderClients(t *testing.T) {
 	allow("acquire")
 	port := freePorts(t, 1)[0]
 	address := fmt.Sprintf("127.0.0.1:%d", port)
-	awaitReady(t, start(t, exec.Command(binary, "serve", "--node-id", "n1", "--data-dir", filepath.Join(dir, "data"), "--listen", address,
+	awaitReady(t, start(t, exec.Command(binary, "serve", "--node-id", "n1", "--data-dir", filepath.Join(dir, "data"),
+		"--listen", address,
 		"--bootstrap-expect", "1", "--policy", policy)))
 	client, err := lockapi.Open(t.Context(), "lockd://"+address+"?token-file="+token, lockapi.Options{})
 	if err != nil {

@@ -94,7 +94,8 @@ func TestAccess(t *testing.T) {
 	} {
 		code, said := run(c.token, c.command...)
 		if code != c.code && (c.code >= 0 || code == 0) || !strings.Contains(said, c.said) {
-			t.Errorf("%s, with the token of %q: %d\n%s\nwant %d, %s", strings.ReplaceAll(strings.Join(c.command, " "), token, "TOKEN"), c.token, code, said, c.code, c.said)
+			t.Errorf("%s, with the token of %q: %d\n%s\nwant %d, %s",
+				strings.ReplaceAll(strings.Join(c.command, " "), token, "TOKEN"), c.token, code, said, c.code, c.said)
 		}
 	}
 

@@ -30,7 +30,8 @@ func TestBackends(t *testing.T) {
 	t.Parallel()
 	ports := servers.FreePorts(t, 2)
 	redis, etcd := fmt.Sprintf("127.0.0.1:%d", ports[0]), fmt.Sprintf("127.0.0.1:%d", ports[1])
-	servers.Launch(t, "redis-server", "--port", fmt.Sprint(ports[0]), "--save", "", "--dir", t.TempDir()).AwaitText(t, "Ready to accept")
+	servers.Launch(t, "redis-server", "--port", fmt.Sprint(ports[0]), "--save", "", "--dir", t.TempDir()).AwaitText(t,
+		"Ready to accept")
 	peer := fmt.Sprintf("http://127.0.0.1:%d", ports[1]+1)
 	server, err := installed.Cached("etcd", "etcd")
 	if err != nil {
@@ -38,15 +39,18 @@ func TestBackends(t *testing.T) {
 	}
 	servers.Launch(t, server, "--data-dir", filepath.Join(t.TempDir(), "etcd"),
 		"--listen-client-urls", "http://"+etcd, "--advertise-client-urls", "http://"+etcd,
-		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer).AwaitText(t, "serving client traffic")
+		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer).AwaitText(t,
+		"serving client traffic")
 	program := filepath.Join(t.TempDir(), "tour")
 	if out, err := exec.Command("go", "build", "-o", program, "github.com/lockd-io/lockd/examples/tour").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	var first string
-	table := "| URL | fair queues | fencing tokens | readers | semaphores | several at once | locks survive |\n|---|---|---|---|---|---|---|\n"
+	table := "| URL | fair queues | fencing tokens | readers | semaphores | several at once | locks survive |\n" +
+		"|---|---|---|---|---|---|---|\n"
 	for _, url := range []string{
-		"lockd://" + startCluster(t).endpoints(), "local://" + t.TempDir(), "redis://" + redis + "/0", "etcd://" + etcd, "mem://tour",
+		"lockd://" + startCluster(t).endpoints(), "local://" + t.TempDir(), "redis://" + redis + "/0", "etcd://" + etcd,
+		"mem://tour",
 	} {
 		out, err := exec.Command(program, url).CombinedOutput()
 		if err != nil {

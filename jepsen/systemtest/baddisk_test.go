@@ -123,14 +123,17 @@ func badNodes(t *testing.T) []refusal {
 	writeFile(t, config, "node-id: a\nlisten-on: 127.0.0.1:1\n")
 	return []refusal{
 		{"a truncated vote file", damage("vote", func(b []byte) []byte { return b[:4096+8] }), "exit 1", "keep a copy"},
-		{"votes that are zeros", damage("vote", func(b []byte) []byte { return make([]byte, len(b)) }), "exit 1", "keep a copy"},
+		{"votes that are zeros", damage("vote", func(b []byte) []byte { return make([]byte, len(b)) }), "exit 1",
+			"keep a copy"},
 		{"a truncated log", damage(segment, func(b []byte) []byte { return b[:200] }), "exit 1", "keep a copy"},
 		{"a log of zeros", damage(segment, func(b []byte) []byte { return make([]byte, len(b)) }), "exit 1", "keep a copy"},
-		{"a log with a flipped bit", damage(segment, func(b []byte) []byte { b[100] ^= 4; return b }), "exit 1", "keep a copy"},
+		{"a log with a flipped bit", damage(segment, func(b []byte) []byte { b[100] ^= 4; return b }), "exit 1",
+			"keep a copy"},
 		{"an identity that was changed", damage("identity.json", func(b []byte) []byte {
 			return []byte(strings.Replace(string(b), `"a"`, `"b"`, 1))
 		}), "exit 1", "keep a copy"},
-		{"an identity that is not JSON", damage("identity.json", func(b []byte) []byte { return b[:len(b)/2] }), "exit 1", "keep a copy"},
+		{"an identity that is not JSON", damage("identity.json", func(b []byte) []byte { return b[:len(b)/2] }), "exit 1",
+			"keep a copy"},
 		{"an identity that is empty", damage("identity.json", func([]byte) []byte { return nil }), "exit 1", "keep a copy"},
 		{"a directory without its votes", without("raft.db"), "exit 1", "restore it as it was"},
 		{"a directory without its log", without("log"), "exit 1", "restore it as it was"},

@@ -39,13 +39,18 @@ func badGRPC(c *cluster) []refusal {
 		{"a lock as a semaphore", acquire(backend.Permits("before", 1, 4)), "kind_conflict", "use another name"},
 		{"no permits", acquire(backend.Permits("rooms", 0, 3)), "invalid", "permits"},
 		{"releasing what is not held", c.raw(fsm.Command{Op: fsm.OpRelease, Grant: 1}), "not_held", "nothing was changed"},
-		{"a TTL out of range", c.do(fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: 3}, Secret: fsm.Secret{1}, TTL: 1}), "invalid", "500ms..24h"},
-		{"speaking for another session", c.do(fsm.Command{Op: fsm.OpClose, Session: 1, Incarnation: 1, Seq: 1}), "bad_secret", "wrong secret"},
+		{"a TTL out of range", c.do(fsm.Command{
+			Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: 3}, Secret: fsm.Secret{1}, TTL: 1,
+		}), "invalid", "500ms..24h"},
+		{"speaking for another session", c.do(fsm.Command{Op: fsm.OpClose, Session: 1, Incarnation: 1, Seq: 1}), "bad_secret",
+			"wrong secret"},
 		{"an unknown session", c.attach(999999), "refused", "session gone"},
 		{"a malformed message", c.call(inspect, []byte("\xff\xff\xff")), "gRPC Internal", "unmarshal"},
 		{"a message cut short", c.call(inspect, []byte("\x0a\x40abc")), "gRPC Internal", "unmarshal"},
-		{"a message of 2 MiB", c.call(inspect, make([]byte, 2<<20)), "gRPC ResourceExhausted", "larger than max (2097152 vs. 1048576)"},
-		{"inspecting a 513-byte name", c.call(inspect, append([]byte("\x0a\x81\x04"), strings.Repeat("n", 513)...)), "gRPC InvalidArgument", "1..512 bytes"},
+		{"a message of 2 MiB", c.call(inspect, make([]byte, 2<<20)), "gRPC ResourceExhausted",
+			"larger than max (2097152 vs. 1048576)"},
+		{"inspecting a 513-byte name", c.call(inspect, append([]byte("\x0a\x81\x04"), strings.Repeat("n", 513)...)),
+			"gRPC InvalidArgument", "1..512 bytes"},
 		{"an unknown method", c.call("/lockd.v1.Lockd/Steal", nil), "gRPC Unimplemented", "unknown method Steal"},
 		{"an unknown service", c.call("/mvccpb.Store/Read", nil), "gRPC Unimplemented", "unknown service mvccpb.Store"},
 		{"a client that uses reflection", c.reflectionClient, "gRPC OK", "Inspect finds"},
@@ -71,7 +76,9 @@ func (c *cluster) do(command fsm.Command) func(*testing.T) (string, string) {
 func (c *cluster) raw(command fsm.Command) func(*testing.T) (string, string) {
 	return func(t *testing.T) (string, string) {
 		b := c.dial(t)
-		opened, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: 2}, Secret: fsm.Secret{1}, TTL: 60 * fsm.Second})
+		opened, err := b.Do(t.Context(), fsm.Command{
+			Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: 2}, Secret: fsm.Secret{1}, TTL: 60 * fsm.Second,
+		})
 		if err != nil || opened.Status != fsm.StatusOK {
 			t.Fatalf("open: %+v, %v", opened, err)
 		}

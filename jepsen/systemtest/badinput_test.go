@@ -112,7 +112,8 @@ func (h *heldBefore) check(t *testing.T) string {
 		if !n.running() {
 			t.Fatalf("%s is no longer running:\n%s", n.id, tail(n.log.String(), 20))
 		}
-		probes = append(probes, start(t, exec.Command(binary, "run", "--wait", "30s", "--endpoints", n.listen, "probe/"+n.id, "--", "true")))
+		probes = append(probes,
+			start(t, exec.Command(binary, "run", "--wait", "30s", "--endpoints", n.listen, "probe/"+n.id, "--", "true")))
 	}
 	for i, p := range probes {
 		if code := p.wait(t); code != 0 {
@@ -172,13 +173,15 @@ func badCommands(c *cluster) []refusal {
 		{"one name of two is a semaphore", run("a", "rooms"), "exit 64", `"rooms" is currently a semaphore`},
 		{"a name twice", run("a", "b", "a"), "exit 64", "twice"},
 		{"too many names", run(many...), "exit 64", "1..64"},
-		{"permits that are shared", run("--shared", "--permits", "1", "--limit", "3", "rooms"), "exit 64", "one or the other"},
+		{"permits that are shared", run("--shared", "--permits", "1", "--limit", "3", "rooms"), "exit 64",
+			"one or the other"},
 		{"permits of no limit", run("--permits", "1", "rooms"), "exit 64", "--limit"},
 		{"a limit of no permits", run("--limit", "3", "rooms"), "exit 64", "--permits"},
 		{"no permits", run("--permits", "0", "--limit", "3", "rooms"), "exit 64", "at least 1"},
 		{"more permits than there are", run("--permits", "4", "--limit", "3", "rooms"), "exit 64", "could never be held"},
 		{"an unknown flag", run("--exclusive", "a"), "exit 64", "unknown flag: --exclusive"},
-		{"no node is listening", command("run", "--wait", "0", "--endpoints", "127.0.0.1:1", "a", "--", "true"), "exit 69", "is it running?"},
+		{"no node is listening", command("run", "--wait", "0", "--endpoints", "127.0.0.1:1", "a", "--", "true"), "exit 69",
+			"is it running?"},
 	}
 }
 
@@ -193,16 +196,21 @@ func badHTTP(c *cluster) []refusal {
 	const secret = "Lockd-Session-Secret: 00000000000000000000000000000000000000000000000000000000000000ff"
 	return []refusal{
 		{"an empty name", post("/v1/locks//acquire", `{"max_hold_ms":1000}`), "HTTP 400 invalid", "1..512 bytes"},
-		{"a long name", post("/v1/locks/"+strings.Repeat("n", 513)+"/acquire", `{"max_hold_ms":1000}`), "HTTP 400 invalid", "1..512 bytes"},
+		{"a long name", post("/v1/locks/"+strings.Repeat("n", 513)+"/acquire", `{"max_hold_ms":1000}`), "HTTP 400 invalid",
+			"1..512 bytes"},
 		{"a name that is not UTF-8", post("/v1/locks/%ff/acquire", `{"max_hold_ms":1000}`), "HTTP 400 invalid", "UTF-8"},
 		{"a TTL out of range", post("/v1/sessions", `{"ttl_ms":1}`), "HTTP 400 invalid", "500ms..24h"},
 		{"an unknown field", post("/v1/sessions", `{"ttl":10}`), "HTTP 400 invalid", `"ttl"`},
-		{"converting what is not held", post("/v1/locks/rooms/acquire", `{"converts":"99999900000000000000000001"}`), "HTTP 404 not_held", "nothing was changed"},
-		{"a lock as a semaphore", post("/v1/locks/before/acquire", `{"mode":"permits","permits":1,"limit":4,"max_hold_ms":1000}`),
+		{"converting what is not held", post("/v1/locks/rooms/acquire", `{"converts":"99999900000000000000000001"}`),
+			"HTTP 404 not_held", "nothing was changed"},
+		{"a lock as a semaphore",
+			post("/v1/locks/before/acquire", `{"mode":"permits","permits":1,"limit":4,"max_hold_ms":1000}`),
 			"HTTP 409 kind_conflict", "use another name"},
-		{"releasing what is not held", post("/v1/locks/before/release", `{"grant":"99999900000000000000000001"}`), "HTTP 404 not_held", "nothing was changed"},
+		{"releasing what is not held", post("/v1/locks/before/release", `{"grant":"99999900000000000000000001"}`),
+			"HTTP 404 not_held", "nothing was changed"},
 		{"an unknown session", post("/v1/sessions/999999/renew", "{}", secret), "HTTP 404 no_session", "open a new one"},
-		{"an acquire for an unknown session", post("/v1/locks/a/acquire", `{"session":"999999"}`, secret), "HTTP 404 no_session", "open a new one"},
+		{"an acquire for an unknown session", post("/v1/locks/a/acquire", `{"session":"999999"}`, secret),
+			"HTTP 404 no_session", "open a new one"},
 	}
 }
 

@@ -26,7 +26,8 @@ func badMembers(t *testing.T, c *cluster, key string) []refusal {
 		{"promoting a voter", members("promote", "n1"), "exit 1", "is already a voter"},
 		{"adding a member", members("add", "n1", address(2)), "exit 1", "is already a member"},
 		{"adding a member's address", members("add", "n4", follower.listen), "exit 1", "cannot share an address"},
-		{"replacing a node by itself while it lives", members("replace", "n1", "n1", c.nodes[0].listen), "exit 1", "is alive: stop it"},
+		{"replacing a node by itself while it lives", members("replace", "n1", "n1", c.nodes[0].listen), "exit 1",
+			"is alive: stop it"},
 		{"adding a node of another cluster", members("add", "n1x", address(0)), "exit 1", "belongs to another cluster"},
 		{"adding a node with another key", members("add", "n1x", address(1)), "exit 1", "--gossip-key-file"},
 		{"an address without a port", members("add", "n4", "10.0.0.4"), "exit 64", "not HOST:PORT"},
@@ -39,7 +40,9 @@ func badMembers(t *testing.T, c *cluster, key string) []refusal {
 func (c *cluster) unchanged(try func(*testing.T) (string, string)) func(*testing.T) (string, string) {
 	list := func(t *testing.T) string {
 		var s status
-		eventually(t, "the list of members", func() bool { return query(&s, "status", "--endpoints", c.endpoints()) == nil && s.Leader != "" })
+		eventually(t, "the list of members", func() bool {
+			return query(&s, "status", "--endpoints", c.endpoints()) == nil && s.Leader != ""
+		})
 		return fmt.Sprintf("%+v", s.Nodes)
 	}
 	return func(t *testing.T) (string, string) {
@@ -55,8 +58,9 @@ func (c *cluster) unchanged(try func(*testing.T) (string, string)) func(*testing
 // withoutLeader sends a change to a node that is still waiting for its peers.
 func withoutLeader(address string) func(*testing.T) (string, string) {
 	return func(t *testing.T) (string, string) {
-		n := &node{t: t, id: "n1", listen: address, args: []string{"--node-id", "n1", "--data-dir", filepath.Join(t.TempDir(), "data"),
-			"--listen", address, "--join", "127.0.0.1:1", "--bootstrap-expect", "3"}}
+		n := &node{t: t, id: "n1", listen: address,
+			args: []string{"--node-id", "n1", "--data-dir", filepath.Join(t.TempDir(), "data"),
+				"--listen", address, "--join", "127.0.0.1:1", "--bootstrap-expect", "3"}}
 		n.boot()
 		eventually(t, "it responds", func() bool { return query(new(status), "status", "--endpoints", address) == nil })
 		return command("members", "--endpoints", address, "--timeout", "5s", "remove", "n2")(t)

@@ -36,7 +36,10 @@ func TestCronOnSeveralHosts(t *testing.T) {
 	dies := c.run("--ttl", "500ms", "--at-least", "1h", backup, "--", "sleep", "600")
 	eventually(t, "it holds "+backup, func() bool { return len(c.show(backup).Holders) == 1 })
 	dies.kill()
-	eventually(t, "its session to end", func() bool { h := c.show(backup).Holders; return len(h) == 1 && h[0].Session == "0" })
+	eventually(t, "its session to end", func() bool {
+		h := c.show(backup).Holders
+		return len(h) == 1 && h[0].Session == "0"
+	})
 	if code := machine(backup, "true"); code != 75 {
 		t.Errorf("after the death of the first machine: exit code %d", code)
 	}

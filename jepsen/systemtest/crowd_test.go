@@ -149,7 +149,8 @@ func (k *crowd) during(what string, do func()) {
 	k.mu.Lock()
 	gap, failed := k.gap, k.failed
 	k.mu.Unlock()
-	k.t.Logf("%-40s %6.1f s, %5d grants, none for at most %v", what, time.Since(start).Seconds(), k.grants.Load()-before, gap.Round(time.Millisecond))
+	k.t.Logf("%-40s %6.1f s, %5d grants, none for at most %v", what, time.Since(start).Seconds(), k.grants.Load()-before,
+		gap.Round(time.Millisecond))
 	if failed > 0 {
 		k.t.Fatalf("%d errors at clients", failed)
 	}

@@ -40,7 +40,10 @@ func TestDoctor(t *testing.T) {
 		t.Helper()
 		var now []string
 		defer func() { t.Logf("%s: %q", what, now) }()
-		eventually(t, "the doctor says of "+what+": "+strings.Join(want, ", "), func() bool { now = says(); return slices.Equal(now, want) })
+		eventually(t, "the doctor says of "+what+": "+strings.Join(want, ", "), func() bool {
+			now = says()
+			return slices.Equal(now, want)
+		})
 	}
 	again := func(n *node) {
 		n.signal(syscall.SIGTERM)
@@ -56,7 +59,8 @@ func TestDoctor(t *testing.T) {
 
 	one, two, three := c.nodes[0], c.nodes[1], c.nodes[2]
 	now := time.Now()
-	moveOver(t, c.issueNode(t, c.authority, one.id, certs.Period{From: now.Add(-23 * time.Hour), Until: now.Add(time.Hour)}), c.files[one.id])
+	moveOver(t, c.issueNode(t, c.authority, one.id,
+		certs.Period{From: now.Add(-23 * time.Hour), Until: now.Add(time.Hour)}), c.files[one.id])
 	await("a certificate that ends in an hour", "certificate n1")
 
 	two.prefix = []string{"sh", "-c", `ulimit -n 64 && exec "$0" "$@"`}

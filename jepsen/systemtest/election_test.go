@@ -127,7 +127,8 @@ func TestTTLAcrossElection(t *testing.T) {
 		leader.kill()
 		granted := grantedAfter(t, next, file)
 		late := granted.Sub(asked.Add(left))
-		t.Logf("round %d: %v were left when the leader %s died; the next was granted %v after that", round, left, leader.id, late)
+		t.Logf("round %d: %v were left when the leader %s died; the next was granted %v after that",
+			round, left, leader.id, late)
 		if late < 0 {
 			t.Errorf("granted %v too early", -late)
 		}

@@ -16,8 +16,9 @@ import (
 // startSingleNode starts a single-node cluster and waits until it is ready.
 func startSingleNode(t *testing.T, address string, flags ...string) *node {
 	t.Helper()
-	n := &node{t: t, id: "n1", listen: address, args: append([]string{"--node-id", "n1", "--data-dir", filepath.Join(t.TempDir(), "data"),
-		"--listen", address, "--bootstrap-expect", "1", "--heartbeat-timeout", "200ms"}, flags...)}
+	n := &node{t: t, id: "n1", listen: address,
+		args: append([]string{"--node-id", "n1", "--data-dir", filepath.Join(t.TempDir(), "data"),
+			"--listen", address, "--bootstrap-expect", "1", "--heartbeat-timeout", "200ms"}, flags...)}
 	n.boot()
 	awaitReady(t, n.process)
 	return n

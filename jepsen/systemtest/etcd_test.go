@@ -60,8 +60,9 @@ func TestEtcdWaysToLock(t *testing.T) {
 		lock := func(name string) (made bool, lease string) {
 			t.Helper()
 			lease = etcdLease(t, n)
-			_, answer := curl(t, n, "/v3/kv/txn", fmt.Sprintf(`{"compare":[{"key":%q,%s}],%q:[{"requestPut":{"key":%q,"lease":%q}}]}`,
-				key(name), c.compare, c.branch, key(name), lease))
+			_, answer := curl(t, n, "/v3/kv/txn",
+				fmt.Sprintf(`{"compare":[{"key":%q,%s}],%q:[{"requestPut":{"key":%q,"lease":%q}}]}`,
+					key(name), c.compare, c.branch, key(name), lease))
 			_, done := answer["responses"]
 			return done, lease
 		}
@@ -76,7 +77,8 @@ func TestEtcdWaysToLock(t *testing.T) {
 			t.Errorf("%s: `lockd run` ends with %d while an etcd client holds the lock", c.compare, code)
 		}
 		curl(t, n, "/v3/lease/revoke", fmt.Sprintf(`{"ID":%q}`, lease))
-		holder := start(t, exec.Command(binary, "run", "--endpoints", n.listen, name, "--", "sh", "-c", "echo held; exec sleep 600"))
+		holder := start(t, exec.Command(binary, "run", "--endpoints", n.listen, name, "--", "sh", "-c",
+			"echo held; exec sleep 600"))
 		eventually(t, "`lockd run` has the lock", func() bool { return holder.out.String() != "" })
 		if made, _ := lock(name); made {
 			t.Errorf("%s: an etcd client got the lock of `lockd run`", c.compare)
@@ -106,7 +108,8 @@ func twoClients(t *testing.T) (flags []string, alice, bob string) {
 	hashOfBob, bob := client("bob")
 	policy := filepath.Join(dir, "policy.yaml")
 	text := fmt.Sprintf("identities:\n  - {name: alice, tokens: [%s], rules: [{prefix: jobs/, rights: [acquire]}]}\n"+
-		"  - {name: bob, tokens: [%s], rules: [{prefix: jobs/6, rights: [acquire, release]}, {prefix: jobs/7, rights: [acquire]}]}\n", hashOfAlice, hashOfBob)
+		"  - {name: bob, tokens: [%s], rules: [{prefix: jobs/6, rights: [acquire, release]}, {prefix: jobs/7, "+
+		"rights: [acquire]}]}\n", hashOfAlice, hashOfBob)
 	if err := os.WriteFile(policy, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -144,7 +147,9 @@ func TestEtcdRightsOfALock(t *testing.T) {
 		{"/v3/kv/deleterange", fmt.Sprintf(`{"key":%q,"range_end":%q}`, key("jobs/6"), key("jobs/7"))},
 		{"/v3/kv/put", fmt.Sprintf(`{"key":%q}`, key(place))}, // without her lease
 		{"/v3/kv/put", fmt.Sprintf(`{"key":%q,"lease":%q}`, key("jobs/66"), lease)},
-		{"/v3/kv/txn", fmt.Sprintf(`{"failure":[{"requestPut":{"key":%q}}],"compare":[{"key":%q,"target":"VERSION","result":"EQUAL","version":"0"}]}`, key(place), key(place))},
+		{"/v3/kv/txn", fmt.Sprintf(
+			`{"failure":[{"requestPut":{"key":%q}}],"compare":[{"key":%q,"target":"VERSION","result":"EQUAL","version":"0"}]}`,
+			key(place), key(place))},
 		{"/v3/lease/revoke", fmt.Sprintf(`{"ID":%q}`, lease)},
 	} {
 		if status, answer := curl(t, n, c.path, c.body, bob); status == "200" {
@@ -189,7 +194,8 @@ func TestEtcdRightsAtANodeThatIsBehind(t *testing.T) {
 	if status, answer := curl(t, leads, "/v3/lock/lock", fmt.Sprintf(`{"name":%q,"lease":%q}`, key("jobs"), lease), alice); status != "200" {
 		t.Fatalf("alice does not get the lock: %s %v", status, answer)
 	}
-	asked := start(t, exec.Command("curl", append([]string{"-v"}, curlArgs(behind, "/v3/lease/revoke", fmt.Sprintf(`{"ID":%q}`, lease), bob)...)...))
+	asked := start(t, exec.Command("curl",
+		append([]string{"-v"}, curlArgs(behind, "/v3/lease/revoke", fmt.Sprintf(`{"ID":%q}`, lease), bob)...)...))
 	eventually(t, "bob's request is sent", func() bool { return strings.Contains(asked.log.String(), "> POST") })
 	behind.signal(syscall.SIGCONT)
 	if asked.wait(t); strings.HasSuffix(asked.out.String(), "#200") {

@@ -186,7 +186,8 @@ func (r *overlapRound) pager(c *console.Console, runner string) {
 // A signal ends a command whose children ignore it. The lock is released only after all of them
 // have exited.
 func TestSignalExclusion(t *testing.T) {
-	signals := []syscall.Signal{unix.SIGINT, unix.SIGTERM, unix.SIGHUP, unix.SIGQUIT, unix.SIGABRT, unix.SIGUSR1, unix.SIGUSR2, unix.SIGALRM}
+	signals := []syscall.Signal{unix.SIGINT, unix.SIGTERM, unix.SIGHUP, unix.SIGQUIT, unix.SIGABRT, unix.SIGUSR1,
+		unix.SIGUSR2, unix.SIGALRM}
 	runRounds(t, func(r *overlapRound) {
 		scripts := []string{
 			r.write() + " & " + r.write(),
@@ -293,7 +294,9 @@ func TestSetUIDExclusion(t *testing.T) {
 		defer unix.Kill(-command, unix.SIGKILL)
 		next := r.startNext()
 		holder.signal([]syscall.Signal{unix.SIGTERM, unix.SIGINT, unix.SIGQUIT}[r.n/2%3])
-		r.await("it reports that", func() bool { return strings.Contains(holder.log.String(), "cannot be delivered to the command") })
+		r.await("it reports that", func() bool {
+			return strings.Contains(holder.log.String(), "cannot be delivered to the command")
+		})
 		r.await("a TTL passes", elapsed(shortTTL))
 		if s := r.c.show(r.name()); len(s.Holders) != 1 || len(s.Waiters) != 1 || !holder.running() {
 			r.Errorf("the command runs, %+v", s)

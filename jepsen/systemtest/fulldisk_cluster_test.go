@@ -90,7 +90,8 @@ func TestFullDisks(t *testing.T) {
 	for _, n := range c.nodes {
 		eventually(t, n.id+" has space, and what the others have", func() bool {
 			var own, leader status
-			return query(&own, "status", "--endpoints", n.listen) == nil && query(&leader, "status", "--endpoints", c.leader().listen) == nil &&
+			return query(&own, "status", "--endpoints", n.listen) == nil &&
+				query(&leader, "status", "--endpoints", c.leader().listen) == nil &&
 				own.AppliedIndex+100 > leader.AppliedIndex && says(n) == ""
 		})
 		if n.logged("node stops") > 0 {

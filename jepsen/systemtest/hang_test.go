@@ -25,7 +25,9 @@ func TestWaiterBehindANodeThatHangs(t *testing.T) {
 	defer leader.signal(syscall.SIGCONT)
 	writeFile(t, done, "")
 	begun := time.Now()
-	eventually(t, "the waiter is granted the lock", func() bool { return strings.Contains(waiter.out.String(), "granted") })
+	eventually(t, "the waiter is granted the lock", func() bool {
+		return strings.Contains(waiter.out.String(), "granted")
+	})
 	t.Logf("granted %v after the holder was told to end", time.Since(begun).Round(time.Millisecond))
 	if code := holder.wait(t); code != 0 {
 		t.Errorf("the holder exits %d: %s", code, holder.log.String())

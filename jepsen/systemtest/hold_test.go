@@ -14,7 +14,8 @@ func TestHoldOutlivesItsLeader(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	hold := func(who string, more ...string) *process {
-		return start(t, exec.Command(binary, append([]string{"hold", "deploy", "--as", who, "--endpoints", c.endpoints()}, more...)...))
+		return start(t, exec.Command(binary, append([]string{"hold", "deploy", "--as", who, "--endpoints", c.endpoints()},
+			more...)...))
 	}
 	if p := hold("anna", "--why", "freeze"); p.wait(t) != 0 {
 		t.Fatal(p.log.String())

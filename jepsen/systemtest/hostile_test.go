@@ -38,7 +38,8 @@ func TestHostileClients(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		policy += fmt.Sprintf("  - {name: %s, tokens: [%s], rules: [{prefix: %s, rights: [acquire]}]}\n", who, strings.Fields(out)[1], prefix)
+		policy += fmt.Sprintf("  - {name: %s, tokens: [%s], rules: [{prefix: %s, rights: [acquire]}]}\n",
+			who, strings.Fields(out)[1], prefix)
 	}
 	writeFile(t, filepath.Join(dir, "policy.yaml"), policy)
 	c := startCluster(t, "--policy", filepath.Join(dir, "policy.yaml"), "--audit-log", os.DevNull)
@@ -51,7 +52,8 @@ func TestHostileClients(t *testing.T) {
 	for i := range 16 {
 		workers.Go(func() { countUnderLocks(ctx, t, c, filepath.Join(dir, "worker"), i%4, &counts[i%4], &cycles, &slowest) })
 	}
-	attack := start(t, exec.Command("nice", "-n", "19", generator, "-endpoints", c.endpoints(), "-token-file", filepath.Join(dir, "mallory"),
+	attack := start(t, exec.Command("nice", "-n", "19", generator, "-endpoints", c.endpoints(), "-token-file",
+		filepath.Join(dir, "mallory"),
 		"-time", hostileFor.String()))
 	var slowestEver int64 // before the current minute
 	for began, minutes := time.Now(), 1; attack.running(); {
@@ -93,7 +95,9 @@ func TestHostileClients(t *testing.T) {
 
 // countUnderLocks increments a counter under a lock until ctx ends. Only the lock prevents lost
 // increments.
-func countUnderLocks(ctx context.Context, t *testing.T, c *cluster, token string, which int, count *int, cycles, slowest *atomic.Int64) {
+func countUnderLocks(
+	ctx context.Context, t *testing.T, c *cluster, token string, which int, count *int, cycles, slowest *atomic.Int64,
+) {
 	backend, err := remote.Open(strings.Split(c.endpoints(), ","), remote.Options{TokenFile: token})
 	if err != nil {
 		t.Error(err)

@@ -60,7 +60,8 @@ func TestCurlMetricsAndOrigin(t *testing.T) {
 			if strings.Contains(text, "\nlockd_leader 1\n") {
 				leaders++
 			}
-			for _, name := range []string{"lockd_ready 1", "lockd_connections_accepted_total ", "go_goroutines ", "process_start_time_seconds "} {
+			for _, name := range []string{"lockd_ready 1", "lockd_connections_accepted_total ", "go_goroutines ",
+				"process_start_time_seconds "} {
 				if !strings.Contains(text, "\n"+name) {
 					t.Fatalf("%s is missing in\n%s", name, text)
 				}
@@ -98,7 +99,8 @@ func TestCurlSession(t *testing.T) {
 	long := want("200", c.nodes[1], "/v1/sessions", `{"ttl_ms":600000}`)
 	own := "Lockd-Session-Secret: " + long["secret"].(string)
 	const mine = "/v1/locks/mine/"
-	held := want("200", c.nodes[2], mine+"acquire", fmt.Sprintf(`{"session":%q,"max_hold_ms":60000}`, long["session"]), own)
+	held := want("200", c.nodes[2], mine+"acquire", fmt.Sprintf(`{"session":%q,"max_hold_ms":60000}`,
+		long["session"]), own)
 	named := fmt.Sprintf(`"session":%q,"grant":%q`, long["session"], held["grant"])
 	want("400", c.nodes[0], mine+"release", fmt.Sprintf(`{"grant":%q}`, held["grant"]))
 	want("404", c.nodes[0], mine+"release", "{"+named+"}", "Lockd-Session-Secret: "+strings.Repeat("00", 32))

@@ -103,7 +103,9 @@ func (i *intruder) post(at, path, body, secret string) (answer map[string]any, t
 	}
 	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set("Lockd-Session-Secret", secret)
-	client := http.Client{Timeout: waitTimeout, Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}}
+	client := http.Client{
+		Timeout: waitTimeout, Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true},
+	}
 	got, err := client.Do(r)
 	if err != nil {
 		return nil, err.Error()
@@ -137,7 +139,8 @@ func (i *intruder) redis(at string) string {
 	}
 	defer c.Close()
 	_ = c.SetDeadline(time.Now().Add(waitTimeout))
-	if _, err := io.WriteString(c, "*2\r\n$4\r\nAUTH\r\n$1\r\nx\r\n*6\r\n$3\r\nSET\r\n$1\r\nx\r\n$1\r\nv\r\n$2\r\nNX\r\n$2\r\nPX\r\n$1\r\n1\r\n*1\r\n$4\r\nQUIT\r\n"); err != nil {
+	if _, err := io.WriteString(c, "*2\r\n$4\r\nAUTH\r\n$1\r\nx\r\n*6\r\n$3\r\nSET\r\n$1\r\nx\r\n$1\r\nv\r\n$2\r\nNX\r\n"+
+		"$2\r\nPX\r\n$1\r\n1\r\n*1\r\n$4\r\nQUIT\r\n"); err != nil {
 		return err.Error()
 	}
 	text, err := io.ReadAll(c)
@@ -154,12 +157,16 @@ func (i *intruder) redis(at string) string {
 func (i *intruder) openSession(t *testing.T, at string) (resume func(by *intruder) string) {
 	t.Helper()
 	secret := fsm.Secret{1, 2, 3}
-	opened, err := i.command(at, fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: 1}, Secret: secret, TTL: fsm.Hour})
+	opened, err := i.command(at, fsm.Command{
+		Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: 1}, Secret: secret, TTL: fsm.Hour,
+	})
 	if err != nil || opened.Status != fsm.StatusOK {
 		t.Fatalf("%+v %v", opened, err)
 	}
 	return func(by *intruder) string {
-		r, err := by.command(at, fsm.Command{Op: fsm.OpResume, Session: opened.Session, Nonce: fsm.Nonce{Hi: 2, Lo: 2}, Secret: secret})
+		r, err := by.command(at, fsm.Command{
+			Op: fsm.OpResume, Session: opened.Session, Nonce: fsm.Nonce{Hi: 2, Lo: 2}, Secret: secret,
+		})
 		switch {
 		case err != nil:
 			return err.Error()

@@ -35,7 +35,8 @@ type report struct {
 
 func (i *intruder) report() report {
 	id := i.identity
-	return report{id.ID, fmt.Sprintf("%016x%016x", id.Instance.Hi, id.Instance.Lo), i.boot, i.address, fsm.LevelLatest, fmt.Sprintf("%x", id.Cluster)}
+	return report{id.ID, fmt.Sprintf("%016x%016x", id.Instance.Hi, id.Instance.Lo), i.boot, i.address, fsm.LevelLatest,
+		fmt.Sprintf("%x", id.Cluster)}
 }
 
 // A refused carries the reason that a node rejects a peer.
@@ -92,7 +93,8 @@ func (i *intruder) dial(at string, kind transport.Kind) (*transport.Conn, error)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
-	c, err := transport.Dial(ctx, at, kind, i.identity, transport.NewKey([]byte(strings.TrimSpace(i.key))), credentials, nil)
+	c, err := transport.Dial(ctx, at, kind, i.identity, transport.NewKey([]byte(strings.TrimSpace(i.key))),
+		credentials, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +123,9 @@ func (i *intruder) announce(c *transport.Conn) (why refused, err error) {
 
 // ask sends a control stream's single request.
 func (i *intruder) ask(c *transport.Conn, kind string) (from report, why refused, err error) {
-	text, err := json.Marshal(map[string]any{"kind": kind, "from": i.report(), "step": map[string]string{"action": "demote", "id": "unknown"}})
+	text, err := json.Marshal(map[string]any{
+		"kind": kind, "from": i.report(), "step": map[string]string{"action": "demote", "id": "unknown"},
+	})
 	if err != nil {
 		return from, why, err
 	}

@@ -142,8 +142,12 @@ func intrudersOf(t *testing.T, c *secureCluster, target, third *node) []intruder
 		with("a node of another cluster, with the same authority and key", func(i *intruder) {
 			i.files, i.identity = fourth, transport.Identity{ID: "n4", Cluster: [16]byte{1}, Instance: fsm.Nonce{Hi: 1}}
 		}),
-		with("a copy of a member's disk, elsewhere", func(i *intruder) { i.address, i.boot, i.notClient = "127.0.0.1:1", strings.Repeat("1", 32), true }),
-		with("a member whose disk was wiped", func(i *intruder) { i.identity.Instance, i.notClient = fsm.Nonce{Hi: 1}, true }),
+		with("a copy of a member's disk, elsewhere", func(i *intruder) {
+			i.address, i.boot, i.notClient = "127.0.0.1:1", strings.Repeat("1", 32), true
+		}),
+		with("a member whose disk was wiped", func(i *intruder) {
+			i.identity.Instance, i.notClient = fsm.Nonce{Hi: 1}, true
+		}),
 		with("another cluster key", func(i *intruder) { i.key, i.notClient = "another key of enough bytes 0123", true }),
 		with("plain text", func(i *intruder) { i.files, i.client = certs.Files{}, false }),
 	}
@@ -186,7 +190,8 @@ func wordFor(told string) string {
 func stolenSession(t *testing.T, c *secureCluster, at string) []string {
 	t.Helper()
 	p, err := c.authority.Client("thief", certs.Days(1))
-	owner, thief := intruder{who: "the owner", files: c.client}, intruder{who: "the thief", files: savePair(t, c.authority, p, err)}
+	owner, thief := intruder{who: "the owner", files: c.client},
+		intruder{who: "the thief", files: savePair(t, c.authority, p, err)}
 	cells := make([]string, len(ways))
 	for k, w := range ways {
 		var steal func(by *intruder) string

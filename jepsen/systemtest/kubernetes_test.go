@@ -21,7 +21,8 @@ func TestPodsWithOtherAddresses(t *testing.T) {
 	if answer := p.curl("lockd.lockd", "/v1/status"); !strings.Contains(answer, "lockd-1") {
 		t.Errorf("HTTP with the name of the service: %q", answer)
 	}
-	held := p.client("run", "--ttl", "120s", "held", "--", "sh", "-c", "echo in; while ! test -e "+done+"; do sleep 0.1; done")
+	held := p.client("run", "--ttl", "120s", "held", "--", "sh", "-c", "echo in; while ! test -e "+done+
+		"; do sleep 0.1; done")
 	eventually(t, "the lock is held", func() bool { return strings.Contains(held.out.String(), "in") })
 	before := p.state()
 	unchanged := func(what string) {
@@ -78,7 +79,8 @@ func TestPodsWithOtherAddresses(t *testing.T) {
 // lost its disk and adding two.
 func TestPodsFromOutside(t *testing.T) {
 	p := startPods(t)
-	outside := func(host int) []string { return []string{"nsenter", "--net=/run/netns/" + p.w.host(host)} } // without its resolv.conf
+	// without its resolv.conf
+	outside := func(host int) []string { return []string{"nsenter", "--net=/run/netns/" + p.w.host(host)} }
 	for _, host := range p.hosts {
 		began := time.Now()
 		token(t, "127.0.0.1:7600", outside(host)...)

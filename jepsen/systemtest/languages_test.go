@@ -15,7 +15,8 @@ func TestLanguages(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	var all []*process
-	for _, command := range [][]string{{"python3", "../../examples/http/lock.py"}, {"node", "../../examples/http/lock.mjs"}, {"python3", "../../examples/http/lock.py"}} {
+	for _, command := range [][]string{{"python3", "../../examples/http/lock.py"},
+		{"node", "../../examples/http/lock.mjs"}, {"python3", "../../examples/http/lock.py"}} {
 		all = append(all, start(t, exec.Command(command[0], append(command[1:], c.endpoints(), "a/b")...)))
 	}
 	eventually(t, "one has the lock", func() bool {

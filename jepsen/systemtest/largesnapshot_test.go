@@ -34,7 +34,8 @@ func TestSnapshotWhileANodeIsDown(t *testing.T) {
 // installWhileANodeIsDown reports whether the leader kept its leadership.
 func installWhileANodeIsDown(t *testing.T) bool {
 	t.Helper()
-	c := startCluster(t, "--log-level", "info", "--snapshot-bytes", fmt.Sprint(*largeState<<20/4*3), "--trailing-logs", "1")
+	c := startCluster(t, "--log-level", "info", "--snapshot-bytes", fmt.Sprint(*largeState<<20/4*3),
+		"--trailing-logs", "1")
 	leader, others := c.leader(), c.followers()
 	behind, down := others[0], others[1]
 	behind.kill()
@@ -68,7 +69,8 @@ func installWhileANodeIsDown(t *testing.T) bool {
 	}
 	var after status
 	eventually(t, "a status", func() bool { return query(&after, "status", "--endpoints", leader.listen) == nil })
-	t.Logf("installed %v after the start of the node; most memory: leader %s, installing node %s", took.Round(10*time.Millisecond), peak(t, leader), peak(t, behind))
+	t.Logf("installed %v after the start of the node; most memory: leader %s, installing node %s",
+		took.Round(10*time.Millisecond), peak(t, leader), peak(t, behind))
 	if after.Leader != before.Leader || after.Term != before.Term {
 		t.Logf("%s led in term %d before, %s in term %d after", before.Leader, before.Term, after.Leader, after.Term)
 		return false

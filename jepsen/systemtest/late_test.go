@@ -94,10 +94,12 @@ func TestStoppedNodeExecutesNothingLate(t *testing.T) {
 			slow.stop(t)
 			body := `{"max_hold_ms":600000}`
 			late := map[string]func() string{
-				"unlock":  sends(t, slow.listen, fmt.Sprintf("*5\r\n$4\r\neval\r\n$%d\r\n%s\r\n$1\r\n1\r\n$1\r\nk\r\n$7\r\nprogram\r\n", len(script), script)),
-				"lock":    sends(t, slow.listen, "set gone v nx px 600000\r\n"),
-				"force":   force(),
-				"acquire": sends(t, slow.listen, fmt.Sprintf("POST /v1/locks/gone/acquire HTTP/1.1\r\nHost: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", slow.listen, len(body), body)),
+				"unlock": sends(t, slow.listen,
+					fmt.Sprintf("*5\r\n$4\r\neval\r\n$%d\r\n%s\r\n$1\r\n1\r\n$1\r\nk\r\n$7\r\nprogram\r\n", len(script), script)),
+				"lock":  sends(t, slow.listen, "set gone v nx px 600000\r\n"),
+				"force": force(),
+				"acquire": sends(t, slow.listen, fmt.Sprintf("POST /v1/locks/gone/acquire HTTP/1.1\r\nHost: %s\r\nContent-Type: "+
+					"application/json\r\nContent-Length: %d\r\n\r\n%s", slow.listen, len(body), body)),
 			}
 			time.Sleep(redisClientTimeout)
 			if a := redis(unlock); a != ":1" {
@@ -108,7 +110,8 @@ func TestStoppedNodeExecutesNothingLate(t *testing.T) {
 			}
 			slow.signal(syscall.SIGCONT)
 			for what, answer := range late {
-				if a := answer(); !strings.HasPrefix(a, "-TRYAGAIN ") && !strings.HasPrefix(a, "HTTP/1.1 503 ") && !strings.Contains(a, "expired before it was executed") {
+				if a := answer(); !strings.HasPrefix(a, "-TRYAGAIN ") && !strings.HasPrefix(a, "HTTP/1.1 503 ") &&
+					!strings.Contains(a, "expired before it was executed") {
 					t.Errorf("the late %s got %q", what, a)
 				}
 			}

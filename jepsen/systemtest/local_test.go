@@ -92,7 +92,9 @@ func localLocksOnAFullDisk(t *testing.T, disk string) {
 
 // sharedDirectory creates a lock directory with the given owner, group and mode, and returns a
 // function that runs commands under its locks as any user.
-func sharedDirectory(t *testing.T, owner, group, mode string) (dir string, run func(user, group uint32, args ...string) *process) {
+func sharedDirectory(
+	t *testing.T, owner, group, mode string,
+) (dir string, run func(user, group uint32, args ...string) *process) {
 	t.Helper()
 	top := t.TempDir()
 	dir, program := filepath.Join(top, "locks"), filepath.Join(top, "lockd")

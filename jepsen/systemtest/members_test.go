@@ -90,7 +90,9 @@ func (c *cluster) returnWiped(n *node) {
 	c.t.Helper()
 	c.lose(n)
 	command := startIn(c.t, nil, "members", "--endpoints", c.endpoints(), "replace", n.id, n.id, n.listen)
-	eventually(c.t, "the cluster waits for it", func() bool { return strings.Contains(command.out.String(), "check that it is running") })
+	eventually(c.t, "the cluster waits for it", func() bool {
+		return strings.Contains(command.out.String(), "check that it is running")
+	})
 	n.boot()
 	if code := command.wait(c.t); code != 0 {
 		c.t.Fatalf("members replace exits %d: %s\n%s", code, command.log.String(), command.out.String())

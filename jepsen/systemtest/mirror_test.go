@@ -152,7 +152,8 @@ func TestMigration(t *testing.T) {
 	}
 	reached := func(share int64) {
 		eventually(t, "progress", func() bool { return number.done.Load() >= total*share/8 || t.Failed() })
-		t.Logf("after %v: %d increments, %d by Redis clients, %d by lockd clients", time.Since(began).Round(time.Millisecond), number.done.Load(), old.Load(), moved.Load())
+		t.Logf("after %v: %d increments, %d by Redis clients, %d by lockd clients",
+			time.Since(began).Round(time.Millisecond), number.done.Load(), old.Load(), moved.Load())
 	}
 	reached(1)
 	server.Kill()
@@ -186,7 +187,8 @@ func TestGuardedLockOutlivesItsLeader(t *testing.T) {
 	c.leader().kill()
 	for began := time.Now(); time.Since(began) < 2*hold; time.Sleep(50 * time.Millisecond) {
 		if now := server.Client.Get(ctx, "lock:a").Val(); now != key {
-			t.Fatalf("after %v: the key was %q and is %q; the grant ended because of: %v", time.Since(began), key, now, context.Cause(grant.Context()))
+			t.Fatalf("after %v: the key was %q and is %q; the grant ended because of: %v",
+				time.Since(began), key, now, context.Cause(grant.Context()))
 		}
 		if !grant.Valid() {
 			t.Fatalf("after %v: the grant ended because of: %v", time.Since(began), context.Cause(grant.Context()))

@@ -15,7 +15,8 @@ import (
 // token runs a command under a lock and returns its token.
 func token(t *testing.T, endpoints string, prefix ...string) uint64 {
 	t.Helper()
-	p := startIn(t, prefix, "run", "--endpoints", endpoints, "--wait", "60s", "moved", "--", "sh", "-c", "echo $LOCKD_TOKEN")
+	p := startIn(t, prefix, "run", "--endpoints", endpoints, "--wait", "60s", "moved", "--", "sh", "-c",
+		"echo $LOCKD_TOKEN")
 	if code := p.wait(t); code != 0 {
 		t.Fatalf("run exits %d: %s", code, p.log.String())
 	}
@@ -155,7 +156,8 @@ func TestMovedWithNames(t *testing.T) {
 	c := &cluster{t: t}
 	for i, id := range []string{"n1", "n2", "n3"} {
 		c.nodes = append(c.nodes, &node{t: t, id: id, prefix: w.in(i + 1), args: []string{
-			"--node-id", id, "--data-dir", filepath.Join(dir, id), "--listen", w.address(i+1) + ":7600", "--advertise", id + ".lk:7600",
+			"--node-id", id, "--data-dir", filepath.Join(dir, id), "--listen", w.address(i+1) + ":7600", "--advertise",
+			id + ".lk:7600",
 			"--insecure", "--gossip-key-file", key, "--join", "n1.lk:7600,n2.lk:7600,n3.lk:7600", "--bootstrap-expect", "3",
 		}})
 	}
@@ -173,7 +175,8 @@ func TestMovedWithNames(t *testing.T) {
 	const all = "n1.lk:7600,n2.lk:7600,n3.lk:7600"
 	first := token(t, all, w.in(6)...)
 	done := filepath.Join(dir, "done")
-	held := startIn(t, w.in(6), "run", "--endpoints", all, "--ttl", "60s", "held", "--", "sh", "-c", "echo in; while ! test -e "+done+"; do sleep 0.1; done")
+	held := startIn(t, w.in(6), "run", "--endpoints", all, "--ttl", "60s", "held", "--", "sh", "-c",
+		"echo in; while ! test -e "+done+"; do sleep 0.1; done")
 	eventually(t, "the lock is held", func() bool { return strings.Contains(held.out.String(), "in") })
 	move(c.nodes[0], 4)
 	c.nodes[0].boot()

@@ -90,7 +90,8 @@ func TestStoppedProgram(t *testing.T) {
 	if out := holder.out.String(); !strings.Contains(out, "lost at") {
 		t.Errorf("the program did not find its grant lost:\n%s", tail(out, 5))
 	}
-	if belief := lastLeaseEnd(t, holder); belief.After(believed.Add(pauseMargin)) { // recomputed for each line, from two clocks
+	// recomputed for each line, from two clocks
+	if belief := lastLeaseEnd(t, holder); belief.After(believed.Add(pauseMargin)) {
 		t.Errorf("after the pause the program believed until %v again", belief)
 	}
 }

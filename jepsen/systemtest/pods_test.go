@@ -68,12 +68,14 @@ func startPods(t *testing.T) *pods {
 func (p *pods) add() *node {
 	p.t.Helper()
 	name := fmt.Sprintf("lockd-%d", len(p.nodes))
-	pair, err := p.authority.Node(name, []string{name + podDomain, "lockd", "lockd.lockd", "127.0.0.1", balancer}, certs.Days(1))
+	pair, err := p.authority.Node(name, []string{name + podDomain, "lockd", "lockd.lockd", "127.0.0.1", balancer},
+		certs.Days(1))
 	f := savePair(p.t, p.authority, pair, err)
 	for from, to := range map[string]string{f.CA: "ca.pem", f.Cert: name + ".pem", f.Key: name + "-key.pem"} {
 		must(p.t, "cp", from, filepath.Join(p.dir, "secret", to))
 	}
-	values := strings.NewReplacer("$(POD_NAME)", name, "$(POD_NAMESPACE)", "lockd", "=/secret/", "="+p.dir+"/secret/", "=/data/", "="+p.dir+"/"+name+"/")
+	values := strings.NewReplacer("$(POD_NAME)", name, "$(POD_NAMESPACE)", "lockd", "=/secret/", "="+p.dir+"/secret/",
+		"=/data/", "="+p.dir+"/"+name+"/")
 	n := &node{t: p.t, id: name}
 	for _, arg := range podArgs(p.t)[1:] { // after serve
 		n.args = append(n.args, values.Replace(arg))
@@ -128,8 +130,9 @@ func (p *pods) publish() {
 		to = append(to, fmt.Sprintf("%d : %s", i, p.w.address(host)))
 	}
 	p.dns.set(names)
-	p.w.rules(clientHost, "flush ruleset\ntable ip service {\n chain out { type nat hook output priority -100;\n  ip daddr "+balancer+
-		" tcp dport 7600 dnat to numgen random mod "+strconv.Itoa(len(to))+" map { "+strings.Join(to, ", ")+" }\n }\n}\n")
+	p.w.rules(clientHost,
+		"flush ruleset\ntable ip service {\n chain out { type nat hook output priority -100;\n  ip daddr "+balancer+
+			" tcp dport 7600 dnat to numgen random mod "+strconv.Itoa(len(to))+" map { "+strings.Join(to, ", ")+" }\n }\n}\n")
 }
 
 // client runs a lockd command outside the pods, with the service as its endpoint.
@@ -140,7 +143,8 @@ func (p *pods) client(args ...string) *process {
 
 // curl returns a host's response to a client in another Kubernetes namespace.
 func (p *pods) curl(host, path string) string {
-	args := append(p.w.in(clientHost), "curl", "-s", "--cacert", os.Getenv("LOCKD_CA"), "--cert", os.Getenv("LOCKD_CERT"), "--key", os.Getenv("LOCKD_KEY"))
+	args := append(p.w.in(clientHost), "curl", "-s", "--cacert", os.Getenv("LOCKD_CA"), "--cert", os.Getenv("LOCKD_CERT"),
+		"--key", os.Getenv("LOCKD_KEY"))
 	out, _ := exec.Command(args[0], append(args[1:], "https://"+host+":7600"+path)...).Output()
 	return string(out)
 }

@@ -18,7 +18,8 @@ func (c *cluster) holdingRun(name, ttl string) (p *process, token uint64, releas
 	dir := c.t.TempDir()
 	file, stop := filepath.Join(dir, "token"), filepath.Join(dir, "stop")
 	p = c.run("--ttl", ttl, name, "--", "sh", "-c",
-		fmt.Sprintf(`echo $LOCKD_TOKEN > %s.new; mv %s.new %s; while [ ! -e %s ]; do sleep 0.05; done`, file, file, file, stop))
+		fmt.Sprintf(`echo $LOCKD_TOKEN > %s.new; mv %s.new %s; while [ ! -e %s ]; do sleep 0.05; done`,
+			file, file, file, stop))
 	eventually(c.t, "the child runs under "+name, func() bool { return fileExists(file) })
 	return p, number(c.t, readFile(c.t, file)), func() { writeFile(c.t, stop, "") }
 }

@@ -24,7 +24,8 @@ import (
 func TestTLSRotation(t *testing.T) {
 	c := startSecureCluster(t)
 	clientLog := new(output)
-	backend, err := remote.Open(strings.Split(c.endpoints(), ","), remote.Options{TLS: c.client, Logger: slog.New(slog.NewTextHandler(clientLog, nil))})
+	backend, err := remote.Open(strings.Split(c.endpoints(), ","),
+		remote.Options{TLS: c.client, Logger: slog.New(slog.NewTextHandler(clientLog, nil))})
 	if err != nil {
 		t.Fatal(err)
 	}

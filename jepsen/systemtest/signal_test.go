@@ -37,7 +37,8 @@ func TestSignalsWhileWaiting(t *testing.T) {
 		eventually(t, "it waits", func() bool { return len(c.show("waited-for").Waiters) == 1 })
 		return p
 	}
-	for _, sig := range []syscall.Signal{unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGABRT, unix.SIGTERM, unix.SIGUSR1, unix.SIGUSR2, unix.SIGALRM} {
+	for _, sig := range []syscall.Signal{unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGABRT, unix.SIGTERM, unix.SIGUSR1,
+		unix.SIGUSR2, unix.SIGALRM} {
 		for _, stopped := range []bool{false, true} {
 			p := waiting()
 			if stopped {

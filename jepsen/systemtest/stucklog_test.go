@@ -90,9 +90,13 @@ func TestRunnerWithAStuckLog(t *testing.T) {
 	c := startCluster(t)
 	pipe, pid := newStuckPipe(t), filepath.Join(t.TempDir(), "pid")
 	pipe.fill(t)
-	args := append(pipe.prefix(), binary, "run", "--endpoints", c.endpoints(), "--ttl", "4s", "x", "--", "sh", "-c", "echo $$ >"+pid+"; exec sleep 1000")
+	args := append(pipe.prefix(), binary, "run", "--endpoints", c.endpoints(), "--ttl", "4s", "x", "--", "sh", "-c",
+		"echo $$ >"+pid+"; exec sleep 1000")
 	runner := start(t, exec.Command(args[0], args[1:]...))
-	eventually(t, "the command runs", func() bool { text, _ := os.ReadFile(pid); return strings.HasSuffix(string(text), "\n") })
+	eventually(t, "the command runs", func() bool {
+		text, _ := os.ReadFile(pid)
+		return strings.HasSuffix(string(text), "\n")
+	})
 	command, err := strconv.Atoi(strings.TrimSpace(readFile(t, pid)))
 	if err != nil {
 		t.Fatal(err)

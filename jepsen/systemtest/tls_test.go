@@ -110,16 +110,20 @@ func TestTLSRefusesNodes(t *testing.T) {
 		{"expired", tlsArgs(c.issueNode(t, c.authority, "n4", expired)), false, "has expired"},
 		{"not valid yet", tlsArgs(c.issueNode(t, c.authority, "n4", notValid)), false, "not valid before"},
 		{"another name", append(tlsArgs(right), "--advertise", "n4.example:7600"), false, "n4.example"},
-		{"another CA's certificate", tlsArgs(certs.Files{CA: right.CA, Cert: foreign.Cert, Key: foreign.Key}), false, "not signed by"},
+		{"another CA's certificate", tlsArgs(certs.Files{CA: right.CA, Cert: foreign.Cert, Key: foreign.Key}), false,
+			"not signed by"},
 		{"another CA", tlsArgs(foreign), true, "unknown authority"},
-		{"another CA, which it does not check", tlsArgs(certs.Files{CA: bothCAs(t, c.authority, another), Cert: foreign.Cert, Key: foreign.Key}), true, "unknown certificate authority"},
+		{"another CA, which it does not check", tlsArgs(certs.Files{
+			CA: bothCAs(t, c.authority, another), Cert: foreign.Cert, Key: foreign.Key,
+		}), true, "unknown certificate authority"},
 		{"plain text", nil, true, "the peer requires TLS"},
 		{"another cluster key", append(tlsArgs(right), "--gossip-key-file", wrongKey), true, "different cluster key"},
 		{"all is right", tlsArgs(right), true, "is in cluster"},
 	}
 	var all []*process // run concurrently, because they mostly wait
 	for _, row := range rows {
-		args := append([]string{"serve", "--node-id", "n4", "--data-dir", filepath.Join(t.TempDir(), "n4"), "--listen", "127.0.0.1:0",
+		args := append([]string{"serve", "--node-id", "n4", "--data-dir", filepath.Join(t.TempDir(), "n4"), "--listen",
+			"127.0.0.1:0",
 			"--join", c.endpoints(), "--gossip-key-file", c.key}, row.flags...)
 		all = append(all, start(t, exec.Command(binary, args...)))
 	}
@@ -172,18 +176,23 @@ func TestTLSClients(t *testing.T) {
 	}{
 		{"lockd with a certificate in the environment", lockd(), "leader", false},
 		{"lockd with a certificate", lockd(clientArgs(c.client)...), "leader", false},
-		{"lockd with a URL", []string{binary, "status", "--backend", "lockd://" + at + "?ca=" + c.client.CA + "&cert=" + c.client.Cert + "&key=" + c.client.Key}, "leader", false},
+		{"lockd with a URL", []string{binary, "status", "--backend", "lockd://" + at + "?ca=" + c.client.CA + "&cert=" +
+			c.client.Cert + "&key=" + c.client.Key}, "leader", false},
 		{"curl", slices.Concat(curl, certificate), `"leader"`, false},
 		{"redis-cli", slices.Concat(redis, certificate, []string{"set", "r", "1", "nx", "px", "60000"}), "OK", false},
-		{"etcdctl", []string{"etcdctl", "--cacert", c.client.CA, "--cert", c.client.Cert, "--key", c.client.Key, "--endpoints", "https://" + at, "lease", "grant", "60"}, "granted", false},
+		{"etcdctl", []string{"etcdctl", "--cacert", c.client.CA, "--cert", c.client.Cert, "--key", c.client.Key,
+			"--endpoints", "https://" + at, "lease", "grant", "60"}, "granted", false},
 
-		{"lockd without a certificate", append([]string{"env", "-u", "LOCKD_CERT", "-u", "LOCKD_KEY"}, status...), "give a token or a certificate", true},
+		{"lockd without a certificate", append([]string{"env", "-u", "LOCKD_CERT", "-u", "LOCKD_KEY"}, status...),
+			"give a token or a certificate", true},
 		{"curl without a certificate", curl, "give a token or a certificate", false},
 		{"redis-cli without a certificate", append(redis, "ping"), "NOAUTH", false},
-		{"lockd in plaintext", append([]string{"env", "-u", "LOCKD_CA", "-u", "LOCKD_CERT", "-u", "LOCKD_KEY"}, status...), "this port needs TLS", true},
+		{"lockd in plaintext", append([]string{"env", "-u", "LOCKD_CA", "-u", "LOCKD_CERT", "-u", "LOCKD_KEY"}, status...),
+			"this port needs TLS", true},
 		{"curl in plaintext", []string{"curl", "-sS", "http://" + at + "/v1/status"}, "this port needs TLS", false},
 		{"redis-cli in plaintext", []string{"redis-cli", "-h", host, "-p", port, "ping"}, "this port needs TLS", false},
-		{"etcdctl in plaintext", []string{"etcdctl", "--endpoints", "http://" + at, "lease", "grant", "60"}, "this port needs TLS", true},
+		{"etcdctl in plaintext", []string{"etcdctl", "--endpoints", "http://" + at, "lease", "grant", "60"},
+			"this port needs TLS", true},
 		{"another CA's certificate", lockd("--cert", foreign.Cert, "--key", foreign.Key), "does not trust the CA", true},
 		{"another CA", lockd("--ca", foreign.CA), "unknown authority", true},
 		{"expired", lockd(clientArgs(old)...), "has expired", true},

@@ -37,7 +37,9 @@ func TestLocalLocksSurviveTmpfiles(t *testing.T) {
 	holder := run("x", "--", "sh", "-c", "echo holds; exec sleep 1000")
 	eventually(t, "it holds", func() bool { return holder.out.String() != "" || !holder.running() })
 	clean(t, filepath.Dir(dir))
-	if p, code := tried(t, func() *process { return run("--wait", "0", "x", "--", "true") }); code != 75 || !holder.running() {
+	if p, code := tried(t, func() *process {
+		return run("--wait", "0", "x", "--", "true")
+	}); code != 75 || !holder.running() {
 		t.Errorf("code %d while the lock is held: %s\nthe holder: %s", code, p.log.String(), holder.log.String())
 	}
 	holder.kill()

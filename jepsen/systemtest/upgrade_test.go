@@ -36,7 +36,8 @@ func (c *cluster) workers(programs ...string) (turns func() int, stop func()) {
 	writeFile(t, filepath.Join(dir, "tokens"), "")
 	var all []*process
 	for i := range 4 {
-		script := `while [ ! -e $D/stop ]; do "$0" run --endpoints ` + c.endpoints() + ` counter -- sh -c 'echo $LOCKD_TOKEN >> $D/tokens; ` + increment("n") + `' || exit 1; done`
+		script := `while [ ! -e $D/stop ]; do "$0" run --endpoints ` + c.endpoints() +
+			` counter -- sh -c 'echo $LOCKD_TOKEN >> $D/tokens; ` + increment("n") + `' || exit 1; done`
 		cmd := exec.Command("sh", "-c", script, programs[i%len(programs)])
 		cmd.Env = append(os.Environ(), "D="+dir)
 		all = append(all, start(t, cmd))
@@ -94,7 +95,8 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 	last := c.nodes[2]
 	last.change(first)
-	if out, err := lockd(t.Context(), "upgrade", "finalize", "--endpoints", c.nodes[0].listen); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("n3 runs a build that only supports level %d", fsm.LevelFirst)) {
+	if out, err := lockd(t.Context(), "upgrade", "finalize", "--endpoints", c.nodes[0].listen); err == nil ||
+		!strings.Contains(err.Error(), fmt.Sprintf("n3 runs a build that only supports level %d", fsm.LevelFirst)) {
 		t.Errorf("finalize with an older node: %v\n%s", err, out)
 	}
 	if out, _ := lockd(t.Context(), "doctor", "--endpoints", c.endpoints()); !strings.Contains(out, "the nodes run different versions: n1, n2 ") {
@@ -122,7 +124,8 @@ func TestRollingUpgrade(t *testing.T) {
 	last.boot()
 	awaitReady(t, last.process)
 	address := fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1)[0])
-	empty := start(t, exec.Command(first, "serve", "--node-id", "n4", "--data-dir", filepath.Join(t.TempDir(), "n4"), "--listen", address, "--join", c.endpoints()))
+	empty := start(t, exec.Command(first, "serve", "--node-id", "n4", "--data-dir", filepath.Join(t.TempDir(), "n4"),
+		"--listen", address, "--join", c.endpoints()))
 	if code := empty.wait(t); code != 70 || !strings.Contains(empty.log.String(), fmt.Sprintf("this build of lockd only supports level %d: install", fsm.LevelFirst)) {
 		t.Errorf("a new node of the first build exits %d:\n%s", code, tail(empty.log.String(), 30))
 	}

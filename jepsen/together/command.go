@@ -26,8 +26,10 @@ func runner(blocked bool) func(ctx context.Context, c *client, name string) (*ho
 		}
 		ctx, done := context.WithTimeout(ctx, 4*ttl)
 		defer done()
-		cmd := exec.CommandContext(ctx, c.lockd, "run", "--endpoints", strings.Join(c.nodes.addresses, ","), "--ttl", ttl.String(),
-			"--wait", fmt.Sprintf("%dms", c.rng.Int64N(2*ttl.Milliseconds())), name, "--", self, "hold", "-for", c.workTime(0).String())
+		cmd := exec.CommandContext(ctx, c.lockd, "run", "--endpoints", strings.Join(c.nodes.addresses, ","), "--ttl",
+			ttl.String(),
+			"--wait", fmt.Sprintf("%dms", c.rng.Int64N(2*ttl.Milliseconds())), name, "--", self, "hold", "-for",
+			c.workTime(0).String())
 		cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 		cmd.WaitDelay = ttl
 		var said bytes.Buffer

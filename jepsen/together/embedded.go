@@ -96,7 +96,8 @@ func (c *client) embed(ctx context.Context) (_ *embeddedNode, err error) {
 		return nil, err
 	}
 	n.node, err = cluster.Open(cluster.Config{
-		ID: embeddedID, DataDir: n.dir, Listen: c.embedding.address, Join: c.nodes.addresses, ClusterKey: []byte(strings.TrimSpace(string(key))), Credentials: n.credentials,
+		ID: embeddedID, DataDir: n.dir, Listen: c.embedding.address, Join: c.nodes.addresses,
+		ClusterKey: []byte(strings.TrimSpace(string(key))), Credentials: n.credentials,
 	})
 	if err != nil {
 		return nil, err
@@ -104,7 +105,8 @@ func (c *client) embed(ctx context.Context) (_ *embeddedNode, err error) {
 	c.embedded.Store(n.node)
 	// An earlier incarnation of this node might still be a member.
 	for _, change := range [][]string{{"remove", embeddedID}, {"add", embeddedID, c.embedding.address, "--non-voter"}} {
-		args := append([]string{"members", "--endpoints", strings.Join(c.nodes.addresses, ","), "--timeout", lateFor.String()}, change...)
+		args := append([]string{"members", "--endpoints", strings.Join(c.nodes.addresses, ","), "--timeout",
+			lateFor.String()}, change...)
 		err = exec.CommandContext(ctx, c.lockd, args...).Run()
 	}
 	if err != nil {

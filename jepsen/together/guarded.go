@@ -8,8 +8,8 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// directInRedis locks a guarded name directly in the Redis server that lockd mirrors to, like a program
-// that is unaware of lockd.
+// directInRedis locks a guarded name directly in the Redis server that lockd mirrors to, like a
+// program that is unaware of lockd.
 func directInRedis(ctx context.Context, c *client, name string) (*hold, error) {
 	value := fmt.Sprintf("client %d/%d", c.number, c.rng.Uint64())
 	for ; ctx.Err() == nil; sleep(ctx, time.Duration(c.rng.Int64N(int64(50*time.Millisecond)))) {
@@ -21,7 +21,9 @@ func directInRedis(ctx context.Context, c *client, name string) (*hold, error) {
 			return nil, err // if the key was set, it expires
 		}
 		if said == "OK" {
-			return &hold{until: sent + int64(ttl), release: func(ctx context.Context) { _, _ = c.nodes.redis(ctx, c.server, deleteOwn(name, value)...) }}, nil
+			return &hold{until: sent + int64(ttl), release: func(ctx context.Context) {
+				_, _ = c.nodes.redis(ctx, c.server, deleteOwn(name, value)...)
+			}}, nil
 		}
 	}
 	return nil, ctx.Err()

@@ -94,7 +94,8 @@ func run() error {
 	names := flag.String("names", "a,b,c", "comma-separated lock names")
 	lasts := flag.Duration("time", 20*time.Second, "how long the clients run")
 	seed := flag.Uint64("seed", 1, "random seed")
-	only := flag.String("only", "", "`regexp` that selects clients by name; also matches \"operator\" and \"intruder PATH\"")
+	only := flag.String("only", "",
+		"`regexp` that selects clients by name; also matches \"operator\" and \"intruder PATH\"")
 	token := flag.String("intruder", "", "token file of an identity without rights on the locks")
 	guestToken := flag.String("guest", "", "token file of an identity whose right is granted and revoked through -policy")
 	var files certs.Files
@@ -167,7 +168,8 @@ func tokenIn(path string) (string, error) {
 
 // addFlags registers the flags for w's fields.
 func (w *world) addFlags() {
-	flag.StringVar(&w.guest.policy, "policy", "", "the policy of the nodes, to be replaced by `FILE`.with and FILE.without")
+	flag.StringVar(&w.guest.policy, "policy", "",
+		"the policy of the nodes, to be replaced by `FILE`.with and FILE.without")
 	flag.StringVar(&w.guarded, "guarded", "", "a name that lockd guards in the server of -redis")
 	flag.StringVar(&w.server, "redis", "", "`address` of a Redis server")
 	flag.StringVar(&w.embedding.address, "embed", "", "`address` for a node in this process")
@@ -179,7 +181,8 @@ func (w *world) addFlags() {
 
 // namesFor returns the locks that a way can use in this run.
 func (w *world) namesFor(of way) (all []string) {
-	switch missing := of.name == "lockapi, in a node" && w.embedding.address == "" || of.name == "HTTP, as a guest" && w.guest.token == ""; {
+	switch missing := of.name == "lockapi, in a node" && w.embedding.address == "" || of.name == "HTTP, as a guest" &&
+		w.guest.token == ""; {
 	case missing:
 		return nil
 	case of.on != guardedOnly:

@@ -47,7 +47,9 @@ func (c *client) acquire(ctx context.Context, client *lockapi.Client, name strin
 	if err != nil {
 		return nil, err
 	}
-	return &hold{token: uint64(grant.Token), valid: grant.Valid, release: func(ctx context.Context) { _ = grant.Release(ctx) }}, nil
+	return &hold{
+		token: uint64(grant.Token), valid: grant.Valid, release: func(ctx context.Context) { _ = grant.Release(ctx) },
+	}, nil
 }
 
 // nativeBlocked uses a new session for each lock, and a logger that blocks. It works until the
@@ -80,7 +82,8 @@ func nativeBlocked(ctx context.Context, c *client, name string) (*hold, error) {
 	}
 	working := grant.Context() // only once, as real programs do: each call checks the grant
 	return &hold{
-		token: uint64(grant.Token), valid: func() bool { return working.Err() == nil }, reaction: int64(reaction), lasts: 3 * ttl, release: over,
+		token: uint64(grant.Token), valid: func() bool { return working.Err() == nil }, reaction: int64(reaction),
+		lasts: 3 * ttl, release: over,
 	}, nil
 }
 

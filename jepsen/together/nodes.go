@@ -46,7 +46,9 @@ func reach(addresses []string, files certs.Files) (*nodes, error) {
 		n.tls = &tls.Config{RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{own}}
 		n.tls.RootCAs.AppendCertsFromPEM(ca)
 	}
-	n.web.Transport = &http.Transport{TLSClientConfig: n.tls, MaxIdleConnsPerHost: 32, DialContext: (&net.Dialer{Timeout: time.Second}).DialContext}
+	n.web.Transport = &http.Transport{
+		TLSClientConfig: n.tls, MaxIdleConnsPerHost: 32, DialContext: (&net.Dialer{Timeout: time.Second}).DialContext,
+	}
 	return n, nil
 }
 
@@ -84,7 +86,9 @@ func (f fields) text(name string) string {
 
 // request sends a JSON request to a node. A nil body sends none. header alternates names and
 // values.
-func (n *nodes) request(ctx context.Context, method, address, path string, body fields, header ...string) (answer fields, err error) {
+func (n *nodes) request(
+	ctx context.Context, method, address, path string, body fields, header ...string,
+) (answer fields, err error) {
 	var text []byte
 	if body != nil {
 		if text, err = json.Marshal(body); err != nil {
@@ -128,7 +132,9 @@ func (c *client) anyNode() string { return c.nodes.addresses[c.rng.IntN(len(c.no
 // not canceled, so a paused node executes them when it resumes. As in client libraries, only the
 // response to the last attempt counts. Otherwise the client could proceed while a duplicate that it
 // has just sent is in flight.
-func resend[T any](ctx context.Context, c *client, call func(ctx context.Context, address string) (T, error)) (T, error) {
+func resend[T any](
+	ctx context.Context, c *client, call func(ctx context.Context, address string) (T, error),
+) (T, error) {
 	type result struct {
 		copy   int
 		answer T
@@ -145,7 +151,10 @@ func resend[T any](ctx context.Context, c *client, call func(ctx context.Context
 			sent := history.HostClock()
 			answer, err := call(life, address)
 			if err == nil && over.Load() {
-				c.act(history.Act{What: fmt.Sprintf("client %d gets a late response to a request that it no longer needs", c.number), Name: name, From: sent, To: history.HostClock()})
+				c.act(history.Act{
+					What: fmt.Sprintf("client %d gets a late response to a request that it no longer needs", c.number), Name: name,
+					From: sent, To: history.HostClock(),
+				})
 			}
 			if err != nil && !isRefused(err) {
 				time.Sleep(resendAfter / 12) // the node is down

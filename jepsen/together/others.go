@@ -39,8 +39,12 @@ func (w *world) operate(ctx context.Context, rng *rand.Rand) {
 		return
 	}
 	for sleep(ctx, 4*time.Second); ctx.Err() == nil; sleep(ctx, time.Duration(rng.Int64N(int64(10*time.Second)))) {
-		a := history.Act{What: "an operator force-releases it", Name: w.names[rng.IntN(len(w.names))], Kind: history.Forced, From: history.HostClock()}
-		command := exec.CommandContext(ctx, w.lockd, "release", "--force", a.Name, "--endpoints", strings.Join(w.nodes.addresses, ","))
+		a := history.Act{
+			What: "an operator force-releases it", Name: w.names[rng.IntN(len(w.names))], Kind: history.Forced,
+			From: history.HostClock(),
+		}
+		command := exec.CommandContext(ctx, w.lockd, "release", "--force", a.Name, "--endpoints",
+			strings.Join(w.nodes.addresses, ","))
 		_ = command.Run() // fails if the lock is free
 		a.To = history.HostClock()
 		w.act(a)
@@ -105,7 +109,8 @@ func attempts(name string, s seen) (all []attempt) {
 			attempt{"POST", "/v3/lock/unlock", fields{"key": s.key}, true},
 			attempt{"POST", "/v3/kv/put", fields{"key": s.key}, true},
 			attempt{"POST", "/v3/kv/deleterange", fields{"key": s.key}, true},
-			attempt{"POST", "/v3/election/resign", fields{"leader": fields{"name": b64(name), "key": s.key, "rev": fmt.Sprint(s.revision)}}, true},
+			attempt{"POST", "/v3/election/resign",
+				fields{"leader": fields{"name": b64(name), "key": s.key, "rev": fmt.Sprint(s.revision)}}, true},
 			attempt{"POST", "/v3/lease/revoke", fields{"ID": s.lease}, true},
 			attempt{"POST", "/v3/kv/put", fields{"key": b64("other"), "lease": s.lease}, true},
 		)

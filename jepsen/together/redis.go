@@ -24,7 +24,8 @@ type redisLock struct {
 
 // deleteOwn is the compare-and-delete script from the Redis documentation.
 func deleteOwn(name, value string) []string {
-	return []string{"EVAL", `if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end`, "1", name, value}
+	return []string{"EVAL",
+		`if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end`, "1", name, value}
 }
 
 func delex(name, value string) []string { return []string{"DELEX", name, "IFEQ", value} }
@@ -111,7 +112,8 @@ func redisson(ctx context.Context, c *client, name string) (*hold, error) {
 	release := func(ctx context.Context) {
 		request := fmt.Sprint(c.rng.Uint64())
 		_, _ = resend(ctx, c, func(ctx context.Context, address string) (string, error) {
-			return c.nodes.redis(ctx, address, "EVALSHA", redissonUnlock, "3", name, "redisson_lock__channel:{"+name+"}", "redisson_unlock_latch:{"+name+"}:"+request,
+			return c.nodes.redis(ctx, address, "EVALSHA", redissonUnlock, "3", name, "redisson_lock__channel:{"+name+"}",
+				"redisson_unlock_latch:{"+name+"}:"+request,
 				"0", millis, owner, "publish", "5000")
 		})
 	}

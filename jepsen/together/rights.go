@@ -79,10 +79,14 @@ func asGuest(ctx context.Context, c *client, name string) (*hold, error) {
 	header := []string{"Authorization", "Bearer " + c.guest.token}
 	ctx, done := context.WithTimeout(ctx, 2*webWait)
 	defer done()
-	got, err := c.nodes.request(ctx, "POST", c.anyNode(), pathOf(name, "acquire"), fields{"max_hold_ms": ttl.Milliseconds(), "wait_ms": webWait.Milliseconds()}, header...)
+	got, err := c.nodes.request(ctx, "POST", c.anyNode(), pathOf(name, "acquire"),
+		fields{"max_hold_ms": ttl.Milliseconds(), "wait_ms": webWait.Milliseconds()}, header...)
 	never := since > 0 && since == c.guest.revokedAt() // the right was not restored while the request waited
 	if passed := time.Duration(sent - since); err == nil && never && passed > lateFor {
-		c.act(history.Act{What: fmt.Sprintf("a guest got the lock %v after its right was revoked", passed.Round(time.Second)), Name: name, Kind: history.Forbidden, From: sent, To: history.HostClock()})
+		c.act(history.Act{
+			What: fmt.Sprintf("a guest got the lock %v after its right was revoked", passed.Round(time.Second)), Name: name,
+			Kind: history.Forbidden, From: sent, To: history.HostClock(),
+		})
 	}
 	return c.webHold(name, got, sent, err, nil, header...)
 }

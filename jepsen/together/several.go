@@ -21,7 +21,8 @@ type aside struct {
 func (c *client) recordAside(a *aside, valid bool) {
 	now := history.HostClock()
 	t := history.Turn{
-		Client: c.number, By: c.way.name, Name: a.grant.Name, Token: uint64(a.grant.Token), Asked: a.asked, From: a.from, To: a.from, Left: now, Shared: a.shared,
+		Client: c.number, By: c.way.name, Name: a.grant.Name, Token: uint64(a.grant.Token), Asked: a.asked, From: a.from,
+		To: a.from, Left: now, Shared: a.shared,
 	}
 	if valid {
 		t.To = now
@@ -88,7 +89,10 @@ func anyOf(ctx context.Context, c *client, name string) (*hold, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &hold{name: grant.Name, token: uint64(grant.Token), valid: grant.Valid, release: func(ctx context.Context) { _ = grant.Release(ctx) }}, nil
+	return &hold{
+		name: grant.Name, token: uint64(grant.Token), valid: grant.Valid,
+		release: func(ctx context.Context) { _ = grant.Release(ctx) },
+	}, nil
 }
 
 // nested holds one lock while it waits for another. Two such clients can deadlock, in which case

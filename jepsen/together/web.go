@@ -21,7 +21,8 @@ func webTimed(ctx context.Context, c *client, name string) (*hold, error) {
 	sent := history.HostClock()
 	ctx, done := context.WithTimeout(ctx, 2*webWait)
 	defer done()
-	got, err := c.nodes.request(ctx, "POST", c.anyNode(), pathOf(name, "acquire"), fields{"max_hold_ms": ttl.Milliseconds(), "wait_ms": webWait.Milliseconds()})
+	got, err := c.nodes.request(ctx, "POST", c.anyNode(), pathOf(name, "acquire"),
+		fields{"max_hold_ms": ttl.Milliseconds(), "wait_ms": webWait.Milliseconds()})
 	return c.webHold(name, got, sent, err, nil)
 }
 
@@ -31,14 +32,17 @@ func webKeyed(ctx context.Context, c *client, name string) (*hold, error) {
 	ctx, done := context.WithTimeout(ctx, 4*webWait)
 	defer done()
 	got, err := resend(ctx, c, func(ctx context.Context, address string) (fields, error) {
-		return c.nodes.request(ctx, "POST", address, pathOf(name, "acquire"), fields{"max_hold_ms": ttl.Milliseconds(), "wait_ms": webWait.Milliseconds()}, "Idempotency-Key", key)
+		return c.nodes.request(ctx, "POST", address, pathOf(name, "acquire"),
+			fields{"max_hold_ms": ttl.Milliseconds(), "wait_ms": webWait.Milliseconds()}, "Idempotency-Key", key)
 	})
 	return c.webHold(name, got, sent, err, nil)
 }
 
 // webHold converts an acquire response to a hold. life is the session, or nil. header is sent with
 // the release.
-func (c *client) webHold(name string, got fields, sent int64, err error, life *webSessionState, header ...string) (*hold, error) {
+func (c *client) webHold(
+	name string, got fields, sent int64, err error, life *webSessionState, header ...string,
+) (*hold, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +79,8 @@ func webSession(ctx context.Context, c *client, name string) (*hold, error) {
 		life = &webSessionState{got.text("session"), got.text("secret"), sent + int64(ttl)}
 		c.session = life
 	}
-	got, err := c.nodes.request(ctx, "POST", c.anyNode(), pathOf(name, "acquire"), fields{"session": life.id, "wait_ms": webWait.Milliseconds()}, "Lockd-Session-Secret", life.secret)
+	got, err := c.nodes.request(ctx, "POST", c.anyNode(), pathOf(name, "acquire"),
+		fields{"session": life.id, "wait_ms": webWait.Milliseconds()}, "Lockd-Session-Secret", life.secret)
 	if err != nil && !isRefused(err) {
 		c.session = nil // the lock might still be granted; only the session's end rules that out
 	}
@@ -97,7 +102,8 @@ func (c *client) renewWeb(ctx context.Context, life *webSessionState) bool {
 	ctx, done := context.WithTimeout(ctx, ttl/3)
 	defer done()
 	sent := history.HostClock()
-	_, err := c.nodes.request(ctx, "POST", c.anyNode(), "/v1/sessions/"+life.id+"/renew", fields{}, "Lockd-Session-Secret", life.secret)
+	_, err := c.nodes.request(ctx, "POST", c.anyNode(), "/v1/sessions/"+life.id+"/renew", fields{}, "Lockd-Session-Secret",
+		life.secret)
 	if err == nil {
 		life.until = sent + int64(ttl)
 	}

@@ -52,7 +52,9 @@ func withoutAbandoned(part history.History) history.History {
 			}
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(part), func(o history.Op) bool { return o.Code == history.Abandoned && !seen[o.Session] })
+	return slices.DeleteFunc(slices.Clone(part), func(o history.Op) bool {
+		return o.Code == history.Abandoned && !seen[o.Session]
+	})
 }
 
 // addAbandoned records that an abandoned acquire might hold its locks until it is withdrawn. It

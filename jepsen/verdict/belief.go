@@ -27,7 +27,8 @@ func MutualExclusion(beliefs []history.Belief) (found []Finding) {
 				longest.Client, longest.Token, seconds(longest.To), after.Client, after.Token, seconds(after.From))})
 		case before.Token > after.Token || before.Token == after.Token && before.Client != after.Client:
 			found = append(found, Finding{What: fmt.Sprintf(
-				"client %d held the lock with token %d, and client %d later, with token %d", before.Client, before.Token, after.Client, after.Token)})
+				"client %d held the lock with token %d, and client %d later, with token %d",
+				before.Client, before.Token, after.Client, after.Token)})
 		}
 		// Compare against the belief that ends last so far. Beliefs are sorted by From, and a long
 		// one can outlast shorter ones that began later.

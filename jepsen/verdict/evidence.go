@@ -28,7 +28,8 @@ func evidence(part history.History, o *history.Op) (why string, ops []int) {
 			switch {
 			case before && len(o.Tokens) > 0 && len(other.Tokens) > 0 && other.Tokens[j] >= o.Tokens[at]:
 				why += fmt.Sprintf("; operation %d got an earlier token that is not lower: %s", other.ID, other)
-			case before && (want.Mode == history.Exclusive || o.Wants[at].Mode == history.Exclusive) && !mayHaveEnded(part, other, o.Return):
+			case before && (want.Mode == history.Exclusive || o.Wants[at].Mode == history.Exclusive) &&
+				!mayHaveEnded(part, other, o.Return):
 				why += fmt.Sprintf("; operation %d still holds it: %s", other.ID, other)
 			default:
 				continue

@@ -13,10 +13,20 @@ import (
 func TestEvidence(t *testing.T) {
 	x := []history.LockSpec{{Name: "x", Mode: history.Exclusive}}
 	shared := []history.LockSpec{{Name: "x", Mode: history.Shared}}
-	first := history.Op{ID: 1, Client: 1, Session: 1, Kind: history.Acquire, Wants: x, Grant: 1, Tokens: []uint64{7}, Call: 1, Return: 2, Status: history.OK}
-	release := history.Op{ID: 2, Client: 1, Session: 1, Kind: history.Release, Grant: 1, Call: 3, Return: 4, Status: history.OK}
-	late := history.Op{ID: 2, Client: 1, Session: 1, Kind: history.Release, Grant: 1, Call: 30, Return: 40, Status: history.OK}
-	second := history.Op{ID: 3, Client: 2, Session: 2, Kind: history.Acquire, Wants: x, Grant: 2, Tokens: []uint64{8}, Call: 10, Return: 20, Status: history.OK}
+	first := history.Op{
+		ID: 1, Client: 1, Session: 1, Kind: history.Acquire, Wants: x, Grant: 1, Tokens: []uint64{7}, Call: 1, Return: 2,
+		Status: history.OK,
+	}
+	release := history.Op{
+		ID: 2, Client: 1, Session: 1, Kind: history.Release, Grant: 1, Call: 3, Return: 4, Status: history.OK,
+	}
+	late := history.Op{
+		ID: 2, Client: 1, Session: 1, Kind: history.Release, Grant: 1, Call: 30, Return: 40, Status: history.OK,
+	}
+	second := history.Op{
+		ID: 3, Client: 2, Session: 2, Kind: history.Acquire, Wants: x, Grant: 2, Tokens: []uint64{8}, Call: 10, Return: 20,
+		Status: history.OK,
+	}
 	with := func(o history.Op, change func(*history.Op)) history.Op { change(&o); return o }
 	reader := with(first, func(o *history.Op) { o.Wants = shared })
 	stale := with(second, func(o *history.Op) { o.Tokens = []uint64{7} })
@@ -31,11 +41,13 @@ func TestEvidence(t *testing.T) {
 		"held by a reader":  {history.History{reader, second}, "operation 1 still holds it", []int{3, 1}},
 		"released too late": {history.History{first, second, late}, "operation 1 still holds it", []int{3, 1}},
 		"an old token":      {history.History{first, release, stale}, "operation 1 got an earlier token", []int{3, 1}},
-		"both, by two":      {history.History{first, release, second, third}, "operation 3 got an earlier token", []int{4, 3}},
+		"both, by two": {history.History{first, release, second, third}, "operation 3 got an earlier token",
+			[]int{4, 3}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := Linearizable(c.h, time.Minute)
-			if got.Verdict != Violated || !strings.Contains(got.Findings[0].What, c.want) || !slices.Equal(got.Findings[0].Ops, c.ops) {
+			if got.Verdict != Violated || !strings.Contains(got.Findings[0].What, c.want) ||
+				!slices.Equal(got.Findings[0].Ops, c.ops) {
 				t.Fatal(got.Verdict, got.Findings)
 			}
 		})

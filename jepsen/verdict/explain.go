@@ -98,7 +98,8 @@ func (w *witness) candidates(o *history.Op) (all []*history.Op) {
 		if u.Kind == history.Acquire || u.Call > o.Return || !holders[u.Session] {
 			continue
 		}
-		if u.Kind == history.Close && mayBeGone(w.lastAlive[u.Session], o) || u.Kind == history.Release && w.mayBeReleased(u, o) {
+		if u.Kind == history.Close && mayBeGone(w.lastAlive[u.Session], o) || u.Kind == history.Release &&
+			w.mayBeReleased(u, o) {
 			all = append(all, u)
 		}
 	}

@@ -67,7 +67,9 @@ func Linearizable(h history.History, limit time.Duration) Linear {
 			continue
 		case porcupine.Illegal:
 			out.Verdict = Violated
-			finding := Finding{What: "no order of the operations on " + namesOf(part) + " explains their responses", Ops: idsOf(part)}
+			finding := Finding{
+				What: "no order of the operations on " + namesOf(part) + " explains their responses", Ops: idsOf(part),
+			}
 			if out.model.Step == nil {
 				out.model, out.info = m, info
 				if f, found := findFirst(m, part, short); found {
@@ -81,7 +83,8 @@ func Linearizable(h history.History, limit time.Duration) Linear {
 			if out.Verdict == Pass {
 				out.Verdict = Undecided
 			}
-			out.Findings = append(out.Findings, Finding{What: fmt.Sprintf("no order of %d operations of %s found in %v", len(part), namesOf(part), limit)})
+			out.Findings = append(out.Findings,
+				Finding{What: fmt.Sprintf("no order of %d operations of %s found in %v", len(part), namesOf(part), limit)})
 		}
 	}
 	return out

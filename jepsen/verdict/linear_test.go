@@ -90,7 +90,8 @@ func TestPicture(t *testing.T) {
 	var page bytes.Buffer
 	bad := histories(t, "bad")["mutex_two_holders"]
 	got := Linearizable(bad, time.Minute)
-	if drawn, err := got.Picture(&page); err != nil || !drawn || !strings.Contains(page.String(), "acquire x") || !strings.Contains(page.String(), "first violation") {
+	if drawn, err := got.Picture(&page); err != nil || !drawn || !strings.Contains(page.String(), "acquire x") ||
+		!strings.Contains(page.String(), "first violation") {
 		t.Fatal(drawn, err, page.Len())
 	}
 	fine := Linearizable(histories(t, "good")["mutex_turns"], time.Minute)

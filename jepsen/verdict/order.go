@@ -54,7 +54,8 @@ func (w *witness) checkFairness(ops []*history.Op) {
 				continue
 			}
 			if last != nil && position(o).Compare(position(last)) < 0 && !sameOwner(o, last) {
-				w.report(fmt.Sprintf("%s, granted at %v, was overtaken by %s, which came later and was granted at %v", last, last.At, o, o.At), last, o)
+				w.report(fmt.Sprintf("%s, granted at %v, was overtaken by %s, which came later and was granted at %v",
+					last, last.At, o, o.At), last, o)
 			}
 			if last == nil || position(o).Compare(position(last)) > 0 {
 				last = o

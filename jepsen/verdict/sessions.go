@@ -38,7 +38,9 @@ func lifetimes(h history.History) map[uint64]*lifetime {
 	all := make(map[uint64]*lifetime)
 	for i := range h {
 		if o := &h[i]; o.Kind == history.Open && o.Status == history.OK {
-			all[o.Session] = &lifetime{ttl: o.TTL, client: o.Client, lastAcked: o.Call, knownEnded: math.MaxInt64, killed: math.MaxInt64}
+			all[o.Session] = &lifetime{
+				ttl: o.TTL, client: o.Client, lastAcked: o.Call, knownEnded: math.MaxInt64, killed: math.MaxInt64,
+			}
 		}
 	}
 	for i := range h {
@@ -110,7 +112,9 @@ func addExpiries(h history.History) (history.History, []Finding) {
 		if s.knownEnded == math.MaxInt64 && s.lastAnswer <= earliest && s.held == 0 {
 			continue // no effect, and there are thousands if each lock is a session
 		}
-		end := history.Op{ID: next, Client: s.client, Kind: history.Ended, Session: id, Call: earliest, Status: history.Unknown}
+		end := history.Op{
+			ID: next, Client: s.client, Kind: history.Ended, Session: id, Call: earliest, Status: history.Unknown,
+		}
 		next++
 		if s.knownEnded < math.MaxInt64 {
 			end.Status, end.Return = history.OK, s.knownEnded

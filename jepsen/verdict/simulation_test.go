@@ -80,12 +80,16 @@ func (w *simulation) newClient() *client {
 	w.number++
 	c := &client{w: w, number: w.number, ttl: fsm.TTLMin + fsm.Duration(w.rng.Int64N(int64(fsm.TTLMin)))}
 	call := w.tick()
-	r := w.apply(fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: uint64(w.number)}, Secret: fsm.Secret{1}, TTL: c.ttl})
+	r := w.apply(fsm.Command{
+		Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: uint64(w.number)}, Secret: fsm.Secret{1}, TTL: c.ttl,
+	})
 	if r.Status != fsm.StatusOK {
 		panic(fmt.Sprintf("open: %+v", r))
 	}
 	c.session = r.Session
-	w.record(&history.Op{Client: c.number, Kind: history.Open, Session: uint64(r.Session), TTL: int64(c.ttl), Call: call}, history.OK, "")
+	w.record(&history.Op{
+		Client: c.number, Kind: history.Open, Session: uint64(r.Session), TTL: int64(c.ttl), Call: call,
+	}, history.OK, "")
 	return c
 }
 
@@ -289,8 +293,10 @@ func TestMachineHistories(t *testing.T) {
 			t.Fatalf("seed %d: the witness of %d of %d: %v", seed, got.Ops, len(h), got.Findings)
 		}
 	}
-	for _, what := range []string{"acquire ok ", "acquire fail busy", "acquire fail timeout", "acquire fail abandoned", "acquire unknown ", "acquire fail no_session",
-		"release ok ", "release fail not_held", "release unknown ", "inspect ok ", "renew ok ", "store ok ", "store fail not_held", "store unknown "} {
+	for _, what := range []string{"acquire ok ", "acquire fail busy", "acquire fail timeout", "acquire fail abandoned",
+		"acquire unknown ", "acquire fail no_session",
+		"release ok ", "release fail not_held", "release unknown ", "inspect ok ", "renew ok ", "store ok ",
+		"store fail not_held", "store unknown "} {
 		if seen[what] < 100 {
 			t.Errorf("%q: only %d in %d histories", what, seen[what], seeds)
 		}

@@ -38,20 +38,24 @@ func Turns(s *history.Story, timeout time.Duration) (found []Finding) {
 	for _, a := range s.Acts {
 		if a.Kind == history.Forbidden && !known[a.What] {
 			known[a.What] = true
-			found = append(found, Finding{What: fmt.Sprintf("%.3f s: %s, without a right on %q", seconds(a.From), a.What, a.Name)})
+			found = append(found,
+				Finding{What: fmt.Sprintf("%.3f s: %s, without a right on %q", seconds(a.From), a.What, a.Name)})
 		}
 	}
 	return found
 }
 
-// staleReleases returns the unconditional releases of clients whose locks had been force-released. Such a
-// client unknowingly force-releases the next holder's lock.
+// staleReleases returns the unconditional releases of clients whose locks had been force-released.
+// Such a client unknowingly force-releases the next holder's lock.
 func staleReleases(s *history.Story) (all []history.Act) {
 	blunt := slices.DeleteFunc(slices.Clone(s.Turns), func(t history.Turn) bool { return !t.Blunt || t.From == 0 })
 	slices.SortFunc(blunt, func(a, b history.Turn) int { return cmp.Compare(a.To, b.To) })
 	for _, t := range blunt {
 		if excused(&history.Story{Acts: slices.Concat(s.Acts, all)}, t) != t {
-			all = append(all, history.Act{What: fmt.Sprintf("client %d releases a lock that it has lost", t.Client), Name: t.Name, From: t.To, To: t.Left, Kind: history.Forced})
+			all = append(all, history.Act{
+				What: fmt.Sprintf("client %d releases a lock that it has lost", t.Client), Name: t.Name, From: t.To, To: t.Left,
+				Kind: history.Forced,
+			})
 		}
 	}
 	return all
@@ -131,12 +135,16 @@ func (j *turnJudge) idle() {
 			}
 			// There must be demand at both the start and the end.
 			wanted := func(from, to int64) bool {
-				return slices.ContainsFunc(j.turns, func(t history.Turn) bool { return t.Asked < to && t.Left > from && (t.From == 0 || t.From >= until) })
+				return slices.ContainsFunc(j.turns, func(t history.Turn) bool {
+					return t.Asked < to && t.Left > from && (t.From == 0 || t.From >= until)
+				})
 			}
 			if wanted(free, free+j.timeout/2) && wanted(until-j.timeout/2, until) {
 				j.seen["idle"] = true
-				j.found = append(j.found, Finding{What: fmt.Sprintf("no client gets %q from %.3f s to %.3f s, although it is free and the cluster is healthy%s",
-					j.name, seconds(free), seconds(until), j.timeline(free, until, nil, nil))})
+				j.found = append(j.found,
+					Finding{What: fmt.Sprintf("no client gets %q from %.3f s to %.3f s, although it is free and "+
+						"the cluster is healthy%s",
+						j.name, seconds(free), seconds(until), j.timeline(free, until, nil, nil))})
 			}
 		}
 		for _, t := range j.holders() {
@@ -161,7 +169,8 @@ func (j *turnJudge) passedOver() {
 			since := max(waits.Asked, calm.From) + j.timeout
 			for _, t := range j.holders() {
 				if t.Asked > since && t.From < min(waits.Left, calm.To) && (waits.From == 0 || waits.From > t.From) {
-					j.add(waits, &t, fmt.Sprintf("%q goes to a client that came %.3f s after one that is still waiting", j.name, seconds(t.Asked-waits.Asked)))
+					j.add(waits, &t, fmt.Sprintf("%q goes to a client that came %.3f s after one that is still waiting",
+						j.name, seconds(t.Asked-waits.Asked)))
 					break
 				}
 			}
@@ -183,8 +192,8 @@ func (j *turnJudge) add(a, b *history.Turn, what string) {
 // contextMax limits how far back the context of a finding reaches.
 const contextMax = int64(15 * time.Second)
 
-// timeline returns a timeline of the two turns and of the acts on the cluster and the lock between from
-// and to.
+// timeline returns a timeline of the two turns and of the acts on the cluster and the lock between
+// from and to.
 func (j *turnJudge) timeline(from, to int64, a, b *history.Turn) (text string) {
 	type line struct {
 		at   int64
@@ -198,11 +207,13 @@ func (j *turnJudge) timeline(from, to int64, a, b *history.Turn) (text string) {
 		who := fmt.Sprintf("client %d (%s)", t.Client, t.By)
 		lines = append(lines, line{t.Asked, who + " requests it"})
 		if t.From > 0 {
-			lines = append(lines, line{t.From, fmt.Sprintf("%s holds it, token %d", who, t.Token)}, line{t.To, who + " stops relying on it"})
+			lines = append(lines, line{t.From, fmt.Sprintf("%s holds it, token %d", who, t.Token)},
+				line{t.To, who + " stops relying on it"})
 		}
 	}
 	for _, act := range j.story.Acts {
-		if act.Kind != history.Calm && (act.Name == "" || act.Name == j.name) && act.To > max(from, to-contextMax) && act.From <= to {
+		if act.Kind != history.Calm && (act.Name == "" || act.Name == j.name) && act.To > max(from, to-contextMax) &&
+			act.From <= to {
 			lines = append(lines, line{act.From, fmt.Sprintf("%s, until %.3f s", act.What, seconds(act.To))})
 		}
 	}

@@ -45,7 +45,10 @@ func wantOf(name string) []history.LockSpec {
 
 // try adds an acquire that is granted immediately, with the given grant ID and token.
 func (s *builder) try(session, grant uint64, name string, index uint64) *history.Op {
-	return s.add(history.Op{Kind: history.Acquire, Session: session, Wants: wantOf(name), Grant: grant, Tokens: []uint64{grant}, Count: 1, At: at(index)})
+	return s.add(history.Op{
+		Kind: history.Acquire, Session: session, Wants: wantOf(name), Grant: grant, Tokens: []uint64{grant}, Count: 1,
+		At: at(index),
+	})
 }
 
 // wait adds an acquire that is queued at one position and granted at another.
@@ -56,7 +59,9 @@ func (s *builder) wait(session, grant uint64, name string, queued, index uint64)
 }
 
 func (s *builder) refused(session uint64, name, code string, index uint64) *history.Op {
-	return s.add(history.Op{Kind: history.Acquire, Session: session, Wants: wantOf(name), Status: history.Fail, Code: code, At: at(index)})
+	return s.add(history.Op{
+		Kind: history.Acquire, Session: session, Wants: wantOf(name), Status: history.Fail, Code: code, At: at(index),
+	})
 }
 
 func (s *builder) release(session, grant, index uint64) *history.Op {
@@ -69,7 +74,10 @@ func (s *builder) renew(session, index uint64) *history.Op {
 
 // store adds a store under a lock whose grant ID equals its token.
 func (s *builder) store(session, grant uint64, name, value string, index uint64) *history.Op {
-	return s.add(history.Op{Kind: history.Store, Session: session, Grant: grant, Wants: wantOf(name), Tokens: []uint64{grant}, Value: value, At: at(index)})
+	return s.add(history.Op{
+		Kind: history.Store, Session: session, Grant: grant, Wants: wantOf(name), Tokens: []uint64{grant}, Value: value,
+		At: at(index),
+	})
 }
 
 // inspect adds an inspection by a client that has no session.
@@ -118,7 +126,8 @@ func TestWitnessRules(t *testing.T) {
 			s.release(1, 1, 30)
 			s.release(2, 2, 35).Client = 12
 		}, "was overtaken"},
-		"of two waits of one owner the later first": {func(s *builder) { // the service does not report which one was reentrant
+		// the service does not report which one was reentrant
+		"of two waits of one owner the later first": {func(s *builder) {
 			s.try(1, 1, "x", 10)
 			first := s.wait(2, 3, "x", 20, 40)
 			second := s.wait(2, 2, "x", 25, 31)
@@ -139,7 +148,8 @@ func TestWitnessRules(t *testing.T) {
 		"two who were let in at one place": {func(s *builder) {
 			s.try(1, 1, "x", 10)
 			one, two := s.wait(2, 2, "x", 20, 31), s.wait(3, 3, "x", 25, 31)
-			one.Wants, two.Wants = []history.LockSpec{{Name: "x", Mode: history.Shared}}, []history.LockSpec{{Name: "x", Mode: history.Shared}}
+			one.Wants, two.Wants = []history.LockSpec{{Name: "x", Mode: history.Shared}},
+				[]history.LockSpec{{Name: "x", Mode: history.Shared}}
 			s.release(1, 1, 30)
 		}, ""},
 

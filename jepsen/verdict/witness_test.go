@@ -9,19 +9,27 @@ import (
 
 func acquired(id int, session, token uint64, call, back int64, queued, at *history.Position) history.Op {
 	return history.Op{
-		ID: id, Client: int(session), Kind: history.Acquire, Session: session, Wants: []history.LockSpec{{Name: "x", Mode: history.Exclusive}},
-		Grant: uint64(id), Tokens: []uint64{token}, Call: call, Return: back, Status: history.OK, Wait: -1, Queued: queued, At: at,
+		ID: id, Client: int(session), Kind: history.Acquire, Session: session,
+		Wants: []history.LockSpec{{Name: "x", Mode: history.Exclusive}},
+		Grant: uint64(id), Tokens: []uint64{token}, Call: call, Return: back, Status: history.OK, Wait: -1,
+		Queued: queued, At: at,
 	}
 }
 
 func released(id int, session, grant uint64, call, back int64, at *history.Position) history.Op {
-	return history.Op{ID: id, Client: int(session), Kind: history.Release, Session: session, Grant: grant, Call: call, Return: back, Status: history.OK, At: at}
+	return history.Op{
+		ID: id, Client: int(session), Kind: history.Release, Session: session, Grant: grant, Call: call, Return: back,
+		Status: history.OK, At: at,
+	}
 }
 
 func at(index uint64) *history.Position { return &history.Position{Index: index, Order: 1} }
 
 func opened(id int, session uint64) history.Op {
-	return history.Op{ID: id, Client: int(session), Kind: history.Open, Session: session, TTL: 1e9, Call: 1, Return: 2, Status: history.OK, At: at(uint64(id - 100))}
+	return history.Op{
+		ID: id, Client: int(session), Kind: history.Open, Session: session, TTL: 1e9, Call: 1, Return: 2, Status: history.OK,
+		At: at(uint64(id - 100)),
+	}
 }
 
 // Each change either invalidates the reported order or keeps it valid.
@@ -41,7 +49,8 @@ func TestWitness(t *testing.T) {
 		"it is right":                      {func(history.History) {}, ""},
 		"two hold it":                      {func(h history.History) { h[1].At = at(32); h[1].Call = 11 }, "is impossible"},
 		"a response precedes its position": {func(h history.History) { h[2].At = at(60) }, "returned before"},
-		"the second first":                 {func(h history.History) { h[2].Queued, h[4].Queued = at(26), at(19) }, "was overtaken"},
+		"the second first": {func(h history.History) { h[2].Queued, h[4].Queued = at(26), at(19) },
+			"was overtaken"},
 		"a try past who waits": {func(h history.History) {
 			h[4].Queued, h[4].Wait, h[4].At, h[5].Call, h[5].Return, h[5].At = nil, 0, at(30), 31, 32, at(30)
 			h[5].At.Order = 2
@@ -95,7 +104,8 @@ func TestWitnessFindsFalseResponses(t *testing.T) {
 		h := w.finish()
 		for i := range h {
 			o := &h[i]
-			if o.Kind != history.Acquire || o.Status != history.Fail || o.Code != history.Busy || len(o.Wants) != 1 || o.Wants[0].Mode != history.Exclusive {
+			if o.Kind != history.Acquire || o.Status != history.Fail || o.Code != history.Busy || len(o.Wants) != 1 ||
+				o.Wants[0].Mode != history.Exclusive {
 				continue
 			}
 			lies++ // report a grant although the lock was not free

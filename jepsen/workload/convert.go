@@ -8,12 +8,16 @@ import (
 // Package history has its own types, so that it can describe other services. These functions
 // convert the state machine's commands and results.
 
-var modes = map[fsm.Mode]history.Mode{fsm.Exclusive: history.Exclusive, fsm.Shared: history.Shared, fsm.Counted: history.Permits}
+var modes = map[fsm.Mode]history.Mode{
+	fsm.Exclusive: history.Exclusive, fsm.Shared: history.Shared, fsm.Counted: history.Permits,
+}
 
 // LockSpecs converts the lock specs of an acquire.
 func LockSpecs(wants []fsm.LockSpec) (all []history.LockSpec) {
 	for _, w := range wants {
-		all = append(all, history.LockSpec{Name: w.Name, Mode: modes[w.Mode], Permits: uint32(w.Permits), Limit: uint32(w.Limit)})
+		all = append(all, history.LockSpec{
+			Name: w.Name, Mode: modes[w.Mode], Permits: uint32(w.Permits), Limit: uint32(w.Limit),
+		})
 	}
 	return all
 }

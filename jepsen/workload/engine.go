@@ -121,7 +121,9 @@ func (e *Engine) runClient(ctx context.Context, number int) error {
 
 // acquire waits for the lock. One call in three has a deadline, which can expire before the request
 // reaches the service.
-func (e *Engine) acquire(ctx context.Context, client *lockapi.Client, rng *rand.Rand) (_ *lockapi.Grant, gaveUp bool, err error) {
+func (e *Engine) acquire(
+	ctx context.Context, client *lockapi.Client, rng *rand.Rand,
+) (_ *lockapi.Grant, gaveUp bool, err error) {
 	waitCtx, done := ctx, context.CancelFunc(func() {})
 	if rng.IntN(3) == 0 {
 		waitCtx, done = context.WithTimeout(ctx, time.Duration(rng.Int64N(int64(e.TTL/4))>>rng.IntN(16)))
@@ -155,13 +157,16 @@ func (e *Engine) hold(ctx context.Context, number int, grant *lockapi.Grant, d t
 			}
 		}
 		if sure && seen.Overtaken {
-			return fmt.Errorf("client %d is sure of the lock with token %d, but the resource has seen a higher one", number, belief.Token)
+			return fmt.Errorf("client %d is sure of the lock with token %d, but the resource has seen a higher one",
+				number, belief.Token)
 		}
 		if !sure {
 			return nil
 		}
 		time.Sleep(e.Work / 2)
-		err = e.Resource.Write(WriteRequest{Client: number, Token: belief.Token, Fenced: seen.Fenced + 1, Unfenced: seen.Unfenced + 1})
+		err = e.Resource.Write(WriteRequest{
+			Client: number, Token: belief.Token, Fenced: seen.Fenced + 1, Unfenced: seen.Unfenced + 1,
+		})
 		if err != nil {
 			return fmt.Errorf("the resource: %w", err)
 		}

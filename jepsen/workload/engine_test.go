@@ -18,7 +18,8 @@ func engine(t *testing.T, r AnyResource) (e *Engine, reported *[]history.Belief)
 	t.Cleanup(func() { machine.Close() })
 	reported = new([]history.Belief)
 	return &Engine{
-		Seed: 1, Clients: 1, FirstClient: 7, Time: time.Minute, TTL: time.Minute, Name: "resource", Resource: r, Clock: history.HostClock,
+		Seed: 1, Clients: 1, FirstClient: 7, Time: time.Minute, TTL: time.Minute, Name: "resource", Resource: r,
+		Clock:    history.HostClock,
 		Open:     func(int) (backend.Backend, error) { return machine.Another(), nil },
 		OnBelief: func(b history.Belief) error { *reported = append(*reported, b); return nil },
 	}, reported
@@ -42,7 +43,8 @@ func TestEngineReportsOvertaken(t *testing.T) {
 	e, reported := engine(t, r)
 	e.Time = time.Second // returns immediately if the test passes
 	beliefs, err := runUntilHeld(e)
-	if err == nil || !strings.Contains(err.Error(), "client 7 is sure of the lock") || len(beliefs) != 1 || len(*reported) != 1 {
+	if err == nil || !strings.Contains(err.Error(), "client 7 is sure of the lock") || len(beliefs) != 1 ||
+		len(*reported) != 1 {
 		t.Fatalf("%d beliefs, reported %d times, %v", len(beliefs), len(*reported), err)
 	}
 }

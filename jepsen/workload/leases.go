@@ -106,7 +106,9 @@ type leaseClient struct {
 }
 
 // call records a call with its outcome. lost is the code for ErrNotHeld.
-func (c *leaseClient) call(ctx context.Context, o history.Op, lost string, call func(context.Context, *history.Op) error) (err error, known bool) {
+func (c *leaseClient) call(
+	ctx context.Context, o history.Op, lost string, call func(context.Context, *history.Op) error,
+) (err error, known bool) {
 	o.Client = c.number
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
@@ -140,8 +142,12 @@ func (c *leaseClient) tryOnce(ctx context.Context) (alive bool) {
 	session := c.sessions.Add(1)
 	var lease Lease
 	// The session opens before the acquire, because its TTL counts from that call.
-	_, _ = c.call(ctx, history.Op{Kind: history.Open, Session: session, TTL: int64(c.TTL)}, "", func(context.Context, *history.Op) error { return nil })
-	try := history.Op{Kind: history.Acquire, Session: session, Wait: int64(c.Wait), Wants: []history.LockSpec{{Name: name, Mode: history.Exclusive}}}
+	_, _ = c.call(ctx, history.Op{Kind: history.Open, Session: session, TTL: int64(c.TTL)}, "",
+		func(context.Context, *history.Op) error { return nil })
+	try := history.Op{
+		Kind: history.Acquire, Session: session, Wait: int64(c.Wait),
+		Wants: []history.LockSpec{{Name: name, Mode: history.Exclusive}},
+	}
 	err, known := c.call(ctx, try, history.Unavailable, func(ctx context.Context, o *history.Op) (err error) {
 		if lease, err = c.Lock(ctx, name, c.TTL); err == nil {
 			o.Grant = session
@@ -173,7 +179,8 @@ func (c *leaseClient) hold(ctx context.Context, session uint64, lease Lease) (al
 	case n < 8 && lease.Renew != nil:
 		sleep(ctx, c.TTL*time.Duration(c.rng.IntN(120))/100)
 		renew := history.Op{Kind: history.Renew, Session: session}
-		if _, known := c.call(ctx, renew, history.NoSession, func(ctx context.Context, _ *history.Op) error { return lease.Renew(ctx) }); !known {
+		if _, known := c.call(ctx, renew, history.NoSession,
+			func(ctx context.Context, _ *history.Op) error { return lease.Renew(ctx) }); !known {
 			return false
 		}
 		sleep(ctx, c.TTL*time.Duration(c.rng.IntN(120))/100)

@@ -119,7 +119,8 @@ func TestLeases(t *testing.T) {
 	for i := range h {
 		outcomes[strings.TrimSpace(fmt.Sprintln(h[i].Kind, h[i].Status, h[i].Code))]++
 	}
-	for _, want := range []string{"acquire ok", "acquire fail busy", "acquire unknown", "release ok", "release fail no_session",
+	for _, want := range []string{"acquire ok", "acquire fail busy", "acquire unknown", "release ok",
+		"release fail no_session",
 		"release fail not_held", "renew ok", "renew fail no_session"} {
 		if outcomes[want] == 0 {
 			t.Errorf("%s: never; %v", want, outcomes)
@@ -129,7 +130,8 @@ func TestLeases(t *testing.T) {
 
 // Each bug is found.
 func TestLeasesOfBadLocks(t *testing.T) {
-	for _, bug := range []string{"tokens fall", "refuses for nothing", "ends early", "forgets", "unlocks whatever is there", "renews what is over"} {
+	for _, bug := range []string{"tokens fall", "refuses for nothing", "ends early", "forgets",
+		"unlocks whatever is there", "renews what is over"} {
 		t.Run(bug, func(t *testing.T) {
 			_, found := judged(t, bug)
 			if found.Verdict != verdict.Violated {

@@ -20,7 +20,9 @@ func TestAwaitNoHolders(t *testing.T) {
 		load := Load{TTL: time.Second, Names: Names("mutex", "left/"), Backends: []backend.Backend{b}}
 		hold := func(ttl time.Duration) {
 			t.Helper()
-			r, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Duration(ttl)})
+			r, err := b.Do(t.Context(), fsm.Command{
+				Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Duration(ttl),
+			})
 			if err != nil || r.Status != fsm.StatusOK {
 				t.Fatal(r, err)
 			}

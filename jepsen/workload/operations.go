@@ -164,7 +164,10 @@ func (s *session) store(ctx context.Context) (alive bool) {
 	if c.rng.IntN(8) > 0 {
 		value = fmt.Sprintf("%d#%d", s.id, s.seq)
 	}
-	op := c.call(history.Op{Kind: history.Store, Session: uint64(s.id), Grant: uint64(h.grant), Wants: h.wants[at : at+1], Tokens: h.tokens[at : at+1], Value: value})
+	op := c.call(history.Op{
+		Kind: history.Store, Session: uint64(s.id), Grant: uint64(h.grant), Wants: h.wants[at : at+1],
+		Tokens: h.tokens[at : at+1], Value: value,
+	})
 	r, err := c.sendWithRetry(ctx, s, s.numbered(fsm.Command{
 		Op: fsm.OpStore, Specs: []fsm.LockSpec{{Name: h.wants[at].Name}}, Body: value,
 		Within: []fsm.GrantRef{(&agent.Beneficiary{Session: s.id, Secret: s.secret}).Ref(h.grant)},
@@ -187,7 +190,9 @@ func (s *session) releaseForeign(ctx context.Context) (alive bool) {
 func (s *session) renew(ctx context.Context) (alive bool) {
 	s.renewal++
 	op := s.client.call(history.Op{Kind: history.Renew, Session: uint64(s.id)})
-	r, err := s.client.sendWithRetry(ctx, s, fsm.Command{Op: fsm.OpRenew, Session: s.id, Incarnation: 1, Seq: s.renewal, Seen: s.seen})
+	r, err := s.client.sendWithRetry(ctx, s, fsm.Command{
+		Op: fsm.OpRenew, Session: s.id, Incarnation: 1, Seq: s.renewal, Seen: s.seen,
+	})
 	return s.client.record(op, r, err) && r.Status != fsm.StatusSessionGone
 }
 

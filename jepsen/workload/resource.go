@@ -60,7 +60,8 @@ func (t Tally) TwinLost() int { return t.Written - t.Unfenced }
 
 // String returns a one-line summary.
 func (t Tally) String() string {
-	return fmt.Sprintf("unfenced twin: %d of %d updates lost; fenced: %d lost, %d refused", t.TwinLost(), t.Written, t.Lost(), t.Refused)
+	return fmt.Sprintf("unfenced twin: %d of %d updates lost; fenced: %d lost, %d refused",
+		t.TwinLost(), t.Written, t.Lost(), t.Refused)
 }
 
 // Read returns both counters and raises the fence to the reader's token.

@@ -27,7 +27,9 @@ func replay(t *testing.T, r AnyResource, steps string) Tally {
 		case 'r':
 			read[who], err = r.Read(ReadRequest{Client: who, Token: uint64(who)})
 		case 'w':
-			err = r.Write(WriteRequest{Client: who, Token: uint64(who), Fenced: read[who].Fenced + 1, Unfenced: read[who].Unfenced + 1})
+			err = r.Write(WriteRequest{
+				Client: who, Token: uint64(who), Fenced: read[who].Fenced + 1, Unfenced: read[who].Unfenced + 1,
+			})
 		default:
 			t.Fatal(step)
 		}

@@ -116,7 +116,9 @@ func (c *client) open(ctx context.Context) *session {
 	ttl := c.load.TTL/2 + time.Duration(c.rng.Int64N(int64(c.load.TTL)*3/2+1))
 	s := &session{client: c, ttl: max(fsm.Duration(ttl), fsm.TTLMin), events: make(chan fsm.Outcome, 64)}
 	_, _ = rand.Read(s.secret[:])
-	cmd := fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: s.secret, TTL: s.ttl, Label: fmt.Sprintf("client %d", c.number)}
+	cmd := fsm.Command{
+		Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: s.secret, TTL: s.ttl, Label: fmt.Sprintf("client %d", c.number),
+	}
 	open := history.Op{Kind: history.Open}
 	if c.sessionsExpire() {
 		open.TTL = int64(s.ttl)

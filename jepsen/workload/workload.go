@@ -79,7 +79,8 @@ func Names(workload, prefix string) []Name {
 	case "all":
 		return []Name{{Name: a, Together: []string{b, c}}, {Name: b, Together: []string{c}}, {Name: c}}
 	case "mixed":
-		return []Name{{Name: a, Shared: true, Together: []string{b, s}}, {Name: b}, {Name: c, Shared: true}, {Name: s, Limit: 3}}
+		return []Name{{Name: a, Shared: true, Together: []string{b, s}}, {Name: b}, {Name: c, Shared: true},
+			{Name: s, Limit: 3}}
 	default:
 		return nil
 	}

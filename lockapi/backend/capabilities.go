@@ -98,5 +98,6 @@ func (c Capabilities) Check(required Capabilities) error {
 	if lacks == nil {
 		return nil
 	}
-	return fmt.Errorf("%w: the backend %q lacks what Options.Require requires: %s", ErrUnsupported, c.Backend, strings.Join(lacks, ", "))
+	return fmt.Errorf("%w: the backend %q lacks what Options.Require requires: %s",
+		ErrUnsupported, c.Backend, strings.Join(lacks, ", "))
 }

@@ -23,13 +23,16 @@ func (e *ConflictError) Error() string {
 	}
 	switch {
 	case e.Limit != 0:
-		return fmt.Sprintf("conflict: %s is a semaphore with a limit of %d, and was requested with %d: all clients must state the same limit; "+
+		return fmt.Sprintf("conflict: %s is a semaphore with a limit of %d, and was requested with %d: all clients must "+
+			"state the same limit; "+
 			"it can change only while the semaphore is idle", name, e.Limit, e.Spec.Limit)
 	case e.Mode != 0:
-		return fmt.Sprintf("conflict: the owner holds %s in %s mode, and requested it in %s mode: use Grant.Upgrade or Downgrade, which require a single grant, or use another owner",
+		return fmt.Sprintf("conflict: the owner holds %s in %s mode, and requested it in %s mode: use Grant.Upgrade or "+
+			"Downgrade, which require a single grant, or use another owner",
 			name, ModeName(e.Mode), ModeName(e.Spec.Mode))
 	case e.Kind != 0:
-		return fmt.Sprintf("conflict: %s is currently a %s, and was requested as a %s: use another name, or wait until it is idle",
+		return fmt.Sprintf("conflict: %s is currently a %s, and was requested as a %s: use another name, or "+
+			"wait until it is idle",
 			name, KindName(e.Kind), KindName(e.Spec.Kind))
 	}
 	return ErrConflict.Error()

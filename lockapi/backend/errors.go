@@ -63,7 +63,8 @@ func (e *LimitError) Error() string {
 	if e.Identity == "" {
 		return fmt.Sprintf("limit exceeded (%s); asked for %d", e.Limit, e.Value)
 	}
-	return fmt.Sprintf("quota of %s exceeded (%s): it may have %d now, as much as is free for all clients, and asked for %d; "+
+	return fmt.Sprintf("quota of %s exceeded (%s): it may have %d now, as much as is free for all "+
+		"clients, and asked for %d; "+
 		"release or close what it does not need: lockd sessions --identity %[1]s", e.Identity, e.Limit, e.Allowed, e.Value)
 }
 
@@ -82,7 +83,8 @@ var ErrUnconfirmed error = unconfirmedError{}
 type unconfirmedError struct{}
 
 func (unconfirmedError) Error() string {
-	return "unavailable: the Redis server that guards this name did not respond in time; the lock was not acquired, and its holder is unknown"
+	return "unavailable: the Redis server that guards this name did not respond in time; the lock was not acquired, and " +
+		"its holder is unknown"
 }
 
 func (unconfirmedError) Is(target error) bool { return target == ErrUnavailable }
@@ -91,7 +93,8 @@ func (unconfirmedError) Is(target error) bool { return target == ErrUnavailable 
 type lateError struct{}
 
 func (lateError) Error() string {
-	return "unavailable: the request expired before it was executed, because its node was paused, partitioned or overloaded; nothing was done: retry it"
+	return "unavailable: the request expired before it was executed, because its node was paused, partitioned or " +
+		"overloaded; nothing was done: retry it"
 }
 
 func (lateError) Is(target error) bool { return target == ErrUnavailable }
@@ -128,14 +131,16 @@ func ErrorOf(r fsm.Result) error {
 	case fsm.StatusLimitConflict:
 		return &ConflictError{Kind: fsm.KindSemaphore, Limit: fsm.Permits(r.Value)}
 	case fsm.StatusGuarded:
-		return fmt.Errorf("%w: this name also excludes Redis clients (--guard), so it can only be acquired exclusively, alone, and with lockapi or lockd run", ErrUnsupported)
+		return fmt.Errorf("%w: this name also excludes Redis clients (--guard), so it can only be acquired exclusively, "+
+			"alone, and with lockapi or lockd run", ErrUnsupported)
 	case fsm.StatusUnconfirmed:
 		return unconfirmedError{}
 	case fsm.StatusLate:
 		return lateError{}
 	case fsm.StatusLevel:
 		if r.Value > 0 {
-			return fmt.Errorf("%w: this needs feature level %d of the cluster: run `lockd upgrade finalize` once all nodes run this version", ErrUnsupported, r.Value)
+			return fmt.Errorf("%w: this needs feature level %d of the cluster: run `lockd upgrade finalize` once all "+
+				"nodes run this version", ErrUnsupported, r.Value)
 		}
 		return ErrUnsupported
 	case fsm.StatusAbandoned, fsm.StatusOldSeq:

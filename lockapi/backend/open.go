@@ -75,8 +75,12 @@ func opener(scheme string) (Opener, error) {
 	if len(known) == 0 {
 		known = []string{"none"}
 	}
-	return nil, fmt.Errorf("lockapi: open: %w: no backend for %s://, only for: %s%s", ErrUnsupported, scheme, strings.Join(known, ", "), hint)
+	return nil, fmt.Errorf("lockapi: open: %w: no backend for %s://, only for: %s%s",
+		ErrUnsupported, scheme, strings.Join(known, ", "), hint)
 }
 
 // packages maps this module's schemes to the packages that register them.
-var packages = map[string]string{"local": "local", "lockd": "remote", "mem": "mem", "redis": "redis", "rediss": "redis", "etcd": "etcd", "etcds": "etcd"}
+var packages = map[string]string{
+	"local": "local", "lockd": "remote", "mem": "mem", "redis": "redis", "rediss": "redis", "etcd": "etcd",
+	"etcds": "etcd",
+}

@@ -68,7 +68,9 @@ func (q Query) OfBrief(v fsm.BriefView) View {
 // Page returns the sorted page of names that the query selects, for backends without a state
 // machine. It can modify names.
 func (q Query) Page(names []string) (page []string, more bool) {
-	names = slices.DeleteFunc(names, func(name string) bool { return name <= q.After || !strings.HasPrefix(name, q.Prefix) })
+	names = slices.DeleteFunc(names, func(name string) bool {
+		return name <= q.After || !strings.HasPrefix(name, q.Prefix)
+	})
 	slices.Sort(names)
 	names = slices.Compact(names)
 	limit := cmp.Or(q.Limit, pageDefault)

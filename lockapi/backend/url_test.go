@@ -19,10 +19,12 @@ func TestParseURL(t *testing.T) {
 			t.Errorf("%s: host %v, want %s (%v)", raw, u, want, err)
 		}
 	}
-	if u, err := parseURL("redis://user:a,b@[::1]:1,b:2/0?x=y,z#f"); err != nil || u.User.String() != "user:a,b" || u.Path != "/0" || u.RawQuery != "x=y,z" || u.Fragment != "f" {
+	if u, err := parseURL("redis://user:a,b@[::1]:1,b:2/0?x=y,z#f"); err != nil || u.User.String() != "user:a,b" ||
+		u.Path != "/0" || u.RawQuery != "x=y,z" || u.Fragment != "f" {
 		t.Errorf("%+v %v", u, err)
 	}
-	for _, raw := range []string{"lockd://[::1:7600,b:1", "lockd://b:1,[::1:7600", "lockd://a:1,b:x", "lockd://a:1,%zz", ":"} {
+	for _, raw := range []string{"lockd://[::1:7600,b:1", "lockd://b:1,[::1:7600", "lockd://a:1,b:x", "lockd://a:1,%zz",
+		":"} {
 		if u, err := parseURL(raw); err == nil {
 			t.Errorf("%s: taken as %v", raw, u)
 		}

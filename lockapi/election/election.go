@@ -11,7 +11,8 @@ import (
 // ErrLeading means that this candidate already leads through the same client. Nothing was changed.
 // Resign first, or give each candidate in the process its own name. After a failed Resign, the
 // release may still be in progress: campaign again shortly.
-var ErrLeading = errors.New("this candidate already leads through this client: resign first, or use another candidate name")
+var ErrLeading = errors.New("this candidate already leads through this client: resign first, or use " +
+	"another candidate name")
 
 // An Election is one candidate's handle on a leader election. It is stateless and safe for
 // concurrent use.

@@ -35,7 +35,9 @@ func newClient(t *testing.T, machine *mem.Backend) *lockapi.Client {
 // endSession ends the client's session without its knowledge, as if it had expired.
 func endSession(t *testing.T, machine *mem.Backend, c *lockapi.Client) {
 	t.Helper()
-	r, err := machine.Do(t.Context(), fsm.Command{Op: fsm.OpClose, Session: fsm.SessionID(c.Session()), Incarnation: 1, Seq: 100})
+	r, err := machine.Do(t.Context(), fsm.Command{
+		Op: fsm.OpClose, Session: fsm.SessionID(c.Session()), Incarnation: 1, Seq: 100,
+	})
 	if err != nil || r.Status != fsm.StatusOK {
 		t.Fatalf("%+v, %v", r, err)
 	}

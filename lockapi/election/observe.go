@@ -46,7 +46,9 @@ type Leader struct {
 // Nothing is yielded while the service is unreachable. The final pair has no leader and the error
 // that ended the observation: ctx's error, lockapi.ErrInvalid, or another error from
 // lockapi.Client.Inspect.
-func Observe(ctx context.Context, client *lockapi.Client, name string, interval time.Duration) iter.Seq2[Leader, error] {
+func Observe(
+	ctx context.Context, client *lockapi.Client, name string, interval time.Duration,
+) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
 		if err := observe(ctx, client, name, interval, yield); err != nil {
 			yield(Leader{}, fmt.Errorf("election %q: observe: %w", name, err))
@@ -55,12 +57,15 @@ func Observe(ctx context.Context, client *lockapi.Client, name string, interval 
 }
 
 // observe returns the error that ended the observation, or nil if the loop exited.
-func observe(ctx context.Context, client *lockapi.Client, name string, interval time.Duration, yield func(Leader, error) bool) error {
+func observe(
+	ctx context.Context, client *lockapi.Client, name string, interval time.Duration, yield func(Leader, error) bool,
+) error {
 	switch {
 	case !fsm.ValidName(name): // an empty name would list all locks
 		return fmt.Errorf("%w (%s)", lockapi.ErrInvalid, fsm.LimitName)
 	case interval < 0:
-		return fmt.Errorf("%w: the interval is %v; it must be positive, or 0 for %v", lockapi.ErrInvalid, interval, DefaultInterval)
+		return fmt.Errorf("%w: the interval is %v; it must be positive, or 0 for %v",
+			lockapi.ErrInvalid, interval, DefaultInterval)
 	case interval == 0:
 		interval = DefaultInterval
 	}

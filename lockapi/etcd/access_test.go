@@ -39,14 +39,16 @@ func TestRestrictedUser(t *testing.T) {
 	must(s.client.UserAdd(ctx, "root", "secret"))
 	must(s.client.UserGrantRole(ctx, "root", "root"))
 	must(s.client.RoleAdd(ctx, "locks"))
-	must(s.client.RoleGrantPermission(ctx, "locks", "locks/", clientv3.GetPrefixRangeEnd("locks/"), clientv3.PermissionType(clientv3.PermReadWrite)))
+	must(s.client.RoleGrantPermission(ctx, "locks", "locks/", clientv3.GetPrefixRangeEnd("locks/"),
+		clientv3.PermissionType(clientv3.PermReadWrite)))
 	must(s.client.UserAdd(ctx, "locker", "p@ss/word"))
 	must(s.client.UserGrantRole(ctx, "locker", "locks"))
 	must(s.client.AuthEnable(ctx))
 	as := func(user, prefix string) string {
 		return "etcd://" + user + "@" + s.members[0].address + "?prefix=" + prefix
 	}
-	u, other := user(t, as("locker:p%40ss%2Fword", "locks/"), lockapi.Options{}), user(t, as("locker:p%40ss%2Fword", "locks/"), lockapi.Options{})
+	u, other := user(t, as("locker:p%40ss%2Fword", "locks/"), lockapi.Options{}),
+		user(t, as("locker:p%40ss%2Fword", "locks/"), lockapi.Options{})
 	g, err := u.All(lockapi.Exclusive("x"), lockapi.Shared("y"), lockapi.Permits("z", 1, 2)).Acquire(ctx)
 	if err != nil {
 		t.Fatal(err)
@@ -62,7 +64,9 @@ func TestRestrictedUser(t *testing.T) {
 	if _, err := waiting.Result(); err != nil {
 		t.Error(err)
 	}
-	for what, url := range map[string]string{"another prefix": as("locker:p%40ss%2Fword", ""), "a wrong password": as("locker:wrong", "locks/")} {
+	for what, url := range map[string]string{
+		"another prefix": as("locker:p%40ss%2Fword", ""), "a wrong password": as("locker:wrong", "locks/"),
+	} {
 		_, err := user(t, url, lockapi.Options{}).Inspect(ctx, "x")
 		if err == nil || errors.Is(err, lockapi.ErrUnavailable) || !strings.Contains(err.Error(), "password") {
 			t.Errorf("%s: %v", what, err)
@@ -96,7 +100,9 @@ func certificate(t *testing.T) (cert, key string) {
 	}
 	dir := t.TempDir()
 	cert, key = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
-	for path, block := range map[string]*pem.Block{cert: {Type: "CERTIFICATE", Bytes: signed}, key: {Type: "PRIVATE KEY", Bytes: private}} {
+	for path, block := range map[string]*pem.Block{
+		cert: {Type: "CERTIFICATE", Bytes: signed}, key: {Type: "PRIVATE KEY", Bytes: private},
+	} {
 		if err := os.WriteFile(path, pem.EncodeToMemory(block), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -112,12 +118,15 @@ func TestTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	trusted := &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true}
-	s := launch(t, 1, "https", clientv3.Config{TLS: trusted}, "--cert-file", cert, "--key-file", key, "--trusted-ca-file", cert, "--client-cert-auth")
+	s := launch(t, 1, "https", clientv3.Config{TLS: trusted}, "--cert-file", cert, "--key-file", key, "--trusted-ca-file",
+		cert, "--client-cert-auth")
 	ctx, url := testContext(t), "etcds://"+s.members[0].address
 	if _, err := user(t, url+"?ca="+cert+"&cert="+cert+"&key="+key, lockapi.Options{}).Mutex("x").Acquire(ctx); err != nil {
 		t.Error(err)
 	}
-	for what, bad := range map[string]string{"a client without a certificate": url + "?ca=" + cert, "a server with an unknown certificate": url} {
+	for what, bad := range map[string]string{
+		"a client without a certificate": url + "?ca=" + cert, "a server with an unknown certificate": url,
+	} {
 		short, cancel := context.WithTimeout(ctx, 3*time.Second)
 		_, err := open(t, bad).Inspect(short, backend.Query{Name: "x"})
 		// With TLS 1.3, the connection may close before the client reads the server's alert.
@@ -129,7 +138,8 @@ func TestTLS(t *testing.T) {
 }
 
 func TestURL(t *testing.T) {
-	for _, bad := range []string{"etcd://", "etcd://x,,y", "etcd://x/path", "etcd://x?nonsense=1", "etcds://x?ca=/missing", "etcd://x?cert=/missing"} {
+	for _, bad := range []string{"etcd://", "etcd://x,,y", "etcd://x/path", "etcd://x?nonsense=1", "etcds://x?ca=/missing",
+		"etcd://x?cert=/missing"} {
 		if _, err := lockapi.Open(t.Context(), bad, lockapi.Options{}); !errors.Is(err, lockapi.ErrInvalid) {
 			t.Errorf("%s: %v", bad, err)
 		}
@@ -153,7 +163,8 @@ func TestCommand(t *testing.T) {
 		_ = c.Run() // the exit code is checked instead
 		return c.ProcessState.ExitCode(), stdout.String(), stderr.String()
 	}
-	if code, out, log := run("x", "--", "etcdctl", "--endpoints", s.members[0].address, "get", "--prefix", "--keys-only", "x/"); code != 0 || !strings.HasPrefix(out, "x/") {
+	if code, out, log := run("x", "--", "etcdctl", "--endpoints", s.members[0].address, "get", "--prefix", "--keys-only",
+		"x/"); code != 0 || !strings.HasPrefix(out, "x/") {
 		t.Errorf("code %d, the keys are %q: %s", code, out, log)
 	}
 	if all := s.keys(); len(all) != 1 {

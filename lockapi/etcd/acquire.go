@@ -114,7 +114,8 @@ func (b *Backend) take(a *acquire) (acquireReply, error) {
 		put.conditions = put.conditions[:0]
 		for _, p := range a.keys {
 			from, to := b.queueRange(p.name)
-			put.conditions = append(put.conditions, clientv3.Compare(clientv3.CreateRevision(from).WithRange(to), "<", r.Header.Revision+1))
+			put.conditions = append(put.conditions,
+				clientv3.Compare(clientv3.CreateRevision(from).WithRange(to), "<", r.Header.Revision+1))
 		}
 	}
 }
@@ -135,7 +136,8 @@ func (b *Backend) enqueueTxn(a *acquire) change {
 // opReadQueue returns the operation that reads a name's queue.
 func (b *Backend) opReadQueue(name string) clientv3.Op {
 	from, to := b.queueRange(name)
-	return clientv3.OpGet(from, clientv3.WithRange(to), clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortAscend))
+	return clientv3.OpGet(from, clientv3.WithRange(to),
+		clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortAscend))
 }
 
 // parseReply parses the response to enqueueTxn and records the create revisions of the keys that

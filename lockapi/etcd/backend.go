@@ -56,10 +56,13 @@ var _ backend.Backend = (*Backend)(nil)
 func newBackend(client *clientv3.Client, prefix string) *Backend {
 	ctx, cancel := context.WithCancel(context.Background())
 	b := &Backend{
-		client: client, leases: clientv3.RetryLeaseClient(client), prefix: prefix, process: rand.Text(), now: clock.System(), ctx: ctx, cancel: cancel,
+		client: client, leases: clientv3.RetryLeaseClient(client), prefix: prefix, process: rand.Text(), now: clock.System(),
+		ctx: ctx, cancel: cancel,
 		calls: make(map[fsm.Key]*call), opened: make(map[fsm.Nonce]fsm.SessionID),
-		sessions: make(map[fsm.SessionID]*session), fenced: make(map[fsm.SessionID]bool), names: make(map[string]*name), keys: make(map[string]*queueKey),
-		acquires: make(map[acquireID]*acquire), waits: make(map[fsm.WaiterID]*acquire), grants: make(map[fsm.GrantID]*acquire), holds: make(map[holdID]*hold),
+		sessions: make(map[fsm.SessionID]*session), fenced: make(map[fsm.SessionID]bool), names: make(map[string]*name),
+		keys:     make(map[string]*queueKey),
+		acquires: make(map[acquireID]*acquire), waits: make(map[fsm.WaiterID]*acquire),
+		grants: make(map[fsm.GrantID]*acquire), holds: make(map[holdID]*hold),
 	}
 	b.machine = machine.New(&b.mu, b.now, b.expire)
 	b.machine.OpenOwn()

@@ -26,7 +26,9 @@ type holder struct {
 // etcdctl starts etcdctl lock NAME.
 func (s *servers) etcdctl(name string) *holder {
 	s.t.Helper()
-	h := &holder{command: exec.Command("etcdctl", "--endpoints", s.members[0].address, "lock", name), key: make(chan string, 1)}
+	h := &holder{
+		command: exec.Command("etcdctl", "--endpoints", s.members[0].address, "lock", name), key: make(chan string, 1),
+	}
 	h.command.Env = append(h.command.Environ(), "ETCDCTL_API=3")
 	out, err := h.command.StdoutPipe()
 	if err != nil {
@@ -182,7 +184,8 @@ func TestNestedNames(t *testing.T) {
 	}
 	defer b.Close()
 	v, err := b.Inspect(ctx, backend.Query{Prefix: "a", Limit: 3})
-	if err != nil || len(v.Locks) != 3 || !v.More || v.Locks[0].Name != "a" || v.Locks[2].Name != "a/b" || len(v.Locks[2].Holders) != 1 {
+	if err != nil || len(v.Locks) != 3 || !v.More || v.Locks[0].Name != "a" || v.Locks[2].Name != "a/b" ||
+		len(v.Locks[2].Holders) != 1 {
 		t.Errorf("%+v, %v", v, err)
 	}
 }

@@ -150,7 +150,8 @@ func (b *Backend) deleteRecord(ctx context.Context, s *session) error {
 		b.mu.Lock()
 		seen := s.seen
 		b.mu.Unlock()
-		r, err := b.client.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=", seen)).Then(clientv3.OpDelete(key)).Else(clientv3.OpGet(key)).Commit()
+		r, err := b.client.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=",
+			seen)).Then(clientv3.OpDelete(key)).Else(clientv3.OpGet(key)).Commit()
 		if err != nil || r.Succeeded {
 			return err
 		}
@@ -181,7 +182,9 @@ func (b *Backend) fence(s *session) {
 		return
 	}
 	s.over = true
-	c.Incarnation = b.apply(nil, fsm.Command{Op: fsm.OpResume, Session: s.id, Secret: s.secret, Nonce: backend.NewNonce()}).Incarnation
+	c.Incarnation = b.apply(nil, fsm.Command{
+		Op: fsm.OpResume, Session: s.id, Secret: s.secret, Nonce: backend.NewNonce(),
+	}).Incarnation
 	c.Op = fsm.OpAbandon
 	for of := range b.acquires {
 		if of.session == s.id {
@@ -232,7 +235,10 @@ func (b *Backend) check(s *session, err error) {
 // even while waiting.
 func (b *Backend) watchSession(s *session) {
 	for over := false; !over; {
-		r, err := try(b, func(ctx context.Context) (*clientv3.GetResponse, error) { return b.client.Get(ctx, b.recordOf(s.id)) })
+		r, err := try(b, func(ctx context.Context) (*clientv3.GetResponse,
+			error) {
+			return b.client.Get(ctx, b.recordOf(s.id))
+		})
 		if err != nil {
 			return
 		}

@@ -26,7 +26,8 @@ func refused(err error) bool {
 		return true
 	}
 	switch codeOf(err) {
-	case codes.InvalidArgument, codes.PermissionDenied, codes.Unauthenticated, codes.NotFound, codes.OutOfRange, codes.FailedPrecondition:
+	case codes.InvalidArgument, codes.PermissionDenied, codes.Unauthenticated, codes.NotFound, codes.OutOfRange,
+		codes.FailedPrecondition:
 		return true
 	}
 	return false

@@ -95,7 +95,9 @@ func TestStaleResponse(t *testing.T) {
 // openSession opens a session and returns the backend's state for it.
 func openSession(t *testing.T, b *Backend) *session {
 	t.Helper()
-	r, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: 60 * fsm.Second})
+	r, err := b.Do(t.Context(), fsm.Command{
+		Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: 60 * fsm.Second,
+	})
 	if err != nil || r.Status != fsm.StatusOK {
 		t.Fatalf("%+v, %v", r, err)
 	}
@@ -150,7 +152,8 @@ func TestWaiterKeyDeleted(t *testing.T) {
 	b := s.open(t)
 	own := openSession(t, b)
 	r, err := b.Do(t.Context(), fsm.Command{
-		Op: fsm.OpAcquire, Session: own.id, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o", Specs: []fsm.LockSpec{backend.Exclusive("x")}, Wait: fsm.Forever,
+		Op: fsm.OpAcquire, Session: own.id, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o",
+		Specs: []fsm.LockSpec{backend.Exclusive("x")}, Wait: fsm.Forever,
 	})
 	if err != nil || r.Status != fsm.StatusQueued {
 		t.Fatalf("%+v, %v", r, err)

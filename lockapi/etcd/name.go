@@ -137,14 +137,17 @@ func (b *Backend) addOther(n *name, q *queueAt, kv *mvccpb.KeyValue) error {
 	}
 	s := &remoteWaiter{key: string(kv.Key), created: kv.CreateRevision, seen: q.revision}
 	want, r := enterAs(c.want(q.name), ours, func(w fsm.LockSpec) fsm.Result {
-		c := b.machine.Number(fsm.Command{Op: fsm.OpAcquire, Specs: []fsm.LockSpec{w}, Owner: fmt.Sprintf("%x", owner), Wait: fsm.Forever})
+		c := b.machine.Number(fsm.Command{
+			Op: fsm.OpAcquire, Specs: []fsm.LockSpec{w}, Owner: fmt.Sprintf("%x", owner), Wait: fsm.Forever,
+		})
 		s.seq = c.Seq
 		return b.apply(nil, c)
 	})
 	switch r.Status {
 	case fsm.StatusOK, fsm.StatusQueued:
 		s.want = want
-		at, _ := slices.BinarySearchFunc(n.others, s.created, func(other *remoteWaiter, created int64) int { return cmp.Compare(other.created, created) })
+		at, _ := slices.BinarySearchFunc(n.others, s.created,
+			func(other *remoteWaiter, created int64) int { return cmp.Compare(other.created, created) })
 		n.others = slices.Insert(n.others, at, s)
 	case fsm.StatusKindConflict, fsm.StatusLimitConflict:
 	default:

@@ -195,7 +195,8 @@ func TestLeaseOfALostSession(t *testing.T) {
 	s := newStore()
 	b := s.open(t)
 	own := openSession(t, b)
-	events, err := b.Attach(t.Context(), backend.Attachment{Session: own.id, Incarnation: 1, Renewal: 1, Secret: fsm.Secret{1}})
+	events, err := b.Attach(t.Context(),
+		backend.Attachment{Session: own.id, Incarnation: 1, Renewal: 1, Secret: fsm.Secret{1}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -36,7 +36,9 @@ func (o *observer) add(name string, kv *mvccpb.KeyValue) {
 	if _, known := o.sessions[id]; !known {
 		o.sessions[id] = 0
 		o.state.NextSession(id)
-		o.apply(fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.TTLMax, Label: c.Label})
+		o.apply(fsm.Command{
+			Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.TTLMax, Label: c.Label,
+		})
 	}
 	token := c.Token
 	if token == 0 {
@@ -46,7 +48,8 @@ func (o *observer) add(name string, kv *mvccpb.KeyValue) {
 	enterAs(c.want(name), ours, func(w fsm.LockSpec) fsm.Result {
 		o.sessions[id]++
 		return o.apply(fsm.Command{
-			Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: o.sessions[id], Mark: o.sessions[id], Owner: c.Owner, Specs: []fsm.LockSpec{w}, Wait: fsm.Forever,
+			Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: o.sessions[id], Mark: o.sessions[id], Owner: c.Owner,
+			Specs: []fsm.LockSpec{w}, Wait: fsm.Forever,
 		})
 	})
 }

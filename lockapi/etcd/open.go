@@ -33,7 +33,8 @@ func open(_ context.Context, u *url.URL) (backend.Backend, error) {
 	// that auth is disabled until New returns; the first request then fetches the token.
 	var opened atomic.Bool
 	config.DialOptions = append(config.DialOptions, grpc.WithChainUnaryInterceptor(
-		func(ctx context.Context, method string, request, reply any, c *grpc.ClientConn, invoke grpc.UnaryInvoker, o ...grpc.CallOption) error {
+		func(ctx context.Context, method string, request, reply any, c *grpc.ClientConn, invoke grpc.UnaryInvoker,
+			o ...grpc.CallOption) error {
 			if !opened.Load() {
 				return rpctypes.ErrGRPCAuthNotEnabled
 			}

@@ -65,7 +65,8 @@ func (b *Backend) newQueueKeys(s *session, c *fsm.Command) []*queueKey {
 		all[i] = &queueKey{
 			name: w.Name, key: fmt.Sprintf("%s%s/%x.%x", b.prefix, w.Name, uint64(s.id), number), session: s,
 			content: content{
-				Process: b.process, Seq: c.Seq, Number: i, Names: len(c.Specs), Owner: c.Owner, Label: s.label, Mode: w.Mode, Permits: w.Permits, Limit: w.Limit, MaxHold: c.MaxHold,
+				Process: b.process, Seq: c.Seq, Number: i, Names: len(c.Specs), Owner: c.Owner, Label: s.label, Mode: w.Mode,
+				Permits: w.Permits, Limit: w.Limit, MaxHold: c.MaxHold,
 			},
 		}
 	}

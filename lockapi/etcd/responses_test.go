@@ -111,7 +111,8 @@ func TestLostResponses(t *testing.T) {
 	}
 }
 
-// An acquire of a free lock is one transaction, and so is its release. A token is the revision of the acquire.
+// An acquire of a free lock is one transaction, and so is its release. A token is the revision of
+// the acquire.
 func TestOneTransaction(t *testing.T) {
 	s, ctx := startServers(t, 1), testContext(t)
 	u := user(t, s.url(), lockapi.Options{})

@@ -51,7 +51,9 @@ func (b *Backend) adopt(c *fsm.Command) (fsm.Result, error) {
 		b.apply(nil, old)
 	}
 	b.machine.State.NextSession(s.id)
-	opened := fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: s.secret, TTL: fsm.Duration(s.ttl), Label: s.label}
+	opened := fsm.Command{
+		Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: s.secret, TTL: fsm.Duration(s.ttl), Label: s.label,
+	}
 	if r := b.apply(nil, opened); r.Status != fsm.StatusOK {
 		b.mu.Unlock()
 		return r, nil
@@ -91,7 +93,8 @@ func (b *Backend) takeRecord(ctx context.Context, s *session) error {
 	}
 	s.label, s.ttl, r.Process = r.Label, time.Duration(r.TTL), b.process
 	same := clientv3.Compare(clientv3.ModRevision(key), "=", found.Kvs[0].ModRevision)
-	written, err := b.client.Txn(ctx).If(same).Then(clientv3.OpPut(key, encodeValue(r), clientv3.WithIgnoreLease())).Commit()
+	written, err := b.client.Txn(ctx).If(same).Then(clientv3.OpPut(key, encodeValue(r),
+		clientv3.WithIgnoreLease())).Commit()
 	if err == nil && !written.Succeeded {
 		err = errors.New("session record modified concurrently")
 	}
@@ -148,12 +151,15 @@ func (b *Backend) collect(all map[fsm.Seq]*acquire, s *session, kv *mvccpb.KeyVa
 	a := all[content.Seq]
 	if a == nil {
 		a = &acquire{session: s, command: fsm.Command{
-			Op: fsm.OpAcquire, Session: s.id, Incarnation: 1, Seq: content.Seq, Mark: content.Seq, Owner: content.Owner, Wait: fsm.Forever, MaxHold: content.MaxHold,
+			Op: fsm.OpAcquire, Session: s.id, Incarnation: 1, Seq: content.Seq, Mark: content.Seq, Owner: content.Owner,
+			Wait: fsm.Forever, MaxHold: content.MaxHold,
 		}}
 		all[content.Seq] = a
 	}
 	content.Process = b.process
-	a.keys = append(a.keys, &queueKey{name: name, key: string(kv.Key), session: s, content: content, created: kv.CreateRevision})
+	a.keys = append(a.keys, &queueKey{
+		name: name, key: string(kv.Key), session: s, content: content, created: kv.CreateRevision,
+	})
 }
 
 // recognize marks keys as local, although the state machine may know them as another process's.
@@ -168,7 +174,8 @@ func (b *Backend) recognize(found []*acquire) error {
 	for _, a := range found {
 		for _, p := range a.keys {
 			if known(p) >= 0 && len(b.names[p.name].waits) > 0 { // they would overtake the session
-				return fmt.Errorf("%w: this process waits for %q behind the session that it resumes; resume it first", backend.ErrUnavailable, p.name)
+				return fmt.Errorf("%w: this process waits for %q behind the session that it resumes; resume it first",
+					backend.ErrUnavailable, p.name)
 			}
 		}
 	}

@@ -37,7 +37,8 @@ func TestResumeInAnotherProcess(t *testing.T) {
 	if len(r.Grants) != 2 || len(r.Waits) != 1 {
 		t.Fatalf("%d grants, %d waits", len(r.Grants), len(r.Waits))
 	}
-	if both, x := r.Grants[0], r.Grants[1]; both.Name != "a" || both.TokenOf("b") == 0 || x.Name != "x" || x.Owner() != "o" || x.Token <= held.Token {
+	if both, x := r.Grants[0], r.Grants[1]; both.Name != "a" || both.TokenOf("b") == 0 || x.Name != "x" ||
+		x.Owner() != "o" || x.Token <= held.Token {
 		t.Errorf("%+v, %+v", both, x)
 	}
 	select {

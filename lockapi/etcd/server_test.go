@@ -82,14 +82,18 @@ func launch(t *testing.T, n int, scheme string, c clientv3.Config, arguments ...
 	s, ports := &servers{t: t}, freePorts(t, 2*n)
 	var peers []string
 	for i := range n {
-		m := &member{name: fmt.Sprintf("m%d", i), address: "127.0.0.1:" + ports[2*i], peers: "http://127.0.0.1:" + ports[2*i+1]}
+		m := &member{
+			name: fmt.Sprintf("m%d", i), address: "127.0.0.1:" + ports[2*i], peers: "http://127.0.0.1:" + ports[2*i+1],
+		}
 		s.members, peers = append(s.members, m), append(peers, m.name+"="+m.peers)
 	}
 	for _, m := range s.members {
 		url := scheme + "://" + m.address
 		m.arguments = append([]string{
-			"--name", m.name, "--data-dir", filepath.Join(t.TempDir(), "data"), "--listen-client-urls", url, "--advertise-client-urls", url,
-			"--listen-peer-urls", m.peers, "--initial-advertise-peer-urls", m.peers, "--initial-cluster", strings.Join(peers, ","),
+			"--name", m.name, "--data-dir", filepath.Join(t.TempDir(), "data"), "--listen-client-urls", url,
+			"--advertise-client-urls", url,
+			"--listen-peer-urls", m.peers, "--initial-advertise-peer-urls", m.peers, "--initial-cluster",
+			strings.Join(peers, ","),
 			"--initial-cluster-token", t.Name(), "--logger", "zap", "--log-level", "fatal",
 		}, arguments...)
 		m.start(t)

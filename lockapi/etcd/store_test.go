@@ -38,7 +38,10 @@ type store struct {
 }
 
 func newStore() *store {
-	return &store{revision: 1, term: 1, keys: make(map[string]*mvccpb.KeyValue), leases: make(map[int64]int64), changed: make(chan struct{})}
+	return &store{
+		revision: 1, term: 1, keys: make(map[string]*mvccpb.KeyValue), leases: make(map[int64]int64),
+		changed: make(chan struct{}),
+	}
 }
 
 // open returns the backend of a process that uses the store.
@@ -103,7 +106,8 @@ func (t *transaction) Commit() (*clientv3.TxnResponse, error) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	r := &clientv3.TxnResponse{Succeeded: !slices.ContainsFunc(t.conditions, func(c clientv3.Cmp) bool { return !t.holds(c.GetCompare()) })}
+	r := &clientv3.TxnResponse{Succeeded: !slices.ContainsFunc(t.conditions,
+		func(c clientv3.Cmp) bool { return !t.holds(c.GetCompare()) })}
 	todo := t.then
 	if !r.Succeeded {
 		todo = t.otherwise
@@ -120,7 +124,8 @@ func (t *transaction) Commit() (*clientv3.TxnResponse, error) {
 			t.delete(string(o.KeyBytes()))
 		default:
 			found := t.find(o.KeyBytes(), o.RangeBytes())
-			answer.Response = &pb.ResponseOp_ResponseRange{ResponseRange: &pb.RangeResponse{Kvs: found, Count: int64(len(found))}}
+			answer.Response = &pb.ResponseOp_ResponseRange{ResponseRange: &pb.RangeResponse{Kvs: found,
+				Count: int64(len(found))}}
 		}
 		r.Responses = append(r.Responses, answer)
 	}
@@ -140,7 +145,8 @@ func (s *store) holds(c *pb.Compare) bool {
 		if c.Target == pb.Compare_CREATE {
 			is, want = kv.CreateRevision, c.GetCreateRevision()
 		}
-		return cmp.Compare(is, want) != map[pb.Compare_CompareResult]int{pb.Compare_EQUAL: 0, pb.Compare_LESS: -1, pb.Compare_GREATER: 1}[c.Result]
+		return cmp.Compare(is, want) != map[pb.Compare_CompareResult]int{pb.Compare_EQUAL: 0, pb.Compare_LESS: -1,
+			pb.Compare_GREATER: 1}[c.Result]
 	})
 }
 
@@ -181,7 +187,9 @@ func (s *store) delete(key string) {
 }
 
 func (s *store) publish(what mvccpb.Event_EventType, kv *mvccpb.KeyValue) {
-	s.events = append(s.events, &clientv3.Event{Type: what, Kv: &mvccpb.KeyValue{Key: kv.Key, Value: kv.Value, ModRevision: kv.ModRevision}})
+	s.events = append(s.events, &clientv3.Event{
+		Type: what, Kv: &mvccpb.KeyValue{Key: kv.Key, Value: kv.Value, ModRevision: kv.ModRevision},
+	})
 	close(s.changed)
 	s.changed = make(chan struct{})
 }
@@ -237,14 +245,18 @@ func (s *store) Watch(ctx context.Context, key string, o ...clientv3.OpOption) c
 func (*store) RequestProgress(context.Context) error { return nil }
 func (*store) Close() error                          { return nil }
 
-func (s *store) LeaseGrant(_ context.Context, r *pb.LeaseGrantRequest, _ ...grpc.CallOption) (*pb.LeaseGrantResponse, error) {
+func (s *store) LeaseGrant(
+	_ context.Context, r *pb.LeaseGrantRequest, _ ...grpc.CallOption,
+) (*pb.LeaseGrantResponse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.leases[r.ID] = r.TTL
 	return &pb.LeaseGrantResponse{Header: s.header(), ID: r.ID, TTL: r.TTL}, nil
 }
 
-func (s *store) LeaseRevoke(_ context.Context, r *pb.LeaseRevokeRequest, _ ...grpc.CallOption) (*pb.LeaseRevokeResponse, error) {
+func (s *store) LeaseRevoke(
+	_ context.Context, r *pb.LeaseRevokeRequest, _ ...grpc.CallOption,
+) (*pb.LeaseRevokeResponse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.revision++
@@ -257,7 +269,9 @@ func (s *store) LeaseRevoke(_ context.Context, r *pb.LeaseRevokeRequest, _ ...gr
 	return &pb.LeaseRevokeResponse{Header: s.header()}, nil
 }
 
-func (s *store) LeaseTimeToLive(_ context.Context, r *pb.LeaseTimeToLiveRequest, _ ...grpc.CallOption) (*pb.LeaseTimeToLiveResponse, error) {
+func (s *store) LeaseTimeToLive(
+	_ context.Context, r *pb.LeaseTimeToLiveRequest, _ ...grpc.CallOption,
+) (*pb.LeaseTimeToLiveResponse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all := &pb.LeaseTimeToLiveResponse{Header: s.header(), ID: r.ID, TTL: s.leases[r.ID]}

@@ -52,7 +52,9 @@ func (b *Backend) watch(of string, n *name) {
 // granted before it. b.mu is held.
 func (b *Backend) firstWaiter(n *name) *acquire {
 	for _, a := range n.waits {
-		if !b.reenters(&fsm.Command{Session: a.session.id, Owner: a.command.Owner, Specs: []fsm.LockSpec{a.keyFor(n.of).content.want(n.of)}}) {
+		if !b.reenters(&fsm.Command{
+			Session: a.session.id, Owner: a.command.Owner, Specs: []fsm.LockSpec{a.keyFor(n.of).content.want(n.of)},
+		}) {
 			return a
 		}
 	}
@@ -115,7 +117,8 @@ func (b *Backend) handOver(a *acquire, of string) {
 	r, err := b.write(a.session, change{
 		conditions: []clientv3.Cmp{clientv3.Compare(clientv3.CreateRevision(p.key), "=", p.created)},
 		// The write draws the token.
-		do:        []clientv3.Op{clientv3.OpPut(p.key, "", clientv3.WithIgnoreValue(), clientv3.WithIgnoreLease()), b.opReadQueue(of)},
+		do: []clientv3.Op{clientv3.OpPut(p.key, "", clientv3.WithIgnoreValue(), clientv3.WithIgnoreLease()),
+			b.opReadQueue(of)},
 		otherwise: []clientv3.Op{b.opReadQueue(of)},
 	})
 	if err != nil {

@@ -48,8 +48,10 @@ func (b *Backend) write(s *session, c change) (*clientv3.TxnResponse, error) {
 		}
 		key := b.recordOf(s.id)
 		ctx, cancel := context.WithTimeout(b.ctx, tryTimeout)
-		t := b.client.Txn(ctx).If(append(c.conditions[:len(c.conditions):len(c.conditions)], clientv3.Compare(clientv3.ModRevision(key), "=", seen))...)
-		r, err := t.Then(c.do...).Else(append(c.otherwise[:len(c.otherwise):len(c.otherwise)], clientv3.OpGet(key))...).Commit()
+		t := b.client.Txn(ctx).If(append(c.conditions[:len(c.conditions):len(c.conditions)],
+			clientv3.Compare(clientv3.ModRevision(key), "=", seen))...)
+		r, err := t.Then(c.do...).Else(append(c.otherwise[:len(c.otherwise):len(c.otherwise)],
+			clientv3.OpGet(key))...).Commit()
 		cancel()
 		if err == nil {
 			b.lastErr.Store(nil)
@@ -100,7 +102,8 @@ func (b *Backend) supersede(s *session, seen int64) error {
 	key := b.recordOf(s.id)
 	r, err := try(b, func(ctx context.Context) (*clientv3.TxnResponse, error) {
 		same := clientv3.Compare(clientv3.ModRevision(key), "=", seen)
-		return b.client.Txn(ctx).If(same).Then(clientv3.OpPut(key, "", clientv3.WithIgnoreValue(), clientv3.WithIgnoreLease()), clientv3.OpGet(key)).
+		return b.client.Txn(ctx).If(same).Then(clientv3.OpPut(key, "", clientv3.WithIgnoreValue(),
+			clientv3.WithIgnoreLease()), clientv3.OpGet(key)).
 			Else(clientv3.OpGet(key)).Commit()
 	})
 	if err != nil {

@@ -57,7 +57,9 @@ func Example() {
 }
 
 func ExampleHandler() {
-	store := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Println("stored by", r.Header.Get("From")) })
+	store := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Println("stored by", r.Header.Get("From"))
+	})
 	server := httptest.NewServer(fence.Handler(store, func(r *http.Request) string { return r.URL.Path }))
 	defer server.Close()
 

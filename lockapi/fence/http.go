@@ -20,7 +20,8 @@ func SetToken(h http.Header, token lockapi.Token) { h.Set(Header, token.String()
 func TokenOf(h http.Header) (lockapi.Token, error) {
 	values := h.Values(Header)
 	if len(values) != 1 {
-		return 0, fmt.Errorf("%w: got %d %s headers, want one with the lock's fencing token", lockapi.ErrInvalid, len(values), Header)
+		return 0, fmt.Errorf("%w: got %d %s headers, want one with the lock's fencing token",
+			lockapi.ErrInvalid, len(values), Header)
 	}
 	n, err := strconv.ParseUint(values[0], 10, 64)
 	if err != nil {

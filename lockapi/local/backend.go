@@ -52,7 +52,9 @@ func Open(ctx context.Context, dir string) (*Backend, error) {
 		return nil, fmt.Errorf("local: %w", err)
 	}
 	b := &Backend{control: c, woken: make(map[uint32]struct{})}
-	b.replica = &replica{dir: dir, control: c, applied: b.deliver, resumed: b.fence, restored: b.deliverMissed, background: b.work.Go}
+	b.replica = &replica{
+		dir: dir, control: c, applied: b.deliver, resumed: b.fence, restored: b.deliverMissed, background: b.work.Go,
+	}
 	if err := b.replica.catchUp(); err != nil {
 		c.close()
 		return nil, fmt.Errorf("local: %w", err)
@@ -201,7 +203,8 @@ func (b *Backend) checkDeleted() {
 // Capabilities implements backend.Backend.
 func (b *Backend) Capabilities() backend.Capabilities {
 	return backend.Capabilities{
-		Backend: "local", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, MinHold: true, Survives: backend.SurvivesProcess,
+		Backend: "local", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, MinHold: true,
+		Survives:  backend.SurvivesProcess,
 		Deadlocks: true, Conversions: true, Choice: true, Resizing: true, Values: true,
 		Caveat: b.caveat,
 	}

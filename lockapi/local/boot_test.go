@@ -38,7 +38,9 @@ func newSession(t *testing.T, b *Backend, nonce uint64) fsm.SessionID {
 // take has b acquire a lock in a new session.
 func take(t *testing.T, b *Backend, name string, nonce uint64) fsm.Result {
 	t.Helper()
-	return ask(t, b, fsm.Command{Op: fsm.OpAcquire, Session: newSession(t, b, nonce), Seq: 1, Specs: []fsm.LockSpec{backend.Exclusive(name)}})
+	return ask(t, b, fsm.Command{
+		Op: fsm.OpAcquire, Session: newSession(t, b, nonce), Seq: 1, Specs: []fsm.LockSpec{backend.Exclusive(name)},
+	})
 }
 
 // ask sends a command of a new session.
@@ -57,7 +59,8 @@ func waitOften(t *testing.T, b *Backend, id fsm.SessionID, want fsm.LockSpec, ti
 	t.Helper()
 	for i := range times {
 		r := ask(t, b, fsm.Command{
-			Op: fsm.OpAcquire, Session: id, Seq: fsm.Seq(i + 1), Owner: fmt.Sprint(i), Wait: fsm.Hour, Specs: []fsm.LockSpec{want},
+			Op: fsm.OpAcquire, Session: id, Seq: fsm.Seq(i + 1), Owner: fmt.Sprint(i), Wait: fsm.Hour,
+			Specs: []fsm.LockSpec{want},
 		})
 		if r.Status != fsm.StatusQueued {
 			t.Fatalf("%+v", r)

@@ -97,7 +97,8 @@ func openControl(ctx context.Context, dir string, reset func(*control) error) (_
 	}
 	magic := make([]byte, 8)
 	if n, _ := c.file.ReadAt(magic, 0); n > 0 && string(magic) != controlMagic && string(magic) != string(make([]byte, 8)) {
-		return nil, fmt.Errorf("%w: %s is not a control file of this lockd build: delete %s once no process uses it", backend.ErrInvalid, c.path, dir)
+		return nil, fmt.Errorf("%w: %s is not a control file of this lockd build: delete %s once no process uses it",
+			backend.ErrInvalid, c.path, dir)
 	}
 	if err := allocate(c.file, int64(controlSize)); err != nil {
 		return nil, fmt.Errorf("%w: no space for %s: %w", backend.ErrUnavailable, c.path, err)
@@ -129,7 +130,8 @@ func openControl(ctx context.Context, dir string, reset func(*control) error) (_
 // lost its log.
 func (c *control) reset(boot [32]byte, createLog func(*control) error) error {
 	if c.inUse() {
-		return fmt.Errorf("%w: processes with another boot ID or time namespace use %s: run all containers with the host's", backend.ErrInvalid, c.dir.Name())
+		return fmt.Errorf("%w: processes with another boot ID or time namespace use %s: run all containers with the host's",
+			backend.ErrInvalid, c.dir.Name())
 	}
 	c.magic = [8]byte{} // if this process dies, the next one starts over
 	first := tokenAfter(c.token.Load(), time.Now())

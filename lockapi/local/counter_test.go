@@ -32,8 +32,8 @@ const (
 
 var thorough = flag.Bool("thorough", false, "count to 100,000, and die at each step")
 
-// An increment is a line of the file that the processes share. They append, so that two holders of the
-// lock would leave the same number twice.
+// An increment is a line of the file that the processes share. They append, so that two holders of
+// the lock would leave the same number twice.
 type increment struct{ number, at, process uint64 }
 
 // count counts to a number, together with other processes.
@@ -162,6 +162,8 @@ func logDelays(t *testing.T, all, kills []increment) {
 		return
 	}
 	slices.Sort(delays)
-	t.Logf("counted to %d in %v; %d processes killed; until another had the lock: median %v, of 95 %% at most %v, of all %v",
-		len(all), time.Duration(all[len(all)-1].at-all[0].at), len(delays), delays[len(delays)/2], delays[len(delays)*95/100], delays[len(delays)-1])
+	t.Logf("counted to %d in %v; %d processes killed; until another had the lock: median %v, of 95 "+
+		"%% at most %v, of all %v",
+		len(all), time.Duration(all[len(all)-1].at-all[0].at), len(delays), delays[len(delays)/2], delays[len(delays)*95/100],
+		delays[len(delays)-1])
 }

@@ -73,8 +73,8 @@ func wantHeld(t *testing.T, dir, name string) error {
 	return nil
 }
 
-// parseLog returns the offsets of a log's records, and of the bytes that have no effect: the positions of the
-// next log, and padding. The comments in log.go and tail.go describe the format.
+// parseLog returns the offsets of a log's records, and of the bytes that have no effect: the
+// positions of the next log, and padding. The comments in log.go and tail.go describe the format.
 func parseLog(log []byte) (records []int, unused map[int]bool) {
 	unused = make(map[int]bool)
 	pad := func(from int) (to int) {

@@ -60,7 +60,8 @@ func enter(ctx context.Context, dir string) (*os.File, error) {
 		}
 		if !wait.For(ctx, nil, openingPause) {
 			_ = d.Close()
-			return nil, fmt.Errorf("%w: another process is opening %s, or still uses files that were deleted there: %w", backend.ErrUnavailable, dir, ctx.Err())
+			return nil, fmt.Errorf("%w: another process is opening %s, or still uses files that were deleted there: %w",
+				backend.ErrUnavailable, dir, ctx.Err())
 		}
 	}
 }

@@ -33,8 +33,8 @@ func cycle(tb testing.TB, b *local.Backend, n int, nonce uint64) (last fsm.Token
 	return last
 }
 
-// TestLogsAreReplaced: a process that slept through several logs knows what is held, and so does one that
-// opens the directory only then. Only the current log remains.
+// TestLogsAreReplaced: a process that slept through several logs knows what is held, and so does
+// one that opens the directory only then. Only the current log remains.
 func TestLogsAreReplaced(t *testing.T) {
 	dir := t.TempDir()
 	one, two := open(t, dir), open(t, dir)

@@ -24,7 +24,8 @@ func init() { backend.Register("local", openURL) }
 // openURL opens local:///DIRECTORY. It rejects other URL components, which would have no effect.
 func openURL(ctx context.Context, u *url.URL) (backend.Backend, error) {
 	if u.Host != "" || u.Opaque != "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" || u.Path == "" {
-		return nil, fmt.Errorf("local: %w: the URL must be local:///DIRECTORY, with an absolute path and nothing after it", backend.ErrInvalid)
+		return nil, fmt.Errorf("local: %w: the URL must be local:///DIRECTORY, with an absolute path and nothing after it",
+			backend.ErrInvalid)
 	}
 	return Open(ctx, u.Path)
 }
@@ -32,19 +33,22 @@ func openURL(ctx context.Context, u *url.URL) (backend.Backend, error) {
 // prepare creates the directory if necessary and checks that it is usable.
 func prepare(dir string) error {
 	if !filepath.IsAbs(dir) {
-		return fmt.Errorf("%w: %q is a relative path: processes with different working directories would not share it", backend.ErrInvalid, dir)
+		return fmt.Errorf("%w: %q is a relative path: processes with different working directories would not share it",
+			backend.ErrInvalid, dir)
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		if at := new(fs.PathError); errors.Is(err, unix.ENOTDIR) && errors.As(err, &at) {
 			return fmt.Errorf("%w: %s is a file, not a directory", backend.ErrInvalid, at.Path)
 		}
 		if errors.Is(err, fs.ErrPermission) {
-			return fmt.Errorf("%w: cannot create the directory; as root, run install -d -m 2770 -g GROUP %s: %w", backend.ErrInvalid, dir, err)
+			return fmt.Errorf("%w: cannot create the directory; as root, run install -d -m 2770 -g GROUP %s: %w",
+				backend.ErrInvalid, dir, err)
 		}
 		return err
 	}
 	if other := unrecognizedFile(dir); other != "" {
-		return fmt.Errorf("%w: %s has other files, such as %s: choose a dedicated directory for locks", backend.ErrInvalid, dir, other)
+		return fmt.Errorf("%w: %s has other files, such as %s: choose a dedicated directory for locks",
+			backend.ErrInvalid, dir, other)
 	}
 	info, err := os.Stat(dir)
 	if err != nil {
@@ -94,7 +98,8 @@ func openShared(path string, flags int) (*os.File, error) {
 // withPermissionHint adds instructions for sharing a directory to a permission error.
 func withPermissionHint(err error) error {
 	if errors.Is(err, fs.ErrPermission) {
-		return fmt.Errorf("%w: to share locks with other users, use an empty directory with a shared group and mode 2770: %w", backend.ErrInvalid, err)
+		return fmt.Errorf("%w: to share locks with other users, use an empty directory with a shared group and mode 2770: %w",
+			backend.ErrInvalid, err)
 	}
 	return err
 }

@@ -44,7 +44,8 @@ func TestStoppedWriter(t *testing.T) {
 	stopped.control.lock()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
-	if _, err := b.Do(ctx, fsm.Command{Op: fsm.OpRead}); !errors.Is(err, lockapi.ErrUnavailable) || !errors.Is(err, context.DeadlineExceeded) {
+	if _, err := b.Do(ctx, fsm.Command{Op: fsm.OpRead}); !errors.Is(err, lockapi.ErrUnavailable) ||
+		!errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("%v", err)
 	}
 	left := make(chan error)

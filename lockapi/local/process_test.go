@@ -15,7 +15,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// startChild starts a process with a role, and returns its output. It is killed at the end of the test.
+// startChild starts a process with a role, and returns its output. It is killed at the end of the
+// test.
 func startChild(t *testing.T, role ...string) (*exec.Cmd, *bufio.Reader) {
 	t.Helper()
 	c := exec.Command(os.Args[0])

@@ -16,7 +16,9 @@ func resumedElsewhere(t *testing.T) (first, second *Backend, resume fsm.Command)
 	t.Helper()
 	dir := t.TempDir()
 	first, second = mustOpen(t, dir), mustOpen(t, dir)
-	r, err := first.Do(t.Context(), fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Hour})
+	r, err := first.Do(t.Context(), fsm.Command{
+		Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Hour,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +61,9 @@ func TestLosersAreWokenFirst(t *testing.T) {
 	if _, err := second.Do(t.Context(), fsm.Command{Op: fsm.OpRead}); err != nil {
 		t.Fatal(err)
 	}
-	again, err := second.Do(t.Context(), fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Hour})
+	again, err := second.Do(t.Context(), fsm.Command{
+		Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Hour,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

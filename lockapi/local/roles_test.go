@@ -56,8 +56,8 @@ func childMain(role string) error {
 	}
 }
 
-// workInSteps is the process that dies or stops: it holds x, and uses another lock until the log was
-// replaced.
+// workInSteps is the process that dies or stops: it holds x, and uses another lock until the log
+// was replaced.
 func workInSteps(client *lockapi.Client) error {
 	ctx := context.Background()
 	held, err := client.Mutex("x").TryAcquire(ctx) // a predecessor may have died holding it

@@ -18,7 +18,8 @@ import (
 )
 
 // stepped are the files that write what processes share.
-var stepped = []string{"commit.go", "compact.go", "control.go", "log.go", "open.go", "order.go", "replica.go", "slots.go", "tail.go"}
+var stepped = []string{"commit.go", "compact.go", "control.go", "log.go", "open.go", "order.go", "replica.go",
+	"slots.go", "tail.go"}
 
 // stepCode is added to the package: each statement in the files above calls it before.
 const stepCode = `package local
@@ -46,13 +47,15 @@ func step(n int) {
 }
 `
 
-// smaller are changes of the code: logs are small, and a process can be made to wait until they are full.
+// smaller are changes of the code: logs are small, and a process can be made to wait until they are
+// full.
 var smaller = map[string]string{
 	"logSize = 8 << 20": "logSize = 256 << 10",
 	"before >= half ||": "stepFull || before >= half ||",
 }
 
-// buildSteps builds this test with a call of step before each statement. It returns where each call is.
+// buildSteps builds this test with a call of step before each statement. It returns where each call
+// is.
 func buildSteps(t *testing.T) (binary string, steps []string) {
 	t.Helper()
 	dir := t.TempDir()

@@ -35,7 +35,8 @@ type stepTrial struct {
 // run reports whether the process reached the step, and returns its grant's token, if any.
 func (s *stepTrial) run() (reached bool, last uint64, err error) {
 	c := exec.Command(s.binary)
-	c.Env = append(os.Environ(), roleVar+"=steps "+s.dir, fmt.Sprintf("LOCAL_TEST_STEP=%d %d %d", s.step, s.pass, s.signal))
+	c.Env = append(os.Environ(), roleVar+"=steps "+s.dir, fmt.Sprintf("LOCAL_TEST_STEP=%d %d %d",
+		s.step, s.pass, s.signal))
 	if s.full {
 		c.Env = append(c.Env, "LOCAL_TEST_FULL=yes")
 	}

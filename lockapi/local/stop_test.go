@@ -31,8 +31,8 @@ func TestCloseWithCopiedFiles(t *testing.T) {
 	}
 }
 
-// TestNoFileDescriptors: a process that was idle has no file descriptor left to open the log again. Its calls
-// fail until it has one, and it keeps its locks.
+// TestNoFileDescriptors: a process that was idle has no file descriptor left to open the log again.
+// Its calls fail until it has one, and it keeps its locks.
 func TestNoFileDescriptors(t *testing.T) {
 	dir := t.TempDir()
 	b, other := mustOpen(t, dir), mustOpen(t, dir)

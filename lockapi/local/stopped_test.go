@@ -30,8 +30,8 @@ func nextLogs(t *testing.T, dir string) []string {
 	return next
 }
 
-// stopWhileItCompacts stops a process when it has begun to write the next log. It tries until that succeeds:
-// the moment is short.
+// stopWhileItCompacts stops a process when it has begun to write the next log. It tries until that
+// succeeds: the moment is short.
 func stopWhileItCompacts(t *testing.T, c *exec.Cmd, b *local.Backend, dir string) {
 	t.Helper()
 	for {

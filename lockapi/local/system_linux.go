@@ -76,7 +76,8 @@ const (
 // It may return spuriously. The word may be shared with other processes.
 func futexWait(w *atomic.Uint32, value uint32, d time.Duration) {
 	limit := unix.NsecToTimespec(int64(d))
-	_, _, _ = unix.Syscall6(unix.SYS_FUTEX, uintptr(unsafe.Pointer(w)), futexOpWait, uintptr(value), uintptr(unsafe.Pointer(&limit)), 0, 0)
+	_, _, _ = unix.Syscall6(unix.SYS_FUTEX, uintptr(unsafe.Pointer(w)), futexOpWait, uintptr(value),
+		uintptr(unsafe.Pointer(&limit)), 0, 0)
 }
 
 func futexWake(w *atomic.Uint32, sleepers int) {

@@ -19,14 +19,15 @@ const (
 	// entryFull is the size at which an entry accepts no more commands.
 	entryFull = tailSize / 2
 
-	// A record is: size of the entry u32, checksum of the header u32, writer u64, entry (fsm.SealEntry),
-	// and zeros up to a multiple of 8.
+	// A record is: size of the entry u32, checksum of the header u32, writer u64, entry
+	// (fsm.SealEntry), and zeros up to a multiple of 8.
 	recordHeader = 16
 )
 
 // errDamaged means that a file is corrupt and what was read is discarded. Processes that have
 // already applied the records continue, and the next log is intact.
-var errDamaged = errors.New("a file is damaged, possibly by another program: stop all processes that use the directory, and delete it")
+var errDamaged = errors.New("a file is damaged, possibly by another program: stop all processes that use the " +
+	"directory, and delete it")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 

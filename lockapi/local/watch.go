@@ -181,7 +181,8 @@ func (b *Backend) poll() (wait time.Duration, dead []*call) {
 	switch {
 	case waits || b.waited: // one more round: the next wait may come soon
 		wait = deathCheck
-		now, shared := machineTime(), b.control.namespace == initialPIDNamespace // in a container, some dead processes appear alive
+		// in a container, some dead processes appear alive
+		now, shared := machineTime(), b.control.namespace == initialPIDNamespace
 		if !shared || now.Sub(fsm.Instant(b.control.deaths.Load())) >= fsm.Duration(deathCheck) {
 			if dead = b.deadSessions(b.allSessions()); shared {
 				b.control.deaths.Store(uint64(now))

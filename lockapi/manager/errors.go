@@ -12,7 +12,8 @@ import (
 // ErrSameService means that two of the manager's services are the same service, so AcquireAll could
 // deadlock with itself. Nothing is held. Register their locks with the same Service. It matches
 // lockapi.ErrInvalid.
-var ErrSameService = fmt.Errorf("%w: two services of the manager are the same: register their locks with one Service", lockapi.ErrInvalid)
+var ErrSameService = fmt.Errorf("%w: two services of the manager are the same: register their locks with one Service",
+	lockapi.ErrInvalid)
 
 // A NamesError lists the names that an acquire cannot use. Nothing was sent. It matches
 // lockapi.ErrInvalid.

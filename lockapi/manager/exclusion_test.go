@@ -71,7 +71,8 @@ func TestExclusion(t *testing.T) {
 	west.wantIdle()
 	for _, m := range managers {
 		s := m.Stats().Total
-		if s.Held != 0 || s.Waiting != 0 || s.Lost != 0 || s.Failures != 0 || s.Acquisitions != s.Releases || s.Contentions == 0 {
+		if s.Held != 0 || s.Waiting != 0 || s.Lost != 0 || s.Failures != 0 || s.Acquisitions != s.Releases ||
+			s.Contentions == 0 {
 			t.Errorf("%+v", s)
 		}
 	}

@@ -109,7 +109,8 @@ func (m *Manager) checkService(s Service) error {
 	for _, other := range m.services {
 		switch {
 		case other.Name == s.Name:
-			return fmt.Errorf("%w: the service %q already has another client: use that client, or a different Service.Name", lockapi.ErrInvalid, s.Name)
+			return fmt.Errorf("%w: the service %q already has another client: use that client, or a different Service.Name",
+				lockapi.ErrInvalid, s.Name)
 		case other.Client == s.Client:
 			return fmt.Errorf("%w: the client already belongs to the service %q", lockapi.ErrInvalid, other.Name)
 		case other.Name == "" || s.Name == "":

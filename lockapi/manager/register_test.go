@@ -59,7 +59,9 @@ func TestNamesAreChecked(t *testing.T) {
 	if !errors.As(err, &wrong) || !errors.Is(err, lockapi.ErrInvalid) {
 		t.Fatal(err)
 	}
-	want := manager.NamesError{Unknown: []string{"what", "who"}, Repeated: []string{"z", "what"}, Same: []string{"read", "write"}}
+	want := manager.NamesError{
+		Unknown: []string{"what", "who"}, Repeated: []string{"z", "what"}, Same: []string{"read", "write"},
+	}
 	if !reflect.DeepEqual(*wrong, want) {
 		t.Errorf("%+v", *wrong)
 	}

@@ -65,7 +65,8 @@ func TestRollBackWhenContextEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // in which no service takes longer than the manager waits
 		p := newPair(t)
 		err := p.fail(t, func(cancel func()) { cancel() })
-		if !errors.Is(err, context.Canceled) || !errors.Is(err, lockapi.ErrNotAcquired) || errors.Is(err, lockapi.ErrUnknown) {
+		if !errors.Is(err, context.Canceled) || !errors.Is(err, lockapi.ErrNotAcquired) ||
+			errors.Is(err, lockapi.ErrUnknown) {
 			t.Error(err)
 		}
 		if !reflect.DeepEqual(err.Names, []string{"c", "b"}) {
@@ -74,7 +75,8 @@ func TestRollBackWhenContextEnds(t *testing.T) {
 		p.one.wantIdle()
 		p.two.wantIdle()
 		s := p.Stats()
-		if a, b := s.Locks["a"], s.Locks["b"]; a.Acquisitions != 1 || a.Releases != 1 || b.Timeouts != 1 || s.Total.Held+s.Total.Waiting != 0 {
+		if a, b := s.Locks["a"], s.Locks["b"]; a.Acquisitions != 1 || a.Releases != 1 || b.Timeouts != 1 ||
+			s.Total.Held+s.Total.Waiting != 0 {
 			t.Errorf("%+v", s)
 		}
 	})
@@ -102,7 +104,8 @@ func TestLostWhileAcquiring(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // as above
 		p := newPair(t)
 		err := p.fail(t, func(func()) { p.one.endSession(p.first.Client) })
-		if !errors.Is(err, lockapi.ErrLost) || errors.Is(err, lockapi.ErrUnknown) || !reflect.DeepEqual(err.Names, []string{"a"}) {
+		if !errors.Is(err, lockapi.ErrLost) || errors.Is(err, lockapi.ErrUnknown) ||
+			!reflect.DeepEqual(err.Names, []string{"a"}) {
 			t.Errorf("%v: %v", err.Names, err)
 		}
 		p.one.wantIdle()
@@ -120,7 +123,8 @@ func TestRollBackIsNotConfirmed(t *testing.T) {
 		p.deaf.silent.Store(true)
 		cancel()
 	})
-	if !errors.Is(err, lockapi.ErrUnknown) || !errors.Is(err, context.Canceled) || !reflect.DeepEqual(err.Unconfirmed, []string{"a"}) {
+	if !errors.Is(err, lockapi.ErrUnknown) || !errors.Is(err, context.Canceled) ||
+		!reflect.DeepEqual(err.Unconfirmed, []string{"a"}) {
 		t.Errorf("%v: %v", err.Unconfirmed, err)
 	}
 	p.two.wantIdle()

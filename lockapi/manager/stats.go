@@ -21,10 +21,12 @@ type LockStats struct {
 	Contentions  uint64 `counter:"lockd_manager_contentions_total" help:"Acquires that had to wait in the queue, granted or not."`
 	Timeouts     uint64 `counter:"lockd_manager_timeouts_total" help:"Acquires that timed out or found the lock held."`
 	Failures     uint64 `counter:"lockd_manager_failures_total" help:"Acquires that failed for another reason."`
-	Releases     uint64 `counter:"lockd_manager_releases_total" help:"Grants that were released."` // including by closing the client
-	Lost         uint64 `counter:"lockd_manager_lost_total" help:"Grants that ended before they were released."`
+	// including by closing the client
+	Releases uint64 `counter:"lockd_manager_releases_total" help:"Grants that were released."`
+	Lost     uint64 `counter:"lockd_manager_lost_total" help:"Grants that ended before they were released."`
 
-	WaitTime Histogram `histogram:"lockd_manager_wait_seconds" help:"Time until the grant, for successful acquires."` // from the request to the service
+	// from the request to the service
+	WaitTime Histogram `histogram:"lockd_manager_wait_seconds" help:"Time until the grant, for successful acquires."`
 	HoldTime Histogram `histogram:"lockd_manager_hold_seconds" help:"Time from the grant until its release or loss."`
 }
 

@@ -71,7 +71,9 @@ func (m machine) wantIdle() {
 // endSession ends a session, as if it had expired.
 func (m machine) endSession(c *lockapi.Client) {
 	m.t.Helper()
-	r, err := m.Do(context.Background(), fsm.Command{Op: fsm.OpClose, Session: fsm.SessionID(c.Session()), Incarnation: 1, Seq: 1000, Mark: 1})
+	r, err := m.Do(context.Background(), fsm.Command{
+		Op: fsm.OpClose, Session: fsm.SessionID(c.Session()), Incarnation: 1, Seq: 1000, Mark: 1,
+	})
 	if err != nil || r.Status != fsm.StatusOK {
 		m.t.Fatalf("%+v, %v", r, err)
 	}

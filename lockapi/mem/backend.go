@@ -119,7 +119,8 @@ func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 // Capabilities implements backend.Backend.
 func (b *Backend) Capabilities() backend.Capabilities {
 	return backend.Capabilities{
-		Backend: "mem", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true, MinHold: true, Deadlocks: true,
+		Backend: "mem", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true, MinHold: true,
+		Deadlocks:   true,
 		Conversions: true, Choice: true, Resizing: true, Values: true, Events: true,
 		Survives: backend.SurvivesClient,
 	}

@@ -31,7 +31,8 @@ func TestACLUser(t *testing.T) {
 		t.Fatal(err)
 	}
 	as := func(user, prefix string) string { return "redis://" + user + "@" + s.address + "?prefix=" + prefix }
-	u, other := user(t, as("locker:p%40ss%2Fword", "locks:"), lockapi.Options{}), user(t, as("locker:p%40ss%2Fword", "locks:"), lockapi.Options{})
+	u, other := user(t, as("locker:p%40ss%2Fword", "locks:"), lockapi.Options{}),
+		user(t, as("locker:p%40ss%2Fword", "locks:"), lockapi.Options{})
 	g, err := u.All(lockapi.Exclusive("x"), lockapi.Shared("y"), lockapi.Permits("z", 1, 2)).Acquire(ctx)
 	if err != nil {
 		t.Fatal(err)
@@ -49,7 +50,9 @@ func TestACLUser(t *testing.T) {
 	if _, err := list(ctx, other, ""); err != nil {
 		t.Error(err)
 	}
-	for what, url := range map[string]string{"another prefix": as("locker:p%40ss%2Fword", ""), "a wrong password": as("locker:wrong", "locks:")} {
+	for what, url := range map[string]string{
+		"another prefix": as("locker:p%40ss%2Fword", ""), "a wrong password": as("locker:wrong", "locks:"),
+	} {
 		if _, err := user(t, url, lockapi.Options{}).Inspect(ctx, "x"); err == nil || errors.Is(err, lockapi.ErrUnavailable) {
 			t.Errorf("%s: %v", what, err)
 		}
@@ -77,7 +80,9 @@ func certificate(t *testing.T) (cert, key string) {
 	}
 	dir := t.TempDir()
 	cert, key = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
-	for path, block := range map[string]*pem.Block{cert: {Type: "CERTIFICATE", Bytes: signed}, key: {Type: "PRIVATE KEY", Bytes: private}} {
+	for path, block := range map[string]*pem.Block{
+		cert: {Type: "CERTIFICATE", Bytes: signed}, key: {Type: "PRIVATE KEY", Bytes: private},
+	} {
 		if err := os.WriteFile(path, pem.EncodeToMemory(block), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -94,7 +99,9 @@ func TestTLS(t *testing.T) {
 	if _, err := user(t, url+"&cert="+cert+"&key="+key, lockapi.Options{}).Mutex("x").Acquire(ctx); err != nil {
 		t.Error(err)
 	}
-	for what, bad := range map[string]string{"a client without a certificate": url, "a server with an unknown certificate": "rediss://127.0.0.1:" + port} {
+	for what, bad := range map[string]string{
+		"a client without a certificate": url, "a server with an unknown certificate": "rediss://127.0.0.1:" + port,
+	} {
 		if _, err := open(t, bad).Inspect(ctx, backend.Query{Name: "x"}); err == nil || errors.Is(err, lockapi.ErrUnavailable) || !strings.Contains(err.Error(), "certificate") {
 			t.Errorf("%s: %v", what, err)
 		}

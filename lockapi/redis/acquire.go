@@ -106,7 +106,8 @@ func (b *Backend) acquire(ctx context.Context, c fsm.Command, minHold time.Durat
 
 func (b *Backend) newAcquire(s *session, c *fsm.Command, gate []fsm.LockSpec, minHold time.Duration) *acquire {
 	a := &acquire{
-		session: s, seq: c.Seq, owner: c.Owner, wants: slices.Clone(c.Specs), gate: gate, minHold: minHold, waits: c.Wait != 0, queues: b.queues(c),
+		session: s, seq: c.Seq, owner: c.Owner, wants: slices.Clone(c.Specs), gate: gate, minHold: minHold,
+		waits: c.Wait != 0, queues: b.queues(c),
 		decided: make(chan struct{}), over: make(chan struct{}), wake: make(chan struct{}, 1), last: c.Seq,
 	}
 	s.acquires[c.Seq], b.gates[gate[0].Name] = a, a

@@ -52,7 +52,8 @@ func newBackend(m masters) *Backend {
 	b := &Backend{
 		masters: m, process: rand.Text(), ctx: ctx, cancel: cancel, now: clock.System(),
 		sessions: make(map[fsm.SessionID]*session),
-		names:    make(map[string]*name), gates: make(map[string]*acquire), positions: make(map[string]*acquire), grants: make(map[fsm.GrantID]*acquire),
+		names:    make(map[string]*name), gates: make(map[string]*acquire), positions: make(map[string]*acquire),
+		grants: make(map[fsm.GrantID]*acquire),
 	}
 	b.machine = machine.New(&b.mu, b.now, func() {
 		b.apply()
@@ -128,7 +129,9 @@ func (b *Backend) supports(c *fsm.Command) bool {
 
 // execute applies a command to the state machine. released is closed when Redis has released the
 // holds that the command ended; it is nil if there are none.
-func (b *Backend) execute(ctx context.Context, id fsm.SessionID, c fsm.Command) (response fsm.Result, released <-chan struct{}, err error) {
+func (b *Backend) execute(
+	ctx context.Context, id fsm.SessionID, c fsm.Command,
+) (response fsm.Result, released <-chan struct{}, err error) {
 	if c.Op == fsm.OpClose {
 		id = 0 // its keys need no renewal
 	}
@@ -152,7 +155,9 @@ func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.
 // Capabilities implements backend.Backend. Grants are lost with Redis's memory and may be lost in a
 // failover: see the package comment.
 func (b *Backend) Capabilities() backend.Capabilities {
-	c := backend.Capabilities{Backend: "redis", Fencing: true, Shared: true, Expiry: true, MinHold: true, Survives: backend.SurvivesClient}
+	c := backend.Capabilities{
+		Backend: "redis", Fencing: true, Shared: true, Expiry: true, MinHold: true, Survives: backend.SurvivesClient,
+	}
 	c.Semaphores = len(b.masters) == 1 // three holders could each get one of two permits on a quorum
 	c.Atomic = !b.masters[0].spread
 	return c
@@ -192,7 +197,8 @@ func (b *Backend) failure(err error) error {
 		}
 	}
 	var theirs *net.OpError
-	if errors.As(err, new(*tls.CertificateVerificationError)) || errors.As(err, &theirs) && theirs.Op == "remote error" { // TLS alert
+	// TLS alert
+	if errors.As(err, new(*tls.CertificateVerificationError)) || errors.As(err, &theirs) && theirs.Op == "remote error" {
 		return fmt.Errorf("redis: %w; check ca, cert and key in the URL", err)
 	}
 	return fmt.Errorf("redis: %w: %w", backend.ErrUnavailable, err)

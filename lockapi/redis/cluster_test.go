@@ -43,7 +43,8 @@ func startCluster(t *testing.T) string {
 	return "redis://" + all[0].address + "," + all[1].address + "?mode=cluster"
 }
 
-// In a cluster, names are on different servers. Only those with the same tag can be acquired together.
+// In a cluster, names are on different servers. Only those with the same tag can be acquired
+// together.
 func TestCluster(t *testing.T) {
 	url, ctx := startCluster(t), testContext(t)
 	u, other := user(t, url, lockapi.Options{TTL: 10 * time.Second}), user(t, url, lockapi.Options{})
@@ -84,7 +85,8 @@ func TestSentinel(t *testing.T) {
 		return strings.Contains(replica.client.Info(ctx, "replication").Val(), "master_link_status:up")
 	})
 	config := filepath.Join(t.TempDir(), "sentinel.conf")
-	text := fmt.Sprintf("sentinel monitor locks %s %s 1\nsentinel down-after-milliseconds locks 500\nsentinel failover-timeout locks 5000\n", host, port)
+	text := fmt.Sprintf("sentinel monitor locks %s %s 1\nsentinel down-after-milliseconds locks 500\nsentinel "+
+		"failover-timeout locks 5000\n", host, port)
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

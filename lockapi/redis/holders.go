@@ -22,7 +22,8 @@ type holder struct {
 
 // readHolders returns the holders on which a quorum agrees. Free names are omitted.
 func (m masters) readHolders(ctx context.Context, names []string) (map[string][]holder, error) {
-	responses, err := broadcast(ctx, m, func(ctx context.Context, s *server) (map[string][]holder, error) { return s.readHolders(ctx, names) })
+	responses, err := broadcast(ctx, m,
+		func(ctx context.Context, s *server) (map[string][]holder, error) { return s.readHolders(ctx, names) })
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +43,8 @@ func (m masters) readHolders(ctx context.Context, names []string) (map[string][]
 // names lists the names with the prefix that lockd holds on any server, unordered and possibly with
 // duplicates.
 func (m masters) names(ctx context.Context, prefix string) (all []string, err error) {
-	responses, err := broadcast(ctx, m, func(ctx context.Context, s *server) ([]string, error) { return s.names(ctx, prefix) })
+	responses, err := broadcast(ctx, m,
+		func(ctx context.Context, s *server) ([]string, error) { return s.names(ctx, prefix) })
 	for _, names := range responses {
 		all = append(all, names...)
 	}
@@ -53,7 +55,8 @@ func (s *server) readHolders(ctx context.Context, names []string) (map[string][]
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	var clock *redis.TimeCmd
-	values, lives, hashes := make([]*redis.StringCmd, len(names)), make([]*redis.DurationCmd, len(names)), make([]*redis.MapStringStringCmd, len(names))
+	values, lives, hashes := make([]*redis.StringCmd, len(names)), make([]*redis.DurationCmd, len(names)),
+		make([]*redis.MapStringStringCmd, len(names))
 	commands, _ := s.client.Pipelined(ctx, func(p redis.Pipeliner) error {
 		clock = p.Time(ctx)
 		for i, name := range names {

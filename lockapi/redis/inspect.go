@@ -90,7 +90,9 @@ func (b *Backend) view(of string, parts []holder) fsm.LockView {
 	}
 	for i := range parts {
 		p := &parts[i]
-		v := fsm.HolderView{Mode: p.want.Mode, Permits: p.want.Permits, Count: 1, Token: p.token, Expires: fsm.Duration(p.life)}
+		v := fsm.HolderView{
+			Mode: p.want.Mode, Permits: p.want.Permits, Count: 1, Token: p.token, Expires: fsm.Duration(p.life),
+		}
 		if fields := strings.SplitN(p.id, ":", 4); len(fields) == 4 && strings.HasPrefix(p.id, mark) {
 			if v.Label = strings.TrimSuffix(fields[3], ":"); fields[1] == minHoldOwner {
 				v.Owner = "min hold"
@@ -114,7 +116,8 @@ func (b *Backend) view(of string, parts []holder) fsm.LockView {
 		w := a.wants[slices.IndexFunc(a.wants, func(w fsm.LockSpec) bool { return w.Name == of })]
 		l.Kind, l.Limit = w.Kind, w.Limit
 		l.Waiters = append(l.Waiters, fsm.WaiterView{
-			Session: a.session.id, Label: a.session.label, Owner: a.owner, Mode: w.Mode, Permits: w.Permits, Position: uint32(i + 1),
+			Session: a.session.id, Label: a.session.label, Owner: a.owner, Mode: w.Mode, Permits: w.Permits,
+			Position: uint32(i + 1),
 		})
 	}
 	l.Holds, l.Waits = uint32(len(l.Holders)), uint32(len(l.Waiters))

@@ -61,7 +61,10 @@ func TestSessionEndsDuringAcquire(t *testing.T) {
 	id := do(fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: 1}, Secret: fsm.Secret{1}, TTL: fsm.Hour}).Session
 	acquired := make(chan fsm.Result)
 	go func() {
-		acquired <- do(fsm.Command{Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o", Specs: []fsm.LockSpec{{Name: "x", Kind: fsm.KindLock, Mode: fsm.Exclusive}}})
+		acquired <- do(fsm.Command{
+			Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o",
+			Specs: []fsm.LockSpec{{Name: "x", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+		})
 	}()
 	held := <-asked
 	do(fsm.Command{Op: fsm.OpClose, Session: id, Incarnation: 1, Seq: 2, Mark: 2})
@@ -107,12 +110,15 @@ func TestLateRelease(t *testing.T) {
 	}
 	b := newBackend(m)
 	defer b.Close()
-	own, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: 1}, Secret: fsm.Secret{1}, TTL: fsm.Hour})
+	own, err := b.Do(t.Context(), fsm.Command{
+		Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: 1}, Secret: fsm.Secret{1}, TTL: fsm.Hour,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	r, err := b.Do(t.Context(), fsm.Command{
-		Op: fsm.OpAcquire, Session: own.Session, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o", Specs: []fsm.LockSpec{{Name: "x", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+		Op: fsm.OpAcquire, Session: own.Session, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o",
+		Specs: []fsm.LockSpec{{Name: "x", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
 	})
 	if err != nil || r.Status != fsm.StatusOK {
 		t.Fatalf("%+v, %v", r, err)

@@ -33,7 +33,9 @@ func (m masters) quorum() int { return len(m)/2 + 1 }
 //
 // An id that Redlock has refused must not be reused: its release may reach one server late and
 // would delete the key of a later acquire.
-func (m masters) acquire(ctx context.Context, id string, wants []fsm.LockSpec, life time.Duration, who string) (t acquireReply, err error) {
+func (m masters) acquire(
+	ctx context.Context, id string, wants []fsm.LockSpec, life time.Duration, who string,
+) (t acquireReply, err error) {
 	if len(m) == 1 {
 		return m.take(ctx, id, wants, life, 0, who)
 	}
@@ -57,7 +59,9 @@ func (m masters) acquire(ctx context.Context, id string, wants []fsm.LockSpec, l
 }
 
 // take sends one request to every server and returns the highest tokens.
-func (m masters) take(ctx context.Context, id string, wants []fsm.LockSpec, life time.Duration, first fsm.Token, who string) (result acquireReply, err error) {
+func (m masters) take(
+	ctx context.Context, id string, wants []fsm.LockSpec, life time.Duration, first fsm.Token, who string,
+) (result acquireReply, err error) {
 	responses, err := broadcast(ctx, m, func(ctx context.Context, s *server) (acquireReply, error) {
 		return s.acquire(ctx, id, wants, life, first, who)
 	})
@@ -83,7 +87,8 @@ func (m masters) take(ctx context.Context, id string, wants []fsm.LockSpec, life
 
 // renew extends the holds and returns those that are no longer on a quorum.
 func (m masters) renew(ctx context.Context, holds []*hold, life time.Duration) (lost []*hold, err error) {
-	responses, err := broadcast(ctx, m, func(ctx context.Context, s *server) ([]*hold, error) { return s.renew(ctx, holds, life) })
+	responses, err := broadcast(ctx, m,
+		func(ctx context.Context, s *server) ([]*hold, error) { return s.renew(ctx, holds, life) })
 	if err != nil {
 		return nil, err
 	}
@@ -123,13 +128,18 @@ func (m masters) restore(ctx context.Context, responses map[*server][]*hold, hol
 
 // release ends the holds.
 func (m masters) release(ctx context.Context, holds []*hold) error {
-	_, err := broadcast(ctx, m, func(ctx context.Context, s *server) (struct{}, error) { return struct{}{}, s.release(ctx, holds) })
+	_, err := broadcast(ctx, m, func(ctx context.Context, s *server) (struct{}, error) {
+		return struct{}{},
+			s.release(ctx, holds)
+	})
 	return err
 }
 
 // broadcast calls all servers concurrently. Without a quorum of responses, the error lists the
 // servers that failed.
-func broadcast[T any](ctx context.Context, m masters, question func(context.Context, *server) (T, error)) (map[*server]T, error) {
+func broadcast[T any](
+	ctx context.Context, m masters, question func(context.Context, *server) (T, error),
+) (map[*server]T, error) {
 	if len(m) == 1 { // the common case: avoid a goroutine and its stack growth
 		value, err := question(ctx, m[0])
 		if err != nil {

@@ -57,7 +57,8 @@ func TestMinHoldInRedis(t *testing.T) {
 		}
 	}
 	for _, key := range []string{"x", "new"} {
-		if value, left := s.client.Get(ctx, key).Val(), life(key); !strings.HasPrefix(value, "lockd:minhold:") || left < least-time.Minute || left > least {
+		if value, left := s.client.Get(ctx, key).Val(), life(key); !strings.HasPrefix(value, "lockd:minhold:") ||
+			left < least-time.Minute || left > least {
 			t.Errorf("%s is %q after its release, for %s", key, value, left)
 		}
 	}

@@ -54,7 +54,8 @@ func (b *Backend) nameOf(of string) *name {
 
 // tidy forgets a name if it is idle.
 func (b *Backend) tidy(of string) {
-	if n := b.names[of]; n != nil && n.asking == nil && n.returning == nil && n.queued == nil && len(n.holds)+len(n.waits) == 0 {
+	if n := b.names[of]; n != nil && n.asking == nil && n.returning == nil && n.queued == nil &&
+		len(n.holds)+len(n.waits) == 0 {
 		delete(b.names, of)
 	}
 }
@@ -163,7 +164,9 @@ func (b *Backend) enter(a *acquire, began time.Duration) (missing []fsm.LockSpec
 
 // request acquires names in Redis, unless the only name was already handed off to a. It returns the
 // id and a time before the keys were set. Each attempt uses a new id.
-func (b *Backend) request(a *acquire, missing []fsm.LockSpec) (id string, sent time.Duration, taken acquireReply, err error) {
+func (b *Backend) request(
+	a *acquire, missing []fsm.LockSpec,
+) (id string, sent time.Duration, taken acquireReply, err error) {
 	for try := 1; ; try++ {
 		b.mu.Lock()
 		p := b.identify(a)
@@ -210,7 +213,9 @@ func (b *Backend) acquireMissing(a *acquire, missing []fsm.LockSpec) error {
 		b.clearPosition(a)
 		var got []*hold
 		for i := range missing {
-			got = append(got, &hold{want: missing[i], id: id, session: a.session, owner: a.owner, count: 1, since: b.machine.State.Now(), renewed: sent})
+			got = append(got, &hold{
+				want: missing[i], id: id, session: a.session, owner: a.owner, count: 1, since: b.machine.State.Now(), renewed: sent,
+			})
 		}
 		if err != nil || b.sessions[a.session.id] == nil || a.entered == nil { // the keys may be set but are not needed
 			b.releaseLater(got)

@@ -122,7 +122,8 @@ func TestPrefix(t *testing.T) {
 
 func TestURL(t *testing.T) {
 	for _, bad := range []string{
-		"redis://x/notadatabase", "redis://x/0?nonsense=1", "redis://x,y,z", "redis://x?mode=nonsense", "redis://x?prefix={", "rediss://x?ca=/missing",
+		"redis://x/notadatabase", "redis://x/0?nonsense=1", "redis://x,y,z", "redis://x?mode=nonsense", "redis://x?prefix={",
+		"rediss://x?ca=/missing",
 		"redis://x,y?mode=redlock", "redis://x,y,x?mode=redlock", "redis://x?mode=sentinel", "redis://x?pool_size=9999999999",
 	} {
 		if _, err := lockapi.Open(t.Context(), bad, lockapi.Options{}); !errors.Is(err, lockapi.ErrInvalid) {

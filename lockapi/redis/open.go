@@ -63,7 +63,8 @@ func newMasters(u url.URL) (masters, error) {
 		return append(m, newServer(client, prefix, u.Host, mode == "cluster" && tagOf(prefix) == "")), nil
 	}
 	if slices.Sort(hosts); len(hosts) < 3 || len(slices.Compact(slices.Clone(hosts))) < len(hosts) {
-		return nil, errors.New("mode=redlock needs three or more independent servers: redis://HOST:PORT,HOST:PORT,HOST:PORT?mode=redlock")
+		return nil, errors.New("mode=redlock needs three or more independent servers: " +
+			"redis://HOST:PORT,HOST:PORT,HOST:PORT?mode=redlock")
 	}
 	for _, host := range hosts {
 		client, err := connect(u, "", []string{host}, query, security)
@@ -87,7 +88,9 @@ func take(query url.Values, key string) string {
 const identity = "lockapi/redis"
 
 // connect creates a single-server, Sentinel or Cluster client. go-redis parses the rest of the URL.
-func connect(u url.URL, mode string, hosts []string, query url.Values, security *tls.Config) (redis.UniversalClient, error) {
+func connect(
+	u url.URL, mode string, hosts []string, query url.Values, security *tls.Config,
+) (redis.UniversalClient, error) {
 	// Only some cloud services support maintenance notifications.
 	quiet := &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
 	u.Host = hosts[0]

@@ -152,7 +152,9 @@ func TestLateMessage(t *testing.T) {
 	}
 	late := s.client.Get(ctx, "lockd:token").Val() // an earlier or the current holder's token
 	waiting, id := enqueue(t, s, user(t, s.url(), lockapi.Options{}))
-	eventually(t, "the message is heard", func() bool { return s.client.Publish(ctx, handoffChannel(id), "x\x00"+id+late).Val() == 1 })
+	eventually(t, "the message is heard", func() bool {
+		return s.client.Publish(ctx, handoffChannel(id), "x\x00"+id+late).Val() == 1
+	})
 	select {
 	case <-waiting.Done():
 		g, err := waiting.Result()
@@ -256,7 +258,8 @@ func TestOthersInAQueue(t *testing.T) {
 	}
 	u := user(t, s.url(), lockapi.Options{})
 	for range 5 {
-		for _, wants := range []*lockapi.All{u.All(lockapi.Shared("x")), u.All(lockapi.Exclusive("x"), lockapi.Exclusive("y"))} {
+		for _, wants := range []*lockapi.All{u.All(lockapi.Shared("x")),
+			u.All(lockapi.Exclusive("x"), lockapi.Exclusive("y"))} {
 			g, err := wants.Acquire(ctx)
 			if err != nil {
 				t.Fatal(err)

@@ -18,7 +18,10 @@ import (
 // newUnconnected returns a backend with one session and no subscriptions. Its clock starts now.
 func newUnconnected(t *testing.T, s *server, own *session) *Backend {
 	start := time.Now()
-	b := &Backend{ctx: t.Context(), masters: masters{s}, now: func() time.Duration { return time.Since(start) }, sessions: map[fsm.SessionID]*session{own.id: own}}
+	b := &Backend{
+		ctx: t.Context(), masters: masters{s}, now: func() time.Duration { return time.Since(start) },
+		sessions: map[fsm.SessionID]*session{own.id: own},
+	}
 	b.machine = machine.New(&b.mu, b.now, func() {})
 	t.Cleanup(b.machine.Wait)
 	return b
@@ -95,7 +98,9 @@ func TestFreshness(t *testing.T) {
 func TestPauseBeforeResponse(t *testing.T) {
 	b := newBackend(masters{newScripted(t, func(*redis.Script, []any, []any) any { return []any{} })})
 	defer b.Close()
-	own, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: 1}, Secret: fsm.Secret{1}, TTL: fsm.Hour})
+	own, err := b.Do(t.Context(), fsm.Command{
+		Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: 1}, Secret: fsm.Secret{1}, TTL: fsm.Hour,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -131,13 +136,17 @@ func TestAllKeysLost(t *testing.T) {
 	})
 	b := newBackend(masters{server})
 	defer b.Close()
-	own, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: 1}, Secret: fsm.Secret{1}, TTL: fsm.Hour})
+	own, err := b.Do(t.Context(), fsm.Command{
+		Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: 1}, Secret: fsm.Secret{1}, TTL: fsm.Hour,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for seq := fsm.Seq(1); seq < 3*fsm.SweepMax; seq++ {
 		wants := []fsm.LockSpec{backend.Exclusive(fmt.Sprint(seq))}
-		if r, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpAcquire, Session: own.Session, Incarnation: 1, Seq: seq, Mark: seq, Specs: wants}); err != nil || r.Status != fsm.StatusOK {
+		if r, err := b.Do(t.Context(), fsm.Command{
+			Op: fsm.OpAcquire, Session: own.Session, Incarnation: 1, Seq: seq, Mark: seq, Specs: wants,
+		}); err != nil || r.Status != fsm.StatusOK {
 			t.Fatal(r, err)
 		}
 	}

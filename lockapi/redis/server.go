@@ -53,7 +53,8 @@ type server struct {
 func newServer(client redis.UniversalClient, prefix, label string, spread bool) *server {
 	return &server{
 		client: client, prefix: prefix, label: label, spread: spread,
-		acquiring: redis.NewScript(acquireScript), renewing: redis.NewScript(renewScript), releasing: redis.NewScript(releaseScript),
+		acquiring: redis.NewScript(acquireScript), renewing: redis.NewScript(renewScript),
+		releasing: redis.NewScript(releaseScript),
 	}
 }
 
@@ -77,16 +78,21 @@ type acquireReply struct {
 }
 
 // refusals maps acquireScript's reasons to statuses.
-var refusals = map[any]fsm.Status{"busy": fsm.StatusBusy, "kind": fsm.StatusKindConflict, "limit": fsm.StatusLimitConflict}
+var refusals = map[any]fsm.Status{
+	"busy": fsm.StatusBusy, "kind": fsm.StatusKindConflict, "limit": fsm.StatusLimitConflict,
+}
 
 // acquire takes all the names for the given TTL, or none. It may be retried with the same id.
 // Tokens start at first or, if that is 0, above all earlier tokens. If a name is busy, who is
 // enqueued: the id, someOthers, or "" for nothing.
-func (s *server) acquire(ctx context.Context, id string, wants []fsm.LockSpec, life time.Duration, first fsm.Token, who string) (acquireReply, error) {
+func (s *server) acquire(
+	ctx context.Context, id string, wants []fsm.LockSpec, life time.Duration, first fsm.Token, who string,
+) (acquireReply, error) {
 	c := call{arguments: []any{id, life.Milliseconds(), uint64(first), who, positionTTL.Milliseconds()}}
 	for i := range wants {
 		w := &wants[i]
-		if w.Name == counterKey || s.spread && strings.HasPrefix(w.Name, counterKey+"{") || strings.HasPrefix(w.Name, queueKey) {
+		if w.Name == counterKey || s.spread && strings.HasPrefix(w.Name, counterKey+"{") ||
+			strings.HasPrefix(w.Name, queueKey) {
 			return acquireReply{refusal: fsm.Result{Status: fsm.StatusBusy, Position: uint32(i + 1)}}, nil
 		}
 		c.keys, c.arguments = append(c.keys, s.prefix+w.Name), append(c.arguments, limitOf(w), uint32(max(1, w.Permits)))

@@ -123,14 +123,16 @@ func TestConflictsOfProcesses(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, w := range []lockapi.LockSpec{
-		lockapi.Permits("lock", 1, 2), lockapi.Permits("rw", 1, 2), lockapi.Exclusive("pool"), lockapi.Shared("pool"), lockapi.Permits("pool", 1, 4),
+		lockapi.Permits("lock", 1, 2), lockapi.Permits("rw", 1, 2), lockapi.Exclusive("pool"), lockapi.Shared("pool"),
+		lockapi.Permits("pool", 1, 4),
 	} {
 		if _, err := other.All(w).Acquire(ctx); !errors.Is(err, lockapi.ErrConflict) { // fails without waiting
 			t.Errorf("%+v: %v", w, err)
 		}
 	}
 	v, err := list(ctx, other, "")
-	if err != nil || len(v) != 3 || v[1].Holders[0].Mode != lockapi.ModePermits || v[1].Limit != 3 || v[2].Holders[0].Mode != lockapi.ModeShared {
+	if err != nil || len(v) != 3 || v[1].Holders[0].Mode != lockapi.ModePermits || v[1].Limit != 3 ||
+		v[2].Holders[0].Mode != lockapi.ModeShared {
 		t.Errorf("%+v, %v", v, err)
 	}
 	for _, l := range v {

@@ -20,7 +20,9 @@ type subscription struct {
 }
 
 func newSubscription(ctx context.Context, s *server) *subscription {
-	return &subscription{server: s, pubsub: s.client.Subscribe(ctx), more: make(chan struct{}, 1), readers: make(map[string]int)}
+	return &subscription{
+		server: s, pubsub: s.client.Subscribe(ctx), more: make(chan struct{}, 1), readers: make(map[string]int),
+	}
 }
 
 // follow adjusts the number of readers of a name.

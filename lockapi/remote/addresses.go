@@ -36,8 +36,9 @@ type avoidance struct {
 }
 
 func newAddressBook(endpoints []string) *addressBook {
-	return &addressBook{given: slices.Clone(endpoints), nodes: make(map[string]string), avoided: make(map[string]avoidance),
-		failed: make(map[string]error), clusterKnown: make(map[string]bool), foreign: make(map[string]foreignNode)}
+	return &addressBook{given: slices.Clone(endpoints), nodes: make(map[string]string),
+		avoided: make(map[string]avoidance),
+		failed:  make(map[string]error), clusterKnown: make(map[string]bool), foreign: make(map[string]foreignNode)}
 }
 
 // candidates returns all addresses in dialing order: given addresses before learned ones, and

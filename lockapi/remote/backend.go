@@ -86,7 +86,8 @@ func newBackend(known *addressBook, o Options) *Backend {
 // Capabilities implements backend.Backend.
 func (b *Backend) Capabilities() backend.Capabilities {
 	return backend.Capabilities{
-		Backend: Scheme, Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true, MinHold: true, Deadlocks: true,
+		Backend: Scheme, Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true, MinHold: true,
+		Deadlocks:   true,
 		Conversions: true, Choice: true, Resizing: true, Values: true, Events: true,
 		Survives: backend.SurvivesMinority,
 	}
@@ -148,7 +149,9 @@ func (b *Backend) Status(ctx context.Context) (admin.Status, error) {
 }
 
 // callNode calls ask on the current link's node, and retries on later links until a node responds.
-func (b *Backend) callNode(ctx context.Context, what string, ask func(context.Context, lockdv1.LockdClient) error) error {
+func (b *Backend) callNode(
+	ctx context.Context, what string, ask func(context.Context, lockdv1.LockdClient) error,
+) error {
 	for n := 0; ; n++ {
 		l, err := b.currentLink(ctx)
 		if err != nil {

@@ -46,7 +46,9 @@ func BenchmarkCycle(b *testing.B) {
 			b.ResetTimer()
 			for i := range callers {
 				wg.Go(func() {
-					r, err := backend.Do(ctx, fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 2, Lo: uint64(i)}, Secret: fsm.Secret{1}, TTL: fsm.Hour})
+					r, err := backend.Do(ctx, fsm.Command{
+						Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 2, Lo: uint64(i)}, Secret: fsm.Secret{1}, TTL: fsm.Hour,
+					})
 					if err != nil {
 						b.Error(err)
 						return

@@ -30,8 +30,8 @@ func (s *callState) mayHaveEffect() bool { return s.sentOn != nil || s.unknown }
 
 // Do implements backend.Backend. It resends c on each new connection until there is a response or
 // ctx ends. In the latter case the error wraps ctx.Err(), and ErrUnknown if c may have taken effect
-// or ErrUnavailable if not. If the node is overloaded, Do returns immediately and the caller decides
-// when to retry. The error is ErrUnsupported if clients must not send c.
+// or ErrUnavailable if not. If the node is overloaded, Do returns immediately and the caller
+// decides when to retry. The error is ErrUnsupported if clients must not send c.
 func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	switch {
 	case !c.Op.ClientMaySend():

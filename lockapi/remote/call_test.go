@@ -55,12 +55,16 @@ func TestAttachAfterRefusal(t *testing.T) {
 	if err != nil || a.State.sentOn != l || len(l.attaches) != 0 {
 		t.Fatalf("%+v, %v", a, err)
 	}
-	refusal := wire.Outcome{Refusal: lockdv1.Refusal_REFUSAL_NOT_ATTACHED, Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: c.Key()}}
+	refusal := wire.Outcome{
+		Refusal: lockdv1.Refusal_REFUSAL_NOT_ATTACHED, Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: c.Key()},
+	}
 	if b.deliver(l, refusal); a.State.sentOn != nil || len(l.attaches) != 1 {
 		t.Fatalf("refused: sent %t, %d attaches", a.State.sentOn != nil, len(l.attaches))
 	}
 	for key := range l.attaches {
-		attached := wire.Outcome{Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: key, Result: fsm.Result{Status: fsm.StatusOK}}}
+		attached := wire.Outcome{Outcome: fsm.Outcome{
+			Kind: fsm.OutcomeResponse, Key: key, Result: fsm.Result{Status: fsm.StatusOK},
+		}}
 		if b.deliver(l, attached); a.State.sentOn != l {
 			t.Error("the session is attached, but the command is not sent")
 		}
@@ -78,7 +82,9 @@ func TestUnsupportedAfterUnknown(t *testing.T) {
 			t.Fatalf("%+v, %v", a, err)
 		}
 		a.State.unknown = unknown
-		refusal := wire.Outcome{Refusal: lockdv1.Refusal_REFUSAL_NOT_ATTACHED, Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: c.Key()}}
+		refusal := wire.Outcome{
+			Refusal: lockdv1.Refusal_REFUSAL_NOT_ATTACHED, Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: c.Key()},
+		}
 		b.deliver(l, refusal)
 		if !a.done || !is(a.err, lockapi.ErrUnsupported) || errors.Is(a.err, lockapi.ErrUnknown) != unknown {
 			t.Errorf("after unknown %t: %v", unknown, a.err)

@@ -12,9 +12,9 @@ import (
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-// Three callers wait for the same command, and the first and last give up. Both get ErrUnknown if the
-// command may have taken effect, even though it was only sent for the first. The remaining caller gets
-// the response over the next link.
+// Three callers wait for the same command, and the first and last give up. Both get ErrUnknown if
+// the command may have taken effect, even though it was only sent for the first. The remaining
+// caller gets the response over the next link.
 func TestSecondCallerInheritsUnknown(t *testing.T) {
 	for refusal, unknown := range map[lockdv1.Refusal]bool{
 		lockdv1.Refusal_REFUSAL_UNKNOWN: true, lockdv1.Refusal_REFUSAL_UNAVAILABLE: false,
@@ -28,7 +28,8 @@ func TestSecondCallerInheritsUnknown(t *testing.T) {
 		last, _ := b.start(&c)
 		for _, p := range []*probe{first, last} {
 			err := b.withdraw(p.ticket, context.Canceled)
-			if !is(err, context.Canceled) || is(err, backend.ErrUnknown) != unknown || is(err, backend.ErrUnavailable) == unknown {
+			if !is(err, context.Canceled) || is(err, backend.ErrUnknown) != unknown ||
+				is(err, backend.ErrUnavailable) == unknown {
 				t.Errorf("%v: a caller that gives up: %v", refusal, err)
 			}
 		}
@@ -53,7 +54,8 @@ func TestEndedContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	for range 50 {
-		if _, err := b.Do(ctx, u.acquire("x")); !is(err, lockapi.ErrUnavailable, context.Canceled) || errors.Is(err, lockapi.ErrUnknown) {
+		if _, err := b.Do(ctx, u.acquire("x")); !is(err, lockapi.ErrUnavailable, context.Canceled) ||
+			errors.Is(err, lockapi.ErrUnknown) {
 			t.Errorf("%v", err)
 		}
 	}

@@ -102,7 +102,8 @@ func TestContract(t *testing.T) {
 func TestOpenByURL(t *testing.T) {
 	w := newWorld(t, 2)
 	ctx := context.Background()
-	c, err := lockapi.Open(ctx, "lockd://"+w.nodes[0].proxy.address()+","+w.nodes[1].proxy.address()+"?spread=1", lockapi.Options{})
+	c, err := lockapi.Open(ctx, "lockd://"+w.nodes[0].proxy.address()+","+w.nodes[1].proxy.address()+"?spread=1",
+		lockapi.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

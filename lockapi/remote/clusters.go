@@ -30,8 +30,10 @@ func (e *ClustersError) Error() string {
 	for _, endpoint := range slices.Sorted(maps.Keys(e.Clusters)) {
 		all = append(all, endpoint+" to "+e.Clusters[endpoint])
 	}
-	return fmt.Sprintf("%v: the endpoints belong to different clusters, which would grant the same locks: %s. Use one cluster's endpoints; "+
-		"if the nodes should have formed one cluster, run lockd status on each; if one replaces a lost cluster, restore the backup there", backend.ErrInvalid, strings.Join(all, ", "))
+	return fmt.Sprintf("%v: the endpoints belong to different clusters, which would grant the same locks: %s. Use one "+
+		"cluster's endpoints; "+
+		"if the nodes should have formed one cluster, run lockd status on each; if one replaces a lost cluster, "+
+		"restore the backup there", backend.ErrInvalid, strings.Join(all, ", "))
 }
 
 // Unwrap returns ErrInvalid.

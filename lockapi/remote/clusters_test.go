@@ -182,10 +182,11 @@ func TestNameWithASilentAddress(t *testing.T) {
 	}
 	defer silent.Close()
 	lookups := make(chan string, 99)
-	b, err := Open([]string{"several.example:" + port}, Options{lookup: func(_ context.Context, host string) ([]string, error) {
-		lookups <- host
-		return []string{"127.0.0.2", "127.0.0.1"}, nil
-	}})
+	b, err := Open([]string{"several.example:" + port},
+		Options{lookup: func(_ context.Context, host string) ([]string, error) {
+			lookups <- host
+			return []string{"127.0.0.2", "127.0.0.1"}, nil
+		}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,7 +22,8 @@ func (b *Backend) connect(l *link, failures int) *link {
 	var overload error // from a node that refused the connection; says when to retry
 	draining := l != nil && l.hello.Load().GetDraining()
 	for {
-		if failures > 0 && !wait.For(b.ctx, nil, max(wait.Backoff(failures-1, backoffMin, backoffMax), backend.PauseAfter(overload, 0))) {
+		if failures > 0 &&
+			!wait.For(b.ctx, nil, max(wait.Backoff(failures-1, backoffMin, backoffMax), backend.PauseAfter(overload, 0))) {
 			return nil
 		}
 		if draining && l.works() && !l.hello.Load().GetDraining() {

@@ -13,9 +13,9 @@
 // # One stream
 //
 // A Backend has one gRPC stream to one node, shared by all its goroutines and sessions. Do encodes
-// its command as the log will store it, keeps it in a pending table, and appends it to a buffer. One
-// goroutine sends the buffer as a frame, and another reads responses and wakes the callers. A call
-// needs no goroutine or timer of its own.
+// its command as the log will store it, keeps it in a pending table, and appends it to a buffer.
+// One goroutine sends the buffer as a frame, and another reads responses and wakes the callers. A
+// call needs no goroutine or timer of its own.
 //
 // # Failover
 //
@@ -47,6 +47,6 @@
 //
 // It never times out before the caller's context ends. It never decides that a session has ended;
 // only the state machine does. It never sends a session's commands before the node has accepted the
-// session's secret. It never uses a node from another cluster, unless that cluster was restored from
-// a backup of the client's.
+// session's secret. It never uses a node from another cluster, unless that cluster was restored
+// from a backup of the client's.
 package remote

@@ -79,7 +79,8 @@ func (e *UnreachedError) all(is func(error) bool) bool {
 func (b *Backend) Reach(ctx context.Context) error {
 	l, err := b.currentLink(ctx)
 	if err == nil && l.hello.Load().GetAwaitsBackup() && ctx.Err() != nil {
-		return fmt.Errorf("%w: the cluster replaces a lost one and grants nothing until its backup is restored (lockd snapshot restore): %w",
+		return fmt.Errorf("%w: the cluster replaces a lost one and grants nothing until its backup is restored (lockd "+
+			"snapshot restore): %w",
 			backend.ErrUnavailable, ctx.Err())
 	}
 	return err

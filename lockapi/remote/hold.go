@@ -22,7 +22,8 @@ func (b *Backend) Hold(ctx context.Context, h admin.Hold) (held bool, lock fsm.L
 	for end, n := time.Now().Add(h.Wait), 0; ; n++ {
 		err = b.operate(ctx, "hold "+h.Name, func(node lockdv1.OperatorClient) error {
 			r, err := node.Hold(ctx, &lockdv1.HoldRequest{
-				Name: h.Name, By: personMessage(h.By), Why: h.Why, LifeNanos: int64(h.Life), WaitNanos: int64(max(0, time.Until(end))),
+				Name: h.Name, By: personMessage(h.By), Why: h.Why, LifeNanos: int64(h.Life),
+				WaitNanos: int64(max(0, time.Until(end))),
 			})
 			held, lock = r.GetHeld(), wire.LockOf(r.GetLock())
 			return err

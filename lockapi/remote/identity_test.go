@@ -51,11 +51,13 @@ func (p *policyFile) write(tokens []string) {
 	for i, token := range tokens {
 		hashes[i] = access.HashToken(token)
 	}
-	text := fmt.Sprintf("identities:\n  - name: app\n    tokens: [%s]\n    rules: [{prefix: %q, rights: [acquire, read]}]\n", strings.Join(hashes, ", "), p.only)
+	text := fmt.Sprintf("identities:\n  - name: app\n    tokens: [%s]\n    rules: [{prefix: %q, "+
+		"rights: [acquire, read]}]\n", strings.Join(hashes, ", "), p.only)
 	replaceFile(p.t, p.path, text)
 }
 
-// change gives the identity these tokens, and returns when the nodes know one and no longer know the other.
+// change gives the identity these tokens, and returns when the nodes know one and no longer know
+// the other.
 func (p *policyFile) change(known, unknown string, tokens ...string) {
 	p.t.Helper()
 	p.write(tokens)

@@ -61,7 +61,8 @@ func TestEventsOfAnotherIncarnation(t *testing.T) {
 	}
 }
 
-// A late response to an earlier resume or attach does not change the incarnation, nor the number of the last attach, and its reader ends.
+// A late response to an earlier resume or attach does not change the incarnation, nor the number of
+// the last attach, and its reader ends.
 func TestLateResponseKeepsIncarnation(t *testing.T) {
 	b, l := idleBackend()
 	resume := fsm.Command{Op: fsm.OpResume, Session: 7, Secret: fsm.Secret{1}}
@@ -106,7 +107,8 @@ func TestAttachIsFencedByTheResume(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b, old := idleBackend()
 			secret := fsm.Secret{1}
-			b.confirmSession(old, 7, 1, &fsm.Command{Op: fsm.OpAttach, Session: 7, Incarnation: 1, Secret: secret}, newReader(&b.work))
+			b.confirmSession(old, 7, 1, &fsm.Command{Op: fsm.OpAttach, Session: 7, Incarnation: 1, Secret: secret},
+				newReader(&b.work))
 			_, l := idleBackend()
 			b.link = l
 			b.reattach(b.sessions[7], l)
@@ -117,7 +119,9 @@ func TestAttachIsFencedByTheResume(t *testing.T) {
 			r := newReader(&b.work)
 			b.confirmSession(at, 7, 2, &fsm.Command{Op: fsm.OpAttach, Session: 7, Incarnation: 2, Secret: secret}, r)
 			for key := range l.attaches {
-				b.deliver(l, wire.Outcome{Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: key, Result: fsm.Result{Status: fsm.StatusFenced}}})
+				b.deliver(l, wire.Outcome{Outcome: fsm.Outcome{
+					Kind: fsm.OutcomeResponse, Key: key, Result: fsm.Result{Status: fsm.StatusFenced},
+				}})
 				break
 			}
 			if s := b.sessions[7]; s == nil || s.ended || r.stopped || len(s.readers) != 1 {

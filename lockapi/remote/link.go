@@ -83,7 +83,9 @@ func (b *Backend) dial(ctx context.Context, endpoint, address string) (*link, er
 
 // newConn returns a connection to one of the endpoint's addresses, which is dialed on first use.
 // failed receives the last dial or TLS error, which gRPC would flatten to a string.
-func (b *Backend) newConn(endpoint, address string, token bearer) (conn *grpc.ClientConn, failed *atomic.Pointer[error], err error) {
+func (b *Backend) newConn(
+	endpoint, address string, token bearer,
+) (conn *grpc.ClientConn, failed *atomic.Pointer[error], err error) {
 	failed = new(atomic.Pointer[error])
 	var known []grpc.DialOption
 	if token != "" {

@@ -85,7 +85,8 @@ func (b *Backend) maintain(l *link, giveUps *int) (better *link) {
 			if health.silent > 0 || health.waited > 0 || health.leaderless > 0 {
 				*giveUps++
 			}
-			b.log.Info("remote: connecting to another node", "address", l.address, "node", l.hello.Load().GetNode(), "reason", reason)
+			b.log.Info("remote: connecting to another node", "address", l.address, "node", l.hello.Load().GetNode(),
+				"reason", reason)
 			b.book.avoid(l.address, time.Now())
 			return nil
 		}

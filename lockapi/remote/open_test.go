@@ -26,8 +26,11 @@ func TestOpensAreLimited(t *testing.T) {
 	const opens = 20
 	for i := range opens {
 		go func() {
-			_, err := b.Do(ctx, fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: uint64(i)}, Secret: fsm.Secret{1}, TTL: fsm.Hour})
-			if !errors.Is(err, context.Canceled) || errors.Is(err, lockapi.ErrUnknown) == errors.Is(err, lockapi.ErrUnavailable) {
+			_, err := b.Do(ctx, fsm.Command{
+				Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: uint64(i)}, Secret: fsm.Secret{1}, TTL: fsm.Hour,
+			})
+			if !errors.Is(err, context.Canceled) ||
+				errors.Is(err, lockapi.ErrUnknown) == errors.Is(err, lockapi.ErrUnavailable) {
 				t.Error(err)
 			}
 			sent <- errors.Is(err, lockapi.ErrUnknown)
@@ -60,10 +63,13 @@ func TestOpensWaitForOverdueCommands(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if _, err := b.waitToOpen(ctx); !is(err, lockapi.ErrUnavailable, context.DeadlineExceeded) || errors.Is(err, lockapi.ErrUnknown) {
+	if _, err := b.waitToOpen(ctx); !is(err, lockapi.ErrUnavailable, context.DeadlineExceeded) ||
+		errors.Is(err, lockapi.ErrUnknown) {
 		t.Fatalf("open while a command is overdue: %v", err)
 	}
-	answer := fsm.Outcome{Kind: fsm.OutcomeResponse, Key: first.Key(), Result: fsm.Result{Status: fsm.StatusOK, Session: 7}}
+	answer := fsm.Outcome{
+		Kind: fsm.OutcomeResponse, Key: first.Key(), Result: fsm.Result{Status: fsm.StatusOK, Session: 7},
+	}
 	b.deliver(l, wire.Outcome{Outcome: answer})
 	done, err := b.waitToOpen(t.Context())
 	if err != nil {

@@ -119,7 +119,9 @@ func (b *Backend) ChangeMembers(ctx context.Context, c admin.MemberChange, progr
 }
 
 // ForceRelease implements admin.Operator.
-func (b *Backend) ForceRelease(ctx context.Context, name string, of fsm.SessionID, token fsm.Token) (ended admin.Forced, err error) {
+func (b *Backend) ForceRelease(
+	ctx context.Context, name string, of fsm.SessionID, token fsm.Token,
+) (ended admin.Forced, err error) {
 	err = b.operate(ctx, "release "+name, func(node lockdv1.OperatorClient) error {
 		r, err := node.ForceRelease(ctx, &lockdv1.ForceReleaseRequest{Name: name, Session: uint64(of), Token: uint64(token)})
 		ended = admin.Forced{Grants: int(r.GetGrants()), Token: fsm.Token(r.GetToken())}
@@ -164,7 +166,9 @@ func (b *Backend) SaveSnapshot(ctx context.Context, to io.Writer) error {
 }
 
 // RestoreSnapshot implements admin.Operator.
-func (b *Backend) RestoreSnapshot(ctx context.Context, from io.Reader, o admin.Restore) (done admin.Restored, err error) {
+func (b *Backend) RestoreSnapshot(
+	ctx context.Context, from io.Reader, o admin.Restore,
+) (done admin.Restored, err error) {
 	if o.NoBackup {
 		from = strings.NewReader("")
 	}
@@ -174,7 +178,8 @@ func (b *Backend) RestoreSnapshot(ctx context.Context, from io.Reader, o admin.R
 			return err
 		}
 		if err := sendParts(stream, from, &lockdv1.RestoreSnapshotRequest{
-			Epoch: uint32(o.Epoch), ClientsStopped: o.ClientsStopped, SkipEpochs: o.SkipEpochs, NoBackup: o.NoBackup, LongestTtlNanos: int64(o.LongestTTL),
+			Epoch: uint32(o.Epoch), ClientsStopped: o.ClientsStopped, SkipEpochs: o.SkipEpochs, NoBackup: o.NoBackup,
+			LongestTtlNanos: int64(o.LongestTTL),
 		}); err != nil {
 			return err
 		}
@@ -186,7 +191,10 @@ func (b *Backend) RestoreSnapshot(ctx context.Context, from io.Reader, o admin.R
 }
 
 // sendParts sends a backup. next carries the options for the first part.
-func sendParts(to grpc.ClientStreamingClient[lockdv1.RestoreSnapshotRequest, lockdv1.RestoreSnapshotResponse], from io.Reader, next *lockdv1.RestoreSnapshotRequest) error {
+func sendParts(
+	to grpc.ClientStreamingClient[lockdv1.RestoreSnapshotRequest, lockdv1.RestoreSnapshotResponse], from io.Reader,
+	next *lockdv1.RestoreSnapshotRequest,
+) error {
 	part := make([]byte, wire.SnapshotPartMax)
 	for {
 		n, err := io.ReadFull(from, part)

@@ -78,7 +78,8 @@ func ParseURL(u *url.URL) (endpoints []string, o Options, err error) {
 		}
 	}
 	if u.User != nil || u.Path != "" && u.Path != "/" {
-		return nil, Options{}, fmt.Errorf("%w: the URL must be lockd://HOST:PORT,HOST:PORT, without a user or a path", backend.ErrInvalid)
+		return nil, Options{}, fmt.Errorf("%w: the URL must be lockd://HOST:PORT,HOST:PORT, without a user or a path",
+			backend.ErrInvalid)
 	}
 	return strings.Split(u.Host, ","), o, nil
 }

@@ -103,11 +103,15 @@ func TestResumedSessionIsReattached(t *testing.T) {
 	u := w.user(w.open(Options{}, 0), 1)
 	g := u.do(u.acquire("x"))
 	b := w.open(Options{}, 0)
-	r, err := b.Do(context.Background(), fsm.Command{Op: fsm.OpResume, Session: u.id, Secret: u.secret, Nonce: fsm.Nonce{Hi: 3}})
+	r, err := b.Do(context.Background(), fsm.Command{
+		Op: fsm.OpResume, Session: u.id, Secret: u.secret, Nonce: fsm.Nonce{Hi: 3},
+	})
 	if err != nil || r.Incarnation != 2 {
 		t.Fatalf("%+v, %v", r, err)
 	}
-	release := fsm.Command{Op: fsm.OpRelease, Session: u.id, Incarnation: 2, Seq: fsm.Seq(r.Value), Mark: fsm.Seq(r.Value), Grant: g.Grant}
+	release := fsm.Command{
+		Op: fsm.OpRelease, Session: u.id, Incarnation: 2, Seq: fsm.Seq(r.Value), Mark: fsm.Seq(r.Value), Grant: g.Grant,
+	}
 	w.nodes[0].proxy.cut()
 	if r, err := b.Do(context.Background(), release); err != nil || r.Status != fsm.StatusOK {
 		t.Errorf("on the next link: %+v, %v", r, err)
@@ -121,7 +125,8 @@ func TestResumedSessionIsReattached(t *testing.T) {
 // rejects the retry. A caller that then gives up gets ErrUnknown, although the last node did
 // nothing.
 func TestRefusalAfterUnknown(t *testing.T) {
-	for _, refusal := range []error{lockapi.ErrUnavailable, &lockapi.OverloadError{What: "a queue: 1", RetryAfter: time.Minute}} {
+	for _, refusal := range []error{lockapi.ErrUnavailable,
+		&lockapi.OverloadError{What: "a queue: 1", RetryAfter: time.Minute}} {
 		w := newWorld(t, 2)
 		b := w.open(Options{}, 0, 1)
 		u := w.user(b, 1)

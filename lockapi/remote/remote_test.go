@@ -27,7 +27,8 @@ func TestAcquireAndRelease(t *testing.T) {
 		t.Fatalf("%+v", r)
 	}
 	released := one.do(one.release(held.Grant))
-	if granted := <-events; granted.Kind != fsm.OutcomeGranted || granted.Event != 1 || granted.Result.Index != released.Index {
+	if granted := <-events; granted.Kind != fsm.OutcomeGranted || granted.Event != 1 ||
+		granted.Result.Index != released.Index {
 		t.Errorf("%+v", granted)
 	}
 	if r := two.do(two.number(fsm.Command{Op: fsm.OpClose})); r.Status != fsm.StatusOK {
@@ -65,7 +66,8 @@ func TestLostResponses(t *testing.T) {
 			c := u.acquire(fmt.Sprintf("x%d/%d", round, i))
 			wg.Go(func() { results[i] = u.do(c) })
 		}
-		until(t, "all commands are sent", func() bool { return n.commands() >= before+many }) // more if the client has tried another link
+		// more if the client has tried another link
+		until(t, "all commands are sent", func() bool { return n.commands() >= before+many })
 		n.setFault(healthy, nil)
 		n.proxy.cut()
 		wg.Wait()
@@ -122,7 +124,11 @@ func TestRestarts(t *testing.T) {
 		n.stop()
 		w.setLeader((i + 1) % 3)
 		n.start()
-		until(t, "more commands are answered", func() bool { mu.Lock(); defer mu.Unlock(); return cycles >= goal || cycles > 3000 })
+		until(t, "more commands are answered", func() bool {
+			mu.Lock()
+			defer mu.Unlock()
+			return cycles >= goal || cycles > 3000
+		})
 	}
 	close(stop)
 	wg.Wait()
@@ -367,7 +373,9 @@ func TestSessionOfAnotherClient(t *testing.T) {
 	u := w.user(mine, 1)
 	held := u.do(u.acquire("x"))
 	for id, status := range map[fsm.SessionID]fsm.Status{u.id: fsm.StatusBadSecret, 4711: fsm.StatusSessionGone} {
-		r, err := others.Do(context.Background(), fsm.Command{Op: fsm.OpRelease, Session: id, Incarnation: 1, Seq: 2, Mark: 1, Grant: held.Grant})
+		r, err := others.Do(context.Background(), fsm.Command{
+			Op: fsm.OpRelease, Session: id, Incarnation: 1, Seq: 2, Mark: 1, Grant: held.Grant,
+		})
 		if err != nil || r.Status != status {
 			t.Errorf("session %v: %+v, %v", id, r, err)
 		}
@@ -398,7 +406,8 @@ func TestInvalidCommands(t *testing.T) {
 		}
 	}
 	long := string(make([]byte, 70_000))
-	for _, c := range []fsm.Command{{Op: fsm.OpAcquire, Owner: long}, {Op: fsm.OpOpen, Label: long}, {Op: fsm.OpAcquire, Specs: []fsm.LockSpec{{Name: long}}}} {
+	for _, c := range []fsm.Command{{Op: fsm.OpAcquire, Owner: long}, {Op: fsm.OpOpen, Label: long},
+		{Op: fsm.OpAcquire, Specs: []fsm.LockSpec{{Name: long}}}} {
 		c.Session, c.Incarnation, c.Seq, c.TTL = 1, 1, 1, fsm.Hour
 		if r, err := b.Do(ctx, c); err != nil || r.Status != fsm.StatusInvalid || w.nodes[0].commands() > 0 {
 			t.Errorf("%+v, %v", r, err)
@@ -537,7 +546,8 @@ func TestInspectAndStatus(t *testing.T) {
 	})
 	ctx := context.Background()
 	v, err := b.Inspect(ctx, backend.Query{Name: "x"})
-	if err != nil || len(v.Locks) != 1 || len(v.Locks[0].Holders) != 1 || v.Locks[0].Holders[0].Token != held.Token || v.Index == 0 {
+	if err != nil || len(v.Locks) != 1 || len(v.Locks[0].Holders) != 1 || v.Locks[0].Holders[0].Token != held.Token ||
+		v.Index == 0 {
 		t.Errorf("%+v, %v", v, err)
 	}
 	healed.Wait()

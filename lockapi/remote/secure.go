@@ -29,7 +29,9 @@ type secured struct {
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
-func (s *secured) ClientHandshake(ctx context.Context, authority string, c net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (s *secured) ClientHandshake(
+	ctx context.Context, authority string, c net.Conn,
+) (net.Conn, credentials.AuthInfo, error) {
 	over, info, err := s.TransportCredentials.ClientHandshake(ctx, authority, c)
 	if err != nil && ctx.Err() == nil {
 		err = certs.Explain(err)

@@ -227,7 +227,8 @@ func TestAddressBook(t *testing.T) {
 	if !b.learn("a:1", &lockdv1.Hello{ClusterId: "c", Node: "n1", Addresses: []string{"a:1", "x:1", "y:1"}}) {
 		t.Error("the first cluster is refused")
 	}
-	if b.learn("z:1", &lockdv1.Hello{ClusterId: "d"}) || !b.learn("b:1", &lockdv1.Hello{Node: "n2", Addresses: []string{"x:1", "y:1"}}) {
+	if b.learn("z:1", &lockdv1.Hello{ClusterId: "d"}) ||
+		!b.learn("b:1", &lockdv1.Hello{Node: "n2", Addresses: []string{"x:1", "y:1"}}) {
 		t.Error("a node of another cluster is accepted, or one of this cluster refused")
 	}
 	b.avoid("a:1", now)
@@ -301,7 +302,9 @@ func TestSecretBecomesKnown(t *testing.T) {
 	b.confirmSession(l, 7, 1, &fsm.Command{Op: fsm.OpAttach, Session: 7, Incarnation: 1, Secret: fsm.Secret{1}}, nil)
 	b.mu.Unlock()
 	for key := range l.attaches {
-		b.deliver(l, wire.Outcome{Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: key, Result: fsm.Result{Status: fsm.StatusBadSecret}}})
+		b.deliver(l, wire.Outcome{Outcome: fsm.Outcome{
+			Kind: fsm.OutcomeResponse, Key: key, Result: fsm.Result{Status: fsm.StatusBadSecret},
+		}})
 		if a.done || a.State.sentOn != l {
 			t.Errorf("%+v", a)
 		}
@@ -312,7 +315,9 @@ func TestSecretBecomesKnown(t *testing.T) {
 	b.reattach(a.State.session, b.link)
 	b.mu.Unlock()
 	answer := func(by *link, refusal lockdv1.Refusal, s fsm.Status) {
-		b.deliver(by, wire.Outcome{Refusal: refusal, Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: c.Key(), Result: fsm.Result{Status: s}}})
+		b.deliver(by, wire.Outcome{
+			Refusal: refusal, Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: c.Key(), Result: fsm.Result{Status: s}},
+		})
 	}
 	a.State.sentOn = b.link
 	if answer(l, lockdv1.Refusal_REFUSAL_UNKNOWN, 0); a.done || a.State.sentOn != b.link {

@@ -8,8 +8,8 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// The disk of the only node stalls. The client looks for a better node, and keeps its link: a new one to the same node
-// would only mean that all sessions are reattached.
+// The disk of the only node stalls. The client looks for a better node, and keeps its link: a new
+// one to the same node would only mean that all sessions are reattached.
 func TestLinkIsKeptDuringAStall(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
@@ -32,7 +32,8 @@ func TestLinkIsKeptDuringAStall(t *testing.T) {
 	}
 }
 
-// The leader's disk stalls. Its clients use the other node, and stay there, though that still names this leader. They return after the stall.
+// The leader's disk stalls. Its clients use the other node, and stay there, though that still names
+// this leader. They return after the stall.
 func TestStalledLeaderIsAvoided(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)

@@ -32,7 +32,8 @@ func TestQueuedIsNotStuck(t *testing.T) {
 	// On a busy host, the link can be silent long enough to be replaced. Nothing arrives on it
 	// after that.
 	replaced := func() bool { return l.ctx.Err() != nil }
-	until(t, "all are sent", func() bool { return w.nodes[0].commands() > len(all) || replaced() }) // and the session was opened
+	// and the session was opened
+	until(t, "all are sent", func() bool { return w.nodes[0].commands() > len(all) || replaced() })
 	received := l.received.Load()
 	until(t, "the node answers", func() bool { return l.received.Load() > received || replaced() }) // or it seems hung
 	for _, c := range all {

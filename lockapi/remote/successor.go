@@ -43,7 +43,8 @@ func (b *Backend) leaveOutside() {
 	l := b.link
 	b.mu.Unlock()
 	if l != nil && b.book.isOutside(l.hello.Load()) {
-		b.log.Warn("remote: the node is not in the endpoints' cluster; its sessions have ended", "address", l.address, "cluster", l.hello.Load().GetClusterId())
+		b.log.Warn("remote: the node is not in the endpoints' cluster; its sessions have ended", "address", l.address,
+			"cluster", l.hello.Load().GetClusterId())
 		l.close()
 	}
 }

@@ -44,8 +44,10 @@ func (o *Options) readToken() (bearer, error) {
 		return "", err
 	}
 	token := bytes.TrimSpace(text)
-	if len(token) == 0 || len(token) > tokenSizeMax || bytes.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return "", fmt.Errorf("%s contains no token: expected one word of at most %d letters and digits", o.TokenFile, tokenSizeMax)
+	if len(token) == 0 || len(token) > tokenSizeMax ||
+		bytes.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
+		return "", fmt.Errorf("%s contains no token: expected one word of at most %d letters and digits",
+			o.TokenFile, tokenSizeMax)
 	}
 	return bearer(token), nil
 }

@@ -16,7 +16,8 @@ func TestPlaintextTokenStaysLocal(t *testing.T) {
 	for _, c := range []struct{ token, endpoint, want string }{
 		{"t", "127.0.0.1:1", ""}, {"t", "[::1]:1", ""}, {"t", "localhost:1", ""},
 		{"t", "192.0.2.1:1", "unencrypted"}, {"t", "0.0.0.0:1", "unencrypted"},
-		{"", "127.0.0.1:1", "contains no token"}, {"two words", "127.0.0.1:1", "contains no token"}, {"line\r\nbreak", "127.0.0.1:1", "contains no token"},
+		{"", "127.0.0.1:1", "contains no token"}, {"two words", "127.0.0.1:1", "contains no token"},
+		{"line\r\nbreak", "127.0.0.1:1", "contains no token"},
 	} {
 		if err := os.WriteFile(file, []byte(c.token+"\n"), 0o600); err != nil {
 			t.Fatal(err)
@@ -25,7 +26,8 @@ func TestPlaintextTokenStaysLocal(t *testing.T) {
 		if err == nil {
 			_ = b.Close()
 		}
-		if (err == nil) != (c.want == "") || err != nil && (!errors.Is(err, lockapi.ErrInvalid) || !strings.Contains(err.Error(), c.want)) {
+		if (err == nil) != (c.want == "") ||
+			err != nil && (!errors.Is(err, lockapi.ErrInvalid) || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%q to %s: %v", c.token, c.endpoint, err)
 		}
 	}

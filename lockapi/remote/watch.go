@@ -31,7 +31,9 @@ func (b *Backend) Watch(ctx context.Context, prefix string, after fsm.Index) ite
 }
 
 // watch returns the error that ended the watch, or nil if the caller stopped iterating.
-func (b *Backend) watch(ctx context.Context, prefix string, after fsm.Index, yield func(backend.Events, error) bool) error {
+func (b *Backend) watch(
+	ctx context.Context, prefix string, after fsm.Index, yield func(backend.Events, error) bool,
+) error {
 	l, err := b.currentLink(ctx)
 	if err != nil {
 		return err
@@ -43,7 +45,8 @@ func (b *Backend) watch(ctx context.Context, prefix string, after fsm.Index, yie
 		end(errNoEvents)
 	})
 	defer silence.Stop()
-	messages, err := l.node.Watch(within, &lockdv1.WatchRequest{Prefix: prefix, After: uint64(after)}, grpc.MaxCallRecvMsgSize(wire.WatchSizeMax))
+	messages, err := l.node.Watch(within, &lockdv1.WatchRequest{Prefix: prefix, After: uint64(after)},
+		grpc.MaxCallRecvMsgSize(wire.WatchSizeMax))
 	var events backend.Events
 	for err == nil {
 		var m *lockdv1.Events

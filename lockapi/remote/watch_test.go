@@ -79,7 +79,8 @@ func TestWatchSurvivesNodes(t *testing.T) {
 func TestWatchIsRefused(t *testing.T) {
 	w := newWorld(t, 1)
 	w.nodes[0].stop()
-	w.nodes[0].guard = accesstest.Open(t, "identities: [{name: me, tokens: ["+access.HashToken("me")+"]}]\nanyone: [{prefix: mine/, rights: [read]}]\n")
+	w.nodes[0].guard = accesstest.Open(t, "identities: [{name: me, tokens: ["+access.HashToken("me")+
+		"]}]\nanyone: [{prefix: mine/, rights: [read]}]\n")
 	w.nodes[0].start()
 	b := w.open(Options{}, 0)
 	first := func(prefix string, after fsm.Index) error {
@@ -98,7 +99,10 @@ func TestWatchIsRefused(t *testing.T) {
 	}
 	u := w.user(w.machine, 1)
 	for seq := fsm.Seq(1); seq <= 2*feed.Size; seq += 2 {
-		c := fsm.Command{Op: fsm.OpAcquire, Session: u.id, Incarnation: 1, Seq: seq, Mark: seq, Specs: []fsm.LockSpec{backend.Exclusive("mine/x")}}
+		c := fsm.Command{
+			Op: fsm.OpAcquire, Session: u.id, Incarnation: 1, Seq: seq, Mark: seq,
+			Specs: []fsm.LockSpec{backend.Exclusive("mine/x")},
+		}
 		r := u.do(c)
 		c.Op, c.Seq, c.Specs, c.Grant = fsm.OpRelease, seq+1, nil, r.Grant
 		if r := u.do(c); r.Status != fsm.StatusOK {

@@ -30,7 +30,8 @@ func TestWebUsesClientCredentials(t *testing.T) {
 		}
 		return files
 	}
-	node, client := save(authority.Node("n1", []string{"127.0.0.1"}, certs.Days(1))), save(authority.Client("ops", certs.Days(1)))
+	node, client := save(authority.Node("n1", []string{"127.0.0.1"}, certs.Days(1))),
+		save(authority.Client("ops", certs.Days(1)))
 	credentials, err := certs.OpenNode(nil, node, "n1", "")
 	if err != nil {
 		t.Fatal(err)
@@ -39,9 +40,13 @@ func TestWebUsesClientCredentials(t *testing.T) {
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Location", "/elsewhere")
 		w.WriteHeader(http.StatusFound)
-		_, _ = io.WriteString(w, strings.Join([]string{r.URL.String(), r.TLS.PeerCertificates[0].Subject.CommonName, r.Header.Get("Authorization"), r.Header.Get("Accept")}, " "))
+		_, _ = io.WriteString(w, strings.Join([]string{r.URL.String(), r.TLS.PeerCertificates[0].Subject.CommonName,
+			r.Header.Get("Authorization"), r.Header.Get("Accept")}, " "))
 	}))
-	server.TLS = &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) { return credentials.Accept(hello), nil }}
+	server.TLS = &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config,
+		error) {
+		return credentials.Accept(hello), nil
+	}}
 	server.StartTLS()
 	defer server.Close()
 	token := filepath.Join(t.TempDir(), "token")

@@ -491,7 +491,9 @@ func (u *user) do(c fsm.Command) fsm.Result {
 }
 
 func (u *user) acquire(name string) fsm.Command {
-	return u.number(fsm.Command{Op: fsm.OpAcquire, Wait: fsm.Forever, Specs: []fsm.LockSpec{{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}}})
+	return u.number(fsm.Command{
+		Op: fsm.OpAcquire, Wait: fsm.Forever, Specs: []fsm.LockSpec{{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+	})
 }
 
 func (u *user) release(g fsm.GrantID) fsm.Command {

@@ -35,12 +35,14 @@ func (m *manifests) container() *corev1.Container { return &m.pod().Containers[0
 func decode(t *testing.T, text []byte) runtime.Object {
 	t.Helper()
 	scheme := runtime.NewScheme()
-	for _, add := range []func(*runtime.Scheme) error{appsv1.AddToScheme, batchv1.AddToScheme, corev1.AddToScheme, policyv1.AddToScheme} {
+	for _, add := range []func(*runtime.Scheme) error{appsv1.AddToScheme, batchv1.AddToScheme, corev1.AddToScheme,
+		policyv1.AddToScheme} {
 		if err := add(scheme); err != nil {
 			t.Fatal(err)
 		}
 	}
-	object, _, err := json.NewSerializerWithOptions(json.DefaultMetaFactory, scheme, scheme, json.SerializerOptions{Yaml: true, Strict: true}).Decode(text, nil, nil)
+	object, _, err := json.NewSerializerWithOptions(json.DefaultMetaFactory, scheme, scheme,
+		json.SerializerOptions{Yaml: true, Strict: true}).Decode(text, nil, nil)
 	if err != nil {
 		t.Fatalf("%v in:\n%s", err, text)
 	}
@@ -114,11 +116,13 @@ func TestPorts(t *testing.T) {
 				t.Errorf("service %s: the pods have no port %+v", s.Name, p)
 			}
 		}
-		if s.Name == m.nodes.Spec.ServiceName && (s.Spec.ClusterIP != corev1.ClusterIPNone || !s.Spec.PublishNotReadyAddresses) {
+		if s.Name == m.nodes.Spec.ServiceName &&
+			(s.Spec.ClusterIP != corev1.ClusterIPNone || !s.Spec.PublishNotReadyAddresses) {
 			t.Errorf("service %s gives no names to pods that are not ready", s.Name)
 		}
 	}
-	for _, p := range []*corev1.Probe{m.container().StartupProbe, m.container().ReadinessProbe, m.container().LivenessProbe} {
+	for _, p := range []*corev1.Probe{m.container().StartupProbe, m.container().ReadinessProbe,
+		m.container().LivenessProbe} {
 		if !has(p.HTTPGet.Port.StrVal, 0, "") {
 			t.Errorf("the pods have no port for the probe of %s", p.HTTPGet.Path)
 		}

@@ -29,7 +29,8 @@ case "$*" in "create secret generic "*) cp -r "${5#--from-file=}" "$SECRETS/$4" 
 func follow(t *testing.T) string {
 	t.Helper()
 	bin, secrets := t.TempDir(), t.TempDir()
-	if out, err := exec.Command("go", "build", "-C", "../..", "-o", filepath.Join(bin, "lockd"), "./cmd/lockd").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-C", "../..", "-o", filepath.Join(bin, "lockd"),
+		"./cmd/lockd").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	if err := os.WriteFile(filepath.Join(bin, "kubectl"), []byte(kubectl), 0o755); err != nil {
@@ -40,7 +41,8 @@ func follow(t *testing.T) string {
 	var script strings.Builder
 	for line := range strings.Lines(string(file(t, "../../docs/kubernetes.md"))) {
 		command, is := strings.CutPrefix(line, "    ")
-		if is && (!strings.Contains(script.String(), "apply -k") || strings.Contains(command, "--name hello") || strings.Contains(command, "create secret")) {
+		if is && (!strings.Contains(script.String(), "apply -k") || strings.Contains(command, "--name hello") ||
+			strings.Contains(command, "create secret")) {
 			script.WriteString(command)
 		}
 	}
@@ -86,7 +88,8 @@ func checkNodes(t *testing.T, secrets string) {
 		started, ready := probeStatus(m.container().StartupProbe, port), probeStatus(m.container().ReadinessProbe, port)
 		_ = node.Process.Signal(syscall.SIGTERM)
 		err := <-ended
-		if alive != http.StatusOK || started != http.StatusOK || ready != http.StatusServiceUnavailable || err != nil || strings.Contains(log.String(), "WARN") {
+		if alive != http.StatusOK || started != http.StatusOK || ready != http.StatusServiceUnavailable || err != nil ||
+			strings.Contains(log.String(), "WARN") {
 			t.Errorf("%v: alive %d, started %d, ready %d, %v\n%s", args, alive, started, ready, err, log.String())
 		}
 	}
@@ -110,7 +113,9 @@ func checkJob(t *testing.T, secrets string) {
 
 // probeStatus returns the HTTP status of a probe, or 0.
 func probeStatus(p *corev1.Probe, port string) int {
-	client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}}
+	client := http.Client{Transport: &http.Transport{
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true,
+	}}
 	response, err := client.Get(strings.ToLower(string(p.HTTPGet.Scheme)) + "://127.0.0.1" + port + p.HTTPGet.Path)
 	if err != nil {
 		return 0

@@ -49,7 +49,8 @@ func read(t *testing.T, path string) []byte {
 
 func TestAlerts(t *testing.T) {
 	known := string(read(t, "../../docs/metrics.md"))
-	groups, errs := rulefmt.Parse(read(t, "alerts.yaml"), false, model.UTF8Validation, parser.NewParser(parser.Options{}), slog.New(slog.DiscardHandler))
+	groups, errs := rulefmt.Parse(read(t, "alerts.yaml"), false, model.UTF8Validation, parser.NewParser(parser.Options{}),
+		slog.New(slog.DiscardHandler))
 	for _, err := range errs {
 		t.Error(err)
 	}

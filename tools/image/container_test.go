@@ -53,7 +53,10 @@ func (i *unpacked) start(t *testing.T, o options) *container {
 	if err := os.WriteFile(filepath.Join(bundle, "config.json"), text, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c := &container{id: fmt.Sprintf("lockd-image-%d-%d", os.Getpid(), time.Now().UnixNano()), user: i.config.User, ended: make(chan struct{})}
+	c := &container{
+		id: fmt.Sprintf("lockd-image-%d-%d", os.Getpid(), time.Now().UnixNano()), user: i.config.User,
+		ended: make(chan struct{}),
+	}
 	c.crun = crun("run", "--bundle", bundle, c.id)
 	c.crun.Stdout, c.crun.Stderr = &c.log, &c.log
 	if err := c.crun.Start(); err != nil {
@@ -82,20 +85,26 @@ func (i *unpacked) spec(o options) *specs.Spec {
 		Hostname: "container",
 		Root:     &specs.Root{Path: i.root, Readonly: true},
 		Process: &specs.Process{
-			User: specs.User{UID: uid, GID: gid}, Cwd: i.config.WorkingDir, NoNewPrivileges: true, Capabilities: &specs.LinuxCapabilities{},
-			Args: append(append([]string{}, i.config.Entrypoint...), command...), Env: append(append([]string{}, i.config.Env...), o.env...),
-			Rlimits: []specs.POSIXRlimit{{Type: "RLIMIT_DATA", Hard: memory, Soft: memory}},
+			User: specs.User{UID: uid, GID: gid}, Cwd: i.config.WorkingDir, NoNewPrivileges: true,
+			Capabilities: &specs.LinuxCapabilities{},
+			Args:         append(append([]string{}, i.config.Entrypoint...), command...),
+			Env:          append(append([]string{}, i.config.Env...), o.env...),
+			Rlimits:      []specs.POSIXRlimit{{Type: "RLIMIT_DATA", Hard: memory, Soft: memory}},
 		},
-		Mounts: []specs.Mount{{Destination: "/proc", Type: "proc", Source: "proc"}, {Destination: "/dev", Type: "tmpfs", Source: "tmpfs"}},
+		Mounts: []specs.Mount{{Destination: "/proc", Type: "proc", Source: "proc"},
+			{Destination: "/dev", Type: "tmpfs", Source: "tmpfs"}},
 		Linux: &specs.Linux{Namespaces: []specs.LinuxNamespace{
-			{Type: specs.PIDNamespace}, {Type: specs.MountNamespace}, {Type: specs.IPCNamespace}, {Type: specs.UTSNamespace}, {Type: specs.NetworkNamespace},
+			{Type: specs.PIDNamespace}, {Type: specs.MountNamespace}, {Type: specs.IPCNamespace}, {Type: specs.UTSNamespace},
+			{Type: specs.NetworkNamespace},
 		}},
 	}
 	if o.network != "" {
 		s.Linux.Namespaces[4].Path = "/run/netns/" + o.network
 	}
 	for path, directory := range o.volumes {
-		s.Mounts = append(s.Mounts, specs.Mount{Destination: path, Type: "bind", Source: directory, Options: []string{"bind", "rw"}})
+		s.Mounts = append(s.Mounts, specs.Mount{
+			Destination: path, Type: "bind", Source: directory, Options: []string{"bind", "rw"},
+		})
 	}
 	return s
 }

@@ -29,7 +29,9 @@ func (r *release) image() (v1.Image, error) {
 	if err != nil {
 		return nil, err
 	}
-	layer, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(files)), nil },
+	layer, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) {
+		return io.NopCloser(bytes.NewReader(files)), nil
+	},
 		tarball.WithMediaType(types.OCILayer), tarball.WithCompressedCaching)
 	if err != nil {
 		return nil, err
@@ -42,7 +44,9 @@ func (r *release) image() (v1.Image, error) {
 	if err != nil {
 		return nil, err
 	}
-	return mutate.Append(image, mutate.Addendum{Layer: layer, History: v1.History{Created: created, CreatedBy: "tools/image"}})
+	return mutate.Append(image, mutate.Addendum{
+		Layer: layer, History: v1.History{Created: created, CreatedBy: "tools/image"},
+	})
 }
 
 func (r *release) config() v1.Config {
@@ -95,7 +99,10 @@ func (r *release) layer() ([]byte, error) {
 		{docs + "LICENSE", 0o644, 0, r.files["LICENSE"]},
 		{docs + "LICENSES", 0o644, 0, r.files["LICENSES"]},
 	} {
-		header := &tar.Header{Typeflag: tar.TypeDir, Name: entry.name, Mode: entry.mode, Uid: entry.user, Gid: entry.user, ModTime: r.time, Format: tar.FormatPAX}
+		header := &tar.Header{
+			Typeflag: tar.TypeDir, Name: entry.name, Mode: entry.mode, Uid: entry.user, Gid: entry.user, ModTime: r.time,
+			Format: tar.FormatPAX,
+		}
 		if entry.name[len(entry.name)-1] != '/' {
 			if len(entry.text) == 0 {
 				return nil, fmt.Errorf("%s is missing", path.Base(entry.name))

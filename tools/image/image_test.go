@@ -13,7 +13,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 )
 
-// TestImage builds the image from the source, as a release does, and runs it. It needs root, crun, skopeo and ip (make deps WITH=image).
+// TestImage builds the image from the source, as a release does, and runs it. It needs root, crun,
+// skopeo and ip (make deps WITH=image).
 func TestImage(t *testing.T) {
 	archives := []string{pack(t, runtime.GOARCH, "../..", "./cmd/lockd")}
 	for _, other := range []string{"amd64", "arm64"} {
@@ -45,7 +46,8 @@ func TestImage(t *testing.T) {
 func pack(t *testing.T, architecture, module, program string) string {
 	t.Helper()
 	dir, name := t.TempDir(), "lockd_0.0.0_linux_"+architecture
-	build := exec.Command("go", "build", "-C", module, "-trimpath", "-tags=grpcnotrace", "-ldflags=-s -w", "-o", filepath.Join(dir, name, "lockd"), program)
+	build := exec.Command("go", "build", "-C", module, "-trimpath", "-tags=grpcnotrace", "-ldflags=-s -w", "-o",
+		filepath.Join(dir, name, "lockd"), program)
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH="+architecture)
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -60,8 +62,10 @@ func pack(t *testing.T, architecture, module, program string) string {
 // testFormats has Podman's library read both manifests for each platform.
 func testFormats(t *testing.T, file string) {
 	for _, architecture := range []string{"amd64", "arm64"} {
-		for _, from := range []string{"oci-archive:" + file, "docker-archive:" + file + ":localhost/lockd:0.0.0-" + architecture} {
-			command(t, "skopeo", "copy", "--insecure-policy", "--override-arch="+architecture, from, "docker-archive:"+filepath.Join(t.TempDir(), "copy.tar")+":lockd:copy")
+		for _, from := range []string{"oci-archive:" + file, "docker-archive:" + file + ":localhost/lockd:0.0.0-" +
+			architecture} {
+			command(t, "skopeo", "copy", "--insecure-policy", "--override-arch="+architecture, from,
+				"docker-archive:"+filepath.Join(t.TempDir(), "copy.tar")+":lockd:copy")
 		}
 	}
 }

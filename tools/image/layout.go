@@ -21,7 +21,9 @@ type archive struct {
 }
 
 func (a *archive) add(name string, content []byte) error {
-	err := a.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: name, Mode: 0o644, Size: int64(len(content)), ModTime: a.time, Format: tar.FormatPAX})
+	err := a.WriteHeader(&tar.Header{
+		Typeflag: tar.TypeReg, Name: name, Mode: 0o644, Size: int64(len(content)), ModTime: a.time, Format: tar.FormatPAX,
+	})
 	if err == nil {
 		_, err = a.Write(content)
 	}
@@ -51,7 +53,8 @@ func write(to io.Writer, name string, at time.Time, images []v1.Image) error {
 		}
 		old.RepoTags = []string{name + "-" + config.Architecture}
 		manifest = append(manifest, *old)
-		platforms = mutate.AppendManifests(platforms, mutate.IndexAddendum{Add: image, Descriptor: v1.Descriptor{Platform: config.Platform()}})
+		platforms = mutate.AppendManifests(platforms,
+			mutate.IndexAddendum{Add: image, Descriptor: v1.Descriptor{Platform: config.Platform()}})
 	}
 	digest, err := platforms.Digest()
 	if err != nil {
@@ -61,10 +64,11 @@ func write(to io.Writer, name string, at time.Time, images []v1.Image) error {
 	if err != nil {
 		return err
 	}
-	index, err := mutate.AppendManifests(empty.Index, mutate.IndexAddendum{Add: platforms, Descriptor: v1.Descriptor{Annotations: map[string]string{
-		"io.containerd.image.name":          name, // for Docker and containerd
-		"org.opencontainers.image.ref.name": name, // for all other engines
-	}}}).RawManifest()
+	index, err := mutate.AppendManifests(empty.Index,
+		mutate.IndexAddendum{Add: platforms, Descriptor: v1.Descriptor{Annotations: map[string]string{
+			"io.containerd.image.name":          name, // for Docker and containerd
+			"org.opencontainers.image.ref.name": name, // for all other engines
+		}}}).RawManifest()
 	if err != nil {
 		return err
 	}
@@ -75,7 +79,8 @@ func write(to io.Writer, name string, at time.Time, images []v1.Image) error {
 	for _, file := range []struct {
 		name    string
 		content []byte
-	}{{blob(digest), list}, {"index.json", index}, {"manifest.json", old}, {"oci-layout", []byte(`{"imageLayoutVersion":"1.0.0"}`)}} {
+	}{{blob(digest), list}, {"index.json", index}, {"manifest.json", old},
+		{"oci-layout", []byte(`{"imageLayoutVersion":"1.0.0"}`)}} {
 		if err := a.add(file.name, file.content); err != nil {
 			return err
 		}

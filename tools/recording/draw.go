@@ -38,11 +38,13 @@ func draw(to io.Writer, lines []line) error {
 	}
 	const width, high int = columns*letter + 2*margin, rows*row + 2*margin - 6
 	half := (width - margin) / 2
-	terminals := []struct{ x, y, w, h int }{{0, 0, half, high}, {half + margin, 0, half, high}, {0, high + margin, width, below*row + 2*margin - 6}}
+	terminals := []struct{ x, y, w, h int }{{0, 0, half, high}, {half + margin, 0, half, high},
+		{0, high + margin, width, below*row + 2*margin - 6}}
 	last := terminals[2]
 	var b strings.Builder
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="-1 -1 %d %d" role="img">`, width+2, last.y+last.h+2)
-	fmt.Fprintf(&b, "\n<title>Two commands contend for one lock. The cluster leader is killed, but the lock survives and passes to the second command when the first finishes.</title>\n<style>%s</style>\n", style)
+	fmt.Fprintf(&b, "\n<title>Two commands contend for one lock. The cluster leader is killed, but the lock survives "+
+		"and passes to the second command when the first finishes.</title>\n<style>%s</style>\n", style)
 	for _, t := range terminals {
 		fmt.Fprintf(&b, `<rect class="frame" x="%d" y="%d" width="%d" height="%d" rx="7"/>`+"\n", t.x, t.y, t.w, t.h)
 	}
@@ -54,7 +56,8 @@ func draw(to io.Writer, lines []line) error {
 		if l.typed {
 			class = "late typed"
 		}
-		fmt.Fprintf(&b, `<text class="%s" x="%d" y="%d" style="animation-delay: %.1fs">`, class, t.x+margin, t.y+margin-6+row*shown[l.terminal]-4, l.at.Seconds())
+		fmt.Fprintf(&b, `<text class="%s" x="%d" y="%d" style="animation-delay: %.1fs">`,
+			class, t.x+margin, t.y+margin-6+row*shown[l.terminal]-4, l.at.Seconds())
 		if err := xml.EscapeText(&b, []byte(l.text)); err != nil {
 			return err
 		}

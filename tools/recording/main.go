@@ -72,7 +72,8 @@ func (s *recorder) open(program string) {
 	all := strings.Join(addresses, ",")
 	for i, address := range addresses {
 		id := fmt.Sprint("n", i+1)
-		node := exec.Command(program, "serve", "--node-id", id, "--data-dir", filepath.Join(s.dir, id), "--listen", address, "--join", all, "--bootstrap-expect", "3")
+		node := exec.Command(program, "serve", "--node-id", id, "--data-dir", filepath.Join(s.dir, id), "--listen", address,
+			"--join", all, "--bootstrap-expect", "3")
 		check(node.Start())
 		s.nodes[id] = node
 	}
@@ -117,7 +118,8 @@ func (s *recorder) play() {
 		reports.Go(func() { s.run(terminal, "lockd run nightly -- ./report.sh") })
 		time.Sleep(time.Second)
 	}
-	for _, command := range []string{"lockd show nightly", "kill -9 $LEADER   # " + leader + " leads the cluster", "lockd show nightly"} {
+	for _, command := range []string{"lockd show nightly", "kill -9 $LEADER   # " + leader + " leads the cluster",
+		"lockd show nightly"} {
 		s.run(2, command)
 		time.Sleep(1200 * time.Millisecond)
 	}

@@ -54,7 +54,10 @@ type auditLine struct {
 
 // OpenAudit opens the audit log at path, creating the file if necessary. The path "-" selects out.
 func OpenAudit(path string, out io.Writer, logger *slog.Logger) (*Audit, error) {
-	a := &Audit{out: out, logger: logger, queue: make(chan auditLine, auditQueueMax), stop: make(chan struct{}), stopped: make(chan struct{})}
+	a := &Audit{
+		out: out, logger: logger, queue: make(chan auditLine, auditQueueMax), stop: make(chan struct{}),
+		stopped: make(chan struct{}),
+	}
 	if path != "-" {
 		a.path = path
 		if err := a.open(); err != nil {
@@ -168,7 +171,9 @@ func (a *Audit) run() {
 func (a *Audit) write(l auditLine) {
 	err := a.follow()
 	if missing := a.dropped.Load(); err == nil && missing > 0 {
-		if err = a.print(&auditLine{Time: l.Time, Outcome: "missing", Reason: fmt.Sprintf("%d lines were dropped", missing)}); err == nil {
+		if err = a.print(&auditLine{
+			Time: l.Time, Outcome: "missing", Reason: fmt.Sprintf("%d lines were dropped", missing),
+		}); err == nil {
 			a.dropped.Add(-missing)
 		}
 	}

@@ -152,7 +152,8 @@ func TestAudit(t *testing.T) {
 		for _, l := range append(auditLines(t, first), auditLines(t, second)...) {
 			got = append(got, fmt.Sprintf("%s %s %v %s", l.Identity, l.Action, l.Names, l.Outcome))
 		}
-		want := "ops /lockd.v1.Operator/Finalize [] done; ops /lockd.v1.Operator/Finalize [] failed; ops acquire [x] denied;  GET /v1/status [] denied"
+		want := "ops /lockd.v1.Operator/Finalize [] done; ops /lockd.v1.Operator/Finalize [] failed; ops acquire [x] " +
+			"denied;  GET /v1/status [] denied"
 		if strings.Join(got, "; ") != want || bytes.Contains(second, []byte("wrong")) {
 			t.Errorf("%q\nwant %q", got, want)
 		}
@@ -185,7 +186,8 @@ func BenchmarkCheckCommand(b *testing.B) {
 	for i := range 20 {
 		fmt.Fprintf(&rules, "      - {prefix: service-%d/, rights: [acquire, read]}\n", i)
 	}
-	who := openGuard(b, "identities:\n  - name: a\n    tokens: ["+HashToken("t")+"]\n    rules:\n"+rules.String()).Caller("", nil, nil).With("t")
+	who := openGuard(b, "identities:\n  - name: a\n    tokens: ["+HashToken("t")+"]\n    rules:\n"+
+		rules.String()).Caller("", nil, nil).With("t")
 	c := fsm.Command{Op: fsm.OpAcquire, Specs: []fsm.LockSpec{{Name: "service-19/x"}}}
 	b.ReportAllocs()
 	for b.Loop() {

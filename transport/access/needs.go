@@ -42,7 +42,9 @@ func Needs() []Need {
 	for _, row := range table() {
 		for _, action := range row.actions {
 			act := strings.HasPrefix(action, "/lockd.v1.Operator/") || slices.Contains(httpActs(), action)
-			need := Need{Protocol: row.protocol, Action: action, Rights: row.rights, Scope: row.scope, Act: act, Rank: usage.Urgent}
+			need := Need{
+				Protocol: row.protocol, Action: action, Rights: row.rights, Scope: row.scope, Act: act, Rank: usage.Urgent,
+			}
 			switch {
 			case slices.Contains(waiting(), action):
 				need.Rank = usage.Ordinary
@@ -57,19 +59,22 @@ func Needs() []Need {
 
 // httpActs returns the HTTP operator actions.
 func httpActs() []string {
-	return []string{"POST /v1/locks/{name}/force-release", "POST /v1/leader", "POST /v1/sessions/{id}/end", "POST /v1/identities/{identity}/end"}
+	return []string{"POST /v1/locks/{name}/force-release", "POST /v1/leader", "POST /v1/sessions/{id}/end",
+		"POST /v1/identities/{identity}/end"}
 }
 
 // forOperators returns further actions that operators need when clients have exhausted their
 // quotas.
 func forOperators() []string {
-	return []string{"/lockd.v1.Lockd/Status", "GET /healthz", "GET /readyz", "GET /metrics", "GET /v1/status", "GET /v1/sessions"}
+	return []string{"/lockd.v1.Lockd/Status", "GET /healthz", "GET /readyz", "GET /metrics", "GET /v1/status",
+		"GET /v1/sessions"}
 }
 
 // waiting returns the actions that can block indefinitely.
 func waiting() []string {
 	return []string{
-		"/lockd.v1.Lockd/Watch", "/lockd.v1.Operator/Hold", "GET /v1/events", "GET /v1/overview", "/etcdserverpb.Watch/Watch", "/v3lockpb.Lock/Lock",
+		"/lockd.v1.Lockd/Watch", "/lockd.v1.Operator/Hold", "GET /v1/events", "GET /v1/overview", "/etcdserverpb.Watch/Watch",
+		"/v3lockpb.Lock/Lock",
 		"/v3electionpb.Election/Campaign", "/v3electionpb.Election/Observe",
 	}
 }
@@ -100,20 +105,28 @@ func table() []row {
 		{"gRPC", 0, Known, []string{"/lockd.v1.Operator/Free"}}, // one's own lock, like HTTP's release
 		{"gRPC", Acquire | Release, Named, []string{"/lockd.v1.Operator/Free (other holder)"}},
 		{"gRPC", Admin, Everywhere, []string{
-			"/lockd.v1.Operator/ChangeMembers", "/lockd.v1.Operator/Finalize", "/lockd.v1.Operator/SaveSnapshot", "/lockd.v1.Operator/RestoreSnapshot",
+			"/lockd.v1.Operator/ChangeMembers", "/lockd.v1.Operator/Finalize", "/lockd.v1.Operator/SaveSnapshot",
+			"/lockd.v1.Operator/RestoreSnapshot",
 		}},
 
 		{"HTTP", 0, Known, []string{"GET /"}},
-		{"HTTP", 0, Public, []string{"GET /healthz", "GET /readyz", "GET /health", "GET /version"}},                              // the last two are etcd's
-		{"HTTP", 0, Public, []string{"GET /ui", "GET /ui/{file}"}},                                                               // static files only; the data comes from other paths
-		{"HTTP", 0, Known, []string{"GET /metrics", "GET /v1/status", "GET /v1/overview", "GET /v1/advice", "GET /v1/findings"}}, // the last three omit names that the client cannot read
+		// the last two are etcd's
+		{"HTTP", 0, Public, []string{"GET /healthz", "GET /readyz", "GET /health", "GET /version"}},
+		// static files only; the data comes from other paths
+		{"HTTP", 0, Public, []string{"GET /ui", "GET /ui/{file}"}},
+		// the last three omit names that the client cannot read
+		{"HTTP", 0, Known, []string{"GET /metrics", "GET /v1/status", "GET /v1/overview", "GET /v1/advice",
+			"GET /v1/findings"}},
 		{"HTTP", Read, Named, []string{"GET /v1/locks", "GET /v1/locks/{name}", "GET /v1/events"}},
-		{"HTTP", Acquire, Named, []string{"POST /v1/locks/{name}/acquire", "POST /v1/locks/{name}/extend", "POST /v1/locks/{name}/store"}},
+		{"HTTP", Acquire, Named, []string{"POST /v1/locks/{name}/acquire", "POST /v1/locks/{name}/extend",
+			"POST /v1/locks/{name}/store"}},
 		{"HTTP", Acquire, Named, []string{"LOCK /v1/terraform/{name}"}},
-		{"HTTP", 0, Known, []string{"POST /v1/locks/{name}/release", "UNLOCK /v1/terraform/{name}"}}, // a client that lost its right to a name can still release
+		// a client that lost its right to a name can still release
+		{"HTTP", 0, Known, []string{"POST /v1/locks/{name}/release", "UNLOCK /v1/terraform/{name}"}},
 		{"HTTP", Acquire | Release, Named, []string{"UNLOCK /v1/terraform/{name} (other holder)"}},
 		{"HTTP", Release, Named, []string{"POST /v1/locks/{name}/force-release"}},
-		{"HTTP", Admin, Everywhere, []string{"POST /v1/leader", "GET /v1/sessions", "POST /v1/sessions/{id}/end", "POST /v1/identities/{identity}/end"}},
+		{"HTTP", Admin, Everywhere, []string{"POST /v1/leader", "GET /v1/sessions", "POST /v1/sessions/{id}/end",
+			"POST /v1/identities/{identity}/end"}},
 		{"HTTP", Acquire, Somewhere, []string{"POST /v1/sessions"}},
 		{"HTTP", 0, Known, []string{"POST /v1/sessions/{id}/renew"}},
 		{"HTTP", 0, Public, []string{"DELETE /v1/sessions/{id}"}},
@@ -122,13 +135,15 @@ func table() []row {
 		{"etcd", Read, Named, []string{"/etcdserverpb.KV/Range"}},
 		{"etcd", Acquire, Named, []string{"/etcdserverpb.KV/Put", "/etcdserverpb.KV/DeleteRange"}},
 		{"etcd", Acquire | Release, Named, []string{
-			"/etcdserverpb.KV/Put (other holder)", "/etcdserverpb.KV/DeleteRange (other holder)", // if the key holds or waits for a lock
+			// if the key holds or waits for a lock
+			"/etcdserverpb.KV/Put (other holder)", "/etcdserverpb.KV/DeleteRange (other holder)",
 			"/etcdserverpb.KV/DeleteRange of a range",
 		}},
 		{"etcd", 0, Known, []string{"/etcdserverpb.KV/Txn"}}, // plus what its operations need
 		{"etcd", Read, Named, []string{"/etcdserverpb.Watch/Watch"}},
 		{"etcd", Acquire, Somewhere, []string{"/etcdserverpb.Lease/LeaseGrant"}},
-		{"etcd", 0, Known, []string{"/etcdserverpb.Lease/LeaseKeepAlive", "/etcdserverpb.Lease/LeaseRevoke"}}, // for one's own leases
+		// for one's own leases
+		{"etcd", 0, Known, []string{"/etcdserverpb.Lease/LeaseKeepAlive", "/etcdserverpb.Lease/LeaseRevoke"}},
 		{"etcd", Read, Named, []string{"/etcdserverpb.Lease/LeaseTimeToLive"}},
 		{"etcd", Read, Everywhere, []string{"/etcdserverpb.Lease/LeaseLeases"}},
 		{"etcd", Acquire, Named, []string{

@@ -55,7 +55,10 @@ func Parse(text []byte) (*Policy, error) {
 		return nil, errors.New("a policy must be a single YAML document")
 	}
 	sum := sha256.Sum256(text)
-	c := checker{policy: &Policy{hash: hex.EncodeToString(sum[:8]), tokens: make(map[[sha256.Size]byte]*Identity), certificates: make(map[string]*Identity)}}
+	c := checker{policy: &Policy{
+		hash: hex.EncodeToString(sum[:8]), tokens: make(map[[sha256.Size]byte]*Identity),
+		certificates: make(map[string]*Identity),
+	}}
 	if c.check(&f); c.wrong != nil {
 		return nil, errors.Join(c.wrong...)
 	}
@@ -88,7 +91,8 @@ type text struct {
 // UnmarshalYAML implements yaml.Unmarshaler.
 func (t *text) UnmarshalYAML(n *yaml.Node) error {
 	if n.Kind != yaml.ScalarNode || !fsm.ValidText(n.Value, fsm.NameSizeMax) {
-		return &yaml.TypeError{Errors: []string{fmt.Sprintf("line %d: expected a string of at most %d bytes", n.Line, fsm.NameSizeMax)}}
+		return &yaml.TypeError{Errors: []string{fmt.Sprintf("line %d: expected a string of at most %d bytes",
+			n.Line, fsm.NameSizeMax)}}
 	}
 	t.value, t.line = n.Value, n.Line
 	return nil

@@ -32,7 +32,8 @@ type rule struct {
 }
 
 func (r *rule) has(name string) bool {
-	return strings.HasPrefix(name, r.prefix) || name != "" && len(name) == len(r.prefix)-1 && r.prefix[len(name)] == '/' && r.prefix[:len(name)] == name
+	return strings.HasPrefix(name, r.prefix) || name != "" && len(name) == len(r.prefix)-1 && r.prefix[len(name)] == '/' &&
+		r.prefix[:len(name)] == name
 }
 
 // everything returns rules that allow everything.

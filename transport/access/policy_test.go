@@ -40,10 +40,12 @@ func TestPolicy(t *testing.T) {
 		name   string
 		may    bool
 	}{
-		{app, Acquire, "app/x", true}, {app, Read, "app/x", true}, {app, Acquire | Release, "app/x", true}, {app, Admin, "app/x", false},
+		{app, Acquire, "app/x", true}, {app, Read, "app/x", true}, {app, Acquire | Release, "app/x", true},
+		{app, Admin, "app/x", false},
 		{app, Acquire, "app", true}, {app, Acquire, "ap", false}, {app, Acquire, "apple", false}, {app, Acquire, "", false},
 		{app, Read, "logs", true}, {app, Read, "logs2", true}, {app, Acquire, "logs", false}, {app, Read, "log", false},
-		{app, Read, "public/x", true}, {app, Acquire, "public/x", false}, {p.anyone, Read, "public/x", true}, {p.anyone, Read, "app/x", false},
+		{app, Read, "public/x", true}, {app, Acquire, "public/x", false}, {p.anyone, Read, "public/x", true},
+		{p.anyone, Read, "app/x", false},
 		{app, Acquire | Read, "logs", false}, {ops, Read | Release, "anything", false}, // only some of the rights
 		{ops, Read, "anything", true}, {ops, Acquire, "anything", false}, {ops, Admin, "", true}, {ops, Read, "", true},
 	} {
@@ -56,7 +58,8 @@ func TestPolicy(t *testing.T) {
 		from, to string
 		may      bool
 	}{
-		{app, "app/", "app0", true}, {app, "app/x/", "app/x0", true}, {app, "app/", "app1", false}, {app, "app/", afterAll, false},
+		{app, "app/", "app0", true}, {app, "app/x/", "app/x0", true}, {app, "app/", "app1", false},
+		{app, "app/", afterAll, false},
 		{app, "app", "app0", false}, {app, "", "app0", false}, {app, "logs", "logt", true}, {app, "logs", "logu", false},
 		{ops, "", afterAll, true}, {ops, "a", "b", true}, {p.anyone, "", afterAll, false},
 	} {
@@ -94,7 +97,8 @@ func TestParseErrors(t *testing.T) {
 		{one("") + "  - name: a\n    certificates: [a]\n", `line 5: duplicate identity name "a"`},
 		{one("") + "  - name: b\n    tokens: [" + hash + "]\n", `line 6: this token already belongs to "a"`},
 		{one("certificates: [c, c]"), `line 4: the certificate "c" already belongs to "a"`},
-		{"identities:\n  - name: a\n    tokens: [lockd_SECRET]\n", "line 3: a token must be given as its SHA-256, 64 hexadecimal digits"},
+		{"identities:\n  - name: a\n    tokens: [lockd_SECRET]\n",
+			"line 3: a token must be given as its SHA-256, 64 hexadecimal digits"},
 		{one("rules: [{rights: [read]}]"), "line 4: a rule needs a prefix"},
 		{one("rules: [{prefix: , rights: [read]}]"), "line 4: a rule needs a prefix"},
 		{one(`rules: [{prefix: ""}]`), "line 4: a rule needs rights"},
@@ -176,7 +180,8 @@ func TestCallers(t *testing.T) {
 		{"an unknown certificate", some.Caller("", nil, fakeConn{&x509.Certificate{}}), "", "does not know this client"},
 		{"a token", some.Caller("", nil, nil).With("old"), "app", ""},
 		{"the next token", some.Caller("", nil, nil).With("new"), "app", ""},
-		{"a token counts more than a certificate", some.Caller("", nil, app).With("ops"), "ops", `ops needs the right to acquire "app/x"`},
+		{"a token counts more than a certificate", some.Caller("", nil, app).With("ops"), "ops",
+			`ops needs the right to acquire "app/x"`},
 		{"so does a wrong one", some.Caller("", nil, app).With("x"), "", "token is not in the node"},
 	} {
 		command := fsm.Command{Op: fsm.OpAcquire, Specs: []fsm.LockSpec{{Name: "app/y"}, {Name: "app/x"}}}
@@ -195,7 +200,8 @@ func TestCallers(t *testing.T) {
 		}
 	}
 	secret := fsm.Secret{1}
-	a, b, c := some.Caller("", nil, nil).With("old").Secret(secret), some.Caller("", nil, nil).With("new").Secret(secret), some.Caller("", nil, nil).With("ops").Secret(secret)
+	a, b, c := some.Caller("", nil, nil).With("old").Secret(secret), some.Caller("", nil, nil).With("new").Secret(secret),
+		some.Caller("", nil, nil).With("ops").Secret(secret)
 	if a != b || a == c || a == secret || some.Caller("", nil, nil).Secret(secret) != secret {
 		t.Error("a session does not belong to the identity")
 	}
@@ -220,7 +226,9 @@ anyone: [{prefix: public, rights: [acquire]}]
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, want := range map[string]bool{"client": true, "refused": false, "reader": true, "added": true, "only": false} {
+	for name, want := range map[string]bool{
+		"client": true, "refused": false, "reader": true, "added": true, "only": false,
+	} {
 		i := p.certificates[name]
 		if i.maySomewhere(Script) != want || !i.May(Acquire, "public") {
 			t.Errorf("%s may run scripts: %t", name, !want)

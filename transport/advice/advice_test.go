@@ -204,7 +204,9 @@ func TestOrdersOfAConvertedGrant(t *testing.T) {
 		one, two := m.open("one", fsm.Hour), m.open("two", fsm.Hour)
 		outer := m.acquire(one, "~1", "a")
 		reads := m.acquireWithin(one, "~2", fsm.GrantRef{Session: one, Grant: outer}, "r:b")
-		writes := m.apply(fsm.Command{Op: fsm.OpAcquire, Session: one, Owner: "~2", Converts: reads, Specs: []fsm.LockSpec{backend.Exclusive("b")}}).Grant
+		writes := m.apply(fsm.Command{
+			Op: fsm.OpAcquire, Session: one, Owner: "~2", Converts: reads, Specs: []fsm.LockSpec{backend.Exclusive("b")},
+		}).Grant
 		last := m.acquireWithin(one, "~3", fsm.GrantRef{Session: one, Grant: writes}, "c")
 		m.release(one, outer, writes, last)
 		m.inTurn(two, "o", "d", "r:e")
@@ -222,7 +224,8 @@ func TestOrdersOfAConvertedGrant(t *testing.T) {
 // locks. Old cycles expire.
 func TestLongCycle(t *testing.T) {
 	all := unrestricted(t)
-	some := accesstest.Open(t, "identities: [{name: me, tokens: ["+access.HashToken("me")+"], rules: [{prefix: a, rights: [read]}, {prefix: b, rights: [read]}]}]\n").
+	some := accesstest.Open(t, "identities: [{name: me, tokens: ["+access.HashToken("me")+
+		"], rules: [{prefix: a, rights: [read]}, {prefix: b, rights: [read]}]}]\n").
 		Caller("test", nil, nil).With("me")
 	inBubble(t, func(m *machine, a *Advisor) {
 		one, two, three := m.open("one", fsm.Hour), m.open("two", fsm.Hour), m.open("three", fsm.Hour)
@@ -270,7 +273,8 @@ func TestWaits(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		synctest.Wait()
 		waits := a.Advice(who).Waits
-		if len(waits) != 2 || waits[0].Name != "busy" || waits[0].Granted != 1 || waits[1].Name != "stuck" || waits[1].Holder != "one (o)" || waits[1].Granted != 0 {
+		if len(waits) != 2 || waits[0].Name != "busy" || waits[0].Granted != 1 || waits[1].Name != "stuck" ||
+			waits[1].Holder != "one (o)" || waits[1].Granted != 0 {
 			t.Fatalf("%+v", waits)
 		}
 		if want := `two (o) has waited for "stuck" for 1m20s, and one (o) has held it for 1m20s`; !strings.HasPrefix(waits[1].Text, want) {
@@ -326,7 +330,10 @@ func TestMemory(t *testing.T) {
 	}
 	h, o := newHolds(), newOrders()
 	for i := range 4 * holdsMax {
-		c := fsm.Change{Kind: fsm.ChangeGranted, Name: fmt.Sprint(i), Session: 1, Owner: "o", Grant: fsm.GrantID(i + 1), Mode: fsm.Exclusive, At: fsm.Instant(i)}
+		c := fsm.Change{
+			Kind: fsm.ChangeGranted, Name: fmt.Sprint(i), Session: 1, Owner: "o", Grant: fsm.GrantID(i + 1), Mode: fsm.Exclusive,
+			At: fsm.Instant(i),
+		}
 		before := h.add(&c)
 		if len(before) > heldMax {
 			t.Fatalf("%d locks before", len(before))
@@ -380,7 +387,9 @@ func TestKeysHaveNoOrder(t *testing.T) {
 		if i == 2 {
 			a.holds = newHolds()
 		}
-		a.add([]fsm.Change{{Kind: fsm.ChangeGranted, Name: name, Owner: "v", ByValue: true, Grant: fsm.GrantID(i + 1), Mode: fsm.Exclusive}}, workPerPoll)
+		a.add([]fsm.Change{{
+			Kind: fsm.ChangeGranted, Name: name, Owner: "v", ByValue: true, Grant: fsm.GrantID(i + 1), Mode: fsm.Exclusive,
+		}}, workPerPoll)
 	}
 	if n := len(a.orders.from.young); n > 0 {
 		t.Errorf("%d orders", n)
@@ -393,10 +402,15 @@ func BenchmarkAdd(b *testing.B) {
 	for _, owner := range []string{"~1", "o"} {
 		b.Run("owner="+owner, func(b *testing.B) {
 			a := &Advisor{holds: newHolds(), orders: newOrders(), queues: newQueues()}
-			a.add([]fsm.Change{{Kind: fsm.ChangeGranted, Name: "outer", Session: 1, Owner: "o", Grant: 1, Mode: fsm.Exclusive}}, workPerPoll)
+			a.add([]fsm.Change{{
+				Kind: fsm.ChangeGranted, Name: "outer", Session: 1, Owner: "o", Grant: 1, Mode: fsm.Exclusive,
+			}}, workPerPoll)
 			changes := make([]fsm.Change, 0, 512)
 			for i := range 256 {
-				c := fsm.Change{Kind: fsm.ChangeGranted, Name: fmt.Sprint("n", i%20), Session: 1, Owner: owner, Grant: fsm.GrantID(i + 2), Mode: fsm.Exclusive}
+				c := fsm.Change{
+					Kind: fsm.ChangeGranted, Name: fmt.Sprint("n", i%20), Session: 1, Owner: owner, Grant: fsm.GrantID(i + 2),
+					Mode: fsm.Exclusive,
+				}
 				changes = append(changes, c)
 				c.Kind = fsm.ChangeEnded
 				changes = append(changes, c)

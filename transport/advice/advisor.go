@@ -35,7 +35,10 @@ type Advisor struct {
 // been opened, from its last snapshot.
 func New(n Node) *Advisor {
 	ctx, stop := context.WithCancel(context.Background())
-	a := &Advisor{node: n, stop: stop, holds: newHolds(), orders: newOrders(), queues: newQueues(), renewals: renewals{late: make(map[fsm.SessionID]*lateness)}}
+	a := &Advisor{
+		node: n, stop: stop, holds: newHolds(), orders: newOrders(), queues: newQueues(),
+		renewals: renewals{late: make(map[fsm.SessionID]*lateness)},
+	}
 	a.done.Go(func() { a.run(ctx) })
 	return a
 }

@@ -28,7 +28,8 @@ func (o *orders) findCycle(one *order) {
 		all, _ := o.from.get(last.second.name)
 		for _, next := range all {
 			o.work += stepWork
-			if conflict(last.second.mode, next.first.mode) && !slices.ContainsFunc(path, func(p *order) bool { return o.exclude(p, next) }) {
+			if conflict(last.second.mode, next.first.mode) &&
+				!slices.ContainsFunc(path, func(p *order) bool { return o.exclude(p, next) }) {
 				paths = append(paths, append(slices.Clip(path), next))
 			}
 		}
@@ -41,7 +42,8 @@ func conflict(a, b fsm.Mode) bool { return a != fsm.Shared || b != fsm.Shared }
 // exclude reports whether two orders are mutually exclusive, or start at the same lock.
 func (o *orders) exclude(a, b *order) bool {
 	o.work += 1 + len(a.guards)*len(b.guards)
-	return a.first.name == b.first.name || slices.ContainsFunc(a.guards, func(name string) bool { return slices.Contains(b.guards, name) })
+	return a.first.name == b.first.name ||
+		slices.ContainsFunc(a.guards, func(name string) bool { return slices.Contains(b.guards, name) })
 }
 
 // keep records a cycle, rotated to start at its lowest name.

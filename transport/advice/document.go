@@ -112,11 +112,13 @@ func cycleDocument(cycle []*order, now fsm.Instant) Cycle {
 	var says []string
 	for _, one := range cycle {
 		o := Order{
-			First: one.first.name, Second: one.second.name, Session: one.who.Session, Label: one.who.Label, Owner: backend.GivenOwner(one.who.Owner),
+			First: one.first.name, Second: one.second.name, Session: one.who.Session, Label: one.who.Label,
+			Owner: backend.GivenOwner(one.who.Owner),
 			AgoMS: millis(now.Sub(one.last)), Times: one.times,
 		}
 		d.Locks, d.Orders = append(d.Locks, o.First), append(d.Orders, o)
-		says = append(says, fmt.Sprintf("%s held %q when it requested %q", fsm.Party{Session: o.Session, Label: o.Label, Owner: o.Owner}, o.First, o.Second))
+		says = append(says, fmt.Sprintf("%s held %q when it requested %q",
+			fsm.Party{Session: o.Session, Label: o.Label, Owner: o.Owner}, o.First, o.Second))
 	}
 	d.Explanation = explain(strings.Join(says, "; ")+". If that happens concurrently, it is a deadlock",
 		"acquire these locks in the same order everywhere, or in one request")
@@ -125,10 +127,14 @@ func cycleDocument(cycle []*order, now fsm.Instant) Cycle {
 
 func (w *longWait) document() Wait {
 	d := Wait{Name: w.name, WaitingMS: millis(w.waits), Granted: w.granted}
-	d.Waiter = fsm.Party{Session: w.waiter.Session, Label: w.waiter.Label, Owner: backend.GivenOwner(w.waiter.Owner)}.String()
+	d.Waiter = fsm.Party{
+		Session: w.waiter.Session, Label: w.waiter.Label, Owner: backend.GivenOwner(w.waiter.Owner),
+	}.String()
 	if w.holder != nil {
 		by, _ := admin.NoteOf(w.holder)
-		d.Holder = cmp.Or(by.Holder(), fsm.Party{Session: w.holder.Session, Label: w.holder.Label, Owner: backend.GivenOwner(w.holder.Owner)}.String())
+		d.Holder = cmp.Or(by.Holder(), fsm.Party{
+			Session: w.holder.Session, Label: w.holder.Label, Owner: backend.GivenOwner(w.holder.Owner),
+		}.String())
 		d.HeldMS = millis(w.holder.Held)
 	}
 	waited := fmt.Sprintf("%s has waited for %q for %s", d.Waiter, w.name, duration(w.waits))

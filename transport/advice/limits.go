@@ -19,8 +19,8 @@ const (
 	changeWork, stepWork = 128, 16
 	// scanInterval is the time between scans of the queues and sessions.
 	scanInterval = 10 * time.Second
-	// scanBatchSize is how many queues or sessions a scan reads while blocking the state machine, for
-	// under 0.2 ms.
+	// scanBatchSize is how many queues or sessions a scan reads while blocking the state machine,
+	// for under 0.2 ms.
 	scanBatchSize = 500
 
 	// Each table below holds up to twice its limit. With typical names they use at most 30 MB in

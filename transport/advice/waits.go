@@ -63,7 +63,9 @@ func (q *queues) scan(node *Node) error {
 		}); err != nil {
 			return err
 		}
-		slices.SortFunc(long, func(a, b longWait) int { return cmp.Or(cmp.Compare(b.waits, a.waits), cmp.Compare(a.name, b.name)) })
+		slices.SortFunc(long, func(a, b longWait) int {
+			return cmp.Or(cmp.Compare(b.waits, a.waits), cmp.Compare(a.name, b.name))
+		})
 		long = long[:min(len(long), listMax)]
 	}
 	for i := range long {

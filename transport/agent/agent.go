@@ -165,7 +165,8 @@ func (q *Request) command(wait fsm.Duration) fsm.Command {
 	c := fsm.Command{
 		Op: fsm.OpAcquire, Specs: q.Specs, Owner: q.Owner, Wait: wait, MaxHold: fsm.Duration(q.MaxHold),
 		MinHold: fsm.Duration(q.MinHold), Nonce: q.Key, Expires: q.Expires,
-		Within: q.Within, Detect: (q.Within != nil || q.Converts != 0) && wait != 0, MaxWaiters: q.MaxWaiters, Converts: q.Converts,
+		Within: q.Within, Detect: (q.Within != nil || q.Converts != 0) && wait != 0, MaxWaiters: q.MaxWaiters,
+		Converts: q.Converts,
 	}
 	q.For.apply(&c)
 	return c
@@ -201,7 +202,9 @@ func (a *Agent) Release(ctx context.Context, to Beneficiary, name string, g fsm.
 
 // Extend moves the end of a grant's MaxHold to d from now, but never earlier. Its arguments, status
 // and errors are as for Release.
-func (a *Agent) Extend(ctx context.Context, to Beneficiary, name string, g fsm.GrantID, d time.Duration) (fsm.Result, error) {
+func (a *Agent) Extend(
+	ctx context.Context, to Beneficiary, name string, g fsm.GrantID, d time.Duration,
+) (fsm.Result, error) {
 	c := fsm.Command{Op: fsm.OpExtend, Grant: g, Specs: []fsm.LockSpec{{Name: name}}, MaxHold: fsm.Duration(d)}
 	to.apply(&c)
 	r, err := a.do(ctx, c, session.Ordinary)

@@ -234,8 +234,10 @@ func TestAgentKeepsTheDeadline(t *testing.T) {
 				time.Sleep(lasts)
 				l.Heal()
 				got, ends := <-waiting, max(3*ttl, cut+lasts)
-				if took := time.Since(began); got.Err != nil || got.Status != fsm.StatusTimeout || took < 3*ttl || took > ends+ttl/10 {
-					t.Errorf("without a node from %v for %v, it waited %v, want %v: %+v, %v", cut, lasts, took, ends, got.Result, got.Err)
+				if took := time.Since(began); got.Err != nil || got.Status != fsm.StatusTimeout || took < 3*ttl ||
+					took > ends+ttl/10 {
+					t.Errorf("without a node from %v for %v, it waited %v, want %v: %+v, %v",
+						cut, lasts, took, ends, got.Result, got.Err)
 				}
 			})
 		}
@@ -347,7 +349,8 @@ func TestAgentErrors(t *testing.T) {
 		held = w.Gets(a, sessiontest.Request(sessiontest.NoSession, "x", 0), fsm.StatusOK)
 		keyed := sessiontest.Request(sessiontest.NoSession, "x", time.Hour)
 		keyed.Key = fsm.Nonce{Hi: 1}
-		waits := []<-chan sessiontest.Result{w.Asks(w.Ctx, a, sessiontest.Request(sessiontest.NoSession, "x", time.Hour)), w.Asks(w.Ctx, a, keyed)}
+		waits := []<-chan sessiontest.Result{w.Asks(w.Ctx, a, sessiontest.Request(sessiontest.NoSession, "x", time.Hour)),
+			w.Asks(w.Ctx, a, keyed)}
 		if err := a.Close(w.Ctx); err != nil {
 			t.Fatal(err)
 		}

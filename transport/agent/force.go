@@ -28,7 +28,9 @@ func (a *Agent) EndWait(ctx context.Context, w fsm.SessionlessWait) (fsm.Result,
 //
 // Force takes effect at most once, and not after machine time expires, if nonzero (StatusLate), so
 // it cannot hit the next holder. After ErrUnknown, check who holds the lock before trying again.
-func (a *Agent) Force(ctx context.Context, name string, of fsm.SessionID, token fsm.Token, expires fsm.Instant) (fsm.Result, error) {
+func (a *Agent) Force(
+	ctx context.Context, name string, of fsm.SessionID, token fsm.Token, expires fsm.Instant,
+) (fsm.Result, error) {
 	c := fsm.Command{Op: fsm.OpForce, Specs: []fsm.LockSpec{{Name: name}}, For: of, Token: token, Expires: expires}
 	var all fsm.Result
 	for {

@@ -40,20 +40,25 @@ type keyedRequest struct {
 // join waits for the acquire with r's key, starting it if necessary.
 func (a *Agent) join(ctx context.Context, r Request) (fsm.Result, error) {
 	if r.Wait < 0 {
-		return fsm.Result{}, wrapAcquireError(r.Specs, fmt.Errorf("%w: an acquire with a key continues without its caller, so its wait must have a limit", backend.ErrInvalid))
+		return fsm.Result{},
+			wrapAcquireError(r.Specs,
+				fmt.Errorf("%w: an acquire with a key continues without its caller, so its wait must have a limit",
+					backend.ErrInvalid))
 	}
 	f, err := a.startKeyed(r)
 	if err != nil {
 		return fsm.Result{}, wrapAcquireError(r.Specs, err)
 	}
 	if !f.request.same(&r) {
-		return fsm.Result{Status: fsm.StatusInvalid}, nil // another request has this key; the state machine would say the same
+		// another request has this key; the state machine would say the same
+		return fsm.Result{Status: fsm.StatusInvalid}, nil
 	}
 	select {
 	case <-f.done:
 		return f.result, f.err
 	case <-ctx.Done():
-		return fsm.Result{}, wrapAcquireError(r.Specs, fmt.Errorf("%w: %w (it continues; repeat it with the same key)", backend.ErrUnknown, ctx.Err()))
+		return fsm.Result{}, wrapAcquireError(r.Specs, fmt.Errorf("%w: %w (it continues; repeat it with the same key)",
+			backend.ErrUnknown, ctx.Err()))
 	}
 }
 
@@ -69,7 +74,10 @@ func (a *Agent) startKeyed(r Request) (*keyedRequest, error) {
 	case a.closing:
 		return nil, backend.ErrClosed
 	case own >= quota.Share(len(a.keyed)-own, keyedRequestsMax):
-		return nil, &backend.OverloadError{What: fmt.Sprintf("acquires with keys at this node: %s has reached its quota, %d: wait until some have ended", by, own), RetryAfter: time.Second}
+		return nil, &backend.OverloadError{
+			What: fmt.Sprintf("acquires with keys at this node: %s has reached its quota, %d: wait until some have ended",
+				by, own), RetryAfter: time.Second,
+		}
 	}
 	r.Specs = slices.Clone(r.Specs)
 	f = &keyedRequest{request: r, done: make(chan struct{})}
@@ -93,5 +101,7 @@ func (a *Agent) startKeyed(r Request) (*keyedRequest, error) {
 // same reports whether two requests are equal apart from their wait and their identity: a client
 // can retry from another address.
 func (q *Request) same(r *Request) bool {
-	return q.For.Session == r.For.Session && q.For.Secret == r.For.Secret && q.For.Proof == r.For.Proof && q.Owner == r.Owner && q.MaxHold == r.MaxHold && q.MinHold == r.MinHold && q.Converts == r.Converts && slices.Equal(q.Specs, r.Specs)
+	return q.For.Session == r.For.Session && q.For.Secret == r.For.Secret && q.For.Proof == r.For.Proof &&
+		q.Owner == r.Owner && q.MaxHold == r.MaxHold && q.MinHold == r.MinHold && q.Converts == r.Converts &&
+		slices.Equal(q.Specs, r.Specs)
 }

@@ -27,7 +27,10 @@ func TestAbandonedKeysHaveAQuota(t *testing.T) {
 // Two requests with one key are the same if only their wait differs. A client that knows the key
 // and the session ID, but not the secret, does not get the result.
 func TestSameRequest(t *testing.T) {
-	one := Request{For: Beneficiary{Session: 7, Secret: fsm.Secret{1}}, Specs: []fsm.LockSpec{backend.Exclusive("x")}, Owner: "o", MaxHold: time.Minute}
+	one := Request{
+		For: Beneficiary{Session: 7, Secret: fsm.Secret{1}}, Specs: []fsm.LockSpec{backend.Exclusive("x")}, Owner: "o",
+		MaxHold: time.Minute,
+	}
 	for what, change := range map[string]func(*Request){
 		"session": func(r *Request) { r.For.Session++ },
 		"secret":  func(r *Request) { r.For.Secret[0]++ },

@@ -18,8 +18,12 @@ import (
 //
 // If ctx ends first, the error matches ctx's and either ErrUnknown (the agent keeps trying, unless
 // expires is set) or ErrUnavailable (nothing was done).
-func (a *Agent) Keyspace(ctx context.Context, identity string, r *keyspace.Request, expires fsm.Instant) (*keyspace.Response, error) {
-	c := fsm.Command{Op: fsm.OpKeyspace, Body: string(fsm.AppendKeyspaceRequest(nil, r)), Expires: expires, Identity: identity}
+func (a *Agent) Keyspace(
+	ctx context.Context, identity string, r *keyspace.Request, expires fsm.Instant,
+) (*keyspace.Response, error) {
+	c := fsm.Command{
+		Op: fsm.OpKeyspace, Body: string(fsm.AppendKeyspaceRequest(nil, r)), Expires: expires, Identity: identity,
+	}
 	priority := session.Ordinary
 	if r.Keeps() {
 		priority = session.Urgent

@@ -13,10 +13,10 @@ import (
 	"github.com/lockd-io/lockd/transport/agent"
 )
 
-// A node serves all Redis, etcd and HTTP clients through one session. The commands of some get no response: their
-// requests do not arrive, or their responses are lost, again and again. Meanwhile, another client locks and
-// unlocks more often than the session has slots. In the end, each command of the others has taken effect exactly
-// once.
+// A node serves all Redis, etcd and HTTP clients through one session. The commands of some get no
+// response: their requests do not arrive, or their responses are lost, again and again. Meanwhile,
+// another client locks and unlocks more often than the session has slots. In the end, each command
+// of the others has taken effect exactly once.
 func TestUnansweredCommandsDelayOnlyTheirClient(t *testing.T) {
 	for _, arrive := range []bool{false, true} {
 		t.Run(fmt.Sprint("arrive=", arrive), func(t *testing.T) {

@@ -11,8 +11,13 @@ import (
 // takes effect at most once, and not after machine time expires, if nonzero (StatusLate), so an old
 // value cannot reappear. The status is StatusNotHeld if the grant has ended. The error is
 // ErrUnknown if the outcome is open.
-func (a *Agent) Store(ctx context.Context, to Beneficiary, name string, g fsm.GrantID, value string, expires fsm.Instant) (fsm.Result, error) {
-	c := fsm.Command{Op: fsm.OpStore, Specs: []fsm.LockSpec{{Name: name}}, Body: value, Within: []fsm.GrantRef{to.Ref(g)}, Expires: expires, Identity: to.Identity}
+func (a *Agent) Store(
+	ctx context.Context, to Beneficiary, name string, g fsm.GrantID, value string, expires fsm.Instant,
+) (fsm.Result, error) {
+	c := fsm.Command{
+		Op: fsm.OpStore, Specs: []fsm.LockSpec{{Name: name}}, Body: value, Within: []fsm.GrantRef{to.Ref(g)},
+		Expires: expires, Identity: to.Identity,
+	}
 	r, err := a.do(ctx, c, session.Ordinary)
 	return r, wrapError("store the value of", name, err)
 }

@@ -12,14 +12,18 @@ import (
 // match what the writes expect, the status is StatusBusy and nothing is written. The writes take
 // effect at most once, and not after machine time expires, if nonzero (StatusLate). The errors are
 // as for Keyspace.
-func (a *Agent) Write(ctx context.Context, identity string, writes []fsm.Write, expires fsm.Instant) (fsm.Result, error) {
+func (a *Agent) Write(
+	ctx context.Context, identity string, writes []fsm.Write, expires fsm.Instant,
+) (fsm.Result, error) {
 	return a.write(ctx, fsm.Command{Op: fsm.OpWrite, Writes: writes, Expires: expires, Identity: identity})
 }
 
 // WriteAgain retries a Write that got StatusBusy. If it gets StatusBusy again, the next call for
 // these keys has priority over other agents' writes. That call must follow soon; if nothing is left
 // to change, send a no-op write.
-func (a *Agent) WriteAgain(ctx context.Context, identity string, writes []fsm.Write, expires fsm.Instant) (fsm.Result, error) {
+func (a *Agent) WriteAgain(
+	ctx context.Context, identity string, writes []fsm.Write, expires fsm.Instant,
+) (fsm.Result, error) {
 	return a.write(ctx, fsm.Command{Op: fsm.OpWrite, Writes: writes, Expires: expires, Identity: identity, Reserve: true})
 }
 

@@ -49,15 +49,17 @@ func TestOpenNode(t *testing.T) {
 		host  string
 		want  string // a substring of the error, or "" for success
 	}{
-		"right":              {right, "n1.example", ""},
-		"right, by address":  {right, "10.0.0.1", ""},
-		"no host to check":   {right, "", ""},
-		"another host":       {right, "n2.example", "n2.example"},
-		"another address":    {right, "10.0.0.2", "10.0.0.2"},
-		"another node":       {node(a, "n2", "n1.example", Days(1)), "n1.example", "for node n2, not for node n1"},
-		"a client's":         {saved(t, a, client, err), "n1.example", "not for a node"},
-		"expired":            {node(a, "n1", "n1.example", Period{now.AddDate(0, 0, -2), now.AddDate(0, 0, -1)}), "n1.example", "has expired"},
-		"not valid yet":      {node(a, "n1", "n1.example", Period{now.AddDate(0, 0, 1), now.AddDate(0, 0, 2)}), "n1.example", "not valid before"},
+		"right":             {right, "n1.example", ""},
+		"right, by address": {right, "10.0.0.1", ""},
+		"no host to check":  {right, "", ""},
+		"another host":      {right, "n2.example", "n2.example"},
+		"another address":   {right, "10.0.0.2", "10.0.0.2"},
+		"another node":      {node(a, "n2", "n1.example", Days(1)), "n1.example", "for node n2, not for node n1"},
+		"a client's":        {saved(t, a, client, err), "n1.example", "not for a node"},
+		"expired": {node(a, "n1", "n1.example", Period{now.AddDate(0, 0, -2), now.AddDate(0, 0, -1)}),
+			"n1.example", "has expired"},
+		"not valid yet": {node(a, "n1", "n1.example", Period{now.AddDate(0, 0, 1), now.AddDate(0, 0, 2)}), "n1.example",
+			"not valid before"},
 		"another authority":  {Files{right.CA, theirs.Cert, theirs.Key}, "n1.example", "not signed by"},
 		"key of another":     {Files{right.CA, right.Cert, second.Key}, "n1.example", "does not match"},
 		"no key":             {Files{right.CA, right.Cert, ""}, "n1.example", "all three"},
@@ -127,7 +129,8 @@ func TestReload(t *testing.T) {
 	defer c.Close()
 	inForce := func() string { return c.Accept(new(tls.ClientHelloInfo)).Certificates[0].Leaf.SerialNumber.String() }
 	first := inForce()
-	for _, step := range []struct{ id, says string }{{"n2", "for node n2, not for node n1"}, {"n1", "loaded changed files"}} {
+	for _, step := range []struct{ id, says string }{{"n2", "for node n2, not for node n1"},
+		{"n1", "loaded changed files"}} {
 		next, err := a.Node(step.id, []string{"localhost"}, Days(1))
 		from := saved(t, a, next, err)
 		for _, move := range [][2]string{{from.Cert, f.Cert}, {from.Key, f.Key}} {

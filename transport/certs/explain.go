@@ -23,7 +23,8 @@ func (p *Problem) Unwrap() error { return p.Err }
 var alerts = []struct{ alert, advice string }{
 	{"tls: certificate required", "give this side a certificate and its key"},
 	{"tls: unknown certificate authority", "the other side does not trust the CA of this side's certificate"},
-	{"tls: expired certificate", "this side's certificate has expired, or is not valid yet by the clock of the other side"},
+	{"tls: expired certificate",
+		"this side's certificate has expired, or is not valid yet by the clock of the other side"},
 	{"tls: bad certificate", "the other side refuses this side's certificate, and says why in its log"},
 	{"tls: protocol version not supported", "the other side does not use TLS, or not version 1.3"},
 }

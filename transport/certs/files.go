@@ -172,7 +172,8 @@ func IsNode(hello *tls.ClientHelloInfo) bool {
 // gRPC clients offer only HTTP/2, while curl and browsers offer both.
 func (m *material) acceptClients() *tls.Config {
 	return &tls.Config{
-		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*m.pair}, NextProtos: []string{ProtocolHTTP, ProtocolGRPC},
+		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*m.pair},
+		NextProtos: []string{ProtocolHTTP, ProtocolGRPC},
 		ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: m.roots,
 		// A session ticket would admit a client whose CA is no longer trusted.
 		SessionTicketsDisabled: true,
@@ -229,7 +230,9 @@ func (m *material) verify(chain []*x509.Certificate, use x509.ExtKeyUsage) (unti
 	for _, c := range chain[1:] {
 		intermediates.AddCert(c)
 	}
-	chains, err := chain[0].Verify(x509.VerifyOptions{Roots: m.roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{use}})
+	chains, err := chain[0].Verify(x509.VerifyOptions{
+		Roots: m.roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{use},
+	})
 	for _, verified := range chains {
 		first := slices.MinFunc(verified, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 		if first.NotAfter.After(until) {

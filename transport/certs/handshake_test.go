@@ -49,7 +49,8 @@ func TestRoles(t *testing.T) {
 			p, err = by.Node("n1", []string{"n1.example"}, Days(1))
 		case "server": // an unrelated service
 			p, err = by.issue(&x509.Certificate{
-				Subject: pkix.Name{CommonName: "n1"}, DNSNames: []string{"n1.example"}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+				Subject: pkix.Name{CommonName: "n1"}, DNSNames: []string{"n1.example"},
+				ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 			}, Days(1))
 		}
 		f := saved(t, by, p, err)
@@ -67,18 +68,23 @@ func TestRoles(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer node.Close()
-	accept := &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) { return node.Accept(hello), nil }}
+	accept := &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config,
+		error) {
+		return node.Accept(hello), nil
+	}}
 	for who, c := range map[string]struct {
 		*Credentials
 		asNode, asClient string // the accepting node's error, or ""
 		server           string // the error of a node that dials it
 		servesClients    string // the error of a client that dials it
 	}{
-		"a node":             {issue(a, "node"), "", "", "", ""},
-		"a client":           {issue(a, "client"), "not for a node", "", "incompatible key usage", "not valid for any names"},
-		"a node of others":   {issue(other, "node"), "unknown authority", "unknown authority", "unknown authority", "unknown authority"},
-		"another server":     {issue(a, "server"), "not for a node", "", "not for a node", ""},
-		"a client of others": {issue(other, "client"), "unknown authority", "unknown authority", "unknown authority", "not valid for any names"},
+		"a node":   {issue(a, "node"), "", "", "", ""},
+		"a client": {issue(a, "client"), "not for a node", "", "incompatible key usage", "not valid for any names"},
+		"a node of others": {issue(other, "node"), "unknown authority", "unknown authority", "unknown authority",
+			"unknown authority"},
+		"another server": {issue(a, "server"), "not for a node", "", "not for a node", ""},
+		"a client of others": {issue(other, "client"), "unknown authority", "unknown authority", "unknown authority",
+			"not valid for any names"},
 	} {
 		pretends := &tls.Config{Certificates: []tls.Certificate{*c.files.Get().pair}, NextProtos: []string{ProtocolNode}}
 		for what, is := range map[string]struct {

@@ -100,7 +100,8 @@ func (c *Credentials) Expiring(now time.Time) (text string, step int) {
 	case step == 0:
 		return "", 0
 	case left <= 0:
-		return fmt.Sprintf("the certificate or its chain has expired (at %s): clients and nodes refuse this one", stamp(until)), step
+		return fmt.Sprintf("the certificate or its chain has expired (at %s): clients and nodes refuse this one",
+			stamp(until)), step
 	default:
 		return fmt.Sprintf("the certificate or its chain expires at %s", stamp(until)), step
 	}

@@ -65,7 +65,8 @@ func (p *Panics) Contain(protocol string, end func()) {
 	p.total.Add(1)
 	if silent, due := p.due(); due {
 		value := fmt.Sprint(thrown)
-		p.log.Error("a panic ended a connection: please report this bug", "protocol", protocol, "panic", value[:min(len(value), valueSizeMax)],
+		p.log.Error("a panic ended a connection: please report this bug", "protocol", protocol, "panic",
+			value[:min(len(value), valueSizeMax)],
 			"others_since_last_report", silent, "stack", string(debug.Stack()))
 	}
 	if end != nil {

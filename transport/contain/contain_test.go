@@ -24,7 +24,8 @@ func TestContain(t *testing.T) {
 			serve(true)
 		}
 		serve(false)
-		if lines := strings.Count(log.String(), "\n"); closed != 3 || p.Total() != 3 || lines != 1 || !strings.Contains(log.String(), "TestContain") {
+		if lines := strings.Count(log.String(), "\n"); closed != 3 || p.Total() != 3 || lines != 1 ||
+			!strings.Contains(log.String(), "TestContain") {
 			t.Errorf("%d closed, %d counted, and the log has %d lines:\n%s", closed, p.Total(), lines, &log)
 		}
 		if log.Len() > 20*valueSizeMax {

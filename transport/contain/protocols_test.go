@@ -91,7 +91,8 @@ func TestProtocols(t *testing.T) {
 		{"HTTP", func() string { return ask("GET /v1/locks/bug HTTP/1.1\r\nHost: localhost\r\n\r\n") }, ""},
 		{"HTTP, events", func() string { return ask("GET /v1/events HTTP/1.1\r\nHost: localhost\r\n\r\n") }, ""},
 		{"HTTP, for the gateway of etcd", func() string {
-			return ask("POST /v3/kv/range HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: 34\r\n\r\n" + `{"key":"YnVn","serializable":true}`)
+			return ask("POST /v3/kv/range HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: 34\r\n\r\n" +
+				`{"key":"YnVn","serializable":true}`)
 		}, "500 Internal Server Error"},
 		{"gRPC", func() string {
 			return call(func(ctx context.Context, conn *grpc.ClientConn) error {
@@ -167,9 +168,12 @@ func startServer(t *testing.T) (*transport.Port, string) {
 		Serve(net.Listener) error
 		Shutdown(context.Context) error
 	}{
-		transport.GRPC.Name: rpc.New(svc, rpc.Options{Register: keys.Register}), transport.HTTP.Name: pages, transport.RESP.Name: resp.New(svc, resp.Options{}),
+		transport.GRPC.Name: rpc.New(svc, rpc.Options{Register: keys.Register}), transport.HTTP.Name: pages,
+		transport.RESP.Name: resp.New(svc, resp.Options{}),
 	} {
-		l := port.Listener(map[string]transport.Protocol{"grpc": transport.GRPC, "http": transport.HTTP, "resp": transport.RESP}[protocol])
+		l := port.Listener(map[string]transport.Protocol{
+			"grpc": transport.GRPC, "http": transport.HTTP, "resp": transport.RESP,
+		}[protocol])
 		go func() { _ = server.Serve(l) }()
 		t.Cleanup(func() {
 			now, cancel := context.WithCancel(context.Background())

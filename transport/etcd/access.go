@@ -36,7 +36,9 @@ const (
 func (s *Server) allow(ctx context.Context, method string, request any) (access.Done, error) {
 	err := check(s.service.Guard.CallerOf(ctx), method, request)
 	if errors.Is(err, backend.ErrUnsupported) {
-		return nil, status.Errorf(codes.Unimplemented, "lockd: %s is not supported: only keys, leases, watches, locks and elections are", method[strings.LastIndexByte(method, '/')+1:])
+		return nil, status.Errorf(codes.Unimplemented,
+			"lockd: %s is not supported: only keys, leases, watches, locks and elections are",
+			method[strings.LastIndexByte(method, '/')+1:])
 	}
 	return nil, denied(err)
 }

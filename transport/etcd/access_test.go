@@ -38,7 +38,8 @@ func TestTransactionNeedsAllRights(t *testing.T) {
 		{put("mine"), true}, {put("seen"), false},
 		{remove("mine", ""), true}, {remove("seen", ""), false}, {remove("mine", "minf"), false},
 	} {
-		fine, within := get("mine"), &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{Failure: []*pb.RequestOp{c.op}}}}
+		fine, within := get("mine"),
+			&pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{Failure: []*pb.RequestOp{c.op}}}}
 		for branch, r := range map[string]*pb.TxnRequest{
 			"success": {Success: []*pb.RequestOp{fine, c.op}, Failure: []*pb.RequestOp{fine}},
 			"failure": {Success: []*pb.RequestOp{fine}, Failure: []*pb.RequestOp{fine, c.op}},
@@ -96,7 +97,8 @@ func TestOwnOnly(t *testing.T) {
 			r := &keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{op}}}
 			restrict(callerWith(t, c.rules), r)
 			if got := c.key[:r.Txn.Then[0].Own]; got != c.own {
-				t.Errorf("with %s, operation %d on %q may change only its own places in %q, not in %q", c.rules, kind, c.key, got, c.own)
+				t.Errorf("with %s, operation %d on %q may change only its own places in %q, not in %q",
+					c.rules, kind, c.key, got, c.own)
 			}
 		}
 	}

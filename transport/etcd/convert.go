@@ -13,12 +13,14 @@ import (
 )
 
 func rangeOp(r *pb.RangeRequest) (keyspace.Op, error) {
-	op := keyspace.Op{Kind: keyspace.Get, Interval: keyspace.Interval{Key: string(r.Key), End: string(r.RangeEnd)}, Range: keyspace.Range{
-		Limit: r.Limit, Revision: keyspace.Revision(r.Revision), Sort: keyspace.Field(enum(r.SortTarget)), Order: keyspace.Order(enum(r.SortOrder)),
-		KeysOnly: r.KeysOnly, CountOnly: r.CountOnly,
-		ModifiedMin: keyspace.Revision(r.MinModRevision), ModifiedMax: keyspace.Revision(r.MaxModRevision),
-		CreatedMin: keyspace.Revision(r.MinCreateRevision), CreatedMax: keyspace.Revision(r.MaxCreateRevision),
-	}}
+	op := keyspace.Op{Kind: keyspace.Get, Interval: keyspace.Interval{Key: string(r.Key), End: string(r.RangeEnd)},
+		Range: keyspace.Range{
+			Limit: r.Limit, Revision: keyspace.Revision(r.Revision), Sort: keyspace.Field(enum(r.SortTarget)),
+			Order:    keyspace.Order(enum(r.SortOrder)),
+			KeysOnly: r.KeysOnly, CountOnly: r.CountOnly,
+			ModifiedMin: keyspace.Revision(r.MinModRevision), ModifiedMax: keyspace.Revision(r.MaxModRevision),
+			CreatedMin: keyspace.Revision(r.MinCreateRevision), CreatedMax: keyspace.Revision(r.MaxCreateRevision),
+		}}
 	if err := checkKeys(r.Key, r.RangeEnd); err != nil {
 		return op, err
 	}
@@ -49,7 +51,8 @@ func checkKeys(key, end []byte) error {
 
 func putOp(r *pb.PutRequest) (keyspace.Op, error) {
 	op := keyspace.Op{
-		Kind: keyspace.Put, Interval: keyspace.Interval{Key: string(r.Key)}, Value: string(r.Value), Lease: keyspace.LeaseID(r.Lease),
+		Kind: keyspace.Put, Interval: keyspace.Interval{Key: string(r.Key)}, Value: string(r.Value),
+		Lease:     keyspace.LeaseID(r.Lease),
 		KeepValue: r.IgnoreValue, KeepLease: r.IgnoreLease, WithPrevious: r.PrevKv,
 	}
 	if err := checkKeys(r.Key, nil); err != nil {
@@ -70,7 +73,10 @@ func deleteOp(r *pb.DeleteRangeRequest) (keyspace.Op, error) {
 	if err := checkKeys(r.Key, r.RangeEnd); err != nil {
 		return keyspace.Op{}, err
 	}
-	return keyspace.Op{Kind: keyspace.Delete, Interval: keyspace.Interval{Key: string(r.Key), End: string(r.RangeEnd)}, WithPrevious: r.PrevKv}, nil
+	return keyspace.Op{
+		Kind: keyspace.Delete, Interval: keyspace.Interval{Key: string(r.Key), End: string(r.RangeEnd)},
+		WithPrevious: r.PrevKv,
+	}, nil
 }
 
 func pairOf(p *keyspace.Pair) *mvccpb.KeyValue {

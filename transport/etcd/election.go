@@ -45,7 +45,8 @@ func (s *Server) Proclaim(ctx context.Context, r *epb.ProclaimRequest) (*epb.Pro
 // Resign implements v3electionpb.ElectionServer. It succeeds even if another candidate leads.
 func (s *Server) Resign(ctx context.Context, r *epb.ResignRequest) (*epb.ResignResponse, error) {
 	remove := &pb.DeleteRangeRequest{Key: r.GetLeader().GetKey()}
-	a, err := s.asLeader(ctx, r.Leader, &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: remove}})
+	a, err := s.asLeader(ctx, r.Leader,
+		&pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: remove}})
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +58,9 @@ func (s *Server) asLeader(ctx context.Context, l *epb.LeaderKey, op *pb.RequestO
 	if l == nil {
 		return nil, errNoKey
 	}
-	same := &pb.Compare{Target: pb.Compare_CREATE, Key: l.Key, TargetUnion: &pb.Compare_CreateRevision{CreateRevision: l.Rev}}
+	same := &pb.Compare{
+		Target: pb.Compare_CREATE, Key: l.Key, TargetUnion: &pb.Compare_CreateRevision{CreateRevision: l.Rev},
+	}
 	a, err := s.Txn(ctx, &pb.TxnRequest{Compare: []*pb.Compare{same}, Success: []*pb.RequestOp{op}})
 	if err != nil {
 		return nil, serviceError(err)
@@ -81,7 +84,8 @@ func (s *Server) Leader(ctx context.Context, r *epb.LeaderRequest) (*epb.LeaderR
 func (s *Server) leader(ctx context.Context, name string) (*epb.LeaderResponse, error) {
 	below := queueOf(name)
 	a, err := s.Range(ctx, &pb.RangeRequest{
-		Key: []byte(below.Key), RangeEnd: []byte(below.End), Limit: 1, SortTarget: pb.RangeRequest_CREATE, SortOrder: pb.RangeRequest_ASCEND,
+		Key: []byte(below.Key), RangeEnd: []byte(below.End), Limit: 1, SortTarget: pb.RangeRequest_CREATE,
+		SortOrder: pb.RangeRequest_ASCEND,
 	})
 	if err != nil {
 		return nil, serviceError(err)

@@ -13,14 +13,16 @@ import (
 )
 
 var (
-	errLongKey     = status.Errorf(codes.InvalidArgument, "lockd: keys are limited to %d bytes", keyspace.KeySizeMax)
-	errLongValue   = status.Errorf(codes.InvalidArgument, "lockd: values are limited to %d bytes", keyspace.ValueSizeMax)
-	errCompare     = status.Error(codes.InvalidArgument, "lockd: unknown comparison target or result")
-	errAlarm       = status.Error(codes.Unimplemented, "lockd: alarms are not supported")
-	errNotEtcd     = status.Error(codes.FailedPrecondition, "lockd: this is a lockd node, not an etcd server: use a lockd:// URL")
+	errLongKey   = status.Errorf(codes.InvalidArgument, "lockd: keys are limited to %d bytes", keyspace.KeySizeMax)
+	errLongValue = status.Errorf(codes.InvalidArgument, "lockd: values are limited to %d bytes", keyspace.ValueSizeMax)
+	errCompare   = status.Error(codes.InvalidArgument, "lockd: unknown comparison target or result")
+	errAlarm     = status.Error(codes.Unimplemented, "lockd: alarms are not supported")
+	errNotEtcd   = status.Error(codes.FailedPrecondition,
+		"lockd: this is a lockd node, not an etcd server: use a lockd:// URL")
 	errNestedRange = status.Error(codes.Unimplemented, "lockd: nested transactions can compare only single keys")
 	errNoRequest   = status.Error(codes.InvalidArgument, "lockd: unknown operation in transaction")
-	errTooLarge    = status.Error(codes.ResourceExhausted, "lockd: transaction reads too much: move the reads to separate requests")
+	errTooLarge    = status.Error(codes.ResourceExhausted,
+		"lockd: transaction reads too much: move the reads to separate requests")
 )
 
 // refusal returns the error for a request that the keyspace rejected. Clients compare codes and
@@ -38,13 +40,16 @@ func refusal(code keyspace.Code, name string) error {
 	case keyspace.Compacted:
 		return rpctypes.ErrGRPCCompacted
 	case keyspace.ReadOnly:
-		return status.Errorf(codes.FailedPrecondition, "lockd: %q is a read-only placeholder for a holder or waiter that uses another protocol", name)
+		return status.Errorf(codes.FailedPrecondition,
+			"lockd: %q is a read-only placeholder for a holder or waiter that uses another protocol", name)
 	case keyspace.Ordinary:
-		return status.Errorf(codes.FailedPrecondition, "lockd: %q exists as an ordinary key and cannot join the queue: delete it", name)
+		return status.Errorf(codes.FailedPrecondition,
+			"lockd: %q exists as an ordinary key and cannot join the queue: delete it", name)
 	case keyspace.Semaphore:
 		return status.Errorf(codes.FailedPrecondition, "lockd: %q is currently a semaphore", name)
 	case keyspace.Guarded:
-		return status.Errorf(codes.FailedPrecondition, "lockd: %q is mirrored to Redis, so only native lockd clients can hold it", name)
+		return status.Errorf(codes.FailedPrecondition,
+			"lockd: %q is mirrored to Redis, so only native lockd clients can hold it", name)
 	case keyspace.Duplicate:
 		return rpctypes.ErrGRPCDuplicateKey
 	case keyspace.TooLarge:

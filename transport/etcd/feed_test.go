@@ -31,7 +31,9 @@ func (h *history) ReadKeyspace(context.Context, bool) (*keyspace.View, error) {
 	return h.View(h.now, 0), nil
 }
 
-func (h *history) KeyspaceEvents(ctx context.Context, from keyspace.Revision, dst []*keyspace.Event) ([]*keyspace.Event, error) {
+func (h *history) KeyspaceEvents(
+	ctx context.Context, from keyspace.Revision, dst []*keyspace.Event,
+) ([]*keyspace.Event, error) {
 	if ctx.Err() == nil { // the feed's goroutine: the test calls advance instead
 		<-ctx.Done()
 		return dst, ctx.Err()

@@ -70,7 +70,9 @@ var (
 const revisionZero = 1 << 48
 
 func encode(text string) string {
-	text = word.ReplaceAllStringFunc(text, func(w string) string { return base64.StdEncoding.EncodeToString([]byte(w[1 : len(w)-1])) })
+	text = word.ReplaceAllStringFunc(text, func(w string) string {
+		return base64.StdEncoding.EncodeToString([]byte(w[1 : len(w)-1]))
+	})
 	return short.ReplaceAllStringFunc(text, func(r string) string {
 		n, _ := strconv.Atoi(r[1:])
 		return strconv.Itoa(revisionZero + n)
@@ -90,8 +92,8 @@ func decode(text string) string {
 	})
 }
 
-// TestGateway runs the conversations in testdata/json. A directive is a path, its arguments are headers, and the text
-// beneath is the body.
+// TestGateway runs the conversations in testdata/json. A directive is a path, its arguments are
+// headers, and the text beneath is the body.
 func TestGateway(t *testing.T) {
 	t.Parallel()
 	datadriven.Walk(t, "testdata/json", func(t *testing.T, path string) {
@@ -142,8 +144,10 @@ func (n *webNode) send(ctx context.Context, t testing.TB, method, path, body str
 // FuzzGateway sends any body to any path. There is always a response, which is JSON or empty.
 func FuzzGateway(f *testing.F) {
 	n := startWeb(f)
-	paths := []string{"/v3/kv/range", "/v3/kv/put", "/v3/kv/deleterange", "/v3/kv/txn", "/v3/lease/grant", "/v3/lease/revoke",
-		"/v3/lease/keepalive", "/v3/lease/timetolive", "/v3/watch", "/v3/lock/lock", "/v3/lock/unlock", "/v3/election/campaign",
+	paths := []string{"/v3/kv/range", "/v3/kv/put", "/v3/kv/deleterange", "/v3/kv/txn", "/v3/lease/grant",
+		"/v3/lease/revoke",
+		"/v3/lease/keepalive", "/v3/lease/timetolive", "/v3/watch", "/v3/lock/lock", "/v3/lock/unlock",
+		"/v3/election/campaign",
 		"/v3/election/proclaim", "/v3/election/leader", "/v3/election/observe", "/v3/election/resign"}
 	for i := range paths {
 		f.Add(byte(i), []byte(`{}`))
@@ -151,7 +155,9 @@ func FuzzGateway(f *testing.F) {
 	key := `"key":"` + base64.StdEncoding.EncodeToString([]byte("a/b")) + `"`
 	f.Add(byte(0), []byte(`{`+key+`,"range_end":"AA==","limit":"1","sort_order":"DESCEND","sort_target":1,"revision":-1}`))
 	f.Add(byte(1), []byte(`{`+key+`,"value":"AA==","lease":"1","prev_kv":true}`))
-	f.Add(byte(3), []byte(`{"compare":[{`+key+`,"result":"EQUAL","target":"CREATE","create_revision":"0"}],"success":[{"request_put":{`+key+`}}],"failure":[{"requestRange":{`+key+`}}]}`))
+	f.Add(byte(3), []byte(`{"compare":[{`+key+
+		`,"result":"EQUAL","target":"CREATE","create_revision":"0"}],"success":[{"request_put":{`+key+
+		`}}],"failure":[{"requestRange":{`+key+`}}]}`))
 	f.Add(byte(4), []byte(`{"TTL":9000000001,"ID":5}`))
 	f.Add(byte(6), []byte(`{"ID":5}{"ID":"6"}`))
 	f.Add(byte(8), []byte(`{"create_request":{`+key+`,"start_revision":"1"}}{"cancel_request":{"watch_id":0}}`))

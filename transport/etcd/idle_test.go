@@ -59,8 +59,12 @@ func TestSearchOfHostileIntervals(t *testing.T) {
 	const watches, visitsMax = 20_000, 100
 	for name, interval := range map[string]func(i int) keyspace.Interval{
 		"the same, before the key": func(int) keyspace.Interval { return keyspace.Interval{Key: "\x00", End: "\x01"} },
-		"with the same start":      func(i int) keyspace.Interval { return keyspace.Interval{Key: "\x00", End: fmt.Sprintf("\x01%05d", i)} },
-		"with the same end":        func(i int) keyspace.Interval { return keyspace.Interval{Key: fmt.Sprintf("a%05d", i), End: "k"} },
+		"with the same start": func(i int) keyspace.Interval {
+			return keyspace.Interval{Key: "\x00", End: fmt.Sprintf("\x01%05d", i)}
+		},
+		"with the same end": func(i int) keyspace.Interval {
+			return keyspace.Interval{Key: fmt.Sprintf("a%05d", i), End: "k"}
+		},
 		"nested, before the key": func(i int) keyspace.Interval {
 			return keyspace.Interval{Key: fmt.Sprintf("a%05d", i), End: fmt.Sprintf("j%05d", watches-i)}
 		},

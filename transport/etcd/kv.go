@@ -91,7 +91,9 @@ func (s *Server) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, er
 	if err != nil {
 		return nil, err
 	}
-	t := &pb.TxnResponse{Header: s.header(a.Revision), Succeeded: a.Succeeded, Responses: make([]*pb.ResponseOp, len(a.Results))}
+	t := &pb.TxnResponse{
+		Header: s.header(a.Revision), Succeeded: a.Succeeded, Responses: make([]*pb.ResponseOp, len(a.Results)),
+	}
 	for i := range a.Results {
 		t.Responses[i] = responseOp(&a.Results[i])
 	}
@@ -126,7 +128,9 @@ func (s *Server) do(ctx context.Context, r *keyspace.Request) (*keyspace.Respons
 // run runs a request for an identity ("" for this node), with the restrictions recorded in the
 // request. The request has no effect after machine time expires, unless that is 0. If there is no
 // response, run returns a gRPC error.
-func (s *Server) run(ctx context.Context, identity string, r *keyspace.Request, expires fsm.Instant) (*keyspace.Response, error) {
+func (s *Server) run(
+	ctx context.Context, identity string, r *keyspace.Request, expires fsm.Instant,
+) (*keyspace.Response, error) {
 	if !s.currentOrigin().hasLeader && needsLeader(ctx) {
 		return nil, rpctypes.ErrGRPCNoLeader
 	}
@@ -137,7 +141,9 @@ func (s *Server) run(ctx context.Context, identity string, r *keyspace.Request, 
 }
 
 // propose runs a request through the log.
-func (s *Server) propose(ctx context.Context, identity string, r *keyspace.Request, expires fsm.Instant) (*keyspace.Response, error) {
+func (s *Server) propose(
+	ctx context.Context, identity string, r *keyspace.Request, expires fsm.Instant,
+) (*keyspace.Response, error) {
 	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	a, err := s.service.Agent.Keyspace(limited, identity, r, expires)

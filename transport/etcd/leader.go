@@ -26,7 +26,8 @@ type leaderMonitor struct {
 
 // needsLeader reports whether the client wants to fail fast when there is no leader.
 func needsLeader(ctx context.Context) bool {
-	return slices.Contains(metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataRequireLeaderKey), rpctypes.MetadataHasLeader)
+	return slices.Contains(metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataRequireLeaderKey),
+		rpctypes.MetadataHasLeader)
 }
 
 // monitorLeader returns the monitor for a new stream, or an error if the client requires a leader
@@ -79,7 +80,8 @@ func (s *Server) currentOrigin() *origin {
 	if err != nil {
 		return o
 	}
-	o.cluster, o.member, o.term, o.hasLeader = numericID(now.ClusterID), numericID(now.Node), uint64(now.Term), now.Leader != ""
+	o.cluster, o.member, o.term, o.hasLeader = numericID(now.ClusterID), numericID(now.Node), uint64(now.Term),
+		now.Leader != ""
 	s.origin.Store(o)
 	return o
 }

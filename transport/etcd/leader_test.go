@@ -52,7 +52,8 @@ func TestWithoutLeader(t *testing.T) {
 	if _, err := pb.NewKVClient(dial(t, last).ActiveConnection()).Range(ctx, &pb.RangeRequest{Key: []byte("k")}); status.Convert(err).Message() != "etcdserver: request timed out" {
 		t.Errorf("a read: %v", err)
 	}
-	if _, err := pb.NewKVClient(dial(t, last).ActiveConnection()).Range(ctx, &pb.RangeRequest{Key: []byte("k"), Serializable: true}); err != nil {
+	if _, err := pb.NewKVClient(dial(t, last).ActiveConnection()).Range(ctx,
+		&pb.RangeRequest{Key: []byte("k"), Serializable: true}); err != nil {
 		t.Errorf("a read of what this node knows: %v", err)
 	}
 	if err := stays.Send(create(&pb.WatchCreateRequest{Key: []byte("k")})); err != nil {

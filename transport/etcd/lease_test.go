@@ -69,7 +69,8 @@ func TestLeases(t *testing.T) {
 	if err != nil || r.GrantedTTL != 1000 || r.TTL > 1000 || r.TTL < 900 || len(r.Keys) != 2 || string(r.Keys[0]) != "a" {
 		t.Errorf("%v, %v", r, err)
 	}
-	if r, err := api.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: 8}); err != nil || r.ID != 8 || r.TTL != -1 || r.GrantedTTL != 0 {
+	if r, err := api.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: 8}); err != nil || r.ID != 8 || r.TTL != -1 ||
+		r.GrantedTTL != 0 {
 		t.Errorf("no lease: %v, %v", r, err)
 	}
 	if r, err := api.LeaseLeases(ctx, &pb.LeaseLeasesRequest{}); err != nil || len(r.Leases) != 1 || r.Leases[0].ID != 7 {

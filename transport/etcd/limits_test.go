@@ -35,7 +35,9 @@ func TestRefusals(t *testing.T) {
 	}
 	var large []*pb.RequestOp
 	for i := range 10 {
-		large = append(large, &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: fmt.Append(nil, i), Value: long[1:]}}})
+		large = append(large,
+			&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: fmt.Append(nil, i),
+				Value: long[1:]}}})
 	}
 	txn := func(r *pb.TxnRequest) error { _, err := kv.Txn(ctx, r); return err }
 	ranged := func(r *pb.RangeRequest) error { _, err := kv.Range(ctx, r); return err }
@@ -45,25 +47,43 @@ func TestRefusals(t *testing.T) {
 		err        error
 	}{
 		{"no key", "etcdserver: key is not provided", codes.InvalidArgument, ranged(&pb.RangeRequest{})},
-		{"a long key", "lockd: keys are limited to 1024 bytes", codes.InvalidArgument, txn(&pb.TxnRequest{Success: []*pb.RequestOp{put(long)}})},
-		{"a long end", "lockd: keys are limited to 1024 bytes", codes.InvalidArgument, ranged(&pb.RangeRequest{Key: key, RangeEnd: long})},
-		{"a long value", "lockd: values are limited to 16384 bytes", codes.InvalidArgument, func() error { _, err := kv.Put(ctx, &pb.PutRequest{Key: key, Value: long}); return err }()},
+		{"a long key", "lockd: keys are limited to 1024 bytes", codes.InvalidArgument,
+			txn(&pb.TxnRequest{Success: []*pb.RequestOp{put(long)}})},
+		{"a long end", "lockd: keys are limited to 1024 bytes", codes.InvalidArgument,
+			ranged(&pb.RangeRequest{Key: key, RangeEnd: long})},
+		{"a long value", "lockd: values are limited to 16384 bytes", codes.InvalidArgument, func() error {
+			_, err := kv.Put(ctx, &pb.PutRequest{Key: key, Value: long})
+			return err
+		}()},
 		{"a large request", "etcdserver: request is too large", codes.InvalidArgument, txn(&pb.TxnRequest{Success: large})},
-		{"an unknown order", "etcdserver: invalid sort option", codes.InvalidArgument, ranged(&pb.RangeRequest{Key: key, SortOrder: 256})},
-		{"an unknown comparison", "lockd: unknown comparison target or result", codes.InvalidArgument, txn(&pb.TxnRequest{Compare: []*pb.Compare{{Key: key, Target: 256}}})},
-		{"many operations", "etcdserver: too many operations in txn request", codes.InvalidArgument, txn(&pb.TxnRequest{Success: many})},
-		{"a key put twice", "etcdserver: duplicate key given in txn request", codes.InvalidArgument, txn(&pb.TxnRequest{Success: []*pb.RequestOp{put(key), put(key)}})},
-		{"the same in the other branch", "etcdserver: duplicate key given in txn request", codes.InvalidArgument, txn(&pb.TxnRequest{Failure: []*pb.RequestOp{drop, put(key)}})},
+		{"an unknown order", "etcdserver: invalid sort option", codes.InvalidArgument,
+			ranged(&pb.RangeRequest{Key: key, SortOrder: 256})},
+		{"an unknown comparison", "lockd: unknown comparison target or result", codes.InvalidArgument,
+			txn(&pb.TxnRequest{Compare: []*pb.Compare{{Key: key, Target: 256}}})},
+		{"many operations", "etcdserver: too many operations in txn request", codes.InvalidArgument,
+			txn(&pb.TxnRequest{Success: many})},
+		{"a key put twice", "etcdserver: duplicate key given in txn request", codes.InvalidArgument,
+			txn(&pb.TxnRequest{Success: []*pb.RequestOp{put(key), put(key)}})},
+		{"the same in the other branch", "etcdserver: duplicate key given in txn request", codes.InvalidArgument,
+			txn(&pb.TxnRequest{Failure: []*pb.RequestOp{drop, put(key)}})},
 		{"a key deleted twice", "", codes.OK, txn(&pb.TxnRequest{Success: []*pb.RequestOp{drop, drop}})},
-		{"an operation of no kind", "lockd: unknown operation in transaction", codes.InvalidArgument, txn(&pb.TxnRequest{Success: []*pb.RequestOp{{}}})},
-		{"a transaction in another one that compares a range", "lockd: nested transactions can compare only single keys", codes.Unimplemented,
+		{"an operation of no kind", "lockd: unknown operation in transaction", codes.InvalidArgument,
+			txn(&pb.TxnRequest{Success: []*pb.RequestOp{{}}})},
+		{"a transaction in another one that compares a range", "lockd: nested transactions can compare only single keys",
+			codes.Unimplemented,
 			txn(&pb.TxnRequest{Compare: []*pb.Compare{{Key: key, RangeEnd: []byte("l")}}, Success: []*pb.RequestOp{within()}})},
-		{"a key put twice in a transaction in another one", "etcdserver: duplicate key given in txn request", codes.InvalidArgument,
+		{"a key put twice in a transaction in another one", "etcdserver: duplicate key given in txn request",
+			codes.InvalidArgument,
 			txn(&pb.TxnRequest{Failure: []*pb.RequestOp{within(put(key), put(key))}})},
-		{"a key put by a transaction and by one in it", "etcdserver: duplicate key given in txn request", codes.InvalidArgument,
+		{"a key put by a transaction and by one in it", "etcdserver: duplicate key given in txn request",
+			codes.InvalidArgument,
 			txn(&pb.TxnRequest{Success: []*pb.RequestOp{put(key), within(put(key))}})},
-		{"a compaction", "lockd: Compact is not supported: only keys, leases, watches, locks and elections are", codes.Unimplemented, func() error { _, err := kv.Compact(ctx, &pb.CompactionRequest{}); return err }()},
-		{"a missing lease", "etcdserver: requested lease not found", codes.NotFound, func() error { _, err := kv.Put(ctx, &pb.PutRequest{Key: key, Lease: 99}); return err }()},
+		{"a compaction", "lockd: Compact is not supported: only keys, leases, watches, locks and elections are",
+			codes.Unimplemented, func() error { _, err := kv.Compact(ctx, &pb.CompactionRequest{}); return err }()},
+		{"a missing lease", "etcdserver: requested lease not found", codes.NotFound, func() error {
+			_, err := kv.Put(ctx, &pb.PutRequest{Key: key, Lease: 99})
+			return err
+		}()},
 	} {
 		if s := status.Convert(r.err); s.Code() != r.code || s.Message() != r.text {
 			t.Errorf("%s: %v", r.what, r.err)

@@ -81,7 +81,9 @@ func (c *call) refused() error {
 // queue returns a queue's keys in order.
 func (n *webNode) queue(t *testing.T, name string) (keys []string) {
 	t.Helper()
-	a, err := n.Range(t.Context(), &pb.RangeRequest{Key: []byte(name + "/"), RangeEnd: []byte(name + "0"), SortTarget: pb.RangeRequest_CREATE})
+	a, err := n.Range(t.Context(), &pb.RangeRequest{
+		Key: []byte(name + "/"), RangeEnd: []byte(name + "0"), SortTarget: pb.RangeRequest_CREATE,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,7 +126,9 @@ func TestLockIsOneQueue(t *testing.T) {
 	first := n.lock(t, "a", 1).held()
 	native := make(chan fsm.Result, 1)
 	go func() {
-		r, err := n.service.Agent.Acquire(t.Context(), agent.Request{Specs: []fsm.LockSpec{backend.Exclusive("a")}, Wait: time.Minute, MaxHold: time.Minute})
+		r, err := n.service.Agent.Acquire(t.Context(), agent.Request{
+			Specs: []fsm.LockSpec{backend.Exclusive("a")}, Wait: time.Minute, MaxHold: time.Minute,
+		})
 		if err != nil {
 			t.Error(err)
 		}

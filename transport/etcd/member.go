@@ -30,7 +30,9 @@ func (s *Server) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.M
 	}
 	for _, n := range now.Nodes {
 		urls := []string{scheme + n.Address} // peers and clients share a port
-		a.Members = append(a.Members, &pb.Member{ID: numericID(n.ID), Name: n.ID, PeerURLs: urls, ClientURLs: urls, IsLearner: !n.Voter})
+		a.Members = append(a.Members, &pb.Member{
+			ID: numericID(n.ID), Name: n.ID, PeerURLs: urls, ClientURLs: urls, IsLearner: !n.Voter,
+		})
 	}
 	return a, nil
 }

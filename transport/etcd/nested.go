@@ -69,7 +69,9 @@ func (p *path) follow(r *pb.TxnRequest) *pb.TxnResponse {
 		if found, _ := p.view.Get(compare.Interval, &keyspace.Range{}); found.Count > 0 {
 			modified = int64(found.Pairs[0].Modified)
 		}
-		p.txn.Compare = append(p.txn.Compare, &pb.Compare{Key: c.Key, Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: modified}})
+		p.txn.Compare = append(p.txn.Compare, &pb.Compare{
+			Key: c.Key, Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: modified},
+		})
 	}
 	ops := r.Success
 	if !a.Succeeded {

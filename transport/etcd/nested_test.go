@@ -19,7 +19,8 @@ func keep(ctx context.Context, t *testing.T, c *clientv3.Client, key, me string)
 	}
 	put := clientv3.OpPut(key, me, clientv3.WithLease(lease.ID))
 	r, err := c.Txn(ctx).If(clientv3.Compare(clientv3.Value(key), "=", me)).Then(put).
-		Else(clientv3.OpTxn([]clientv3.Cmp{clientv3.Compare(clientv3.CreateRevision(key), "=", 0)}, []clientv3.Op{put}, nil)).Commit()
+		Else(clientv3.OpTxn([]clientv3.Cmp{clientv3.Compare(clientv3.CreateRevision(key), "=", 0)}, []clientv3.Op{put},
+			nil)).Commit()
 	if err != nil {
 		t.Fatal(err)
 	}

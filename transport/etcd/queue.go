@@ -92,7 +92,9 @@ func (s *Server) enter(ctx context.Context, p *queueEntry, value string) error {
 
 // awaitTurn blocks until the entry is at the front.
 func (s *Server) awaitTurn(ctx context.Context, p *queueEntry) error {
-	last := keyspace.Range{Limit: 1, Sort: keyspace.FieldCreated, Order: keyspace.Descending, KeysOnly: true, CreatedMax: p.created - 1}
+	last := keyspace.Range{
+		Limit: 1, Sort: keyspace.FieldCreated, Order: keyspace.Descending, KeysOnly: true, CreatedMax: p.created - 1,
+	}
 	for p.held == 0 {
 		a, err := s.do(ctx, &keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{
 			{Kind: keyspace.Get, Interval: keyspace.Interval{Key: p.key}, Range: keyspace.Range{Limit: 1, KeysOnly: true}},
@@ -134,7 +136,9 @@ func (s *Server) abandon(p *queueEntry) {
 		}}
 		if p.shared {
 			ahead := keyspace.Interval{Key: p.ahead.Key}
-			r.Txn.If = append(r.Txn.If, keyspace.Compare{Interval: ahead, Field: keyspace.FieldCreated, Number: int64(p.ahead.Created)})
+			r.Txn.If = append(r.Txn.If, keyspace.Compare{
+				Interval: ahead, Field: keyspace.FieldCreated, Number: int64(p.ahead.Created),
+			})
 		}
 	}
 	a, err := s.run(context.Background(), "", r, 0)

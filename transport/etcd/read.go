@@ -90,7 +90,8 @@ func (s *Server) showQueue(ctx context.Context, in keyspace.Interval) error {
 		in.End = in.Key + "\x00" // count as few keys as possible
 	}
 	ask := keyspace.Op{Kind: keyspace.Get, Interval: in, Range: keyspace.Range{CountOnly: true}}
-	a, err := s.propose(ctx, "", &keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{ask}}}, 0)
+	a, err := s.propose(ctx, "", &keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{ask}}},
+		0)
 	if err == nil && a.Code != keyspace.OK {
 		return refusal(a.Code, a.Name)
 	}

@@ -33,7 +33,8 @@ func TestReadsAreNotInTheLog(t *testing.T) {
 		if r, err := c.Get(ctx, "a", clientv3.WithPrefix()); err != nil || r.Count != 1 {
 			t.Fatal(r, err)
 		}
-		txn := c.Txn(ctx).If(clientv3.Compare(clientv3.Value("a"), "=", "1")).Then(clientv3.OpGet("a", clientv3.WithCountOnly()), clientv3.OpGet("b"))
+		txn := c.Txn(ctx).If(clientv3.Compare(clientv3.Value("a"), "=", "1")).Then(clientv3.OpGet("a",
+			clientv3.WithCountOnly()), clientv3.OpGet("b"))
 		if r, err := txn.Commit(); err != nil || !r.Succeeded || r.Responses[0].GetResponseRange().Count != 1 {
 			t.Fatal(r, err)
 		}

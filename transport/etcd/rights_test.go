@@ -28,7 +28,8 @@ func guardOf(t *testing.T, rules, anyone string) (guard *access.Guard, change fu
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "policy.yaml")
 	change = func(rules, anyone string) {
-		text := "identities:\n  - {name: me, tokens: [" + access.HashToken("me") + "], rules: [" + rules + "]}\nanyone: [" + anyone + "]\n"
+		text := "identities:\n  - {name: me, tokens: [" + access.HashToken("me") + "], rules: [" + rules + "]}\nanyone: [" +
+			anyone + "]\n"
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -104,12 +105,13 @@ func TestObserveAfterRightsRevoked(t *testing.T) {
 	}
 	proclaim("one")
 	told := 0
-	err = s.Observe(&epb.LeaderRequest{Name: []byte("e")}, &observing{ctx: me.Context(t.Context()), sent: func(r *epb.LeaderResponse) {
-		told++
-		change("", "")
-		until(t, "end of the rights", func() bool { return me.Check(actionObserve, "e") != nil })
-		proclaim("two")
-	}})
+	err = s.Observe(&epb.LeaderRequest{Name: []byte("e")},
+		&observing{ctx: me.Context(t.Context()), sent: func(r *epb.LeaderResponse) {
+			told++
+			change("", "")
+			until(t, "end of the rights", func() bool { return me.Check(actionObserve, "e") != nil })
+			proclaim("two")
+		}})
 	if !errors.Is(err, rpctypes.ErrGRPCPermissionDenied) || told != 1 {
 		t.Errorf("told of %d leaders: %v", told, err)
 	}
@@ -214,8 +216,11 @@ func TestRequestsExpire(t *testing.T) {
 func TestLoginNeedsAToken(t *testing.T) {
 	guard, _ := guardOf(t, "{prefix: a, rights: [acquire]}", "{prefix: public, rights: [read]}")
 	anonymous := guard.Caller("etcd", nil, nil).Context(t.Context())
-	for password, want := range map[string]error{"me": nil, "wrong": rpctypes.ErrGRPCAuthFailed, "": rpctypes.ErrGRPCAuthFailed} {
-		if _, err := (&Server{service: &service.Service{Guard: guard}}).Authenticate(anonymous, &pb.AuthenticateRequest{Name: "x", Password: password}); !errors.Is(err, want) {
+	for password, want := range map[string]error{
+		"me": nil, "wrong": rpctypes.ErrGRPCAuthFailed, "": rpctypes.ErrGRPCAuthFailed,
+	} {
+		if _, err := (&Server{service: &service.Service{Guard: guard}}).Authenticate(anonymous,
+			&pb.AuthenticateRequest{Name: "x", Password: password}); !errors.Is(err, want) {
 			t.Errorf("%q: %v", password, err)
 		}
 	}

@@ -71,7 +71,10 @@ func (s *Server) Watches() int {
 
 // New returns a server. The caller retains ownership of the service and the node.
 func New(svc *service.Service, node Node, o Options) *Server {
-	s := &Server{service: svc, node: node, feed: newFeed(node), logger: logqueue.New(o.Logger), startTimeout: watchStartTimeout, largeReads: newLargeReads()}
+	s := &Server{
+		service: svc, node: node, feed: newFeed(node), logger: logqueue.New(o.Logger), startTimeout: watchStartTimeout,
+		largeReads: newLargeReads(),
+	}
 	s.callers.init()
 	s.feed.panics = svc.Panics
 	s.renewals.run = func(ctx context.Context, r *keyspace.Request) (a *keyspace.Response, err error) {

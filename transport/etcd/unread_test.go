@@ -29,7 +29,8 @@ func TestUnreadReplies(t *testing.T) {
 	good := dial(t, node)
 	put(t, good, "k", string(make([]byte, keyspace.ValueSizeMax-1)))
 	ask := &pb.RangeRequest{Key: []byte("k")}
-	greedy, err := grpc.NewClient(node.address, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithInitialWindowSize(64<<10), grpc.WithInitialConnWindowSize(64<<10))
+	greedy, err := grpc.NewClient(node.address, grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithInitialWindowSize(64<<10), grpc.WithInitialConnWindowSize(64<<10))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,14 +49,17 @@ func TestUnreadReplies(t *testing.T) {
 		_, err = pb.NewKVClient(greedy).Range(ctx, ask)
 		return err != nil || calls > 5000
 	})
-	if code := status.Code(err); code != codes.ResourceExhausted && code != codes.Aborted { // before or after it was executed
+	// before or after it was executed
+	if code := status.Code(err); code != codes.ResourceExhausted && code != codes.Aborted {
 		t.Errorf("after %d calls: %v", calls, err)
 	}
 	if _, err := good.Get(ctx, "k"); err != nil {
 		t.Errorf("another connection, which reads its replies: %v", err)
 	}
 	_ = greedy.Close()
-	until(t, "end of what the connection had", func() bool { return node.server.service.Usage.Total(usage.UnreadBytes) == 0 })
+	until(t, "end of what the connection had", func() bool {
+		return node.server.service.Usage.Total(usage.UnreadBytes) == 0
+	})
 }
 
 // A client cannot exceed its quota of buffered responses, even by sending all requests up front or
@@ -75,7 +79,8 @@ func TestLargeUnreadReplies(t *testing.T) {
 	ask := &pb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("l")} // 800 KiB
 	var calls []grpc.ClientStream
 	for range 10 {
-		greedy, err := grpc.NewClient(node.address, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithInitialWindowSize(64<<10), grpc.WithInitialConnWindowSize(64<<10))
+		greedy, err := grpc.NewClient(node.address, grpc.WithTransportCredentials(insecure.NewCredentials()),
+			grpc.WithInitialWindowSize(64<<10), grpc.WithInitialConnWindowSize(64<<10))
 		if err != nil {
 			t.Fatal(err)
 		}

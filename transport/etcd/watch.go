@@ -49,7 +49,8 @@ func (s *Server) Watch(stream pb.Watch_WatchServer) error {
 	}
 	who := s.service.Guard.CallerOf(stream.Context())
 	w := &watchStream{
-		Server: s, Watch_WatchServer: stream, who: who, account: s.service.Usage.Of(who.IdentityOrAddress()), reader: newReader(), watches: make(map[int64]*clientWatch),
+		Server: s, Watch_WatchServer: stream, who: who, account: s.service.Usage.Of(who.IdentityOrAddress()),
+		reader: newReader(), watches: make(map[int64]*clientWatch),
 	}
 	defer w.close()
 	requests := make(chan *pb.WatchRequest)
@@ -111,7 +112,9 @@ func (w *watchStream) handle(r *pb.WatchRequest) error {
 			return nil // etcd does not respond either
 		}
 		w.end(c)
-		return w.Send(&pb.WatchResponse{Header: w.header(w.node.KeyspaceRevision()), WatchId: r.CancelRequest.WatchId, Canceled: true})
+		return w.Send(&pb.WatchResponse{
+			Header: w.header(w.node.KeyspaceRevision()), WatchId: r.CancelRequest.WatchId, Canceled: true,
+		})
 	case *pb.WatchRequest_ProgressRequest:
 		w.asked = true
 		w.startProgress()
@@ -136,7 +139,9 @@ func (w *watchStream) deliver() error {
 	c := w.watches[ready.id]
 	if why := w.allowed(c); why != nil { // the policy has changed
 		w.end(c)
-		return w.Send(&pb.WatchResponse{Header: w.header(w.node.KeyspaceRevision()), WatchId: c.id, Canceled: true, CancelReason: rpctypes.ErrorDesc(why)})
+		return w.Send(&pb.WatchResponse{
+			Header: w.header(w.node.KeyspaceRevision()), WatchId: c.id, Canceled: true, CancelReason: rpctypes.ErrorDesc(why),
+		})
 	}
 	r, err := w.next(c, ready)
 	if errors.Is(err, keyspace.ErrCompacted) {
@@ -180,10 +185,13 @@ func (w *watchStream) compacted(c *clientWatch) error {
 		return err
 	}
 	found, _ := view.Get(c.Interval, &keyspace.Range{KeysOnly: true})
-	missed := c.End != "" || len(found.Pairs) > 0 && found.Pairs[0].Modified >= c.next || fsm.Token(c.next).Epoch() < fsm.Token(view.Revision).Epoch()
+	missed := c.End != "" || len(found.Pairs) > 0 && found.Pairs[0].Modified >= c.next ||
+		fsm.Token(c.next).Epoch() < fsm.Token(view.Revision).Epoch()
 	if missed {
 		w.end(c)
-		return w.Send(&pb.WatchResponse{Header: w.header(view.Revision), WatchId: c.id, Canceled: true, CompactRevision: int64(view.First())})
+		return w.Send(&pb.WatchResponse{
+			Header: w.header(view.Revision), WatchId: c.id, Canceled: true, CompactRevision: int64(view.First()),
+		})
 	}
 	w.feed.remove(&c.watch)
 	w.feed.add(&c.watch, view.Revision+1)
@@ -191,7 +199,9 @@ func (w *watchStream) compacted(c *clientWatch) error {
 		return nil
 	}
 	gone := &keyspace.Event{Revision: view.First() - 1, Before: &keyspace.Pair{Key: c.Key}}
-	return w.Send(&pb.WatchResponse{Header: w.header(view.Revision), WatchId: c.id, Events: []*mvccpb.Event{eventOf(gone, false)}})
+	return w.Send(&pb.WatchResponse{
+		Header: w.header(view.Revision), WatchId: c.id, Events: []*mvccpb.Event{eventOf(gone, false)},
+	})
 }
 
 func eventOf(e *keyspace.Event, withPrevious bool) *mvccpb.Event {
@@ -209,7 +219,9 @@ func eventOf(e *keyspace.Event, withPrevious bool) *mvccpb.Event {
 
 // create starts a watch.
 func (w *watchStream) create(r *pb.WatchCreateRequest) error {
-	c := &clientWatch{watch: watch{Interval: watched(r), reader: w.reader}, withPrevious: r.PrevKv, withProgress: r.ProgressNotify}
+	c := &clientWatch{
+		watch: watch{Interval: watched(r), reader: w.reader}, withPrevious: r.PrevKv, withProgress: r.ProgressNotify,
+	}
 	for _, filter := range r.Filters {
 		c.noPut = c.noPut || filter == pb.WatchCreateRequest_NOPUT
 		c.noDelete = c.noDelete || filter == pb.WatchCreateRequest_NODELETE
@@ -223,7 +235,8 @@ func (w *watchStream) create(r *pb.WatchCreateRequest) error {
 	}
 	if why != nil {
 		return w.Send(&pb.WatchResponse{
-			Header: w.header(w.node.KeyspaceRevision()), WatchId: noWatch, Created: true, Canceled: true, CancelReason: rpctypes.ErrorDesc(why),
+			Header: w.header(w.node.KeyspaceRevision()), WatchId: noWatch, Created: true, Canceled: true,
+			CancelReason: rpctypes.ErrorDesc(why),
 		})
 	}
 	id := r.WatchId
@@ -304,7 +317,9 @@ func (w *watchStream) currentRevision(key string) keyspace.Revision {
 	}
 	ctx, cancel := context.WithTimeout(w.Context(), w.startTimeout)
 	defer cancel()
-	a, err := w.one(ctx, keyspace.Op{Kind: keyspace.Get, Interval: keyspace.Interval{Key: key}, Range: keyspace.Range{Limit: 1, KeysOnly: true}})
+	a, err := w.one(ctx, keyspace.Op{
+		Kind: keyspace.Get, Interval: keyspace.Interval{Key: key}, Range: keyspace.Range{Limit: 1, KeysOnly: true},
+	})
 	if err != nil {
 		return w.node.KeyspaceRevision()
 	}

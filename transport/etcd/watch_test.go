@@ -176,14 +176,21 @@ func TestWatchStream(t *testing.T) {
 		{create(&pb.WatchCreateRequest{Key: []byte("a")}), "0 created=true canceled=false "},
 		{create(&pb.WatchCreateRequest{Key: []byte("a"), WatchId: 1}), "1 created=true canceled=false "},
 		{create(&pb.WatchCreateRequest{Key: []byte("a")}), "2 created=true canceled=false "},
-		{create(&pb.WatchCreateRequest{Key: []byte("a"), WatchId: 1}), "-1 created=true canceled=true mvcc: duplicate watch ID provided on the WatchStream"},
-		{create(&pb.WatchCreateRequest{Key: []byte("b"), RangeEnd: []byte("a")}), "-1 created=true canceled=true mvcc: watcher range is empty"},
-		{create(&pb.WatchCreateRequest{Key: []byte("a"), StartRevision: -1}), "-1 created=true canceled=true etcdserver: mvcc: required revision has been compacted"},
+		{create(&pb.WatchCreateRequest{Key: []byte("a"), WatchId: 1}),
+			"-1 created=true canceled=true mvcc: duplicate watch ID provided on the WatchStream"},
+		{create(&pb.WatchCreateRequest{Key: []byte("b"), RangeEnd: []byte("a")}),
+			"-1 created=true canceled=true mvcc: watcher range is empty"},
+		{create(&pb.WatchCreateRequest{Key: []byte("a"), StartRevision: -1}),
+			"-1 created=true canceled=true etcdserver: mvcc: required revision has been compacted"},
 		{create(&pb.WatchCreateRequest{}), "3 created=true canceled=false "},
-		{create(&pb.WatchCreateRequest{Key: make([]byte, keyspace.KeySizeMax+1)}), "-1 created=true canceled=true lockd: keys are limited to 1024 bytes"},
-		{create(&pb.WatchCreateRequest{Key: []byte("a"), RangeEnd: bytes.Repeat([]byte("b"), keyspace.KeySizeMax+1)}), "-1 created=true canceled=true lockd: keys are limited to 1024 bytes"},
+		{create(&pb.WatchCreateRequest{Key: make([]byte, keyspace.KeySizeMax+1)}),
+			"-1 created=true canceled=true lockd: keys are limited to 1024 bytes"},
+		{create(&pb.WatchCreateRequest{
+			Key: []byte("a"), RangeEnd: bytes.Repeat([]byte("b"), keyspace.KeySizeMax+1),
+		}), "-1 created=true canceled=true lockd: keys are limited to 1024 bytes"},
 		{cancel(1), "1 created=false canceled=true "},
-		{&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}}, "-1 created=false canceled=false "},
+		{&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}},
+			"-1 created=false canceled=false "},
 	} {
 		if got := ask(c.request); got != c.want {
 			t.Errorf("%v: %s, not %s", c.request, got, c.want)
@@ -236,7 +243,8 @@ func TestWatchAfterCompaction(t *testing.T) {
 	if got := changes(t, kept, 1); got != "kept" {
 		t.Errorf("%s, not that it was deleted", got)
 	}
-	for _, missed := range []clientv3.WatchChan{c.Watch(ctx, "changed", from), c.Watch(ctx, "g", from, clientv3.WithPrefix())} {
+	for _, missed := range []clientv3.WatchChan{c.Watch(ctx, "changed", from),
+		c.Watch(ctx, "g", from, clientv3.WithPrefix())} {
 		r := <-missed
 		if !errors.Is(r.Err(), rpctypes.ErrCompacted) || r.CompactRevision <= first {
 			t.Fatalf("%+v", r)
@@ -288,7 +296,8 @@ func TestWatchProgress(t *testing.T) {
 		events int
 		id, at int64
 	}{{0, 0, last}, {1, 0, first}, {0, -1, last}} {
-		if r, err := s.Recv(); err != nil || len(r.Events) != want.events || r.WatchId != want.id || r.Header.Revision != want.at {
+		if r, err := s.Recv(); err != nil || len(r.Events) != want.events || r.WatchId != want.id ||
+			r.Header.Revision != want.at {
 			t.Errorf("%v, %v, not %+v", r, err, want)
 		}
 	}

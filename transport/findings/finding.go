@@ -2,8 +2,9 @@
 // result at GET /v1/findings. lockd doctor, lockd advise, lockd top, the dashboard and the metric
 // lockd_findings all present that list.
 //
-// To add a check, add a row to [Checks] and a case to TestChecks in package doctor. If the check needs another fact
-// about each node, add it to admin.Condition, which cluster/condition.go fills in.
+// To add a check, add a row to [Checks] and a case to TestChecks in package doctor. If the check
+// needs another fact about each node, add it to admin.Condition, which cluster/condition.go fills
+// in.
 //
 // Findings are informational. Nothing in a node acts on them or waits for them.
 package findings

@@ -73,8 +73,8 @@ func (x *call) allowed(action string) bool {
 // A keyAction is an action on one key.
 type keyAction struct{ action, name string }
 
-// checkKey returns an error if the client lacks the right to perform action on a key. A command can run
-// several times, but each denial is audited only once.
+// checkKey returns an error if the client lacks the right to perform action on a key. A command can
+// run several times, but each denial is audited only once.
 func (x *call) checkKey(action, name string) error {
 	if err := x.denied[keyAction{action, name}]; err != nil {
 		return err
@@ -95,8 +95,8 @@ func (x *call) checkKey(action, name string) error {
 // several elements, which can belong to several identities (the readers of one lock, for example):
 // there, knowing an element must suffice.
 
-// mayRead returns an error reply if the client lacks the right to read a key. A client can always read and
-// delete its own keys, because it can lose its right to a name while it holds the lock.
+// mayRead returns an error reply if the client lacks the right to read a key. A client can always
+// read and delete its own keys, because it can lose its right to a name while it holds the lock.
 func (x *call) mayRead(k *seenKey) error {
 	if k.identity != "" && x.who.Owns(k.identity) {
 		return nil

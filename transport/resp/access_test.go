@@ -16,7 +16,8 @@ import (
 // With a policy, the password is a token. An empty one fails, even if anonymous clients have
 // rights.
 func TestLoginNeedsAToken(t *testing.T) {
-	text := "identities: [{name: me, tokens: [" + access.HashToken("me") + "], rules: []}]\nanyone: [{prefix: public, rights: [read]}]\n"
+	text := "identities: [{name: me, tokens: [" + access.HashToken("me") +
+		"], rules: []}]\nanyone: [{prefix: public, rights: [read]}]\n"
 	guard := accesstest.Open(t, text)
 	for password, want := range map[string]bool{"me": true, "wrong": false, "": false} {
 		c := &conn{server: &Server{service: &service.Service{Usage: usage.New()}}}
@@ -33,13 +34,15 @@ func TestHiddenKeys(t *testing.T) {
 	b := mem.New()
 	t.Cleanup(func() { _ = b.Close() })
 	all, own := "{prefix: '', rights: [acquire, release]}", "{prefix: mine, rights: [acquire]}"
-	guard := accesstest.Open(t, "identities: [{name: all, tokens: ["+access.HashToken("all")+"], rules: ["+all+"]}, {name: me, tokens: ["+access.HashToken("me")+"], rules: ["+own+"]}]\n")
+	guard := accesstest.Open(t, "identities: [{name: all, tokens: ["+access.HashToken("all")+"], rules: ["+all+
+		"]}, {name: me, tokens: ["+access.HashToken("me")+"], rules: ["+own+"]}]\n")
 	_, address := serveWith(t, b, service.Options{Guard: guard}, Options{})
 	one, two := dial(t, address), dial(t, address)
 	one.ask("AUTH all")
 	two.ask("AUTH me")
 	one.ask("SET theirs v")
-	for _, lines := range [][]string{{"LOCKD.FENCE theirs v"}, {"WATCH theirs", "MULTI", "SET mine v", "EXEC"}, {"EVAL \"return redis.call('get', 'theirs')\" 0"}, {"KEYS *"}} {
+	for _, lines := range [][]string{{"LOCKD.FENCE theirs v"}, {"WATCH theirs", "MULTI", "SET mine v", "EXEC"},
+		{"EVAL \"return redis.call('get', 'theirs')\" 0"}, {"KEYS *"}} {
 		got := ""
 		for _, line := range lines {
 			got = two.ask(line)
@@ -49,7 +52,8 @@ func TestHiddenKeys(t *testing.T) {
 		}
 	}
 	// A script can continue, and its effect on other keys depends only on those.
-	if got := two.ask("EVAL \"redis.pcall('get', 'theirs') redis.call('get', 'mine') return redis.call('set', 'mine2', 'v')\" 0"); got != "+OK" {
+	if got := two.ask("EVAL \"redis.pcall('get', 'theirs') redis.call('get', 'mine') return " +
+		"redis.call('set', 'mine2', 'v')\" 0"); got != "+OK" {
 		t.Error(got)
 	}
 }
@@ -60,9 +64,11 @@ func TestLockByHand(t *testing.T) {
 	b := mem.New()
 	t.Cleanup(func() { _ = b.Close() })
 	identity := func(name, rights string) string {
-		return "{name: " + name + ", tokens: [" + access.HashToken(name) + "], rules: [{prefix: '', rights: [" + rights + "]}]}"
+		return "{name: " + name + ", tokens: [" + access.HashToken(name) + "], rules: [{prefix: '', rights: [" +
+			rights + "]}]}"
 	}
-	guard := accesstest.Open(t, "identities: ["+identity("anna", "acquire")+", "+identity("ben", "acquire")+", "+identity("root", "acquire, release")+"]\n")
+	guard := accesstest.Open(t, "identities: ["+identity("anna", "acquire")+", "+identity("ben", "acquire")+", "+
+		identity("root", "acquire, release")+"]\n")
 	s, address := serveWith(t, b, service.Options{Guard: guard}, Options{})
 	anna := guard.Caller("gRPC", nil, nil).With("anna")
 	if held, _, err := s.service.Hold(t.Context(), anna, admin.Hold{Name: "x"}); err != nil || !held {
@@ -84,9 +90,11 @@ func TestLockOfAnotherIdentity(t *testing.T) {
 	b := mem.New()
 	t.Cleanup(func() { _ = b.Close() })
 	identity := func(name, rights string) string {
-		return "{name: " + name + ", tokens: [" + access.HashToken(name) + "], rules: [{prefix: '', rights: [" + rights + "]}]}"
+		return "{name: " + name + ", tokens: [" + access.HashToken(name) + "], rules: [{prefix: '', rights: [" +
+			rights + "]}]}"
 	}
-	guard := accesstest.Open(t, "identities: ["+identity("anna", "acquire")+", "+identity("ben", "acquire")+", "+identity("root", "acquire, release")+"]\n")
+	guard := accesstest.Open(t, "identities: ["+identity("anna", "acquire")+", "+identity("ben", "acquire")+", "+
+		identity("root", "acquire, release")+"]\n")
 	_, address := serveWith(t, b, service.Options{Guard: guard}, Options{})
 	as := func(name, line string) string {
 		c := dial(t, address)
@@ -126,7 +134,8 @@ func TestHashOfAnotherIdentity(t *testing.T) {
 		{"anna", "HINCRBY x anna:1 1", ":2"},
 		{"anna", "HDEL x anna:1", ":1"},
 		{"anna", "HSET x mode read anna:1 1", ":2"},
-		{"ben", `EVAL "if redis.call('hget', 'x', 'mode') == 'read' then return redis.call('hset', 'x', 'ben:1', 1) end" 0`, ":1"},
+		{"ben", `EVAL "if redis.call('hget', 'x', 'mode') == 'read' then return redis.call('hset', 'x', 'ben:1', 1) end" 0`,
+			":1"},
 		{"anna", "HDEL x anna:1", ":1"},
 		{"ben", "HDEL x ben:1 mode", ":2"},
 
@@ -183,7 +192,8 @@ func TestReleaseByScriptAlone(t *testing.T) {
 	b := mem.New()
 	t.Cleanup(func() { _ = b.Close() })
 	for _, c := range []struct{ rights, want string }{{"acquire", "+OK"}, {"read", "-NOPERM"}, {"script", ":1"}} {
-		guard := accesstest.Open(t, "identities: [{name: anna, tokens: ["+access.HashToken("anna")+"], rules: [{prefix: '', rights: ["+c.rights+"]}]}]\n")
+		guard := accesstest.Open(t, "identities: [{name: anna, tokens: ["+access.HashToken("anna")+
+			"], rules: [{prefix: '', rights: ["+c.rights+"]}]}]\n")
 		_, address := serveWith(t, b.Another(), service.Options{Guard: guard}, Options{})
 		client := dial(t, address)
 		client.ask("AUTH anna")
@@ -197,14 +207,16 @@ func TestReleaseByScriptAlone(t *testing.T) {
 	}
 }
 
-// askAs starts a node whose policy lets anna and ben acquire names with a prefix, and returns a function that
-// sends a command as one of them.
+// askAs starts a node whose policy lets anna and ben acquire names with a prefix, and returns a
+// function that sends a command as one of them.
 func askAs(t *testing.T, b backend.Backend, prefix string) func(who, line string) string {
 	t.Helper()
 	identity := func(name string) string {
-		return "{name: " + name + ", tokens: [" + access.HashToken(name) + "], rules: [{prefix: '" + prefix + "', rights: [acquire]}]}"
+		return "{name: " + name + ", tokens: [" + access.HashToken(name) + "], rules: [{prefix: '" + prefix +
+			"', rights: [acquire]}]}"
 	}
-	_, address := serveWith(t, b, service.Options{Guard: accesstest.Open(t, "identities: ["+identity("anna")+", "+identity("ben")+"]\n")}, Options{})
+	_, address := serveWith(t, b,
+		service.Options{Guard: accesstest.Open(t, "identities: ["+identity("anna")+", "+identity("ben")+"]\n")}, Options{})
 	return func(who, line string) string {
 		c := dial(t, address)
 		c.ask("AUTH " + who)
@@ -212,12 +224,14 @@ func askAs(t *testing.T, b backend.Backend, prefix string) func(who, line string
 	}
 }
 
-// A command belongs to the identity that its connection had when it arrived, whatever the client sends next.
+// A command belongs to the identity that its connection had when it arrived, whatever the client
+// sends next.
 func TestIdentityOfEarlierCommands(t *testing.T) {
 	machine := mem.New()
 	b := &slowReader{Backend: machine, release: make(chan struct{})}
 	t.Cleanup(func() { _ = b.Close() })
-	text := "identities: [{name: anna, tokens: [" + access.HashToken("anna") + "], rules: [{prefix: '', rights: [acquire]}]}]\n"
+	text := "identities: [{name: anna, tokens: [" + access.HashToken("anna") +
+		"], rules: [{prefix: '', rights: [acquire]}]}]\n"
 	s, address := serveWith(t, b, service.Options{Guard: accesstest.Open(t, text)}, Options{})
 	c := dial(t, address)
 	if _, err := c.Write([]byte("AUTH anna\r\nSET x v NX\r\nMGET x y\r\nRESET\r\n")); err != nil {

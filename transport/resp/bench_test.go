@@ -16,7 +16,8 @@ func BenchmarkCycle(b *testing.B) {
 		key := fmt.Sprintf("key%p", c)
 		release := "if redis.call('get',KEYS[1]) == ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end"
 		cycle := []struct{ command, answer string }{
-			{encode([]string{"SET", key, "mine", "NX", "PX", "60000"}), "+OK\r\n"}, {encode([]string{"EVAL", release, "1", key, "mine"}), ":1\r\n"},
+			{encode([]string{"SET", key, "mine", "NX", "PX", "60000"}), "+OK\r\n"},
+			{encode([]string{"EVAL", release, "1", key, "mine"}), ":1\r\n"},
 		}
 		for pb.Next() {
 			for _, step := range cycle {

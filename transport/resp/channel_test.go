@@ -12,7 +12,8 @@ func TestNodeChannels(t *testing.T) {
 	f := newFeed()
 	address := startServer(t, Options{Follow: f.follow})
 	c := dial(t, address)
-	channels := []string{"+switch-master", "-sdown", "__sentinel__:hello", "__keyspace@0__:k", "__keyevent@0__:del", "__redis__:invalidate"}
+	channels := []string{"+switch-master", "-sdown", "__sentinel__:hello", "__keyspace@0__:k", "__keyevent@0__:del",
+		"__redis__:invalidate"}
 	for _, channel := range channels {
 		for _, lines := range [][]string{
 			{"PUBLISH " + channel + " text"},

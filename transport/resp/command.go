@@ -71,21 +71,32 @@ type call struct {
 // servedCommands returns the supported commands by lowercase name.
 func servedCommands() map[string]command {
 	all := map[string]command{
-		"eval": {arity: -3, plan: eval}, "evalsha": {arity: -3, plan: evalsha}, "exec": {arity: 1, plan: exec}, "lockd.fence": {arity: 3, plan: fence, keys: [3]int{1, 1, 1}},
-		"blpop": {arity: -3, plan: takeFirst("lpop"), waits: true, keys: [3]int{1, -2, 1}}, "brpop": {arity: -3, plan: takeFirst("rpop"), waits: true, keys: [3]int{1, -2, 1}},
-		"brpoplpush": {arity: 4, plan: withoutTimeout("rpoplpush"), waits: true, keys: [3]int{1, 2, 1}}, "blmove": {arity: 6, plan: withoutTimeout("lmove"), waits: true, keys: [3]int{1, 2, 1}},
+		"eval": {arity: -3, plan: eval}, "evalsha": {arity: -3, plan: evalsha}, "exec": {arity: 1, plan: exec},
+		"lockd.fence": {arity: 3, plan: fence, keys: [3]int{1, 1, 1}},
+		"blpop": {
+			arity: -3, plan: takeFirst("lpop"), waits: true, keys: [3]int{1, -2, 1},
+		}, "brpop": {arity: -3, plan: takeFirst("rpop"), waits: true, keys: [3]int{1, -2, 1}},
+		"brpoplpush": {
+			arity: 4, plan: withoutTimeout("rpoplpush"), waits: true, keys: [3]int{1, 2, 1},
+		}, "blmove": {arity: 6, plan: withoutTimeout("lmove"), waits: true, keys: [3]int{1, 2, 1}},
 		"watch": {arity: -2, plan: watch, keys: [3]int{1, -1, 1}}, "script": {arity: -2, run: scriptCommand, early: true},
-		"ping": {arity: -1, run: ping, early: true}, "echo": {arity: 2, run: echo, early: true}, "quit": {arity: -1, run: quit, beforeAuth: true},
+		"ping": {arity: -1, run: ping, early: true}, "echo": {arity: 2, run: echo, early: true},
+		"quit":  {arity: -1, run: quit, beforeAuth: true},
 		"hello": {arity: -1, run: hello, beforeAuth: true}, "auth": {arity: -2, run: auth, beforeAuth: true},
 		"select": {arity: 2, run: selectDatabase}, "client": {arity: -2, run: client}, "info": {arity: -1, run: info},
 		"command": {arity: -1, run: commands}, "config": {arity: -2, run: config},
-		"cluster": {arity: -2, run: cluster}, "sentinel": {arity: -2, run: sentinel}, "role": {arity: 1, run: role}, "wait": {arity: 3, run: await},
-		"subscribe": {arity: -2, run: subscribe}, "unsubscribe": {arity: -1, run: unsubscribe}, "psubscribe": {arity: -2, run: psubscribe}, "punsubscribe": {arity: -1, run: punsubscribe}, "reset": {arity: 1, run: reset, beforeAuth: true},
+		"cluster": {arity: -2, run: cluster}, "sentinel": {arity: -2, run: sentinel}, "role": {arity: 1, run: role},
+		"wait":      {arity: 3, run: await},
+		"subscribe": {arity: -2, run: subscribe}, "unsubscribe": {arity: -1, run: unsubscribe}, "psubscribe": {arity: -2,
+			run: psubscribe}, "punsubscribe": {arity: -1, run: punsubscribe}, "reset": {arity: 1, run: reset, beforeAuth: true},
 		"readonly": {arity: 1, run: ok}, "readwrite": {arity: 1, run: ok},
 	}
 	for _, name := range data.Names() {
 		c, _ := data.Find([]string{name})
-		all[name] = command{arity: c.Arity, keys: [3]int{c.First, c.Last, c.Step}, plan: func(x *call) ([]string, step) { return c.Keys(x.args), x.runAlone }}
+		all[name] = command{
+			arity: c.Arity, keys: [3]int{c.First, c.Last, c.Step},
+			plan: func(x *call) ([]string, step) { return c.Keys(x.args), x.runAlone },
+		}
 	}
 	return all
 }

@@ -117,7 +117,8 @@ func TestConflictingMultiKeyRounds(t *testing.T) {
 				for i := range uses {
 					uses[i] = rand.Perm(keys)[:1+rand.IntN(3)]
 					declared := 1 + rand.IntN(len(uses[i]))
-					lines += fmt.Sprintf(`EVAL "local all = {} for i, k in ipairs(ARGV) do all[i] = redis.call('incr', k) end return all" %d`, declared)
+					lines += fmt.Sprintf(
+						`EVAL "local all = {} for i, k in ipairs(ARGV) do all[i] = redis.call('incr', k) end return all" %d`, declared)
 					for _, k := range append(slices.Clone(uses[i][:declared]), uses[i]...) {
 						lines += fmt.Sprint(" k", k)
 					}

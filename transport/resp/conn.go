@@ -207,7 +207,8 @@ func (c *conn) expiry() fsm.Instant {
 
 // add is called once there is room for a command with the given expiry.
 func (b *backlog) add(expires fsm.Instant) {
-	if now := time.Now(); b.waited > backlogMin && now.After(b.until) { // never extend a backlog, or it would last as long as the load
+	// never extend a backlog, or it would last as long as the load
+	if now := time.Now(); b.waited > backlogMin && now.After(b.until) {
 		b.expires, b.until = expires, now.Add(backlogTime)
 	}
 	b.waited = 0

@@ -27,7 +27,9 @@ type stalling struct {
 }
 
 func newStalling() *stalling {
-	return &stalling{Backend: mem.New(), arrived: make(chan string, 100), said: make(chan string, 100), release: make(chan struct{})}
+	return &stalling{
+		Backend: mem.New(), arrived: make(chan string, 100), said: make(chan string, 100), release: make(chan struct{}),
+	}
 }
 
 func (b *stalling) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
@@ -52,46 +54,48 @@ func (b *stalling) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 // in the socket.
 func TestPipeline(t *testing.T) {
 	var b *stalling
-	inBubbleOver(t, func() backend.Backend { b = newStalling(); return b }, Options{}, func(t *testing.T, connect func() *testClient) {
-		c := connect()
-		if _, err := c.Write([]byte("SET a 1 NX\r\nSET b 1 NX\r\nPING\r\nSET a 2 NX\r\nGET b\r\nSET c 1 NX\r\n")); err != nil {
-			t.Fatal(err)
-		}
-		synctest.Wait()
-		begun := []string{<-b.arrived, <-b.arrived, <-b.arrived}
-		if slices.Sort(begun); !slices.Equal(begun, []string{"a", "b", "c"}) || len(b.arrived) > 0 {
-			t.Fatalf("%q have begun, and %d more", begun, len(b.arrived))
-		}
-		close(b.release)
-		for _, want := range []string{"+OK", "+OK", "+PONG", "null", `"1"`, "+OK"} {
-			if got := c.readReply(); got != want {
-				t.Errorf("%s, not %s", got, want)
+	inBubbleOver(t, func() backend.Backend { b = newStalling(); return b }, Options{},
+		func(t *testing.T, connect func() *testClient) {
+			c := connect()
+			if _, err := c.Write([]byte("SET a 1 NX\r\nSET b 1 NX\r\nPING\r\nSET a 2 NX\r\nGET b\r\nSET c 1 NX\r\n")); err != nil {
+				t.Fatal(err)
 			}
-		}
-	})
+			synctest.Wait()
+			begun := []string{<-b.arrived, <-b.arrived, <-b.arrived}
+			if slices.Sort(begun); !slices.Equal(begun, []string{"a", "b", "c"}) || len(b.arrived) > 0 {
+				t.Fatalf("%q have begun, and %d more", begun, len(b.arrived))
+			}
+			close(b.release)
+			for _, want := range []string{"+OK", "+OK", "+PONG", "null", `"1"`, "+OK"} {
+				if got := c.readReply(); got != want {
+					t.Errorf("%s, not %s", got, want)
+				}
+			}
+		})
 }
 
 // A command behind a waiting one times out together with it, not a full timeout later.
 func TestPipelineThatWaits(t *testing.T) {
 	var b *stalling
-	inBubbleOver(t, func() backend.Backend { b = newStalling(); return b }, Options{}, func(t *testing.T, connect func() *testClient) {
-		c, began := connect(), time.Now()
-		if _, err := c.Write([]byte(strings.Repeat("APPEND a 1\r\n", 2*queuedMax))); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(commandMax * 4 / 5)
-		b.release <- struct{}{}
-		answers := 0
-		for c.readReply() != "closed" {
-			answers++
-		}
-		if answers == 0 || answers == 2*queuedMax {
-			t.Errorf("%d commands are answered", answers)
-		}
-		if waited := time.Since(began); waited != commandMax {
-			t.Errorf("the client hears of it after %v", waited)
-		}
-	})
+	inBubbleOver(t, func() backend.Backend { b = newStalling(); return b }, Options{},
+		func(t *testing.T, connect func() *testClient) {
+			c, began := connect(), time.Now()
+			if _, err := c.Write([]byte(strings.Repeat("APPEND a 1\r\n", 2*queuedMax))); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(commandMax * 4 / 5)
+			b.release <- struct{}{}
+			answers := 0
+			for c.readReply() != "closed" {
+				answers++
+			}
+			if answers == 0 || answers == 2*queuedMax {
+				t.Errorf("%d commands are answered", answers)
+			}
+			if waited := time.Since(began); waited != commandMax {
+				t.Errorf("the client hears of it after %v", waited)
+			}
+		})
 }
 
 // Input delayed by backpressure counts as being as old as the last command read.
@@ -307,7 +311,9 @@ func TestNativeHolder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for line, want := range map[string]string{"SET a 1 NX": "null", "SET a 1": "-LOCKD", "DEL a": "-LOCKD", "PEXPIRE a 1": "-LOCKD", "EXISTS a": ":1"} {
+	for line, want := range map[string]string{
+		"SET a 1 NX": "null", "SET a 1": "-LOCKD", "DEL a": "-LOCKD", "PEXPIRE a 1": "-LOCKD", "EXISTS a": ":1",
+	} {
 		if got := c.ask(line); !strings.HasPrefix(got, want) {
 			t.Errorf("%s: %s, not %s", line, got, want)
 		}

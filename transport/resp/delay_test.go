@@ -57,8 +57,9 @@ func TestReaderDelaysNoWriter(t *testing.T) {
 	identity := func(name, rules string) string {
 		return "{name: " + name + ", tokens: [" + access.HashToken(name) + "], rules: [" + rules + "]}"
 	}
-	guard := accesstest.Open(t, "identities: ["+identity("reader", "{prefix: k, rights: [read]}, {prefix: own, rights: [acquire]}")+", "+
-		identity("writer", "{prefix: k, rights: [acquire]}")+"]\n")
+	guard := accesstest.Open(t,
+		"identities: ["+identity("reader", "{prefix: k, rights: [read]}, {prefix: own, rights: [acquire]}")+", "+
+			identity("writer", "{prefix: k, rights: [acquire]}")+"]\n")
 	for name, line := range map[string]string{
 		"keys":            `EVAL "redis.call('get', 'k') return redis.call('set', 'own', 'v')" 2 k own`,
 		"undeclared keys": `EVAL "redis.call('get', 'k') return redis.call('set', 'own', 'v')" 0`,

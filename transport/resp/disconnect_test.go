@@ -49,8 +49,9 @@ func (b *withholding) Expiry() fsm.Instant {
 	return view.At.Add(fsm.Duration(2500 * time.Millisecond))
 }
 
-// A client disconnects before it has the reply to its SET NX. It finds its value in the key through another node,
-// and so holds the lock. The first node, which learns the outcome later, must not release it.
+// A client disconnects before it has the reply to its SET NX. It finds its value in the key through
+// another node, and so holds the lock. The first node, which learns the outcome later, must not
+// release it.
 func TestGoneClientHoldsLockAgain(t *testing.T) {
 	const extend = `EVAL "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('pexpire', KEYS[1], ARGV[2]) end return 0" 1 k me 30000`
 	for _, c := range []struct {
@@ -68,27 +69,28 @@ func TestGoneClientHoldsLockAgain(t *testing.T) {
 	} {
 		t.Run(c.first+" "+c.then, func(t *testing.T) {
 			var b *withholding
-			inBubbleOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{}, func(t *testing.T, connect func() *testClient) {
-				_, another, stop := serveInBubble(t, b.Another(), Options{})
-				defer stop()
-				gone := connect()
-				b.write.Store(true)
-				if _, err := gone.Write([]byte(c.first + "\r\n")); err != nil {
-					t.Fatal(err)
-				}
-				synctest.Wait()
-				_ = gone.Close()
-				time.Sleep(time.Millisecond)
-				if got := another().ask(c.then); got != c.reply {
-					t.Errorf("%s: %s", c.then, got)
-				}
-				time.Sleep(c.passes)
-				close(b.gate)
-				synctest.Wait()
-				if got := another().ask("EXISTS k"); got != c.held {
-					t.Errorf("the lock is held: %s, not %s", got, c.held)
-				}
-			})
+			inBubbleOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{},
+				func(t *testing.T, connect func() *testClient) {
+					_, another, stop := serveInBubble(t, b.Another(), Options{})
+					defer stop()
+					gone := connect()
+					b.write.Store(true)
+					if _, err := gone.Write([]byte(c.first + "\r\n")); err != nil {
+						t.Fatal(err)
+					}
+					synctest.Wait()
+					_ = gone.Close()
+					time.Sleep(time.Millisecond)
+					if got := another().ask(c.then); got != c.reply {
+						t.Errorf("%s: %s", c.then, got)
+					}
+					time.Sleep(c.passes)
+					close(b.gate)
+					synctest.Wait()
+					if got := another().ask("EXISTS k"); got != c.held {
+						t.Errorf("the lock is held: %s, not %s", got, c.held)
+					}
+				})
 		})
 	}
 }
@@ -96,28 +98,30 @@ func TestGoneClientHoldsLockAgain(t *testing.T) {
 // A client blocked on a semaphore permit disconnects while its node waits for a leader. The permit
 // stays in its list.
 func TestGoneClientTakesNoItem(t *testing.T) {
-	for _, command := range []string{"BLPOP sem 0", "BRPOP sem 0", "BRPOPLPUSH sem taken 0", "BLMOVE sem taken LEFT RIGHT 0"} {
+	for _, command := range []string{"BLPOP sem 0", "BRPOP sem 0", "BRPOPLPUSH sem taken 0",
+		"BLMOVE sem taken LEFT RIGHT 0"} {
 		for _, withheld := range []string{"read", "write"} {
 			t.Run(command+" "+withheld, func(t *testing.T) {
 				var b *withholding
-				inBubbleOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{}, func(t *testing.T, connect func() *testClient) {
-					other := connect()
-					other.ask("RPUSH sem a b c")
-					b.read.Store(withheld == "read")
-					b.write.Store(withheld == "write")
-					gone := connect()
-					if _, err := gone.Write([]byte(command + "\r\n")); err != nil {
-						t.Fatal(err)
-					}
-					synctest.Wait()
-					_ = gone.Close()
-					synctest.Wait()
-					close(b.gate)
-					synctest.Wait()
-					if got := other.ask("LRANGE sem 0 -1") + other.ask("EXISTS taken"); got != `*["a" "b" "c"]:0` {
-						t.Error(got)
-					}
-				})
+				inBubbleOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{},
+					func(t *testing.T, connect func() *testClient) {
+						other := connect()
+						other.ask("RPUSH sem a b c")
+						b.read.Store(withheld == "read")
+						b.write.Store(withheld == "write")
+						gone := connect()
+						if _, err := gone.Write([]byte(command + "\r\n")); err != nil {
+							t.Fatal(err)
+						}
+						synctest.Wait()
+						_ = gone.Close()
+						synctest.Wait()
+						close(b.gate)
+						synctest.Wait()
+						if got := other.ask("LRANGE sem 0 -1") + other.ask("EXISTS taken"); got != `*["a" "b" "c"]:0` {
+							t.Error(got)
+						}
+					})
 			})
 		}
 	}
@@ -129,70 +133,73 @@ func TestDroppedReplyTakesNothing(t *testing.T) {
 	for _, second := range []string{"SET b me NX", "BLPOP list 0", `EVAL "return redis.call('set', KEYS[1], 'me')" 1 b`} {
 		t.Run(second, func(t *testing.T) {
 			var b *withholding
-			inBubbleOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{}, func(t *testing.T, connect func() *testClient) {
-				gone, other := connect(), connect()
-				other.ask("RPUSH list job")
-				b.write.Store(true)
-				if _, err := gone.Write([]byte("SET a me NX\r\n")); err != nil {
-					t.Fatal(err)
-				}
-				synctest.Wait()
-				if _, err := gone.Write([]byte(second + "\r\nGET c\r\n")); err != nil {
-					t.Fatal(err)
-				}
-				synctest.Wait()
-				_ = gone.Close()
-				synctest.Wait()
-				if got := other.ask("EXISTS b") + other.ask("LLEN list"); got != ":0:1" {
-					t.Errorf("before the first command ends: %s", got)
-				}
-				close(b.gate)
-				synctest.Wait()
-				if got := other.ask("EXISTS a b") + other.ask("LLEN list"); got != ":0:1" {
-					t.Error(got)
-				}
-			})
+			inBubbleOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{},
+				func(t *testing.T, connect func() *testClient) {
+					gone, other := connect(), connect()
+					other.ask("RPUSH list job")
+					b.write.Store(true)
+					if _, err := gone.Write([]byte("SET a me NX\r\n")); err != nil {
+						t.Fatal(err)
+					}
+					synctest.Wait()
+					if _, err := gone.Write([]byte(second + "\r\nGET c\r\n")); err != nil {
+						t.Fatal(err)
+					}
+					synctest.Wait()
+					_ = gone.Close()
+					synctest.Wait()
+					if got := other.ask("EXISTS b") + other.ask("LLEN list"); got != ":0:1" {
+						t.Errorf("before the first command ends: %s", got)
+					}
+					close(b.gate)
+					synctest.Wait()
+					if got := other.ask("EXISTS a b") + other.ask("LLEN list"); got != ":0:1" {
+						t.Error(got)
+					}
+				})
 		})
 	}
 }
 
 // A lock is not acquired if the identity's other clients have left no quota for the reply.
 func TestNoRoomForTheReplyToALock(t *testing.T) {
-	inBubbleWith(t, func() backend.Backend { return newWithholding() }, Options{}, func(t *testing.T, s *Server, connect func() *testClient) {
-		c, other := connect(), connect()
-		c.ask("PING")
-		for c := range s.conns {
-			for c.account.Take(usage.UnreadBytes, 1<<10, usage.Urgent) == nil {
+	inBubbleWith(t, func() backend.Backend { return newWithholding() }, Options{},
+		func(t *testing.T, s *Server, connect func() *testClient) {
+			c, other := connect(), connect()
+			c.ask("PING")
+			for c := range s.conns {
+				for c.account.Take(usage.UnreadBytes, 1<<10, usage.Urgent) == nil {
+				}
 			}
-		}
-		if got := c.ask(`EVAL "redis.call('set', KEYS[1], 'me', 'nx') return string.rep('x', 100000)" 1 a`); !strings.HasPrefix(got, "-TRYAGAIN") {
-			t.Errorf("%.100s", got)
-		}
-		if got := other.ask("EXISTS a"); got != ":0" {
-			t.Errorf("the lock is held by no client: %s", got)
-		}
-	})
+			if got := c.ask(`EVAL "redis.call('set', KEYS[1], 'me', 'nx') return string.rep('x', 100000)" 1 a`); !strings.HasPrefix(got, "-TRYAGAIN") {
+				t.Errorf("%.100s", got)
+			}
+			if got := other.ask("EXISTS a"); got != ":0" {
+				t.Errorf("the lock is held by no client: %s", got)
+			}
+		})
 }
 
 // A client that can still read gets no success reply for a lock that was rolled back.
 func TestDroppedReplyIsNotSent(t *testing.T) {
 	var b *withholding
-	inBubbleOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{}, func(t *testing.T, connect func() *testClient) {
-		c := connect()
-		b.read.Store(true)
-		for _, line := range []string{"GET a", "SET b me NX", "*no number"} { // the last one closes the connection
-			if _, err := c.Write([]byte(line + "\r\n")); err != nil {
-				t.Fatal(err)
+	inBubbleOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{},
+		func(t *testing.T, connect func() *testClient) {
+			c := connect()
+			b.read.Store(true)
+			for _, line := range []string{"GET a", "SET b me NX", "*no number"} { // the last one closes the connection
+				if _, err := c.Write([]byte(line + "\r\n")); err != nil {
+					t.Fatal(err)
+				}
+				synctest.Wait()
+			}
+			close(b.gate)
+			if first, then := c.readReply(), c.readReply(); first != "null" || then != "closed" {
+				t.Errorf("%s, %s", first, then)
 			}
 			synctest.Wait()
-		}
-		close(b.gate)
-		if first, then := c.readReply(), c.readReply(); first != "null" || then != "closed" {
-			t.Errorf("%s, %s", first, then)
-		}
-		synctest.Wait()
-		if got := connect().ask("EXISTS b"); got != ":0" {
-			t.Errorf("the lock is held by no client: %s", got)
-		}
-	})
+			if got := connect().ask("EXISTS b"); got != ":0" {
+				t.Errorf("the lock is held by no client: %s", got)
+			}
+		})
 }

@@ -10,7 +10,9 @@ import (
 
 // If no worker can start, scripts fail with the reason and everything else works.
 func TestNoWorker(t *testing.T) {
-	c := dial(t, startServer(t, Options{StartWorker: func() (*script.Process, error) { return nil, errors.New("no more processes") }}))
+	c := dial(t, startServer(t, Options{StartWorker: func() (*script.Process, error) {
+		return nil, errors.New("no more processes")
+	}}))
 	for _, line := range []string{"EVAL \"return 1\" 0", "SCRIPT LOAD \"return 1\""} {
 		if got := c.ask(line); !strings.HasPrefix(got, "-LOCKD scripts cannot run on this node: no more processes") {
 			t.Errorf("%s: %s", line, got)
@@ -28,7 +30,8 @@ func TestScriptInTransaction(t *testing.T) {
 	c.ask("MULTI")
 	for _, line := range []string{
 		"SET k 1 PX 30000", "EVAL \"return {redis.call('incr', KEYS[1]), redis.call('pttl', KEYS[1])}\" 1 k", "DEL gone",
-		"EVAL \"return {redis.call('exists', KEYS[1]), redis.call('rpush', 'list', 'a', 'b')}\" 1 gone", "GET k", "LRANGE list 0 -1", "EVAL \"return ='\" 0",
+		"EVAL \"return {redis.call('exists', KEYS[1]), redis.call('rpush', 'list', 'a', 'b')}\" 1 gone",
+		"GET k", "LRANGE list 0 -1", "EVAL \"return ='\" 0",
 	} {
 		if got := c.ask(line); got != "+QUEUED" {
 			t.Fatalf("%s: %s", line, got)

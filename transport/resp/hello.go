@@ -87,7 +87,8 @@ func hello(x *call) {
 		}
 	}
 	if !x.conn.trusted {
-		x.fail("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time")
+		x.fail("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> " +
+			"<pass> option can be used to authenticate the client and select the RESP protocol version at the same time")
 		return
 	}
 	x.setProtocol(version)
@@ -118,7 +119,8 @@ func auth(x *call) {
 		x.fail("ERR syntax error")
 		return
 	case x.conn.server.authenticate == nil && !x.who.HasPolicy():
-		x.fail("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
+		x.fail("ERR AUTH <password> called without any password configured for the default user. Are you sure your " +
+			"configuration is correct?")
 		return
 	}
 	if x.login(user, password) {
@@ -179,7 +181,8 @@ func client(x *call) {
 func info(x *call) {
 	shards := min(1, len(x.conn.server.members()))
 	x.bulk("# Server\r\nredis_version:" + serverVersion + "\r\nredis_mode:standalone\r\nserver_name:lockd\r\n" +
-		"# Persistence\r\nloading:0\r\n# Replication\r\nrole:master\r\nconnected_slaves:0\r\n# Cluster\r\ncluster_enabled:" + strconv.Itoa(shards) + "\r\n")
+		"# Persistence\r\nloading:0\r\n# Replication\r\nrole:master\r\nconnected_slaves:0\r\n# Cluster\r\ncluster_enabled:" +
+		strconv.Itoa(shards) + "\r\n")
 }
 
 // role implements ROLE. Every node claims to be a master, because some clients send no writes to

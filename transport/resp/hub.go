@@ -189,7 +189,9 @@ func (h *hub) deliver(ctx context.Context, all []fsm.Change) {
 			next = &all[i+1]
 		}
 		h.notifyKeyspace(change, next)
-		if change.Kind == fsm.ChangeEnded && len(h.channels)+len(h.patterns.all) > 0 && (change.Reason != fsm.StatusOK || !change.ByValue) { // otherwise the client publishes it
+		// otherwise the client publishes it
+		if change.Kind == fsm.ChangeEnded && len(h.channels)+len(h.patterns.all) > 0 &&
+			(change.Reason != fsm.StatusOK || !change.ByValue) {
 			for channel, text := range releases(change.Name, change.Owner) {
 				h.publish(channel, text, change.Name)
 			}

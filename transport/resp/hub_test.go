@@ -41,7 +41,8 @@ func (f *feed) Next(ctx context.Context, dst []fsm.Change) ([]fsm.Change, error)
 func TestReleaseChannels(t *testing.T) {
 	f := newFeed()
 	c := dial(t, startServer(t, Options{Follow: f.follow}))
-	for _, channel := range []string{"redisson_lock__channel:{a}", "redisson_lock__channel:{said by its client}", "redisson_rwlock:{rw}", "jobs-release", mutexReleases} {
+	for _, channel := range []string{"redisson_lock__channel:{a}", "redisson_lock__channel:{said by its client}",
+		"redisson_rwlock:{rw}", "jobs-release", mutexReleases} {
 		c.ask("SUBSCRIBE '" + channel + "'")
 	}
 	f.send(fsm.Change{Kind: fsm.ChangeGranted, Name: "a"}, fsm.Change{Kind: fsm.ChangeEnded, Name: "a"})
@@ -71,7 +72,8 @@ func TestTracking(t *testing.T) {
 	c.ask("SET a v NX")
 	c.ask("GET b")
 	f.send(fsm.Change{Kind: fsm.ChangeGranted, Name: "a", Index: 1})
-	f.send(fsm.Change{Kind: fsm.ChangeEnded, Name: "b", Index: 100}, fsm.Change{Kind: fsm.ChangeEnded, Name: "b", Index: 101})
+	f.send(fsm.Change{Kind: fsm.ChangeEnded, Name: "b", Index: 100},
+		fsm.Change{Kind: fsm.ChangeEnded, Name: "b", Index: 101})
 	if got := c.readReply(); got != `>["invalidate" *["b"]]` {
 		t.Error(got)
 	}
@@ -113,7 +115,8 @@ func TestTrackingOwnChanges(t *testing.T) {
 			defer s.hub.mu.Unlock()
 			return s.hub.tracked["k"][by].running == 0
 		})
-		f.send(fsm.Change{Kind: fsm.ChangeEnded, Name: "k", Index: now.Index - 1}, fsm.Change{Kind: fsm.ChangeEnded, Name: "other", Index: lastIndex - 1})
+		f.send(fsm.Change{Kind: fsm.ChangeEnded, Name: "k", Index: now.Index - 1},
+			fsm.Change{Kind: fsm.ChangeEnded, Name: "other", Index: lastIndex - 1})
 		if got := c.readReply(); got != fmt.Sprintf(`>["invalidate" *[%q]]`, want) {
 			t.Errorf("%q: %s", options, got)
 		}
@@ -153,7 +156,8 @@ func TestTrackingEnds(t *testing.T) {
 	s, address := serveBackend(t, b, Options{Follow: newFeed().follow})
 	c := dial(t, address)
 	c.ask("HELLO 3")
-	if _, err := c.Write([]byte("CLIENT TRACKING ON\r\nSET a 1\r\nSET a 2\r\nCLIENT TRACKING ON NOLOOP\r\nCLIENT TRACKING OFF\r\n")); err != nil {
+	if _, err := c.Write([]byte("CLIENT TRACKING ON\r\nSET a 1\r\nSET a 2\r\nCLIENT TRACKING ON NOLOOP\r\n" +
+		"CLIENT TRACKING OFF\r\n")); err != nil {
 		t.Fatal(err)
 	}
 	waitFor(t, "the tracking to end", func() bool {

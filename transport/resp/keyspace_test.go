@@ -31,15 +31,22 @@ func TestKeyspaceEvents(t *testing.T) {
 		want    []string
 	}{
 		{"SET", []fsm.Change{key}, []string{"set"}},
-		{"SET again, with an end", []fsm.Change{ended(fsm.StatusOK), with(key, func(c *fsm.Change) { c.Until = 1 })}, []string{"set", "expire"}},
-		{"PEXPIRE", []fsm.Change{with(key, func(c *fsm.Change) { c.Kind, c.Until = fsm.ChangeExtended, 2 })}, []string{"expire"}},
+		{"SET again, with an end", []fsm.Change{ended(fsm.StatusOK), with(key, func(c *fsm.Change) { c.Until = 1 })},
+			[]string{"set", "expire"}},
+		{"PEXPIRE", []fsm.Change{with(key, func(c *fsm.Change) { c.Kind, c.Until = fsm.ChangeExtended, 2 })},
+			[]string{"expire"}},
 		{"PERSIST", []fsm.Change{with(key, func(c *fsm.Change) { c.Kind = fsm.ChangeExtended })}, []string{"persist"}},
 		{"DEL", []fsm.Change{ended(fsm.StatusOK)}, []string{"del"}},
 		{"the end of its time", []fsm.Change{ended(fsm.StatusMaxHold)}, []string{"expired"}},
 		{"HSET", []fsm.Change{with(key, func(c *fsm.Change) { c.Owner = `hash "a" "1"` })}, []string{"hset"}},
-		{"an acquire by a client of lockd", []fsm.Change{{Index: 2, Name: "k", Kind: fsm.ChangeGranted, Session: 1}}, []string{"set"}},
-		{"its release", []fsm.Change{{Index: 3, Name: "k", Kind: fsm.ChangeEnded, Session: 1, Reason: fsm.StatusOK}}, []string{"del"}},
-		{"the end of its session", []fsm.Change{{Index: 3, Name: "k", Kind: fsm.ChangeEnded, Session: 1, Reason: fsm.StatusSessionGone}}, []string{"expired"}},
+		{"an acquire by a client of lockd", []fsm.Change{{Index: 2, Name: "k", Kind: fsm.ChangeGranted, Session: 1}},
+			[]string{"set"}},
+		{"its release", []fsm.Change{{
+			Index: 3, Name: "k", Kind: fsm.ChangeEnded, Session: 1, Reason: fsm.StatusOK,
+		}}, []string{"del"}},
+		{"the end of its session", []fsm.Change{{
+			Index: 3, Name: "k", Kind: fsm.ChangeEnded, Session: 1, Reason: fsm.StatusSessionGone,
+		}}, []string{"expired"}},
 		{"missed changes", nil, []string{"del"}},
 	} {
 		f.send(step.changes...)
@@ -65,17 +72,21 @@ func TestKeyspacePatterns(t *testing.T) {
 	f := newFeed()
 	s, address := serveBackend(t, mem.New(), Options{Follow: f.follow})
 	c := dial(t, address)
-	for _, pattern := range []string{"__keyspace@*__:job:1", "__keyspace*:1", "__keyspace@0__:job:*", "__keyspace@2__:*", "__key*", "__keyevent@?__:set", "*", "__keyspace@0__:job:[12]"} {
+	for _, pattern := range []string{"__keyspace@*__:job:1", "__keyspace*:1", "__keyspace@0__:job:*", "__keyspace@2__:*",
+		"__key*", "__keyevent@?__:set", "*", "__keyspace@0__:job:[12]"} {
 		c.ask("PSUBSCRIBE " + pattern)
 	}
-	f.send(fsm.Change{Name: "job:1", Kind: fsm.ChangeGranted}, fsm.Change{Name: "redis/2/job:2", Kind: fsm.ChangeEnded, Reason: fsm.StatusOK})
+	f.send(fsm.Change{Name: "job:1", Kind: fsm.ChangeGranted},
+		fsm.Change{Name: "redis/2/job:2", Kind: fsm.ChangeEnded, Reason: fsm.StatusOK})
 	got := make(map[string]int)
 	for range 9 {
 		got[c.readReply()]++
 	}
 	for _, want := range []string{
-		`"__keyspace@*__:job:1" "__keyspace@0__:job:1" "set"`, `"__keyspace*:1" "__keyspace@0__:job:1" "set"`, `"__keyspace@0__:job:*" "__keyspace@0__:job:1" "set"`,
-		`"__keyspace@0__:job:[12]" "__keyspace@0__:job:1" "set"`, `"__key*" "__keyspace@0__:job:1" "set"`, `"__key*" "__keyevent@0__:set" "job:1"`, `"__keyevent@?__:set" "__keyevent@0__:set" "job:1"`,
+		`"__keyspace@*__:job:1" "__keyspace@0__:job:1" "set"`,
+		`"__keyspace*:1" "__keyspace@0__:job:1" "set"`, `"__keyspace@0__:job:*" "__keyspace@0__:job:1" "set"`,
+		`"__keyspace@0__:job:[12]" "__keyspace@0__:job:1" "set"`, `"__key*" "__keyspace@0__:job:1" "set"`,
+		`"__key*" "__keyevent@0__:set" "job:1"`, `"__keyevent@?__:set" "__keyevent@0__:set" "job:1"`,
 		`"__keyspace@2__:*" "__keyspace@2__:job:2" "del"`, `"__key*" "__keyspace@2__:job:2" "del"`,
 	} {
 		if got[`*["pmessage" `+want+`]`] != 1 {
@@ -139,7 +150,8 @@ func TestPlainPatterns(t *testing.T) {
 	})
 }
 
-// TestPatternsWithManyColons: a change is compared with few patterns even if its key has many colons.
+// TestPatternsWithManyColons: a change is compared with few patterns even if its key has many
+// colons.
 func TestPatternsWithManyColons(t *testing.T) {
 	k := newTopics()
 	for n := range 30 {
@@ -155,7 +167,8 @@ func TestPatternsWithManyColons(t *testing.T) {
 	f := newFeed()
 	c := dial(t, startServer(t, Options{Follow: f.follow}))
 	c.ask("PSUBSCRIBE __keyspace*:a:b:c:d:e:f")
-	f.send(fsm.Change{Name: "x:b:c:d:e:f", Kind: fsm.ChangeGranted}, fsm.Change{Name: "a:b:c:d:e:f", Kind: fsm.ChangeGranted})
+	f.send(fsm.Change{Name: "x:b:c:d:e:f", Kind: fsm.ChangeGranted},
+		fsm.Change{Name: "a:b:c:d:e:f", Kind: fsm.ChangeGranted})
 	f.send() // changes were missed
 	for _, want := range []string{"set", "del"} {
 		if got := c.readReply(); got != `*["pmessage" "__keyspace*:a:b:c:d:e:f" "__keyspace@0__:a:b:c:d:e:f" "`+want+`"]` {

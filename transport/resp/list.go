@@ -31,12 +31,14 @@ func (a *attempt) list(prefix string) ([]string, error) {
 	}
 	a.round.readAt(v.Index)
 	if v.More {
-		return nil, data.Error(fmt.Sprintf("LOCKD more than %d keys begin with '%.64s': lockd ls lists them", listedMax, prefix))
+		return nil, data.Error(fmt.Sprintf("LOCKD more than %d keys begin with '%.64s': lockd ls lists them",
+			listedMax, prefix))
 	}
 	var names []string
 	for i := range v.Locks {
 		l := &v.Locks[i]
-		other := strings.HasPrefix(l.Name, data.DatabasePrefix) && !strings.HasPrefix(prefix, data.DatabasePrefix) // in another database
+		// in another database
+		other := strings.HasPrefix(l.Name, data.DatabasePrefix) && !strings.HasPrefix(prefix, data.DatabasePrefix)
 		if !other && l.Holds+l.Waits > 0 {
 			names = append(names, l.Name)
 		}

@@ -97,7 +97,8 @@ func TestLateCommand(t *testing.T) {
 	_, late := serveBackend(t, lateBackend{b}, Options{})
 	in, out := dial(t, now), dial(t, late)
 	in.ask("set k v nx px 60000")
-	for _, command := range []string{"del k", "delex k ifeq v", "pexpire k 1", "set k w px 60000", "set free v nx px 60000"} {
+	for _, command := range []string{"del k", "delex k ifeq v", "pexpire k 1", "set k w px 60000",
+		"set free v nx px 60000"} {
 		if got := out.ask(command); !strings.Contains(got, "TRYAGAIN") {
 			t.Errorf("%s: %s", command, got)
 		}

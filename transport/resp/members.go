@@ -123,7 +123,8 @@ func cluster(x *call) {
 		}
 		x.bulk(b.String())
 	case sub == "info":
-		x.bulk(fmt.Sprintf("cluster_enabled:1\r\ncluster_state:ok\r\ncluster_slots_assigned:%d\r\ncluster_slots_ok:%[1]d\r\ncluster_known_nodes:%d\r\ncluster_size:1\r\n", slotsMax, len(all)))
+		x.bulk(fmt.Sprintf("cluster_enabled:1\r\ncluster_state:ok\r\ncluster_slots_assigned:%d\r\n"+
+			"cluster_slots_ok:%[1]d\r\ncluster_known_nodes:%d\r\ncluster_size:1\r\n", slotsMax, len(all)))
 	case sub == "myid":
 		at := slices.IndexFunc(all, func(m member) bool { return m.own })
 		x.bulk(all[max(at, 0)].id) // a removed node reports the master's ID
@@ -140,7 +141,8 @@ func shardOf(all []member) data.Map {
 		if m.master {
 			role = "master"
 		}
-		nodes = append(nodes, data.Map{"id", m.id, "port", m.port, "ip", m.host, "endpoint", m.host, "role", role, "replication-offset", 0, "health", "online"})
+		nodes = append(nodes, data.Map{"id", m.id, "port", m.port, "ip", m.host, "endpoint", m.host, "role", role,
+			"replication-offset", 0, "health", "online"})
 	}
 	return data.Map{"slots", []any{0, slotsMax - 1}, "nodes", nodes}
 }

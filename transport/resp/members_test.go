@@ -54,17 +54,24 @@ func (b *clustered) set(node, leader string) {
 // Redis Cluster and Sentinel clients get a master, even from a node that knows no leader or is no
 // longer a member.
 func TestMembers(t *testing.T) {
-	b := &clustered{Backend: mem.New(), changed: make(chan struct{}), status: admin.Status{Nodes: []admin.NodeStatus{{ID: "a", Address: "10.0.0.1:7600"}, {ID: "b", Address: "10.0.0.2:7601"}}}}
+	b := &clustered{
+		Backend: mem.New(), changed: make(chan struct{}),
+		status: admin.Status{Nodes: []admin.NodeStatus{{ID: "a", Address: "10.0.0.1:7600"},
+			{ID: "b", Address: "10.0.0.2:7601"}}},
+	}
 	defer b.Close()
 	_, address := serveBackend(t, b, Options{})
 	c := dial(t, address)
 	for _, is := range []struct{ node, leader, master, port string }{
-		{"a", "b", "10.0.0.2", "7601"}, {"a", "", "10.0.0.1", "7600"}, {"removed", "b", "10.0.0.2", "7601"}, {"removed", "", "10.0.0.1", "7600"},
+		{"a", "b", "10.0.0.2", "7601"}, {"a", "", "10.0.0.1", "7600"}, {"removed", "b", "10.0.0.2", "7601"},
+		{"removed", "", "10.0.0.1", "7600"},
 	} {
 		b.set(is.node, is.leader)
 		for line, want := range map[string]string{
-			"sentinel get-master-addr-by-name mymaster": `*["` + is.master + `" "` + is.port + `"]`, "sentinel masters": `"` + is.master + `"`, "sentinel replicas mymaster": "slave",
-			"cluster slots": `*[*[:0 :16383 *["` + is.master + `" :` + is.port, "cluster nodes": "master - 0 0 1 connected 0-16383", "cluster shards": "replica", "cluster myid": `"`,
+			"sentinel get-master-addr-by-name mymaster": `*["` + is.master + `" "` + is.port + `"]`,
+			"sentinel masters":                          `"` + is.master + `"`, "sentinel replicas mymaster": "slave",
+			"cluster slots": `*[*[:0 :16383 *["` + is.master + `" :` + is.port,
+			"cluster nodes": "master - 0 0 1 connected 0-16383", "cluster shards": "replica", "cluster myid": `"`,
 			"cluster info": "cluster_state:ok", "info": "cluster_enabled:1",
 		} {
 			if got := c.ask(line); !strings.Contains(got, want) {
@@ -77,11 +84,19 @@ func TestMembers(t *testing.T) {
 // A client that has lost the leader is not sent back to it, even before this node notices the
 // failure.
 func TestDeadLeaderIsNoMaster(t *testing.T) {
-	b := &clustered{Backend: mem.New(), changed: make(chan struct{}), silent: true, status: admin.Status{Node: "a", Leader: "b", Nodes: []admin.NodeStatus{{ID: "a", Address: "10.0.0.1:7600"}, {ID: "b", Address: "10.0.0.2:7601"}}}}
+	b := &clustered{
+		Backend: mem.New(), changed: make(chan struct{}), silent: true, status: admin.Status{
+			Node: "a", Leader: "b",
+			Nodes: []admin.NodeStatus{{ID: "a", Address: "10.0.0.1:7600"}, {ID: "b", Address: "10.0.0.2:7601"}},
+		},
+	}
 	defer b.Close()
 	_, address := serveBackend(t, b, Options{})
 	c := dial(t, address)
-	for line, want := range map[string]string{"sentinel get-master-addr-by-name mymaster": `*["10.0.0.1" "7600"]`, "cluster slots": `*[*[:0 :16383 *["10.0.0.1" :7600`} {
+	for line, want := range map[string]string{
+		"sentinel get-master-addr-by-name mymaster": `*["10.0.0.1" "7600"]`,
+		"cluster slots": `*[*[:0 :16383 *["10.0.0.1" :7600`,
+	} {
 		if got := c.ask(line); !strings.HasPrefix(got, want) {
 			t.Errorf("%s: %s, want %s", line, got, want)
 		}
@@ -91,7 +106,11 @@ func TestDeadLeaderIsNoMaster(t *testing.T) {
 // A node does not remember the master names that clients ask for, which would be announced to all
 // other clients.
 func TestOtherMasters(t *testing.T) {
-	b := &clustered{Backend: mem.New(), changed: make(chan struct{}), status: admin.Status{Node: "a", Leader: "a", Nodes: []admin.NodeStatus{{ID: "a", Address: "10.0.0.1:7600"}}}}
+	b := &clustered{
+		Backend: mem.New(), changed: make(chan struct{}), status: admin.Status{
+			Node: "a", Leader: "a", Nodes: []admin.NodeStatus{{ID: "a", Address: "10.0.0.1:7600"}},
+		},
+	}
 	defer b.Close()
 	_, address := serveBackend(t, b, Options{})
 	c := dial(t, address)
@@ -108,7 +127,10 @@ func TestOtherMasters(t *testing.T) {
 
 // A client that has subscribed to switchMaster is notified of the next leader.
 func TestSwitchMaster(t *testing.T) {
-	b := &clustered{Backend: mem.New(), takes: 10 * time.Millisecond, changed: make(chan struct{}), status: admin.Status{Node: "a", Leader: "a", Nodes: []admin.NodeStatus{{ID: "a", Address: "10.0.0.1:7600"}, {ID: "b", Address: "10.0.0.2:7601"}}}}
+	b := &clustered{
+		Backend: mem.New(), takes: 10 * time.Millisecond, changed: make(chan struct{}), status: admin.Status{Node: "a",
+			Leader: "a", Nodes: []admin.NodeStatus{{ID: "a", Address: "10.0.0.1:7600"}, {ID: "b", Address: "10.0.0.2:7601"}}},
+	}
 	defer b.Close()
 	_, address := serveBackend(t, b, Options{})
 	c := dial(t, address)

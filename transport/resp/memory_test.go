@@ -58,50 +58,52 @@ func TestLargeCommands(t *testing.T) {
 
 // A finished command retains only its reply while that waits for an earlier one.
 func TestLargeCommandsThatAreDone(t *testing.T) {
-	inBubbleOver(t, func() backend.Backend { return newStalling() }, Options{}, func(t *testing.T, connect func() *testClient) {
-		c := connect()
-		send := func(words ...string) {
-			if _, err := c.Write([]byte(encode(words))); err != nil {
-				t.Fatal(err)
+	inBubbleOver(t, func() backend.Backend { return newStalling() }, Options{},
+		func(t *testing.T, connect func() *testClient) {
+			c := connect()
+			send := func(words ...string) {
+				if _, err := c.Write([]byte(encode(words))); err != nil {
+					t.Fatal(err)
+				}
 			}
-		}
-		send("SET", "stalls", "x")
-		used := func() int64 {
-			synctest.Wait()
-			runtime.GC()
-			var m runtime.MemStats
-			runtime.ReadMemStats(&m)
-			return int64(m.HeapAlloc)
-		}
-		before, text := used(), strings.Repeat("x", commandSizeMax/2)
-		for range 100 {
-			send("EXISTS", text)
-		}
-		if more := used() - before; more > 4*unsentMax {
-			t.Errorf("100 answers of a few bytes need %d", more)
-		}
-	})
+			send("SET", "stalls", "x")
+			used := func() int64 {
+				synctest.Wait()
+				runtime.GC()
+				var m runtime.MemStats
+				runtime.ReadMemStats(&m)
+				return int64(m.HeapAlloc)
+			}
+			before, text := used(), strings.Repeat("x", commandSizeMax/2)
+			for range 100 {
+				send("EXISTS", text)
+			}
+			if more := used() - before; more > 4*unsentMax {
+				t.Errorf("100 answers of a few bytes need %d", more)
+			}
+		})
 }
 
 // Like other commands, transactions are charged until they have a reply, so a client cannot pile
 // them up by making them wait.
 func TestLargeTransactionsThatWait(t *testing.T) {
-	inBubbleOver(t, func() backend.Backend { return newStalling() }, Options{}, func(t *testing.T, connect func() *testClient) {
-		c, text, sent := connect(), strings.Repeat("x", commandSizeMax/2), atomic.Int64{}
-		go func() { _, _ = io.Copy(io.Discard, c) }()
-		go func() {
-			for range 100 {
-				for _, words := range [][]string{{"SET", "k", "stalls"}, {"MULTI"}, {"EXISTS", "k", text}, {"EXEC"}} {
-					if _, err := c.Write([]byte(encode(words))); err != nil {
-						return
+	inBubbleOver(t, func() backend.Backend { return newStalling() }, Options{},
+		func(t *testing.T, connect func() *testClient) {
+			c, text, sent := connect(), strings.Repeat("x", commandSizeMax/2), atomic.Int64{}
+			go func() { _, _ = io.Copy(io.Discard, c) }()
+			go func() {
+				for range 100 {
+					for _, words := range [][]string{{"SET", "k", "stalls"}, {"MULTI"}, {"EXISTS", "k", text}, {"EXEC"}} {
+						if _, err := c.Write([]byte(encode(words))); err != nil {
+							return
+						}
 					}
+					sent.Add(int64(len(text)))
 				}
-				sent.Add(int64(len(text)))
+			}()
+			synctest.Wait()
+			if n := sent.Load(); n == 0 || n > 2*unsentMax {
+				t.Errorf("transactions of %d bytes wait", n)
 			}
-		}()
-		synctest.Wait()
-		if n := sent.Load(); n == 0 || n > 2*unsentMax {
-			t.Errorf("transactions of %d bytes wait", n)
-		}
-	})
+		})
 }

@@ -120,7 +120,8 @@ func (c *conn) entersNow(x *call) bool {
 			}
 		}
 	}
-	return len(x.names) > 0 && !x.waits && !x.tracks && c.scripts.MayQueue() && c.queued < queuedMax && (!first || !x.readsOne()) && len(x.queueNames()) == len(x.names)
+	return len(x.names) > 0 && !x.waits && !x.tracks && c.scripts.MayQueue() && c.queued < queuedMax &&
+		(!first || !x.readsOne()) && len(x.queueNames()) == len(x.names)
 }
 
 // mayRequeue reports whether a command can leave its key queues and reenter them, which requires

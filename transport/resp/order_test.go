@@ -31,32 +31,35 @@ func TestUndeclaredKeysInOrder(t *testing.T) {
 		{join("SET lock me", "KEYS l*"), []string{"lock"}, `+OK *["lock"]`},
 		{join("SET lock me", "PUBLISH released lock", "SET other me"), []string{"lock"}, "+OK :0 +OK"},
 		{join("SET lock me", "WATCH lock", "MULTI", "SET other me", "EXEC"), []string{"lock"}, "+OK +OK +OK +QUEUED *[+OK]"},
-		{join("WATCH lock", "SET lock me", "MULTI", "SET other me", "EXEC"), nil /* the client has not read the first reply */, "+OK +OK +OK +QUEUED null"},
-		{join("SET lock me", "MULTI", "SET other me", "PUBLISH released lock", "EXEC"), []string{"lock"}, "+OK +OK +QUEUED +QUEUED *[+OK :0]"},
+		{join("WATCH lock", "SET lock me", "MULTI", "SET other me", "EXEC"),
+			nil /* the client has not read the first reply */, "+OK +OK +OK +QUEUED null"},
+		{join("SET lock me", "MULTI", "SET other me", "PUBLISH released lock", "EXEC"), []string{"lock"},
+			"+OK +OK +QUEUED +QUEUED *[+OK :0]"},
 		{join("SET lock me", "SET other me", "SET third me"), []string{"lock", "other", "third"}, "+OK +OK +OK"},
 	} {
 		t.Run(c.lines, func(t *testing.T) {
 			var b *stalling
-			inBubbleOver(t, func() backend.Backend { b = newStalling(); return b }, Options{}, func(t *testing.T, connect func() *testClient) {
-				client := connect()
-				go func() { _, _ = client.Write([]byte(strings.ReplaceAll(c.lines, "\n", "\r\n") + "\r\n")) }()
-				synctest.Wait()
-				var begun []string
-				for len(b.arrived) > 0 {
-					begun = append(begun, <-b.arrived)
-				}
-				if slices.Sort(begun); !slices.Equal(begun, c.begins) {
-					t.Errorf("%q have begun", begun)
-				}
-				close(b.release)
-				var got []string
-				for range strings.Count(c.lines, "\n") + 1 {
-					got = append(got, client.readReply())
-				}
-				if got := strings.Join(got, " "); got != c.want {
-					t.Errorf("%s\nnot %s", got, c.want)
-				}
-			})
+			inBubbleOver(t, func() backend.Backend { b = newStalling(); return b }, Options{},
+				func(t *testing.T, connect func() *testClient) {
+					client := connect()
+					go func() { _, _ = client.Write([]byte(strings.ReplaceAll(c.lines, "\n", "\r\n") + "\r\n")) }()
+					synctest.Wait()
+					var begun []string
+					for len(b.arrived) > 0 {
+						begun = append(begun, <-b.arrived)
+					}
+					if slices.Sort(begun); !slices.Equal(begun, c.begins) {
+						t.Errorf("%q have begun", begun)
+					}
+					close(b.release)
+					var got []string
+					for range strings.Count(c.lines, "\n") + 1 {
+						got = append(got, client.readReply())
+					}
+					if got := strings.Join(got, " "); got != c.want {
+						t.Errorf("%s\nnot %s", got, c.want)
+					}
+				})
 		})
 	}
 }
@@ -67,31 +70,32 @@ func TestBehindSlowCommand(t *testing.T) {
 	for _, gone := range []bool{false, true} {
 		t.Run(fmt.Sprint("gone=", gone), func(t *testing.T) {
 			var b *withholding
-			inBubbleOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{}, func(t *testing.T, connect func() *testClient) {
-				c, other := connect(), connect()
-				other.ask("SET extended me PX 9000")
-				other.ask("SET released me")
-				b.write.Store(true)
-				if _, err := c.Write([]byte("PUBLISH slow x\r\nPEXPIRE extended 60000\r\nDEL released\r\n")); err != nil {
-					t.Fatal(err)
-				}
-				if synctest.Wait(); gone {
-					_ = c.Close()
-				}
-				time.Sleep(8 * time.Second)
-				close(b.gate)
-				if synctest.Wait(); gone {
-					if got := other.ask("PTTL extended") + other.ask("EXISTS released"); got != ":1000:1" {
-						t.Errorf("commands of a client that has disconnected have an effect: %s", got)
+			inBubbleOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{},
+				func(t *testing.T, connect func() *testClient) {
+					c, other := connect(), connect()
+					other.ask("SET extended me PX 9000")
+					other.ask("SET released me")
+					b.write.Store(true)
+					if _, err := c.Write([]byte("PUBLISH slow x\r\nPEXPIRE extended 60000\r\nDEL released\r\n")); err != nil {
+						t.Fatal(err)
 					}
-					return
-				}
-				for _, want := range []string{":0", ":1", ":1"} {
-					if got := c.readReply(); got != want {
-						t.Errorf("%s, not %s", got, want)
+					if synctest.Wait(); gone {
+						_ = c.Close()
 					}
-				}
-			})
+					time.Sleep(8 * time.Second)
+					close(b.gate)
+					if synctest.Wait(); gone {
+						if got := other.ask("PTTL extended") + other.ask("EXISTS released"); got != ":1000:1" {
+							t.Errorf("commands of a client that has disconnected have an effect: %s", got)
+						}
+						return
+					}
+					for _, want := range []string{":0", ":1", ":1"} {
+						if got := c.readReply(); got != want {
+							t.Errorf("%s, not %s", got, want)
+						}
+					}
+				})
 		})
 	}
 }
@@ -177,7 +181,8 @@ func TestBehindWait(t *testing.T) {
 			inBubble(t, Options{}, func(t *testing.T, connect func() *testClient) {
 				c, other := connect(), connect()
 				const script = `EVAL "return redis.call('get', KEYS[1])" 1 item`
-				lines := []string{"BLPOP a 0", "BLPOP b 0", "SET lock me NX", "GET item", "PUBLISH c x", "GET item", script, "WATCH item"}
+				lines := []string{"BLPOP a 0", "BLPOP b 0", "SET lock me NX", "GET item", "PUBLISH c x", "GET item", script,
+					"WATCH item"}
 				if _, err := c.Write([]byte(strings.Join(lines, "\r\n") + "\r\n")); err != nil {
 					t.Fatal(err)
 				}
@@ -197,7 +202,8 @@ func TestBehindWait(t *testing.T) {
 					}
 					return
 				}
-				for _, want := range []string{`*["a" "job"]`, `*["b" "job"]`, "-TRYAGAIN", `"x"`, "-TRYAGAIN", `"x"`, `"x"`, "+OK"} {
+				for _, want := range []string{`*["a" "job"]`, `*["b" "job"]`, "-TRYAGAIN", `"x"`, "-TRYAGAIN", `"x"`,
+					`"x"`, "+OK"} {
 					if got := c.readReply(); !strings.HasPrefix(got, want) {
 						t.Errorf("%s, not %s", got, want)
 					}
@@ -209,20 +215,21 @@ func TestBehindWait(t *testing.T) {
 
 // A blocked client that sends QUIT and disconnects pops no item.
 func TestQuitWhileWaiting(t *testing.T) {
-	inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *testClient) {
-		c, other := connect(), connect()
-		if _, err := c.Write([]byte("BLPOP queue 0\r\nQUIT\r\n")); err != nil {
-			t.Fatal(err)
-		}
-		synctest.Wait()
-		_ = c.Close()
-		synctest.Wait()
-		other.ask("RPUSH queue job")
-		time.Sleep(time.Second)
-		if got := other.ask("LLEN queue"); got != ":1" {
-			t.Errorf("the item is lost: %s", got)
-		}
-	})
+	inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{},
+		func(t *testing.T, s *Server, connect func() *testClient) {
+			c, other := connect(), connect()
+			if _, err := c.Write([]byte("BLPOP queue 0\r\nQUIT\r\n")); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			_ = c.Close()
+			synctest.Wait()
+			other.ask("RPUSH queue job")
+			time.Sleep(time.Second)
+			if got := other.ask("LLEN queue"); got != ":1" {
+				t.Errorf("the item is lost: %s", got)
+			}
+		})
 }
 
 // A node cannot notice a disconnect while it is not reading, or until it has read the backlog.

@@ -39,7 +39,9 @@ func incrementing(keys ...string) step {
 
 // enter enqueues a command. The test runs its goroutine.
 func (c *conn) enter(keys []string, do step) *entry {
-	x := &call{conn: c, who: c.who.Load(), args: []string{"eval"}, names: keys, ctx: c.server.commandContext(), slot: new(replySlot)}
+	x := &call{
+		conn: c, who: c.who.Load(), args: []string{"eval"}, names: keys, ctx: c.server.commandContext(), slot: new(replySlot),
+	}
 	e := newEntry(x, true, do)
 	c.server.queue.add(e, keys)
 	return e
@@ -51,124 +53,128 @@ func (c *conn) enter(keys []string, do step) *entry {
 func TestHandedOffMembers(t *testing.T) {
 	b := &refusing{}
 	b.busy.Store(true)
-	inBubbleWith(t, func() backend.Backend { b.Backend = mem.New(); return b }, Options{}, func(t *testing.T, s *Server, connect func() *testClient) {
-		connect()
-		c := onlyConn(s)
-		first := c.enter([]string{"a"}, incrementing("a", "u"))
-		second := c.enter([]string{"a", "c"}, incrementing("a", "c", "v"))
-		third := c.enter([]string{"c"}, incrementing("c"))
-		s.lead(first.await())
-		if second.await() != nil || !first.again || !second.again {
-			t.Fatal("the scripts have not started over")
-		}
-		b.busy.Store(false)
-		first.finished, second.finished = false, false
-		s.queue.add(first, first.keys)
-		s.queue.add(second, second.keys)
-		if members := s.queue.join(first.await()); !slices.Equal(members, []*entry{first}) {
-			t.Errorf("%d commands are in a round, though one of them waits for a command that is not", len(members))
-		}
-		s.lead(first.self[:])
-		s.lead(third.await())
-		if rest := second.await(); rest != nil {
-			s.lead(rest)
-		}
-		for i, e := range []*entry{first, second, third} {
-			if !e.finished || !e.ok {
-				t.Errorf("command %d has no outcome", i)
+	inBubbleWith(t, func() backend.Backend { b.Backend = mem.New(); return b }, Options{},
+		func(t *testing.T, s *Server, connect func() *testClient) {
+			connect()
+			c := onlyConn(s)
+			first := c.enter([]string{"a"}, incrementing("a", "u"))
+			second := c.enter([]string{"a", "c"}, incrementing("a", "c", "v"))
+			third := c.enter([]string{"c"}, incrementing("c"))
+			s.lead(first.await())
+			if second.await() != nil || !first.again || !second.again {
+				t.Fatal("the scripts have not started over")
 			}
-		}
-	})
+			b.busy.Store(false)
+			first.finished, second.finished = false, false
+			s.queue.add(first, first.keys)
+			s.queue.add(second, second.keys)
+			if members := s.queue.join(first.await()); !slices.Equal(members, []*entry{first}) {
+				t.Errorf("%d commands are in a round, though one of them waits for a command that is not", len(members))
+			}
+			s.lead(first.self[:])
+			s.lead(third.await())
+			if rest := second.await(); rest != nil {
+				s.lead(rest)
+			}
+			for i, e := range []*entry{first, second, third} {
+				if !e.finished || !e.ok {
+					t.Errorf("command %d has no outcome", i)
+				}
+			}
+		})
 }
 
 // Slow commands of any kind do not delay the commands ahead of them, and leave the key queues.
 func TestLongCommandsEndRound(t *testing.T) {
-	inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *testClient) {
-		connect()
-		c := onlyConn(s)
-		run := 0
-		long := func(a *attempt) (any, error) {
-			run++
-			if err := a.tx.Spend(int(longTime / workTime)); err != nil {
-				return nil, err
+	inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{},
+		func(t *testing.T, s *Server, connect func() *testClient) {
+			connect()
+			c := onlyConn(s)
+			run := 0
+			long := func(a *attempt) (any, error) {
+				run++
+				if err := a.tx.Spend(int(longTime / workTime)); err != nil {
+					return nil, err
+				}
+				return incrementing("k")(a)
 			}
-			return incrementing("k")(a)
-		}
-		first := c.enter([]string{"k"}, incrementing("k"))
-		var rest []*entry
-		for range 100 {
-			rest = append(rest, c.enter([]string{"k"}, long))
-		}
-		s.lead(first.await())
-		if !first.ok || run > 1 {
-			t.Errorf("a command has waited for %d long ones behind it", run)
-		}
-		for _, e := range rest {
-			if members := e.await(); members != nil {
-				s.lead(members)
+			first := c.enter([]string{"k"}, incrementing("k"))
+			var rest []*entry
+			for range 100 {
+				rest = append(rest, c.enter([]string{"k"}, long))
 			}
-		}
-	})
+			s.lead(first.await())
+			if !first.ok || run > 1 {
+				t.Errorf("a command has waited for %d long ones behind it", run)
+			}
+			for _, e := range rest {
+				if members := e.await(); members != nil {
+					s.lead(members)
+				}
+			}
+		})
 }
 
 // A transaction of slow commands, such as ones on large values, blocks its keys no longer than a
 // script can, and its client's total blocking time is limited.
 func TestLongCommandsLeaveQueues(t *testing.T) {
-	inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *testClient) {
-		for range 10 {
-			c := connect()
-			go func() { _, _ = io.Copy(io.Discard, c) }()
-		}
-		var run atomic.Int64
-		s.mu.Lock()
-		var all []*conn
-		for c := range s.conns {
-			all = append(all, c)
-		}
-		s.mu.Unlock()
-		for _, c := range all {
-			for range queuedMax {
-				c.transaction = transaction{begun: true, keys: []string{"k"}}
-				for range 100 {
-					c.transaction.steps = append(c.transaction.steps, func(a *attempt) (any, error) {
-						if a.queued {
-							run.Add(1)
-						}
-						if err := a.tx.Spend(int(longTime / 4 / workTime)); err != nil {
-							return nil, err
-						}
-						return a.tx.Run("exists", "k")
-					})
-				}
-				c.dispatch([]string{"exec"})
+	inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{},
+		func(t *testing.T, s *Server, connect func() *testClient) {
+			for range 10 {
+				c := connect()
+				go func() { _, _ = io.Copy(io.Discard, c) }()
 			}
-		}
-		if got := connect().ask("SET k v NX"); got != "+OK" {
-			t.Error(got)
-		}
-		if n := run.Load(); n > 1000 { // 10 s
-			t.Errorf("a client has waited for %d long commands of another one", n)
-		}
-	})
+			var run atomic.Int64
+			s.mu.Lock()
+			var all []*conn
+			for c := range s.conns {
+				all = append(all, c)
+			}
+			s.mu.Unlock()
+			for _, c := range all {
+				for range queuedMax {
+					c.transaction = transaction{begun: true, keys: []string{"k"}}
+					for range 100 {
+						c.transaction.steps = append(c.transaction.steps, func(a *attempt) (any, error) {
+							if a.queued {
+								run.Add(1)
+							}
+							if err := a.tx.Spend(int(longTime / 4 / workTime)); err != nil {
+								return nil, err
+							}
+							return a.tx.Run("exists", "k")
+						})
+					}
+					c.dispatch([]string{"exec"})
+				}
+			}
+			if got := connect().ask("SET k v NX"); got != "+OK" {
+				t.Error(got)
+			}
+			if n := run.Load(); n > 1000 { // 10 s
+				t.Errorf("a client has waited for %d long commands of another one", n)
+			}
+		})
 }
 
 // A command that reads many keys makes only one round trip to the leader, because other commands
 // wait for those keys.
 func TestManyKeysAskLeaderOnce(t *testing.T) {
 	b := new(counting)
-	inBubbleOver(t, func() backend.Backend { b.Backend = mem.New(); return b }, Options{}, func(t *testing.T, connect func() *testClient) {
-		c := connect()
-		c.ask("MSET a 1 b 2 c 3")
-		for _, line := range []string{"MGET a b c", "EXISTS a b c", `EVAL "return redis.call('mget', 'a', 'b', 'c')" 0`} {
-			b.latest.Store(0)
-			if got := c.ask(line); got != `*["1" "2" "3"]` && got != ":3" {
-				t.Errorf("%s: %s", line, got)
+	inBubbleOver(t, func() backend.Backend { b.Backend = mem.New(); return b }, Options{},
+		func(t *testing.T, connect func() *testClient) {
+			c := connect()
+			c.ask("MSET a 1 b 2 c 3")
+			for _, line := range []string{"MGET a b c", "EXISTS a b c", `EVAL "return redis.call('mget', 'a', 'b', 'c')" 0`} {
+				b.latest.Store(0)
+				if got := c.ask(line); got != `*["1" "2" "3"]` && got != ":3" {
+					t.Errorf("%s: %s", line, got)
+				}
+				if n := b.latest.Load(); n > 1 {
+					t.Errorf("%s asks the leader %d times", line, n)
+				}
 			}
-			if n := b.latest.Load(); n > 1 {
-				t.Errorf("%s asks the leader %d times", line, n)
-			}
-		}
-	})
+		})
 }
 
 // A counting backend counts linearizable reads.
@@ -189,7 +195,9 @@ type limiting struct{ gated }
 
 func (b *limiting) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if c.Op == fsm.OpWrite {
-		if i := slices.IndexFunc(c.Writes, func(w fsm.Write) bool { return w.Name == "own" && w.Kind == fsm.WritePut }); i >= 0 {
+		if i := slices.IndexFunc(c.Writes, func(w fsm.Write) bool {
+			return w.Name == "own" && w.Kind == fsm.WritePut
+		}); i >= 0 {
 			b.written.Add(1)
 			return fsm.Result{Status: fsm.StatusLimit, Limit: fsm.LimitGrants, Position: uint32(i + 1)}, nil
 		}

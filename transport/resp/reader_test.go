@@ -68,7 +68,8 @@ func TestReader(t *testing.T) {
 // Any input yields an error or arguments within the limits, which survive a round trip.
 func FuzzReader(f *testing.F) {
 	for _, seed := range []string{
-		"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n*1\r\n$4\r\nPING\r\n", "set k 'a' \"b\"\r\nping\r\n", "*1\r\n$5\r\nabc\r\n", "*-5\r\n*2\r\n",
+		"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n*1\r\n$4\r\nPING\r\n", "set k 'a' \"b\"\r\nping\r\n", "*1\r\n$5\r\nabc\r\n",
+		"*-5\r\n*2\r\n",
 	} {
 		f.Add(seed)
 	}
@@ -78,7 +79,8 @@ func FuzzReader(f *testing.F) {
 			words, err := r.next()
 			if err != nil {
 				wrong := protocolError("")
-				if !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, errForbidden) && !errors.As(err, &wrong) {
+				if !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, errForbidden) &&
+					!errors.As(err, &wrong) {
 					t.Fatalf("%v", err)
 				}
 				return

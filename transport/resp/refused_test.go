@@ -24,7 +24,8 @@ func TestTooManyConnections(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = port.Close() })
 	port.Usage().WithLimit(usage.Connections, 4) // two of them for the first identity
-	guard := accesstest.Open(t, "identities: [{name: alice, tokens: ["+access.HashToken("alice")+"], rules: [{prefix: '', rights: [acquire]}]}]\nanyone: [{prefix: '', rights: [acquire]}]\n")
+	guard := accesstest.Open(t, "identities: [{name: alice, tokens: ["+access.HashToken("alice")+
+		"], rules: [{prefix: '', rights: [acquire]}]}]\nanyone: [{prefix: '', rights: [acquire]}]\n")
 	s, _ := serveWith(t, b, service.Options{Guard: guard, Usage: port.Usage()}, Options{})
 	go func(l net.Listener) { _ = s.Serve(l) }(port.Listener(transport.RESP))
 	for range 2 {
@@ -33,7 +34,8 @@ func TestTooManyConnections(t *testing.T) {
 		}
 	}
 	refused := dial(t, port.Addr().String())
-	if got := refused.ask("PING"); !strings.HasPrefix(got, "-ERR max number of clients reached: ") || !strings.Contains(got, "connections at this node: 127.0.0.1 has reached its quota, 2") {
+	if got := refused.ask("PING"); !strings.HasPrefix(got, "-ERR max number of clients reached: ") ||
+		!strings.Contains(got, "connections at this node: 127.0.0.1 has reached its quota, 2") {
 		t.Error(got)
 	}
 	if got := refused.ask("PING"); got == "+PONG" {

@@ -202,7 +202,8 @@ func (s *Server) settle(r *round, members []*entry) {
 		}
 		return
 	}
-	result, err := s.write(members[0].ctx, r.identity, r.writes, earliestExpiry(members), members[0].tries > 0 && mayReserve(members))
+	result, err := s.write(members[0].ctx, r.identity, r.writes, earliestExpiry(members), members[0].tries > 0 &&
+		mayReserve(members))
 	switch {
 	case err != nil:
 		withdraw(members, func(m *entry) bool { return m.unwritten(err) })
@@ -320,7 +321,9 @@ func (e *entry) unwritten(err error) (over bool) {
 func (r *round) committed(result fsm.Result, members []*entry) {
 	for _, m := range members {
 		m.finished, m.at, m.changed = true, result.Index, true
-		if m.tracks && slices.ContainsFunc(m.attempt.keys, func(k seenKey) bool { return r.find(k.name).changedAfter(m, members) }) {
+		if m.tracks && slices.ContainsFunc(m.attempt.keys, func(k seenKey) bool {
+			return r.find(k.name).changedAfter(m, members)
+		}) {
 			m.at-- // it has not seen the latest change
 		}
 	}

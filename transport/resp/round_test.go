@@ -84,18 +84,26 @@ func TestRound(t *testing.T) {
 func TestRoundReplies(t *testing.T) {
 	lock := func(who string) string { return "SET k " + who + " NX PX 30000" }
 	unlock := func(who string) string {
-		return `EVAL "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end return 0" 1 k ` + who
+		return `EVAL "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end return 0" 1 k ` +
+			who
 	}
 	read := func(command string) string { // a lone single-key read would bypass the queue
 		return `EVAL "return redis.call('` + command + `', KEYS[1])" 1 k`
 	}
 	for _, c := range []struct{ name, lines, want string }{
-		{"locks and releases", join(lock("a"), lock("b"), unlock("b"), unlock("a"), lock("c"), unlock("a"), read("get")), `+OK null :0 :1 +OK :0 "c"`},
-		{"times", join("SET k a PX 30000", read("pttl"), "PEXPIRE k 20000", read("pttl"), "PERSIST k", read("pttl")), "+OK :30000 :1 :20000 :1 :-1"},
-		{"an error changes nothing", join("SET k a", "INCR k", `EVAL "redis.call('set', KEYS[1], 'b') return redis.call('nonsense')" 1 k`, "GETSET k c", read("get")), `+OK -ERR -ERR "a" "c"`},
-		{"several keys", join("SET k 1", "MSET k 2 l 3", "INCR l", "RENAME l m", "MGET k l m", "DEL k l m"), `+OK +OK :4 +OK *["2" null "4"] :2`},
-		{"a token", join("SET k a", "SET k b", "LOCKD.FENCE k b", "SET k c", "LOCKD.FENCE k b"), `+OK +OK "281474976710658" +OK null`},
-		{"a list of keys", join("SET k a", "SET k2 b", "MSET k c k3 d", "EVAL \"redis.call('set', KEYS[1], 'x') return #redis.call('keys', 'k*')\" 1 k"), `+OK +OK +OK :3`},
+		{"locks and releases", join(lock("a"), lock("b"), unlock("b"), unlock("a"), lock("c"), unlock("a"), read("get")),
+			`+OK null :0 :1 +OK :0 "c"`},
+		{"times", join("SET k a PX 30000", read("pttl"), "PEXPIRE k 20000", read("pttl"), "PERSIST k", read("pttl")),
+			"+OK :30000 :1 :20000 :1 :-1"},
+		{"an error changes nothing",
+			join("SET k a", "INCR k", `EVAL "redis.call('set', KEYS[1], 'b') return redis.call('nonsense')" 1 k`, "GETSET k c",
+				read("get")), `+OK -ERR -ERR "a" "c"`},
+		{"several keys", join("SET k 1", "MSET k 2 l 3", "INCR l", "RENAME l m", "MGET k l m", "DEL k l m"),
+			`+OK +OK :4 +OK *["2" null "4"] :2`},
+		{"a token", join("SET k a", "SET k b", "LOCKD.FENCE k b", "SET k c", "LOCKD.FENCE k b"),
+			`+OK +OK "281474976710658" +OK null`},
+		{"a list of keys", join("SET k a", "SET k2 b", "MSET k c k3 d",
+			"EVAL \"redis.call('set', KEYS[1], 'x') return #redis.call('keys', 'k*')\" 1 k"), `+OK +OK +OK :3`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			replies, _ := crowd(t, strings.Split(c.lines, "\n")...)
@@ -117,7 +125,8 @@ func join(lines ...string) string { return strings.Join(lines, "\n") }
 func TestRoundWithRejected(t *testing.T) {
 	lines := []string{"SET k a"}
 	for i := range 20 { // more than fits in one state machine command
-		lines = append(lines, fmt.Sprintf("EVAL \"return redis.call('set', KEYS[1], string.rep('x', 20000) .. ARGV[1])\" 1 k %d", i))
+		lines = append(lines,
+			fmt.Sprintf("EVAL \"return redis.call('set', KEYS[1], string.rep('x', 20000) .. ARGV[1])\" 1 k %d", i))
 	}
 	replies, _ := crowd(t, append(lines, "MGET k k")...)
 	for i, got := range replies[:len(lines)] {
@@ -296,8 +305,10 @@ func TestPipelineBehindWaiter(t *testing.T) {
 // Pipelined commands get the same replies as serial ones.
 func TestPipelineInOrder(t *testing.T) {
 	one := []string{
-		"INCR %s", "GET %s", "SET %s 1", "DEL %s", "SETNX %s 5", "EXISTS %s", "GETSET %s 7", `EVAL "return redis.call('incrby', KEYS[1], 3)" 1 %s`,
-		`EVAL "return redis.call('get', KEYS[1])" 1 %s`, "MGET %s a b", "MSET %s 2 b 3", "APPEND %s 0", `EVAL "if redis.call('get', 'a') == '1' then redis.call('incr', KEYS[1]) end return 1" 2 %s a`,
+		"INCR %s", "GET %s", "SET %s 1", "DEL %s", "SETNX %s 5", "EXISTS %s", "GETSET %s 7",
+		`EVAL "return redis.call('incrby', KEYS[1], 3)" 1 %s`,
+		`EVAL "return redis.call('get', KEYS[1])" 1 %s`, "MGET %s a b", "MSET %s 2 b 3", "APPEND %s 0",
+		`EVAL "if redis.call('get', 'a') == '1' then redis.call('incr', KEYS[1]) end return 1" 2 %s a`,
 	}
 	for range 5 {
 		var lines []string

@@ -62,22 +62,23 @@ func TestPipelinesTakeTurns(t *testing.T) {
 // Scripts that wait for their identity's other scripts do not block its other commands.
 func TestSlowScriptsLeaveRoom(t *testing.T) {
 	o, _ := scriptsTaking(time.Minute)
-	inBubbleWith(t, func() backend.Backend { return mem.New() }, o, func(t *testing.T, s *Server, connect func() *testClient) {
-		slow, other := connect(), connect()
-		slow.ask(`EVAL "return 1" 0`)
-		for c := range s.conns {
-			for range 1<<10 - 2 {
-				c.account.Running.Enter()
+	inBubbleWith(t, func() backend.Backend { return mem.New() }, o,
+		func(t *testing.T, s *Server, connect func() *testClient) {
+			slow, other := connect(), connect()
+			slow.ask(`EVAL "return 1" 0`)
+			for c := range s.conns {
+				for range 1<<10 - 2 {
+					c.account.Running.Enter()
+				}
+				break
 			}
-			break
-		}
-		if _, err := fmt.Fprint(slow, `EVAL "return 2" 0`, "\r\n", `EVAL "return 3" 0`, "\r\n"); err != nil {
-			t.Fatal(err)
-		}
-		synctest.Wait()
-		began := time.Now()
-		if got := other.ask("GET k"); got != "null" || time.Since(began) > 0 {
-			t.Errorf("%s after %v", got, time.Since(began))
-		}
-	})
+			if _, err := fmt.Fprint(slow, `EVAL "return 2" 0`, "\r\n", `EVAL "return 3" 0`, "\r\n"); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			began := time.Now()
+			if got := other.ask("GET k"); got != "null" || time.Since(began) > 0 {
+				t.Errorf("%s after %v", got, time.Since(began))
+			}
+		})
 }

@@ -59,8 +59,10 @@ func stateOf(m *member, of int) data.Map {
 		name = m.host + ":" + strconv.Itoa(m.port)
 	}
 	return data.Map{
-		"name", name, "ip", m.host, "port", strconv.Itoa(m.port), "runid", m.id, "flags", m.role(), "link-pending-commands", "0", "last-ping-sent", "0",
-		"last-ok-ping-reply", "0", "role-reported", m.role(), "master-link-status", "ok", "num-slaves", strconv.Itoa(of - 1), "num-other-sentinels", strconv.Itoa(of - 1), "quorum", strconv.Itoa(of/2 + 1),
+		"name", name, "ip", m.host, "port", strconv.Itoa(m.port), "runid", m.id, "flags", m.role(), "link-pending-commands",
+		"0", "last-ping-sent", "0",
+		"last-ok-ping-reply", "0", "role-reported", m.role(), "master-link-status", "ok", "num-slaves", strconv.Itoa(of - 1),
+		"num-other-sentinels", strconv.Itoa(of - 1), "quorum", strconv.Itoa(of/2 + 1),
 	}
 }
 
@@ -83,7 +85,8 @@ func (s *Server) announceLeaders() {
 				continue
 			}
 			if len(last) > 0 && all[0] != last[0] {
-				s.hub.announce(switchMaster, fmt.Sprintf("%s %s %d %s %d", masterName, last[0].host, last[0].port, all[0].host, all[0].port))
+				s.hub.announce(switchMaster, fmt.Sprintf("%s %s %d %s %d", masterName, last[0].host, last[0].port, all[0].host,
+					all[0].port))
 			}
 			last = all
 		}

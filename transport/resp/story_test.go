@@ -77,11 +77,15 @@ func inBubble(t *testing.T, o Options, test func(t *testing.T, connect func() *t
 	inBubbleOver(t, func() backend.Backend { return mem.New() }, o, test)
 }
 
-func inBubbleOver(t *testing.T, open func() backend.Backend, o Options, test func(t *testing.T, connect func() *testClient)) {
+func inBubbleOver(
+	t *testing.T, open func() backend.Backend, o Options, test func(t *testing.T, connect func() *testClient),
+) {
 	inBubbleWith(t, open, o, func(t *testing.T, _ *Server, connect func() *testClient) { test(t, connect) })
 }
 
-func inBubbleWith(t *testing.T, open func() backend.Backend, o Options, test func(t *testing.T, s *Server, connect func() *testClient)) {
+func inBubbleWith(
+	t *testing.T, open func() backend.Backend, o Options, test func(t *testing.T, s *Server, connect func() *testClient),
+) {
 	synctest.Test(t, func(t *testing.T) {
 		b := open()
 		defer b.Close()

@@ -48,7 +48,8 @@ func TestMessageBeforeSubscribed(t *testing.T) {
 		defer s.hub.mu.Unlock()
 		return s.hub.channels["c"] != nil
 	})
-	f.send(fsm.Change{Kind: fsm.ChangeMessage, Name: "c", Owner: "early"}, fsm.Change{Kind: fsm.ChangeMessage, Name: "last"})
+	f.send(fsm.Change{Kind: fsm.ChangeMessage, Name: "c", Owner: "early"},
+		fsm.Change{Kind: fsm.ChangeMessage, Name: "last"})
 	witness.readReply()
 	dial(t, address).ask("RPUSH q job")
 	f.send(fsm.Change{Kind: fsm.ChangeGranted, Name: "q"})

@@ -32,7 +32,8 @@ func TestStaleKeys(t *testing.T) {
 		{"SET k v NX PX 60000", "+OK"},
 		{"SET k w NX", "null"},
 		{"GET k", `"v"`},
-		{"EVAL \"if redis.call('exists', KEYS[1]) == 0 then redis.call('set', KEYS[1], ARGV[1]) return 'mine' end return 'taken'\" 1 k w", `"taken"`},
+		{"EVAL \"if redis.call('exists', KEYS[1]) == 0 then redis.call('set', KEYS[1], ARGV[1]) return 'mine' end " +
+			"return 'taken'\" 1 k w", `"taken"`},
 		{"EVAL \"if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end return 0\" 1 k v", ":1"},
 		{"EXISTS k", ":0"},
 	} {
@@ -95,7 +96,8 @@ func TestStaleHolder(t *testing.T) {
 	_, address := serveBackend(t, b, Options{})
 	c := dial(t, address)
 	ask := func() string {
-		return c.ask("EVAL \"if redis.call('exists', KEYS[1]) == 1 then redis.call('set', KEYS[2], '1') return 'taken' end return 'free'\" 2 x y")
+		return c.ask("EVAL \"if redis.call('exists', KEYS[1]) == 1 then redis.call('set', KEYS[2], '1') return 'taken' end " +
+			"return 'free'\" 2 x y")
 	}
 	if got := ask(); got != `"taken"` {
 		t.Error(got)
@@ -223,17 +225,19 @@ func (b *unreachable) Inspect(ctx context.Context, q backend.Query) (backend.Vie
 // A WATCH after a failed one reads the keys that the first could not.
 func TestWatchAgain(t *testing.T) {
 	b := &unreachable{}
-	inBubbleOver(t, func() backend.Backend { b.Backend = mem.New(); return b }, Options{}, func(t *testing.T, connect func() *testClient) {
-		c := connect()
-		b.down.Store(true)
-		if got := c.ask("WATCH k"); !strings.HasPrefix(got, "-TRYAGAIN") {
-			t.Fatal(got)
-		}
-		b.down.Store(false)
-		for _, step := range []struct{ line, want string }{{"WATCH k l", "+OK"}, {"MULTI", "+OK"}, {"SET k v", "+QUEUED"}, {"EXEC", "*[+OK]"}} {
-			if got := c.ask(step.line); got != step.want {
-				t.Errorf("%s: %s, not %s", step.line, got, step.want)
+	inBubbleOver(t, func() backend.Backend { b.Backend = mem.New(); return b }, Options{},
+		func(t *testing.T, connect func() *testClient) {
+			c := connect()
+			b.down.Store(true)
+			if got := c.ask("WATCH k"); !strings.HasPrefix(got, "-TRYAGAIN") {
+				t.Fatal(got)
 			}
-		}
-	})
+			b.down.Store(false)
+			for _, step := range []struct{ line, want string }{{"WATCH k l", "+OK"}, {"MULTI", "+OK"}, {"SET k v", "+QUEUED"},
+				{"EXEC", "*[+OK]"}} {
+				if got := c.ask(step.line); got != step.want {
+					t.Errorf("%s: %s, not %s", step.line, got, step.want)
+				}
+			}
+		})
 }

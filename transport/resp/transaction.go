@@ -49,8 +49,10 @@ func (c *conn) inTransaction(x *call, name string, k command) bool {
 		x.fail(fmt.Sprintf("ERR %s without MULTI", strings.ToUpper(name)))
 	case !t.begun || name == "exec":
 		return false
-	case k.plan == nil && !k.early, name == "watch", len(t.steps) == argsMax, len(t.keys) > transactionKeysMax, t.size > commandSizeMax:
-		x.fail(fmt.Sprintf("LOCKD '%.64s' is not supported between MULTI and EXEC, or the transaction is too large", x.args[0]))
+	case k.plan == nil && !k.early, name == "watch", len(t.steps) == argsMax, len(t.keys) > transactionKeysMax,
+		t.size > commandSizeMax:
+		x.fail(fmt.Sprintf("LOCKD '%.64s' is not supported between MULTI and EXEC, or the transaction is too large",
+			x.args[0]))
 		t.broken = true
 	case k.arity > 0 && len(x.args) != k.arity, len(x.args) < -k.arity:
 		x.fail(fmt.Sprintf("ERR wrong number of arguments for '%s' command", name))

@@ -80,7 +80,8 @@ func (c *conn) isFull() bool {
 		c.size >= unreadStep && c.account.Check(usage.UnreadBytes, usage.Ordinary) != nil
 }
 
-var errTooLarge = data.Error(fmt.Sprintf("LOCKD the reply would exceed %d bytes: ask for fewer keys at a time", replySizeMax))
+var errTooLarge = data.Error(fmt.Sprintf("LOCKD the reply would exceed %d bytes: ask for fewer keys at a time",
+	replySizeMax))
 
 // run runs a command from package data and charges for its reply.
 func (a *attempt) run(args ...string) (reply any, err error) {

@@ -35,37 +35,40 @@ func TestUnreadReplies(t *testing.T) {
 		most       int
 	}{
 		{"a connection", mget, 1, quota/2 + replySizeMax},
-		{"a connection with scripts", strings.Replace(`EVAL "return {'GET'}" 1 KEY`, "'GET'", strings.Repeat("redis.call('get',KEYS[1]),", 30), 1) + "\r\n", 1, quota/2 + replySizeMax},
+		{"a connection with scripts", strings.Replace(`EVAL "return {'GET'}" 1 KEY`, "'GET'",
+			strings.Repeat("redis.call('get',KEYS[1]),", 30), 1) + "\r\n", 1, quota/2 + replySizeMax},
 		{"an identity", mget, 100, quota + 100*unreadStep},
-		{"an identity with small replies", "EXISTS KEY\r\nECHO " + strings.Repeat("x", 900) + "\r\n", 200, quota + 200*(unreadStep+32<<10)},
+		{"an identity with small replies", "EXISTS KEY\r\nECHO " + strings.Repeat("x", 900) + "\r\n", 200,
+			quota + 200*(unreadStep+32<<10)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *testClient) {
-				s.service.Usage.WithLimit(usage.UnreadBytes, 2*quota)
-				for i := range 8 { // commands for the same key wait for each other
-					if got := connect().ask(fmt.Sprintf(`EVAL "return redis.call('set', KEYS[1], string.rep('v', 32000))" 1 k%d`, i)); got != "+OK" {
-						t.Fatal(got)
-					}
-				}
-				for range c.conns {
-					silent := connect()
-					go func() {
-						for i := range 200 {
-							if _, err := silent.Write([]byte(strings.ReplaceAll(c.line, " KEY", fmt.Sprint(" k", i%8)))); err != nil {
-								return
-							}
+			inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{},
+				func(t *testing.T, s *Server, connect func() *testClient) {
+					s.service.Usage.WithLimit(usage.UnreadBytes, 2*quota)
+					for i := range 8 { // commands for the same key wait for each other
+						if got := connect().ask(fmt.Sprintf(`EVAL "return redis.call('set', KEYS[1], string.rep('v', 32000))" 1 k%d`, i)); got != "+OK" {
+							t.Fatal(got)
 						}
-					}()
-				}
-				synctest.Wait()
-				replies, size := s.unread()
-				if replies == 0 || size > c.most {
-					t.Errorf("%d connections that read nothing need %d bytes, not at most %d", c.conns, size, c.most)
-				}
-				if got := connect().ask("EXISTS k1"); got != ":1" {
-					t.Errorf("another connection: %s", got)
-				}
-			})
+					}
+					for range c.conns {
+						silent := connect()
+						go func() {
+							for i := range 200 {
+								if _, err := silent.Write([]byte(strings.ReplaceAll(c.line, " KEY", fmt.Sprint(" k", i%8)))); err != nil {
+									return
+								}
+							}
+						}()
+					}
+					synctest.Wait()
+					replies, size := s.unread()
+					if replies == 0 || size > c.most {
+						t.Errorf("%d connections that read nothing need %d bytes, not at most %d", c.conns, size, c.most)
+					}
+					if got := connect().ask("EXISTS k1"); got != ":1" {
+						t.Errorf("another connection: %s", got)
+					}
+				})
 		})
 	}
 }
@@ -114,63 +117,66 @@ func TestItemsTooLarge(t *testing.T) {
 // If the identity's other clients do not read their replies, a command with a large reply fails.
 // Small replies always fit.
 func TestNoRoomForALargeReply(t *testing.T) {
-	inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *testClient) {
-		c := connect()
-		c.ask(`EVAL "return redis.call('set', KEYS[1], string.rep('v', 32000))" 1 k`)
-		for c := range s.conns {
-			for c.account.Take(usage.UnreadBytes, 1<<10, usage.Urgent) == nil {
+	inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{},
+		func(t *testing.T, s *Server, connect func() *testClient) {
+			c := connect()
+			c.ask(`EVAL "return redis.call('set', KEYS[1], string.rep('v', 32000))" 1 k`)
+			for c := range s.conns {
+				for c.account.Take(usage.UnreadBytes, 1<<10, usage.Urgent) == nil {
+				}
 			}
-		}
-		if got := c.ask("MGET" + strings.Repeat(" k", 10)); !strings.HasPrefix(got, "-TRYAGAIN") {
-			t.Errorf("%.100s", got)
-		}
-		if got := c.ask(`EVAL "return string.rep('x', 10000)" 0`); len(got) < 10_000 {
-			t.Error(got)
-		}
-	})
+			if got := c.ask("MGET" + strings.Repeat(" k", 10)); !strings.HasPrefix(got, "-TRYAGAIN") {
+				t.Errorf("%.100s", got)
+			}
+			if got := c.ask(`EVAL "return string.rep('x', 10000)" 0`); len(got) < 10_000 {
+				t.Error(got)
+			}
+		})
 }
 
 // Replies are charged from the moment they exist. If a client pipelines commands and reads nothing,
 // those beyond the quota fail before they take effect.
 func TestRepliesAreChargedImmediately(t *testing.T) {
-	inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *testClient) {
-		const commands, size, quota = 60, 50_000, 1 << 20
-		s.service.Usage.WithLimit(usage.UnreadBytes, 4*quota) // an identity gets half, and half of that for queued replies
-		silent := connect()
-		// The scripts wait behind this. Otherwise the node could stop reading before it has them all.
-		if _, err := silent.Write([]byte("BLPOP start 0\r\n")); err != nil {
-			t.Fatal(err)
-		}
-		for i := range commands {
-			line := fmt.Sprintf("EVAL \"redis.call('set', KEYS[1], 1) return string.rep('x', %d)\" 1 k%d\r\n", size, i)
-			if _, err := silent.Write([]byte(line)); err != nil {
+	inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{},
+		func(t *testing.T, s *Server, connect func() *testClient) {
+			const commands, size, quota = 60, 50_000, 1 << 20
+			s.service.Usage.WithLimit(usage.UnreadBytes, 4*quota) // an identity gets half, and half of that for queued replies
+			silent := connect()
+			// The scripts wait behind this. Otherwise the node could stop reading before it has
+			// them all.
+			if _, err := silent.Write([]byte("BLPOP start 0\r\n")); err != nil {
 				t.Fatal(err)
 			}
-		}
-		connect().ask("RPUSH start now")
-		silent.readReply()
-		synctest.Wait()
-		replies := 0
-		for i := range commands {
-			got, want := silent.readReply(), ":0"
-			if len(got) > size {
-				replies++
-				want = ":1"
-			} else if !strings.HasPrefix(got, "-TRYAGAIN") || !strings.Contains(got, "read the replies") {
-				t.Errorf("reply %d: %.100s", i, got)
+			for i := range commands {
+				line := fmt.Sprintf("EVAL \"redis.call('set', KEYS[1], 1) return string.rep('x', %d)\" 1 k%d\r\n", size, i)
+				if _, err := silent.Write([]byte(line)); err != nil {
+					t.Fatal(err)
+				}
 			}
-			if got := connect().ask(fmt.Sprint("EXISTS k", i)); got != want {
-				t.Errorf("k%d: %s, not %s", i, got, want)
+			connect().ask("RPUSH start now")
+			silent.readReply()
+			synctest.Wait()
+			replies := 0
+			for i := range commands {
+				got, want := silent.readReply(), ":0"
+				if len(got) > size {
+					replies++
+					want = ":1"
+				} else if !strings.HasPrefix(got, "-TRYAGAIN") || !strings.Contains(got, "read the replies") {
+					t.Errorf("reply %d: %.100s", i, got)
+				}
+				if got := connect().ask(fmt.Sprint("EXISTS k", i)); got != want {
+					t.Errorf("k%d: %s, not %s", i, got, want)
+				}
 			}
-		}
-		if replies == 0 || replies*size > quota+2*size {
-			t.Errorf("%d replies of %d bytes were kept for a client that read nothing", replies, size)
-		}
-		synctest.Wait()
-		if left := s.service.Usage.Total(usage.UnreadBytes); left != 0 {
-			t.Errorf("%d bytes are counted after all was read", left)
-		}
-	})
+			if replies == 0 || replies*size > quota+2*size {
+				t.Errorf("%d replies of %d bytes were kept for a client that read nothing", replies, size)
+			}
+			synctest.Wait()
+			if left := s.service.Usage.Total(usage.UnreadBytes); left != 0 {
+				t.Errorf("%d bytes are counted after all was read", left)
+			}
+		})
 }
 
 // A transaction aborts as soon as its scripts' results exceed the reply limit, before they can
@@ -181,19 +187,20 @@ func TestLargeTransactionEndsEarly(t *testing.T) {
 		"return redis.call('publish', 'c', string.rep('x', 100000))",
 	} {
 		t.Run(script, func(t *testing.T) {
-			inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{}, func(t *testing.T, s *Server, connect func() *testClient) {
-				c := connect()
-				c.ask("MULTI")
-				for range 50 {
-					c.ask(fmt.Sprintf(`EVAL "%s" 0`, script))
-				}
-				if got := c.ask("EXEC"); !strings.HasPrefix(got, "-LOCKD the reply would exceed") {
-					t.Errorf("%.100s", got)
-				}
-				if n := s.scripts.Counts().Scripts; n == 0 || n > 2*(replySizeMax/100_000+1) { // it reruns with the latest keys
-					t.Errorf("%d scripts have run", n)
-				}
-			})
+			inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{},
+				func(t *testing.T, s *Server, connect func() *testClient) {
+					c := connect()
+					c.ask("MULTI")
+					for range 50 {
+						c.ask(fmt.Sprintf(`EVAL "%s" 0`, script))
+					}
+					if got := c.ask("EXEC"); !strings.HasPrefix(got, "-LOCKD the reply would exceed") {
+						t.Errorf("%.100s", got)
+					}
+					if n := s.scripts.Counts().Scripts; n == 0 || n > 2*(replySizeMax/100_000+1) { // it reruns with the latest keys
+						t.Errorf("%d scripts have run", n)
+					}
+				})
 		})
 	}
 }

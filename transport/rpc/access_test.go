@@ -35,8 +35,8 @@ type securedConn struct {
 func (securedConn) Secure() bool                         { return true }
 func (c securedConn) PeerCertificate() *x509.Certificate { return c.certificate }
 
-// TestCertificates: on an encrypted connection, without a policy, a client may do everything with a certificate, and nothing
-// without.
+// TestCertificates: on an encrypted connection, without a policy, a client may do everything with a
+// certificate, and nothing without.
 func TestCertificates(t *testing.T) {
 	for _, c := range []struct {
 		certificate *x509.Certificate

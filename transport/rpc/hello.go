@@ -97,7 +97,9 @@ func (s *Server) broadcast(h *lockdv1.Hello) {
 
 // helloOf returns the Hello for a cluster status.
 func helloOf(s admin.Status) *lockdv1.Hello {
-	h := &lockdv1.Hello{ClusterId: s.ClusterID, Node: s.Node, Leader: s.Leader, Predecessors: s.Predecessors, AwaitsBackup: s.AwaitsBackup}
+	h := &lockdv1.Hello{
+		ClusterId: s.ClusterID, Node: s.Node, Leader: s.Leader, Predecessors: s.Predecessors, AwaitsBackup: s.AwaitsBackup,
+	}
 	for _, n := range s.Nodes {
 		if n.Address == "" {
 			continue

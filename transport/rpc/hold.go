@@ -15,7 +15,8 @@ func (s *operatorServer) Hold(ctx context.Context, r *lockdv1.HoldRequest) (*loc
 	ctx, cancel := withMargin(ctx)
 	defer cancel()
 	held, lock, err := s.service.Hold(ctx, s.service.Guard.CallerOf(ctx), admin.Hold{
-		Name: r.GetName(), By: personOf(r.GetBy()), Why: r.GetWhy(), Life: fsm.Duration(r.GetLifeNanos()), Wait: time.Duration(r.GetWaitNanos()),
+		Name: r.GetName(), By: personOf(r.GetBy()), Why: r.GetWhy(), Life: fsm.Duration(r.GetLifeNanos()),
+		Wait: time.Duration(r.GetWaitNanos()),
 	})
 	if err != nil {
 		return nil, operatorError(err)
@@ -27,7 +28,8 @@ func (s *operatorServer) Hold(ctx context.Context, r *lockdv1.HoldRequest) (*loc
 func (s *operatorServer) Free(ctx context.Context, r *lockdv1.FreeRequest) (*lockdv1.FreeResponse, error) {
 	ctx, cancel := withMargin(ctx)
 	defer cancel()
-	freed, lock, err := s.service.Free(ctx, s.service.Guard.CallerOf(ctx), admin.Free{Name: r.GetName(), By: personOf(r.GetBy()), Force: r.GetForce()})
+	freed, lock, err := s.service.Free(ctx, s.service.Guard.CallerOf(ctx),
+		admin.Free{Name: r.GetName(), By: personOf(r.GetBy()), Force: r.GetForce()})
 	if err != nil {
 		return nil, operatorError(err)
 	}

@@ -48,7 +48,9 @@ func (m *machine) run(c fsm.Command) (fsm.Result, error) {
 	}
 	m.index++
 	var answer fsm.Result
-	for _, o := range m.state.Apply(m.index, 1, &fsm.Entry{Term: 1, Now: fsm.Instant(time.Since(m.start)), Commands: []fsm.Command{c}}) {
+	for _, o := range m.state.Apply(m.index, 1, &fsm.Entry{
+		Term: 1, Now: fsm.Instant(time.Since(m.start)), Commands: []fsm.Command{c},
+	}) {
 		if o.Kind == fsm.OutcomeResponse {
 			answer = o.Result
 			continue
@@ -111,7 +113,9 @@ func (m *machine) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.
 		defer m.mu.Unlock()
 		m.unsubscribe(a.Session, feed)
 	}
-	r, err := m.run(fsm.Command{Op: fsm.OpAttach, Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal, Seen: a.Seen, Secret: a.Secret})
+	r, err := m.run(fsm.Command{
+		Op: fsm.OpAttach, Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal, Seen: a.Seen, Secret: a.Secret,
+	})
 	if err == nil {
 		err = backend.ErrorOf(r)
 	}

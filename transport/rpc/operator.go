@@ -39,7 +39,9 @@ func withMargin(ctx context.Context) (context.Context, context.CancelFunc) {
 }
 
 // ChangeMembers implements lockdv1.OperatorServer.
-func (s *operatorServer) ChangeMembers(r *lockdv1.ChangeMembersRequest, to grpc.ServerStreamingServer[lockdv1.Progress]) error {
+func (s *operatorServer) ChangeMembers(
+	r *lockdv1.ChangeMembersRequest, to grpc.ServerStreamingServer[lockdv1.Progress],
+) error {
 	o, err := s.service.Operator()
 	if err == nil {
 		ctx, cancel := withMargin(to.Context())
@@ -53,7 +55,9 @@ func (s *operatorServer) ChangeMembers(r *lockdv1.ChangeMembersRequest, to grpc.
 }
 
 // ForceRelease implements lockdv1.OperatorServer.
-func (s *operatorServer) ForceRelease(ctx context.Context, r *lockdv1.ForceReleaseRequest) (*lockdv1.ForceReleaseResponse, error) {
+func (s *operatorServer) ForceRelease(
+	ctx context.Context, r *lockdv1.ForceReleaseRequest,
+) (*lockdv1.ForceReleaseResponse, error) {
 	o, err := s.service.Operator()
 	if err != nil {
 		return nil, operatorError(err)
@@ -85,10 +89,14 @@ func (s *operatorServer) Finalize(ctx context.Context, r *lockdv1.FinalizeReques
 }
 
 // SaveSnapshot implements lockdv1.OperatorServer.
-func (s *operatorServer) SaveSnapshot(_ *lockdv1.SaveSnapshotRequest, to grpc.ServerStreamingServer[lockdv1.SnapshotPart]) error {
+func (s *operatorServer) SaveSnapshot(
+	_ *lockdv1.SaveSnapshotRequest, to grpc.ServerStreamingServer[lockdv1.SnapshotPart],
+) error {
 	o, err := s.service.Operator()
 	if err == nil {
-		err = o.SaveSnapshot(to.Context(), partWriter(func(b []byte) error { return to.Send(&lockdv1.SnapshotPart{Data: b}) }))
+		err = o.SaveSnapshot(to.Context(), partWriter(func(b []byte) error {
+			return to.Send(&lockdv1.SnapshotPart{Data: b})
+		}))
 	}
 	return operatorError(err)
 }
@@ -98,7 +106,8 @@ func operatorError(err error) error {
 	switch {
 	case errors.Is(err, backend.ErrUnknown):
 		return status.Error(codes.Aborted, err.Error())
-	case errors.Is(err, backend.ErrRefused), errors.Is(err, backend.ErrConflict), errors.Is(err, backend.ErrLimit): // even after a timeout: nothing changed
+	case errors.Is(err, backend.ErrRefused), errors.Is(err, backend.ErrConflict), errors.Is(err, backend.ErrLimit):
+		// even after a timeout: nothing changed
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}
 	return wire.StatusError(err)
@@ -119,7 +128,9 @@ func (send partWriter) Write(b []byte) (written int, err error) {
 }
 
 // RestoreSnapshot implements lockdv1.OperatorServer.
-func (s *operatorServer) RestoreSnapshot(from grpc.ClientStreamingServer[lockdv1.RestoreSnapshotRequest, lockdv1.RestoreSnapshotResponse]) error {
+func (s *operatorServer) RestoreSnapshot(
+	from grpc.ClientStreamingServer[lockdv1.RestoreSnapshotRequest, lockdv1.RestoreSnapshotResponse],
+) error {
 	o, err := s.service.Operator()
 	if err != nil {
 		return operatorError(err)
@@ -129,13 +140,16 @@ func (s *operatorServer) RestoreSnapshot(from grpc.ClientStreamingServer[lockdv1
 		return err
 	}
 	done, err := o.RestoreSnapshot(from.Context(), &partReader{from: from, rest: first.GetData()}, admin.Restore{
-		Epoch: fsm.Epoch(min(first.GetEpoch(), 1<<16-1)), ClientsStopped: first.GetClientsStopped(), SkipEpochs: first.GetSkipEpochs(), NoBackup: first.GetNoBackup(),
+		Epoch: fsm.Epoch(min(first.GetEpoch(), 1<<16-1)), ClientsStopped: first.GetClientsStopped(),
+		SkipEpochs: first.GetSkipEpochs(), NoBackup: first.GetNoBackup(),
 		LongestTTL: time.Duration(first.GetLongestTtlNanos()),
 	})
 	if err != nil {
 		return operatorError(err)
 	}
-	return from.SendAndClose(&lockdv1.RestoreSnapshotResponse{Epoch: uint32(done.Epoch), QuietNanos: int64(done.Quiet), Keys: uint32(done.Keys)})
+	return from.SendAndClose(&lockdv1.RestoreSnapshotResponse{
+		Epoch: uint32(done.Epoch), QuietNanos: int64(done.Quiet), Keys: uint32(done.Keys),
+	})
 }
 
 // A partReader reads the parts of a backup.

@@ -20,7 +20,8 @@ import (
 // A client that may release locks under a prefix makes calls for those locks, for other locks, and
 // for all locks.
 func TestCallRights(t *testing.T) {
-	text := "identities: [{name: me, tokens: [" + access.HashToken("me") + "], rules: [{prefix: mine/, rights: [release]}, {prefix: ours/, rights: [acquire]}]}]\n"
+	text := "identities: [{name: me, tokens: [" + access.HashToken("me") +
+		"], rules: [{prefix: mine/, rights: [release]}, {prefix: ours/, rights: [acquire]}]}]\n"
 	guard := accesstest.Open(t, text)
 	s := newServer(t, newMachine(), service.Options{Guard: guard})
 	defer s.Close()

@@ -50,7 +50,9 @@ func serve(t *testing.T, b backend.Backend, o service.Options) (*Server, *grpc.C
 }
 
 // serveOn is like serve, but wraps the in-memory listener.
-func serveOn(t *testing.T, b backend.Backend, o service.Options, listener func(net.Listener) net.Listener) (*Server, *grpc.ClientConn) {
+func serveOn(
+	t *testing.T, b backend.Backend, o service.Options, listener func(net.Listener) net.Listener,
+) (*Server, *grpc.ClientConn) {
 	t.Helper()
 	l := bufconn.Listen(1 << 20)
 	s := newServer(t, b, o)
@@ -150,7 +152,9 @@ func secretOf(n byte) fsm.Secret { return fsm.Secret{n, 1, 2, 3} }
 
 func (c *client) open(n byte) fsm.SessionID {
 	c.t.Helper()
-	o := c.do(fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 77, Lo: uint64(n)}, Secret: secretOf(n), TTL: fsm.Hour, Label: "test"})
+	o := c.do(fsm.Command{
+		Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 77, Lo: uint64(n)}, Secret: secretOf(n), TTL: fsm.Hour, Label: "test",
+	})
 	if o.Result.Status != fsm.StatusOK || o.Result.Session == 0 {
 		c.t.Fatalf("open: %+v", o)
 	}
@@ -181,7 +185,8 @@ func TestLockCycle(t *testing.T) {
 			t.Fatalf("attach: %+v", o)
 		}
 		held := one.do(acquire(s1, 1, "x")).Result
-		if held.Status != fsm.StatusOK || held.Token == 0 || held.Index == 0 || held.Order != 1 || held.Count != 1 || held.At == 0 {
+		if held.Status != fsm.StatusOK || held.Token == 0 || held.Index == 0 || held.Order != 1 || held.Count != 1 ||
+			held.At == 0 {
 			t.Fatalf("acquire: %+v", held)
 		}
 		second := acquire(s2, 1, "x")
@@ -194,11 +199,14 @@ func TestLockCycle(t *testing.T) {
 			t.Fatalf("release: %+v", released)
 		}
 		granted := two.next()
-		if granted.Kind != fsm.OutcomeGranted || granted.Event != 1 || granted.Key.Seq != 1 || granted.Result.Token <= held.Token ||
+		if granted.Kind != fsm.OutcomeGranted || granted.Event != 1 || granted.Key.Seq != 1 ||
+			granted.Result.Token <= held.Token ||
 			granted.Result.Index != released.Result.Index || granted.Result.Order != 2 {
 			t.Fatalf("hand-over: %+v", granted)
 		}
-		if o := two.do(fsm.Command{Op: fsm.OpExtend, Session: s2, Incarnation: 1, Seq: 2, Mark: 1, Grant: granted.Result.Grant, MaxHold: 2 * fsm.Hour}); o.Result.Until <= granted.Result.Until {
+		if o := two.do(fsm.Command{
+			Op: fsm.OpExtend, Session: s2, Incarnation: 1, Seq: 2, Mark: 1, Grant: granted.Result.Grant, MaxHold: 2 * fsm.Hour,
+		}); o.Result.Until <= granted.Result.Until {
 			t.Fatalf("extend: %+v", o)
 		}
 		two.send(fsm.Command{Op: fsm.OpRenew, Session: s2, Incarnation: 1, Seq: 1})
@@ -274,14 +282,17 @@ func TestCommandsWithoutSecret(t *testing.T) {
 		if again := three.open(1); again != id {
 			t.Errorf("opened session %v, not %v", again, id)
 		}
-		if o := three.do(fsm.Command{Op: fsm.OpRelease, Session: id, Incarnation: 1, Seq: 3, Mark: 1, Grant: held.Grant}); o.Result.Status != fsm.StatusOK {
+		if o := three.do(fsm.Command{
+			Op: fsm.OpRelease, Session: id, Incarnation: 1, Seq: 3, Mark: 1, Grant: held.Grant,
+		}); o.Result.Status != fsm.StatusOK {
 			t.Errorf("after an open that was sent again: %+v", o)
 		}
 	})
 }
 
-// After several attaches on one stream, only the last subscription is left, so that each event arrives once. The others
-// end soon after the last attach is answered; an event of that moment can arrive twice.
+// After several attaches on one stream, only the last subscription is left, so that each event
+// arrives once. The others end soon after the last attach is answered; an event of that moment can
+// arrive twice.
 func TestReattach(t *testing.T) {
 	withBothBackends(t, func(t *testing.T, m *machine, b backend.Backend) {
 		_, conn := serve(t, b, service.Options{})
@@ -371,7 +382,8 @@ func TestRefusals(t *testing.T) {
 			{lockapi.ErrDenied, 0, fsm.Result{Status: fsm.StatusBadSecret}},
 			{lockapi.ErrInvalid, 0, fsm.Result{Status: fsm.StatusInvalid}},
 			{lockapi.ErrUnsupported, 0, fsm.Result{Status: fsm.StatusLevel}},
-			{&backend.LimitError{Limit: fsm.LimitGrants, Value: 9}, 0, fsm.Result{Status: fsm.StatusLimit, Limit: fsm.LimitGrants, Value: 9}},
+			{&backend.LimitError{Limit: fsm.LimitGrants, Value: 9}, 0,
+				fsm.Result{Status: fsm.StatusLimit, Limit: fsm.LimitGrants, Value: 9}},
 		} {
 			seq++
 			m.mu.Lock()
@@ -501,12 +513,14 @@ func TestMalformedStreams(t *testing.T) {
 
 func TestInspectAndStatus(t *testing.T) {
 	m := newMachine()
-	now := admin.Status{ClusterID: "c1", Node: "n1", Leader: "n2", Term: 3, AppliedIndex: 9, Level: 1, Nodes: []admin.NodeStatus{
-		{ID: "n1", Address: "a:1", Voter: true, Alive: true}, {ID: "n2", Address: "b:2", Voter: true}, {ID: "n3"},
-	}}
+	now := admin.Status{ClusterID: "c1", Node: "n1", Leader: "n2", Term: 3, AppliedIndex: 9, Level: 1,
+		Nodes: []admin.NodeStatus{
+			{ID: "n1", Address: "a:1", Voter: true, Alive: true}, {ID: "n2", Address: "b:2", Voter: true}, {ID: "n3"},
+		}}
 	_, conn := serve(t, m, service.Options{Status: func(context.Context) (admin.Status, error) { return now, nil }})
 	c := dial(t, conn)
-	if h := c.hello; h.GetNode() != "n1" || h.GetLeader() != "n2" || h.GetLeaderAddress() != "b:2" || h.GetClusterId() != "c1" || len(h.GetAddresses()) != 2 {
+	if h := c.hello; h.GetNode() != "n1" || h.GetLeader() != "n2" || h.GetLeaderAddress() != "b:2" ||
+		h.GetClusterId() != "c1" || len(h.GetAddresses()) != 2 {
 		t.Errorf("hello %v", h)
 	}
 	s1 := c.open(1)
@@ -515,7 +529,8 @@ func TestInspectAndStatus(t *testing.T) {
 	}
 	ctx := context.Background()
 	api := lockdv1.NewLockdClient(conn)
-	for _, q := range []backend.Query{{Name: "a/1"}, {Prefix: "a/", Limit: 1}, {Prefix: "a/", After: "a/1", Limit: 5, Stale: true}, {Name: "idle"}} {
+	for _, q := range []backend.Query{{Name: "a/1"}, {Prefix: "a/", Limit: 1},
+		{Prefix: "a/", After: "a/1", Limit: 5, Stale: true}, {Name: "idle"}} {
 		want, _ := m.Inspect(ctx, q)
 		reply, err := api.Inspect(ctx, wire.QueryRequest(q))
 		if err != nil {
@@ -532,8 +547,10 @@ func TestInspectAndStatus(t *testing.T) {
 		t.Errorf("status %+v, %v", got, err)
 	}
 	for failure, kind := range map[error]error{
-		lockapi.ErrInvalid: lockapi.ErrInvalid, lockapi.ErrUnsupported: lockapi.ErrUnsupported, lockapi.ErrUnavailable: lockapi.ErrUnavailable,
-		lockapi.ErrUnknown: lockapi.ErrUnavailable, context.DeadlineExceeded: lockapi.ErrUnavailable, context.Canceled: lockapi.ErrUnavailable,
+		lockapi.ErrInvalid: lockapi.ErrInvalid, lockapi.ErrUnsupported: lockapi.ErrUnsupported,
+		lockapi.ErrUnavailable: lockapi.ErrUnavailable,
+		lockapi.ErrUnknown:     lockapi.ErrUnavailable, context.DeadlineExceeded: lockapi.ErrUnavailable,
+		context.Canceled: lockapi.ErrUnavailable,
 	} {
 		m.mu.Lock()
 		m.fault = func(*fsm.Command) error { return fmt.Errorf("node n1: %w", failure) }
@@ -564,7 +581,9 @@ func TestLongPages(t *testing.T) {
 // Streams and the health service are notified of leader changes.
 func TestLeaderInHelloAndHealth(t *testing.T) {
 	var mu sync.Mutex
-	now, failure := admin.Status{Node: "n1", ClusterID: "c", Nodes: []admin.NodeStatus{{ID: "n1", Address: "a:1"}}}, error(nil)
+	now, failure := admin.Status{
+		Node: "n1", ClusterID: "c", Nodes: []admin.NodeStatus{{ID: "n1", Address: "a:1"}},
+	}, error(nil)
 	s, conn := serve(t, newMachine(), service.Options{Status: func(context.Context) (admin.Status, error) {
 		mu.Lock()
 		defer mu.Unlock()

@@ -79,7 +79,8 @@ func (c *countedCall) Run(handle func() (any, error)) (any, error) {
 		return service.TakeUnread(c.conn, bytes)
 	})
 	if excess, is := errors.AsType[*usage.Excess](err); is {
-		return nil, status.Errorf(codes.Aborted, "the request was executed, but there is no room for its large reply: %v", excess)
+		return nil, status.Errorf(codes.Aborted, "the request was executed, but there is no room for its large reply: %v",
+			excess)
 	}
 	return counted, err
 }
@@ -98,7 +99,9 @@ func (c *countedCall) Counted(message any) (any, error) {
 
 // encode encodes a message and counts its size.
 func (c *countedCall) encode(message any, take func(bytes int) error) (any, error) {
-	data, err := c.codec.Marshal(&wire.Counted{Message: message, Take: take, Free: func(bytes int) { c.conn.Add(usage.UnreadBytes, -bytes) }})
+	data, err := c.codec.Marshal(&wire.Counted{
+		Message: message, Take: take, Free: func(bytes int) { c.conn.Add(usage.UnreadBytes, -bytes) },
+	})
 	if err != nil {
 		return nil, err
 	}

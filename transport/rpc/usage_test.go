@@ -20,8 +20,8 @@ import (
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-// TestCallsWithoutBody: a call whose request has not arrived yet delays no other call of the same identity,
-// however many there are.
+// TestCallsWithoutBody: a call whose request has not arrived yet delays no other call of the same
+// identity, however many there are.
 func TestCallsWithoutBody(t *testing.T) {
 	s, conn := serve(t, newMachine(), service.Options{})
 	ctx, stop := context.WithTimeout(t.Context(), 20*time.Second)
@@ -147,8 +147,10 @@ func (b slowReader) Inspect(context.Context, backend.Query) (backend.View, error
 func TestSimultaneousReplies(t *testing.T) {
 	var unread sync.Mutex
 	const limit, n = 4 << 20, 200
-	b, table := slowReader{newMachine(), new(atomic.Int64), make(chan struct{})}, usage.New().WithLimit(usage.UnreadBytes, limit)
-	_, conn := serveOn(t, b, service.Options{Usage: table}, func(l net.Listener) net.Listener { return countedListener{l, table, &unread} })
+	b, table := slowReader{newMachine(), new(atomic.Int64), make(chan struct{})},
+		usage.New().WithLimit(usage.UnreadBytes, limit)
+	_, conn := serveOn(t, b, service.Options{Usage: table},
+		func(l net.Listener) net.Listener { return countedListener{l, table, &unread} })
 	for range n {
 		call, err := conn.NewStream(t.Context(), &grpc.StreamDesc{}, "/lockd.v1.Lockd/Inspect")
 		if err != nil {

@@ -13,7 +13,8 @@ import (
 func (s *Server) Watch(r *lockdv1.WatchRequest, to grpc.ServerStreamingServer[lockdv1.Events]) error {
 	ctx := to.Context()
 	who := s.service.Guard.CallerOf(ctx)
-	for events, err := range s.service.Watch(ctx, who, lockdv1.Lockd_Watch_FullMethodName, r.GetPrefix(), fsm.Index(r.GetAfter())) {
+	for events, err := range s.service.Watch(ctx, who, lockdv1.Lockd_Watch_FullMethodName, r.GetPrefix(),
+		fsm.Index(r.GetAfter())) {
 		if err != nil {
 			return wire.StatusError(err)
 		}

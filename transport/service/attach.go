@@ -13,7 +13,9 @@ func (conn *Conn) attach(c *fsm.Command, addsSession bool) {
 	k, id, s := c.Key(), c.Session, &attachedSession{}
 	cancel := conn.service.subscribe(backend.Attachment{
 		Session: c.Session, Incarnation: c.Incarnation, Renewal: c.Seq, Seen: c.Seen, Secret: c.Secret, Identity: c.Identity,
-	}, func(o *fsm.Outcome) bool { return conn.event(o, s) }, func(err error) { conn.handleAttachResponse(k, id, addsSession, s, err) })
+	}, func(o *fsm.Outcome) bool { return conn.event(o, s) }, func(err error) {
+		conn.handleAttachResponse(k, id, addsSession, s, err)
+	})
 
 	conn.mu.Lock()
 	s.cancel = cancel
@@ -101,7 +103,9 @@ func (s *Service) submitBlocking(c fsm.Command, respond func(fsm.Key, fsm.Result
 }
 
 // subscribeBlocking calls Attach in a goroutine, for a backend without Subscribe.
-func (s *Service) subscribeBlocking(a backend.Attachment, onEvent func(*fsm.Outcome) bool, respond func(error)) (cancel func()) {
+func (s *Service) subscribeBlocking(
+	a backend.Attachment, onEvent func(*fsm.Outcome) bool, respond func(error),
+) (cancel func()) {
 	ctx, cancel := context.WithCancel(s.ctx)
 	s.work.Go(func() {
 		defer cancel()

@@ -64,7 +64,11 @@ type attachedSession struct {
 // NewConn returns a Conn for a new client connection, which may use at most sessionsMax sessions at
 // a time.
 func (s *Service) NewConn(who *access.Caller, r Receiver, sessionsMax int) *Conn {
-	conn := &Conn{service: s, who: who, receiver: r, end: r.End, sessionsMax: sessionsMax, sessions: make(map[fsm.SessionID]*attachedSession), attaching: make(map[fsm.SessionID]int), account: s.Usage.Of(who.IdentityOrAddress())}
+	conn := &Conn{
+		service: s, who: who, receiver: r, end: r.End, sessionsMax: sessionsMax,
+		sessions: make(map[fsm.SessionID]*attachedSession), attaching: make(map[fsm.SessionID]int),
+		account: s.Usage.Of(who.IdentityOrAddress()),
+	}
 	conn.respond = func(k fsm.Key, r fsm.Result, err error) { conn.handleResponse(0, false, k, &r, err) }
 	return conn
 }

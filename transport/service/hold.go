@@ -33,10 +33,13 @@ const (
 // lock. held is false if another client holds the lock or is waiting for it. lock is its state
 // afterwards. Hold is safe to retry: for the current holder it only updates the note and the
 // expiry.
-func (s *Service) Hold(ctx context.Context, who *access.Caller, h admin.Hold) (held bool, lock fsm.LockView, err error) {
+func (s *Service) Hold(
+	ctx context.Context, who *access.Caller, h admin.Hold,
+) (held bool, lock fsm.LockView, err error) {
 	by, err := noteOf(who, h.By)
 	if err == nil && (!fsm.ValidText(h.Why, noteTextMax) || !fsm.ValidName(h.Name)) {
-		err = fmt.Errorf("%w: a name has 1 to %d bytes, and a reason at most %d", backend.ErrInvalid, fsm.NameSizeMax, noteTextMax)
+		err = fmt.Errorf("%w: a name has 1 to %d bytes, and a reason at most %d",
+			backend.ErrInvalid, fsm.NameSizeMax, noteTextMax)
 	}
 	sessionless := agent.Beneficiary{Identity: who.IdentityOrAddress(), Proof: backend.NewNonce().Lo}
 	for end := time.Now().Add(h.Wait); err == nil; {
@@ -77,14 +80,17 @@ func (s *Service) Hold(ctx context.Context, who *access.Caller, h admin.Hold) (h
 
 // claim acquires a lock briefly, waiting in the queue where others can see it. The token is 0 if
 // another client holds the lock.
-func (s *Service) claim(ctx context.Context, to agent.Beneficiary, name, who string, wait time.Duration) (fsm.Result, error) {
+func (s *Service) claim(
+	ctx context.Context, to agent.Beneficiary, name, who string, wait time.Duration,
+) (fsm.Result, error) {
 	wants := []fsm.LockSpec{backend.Exclusive(name)}
 	owner := fmt.Sprintf("%s, by hand ~%x", who, uint32(backend.NewNonce().Lo)) // unique, or it would re-enter
 	r, err := s.Agent.Acquire(ctx, agent.Request{
 		For: to, Specs: wants, Owner: owner, Wait: wait, MaxHold: claimTime, Expires: s.Expiry(ctx),
 	})
 	switch {
-	case errors.Is(err, backend.ErrNotAcquired), err == nil && (r.Status == fsm.StatusBusy || r.Status == fsm.StatusTimeout):
+	case errors.Is(err, backend.ErrNotAcquired), err == nil &&
+		(r.Status == fsm.StatusBusy || r.Status == fsm.StatusTimeout):
 		return fsm.Result{}, nil
 	case err == nil:
 		err = backend.Refusal(wants, r)
@@ -95,7 +101,9 @@ func (s *Service) claim(ctx context.Context, to agent.Beneficiary, name, who str
 // Free releases a lock acquired with Hold. lock is its state beforehand. If freed is false, nothing
 // changed: the lock is free or has another holder. Free never affects the next holder, even if the
 // request is delayed.
-func (s *Service) Free(ctx context.Context, who *access.Caller, f admin.Free) (freed bool, lock fsm.LockView, err error) {
+func (s *Service) Free(
+	ctx context.Context, who *access.Caller, f admin.Free,
+) (freed bool, lock fsm.LockView, err error) {
 	by, err := noteOf(who, f.By)
 	forced := false
 	for expires := s.Expiry(ctx); err == nil; {
@@ -121,7 +129,8 @@ func (s *Service) Free(ctx context.Context, who *access.Caller, f admin.Free) (f
 			by, f.Force, forced = has, false, true // never free the next holder
 		}
 		var r fsm.Result
-		r, err = s.Agent.Write(ctx, who.IdentityOrAddress(), []fsm.Write{{Name: f.Name, Token: token, Kind: fsm.WriteDelete}}, expires)
+		r, err = s.Agent.Write(ctx, who.IdentityOrAddress(), []fsm.Write{{Name: f.Name, Token: token, Kind: fsm.WriteDelete}},
+			expires)
 		switch {
 		case err != nil:
 		case r.Status == fsm.StatusOK:

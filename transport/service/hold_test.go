@@ -69,7 +69,9 @@ func (p *people) as(token string) *access.Caller { return p.guard.Caller("gRPC",
 
 // hold returns the holder of x afterward.
 func (p *people) hold(who, why string, life fsm.Duration, wait time.Duration) string {
-	_, lock, err := p.Hold(p.Context(), p.as(who), admin.Hold{Name: "x", By: admin.Person{User: who}, Why: why, Life: life, Wait: wait})
+	_, lock, err := p.Hold(p.Context(), p.as(who), admin.Hold{
+		Name: "x", By: admin.Person{User: who}, Why: why, Life: life, Wait: wait,
+	})
 	return p.say(&lock, err)
 }
 
@@ -94,7 +96,8 @@ func (p *people) say(lock *fsm.LockView, err error) string {
 	if h.Expires < fsm.MaxHoldMax {
 		left = fmt.Sprint(" for ", time.Duration(h.Expires).Round(time.Minute))
 	}
-	return fmt.Sprintf("%s%s: %s, since %v", note.Holder(), left, note.Why(), (time.Duration(h.Held) + note.Before).Round(time.Minute))
+	return fmt.Sprintf("%s%s: %s, since %v",
+		note.Holder(), left, note.Why(), (time.Duration(h.Held) + note.Before).Round(time.Minute))
 }
 
 func (p *people) want(got, want string) {
@@ -218,9 +221,11 @@ func TestHoldOfAFreedLock(t *testing.T) {
 // self-declared name is not an identity.
 func TestRightsToHold(t *testing.T) {
 	identity := func(name, right string) string {
-		return fmt.Sprintf("- {name: %s, tokens: [%s], rules: [{prefix: x, rights: [%s]}]}\n", name, access.HashToken(name), right)
+		return fmt.Sprintf("- {name: %s, tokens: [%s], rules: [{prefix: x, rights: [%s]}]}\n",
+			name, access.HashToken(name), right)
 	}
-	p := newPeople(t, accesstest.Open(t, "identities:\n"+identity("anna", "acquire")+identity("ben", "acquire")+identity("root", "acquire, release")))
+	p := newPeople(t, accesstest.Open(t, "identities:\n"+identity("anna", "acquire")+identity("ben", "acquire")+
+		identity("root", "acquire, release")))
 	p.want(p.hold("anna", "", 0, 0), "anna: ")
 	p.want(p.free("ben", true), "needs the right to")
 	by := admin.Free{Name: "x", By: admin.Person{As: "anna"}}
@@ -275,7 +280,8 @@ func TestHoldOfAGuardedName(t *testing.T) {
 // A person who may hold a lock does not learn the other names that its holder is waiting for.
 func TestHoldShowsNoOtherNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		guard := accesstest.Open(t, "identities:\n  - {name: ben, tokens: ["+access.HashToken("ben")+"], rules: [{prefix: x, rights: [acquire]}]}\n")
+		guard := accesstest.Open(t, "identities:\n  - {name: ben, tokens: ["+access.HashToken("ben")+
+			"], rules: [{prefix: x, rights: [acquire]}]}\n")
 		p := newPeople(t, guard)
 		job := func() *lockapi.Client {
 			c, err := lockapi.New(p.backend.Another(), lockapi.Options{TTL: time.Hour})
@@ -296,7 +302,8 @@ func TestHoldShowsNoOtherNames(t *testing.T) {
 		}
 		first.Mutex("secret").AcquireAsync(has.Context())
 		synctest.Wait()
-		_, lock, err := p.Hold(t.Context(), p.as("ben"), admin.Hold{Name: "x", By: admin.Person{User: "ben"}, Life: fsm.KeepTTL})
+		_, lock, err := p.Hold(t.Context(), p.as("ben"),
+			admin.Hold{Name: "x", By: admin.Person{User: "ben"}, Life: fsm.KeepTTL})
 		if err != nil || len(lock.WaitChain) == 0 || strings.Contains(fmt.Sprint(lock.WaitChain), "secret") {
 			t.Errorf("%+v, %v", lock.WaitChain, err)
 		}

@@ -19,7 +19,8 @@ import (
 func TestSessionBelongsToAnIdentity(t *testing.T) {
 	text := "identities:\n"
 	for _, name := range []string{"owner", "thief"} {
-		text += fmt.Sprintf("- {name: %s, tokens: [%s], rules: [{prefix: \"\", rights: [acquire]}]}\n", name, access.HashToken(name))
+		text += fmt.Sprintf("- {name: %s, tokens: [%s], rules: [{prefix: \"\", rights: [acquire]}]}\n",
+			name, access.HashToken(name))
 	}
 	guard := accesstest.Open(t, text)
 	b := &delayingBackend{Backend: mem.New()}
@@ -43,7 +44,9 @@ func TestSessionBelongsToAnIdentity(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpAcquire, Session: opened.Session, Incarnation: 1, Seq: 1, Specs: []fsm.LockSpec{backend.Exclusive("x")}}); err != nil {
+	if _, err := b.Do(t.Context(), fsm.Command{
+		Op: fsm.OpAcquire, Session: opened.Session, Incarnation: 1, Seq: 1, Specs: []fsm.LockSpec{backend.Exclusive("x")},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	if v, err := s.Inspect(t.Context(), backend.Query{Name: "x"}); err != nil || v.Locks[0].Holders[0].Identity != "owner" {

@@ -176,7 +176,8 @@ func (s *Service) Status(ctx context.Context) (admin.Status, error) {
 	return s.status(ctx)
 }
 
-// Operator returns the backend as an Operator. It returns ErrUnsupported if the backend is not a cluster.
+// Operator returns the backend as an Operator. It returns ErrUnsupported if the backend is not a
+// cluster.
 func (s *Service) Operator() (admin.Operator, error) {
 	o, ok := s.backend.(admin.Operator)
 	if !ok {

@@ -63,7 +63,8 @@ func (b *delayingBackend) Subscribe(a backend.Attachment, onEvent func(*fsm.Outc
 	sub := &subscription{onEvent: onEvent}
 	b.subs = append(b.subs, sub)
 	b.Submit(fsm.Command{
-		Op: fsm.OpAttach, Nonce: backend.NewNonce(), Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal, Secret: a.Secret,
+		Op: fsm.OpAttach, Nonce: backend.NewNonce(), Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal,
+		Secret:   a.Secret,
 		Identity: a.Identity,
 	}, func(_ fsm.Key, r fsm.Result, _ error) { answer(backend.ErrorOf(r)) })
 	if b.duringSubscribe != nil {
@@ -121,7 +122,10 @@ func openCommand(n uint64) *fsm.Command {
 }
 
 func acquireCommand(id fsm.SessionID, seq fsm.Seq) *fsm.Command {
-	return &fsm.Command{Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: 1, Specs: []fsm.LockSpec{backend.Exclusive(fmt.Sprint("n", seq))}}
+	return &fsm.Command{
+		Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: 1,
+		Specs: []fsm.LockSpec{backend.Exclusive(fmt.Sprint("n", seq))},
+	}
 }
 
 func attachCommand(id fsm.SessionID, n fsm.Seq) *fsm.Command {
@@ -158,7 +162,8 @@ func TestOverload(t *testing.T) {
 	for _, c := range []*fsm.Command{acquireCommand(id, 3), openCommand(2)} {
 		a.Submit(c)
 		full := new(lockapi.OverloadError)
-		if n := len(one.errs); n == 0 || !errors.As(one.errs[n-1], &full) || full.RetryAfter <= 0 || !strings.Contains(full.What, "commands without a response at this node: unknown address has reached its quota, 2") {
+		if n := len(one.errs); n == 0 || !errors.As(one.errs[n-1], &full) || full.RetryAfter <= 0 ||
+			!strings.Contains(full.What, "commands without a response at this node: unknown address has reached its quota, 2") {
 			t.Fatalf("%v", one.errs)
 		}
 	}
@@ -193,7 +198,8 @@ func TestSessionLimit(t *testing.T) {
 		sp.Submit(openCommand(n + 2))
 	}
 	full := new(lockapi.OverloadError)
-	if len(b.delayed) != 1 || len(l.errs) != 2 || !errors.As(l.errs[0], &full) || full.What != "sessions of one stream: 2" {
+	if len(b.delayed) != 1 || len(l.errs) != 2 || !errors.As(l.errs[0], &full) ||
+		full.What != "sessions of one stream: 2" {
 		t.Errorf("%d of three commands were sent, 1 is allowed: %v", len(b.delayed), l.errs)
 	}
 	b.release()
@@ -216,11 +222,13 @@ func TestCommandsNeedTheSecret(t *testing.T) {
 	wrong := attachCommand(id, 1)
 	wrong.Secret[0]++
 	for i, c := range []*fsm.Command{acquireCommand(id, 1), wrong, acquireCommand(id, 1)} {
-		if sp.Submit(c); len(l.errs) != i+1 || errors.Is(l.errs[i], ErrNotAttached) != (i != 1) || !errors.Is(l.errs[i], lockapi.ErrDenied) {
+		if sp.Submit(c); len(l.errs) != i+1 || errors.Is(l.errs[i], ErrNotAttached) != (i != 1) ||
+			!errors.Is(l.errs[i], lockapi.ErrDenied) {
 			t.Fatalf("%d: %v", i, l.errs)
 		}
 	}
-	for _, c := range []*fsm.Command{{Op: fsm.OpTakeover}, {Op: fsm.OpLevel}, {Op: fsm.OpRead}, {Op: fsm.OpOpen, TTL: fsm.Hour}} {
+	for _, c := range []*fsm.Command{{Op: fsm.OpTakeover}, {Op: fsm.OpLevel}, {Op: fsm.OpRead},
+		{Op: fsm.OpOpen, TTL: fsm.Hour}} {
 		if sp.Submit(c); l.lastResult.Status != fsm.StatusLevel && l.lastResult.Status != fsm.StatusInvalid {
 			t.Errorf("%+v: %+v", c, l.lastResult)
 		}
@@ -231,8 +239,8 @@ func TestCommandsNeedTheSecret(t *testing.T) {
 	}
 }
 
-// Events that arrive before the response to their attach are delivered after it. A second attach ends
-// the first subscription, and the end of the connection ends the last.
+// Events that arrive before the response to their attach are delivered after it. A second attach
+// ends the first subscription, and the end of the connection ends the last.
 func TestEventsFollowTheResponse(t *testing.T) {
 	s, b := newService(t)
 	l := &recorder{}
@@ -254,7 +262,8 @@ func TestEventsFollowTheResponse(t *testing.T) {
 	}
 	b.release()
 	b.subs[0].onEvent(event(99))
-	if want := []string{"ok 0", "event 1", "event 2"}; len(l.log) != earlyEventsMax+2 || !slices.Equal(l.log[:3], want) || l.log[earlyEventsMax+1] != "event 99" {
+	if want := []string{"ok 0", "event 1", "event 2"}; len(l.log) != earlyEventsMax+2 || !slices.Equal(l.log[:3], want) ||
+		l.log[earlyEventsMax+1] != "event 99" {
 		t.Fatalf("%v", l.log)
 	}
 	l.full = true
@@ -302,7 +311,8 @@ func TestAttachesAreLimited(t *testing.T) {
 	for n := range fsm.Seq(attachesMax + 1) {
 		conn.Submit(attachCommand(id, n+1))
 	}
-	if full := new(lockapi.OverloadError); len(b.delayed) != attachesMax || len(l.errs) != 1 || !errors.As(l.errs[0], &full) {
+	if full := new(lockapi.OverloadError); len(b.delayed) != attachesMax || len(l.errs) != 1 ||
+		!errors.As(l.errs[0], &full) {
 		t.Errorf("%d attaches were sent: %v", len(b.delayed), l.errs)
 	}
 	b.release()
@@ -321,7 +331,8 @@ func TestCommandsHaveTheirSender(t *testing.T) {
 	conn.Submit(openCommand(1))
 	id := l.lastResult.Session
 	conn.Submit(attachCommand(id, 1))
-	for i, op := range []fsm.Op{fsm.OpResume, fsm.OpRenew, fsm.OpAcquire, fsm.OpRelease, fsm.OpExtend, fsm.OpAbandon, fsm.OpStore, fsm.OpClose} {
+	for i, op := range []fsm.Op{fsm.OpResume, fsm.OpRenew, fsm.OpAcquire, fsm.OpRelease, fsm.OpExtend, fsm.OpAbandon,
+		fsm.OpStore, fsm.OpClose} {
 		conn.Submit(&fsm.Command{Op: op, Session: id, Incarnation: 1, Seq: fsm.Seq(i + 1), Identity: "another"})
 	}
 	for op := fsm.OpOpen; op <= fsm.OpStore; op++ {

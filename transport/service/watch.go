@@ -15,7 +15,9 @@ import (
 // action's rights on every name with the prefix. The error is backend.ErrOverloaded if its identity
 // has too many watches, and backend.ErrUnavailable when the node is stopping, in which case the
 // client can resume on another node.
-func (s *Service) Watch(ctx context.Context, who *access.Caller, action, prefix string, after fsm.Index) iter.Seq2[backend.Events, error] {
+func (s *Service) Watch(
+	ctx context.Context, who *access.Caller, action, prefix string, after fsm.Index,
+) iter.Seq2[backend.Events, error] {
 	return func(yield func(backend.Events, error) bool) {
 		if err := s.watch(ctx, who, action, prefix, after, yield); err != nil {
 			yield(backend.Events{}, err)
@@ -24,7 +26,10 @@ func (s *Service) Watch(ctx context.Context, who *access.Caller, action, prefix 
 }
 
 // watch returns the error that ended the watch, or nil if the caller stopped iterating.
-func (s *Service) watch(ctx context.Context, who *access.Caller, action, prefix string, after fsm.Index, yield func(backend.Events, error) bool) error {
+func (s *Service) watch(
+	ctx context.Context, who *access.Caller, action, prefix string, after fsm.Index,
+	yield func(backend.Events, error) bool,
+) error {
 	if err := who.CheckPrefix(action, prefix); err != nil {
 		return err
 	}

@@ -69,7 +69,8 @@ func TestWatchEndsWithTheRight(t *testing.T) {
 	b := mem.New()
 	defer b.Close()
 	may := func(prefix string) string {
-		return "identities: [{name: me, tokens: [" + access.HashToken("me") + "], rules: [{prefix: " + prefix + ", rights: [read]}]}]\n"
+		return "identities: [{name: me, tokens: [" + access.HashToken("me") + "], rules: [{prefix: " + prefix +
+			", rights: [read]}]}]\n"
 	}
 	policy := filepath.Join(t.TempDir(), "policy.yaml")
 	write := func(prefix string) {

@@ -36,6 +36,7 @@ var resourceInfo = [resources]struct {
 	Followers:   {"clients that follow events or the dashboard", "close some", FollowersMax},
 	Commands:    {"commands without a response", "wait for some responses", CommandsMax},
 	UnreadBytes: {
-		"bytes of unread replies, transactions and subscriptions", "read the replies, or close some connections", UnreadBytesMax,
+		"bytes of unread replies, transactions and subscriptions",
+		"read the replies, or close some connections", UnreadBytesMax,
 	},
 }

@@ -213,6 +213,8 @@ const retryAfter = time.Second
 func (e *Excess) overload() *backend.OverloadError {
 	of := resourceInfo[e.Resource]
 	return &backend.OverloadError{
-		What: fmt.Sprintf("%s at this node: %s has reached its quota, %d: %s", of.name, e.Identity, e.Allowed, of.advice), RetryAfter: retryAfter,
+		What: fmt.Sprintf("%s at this node: %s has reached its quota, %d: %s",
+			of.name, e.Identity, e.Allowed, of.advice),
+		RetryAfter: retryAfter,
 	}
 }

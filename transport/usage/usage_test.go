@@ -36,7 +36,8 @@ func TestGreedy(t *testing.T) {
 		takeAll(u.Of(fmt.Sprint("accomplice ", i)), Requests, Urgent)
 	}
 	err := greedy.Take(Requests, 1, Urgent)
-	for _, part := range []string{"requests and streams in progress at this node", "mallory has reached its quota, ", "cancel them"} {
+	for _, part := range []string{"requests and streams in progress at this node", "mallory has reached its quota, ",
+		"cancel them"} {
 		if !errors.Is(err, lockapi.ErrOverloaded) || !strings.Contains(err.Error(), part) {
 			t.Errorf("%v", err)
 		}
@@ -112,7 +113,8 @@ func TestConn(t *testing.T) {
 		t.Errorf("%v, %d", err, admitted)
 	}
 	c.Add(UnreadBytes, 100)
-	if err := c.Admit("bob", Urgent); err != nil || admitted != 1 || !alice.isIdle() || u.Of("bob").used[UnreadBytes].Load() != 100 {
+	if err := c.Admit("bob", Urgent); err != nil || admitted != 1 || !alice.isIdle() ||
+		u.Of("bob").used[UnreadBytes].Load() != 100 {
 		t.Errorf("%v, %+v", err, alice)
 	}
 	c.Close()

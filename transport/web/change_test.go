@@ -140,7 +140,8 @@ func TestLockWithoutASession(t *testing.T) {
 	other.expect(404, "not_held", "POST", "/v1/locks/x/release", grant)
 	ts.expect(200, "", "POST", "/v1/locks/a%2Fb/release", grant)
 	ts.expect(404, "not_held", "POST", "/v1/locks/a%2Fb/release", grant)
-	ts.expect(404, "not_held", "POST", "/v1/locks/a%2Fb/extend", fmt.Sprintf(`{"grant":%q,"max_hold_ms":1000}`, first["grant"]))
+	ts.expect(404, "not_held", "POST", "/v1/locks/a%2Fb/extend",
+		fmt.Sprintf(`{"grant":%q,"max_hold_ms":1000}`, first["grant"]))
 	other.expect(409, "ended", "POST", "/v1/locks/a%2Fb/acquire", body, "Idempotency-Key: k") // a delayed duplicate
 	if next := ts.expect(200, "", "POST", "/v1/locks/a%2Fb/acquire", body, "Idempotency-Key: next"); next["token"] == first["token"] {
 		t.Error("another key has the first one's grant")
@@ -177,20 +178,23 @@ func TestSession(t *testing.T) {
 	if first["session"] != opened["session"] || first["expires_in_ms"] != nil {
 		t.Errorf("%v", first)
 	}
-	short := ts.expect(200, "", "POST", "/v1/locks/short/acquire", fmt.Sprintf(`{"session":%q,"max_hold_ms":1}`, opened["session"]), secret)
+	short := ts.expect(200, "", "POST", "/v1/locks/short/acquire", fmt.Sprintf(`{"session":%q,"max_hold_ms":1}`,
+		opened["session"]), secret)
 	for ts.holders("short") > 0 {
 		time.Sleep(time.Millisecond)
 	}
 	renewed := other.expect(200, "", "POST", path+"/renew", ``, secret)
 	lost := renewed["lost"].([]any)
-	if len(lost) != 1 || lost[0].(map[string]any)["grant"] != short["grant"] || lost[0].(map[string]any)["why"] != "max_hold" {
+	if len(lost) != 1 || lost[0].(map[string]any)["grant"] != short["grant"] ||
+		lost[0].(map[string]any)["why"] != "max_hold" {
 		t.Errorf("lost %v", lost)
 	}
 	again := ts.expect(200, "", "POST", path+"/renew", fmt.Sprintf(`{"seen":%q}`, renewed["seen"]), secret)
 	if lost := again["lost"].([]any); len(lost) != 0 {
 		t.Errorf("lost again %v", lost)
 	}
-	ts.expect(400, "invalid", "POST", "/v1/locks/x/release", fmt.Sprintf(`{"grant":%q}`, first["grant"])) // without the session
+	// without the session
+	ts.expect(400, "invalid", "POST", "/v1/locks/x/release", fmt.Sprintf(`{"grant":%q}`, first["grant"]))
 	other.expect(401, "secret", "DELETE", path, "")
 	other.expect(404, "no_session", "DELETE", path, "", "Lockd-Session-Secret: "+strings.Repeat("00", 32))
 	if ts.holders("x") != 1 {
@@ -216,7 +220,8 @@ func TestOpenSessionWithKey(t *testing.T) {
 	if first["session"] != again["session"] || first["secret"] != nil {
 		t.Errorf("%v, again %v", first, again)
 	}
-	second := other.expect(200, "", "POST", "/v1/sessions", ``, "Idempotency-Key: k", "Lockd-Session-Secret: "+strings.Repeat("cd", 32))
+	second := other.expect(200, "", "POST", "/v1/sessions", ``, "Idempotency-Key: k",
+		"Lockd-Session-Secret: "+strings.Repeat("cd", 32))
 	if second["session"] == first["session"] {
 		t.Error("a client with the same key and another secret got the same session")
 	}
@@ -227,7 +232,8 @@ func TestOpenSessionWithKey(t *testing.T) {
 func TestDeadlock(t *testing.T) {
 	ts := newTestServer(t, newBackend(t))
 	opened := ts.expect(200, "", "POST", "/v1/sessions", `{"ttl_ms":60000}`)
-	secret, body := "Lockd-Session-Secret: "+opened["secret"].(string), fmt.Sprintf(`{"session":%q,"wait_ms":50,"within":"%%s"}`, opened["session"])
+	secret, body := "Lockd-Session-Secret: "+opened["secret"].(string),
+		fmt.Sprintf(`{"session":%q,"wait_ms":50,"within":"%%s"}`, opened["session"])
 	acquire := func(status int, code, name string, within any) any {
 		t.Helper()
 		return ts.expect(status, code, "POST", "/v1/locks/"+name+"/acquire", fmt.Sprintf(body, within), secret)["within"]
@@ -250,7 +256,8 @@ func TestDeepWithin(t *testing.T) {
 	var within any = ""
 	for i := range fsm.WithinMax + 2 {
 		body := fmt.Sprintf(`{"session":%q,"within":%q}`, opened["session"], within)
-		within = ts.expect(200, "", "POST", fmt.Sprintf("/v1/locks/%d/acquire", i), body, "Lockd-Session-Secret: "+opened["secret"].(string))["within"]
+		within = ts.expect(200, "", "POST", fmt.Sprintf("/v1/locks/%d/acquire", i), body,
+			"Lockd-Session-Secret: "+opened["secret"].(string))["within"]
 	}
 }
 
@@ -259,7 +266,8 @@ func TestWaitEndsWithItsClient(t *testing.T) {
 	ts := newTestServer(t, newBackend(t))
 	ts.expect(200, "", "POST", "/v1/locks/x/acquire", `{"max_hold_ms":600000}`)
 	ctx, disconnect := context.WithCancel(context.Background())
-	r := httptest.NewRequestWithContext(ctx, "POST", "/v1/locks/x/acquire", strings.NewReader(`{"max_hold_ms":60000,"wait_ms":600000}`))
+	r := httptest.NewRequestWithContext(ctx, "POST", "/v1/locks/x/acquire",
+		strings.NewReader(`{"max_hold_ms":60000,"wait_ms":600000}`))
 	r.Host = "localhost"
 	r.Header.Set("Content-Type", "application/json")
 	ended := make(chan struct{})
@@ -319,19 +327,22 @@ func TestInvalidChanges(t *testing.T) {
 		{"two objects", 400, "invalid", "POST", acquire, ok + "{}", ""},
 		{"an unknown field", 400, "invalid", "POST", acquire, `{"max_hold_ms":60000,"wait":1}`, ""},
 		{"a field in another case", 400, "invalid", "POST", acquire, `{"max_hold_ms":60000,"Session":"1"}`, ""},
-		{"a field with a letter that folds to another", 400, "invalid", "POST", acquire, `{"max_hold_ms":60000,"wait_m\u017f":1}`, ""},
+		{"a field with a letter that folds to another", 400, "invalid", "POST", acquire,
+			`{"max_hold_ms":60000,"wait_m\u017f":1}`, ""},
 		{"a field twice", 400, "invalid", "POST", acquire, `{"max_hold_ms":60000,"max_hold_ms":1}`, ""},
 		{"null as the body", 400, "invalid", "POST", "/v1/sessions", "null", ""},
 		{"null as the session", 400, "invalid", "POST", acquire, `{"max_hold_ms":60000,"session":null}`, ""},
 		{"an empty session", 400, "invalid", "POST", acquire, `{"max_hold_ms":60000,"session":""}`, ""},
-		{"a secret without its session", 400, "invalid", "POST", acquire, ok, "Lockd-Session-Secret: " + strings.Repeat("00", 32)},
+		{"a secret without its session", 400, "invalid", "POST", acquire, ok,
+			"Lockd-Session-Secret: " + strings.Repeat("00", 32)},
 		{"an object in a field", 400, "invalid", "POST", acquire, `{"max_hold_ms":{}}`, ""},
 		{"a number for a session", 400, "invalid", "POST", acquire, `{"max_hold_ms":60000,"session":1}`, ""},
 		{"a text for a number", 400, "invalid", "POST", acquire, `{"max_hold_ms":"60000"}`, ""},
 		{"half an object", 400, "invalid", "POST", acquire, `{"max_hold_ms":60000`, ""},
 		{"fields in the URL", 400, "invalid", "POST", acquire + "?wait_ms=1", ok, ""},
 		{"a form that ends a session", 415, "content_type", "DELETE", "/v1/sessions/1", `{}`, "Content-Type: text/plain"},
-		{"a body where none is allowed", 400, "invalid", "DELETE", "/v1/sessions/1", `{"force":1}`, "Lockd-Session-Secret: " + strings.Repeat("00", 32)},
+		{"a body where none is allowed", 400, "invalid", "DELETE", "/v1/sessions/1", `{"force":1}`,
+			"Lockd-Session-Secret: " + strings.Repeat("00", 32)},
 		{"a long body", 413, "too_large", "POST", acquire, `{"mode":"` + strings.Repeat("x", bodySizeMax) + `"}`, ""},
 		{"no deadline", 400, "invalid", "POST", acquire, "{}", ""},
 		{"a negative deadline", 400, "invalid", "POST", acquire, `{"max_hold_ms":-1}`, ""},
@@ -354,10 +365,12 @@ func TestInvalidChanges(t *testing.T) {
 		{"two values", 400, "invalid", "POST", "/v1/locks/x/store", `{"grant":"1","value":"a","value_base64":"YQ=="}`, ""},
 		{"bytes that are no base64", 400, "invalid", "POST", "/v1/locks/x/store", `{"grant":"1","value_base64":"%"}`, ""},
 		{"a value for a release", 400, "invalid", "POST", "/v1/locks/x/release", `{"grant":"1","value":"a"}`, ""},
-		{"a long value", 400, "invalid", "POST", "/v1/locks/x/store", `{"grant":"1","value":"` + strings.Repeat("v", fsm.StoredSizeMax+1) + `"}`, ""},
+		{"a long value", 400, "invalid", "POST", "/v1/locks/x/store",
+			`{"grant":"1","value":"` + strings.Repeat("v", fsm.StoredSizeMax+1) + `"}`, ""},
 		{"a short TTL", 400, "invalid", "POST", "/v1/sessions", `{"ttl_ms":1}`, ""},
 		{"a long label", 400, "invalid", "POST", "/v1/sessions", `{"label":"` + strings.Repeat("l", 129) + `"}`, ""},
-		{"an unknown session", 404, "no_session", "POST", "/v1/sessions/7/renew", "", "Lockd-Session-Secret: " + strings.Repeat("00", 32)},
+		{"an unknown session", 404, "no_session", "POST", "/v1/sessions/7/renew", "",
+			"Lockd-Session-Secret: " + strings.Repeat("00", 32)},
 		{"an unknown action", 404, "no_such_path", "GET", "/v1/locks/x/steal", "", ""},
 		{"a mistyped action", 404, "no_such_path", "POST", "/v1/locks/x/acqire", ok, ""},
 		{"a mistyped collection", 404, "no_such_path", "POST", "/v1/lock", ok, ""},
@@ -378,7 +391,8 @@ func TestInvalidChanges(t *testing.T) {
 // A browser sends one origin. Of two, either could be an attacker's.
 func TestTwoOriginsAreRefused(t *testing.T) {
 	s := newTestServer(t, newBackend(t)).Server
-	for _, origins := range [][]string{{"http://127.0.0.1:7600", "http://evil.example"}, {"http://evil.example", "http://127.0.0.1:7600"}} {
+	for _, origins := range [][]string{{"http://127.0.0.1:7600", "http://evil.example"},
+		{"http://evil.example", "http://127.0.0.1:7600"}} {
 		r := httptest.NewRequest("POST", "/v1/locks/x/acquire", strings.NewReader(`{"max_hold_ms":60000}`))
 		r.Host = "127.0.0.1:7600"
 		r.Header = http.Header{"Content-Type": {"application/json"}, "Origin": origins}
@@ -393,7 +407,9 @@ func TestTwoOriginsAreRefused(t *testing.T) {
 // next renewal.
 func TestLossesInOrder(t *testing.T) {
 	loss := func(n fsm.EventID) fsm.Outcome {
-		return fsm.Outcome{Kind: fsm.OutcomeLoss, Event: n, Result: fsm.Result{Status: fsm.StatusForced, Grant: fsm.GrantID(10 + n)}}
+		return fsm.Outcome{
+			Kind: fsm.OutcomeLoss, Event: n, Result: fsm.Result{Status: fsm.StatusForced, Grant: fsm.GrantID(10 + n)},
+		}
 	}
 	for _, c := range []struct {
 		arrived []fsm.EventID
@@ -465,7 +481,8 @@ func FuzzChange(f *testing.F) {
 		if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil {
 			t.Fatalf("%d %q: %v", w.Code, w.Body, err)
 		}
-		if code, _ := got["code"].(string); (w.Code == http.StatusOK) != (code == "") || w.Code == http.StatusInternalServerError {
+		if code, _ := got["code"].(string); (w.Code == http.StatusOK) != (code == "") ||
+			w.Code == http.StatusInternalServerError {
 			t.Fatalf("%d %v", w.Code, got)
 		}
 	})

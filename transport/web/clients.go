@@ -72,7 +72,8 @@ func (s *Server) clients(w http.ResponseWriter, r *http.Request, _ string) error
 		return err
 	}
 	all, err := operator.Clients(r.Context(), admin.ClientQuery{
-		ClientFilter: fsm.ClientFilter{Identity: p.identity, Label: p.client}, After: fsm.SessionID(after), AfterIdentity: p.afterIdentity, Limit: p.limit,
+		ClientFilter: fsm.ClientFilter{Identity: p.identity, Label: p.client}, After: fsm.SessionID(after),
+		AfterIdentity: p.afterIdentity, Limit: p.limit,
 	})
 	if err != nil {
 		return outcome(nil, fsm.Result{}, err)

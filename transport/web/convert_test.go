@@ -27,7 +27,8 @@ func TestConvert(t *testing.T) {
 	if reads["token"] != writes["token"] || reads["expires_in_ms"].(float64) < 1 {
 		t.Errorf("%v, then %v", writes, reads)
 	}
-	for _, wrong := range []string{`{"converts":"x"}`, `{"converts":"1","max_hold_ms":5000}`, `{"converts":"1","mode":"permits","permits":1,"limit":2}`} {
+	for _, wrong := range []string{`{"converts":"x"}`, `{"converts":"1","max_hold_ms":5000}`,
+		`{"converts":"1","mode":"permits","permits":1,"limit":2}`} {
 		ts.expect(400, "invalid", "POST", path, wrong)
 	}
 }

@@ -30,7 +30,8 @@ func (s *Server) followEvents(w http.ResponseWriter, r *http.Request) error {
 	to := &deadlineWriter{ResponseWriter: w, conn: http.NewResponseController(w), usage: access.From(r.Context()).Usage()}
 	defer to.extend()
 	began, last := false, fsm.Index(0)
-	for events, err := range s.service.Watch(r.Context(), access.From(r.Context()), followEvents, p.prefix, fsm.Index(after)) {
+	for events, err := range s.service.Watch(r.Context(), access.From(r.Context()), followEvents, p.prefix,
+		fsm.Index(after)) {
 		message := []byte(": still here\n\n")
 		switch {
 		case err != nil && !began:

@@ -17,11 +17,16 @@ func TestEvents(t *testing.T) {
 	n := &fakeNode{}
 	n.changes.Reset(20)
 	n.changes.Add(27, []fsm.Change{
-		{Index: 27, Kind: fsm.ChangeGranted, Name: "a/x", Session: 3, Label: "ci", Owner: "~1.1", Mode: fsm.Exclusive, Grant: 4, Token: 5, Reason: fsm.StatusOK},
+		{
+			Index: 27, Kind: fsm.ChangeGranted, Name: "a/x", Session: 3, Label: "ci", Owner: "~1.1", Mode: fsm.Exclusive,
+			Grant: 4, Token: 5, Reason: fsm.StatusOK,
+		},
 		{Index: 27, Kind: fsm.ChangeMessage, Name: "a/channel"},
 		{Index: 27, Kind: fsm.ChangeEnded, Name: "b", Reason: fsm.StatusForced},
 	})
-	n.changes.Add(29, []fsm.Change{{Index: 29, Kind: fsm.ChangeEnded, Name: "a/y", Mode: fsm.Shared, Reason: fsm.StatusForced}})
+	n.changes.Add(29, []fsm.Change{{
+		Index: 29, Kind: fsm.ChangeEnded, Name: "a/y", Mode: fsm.Shared, Reason: fsm.StatusForced,
+	}})
 	s := serverFor(t, n, Options{})
 	h := httptest.NewServer(s.Handler())
 	defer h.Close()
@@ -39,7 +44,8 @@ func TestEvents(t *testing.T) {
 		defer answer.Body.Close()
 		var got []string
 		for in := bufio.NewScanner(answer.Body); in.Scan(); {
-			if got = append(got, in.Text()); len(got) > 2 && strings.HasPrefix(in.Text(), "id: ") || answer.StatusCode != http.StatusOK {
+			if got = append(got, in.Text()); len(got) > 2 && strings.HasPrefix(in.Text(), "id: ") ||
+				answer.StatusCode != http.StatusOK {
 				break // the first id is where the stream begins
 			}
 		}

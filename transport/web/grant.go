@@ -48,7 +48,9 @@ type grantRequest struct {
 }
 
 // parseGrantRequest parses a release, extend or store request.
-func parseGrantRequest(r *http.Request, name, verb string) (q grantRequest, to agent.Beneficiary, g fsm.GrantID, err error) {
+func parseGrantRequest(
+	r *http.Request, name, verb string,
+) (q grantRequest, to agent.Beneficiary, g fsm.GrantID, err error) {
 	if err = decode(r, &q); err == nil {
 		to, err = beneficiary(r, q.Session)
 	}
@@ -145,7 +147,8 @@ func (q *acquireRequest) lockSpec(name string) (fsm.LockSpec, error) {
 // agentRequest converts the request for the agent, or returns a human-readable error.
 func (q *acquireRequest) agentRequest(to agent.Beneficiary, name string) (agent.Request, error) {
 	want, err := q.lockSpec(name)
-	wait, waitErr := milliseconds(q.WaitMillis, waitMax, "wait_ms must be 0 to "+strconv.FormatInt(waitMax.Milliseconds(), 10))
+	wait, waitErr := milliseconds(q.WaitMillis, waitMax,
+		"wait_ms must be 0 to "+strconv.FormatInt(waitMax.Milliseconds(), 10))
 	hold, holdErr := milliseconds(q.MaxHoldMillis, time.Duration(fsm.MaxHoldMax), fsm.LimitMaxHold.String())
 	least, leastErr := milliseconds(q.MinHoldMillis, time.Duration(fsm.MaxHoldMax), fsm.LimitMinHold.String())
 	converts, valid, convertsErr := fsm.GrantID(0), q.Converts != "", error(nil)
@@ -153,8 +156,9 @@ func (q *acquireRequest) agentRequest(to agent.Beneficiary, name string) (agent.
 		converts, convertsErr = parseHandle(q.Converts, "converts", &to)
 	}
 	ask := agent.Request{
-		For: to, Specs: []fsm.LockSpec{want}, Wait: wait, MaxHold: hold, MinHold: least, Within: backend.ParseChain(q.Within), MaxWaiters: q.MaxWaiters,
-		Converts: converts,
+		For: to, Specs: []fsm.LockSpec{want}, Wait: wait, MaxHold: hold, MinHold: least, Within: backend.ParseChain(q.Within),
+		MaxWaiters: q.MaxWaiters,
+		Converts:   converts,
 	}
 	switch err := cmp.Or(err, waitErr, holdErr, leastErr, convertsErr); {
 	case err != nil:
@@ -162,7 +166,8 @@ func (q *acquireRequest) agentRequest(to agent.Beneficiary, name string) (agent.
 	case q.Within != "" && len(ask.Within) == 0: // such as jq's "null": deadlocks would go undetected
 		return ask, invalid("within must be a value that an acquire with a session returned; otherwise omit it")
 	case valid && (hold > 0 || least > 0 || want.Kind != fsm.KindLock):
-		return ask, invalid("converts only changes the mode to exclusive or shared: omit max_hold_ms, min_hold_ms and permits")
+		return ask, invalid("converts only changes the mode to exclusive or shared: omit max_hold_ms, " +
+			"min_hold_ms and permits")
 	case !valid && hold == 0 && to.Session == fsm.ReservedSession:
 		return ask, invalid("max_hold_ms is required without a session, because nothing else would release the lock")
 	case hold > 0 && least > hold:
@@ -212,13 +217,15 @@ func (s *Server) acquire(w http.ResponseWriter, r *http.Request, name string) er
 	result = access.From(r.Context()).Redact(result)
 	switch {
 	case key != fsm.Nonce{} && err == nil && result.Status == fsm.StatusInvalid && result.Limit == 0:
-		return invalid("the " + headerKey + " was used for a request with another mode, permits, max_hold_ms or min_hold_ms: " +
+		return invalid("the " + headerKey +
+			" was used for a request with another mode, permits, max_hold_ms or min_hold_ms: " +
 			"retry that request unchanged, or use another key")
 	case err == nil && result.Status == fsm.StatusForced:
 		return &httpError{http.StatusConflict, result.Status.String(), "an operator has ended this wait (lockd sessions end)"}
 	case err == nil && result.Status == fsm.StatusNotHeld && key != fsm.Nonce{}:
-		return &httpError{http.StatusConflict, "ended", "this " + headerKey + " is used up: its lock was released, expired or was busy, " +
-			"or the grant that it converts has ended: use a new key for each acquire"}
+		return &httpError{http.StatusConflict, "ended",
+			"this " + headerKey + " is used up: its lock was released, expired or was busy, " +
+				"or the grant that it converts has ended: use a new key for each acquire"}
 	}
 	if err := outcome(request.Specs, result, err); err != nil {
 		return err

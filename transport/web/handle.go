@@ -29,7 +29,8 @@ func parseHandle(text, field string, to *agent.Beneficiary) (fsm.GrantID, error)
 	if to.Session == fsm.ReservedSession {
 		at := len(text) - proofDigits
 		if _, known := parseID(text); at < 1 && known {
-			return 0, invalid(field + " must be the full handle that acquire returned: without a session, the grant ID from lists and events is not enough")
+			return 0, invalid(field + " must be the full handle that acquire returned: without a session, the grant ID from " +
+				"lists and events is not enough")
 		}
 		var err error
 		if at > 0 {

@@ -23,10 +23,12 @@ func TestGrantIDIsNotACredential(t *testing.T) {
 	}
 	number := grant[:len(grant)-proofDigits]
 	for _, body := range []struct{ path, text string }{
-		{"release", `{"grant":%q}`}, {"extend", `{"grant":%q,"max_hold_ms":120000}`}, {"store", `{"grant":%q,"value":"theirs"}`}, {"acquire", `{"converts":%q,"mode":"shared"}`},
+		{"release", `{"grant":%q}`}, {"extend", `{"grant":%q,"max_hold_ms":120000}`},
+		{"store", `{"grant":%q,"value":"theirs"}`}, {"acquire", `{"converts":%q,"mode":"shared"}`},
 	} {
 		for guess, want := range map[string]int{
-			number: 400, number + strings.Repeat("0", proofDigits): 400, number + fmt.Sprintf("%0*d", proofDigits, 1): 404, held["token"].(string): 400,
+			number: 400, number + strings.Repeat("0", proofDigits): 400, number + fmt.Sprintf("%0*d", proofDigits, 1): 404,
+			held["token"].(string): 400,
 		} {
 			status, got := other.send("POST", "/v1/locks/x/"+body.path, fmt.Sprintf(body.text, guess))
 			if status != want {

@@ -24,7 +24,8 @@ const (
 	pageMemory = 1 << 20
 	// bodySizeMax is ample, because a body contains only a few numbers and a label.
 	bodySizeMax = 64 << 10
-	// subHandlerBodySizeMax is the limit for a SubHandler. It fits 128 KiB of keys and values in base64.
+	// subHandlerBodySizeMax is the limit for a SubHandler. It fits 128 KiB of keys and values in
+	// base64.
 	subHandlerBodySizeMax = 256 << 10
 	// waitMax is how long one request can wait for a lock. Most proxies time out sooner. To wait
 	// longer, a client retries the request.

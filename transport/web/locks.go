@@ -49,7 +49,8 @@ func (s *Server) locks(w http.ResponseWriter, r *http.Request, _ string) error {
 	if err := access.From(r.Context()).CheckPrefix(listLocks, p.prefix); err != nil {
 		return err
 	}
-	view, err := s.service.Inspect(r.Context(), backend.Query{Prefix: p.prefix, After: p.after, Limit: p.limit, Stale: p.stale})
+	view, err := s.service.Inspect(r.Context(),
+		backend.Query{Prefix: p.prefix, After: p.after, Limit: p.limit, Stale: p.stale})
 	if err != nil {
 		return err
 	}

@@ -35,7 +35,9 @@ type operated struct {
 	fails error
 }
 
-func (n *operated) ForceRelease(_ context.Context, name string, of fsm.SessionID, token fsm.Token) (admin.Forced, error) {
+func (n *operated) ForceRelease(
+	_ context.Context, name string, of fsm.SessionID, token fsm.Token,
+) (admin.Forced, error) {
 	did := fmt.Sprintf("release %s of %d", name, of)
 	if token != 0 {
 		did += fmt.Sprintf(" with token %d", token)
@@ -82,16 +84,21 @@ func newOperated(t *testing.T) (*operated, *Server) {
 // The page can use only its own files, and cannot be framed.
 func TestPageHeaders(t *testing.T) {
 	_, s := newOperated(t)
-	for path, kind := range map[string]string{"/ui": "text/html; charset=utf-8", "/ui/app.js": "text/javascript; charset=utf-8", "/ui/style.css": "text/css; charset=utf-8"} {
+	for path, kind := range map[string]string{
+		"/ui": "text/html; charset=utf-8", "/ui/app.js": "text/javascript; charset=utf-8",
+		"/ui/style.css": "text/css; charset=utf-8",
+	} {
 		w := httptest.NewRecorder()
 		r := httptest.NewRequest(http.MethodGet, path, nil)
 		r.Host, r.RemoteAddr = "localhost", "127.0.0.1:5"
 		s.Handler().ServeHTTP(w, r)
 		policy := w.Header().Get("Content-Security-Policy")
-		if w.Code != http.StatusOK || w.Header().Get("Content-Type") != kind || w.Header().Get("X-Content-Type-Options") != "nosniff" {
+		if w.Code != http.StatusOK || w.Header().Get("Content-Type") != kind ||
+			w.Header().Get("X-Content-Type-Options") != "nosniff" {
 			t.Errorf("%s: %d %v", path, w.Code, w.Header())
 		}
-		for _, part := range []string{"default-src 'none'", "script-src 'self';", "style-src 'self';", "frame-ancestors 'none'"} {
+		for _, part := range []string{"default-src 'none'", "script-src 'self';", "style-src 'self';",
+			"frame-ancestors 'none'"} {
 			if !strings.Contains(policy, part) || strings.Contains(policy, "unsafe") {
 				t.Errorf("%s: %s", path, policy)
 			}
@@ -102,7 +109,9 @@ func TestPageHeaders(t *testing.T) {
 			t.Errorf("%s from another machine, without TLS: %d", path, w.Code)
 		}
 	}
-	for path, code := range map[string]int{"/ui/": 308, "/ui/none.js": 404, "/ui/ui.go": 404, "/ui/..%2Fserver.go": 404, "/ui/uitest": 404} {
+	for path, code := range map[string]int{
+		"/ui/": 308, "/ui/none.js": 404, "/ui/ui.go": 404, "/ui/..%2Fserver.go": 404, "/ui/uitest": 404,
+	} {
 		w := httptest.NewRecorder()
 		r := httptest.NewRequest(http.MethodGet, path, nil)
 		r.Host, r.RemoteAddr = "localhost", "[::1]:5"
@@ -126,12 +135,24 @@ func TestOperatorsOverHTTP(t *testing.T) {
 	}{
 		{path: "locks/a%2Fb/force-release", body: "{}", code: 200, says: `{"grants":1,"token":"5"}`, did: "release a/b of 0"},
 		{path: "locks/a/force-release", body: `{"session":"7"}`, code: 200, says: `"grants":1`, did: "release a of 7"},
-		{path: "locks/a/force-release", body: `{"token":"5"}`, code: 200, says: `"grants":1`, did: "release a of 0 with token 5"},
-		{path: "locks/a/force-release", body: `{"session":"7","token":"4"}`, code: 200, says: `"grants":1`, did: "release a of 7 with token 4"},
+		{
+			path: "locks/a/force-release", body: `{"token":"5"}`, code: 200, says: `"grants":1`,
+			did: "release a of 0 with token 5",
+		},
+		{
+			path: "locks/a/force-release", body: `{"session":"7","token":"4"}`, code: 200, says: `"grants":1`,
+			did: "release a of 7 with token 4",
+		},
 		{path: "locks/a/force-release", body: `{"session":"x"}`, code: 400, says: "session ID"},
 		{path: "locks/a/force-release", body: "{}", origin: "http://evil.example", code: 403, says: "foreign_origin"},
-		{path: "locks/a/force-release", body: "{}", fails: lockapi.ErrUnknown, code: 504, says: "check the cluster before retrying", did: "release a of 0"},
-		{path: "locks/a/force-release", body: "{}", fails: errors.Join(lockapi.ErrUnavailable, context.DeadlineExceeded), code: 503, says: "not executed", did: "release a of 0"},
+		{
+			path: "locks/a/force-release", body: "{}", fails: lockapi.ErrUnknown, code: 504,
+			says: "check the cluster before retrying", did: "release a of 0",
+		},
+		{
+			path: "locks/a/force-release", body: "{}", fails: errors.Join(lockapi.ErrUnavailable, context.DeadlineExceeded),
+			code: 503, says: "not executed", did: "release a of 0",
+		},
 		{path: "leader", body: `{"node":"b"}`, code: 200, says: `{"steps":["b leads"]}`, did: "transfer b"},
 		{path: "leader", body: "{}", fails: backend.ErrRefused, code: 409, says: "refused", did: "transfer "},
 	} {
@@ -157,7 +178,8 @@ func TestOverviewOnce(t *testing.T) {
 		start := time.Now()
 		w := get(s.Handler(), "/v1/overview")
 		var page overview.Page
-		if err := json.Unmarshal(w.Body.Bytes(), &page); err != nil || w.Code != http.StatusOK || page.Locks == nil || time.Since(start) > 2*time.Second {
+		if err := json.Unmarshal(w.Body.Bytes(), &page); err != nil || w.Code != http.StatusOK || page.Locks == nil ||
+			time.Since(start) > 2*time.Second {
 			t.Errorf("after %v: %d %s %v", time.Since(start), w.Code, w.Body, err)
 		}
 		if w := get(s.Handler(), "/v1/overview?lock=%00"); w.Code != http.StatusBadRequest {
@@ -185,7 +207,8 @@ func TestOverviewStream(t *testing.T) {
 		l.conns <- server
 		served := make(chan error)
 		go func() { served <- s.Serve(l) }()
-		if _, err := io.WriteString(client, "GET /v1/overview HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n"); err != nil {
+		if _, err := io.WriteString(client,
+			"GET /v1/overview HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n"); err != nil {
 			t.Fatal(err)
 		}
 		answer, err := http.ReadResponse(bufio.NewReader(client), nil)

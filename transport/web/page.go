@@ -11,7 +11,8 @@ import (
 
 // pagePolicy restricts the dashboard to its own files, forbids framing it, and prevents scripts
 // from parsing strings as markup.
-const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; " +
+const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+	"base-uri 'none'; form-action 'none'; " +
 	"frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
 // page serves one of the dashboard's files, or the page itself if file is "".
@@ -20,7 +21,8 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, file string) error
 		return noRoute(r.Method, r.URL.Path)
 	}
 	if !access.From(r.Context()).Secure() && !fromLoopback(r) {
-		return &httpError{http.StatusForbidden, "forbidden", "the dashboard needs TLS, or a browser on this machine: start the nodes with certificates, or use an SSH tunnel"}
+		return &httpError{http.StatusForbidden, "forbidden",
+			"the dashboard needs TLS, or a browser on this machine: start the nodes with certificates, or use an SSH tunnel"}
 	}
 	if strings.HasSuffix(r.URL.Path, "/") { // the page's relative URLs resolve against /ui, not /ui/
 		http.Redirect(w, r, "../ui", http.StatusPermanentRedirect)

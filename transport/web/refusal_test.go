@@ -80,7 +80,8 @@ func TestOverload(t *testing.T) {
 		after time.Duration
 		says  string
 	}{{0, "1"}, {time.Millisecond, "1"}, {2500 * time.Millisecond, "3"}} {
-		ts, _ := newFailingServer(t, fmt.Errorf("do: %w", &lockapi.OverloadError{What: "commands in flight: 8192", RetryAfter: c.after}))
+		ts, _ := newFailingServer(t,
+			fmt.Errorf("do: %w", &lockapi.OverloadError{What: "commands in flight: 8192", RetryAfter: c.after}))
 		r := httptest.NewRequest("POST", "/v1/locks/x/acquire", strings.NewReader(`{"max_hold_ms":60000}`))
 		r.Host = "localhost"
 		r.Header.Set("Content-Type", "application/json")
@@ -126,20 +127,23 @@ func TestKeyIsForOneRequest(t *testing.T) {
 		held(who, "x", fmt.Sprintf(`{"session":%q,"max_hold_ms":60000,"mode":"shared"}`, opened["session"]),
 			"Lockd-Session-Secret: "+opened["secret"].(string))
 	}
-	ts.expect(400, "invalid", "POST", "/v1/locks/x/acquire", `{"max_hold_ms":60000}`, key) // the key was used with another mode
+	// the key was used with another mode
+	ts.expect(400, "invalid", "POST", "/v1/locks/x/acquire", `{"max_hold_ms":60000}`, key)
 }
 
 // Two clients can choose the same Idempotency-Key without getting each other's grants.
 func TestKeyOfAnotherClient(t *testing.T) {
 	text := "identities:\n"
 	for _, name := range []string{"one", "two"} {
-		text += fmt.Sprintf("- {name: %s, tokens: [%s], rules: [{prefix: \"\", rights: [acquire]}]}\n", name, access.HashToken(name))
+		text += fmt.Sprintf("- {name: %s, tokens: [%s], rules: [{prefix: \"\", rights: [acquire]}]}\n",
+			name, access.HashToken(name))
 	}
 	guard := accesstest.Open(t, text)
 	nonceOf := func(token string) fsm.Nonce {
 		r := httptest.NewRequest("POST", "/v1/locks/x/acquire", nil)
 		r.Header.Set(headerKey, "k")
-		n, err := idempotencyNonce(r.WithContext(guard.Caller(protocolName, nil, nil).With(token).Context(r.Context())), "acquire", "x")
+		n, err := idempotencyNonce(r.WithContext(guard.Caller(protocolName, nil, nil).With(token).Context(r.Context())),
+			"acquire", "x")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -164,7 +168,8 @@ func TestKeyReusedForAnotherRequest(t *testing.T) {
 	reused := func(at *testServer, what, name, body, key string) {
 		t.Helper()
 		got := at.expect(400, "invalid", "POST", "/v1/locks/"+name+"/acquire", body, "Idempotency-Key: "+key)
-		if text := got["error"].(string); !strings.Contains(text, "Idempotency-Key") || !strings.Contains(text, "another mode, permits") {
+		if text := got["error"].(string); !strings.Contains(text, "Idempotency-Key") ||
+			!strings.Contains(text, "another mode, permits") {
 			t.Errorf("%s: %s", what, text)
 		}
 	}
@@ -180,7 +185,8 @@ func TestKeyReusedForAnotherRequest(t *testing.T) {
 	held := ts.expect(200, "", "POST", "/v1/locks/x/acquire", `{"max_hold_ms":60000}`)
 	waits := make(chan document)
 	go func() {
-		waits <- ts.expect(200, "", "POST", "/v1/locks/x/acquire", bodies["exclusive"]+`,"wait_ms":60000}`, "Idempotency-Key: w")
+		waits <- ts.expect(200, "", "POST", "/v1/locks/x/acquire", bodies["exclusive"]+`,"wait_ms":60000}`,
+			"Idempotency-Key: w")
 	}()
 	ts.waitForWaiters("x", 1)
 	reused(ts, "while it waits", "x", bodies["shared"]+`,"wait_ms":60000}`, "w")
@@ -223,7 +229,8 @@ func TestSlashInAName(t *testing.T) {
 func TestSecretsAreNotRevealed(t *testing.T) {
 	const key = "key-of-a-request"
 	whole, half := strings.Repeat("5ec7e7", 10)+"5ec7", "5ec7e7half"
-	for _, failure := range []error{errors.New("disk on fire"), lockapi.ErrDenied, lockapi.ErrSessionGone, lockapi.ErrClosed, lockapi.ErrLimit} {
+	for _, failure := range []error{errors.New("disk on fire"), lockapi.ErrDenied, lockapi.ErrSessionGone,
+		lockapi.ErrClosed, lockapi.ErrLimit} {
 		ts, log := newFailingServer(t, failure)
 		for _, secret := range []string{whole, half} {
 			for _, c := range [][3]string{
@@ -251,7 +258,8 @@ func TestSecretsAreNotRevealed(t *testing.T) {
 
 // A name is used exactly as it was encoded, or refused.
 func FuzzName(f *testing.F) {
-	for _, name := range []string{"a/b", "..", ".", "/", "%2F", "a b", "ü", "\x00", "\xff", "", "?x=1#y", strings.Repeat("n", 513)} {
+	for _, name := range []string{"a/b", "..", ".", "/", "%2F",
+		"a b", "ü", "\x00", "\xff", "", "?x=1#y", strings.Repeat("n", 513)} {
 		f.Add(name)
 	}
 	b := mem.New()

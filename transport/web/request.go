@@ -126,8 +126,8 @@ func readSecret(r *http.Request) (secret fsm.Secret, given bool, err error) {
 	return fsm.Secret(raw), true, nil
 }
 
-// idempotencyNonce derives a nonce from the Idempotency-Key, its use and the client's identity, so that
-// keys do not collide across uses or clients. It returns zero if the request has no key.
+// idempotencyNonce derives a nonce from the Idempotency-Key, its use and the client's identity, so
+// that keys do not collide across uses or clients. It returns zero if the request has no key.
 func idempotencyNonce(r *http.Request, use ...string) (fsm.Nonce, error) {
 	key := r.Header.Get(headerKey)
 	switch {

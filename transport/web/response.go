@@ -114,7 +114,8 @@ func (s *Server) toHTTPError(h http.Header, r *http.Request, err error) *httpErr
 	case errors.Is(err, backend.ErrUnsupported):
 		status = http.StatusNotImplemented
 	case errors.Is(err, context.DeadlineExceeded):
-		status, err = http.StatusServiceUnavailable, errors.New("timed out, possibly because there is no leader; a read with stale=true needs none")
+		status, err = http.StatusServiceUnavailable,
+			errors.New("timed out, possibly because there is no leader; a read with stale=true needs none")
 	case errors.Is(err, backend.ErrUnavailable), errors.Is(err, backend.ErrUnknown), errors.Is(err, backend.ErrClosed),
 		errors.Is(err, context.Canceled):
 		status = http.StatusServiceUnavailable
@@ -157,7 +158,8 @@ func outcome(wants []fsm.LockSpec, result fsm.Result, err error) error {
 	case errors.Is(err, backend.ErrNotAcquired):
 		return &httpError{http.StatusConflict, fsm.StatusTimeout.String(), err.Error()}
 	case errors.Is(err, backend.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
-		return newHTTPError(http.StatusServiceUnavailable, "not executed: no node with a leader responded in time: "+err.Error())
+		return newHTTPError(http.StatusServiceUnavailable, "not executed: no node with a leader responded in time: "+
+			err.Error())
 	case err != nil || result.Status == fsm.StatusOK:
 		return err
 	case result.Status == fsm.StatusBadBeneficiary:
@@ -167,7 +169,8 @@ func outcome(wants []fsm.LockSpec, result fsm.Result, err error) error {
 }
 
 // errNoSession does not reveal whether the session exists, because the client might not own it.
-var errNoSession = &httpError{http.StatusNotFound, codeNoSession, "unknown or expired session, or wrong secret: open a new one"}
+var errNoSession = &httpError{http.StatusNotFound, codeNoSession,
+	"unknown or expired session, or wrong secret: open a new one"}
 
 // httpStatus maps a state machine status to an HTTP status.
 func httpStatus(status fsm.Status) int {

@@ -53,7 +53,8 @@ func routes() []route {
 		{"GET /metrics", "counters, for Prometheus", readTimeout, (*Server).showMetrics},
 		{"GET /v1/status", "the cluster, as JSON", readTimeout, (*Server).status},
 		{listLocks, "locks, a page at a time: ?prefix= &after= &limit= &stale=", readTimeout, (*Server).locks},
-		{showOverview, "a summary, once or as text/event-stream, for the dashboard: ?lock=", readTimeout, (*Server).showOverview},
+		{showOverview, "a summary, once or as text/event-stream, for the dashboard: ?lock=", readTimeout,
+			(*Server).showOverview},
 		{"GET /v1/findings", "problems and their remedies, most severe first", readTimeout, (*Server).showFindings},
 		{"GET /v1/advice", "the evidence for findings about lock usage", readTimeout, (*Server).showAdvice},
 		{followEvents, "what happens to locks, as text/event-stream: ?prefix= &after=", readTimeout, nil},
@@ -62,15 +63,18 @@ func routes() []route {
 		{releaseLock, `{"grant","session"}`, changeTimeout, (*Server).release},
 		{"POST /v1/locks/{name}/extend", `{"grant","max_hold_ms","session"}`, changeTimeout, (*Server).extend},
 		{"POST /v1/locks/{name}/store", `{"grant","value","session"}`, changeTimeout, (*Server).store},
-		{"GET /v1/sessions", "for operators: sessions and quota usage: ?identity= &client= &after= &after_identity= &limit=", readTimeout, (*Server).clients},
+		{"GET /v1/sessions", "for operators: sessions and quota usage: ?identity= &client= &after= &after_identity= &limit=",
+			readTimeout, (*Server).clients},
 		{"POST /v1/sessions/{id}/end", "for operators", changeTimeout, (*Server).endSession},
-		{"POST /v1/identities/{identity}/end", "for operators: ends its sessions, locks and keys", endTimeout, (*Server).endIdentity},
+		{"POST /v1/identities/{identity}/end", "for operators: ends its sessions, locks and keys", endTimeout,
+			(*Server).endIdentity},
 		{"POST /v1/sessions", `{"ttl_ms","label"}`, changeTimeout, (*Server).openSession},
 		{"POST /v1/sessions/{id}/renew", `{"seen"}`, changeTimeout, (*Server).renewSession},
 		{"DELETE /v1/sessions/{id}", "", changeTimeout, (*Server).closeSession},
 		{overview.ForceRelease, `for operators: {"session","token"}`, changeTimeout, (*Server).forceRelease},
 		{overview.Transfer, `for operators: {"node"}`, transferTimeout, (*Server).transfer},
-		{"LOCK /v1/terraform/{name}", "state locking for the http backend of Terraform and OpenTofu", changeTimeout, (*Server).lockState},
+		{"LOCK /v1/terraform/{name}", "state locking for the http backend of Terraform and OpenTofu", changeTimeout,
+			(*Server).lockState},
 		{"UNLOCK /v1/terraform/{name}", "", changeTimeout, (*Server).unlockState},
 	}
 }
@@ -127,7 +131,8 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) (failure error
 	switch {
 	case (at < 0 || s.routes[at].limit > 0) && !s.isOwnHost(r.Host):
 		w.Header().Set("Connection", "close")
-		return newHTTPError(http.StatusMisdirectedRequest, "unrecognized host name: use the node's IP address, or add the name to --advertise or to its certificate")
+		return newHTTPError(http.StatusMisdirectedRequest,
+			"unrecognized host name: use the node's IP address, or add the name to --advertise or to its certificate")
 	case s.sub != nil && s.sub.Has(r.URL.Path):
 		return s.serveSubHandler(w, r)
 	case at < 0:
@@ -252,5 +257,6 @@ func noRoute(method, path string) error {
 	if !isLock {
 		return newHTTPError(http.StatusNotFound, "unknown path; GET / lists all paths")
 	}
-	return newHTTPError(http.StatusNotFound, fmt.Sprintf("a / in a lock name must be written as %%2F: /v1/locks/%s%s", strings.ReplaceAll(name, "/", "%2F"), verb))
+	return newHTTPError(http.StatusNotFound, fmt.Sprintf("a / in a lock name must be written as %%2F: /v1/locks/%s%s",
+		strings.ReplaceAll(name, "/", "%2F"), verb))
 }

@@ -68,7 +68,8 @@ func New(svc *service.Service, o Options) (*Server, error) {
 		return nil, fmt.Errorf("web: bad options: %w", err)
 	}
 	s := &Server{
-		service: svc, logger: logqueue.New(o.Logger), routes: routes(), hosts: map[string]bool{}, metrics: o.Metrics, sub: o.SubHandler, advisor: o.Advice,
+		service: svc, logger: logqueue.New(o.Logger), routes: routes(), hosts: map[string]bool{}, metrics: o.Metrics,
+		sub: o.SubHandler, advisor: o.Advice,
 	}
 	if o.Overview.Look != nil {
 		s.board, s.survey = overview.New(o.Overview, svc.Panics), o.Overview.Survey

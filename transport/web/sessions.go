@@ -54,7 +54,8 @@ func (s *Server) openSession(w http.ResponseWriter, r *http.Request, _ string) e
 		_, _ = rand.Read(secret[:]) // never fails
 	}
 	result, err := s.service.Do(r.Context(), fsm.Command{
-		Op: fsm.OpOpen, Nonce: cmp.Or(key, backend.NewNonce()), Secret: access.From(r.Context()).Secret(secret), TTL: fsm.Duration(ttl), Label: cmp.Or(q.Label, "http"),
+		Op: fsm.OpOpen, Nonce: cmp.Or(key, backend.NewNonce()), Secret: access.From(r.Context()).Secret(secret),
+		TTL: fsm.Duration(ttl), Label: cmp.Or(q.Label, "http"),
 		Identity: access.From(r.Context()).IdentityOrAddress(),
 	})
 	if err := outcome(nil, result, err); err != nil {
@@ -80,10 +81,13 @@ func sessionWithSecret(r *http.Request, id string) (b agent.Beneficiary, err err
 	case err != nil:
 		return b, err
 	case !given:
-		return b, &httpError{http.StatusUnauthorized, "secret", "the header " + headerSecret + " with the session's secret is required"}
+		return b, &httpError{http.StatusUnauthorized, "secret", "the header " + headerSecret +
+			" with the session's secret is required"}
 	}
 	who := access.From(r.Context())
-	return agent.Beneficiary{Session: fsm.SessionID(number), Secret: who.Secret(secret), Identity: who.IdentityOrAddress()}, nil
+	return agent.Beneficiary{
+		Session: fsm.SessionID(number), Secret: who.Secret(secret), Identity: who.IdentityOrAddress(),
+	}, nil
 }
 
 type renewRequest struct {
@@ -158,7 +162,8 @@ func collectLosses(id fsm.SessionID, events <-chan fsm.Outcome, seen, last fsm.E
 // session from a wrong secret.
 func (s *Server) attach(ctx context.Context, b agent.Beneficiary, seen fsm.EventID) (<-chan fsm.Outcome, error) {
 	events, err := s.service.Attach(ctx, backend.Attachment{
-		Session: b.Session, Incarnation: firstIncarnation, Renewal: randomSeq(), Seen: seen, Secret: b.Secret, Identity: b.Identity,
+		Session: b.Session, Incarnation: firstIncarnation, Renewal: randomSeq(), Seen: seen, Secret: b.Secret,
+		Identity: b.Identity,
 	})
 	if errors.Is(err, backend.ErrSessionGone) || errors.Is(err, backend.ErrDenied) || errors.Is(err, backend.ErrFenced) {
 		return nil, errNoSession

@@ -158,7 +158,11 @@ func (w stuckWriter) Write(b []byte) (int, error) {
 // Unread responses do not block the same client's other requests.
 func TestUnreadResponsesDoNotBlock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := serverFor(t, &fakeNode{}, Options{SubHandler: fakeSubHandler{func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "a page") }}})
+		s := serverFor(t, &fakeNode{},
+			Options{SubHandler: fakeSubHandler{func(w http.ResponseWriter, _ *http.Request) {
+				_,
+					_ = io.WriteString(w, "a page")
+			}}})
 		ask := func(w http.ResponseWriter) {
 			r := httptest.NewRequest("POST", "/guest/x", strings.NewReader("{}"))
 			r.Host = "localhost"

@@ -41,7 +41,8 @@ func (s *Server) lockState(w http.ResponseWriter, r *http.Request, name string) 
 	}
 	write := fsm.Write{Name: name, Kind: fsm.WritePut, Value: string(body)}
 	for expires := s.service.Expiry(r.Context()); ; {
-		result, err := s.service.Agent.Write(r.Context(), access.From(r.Context()).IdentityOrAddress(), []fsm.Write{write}, expires)
+		result, err := s.service.Agent.Write(r.Context(), access.From(r.Context()).IdentityOrAddress(),
+			[]fsm.Write{write}, expires)
 		if err != nil || result.Status != fsm.StatusBusy {
 			return outcome([]fsm.LockSpec{backend.Exclusive(write.Name)}, result, err)
 		}
@@ -95,7 +96,8 @@ func (s *Server) unlockState(w http.ResponseWriter, r *http.Request, name string
 				return err
 			}
 		}
-		result, err := s.service.Agent.Write(r.Context(), access.From(r.Context()).IdentityOrAddress(), []fsm.Write{{Name: name, Token: k.token, Kind: fsm.WriteDelete}}, expires)
+		result, err := s.service.Agent.Write(r.Context(), access.From(r.Context()).IdentityOrAddress(),
+			[]fsm.Write{{Name: name, Token: k.token, Kind: fsm.WriteDelete}}, expires)
 		if err != nil || result.Status != fsm.StatusBusy {
 			return outcome([]fsm.LockSpec{backend.Exclusive(name)}, result, err)
 		}
@@ -129,7 +131,10 @@ func (s *Server) stateKey(r *http.Request, name string) (k stateKey, err error) 
 		k.info, k.token = h.Value, h.Token
 		return k, nil
 	}
-	said, err := json.Marshal(map[string]any{"ID": fmt.Sprint("lockd-", uint64(h.Token)), "Who": h.Label + " " + h.Owner, "Operation": "a lockd client", "Created": time.Time{}})
+	said, err := json.Marshal(map[string]any{
+		"ID": fmt.Sprint("lockd-", uint64(h.Token)), "Who": h.Label + " " + h.Owner, "Operation": "a lockd client",
+		"Created": time.Time{},
+	})
 	k.info = string(said)
 	return k, err
 }

@@ -26,7 +26,8 @@ func TestTerraform(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer closeServer(t.Context(), s)
-	keys := []fsm.Write{{Name: "other", Kind: fsm.WritePut, Value: "a key of Redis"}, {Name: "json", Kind: fsm.WritePut, Value: "{}"}}
+	keys := []fsm.Write{{Name: "other", Kind: fsm.WritePut, Value: "a key of Redis"},
+		{Name: "json", Kind: fsm.WritePut, Value: "{}"}}
 	if r, err := s.service.Agent.Write(t.Context(), "", keys, 0); err != nil || r.Status != fsm.StatusOK {
 		t.Fatalf("%+v, %v", r, err)
 	}
@@ -38,7 +39,8 @@ func TestTerraform(t *testing.T) {
 	if _, err := session.Mutex("own").Acquire(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	one, two := `{"ID":"1","Who":"a@b","Operation":"OperationTypeApply"}`, `{"ID":"2","Who":"c@d","Operation":"OperationTypePlan"}`
+	one, two := `{"ID":"1","Who":"a@b","Operation":"OperationTypeApply"}`,
+		`{"ID":"2","Who":"c@d","Operation":"OperationTypePlan"}`
 	for _, step := range []struct {
 		method, name, body string
 		status             int
@@ -119,7 +121,8 @@ func TestStateOfAnotherIdentity(t *testing.T) {
 	defer b.Close()
 	text := "identities:\n"
 	for name, rights := range map[string]string{"anna": "acquire", "ben": "acquire", "root": "acquire, release"} {
-		text += fmt.Sprintf("- {name: %s, tokens: [%s], rules: [{prefix: \"\", rights: [%s]}]}\n", name, access.HashToken(name), rights)
+		text += fmt.Sprintf("- {name: %s, tokens: [%s], rules: [{prefix: \"\", rights: [%s]}]}\n",
+			name, access.HashToken(name), rights)
 	}
 	svc, err := service.New(b, service.Options{Guard: accesstest.Open(t, text)})
 	if err != nil {
@@ -134,10 +137,13 @@ func TestStateOfAnotherIdentity(t *testing.T) {
 		who, method string
 		status      int
 	}{
-		{"anna", "LOCK", http.StatusOK}, {"ben", "LOCK", http.StatusLocked}, {"ben", "UNLOCK", http.StatusForbidden}, {"anna", "LOCK", http.StatusOK},
-		{"anna", "UNLOCK", http.StatusOK}, {"anna", "LOCK", http.StatusOK}, {"root", "UNLOCK", http.StatusOK}, {"ben", "LOCK", http.StatusOK},
+		{"anna", "LOCK", http.StatusOK}, {"ben", "LOCK", http.StatusLocked}, {"ben", "UNLOCK", http.StatusForbidden},
+		{"anna", "LOCK", http.StatusOK},
+		{"anna", "UNLOCK", http.StatusOK}, {"anna", "LOCK", http.StatusOK}, {"root", "UNLOCK", http.StatusOK},
+		{"ben", "LOCK", http.StatusOK},
 	} {
-		r := httptest.NewRequest(step.method, "http://localhost/v1/terraform/prod", strings.NewReader(`{"ID":"1","Who":"a@b"}`))
+		r := httptest.NewRequest(step.method, "http://localhost/v1/terraform/prod",
+			strings.NewReader(`{"ID":"1","Who":"a@b"}`))
 		r.Header.Set("Content-Type", typeJSON)
 		r.SetBasicAuth("any", step.who)
 		w := httptest.NewRecorder()
@@ -155,7 +161,8 @@ func TestReleaseWithoutTheRight(t *testing.T) {
 	node := func(prefix string) http.Handler {
 		text := "identities:\n"
 		for _, name := range []string{"anna", "ben"} {
-			text += fmt.Sprintf("- {name: %s, tokens: [%s], rules: [{prefix: %s, rights: [acquire]}]}\n", name, access.HashToken(name), prefix)
+			text += fmt.Sprintf("- {name: %s, tokens: [%s], rules: [{prefix: %s, rights: [acquire]}]}\n",
+				name, access.HashToken(name), prefix)
 		}
 		svc, err := service.New(b.Another(), service.Options{Guard: accesstest.Open(t, text)})
 		if err != nil {
@@ -180,7 +187,8 @@ func TestReleaseWithoutTheRight(t *testing.T) {
 		}
 		return w.Body.String()
 	}
-	grant := regexp.MustCompile(`"grant":"\d+"`).FindString(ask(before, "anna", "POST", "locks/x/acquire", `{"max_hold_ms":60000}`, http.StatusOK))
+	grant := regexp.MustCompile(`"grant":"\d+"`).FindString(ask(before, "anna", "POST", "locks/x/acquire",
+		`{"max_hold_ms":60000}`, http.StatusOK))
 	ask(after, "anna", "POST", "locks/x/extend", "{"+grant+`,"max_hold_ms":60000}`, http.StatusForbidden)
 	ask(after, "ben", "POST", "locks/x/release", "{"+grant+"}", http.StatusForbidden) // with a stolen handle
 	ask(after, "anna", "POST", "locks/x/release", "{"+grant+"}", http.StatusOK)

@@ -51,7 +51,8 @@ func TestUnknownOutcome(t *testing.T) {
 				ts.expect(504, "unknown", "POST", "/v1/sessions", `{"label":"script"}`)
 				return
 			}
-			ts.expect(504, "unknown", "DELETE", "/v1/sessions/"+open["session"].(string), "", "Lockd-Session-Secret: "+open["secret"].(string))
+			ts.expect(504, "unknown", "DELETE", "/v1/sessions/"+open["session"].(string), "",
+				"Lockd-Session-Secret: "+open["secret"].(string))
 		})
 	}
 }
@@ -191,7 +192,8 @@ func (p *pipes) dial(context.Context, string, string) (net.Conn, error) {
 func postAcquire(ctx context.Context, to *pipes) <-chan string {
 	result := make(chan string, 1)
 	go func() {
-		r, err := http.NewRequestWithContext(ctx, "POST", "http://"+to.Addr().String()+"/v1/locks/x/acquire", strings.NewReader(`{"max_hold_ms":60000,"wait_ms":600000}`))
+		r, err := http.NewRequestWithContext(ctx, "POST", "http://"+to.Addr().String()+"/v1/locks/x/acquire",
+			strings.NewReader(`{"max_hold_ms":60000,"wait_ms":600000}`))
 		if err != nil {
 			result <- err.Error()
 			return
@@ -225,8 +227,8 @@ func (ts *testServer) waitForWaiters(name string, n int) {
 	}
 }
 
-// Waiting requests cannot use the whole quota of a client: the release for which they wait is still accepted, and so
-// are renewals.
+// Waiting requests cannot use the whole quota of a client: the release for which they wait is still
+// accepted, and so are renewals.
 func TestWaitingRequestsDoNotBlockReleases(t *testing.T) {
 	ts := newTestServer(t, newBackend(t))
 	held := ts.expect(200, "", "POST", "/v1/locks/x/acquire", `{"max_hold_ms":600000}`)
@@ -241,7 +243,8 @@ func TestWaitingRequestsDoNotBlockReleases(t *testing.T) {
 	}
 }
 
-// When reads have used up the quota, operators' requests are still served, even at the same address.
+// When reads have used up the quota, operators' requests are still served, even at the same
+// address.
 func TestReserveForOperators(t *testing.T) {
 	metrics := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{}`) })
 	ts := &testServer{Server: serverFor(t, &fakeNode{}, Options{Metrics: metrics}), t: t}

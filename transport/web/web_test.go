@@ -157,10 +157,12 @@ func TestLock(t *testing.T) {
 func TestLockNames(t *testing.T) {
 	n := &fakeNode{}
 	h := serverFor(t, n, Options{}).Handler()
-	for _, name := range []string{"a", "..", ".", "a/../b", "a/b", "/", "//a", "%2F", "a b+c?d#e&f=g;h", "ünïcode \u2028", "<script>", "\n", strings.Repeat("n", 512)} {
+	for _, name := range []string{"a", "..", ".", "a/../b", "a/b", "/", "//a", "%2F",
+		"a b+c?d#e&f=g;h", "ünïcode \u2028", "<script>", "\n", strings.Repeat("n", 512)} {
 		w := get(h, "/v1/locks/"+url.PathEscape(name))
 		var d jsondoc.Lock
-		if err := json.Unmarshal(w.Body.Bytes(), &d); err != nil || w.Code != http.StatusOK || d.Name != name || n.asked.Name != name {
+		if err := json.Unmarshal(w.Body.Bytes(), &d); err != nil || w.Code != http.StatusOK || d.Name != name ||
+			n.asked.Name != name {
 			t.Errorf("%q: %d, asked for %q, %v: %s", name, w.Code, n.asked.Name, err, w.Body)
 		}
 		if d.Kind != "" || d.Holders == nil || d.Waiters == nil {
@@ -181,7 +183,8 @@ func TestLocks(t *testing.T) {
 	n := &fakeNode{view: backend.View{Index: 1, Locks: []fsm.LockView{heldLock, {Name: "b"}}, More: true}}
 	h := serverFor(t, n, Options{}).Handler()
 	w := get(h, "/v1/locks?prefix=a&after=a%2Fa&limit=2&stale=1")
-	want := `{"locks":[` + heldJSON + `,{"name":"b","kind":"","limit":0,"holder_count":0,"waiter_count":0,"holders":[],"waiters":[]}],"more":true}` + "\n"
+	want := `{"locks":[` + heldJSON +
+		`,{"name":"b","kind":"","limit":0,"holder_count":0,"waiter_count":0,"holders":[],"waiters":[]}],"more":true}` + "\n"
 	if diff := cmp.Diff(want, w.Body.String()); diff != "" || w.Code != http.StatusOK {
 		t.Errorf("%d %s", w.Code, diff)
 	}
@@ -195,7 +198,8 @@ func TestLocks(t *testing.T) {
 	if n.asked != (backend.Query{Limit: 100}) {
 		t.Errorf("asked %+v", n.asked)
 	}
-	for _, query := range []string{"limit=0", "limit=1001", "limit=x", "limit=-1", "stale=maybe", "perfix=a", "prefix=a&prefix=b",
+	for _, query := range []string{"limit=0", "limit=1001", "limit=x", "limit=-1", "stale=maybe", "perfix=a",
+		"prefix=a&prefix=b",
 		"prefix=%ff", "after=%00", "prefix=" + strings.Repeat("p", 513), "a=%zz"} {
 		if w := get(h, "/v1/locks?"+query); w.Code != http.StatusBadRequest || !strings.HasPrefix(w.Body.String(), `{"error":`) {
 			t.Errorf("%s: %d %s", query, w.Code, w.Body)
@@ -217,7 +221,8 @@ func TestStatus(t *testing.T) {
 		t.Errorf("%d %s", w.Code, diff)
 	}
 	n.status = admin.Status{}
-	if w := get(h, "/v1/status"); !strings.Contains(w.Body.String(), `"nodes":[]`) || !strings.Contains(w.Body.String(), `"leader":""`) {
+	if w := get(h, "/v1/status"); !strings.Contains(w.Body.String(), `"nodes":[]`) ||
+		!strings.Contains(w.Body.String(), `"leader":""`) {
 		t.Errorf("%s", w.Body)
 	}
 }
@@ -229,7 +234,8 @@ func TestRoot(t *testing.T) {
 	if w.Code != http.StatusOK || w.Header().Get("Content-Type") != "text/plain; charset=utf-8" {
 		t.Errorf("%d %v", w.Code, w.Header())
 	}
-	for _, word := range []string{"node     a\n", "leader   b\n", "/healthz", "/readyz", "/v1/status", "/v1/locks/{name}"} {
+	for _, word := range []string{"node     a\n", "leader   b\n", "/healthz", "/readyz", "/v1/status",
+		"/v1/locks/{name}"} {
 		if !strings.Contains(w.Body.String(), word) {
 			t.Errorf("no %q in:\n%s", word, w.Body)
 		}
@@ -242,7 +248,8 @@ func TestRoot(t *testing.T) {
 	if w := get(h, "/"); w.Code != http.StatusOK || !strings.Contains(w.Body.String(), "unknown: closed") {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
-	for _, path := range []string{"/x", "/v1", "/v2/locks", "/metrics", "/v1/", "/v1/locks/", "//", "/v1//locks", "/healthz/"} {
+	for _, path := range []string{"/x", "/v1", "/v2/locks", "/metrics", "/v1/", "/v1/locks/", "//", "/v1//locks",
+		"/healthz/"} {
 		if w := get(h, path); w.Code != http.StatusNotFound {
 			t.Errorf("%s: %d", path, w.Code)
 		}

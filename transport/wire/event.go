@@ -28,7 +28,8 @@ func EventsMessages(events backend.Events) iter.Seq[*lockdv1.Events] {
 
 func eventMessage(e *fsm.Change) *lockdv1.Event {
 	m := &lockdv1.Event{
-		Index: uint64(e.Index), AtNanos: int64(e.At), Kind: lockdv1.EventKind(e.Kind), Why: lockdv1.Status(e.Reason), Name: e.Name,
+		Index: uint64(e.Index), AtNanos: int64(e.At), Kind: lockdv1.EventKind(e.Kind), Why: lockdv1.Status(e.Reason),
+		Name:    e.Name,
 		Session: uint64(e.Session), Label: e.Label, Owner: e.Owner, Mode: lockdv1.Mode(e.Mode), Permits: uint32(e.Permits),
 		Grant: uint64(e.Grant), Token: uint64(e.Token), UntilNanos: int64(e.Until), Turn: uint64(e.Turn), ByValue: e.ByValue,
 	}
@@ -44,10 +45,15 @@ func AppendEvents(events []fsm.Change, m *lockdv1.Events) []fsm.Change {
 	events = slices.Grow(events, len(m.GetEvents()))
 	for _, e := range m.GetEvents() {
 		events = append(events, fsm.Change{
-			Index: fsm.Index(e.GetIndex()), At: fsm.Instant(e.GetAtNanos()), Kind: fsm.ChangeKind(e.GetKind()), Reason: fsm.Status(e.GetWhy()), Name: e.GetName(),
-			Session: fsm.SessionID(e.GetSession()), Label: e.GetLabel(), Owner: e.GetOwner(), Mode: fsm.Mode(e.GetMode()), Permits: fsm.Permits(e.GetPermits()),
-			Grant: fsm.GrantID(e.GetGrant()), Token: fsm.Token(e.GetToken()), Until: fsm.Instant(e.GetUntilNanos()), Turn: fsm.WaiterID(e.GetTurn()),
-			ByValue: e.GetByValue(), Within: fsm.GrantRef{Session: fsm.SessionID(e.GetWithin().GetSession()), Grant: fsm.GrantID(e.GetWithin().GetGrant())},
+			Index: fsm.Index(e.GetIndex()), At: fsm.Instant(e.GetAtNanos()), Kind: fsm.ChangeKind(e.GetKind()),
+			Reason: fsm.Status(e.GetWhy()), Name: e.GetName(),
+			Session: fsm.SessionID(e.GetSession()), Label: e.GetLabel(), Owner: e.GetOwner(), Mode: fsm.Mode(e.GetMode()),
+			Permits: fsm.Permits(e.GetPermits()),
+			Grant:   fsm.GrantID(e.GetGrant()), Token: fsm.Token(e.GetToken()), Until: fsm.Instant(e.GetUntilNanos()),
+			Turn:    fsm.WaiterID(e.GetTurn()),
+			ByValue: e.GetByValue(), Within: fsm.GrantRef{
+				Session: fsm.SessionID(e.GetWithin().GetSession()), Grant: fsm.GrantID(e.GetWithin().GetGrant()),
+			},
 		})
 	}
 	return events

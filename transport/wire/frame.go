@@ -62,8 +62,8 @@ func (r *CommandReader) Next() (*fsm.Command, error) {
 	return c, err
 }
 
-// An Outcome is a response to a command, or a session event. If Refusal is set, there is no response
-// from the state machine. Only Kind and Key are valid then, along with Overload for
+// An Outcome is a response to a command, or a session event. If Refusal is set, there is no
+// response from the state machine. Only Kind and Key are valid then, along with Overload for
 // REFUSAL_OVERLOADED and Reason for REFUSAL_FORBIDDEN.
 type Outcome struct {
 	fsm.Outcome

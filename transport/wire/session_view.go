@@ -35,7 +35,9 @@ func sessionMessage(v *fsm.SessionView, more bool) (*lockdv1.Session, bool) {
 }
 
 func sessionGrant(g *fsm.GrantView) *lockdv1.SessionGrant {
-	m := &lockdv1.SessionGrant{Grant: uint64(g.Grant), Seq: uint64(g.Seq), Owner: g.Owner, UntilNanos: int64(g.Until), SinceNanos: int64(g.Since)}
+	m := &lockdv1.SessionGrant{
+		Grant: uint64(g.Grant), Seq: uint64(g.Seq), Owner: g.Owner, UntilNanos: int64(g.Until), SinceNanos: int64(g.Since),
+	}
 	for i := range g.Names {
 		h := &g.Names[i]
 		m.Names = append(m.Names, &lockdv1.Held{Want: wantMessage(&h.LockSpec), Token: uint64(h.Token)})
@@ -45,7 +47,8 @@ func sessionGrant(g *fsm.GrantView) *lockdv1.SessionGrant {
 
 func sessionWait(w *fsm.WaitView) *lockdv1.SessionWait {
 	m := &lockdv1.SessionWait{
-		Seq: uint64(w.Seq), Owner: w.Owner, MaxHoldNanos: int64(w.MaxHold), MinHoldNanos: int64(w.MinHold), WaitingNanos: int64(w.Waiting),
+		Seq: uint64(w.Seq), Owner: w.Owner, MaxHoldNanos: int64(w.MaxHold), MinHoldNanos: int64(w.MinHold),
+		WaitingNanos:  int64(w.Waiting),
 		DeadlineNanos: int64(w.Deadline), Need: w.Need, Converts: uint64(w.Converts),
 	}
 	for i := range w.Specs {
@@ -56,7 +59,8 @@ func sessionWait(w *fsm.WaitView) *lockdv1.SessionWait {
 
 func wantMessage(w *fsm.LockSpec) *lockdv1.Want {
 	return &lockdv1.Want{
-		Name: w.Name, Kind: lockdv1.Kind(w.Kind), Mode: lockdv1.Mode(w.Mode), Permits: uint32(w.Permits), Limit: uint32(w.Limit),
+		Name: w.Name, Kind: lockdv1.Kind(w.Kind), Mode: lockdv1.Mode(w.Mode), Permits: uint32(w.Permits),
+		Limit: uint32(w.Limit),
 	}
 }
 
@@ -68,7 +72,8 @@ func sessionOf(m *lockdv1.Session) *fsm.SessionView {
 	}
 	for _, g := range m.GetGrants() {
 		grant := fsm.GrantView{
-			Grant: fsm.GrantID(g.GetGrant()), Seq: fsm.Seq(g.GetSeq()), Owner: g.GetOwner(), Until: fsm.Instant(g.GetUntilNanos()),
+			Grant: fsm.GrantID(g.GetGrant()), Seq: fsm.Seq(g.GetSeq()), Owner: g.GetOwner(),
+			Until: fsm.Instant(g.GetUntilNanos()),
 			Since: fsm.Instant(g.GetSinceNanos()),
 		}
 		for _, h := range g.GetNames() {
@@ -78,7 +83,8 @@ func sessionOf(m *lockdv1.Session) *fsm.SessionView {
 	}
 	for _, w := range m.GetWaits() {
 		wait := fsm.WaitView{
-			Seq: fsm.Seq(w.GetSeq()), Owner: w.GetOwner(), MaxHold: fsm.Duration(w.GetMaxHoldNanos()), MinHold: fsm.Duration(w.GetMinHoldNanos()),
+			Seq: fsm.Seq(w.GetSeq()), Owner: w.GetOwner(), MaxHold: fsm.Duration(w.GetMaxHoldNanos()),
+			MinHold: fsm.Duration(w.GetMinHoldNanos()),
 			Waiting: fsm.Duration(w.GetWaitingNanos()), Deadline: fsm.Instant(w.GetDeadlineNanos()),
 			Need: w.GetNeed(), Converts: fsm.GrantID(w.GetConverts()),
 		}

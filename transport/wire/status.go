@@ -15,8 +15,10 @@ func StatusResponse(s admin.Status) *lockdv1.StatusResponse {
 		AppliedIndex: uint64(s.AppliedIndex), Level: uint32(s.Level), Waiting: s.Waiting,
 		Predecessors: s.Predecessors, AwaitsBackup: s.AwaitsBackup,
 		Condition: &lockdv1.Condition{
-			Build: s.Condition.Build, Latest: uint32(s.Condition.Latest), ClockNanos: int64(s.Condition.Clock), Disk: s.Condition.Disk, Certificate: s.Condition.Certificate,
-			Descriptors: uint32(s.Condition.Descriptors), DescriptorsWanted: uint32(s.Condition.DescriptorsWanted), Policy: s.Condition.Policy, Size: s.Condition.Size,
+			Build: s.Condition.Build, Latest: uint32(s.Condition.Latest), ClockNanos: int64(s.Condition.Clock),
+			Disk: s.Condition.Disk, Certificate: s.Condition.Certificate,
+			Descriptors: uint32(s.Condition.Descriptors), DescriptorsWanted: uint32(s.Condition.DescriptorsWanted),
+			Policy: s.Condition.Policy, Size: s.Condition.Size,
 			WriteNanos: int64(s.Condition.WriteTime), Files: s.Condition.Files,
 		},
 	}
@@ -35,12 +37,16 @@ func StatusOf(m *lockdv1.StatusResponse) admin.Status {
 	}
 	c := m.GetCondition()
 	s.Condition = admin.Condition{
-		Build: c.GetBuild(), Latest: fsm.Level(c.GetLatest()), Clock: time.Duration(c.GetClockNanos()), Disk: c.GetDisk(), Certificate: c.GetCertificate(),
-		Descriptors: int(c.GetDescriptors()), DescriptorsWanted: int(c.GetDescriptorsWanted()), Policy: c.GetPolicy(), Size: c.GetSize(),
+		Build: c.GetBuild(), Latest: fsm.Level(c.GetLatest()), Clock: time.Duration(c.GetClockNanos()), Disk: c.GetDisk(),
+		Certificate: c.GetCertificate(),
+		Descriptors: int(c.GetDescriptors()), DescriptorsWanted: int(c.GetDescriptorsWanted()), Policy: c.GetPolicy(),
+		Size:      c.GetSize(),
 		WriteTime: time.Duration(c.GetWriteNanos()), Files: c.GetFiles(),
 	}
 	for _, n := range m.GetMembers() {
-		s.Nodes = append(s.Nodes, admin.NodeStatus{ID: n.GetId(), Address: n.GetAddress(), Voter: n.GetVoter(), Alive: n.GetAlive()})
+		s.Nodes = append(s.Nodes, admin.NodeStatus{
+			ID: n.GetId(), Address: n.GetAddress(), Voter: n.GetVoter(), Alive: n.GetAlive(),
+		})
 	}
 	return s
 }

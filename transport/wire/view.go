@@ -26,7 +26,8 @@ func QueryOf(r *lockdv1.InspectRequest) backend.Query {
 	q := backend.Query{
 		Name: r.GetName(), Prefix: r.GetPrefix(), After: r.GetAfter(),
 		Limit: int(min(r.GetPageSize(), 1<<31-1)), Stale: r.GetStale(),
-		Session: fsm.SessionID(r.GetSession()), AfterGrant: fsm.GrantID(r.GetAfterGrant()), AfterWait: fsm.Seq(r.GetAfterWait()),
+		Session: fsm.SessionID(r.GetSession()), AfterGrant: fsm.GrantID(r.GetAfterGrant()),
+		AfterWait: fsm.Seq(r.GetAfterWait()),
 	}
 	copy(q.Secret[:], r.GetSecret()) // a secret of the wrong length matches no session
 	return q

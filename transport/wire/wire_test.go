@@ -41,8 +41,8 @@ func newReader(commands []byte) *CommandReader {
 	return r
 }
 
-// Commands arrive in order, in frames of bounded size, and decoding one does not change the names in
-// an earlier one.
+// Commands arrive in order, in frames of bounded size, and decoding one does not change the names
+// in an earlier one.
 func TestCommandsRoundTrip(t *testing.T) {
 	p := NewPacker()
 	var want, got []fsm.Command
@@ -106,8 +106,8 @@ func TestOutcomesRoundTrip(t *testing.T) {
 	}
 }
 
-// A node must be able to reject a command from a later build without closing the stream, which other
-// sessions share.
+// A node must be able to reject a command from a later build without closing the stream, which
+// other sessions share.
 func TestCommandsFromLaterBuilds(t *testing.T) {
 	known := fsm.AppendCommand(nil, acquire(3, "x"))
 	newOp := append([]byte{100}, known[1:]...)
@@ -180,7 +180,8 @@ func TestEnumerationsAgree(t *testing.T) {
 		lockdv1.Status_STATUS_DEADLOCK:       fsm.StatusDeadlock,
 		lockdv1.Status_STATUS_UNCONFIRMED:    fsm.StatusUnconfirmed,
 		lockdv1.Status_STATUS_LIMIT_CONFLICT: fsm.StatusLimitConflict, lockdv1.Status_STATUS_NOBODY: fsm.StatusBadBeneficiary,
-		lockdv1.Status_STATUS_OK: fsm.StatusOK, lockdv1.Status_STATUS_QUEUED: fsm.StatusQueued, lockdv1.Status_STATUS_BUSY: fsm.StatusBusy,
+		lockdv1.Status_STATUS_OK: fsm.StatusOK, lockdv1.Status_STATUS_QUEUED: fsm.StatusQueued,
+		lockdv1.Status_STATUS_BUSY:    fsm.StatusBusy,
 		lockdv1.Status_STATUS_TIMEOUT: fsm.StatusTimeout, lockdv1.Status_STATUS_ABANDONED: fsm.StatusAbandoned,
 		lockdv1.Status_STATUS_NOT_HELD: fsm.StatusNotHeld, lockdv1.Status_STATUS_MAX_HOLD: fsm.StatusMaxHold,
 		lockdv1.Status_STATUS_FORCED: fsm.StatusForced, lockdv1.Status_STATUS_SESSION_GONE: fsm.StatusSessionGone,
@@ -211,8 +212,8 @@ func TestEnumerationsAgree(t *testing.T) {
 	}
 }
 
-// A lock name is a substring of its frame. If the reader kept names, a client could pad its frames and
-// make each idle stream hold many megabytes that no quota counts.
+// A lock name is a substring of its frame. If the reader kept names, a client could pad its frames
+// and make each idle stream hold many megabytes that no quota counts.
 func TestReaderReleasesFrames(t *testing.T) {
 	heap := func() int {
 		var m runtime.MemStats

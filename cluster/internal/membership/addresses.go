@@ -71,7 +71,8 @@ func (m *Manager) RejectDuplicate() error {
 func (m *Manager) reportMove(ctx context.Context, current *leader.Leader, at member.ServerAddress) {
 	why := fmt.Sprintf("is a member of its cluster at %s, and has moved to %s", at.Address, m.Address)
 	if !m.Moved {
-		why = fmt.Sprintf("is a member of its cluster at %s, but advertises %s: if it has moved and the old process has stopped, start it with --moved", at.Address, m.Address)
+		why = fmt.Sprintf("is a member of its cluster at %s, but advertises %s: if it has moved and the old process has "+
+			"stopped, start it with --moved", at.Address, m.Address)
 	}
 	if before := m.mismatch.Swap(&why); before == nil {
 		m.Logger.Warn("this node's address differs from the cluster configuration", "status", why)
@@ -118,7 +119,8 @@ func (m *Manager) findOtherClusters(ctx context.Context) {
 			calls.Go(func() {
 				_, err := m.Peers.Ask(ctx, address, peers.Request{Kind: peers.RequestIdentify})
 				var refused *transport.RefusedError
-				if errors.As(err, &refused) && refused.Peer.Cluster != m.Identity.ClusterID() && member.ClusterID(refused.Peer.Cluster).Known() {
+				if errors.As(err, &refused) && refused.Peer.Cluster != m.Identity.ClusterID() &&
+					member.ClusterID(refused.Peer.Cluster).Known() {
 					m.Peers.LogOtherCluster(address, refused.Peer)
 				}
 			})

@@ -16,7 +16,9 @@ func (m *Manager) catchUpStatus(id string) peers.Refusal {
 	case !alive:
 		return peers.Refusal{Code: peers.RefusedUnavailable, Reason: fmt.Sprintf("waiting for node %s", id)}
 	case !m.isCaughtUp(id):
-		return peers.Refusal{Code: peers.RefusedUnavailable, Reason: fmt.Sprintf("node %s has %d of %d entries", id, applied, m.Applied())}
+		return peers.Refusal{
+			Code: peers.RefusedUnavailable, Reason: fmt.Sprintf("node %s has %d of %d entries", id, applied, m.Applied()),
+		}
 	}
 	return peers.Refusal{}
 }

@@ -37,7 +37,9 @@ func (m *Manager) Change(ctx context.Context, c admin.MemberChange, progress fun
 	if err != nil {
 		return fmt.Errorf("cluster: %w", err)
 	}
-	if !c.DryRun && slices.ContainsFunc(steps, func(s planner.Step) bool { return s.Action == planner.Remove && s.ID == m.ID }) {
+	if !c.DryRun && slices.ContainsFunc(steps, func(s planner.Step) bool {
+		return s.Action == planner.Remove && s.ID == m.ID
+	}) {
 		defer m.DeferExit()()
 	}
 	id, replacing := backend.NewNonce(), false
@@ -78,12 +80,14 @@ func (m *Manager) plan(ctx context.Context, c admin.MemberChange) ([]planner.Ste
 		}
 	}
 	if m.Leadership.Current().ID == "" {
-		return nil, planner.Transient(fmt.Errorf("%w: %w, so the members cannot be changed", backend.ErrRefused, leader.ErrNoLeader))
+		return nil, planner.Transient(fmt.Errorf("%w: %w, so the members cannot be changed",
+			backend.ErrRefused, leader.ErrNoLeader))
 	}
 	// This node might lag, and the leader might have an uncommitted change. Plan only against
 	// committed members: the operator wipes a node's disk after learning that it is not a member.
 	if err := m.Barrier(ctx); err != nil {
-		return nil, planner.Transient(fmt.Errorf("%w: %w to be reachable, so nothing was changed: %v", backend.ErrRefused, leader.ErrNoLeader, err))
+		return nil, planner.Transient(fmt.Errorf("%w: %w to be reachable, so nothing was changed: %v",
+			backend.ErrRefused, leader.ErrNoLeader, err))
 	}
 	return planner.Plan(m.Nodes(), c)
 }

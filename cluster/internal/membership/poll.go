@@ -79,11 +79,14 @@ func (m *Manager) ConfirmMember(ctx context.Context, who member.Ref) peers.Refus
 		return peers.Refusal{}
 	}
 	if now, known := m.Member(who.ID); known {
-		return peers.Refusal{Code: peers.RefusedRemoved, Reason: fmt.Sprintf("says that node %s was replaced: it is now at %s, with a different data directory. "+
-			"If this is a different host, give it its own ID, empty its data directory, and run lockd members add", who.ID, now.Address)}
+		return peers.Refusal{Code: peers.RefusedRemoved,
+			Reason: fmt.Sprintf("says that node %s was replaced: it is now at %s, with a different data directory. "+
+				"If this is a different host, give it its own ID, empty its data directory, and run lockd members add",
+				who.ID, now.Address)}
 	}
-	return peers.Refusal{Code: peers.RefusedRemoved, Reason: fmt.Sprintf("says that node %s was removed from the cluster. "+
-		"To add it again, empty its data directory, start it, and run lockd members add %s HOST:PORT", who.ID, who.ID)}
+	return peers.Refusal{Code: peers.RefusedRemoved,
+		Reason: fmt.Sprintf("says that node %s was removed from the cluster. "+
+			"To add it again, empty its data directory, start it, and run lockd members add %s HOST:PORT", who.ID, who.ID)}
 }
 
 // wasMember reports whether this node has ever seen itself in the configuration. A joining node
@@ -133,7 +136,8 @@ func (m *Manager) quorumLoss() string {
 		return ""
 	}
 	slices.Sort(missing)
-	return fmt.Sprintf(`no quorum since %s: no response from %s. Restart these nodes; if they are permanently lost, see "Recover from quorum loss" in docs/operating.md`,
+	return fmt.Sprintf(
+		`no quorum since %s: no response from %s. Restart these nodes; if they are permanently lost, see "Recover from quorum loss" in docs/operating.md`,
 		current.Since.UTC().Format(time.RFC3339), strings.Join(missing, ", "))
 }
 

@@ -51,7 +51,8 @@ func (m *Manager) ExecuteStep(ctx context.Context, q peers.Request) (refusal pee
 	}
 	refusal, err := m.applyStep(ctx, s)
 	switch {
-	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipLost), errors.Is(err, raft.ErrLeadershipTransferInProgress):
+	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipLost),
+		errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return notLeader
 	case err != nil:
 		return peers.Refusal{Code: peers.RefusedUnknown, Reason: err.Error()}
@@ -110,7 +111,8 @@ func (m *Manager) applyStep(ctx context.Context, s planner.Step) (peers.Refusal,
 	case planner.Join:
 		return m.join(ctx, s)
 	case planner.Bootstrap, planner.Move:
-		add, at := m.Raft().AddVoter, member.ServerAddress{Ref: member.Ref{ID: s.ID, Instance: s.Instance}, Address: s.Address}
+		add, at := m.Raft().AddVoter,
+			member.ServerAddress{Ref: member.Ref{ID: s.ID, Instance: s.Instance}, Address: s.Address}
 		if s.Action == planner.Move {
 			at.Move = node.Move + 1
 			if !node.Voter {
@@ -138,7 +140,8 @@ func (m *Manager) applyStep(ctx context.Context, s planner.Step) (peers.Refusal,
 func (m *Manager) await(change raft.IndexFuture) error {
 	err := change.Error()
 	if errors.Is(err, raftlog.ErrFull) {
-		m.Fail(fmt.Errorf("cannot write a membership change because the disk is full: free up space and restart this node: %w", err))
+		m.Fail(fmt.Errorf("cannot write a membership change because the disk is full: free up space and "+
+			"restart this node: %w", err))
 	}
 	return err
 }
@@ -155,7 +158,11 @@ func (m *Manager) join(ctx context.Context, s planner.Step) (peers.Refusal, erro
 	case errors.Is(err, transport.ErrSelf):
 		return refusedStep("%s is the leader's own address", s.Address), nil
 	case err != nil:
-		return peers.Refusal{Code: peers.RefusedUnavailable, Reason: fmt.Sprintf("waiting for node %s to respond at %s: check that it is running, with a member in --join", s.ID, s.Address)}, nil
+		return peers.Refusal{
+			Code: peers.RefusedUnavailable,
+			Reason: fmt.Sprintf("waiting for node %s to respond at %s: check that it is running, with a member in --join",
+				s.ID, s.Address),
+		}, nil
 	case found.From.ID != s.ID:
 		return refusedStep("the node at %s has ID %s, not %s", s.Address, found.From.ID, s.ID), nil
 	case found.From.Address != s.Address:

@@ -60,7 +60,8 @@ func (m *Manager) Transfer(ctx context.Context, to string) error {
 // voter that is not receiving entries would not take over, and a second request to it could block
 // Raft, which then refuses every entry (raft#696).
 func (m *Manager) Successors() []member.Member {
-	return slices.DeleteFunc(rankSuccessors(m.ID, m.Voters(), m.Server.Applied()), func(node member.Member) bool { return !m.isCaughtUp(node.ID) })
+	return slices.DeleteFunc(rankSuccessors(m.ID, m.Voters(), m.Server.Applied()),
+		func(node member.Member) bool { return !m.isCaughtUp(node.ID) })
 }
 
 // rankSuccessors returns the voters in applied other than the leader, highest applied index first.

@@ -69,7 +69,8 @@ On a violation it exits with 1. Ctrl-C prints the results so far and exits with
 	flags := command.Flags()
 	flags.SortFlags = false
 	flags.IntSliceVar(&f.clients, "clients", []int{64}, "measure with `N,...` clients, one row each")
-	flags.IntVar(&f.plan.Streams, "streams", 0, "sessions that the clients share, each with a connection (default: one per 512 clients)")
+	flags.IntVar(&f.plan.Streams, "streams", 0,
+		"sessions that the clients share, each with a connection (default: one per 512 clients)")
 	flags.IntVar(&f.processes, "processes", 1, "number of processes to spread clients and streams over")
 	flags.BoolVar(&f.plan.Contended, "contended", false, "all clients use the same lock")
 	flags.DurationVar(&f.plan.Duration, "duration", 10*time.Second, "how long to measure")

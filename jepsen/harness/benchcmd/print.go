@@ -33,7 +33,8 @@ const rowFormat = "%8s %7s %5s %10s %9s %9s %9s %9s %9s %9s %7s %8s %6s\n"
 
 func printHeader(w io.Writer) {
 	fmt.Fprintf(w, rowFormat, "", "", "", "CYCLES", "ACQUIRE", "", "", "CYCLE", "", "", "", "", "")
-	fmt.Fprintf(w, rowFormat, "CLIENTS", "STREAMS", "PROCS", "PER SECOND", "P50", "P99", "MAX", "P50", "P99", "MAX", "GAP MS", "FAIRNESS", "ERRORS")
+	fmt.Fprintf(w, rowFormat, "CLIENTS", "STREAMS", "PROCS", "PER SECOND", "P50", "P99", "MAX", "P50", "P99", "MAX",
+		"GAP MS", "FAIRNESS", "ERRORS")
 }
 
 func printRow(w io.Writer, r load.Summary) {
@@ -41,7 +42,8 @@ func printRow(w io.Writer, r load.Summary) {
 	if r.Fairness.Ratio != nil {
 		fairness = fmt.Sprintf("%.2f", *r.Fairness.Ratio)
 	}
-	cells := []any{fmt.Sprint(r.Clients), fmt.Sprint(r.Streams), fmt.Sprint(r.Processes), fmt.Sprintf("%.0f", r.CyclesPerSecond)}
+	cells := []any{fmt.Sprint(r.Clients), fmt.Sprint(r.Streams), fmt.Sprint(r.Processes),
+		fmt.Sprintf("%.0f", r.CyclesPerSecond)}
 	for _, s := range []load.Percentiles{r.Acquire, r.Cycle} {
 		cells = append(cells, threeDigits(s.P50), threeDigits(s.P99), threeDigits(s.Max))
 	}

@@ -27,7 +27,8 @@ const ownWork = 100 * time.Microsecond
 func (f *jepsenFlags) engine(ctx context.Context, stderr io.Writer) (_ jepsenResult, err error) {
 	record := history.NewRecorder()
 	e := workload.Engine{
-		Seed: f.load.Seed, Clients: f.load.Clients, FirstClient: f.first, Time: f.load.Time, TTL: f.load.TTL, Name: f.prefix + "resource",
+		Seed: f.load.Seed, Clients: f.load.Clients, FirstClient: f.first, Time: f.load.Time, TTL: f.load.TTL,
+		Name:     f.prefix + "resource",
 		Resource: new(workload.Resource), Clock: record.Now, Work: ownWork,
 		Open: func(int) (backend.Backend, error) { return f.Open(ctx) },
 	}
@@ -71,7 +72,10 @@ func (f *jepsenFlags) engine(ctx context.Context, stderr io.Writer) (_ jepsenRes
 func (f *jepsenFlags) engineResult(beliefs []history.Belief, tally workload.Tally, runErr error) jepsenResult {
 	r := jepsenResult{
 		Verdict: verdict.Pass.String(), Seed: f.load.Seed, Operations: len(beliefs), Groups: 1, Findings: []string{},
-		Outcomes: map[string]int{"held": len(beliefs), "write ok": tally.Taken, "write overtaken": tally.Refused, "writes of the twin lost": tally.TwinLost()},
+		Outcomes: map[string]int{
+			"held": len(beliefs), "write ok": tally.Taken, "write overtaken": tally.Refused,
+			"writes of the twin lost": tally.TwinLost(),
+		},
 	}
 	for _, finding := range verdict.MutualExclusion(beliefs) {
 		r.Findings = append(r.Findings, finding.String())

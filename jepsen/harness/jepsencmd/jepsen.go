@@ -78,14 +78,17 @@ ends the test early and checks the history so far.`,
 	flags.StringVar(&f.workload, "workload", "mixed", "kind of calls: "+strings.Join(workload.Workloads(), ", "))
 	flags.DurationVar(&f.load.Time, "time", 30*time.Second, "how long the clients run")
 	flags.IntVar(&f.load.Clients, "clients", 8, "number of concurrent clients")
-	flags.DurationVar(&f.load.TTL, "ttl", time.Second, "base session TTL; each session uses half to twice this, so keep it short")
+	flags.DurationVar(&f.load.TTL, "ttl", time.Second,
+		"base session TTL; each session uses half to twice this, so keep it short")
 	flags.DurationVar(&f.load.Wait, "wait", 200*time.Millisecond, "how long acquires wait")
 	flags.DurationVar(&f.load.Timeout, "timeout", 3*time.Second, "how long clients wait for a response")
 	flags.Uint64Var(&f.load.Seed, "seed", 0, "random seed for the clients (default: random)")
 	flags.StringVar(&f.prefix, "prefix", "", "prefix of the lock names (default: jepsen/ and a random string)")
 	f.addCheckFlags(flags)
-	flags.StringVar(&f.resource, "resource", "", "with --workload engine, use the resource at `ADDRESS`, which several processes can share (see lockd jepsen resource)")
-	flags.IntVar(&f.first, "first-client", 1, "number of the first client; processes that share a resource need different numbers")
+	flags.StringVar(&f.resource, "resource", "", "with --workload engine, use the resource at `ADDRESS`, which several "+
+		"processes can share (see lockd jepsen resource)")
+	flags.IntVar(&f.first, "first-client", 1,
+		"number of the first client; processes that share a resource need different numbers")
 	f.AddFlags(command)
 	command.AddCommand(newJudge(), newJepsenResource())
 	return command
@@ -93,8 +96,10 @@ ends the test early and checks the history so far.`,
 
 // addCheckFlags adds the flags of all commands that check a history.
 func (f *jepsenFlags) addCheckFlags(flags *pflag.FlagSet) {
-	flags.StringVar(&f.out, "out", "", "write the history to `DIR`, and a visualization of any part that is not linearizable")
-	flags.DurationVar(&f.searchTime, "search-time", 2*time.Minute, "time limit of the linearizability search, per group of names")
+	flags.StringVar(&f.out, "out", "",
+		"write the history to `DIR`, and a visualization of any part that is not linearizable")
+	flags.DurationVar(&f.searchTime, "search-time", 2*time.Minute,
+		"time limit of the linearizability search, per group of names")
 	flags.BoolVar(&f.asJSON, "json", false, "one JSON object")
 }
 

@@ -53,7 +53,8 @@ search timed out, or FILE is not a history.`,
 	flags := command.Flags()
 	flags.SortFlags = false
 	flags.BoolVar(&f.lock.Reentrant, "reentrant", false, "EDN: the holder of the lock may acquire it again")
-	flags.Uint32Var(&f.lock.Limit, "permits", 0, "EDN: the lock is a semaphore with this many permits, and each acquire takes one")
+	flags.Uint32Var(&f.lock.Limit, "permits", 0,
+		"EDN: the lock is a semaphore with this many permits, and each acquire takes one")
 	flags.BoolVar(&f.lock.Keyed, "keyed", false, "EDN: values are [name value], and each name is a lock")
 	f.addCheckFlags(flags)
 	return command
@@ -133,7 +134,8 @@ func (f *judgeFlags) read(path string, stdin io.Reader) (history.History, error)
 	case strings.HasSuffix(path, ".edn") || isEDN(start):
 		return history.FromEDN(in, f.lock)
 	case f.lock != (history.Lock{}):
-		return nil, errors.New("--reentrant, --permits and --keyed are only for a history in EDN: in JSON each operation has these details")
+		return nil, errors.New("--reentrant, --permits and --keyed are only for a history in EDN: in JSON each " +
+			"operation has these details")
 	default:
 		return history.Load(in)
 	}
@@ -142,7 +144,8 @@ func (f *judgeFlags) read(path string, stdin io.Reader) (history.History, error)
 // firstBytes returns the start of a file without whitespace, which in EDN includes commas.
 func firstBytes(in *bufio.Reader) string {
 	start, _ := in.Peek(64)
-	return strings.Join(strings.FieldsFunc(string(start), func(r rune) bool { return strings.ContainsRune(" \t\r\n,", r) }), "")
+	return strings.Join(strings.FieldsFunc(string(start),
+		func(r rune) bool { return strings.ContainsRune(" \t\r\n,", r) }), "")
 }
 
 // isEDN reports whether a file is EDN rather than JSON lines: it starts with a vector, a map with a

@@ -39,7 +39,8 @@ func (f *jepsenFlags) judge(h history.History, loadErr error) (jepsenResult, ver
 		judged.Verdict = verdict.Violated
 		judged.Findings = append(judged.Findings, witness.Findings...)
 	}
-	r := jepsenResult{Seed: f.load.Seed, Operations: len(h), Groups: judged.Parts, Searched: judged.Ops, Shown: judged.Shown, Witnessed: witness.Ops,
+	r := jepsenResult{Seed: f.load.Seed, Operations: len(h), Groups: judged.Parts, Searched: judged.Ops,
+		Shown: judged.Shown, Witnessed: witness.Ops,
 		Expired: h.Unclosed(), Outcomes: make(map[string]int), Findings: []string{}}
 	for i := range h {
 		what := string(h[i].Kind) + " " + string(h[i].Status)
@@ -102,7 +103,8 @@ func (f *jepsenFlags) progress(record *history.Recorder, stderr io.Writer) (stop
 		for {
 			select {
 			case <-tick.C:
-				fmt.Fprintf(stderr, "\r%v of %v, %d operations ", time.Duration(record.Now()).Round(time.Second), f.load.Time, record.Len())
+				fmt.Fprintf(stderr, "\r%v of %v, %d operations ", time.Duration(record.Now()).Round(time.Second), f.load.Time,
+					record.Len())
 			case <-ctx.Done():
 				fmt.Fprint(stderr, "\rjudging                                        \r")
 				return
@@ -115,7 +117,8 @@ func printJepsen(w io.Writer, r jepsenResult, asJSON bool) error {
 	if asJSON {
 		return json.NewEncoder(w).Encode(r)
 	}
-	fmt.Fprintf(w, "%s: %d operations in %d groups of names, %d of them by their positions as well", r.Verdict, r.Operations, r.Groups, r.Witnessed)
+	fmt.Fprintf(w, "%s: %d operations in %d groups of names, %d of them by their positions as well",
+		r.Verdict, r.Operations, r.Groups, r.Witnessed)
 	if r.Seed != 0 {
 		fmt.Fprintf(w, "; seed %d", r.Seed)
 	}

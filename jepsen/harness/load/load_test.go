@@ -158,7 +158,8 @@ func TestRunInWorkers(t *testing.T) {
 	for _, n := range m.Cycles {
 		sum += n
 	}
-	if r := m.Summary(); r.Clients != 5 || r.Processes != 2 || r.Streams != 2 || r.Cycles != sum || sum == 0 || m.Violation != "" {
+	if r := m.Summary(); r.Clients != 5 || r.Processes != 2 || r.Streams != 2 || r.Cycles != sum || sum == 0 ||
+		m.Violation != "" {
 		t.Errorf("%+v, clients did %d", r, sum)
 	}
 }
@@ -168,7 +169,8 @@ func TestRunInWorkersReportsErrors(t *testing.T) {
 	inRead, in := io.Pipe()
 	out, outWrite := io.Pipe()
 	go func() {
-		_ = Work(context.Background(), inRead, outWrite, Backend(func() (backend.Backend, error) { return nil, lockapi.ErrUnavailable }))
+		_ = Work(context.Background(), inRead, outWrite,
+			Backend(func() (backend.Backend, error) { return nil, lockapi.ErrUnavailable }))
 		_ = outWrite.Close()
 		_ = inRead.Close()
 	}()
@@ -182,7 +184,8 @@ func TestPlanIsChecked(t *testing.T) {
 	for _, p := range []Plan{
 		{Clients: 0, Duration: time.Second}, {Clients: clientsMax + 1, Duration: time.Second}, {Clients: 1},
 		{Clients: 1, Streams: -1, Duration: time.Second}, {Clients: 1, Warmup: -1, Duration: time.Second},
-		{Clients: 1, Duration: time.Second, Prefix: strings.Repeat("p", 505)}, {Clients: 1, Duration: time.Second, Prefix: "\xff"},
+		{Clients: 1, Duration: time.Second, Prefix: strings.Repeat("p", 505)},
+		{Clients: 1, Duration: time.Second, Prefix: "\xff"},
 	} {
 		if p.Check() == nil {
 			t.Errorf("%+v is accepted", p)
@@ -217,7 +220,9 @@ func TestHistogram(t *testing.T) {
 	}
 	odd.Merge(&decoded)
 	for _, h := range []*histogram{&all, &odd} {
-		for p, want := range map[float64]time.Duration{0: time.Microsecond, 0.5: 50 * time.Millisecond, 0.99: 99 * time.Millisecond, 1: 100 * time.Millisecond} {
+		for p, want := range map[float64]time.Duration{
+			0: time.Microsecond, 0.5: 50 * time.Millisecond, 0.99: 99 * time.Millisecond, 1: 100 * time.Millisecond,
+		} {
 			if got := h.Quantile(p); got < want-want/100 || got > want+want/100 {
 				t.Errorf("quantile %v is %v, not %v", p, got, want)
 			}

@@ -56,7 +56,8 @@ func (p *Plan) Check() error {
 		errs = append(errs, fmt.Errorf("duration of %v: must be 1ms to %v", p.Duration, durationMax))
 	}
 	if len(p.Prefix) > fsm.NameSizeMax-indexSizeMax || !fsm.ValidName(p.Prefix+"0") {
-		errs = append(errs, fmt.Errorf("prefix %q: must be at most %d bytes of UTF-8 without NUL", p.Prefix, fsm.NameSizeMax-indexSizeMax))
+		errs = append(errs, fmt.Errorf("prefix %q: must be at most %d bytes of UTF-8 without NUL",
+			p.Prefix, fsm.NameSizeMax-indexSizeMax))
 	}
 	return errors.Join(errs...)
 }

@@ -67,7 +67,8 @@ func aloneKeepAliveLeader(p *probe) {
 func aloneWatch(p *probe) {
 	stream, err := p.Watch(p.ctx)
 	p.check(err)
-	p.check(stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: p.k("a")}}}))
+	p.check(stream.Send(
+		&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: p.k("a")}}}))
 	p.say(stream.Recv())
 }
 

@@ -62,12 +62,30 @@ func clients(t *testing.T) []client {
 	servers.Build(t, golang, "etcd", "./concurrency")
 	return []client{
 		{name: "etcdctl" + known(installed.DebianVersion("etcd-client")), command: etcdctl("etcdctl"), elects: true},
-		{name: "etcdctl" + known(installed.GoVersion(cached(t, "etcd", "etcdctl"))("go.etcd.io/etcd/etcdctl/v3")), command: etcdctl(cached(t, "etcd", "etcdctl")), elects: true},
-		{name: "Go concurrency" + known(installed.GoVersion(golang)("go.etcd.io/etcd/client/v3")), command: program(golang), elects: true},
-		{name: "etcd3 (npm)" + known(installed.NPMVersion(modules)("etcd3")), command: program("env", "NODE_PATH="+modules, "node", "node/etcd3.js"), elects: true},
-		{name: "python-etcd3" + known(installed.DebianVersion("python3-etcd3")), command: python("python_etcd3.py"), one: true, keys: "/locks/"},
-		{name: "etcd3gw" + known(installed.DebianVersion("python3-etcd3gw")), command: python("etcd3_gateway.py"), one: true, keys: "/locks/"},
-		{name: "tooz" + known(installed.DebianVersion("python3-tooz")), command: python("tooz_etcd3gw.py"), one: true, keys: "/tooz/locks"},
+		{
+			name:    "etcdctl" + known(installed.GoVersion(cached(t, "etcd", "etcdctl"))("go.etcd.io/etcd/etcdctl/v3")),
+			command: etcdctl(cached(t, "etcd", "etcdctl")), elects: true,
+		},
+		{
+			name: "Go concurrency" + known(installed.GoVersion(golang)("go.etcd.io/etcd/client/v3")), command: program(golang),
+			elects: true,
+		},
+		{
+			name:    "etcd3 (npm)" + known(installed.NPMVersion(modules)("etcd3")),
+			command: program("env", "NODE_PATH="+modules, "node", "node/etcd3.js"), elects: true,
+		},
+		{
+			name: "python-etcd3" + known(installed.DebianVersion("python3-etcd3")), command: python("python_etcd3.py"),
+			one: true, keys: "/locks/",
+		},
+		{
+			name: "etcd3gw" + known(installed.DebianVersion("python3-etcd3gw")), command: python("etcd3_gateway.py"), one: true,
+			keys: "/locks/",
+		},
+		{
+			name: "tooz" + known(installed.DebianVersion("python3-tooz")), command: python("tooz_etcd3gw.py"), one: true,
+			keys: "/tooz/locks",
+		},
 	}
 }
 
@@ -78,7 +96,8 @@ func etcdctl(binary string) func(string, string, ...string) []string {
 		name := rest[0]
 		switch scenario {
 		case "count":
-			return append(append([]string{"sh", "shell/count.sh", rest[1], rest[2]}, to...), "lock", "--ttl", strconv.Itoa(countTTL), name, "--")
+			return append(append([]string{"sh", "shell/count.sh", rest[1], rest[2]}, to...), "lock", "--ttl",
+				strconv.Itoa(countTTL), name, "--")
 		case "hold":
 			return append(to, "lock", "--ttl", rest[1], name)
 		case "elect":

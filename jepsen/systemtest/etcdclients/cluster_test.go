@@ -40,8 +40,10 @@ func startEtcd(t *testing.T, program string) *servers.Cluster {
 	}
 	for i, n := range nodes {
 		client, peer := "http://"+n.Address, fmt.Sprintf("http://127.0.0.1:%d", ports[i]+1)
-		n.Command = []string{program, "--name", n.ID, "--data-dir", filepath.Join(t.TempDir(), n.ID), "--logger", "zap", "--log-level", "warn",
-			"--listen-client-urls", client, "--advertise-client-urls", client, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+		n.Command = []string{program, "--name", n.ID, "--data-dir", filepath.Join(t.TempDir(), n.ID), "--logger", "zap",
+			"--log-level", "warn",
+			"--listen-client-urls", client, "--advertise-client-urls", client, "--listen-peer-urls", peer,
+			"--initial-advertise-peer-urls", peer,
 			"--initial-cluster", strings.Join(peers, ",")}
 	}
 	return servers.Start(t, servers.Kind{

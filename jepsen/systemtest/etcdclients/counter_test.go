@@ -35,7 +35,8 @@ func testCount(t *testing.T, c client, s target) string {
 	n := startCounting(t, func(process int, file string) []string {
 		if s.lockd != "" && process < natives {
 			name := c.keys + "count-" + c.id()
-			return []string{"sh", "shell/count.sh", file, strconv.Itoa(increments), s.lockd, "run", "--endpoints", strings.Join(s.Addresses(), ","), name, "--"}
+			return []string{"sh", "shell/count.sh", file, strconv.Itoa(increments), s.lockd, "run", "--endpoints",
+				strings.Join(s.Addresses(), ","), name, "--"}
 		}
 		return c.command(s.addresses(t, c, process), "count", "count-"+c.id(), file, strconv.Itoa(increments))
 	})

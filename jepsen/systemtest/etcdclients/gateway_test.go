@@ -75,7 +75,8 @@ func gatewayFields(p *probe) {
 func gatewayEnums(p *probe) {
 	p.put("a", "b")
 	for _, order := range []string{`"DESCEND"`, "2", `"SIDEWAYS"`} {
-		p.post("/v3/kv/range", fmt.Sprintf(`{"key":%q,"range_end":%q,"keys_only":true,"sort_order":%s}`, p.b64("a"), p.b64("z"), order))
+		p.post("/v3/kv/range", fmt.Sprintf(`{"key":%q,"range_end":%q,"keys_only":true,"sort_order":%s}`,
+			p.b64("a"), p.b64("z"), order))
 	}
 }
 

@@ -118,7 +118,8 @@ func campaignNobody(p *probe) {
 func proclaimWrong(p *probe) {
 	lease := p.lease(60)
 	p.post("/v3/election/campaign", fmt.Sprintf(`{"name":%q,"lease":%d}`, p.b64("e"), lease))
-	wrong := fmt.Sprintf(`{"leader":{"name":%q,"key":%q,"rev":1,"lease":%d}}`, p.b64("e"), p.b64(fmt.Sprintf("e/%x", lease)), lease)
+	wrong := fmt.Sprintf(`{"leader":{"name":%q,"key":%q,"rev":1,"lease":%d}}`,
+		p.b64("e"), p.b64(fmt.Sprintf("e/%x", lease)), lease)
 	for _, body := range []string{wrong, "{}"} {
 		p.post("/v3/election/proclaim", body)
 		p.post("/v3/election/resign", body)

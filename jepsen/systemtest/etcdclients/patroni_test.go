@@ -26,7 +26,8 @@ func testPatroni(t *testing.T, s target) {
 	for i, port := range ports {
 		p.start(t, i, port, s.Addresses())
 	}
-	w := &writes{Process: servers.Launch(t, "/usr/bin/python3", "-B", "python/postgresql_writes.py", strconv.Itoa(ports[0]), strconv.Itoa(ports[1]))}
+	w := &writes{Process: servers.Launch(t, "/usr/bin/python3", "-B", "python/postgresql_writes.py",
+		strconv.Itoa(ports[0]), strconv.Itoa(ports[1]))}
 	w.Await(t, "a primary", func() bool { return len(w.all()) > 0 })
 	first := w.last()
 	primary, replica := p.servers[first], p.servers[ports[0]+ports[1]-first]
@@ -95,7 +96,8 @@ func unpackPatroni(t *testing.T) *patroniServers {
 	}
 	if os.Getuid() == 0 {
 		const unprivileged = 65534
-		p.user = []string{"setpriv", "--reuid", strconv.Itoa(unprivileged), "--regid", strconv.Itoa(unprivileged), "--clear-groups"}
+		p.user = []string{"setpriv", "--reuid", strconv.Itoa(unprivileged), "--regid", strconv.Itoa(unprivileged),
+			"--clear-groups"}
 		if err := os.Chown(data, unprivileged, unprivileged); err != nil {
 			t.Fatal(err)
 		}
@@ -137,8 +139,12 @@ func (p *patroniServers) start(t *testing.T, number, port int, cluster []string)
 		t.Fatal(err)
 	}
 	sources := cmp.Or(*patroni, filepath.Join(p.home, "usr/lib/python3/dist-packages"))
-	command := append(p.user[:len(p.user):len(p.user)], "env", "--chdir", filepath.Join(p.home, "data"), "PYTHONPATH="+sources, "/usr/bin/python3", "-B", "-m", "patroni", file)
-	s := &postgres{Process: servers.Launch(t, command...), number: number, port: port, data: filepath.Join(p.home, "data", strconv.Itoa(number))}
+	command := append(p.user[:len(p.user):len(p.user)], "env", "--chdir", filepath.Join(p.home, "data"),
+		"PYTHONPATH="+sources, "/usr/bin/python3", "-B", "-m", "patroni", file)
+	s := &postgres{
+		Process: servers.Launch(t, command...), number: number, port: port,
+		data: filepath.Join(p.home, "data", strconv.Itoa(number)),
+	}
 	t.Cleanup(func() {
 		if s.kill(); t.Failed() {
 			t.Logf("Patroni at port %d:\n%s", port, s.Output())
@@ -182,7 +188,8 @@ func (s *postgres) renew(t *testing.T, with target) {
 		return r.Kvs[0].Lease
 	}
 	old := lease()
-	request, _ := http.NewRequest(http.MethodPatch, fmt.Sprintf("http://127.0.0.1:%d/config", s.port+1), strings.NewReader(`{"ttl":25}`))
+	request, _ := http.NewRequest(http.MethodPatch, fmt.Sprintf("http://127.0.0.1:%d/config", s.port+1),
+		strings.NewReader(`{"ttl":25}`))
 	r, err := http.DefaultClient.Do(request)
 	if err != nil {
 		t.Fatal(err)
@@ -253,5 +260,6 @@ func (w *writes) since(begun int) string {
 	for i := 1; i < len(all); i++ {
 		longest = max(longest, all[i].at-all[i-1].at)
 	}
-	return fmt.Sprintf("%d writes, none for %v at most, %d switch-overs in all", len(all), time.Duration(longest*float64(time.Second)).Round(time.Millisecond), w.switches())
+	return fmt.Sprintf("%d writes, none for %v at most, %d switch-overs in all",
+		len(all), time.Duration(longest*float64(time.Second)).Round(time.Millisecond), w.switches())
 }

@@ -54,7 +54,8 @@ func newProbe(t *testing.T, c *servers.Cluster, n *servers.Node, prefix string, 
 		t.Fatal(err)
 	}
 	p := &probe{KVClient: pb.NewKVClient(conn), LeaseClient: pb.NewLeaseClient(conn), WatchClient: pb.NewWatchClient(conn),
-		client: connect(t, append(others, n.Address)...), t: t, ctx: ctx, cluster: c, address: n.Address, prefix: prefix, watches: make(chan struct{}, 10)}
+		client: connect(t, append(others, n.Address)...), t: t, ctx: ctx, cluster: c, address: n.Address, prefix: prefix,
+		watches: make(chan struct{}, 10)}
 	t.Cleanup(func() { _, _ = conn.Close(), p.client.Close() })
 	p.client.Watcher = watcher{p.client.Watcher, p.watches}
 	return p

@@ -59,14 +59,16 @@ func rangeFromZero(p *probe) {
 
 func rangeByCreation(p *probe) {
 	p.put("b", "c", "a", "b")
-	for _, order := range []pb.RangeRequest_SortOrder{pb.RangeRequest_NONE, pb.RangeRequest_ASCEND, pb.RangeRequest_DESCEND} {
+	for _, order := range []pb.RangeRequest_SortOrder{pb.RangeRequest_NONE, pb.RangeRequest_ASCEND,
+		pb.RangeRequest_DESCEND} {
 		p.all(&pb.RangeRequest{SortTarget: pb.RangeRequest_CREATE, SortOrder: order})
 	}
 }
 
 func rangeByOthers(p *probe) {
 	p.put("b", "c", "a", "b")
-	for _, target := range []pb.RangeRequest_SortTarget{pb.RangeRequest_KEY, pb.RangeRequest_VERSION, pb.RangeRequest_MOD} {
+	for _, target := range []pb.RangeRequest_SortTarget{pb.RangeRequest_KEY, pb.RangeRequest_VERSION,
+		pb.RangeRequest_MOD} {
 		p.all(&pb.RangeRequest{SortTarget: target, SortOrder: pb.RangeRequest_DESCEND, Limit: 1})
 	}
 }
@@ -87,7 +89,9 @@ func rangeLimit(p *probe) {
 func rangePredecessor(p *probe) {
 	p.put("c", "b")
 	last := p.put("a")
-	p.all(&pb.RangeRequest{MaxCreateRevision: last - 1, SortTarget: pb.RangeRequest_CREATE, SortOrder: pb.RangeRequest_DESCEND, Limit: 1})
+	p.all(&pb.RangeRequest{
+		MaxCreateRevision: last - 1, SortTarget: pb.RangeRequest_CREATE, SortOrder: pb.RangeRequest_DESCEND, Limit: 1,
+	})
 }
 
 func rangeFiltered(p *probe) {

@@ -46,7 +46,9 @@ func record(t *testing.T, r row) {
 	t.Helper()
 	all := slices.DeleteFunc(results(t), func(old row) bool { return old.client == r.client && old.server == r.server })
 	all = append(all, r)
-	slices.SortFunc(all, func(a, b row) int { return strings.Compare(strings.ToLower(a.String()), strings.ToLower(b.String())) })
+	slices.SortFunc(all, func(a, b row) int {
+		return strings.Compare(strings.ToLower(a.String()), strings.ToLower(b.String()))
+	})
 	var text strings.Builder
 	for _, r := range all {
 		text.WriteString(r.String() + "\n")
@@ -68,7 +70,8 @@ func TestTable(t *testing.T) {
 	if !begun || !ended {
 		t.Fatalf("%s has no place for the table of clients", manual)
 	}
-	table := "| client | server | counted to 200 | lock of a killed process free after | leaders seen |\n|---|---|---|---|---|\n"
+	table := "| client | server | counted to 200 | lock of a killed process free after | leaders seen |\n" +
+		"|---|---|---|---|---|\n"
 	for _, r := range results(t) {
 		table += "| " + r.String() + " |\n"
 	}

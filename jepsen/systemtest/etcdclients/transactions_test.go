@@ -31,7 +31,8 @@ func txnTrials() []trial {
 }
 
 func opPut(key []byte, lease int64) *pb.RequestOp {
-	return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: key, Value: []byte("v"), Lease: lease}}}
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: key, Value: []byte("v"),
+		Lease: lease}}}
 }
 
 func opRange(key []byte) *pb.RequestOp {
@@ -53,11 +54,15 @@ func (p *probe) holds(all ...*pb.Compare) {
 }
 
 func created(key []byte, how pb.Compare_CompareResult, at int64) *pb.Compare {
-	return &pb.Compare{Key: key, Target: pb.Compare_CREATE, Result: how, TargetUnion: &pb.Compare_CreateRevision{CreateRevision: at}}
+	return &pb.Compare{
+		Key: key, Target: pb.Compare_CREATE, Result: how, TargetUnion: &pb.Compare_CreateRevision{CreateRevision: at},
+	}
 }
 
 func valued(key []byte, how pb.Compare_CompareResult, value string) *pb.Compare {
-	return &pb.Compare{Key: key, Target: pb.Compare_VALUE, Result: how, TargetUnion: &pb.Compare_Value{Value: []byte(value)}}
+	return &pb.Compare{
+		Key: key, Target: pb.Compare_VALUE, Result: how, TargetUnion: &pb.Compare_Value{Value: []byte(value)},
+	}
 }
 
 func versioned(key []byte, version int64) *pb.Compare {
@@ -74,7 +79,9 @@ func txnPutTwice(p *probe) {
 }
 
 func txnDuplicateElse(p *probe) {
-	p.say(p.Txn(p.ctx, &pb.TxnRequest{Success: ops(opPut(p.k("a"), 0)), Failure: ops(opPut(p.k("b"), 0), opDelete(p.k("b")))}))
+	p.say(p.Txn(p.ctx, &pb.TxnRequest{
+		Success: ops(opPut(p.k("a"), 0)), Failure: ops(opPut(p.k("b"), 0), opDelete(p.k("b"))),
+	}))
 	p.keys()
 }
 
@@ -140,13 +147,16 @@ func txnCompareAbsent(p *probe) {
 func txnComparePresent(p *probe) {
 	lease := p.lease(60)
 	at := p.putWith(lease, "a")
-	p.holds(valued(p.k("a"), pb.Compare_EQUAL, "v"), versioned(p.k("a"), 1), created(p.k("a"), pb.Compare_EQUAL, at), leased(p.k("a"), lease))
-	p.holds(valued(p.k("a"), pb.Compare_EQUAL, "w"), versioned(p.k("a"), 2), created(p.k("a"), pb.Compare_EQUAL, at+1), leased(p.k("a"), lease+1))
+	p.holds(valued(p.k("a"), pb.Compare_EQUAL, "v"), versioned(p.k("a"), 1), created(p.k("a"), pb.Compare_EQUAL, at),
+		leased(p.k("a"), lease))
+	p.holds(valued(p.k("a"), pb.Compare_EQUAL, "w"), versioned(p.k("a"), 2), created(p.k("a"), pb.Compare_EQUAL, at+1),
+		leased(p.k("a"), lease+1))
 }
 
 func txnCompareLess(p *probe) {
 	at := p.put("a")
-	p.holds(created(p.k("a"), pb.Compare_LESS, at+1), created(p.k("a"), pb.Compare_LESS, at), created(p.k("a"), pb.Compare_GREATER, at-1))
+	p.holds(created(p.k("a"), pb.Compare_LESS, at+1), created(p.k("a"), pb.Compare_LESS, at),
+		created(p.k("a"), pb.Compare_GREATER, at-1))
 }
 
 func txnCompareRange(p *probe) {
@@ -154,7 +164,8 @@ func txnCompareRange(p *probe) {
 	p.holds(inAll(created(p.k(""), pb.Compare_EQUAL, 0)))
 	first := p.put("a")
 	p.put("b")
-	p.holds(inAll(created(p.k(""), pb.Compare_EQUAL, 0)), inAll(created(p.k(""), pb.Compare_EQUAL, first)), inAll(created(p.k(""), pb.Compare_GREATER, first-1)))
+	p.holds(inAll(created(p.k(""), pb.Compare_EQUAL, 0)), inAll(created(p.k(""), pb.Compare_EQUAL, first)),
+		inAll(created(p.k(""), pb.Compare_GREATER, first-1)))
 }
 
 func txnCompareBoth(p *probe) {
@@ -164,7 +175,9 @@ func txnCompareBoth(p *probe) {
 
 func txnNested(p *probe) {
 	inner := &pb.TxnRequest{Compare: []*pb.Compare{versioned(p.k("a"), 1)}, Success: ops(opPut(p.k("b"), 0))}
-	p.say(p.Txn(p.ctx, &pb.TxnRequest{Success: ops(opPut(p.k("a"), 0), &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: inner}})}))
+	p.say(p.Txn(p.ctx,
+		&pb.TxnRequest{Success: ops(opPut(p.k("a"), 0),
+			&pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: inner}})}))
 	p.keys()
 }
 
@@ -173,7 +186,9 @@ func txnNested(p *probe) {
 func txnLockByValue(p *probe) {
 	free := []*pb.Compare{created(p.k("name"), pb.Compare_EQUAL, 0)}
 	for range 2 {
-		p.say(p.Txn(p.ctx, &pb.TxnRequest{Compare: free, Success: ops(opPut(p.k("name"), p.lease(60))), Failure: ops(opRange(p.k("name")))}))
+		p.say(p.Txn(p.ctx, &pb.TxnRequest{
+			Compare: free, Success: ops(opPut(p.k("name"), p.lease(60))), Failure: ops(opRange(p.k("name"))),
+		}))
 	}
 	for _, value := range []string{"w", "v", "v"} {
 		mine := []*pb.Compare{valued(p.k("name"), pb.Compare_EQUAL, value)}

@@ -37,7 +37,8 @@ const (
 
 // trials lists all trials.
 func trials() []trial {
-	return slices.Concat(leaseTrials(), rangeTrials(), txnTrials(), watchTrials(), lockTrials(), mutexTrials(), electionTrials(),
+	return slices.Concat(leaseTrials(), rangeTrials(), txnTrials(), watchTrials(), lockTrials(), mutexTrials(),
+		electionTrials(),
 		gatewayTrials(), killTrials(), aloneTrials())
 }
 

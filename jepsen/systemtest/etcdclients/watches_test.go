@@ -59,7 +59,8 @@ func (w *watching) create(r *pb.WatchCreateRequest) {
 
 func (w *watching) cancel(id int64) {
 	w.p.t.Helper()
-	w.p.check(w.stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: id}}}))
+	w.p.check(w.stream.Send(
+		&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: id}}}))
 }
 
 // next returns the next message.
@@ -184,14 +185,18 @@ func watchCancel(p *probe) {
 
 func watchProgress(p *probe) {
 	w := p.watch(&pb.WatchCreateRequest{Key: p.k("a"), ProgressNotify: true})
-	p.check(w.stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}}))
+	p.check(w.stream.Send(
+		&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}}))
 	m := w.next()
 	p.say(m, "with", len(m.Events), "events at", revision(m.Header.Revision))
 }
 
 func watchFilters(p *probe) {
-	for _, without := range []pb.WatchCreateRequest_FilterType{pb.WatchCreateRequest_NOPUT, pb.WatchCreateRequest_NODELETE} {
-		w := p.watch(&pb.WatchCreateRequest{Key: p.k("a"), Filters: []pb.WatchCreateRequest_FilterType{without}, ProgressNotify: true})
+	for _, without := range []pb.WatchCreateRequest_FilterType{pb.WatchCreateRequest_NOPUT,
+		pb.WatchCreateRequest_NODELETE} {
+		w := p.watch(&pb.WatchCreateRequest{
+			Key: p.k("a"), Filters: []pb.WatchCreateRequest_FilterType{without}, ProgressNotify: true,
+		})
 		for range 2 {
 			p.put("a")
 			p.remove("a")

@@ -31,7 +31,8 @@ func commands(ctx context.Context, c *client) error {
 		for range c.count(500) {
 			seq := pick(c, seqs...) + fsm.Seq(c.IntN(8))
 			command := fsm.Command{
-				Op:      pick(c, fsm.OpAcquire, fsm.OpAcquire, fsm.OpRelease, fsm.OpExtend, fsm.OpAbandon, fsm.OpAttach, fsm.OpRenew, fsm.OpClose),
+				Op: pick(c, fsm.OpAcquire, fsm.OpAcquire, fsm.OpRelease, fsm.OpExtend, fsm.OpAbandon, fsm.OpAttach,
+					fsm.OpRenew, fsm.OpClose),
 				Session: opened.Session, Incarnation: 1, Seq: seq, Mark: pick(c, 1, seq), Secret: secret, Nonce: nonce(),
 				Grant: fsm.GrantID(c.IntN(1000)), Target: pick(c, seqs...),
 			}

@@ -23,7 +23,8 @@ func (c *client) value() string { return strings.Repeat("v", pick(c, 0, 1, 1, 10
 
 // number returns an integer in decimal.
 func (c *client) number() string {
-	return strconv.FormatInt(pick[int64](c, 0, 1, -1, 2, 10, 1000, 60_000, math.MaxInt32, 1<<53, math.MaxInt64, math.MinInt64), 10)
+	return strconv.FormatInt(pick[int64](c, 0, 1, -1, 2, 10, 1000, 60_000, math.MaxInt32, 1<<53, math.MaxInt64,
+		math.MinInt64), 10)
 }
 
 // pattern returns a glob pattern for names.

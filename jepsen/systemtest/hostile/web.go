@@ -16,7 +16,8 @@ func (c *client) post(method, path string, body any) []byte {
 	if body == nil {
 		text = nil
 	}
-	head := fmt.Sprintf("%s %s HTTP/1.1\r\nHost: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n", method, path, c.endpoint, len(text))
+	head := fmt.Sprintf("%s %s HTTP/1.1\r\nHost: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n",
+		method, path, c.endpoint, len(text))
 	if c.token != "" {
 		bearer := "Bearer "
 		if len(path) > 3 && path[:4] == "/v3/" { // etcd's gateway
@@ -36,9 +37,13 @@ func (c *client) httpRequest() []byte {
 	grant := strconv.Itoa(c.IntN(100_000))
 	switch c.IntN(16) {
 	case 0, 1, 2, 3:
-		return c.post("POST", lock+"/acquire", object{"max_hold_ms": pick(c, 1, 1000, 60_000, 31_536_000_000), "wait_ms": pick(c, 0, 0, 100, 600_000)})
+		return c.post("POST", lock+"/acquire", object{
+			"max_hold_ms": pick(c, 1, 1000, 60_000, 31_536_000_000), "wait_ms": pick(c, 0, 0, 100, 600_000),
+		})
 	case 4:
-		return c.post("POST", lock+"/acquire", object{"max_hold_ms": 1000, "mode": "permits", "permits": 1, "limit": 1 + c.IntN(20), "wait_ms": 1000})
+		return c.post("POST", lock+"/acquire", object{
+			"max_hold_ms": 1000, "mode": "permits", "permits": 1, "limit": 1 + c.IntN(20), "wait_ms": 1000,
+		})
 	case 5:
 		return c.post("POST", lock+"/acquire", object{"max_hold_ms": 1000, "mode": "shared", "min_hold_ms": pick(c, 0, 1000)})
 	case 6:
@@ -66,7 +71,9 @@ func (c *client) httpRequest() []byte {
 func (c *client) etcdRequest() []byte {
 	switch c.IntN(12) {
 	case 0, 1, 2, 3:
-		return c.post("POST", "/v3/kv/txn", object{"compare": []any{c.compare()}, "success": c.operations(), "failure": c.operations()})
+		return c.post("POST", "/v3/kv/txn", object{
+			"compare": []any{c.compare()}, "success": c.operations(), "failure": c.operations(),
+		})
 	case 4:
 		return c.post("POST", "/v3/kv/range", c.etcdRange())
 	case 5, 6:
@@ -74,11 +81,15 @@ func (c *client) etcdRequest() []byte {
 	case 7:
 		return c.post("POST", "/v3/kv/deleterange", object{"key": encoded(c.prefix), "range_end": encoded(c.prefix + "~")})
 	case 8:
-		return c.post("POST", "/v3/lease/grant", object{"TTL": pick(c, "1", "60", "1000000"), "ID": strconv.Itoa(c.IntN(1000))})
+		return c.post("POST", "/v3/lease/grant", object{
+			"TTL": pick(c, "1", "60", "1000000"), "ID": strconv.Itoa(c.IntN(1000)),
+		})
 	case 9:
 		return c.post("POST", "/v3/lease/revoke", object{"ID": strconv.Itoa(c.IntN(1000))})
 	case 10:
-		return c.post("POST", "/v3/watch", object{"create_request": object{"key": encoded(c.prefix), "range_end": encoded(c.prefix + "~"), "start_revision": "1"}})
+		return c.post("POST", "/v3/watch", object{"create_request": object{
+			"key": encoded(c.prefix), "range_end": encoded(c.prefix + "~"), "start_revision": "1",
+		}})
 	default:
 		return c.post("POST", "/v3/lock/lock", object{"name": encoded(c.key()), "lease": strconv.Itoa(c.IntN(1000))})
 	}
@@ -100,7 +111,10 @@ func (c *client) etcdRange() object {
 }
 
 func (c *client) compare() object {
-	return object{"key": encoded(c.key()), "target": "CREATE", "result": pick(c, "EQUAL", "GREATER", "NOT_EQUAL"), "create_revision": "0"}
+	return object{
+		"key": encoded(c.key()), "target": "CREATE", "result": pick(c, "EQUAL", "GREATER", "NOT_EQUAL"),
+		"create_revision": "0",
+	}
 }
 
 // operations returns up to 128 operations, the limit for a transaction.

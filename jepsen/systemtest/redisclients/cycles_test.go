@@ -46,7 +46,9 @@ func wrong(cycles []cycle, leaderless []span) (found []string) {
 	cycles = slices.DeleteFunc(slices.Clone(cycles), func(c cycle) bool {
 		return c.answer != released && c.answer != gone || c.left-c.from >= lockLasts
 	})
-	slices.SortFunc(cycles, func(a, b cycle) int { return cmp.Or(strings.Compare(a.key, b.key), cmp.Compare(a.held, b.held)) })
+	slices.SortFunc(cycles, func(a, b cycle) int {
+		return cmp.Or(strings.Compare(a.key, b.key), cmp.Compare(a.held, b.held))
+	})
 	for i, c := range cycles {
 		if i > 0 && cycles[i-1].key == c.key && c.held < cycles[i-1].left {
 			found = append(found, fmt.Sprintf("overlapping holders: %v and %v", cycles[i-1], c))

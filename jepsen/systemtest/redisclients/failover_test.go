@@ -46,7 +46,8 @@ func TestFailover(t *testing.T) {
 func failOver(t *testing.T, c knowing, cluster *servers.Lockd) outcome {
 	var programs []*servers.Process
 	for range lockers {
-		programs = append(programs, servers.Launch(t, slices.Concat(c.command, []string{strings.Join(cluster.Addresses(), ","), c.name})...))
+		programs = append(programs,
+			servers.Launch(t, slices.Concat(c.command, []string{strings.Join(cluster.Addresses(), ","), c.name})...))
 	}
 	// allLock reports whether every process has locked and released since then.
 	allLock := func(since time.Time) bool {

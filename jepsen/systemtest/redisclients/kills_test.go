@@ -68,7 +68,9 @@ func testKills(t *testing.T, c client, s targets) {
 	for range rounds {
 		_, leader := s.lockd.Roles(t)
 		before := s.lockd.Status(leader).AppliedIndex
-		servers.Eventually(t, "names are locked", func() bool { return s.lockd.Status(leader).AppliedIndex >= before+progress })
+		servers.Eventually(t, "names are locked", func() bool {
+			return s.lockd.Status(leader).AppliedIndex >= before+progress
+		})
 		s.lockd.Crash(t, leader)
 	}
 	stop()

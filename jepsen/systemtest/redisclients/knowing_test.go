@@ -32,7 +32,8 @@ func severalNodes(t *testing.T) []knowing {
 		return made(kind, by, why, l, installed.GoVersion(binary), binary, kind)
 	}
 	node := func(kind, by, why string, l library) knowing {
-		return made(kind, by, why, l, installed.NPMVersion(modules), "env", "NODE_PATH="+modules, "node", "node/failover.js", kind)
+		return made(kind, by, why, l, installed.NPMVersion(modules), "env", "NODE_PATH="+modules, "node",
+			"node/failover.js", kind)
 	}
 	goredis := library{"go-redis", "github.com/redis/go-redis/v9"}
 	rueidis := library{"rueidis", "github.com/redis/rueidis"}
@@ -41,9 +42,11 @@ func severalNodes(t *testing.T) []knowing {
 	ioredis, nodeRedis := library{"ioredis", "ioredis"}, library{"node-redis", "redis"}
 	return []knowing{
 		golang("goredis-single", "`NewClient`", "it has one address", goredis),
-		golang("goredis-sentinel", "`NewFailoverClient`", "it first tries the killed node 40 times, if it was its sentinel", goredis),
+		golang("goredis-sentinel", "`NewFailoverClient`", "it first tries the killed node 40 times, if it was its sentinel",
+			goredis),
 		golang("goredis-cluster", "`NewUniversalClient`, `NewClusterClient`", "it asks once a minute who leads", goredis),
-		golang("goredis-asking", "`NewClusterClient` with `ClusterStateReloadInterval: time.Second`", "it first tries the killed node again", goredis),
+		golang("goredis-asking", "`NewClusterClient` with `ClusterStateReloadInterval: time.Second`",
+			"it first tries the killed node again", goredis),
 		golang("rueidis-sentinel", "`NewClient` with `Sentinel`", "", rueidis),
 		golang("rueidis-cluster", "`NewClient`", "", rueidis),
 		golang("valkey-sentinel", "`NewClient` with `Sentinel`", "", valkey),
@@ -53,9 +56,13 @@ func severalNodes(t *testing.T) []knowing {
 		node("node-redis-sentinel", "`createSentinel`", "", nodeRedis),
 		node("node-redis-cluster", "`createCluster`", "it never asks others who leads: take `createSentinel`", nodeRedis),
 		node("glide-cluster", "`GlideClusterClient`", "", library{"valkey-glide", "@valkey/valkey-glide"}),
-		made("redis-py-sentinel", "`Sentinel`", "", redisPy, installed.DebianVersion, "/usr/bin/python3", "-B", "python/failover.py", "sentinel"),
-		made("redis-py-cluster", "`RedisCluster`", "a bug in this version: 8.0.0 fails over", redisPy, installed.DebianVersion, "/usr/bin/python3", "-B", "python/failover.py", "cluster"),
-		made("phpredis-sentinel", "`RedisSentinel`, again after an error", "", phpredis, installed.DebianVersion, "php", "php/failover.php", "sentinel"),
-		made("phpredis-cluster", "`RedisCluster`, again after an error", "", phpredis, installed.DebianVersion, "php", "php/failover.php", "cluster"),
+		made("redis-py-sentinel", "`Sentinel`", "", redisPy, installed.DebianVersion, "/usr/bin/python3", "-B",
+			"python/failover.py", "sentinel"),
+		made("redis-py-cluster", "`RedisCluster`", "a bug in this version: 8.0.0 fails over", redisPy,
+			installed.DebianVersion, "/usr/bin/python3", "-B", "python/failover.py", "cluster"),
+		made("phpredis-sentinel", "`RedisSentinel`, again after an error", "", phpredis, installed.DebianVersion, "php",
+			"php/failover.php", "sentinel"),
+		made("phpredis-cluster", "`RedisCluster`, again after an error", "", phpredis, installed.DebianVersion, "php",
+			"php/failover.php", "cluster"),
 	}
 }

@@ -38,7 +38,8 @@ func npmClients(t *testing.T) []client {
 		semaphore("redis-semaphore-multi", "MultiSemaphore"),
 		program("simple-redis-mutex", "simple-redis-mutex.js", "", npm("simple-redis-mutex"), nodeRedis),
 		program("redis-lock", "redis-lock.js", "", npm("redis-lock"), library{"node-redis", "redis-4"}),
-		program("node-redis-warlock", "node-redis-warlock.js", "", npm("node-redis-warlock"), library{"node-redis", "redis-3"}),
+		program("node-redis-warlock", "node-redis-warlock.js", "", npm("node-redis-warlock"),
+			library{"node-redis", "redis-3"}),
 		program("ioredfour", "ioredfour.js", "", npm("ioredfour"), ioredis),
 		program("node-redisson", "node-redisson.js", "", npm("node-redisson"), ioredis),
 	}

@@ -50,12 +50,15 @@ func (o *outcome) add(cycles []cycle, ended int64) {
 
 const (
 	failoverBegin = "| library |"
-	failoverHead  = failoverBegin + " constructor | fails over to another node | cycles | errors | longest gap | last error | why |\n|---|---|---|---|---|---|---|---|\n"
+	failoverHead  = failoverBegin + " constructor | fails over to another node | cycles | errors | longest gap | last " +
+		"error | why |\n|---|---|---|---|---|---|---|---|\n"
 )
 
 func (o outcome) row(title, by, why string) string {
-	last := regexp.MustCompile(`127\.0\.0\.1:\d+`).ReplaceAllString(strings.NewReplacer("|", "/", "`", "'").Replace(o.last), "NODE")
-	return fmt.Sprintf("| %s | %s | %s | %d | %d | %.1f s | %.70s | %s |\n", title, by, o.goesOn, o.cycles, o.errors, o.gap.Seconds(), last, why)
+	last := regexp.MustCompile(`127\.0\.0\.1:\d+`).ReplaceAllString(strings.NewReplacer("|", "/", "`",
+		"'").Replace(o.last), "NODE")
+	return fmt.Sprintf("| %s | %s | %s | %d | %d | %.1f s | %.70s | %s |\n",
+		title, by, o.goesOn, o.cycles, o.errors, o.gap.Seconds(), last, why)
 }
 
 // rowOf returns the client's row in the documentation, ignoring its version.
@@ -64,5 +67,6 @@ func rowOf(t *testing.T, c knowing) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return regexp.MustCompile(`(?m)^\| ` + c.libraries[0].name + ` [0-9.]+ \| ` + regexp.QuoteMeta(c.by) + ` \| .*\n`).FindString(string(text))
+	return regexp.MustCompile(`(?m)^\| ` + c.libraries[0].name + ` [0-9.]+ \| ` + regexp.QuoteMeta(c.by) +
+		` \| .*\n`).FindString(string(text))
 }

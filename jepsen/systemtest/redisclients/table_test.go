@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write what the clients print with redis-server to testdata, and the table in docs/redis-clients.md")
+var update = flag.Bool("update", false,
+	"write what the clients print with redis-server to testdata, and the table in docs/redis-clients.md")
 
 // operations are the table's columns. A program's step belongs to the last one that it matches.
 var operations = []struct {

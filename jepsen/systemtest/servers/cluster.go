@@ -108,7 +108,8 @@ func (c *Cluster) Crash(t *testing.T, leader *Node) {
 	_, next := c.Roles(t)
 	elected := time.Since(began)
 	c.Restart(t, leader)
-	t.Logf("%s was killed; %s led after %v, and it was back after %v", leader.ID, next.ID, elected.Round(time.Millisecond), time.Since(began).Round(time.Millisecond))
+	t.Logf("%s was killed; %s led after %v, and it was back after %v", leader.ID, next.ID, elected.Round(time.Millisecond),
+		time.Since(began).Round(time.Millisecond))
 }
 
 // FreePorts returns unused ports below the ephemeral range, so that they are still free when a

@@ -27,7 +27,9 @@ func (w *World) Agent() (*agent.Agent, *Line) {
 func (w *World) Beneficiary(n byte) agent.Beneficiary {
 	w.T.Helper()
 	b := agent.Beneficiary{Secret: fsm.Secret{n, 1}}
-	r, err := w.Machine.Do(w.Ctx, fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 77, Lo: uint64(n)}, Secret: b.Secret, TTL: fsm.Hour})
+	r, err := w.Machine.Do(w.Ctx, fsm.Command{
+		Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 77, Lo: uint64(n)}, Secret: b.Secret, TTL: fsm.Hour,
+	})
 	if err != nil || r.Status != fsm.StatusOK {
 		w.T.Fatalf("%+v, %v", r, err)
 	}

@@ -77,7 +77,8 @@ func (r *replay) receive(want *fsm.Outcome) {
 	same := got.Kind == want.Kind && got.Key.Session == r.sessions.here(want.Key.Session)
 	if same && want.Kind != fsm.OutcomeEnded {
 		waited := &fsm.Command{Session: want.Key.Session}
-		same = got.Event == a.received+1 && got.Key.Seq == a.seqHere(want.Key.Seq) && r.sameResult(waited, want.Result, got.Result)
+		same = got.Event == a.received+1 && got.Key.Seq == a.seqHere(want.Key.Seq) &&
+			r.sameResult(waited, want.Result, got.Result)
 		a.received = got.Event
 	}
 	if !same {
@@ -104,12 +105,16 @@ func (r *replay) commandHere(c *fsm.Command) fsm.Command {
 	}
 	here.Within = slices.Clone(c.Within)
 	for i, ref := range here.Within {
-		here.Within[i] = fsm.GrantRef{Session: r.sessions.here(ref.Session), Grant: r.grants.here(ref.Grant), Proof: ref.Proof}
-		if a := r.actors[ref.Session]; a != nil && ref.Proof == a.secret.Proof() { // a backend has only the hash of the secret
+		here.Within[i] = fsm.GrantRef{
+			Session: r.sessions.here(ref.Session), Grant: r.grants.here(ref.Grant), Proof: ref.Proof,
+		}
+		// a backend has only the hash of the secret
+		if a := r.actors[ref.Session]; a != nil && ref.Proof == a.secret.Proof() {
 			here.Within[i].Proof = backend.HashSecret(a.secret).Proof()
 		}
 	}
-	here.TTL, here.Wait, here.MaxHold = longer(c.TTL, fsm.TTLMin, fsm.TTLMax), longer(c.Wait, 1, fsm.WaitMax), longer(c.MaxHold, 1, fsm.MaxHoldMax)
+	here.TTL, here.Wait, here.MaxHold = longer(c.TTL, fsm.TTLMin, fsm.TTLMax), longer(c.Wait, 1, fsm.WaitMax),
+		longer(c.MaxHold, 1, fsm.MaxHoldMax)
 	return here
 }
 

@@ -41,7 +41,8 @@ func twoOf(t *testing.T, b backend.Backend) {
 	held := other.take(other.Mutex(y))
 	two := u.Some(2, lockapi.Exclusive(x), lockapi.Shared(y), lockapi.Shared(z))
 	g := u.take(two)
-	if all := g.Held(); len(all) != 2 || all[0].Name != x || all[1].Name != z || g.TokenOf(z) <= g.Token || g.TokenOf(y) != 0 {
+	if all := g.Held(); len(all) != 2 || all[0].Name != x || all[1].Name != z || g.TokenOf(z) <= g.Token ||
+		g.TokenOf(y) != 0 {
 		t.Errorf("%+v", all)
 	}
 	waits := u.queue(two, 1)

@@ -37,7 +37,8 @@ const (
 func (n need) capabilities() lockapi.Capabilities {
 	return lockapi.Capabilities{
 		Fair: n&fair != 0, Fencing: n&fencing != 0, Shared: n&shared != 0,
-		Semaphores: n&semaphores != 0, Atomic: n&atomically != 0, Expiry: n&expires != 0, MinHold: n&keeps != 0, Deadlocks: n&detects != 0,
+		Semaphores: n&semaphores != 0, Atomic: n&atomically != 0, Expiry: n&expires != 0, MinHold: n&keeps != 0,
+		Deadlocks:   n&detects != 0,
 		Conversions: n&converts != 0, Choice: n&chooses != 0, Values: n&stores != 0, Events: n&tells != 0,
 	}
 }

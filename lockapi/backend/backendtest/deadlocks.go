@@ -31,7 +31,8 @@ func deadlock(t *testing.T, b backend.Backend) {
 	_, gb, waits := crossed(one, two, n, m)
 	_, err := two.Mutex(n).Acquire(gb.Context())
 	var why *lockapi.DeadlockError
-	if !errors.Is(err, lockapi.ErrDeadlock) || !errors.As(err, &why) || len(why.Cycle) != 2 || why.Cycle[0].Name != n || why.Cycle[1].Name != m {
+	if !errors.Is(err, lockapi.ErrDeadlock) || !errors.As(err, &why) || len(why.Cycle) != 2 || why.Cycle[0].Name != n ||
+		why.Cycle[1].Name != m {
 		t.Errorf("%v", err)
 	}
 	two.refused(two.Mutex(n), lockapi.ErrNotAcquired) // it is still held

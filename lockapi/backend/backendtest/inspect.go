@@ -114,7 +114,8 @@ func inspectSession(t *testing.T, b backend.Backend) {
 	for _, n := range []string{"/a", "/b", "/c"} {
 		grants = append(grants, s.hold(prefix+n).Grant)
 	}
-	both := s.want(s.do(s.acquireAs("two", 0, backend.Permits(prefix+"/p", 2, 3), backend.Shared(prefix+"/d"))), fsm.StatusOK)
+	both := s.want(s.do(s.acquireAs("two", 0, backend.Permits(prefix+"/p", 2, 3), backend.Shared(prefix+"/d"))),
+		fsm.StatusOK)
 	grants = append(grants, both.Grant)
 	other.hold(prefix + "/e")
 	wait := s.acquire(prefix+"/e", fsm.Hour, fsm.Hour)
@@ -148,10 +149,12 @@ func inspectSession(t *testing.T, b backend.Backend) {
 	if last := shown.Grants[3]; last.Owner != "two" || len(last.Names) != 2 || last.Names[1] != want {
 		t.Errorf("%+v, want %+v", last, want)
 	}
-	if w := shown.Waits[0]; w.Seq != wait.Seq || w.Owner != "o" || w.MaxHold != fsm.Hour || w.Deadline == 0 || w.Specs[0] != wait.Specs[0] {
+	if w := shown.Waits[0]; w.Seq != wait.Seq || w.Owner != "o" || w.MaxHold != fsm.Hour || w.Deadline == 0 ||
+		w.Specs[0] != wait.Specs[0] {
 		t.Errorf("%+v", w)
 	}
-	if page := s.page(backend.Query{}); page.Label != "backendtest" || page.TTL < fsm.Hour || page.Incarnation != 1 || page.Session != s.id || page.Expires <= 0 {
+	if page := s.page(backend.Query{}); page.Label != "backendtest" || page.TTL < fsm.Hour || page.Incarnation != 1 ||
+		page.Session != s.id || page.Expires <= 0 {
 		t.Errorf("%+v", page)
 	}
 	for q, kind := range map[backend.Query]error{

@@ -73,7 +73,9 @@ func limitOfMaxHold(t *testing.T, b backend.Backend) {
 func limitOfPermits(t *testing.T, b backend.Backend) {
 	type part struct{ of, all fsm.Permits }
 	withinLimit(t, b, fsm.LimitPermits, func(c *fsm.Command, p part) {
-		c.Specs = []fsm.LockSpec{{Name: c.Specs[0].Name, Kind: fsm.KindSemaphore, Mode: fsm.Counted, Permits: p.of, Limit: p.all}}
+		c.Specs = []fsm.LockSpec{{
+			Name: c.Specs[0].Name, Kind: fsm.KindSemaphore, Mode: fsm.Counted, Permits: p.of, Limit: p.all,
+		}}
 	}, []part{{1, 1}, {1<<32 - 1, 1<<32 - 1}, {1, 1<<32 - 1}}, []part{{0, 1}, {2, 1}, {0, 0}, {1, 0}})
 }
 

@@ -134,7 +134,8 @@ func contextEndsWithRelease(t *testing.T, b backend.Backend) {
 func similarNames(t *testing.T, b backend.Backend) {
 	u, prefix := newUser(t, b), name("similar")
 	for _, n := range []string{
-		"", "/", "//", "/a", "/A", "/a ", "/ a", "/a/", "/a/b", "/a%2Fb", "/a\\b", "/a*", "/a?", "/a:b", "/a{b}", "/a\n", "/ä", "/a\u0308",
+		"", "/", "//", "/a", "/A", "/a ", "/ a", "/a/", "/a/b", "/a%2Fb",
+		"/a\\b", "/a*", "/a?", "/a:b", "/a{b}", "/a\n", "/ä", "/a\u0308",
 		"/'a'", "/\"a\"", "/%s", "/../a", "/a\U0001F512",
 	} {
 		u.take(u.Mutex(prefix + n))
@@ -164,7 +165,8 @@ func isLocked(t *testing.T, b backend.Backend) {
 	want(false)
 	g := u.take(u.Mutex(n).WithOwner("o"))
 	want(true)
-	if h, err := other.Mutex(n).Holders(other.ctx); err != nil || len(h) != 1 || h[0].Session != u.Session() || h[0].Owner != "o" {
+	if h, err := other.Mutex(n).Holders(other.ctx); err != nil || len(h) != 1 || h[0].Session != u.Session() ||
+		h[0].Owner != "o" {
 		t.Errorf("holders %+v, %v", h, err)
 	}
 	u.release(g)

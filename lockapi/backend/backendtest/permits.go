@@ -37,7 +37,8 @@ func permits(t *testing.T, b backend.Backend) {
 	waiting := s.acquireAs("o", fsm.Forever, backend.Permits(n, 4, 5))
 	s.want(s.do(waiting), fsm.StatusQueued)
 	s.want(s.do(s.release(one.Grant)), fsm.StatusOK)
-	if v := s.inspect(n); v.Kind != fsm.KindSemaphore || v.Limit != 5 || len(v.Holders) != 1 || v.Holders[0].Permits != 3 || v.Waiters[0].Permits != 4 {
+	if v := s.inspect(n); v.Kind != fsm.KindSemaphore || v.Limit != 5 || len(v.Holders) != 1 ||
+		v.Holders[0].Permits != 3 || v.Waiters[0].Permits != 4 {
 		t.Errorf("%+v", v)
 	}
 	s.want(s.do(s.release(two.Grant)), fsm.StatusOK)

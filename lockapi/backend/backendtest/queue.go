@@ -65,14 +65,17 @@ func queue(t *testing.T, b backend.Backend) {
 
 // startWaiting returns a session that waits for a lock held by another session. free releases the
 // lock.
-func startWaiting(t *testing.T, b backend.Backend, n string, wait fsm.Duration) (s *session, events <-chan fsm.Outcome, c fsm.Command, free func()) {
+func startWaiting(
+	t *testing.T, b backend.Backend, n string, wait fsm.Duration,
+) (s *session, events <-chan fsm.Outcome, c fsm.Command, free func()) {
 	t.Helper()
 	holder := openSession(t, b, fsm.Hour)
 	held := holder.hold(n)
 	s = openSession(t, b, fsm.Hour)
 	events = s.attach(s.ctx)
 	c = s.acquire(n, wait, 0)
-	if r := s.do(c); r.Status != fsm.StatusTimeout || wait == fsm.Forever { // the response can arrive after a short wait has ended
+	// the response can arrive after a short wait has ended
+	if r := s.do(c); r.Status != fsm.StatusTimeout || wait == fsm.Forever {
 		s.want(r, fsm.StatusQueued)
 	}
 	return s, events, c, func() { holder.want(holder.do(holder.release(held.Grant)), fsm.StatusOK) }

@@ -34,7 +34,8 @@ func newReplay(t *testing.T, b backend.Backend) *replay {
 	}
 	return &replay{
 		session: &session{t: t, b: retrying{b}, ctx: testContext(t)}, machine: fsm.NewAt(level),
-		prefix: name("story") + "/", nonces: nonce().Hi, actors: make(map[fsm.SessionID]*actor), results: make(map[fsm.Key]fsm.Result),
+		prefix: name("story") + "/", nonces: nonce().Hi, actors: make(map[fsm.SessionID]*actor),
+		results:  make(map[fsm.Key]fsm.Result),
 		sessions: numbers[fsm.SessionID]{0: 0}, grants: numbers[fsm.GrantID]{0: 0}, tokens: numbers[fsm.Token]{0: 0},
 	}
 }
@@ -156,9 +157,12 @@ func (r *replay) sameResult(c *fsm.Command, want, got fsm.Result) bool {
 		want.Value = uint64(a.seqHere(fsm.Seq(want.Value)))
 	}
 	rest, restHere := want.Rest.All(), got.Rest.All()
-	same := want.Status == got.Status && want.Incarnation == got.Incarnation && want.Count == got.Count && want.Position == got.Position &&
-		want.Limit == got.Limit && want.Value == got.Value && (want.Until == 0) == (got.Until == 0) && len(rest) == len(restHere) &&
-		r.sessions.match(want.Session, got.Session) && r.grants.match(want.Grant, got.Grant) && r.tokens.match(want.Token, got.Token)
+	same := want.Status == got.Status && want.Incarnation == got.Incarnation && want.Count == got.Count &&
+		want.Position == got.Position &&
+		want.Limit == got.Limit && want.Value == got.Value && (want.Until == 0) == (got.Until == 0) &&
+		len(rest) == len(restHere) &&
+		r.sessions.match(want.Session, got.Session) && r.grants.match(want.Grant, got.Grant) &&
+		r.tokens.match(want.Token, got.Token)
 	for i := range rest {
 		same = same && r.tokens.match(rest[i], restHere[i])
 	}
@@ -189,8 +193,10 @@ func (r *replay) compareLocks() {
 		for k := range here.Waiters {
 			here.Waiters[k].Waiting, here.Waiters[k].Turn, here.Waiters[k].Within = 0, 0, nil
 		}
-		if here.Name != r.nameHere(l.Name) || here.Kind != l.Kind || here.Limit != l.Limit || here.Holds != l.Holds || here.Waits != l.Waits ||
-			!slices.Equal(here.Holders, l.Holders) || !slices.EqualFunc(here.Waiters, l.Waiters, func(a, b fsm.WaiterView) bool { return reflect.DeepEqual(a, b) }) {
+		if here.Name != r.nameHere(l.Name) || here.Kind != l.Kind || here.Limit != l.Limit || here.Holds != l.Holds ||
+			here.Waits != l.Waits ||
+			!slices.Equal(here.Holders, l.Holders) ||
+			!slices.EqualFunc(here.Waiters, l.Waiters, func(a, b fsm.WaiterView) bool { return reflect.DeepEqual(a, b) }) {
 			r.t.Fatalf("%s: the lock is %+v\nin the book %+v", r.at, here, l)
 		}
 	}

@@ -42,7 +42,8 @@ func (p retrying) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 func answered[T any](ctx context.Context, call func() (T, error)) (T, error) {
 	for {
 		answer, err := call()
-		if !errors.Is(err, lockapi.ErrUnknown) && !errors.Is(err, lockapi.ErrUnavailable) || errors.Is(err, lockapi.ErrClosed) || ctx.Err() != nil {
+		if !errors.Is(err, lockapi.ErrUnknown) && !errors.Is(err, lockapi.ErrUnavailable) ||
+			errors.Is(err, lockapi.ErrClosed) || ctx.Err() != nil {
 			return answer, err
 		}
 		time.Sleep(10 * time.Millisecond) // between attempts
@@ -148,7 +149,9 @@ func (s *session) want(r fsm.Result, status fsm.Status) fsm.Result {
 
 func (s *session) attachment() backend.Attachment {
 	s.renewal++
-	return backend.Attachment{Session: s.id, Incarnation: s.incarnation, Renewal: s.renewal, Seen: s.seen, Secret: s.secret}
+	return backend.Attachment{
+		Session: s.id, Incarnation: s.incarnation, Renewal: s.renewal, Seen: s.seen, Secret: s.secret,
+	}
 }
 
 // attach returns the session's events.

@@ -25,7 +25,9 @@ func sessionClauses() []clause {
 
 // expiring returns a session that is not renewed and holds or waits for a lock. Its TTL is as short
 // as the host allows: on a busy host, a session can expire before it gets that far.
-func expiring(t *testing.T, b backend.Backend, n string, wait fsm.Duration) (s *session, events <-chan fsm.Outcome, answer fsm.Result) {
+func expiring(
+	t *testing.T, b backend.Backend, n string, wait fsm.Duration,
+) (s *session, events <-chan fsm.Outcome, answer fsm.Result) {
 	t.Helper()
 	for ttl := fsm.TTLMin; ; ttl *= 2 {
 		s = openSession(t, b, ttl)
@@ -168,7 +170,8 @@ func resume(t *testing.T, b backend.Backend) {
 		t.Errorf("%+v, want a loss", o)
 	}
 	page := next.page(backend.Query{})
-	if len(page.Grants) != 2 || page.Grants[0].Grant != g.Grant || page.Grants[1].Seq != first.Seq || len(page.Waits) != 1 || page.Waits[0].Seq != second.Seq {
+	if len(page.Grants) != 2 || page.Grants[0].Grant != g.Grant || page.Grants[1].Seq != first.Seq ||
+		len(page.Waits) != 1 || page.Waits[0].Seq != second.Seq {
 		t.Errorf("%+v", page)
 	}
 	holder.want(holder.do(holder.release(theirs.Grant)), fsm.StatusOK)
@@ -220,7 +223,8 @@ func clientsResume(t *testing.T, b backend.Backend) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(found.Grants) != 1 || len(found.Waits) != 1 || found.Grants[0].TokenOf(held) != g.TokenOf(held) || !found.Grants[0].Valid() {
+	if len(found.Grants) != 1 || len(found.Waits) != 1 || found.Grants[0].TokenOf(held) != g.TokenOf(held) ||
+		!found.Grants[0].Valid() {
 		t.Fatalf("%+v", found)
 	}
 	// The earlier client is fenced.

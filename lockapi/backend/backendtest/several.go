@@ -27,7 +27,8 @@ func severalNames(t *testing.T, b backend.Backend) {
 	s, other := openSession(t, b, fsm.Hour), openSession(t, b, fsm.Hour)
 	prefix := name("several")
 	wants := []fsm.LockSpec{
-		backend.Exclusive(prefix + "/b"), backend.Shared(prefix + "/c"), backend.Permits(prefix+"/a", 1, 2), backend.Exclusive(prefix + "/d"),
+		backend.Exclusive(prefix + "/b"), backend.Shared(prefix + "/c"), backend.Permits(prefix+"/a", 1, 2),
+		backend.Exclusive(prefix + "/d"),
 	}
 	held := other.hold(prefix + "/d")
 	if busy := s.want(s.do(s.acquireAs("o", 0, wants...)), fsm.StatusBusy); busy.Position != 4 {

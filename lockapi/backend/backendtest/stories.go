@@ -49,7 +49,8 @@ func whyEnds(e *fsm.Entry) string {
 }
 
 // withoutClients lists the books that have no client commands.
-var withoutClients = []string{"awaits_backup", "etcd_absent", "etcd_lease", "etcd_mutex", "etcd_refusals", "etcd_rights", "etcd_single", "force", "guard", "recover", "sweep_limit"}
+var withoutClients = []string{"awaits_backup", "etcd_absent", "etcd_lease", "etcd_mutex", "etcd_refusals",
+	"etcd_rights", "etcd_single", "force", "guard", "recover", "sweep_limit"}
 
 // advancedBooks lists the storybooks whose features a backend supports all together or not at all.
 var advancedBooks = []string{"any_of", "convert", "deadlock", "max_waiters", "resize"}

@@ -16,7 +16,8 @@ func stressClauses() []clause {
 	return []clause{
 		{"hundreds of goroutines count without a mistake", 0, goroutinesCount},
 		{"tokens rise from holder to holder", fencing, goroutinesRise},
-		{"readers, writers, permits and several names exclude each other as they should", shared | semaphores | atomically, goroutinesMix},
+		{"readers, writers, permits and several names exclude each other as they should", shared | semaphores | atomically,
+			goroutinesMix},
 		{"transfers between accounts lose nothing", atomically, goroutinesTransfer},
 		{"readers see what writers have finished", shared, goroutinesRead},
 		{"acquires that give up leave nothing behind", 0, goroutinesGiveUp},

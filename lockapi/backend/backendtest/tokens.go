@@ -12,7 +12,8 @@ func tokenClauses() []clause {
 	return []clause{
 		{"tokens always increase", fencing, tokens},
 		{"tokens increase over names and clients", fencing, tokensOverClients},
-		{"tokens increase over readers, writers, permits and several names", fencing | shared | semaphores | atomically, tokensOverKinds},
+		{"tokens increase over readers, writers, permits and several names", fencing | shared | semaphores | atomically,
+			tokensOverKinds},
 		{"a waiter's token is greater than those of all before its grant", fencing | fair, tokenOfWaiter},
 		{"an owner's second grant has the token of its first", fencing, tokenOfReentry},
 		{"holders are shown with their tokens", fencing, tokenIsShown},
@@ -69,7 +70,8 @@ func tokensOverKinds(t *testing.T, b backend.Backend) {
 	u.release(one, two)
 	write := u.take(rw)
 	u.release(write)
-	rising(t, one, two, permit, permits, write, u.take(u.All(lockapi.Exclusive(write.Name), lockapi.Exclusive(name("b")))), u.take(u.Mutex(name("c"))))
+	rising(t, one, two, permit, permits, write, u.take(u.All(lockapi.Exclusive(write.Name), lockapi.Exclusive(name("b")))),
+		u.take(u.Mutex(name("c"))))
 }
 
 func tokenOfWaiter(t *testing.T, b backend.Backend) {

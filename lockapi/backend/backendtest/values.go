@@ -63,7 +63,8 @@ func valueOfHolder(t *testing.T, b backend.Backend) {
 	g := u.take(u.Mutex(name("held")))
 	for _, refused := range []error{
 		other.Store(other.ctx, g.Name, "v"), // not nested in the grant
-		other.Store(lockapi.Within(other.ctx, fmt.Sprintf("%d:%d:0", u.Session(), backend.ParseChain(g.Chain())[0].Grant)), g.Name, "forged"),
+		other.Store(lockapi.Within(other.ctx, fmt.Sprintf("%d:%d:0", u.Session(), backend.ParseChain(g.Chain())[0].Grant)),
+			g.Name, "forged"),
 		u.Store(g.Context(), n, "v"), // another lock
 	} {
 		if !errors.Is(refused, lockapi.ErrNotHeld) {

@@ -50,7 +50,8 @@ func pass(one, two *user, prefix string) {
 	two.release(two.granted(next))
 }
 
-var passed = []string{"x granted backendtest", "x queued backendtest", "x ended backendtest", "x left backendtest", "x granted backendtest", "x ended backendtest"}
+var passed = []string{"x granted backendtest", "x queued backendtest", "x ended backendtest", "x left backendtest",
+	"x granted backendtest", "x ended backendtest"}
 
 func watch(t *testing.T, b backend.Backend) {
 	one, two, prefix := newUser(t, b), newUser(t, b), name("watch")+"/"

@@ -21,7 +21,8 @@ func grow(f *Feed, n int) {
 	for range n {
 		at := f.applied + 1
 		name := fmt.Sprint("n", at)
-		f.Add(at, []fsm.Change{{Index: at, Kind: fsm.ChangeGranted, Name: name}, {Index: at, Kind: fsm.ChangeEnded, Name: name}})
+		f.Add(at, []fsm.Change{{Index: at, Kind: fsm.ChangeGranted, Name: name},
+			{Index: at, Kind: fsm.ChangeEnded, Name: name}})
 	}
 }
 
@@ -147,7 +148,8 @@ func TestWatch(t *testing.T) {
 				if err != nil || events.Index != 3 || len(events.All) != 0 {
 					t.Errorf("at first: %+v, %v", events, err)
 				}
-				f.Add(4, []fsm.Change{{Index: 4, Name: "a/x"}, {Index: 4, Name: "b"}, {Index: 4, Kind: fsm.ChangeMessage, Name: "a/channel"}})
+				f.Add(4, []fsm.Change{{Index: 4, Name: "a/x"}, {Index: 4, Name: "b"},
+					{Index: 4, Kind: fsm.ChangeMessage, Name: "a/channel"}})
 				f.Add(5, []fsm.Change{{Index: 5, Name: "b"}})
 			case 2:
 				if err != nil || events.Index != 5 || len(events.All) != 1 || events.All[0].Name != "a/x" {

@@ -19,7 +19,9 @@ func (f *Feed) Watch(ctx context.Context, prefix string, after fsm.Index) iter.S
 }
 
 // watch returns nil if the consumer stopped, and otherwise the error that ended the watch.
-func (f *Feed) watch(ctx context.Context, prefix string, after fsm.Index, yield func(backend.Events, error) bool) error {
+func (f *Feed) watch(
+	ctx context.Context, prefix string, after fsm.Index, yield func(backend.Events, error) bool,
+) error {
 	changes, err := f.Follow(after)
 	if err != nil {
 		return err

@@ -57,7 +57,8 @@ func TestClaim(t *testing.T) {
 			err := change(db, table, 1, token, func(b int64) int64 { return b + 1 })
 			if stale := token < highest; errors.Is(err, fence.ErrStale) != stale || err != nil && !stale {
 				t.Errorf("%q: token %d after %d: %v", placeholder, token, highest, err)
-			} else if stale && !(strings.Contains(err.Error(), token.String()) && strings.Contains(err.Error(), highest.String())) {
+			} else if stale &&
+				!(strings.Contains(err.Error(), token.String()) && strings.Contains(err.Error(), highest.String())) {
 				t.Errorf("the error does not have both tokens: %v", err)
 			} else if !stale {
 				changes++

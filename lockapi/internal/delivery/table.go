@@ -37,10 +37,13 @@ type reader struct {
 // Attach attaches to a session by calling do, and returns the event channel. The reader is
 // registered first, because the command redelivers unacknowledged events. The channel is closed
 // after the last event, when ctx is done, or by End.
-func (t *Table) Attach(ctx context.Context, a backend.Attachment, do func(context.Context, fsm.Command) (fsm.Result, error)) (<-chan fsm.Outcome, error) {
+func (t *Table) Attach(
+	ctx context.Context, a backend.Attachment, do func(context.Context, fsm.Command) (fsm.Result, error),
+) (<-chan fsm.Outcome, error) {
 	r, events := t.add(ctx, &a)
 	response, err := do(ctx, fsm.Command{
-		Op: fsm.OpAttach, Nonce: backend.NewNonce(), Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal, Seen: a.Seen, Secret: a.Secret,
+		Op: fsm.OpAttach, Nonce: backend.NewNonce(), Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal,
+		Seen: a.Seen, Secret: a.Secret,
 		Identity: a.Identity,
 	})
 	if err == nil {
@@ -132,7 +135,8 @@ func (t *Table) Deliver(o *fsm.Outcome) {
 	}
 }
 
-// EndBefore ends the readers of incarnations before i. They get StatusFenced when they attach again.
+// EndBefore ends the readers of incarnations before i. They get StatusFenced when they attach
+// again.
 func (t *Table) EndBefore(id fsm.SessionID, i fsm.Incarnation) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -48,7 +48,9 @@ const Level = fsm.LevelBasic
 // back by a millisecond; the state keeps the latest time. due is called with mu held when a
 // deadline has passed, and must apply an entry soon.
 func New(mu *Mutex, now func() time.Duration, due func()) *Machine {
-	m := &Machine{State: fsm.NewAt(Level), mu: mu, now: now, due: due, running: true, renewals: make(map[fsm.SessionID]*renewal)}
+	m := &Machine{
+		State: fsm.NewAt(Level), mu: mu, now: now, due: due, running: true, renewals: make(map[fsm.SessionID]*renewal),
+	}
 	m.entry.Term = fixedTerm
 	return m
 }
@@ -68,7 +70,9 @@ func (m *Machine) Apply(command ...fsm.Command) (response fsm.Outcome, events []
 	m.entry.Commands = append(m.entry.Commands[:0], command...)
 	if o := &m.own; o.id != 0 { // every entry renews it, before expiry is checked
 		o.renewal++
-		m.entry.Commands = append(m.entry.Commands, fsm.Command{Op: fsm.OpRenew, Session: o.id, Incarnation: 1, Seq: o.renewal, Seen: o.seen})
+		m.entry.Commands = append(m.entry.Commands, fsm.Command{
+			Op: fsm.OpRenew, Session: o.id, Incarnation: 1, Seq: o.renewal, Seen: o.seen,
+		})
 	}
 	m.entry.Now = m.Now()
 	outcomes := m.State.Apply(m.State.Applied()+1, fixedTerm, &m.entry)

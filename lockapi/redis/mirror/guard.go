@@ -154,7 +154,8 @@ func (g *guard) recordTaken(t *task, response int64) {
 		g.set(t.name, Held)
 		if response != keyKept {
 			g.counters.lost.Add(1)
-			g.log.Warn("Redis lost the key of a held lock; restored it, but another client may have held it in between", "name", t.name)
+			g.log.Warn("Redis lost the key of a held lock; restored it, but another client may have held it in between",
+				"name", t.name)
 		}
 		return
 	}
@@ -195,8 +196,11 @@ func (g *guard) refuse(ctx context.Context, t *task, since fsm.Instant, told *sy
 
 // commit commits that a turn's key was set after the machine time since and lasts for hold from
 // then. A zero hold means that another client has the key.
-func (g *guard) commit(ctx context.Context, name string, turn fsm.WaiterID, since fsm.Instant, hold time.Duration) (fsm.Result, error) {
+func (g *guard) commit(
+	ctx context.Context, name string, turn fsm.WaiterID, since fsm.Instant, hold time.Duration,
+) (fsm.Result, error) {
 	return g.node.Do(ctx, fsm.Command{
-		Op: fsm.OpConfirm, Nonce: backend.NewNonce(), Specs: []fsm.LockSpec{{Name: name}}, Turn: turn, Since: since, MaxHold: fsm.Duration(hold),
+		Op: fsm.OpConfirm, Nonce: backend.NewNonce(), Specs: []fsm.LockSpec{{Name: name}}, Turn: turn, Since: since,
+		MaxHold: fsm.Duration(hold),
 	})
 }

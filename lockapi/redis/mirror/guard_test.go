@@ -242,7 +242,9 @@ func (w *world) confirmedLate() (since, unwritten fsm.Instant) {
 	w.delayWrites()
 	pending := w.acquireLater("lock:a")
 	waits := regexp.MustCompile(`flags=b .*cmd=evalsha`)
-	eventually(w.t, "a script waits in Redis", func() bool { return waits.MatchString(w.redis.Client.ClientList(w.ctx).Val()) })
+	eventually(w.t, "a script waits in Redis", func() bool {
+		return waits.MatchString(w.redis.Client.ClientList(w.ctx).Val())
+	})
 	view, err := w.node.Inspect(w.ctx, backend.Query{Name: "lock:a"})
 	if err != nil {
 		w.t.Fatal(err)

@@ -206,5 +206,6 @@ func (m *Mirror) complete(ctx context.Context, done bool) {
 		r, err := m.guardNames(ctx)
 		done = err == nil && r.Status == fsm.StatusOK
 	}
-	m.log.Info("mirroring locks to Redis", "redis", m.server.client.Options().Addr, "publish", m.options.Publish, "guard", m.options.Guard)
+	m.log.Info("mirroring locks to Redis", "redis", m.server.client.Options().Addr, "publish", m.options.Publish, "guard",
+		m.options.Guard)
 }

@@ -84,7 +84,10 @@ func (s *stage) ProcessHook(redis.ProcessHook) redis.ProcessHook {
 func TestReconcile(t *testing.T) {
 	const hold, now = 30 * time.Second, fsm.Instant(fsm.Hour)
 	held := func(turn fsm.WaiterID, since time.Duration) fsm.LockView {
-		return fsm.LockView{Holders: []fsm.HolderView{{Turn: turn, Since: now - fsm.Instant(since)}}, Waiters: []fsm.WaiterView{{Turn: turn + 1}}}
+		return fsm.LockView{
+			Holders: []fsm.HolderView{{Turn: turn, Since: now - fsm.Instant(since)}},
+			Waiters: []fsm.WaiterView{{Turn: turn + 1}},
+		}
 	}
 	waiting := fsm.LockView{Waiters: []fsm.WaiterView{{Turn: 7}, {Turn: 8, Denied: true}, {Turn: 9}}}
 	const others, later = "the cluster has had the key for long, and its clients wait", "its prefix is not guarded yet"
@@ -94,12 +97,15 @@ func TestReconcile(t *testing.T) {
 		asked  string
 		told   []told
 	}{
-		"the first who waits gets the key":                     {waiting, keyTaken, "set 7", []told{{7, now, fsm.Duration(hold)}}},
-		"a client of Redis has the key that others wait for":   {waiting, keyInUse, "set 7", []told{{7, now, 0}, {9, now, 0}}},
+		"the first who waits gets the key": {waiting, keyTaken, "set 7",
+			[]told{{7, now, fsm.Duration(hold)}}},
+		"a client of Redis has the key that others wait for": {waiting, keyInUse, "set 7",
+			[]told{{7, now, 0}, {9, now, 0}}},
 		"a client of Redis has the key of a lock that is held": {held(7, 0), keyInUse, "set 7", []told{{7, now, 0}}},
 		"the key of a holder is there":                         {held(7, hold/3-1), keyKept, "set 7", nil},
-		"the holder has to know that it still is":              {held(7, hold/3), keyKept, "set 7", []told{{7, now, fsm.Duration(hold)}}},
-		"a holder from before the name was guarded":            {held(0, 0), keyTaken, "", nil},
+		"the holder has to know that it still is": {held(7, hold/3), keyKept, "set 7",
+			[]told{{7, now, fsm.Duration(hold)}}},
+		"a holder from before the name was guarded": {held(0, 0), keyTaken, "", nil},
 		others:                         {waiting, keyTaken, "delete 6", nil},
 		later:                          {waiting, keyTaken, "", nil},
 		"the name is no longer wanted": {fsm.LockView{}, 0, "delete 6", nil},
@@ -117,7 +123,8 @@ func TestReconcile(t *testing.T) {
 			defer server.client.Close()
 			server.client.AddHook(s)
 			g := newGuard(&Mirror{
-				node: s, server: server, options: Options{Hold: hold}, log: slog.New(slog.DiscardHandler), guarded: newWorklist([]string{"lock:"}),
+				node: s, server: server, options: Options{Hold: hold}, log: slog.New(slog.DiscardHandler),
+				guarded: newWorklist([]string{"lock:"}),
 			}, "c1")
 			if name == others {
 				g.gaps.passing[c.lock.Name] = time.Now().Add(-time.Hour)

@@ -136,7 +136,8 @@ func TestDocumentedScript(t *testing.T) {
 		}
 		return done == 1
 	}
-	if !write("281474976710657", "a") || !write("281474976710657", "b") || !write("281474976710659", "c") || write("281474976710658", "d") {
+	if !write("281474976710657", "a") || !write("281474976710657", "b") || !write("281474976710659", "c") ||
+		write("281474976710658", "d") {
 		t.Error("the token of the last writer does not decide")
 	}
 	if _, err := s.publish(ctx, []notice{{name: "x", index: 1, holders: 1, token: 281474976710661}}); err != nil {

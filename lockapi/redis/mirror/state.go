@@ -106,7 +106,8 @@ func (c *contact) note(ctx context.Context, err error) {
 		if up {
 			c.log.Info("Redis is reachable")
 		} else {
-			c.log.Error("Redis is unreachable: while this node leads, guarded locks are not granted and held ones will expire", "error", err)
+			c.log.Error("Redis is unreachable: while this node leads, guarded locks are not granted and held ones will expire",
+				"error", err)
 		}
 	}
 }

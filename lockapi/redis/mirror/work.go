@@ -42,7 +42,9 @@ func (m *Mirror) note(c *fsm.Change) {
 }
 
 // work reconciles marked names, and all names in use once per period, until ctx is done.
-func (m *Mirror) work(ctx context.Context, w *worklist, period time.Duration, look func(context.Context, map[string]mark) error) {
+func (m *Mirror) work(
+	ctx context.Context, w *worklist, period time.Duration, look func(context.Context, map[string]mark) error,
+) {
 	if len(w.prefixes) == 0 {
 		return
 	}

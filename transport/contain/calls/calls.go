@@ -85,7 +85,8 @@ func (s *Server) RegisterService(service *grpc.ServiceDesc, with any) {
 	contained.Methods, contained.Streams = slices.Clone(service.Methods), slices.Clone(service.Streams)
 	for i := range contained.Methods {
 		serve, method := contained.Methods[i].Handler, "/"+service.ServiceName+"/"+contained.Methods[i].MethodName
-		contained.Methods[i].Handler = func(with any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (response any, err error) {
+		contained.Methods[i].Handler = func(with any, ctx context.Context, decode func(any) error,
+			_ grpc.UnaryServerInterceptor) (response any, err error) {
 			defer s.Panics.Contain(protocol, func() { err = fail(ctx) })
 			if s.Begin == nil {
 				return serve(with, ctx, decode, nil)

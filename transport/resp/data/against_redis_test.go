@@ -26,7 +26,8 @@ func TestAgainstRedis(t *testing.T) {
 	client := redis.NewClient(&redis.Options{Addr: server.Address, Protocol: 2})
 	defer client.Close()
 	client.FlushAll(context.Background())
-	words := []string{"a", "b", "1", "-1", "2", "10", "0", "1.5", "x y", "inf", "(1", "nx", "xx", "get", "ch", "gt", "left", "right", "withscores", "limit", "rev", "byscore", "100000"}
+	words := []string{"a", "b", "1", "-1", "2", "10", "0", "1.5", "x y", "inf", "(1", "nx", "xx", "get", "ch", "gt",
+		"left", "right", "withscores", "limit", "rev", "byscore", "100000"}
 	names := data.Names()
 	w, seed := datatest.World{}, rand.Uint64()
 	r := rand.New(rand.NewPCG(seed, 0))
@@ -51,11 +52,13 @@ func TestAgainstRedis(t *testing.T) {
 			}
 			command = append(command, word)
 		}
-		if strings.Contains(name, "expire") && name != "expiretime" && (command[2] == "0" || command[2] == "-1" || slices.Contains(command, "gt") || slices.Contains(command, "lt")) {
+		if strings.Contains(name, "expire") && name != "expiretime" &&
+			(command[2] == "0" || command[2] == "-1" || slices.Contains(command, "gt") || slices.Contains(command, "lt")) {
 			continue // an error here, and dependent on timing
 		}
 		for i := range command { // a key that expires during the test would be flaky
-			if i > 0 && (strings.HasPrefix(name, "p") || strings.HasPrefix(name, "se") || strings.HasPrefix(name, "ge") || strings.HasPrefix(name, "exp")) &&
+			if i > 0 && (strings.HasPrefix(name, "p") || strings.HasPrefix(name, "se") || strings.HasPrefix(name, "ge") ||
+				strings.HasPrefix(name, "exp")) &&
 				slices.Contains([]string{"1", "2", "10"}, command[i]) {
 				command[i] = "100000"
 			}

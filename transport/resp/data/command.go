@@ -48,9 +48,11 @@ var commands = table(
 	Command{"setex", 4, 1, 1, 1, setFor("ex")}, Command{"psetex", 4, 1, 1, 1, setFor("px")},
 	Command{"getset", 3, 1, 1, 1, getset}, Command{"getdel", 2, 1, 1, 1, getdel}, Command{"getex", -2, 1, 1, 1, getex},
 	Command{"mget", -2, 1, -1, 1, mget}, Command{"mset", -3, 1, -1, 2, mset}, Command{"msetnx", -3, 1, -1, 2, msetnx},
-	Command{"strlen", 2, 1, 1, 1, strlen}, Command{"append", 3, 1, 1, 1, appendText}, Command{"getrange", 4, 1, 1, 1, getrange},
+	Command{"strlen", 2, 1, 1, 1, strlen}, Command{"append", 3, 1, 1, 1, appendText},
+	Command{"getrange", 4, 1, 1, 1, getrange},
 	Command{"incr", 2, 1, 1, 1, step(1)}, Command{"decr", 2, 1, 1, 1, step(-1)},
-	Command{"incrby", 3, 1, 1, 1, stepBy(1)}, Command{"decrby", 3, 1, 1, 1, stepBy(-1)}, Command{"incrbyfloat", 3, 1, 1, 1, incrbyfloat},
+	Command{"incrby", 3, 1, 1, 1, stepBy(1)}, Command{"decrby", 3, 1, 1, 1, stepBy(-1)},
+	Command{"incrbyfloat", 3, 1, 1, 1, incrbyfloat},
 	Command{"delex", -2, 1, 1, 1, delex}, Command{"delifeq", 3, 1, 1, 1, delifeq},
 
 	Command{"del", -2, 1, -1, 1, del}, Command{"unlink", -2, 1, -1, 1, del}, Command{"exists", -2, 1, -1, 1, exists},
@@ -58,10 +60,13 @@ var commands = table(
 	Command{"ttl", 2, 1, 1, 1, ttl}, Command{"pttl", 2, 1, 1, 1, pttl},
 	Command{"expiretime", 2, 1, 1, 1, expiretime}, Command{"pexpiretime", 2, 1, 1, 1, pexpiretime},
 	Command{"expire", -3, 1, 1, 1, expire("ex")}, Command{"pexpire", -3, 1, 1, 1, expire("px")},
-	Command{"expireat", -3, 1, 1, 1, expire("exat")}, Command{"pexpireat", -3, 1, 1, 1, expire("pxat")}, Command{"persist", 2, 1, 1, 1, persist},
+	Command{"expireat", -3, 1, 1, 1, expire("exat")}, Command{"pexpireat", -3, 1, 1, 1, expire("pxat")},
+	Command{"persist", 2, 1, 1, 1, persist},
 
-	Command{"hget", 3, 1, 1, 1, hget}, Command{"hset", -4, 1, 1, 1, hset}, Command{"hmset", -4, 1, 1, 1, hmset}, Command{"hsetnx", 4, 1, 1, 1, hsetnx},
-	Command{"hmget", -3, 1, 1, 1, hmget}, Command{"hgetall", 2, 1, 1, 1, hgetall}, Command{"hkeys", 2, 1, 1, 1, hkeys}, Command{"hvals", 2, 1, 1, 1, hvals},
+	Command{"hget", 3, 1, 1, 1, hget}, Command{"hset", -4, 1, 1, 1, hset}, Command{"hmset", -4, 1, 1, 1, hmset},
+	Command{"hsetnx", 4, 1, 1, 1, hsetnx},
+	Command{"hmget", -3, 1, 1, 1, hmget}, Command{"hgetall", 2, 1, 1, 1, hgetall}, Command{"hkeys", 2, 1, 1, 1, hkeys},
+	Command{"hvals", 2, 1, 1, 1, hvals},
 	Command{"hdel", -3, 1, 1, 1, hdel}, Command{"hexists", 3, 1, 1, 1, hexists}, Command{"hlen", 2, 1, 1, 1, hlen},
 	Command{"hincrby", 4, 1, 1, 1, hincrby},
 
@@ -79,7 +84,8 @@ var commands = table(
 	Command{"zscore", 3, 1, 1, 1, zscore}, Command{"zcard", 2, 1, 1, 1, zcard}, Command{"zcount", 4, 1, 1, 1, zcount},
 	Command{"zrank", 3, 1, 1, 1, zrank(false)}, Command{"zrevrank", 3, 1, 1, 1, zrank(true)},
 	Command{"zrange", -4, 1, 1, 1, zrange}, Command{"zrevrange", -4, 1, 1, 1, zrevrange},
-	Command{"zrangebyscore", -4, 1, 1, 1, zrangebyscore(false)}, Command{"zrevrangebyscore", -4, 1, 1, 1, zrangebyscore(true)},
+	Command{"zrangebyscore", -4, 1, 1, 1, zrangebyscore(false)},
+	Command{"zrevrangebyscore", -4, 1, 1, 1, zrangebyscore(true)},
 	Command{"zremrangebyscore", 4, 1, 1, 1, zremrangebyscore}, Command{"zremrangebyrank", 4, 1, 1, 1, zremrangebyrank},
 	Command{"zpopmin", -2, 1, 1, 1, zpop(false)}, Command{"zpopmax", -2, 1, 1, 1, zpop(true)},
 
@@ -104,7 +110,8 @@ func Names() []string { return slices.Sorted(maps.Keys(commands)) }
 
 var readOnly = func() map[string]bool {
 	all := make(map[string]bool)
-	for _, name := range strings.Fields(`keys get mget strlen getrange exists touch type ttl pttl expiretime pexpiretime hget hmget hgetall hkeys hvals hexists hlen
+	for _, name := range strings.Fields(
+		`keys get mget strlen getrange exists touch type ttl pttl expiretime pexpiretime hget hmget hgetall hkeys hvals hexists hlen
 		llen lrange lindex smembers sismember scard zscore zcard zcount zrank zrevrank zrange zrevrange zrangebyscore zrevrangebyscore`) {
 		all[name] = true
 	}

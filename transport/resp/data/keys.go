@@ -121,7 +121,8 @@ func expire(unit string) func(*Tx, []string) any {
 	return func(tx *Tx, a []string) any {
 		ttl := tx.span(a[1], unit, name)
 		refuses := make([]func(left time.Duration) bool, 0, 1)
-		if slices.ContainsFunc(a[2:], is("nx")) && slices.ContainsFunc(a[2:], func(arg string) bool { return !strings.EqualFold(arg, "nx") }) {
+		if slices.ContainsFunc(a[2:], is("nx")) &&
+			slices.ContainsFunc(a[2:], func(arg string) bool { return !strings.EqualFold(arg, "nx") }) {
 			fail(Error("ERR NX and XX, GT or LT options at the same time are not compatible"))
 		}
 		for _, option := range a[2:] {

@@ -76,7 +76,8 @@ func setString(tx *Tx, a []string) any {
 		reply = orNull(string(old), is)
 	}
 	refused := s.nx && k.value != nil || s.xx && k.value == nil ||
-		s.compare == "ifeq" && (k.value == nil || string(old) != s.with) || s.compare == "ifne" && k.value != nil && string(old) == s.with
+		s.compare == "ifeq" && (k.value == nil || string(old) != s.with) || s.compare == "ifne" && k.value != nil &&
+		string(old) == s.with
 	if refused {
 		if s.get {
 			return reply

@@ -242,7 +242,8 @@ func (tx *Tx) now() time.Time {
 func (tx *Tx) Run(args ...string) (reply any, err error) {
 	c, ok := Find(args)
 	if !ok {
-		return nil, Error(fmt.Sprintf("ERR unknown command '%.64s': lockd supports only lock commands; see docs/redis.md", args[0]))
+		return nil, Error(fmt.Sprintf("ERR unknown command '%.64s': lockd supports only lock commands; see docs/redis.md",
+			args[0]))
 	}
 	if !c.AcceptsArgs(len(args)) {
 		return Error(fmt.Sprintf("ERR wrong number of arguments for '%s' command", c.Name)), nil
@@ -253,7 +254,8 @@ func (tx *Tx) Run(args ...string) (reply any, err error) {
 		thrown := caught(recover())
 		switch {
 		case thrown == nil:
-		case errors.As(thrown, new(Error)) && thrown != errForeign && thrown != errLarge: // errLarge can follow a partial change
+		case errors.As(thrown, new(Error)) && thrown != errForeign && thrown != errLarge:
+			// errLarge can follow a partial change
 			reply = thrown
 		default:
 			reply, err = nil, thrown

@@ -25,7 +25,9 @@ func (c *counters) ended(why cause) { c.ends[why].Add(1) }
 func (r *Runner) Counts() Counts {
 	c := &r.counts
 	return Counts{
-		Scripts: c.scripts.Load(), Started: c.started.Load(), TooLong: c.ends[tooLong].Load(), TooLarge: c.ends[tooLarge].Load(),
-		Hangs: c.ends[hangs].Load(), Invalid: c.ends[invalid].Load(), Retired: c.ends[retired].Load(), Exited: c.ends[none].Load(),
+		Scripts: c.scripts.Load(), Started: c.started.Load(), TooLong: c.ends[tooLong].Load(),
+		TooLarge: c.ends[tooLarge].Load(),
+		Hangs:    c.ends[hangs].Load(), Invalid: c.ends[invalid].Load(), Retired: c.ends[retired].Load(),
+		Exited: c.ends[none].Load(),
 	}
 }

@@ -31,15 +31,18 @@ func TestInvalidResults(t *testing.T) {
 		"twice":                        &frame.Result{Changes: []frame.Change{{Change: put}, {Change: put}}},
 		"deletes what is not there":    change(0, data.Change{Effect: data.Deletes}),
 		"a new key that keeps its end": change(0, data.Change{Effect: data.Puts, Value: "v"}),
-		"a negative time":              change(0, data.Change{Effect: data.Puts, Value: "v", NewExpiry: true, TTL: -time.Second}),
-		"a value that is too long":     change(0, data.Change{Effect: data.Puts, Value: strings.Repeat("x", 40<<10), NewExpiry: true}),
-		"a value that is damaged":      change(0, data.Change{Effect: data.Puts, Value: "\x00list \"", NewExpiry: true}),
-		"a large message":              &frame.Result{Reply: strings.Repeat("x", frame.SizeMax)},
-		"another message":              new(frame.Ready),
-		"needs keys all the time":      &frame.Result{Outcome: frame.NeedsKey, Text: "mine"},
-		"cannot be answered":           &frame.Result{Outcome: frame.NeedsInteractive},
-		"a question among others":      &frame.Request{Name: "mine"},
-		"no message":                   nil,
+		"a negative time": change(0,
+			data.Change{Effect: data.Puts, Value: "v", NewExpiry: true, TTL: -time.Second}),
+		"a value that is too long": change(0, data.Change{
+			Effect: data.Puts, Value: strings.Repeat("x", 40<<10), NewExpiry: true,
+		}),
+		"a value that is damaged": change(0, data.Change{Effect: data.Puts, Value: "\x00list \"", NewExpiry: true}),
+		"a large message":         &frame.Result{Reply: strings.Repeat("x", frame.SizeMax)},
+		"another message":         new(frame.Ready),
+		"needs keys all the time": &frame.Result{Outcome: frame.NeedsKey, Text: "mine"},
+		"cannot be answered":      &frame.Result{Outcome: frame.NeedsInteractive},
+		"a question among others": &frame.Request{Name: "mine"},
+		"no message":              nil,
 	} {
 		t.Run(name, func(t *testing.T) {
 			var started atomic.Int64

@@ -52,7 +52,10 @@ func TestIdentitiesShareLane(t *testing.T) {
 	for _, questions := range []int{1, 2, 50} {
 		t.Run(fmt.Sprint(questions, " questions"), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r := script.NewRunner(script.Options{Start: func() (*script.Process, error) { return scripttest.Serve(asking), nil }})
+				r := script.NewRunner(script.Options{Start: func() (*script.Process,
+					error) {
+					return scripttest.Serve(asking), nil
+				}})
 				defer r.Close()
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()

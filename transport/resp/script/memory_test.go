@@ -17,7 +17,8 @@ func TestNoScriptWaitsInWorker(t *testing.T) {
 	var all sync.WaitGroup
 	for range 300 {
 		all.Go(func() {
-			if got := newClient(r).eval(context.Background(), "local s = string.rep('x', 1000000) redis.call('get', 'other') return #s", nil); got != int64(1000000) {
+			if got := newClient(r).eval(context.Background(),
+				"local s = string.rep('x', 1000000) redis.call('get', 'other') return #s", nil); got != int64(1000000) {
 				t.Error(got)
 			}
 		})

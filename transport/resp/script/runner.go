@@ -159,7 +159,9 @@ func (r *Runner) execute(ctx context.Context, c *Call, x *exchange) (*frame.Resu
 
 // runOn runs the script in w and then releases the lane, if any, even if serving a request panics.
 // In that case it also stops the worker, which would otherwise wait forever.
-func (x *exchange) runOn(w *worker, s *Script, alone *lane, slow bool) (result *frame.Result, j *job, took time.Duration) {
+func (x *exchange) runOn(
+	w *worker, s *Script, alone *lane, slow bool,
+) (result *frame.Result, j *job, took time.Duration) {
 	began := time.Now()
 	defer func() {
 		if j == nil {
@@ -189,9 +191,11 @@ func (a *account) sharedTime(took time.Duration, result *frame.Result, j *job) t
 func reasonOf(j *job) data.Error {
 	switch j.fate.cause {
 	case tooLong:
-		return data.Error(fmt.Sprintf("LOCKD the script was stopped and had no effect: it used more than %d ms of CPU time, or %v", timeMax.Milliseconds(), timeMax*wallFactor))
+		return data.Error(fmt.Sprintf("LOCKD the script was stopped and had no effect: it used more than %d "+
+			"ms of CPU time, or %v", timeMax.Milliseconds(), timeMax*wallFactor))
 	case tooLarge:
-		return data.Error(fmt.Sprintf("LOCKD the script was stopped and had no effect: it used more than %d MiB of memory", memoryMax>>20))
+		return data.Error(fmt.Sprintf("LOCKD the script was stopped and had no effect: it used more than %d MiB of memory",
+			memoryMax>>20))
 	case hangs:
 		return data.Error("TRYAGAIN the script was stopped and had no effect: the node is too busy to finish it")
 	}

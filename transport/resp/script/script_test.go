@@ -47,7 +47,9 @@ func (c *client) eval(ctx context.Context, text string, keys []string, arguments
 	}
 	tx := c.keys.Begin()
 	tx.List = func(string) ([]string, error) { return nil, data.Error("LOCKD no lists") }
-	reply, err := c.runner.Run(ctx, &script.Call{Client: &c.Client, Identity: c.identity, Latest: true, Script: s, Keys: keys, Arguments: arguments}, tx, func(name string) (data.Key, error) { return c.keys[name], nil })
+	reply, err := c.runner.Run(ctx, &script.Call{
+		Client: &c.Client, Identity: c.identity, Latest: true, Script: s, Keys: keys, Arguments: arguments,
+	}, tx, func(name string) (data.Key, error) { return c.keys[name], nil })
 	if err != nil {
 		return err
 	}
@@ -140,8 +142,9 @@ func TestLimits(t *testing.T) {
 	}
 	for text, want := range map[string]string{ // on a busy host, the node might be too busy first
 		"while true do end": "the script was stopped and had no effect",
-		"pcall(function() while true do end end) return 1":                          "the script was stopped and had no effect",
-		"local t = {} while true do t[#t + 1] = string.rep('x', 1000000) .. #t end": "the script was stopped and had no effect", // on a busy host, it might time out first
+		"pcall(function() while true do end end) return 1": "the script was stopped and had no effect",
+		// on a busy host, it might time out first
+		"local t = {} while true do t[#t + 1] = string.rep('x', 1000000) .. #t end": "the script was stopped and had no effect",
 	} {
 		c := newClient(r)
 		got := c.eval(context.Background(), "redis.call('set', KEYS[1], 'v') "+text, []string{"k"})
@@ -318,8 +321,10 @@ func TestRequests(t *testing.T) {
 	for i := range 100 {
 		keys = append(keys, fmt.Sprint("k", i))
 	}
-	text := "for i, k in ipairs(KEYS) do redis.call('set', k, i) end for i = 1, 50 do redis.call('incr', 'other' .. i) end redis.call('select', 2) redis.call('set', 'k', 'v') return #KEYS"
-	if got := c.eval(context.Background(), text, keys); got != int64(100) || len(c.keys) != 151 || c.keys["k99"].Value != "100" || c.keys["redis/2/k"].Value != "v" {
+	text := "for i, k in ipairs(KEYS) do redis.call('set', k, i) end for i = 1, 50 do redis.call('incr', 'other' .. i) " +
+		"end redis.call('select', 2) redis.call('set', 'k', 'v') return #KEYS"
+	if got := c.eval(context.Background(), text, keys); got != int64(100) || len(c.keys) != 151 ||
+		c.keys["k99"].Value != "100" || c.keys["redis/2/k"].Value != "v" {
 		t.Errorf("%v, %d keys", got, len(c.keys))
 	}
 }

@@ -35,7 +35,8 @@ func Self() (*Process, error) {
 	defer fromWorker.Close()
 	stderr := new(firstLine)
 	command := &exec.Cmd{
-		Path: path, Args: []string{frame.WorkerName}, Env: environment, Dir: os.TempDir(), Stdin: toWorker, Stdout: fromWorker, Stderr: stderr, SysProcAttr: attributes(),
+		Path: path, Args: []string{frame.WorkerName}, Env: environment, Dir: os.TempDir(), Stdin: toWorker,
+		Stdout: fromWorker, Stderr: stderr, SysProcAttr: attributes(),
 	}
 	exited := make(chan error, 1)
 	if err := launch(command, exited); err != nil {

@@ -158,7 +158,8 @@ func (r *Runner) startWorker() (*worker, error) {
 		exit := p.Wait()
 		_ = p.In.Close()
 		if n == startsMax || exit.Crashed || !errors.Is(err, io.EOF) { // otherwise another process killed it
-			return nil, fmt.Errorf("worker failed to start: %w (%s); check that main calls worker.Main() first", err, exit.Reason)
+			return nil, fmt.Errorf("worker failed to start: %w (%s); check that main calls worker.Main() first",
+				err, exit.Reason)
 		}
 	}
 }

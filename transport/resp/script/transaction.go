@@ -41,8 +41,14 @@ func (c *Call) WaitsForTurn() bool { return c.alone || c.Client.IsSlow() }
 // Run runs a script as part of a transaction. peek returns a key without adding it to the
 // transaction, and a later tx.Read must return the same. The reply is as for data.Tx.Run. After an
 // error, the transaction is incomplete and must not be committed.
-func (r *Runner) Run(ctx context.Context, c *Call, tx *data.Tx, peek func(name string) (data.Key, error)) (reply any, err error) {
-	x := &exchange{ctx: ctx, tx: tx, peek: peek, queued: c.Queued, script: frame.Script{Sum: c.Script.Sum, Prefix: tx.Prefix, Keys: c.Keys, Arguments: c.Arguments}}
+func (r *Runner) Run(
+	ctx context.Context, c *Call, tx *data.Tx, peek func(name string) (data.Key, error),
+) (reply any, err error) {
+	x := &exchange{
+		ctx: ctx, tx: tx, peek: peek, queued: c.Queued, script: frame.Script{
+			Sum: c.Script.Sum, Prefix: tx.Prefix, Keys: c.Keys, Arguments: c.Arguments,
+		},
+	}
 	if err := x.gather(); err != nil {
 		return nil, err
 	}
@@ -65,7 +71,8 @@ func (r *Runner) Run(ctx context.Context, c *Call, tx *data.Tx, peek func(name s
 		err = x.adopt(result)
 	}
 	if err != nil {
-		if !errors.Is(err, errChanges) && !errors.Is(err, errOutcome) && !errors.Is(err, data.ErrChange) && !errors.As(err, new(data.Error)) {
+		if !errors.Is(err, errChanges) && !errors.Is(err, errOutcome) && !errors.Is(err, data.ErrChange) &&
+			!errors.As(err, new(data.Error)) {
 			return nil, err // the transaction's error, caused by keys it used earlier
 		}
 		w.stop(invalid)
@@ -160,7 +167,8 @@ func (x *exchange) mayAsk() error {
 	case x.queued && time.Since(x.began) > shareWait:
 		return ErrQueued
 	case x.requests > requestsMax || len(x.names) == requestsMax:
-		return data.Error(fmt.Sprintf("LOCKD the script was stopped and had no effect: it requested keys or key listings more than %d times", requestsMax))
+		return data.Error(fmt.Sprintf("LOCKD the script was stopped and had no effect: it requested keys or key "+
+			"listings more than %d times", requestsMax))
 	case x.took > interactiveMax:
 		return data.Error(fmt.Sprintf("LOCKD the script was stopped and had no effect: it used more than %v", interactiveMax))
 	}

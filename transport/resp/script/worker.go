@@ -60,7 +60,10 @@ type fate struct {
 }
 
 func newWorker(p *Process, alone bool) *worker {
-	return &worker{Process: p, alone: alone, ended: make(chan struct{}), wake: make(chan struct{}, 1), jobs: make(map[uint64]*job), sent: make(map[string]struct{})}
+	return &worker{
+		Process: p, alone: alone, ended: make(chan struct{}), wake: make(chan struct{}, 1), jobs: make(map[uint64]*job),
+		sent: make(map[string]struct{}),
+	}
 }
 
 // run runs a script and serves its requests. If the worker exits first, the result is nil and the

@@ -22,11 +22,14 @@ type Event struct {
 	Token   fsm.Token     `json:"token,omitempty,string"`
 }
 
-// NewEvent converts a change to its JSON form. Why is omitted for a normal release or a granted wait.
+// NewEvent converts a change to its JSON form. Why is omitted for a normal release or a granted
+// wait.
 func NewEvent(e *fsm.Change) Event {
 	d := Event{
-		Index: e.Index, AtMS: int64(e.At) / int64(fsm.Millisecond), What: e.Kind.String(), Name: e.Name, Session: e.Session, Label: e.Label,
-		Owner: backend.GivenOwner(e.Owner), Mode: backend.ModeName(e.Mode), Permits: e.Permits, Grant: e.Grant, Token: e.Token,
+		Index: e.Index, AtMS: int64(e.At) / int64(fsm.Millisecond), What: e.Kind.String(), Name: e.Name, Session: e.Session,
+		Label: e.Label,
+		Owner: backend.GivenOwner(e.Owner), Mode: backend.ModeName(e.Mode), Permits: e.Permits, Grant: e.Grant,
+		Token: e.Token,
 	}
 	if by, ok := admin.NoteOf(&fsm.HolderView{Session: e.Session, Owner: e.Owner}); ok {
 		d.Owner = by.Holder()

@@ -81,7 +81,8 @@ func NewLock(v fsm.LockView) Lock {
 		h := &v.Holders[i]
 		n, _ := admin.NoteOf(h)
 		d.Holders = append(d.Holders, Holder{
-			Session: h.Session, Label: h.Label, Identity: h.Identity, Owner: backend.GivenOwner(h.Owner), Mode: backend.ModeName(h.Mode),
+			Session: h.Session, Label: h.Label, Identity: h.Identity, Owner: backend.GivenOwner(h.Owner),
+			Mode:    backend.ModeName(h.Mode),
 			Permits: h.Permits,
 			Count:   h.Count, Token: h.Token, HeldMS: millis(h.Held + fsm.Duration(n.Before)), ExpiresInMS: expiry(h),
 			Who: n.Holder(), Why: n.Why(),
@@ -90,7 +91,8 @@ func NewLock(v fsm.LockView) Lock {
 	for i := range v.Waiters {
 		w := &v.Waiters[i]
 		d.Waiters = append(d.Waiters, Waiter{
-			Session: w.Session, Label: w.Label, Owner: backend.GivenOwner(w.Owner), Mode: backend.ModeName(w.Mode), Permits: w.Permits,
+			Session: w.Session, Label: w.Label, Owner: backend.GivenOwner(w.Owner), Mode: backend.ModeName(w.Mode),
+			Permits:  w.Permits,
 			Position: w.Position, WaitingMS: millis(w.Waiting),
 		})
 	}

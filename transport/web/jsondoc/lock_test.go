@@ -38,7 +38,9 @@ func TestLockJSON(t *testing.T) {
 		{
 			fsm.LockView{
 				Name: "s", Kind: fsm.KindSemaphore, Limit: 5, Holds: 70000, Waits: 2,
-				Holders: []fsm.HolderView{{Session: 1, Mode: fsm.Counted, Permits: 3, Count: 1, Token: 4, Expires: 2 * fsm.MaxHoldMax}},
+				Holders: []fsm.HolderView{{
+					Session: 1, Mode: fsm.Counted, Permits: 3, Count: 1, Token: 4, Expires: 2 * fsm.MaxHoldMax,
+				}},
 				Waiters: []fsm.WaiterView{{Session: 2, Mode: 77, Position: 1}},
 			},
 			`{"name":"s","kind":"semaphore","limit":5,"holder_count":70000,"waiter_count":2,"holders":[{"session":"1","label":"","owner":"","mode":"permits","permits":3,` +

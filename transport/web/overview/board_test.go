@@ -77,10 +77,12 @@ func TestPageFollowsChanges(t *testing.T) {
 		defer v.Close()
 		p := next(t, v)
 		a := lockOf(p, "a")
-		if a.Holders[0].Label != "one" || a.Holders[0].Token != grant.Token || a.WaiterCount != 1 || a.Waiters[0].Label != "two" || len(p.Chosen.Recent) != 0 {
+		if a.Holders[0].Label != "one" || a.Holders[0].Token != grant.Token || a.WaiterCount != 1 ||
+			a.Waiters[0].Label != "two" || len(p.Chosen.Recent) != 0 {
 			t.Errorf("at first: %+v, %+v", a, p.Chosen)
 		}
-		if diff := cmp.Diff([]Session{{two, "two", 1, 1, []string{"b"}, []string{"a"}}, {one, "one", 1, 0, []string{"a"}, []string{}}}, p.Sessions); diff != "" {
+		if diff := cmp.Diff([]Session{{two, "two", 1, 1, []string{"b"}, []string{"a"}},
+			{one, "one", 1, 0, []string{"a"}, []string{}}}, p.Sessions); diff != "" {
 			t.Error(diff)
 		}
 		if p.Totals != (Totals{Sessions: 2, Held: 2, Waiting: 1}) || p.Cluster.Leader != "b" || len(p.Nodes) != 3 {
@@ -121,7 +123,8 @@ func TestRates(t *testing.T) {
 				time.Sleep(interval / 40)
 			}
 			p := next(t, v)
-			if busy := lockOf(p, "busy"); busy.Grants < 36 || busy.Grants > 44 || busy.Kind != "" || p.Totals.Grants != busy.Grants {
+			if busy := lockOf(p, "busy"); busy.Grants < 36 || busy.Grants > 44 || busy.Kind != "" ||
+				p.Totals.Grants != busy.Grants {
 				t.Errorf("%+v %+v", busy, p.Totals)
 			}
 		}
@@ -153,7 +156,8 @@ func TestPageHasOnlyWhatMayBeRead(t *testing.T) {
 			t.Errorf("%+v, %d locks", p.May, len(p.Locks))
 		}
 		p := next(t, part)
-		if !slices.Equal(names(p), []string{"app/1"}) || p.Chosen == nil || p.Chosen.MayRelease || p.May.All || p.May.Transfer {
+		if !slices.Equal(names(p), []string{"app/1"}) || p.Chosen == nil || p.Chosen.MayRelease || p.May.All ||
+			p.May.Transfer {
 			t.Errorf("%+v %+v", p, p.Chosen)
 		}
 		if diff := cmp.Diff([]Session{{app, "app", 1, 0, []string{"app/1"}, []string{}}}, p.Sessions); diff != "" {
@@ -367,7 +371,11 @@ func TestTallyIsBounded(t *testing.T) {
 // A manual hold shows its holder and reason, not the raw key value.
 func TestPageHasNotes(t *testing.T) {
 	note := admin.Note{Operation: admin.NoteByHand, Who: "anna", Info: "release freeze", Before: time.Minute}
-	row := lockRow{at: fsm.Instant(2 * time.Minute), LockView: fsm.LockView{Name: "x", Kind: fsm.KindLock, Holds: 1, Holders: []fsm.HolderView{{Owner: note.String(), Held: fsm.Second}}}}
+	row := lockRow{
+		at: fsm.Instant(2 * time.Minute), LockView: fsm.LockView{
+			Name: "x", Kind: fsm.KindLock, Holds: 1, Holders: []fsm.HolderView{{Owner: note.String(), Held: fsm.Second}},
+		},
+	}
 	if h := row.document(1).Holders[0]; h.Label != "anna" || h.Owner != "release freeze" || h.Since != 59_000 {
 		t.Errorf("%+v", h)
 	}

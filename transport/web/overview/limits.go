@@ -43,8 +43,8 @@ const (
 	recentChosenMax = 40
 	// ownerShownMax truncates owners to fit on one line of the dashboard.
 	ownerShownMax = 64
-	// readBatchSize is how many locks or sessions are read while blocking the state machine, for about
-	// 20 µs.
+	// readBatchSize is how many locks or sessions are read while blocking the state machine, for
+	// about 20 µs.
 	readBatchSize = 8
 	// seedBatchSize is the batch size for the initial scan, which reads only counts.
 	seedBatchSize = 1000
@@ -53,7 +53,7 @@ const (
 	changeBatchSize = 1024
 	// decayFactor is applied to counts once a second, which averages rates over about ten seconds.
 	decayFactor = 0.9
-	// idleThreshold is what remains of one grant after 30 seconds. A lock that has been idle for that
-	// long is not listed.
+	// idleThreshold is what remains of one grant after 30 seconds. A lock that has been idle for
+	// that long is not listed.
 	idleThreshold = 0.04
 )

@@ -38,10 +38,15 @@ func newMachine(t testing.TB) *machine {
 func (m *machine) node() Node {
 	polled := findings.Node{
 		Status: func(context.Context) (admin.Status, error) {
-			return admin.Status{Node: "a", Leader: "b", Term: 7, Nodes: []admin.NodeStatus{{ID: "a", Alive: true}, {ID: "b", Alive: true}, {ID: "c"}}}, nil
+			return admin.Status{
+				Node: "a", Leader: "b", Term: 7, Nodes: []admin.NodeStatus{{ID: "a", Alive: true}, {ID: "b", Alive: true},
+					{ID: "c"}},
+			}, nil
 		},
 		Health: func(context.Context) []admin.NodeHealth {
-			return []admin.NodeHealth{{ID: "a", Responded: true, Term: 7, DiskFree: 3 << 30, DiskSize: 9 << 30}, {ID: "b", Responded: true, Term: 7, Behind: 4}, {ID: "c"}}
+			return []admin.NodeHealth{{
+				ID: "a", Responded: true, Term: 7, DiskFree: 3 << 30, DiskSize: 9 << 30,
+			}, {ID: "b", Responded: true, Term: 7, Behind: 4}, {ID: "c"}}
 		},
 	}
 	monitor := findings.NewMonitor(polled, nil, contain.New(nil))
@@ -101,7 +106,9 @@ func (m *machine) numbered(id fsm.SessionID, c fsm.Command) fsm.Command {
 // acquire requests a lock, and queues if necessary.
 func (m *machine) acquire(id fsm.SessionID, name string) fsm.Result {
 	m.t.Helper()
-	return m.apply(m.numbered(id, fsm.Command{Op: fsm.OpAcquire, Wait: fsm.Forever, Specs: []fsm.LockSpec{{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}}}))
+	return m.apply(m.numbered(id, fsm.Command{
+		Op: fsm.OpAcquire, Wait: fsm.Forever, Specs: []fsm.LockSpec{{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+	}))
 }
 
 func (m *machine) release(id fsm.SessionID, grant fsm.GrantID) {

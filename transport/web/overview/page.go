@@ -28,9 +28,11 @@ func (v *Viewer) seesAll() bool { return v.caller.May(access.Read, "") }
 func (s *summary) page(v *Viewer) *Page {
 	p := &Page{
 		Now: millis(s.at), Seconds: s.seconds, Problem: s.problem, Totals: s.totals,
-		Cluster: Cluster{ID: s.status.ClusterID, Node: s.status.Node, Leader: s.status.Leader, Term: s.status.Term, Waiting: s.status.Waiting},
-		Nodes:   s.members(),
-		May:     Rights{Who: v.caller.Identity(), Transfer: v.caller.MayDo(Transfer, ""), All: v.seesAll()},
+		Cluster: Cluster{
+			ID: s.status.ClusterID, Node: s.status.Node, Leader: s.status.Leader, Term: s.status.Term, Waiting: s.status.Waiting,
+		},
+		Nodes: s.members(),
+		May:   Rights{Who: v.caller.Identity(), Transfer: v.caller.MayDo(Transfer, ""), All: v.seesAll()},
 	}
 	p.Findings = findings.Visible(s.findings, v.caller)
 	p.Findings = p.Findings[:min(len(p.Findings), rowsMax)]
@@ -92,7 +94,10 @@ func (s *summary) lists(may func(string) bool) []Lock {
 func (s *summary) loads(all bool, may func(string) bool) []Session {
 	listed := make([]Session, 0, len(s.sessions))
 	for _, row := range s.sessions {
-		d := Session{Session: row.Session, Label: row.Label, HoldCount: row.holds, WaitCount: row.waits, Holds: []string{}, Waits: []string{}}
+		d := Session{
+			Session: row.Session, Label: row.Label, HoldCount: row.holds, WaitCount: row.waits, Holds: []string{},
+			Waits: []string{},
+		}
 		for i := range row.Grants {
 			for _, held := range row.Grants[i].Names {
 				d.Holds = append(d.Holds, held.Name)
@@ -134,10 +139,14 @@ func (row *lockRow) document(listed int) Lock {
 		if row.Holders[i].IsMinHold() {
 			owner = "" // an opaque number
 		}
-		l.Holders[i] = Holder{Who: Who{h.Session, label, truncateOwner(owner), h.Mode, h.Permits, millis(row.at - fsm.Instant(held)), nil}, Token: h.Token}
+		l.Holders[i] = Holder{
+			Who:   Who{h.Session, label, truncateOwner(owner), h.Mode, h.Permits, millis(row.at - fsm.Instant(held)), nil},
+			Token: h.Token,
+		}
 	}
 	for i, w := range d.Waiters {
-		l.Waiters[i] = Who{w.Session, w.Label, truncateOwner(w.Owner), w.Mode, w.Permits, millis(row.at - fsm.Instant(row.Waiters[i].Waiting)), nil}
+		l.Waiters[i] = Who{w.Session, w.Label, truncateOwner(w.Owner), w.Mode, w.Permits,
+			millis(row.at - fsm.Instant(row.Waiters[i].Waiting)), nil}
 		for _, outer := range row.Waiters[i].Within {
 			l.Waiters[i].Within = append(l.Waiters[i].Within, outer.String())
 		}
@@ -159,7 +168,8 @@ func (row *lockRow) detail() *Detail {
 		if e.kind == fsm.ChangeEnded || e.kind == fsm.ChangeLeft {
 			why = e.why.String()
 		}
-		d.Recent = append(d.Recent, Event{millis(e.at), e.kind.String(), why, e.session, e.label, backend.GivenOwner(e.owner), e.token})
+		d.Recent = append(d.Recent,
+			Event{millis(e.at), e.kind.String(), why, e.session, e.label, backend.GivenOwner(e.owner), e.token})
 	}
 	return d
 }

@@ -44,8 +44,8 @@ type sessionRow struct {
 	load
 }
 
-// covers reports whether the summary has everything that v can see: either it was produced for v, or
-// both v and one of its viewers can read all locks.
+// covers reports whether the summary has everything that v can see: either it was produced for v,
+// or both v and one of its viewers can read all locks.
 func (s *summary) covers(v *Viewer) bool {
 	return slices.Contains(s.viewers, v) || s.all && v.seesAll() && (v.chosen == "" || slices.Contains(s.chosen, v.chosen))
 }
@@ -53,7 +53,10 @@ func (s *summary) covers(v *Viewer) bool {
 // summarize reads the data for the current viewers.
 func (w *summarizer) summarize(ctx context.Context) *summary {
 	viewers, t := w.board.watching(), w.tally
-	s := &summary{seconds: int(t.seconds + 0.5), locks: make(map[string]*lockRow), viewers: viewers, all: slices.ContainsFunc(viewers, (*Viewer).seesAll)}
+	s := &summary{
+		seconds: int(t.seconds + 0.5), locks: make(map[string]*lockRow), viewers: viewers,
+		all: slices.ContainsFunc(viewers, (*Viewer).seesAll),
+	}
 	s.status, _ = w.board.node.Status(ctx) // on failure, no nodes are shown
 	if s.survey = w.board.node.Survey(surveyInterval, 0); time.Since(s.survey.Time) > surveyAgeMax {
 		s.survey = new(findings.Survey)
@@ -194,9 +197,10 @@ func (row *sessionRow) lasts(v fsm.BriefView) bool {
 	if len(row.Waits) > 0 && row.Waits[0].Waiting >= sessionAgeMin {
 		return true
 	}
-	return len(row.Grants) > 0 && slices.ContainsFunc(v.Summary(row.Grants[0].Names[0].Name, listedMax).Holders, func(h fsm.HolderView) bool {
-		return h.Session == row.id && h.Held >= sessionAgeMin
-	})
+	return len(row.Grants) > 0 &&
+		slices.ContainsFunc(v.Summary(row.Grants[0].Names[0].Name, listedMax).Holders, func(h fsm.HolderView) bool {
+			return h.Session == row.id && h.Held >= sessionAgeMin
+		})
 }
 
 // chained returns the locks that holders are waiting for. Wait chains and cycles consist of these.

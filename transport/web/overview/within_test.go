@@ -17,7 +17,9 @@ func TestPageHasWhatIsNested(t *testing.T) {
 		grant := m.acquire(outer, "a")
 		m.acquire(other, "b")
 		want := []fsm.LockSpec{{Name: "b", Kind: fsm.KindLock, Mode: fsm.Exclusive}}
-		m.apply(m.numbered(inner, fsm.Command{Op: fsm.OpAcquire, Wait: fsm.Forever, Specs: want, Within: []fsm.GrantRef{{Session: outer, Grant: grant.Grant}}}))
+		m.apply(m.numbered(inner, fsm.Command{
+			Op: fsm.OpAcquire, Wait: fsm.Forever, Specs: want, Within: []fsm.GrantRef{{Session: outer, Grant: grant.Grant}},
+		}))
 		brief := []fsm.LockSpec{{Name: "c", Kind: fsm.KindLock, Mode: fsm.Exclusive}}
 		m.release(other, m.apply(m.numbered(other, fsm.Command{Op: fsm.OpAcquire, Specs: brief, MinHold: fsm.Hour})).Grant)
 		v := watch(t, b, who, "")

@@ -16,7 +16,8 @@ func File(name string) (body []byte, kind string, found bool) {
 		name = "index.html"
 	}
 	kind = map[string]string{
-		".html": "text/html; charset=utf-8", ".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".svg": "image/svg+xml",
+		".html": "text/html; charset=utf-8", ".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8",
+		".svg": "image/svg+xml",
 	}[path.Ext(name)]
 	body, err := files.ReadFile(name)
 	return body, kind, err == nil

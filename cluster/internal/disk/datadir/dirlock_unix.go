@@ -13,12 +13,14 @@ import (
 // lockDir locks the file at path until it is closed or the process exits. It fails immediately if
 // the lock is held.
 func lockDir(path string) (*os.File, error) {
-	return lock(path, os.O_CREATE|os.O_RDWR, unix.LOCK_EX, "in use by another process: stop that process, or give this node its own directory")
+	return lock(path, os.O_CREATE|os.O_RDWR, unix.LOCK_EX,
+		"in use by another process: stop that process, or give this node its own directory")
 }
 
 // lockToRead is lockDir for readers, which exclude the node but not each other.
 func lockToRead(path string) (*os.File, error) {
-	return lock(path, os.O_RDONLY, unix.LOCK_SH, "its node is running: query the node (--endpoints HOST:PORT), or stop it if quorum is permanently lost")
+	return lock(path, os.O_RDONLY, unix.LOCK_SH,
+		"its node is running: query the node (--endpoints HOST:PORT), or stop it if quorum is permanently lost")
 }
 
 func lock(path string, flag, kind int, held string) (*os.File, error) {

@@ -72,7 +72,8 @@ func checkDir(dir string) error {
 		return fmt.Errorf("cluster: data directory %s has %s but no %s: part of it was lost; "+
 			"restore it as it was when the node stopped, or "+failure.AdviceReplace, dir, part, IdentityFile)
 	case other != "":
-		return fmt.Errorf("cluster: data directory %s is not empty and does not belong to a node: it contains %q; %s", dir, other, anotherDir)
+		return fmt.Errorf("cluster: data directory %s is not empty and does not belong to a node: it contains %q; %s",
+			dir, other, anotherDir)
 	}
 	return nil
 }

@@ -138,7 +138,8 @@ func openIdentityAt(dir, id string, step func(name string) error) (_ *Identity, 
 	case err != nil:
 		return nil, err
 	case i.record.ID != id:
-		return nil, fmt.Errorf("cluster: data directory %s belongs to node %q, not %q: start it as %q, or give %q its own directory",
+		return nil, fmt.Errorf("cluster: data directory %s belongs to node %q, not %q: start it as %q, or "+
+			"give %q its own directory",
 			dir, i.record.ID, id, i.record.ID, id)
 	}
 	if err := i.syncDir(); err != nil {
@@ -161,7 +162,9 @@ func (i *Identity) syncDir() error {
 
 // create writes a new identity. checkDir has verified that the directory has no other node files.
 func (i *Identity) create(id string) error {
-	return i.Save(Record{Version: fsm.FormatVersion, Ref: member.Ref{ID: id, Instance: member.Instance(backend.NewNonce())}})
+	return i.Save(Record{
+		Version: fsm.FormatVersion, Ref: member.Ref{ID: id, Instance: member.Instance(backend.NewNonce())},
+	})
 }
 
 // Close unlocks the directory. Save must not be called afterwards.

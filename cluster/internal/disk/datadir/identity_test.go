@@ -34,11 +34,13 @@ func TestIdentitySurvivesARestart(t *testing.T) {
 	next := first
 	next.Promised = member.Ref{ID: "n0", Instance: member.Instance{Hi: 1, Lo: 2}}
 	next.Cluster = member.ClusterID{15: 7}
-	next.InitialMembers = []InitialMember{{first.Ref, "10.0.0.1:1", 2, true}, {member.Ref{ID: "n2", Instance: member.Instance{Hi: 3, Lo: 4}}, "10.0.0.2:1", 0, false}}
+	next.InitialMembers = []InitialMember{{first.Ref, "10.0.0.1:1", 2, true},
+		{member.Ref{ID: "n2", Instance: member.Instance{Hi: 3, Lo: 4}}, "10.0.0.2:1", 0, false}}
 	if err := me.Save(next); err != nil {
 		t.Fatal(err)
 	}
-	if id := me.Transport(); id.ID != "n1" || id.Cluster != [16]byte(next.Cluster) || id.Instance != fsm.Nonce(first.Instance) {
+	if id := me.Transport(); id.ID != "n1" || id.Cluster != [16]byte(next.Cluster) ||
+		id.Instance != fsm.Nonce(first.Instance) {
 		t.Fatalf("%+v", id)
 	}
 	_, err := Open(dir, "n1")
@@ -58,7 +60,8 @@ func TestDirectoryWithOtherFilesIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	at := func(names ...string) string { return filepath.Join(append([]string{dir}, names...)...) }
 	others, mounted := at("others"), at("mounted")
-	for _, path := range []string{others, at("mounted", "lost+found"), at("foreign"), at("locked", "lock"), at("lost", "log")} {
+	for _, path := range []string{others, at("mounted", "lost+found"), at("foreign"), at("locked", "lock"),
+		at("lost", "log")} {
 		if err := os.MkdirAll(path, 0o755); err != nil {
 			t.Fatal(err)
 		}
@@ -280,7 +283,8 @@ func TestFormed(t *testing.T) {
 	for _, c := range []struct {
 		added, founders int
 		want            bool
-	}{{1, 1, true}, {1, 2, false}, {2, 2, true}, {1, 3, false}, {2, 3, true}, {2, 4, false}, {3, 4, true}, {2, 5, false}, {3, 5, true}, {0, 0, true}} {
+	}{{1, 1, true}, {1, 2, false}, {2, 2, true}, {1, 3, false}, {2, 3, true}, {2, 4, false}, {3, 4, true}, {2, 5, false},
+		{3, 5, true}, {0, 0, true}} {
 		s := Record{InitialMembers: make([]InitialMember, c.founders)}
 		for i := range c.added {
 			s.InitialMembers[i].Added = true

@@ -24,10 +24,12 @@ var (
 )
 
 // AdviceReplace is the advice for a node whose data is lost or stale.
-const AdviceReplace = "rejoin it as a new node: empty its data directory, start it, and run lockd members replace ID ID HOST:PORT with its id and address"
+const AdviceReplace = "rejoin it as a new node: empty its data directory, start it, and run lockd members replace ID " +
+	"ID HOST:PORT with its id and address"
 
 // AdviceDamaged is the advice for a node whose data is corrupt.
-const AdviceDamaged = "keep a copy of the directory for a bug report: this node cannot start from it, but the other nodes have everything it acknowledged; " + AdviceReplace
+const AdviceDamaged = "keep a copy of the directory for a bug report: this node cannot start from it, but the other " +
+	"nodes have everything it acknowledged; " + AdviceReplace
 
 // An advisedError already contains advice, so Advise adds no more.
 type advisedError struct{ error }
@@ -47,11 +49,14 @@ func Advise(err error) error {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		advice = "the disk is full: free some space and restart the node; no acknowledged data was lost"
 	case errors.Is(err, syscall.EROFS):
-		advice = "the file system is mounted read-only: remount it read-write (check the kernel log, since disk errors can cause this), or use another data directory"
+		advice = "the file system is mounted read-only: remount it read-write (check the kernel log, since disk errors can " +
+			"cause this), or use another data directory"
 	case errors.Is(err, fs.ErrPermission):
-		advice = fmt.Sprintf("the node runs as user %d, which must own the data directory and its contents: use chown -R", os.Geteuid())
+		advice = fmt.Sprintf("the node runs as user %d, which must own the data directory and its contents: use chown -R",
+			os.Geteuid())
 	case raftlog.OutOfDescriptors(err):
-		advice = "too many files and connections are open: raise the limit (ulimit -n, or LimitNOFILE= in a systemd unit) and restart the node; the disk is healthy"
+		advice = "too many files and connections are open: raise the limit (ulimit -n, or LimitNOFILE= in a systemd unit) " +
+			"and restart the node; the disk is healthy"
 	case errors.Is(err, syscall.EIO):
 		advice = "the disk is failing: copy the whole directory to another disk; if it cannot be read, " + AdviceReplace
 	default:

@@ -134,7 +134,8 @@ func TestLeaderNeedNotStore(t *testing.T) {
 			f.storedByOthers(c.term, c.index)
 			synctest.Wait()
 			if at := f.bound(3); len(applied) != c.want || at != uint64(c.want) || len(voted) > 0 {
-				t.Errorf("others have %d entries of term %d: %d are applied, %d committed, %d votes written", c.index, c.term, len(applied), at, len(voted))
+				t.Errorf("others have %d entries of term %d: %d are applied, %d committed, %d votes written",
+					c.index, c.term, len(applied), at, len(voted))
 			}
 		}
 		store.flushes <- nil

@@ -16,10 +16,12 @@ func TestRaftConfig(t *testing.T) {
 	if err := raft.ValidateConfig(c); err != nil {
 		t.Fatal(err)
 	}
-	if c.HeartbeatTimeout != o.HeartbeatTimeout || c.ElectionTimeout != o.HeartbeatTimeout || c.LeaderLeaseTimeout != o.HeartbeatTimeout {
+	if c.HeartbeatTimeout != o.HeartbeatTimeout || c.ElectionTimeout != o.HeartbeatTimeout ||
+		c.LeaderLeaseTimeout != o.HeartbeatTimeout {
 		t.Error("three timeouts are to be one:", c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout)
 	}
-	if c.MaxAppendEntries != 16 || c.PreVoteDisabled || c.BatchApplyCh || c.TrailingLogs != 1024 || c.LocalID != "n1" || c.NotifyCh == nil {
+	if c.MaxAppendEntries != 16 || c.PreVoteDisabled || c.BatchApplyCh || c.TrailingLogs != 1024 || c.LocalID != "n1" ||
+		c.NotifyCh == nil {
 		t.Errorf("%+v", c)
 	}
 	if c.SnapshotThreshold != math.MaxUint64 {

@@ -56,7 +56,8 @@ func TestSnapshotReplacesALongerLog(t *testing.T) {
 	store(1, testLogs(1, 6))
 	install := raft.InstallSnapshotRequest{
 		RPCHeader: header, SnapshotVersion: meta.Version, Term: 2, LastLogIndex: meta.Index, LastLogTerm: meta.Term,
-		Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex, Size: meta.Size,
+		Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex,
+		Size: meta.Size,
 	}
 	var a raft.InstallSnapshotResponse
 	if err := from.InstallSnapshot("n1", "n1", &install, &a, bytes.NewReader(state)); err != nil || !a.Success {

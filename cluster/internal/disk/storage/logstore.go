@@ -103,7 +103,8 @@ func checkNoGap(first, snapshot uint64) error {
 	if first <= snapshot+1 {
 		return nil
 	}
-	return fmt.Errorf("the log begins with entry %d and the newest snapshot ends with %d: a snapshot or a part of the log is missing (%s)",
+	return fmt.Errorf("the log begins with entry %d and the newest snapshot ends with %d: a snapshot or a part of the "+
+		"log is missing (%s)",
 		first, snapshot, failure.AdviceDamaged)
 }
 

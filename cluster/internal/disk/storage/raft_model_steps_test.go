@@ -223,7 +223,9 @@ func (m *raftModel) elect(id int, by ...int) {
 func (m *raftModel) sendLog(id int, to ...int) {
 	n := &m.nodes[id]
 	for _, to := range to {
-		m.send(modelMessage{kind: 'a', from: id, to: to, boot: n.boot, term: n.term, last: 1, lastTerm: 1, entries: n.log[1:]})
+		m.send(modelMessage{
+			kind: 'a', from: id, to: to, boot: n.boot, term: n.term, last: 1, lastTerm: 1, entries: n.log[1:],
+		})
 		m.deliver('a', id, to)
 	}
 }

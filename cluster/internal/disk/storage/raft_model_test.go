@@ -276,7 +276,10 @@ func (m *raftModel) replicate(id, to int) {
 		from = m.IntN(len(n.log) + 1)
 	}
 	until := from + m.IntN(len(n.log)-from+1)
-	q := modelMessage{kind: 'a', from: id, to: to, boot: n.boot, term: n.term, last: from, entries: n.log[from:until], commit: n.known(m.rules, id)}
+	q := modelMessage{
+		kind: 'a', from: id, to: to, boot: n.boot, term: n.term, last: from, entries: n.log[from:until],
+		commit: n.known(m.rules, id),
+	}
 	if from > 0 {
 		q.lastTerm = n.log[from-1].term
 	}

@@ -55,7 +55,8 @@ func TestFilesWaitForDescriptors(t *testing.T) {
 	}
 	defer me.Close()
 	g := &failStop{role: following}
-	snaps, err := openSnapshots(dir, datadir.Record{}, slog.New(slog.DiscardHandler), g, &space{dir: dir}, new(atomic.Uint64))
+	snaps, err := openSnapshots(dir, datadir.Record{}, slog.New(slog.DiscardHandler), g, &space{dir: dir},
+		new(atomic.Uint64))
 	if err != nil {
 		t.Fatal(err)
 	}

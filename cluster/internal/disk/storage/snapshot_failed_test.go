@@ -62,7 +62,8 @@ func TestFailedSnapshotLeavesNothing(t *testing.T) {
 		return
 	}
 	dir := t.TempDir()
-	snaps, err := openSnapshots(dir, datadir.Record{}, slog.New(slog.DiscardHandler), &failStop{role: idle}, &space{dir: dir}, new(atomic.Uint64))
+	snaps, err := openSnapshots(dir, datadir.Record{}, slog.New(slog.DiscardHandler), &failStop{role: idle},
+		&space{dir: dir}, new(atomic.Uint64))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -29,7 +29,9 @@ const (
 	labelConfigurationMax = 1 << 20
 )
 
-func snapshotLabel(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64) []byte {
+func snapshotLabel(
+	version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64,
+) []byte {
 	encoded := raft.EncodeConfiguration(configuration)
 	b := append([]byte(labelMagic), byte(version))
 	b = binary.LittleEndian.AppendUint64(b, index)

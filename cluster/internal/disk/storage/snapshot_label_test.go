@@ -26,7 +26,8 @@ func TestDamagedMetaIsRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	members := raft.Configuration{Servers: []raft.Server{{ID: "n1", Address: "10.0.0.1:7600"}, {ID: "n2", Address: "10.0.0.2:7600"}}}
+	members := raft.Configuration{Servers: []raft.Server{{ID: "n1", Address: "10.0.0.1:7600"},
+		{ID: "n2", Address: "10.0.0.2:7600"}}}
 	_, trans := raft.NewInmemTransport("")
 	sink, err := snaps.Create(1, 90, 7, members, 4, trans)
 	if err != nil {

@@ -23,7 +23,9 @@ import (
 
 // openSnapshots opens the snapshot store and removes incomplete snapshots left by a crash, which
 // Raft never does.
-func openSnapshots(dir string, identity datadir.Record, logger *slog.Logger, f *failStop, room *space, newest *atomic.Uint64) (raft.SnapshotStore, error) {
+func openSnapshots(
+	dir string, identity datadir.Record, logger *slog.Logger, f *failStop, room *space, newest *atomic.Uint64,
+) (raft.SnapshotStore, error) {
 	path := filepath.Join(dir, datadir.SnapshotDir)
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) && identity.InUse() {
 		return nil, errMissing(datadir.SnapshotDir)
@@ -105,7 +107,9 @@ func (p privateSnapshots) Create(version raft.SnapshotVersion, index, term uint6
 	if err := errors.Join(p.space.release(), p.failStop.saveTerm(term)); err != nil {
 		return nil, err
 	}
-	sink := privateSink{index: index, newest: p.newest, label: snapshotLabel(version, index, term, configuration, configurationIndex)}
+	sink := privateSink{
+		index: index, newest: p.newest, label: snapshotLabel(version, index, term, configuration, configurationIndex),
+	}
 	err := datadir.RetryDescriptors(datadir.DescriptorTimeout, func() (err error) {
 		sink.SnapshotSink, err = p.FileSnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
 		if err != nil { // at most one snapshot per index and term is in progress

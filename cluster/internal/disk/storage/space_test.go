@@ -107,7 +107,8 @@ func TestUnreadableEntryEndsRaftsLoop(t *testing.T) {
 		_, own := raft.NewInmemTransport("n1")
 		trans := testTransport{own}
 		if err := errors.Join(raft.BootstrapCluster(o.config(), s.failStop, s.failStop, s.snaps, trans,
-			raft.Configuration{Servers: []raft.Server{{ID: "n1", Address: trans.LocalAddr()}}}), s.failStop.StoreLogs(testLogs(2, 3))); err != nil {
+			raft.Configuration{Servers: []raft.Server{{ID: "n1", Address: trans.LocalAddr()}}}),
+			s.failStop.StoreLogs(testLogs(2, 3))); err != nil {
 			t.Fatal(err)
 		}
 		s.failStop.latest.clear()

@@ -87,12 +87,13 @@ func Open(dir string, o Options) (*Storage, error) {
 		return nil, err
 	}
 	s := &Storage{space: &space{dir: dir}}
-	s.failStop = &failStop{role: s.role, writeTimeout: o.WriteTimeout, onFail: o.Fail, onWrite: o.OnWrite, onStored: func(err error) {
-		s.space.stored(err)
-		if o.OnStored != nil {
-			o.OnStored()
-		}
-	}}
+	s.failStop = &failStop{role: s.role, writeTimeout: o.WriteTimeout, onFail: o.Fail, onWrite: o.OnWrite,
+		onStored: func(err error) {
+			s.space.stored(err)
+			if o.OnStored != nil {
+				o.OnStored()
+			}
+		}}
 	err = s.failStop.withRecover("open", func() error {
 		if s.log, err = openLog(dir, identity); err != nil {
 			return err
@@ -205,8 +206,8 @@ func (s *Storage) Entry(index uint64, entry *raft.Log) error {
 	return s.failStop.readEntry(index, entry)
 }
 
-// HasEntry reports whether the storage has the committed entry with this index and term, in the log or
-// in a snapshot.
+// HasEntry reports whether the storage has the committed entry with this index and term, in the log
+// or in a snapshot.
 func (s *Storage) HasEntry(index, term uint64) bool {
 	var entry raft.Log
 	err := s.failStop.readEntry(index, &entry)

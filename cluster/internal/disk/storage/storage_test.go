@@ -79,7 +79,9 @@ func (s *openedStorage) raiseTerm(t *testing.T, term uint64) {
 
 // testRaft returns the raft options of a node n1.
 func testRaft() RaftOptions {
-	return RaftOptions{Self: "n1", HeartbeatTimeout: 700 * time.Millisecond, TrailingLogs: 1024, Logger: slog.New(slog.DiscardHandler)}
+	return RaftOptions{
+		Self: "n1", HeartbeatTimeout: 700 * time.Millisecond, TrailingLogs: 1024, Logger: slog.New(slog.DiscardHandler),
+	}
 }
 
 func promiseSomebody(t *testing.T, me *datadir.Identity) {
@@ -252,7 +254,10 @@ func TestStorageRefusesPartOfADirectory(t *testing.T) {
 		}
 		mustStorage(t, dir) // not in use by other nodes
 	})
-	for part, want := range map[string]string{datadir.StoreFile: "partly wiped", datadir.VoteFile: "vote is missing", datadir.LogDir: "log is missing", datadir.SnapshotDir: "snapshots is missing"} {
+	for part, want := range map[string]string{
+		datadir.StoreFile: "partly wiped", datadir.VoteFile: "vote is missing", datadir.LogDir: "log is missing",
+		datadir.SnapshotDir: "snapshots is missing",
+	} {
 		t.Run("bound without "+part, func(t *testing.T) {
 			dir := t.TempDir()
 			s := mustStorage(t, dir)
@@ -357,7 +362,9 @@ func TestStorageReconcilesLogAndSnapshot(t *testing.T) {
 // If the log does not reach back far enough, a damaged snapshot is not replaced by the previous
 // one.
 func TestStorageRefusesADamagedSnapshot(t *testing.T) {
-	for name, logs := range map[string][]*raft.Log{"no log": nil, "another's log": testLogs(1, 9), "an old log": testLogs(1, 3)} {
+	for name, logs := range map[string][]*raft.Log{
+		"no log": nil, "another's log": testLogs(1, 9), "an old log": testLogs(1, 3),
+	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			s := writtenStorage(t, dir)
@@ -440,7 +447,8 @@ func TestStorageUndoesAPartialBootstrap(t *testing.T) {
 	dir := t.TempDir()
 	s := mustStorage(t, dir)
 	next := s.me.Record()
-	next.Cluster, next.Promised, next.InitialMembers = member.ClusterID{1}, next.Ref, []datadir.InitialMember{{Ref: next.Ref, Address: "127.0.0.1:1"}}
+	next.Cluster, next.Promised, next.InitialMembers = member.ClusterID{1}, next.Ref,
+		[]datadir.InitialMember{{Ref: next.Ref, Address: "127.0.0.1:1"}}
 	if err := s.me.Save(next); err != nil {
 		t.Fatal(err)
 	}
@@ -527,7 +535,9 @@ func leading() (runs, leads bool)   { return true, true }
 // newFailStop wraps a store in a failStop, and returns a channel with its failures.
 func newFailStop(store logFile, writeTimeout time.Duration) (*failStop, chan error) {
 	failures := make(chan error, 9)
-	return &failStop{log: store, role: idle, writeTimeout: writeTimeout, onFail: func(err error) { failures <- err }}, failures
+	return &failStop{
+		log: store, role: idle, writeTimeout: writeTimeout, onFail: func(err error) { failures <- err },
+	}, failures
 }
 
 func TestStorageStopsAtTheFirstFailure(t *testing.T) {
@@ -630,7 +640,8 @@ func TestStalled(t *testing.T) {
 			took    time.Duration
 			stalled bool
 		}{
-			{time.Millisecond, false}, {timeout - 1, false}, {time.Millisecond, false}, {time.Millisecond, false}, {timeout, true},
+			{time.Millisecond, false}, {timeout - 1, false}, {time.Millisecond, false}, {time.Millisecond, false},
+			{timeout, true},
 			{timeout, false}, {2 * timeout, true}, {2 * timeout, false}, {time.Millisecond, false}, {2 * timeout, false},
 		} {
 			if got := write(c.took); got != c.stalled {

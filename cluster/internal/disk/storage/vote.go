@@ -100,14 +100,17 @@ func openVotes(dir string, identity datadir.Record) (*voteStore, error) {
 
 // latestHardState chooses between raft.db and the vote file. The vote file is written first, so it
 // can be newer after a crash.
-func latestHardState(bolt numberedHardState, valid bool, file numberedHardState, whole bool) (numberedHardState, error) {
+func latestHardState(
+	bolt numberedHardState, valid bool, file numberedHardState, whole bool,
+) (numberedHardState, error) {
 	switch {
 	case valid && bolt.number > file.number: // the vote file's newest pair is corrupt
 		return bolt, nil
 	case !valid && !whole:
 		return file, fmt.Errorf("%w, and so is %s", errDamagedVote, datadir.StoreFile)
 	case valid && bolt.number == file.number && bolt != file:
-		return file, fmt.Errorf("%w: it has %+v, and %s %+v", errDamagedVote, file.hardState, datadir.StoreFile, bolt.hardState)
+		return file, fmt.Errorf("%w: it has %+v, and %s %+v", errDamagedVote, file.hardState, datadir.StoreFile,
+			bolt.hardState)
 	default:
 		return file, nil
 	}

@@ -80,8 +80,9 @@ func TestLostWriteIsRestored(t *testing.T) {
 // However raft.db is corrupted, the vote file has the last vote, and a restart repairs raft.db.
 func TestRaftDBIsRepaired(t *testing.T) {
 	for name, spoil := range map[string]func(t *testing.T, path string){
-		"zeros":      func(t *testing.T, path string) { writeAll(t, path, make([]byte, 32<<10)) },
-		"no page":    func(t *testing.T, path string) { damageFile(t, path, 2*4096) }, // except the first two, which have checksums
+		"zeros": func(t *testing.T, path string) { writeAll(t, path, make([]byte, 32<<10)) },
+		// except the first two, which have checksums
+		"no page":    func(t *testing.T, path string) { damageFile(t, path, 2*4096) },
 		"it was cut": func(t *testing.T, path string) { writeAll(t, path, make([]byte, 100)) },
 		"another node's": func(t *testing.T, path string) {
 			other, _, _ := votedDir(t)
@@ -186,12 +187,14 @@ func TestLatestHardState(t *testing.T) {
 		want    numberedHardState
 		damaged bool
 	}{
-		{two, true, one, true, two, false}, {two, true, one, false, two, false}, {one, true, two, true, two, false}, {two, true, two, true, two, false},
+		{two, true, one, true, two, false}, {two, true, one, false, two, false}, {one, true, two, true, two, false},
+		{two, true, two, true, two, false},
 		{numberedHardState{}, false, two, true, two, false},
 		{numberedHardState{}, false, two, false, two, true},
 		{two, true, numberedHardState{hardState{term: 2, candidate: "n1"}, 4}, true, two, true},
 	} {
-		if b, err := latestHardState(c.bolt, c.sound, c.file, c.whole); errors.Is(err, errDamagedVote) != c.damaged || err == nil && b != c.want {
+		if b, err := latestHardState(c.bolt, c.sound, c.file, c.whole); errors.Is(err, errDamagedVote) != c.damaged ||
+			err == nil && b != c.want {
 			t.Errorf("%+v: %+v, %v", c, b, err)
 		}
 	}

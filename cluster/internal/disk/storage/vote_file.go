@@ -127,7 +127,10 @@ func encodeHardState(b numberedHardState, owner raftlog.Owner) ([]byte, error) {
 	if len(b.candidate) > slotSize-headerSize {
 		return nil, fmt.Errorf("candidate name of %d bytes is too long", len(b.candidate))
 	}
-	h := recordHeader{Magic: recordMagic, Length: uint32(len(b.candidate)), Owner: owner, Number: b.number, Term: b.term, VoteTerm: b.voteTerm}
+	h := recordHeader{
+		Magic: recordMagic, Length: uint32(len(b.candidate)), Owner: owner, Number: b.number, Term: b.term,
+		VoteTerm: b.voteTerm,
+	}
 	data, err := binary.Append(nil, binary.LittleEndian, &h)
 	data = append(data, b.candidate...)
 	binary.LittleEndian.PutUint32(data[checksumStart-4:], crc32.Checksum(data[checksumStart:], castagnoli))
@@ -138,7 +141,8 @@ func encodeHardState(b numberedHardState, owner raftlog.Owner) ([]byte, error) {
 // ignores trailing bytes.
 func decodeHardState(data []byte, owner raftlog.Owner) (b numberedHardState, ok bool) {
 	var h recordHeader
-	if _, err := binary.Decode(data, binary.LittleEndian, &h); err != nil || h.Magic != recordMagic || h.Owner != owner || int64(h.Length) > int64(len(data)-headerSize) {
+	if _, err := binary.Decode(data, binary.LittleEndian, &h); err != nil || h.Magic != recordMagic || h.Owner != owner ||
+		int64(h.Length) > int64(len(data)-headerSize) {
 		return b, false
 	}
 	data = data[:headerSize+int(h.Length)]

@@ -40,7 +40,8 @@ func TestLogger(t *testing.T) {
 	}
 
 	level.Set(slog.LevelDebug)
-	l.Info("hello", "n", 1, "f", hclog.Fmt("%d/%d", 1, 2), "empty", hclog.Format{}, "h", hclog.Hex(255), "o", hclog.Octal(8), "b", hclog.Binary(5), "q", hclog.Quote("x"))
+	l.Info("hello", "n", 1, "f", hclog.Fmt("%d/%d", 1, 2), "empty", hclog.Format{}, "h", hclog.Hex(255), "o",
+		hclog.Octal(8), "b", hclog.Binary(5), "q", hclog.Quote("x"))
 	want(`level=DEBUG msg=hello n=1 f=1/2 empty="" h=0xff o=010 b=0b101 q="\"x\""`)
 	l.Warn("w")
 	want(`level=DEBUG msg=w`)

@@ -131,7 +131,9 @@ func (p *Peers) Check(ctx context.Context, announced Report) Refusal {
 		if announced.MovedAwayFrom(at) {
 			// The refusal is not final: this node has missed one move, and might also have missed a
 			// move back.
-			return Refusal{RefusedUnavailable, fmt.Sprintf("has the member %s at %s, but the member's own log shows that it has since moved away", announced.ID, announced.Address)}
+			return Refusal{RefusedUnavailable,
+				fmt.Sprintf("has the member %s at %s, but the member's own log shows that it has since moved away",
+					announced.ID, announced.Address)}
 		}
 	}
 	if refusal := p.dialBack(ctx, announced); refusal != (Refusal{}) {
@@ -146,8 +148,10 @@ func (p *Peers) Check(ctx context.Context, announced Report) Refusal {
 
 // LogOtherCluster logs a node that belongs to another cluster, unless it was already logged.
 func (p *Peers) LogOtherCluster(address string, who transport.Identity) {
-	why := fmt.Errorf("node %s at that address is in cluster %s, but this node is in cluster %s: if they should be one cluster, "+
-		"empty the unused cluster's data directories and give all nodes the same bootstrap-expect; otherwise remove the address from join",
+	why := fmt.Errorf("node %s at that address is in cluster %s, but this node is in cluster %s: if they "+
+		"should be one cluster, "+
+		"empty the unused cluster's data directories and give all nodes the same bootstrap-expect; otherwise remove "+
+		"the address from join",
 		who.ID, member.ClusterID(who.Cluster), p.Identity.ClusterID())
 	if p.Changed(address, why) {
 		p.Logger.Error("found another cluster at a join or gossip address", "address", address, "why", why)
@@ -163,6 +167,7 @@ func (p *Peers) CheckLevel(known fsm.Level) Refusal {
 	if p.Level == nil || known >= p.Level() {
 		return Refusal{}
 	}
-	return Refusal{RefusedIncompatible, fmt.Sprintf("is in a cluster of feature level %d, and this build of lockd only supports level %d: "+
-		"install the version that the other nodes run, and start it on the same data directory", p.Level(), known)}
+	return Refusal{RefusedIncompatible,
+		fmt.Sprintf("is in a cluster of feature level %d, and this build of lockd only supports level %d: "+
+			"install the version that the other nodes run, and start it on the same data directory", p.Level(), known)}
 }

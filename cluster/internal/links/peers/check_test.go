@@ -157,7 +157,9 @@ func TestMoveTakenBack(t *testing.T) {
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
 	known.set(b.serverAddress())
-	a.moves["b"] = move{from: b.Address, to: member.ServerAddress{Ref: b.serverAddress().Ref, Move: 1, Address: clustertest.Address(t)}}
+	a.moves["b"] = move{
+		from: b.Address, to: member.ServerAddress{Ref: b.serverAddress().Ref, Move: 1, Address: clustertest.Address(t)},
+	}
 	b.Moved = true
 	if err := b.open(t, a); err != nil {
 		t.Errorf("b, where the membership has it, with confirmation: %v", err)
@@ -185,7 +187,8 @@ func TestUncommittedMoveStopsNoNode(t *testing.T) {
 func TestFinalRefusals(t *testing.T) {
 	for code, final := range map[refusalCode]bool{
 		RefusedRemoved: true, RefusedIncompatible: true, refusedMoved: true, refusedDuplicate: true,
-		RefusedUnavailable: false, RefusedUnknown: false, RefusedNotLeader: false, RefusedInvalidStep: false, RefusedIDInUse: false, RefusedUnreachable: false,
+		RefusedUnavailable: false, RefusedUnknown: false, RefusedNotLeader: false, RefusedInvalidStep: false,
+		RefusedIDInUse: false, RefusedUnreachable: false,
 	} {
 		stopped := false
 		p := New(Options{Fail: func(error) { stopped = true }})

@@ -39,8 +39,8 @@ type Request struct {
 	Kind   RequestKind `json:"kind"`
 	From   Report      `json:"from"`
 	Member member.Ref  `json:"member,omitzero"` // the node to admit
-	// Step is part of the membership change identified by Change. MoreSteps blocks other changes until
-	// this change's next step.
+	// Step is part of the membership change identified by Change. MoreSteps blocks other changes
+	// until this change's next step.
 	Step      *planner.Step `json:"step,omitempty"`
 	Change    fsm.Nonce     `json:"change,omitzero"`
 	MoreSteps bool          `json:"more_steps,omitempty"`
@@ -68,7 +68,8 @@ const (
 	RefusedUnknown refusalCode = "unknown_outcome"
 	// RefusedNotLeader means retry on the leader.
 	RefusedNotLeader refusalCode = "not_leader"
-	// RefusedInvalidStep means that the step is invalid or would lose quorum. Retrying does not help.
+	// RefusedInvalidStep means that the step is invalid or would lose quorum. Retrying does not
+	// help.
 	RefusedInvalidStep refusalCode = "invalid_step"
 	// RefusedIDInUse means that the refused node is empty but has a member's ID. It waits for an
 	// operator to run lockd members replace.
@@ -95,7 +96,8 @@ type Refusal struct {
 
 // Final reports whether the refused node must stop because it needs an operator.
 func (r Refusal) Final() bool {
-	return r.Code == RefusedIncompatible || r.Code == RefusedRemoved || r.Code == refusedMoved || r.Code == refusedDuplicate
+	return r.Code == RefusedIncompatible || r.Code == RefusedRemoved || r.Code == refusedMoved ||
+		r.Code == refusedDuplicate
 }
 
 // A RefusedError is a peer's refusal.

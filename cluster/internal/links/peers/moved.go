@@ -117,9 +117,11 @@ func (p *Peers) checkMove(ctx context.Context, at member.ServerAddress, announce
 		if announced.Move > 0 && announced.Move == at.Move {
 			code = RefusedUnavailable // two moves have the same number: one of the two logs will be corrected
 		}
-		return Refusal{code, fmt.Sprintf("knows the member %s at %s, not at %s: this node has moved, or runs on a copy of its data directory. "+
-			"If the process at %s has permanently stopped, restart this node with --moved; a node whose address is a DNS name does not need this",
-			at.ID, at.Address, announced.Address, at.Address)}
+		return Refusal{code,
+			fmt.Sprintf("knows the member %s at %s, not at %s: this node has moved, or runs on a copy of its data directory. "+
+				"If the process at %s has permanently stopped, restart this node with --moved; a node whose address is a DNS name "+
+				"does not need this",
+				at.ID, at.Address, announced.Address, at.Address)}
 	}
 	var atNew, atOld Refusal
 	var calls sync.WaitGroup
@@ -133,7 +135,9 @@ func (p *Peers) checkMove(ctx context.Context, at member.ServerAddress, announce
 		return atOld
 	}
 	committed, _ = p.Member(announced.ID)
-	to := member.ServerAddress{Ref: at.Ref, Move: max(at.Move, committed.Move+1, announced.Move), Address: announced.Address}
+	to := member.ServerAddress{
+		Ref: at.Ref, Move: max(at.Move, committed.Move+1, announced.Move), Address: announced.Address,
+	}
 	p.mu.Lock()
 	p.moves[announced.ID] = move{from: committed.Address, to: to}
 	p.mu.Unlock()
@@ -169,8 +173,9 @@ func (p *Peers) checkOldAddress(ctx context.Context, at member.ServerAddress, an
 		return Refusal{RefusedUnavailable, fmt.Sprintf("was interrupted while checking the old address %s", at.Address)}
 	}
 	if err == nil && r.From.Ref == announced.Ref && r.From.Boot != announced.Boot {
-		return Refusal{refusedDuplicate, fmt.Sprintf("still finds the member %s at %s, which %s claims to have left: one of the two runs on a copy "+
-			"of the other's data directory. Stop one of them", announced.ID, at.Address, announced.Address)}
+		return Refusal{refusedDuplicate,
+			fmt.Sprintf("still finds the member %s at %s, which %s claims to have left: one of the two runs on a copy "+
+				"of the other's data directory. Stop one of them", announced.ID, at.Address, announced.Address)}
 	}
 	return Refusal{}
 }
@@ -200,7 +205,8 @@ func (p *Peers) dialBack(ctx context.Context, announced Report) Refusal {
 		return Refusal{refusedDuplicate, fmt.Sprintf("finds another process at %s, this node's advertised address: "+
 			"one of the two runs on a copy of the other's data directory or configuration", announced.Address)}
 	case err != nil:
-		return Refusal{RefusedUnavailable, fmt.Sprintf("cannot reach %s, this node's advertised address: %v", announced.Address, err)}
+		return Refusal{RefusedUnavailable, fmt.Sprintf("cannot reach %s, this node's advertised address: %v",
+			announced.Address, err)}
 	}
 	return Refusal{}
 }

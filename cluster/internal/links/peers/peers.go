@@ -69,7 +69,8 @@ type Options struct {
 	CloseStreams func(of member.Ref, except fsm.Nonce)
 	// Fail is called once if the cluster permanently refuses this node. It must not block.
 	Fail func(error)
-	// MaxLevel is the highest feature level that this node advertises. The default is fsm.LevelLatest.
+	// MaxLevel is the highest feature level that this node advertises. The default is
+	// fsm.LevelLatest.
 	MaxLevel fsm.Level
 	// Level returns the cluster's feature level as of the last applied entry. Nil means level 1.
 	Level func() fsm.Level
@@ -136,13 +137,16 @@ func (p *Peers) DialAt(ctx context.Context, kind transport.Kind, at member.Serve
 	return nil, last
 }
 
-func (p *Peers) dialOne(ctx context.Context, kind transport.Kind, at member.ServerAddress, address string) (*transport.Conn, error) {
-	c, err := transport.Dial(ctx, address, kind, p.Identity.Transport(), p.key, p.Credentials, func(peer transport.Identity) error {
-		if at.Ref != (member.Ref{}) && !at.Matches(member.RefOf(peer)) {
-			return fmt.Errorf("node %s responded at %s, where node %s was expected", member.RefOf(peer), at.Address, at.Ref)
-		}
-		return p.checkAcceptor(kind, peer, at.Address)
-	})
+func (p *Peers) dialOne(
+	ctx context.Context, kind transport.Kind, at member.ServerAddress, address string,
+) (*transport.Conn, error) {
+	c, err := transport.Dial(ctx, address, kind, p.Identity.Transport(), p.key, p.Credentials,
+		func(peer transport.Identity) error {
+			if at.Ref != (member.Ref{}) && !at.Matches(member.RefOf(peer)) {
+				return fmt.Errorf("node %s responded at %s, where node %s was expected", member.RefOf(peer), at.Address, at.Ref)
+			}
+			return p.checkAcceptor(kind, peer, at.Address)
+		})
 	if err != nil || kind == transport.KindControl {
 		return c, err
 	}
@@ -206,7 +210,10 @@ func (p *Peers) checkAcceptor(kind transport.Kind, peer transport.Identity, addr
 // SelfReport returns the report fields that every request must carry.
 func (p *Peers) SelfReport() Report {
 	s := p.Identity.Record()
-	return Report{Ref: s.Ref, Boot: p.Boot, Address: p.Address, Level: p.MaxLevel, MoveState: p.MoveState(), Promised: s.Promised, Cluster: s.Cluster}
+	return Report{
+		Ref: s.Ref, Boot: p.Boot, Address: p.Address, Level: p.MaxLevel, MoveState: p.MoveState(), Promised: s.Promised,
+		Cluster: s.Cluster,
+	}
 }
 
 // Ask sends one control request to the node at address. If q has no report, Ask adds this node's.

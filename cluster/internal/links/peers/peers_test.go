@@ -82,7 +82,10 @@ func startPeer(t *testing.T, dir, id string, cluster member.ClusterID, known *me
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &testPeer{dir: dir, port: port, streams: make(chan *transport.Conn, 9), failed: make(chan error, 9), errs: make(chan error, 9), log: new(bytes.Buffer)}
+	p := &testPeer{
+		dir: dir, port: port, streams: make(chan *transport.Conn, 9), failed: make(chan error, 9), errs: make(chan error, 9),
+		log: new(bytes.Buffer),
+	}
 	p.Peers = New(Options{
 		Identity: me, Address: port.Addr().String(), Key: []byte("0123456789abcdef"), Member: known.get,
 		Fail: func(err error) { p.failed <- err }, Logger: slog.New(slog.NewTextHandler(p.log, nil)),
@@ -175,7 +178,8 @@ func TestReplacedPeer(t *testing.T) {
 		t.Error(err)
 	}
 	_, err := a.DialAt(t.Context(), transport.KindRaft, other)
-	clustertest.WantError(t, err, fmt.Sprintf("node %s responded at %s, where node %s was expected", b.serverAddress().Ref, b.Address, other.Ref))
+	clustertest.WantError(t, err, fmt.Sprintf("node %s responded at %s, where node %s was expected",
+		b.serverAddress().Ref, b.Address, other.Ref))
 	if len(a.failed)+len(b.failed) > 0 {
 		t.Error("a peer was refused for good")
 	}
@@ -186,7 +190,8 @@ func TestPeersOfNoCluster(t *testing.T) {
 	inside := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	empty := startPeer(t, t.TempDir(), "b", member.ClusterID{}, known)
 	clustertest.WantError(t, inside.open(t, empty), "it is not a member of a cluster yet")
-	clustertest.WantError(t, empty.open(t, inside), "it is a member of cluster 01000000000000000000000000000000, and this node has not joined a cluster")
+	clustertest.WantError(t, empty.open(t, inside),
+		"it is a member of cluster 01000000000000000000000000000000, and this node has not joined a cluster")
 	c, err := empty.Dial(t.Context(), transport.KindControl, inside.Address)
 	if err != nil {
 		t.Fatal("control streams are for all:", err)
@@ -264,7 +269,9 @@ func TestPeersWithAnotherKey(t *testing.T) {
 
 func TestPreambles(t *testing.T) {
 	var buf bytes.Buffer
-	said := Report{Boot: member.Instance{Hi: 3, Lo: 4}, Address: "127.0.0.1:1", Level: 2, MoveState: MoveState{5, true, false, 0}}
+	said := Report{
+		Boot: member.Instance{Hi: 3, Lo: 4}, Address: "127.0.0.1:1", Level: 2, MoveState: MoveState{5, true, false, 0},
+	}
 	if err := writePreamble(&buf, said); err != nil {
 		t.Fatal(err)
 	}
@@ -282,7 +289,9 @@ func TestPreambles(t *testing.T) {
 	if err := writePreamble(io.Discard, func() {}); err == nil {
 		t.Fatal("wrote a function")
 	}
-	for name, bytes := range map[string]string{"nothing": "", "half a size": "\x01", "half a note": "\x05\x00{", "too long": "\xff\xff", "no JSON": "\x01\x00{"} {
+	for name, bytes := range map[string]string{
+		"nothing": "", "half a size": "\x01", "half a note": "\x05\x00{", "too long": "\xff\xff", "no JSON": "\x01\x00{",
+	} {
 		if err := readPreamble(strings.NewReader(bytes), &got); err == nil {
 			t.Errorf("%s: read", name)
 		}

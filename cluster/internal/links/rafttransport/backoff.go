@@ -58,7 +58,9 @@ func (t *Transport) Hurry(id raft.ServerID) (ended func()) {
 
 // TimeoutNow implements raft.Transport. It is sent only in the term in which Hurry was called: in a
 // later term, the successor would depose a leader that is unrelated to the transfer.
-func (t *Transport) TimeoutNow(id raft.ServerID, at raft.ServerAddress, q *raft.TimeoutNowRequest, a *raft.TimeoutNowResponse) error {
+func (t *Transport) TimeoutNow(
+	id raft.ServerID, at raft.ServerAddress, q *raft.TimeoutNowRequest, a *raft.TimeoutNowResponse,
+) error {
 	return t.sender.TimeoutNow(id, at, t.layer.follower(id).term, q, a)
 }
 

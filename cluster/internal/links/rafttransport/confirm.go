@@ -75,7 +75,9 @@ func (t *Transport) askVoter(s raft.Server) {
 		c.mu.Lock()
 		number, term := c.number, c.term
 		c.mu.Unlock()
-		header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(self.Server()), Addr: []byte(self.Raft())}
+		header := raft.RPCHeader{
+			ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(self.Server()), Addr: []byte(self.Raft()),
+		}
 		q := raft.AppendEntriesRequest{RPCHeader: header, Term: term}
 		var a raft.AppendEntriesResponse
 		err := t.sender.AppendEntries(s.ID, s.Address, &q, &a)

@@ -17,7 +17,8 @@ import (
 
 // voteFor makes two nodes the voters that the first one knows.
 func voteFor(a, b *Transport) {
-	servers := []raft.Server{{ID: testAddress("a").Server(), Address: a.LocalAddr()}, {ID: testAddress("b").Server(), Address: b.LocalAddr()}}
+	servers := []raft.Server{{ID: testAddress("a").Server(), Address: a.LocalAddr()},
+		{ID: testAddress("b").Server(), Address: b.LocalAddr()}}
 	a.layer.Configuration = func() raft.Configuration { return raft.Configuration{Servers: servers} }
 }
 

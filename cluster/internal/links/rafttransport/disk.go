@@ -19,7 +19,9 @@ var (
 )
 
 // RequestPreVote implements raft.WithPreVote. Pre-votes are the first step of a campaign.
-func (t *Transport) RequestPreVote(id raft.ServerID, at raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse) error {
+func (t *Transport) RequestPreVote(
+	id raft.ServerID, at raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse,
+) error {
 	if t.layer.DiskFull() {
 		return errDiskFull
 	}

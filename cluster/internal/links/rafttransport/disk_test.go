@@ -20,7 +20,8 @@ func TestNodeWithoutSpaceDoesNotLead(t *testing.T) {
 	}
 	asked := make(chan error, 1)
 	ask := func() {
-		asked <- a.RequestPreVote(testAddress("b").Server(), b.LocalAddr(), &raft.RequestPreVoteRequest{}, new(raft.RequestPreVoteResponse))
+		asked <- a.RequestPreVote(testAddress("b").Server(), b.LocalAddr(), &raft.RequestPreVoteRequest{},
+			new(raft.RequestPreVoteResponse))
 	}
 	a.layer.DiskFull = yes
 	if ask(); <-asked != errDiskFull {

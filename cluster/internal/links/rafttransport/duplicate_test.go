@@ -55,7 +55,10 @@ func TestDuplicateSnapshot(t *testing.T) {
 // snapshots too.
 func TestRequestsKeepTheirOrder(t *testing.T) {
 	incoming := make(chan raft.RPC)
-	b := &Transport{layer: newStreamLayer(Options{HasEntry: func(uint64, uint64) bool { return false }}), incoming: incoming, requests: make(chan raft.RPC)}
+	b := &Transport{
+		layer: newStreamLayer(Options{HasEntry: func(uint64, uint64) bool { return false }}), incoming: incoming,
+		requests: make(chan raft.RPC),
+	}
 	defer b.layer.Close()
 	go b.dispatch()
 	arrive := func(index uint64) {

@@ -158,7 +158,9 @@ func (e *elections) awaits(id raft.ServerID) bool {
 func (t *Transport) Wrote(took time.Duration) { t.layer.elections.written.Store(int64(took)) }
 
 // RequestVote implements raft.Transport. It allows extra time for the voter's disk.
-func (t *Transport) RequestVote(id raft.ServerID, at raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
+func (t *Transport) RequestVote(
+	id raft.ServerID, at raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse,
+) error {
 	voters := 0
 	for _, s := range t.layer.Configuration().Servers {
 		if s.Suffrage == raft.Voter {

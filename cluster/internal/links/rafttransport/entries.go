@@ -74,7 +74,9 @@ const diskFullRetryMax = 30 * time.Second
 // mistake the rejection for a log mismatch and send ever older entries, backing off as it does for
 // an unreachable member (see backoff.go). After diskFullRetryMax, Raft does get the rejection,
 // since it might have another cause that only a snapshot can repair.
-func (t *Transport) appendEntries(id raft.ServerID, at raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
+func (t *Transport) appendEntries(
+	id raft.ServerID, at raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse,
+) error {
 	if t.layer.follower(id).matched == q.PrevLogEntry || t.endsWithNoop(q) {
 		t.fill(q)
 	}

@@ -11,7 +11,9 @@ import (
 
 // sendEntries sends a request from a to b, which gives the responses in turn. It returns the
 // request that b's Raft received, and a's error.
-func sendEntries(t *testing.T, a, b *Transport, q raft.AppendEntriesRequest, answers ...raft.AppendEntriesResponse) (told *raft.AppendEntriesRequest, err error) {
+func sendEntries(
+	t *testing.T, a, b *Transport, q raft.AppendEntriesRequest, answers ...raft.AppendEntriesResponse,
+) (told *raft.AppendEntriesRequest, err error) {
 	t.Helper()
 	q.RPCHeader = raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("a"), Addr: []byte(a.LocalAddr())}
 	answered := make(chan error, 1)
@@ -43,9 +45,12 @@ func entriesFrom(first, last uint64) (all []*raft.Log) {
 func TestCommitEndsWithTheRequest(t *testing.T) {
 	two := newTransports(t, "a", "b")
 	for _, c := range []struct{ leader, want uint64 }{{9, 5}, {5, 5}, {2, 2}} {
-		q := raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 4, PrevLogTerm: 1, LeaderCommitIndex: c.leader, Entries: entriesFrom(5, 5)}
+		q := raft.AppendEntriesRequest{
+			Term: 3, PrevLogEntry: 4, PrevLogTerm: 1, LeaderCommitIndex: c.leader, Entries: entriesFrom(5, 5),
+		}
 		if told, err := sendEntries(t, two[0], two[1], q, raft.AppendEntriesResponse{Term: 3, Success: true}); err != nil || told.LeaderCommitIndex != c.want {
-			t.Errorf("the leader has committed %d, and the request ends with 5: Raft got %d, %v", c.leader, told.LeaderCommitIndex, err)
+			t.Errorf("the leader has committed %d, and the request ends with 5: Raft got %d, %v",
+				c.leader, told.LeaderCommitIndex, err)
 		}
 	}
 }
@@ -66,14 +71,17 @@ func TestEntriesOfASnapshotAreSkipped(t *testing.T) {
 		{0, entriesFrom(1, 10), 0, 8},
 		{4, entriesFrom(5, 6), 0, 0},
 	} {
-		q := raft.AppendEntriesRequest{Term: 3, PrevLogEntry: c.before, PrevLogTerm: 1, LeaderCommitIndex: 10, Entries: c.entries}
+		q := raft.AppendEntriesRequest{
+			Term: 3, PrevLogEntry: c.before, PrevLogTerm: 1, LeaderCommitIndex: 10, Entries: c.entries,
+		}
 		told, err := sendEntries(t, two[0], two[1], q, raft.AppendEntriesResponse{Term: 3, Success: true})
 		first := uint64(0)
 		if len(told.Entries) > 0 {
 			first = told.Entries[0].Index
 		}
 		if err != nil || told.PrevLogEntry != c.told || first != c.first {
-			t.Errorf("entries after %d: raft looks for %d, and gets those from %d on: %v", c.before, told.PrevLogEntry, first, err)
+			t.Errorf("entries after %d: raft looks for %d, and gets those from %d on: %v",
+				c.before, told.PrevLogEntry, first, err)
 		}
 	}
 }

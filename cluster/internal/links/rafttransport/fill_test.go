@@ -37,7 +37,8 @@ func TestMessagesAreFilled(t *testing.T) {
 		}
 		told, err := sendEntries(t, a, b, q, raft.AppendEntriesResponse{Term: 3, Success: true})
 		if err != nil || uint64(len(told.Entries)) != c.want {
-			t.Errorf("after entry %d, raft sends %d more, and b gets %d, want %d: %v", c.before, c.own, len(told.Entries), c.want, err)
+			t.Errorf("after entry %d, raft sends %d more, and b gets %d, want %d: %v",
+				c.before, c.own, len(told.Entries), c.want, err)
 		}
 		for i, e := range told.Entries {
 			if e.Index != c.before+uint64(i)+1 {
@@ -58,8 +59,8 @@ func TestMessagesAreFilled(t *testing.T) {
 	}
 }
 
-// After an election, a follower lacks entries, and the leader appends two. An fsync at the follower may take
-// seconds, so it gets all of them at once.
+// After an election, a follower lacks entries, and the leader appends two. An fsync at the follower
+// may take seconds, so it gets all of them at once.
 func TestFollowerWritesOnceAfterAnElection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		two := newTransports(t, "a", "b")

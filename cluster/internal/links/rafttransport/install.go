@@ -108,7 +108,9 @@ func (t *Transport) awaitWritten() bool {
 
 // respondToHeartbeats responds to the leader's heartbeats until its snapshot is installed. It
 // returns the other requests that arrived in the meantime.
-func (t *Transport) respondToHeartbeats(snapshot *raft.InstallSnapshotRequest, installed <-chan raft.RPCResponse, reply chan<- raft.RPCResponse) (waiting []raft.RPC) {
+func (t *Transport) respondToHeartbeats(
+	snapshot *raft.InstallSnapshotRequest, installed <-chan raft.RPCResponse, reply chan<- raft.RPCResponse,
+) (waiting []raft.RPC) {
 	leader := writer{snapshot.Term, snapshot.ID}
 	waiting, t.arrived = t.arrived, nil
 	for {
@@ -131,7 +133,10 @@ func isHeartbeat(q *raft.AppendEntriesRequest) bool {
 }
 
 // InstallSnapshot implements raft.Transport.
-func (t *Transport) InstallSnapshot(id raft.ServerID, at raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, data io.Reader) error {
+func (t *Transport) InstallSnapshot(
+	id raft.ServerID, at raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse,
+	data io.Reader,
+) error {
 	err := t.replicate(id, q.Term, func() error { return t.sender.InstallSnapshot(id, at, q, a, data) })
 	if err == nil && a.Success {
 		t.layer.update(id, func(c *followerState) { c.matched = q.LastLogIndex })
@@ -142,7 +147,9 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, at raft.ServerAddress, q *
 // AppendEntries implements raft.Transport. It records when a member is installing a snapshot. Such
 // a member responds to heartbeats with Success false in the same term, whereas a main loop rejects
 // only heartbeats from earlier terms.
-func (t *Transport) AppendEntries(id raft.ServerID, at raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
+func (t *Transport) AppendEntries(
+	id raft.ServerID, at raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse,
+) error {
 	t.boundSent(q)
 	if t.withholds(id, q) {
 		return errWithheld
@@ -174,7 +181,9 @@ type timeoutReader struct {
 }
 
 func (r timeoutReader) Read(b []byte) (int, error) {
-	late := time.AfterFunc(r.layer.Timeout, func() { r.layer.closeStreams(func(s *raftStream) bool { return s.peer == r.leader }) })
+	late := time.AfterFunc(r.layer.Timeout, func() {
+		r.layer.closeStreams(func(s *raftStream) bool { return s.peer == r.leader })
+	})
 	defer late.Stop()
 	return r.Reader.Read(b)
 }

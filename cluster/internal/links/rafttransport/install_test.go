@@ -19,7 +19,9 @@ import (
 const content = "the state"
 
 func snapshotOf(leader string, term uint64) *raft.InstallSnapshotRequest {
-	return &raft.InstallSnapshotRequest{RPCHeader: raft.RPCHeader{ID: []byte(testAddress(leader).Server())}, Term: term, Size: int64(len(content))}
+	return &raft.InstallSnapshotRequest{
+		RPCHeader: raft.RPCHeader{ID: []byte(testAddress(leader).Server())}, Term: term, Size: int64(len(content)),
+	}
 }
 
 // heartbeat sends b a heartbeat. The returned channel is closed without a value if there is no
@@ -57,7 +59,8 @@ func TestHeartbeatsWhileASnapshotIsInstalled(t *testing.T) {
 	}
 	sent, taken := make(chan error, 1), make(chan struct{})
 	go func() { // the snapshot arrives slowly
-		sent <- a.InstallSnapshot(testAddress("b").Server(), b.LocalAddr(), snapshotOf("a", 7), new(raft.InstallSnapshotResponse),
+		sent <- a.InstallSnapshot(testAddress("b").Server(), b.LocalAddr(), snapshotOf("a", 7),
+			new(raft.InstallSnapshotResponse),
 			readerAfter{strings.NewReader(content), func() { <-taken; lives() }})
 	}()
 	install := <-b.Consumer()
@@ -128,7 +131,8 @@ func TestSnapshotThatTakesLongerThanTheTimeout(t *testing.T) {
 		a, b := two[0], two[1]
 		sent := make(chan error, 1)
 		go func() {
-			sent <- a.InstallSnapshot(testAddress("b").Server(), b.LocalAddr(), snapshotOf("a", 7), new(raft.InstallSnapshotResponse), strings.NewReader(content))
+			sent <- a.InstallSnapshot(testAddress("b").Server(), b.LocalAddr(), snapshotOf("a", 7),
+				new(raft.InstallSnapshotResponse), strings.NewReader(content))
 		}()
 		install := <-b.Consumer()
 		if _, err := io.ReadAll(install.Reader); err != nil {

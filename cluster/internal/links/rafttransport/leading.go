@@ -90,7 +90,9 @@ func (s leaderSender) checkHealthy(term uint64) error {
 }
 
 // AppendEntries sends entries or a heartbeat.
-func (s leaderSender) AppendEntries(id raft.ServerID, at raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
+func (s leaderSender) AppendEntries(
+	id raft.ServerID, at raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse,
+) error {
 	if err := s.checkHealthy(q.Term); err != nil {
 		return err
 	}
@@ -112,7 +114,9 @@ type checkedPipeline struct {
 }
 
 // AppendEntries implements raft.AppendPipeline.
-func (p checkedPipeline) AppendEntries(q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+func (p checkedPipeline) AppendEntries(
+	q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse,
+) (raft.AppendFuture, error) {
 	if err := p.by.checkHealthy(q.Term); err != nil {
 		return nil, err
 	}
@@ -121,7 +125,8 @@ func (p checkedPipeline) AppendEntries(q *raft.AppendEntriesRequest, a *raft.App
 
 // InstallSnapshot sends a snapshot, and aborts if this node loses leadership.
 func (s leaderSender) InstallSnapshot(
-	id raft.ServerID, at raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, data io.Reader,
+	id raft.ServerID, at raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse,
+	data io.Reader,
 ) error {
 	if err := s.check(q.Term); err != nil {
 		return err

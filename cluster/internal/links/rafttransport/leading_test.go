@@ -61,8 +61,13 @@ func TestDeposedLeaderSendsNothing(t *testing.T) {
 			send func() error
 		}{
 			{"entries", func() error { return a.AppendEntries(id, at, entries(), new(raft.AppendEntriesResponse)) }},
-			{"pipelined entries", func() error { _, err := pipeline.AppendEntries(entries(), new(raft.AppendEntriesResponse)); return err }},
-			{"a heartbeat", func() error { return a.AppendEntries(id, at, heartbeatOf("a", 7), new(raft.AppendEntriesResponse)) }},
+			{"pipelined entries", func() error {
+				_, err := pipeline.AppendEntries(entries(), new(raft.AppendEntriesResponse))
+				return err
+			}},
+			{"a heartbeat", func() error {
+				return a.AppendEntries(id, at, heartbeatOf("a", 7), new(raft.AppendEntriesResponse))
+			}},
 			{"a snapshot", func() error { return snapshot(func() {}) }},
 			{"the rest of a snapshot", func() error { return snapshot(func() { deposed.Store(true) }) }},
 			{"TimeoutNow", func() error {
@@ -93,7 +98,8 @@ func TestDeposedLeaderSendsNothing(t *testing.T) {
 	})
 }
 
-// A leader sends nothing while its disk stalls, and until another node could replace it. Then it continues.
+// A leader sends nothing while its disk stalls, and until another node could replace it. Then it
+// continues.
 func TestLeaderIsSilentWhileItsDiskStalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		two := newTransports(t, "a", "b")

@@ -33,7 +33,8 @@ func TestLearn(t *testing.T) {
 				select {
 				case rpc := <-f.Consumer():
 					q := rpc.Command.(*raft.AppendEntriesRequest)
-					if told = q.LeaderCommitIndex; q.Term != 4 || q.PrevLogEntry != told || q.PrevLogTerm != 3 || string(q.ID) != "l" || string(q.Addr) != "l:1" {
+					if told = q.LeaderCommitIndex; q.Term != 4 || q.PrevLogEntry != told || q.PrevLogTerm != 3 ||
+						string(q.ID) != "l" || string(q.Addr) != "l:1" {
 						t.Errorf("Raft got %+v", q)
 					}
 				default:

@@ -26,7 +26,8 @@ func TestStaleTakeover(t *testing.T) {
 			}
 		}()
 		ask := func() error {
-			return a.TimeoutNow(testAddress("b").Server(), b.LocalAddr(), &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3}}, new(raft.TimeoutNowResponse))
+			return a.TimeoutNow(testAddress("b").Server(), b.LocalAddr(),
+				&raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3}}, new(raft.TimeoutNowResponse))
 		}
 		time.Sleep(b.pauses.threshold)
 		if err := ask(); err != nil {
@@ -48,11 +49,14 @@ func TestNoCampaignAgainstACandidate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		two := newTransports(t, "a", "b")
 		a, b := two[0], two[1]
-		go sendEntries(t, a, b, raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 4, PrevLogTerm: 1, Entries: entriesFrom(5, 5)}, raft.AppendEntriesResponse{Term: 3, Success: true})
+		go sendEntries(t, a, b, raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 4, PrevLogTerm: 1,
+			Entries: entriesFrom(5, 5)}, raft.AppendEntriesResponse{Term: 3, Success: true})
 		synctest.Wait() // b's Raft is writing, and accepts no requests
-		go sendEntries(t, a, b, raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 5, PrevLogTerm: 1, Entries: entriesFrom(6, 6)})
+		go sendEntries(t, a, b,
+			raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 5, PrevLogTerm: 1, Entries: entriesFrom(6, 6)})
 		time.Sleep(b.layer.HeartbeatTimeout)
-		go a.RequestVote(testAddress("b").Server(), b.LocalAddr(), &raft.RequestVoteRequest{Term: 4}, new(raft.RequestVoteResponse))
+		go a.RequestVote(testAddress("b").Server(), b.LocalAddr(), &raft.RequestVoteRequest{Term: 4},
+			new(raft.RequestVoteResponse))
 		time.Sleep(b.layer.HeartbeatTimeout)
 		go b.Campaign()
 		synctest.Wait()

@@ -35,13 +35,17 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, at raft.ServerAddres
 }
 
 func newPipeline(under raft.AppendPipeline, t *Transport, to raft.ServerID) *pipeline {
-	p := &pipeline{AppendPipeline: under, t: t, to: to, responses: make(chan raft.AppendFuture), closed: make(chan struct{})}
+	p := &pipeline{
+		AppendPipeline: under, t: t, to: to, responses: make(chan raft.AppendFuture), closed: make(chan struct{}),
+	}
 	go p.relay()
 	return p
 }
 
 // AppendEntries implements raft.AppendPipeline. After an error, Raft falls back to single requests.
-func (p *pipeline) AppendEntries(q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+func (p *pipeline) AppendEntries(
+	q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse,
+) (raft.AppendFuture, error) {
 	p.t.boundSent(q)
 	p.t.fill(q)
 	if p.t.withholds(p.to, q) {

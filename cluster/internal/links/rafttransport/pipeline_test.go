@@ -43,7 +43,9 @@ func (a answered) Response() *raft.AppendEntriesResponse {
 func TestPipelineEndsWithAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		under := &underlay{answers: make(chan raft.AppendFuture), closed: make(chan struct{})}
-		p := newPipeline(under, &Transport{layer: newStreamLayer(Options{CommitIndex: func() uint64 { return 0 }, LastIndex: func() uint64 { return 0 }})}, "b")
+		p := newPipeline(under, &Transport{layer: newStreamLayer(Options{
+			CommitIndex: func() uint64 { return 0 }, LastIndex: func() uint64 { return 0 },
+		})}, "b")
 		sent := make(chan error, 1)
 		go func() {
 			_, err := p.AppendEntries(new(raft.AppendEntriesRequest), new(raft.AppendEntriesResponse))

@@ -78,7 +78,11 @@ func startRafts(t *testing.T, ids ...string) *testRafts {
 		members.Servers = append(members.Servers, raft.Server{ID: testAddress(id).Server(), Address: testAddress(id).Raft()})
 	}
 	for i, trans := range newTransports(t, ids...) {
-		n := &testRaft{id: ids[i], trans: trans, log: &pausingLog{InmemStore: raft.NewInmemStore(), paused: make(chan struct{}), resume: make(chan struct{})}}
+		n := &testRaft{
+			id: ids[i], trans: trans, log: &pausingLog{
+				InmemStore: raft.NewInmemStore(), paused: make(chan struct{}), resume: make(chan struct{}),
+			},
+		}
 		w.all = append(w.all, n)
 		o := &trans.layer.Options
 		dial := o.Dial

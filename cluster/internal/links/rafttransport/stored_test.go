@@ -37,7 +37,9 @@ func TestStoredByOthers(t *testing.T) {
 		{"c", 4, 9, stored{4, 8}},
 	} {
 		voters("a", "b", "c")
-		a.recordStored(testAddress(c.by).Server(), &raft.AppendEntriesRequest{Term: c.term, PrevLogEntry: c.last - 1, Entries: entriesFrom(c.last, c.last)})
+		a.recordStored(testAddress(c.by).Server(), &raft.AppendEntriesRequest{
+			Term: c.term, PrevLogEntry: c.last - 1, Entries: entriesFrom(c.last, c.last),
+		})
 		if got != c.want {
 			t.Errorf("%s has entry %d in term %d: %v, want %v", c.by, c.last, c.term, got, c.want)
 		}
@@ -45,7 +47,8 @@ func TestStoredByOthers(t *testing.T) {
 	voters("a", "b", "c", "d", "e")
 	got = stored{}
 	for i, id := range []string{"b", "c", "d", "e"} {
-		a.recordStored(testAddress(id).Server(), &raft.AppendEntriesRequest{Term: 5, PrevLogEntry: 9, Entries: entriesFrom(10, 10)})
+		a.recordStored(testAddress(id).Server(),
+			&raft.AppendEntriesRequest{Term: 5, PrevLogEntry: 9, Entries: entriesFrom(10, 10)})
 		if (got == stored{5, 10}) != (i >= 2) {
 			t.Errorf("%d of five have it without the leader: %v", i+1, got)
 		}

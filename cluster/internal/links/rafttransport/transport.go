@@ -119,7 +119,8 @@ func New(o Options) *Transport {
 	o.Timeout = max(o.Timeout, raftTimeoutMin)
 	layer := newStreamLayer(o)
 	t := &Transport{
-		layer: layer, requests: make(chan raft.RPC), learned: learned{notify: make(chan struct{}, 1)}, pauses: newPauseDetector(o.HeartbeatTimeout),
+		layer: layer, requests: make(chan raft.RPC), learned: learned{notify: make(chan struct{}, 1)},
+		pauses: newPauseDetector(o.HeartbeatTimeout),
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream: layer, MaxPool: raftPool, Timeout: o.Timeout, ServerAddressProvider: layer,
 			Logger: hashilog.New(o.Logger), MsgpackUseNewTimeFormat: true,
@@ -187,7 +188,8 @@ var _ raft.StreamLayer = (*streamLayer)(nil)
 
 func newStreamLayer(o Options) *streamLayer {
 	l := &streamLayer{
-		Options: o, start: time.Now(), incoming: make(chan net.Conn, raftBacklog), open: make(map[*raftStream]struct{}), followers: make(map[raft.ServerID]followerState),
+		Options: o, start: time.Now(), incoming: make(chan net.Conn, raftBacklog), open: make(map[*raftStream]struct{}),
+		followers: make(map[raft.ServerID]followerState),
 	}
 	l.elections = newElections(o.HeartbeatTimeout, o.VoteTimeout, o.SetElectionTimeout)
 	l.ctx, l.cancel = context.WithCancel(context.Background())
@@ -313,7 +315,8 @@ func (s *raftStream) Write(b []byte) (written int, err error) {
 func (s *raftStream) Read(b []byte) (int, error) {
 	for {
 		n, err := s.Conn.Read(b)
-		if !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(s.layer.follower(s.peer).installing) >= s.layer.Timeout && !s.layer.elections.awaits(s.peer) {
+		if !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(s.layer.follower(s.peer).installing) >= s.layer.Timeout &&
+			!s.layer.elections.awaits(s.peer) {
 			if err != nil {
 				s.layer.Lost(s.peer)
 			}

@@ -40,8 +40,10 @@ func newTransports(t *testing.T, ids ...string) (all []*Transport) {
 				byID[to.ID].Offer(&transport.Conn{Conn: there, Kind: transport.KindRaft, Peer: transport.Identity{ID: id}})
 				return &transport.Conn{Conn: here, Kind: transport.KindRaft, Peer: transport.Identity{ID: to.ID}}, nil
 			},
-			HasEntry: func(uint64, uint64) bool { return false }, SnapshotIndex: unknown, CommitIndex: unknown, LastIndex: unknown, StoredByOthers: func(uint64, uint64) {},
-			Leads: func(uint64) bool { return true }, Leader: func() (uint64, raft.ServerID, raft.ServerAddress) { return 0, "", "" },
+			HasEntry: func(uint64, uint64) bool { return false }, SnapshotIndex: unknown, CommitIndex: unknown,
+			LastIndex: unknown, StoredByOthers: func(uint64, uint64) {},
+			Leads:   func(uint64) bool { return true },
+			Leader:  func() (uint64, raft.ServerID, raft.ServerAddress) { return 0, "", "" },
 			DiskLow: no, DiskFull: no, DiskStalled: no, Misplaced: no, Lost: func(raft.ServerID) {},
 			Timeout: clustertest.Timeout, HeartbeatTimeout: clustertest.Timeout, Logger: slog.New(slog.DiscardHandler),
 		})
@@ -53,7 +55,9 @@ func newTransports(t *testing.T, ids ...string) (all []*Transport) {
 
 func heartbeatOf(leader string, term uint64) *raft.AppendEntriesRequest {
 	return &raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte(testAddress(leader).Server()), Addr: []byte(leader + ":1")}, Term: term,
+		RPCHeader: raft.RPCHeader{
+			ProtocolVersion: 3, ID: []byte(testAddress(leader).Server()), Addr: []byte(leader + ":1"),
+		}, Term: term,
 	}
 }
 
@@ -69,7 +73,8 @@ func TestHeartbeatsGoThroughTheMainLoop(t *testing.T) {
 	beat := func() chan error {
 		sent := make(chan error, 1)
 		go func() {
-			sent <- a.AppendEntries(testAddress("b").Server(), b.LocalAddr(), heartbeatOf("a", 7), new(raft.AppendEntriesResponse))
+			sent <- a.AppendEntries(testAddress("b").Server(), b.LocalAddr(), heartbeatOf("a", 7),
+				new(raft.AppendEntriesResponse))
 		}()
 		return sent
 	}

@@ -39,9 +39,10 @@ func TestVoteIsNotForAnAddress(t *testing.T) {
 	ask := func(from *Transport) bool {
 		t.Helper()
 		id := from.layer.Self.Server()
-		q := &raft.RequestVoteRequest{Term: 1000, LastLogIndex: 9, LastLogTerm: 9, LeadershipTransfer: true, RPCHeader: raft.RPCHeader{
-			ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: from.EncodePeer(id, from.LocalAddr()),
-		}}
+		q := &raft.RequestVoteRequest{Term: 1000, LastLogIndex: 9, LastLogTerm: 9, LeadershipTransfer: true,
+			RPCHeader: raft.RPCHeader{
+				ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: from.EncodePeer(id, from.LocalAddr()),
+			}}
 		var answer raft.RequestVoteResponse
 		if err := from.RequestVote(conf.LocalID, all[2].LocalAddr(), q, &answer); err != nil {
 			t.Fatal(err)

@@ -41,7 +41,8 @@ func TestLostVoteIsWithheld(t *testing.T) {
 		{"it loses its vote", []raft.Server{member("a", raft.Voter), member(to, raft.Nonvoter)}, 8, false, false},
 		{"that is committed", []raft.Server{member("a", raft.Voter), member(to, raft.Nonvoter)}, 9, false, true},
 		{"another one loses its vote", []raft.Server{member(to, raft.Voter), member("c", raft.Nonvoter)}, 8, false, true},
-		{"it has its vote back, and all entries are of an earlier term", []raft.Server{member("a", raft.Voter)}, 8, true, true},
+		{"it has its vote back, and all entries are of an earlier term", []raft.Server{member("a", raft.Voter)}, 8,
+			true, true},
 	} {
 		latest.Store(new(raft.Configuration))
 		if c.voter {
@@ -54,7 +55,10 @@ func TestLostVoteIsWithheld(t *testing.T) {
 		q.PrevLogEntry, q.LeaderCommitIndex = 7, c.committed
 		q.Entries = []*raft.Log{
 			{Index: 8, Term: written, Type: raft.LogCommand},
-			{Index: 9, Term: written, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(raft.Configuration{Servers: c.servers})},
+			{
+				Index: 9, Term: written, Type: raft.LogConfiguration,
+				Data: raft.EncodeConfiguration(raft.Configuration{Servers: c.servers}),
+			},
 		}
 		single := a.AppendEntries(to, b.LocalAddr(), q, new(raft.AppendEntriesResponse))
 		p, err := a.AppendEntriesPipeline(to, b.LocalAddr())

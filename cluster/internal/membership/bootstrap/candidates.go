@@ -109,7 +109,8 @@ func (f *formation) candidateConflict(now time.Duration) string {
 	if f.expect == 1 && len(heard) == 0 {
 		advice += ". To make this node bootstrap its own cluster anyway, set bootstrap-alone"
 	}
-	return fmt.Sprintf("expects %d (bootstrap-expect), but %d nodes could bootstrap, which might create several clusters: %s; %s",
+	return fmt.Sprintf("expects %d (bootstrap-expect), but %d nodes could bootstrap, which might create "+
+		"several clusters: %s; %s",
 		f.expect, known, strings.Join(others, ", "), advice)
 }
 
@@ -117,24 +118,30 @@ func (f *formation) candidateConflict(now time.Duration) string {
 func (f *formation) waitingFor(now time.Duration) string {
 	if sameID := f.sameID(now, f.self.ID); len(sameID) > 0 {
 		if r := sameID[0]; r.Ref == f.self.Ref {
-			return fmt.Sprintf("another process runs on a copy of this data directory, at %s: stop one of them and empty its directory", r.Address)
+			return fmt.Sprintf("another process runs on a copy of this data directory, at %s: stop one of them "+
+				"and empty its directory", r.Address)
 		}
 		return fmt.Sprintf("the node at %s also has the id %s: give one of them another id", sameID[0].Address, f.self.ID)
 	}
 	if f.conflictSource != "" {
-		return fmt.Sprintf("the cluster has a member %s with another data directory: if its disk was lost or emptied, this node can replace it: "+
-			"lockd members replace %s %s %s; if that is another host, give this node its own id", f.self.ID, f.self.ID, f.self.ID, f.address)
+		return fmt.Sprintf("the cluster has a member %s with another data directory: if its disk was lost or emptied, this "+
+			"node can replace it: "+
+			"lockd members replace %s %s %s; if that is another host, give this node its own id",
+			f.self.ID, f.self.ID, f.self.ID, f.address)
 	}
 	if s, found := f.cluster(now); found {
 		if slices.Contains(s.PendingMembers, f.self.ID) {
 			return fmt.Sprintf("%s bootstrapped cluster %s and is about to add this node", s.ID, s.Cluster)
 		}
-		return fmt.Sprintf("%s is in cluster %s, and this node waits to be added to it: lockd members add %s %s", s.ID, s.Cluster, f.self.ID, f.address)
+		return fmt.Sprintf("%s is in cluster %s, and this node waits to be added to it: lockd members add %s %s",
+			s.ID, s.Cluster, f.self.ID, f.address)
 	}
 	peers := f.peers(now)
-	if p := f.self.Promised; p != (member.Ref{}) && p != f.self.Ref && p != f.abdicated && now-max(f.started, f.last(p).at) > stuckAfter {
+	if p := f.self.Promised; p != (member.Ref{}) && p != f.self.Ref && p != f.abdicated &&
+		now-max(f.started, f.last(p).at) > stuckAfter {
 		return fmt.Sprintf("has promised to join %s, which does not respond: restart %s. "+
-			"If its data is permanently lost and no node has a cluster id, empty the data directories of all nodes and start over", p.ID, p.ID)
+			"If its data is permanently lost and no node has a cluster id, empty the data directories of "+
+			"all nodes and start over", p.ID, p.ID)
 	}
 	if id, at := f.duplicate(now); id != "" {
 		return fmt.Sprintf("two nodes have the id %s, at %s: give one of them another id", id, strings.Join(at, " and "))
@@ -144,12 +151,14 @@ func (f *formation) waitingFor(now time.Duration) string {
 	}
 	for _, s := range f.recent(now) {
 		if s.Expect != 0 && s.Expect != f.expect && len(peers)+1 < f.expect {
-			return fmt.Sprintf("expects %d nodes, but %s at %s expects %d: give all nodes the same bootstrap-expect", f.expect, s.ID, s.Address, s.Expect)
+			return fmt.Sprintf("expects %d nodes, but %s at %s expects %d: give all nodes the same bootstrap-expect",
+				f.expect, s.ID, s.Address, s.Expect)
 		}
 	}
 	switch p := f.self.Promised; {
 	case f.expect == 0:
-		return "no cluster found yet: to be added to one, give the address of a member in join; to form one, set bootstrap-expect to its number of nodes"
+		return "no cluster found yet: to be added to one, give the address of a member in join; to form one, set " +
+			"bootstrap-expect to its number of nodes"
 	case len(peers)+1 < f.expect:
 		return fmt.Sprintf("found %d of %d empty nodes to form a cluster", len(peers)+1, f.expect)
 	case p == f.self.Ref:

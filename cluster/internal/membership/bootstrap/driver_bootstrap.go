@@ -71,7 +71,8 @@ func (d *Driver) addInitialMembers(ctx context.Context) (why string, err error) 
 			continue
 		}
 		if err := d.AddInitialMember(ctx, p); err != nil {
-			why = cmp.Or(why, fmt.Sprintf("bootstrapped cluster %s and is adding node %s: %v", d.Identity.ClusterID(), p.ID, withoutPorts(err)))
+			why = cmp.Or(why, fmt.Sprintf("bootstrapped cluster %s and is adding node %s: %v",
+				d.Identity.ClusterID(), p.ID, withoutPorts(err)))
 			continue
 		}
 		d.mu.Lock()
@@ -100,7 +101,8 @@ func (d *Driver) setAddStatus(why string) {
 // one of the two is a voter, unless the cluster had already formed. It can be retried.
 func (d *Driver) AddInitialMember(ctx context.Context, p datadir.InitialMember) error {
 	if at, known := d.Peers.Member(p.ID); known {
-		if !d.Identity.Record().Formed() && !d.Hooks.IsVoter(at.Ref) { // an operator added it, and it does not count toward a quorum yet
+		// an operator added it, and it does not count toward a quorum yet
+		if !d.Identity.Record().Formed() && !d.Hooks.IsVoter(at.Ref) {
 			return errors.New("it is a member, but not a voter yet")
 		}
 		if at.Ref != p.Ref { // its disk was lost, and an operator has added the replacement
@@ -119,11 +121,13 @@ func (d *Driver) AddInitialMember(ctx context.Context, p datadir.InitialMember) 
 		case a.Refusal != peers.Refusal{}:
 			return &peers.RefusedError{Peer: a.From.ID, Refusal: a.Refusal}
 		case a.From.Ref != p.Ref:
-			return fmt.Errorf("node %s responds at %s with a data directory other than the one that promised", a.From.ID, p.Address)
+			return fmt.Errorf("node %s responds at %s with a data directory other than the one that promised",
+				a.From.ID, p.Address)
 		}
 	}
 	step := planner.Step{Action: planner.Bootstrap, ID: p.ID, Instance: p.Instance, Address: p.Address}
-	if refusal := d.Hooks.AskLeader(ctx, peers.Request{Kind: peers.RequestChange, Step: &step, Change: backend.NewNonce()}); refusal != (peers.Refusal{}) {
+	if refusal := d.Hooks.AskLeader(ctx,
+		peers.Request{Kind: peers.RequestChange, Step: &step, Change: backend.NewNonce()}); refusal != (peers.Refusal{}) {
 		return errors.New(refusal.Reason)
 	}
 	return nil

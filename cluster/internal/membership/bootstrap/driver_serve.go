@@ -41,7 +41,9 @@ func (d *Driver) handle(ctx context.Context, peer transport.Identity, q peers.Re
 
 // check refuses a request that the peer is not allowed to make. membersOnly reports whether the
 // request is restricted to nodes of this cluster.
-func (d *Driver) check(ctx context.Context, peer transport.Identity, q peers.Request) (membersOnly bool, refusal peers.Refusal) {
+func (d *Driver) check(
+	ctx context.Context, peer transport.Identity, q peers.Request,
+) (membersOnly bool, refusal peers.Refusal) {
 	if older := d.Peers.CheckLevel(q.From.Level); older != (peers.Refusal{}) {
 		d.Peers.LogRefusal(peer.ID, fmt.Errorf("refused: this node %s", older.Reason))
 		return false, older
@@ -52,7 +54,9 @@ func (d *Driver) check(ctx context.Context, peer transport.Identity, q peers.Req
 	case peers.RequestChange, peers.RequestCheckMembership, peers.RequestRemoved:
 		switch {
 		case !sameCluster:
-			return true, peers.Refusal{Code: peers.RefusedInvalidStep, Reason: "accepts membership changes only from nodes of its cluster"}
+			return true, peers.Refusal{
+				Code: peers.RefusedInvalidStep, Reason: "accepts membership changes only from nodes of its cluster",
+			}
 		case q.Kind == peers.RequestRemoved:
 			return true, peers.Refusal{}
 		case q.Kind == peers.RequestCheckMembership:
@@ -128,15 +132,17 @@ func (d *Driver) checkIdentity(peer transport.Identity) peers.Refusal {
 	case at.Ref != who:
 		return peers.Refusal{Code: peers.RefusedIDInUse, Reason: other}
 	}
-	return peers.Refusal{Code: peers.RefusedIncompatible, Reason: fmt.Sprintf("knows the member %s with this very data directory, which claims to have no cluster: "+
-		"it was restored from an older copy; "+failure.AdviceReplace, at.ID)}
+	return peers.Refusal{Code: peers.RefusedIncompatible,
+		Reason: fmt.Sprintf("knows the member %s with this very data directory, which claims to have no cluster: "+
+			"it was restored from an older copy; "+failure.AdviceReplace, at.ID)}
 }
 
 // checkAddress checks a member of this cluster that is not at its known address.
 func (d *Driver) checkAddress(ctx context.Context, peer transport.Identity, q peers.Request) peers.Refusal {
 	own := d.Identity.ClusterID()
 	at, known := d.Peers.Locate(peer.ID)
-	if q.Kind == peers.RequestIdentify || !own.Known() || member.ClusterID(peer.Cluster) != own || !known || at.Ref != member.RefOf(peer) || at.Address == q.From.Address && !q.From.MovedAwayFrom(at) {
+	if q.Kind == peers.RequestIdentify || !own.Known() || member.ClusterID(peer.Cluster) != own || !known ||
+		at.Ref != member.RefOf(peer) || at.Address == q.From.Address && !q.From.MovedAwayFrom(at) {
 		return peers.Refusal{}
 	}
 	refusal := d.Peers.Check(ctx, q.From)

@@ -111,14 +111,18 @@ func startNode(t *testing.T, cfg nodeConfig, tweaks nodeTweaks) *testNode {
 	if tweaks.step != nil {
 		n.me.Step = func(name string) error { return tweaks.step(n, name) }
 	}
-	n.storage, err = storage.Open(cfg.DataDir, storage.Options{WriteTimeout: clustertest.Timeout, Fail: fail, Logger: logger})
+	n.storage, err = storage.Open(cfg.DataDir,
+		storage.Options{WriteTimeout: clustertest.Timeout, Fail: fail, Logger: logger})
 	must(err)
 	clustertest.Until(t, func() bool { // an outgoing connection may use the port
 		n.port, err = transport.Listen(cfg.Listen, transport.Options{})
 		return err == nil
 	}, func() string { return err.Error() })
 	address := cmp.Or(cfg.Advertise, n.port.Addr().String())
-	n.peers = peers.New(peers.Options{Identity: n.me, Address: address, Key: cfg.ClusterKey, Member: n.member, MaxLevel: tweaks.knows, Fail: fail, Logger: logger})
+	n.peers = peers.New(peers.Options{
+		Identity: n.me, Address: address, Key: cfg.ClusterKey, Member: n.member, MaxLevel: tweaks.knows, Fail: fail,
+		Logger: logger,
+	})
 	n.transport = rafttransport.New(rafttransport.Options{
 		Self: member.ServerAddress{Ref: n.me.Record().Ref, Address: address}, Logger: logger,
 		Locate: func(id raft.ServerID) (member.ServerAddress, bool) {
@@ -145,48 +149,51 @@ func startNode(t *testing.T, cfg nodeConfig, tweaks nodeTweaks) *testNode {
 		Timeout:          clustertest.Timeout,
 		HeartbeatTimeout: testHeartbeat,
 	})
-	r, err := n.storage.StartRaft(storage.RaftOptions{Self: n.me.Record().Server(), HeartbeatTimeout: testHeartbeat, TrailingLogs: 1024, Logger: logger}, noState{}, n.transport)
+	r, err := n.storage.StartRaft(storage.RaftOptions{
+		Self: n.me.Record().Server(), HeartbeatTimeout: testHeartbeat, TrailingLogs: 1024, Logger: logger,
+	}, noState{}, n.transport)
 	must(err)
 	n.raft.Store(r)
-	n.driver = New(Options{ID: cfg.ID, Seeds: cfg.Join, Expect: cfg.BootstrapExpect, Alone: cfg.BootstrapAlone, Identity: n.me, Peers: n.peers, Hints: tweaks.hints, Logger: logger, Hooks: Hooks{
-		Bootstrap: func() error {
-			if tweaks.bootstrap != nil {
-				if err := tweaks.bootstrap(n); err != nil {
-					return err
+	n.driver = New(Options{ID: cfg.ID, Seeds: cfg.Join, Expect: cfg.BootstrapExpect, Alone: cfg.BootstrapAlone,
+		Identity: n.me, Peers: n.peers, Hints: tweaks.hints, Logger: logger, Hooks: Hooks{
+			Bootstrap: func() error {
+				if tweaks.bootstrap != nil {
+					if err := tweaks.bootstrap(n); err != nil {
+						return err
+					}
 				}
-			}
-			return n.bootstrap()
-		},
-		Begin: func(_ context.Context, founding datadir.Record) error {
-			n.level.Store(uint32(founding.InitialLevel()))
-			return nil
-		},
-		AskLeader: func(ctx context.Context, q peers.Request) peers.Refusal {
-			at, leader := n.raft.Load().LeaderWithID()
-			if leader == n.me.Record().Server() {
-				return n.found(tweaks, q)
-			}
-			q.From = n.peers.SelfReport()
-			r, err := n.peers.Ask(ctx, member.ParseServerAddress(at).Address, q)
-			if err != nil {
-				return peers.Refusal{Code: peers.RefusedUnknown, Reason: err.Error()}
-			}
-			return r.Refusal
-		},
-		Respond: func(_ context.Context, _ member.Ref, q peers.Request) peers.Reply {
-			if q.Kind == peers.RequestChange {
-				return peers.Reply{Refusal: n.found(tweaks, q)}
-			}
-			return peers.Reply{}
-		},
-		Member: func(who member.Ref) bool {
-			at, known := n.member(who.ID)
-			return known && at.Ref == who || tweaks.member != nil && tweaks.member(who.ID)
-		},
-		IsVoter: func(who member.Ref) bool {
-			return slices.ContainsFunc(n.members(), func(m member.Member) bool { return m.Voter && m.Ref == who })
-		},
-	}})
+				return n.bootstrap()
+			},
+			Begin: func(_ context.Context, founding datadir.Record) error {
+				n.level.Store(uint32(founding.InitialLevel()))
+				return nil
+			},
+			AskLeader: func(ctx context.Context, q peers.Request) peers.Refusal {
+				at, leader := n.raft.Load().LeaderWithID()
+				if leader == n.me.Record().Server() {
+					return n.found(tweaks, q)
+				}
+				q.From = n.peers.SelfReport()
+				r, err := n.peers.Ask(ctx, member.ParseServerAddress(at).Address, q)
+				if err != nil {
+					return peers.Refusal{Code: peers.RefusedUnknown, Reason: err.Error()}
+				}
+				return r.Refusal
+			},
+			Respond: func(_ context.Context, _ member.Ref, q peers.Request) peers.Reply {
+				if q.Kind == peers.RequestChange {
+					return peers.Reply{Refusal: n.found(tweaks, q)}
+				}
+				return peers.Reply{}
+			},
+			Member: func(who member.Ref) bool {
+				at, known := n.member(who.ID)
+				return known && at.Ref == who || tweaks.member != nil && tweaks.member(who.ID)
+			},
+			IsVoter: func(who member.Ref) bool {
+				return slices.ContainsFunc(n.members(), func(m member.Member) bool { return m.Voter && m.Ref == who })
+			},
+		}})
 	ctx, cancel := context.WithCancel(context.Background())
 	n.cancel = cancel
 	listener := n.port.NodeListener()
@@ -251,7 +258,8 @@ func (n *testNode) member(id string) (member.ServerAddress, bool) {
 
 func (n *testNode) bootstrap() error {
 	at := member.ServerAddress{Ref: n.me.Record().Ref, Address: n.peers.Address}
-	err := n.raft.Load().BootstrapCluster(raft.Configuration{Servers: []raft.Server{{ID: at.Server(), Address: at.Raft()}}}).Error()
+	err := n.raft.Load().BootstrapCluster(
+		raft.Configuration{Servers: []raft.Server{{ID: at.Server(), Address: at.Raft()}}}).Error()
 	if errors.Is(err, raft.ErrCantBootstrap) {
 		return nil
 	}
@@ -393,7 +401,8 @@ func TestDriverLeavesExtraNodesOut(t *testing.T) {
 	extra.ID, extra.DataDir, extra.Listen = "n0", filepath.Join(t.TempDir(), "n0"), clustertest.Address(t)
 	n := startNode(t, extra, nodeTweaks{})
 	untilStatus(t, n, "waits to be added to it")
-	extra.ID, extra.DataDir, extra.Listen, extra.BootstrapExpect = "n9", filepath.Join(t.TempDir(), "n9"), clustertest.Address(t), 0
+	extra.ID, extra.DataDir, extra.Listen, extra.BootstrapExpect = "n9", filepath.Join(t.TempDir(), "n9"),
+		clustertest.Address(t), 0
 	n = startNode(t, extra, nodeTweaks{})
 	untilStatus(t, n, "waits to be added to it")
 	if n.me.Record().InUse() {
@@ -507,7 +516,9 @@ func TestBootstrapNodeWaitsForCommittedMembers(t *testing.T) {
 		return errors.New("leadership lost while committing log")
 	}
 	nodes := []*testNode{
-		startNode(t, configs[0], nodeTweaks{addMember: addMember, member: func(id string) bool { return id == "n3" && lost.Load() }}),
+		startNode(t, configs[0], nodeTweaks{
+			addMember: addMember, member: func(id string) bool { return id == "n3" && lost.Load() },
+		}),
 		startNode(t, configs[1], nodeTweaks{addMember: addMember}), // which might lead by then
 		startNode(t, configs[2], nodeTweaks{}),
 	}
@@ -545,7 +556,9 @@ func TestWipedInitialMemberIsNotAdmitted(t *testing.T) {
 		t.Error("the second was kept out by the third")
 	}
 	who := member.ServerAddress{Ref: third.me.Record().Ref, Address: third.peers.Address}
-	if r, err := bootstrapper.peers.Ask(t.Context(), who.Address, peers.Request{Kind: peers.RequestAdmit, From: bootstrapper.peers.SelfReport(), Member: who.Ref}); err != nil || r.Refusal != (peers.Refusal{}) {
+	if r, err := bootstrapper.peers.Ask(t.Context(), who.Address, peers.Request{
+		Kind: peers.RequestAdmit, From: bootstrapper.peers.SelfReport(), Member: who.Ref,
+	}); err != nil || r.Refusal != (peers.Refusal{}) {
 		t.Fatal(r.Refusal, err)
 	}
 	clustertest.Until(t, func() bool { return bootstrapper.addMember(who) == nil || second.addMember(who) == nil },
@@ -569,7 +582,9 @@ func TestReplacedInitialMemberMustBeVoter(t *testing.T) {
 	startNode(t, configs[2], nodeTweaks{})
 	<-begun
 	lost := bootstrapper.me.Record().InitialMembers[2]
-	disk := member.ServerAddress{Ref: member.Ref{ID: lost.ID, Instance: member.Instance{Hi: 1, Lo: 1}}, Address: lost.Address}
+	disk := member.ServerAddress{
+		Ref: member.Ref{ID: lost.ID, Instance: member.Instance{Hi: 1, Lo: 1}}, Address: lost.Address,
+	}
 	if err := bootstrapper.raft.Load().AddNonvoter(disk.Server(), disk.Raft(), 0, time.Second).Error(); err != nil {
 		t.Fatal(err)
 	}
@@ -631,7 +646,8 @@ func TestWipedDiskIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := startNode(t, configs[2], nodeTweaks{})
-	untilStatus(t, n, "with another data directory: if its disk was lost or emptied, this node can replace it: lockd members replace n3 n3 ")
+	untilStatus(t, n, "with another data directory: if its disk was lost or emptied, this node can replace it: lockd "+
+		"members replace n3 n3 ")
 	if n.me.ClusterID().Known() {
 		t.Fatal("was admitted")
 	}
@@ -692,7 +708,8 @@ func TestStatusSaysWhatIsWrong(t *testing.T) {
 	})
 	t.Run("no listener", func(t *testing.T) {
 		configs := testConfigs(t, 2)
-		untilStatus(t, startNode(t, configs[1], nodeTweaks{}), "found 1 of 2 empty nodes to form a cluster (no response from "+configs[0].Listen+": connect: connection refused)")
+		untilStatus(t, startNode(t, configs[1], nodeTweaks{}),
+			"found 1 of 2 empty nodes to form a cluster (no response from "+configs[0].Listen+": connect: connection refused)")
 	})
 	t.Run("another expectation", func(t *testing.T) {
 		configs := testConfigs(t, 2)
@@ -723,10 +740,12 @@ func TestStatusSaysWhatIsWrong(t *testing.T) {
 	})
 	t.Run("waits to be added", func(t *testing.T) {
 		configs := testConfigs(t, 2)
-		bootstrapper := startNode(t, configs[0], nodeTweaks{addMember: func(*testNode, member.ServerAddress) error { return errors.New("not today") }})
+		bootstrapper := startNode(t, configs[0],
+			nodeTweaks{addMember: func(*testNode, member.ServerAddress) error { return errors.New("not today") }})
 		other := startNode(t, configs[1], nodeTweaks{})
 		untilStatus(t, bootstrapper, "is adding node n1: not today")
-		untilStatus(t, other, "was admitted to cluster "+bootstrapper.me.ClusterID().String()+" and is waiting for that to be committed")
+		untilStatus(t, other, "was admitted to cluster "+bootstrapper.me.ClusterID().String()+
+			" and is waiting for that to be committed")
 	})
 }
 
@@ -741,7 +760,10 @@ func TestDriverRefusesStrangers(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer stranger.Close()
-	p := peers.New(peers.Options{Identity: stranger, Address: "127.0.0.1:1", Key: configs[0].ClusterKey, Member: func(string) (member.ServerAddress, bool) { return member.ServerAddress{}, false }})
+	p := peers.New(peers.Options{
+		Identity: stranger, Address: "127.0.0.1:1", Key: configs[0].ClusterKey,
+		Member: func(string) (member.ServerAddress, bool) { return member.ServerAddress{}, false },
+	})
 	for _, tc := range []struct {
 		q    peers.Request
 		want string
@@ -749,8 +771,14 @@ func TestDriverRefusesStrangers(t *testing.T) {
 		{peers.Request{Kind: "dance"}, "does not support the request"},
 		{peers.Request{Kind: peers.RequestPromise}, "is already a member of a cluster"},
 		{peers.Request{Kind: peers.RequestAdmit}, "was not asked by a member"},
-		{peers.Request{Kind: peers.RequestChange, Step: &planner.Step{Action: planner.Bootstrap, ID: "x", Instance: member.Instance{Hi: 1, Lo: 1}, Address: "127.0.0.1:1"}}, "only from nodes of its cluster"},
-		{peers.Request{Kind: peers.RequestChange, Step: &planner.Step{Action: planner.Remove, ID: "n1"}}, "only from nodes of its cluster"},
+		{peers.Request{
+			Kind: peers.RequestChange, Step: &planner.Step{
+				Action: planner.Bootstrap, ID: "x", Instance: member.Instance{Hi: 1, Lo: 1}, Address: "127.0.0.1:1",
+			},
+		}, "only from nodes of its cluster"},
+		{peers.Request{
+			Kind: peers.RequestChange, Step: &planner.Step{Action: planner.Remove, ID: "n1"},
+		}, "only from nodes of its cluster"},
 		{peers.Request{Kind: peers.RequestCheckMembership}, "only from nodes of its cluster"},
 		{peers.Request{Kind: peers.RequestRemoved}, "only from nodes of its cluster"},
 		{peers.Request{Kind: peers.RequestCompare}, "only with members"},
@@ -783,7 +811,11 @@ func TestDriverRefusesStrangers(t *testing.T) {
 	// A copy of a member's disk is not at the address that it announces, so it cannot change the
 	// membership.
 	for _, q := range []peers.Request{
-		{Kind: peers.RequestChange, Step: &planner.Step{Action: planner.Bootstrap, ID: "y", Instance: stranger.Record().Instance, Address: "127.0.0.1:2"}},
+		{
+			Kind: peers.RequestChange, Step: &planner.Step{
+				Action: planner.Bootstrap, ID: "y", Instance: stranger.Record().Instance, Address: "127.0.0.1:2",
+			},
+		},
 		{Kind: peers.RequestChange, Step: &planner.Step{Action: planner.Remove, ID: "n0"}},
 	} {
 		q.From = p.SelfReport()
@@ -825,7 +857,10 @@ func TestEmptyNodeChangesNoMembers(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer stranger.Close()
-	p := peers.New(peers.Options{Identity: stranger, Address: "127.0.0.1:1", Key: empty.cfg.ClusterKey, Member: func(string) (member.ServerAddress, bool) { return member.ServerAddress{}, false }})
+	p := peers.New(peers.Options{
+		Identity: stranger, Address: "127.0.0.1:1", Key: empty.cfg.ClusterKey,
+		Member: func(string) (member.ServerAddress, bool) { return member.ServerAddress{}, false },
+	})
 	for _, of := range []member.ClusterID{{}, {1}} {
 		next := stranger.Record()
 		next.Cluster = of
@@ -833,11 +868,19 @@ func TestEmptyNodeChangesNoMembers(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, q := range []peers.Request{
-			{Kind: peers.RequestChange, Step: &planner.Step{Action: planner.Bootstrap, ID: "x", Instance: next.Instance, Address: "127.0.0.1:1"}},
+			{
+				Kind: peers.RequestChange, Step: &planner.Step{
+					Action: planner.Bootstrap, ID: "x", Instance: next.Instance, Address: "127.0.0.1:1",
+				},
+			},
 			{Kind: peers.RequestChange, Step: &planner.Step{Action: planner.Remove, ID: "n1"}},
 			{Kind: peers.RequestCheckMembership},
 			{Kind: peers.RequestRemoved},
-			{Kind: peers.RequestChange, Step: &planner.Step{Action: planner.Move, ID: "x", Instance: next.Instance, Address: "127.0.0.1:1"}},
+			{
+				Kind: peers.RequestChange, Step: &planner.Step{
+					Action: planner.Move, ID: "x", Instance: next.Instance, Address: "127.0.0.1:1",
+				},
+			},
 			{Kind: peers.RequestCompare},
 			{Kind: peers.RequestDigest},
 		} {

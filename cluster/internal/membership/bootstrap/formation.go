@@ -129,8 +129,11 @@ func (f *formation) step(now time.Duration) (next datadir.Record, ask []string) 
 	case f.self.Ref:
 		if promised := f.promisedPeers(now); len(promised) >= f.expect-1 && !f.tooManyCandidates(now) {
 			next.Cluster = f.newClusterID // F5
-			next.InitialMembers = append([]datadir.InitialMember{{Ref: f.self.Ref, Address: f.address, Level: f.level}}, promised[:f.expect-1]...)
-			next.AwaitBackup = f.awaitBackup || slices.ContainsFunc(f.peers(now), func(s observation) bool { return s.AwaitBackup && s.Promised == f.self.Ref })
+			next.InitialMembers = append([]datadir.InitialMember{{Ref: f.self.Ref, Address: f.address, Level: f.level}},
+				promised[:f.expect-1]...)
+			next.AwaitBackup = f.awaitBackup || slices.ContainsFunc(f.peers(now), func(s observation) bool {
+				return s.AwaitBackup && s.Promised == f.self.Ref
+			})
 			return next, nil
 		}
 		for _, s := range f.peers(now) {

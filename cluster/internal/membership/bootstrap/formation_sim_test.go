@@ -64,7 +64,11 @@ func newSimWorld(seed uint64, nodes, expect int, fault simFault) *simWorld {
 	}
 	ids := w.rng.Perm(nodes)
 	for n := range nodes {
-		node := &simNode{number: n, disk: datadir.Record{Ref: member.Ref{ID: fmt.Sprintf("n%d", ids[n]), Instance: member.Instance{Hi: 1, Lo: uint64(n + 1)}}}}
+		node := &simNode{
+			number: n, disk: datadir.Record{Ref: member.Ref{
+				ID: fmt.Sprintf("n%d", ids[n]), Instance: member.Instance{Hi: 1, Lo: uint64(n + 1)},
+			}},
+		}
 		// The chain connects all nodes through the addresses that they know. The rest is random,
 		// including which nodes they discover first.
 		if n > 0 {
@@ -120,7 +124,8 @@ func (w *simWorld) crash(n *simNode) {
 	switch p := n.disk.Promised; {
 	case w.fault == forgetsPromise && !n.disk.Cluster.Known():
 		n.disk.Promised = member.Ref{}
-	case w.fault == mintsAfterAbdicating && !n.disk.Cluster.Known() && p != (member.Ref{}) && p != n.disk.Ref && n.disk.ID > p.ID:
+	case w.fault == mintsAfterAbdicating && !n.disk.Cluster.Known() && p != (member.Ref{}) && p != n.disk.Ref &&
+		n.disk.ID > p.ID:
 		n.disk.Promised = n.disk.Ref
 	}
 }
@@ -139,7 +144,8 @@ func (w *simWorld) step(n *simNode) {
 		return
 	}
 	next, ask := n.up.step(w.now)
-	if w.fault == proposesAgain && n.up.self.Promised != (member.Ref{}) && !n.up.self.Cluster.Known() && w.rng.IntN(4) == 0 {
+	if w.fault == proposesAgain && n.up.self.Promised != (member.Ref{}) && !n.up.self.Cluster.Known() &&
+		w.rng.IntN(4) == 0 {
 		next.Promised = n.up.self.Ref
 	}
 	if !w.save(n, next) {
@@ -275,7 +281,8 @@ func (w *simWorld) run(steps int) {
 func (w *simWorld) String() string {
 	s := fmt.Sprintf("expect %d at %v, minted %v\n", w.expect, w.now, w.minted)
 	for _, n := range w.nodes {
-		s += fmt.Sprintf("  %s cluster %.8s promised to %q owes %d up %t", n.disk.ID, n.disk.Cluster, n.disk.Promised.ID, len(n.disk.InitialMembers), n.up != nil)
+		s += fmt.Sprintf("  %s cluster %.8s promised to %q owes %d up %t",
+			n.disk.ID, n.disk.Cluster, n.disk.Promised.ID, len(n.disk.InitialMembers), n.up != nil)
 		if n.up != nil {
 			s += ": " + n.up.waitingFor(w.now)
 		}

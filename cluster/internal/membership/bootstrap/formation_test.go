@@ -18,7 +18,9 @@ func testRef(id string) member.Ref {
 
 // testReport returns the report of an empty node that expects three nodes.
 func testReport(id, promised string) peers.Report {
-	r := peers.Report{Ref: testRef(id), Boot: member.Instance{Hi: 2, Lo: uint64(id[1])}, Address: testAddress(id), Expect: 3}
+	r := peers.Report{
+		Ref: testRef(id), Boot: member.Instance{Hi: 2, Lo: uint64(id[1])}, Address: testAddress(id), Expect: 3,
+	}
 	if promised != "" {
 		r.Promised = testRef(promised)
 	}
@@ -33,7 +35,8 @@ func testFormation(id, promised string) *formation {
 		me.Promised = testRef(promised)
 	}
 	return newFormation(me, formationOptions{
-		boot: member.Instance{Hi: 2, Lo: uint64(id[1])}, address: testAddress(id), expect: 3, newClusterID: member.ClusterID{1},
+		boot: member.Instance{Hi: 2, Lo: uint64(id[1])}, address: testAddress(id), expect: 3,
+		newClusterID: member.ClusterID{1},
 	})
 }
 
@@ -61,16 +64,25 @@ func TestFormationStep(t *testing.T) {
 		{"one that expects others does not count", "", []peers.Report{testReport("n5", ""), other}, "", nil, nil},
 		{"two of one id do not count", "", []peers.Report{testReport("n5", ""), testReport("n4", ""), twin}, "", nil, nil},
 		{"a free lower one goes first", "", []peers.Report{testReport("n2", ""), testReport("n5", "")}, "", nil, nil},
-		{"a lower one that proposes goes first", "", []peers.Report{testReport("n2", "n2"), testReport("n5", "")}, "", nil, nil},
-		{"a lower one that is bound does not", "", []peers.Report{testReport("n2", "n1"), testReport("n5", "")}, "n3", nil, nil},
-		{"F6: no proposal if a cluster exists", "", []peers.Report{testReport("n4", ""), testReport("n5", ""), founded}, "", nil, nil},
-		{"no proposal if the node has a copy", "", []peers.Report{testReport("n4", ""), testReport("n5", ""), copied}, "", nil, nil},
-		{"a proposer asks all nodes that have not promised to join it", "n3", []peers.Report{testReport("n2", ""), testReport("n4", "n3"), testReport("n5", "n4"), other}, "n3", []string{"n2", "n5"}, nil},
-		{"F3: a proposer abdicates to a lower one", "n3", []peers.Report{testReport("n2", "n2"), testReport("n4", "n3")}, "n2", nil, nil},
+		{"a lower one that proposes goes first", "", []peers.Report{testReport("n2", "n2"), testReport("n5", "")},
+			"", nil, nil},
+		{"a lower one that is bound does not", "", []peers.Report{testReport("n2", "n1"), testReport("n5", "")},
+			"n3", nil, nil},
+		{"F6: no proposal if a cluster exists", "", []peers.Report{testReport("n4", ""), testReport("n5", ""), founded},
+			"", nil, nil},
+		{"no proposal if the node has a copy", "", []peers.Report{testReport("n4", ""), testReport("n5", ""), copied},
+			"", nil, nil},
+		{"a proposer asks all nodes that have not promised to join it", "n3", []peers.Report{testReport("n2", ""),
+			testReport("n4", "n3"), testReport("n5", "n4"), other}, "n3", []string{"n2", "n5"}, nil},
+		{"F3: a proposer abdicates to a lower one", "n3", []peers.Report{testReport("n2", "n2"), testReport("n4", "n3")},
+			"n2", nil, nil},
 		{"and to no higher one", "n3", []peers.Report{testReport("n4", "n4")}, "n3", []string{"n4"}, nil},
-		{"F5: with three promises it mints, and takes the lowest", "n3", []peers.Report{testReport("n6", "n3"), testReport("n5", "n3"), testReport("n4", "n3"), testReport("n2", "n2")}, "n3", nil, []string{"n3", "n4", "n5"}},
-		{"F6: and not beside a cluster", "n3", []peers.Report{testReport("n4", "n3"), testReport("n5", "n3"), founded}, "n3", nil, nil},
-		{"a node that has promised does nothing", "n2", []peers.Report{testReport("n2", "n1"), testReport("n4", ""), testReport("n5", "")}, "n2", nil, nil},
+		{"F5: with three promises it mints, and takes the lowest", "n3", []peers.Report{testReport("n6", "n3"),
+			testReport("n5", "n3"), testReport("n4", "n3"), testReport("n2", "n2")}, "n3", nil, []string{"n3", "n4", "n5"}},
+		{"F6: and not beside a cluster", "n3", []peers.Report{testReport("n4", "n3"), testReport("n5", "n3"), founded},
+			"n3", nil, nil},
+		{"a node that has promised does nothing", "n2",
+			[]peers.Report{testReport("n2", "n1"), testReport("n4", ""), testReport("n5", "")}, "n2", nil, nil},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			f := testFormation("n3", tc.promised)
@@ -141,7 +153,8 @@ func TestFormationPromise(t *testing.T) {
 		{"F3", "n3", nil, testReport("n2", "n2"), "n2", ""},
 		{"not upwards", "n3", nil, testReport("n4", "n4"), "n3", "has promised to join n3"},
 		{"F4", "n9", []peers.Report{testReport("n9", "n4")}, testReport("n4", "n4"), "n4", ""},
-		{"who is silent has not abdicated", "n9", []peers.Report{testReport("n9", "")}, testReport("n4", "n4"), "n9", "has promised to join n9"},
+		{"who is silent has not abdicated", "n9", []peers.Report{testReport("n9", "")}, testReport("n4", "n4"), "n9",
+			"has promised to join n9"},
 		{"to a proposer only", "", nil, testReport("n2", "n1"), "", "was not asked by a proposer"},
 		{"to who expects the same only", "", nil, many, "", "expects 3 nodes, not 5"},
 		{"not to a copy", "", nil, testReport("n3", "n3"), "", "is not the only node with its id"},
@@ -212,9 +225,12 @@ func TestFormationWaitingFor(t *testing.T) {
 		{"alone", "", nil, "found 1 of 3 empty nodes"},
 		{"free", "", []peers.Report{testReport("n2", ""), testReport("n4", "")}, "waits for a node with a lower id"},
 		{"proposing", "n3", []peers.Report{testReport("n4", "n3"), testReport("n5", "")}, "has 2 of 3 promises"},
-		{"promised", "n2", []peers.Report{testReport("n2", "n2"), testReport("n4", "n2")}, "has promised to join n2, which forms the cluster"},
-		{"left out", "n3", []peers.Report{founded}, "n2 is in cluster ab000000000000000000000000000000, and this node waits to be added to it"},
-		{"chosen", "n2", []peers.Report{choosing}, "bootstrapped cluster ab000000000000000000000000000000 and is about to add this node"},
+		{"promised", "n2", []peers.Report{testReport("n2", "n2"), testReport("n4", "n2")},
+			"has promised to join n2, which forms the cluster"},
+		{"left out", "n3", []peers.Report{founded},
+			"n2 is in cluster ab000000000000000000000000000000, and this node waits to be added to it"},
+		{"chosen", "n2", []peers.Report{choosing},
+			"bootstrapped cluster ab000000000000000000000000000000 and is about to add this node"},
 		{"rival", "", []peers.Report{rival}, "also has the id n3"},
 		{"copied", "", []peers.Report{copied}, "another process runs on a copy of this data directory, at 10.0.0.3:7600"},
 	} {
@@ -237,7 +253,8 @@ func TestFormationWaitingFor(t *testing.T) {
 		t.Error("too early:", got)
 	}
 	got := f.waitingFor(time.Second + stuckAfter + 1)
-	if !strings.Contains(got, "n1, which does not respond") || !strings.Contains(got, "empty the data directories of all nodes") {
+	if !strings.Contains(got, "n1, which does not respond") ||
+		!strings.Contains(got, "empty the data directories of all nodes") {
 		t.Error(got)
 	}
 }
@@ -251,7 +268,8 @@ func TestFormationAddresses(t *testing.T) {
 		r.KnownPeers = append(r.KnownPeers, fmt.Sprintf("hint:%d", i+1))
 	}
 	f.observe(0, r)
-	if got := f.addresses(); len(got) != 2+hintsMax || !slices.Contains(got, "seed:1") || !slices.Contains(got, testAddress("n4")) || slices.Contains(got, testAddress("n3")) {
+	if got := f.addresses(); len(got) != 2+hintsMax || !slices.Contains(got, "seed:1") ||
+		!slices.Contains(got, testAddress("n4")) || slices.Contains(got, testAddress("n3")) {
 		t.Errorf("%d: %v", len(got), got)
 	}
 	if got := f.report(0).KnownPeers; !slices.Equal(got, []string{testAddress("n4")}) {

@@ -85,7 +85,8 @@ func TestGossipFilter(t *testing.T) {
 				body = seal(k, body, []byte(gossipLabel))
 			}
 			err = f.packet(append(bytes.Clone(label), body...))
-			if (err == nil) != (c.refused == "") || err != nil && (!errors.Is(err, errGossip) || !strings.Contains(err.Error(), c.refused)) {
+			if (err == nil) != (c.refused == "") ||
+				err != nil && (!errors.Is(err, errGossip) || !strings.Contains(err.Error(), c.refused)) {
 				t.Errorf("packet, %s, with key %v: %v", c.name, k != nil, err)
 			}
 		}
@@ -144,7 +145,8 @@ func TestGossipFilterOfStreams(t *testing.T) {
 				there.Close()
 			}()
 			r, err := f.stream(here, c.labelled)
-			if (err == nil) != (c.refused == "") || err != nil && (!errors.Is(err, errGossip) || !strings.Contains(err.Error(), c.refused)) {
+			if (err == nil) != (c.refused == "") ||
+				err != nil && (!errors.Is(err, errGossip) || !strings.Contains(err.Error(), c.refused)) {
 				t.Fatalf("refused with %v", err)
 			}
 			if err != nil {
@@ -161,7 +163,8 @@ func FuzzGossipFilter(f *testing.F) {
 	f.Add(append([]byte{gossipLabeled, 5, 'l', 'o', 'c', 'k', 'd'}, packed([]byte{0}, bomb()[:50])...))
 	open, _ := newFilter(nil)
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if err := open.packet(b); err == nil && bytes.HasPrefix(b, open.prefix) && len(b) > len(open.prefix) && b[len(open.prefix)] == gossipCompressed {
+		if err := open.packet(b); err == nil && bytes.HasPrefix(b, open.prefix) && len(b) > len(open.prefix) &&
+			b[len(open.prefix)] == gossipCompressed {
 			t.Error("compressed")
 		}
 	})
@@ -199,7 +202,8 @@ func TestGossipMembersAreBounded(t *testing.T) {
 		t.Errorf("one that is known: %v", err)
 	}
 	for name, meta := range map[string][]byte{
-		"10.0.0.2:1": nodeMeta{"n", "10.0.0.3:1"}.encode(), "10.0.0.2:2": nil, "10.0.0.2:3": nodeMeta{"n!", "10.0.0.2:3"}.encode(),
+		"10.0.0.2:1": nodeMeta{"n", "10.0.0.3:1"}.encode(), "10.0.0.2:2": nil,
+		"10.0.0.2:3": nodeMeta{"n!", "10.0.0.2:3"}.encode(),
 	} {
 		if err := d.NotifyAlive(gossipNode(name, meta)); err == nil {
 			t.Errorf("%s passed with %q", name, meta)

@@ -161,7 +161,9 @@ func (t *gossipTransport) accept() {
 }
 
 func (t *gossipTransport) stream(c net.Conn, incoming bool) net.Conn {
-	return &gossipConn{Conn: c, transport: t, incoming: incoming, release: context.AfterFunc(t.ctx, func() { _ = c.Close() })}
+	return &gossipConn{
+		Conn: c, transport: t, incoming: incoming, release: context.AfterFunc(t.ctx, func() { _ = c.Close() }),
+	}
 }
 
 // A gossipConn is a stream whose input is filtered on the first Read.

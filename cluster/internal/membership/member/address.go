@@ -85,7 +85,8 @@ func offsetPort(address string, by int) (string, bool) {
 	host, port, err := net.SplitHostPort(address)
 	number, wrong := strconv.Atoi(port)
 	beside := number + by
-	return net.JoinHostPort(host, strconv.Itoa(beside)), err == nil && wrong == nil && number > 0 && beside > 0 && beside <= math.MaxUint16
+	return net.JoinHostPort(host, strconv.Itoa(beside)), err == nil && wrong == nil && number > 0 && beside > 0 &&
+		beside <= math.MaxUint16
 }
 
 // resolvedMax limits how many of a DNS name's addresses are used. It far exceeds the size of any

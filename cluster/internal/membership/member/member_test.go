@@ -21,7 +21,8 @@ func TestServerAddress(t *testing.T) {
 		}
 	}
 	for _, text := range []string{
-		"", "a:1", "n1@a:1", "n1/12@a:1", "n1/" + instance, "n1/" + instance + "+0@a:1", "n1/" + instance + "+x@a:1", "n1/" + instance + "+@a:1",
+		"", "a:1", "n1@a:1", "n1/12@a:1", "n1/" + instance, "n1/" + instance + "+0@a:1", "n1/" + instance + "+x@a:1",
+		"n1/" + instance + "+@a:1",
 		"n1/" + instance + "+18446744073709551616@a:1",
 	} {
 		if got := ParseServerAddress(raft.ServerAddress(text)); got != (ServerAddress{}) {

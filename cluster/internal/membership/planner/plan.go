@@ -130,9 +130,11 @@ func planReplace(now Nodes, c admin.MemberChange, known bool, away func(string, 
 	c.NonVoter = !old.Voter
 	switch {
 	case !exists:
-		return nil, fmt.Errorf("%w. If an interrupted change removed it, add %s to complete the change", now.unknown(c.Old), c.ID)
+		return nil, fmt.Errorf("%w. If an interrupted change removed it, add %s to complete the change",
+			now.unknown(c.Old), c.ID)
 	case c.ID == c.Old && old.Alive:
-		return nil, refuseTransient("node %s is alive: stop it, and restart it with an empty data directory at %s", c.ID, c.Address)
+		return nil, refuseTransient("node %s is alive: stop it, and restart it with an empty data directory at %s",
+			c.ID, c.Address)
 	case c.ID == c.Old:
 		return append([]Step{remove}, joinSteps(c, false)...), nil
 	case old.Alive:
@@ -185,7 +187,8 @@ func (s Step) Check(now Nodes) error {
 		return refuse("node %s is the only voter", s.ID)
 	}
 	if alive <= voters/2 {
-		return refuseTransient("only %d of %d voters would be alive and able to store entries, which is not a quorum: recover or add nodes first", alive, voters)
+		return refuseTransient("only %d of %d voters would be alive and able to store entries, which is not a quorum: "+
+			"recover or add nodes first", alive, voters)
 	}
 	return nil
 }
@@ -242,10 +245,13 @@ func (s Step) Done(now Nodes) bool {
 
 func (s Step) String() string {
 	text := map[Action]string{
-		Join: "ID joins at ADDRESS as a non-voter", CatchUp: "ID catches up", Promote: "ID is promoted to voter", Demote: "ID is demoted to non-voter",
-		Remove: "ID is removed", Transfer: "ID leads", Bootstrap: "ID is an initial member at ADDRESS", Move: "ID has moved to ADDRESS",
+		Join: "ID joins at ADDRESS as a non-voter", CatchUp: "ID catches up", Promote: "ID is promoted to voter",
+		Demote: "ID is demoted to non-voter",
+		Remove: "ID is removed", Transfer: "ID leads", Bootstrap: "ID is an initial member at ADDRESS",
+		Move: "ID has moved to ADDRESS",
 	}[s.Action]
-	return strings.NewReplacer("ID", cmp.Or(s.ID, "another node"), "ADDRESS", s.Address).Replace(cmp.Or(text, string(s.Action)))
+	return strings.NewReplacer("ID", cmp.Or(s.ID, "another node"), "ADDRESS",
+		s.Address).Replace(cmp.Or(text, string(s.Action)))
 }
 
 func (all Nodes) Find(id string) (n Node, known bool) {

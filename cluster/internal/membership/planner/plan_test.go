@@ -17,7 +17,8 @@ func cluster(text string) (all Nodes) {
 	for word := range strings.FieldsSeq(text) {
 		id := strings.TrimRight(word, "*!-")
 		all = append(all, Node{
-			Ref: member.Ref{ID: id, Instance: member.Instance{Lo: 1}}, Address: id + ":1", Leader: strings.Contains(word, "*"), Alive: !strings.Contains(word, "!"), Voter: !strings.Contains(word, "-"),
+			Ref: member.Ref{ID: id, Instance: member.Instance{Lo: 1}}, Address: id + ":1", Leader: strings.Contains(word, "*"),
+			Alive: !strings.Contains(word, "!"), Voter: !strings.Contains(word, "-"),
 		})
 	}
 	return all
@@ -82,7 +83,8 @@ func TestPlan(t *testing.T) {
 			got = append(got, string(s.Action)+" "+s.ID)
 		}
 		switch text := strings.Join(got, ", "); {
-		case err != nil && (!strings.Contains(err.Error(), c.want) || !errors.Is(err, backend.ErrRefused) && !errors.Is(err, lockapi.ErrInvalid)):
+		case err != nil && (!strings.Contains(err.Error(), c.want) || !errors.Is(err, backend.ErrRefused) &&
+			!errors.Is(err, lockapi.ErrInvalid)):
 			t.Errorf("%s, %+v: %v, want %s", c.now, c.change, err, c.want)
 		case err == nil && text != c.want:
 			t.Errorf("%s, %+v: %s, want %s", c.now, c.change, text, c.want)
@@ -133,9 +135,12 @@ func FuzzPlan(f *testing.F) {
 		if voters, alive := now.count(); alive <= voters/2 {
 			return
 		}
-		actions := []admin.MemberAction{admin.AddMember, admin.RemoveMember, admin.PromoteMember, admin.DemoteMember, admin.TransferLeadership, admin.ReplaceMember}
+		actions := []admin.MemberAction{admin.AddMember, admin.RemoveMember, admin.PromoteMember, admin.DemoteMember,
+			admin.TransferLeadership, admin.ReplaceMember}
 		name := func(b byte) string { return string(rune('a' + b%12)) }
-		steps, _ := Plan(now, admin.MemberChange{Action: actions[int(action)%len(actions)], ID: name(id), Address: name(id), Old: name(old)})
+		steps, _ := Plan(now, admin.MemberChange{
+			Action: actions[int(action)%len(actions)], ID: name(id), Address: name(id), Old: name(old),
+		})
 		for _, s := range steps {
 			now = s.After(now)
 			if voters, alive := now.count(); alive <= voters/2 {

@@ -264,7 +264,9 @@ func (r *rules) search(from *world, depth int) (schedule []string, states int) {
 // and a running quorum can elect a leader.
 func TestSchedules(t *testing.T) {
 	for _, c := range []struct{ nodes, depth int }{{3, 4}, {4, 3}, {5, 2}} {
-		for name, from := range map[string]*world{"a new cluster": newWorld(c.nodes), "after a replacement": replacedWorld(c.nodes)} {
+		for name, from := range map[string]*world{
+			"a new cluster": newWorld(c.nodes), "after a replacement": replacedWorld(c.nodes),
+		} {
 			schedule, states := thisProgram(c.nodes).search(from, c.depth+*deeper)
 			t.Logf("%d nodes, %s, %d steps: %d states", c.nodes, name, c.depth+*deeper, states)
 			for _, line := range schedule {
@@ -286,7 +288,8 @@ func TestSchedulesFindWrongRules(t *testing.T) {
 		{"a node is known by its name", newWorld(3), func(r *rules) { r.counts = names }, "without all committed entries"},
 		{"a node is known by the disk that it had at an earlier entry", replacedWorld(3), func(r *rules) {
 			r.counts = func(r *rules, asks *disk, of, from int) bool {
-				return names(r, asks, of, from) && slices.ContainsFunc(asks.log[:asks.length], func(e entry) bool { return (e.voters | e.rest).has(from) })
+				return names(r, asks, of, from) &&
+					slices.ContainsFunc(asks.log[:asks.length], func(e entry) bool { return (e.voters | e.rest).has(from) })
 			}
 		}, "without all committed entries"},
 		{"only known voters are heard", replacedWorld(3), func(r *rules) {

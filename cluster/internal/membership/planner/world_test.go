@@ -73,8 +73,8 @@ func newWorld(nodes int) *world {
 	return w
 }
 
-// replacedWorld is a cluster in which the last node has another disk since the second entry. The old disk has only the first one, and the second
-// node lacks the last one.
+// replacedWorld is a cluster in which the last node has another disk since the second entry. The
+// old disk has only the first one, and the second node lacks the last one.
 func replacedWorld(nodes int) *world {
 	w := newWorld(nodes)
 	gone, came := nodes-1, 2*nodes-1

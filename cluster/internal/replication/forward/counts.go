@@ -13,6 +13,7 @@ func (p *PendingCommands) Counts() pendingCounts {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return pendingCounts{
-		p.size(), p.refused, p.resent[routeChanged], p.resent[leaderRefused], p.resent[responseOverdue], p.resent[snapshotInstalled],
+		p.size(), p.refused, p.resent[routeChanged], p.resent[leaderRefused], p.resent[responseOverdue],
+		p.resent[snapshotInstalled],
 	}
 }

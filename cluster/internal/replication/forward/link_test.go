@@ -46,10 +46,12 @@ func newTestLeader(heartbeatTimeout time.Duration) *testLeader {
 	f.elect("l")
 	now := clustertest.Clock()
 	f.Link = NewLink(Options{
-		Pending: New(now), OnEvents: func(all []fsm.Outcome) { f.events = append(f.events, all...) }, OnTime: func(term fsm.Term, now fsm.Instant) { f.term, f.time = term, now }, Dial: f.respond,
+		Pending: New(now), OnEvents: func(all []fsm.Outcome) { f.events = append(f.events, all...) },
+		OnTime: func(term fsm.Term, now fsm.Instant) { f.term, f.time = term, now }, Dial: f.respond,
 		OnCommitted: func(c Committed) { f.known = append(f.known, c) },
 		Log:         func(string, ...any) {}, Now: now, HeartbeatTimeout: heartbeatTimeout,
-		Applied: func() fsm.Index { return 7 }, WriteTime: func() time.Duration { return 0 }, Mute: func() bool { return f.mute },
+		Applied: func() fsm.Index { return 7 }, WriteTime: func() time.Duration { return 0 },
+		Mute: func() bool { return f.mute },
 	})
 	return f
 }
@@ -323,7 +325,8 @@ func TestLinkTakesOutcomes(t *testing.T) {
 		}
 		other := answer
 		other.Result.Status = fsm.StatusNotHeld // the result of another command
-		body := slices.Concat(outcomeBytes(&other, 1), outcomeBytes(&answer, fsm.Sum(fsm.AppendCommand(nil, c))), outcomeBytes(&event, 0))
+		body := slices.Concat(outcomeBytes(&other, 1), outcomeBytes(&answer, fsm.Sum(fsm.AppendCommand(nil, c))),
+			outcomeBytes(&event, 0))
 		transport.NewFrameWriter(end.conn).Write(frameOutcomes, body)
 		synctest.Wait()
 		if len(l.all) != 1 || l.all[0].result != answer.Result {

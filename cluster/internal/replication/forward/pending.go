@@ -1,7 +1,8 @@
 // Package forward sends this node's commands to the leader and returns the responses.
 //
-// [PendingCommands] holds each command until it has a response. [Link] tells it where the leader is:
-// either this node, with its inbox, or the other end of a stream, where a [Server] feeds the inbox.
+// [PendingCommands] holds each command until it has a response. [Link] tells it where the leader
+// is: either this node, with its inbox, or the other end of a stream, where a [Server] feeds the
+// inbox.
 //
 // Invariants: a command that was sent either gets a response or has an unknown outcome, and never
 // "fails". It is resent until it gets a response, and the state machine detects duplicates. Every
@@ -22,9 +23,9 @@ import (
 // while there is no leader: about 300 MiB, at 300 bytes each.
 const pendingMax = 1 << 20
 
-// A Sender sends an encoded command to the leader. Put does not block or retain raw. It returns false
-// if the command was definitely dropped. It can still be lost after true, so callers resend it if
-// there is no response.
+// A Sender sends an encoded command to the leader. Put does not block or retain raw. It returns
+// false if the command was definitely dropped. It can still be lost after true, so callers resend
+// it if there is no response.
 type Sender interface {
 	Put(op fsm.Op, session fsm.SessionID, raw []byte) bool
 }
@@ -45,9 +46,10 @@ type commandState struct {
 	// apply. The state is stored there before the callers are called.
 	view **fsm.View
 
-	// after is the entry that responded to an earlier attempt, which this node might not have applied
-	// yet. Only a later entry responds to this attempt, possibly with a different result: a queued
-	// acquire gets its current position, and an open gets a new session if the first has ended.
+	// after is the entry that responded to an earlier attempt, which this node might not have
+	// applied yet. Only a later entry responds to this attempt, possibly with a different result: a
+	// queued acquire gets its current position, and an open gets a new session if the first has
+	// ended.
 	after fsm.Index
 }
 
@@ -79,8 +81,8 @@ func New(now func() time.Duration) *PendingCommands {
 
 // Submit registers a caller for c and sends c to the leader. After an error, nothing was registered
 // or sent. The error is an OverloadError if too many commands are pending on this node, or if this
-// node is the leader and its inbox is full. (A remote leader with a full inbox refuses the stream as
-// a whole. Its commands may have been accepted earlier, so they are resent.)
+// node is the leader and its inbox is full. (A remote leader with a full inbox refuses the stream
+// as a whole. Its commands may have been accepted earlier, so they are resent.)
 func (p *PendingCommands) Submit(c *fsm.Command, view **fsm.View, respond pending.Func) (pending.Ticket, error) {
 	buffer := p.buffers.Get().(*[]byte)
 	defer p.buffers.Put(buffer)
@@ -101,8 +103,8 @@ func (p *PendingCommands) Submit(c *fsm.Command, view **fsm.View, respond pendin
 	return ticket, nil
 }
 
-// add registers a caller and returns where to send the command. SetRoute stores the new route before
-// it collects the commands to resend, so every command reaches the new route.
+// add registers a caller and returns where to send the command. SetRoute stores the new route
+// before it collects the commands to resend, so every command reaches the new route.
 func (p *PendingCommands) add(
 	c *fsm.Command, raw []byte, view **fsm.View, respond pending.Func,
 ) (pending.Ticket, Sender, error) {

@@ -133,11 +133,13 @@ func TestRetryIgnoresEarlierAttempt(t *testing.T) {
 	}{
 		{
 			"another has left the queue", fsm.Command{Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: 1},
-			fsm.Result{Status: fsm.StatusQueued, Index: 7, Order: 1, Position: 2}, fsm.Result{Status: fsm.StatusQueued, Index: 9, Order: 1, Position: 1},
+			fsm.Result{Status: fsm.StatusQueued, Index: 7, Order: 1, Position: 2},
+			fsm.Result{Status: fsm.StatusQueued, Index: 9, Order: 1, Position: 1},
 		},
 		{
 			"the session has ended", fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: 1}, TTL: fsm.Second},
-			fsm.Result{Status: fsm.StatusOK, Index: 7, Order: 1, Session: 1}, fsm.Result{Status: fsm.StatusOK, Index: 9, Order: 1, Session: 2},
+			fsm.Result{Status: fsm.StatusOK, Index: 7, Order: 1, Session: 1},
+			fsm.Result{Status: fsm.StatusOK, Index: 9, Order: 1, Session: 2},
 		},
 	} {
 		t.Run(test.says, func(t *testing.T) {
@@ -228,7 +230,8 @@ func TestDuplicatesAreNotDivergence(t *testing.T) {
 // response to the first attempt arrive. It would give a queued acquire its earlier position.
 func TestLeaderResponseAfterLocalApply(t *testing.T) {
 	b, c := newTestPending(t), clustertest.Release(1, 1)
-	first, then := fsm.Result{Status: fsm.StatusQueued, Index: 7, Order: 1, Position: 2}, fsm.Result{Status: fsm.StatusQueued, Index: 9, Order: 1, Position: 1}
+	first, then := fsm.Result{Status: fsm.StatusQueued, Index: 7, Order: 1, Position: 2},
+		fsm.Result{Status: fsm.StatusQueued, Index: 9, Order: 1, Position: 1}
 	l, _ := b.ask(c)
 	if err := b.apply(c, first); err != nil {
 		t.Fatal(err)

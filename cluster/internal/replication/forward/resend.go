@@ -7,10 +7,10 @@ import (
 )
 
 const (
-	// resendAfter is how long a command waits for its response before it is resent. A route change or
-	// a refusal resends immediately, so the only known cause is the leader dropping commands from a
-	// client that sends too many costly ones. A duplicate adds an entry and delays later commands by
-	// an fsync, so this is longer than several fsyncs on a slow disk.
+	// resendAfter is how long a command waits for its response before it is resent. A route change
+	// or a refusal resends immediately, so the only known cause is the leader dropping commands
+	// from a client that sends too many costly ones. A duplicate adds an entry and delays later
+	// commands by an fsync, so this is longer than several fsyncs on a slow disk.
 	resendAfter = 4 * time.Second
 	// resendDoublings is how many times that timeout doubles, up to 16 s, so that a slow leader is
 	// not flooded with retries.

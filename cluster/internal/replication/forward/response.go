@@ -8,11 +8,12 @@ import (
 	"github.com/lockd-io/lockd/internal/pending"
 )
 
-// A pending command gets its response in one of three ways, whichever comes first: the leader returns
-// the outcome, this node applies the entry, or (except for acquires) a snapshot replaces the entry.
+// A pending command gets its response in one of three ways, whichever comes first: the leader
+// returns the outcome, this node applies the entry, or (except for acquires) a snapshot replaces
+// the entry.
 
-// A leaderResponse is a response from the leader that has been delivered. It is kept until this node
-// applies the entry and compares the results.
+// A leaderResponse is a response from the leader that has been delivered. It is kept until this
+// node applies the entry and compares the results.
 type leaderResponse struct {
 	result fsm.Result
 	at     fsm.Index // the entry with the command
@@ -61,8 +62,8 @@ func (p *PendingCommands) RespondedAt() fsm.Index {
 // entry, and view returns the state after the entry, for reads.
 //
 // It fails if the leader returned a different result for the same position in the same entry. Only
-// those can be compared: duplicates of a command may be in several entries, or several times in one,
-// with different results.
+// those can be compared: duplicates of a command may be in several entries, or several times in
+// one, with different results.
 func (p *PendingCommands) Applied(
 	at fsm.Index, outcomes []fsm.Outcome, sum func(int) uint32, view func() *fsm.View,
 ) error {
@@ -114,14 +115,15 @@ func (p *PendingCommands) verify(at fsm.Index, o *fsm.Outcome, sum func(int) uin
 	return nil
 }
 
-// Restored implements machine.Callers. This node never applies the entries that an installed snapshot
-// replaces, so Restored looks up the responses in the new state. Commands that it does not find stay
-// pending and are resent.
+// Restored implements machine.Callers. This node never applies the entries that an installed
+// snapshot replaces, so Restored looks up the responses in the new state. Commands that it does not
+// find stay pending and are resent.
 //
-// Acquires always stay pending. Their sender assumes that the session was renewed at the time in the
-// response. That holds for a response from the log, because every command in an entry renews its
-// session, even a duplicate. It does not hold for a response from the state: the wait may have ended
-// long after the last renewal. (Acquires by value never wait, but are not distinguished here.)
+// Acquires always stay pending. Their sender assumes that the session was renewed at the time in
+// the response. That holds for a response from the log, because every command in an entry renews
+// its session, even a duplicate. It does not hold for a response from the state: the wait may have
+// ended long after the last renewal. (Acquires by value never wait, but are not distinguished
+// here.)
 func (p *PendingCommands) Restored(at fsm.Index, lookup func(fsm.Key) (fsm.Outcome, fsm.Found)) {
 	p.fromSnapshot(at, lookup)
 	p.resend(snapshotInstalled)
@@ -145,8 +147,8 @@ func (p *PendingCommands) fromSnapshot(at fsm.Index, lookup func(fsm.Key) (fsm.O
 	}
 }
 
-// Respond implements machine.Callers. It delivers the responses that Applied or Restored collected. If
-// the node has failed, its state cannot be trusted and they all become ErrUnknown.
+// Respond implements machine.Callers. It delivers the responses that Applied or Restored collected.
+// If the node has failed, its state cannot be trusted and they all become ErrUnknown.
 func (p *PendingCommands) Respond(failed error) {
 	if failed != nil {
 		p.found.Fail(OutcomeUnknown(failed))

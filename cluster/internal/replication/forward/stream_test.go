@@ -82,10 +82,13 @@ func TestStreamToAStalledReader(t *testing.T) {
 }
 
 // serving starts a Server with one stream from another node.
-func serving(t *testing.T, propose func(*Stream, []fsm.Encoded) bool) (f *Server, send *transport.FrameWriter, receive *transport.FrameReader, end func() error) {
+func serving(
+	t *testing.T, propose func(*Stream, []fsm.Encoded) bool,
+) (f *Server, send *transport.FrameWriter, receive *transport.FrameReader, end func() error) {
 	f = NewServer(ServerOptions{
-		Self: "self", Now: clustertest.Clock(), HeartbeatTimeout: time.Second, IsMember: func(string) bool { return true }, Propose: propose,
-		Level: func() fsm.Level { return 1 }, Time: func() (fsm.Term, fsm.Instant) { return 3, 7 },
+		Self: "self", Now: clustertest.Clock(), HeartbeatTimeout: time.Second, IsMember: func(string) bool { return true },
+		Propose: propose,
+		Level:   func() fsm.Level { return 1 }, Time: func() (fsm.Term, fsm.Instant) { return 3, 7 },
 		Read: func() Committed { return Committed{Index: 9, Term: 3, Now: 7} },
 	})
 	here, there := net.Pipe()
@@ -106,7 +109,8 @@ func TestOnlyMembersAreServed(t *testing.T) {
 		var removed atomic.Bool
 		f.IsMember = func(who string) bool { return !removed.Load() && who == (member.Ref{ID: "peer"}).String() }
 		send.Write(framePing, appendNumbers(nil, 7, 20_000))
-		if _, _, err := receive.Read(); err != nil || f.Applied()["peer"] != 7 || f.WriteTimes()["peer"] != 20*time.Millisecond || len(f.Alive()) != 1 {
+		if _, _, err := receive.Read(); err != nil || f.Applied()["peer"] != 7 ||
+			f.WriteTimes()["peer"] != 20*time.Millisecond || len(f.Alive()) != 1 {
 			t.Errorf("a member: %v, %v", f.Applied(), err)
 		}
 		removed.Store(true)
@@ -133,7 +137,8 @@ func TestServerRefusesWithoutLeadership(t *testing.T) {
 		send.Write(framePing, appendNumbers(nil, 7, 20_000))
 		kind, body, err := receive.Read()
 		term, at, alive, bad := decodePong(body)
-		if err != nil || kind != framePong || bad != nil || term != 3 || at != 7 || len(alive) != 2 || alive[0] != "peer" || alive[1] != "self" {
+		if err != nil || kind != framePong || bad != nil || term != 3 || at != 7 || len(alive) != 2 || alive[0] != "peer" ||
+			alive[1] != "self" {
 			t.Errorf("kind %d, %q, %v", kind, alive, err)
 		}
 		if got := f.Applied(); len(got) != 1 || got["peer"] != 7 {
@@ -260,7 +265,8 @@ func TestANewerCommandIsNotProposed(t *testing.T) {
 }
 
 func TestPongDecodes(t *testing.T) {
-	for _, bad := range [][]byte{nil, {0x80}, {1}, {1, 0x80}, {1, 1, 0}, {1, 1, 2, 'a'}, {1, 1, 1, 'a', 9}, make([]byte, 300), binary.AppendUvarint([]byte{1}, 1<<63)} {
+	for _, bad := range [][]byte{nil, {0x80}, {1}, {1, 0x80}, {1, 1, 0}, {1, 1, 2, 'a'}, {1, 1, 1, 'a', 9},
+		make([]byte, 300), binary.AppendUvarint([]byte{1}, 1<<63)} {
 		if _, _, got, err := decodePong(bad); err == nil {
 			t.Errorf("%v is %q", bad, got)
 		}

@@ -23,9 +23,9 @@ func (p *PendingCommands) retract(ticket pending.Ticket) bool {
 	return true
 }
 
-// Withdraw removes a caller that has stopped waiting. withdrawn is false if its response has been or
-// is being delivered. sent reports whether the command was ever sent. A command without callers is
-// not resent.
+// Withdraw removes a caller that has stopped waiting. withdrawn is false if its response has been
+// or is being delivered. sent reports whether the command was ever sent. A command without callers
+// is not resent.
 func (p *PendingCommands) Withdraw(ticket pending.Ticket) (sent, withdrawn bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -65,8 +65,8 @@ func (p *PendingCommands) outstanding() int {
 }
 
 // Close fails all pending and future commands. The error is OutcomeUnknown(why) for commands that
-// were sent, and why itself for the others. That error does not claim that a command was never sent,
-// because its caller may be retrying it.
+// were sent, and why itself for the others. That error does not claim that a command was never
+// sent, because its caller may be retrying it.
 func (p *PendingCommands) Close(why error) {
 	var out pending.Responses
 	p.mu.Lock()

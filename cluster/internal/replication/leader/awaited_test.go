@@ -38,7 +38,9 @@ func TestEndOfWaitIsAwaited(t *testing.T) {
 		}
 		for i, want := range []int{1, 0} { // to the second client, then to no client
 			leave := keyspace.Op{Kind: keyspace.Delete, Interval: key(keyspace.LeaseID(i + 1))}
-			if n := awaitedAfter(keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{leave}}}); n != want {
+			if n := awaitedAfter(keyspace.Request{
+				Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{leave}},
+			}); n != want {
 				t.Errorf("client %d releases: %d awaited, want %d", i+1, n, want)
 			}
 		}

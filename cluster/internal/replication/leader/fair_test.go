@@ -27,7 +27,8 @@ func (n *clientNode) Flush() {}
 
 func (n *clientNode) send(c *fsm.Command) { n.Inbox.PutAll(n, encoded(*c)) }
 
-// openFor opens n sessions of an identity, and waits until that is applied. It returns the first one.
+// openFor opens n sessions of an identity, and waits until that is applied. It returns the first
+// one.
 func (r *testProposer) openFor(identity string, n int) (first fsm.SessionID) {
 	r.t.Helper()
 	first = fsm.SessionID(r.machine.Counts().Sessions) + 1

@@ -124,7 +124,9 @@ func (b *inbox) PutAll(from origin, commands []fsm.Encoded) bool {
 	for i := range accepted {
 		c := &accepted[i]
 		b.batch.raw = append(b.batch.raw, c.Raw...)
-		b.batch.items = append(b.batch.items, item{end: len(b.batch.raw), origin: from, session: c.Session, sum: c.Sum, read: c.Op == fsm.OpRead})
+		b.batch.items = append(b.batch.items, item{
+			end: len(b.batch.raw), origin: from, session: c.Session, sum: c.Sum, read: c.Op == fsm.OpRead,
+		})
 	}
 	wake := len(b.batch.items) >= b.least && (sooner || before < b.least)
 	b.mu.Unlock()

@@ -18,7 +18,9 @@ func formed() bool { return false }
 
 func testInbox(ttl fsm.Duration) (*inbox, *time.Duration) {
 	at := new(time.Duration)
-	return newInbox(Options{Now: func() time.Duration { return *at }, Machine: ttlOfAll(ttl), Forming: formed, OnFull: func() {}}), at
+	return newInbox(Options{
+		Now: func() time.Duration { return *at }, Machine: ttlOfAll(ttl), Forming: formed, OnFull: func() {},
+	}), at
 }
 
 func woken(b *inbox) bool {

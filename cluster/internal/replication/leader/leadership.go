@@ -46,9 +46,9 @@ type Dependent func(ctx context.Context, current *Leader)
 //  4. closes the old Leader's Changed channel, which the client protocols and embedding
 //     applications subscribe to.
 //
-// No step waits for a dependent, because Raft's main loop blocks until its notification is received.
-// Raft can report a gain without the preceding loss, so every gain creates a new proposer with its
-// own inbox, clock and takeover.
+// No step waits for a dependent, because Raft's main loop blocks until its notification is
+// received. Raft can report a gain without the preceding loss, so every gain creates a new proposer
+// with its own inbox, clock and takeover.
 type Leadership struct {
 	ctx           context.Context // the node's
 	self, address string

@@ -63,12 +63,16 @@ func newTestProposer(t *testing.T, now func() time.Duration) *testProposer {
 	r := &testProposer{t: t, term: 3, over: make(chan error, 1), gate: func() error { return nil }}
 	fail := func(err error) { r.failure = err }
 	r.machine = &watchedMachine{Machine: machine.New(machine.Options{
-		Callers: noCallers{}, Subs: machine.NewSubscriptions(), SnapshotBytes: 1 << 30, Fail: fail, Failed: func() bool { return false },
+		Callers: noCallers{}, Subs: machine.NewSubscriptions(), SnapshotBytes: 1 << 30, Fail: fail,
+		Failed:  func() bool { return false },
 		Journal: func(fsm.Check) {}, Logger: slog.New(slog.DiscardHandler),
 	})}
 	r.Proposer = NewProposer(Options{
 		Machine: r.machine, Propose: r.propose, Writing: r.writing.Load, Now: now, HeartbeatTimeout: 700 * time.Millisecond,
-		Fail: fail, OnAwaited: func(at fsm.Index, term fsm.Term) { r.awaited = append(r.awaited, at+1000*fsm.Index(term)) }, LastReading: func() Reading { return r.heard }, Forming: formed, OnFull: func() {}, Logger: slog.New(slog.DiscardHandler),
+		Fail: fail, OnAwaited: func(at fsm.Index, term fsm.Term) {
+			r.awaited = append(r.awaited, at+1000*fsm.Index(term))
+		}, LastReading: func() Reading { return r.heard }, Forming: formed, OnFull: func() {},
+		Logger: slog.New(slog.DiscardHandler),
 	})
 	return r
 }

@@ -29,7 +29,9 @@ func TestCostlyCommandsDoNotDelayOthers(t *testing.T) {
 		var puts []keyspace.Op
 		for k := range keyspace.OpsMax / 2 {
 			puts = append(puts, keyspace.Op{Kind: keyspace.Put, Interval: keyspace.Interval{Key: strconv.Itoa(k)}},
-				keyspace.Op{Kind: keyspace.Get, Interval: keyspace.Interval{Key: "0", End: "a"}, Range: keyspace.Range{CountOnly: true}})
+				keyspace.Op{
+					Kind: keyspace.Get, Interval: keyspace.Interval{Key: "0", End: "a"}, Range: keyspace.Range{CountOnly: true},
+				})
 		}
 		body := fsm.AppendKeyspaceRequest(nil, &keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: puts}})
 		for i := range costly {
@@ -76,8 +78,8 @@ func TestCostlyCommandsDoNotDelayOthers(t *testing.T) {
 	})
 }
 
-// Forty busy clients have cheap commands for many entries. Most commands are written to the log once, and nothing is
-// left in the queues.
+// Forty busy clients have cheap commands for many entries. Most commands are written to the log
+// once, and nothing is left in the queues.
 func TestHighLoadIsWrittenOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const sessions, each = 40, 1000
@@ -137,7 +139,8 @@ func TestCommandsAreChargedToTheirSender(t *testing.T) {
 		from := func(identity string, id fsm.SessionID) *queue {
 			return l.of(fsm.AppendCommand(nil, &fsm.Command{Op: op, Session: id, Incarnation: 1, Seq: 1, Identity: identity}))
 		}
-		if from("owner", 1) == from("stranger", 1) || from("owner", 1) == from("", 1) || from("owner", 1) != from("owner", 2) {
+		if from("owner", 1) == from("stranger", 1) || from("owner", 1) == from("", 1) ||
+			from("owner", 1) != from("owner", 2) {
 			t.Errorf("%v: the queue depends on the session", op)
 		}
 	}
@@ -190,7 +193,8 @@ func TestIdentitiesShareEntries(t *testing.T) {
 			used[c.Identity] += max(costs[c.Identity], sizeCost(len(c.Body)))
 		}
 		if n > 1 && used["little"] < n*costs["little"] {
-			t.Errorf("after %d entries, %d of the commands that come one at a time have run", n+1, used["little"]/costs["little"])
+			t.Errorf("after %d entries, %d of the commands that come one at a time have run",
+				n+1, used["little"]/costs["little"])
 		}
 	}
 	for _, identity := range []string{"cheap", "medium", "costly", "large"} {

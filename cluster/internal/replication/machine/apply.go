@@ -33,8 +33,8 @@ func (a *Applied) Recycle() {
 	a.Outcomes, a.buffers = nil, nil
 }
 
-// copyOutcomes copies outcomes, if possible into recycled memory. They are the largest allocation for
-// an entry.
+// copyOutcomes copies outcomes, if possible into recycled memory. They are the largest allocation
+// for an entry.
 func (m *Machine) copyOutcomes(outcomes []fsm.Outcome) []fsm.Outcome {
 	if buffer, ok := m.outcomeBuffers.Get().(*[]fsm.Outcome); ok {
 		return append((*buffer)[:0], outcomes...)
@@ -73,7 +73,10 @@ func (m *Machine) Apply(log *raft.Log) any {
 	m.Callers.Respond(nil)
 	m.addLogBytes(len(log.Data))
 	if m.proposing.Load() {
-		return &Applied{Outcomes: m.copyOutcomes(outcomes), buffers: &m.outcomeBuffers, Facts: facts, Before: before, Costs: slices.Clone(m.state.Costs())}
+		return &Applied{
+			Outcomes: m.copyOutcomes(outcomes), buffers: &m.outcomeBuffers, Facts: facts, Before: before,
+			Costs: slices.Clone(m.state.Costs()),
+		}
 	}
 	return nil
 }

@@ -24,7 +24,9 @@ func (m *Machine) KeyspaceRevision() keyspace.Revision {
 // and in whole revisions. It returns keyspace.ErrCompacted if some are no longer retained,
 // ErrClosed if the node has stopped, or the cause of ctx. If ctx has already ended, it returns the
 // available changes, or ErrUnavailable during a mismatch, when some may be withheld.
-func (m *Machine) KeyspaceEvents(ctx context.Context, from keyspace.Revision, dst []*keyspace.Event) ([]*keyspace.Event, error) {
+func (m *Machine) KeyspaceEvents(
+	ctx context.Context, from keyspace.Revision, dst []*keyspace.Event,
+) ([]*keyspace.Event, error) {
 	for {
 		m.mu.Lock()
 		if from < m.state.Keyspace().First() {
@@ -65,7 +67,9 @@ func (m *Machine) KeyspaceEvents(ctx context.Context, from keyspace.Revision, ds
 // also returns the number of keys in i and the current revision. True is reliable even if this node
 // is behind, because new keys have higher revisions; false may just mean that it is behind. The
 // result is always false during the grace period after a restore.
-func (m *Machine) NoneCreatedUntil(last keyspace.Revision, i keyspace.Interval) (now keyspace.Revision, count int64, none bool) {
+func (m *Machine) NoneCreatedUntil(
+	last keyspace.Revision, i keyspace.Interval,
+) (now keyspace.Revision, count int64, none bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if now = keyspace.Revision(m.state.LastToken()); now < last || m.Mismatch() != nil || m.InGracePeriod() {

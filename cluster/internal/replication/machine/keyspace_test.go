@@ -20,7 +20,8 @@ func TestNoneCreatedUntil(t *testing.T) {
 		r := keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{o}}}
 		seq := fsm.Seq(m.index)
 		m.run(fsm.Check{}, fsm.Command{
-			Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Mark: seq, Body: string(fsm.AppendKeyspaceRequest(nil, &r)),
+			Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Mark: seq,
+			Body: string(fsm.AppendKeyspaceRequest(nil, &r)),
 		})
 		return m.KeyspaceRevision()
 	}
@@ -61,7 +62,8 @@ func TestKeyspaceEventsOfOneRevision(t *testing.T) {
 		}
 		seq := fsm.Seq(m.index)
 		m.run(fsm.Check{}, fsm.Command{
-			Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Mark: seq, Body: string(fsm.AppendKeyspaceRequest(nil, &r)),
+			Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Mark: seq,
+			Body: string(fsm.AppendKeyspaceRequest(nil, &r)),
 		})
 	}
 	for range 256 - 1 {

@@ -135,7 +135,10 @@ type Facts struct {
 var ErrFailed = errors.New("cluster: the node has failed")
 
 func New(o Options) *Machine {
-	m := &Machine{state: fsm.NewAt(fsm.LevelFirst), Options: o, SnapshotDue: make(chan struct{}, 1), mismatched: make(chan struct{}, 1), frozen: make(chan *fsm.View, 1)}
+	m := &Machine{
+		state: fsm.NewAt(fsm.LevelFirst), Options: o, SnapshotDue: make(chan struct{}, 1), mismatched: make(chan struct{}, 1),
+		frozen: make(chan *fsm.View, 1),
+	}
 	m.DigestEvery = cmp.Or(m.DigestEvery, digestEvery)
 	m.state.Watch(true)
 	m.publishLocked()
@@ -143,7 +146,8 @@ func New(o Options) *Machine {
 }
 
 func (m *Machine) publishLocked() {
-	m.facts.Applied, m.facts.Term, m.facts.Now, m.facts.Level = m.state.Applied(), m.state.Term(), m.state.Now(), m.state.Level()
+	m.facts.Applied, m.facts.Term, m.facts.Now, m.facts.Level = m.state.Applied(), m.state.Term(), m.state.Now(),
+		m.state.Level()
 	m.applied.wake()
 	m.facts.Chain = m.state.Chain()
 	m.checks[m.facts.Chain.Index%checksKept] = m.facts.Chain

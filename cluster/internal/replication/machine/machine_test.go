@@ -56,7 +56,9 @@ func (m *testMachine) run(check fsm.Check, commands ...fsm.Command) any {
 		body = fsm.AppendCommand(body, &commands[i])
 	}
 	m.index++
-	return m.Apply(&raft.Log{Index: m.index, Term: 1, Data: fsm.SealEntry(body, 1, fsm.Instant(m.index), check, len(commands))})
+	return m.Apply(&raft.Log{
+		Index: m.index, Term: 1, Data: fsm.SealEntry(body, 1, fsm.Instant(m.index), check, len(commands)),
+	})
 }
 
 func openCommand(n uint64) fsm.Command {
@@ -308,7 +310,8 @@ func TestSnapshotIsDueBySize(t *testing.T) {
 	}
 }
 
-// Only the statuses of expiries count as expiries, and unknown ops and statuses share the last slot.
+// Only the statuses of expiries count as expiries, and unknown ops and statuses share the last
+// slot.
 func TestCounts(t *testing.T) {
 	var got Counts
 	for kind, expired := range map[fsm.OutcomeKind]fsm.Status{

@@ -64,7 +64,8 @@ func (m *Machine) verifyLocked(at fsm.Index, c fsm.Check) {
 	//fault:divergence-ignored false
 	case own != c.Hash:
 		m.mismatchLocked(c.Index, uint64(at) > m.logged.Load(),
-			fmt.Errorf("a node has diverged: the outcomes up to entry %d hash to %016x here, to %016x at the leader", c.Index, own, c.Hash))
+			fmt.Errorf("a node has diverged: the outcomes up to entry %d hash to %016x here, to %016x at the leader",
+				c.Index, own, c.Hash))
 	case d != nil && !d.witness && c.Index >= d.from:
 		// A later leader had the same outcomes as this node, so clients did receive them.
 		after := *d
@@ -92,7 +93,8 @@ func (m *Machine) Compare(node string, other fsm.Check) Statement {
 		statement = fsm.Check{Index: other.Index, Hash: own}
 		if own != other.Hash {
 			m.mismatchLocked(other.Index, true,
-				fmt.Errorf("a node has diverged: the outcomes up to entry %d hash to %016x here, to %016x at node %s", other.Index, own, other.Hash, node))
+				fmt.Errorf("a node has diverged: the outcomes up to entry %d hash to %016x here, to %016x at node %s",
+					other.Index, own, other.Hash, node))
 		}
 	}
 	d := m.mismatch.Load()

@@ -152,8 +152,10 @@ func TestQuorumResult(t *testing.T) {
 		witnessed               bool
 		want                    quorumResult
 	}{
-		{4, 2, 2, true, undecided}, {4, 1, 3, true, diverged}, {4, 3, 1, true, confirmed}, {4, 3, 1, false, undecided}, {4, 4, 0, false, unwitnessed},
-		{2, 1, 1, true, undecided}, {2, 2, 0, true, confirmed}, {3, 1, 1, true, undecided}, {3, 1, 2, false, diverged}, {1, 1, 0, true, unwitnessed},
+		{4, 2, 2, true, undecided}, {4, 1, 3, true, diverged}, {4, 3, 1, true, confirmed}, {4, 3, 1, false, undecided},
+		{4, 4, 0, false, unwitnessed},
+		{2, 1, 1, true, undecided}, {2, 2, 0, true, confirmed}, {3, 1, 1, true, undecided}, {3, 1, 2, false, diverged},
+		{1, 1, 0, true, unwitnessed},
 		{0, 0, 0, true, undecided},
 	} {
 		counted := tally{voters: c.voters, agree: names(c.agree), disagree: names(c.contrary), witnessed: c.witnessed}

@@ -119,7 +119,8 @@ func (m *Machine) stuck() error {
 		why = fmt.Sprintf("the last took %v to restore: this host or its disk is too slow for a state of this size, "+
 			"and the leader times out first; give the node more CPU and restart it", m.lastRestore.Round(time.Millisecond))
 	}
-	return fmt.Errorf("%w: %d snapshots installed and no entry applied after any of them: %s", failure.ErrStuck, m.installs-1, why)
+	return fmt.Errorf("%w: %d snapshots installed and no entry applied after any of them: %s",
+		failure.ErrStuck, m.installs-1, why)
 }
 
 func (m *Machine) failWith(err error) error {

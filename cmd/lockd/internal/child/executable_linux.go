@@ -60,7 +60,8 @@ func Check(path string, args, environment []string) error {
 	for _, strings := range [][]string{args, environment} {
 		for _, s := range strings {
 			if most := stringPages*os.Getpagesize() - 1; len(s) > most {
-				return fmt.Errorf("%s: %.20q... is %d bytes long; the system allows at most %d for an argument or variable: %w", path, s, len(s), most, unix.E2BIG)
+				return fmt.Errorf("%s: %.20q... is %d bytes long; the system allows at most %d for an argument or variable: %w",
+					path, s, len(s), most, unix.E2BIG)
 			}
 			all += len(s) + 1 + pointerSize
 		}
@@ -71,7 +72,8 @@ func Check(path string, args, environment []string) error {
 		most = max(allMin, int(stack.Cur/4))
 	}
 	if all > most {
-		return fmt.Errorf("%s: its arguments and environment total %d bytes; the system allows at most %d: %w", path, all, most, unix.E2BIG)
+		return fmt.Errorf("%s: its arguments and environment total %d bytes; the system allows at most %d: %w",
+			path, all, most, unix.E2BIG)
 	}
 	return nil
 }

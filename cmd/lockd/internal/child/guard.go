@@ -76,7 +76,8 @@ func (g *guard) start(mark string) error {
 // fail warns that no guard is running.
 func (g *guard) fail(err error) {
 	if g.warn != nil {
-		g.warn(fmt.Sprintf("no lockd-guard is running: if lockd run is killed by SIGKILL, the command's processes might keep running: %v", err))
+		g.warn(fmt.Sprintf("no lockd-guard is running: if lockd run is killed by SIGKILL, the command's processes "+
+			"might keep running: %v", err))
 	}
 }
 

@@ -24,7 +24,9 @@ type process struct {
 }
 
 func start(c Command, t *terminal) (*process, error) {
-	p := &process{stopped: make(chan unix.Signal, 1), ended: make(chan struct{}), send: unix.Kill, otherChildren: ownChildren()}
+	p := &process{
+		stopped: make(chan unix.Signal, 1), ended: make(chan struct{}), send: unix.Kill, otherChildren: ownChildren(),
+	}
 	started := make(chan error)
 	go func() {
 		// The kernel sends the parent death signal when this thread ends, so it must

@@ -44,7 +44,10 @@ func Run(grant Grant, c Command) (Result, error) {
 		t.reclaim(own, noGroup) // the command's group may have had it for a moment
 		return Result{}, err
 	}
-	s := &supervisor{grant: grant, grace: c.Grace, warn: c.Warn, process: p, terminal: t, runnerGroup: own, jobSignals: job, signals: c.Signals, guard: g}
+	s := &supervisor{
+		grant: grant, grace: c.Grace, warn: c.Warn, process: p, terminal: t, runnerGroup: own, jobSignals: job,
+		signals: c.Signals, guard: g,
+	}
 	defer s.restoreTerminal()
 	return s.supervise(), nil
 }
@@ -120,7 +123,8 @@ func (s *supervisor) forwardRest() {
 // signal sends a signal to the command's group, and warns if that is not allowed.
 func (s *supervisor) signal(sig unix.Signal) {
 	if err := s.process.signalGroup(sig); errors.Is(err, unix.EPERM) {
-		s.warnOnce(fmt.Sprintf("%s cannot be delivered to the command: %v (it runs as another user)", unix.SignalName(sig), err))
+		s.warnOnce(fmt.Sprintf("%s cannot be delivered to the command: %v (it runs as another user)",
+			unix.SignalName(sig), err))
 	}
 }
 
@@ -230,7 +234,8 @@ func (s *supervisor) terminateRemaining() {
 			continue
 		}
 		if left, refused = s.process.killAll(); refused > 0 {
-			s.warnOnce("a process of the command is still running, and this user is not allowed to kill it: the lock is held until it ends")
+			s.warnOnce("a process of the command is still running, and this user is not allowed to kill it: the lock " +
+				"is held until it ends")
 		}
 	}
 }

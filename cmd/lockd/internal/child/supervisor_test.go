@@ -33,7 +33,9 @@ func newTestSupervisor(t *testing.T, g *grant, script string) (*supervisor, *buf
 		input.Close()
 		end.Close()
 	})
-	return &supervisor{grant: g, grace: time.Minute, process: p, terminal: none, forwarded: map[unix.Signal]bool{}}, out, end
+	return &supervisor{
+		grant: g, grace: time.Minute, process: p, terminal: none, forwarded: map[unix.Signal]bool{},
+	}, out, end
 }
 
 func awaitExit(t *testing.T, p *process) {

@@ -97,7 +97,9 @@ var jobShapes = []jobShape{
 	{"in a script", func(t *testing.T, shell, runner string) string { return scriptOf(t, shell, runner, "exit $?") }},
 }
 
-func eachShape(t *testing.T, test func(t *testing.T, shell string, c *console.Console, line func(runner string) string)) {
+func eachShape(
+	t *testing.T, test func(t *testing.T, shell string, c *console.Console, line func(runner string) string),
+) {
 	for _, shape := range jobShapes {
 		t.Run(shape.name, func(t *testing.T) {
 			t.Parallel()
@@ -123,7 +125,8 @@ func TestPrompt(t *testing.T) {
 // Ctrl-C, which the pager ignores, terminates the command.
 func TestPager(t *testing.T) {
 	eachShell(t, func(t *testing.T, _ string, c *console.Console) {
-		c.Type(run(`echo one; echo two; read never`) + ` </dev/zero | sh -c 'trap "" INT; read a; stty -echo </dev/tty; echo f""irst $a; read key </dev/tty; stty echo </dev/tty; read b; echo n""ext $b, key $key'` + "\n")
+		c.Type(run(`echo one; echo two; read never`) +
+			` </dev/zero | sh -c 'trap "" INT; read a; stty -echo </dev/tty; echo f""irst $a; read key </dev/tty; stty echo </dev/tty; read b; echo n""ext $b, key $key'` + "\n")
 		c.Await("first one")
 		c.Type("k\n")
 		c.Await("next two, key k")
@@ -136,7 +139,8 @@ func TestPager(t *testing.T) {
 func TestTerminalAlternates(t *testing.T) {
 	c := console.New(t, "bash", "RUNNER="+os.Args[0], "SEEN="+filepath.Join(t.TempDir(), "seen"))
 	c.Type(run(`echo w""ord: >/dev/tty; read y </dev/tty; echo $y; until test -e $SEEN; do sleep 0.01; done; echo w""ord: >/dev/tty; read y </dev/tty; echo $y`) +
-		` | sh -c 'read a; echo k""ey for $a:; read key </dev/tty; echo t""hen $key; touch $SEEN; read a; echo l""ast $a'` + "\n")
+		` | sh -c 'read a; echo k""ey for $a:; read key </dev/tty; echo t""hen $key; touch $SEEN; read a; echo l""ast $a'` +
+		"\n")
 	c.Await("word:")
 	c.Type("secret\n")
 	c.Await("key for secret:")
@@ -155,7 +159,9 @@ func TestStoppedCommandWritesNothing(t *testing.T) {
 		dir := t.TempDir()
 		log, pid := filepath.Join(dir, "log"), filepath.Join(dir, "pid")
 		// A child in its own process group, like the one timeout creates, also writes.
-		script := fmt.Sprintf(`echo $PPID >%[2]s; timeout 60 sh -c "while :; do echo c >>%[1]s; done" & while :; do echo p >>%[1]s; done`, log, pid)
+		script := fmt.Sprintf(
+			`echo $PPID >%[2]s; timeout 60 sh -c "while :; do echo c >>%[1]s; done" & while :; do echo p >>%[1]s; done`,
+			log, pid)
 		const valid = 5 * time.Second
 		c.Type(fmt.Sprintf("export %s=%v %s=yes; ", validVar, valid, renewedVar) + line(run(script)))
 		for text := ""; !strings.Contains(text, "c") || !strings.Contains(text, "p"); text = contents(t, log) {

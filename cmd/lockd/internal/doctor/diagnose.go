@@ -14,13 +14,15 @@ import (
 const (
 	// probeTimeout is how long a node has to return its status.
 	probeTimeout = 2 * time.Second
-	// probeInterval separates the two samples. It is long enough to reveal lag and a 1% clock drift.
+	// probeInterval separates the two samples. It is long enough to reveal lag and a 1% clock
+	// drift.
 	probeInterval = 2 * time.Second
 )
 
 // A cluster is a backend whose nodes can be queried individually.
 type cluster interface {
-	// Status queries the node that the backend is connected to, which is the leader if there is one.
+	// Status queries the node that the backend is connected to, which is the leader if there is
+	// one.
 	Status(context.Context) (admin.Status, error)
 	StatusAt(ctx context.Context, address string) (admin.Status, error)
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/lockd-io/lockd/transport/findings"
 )
 
-// A fakeCluster simulates three healthy nodes, n1 to n3, led by n1. The system test TestDoctor covers real
-// nodes.
+// A fakeCluster simulates three healthy nodes, n1 to n3, led by n1. The system test TestDoctor
+// covers real nodes.
 type fakeCluster struct {
 	admin.Status
 	began   time.Time
@@ -33,7 +33,10 @@ type fakeCluster struct {
 }
 
 func newFakeCluster() *fakeCluster {
-	w := &fakeCluster{began: time.Now().Add(-time.Hour), delay: time.Millisecond, silent: map[string]bool{}, rate: map[string]float64{}, applied: map[string]int{}, says: map[string]func(*admin.Status){}, at: map[string]string{}}
+	w := &fakeCluster{
+		began: time.Now().Add(-time.Hour), delay: time.Millisecond, silent: map[string]bool{}, rate: map[string]float64{},
+		applied: map[string]int{}, says: map[string]func(*admin.Status){}, at: map[string]string{},
+	}
 	w.Status = admin.Status{ClusterID: "c", Leader: "n1", Level: 2}
 	for _, id := range []string{"n1", "n2", "n3"} {
 		w.Nodes = append(w.Nodes, admin.NodeStatus{ID: id, Address: id + ":7600", Voter: true, Alive: true})
@@ -55,7 +58,9 @@ func (w *fakeCluster) statusOf(id string) admin.Status {
 		applied = 1000
 	}
 	s.Node, s.AppliedIndex = id, fsm.Index(lived.Seconds()*float64(applied))
-	s.Condition = admin.Condition{Build: "v1", Latest: 2, Clock: time.Duration(float64(lived) * rate), Descriptors: 20000, DescriptorsWanted: 16960}
+	s.Condition = admin.Condition{
+		Build: "v1", Latest: 2, Clock: time.Duration(float64(lived) * rate), Descriptors: 20000, DescriptorsWanted: 16960,
+	}
 	if say := w.says[id]; say != nil {
 		say(&s)
 	}
@@ -122,9 +127,14 @@ func TestChecks(t *testing.T) {
 		{"answers are slow", func(w *fakeCluster) { w.delay = time.Second }, ""},
 		{"two nodes are down", func(w *fakeCluster) { w.die("n2"); w.die("n3") }, "quorum : 1 of 3 voters"},
 		{"an election", func(w *fakeCluster) { w.Leader = "" }, "quorum : no leader"},
-		{"a node does not trust itself", func(w *fakeCluster) { w.says["n2"] = func(s *admin.Status) { s.Waiting = "in doubt: ask" } }, "readiness n2: in doubt"},
+		{"a node does not trust itself", func(w *fakeCluster) {
+			w.says["n2"] = func(s *admin.Status) { s.Waiting = "in doubt: ask" }
+		}, "readiness n2: in doubt"},
 		{"a full disk", func(w *fakeCluster) {
-			w.says["n2"] = func(s *admin.Status) { s.Condition.Disk = "the disk is full: make room"; s.Waiting = s.Condition.Disk }
+			w.says["n2"] = func(s *admin.Status) {
+				s.Condition.Disk = "the disk is full: make room"
+				s.Waiting = s.Condition.Disk
+			}
 		}, "disk n2: the disk is full"},
 		{"a slow disk", func(w *fakeCluster) {
 			w.says["n1"] = of(func(c *admin.Condition) { c.WriteTime = 2 * time.Millisecond })
@@ -155,20 +165,26 @@ func TestChecks(t *testing.T) {
 		}, "down : no response from n3"},
 		{"two nodes", func(w *fakeCluster) { w.Nodes = w.Nodes[:2] }, "redundancy : two voters"},
 		{"one node", func(w *fakeCluster) { w.Nodes = w.Nodes[:1] }, ""},
-		{"a firewall", func(w *fakeCluster) { w.silent["n2"] = true }, "address n2: running, but unreachable at n2:7600: connection refused"},
+		{"a firewall", func(w *fakeCluster) { w.silent["n2"] = true },
+			"address n2: running, but unreachable at n2:7600: connection refused"},
 		{"a wrong address", func(w *fakeCluster) { w.at["n2"] = "n3" }, "address n2: leads to node n3"},
 		{"too many sessions", func(w *fakeCluster) {
 			for _, id := range []string{"n1", "n2", "n3"} {
 				w.says[id] = of(func(c *admin.Condition) { c.Size = "90 % of a limit are used: look" })
 			}
 		}, "size : 90 % of a limit"},
-		{"another policy", func(w *fakeCluster) { w.says["n2"] = of(func(c *admin.Condition) { c.Policy = "abc" }) }, "policy : n1, n3 with none; n2 with abc"},
-		{"a policy that does not know the doctor", func(w *fakeCluster) { w.refuses = "n3" }, "policy n3: denies this client"},
+		{"another policy", func(w *fakeCluster) {
+			w.says["n2"] = of(func(c *admin.Condition) { c.Policy = "abc" })
+		}, "policy : n1, n3 with none; n2 with abc"},
+		{"a policy that does not know the doctor", func(w *fakeCluster) { w.refuses = "n3" },
+			"policy n3: denies this client"},
 		{"a slow node", func(w *fakeCluster) { w.applied["n2"] = 900 }, "lag n2: lags behind"},
 		{"a fast clock", func(w *fakeCluster) { w.rate["n2"] = 1.2 }, "clock n2: 20% faster"},
 		{"a slow clock", func(w *fakeCluster) { w.rate["n3"] = 0.9 }, "clock n3: 10% slower"},
 		{"a clock as good as any", func(w *fakeCluster) { w.rate["n3"] = 1.0005 }, ""},
-		{"few files", func(w *fakeCluster) { w.says["n1"] = of(func(c *admin.Condition) { c.Descriptors = 1024 }) }, "open-files n1: open file limit is 1024"},
+		{"few files", func(w *fakeCluster) {
+			w.says["n1"] = of(func(c *admin.Condition) { c.Descriptors = 1024 })
+		}, "open-files n1: open file limit is 1024"},
 		{"no limit of files", func(w *fakeCluster) { w.says["n1"] = of(func(c *admin.Condition) { c.Descriptors = 0 }) }, ""},
 		{"an older build", func(w *fakeCluster) {
 			w.says["n3"] = of(func(c *admin.Condition) { *c = admin.Condition{Build: "v0", Clock: c.Clock} })
@@ -193,7 +209,8 @@ func TestChecks(t *testing.T) {
 			}
 			check, rest, _ := strings.Cut(c.findings, " ")
 			node, problem, _ := strings.Cut(rest, ": ")
-			if found[check] = true; len(findings) != 1 || findings[0].Check != check || findings[0].Node != node || !strings.Contains(findings[0].Problem, problem) || findings[0].Remedy == "" {
+			if found[check] = true; len(findings) != 1 || findings[0].Check != check || findings[0].Node != node ||
+				!strings.Contains(findings[0].Problem, problem) || findings[0].Remedy == "" {
 				t.Errorf("%s: %+v, not %s", c.what, findings, c.findings)
 			}
 		})
@@ -221,7 +238,8 @@ func TestOrderOfFindings(t *testing.T) {
 			t.Error(got)
 		}
 		var out strings.Builder
-		if err := r.print(&out, true); cli.ExitCode(err) != cli.ExitProblemsFound || !strings.Contains(out.String(), `"healthy": false`) {
+		if err := r.print(&out, true); cli.ExitCode(err) != cli.ExitProblemsFound ||
+			!strings.Contains(out.String(), `"healthy": false`) {
 			t.Errorf("%v\n%s", err, &out)
 		}
 	})

@@ -172,7 +172,10 @@ func (o overloaded) Is(target error) bool { return target == lockapi.ErrOverload
 // Each calls read for each endpoint in turn, starting at index at, until ctx ends. read returns
 // when its stream ends, and reports whether it received anything. After each full round of
 // failures, Each calls failed, and stops if that returns an error.
-func Each(ctx context.Context, web *remote.Web, at int, read func(i int, endpoint string) (received bool, err error), failed func(error) error) error {
+func Each(
+	ctx context.Context, web *remote.Web, at int, read func(i int, endpoint string) (received bool, err error),
+	failed func(error) error,
+) error {
 	endpoints := web.Endpoints()
 	errs := make([]remote.EndpointError, len(endpoints))
 	for rounds, failures := 0, 0; ctx.Err() == nil; at++ {

@@ -91,7 +91,9 @@ func newCertClient() *cobra.Command {
 }
 
 // signing makes command issue a certificate signed by the CA in --ca.
-func signing(command *cobra.Command, issue func(*certs.CA, certs.Period) (certs.Pair, error), required ...string) *cobra.Command {
+func signing(
+	command *cobra.Command, issue func(*certs.CA, certs.Period) (certs.Pair, error), required ...string,
+) *cobra.Command {
 	authority := command.Flags().String("ca", "", "`DIR` of the CA, from lockd cert ca")
 	return issuing(command, certDays, func(valid certs.Period) (saver, error) {
 		a, err := certs.OpenCA(*authority)
@@ -110,7 +112,9 @@ func signing(command *cobra.Command, issue func(*certs.CA, certs.Period) (certs.
 type saver func(dir string) (certs.Files, error)
 
 // issuing makes command issue a certificate that is valid for --days, and save it in --out.
-func issuing(command *cobra.Command, usualDays int, issue func(certs.Period) (saver, error), required ...string) *cobra.Command {
+func issuing(
+	command *cobra.Command, usualDays int, issue func(certs.Period) (saver, error), required ...string,
+) *cobra.Command {
 	flags := command.Flags()
 	flags.SortFlags = false
 	out := flags.String("out", "", "write the files to `DIR`, creating it if necessary")

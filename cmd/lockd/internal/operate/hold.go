@@ -56,7 +56,8 @@ func (f *holdFlags) use(ctx context.Context, wait time.Duration, do func(context
 			if b.Capabilities().MinHold {
 				instead += ", and lockd run --at-least 2h NAME -- true holds it for exactly two hours"
 			}
-			return cli.Usagef("%s: locks there end with their process; manual holds need a cluster (--endpoints). Instead, %s", f, instead)
+			return cli.Usagef("%s: locks there end with their process; manual holds need a cluster (--endpoints). Instead, %s",
+				f, instead)
 		}
 		return do(ctx, cluster)
 	})
@@ -194,7 +195,8 @@ In both cases nothing changes.` + asHelp,
 				case f.asJSON:
 					return printJSON(command.OutOrStdout(), jsondoc.NewLock(lock))
 				}
-				_, err = fmt.Fprintf(command.OutOrStdout(), "freed %s, which was held by %s\n", cli.Printable(lock.Name), cli.Holding(&lock.Holders[0], time.Now()))
+				_, err = fmt.Fprintf(command.OutOrStdout(), "freed %s, which was held by %s\n",
+					cli.Printable(lock.Name), cli.Holding(&lock.Holders[0], time.Now()))
 				return err
 			})
 		},

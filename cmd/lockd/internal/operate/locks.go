@@ -134,7 +134,8 @@ func showWhy(out io.Writer, lock *fsm.LockView) error {
 		_, err := fmt.Fprintf(out, "%s is free\n", cli.Printable(lock.Name))
 		return err
 	}
-	if _, err := fmt.Fprintf(out, "%s is held by %s\n", cli.Printable(lock.Name), cli.Holding(&lock.Holders[0], time.Now())); err != nil {
+	if _, err := fmt.Fprintf(out, "%s is held by %s\n",
+		cli.Printable(lock.Name), cli.Holding(&lock.Holders[0], time.Now())); err != nil {
 		return err
 	}
 	return printBlocked(out, lock)
@@ -168,7 +169,8 @@ func show(out io.Writer, lock fsm.LockView) error {
 	}
 	unlisted(w, "held by", lock.Holds, len(lock.Holders))
 	for _, p := range lock.Waiters {
-		fmt.Fprintf(w, "%d. waits\t%s\t%s\t%s\t%s\t\t%s\t\n", p.Position, cli.Printable(p.Label), cli.Printable(backend.GivenOwner(p.Owner)), p.Session,
+		fmt.Fprintf(w, "%d. waits\t%s\t%s\t%s\t%s\t\t%s\t\n",
+			p.Position, cli.Printable(p.Label), cli.Printable(backend.GivenOwner(p.Owner)), p.Session,
 			mode(p.Mode, p.Permits, lock.Limit), formatDuration(p.Waiting))
 	}
 	unlisted(w, "wait", lock.Waits, len(lock.Waiters))
@@ -190,7 +192,8 @@ func printStored(out io.Writer, lock *fsm.LockView) error {
 	if v.Value == "" {
 		return nil
 	}
-	_, err := fmt.Fprintf(out, "has a value of %d bytes, stored %s ago with token %s: lockd value %s\n", len(v.Value), formatDuration(v.Age), v.Token, cli.Printable(lock.Name))
+	_, err := fmt.Fprintf(out, "has a value of %d bytes, stored %s ago with token %s: lockd value %s\n",
+		len(v.Value), formatDuration(v.Age), v.Token, cli.Printable(lock.Name))
 	return err
 }
 

@@ -74,7 +74,8 @@ func printMembers(w io.Writer, s admin.Status) {
 		case n.Voter:
 			role = "voter"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", cli.Printable(n.ID), cli.Printable(n.Address), role, map[bool]string{true: "yes", false: "no"}[n.Alive])
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", cli.Printable(n.ID), cli.Printable(n.Address), role,
+			map[bool]string{true: "yes", false: "no"}[n.Alive])
 	}
 }
 
@@ -103,7 +104,9 @@ func newMembersChange(use, short, long, example string) *cobra.Command {
 				*meanings[words[i+1]] = arg
 			}
 			return f.operate(command.Context(), func(ctx context.Context, cluster admin.Operator) error {
-				err := cluster.ChangeMembers(ctx, c, func(step string) { fmt.Fprintln(command.OutOrStdout(), cli.PrintableLines(step)) })
+				err := cluster.ChangeMembers(ctx, c, func(step string) {
+					fmt.Fprintln(command.OutOrStdout(), cli.PrintableLines(step))
+				})
 				if err == nil && !c.DryRun {
 					fmt.Fprintln(command.OutOrStdout(), "done")
 				}
@@ -127,20 +130,26 @@ func newMembersChange(use, short, long, example string) *cobra.Command {
 
 func membersChanges() []*cobra.Command {
 	return []*cobra.Command{
-		newMembersChange("add ID HOST:PORT", "Add a node", `Add a node to the cluster. Start it with an empty data directory and --join set
+		newMembersChange("add ID HOST:PORT", "Add a node",
+			`Add a node to the cluster. Start it with an empty data directory and --join set
 to any member. It catches up first, and is then promoted to voter. With
 --non-voter it stays a non-voter, which serves clients and can replace a dead
 voter (serve --replace-dead-after).`,
 			`  lockd members add n4 10.0.0.4:7600`),
-		newMembersChange("remove ID", "Remove a node permanently", `Remove a node, which can be dead. A running node transfers leadership if it
+		newMembersChange("remove ID", "Remove a node permanently",
+			`Remove a node, which can be dead. A running node transfers leadership if it
 leads, redirects its clients, and exits.`,
 			`  lockd members remove n4`),
-		newMembersChange("promote ID", "Promote a non-voter to voter", `Promote a non-voter to voter, once it has caught up.`, ""),
-		newMembersChange("demote ID", "Demote a voter to non-voter", `Demote a voter. It keeps replicating the log and serving clients.`, ""),
-		newMembersChange("transfer", "Transfer leadership", `Transfer leadership to another voter. Clients see a short delay. A node does
+		newMembersChange("promote ID", "Promote a non-voter to voter",
+			`Promote a non-voter to voter, once it has caught up.`, ""),
+		newMembersChange("demote ID", "Demote a voter to non-voter",
+			`Demote a voter. It keeps replicating the log and serving clients.`, ""),
+		newMembersChange("transfer", "Transfer leadership",
+			`Transfer leadership to another voter. Clients see a short delay. A node does
 this by itself on SIGTERM.`,
 			`  lockd members transfer --to n2`),
-		newMembersChange("replace OLD ID HOST:PORT", "Replace a node, even a dead one", `Add the node ID and remove the node OLD. Start the new node as for "members add".
+		newMembersChange("replace OLD ID HOST:PORT", "Replace a node, even a dead one",
+			`Add the node ID and remove the node OLD. Start the new node as for "members add".
 
 To bring back a node whose disk was lost or corrupted, stop it, empty its data
 directory, start it, and pass its ID twice.`,

@@ -57,7 +57,8 @@ func (l *readFlags) status(ctx context.Context, show func(admin.Status) error) e
 			Status(context.Context) (admin.Status, error)
 		})
 		if !ok {
-			return cli.Usagef("%s has no nodes: this command needs a cluster (lockd://HOST:PORT,...). To list its locks, use lockd ls", l)
+			return cli.Usagef("%s has no nodes: this command needs a cluster (lockd://HOST:PORT,...). To list "+
+				"its locks, use lockd ls", l)
 		}
 		s, err := cluster.Status(ctx)
 		if err != nil {
@@ -75,7 +76,8 @@ type operatorFlags struct {
 
 func (f *operatorFlags) add(command *cobra.Command, timeout time.Duration) {
 	f.AddFlags(command)
-	command.Flags().DurationVar(&f.timeout, "timeout", timeout, "give up after this time; a started change might still complete")
+	command.Flags().DurationVar(&f.timeout, "timeout", timeout,
+		"give up after this time; a started change might still complete")
 }
 
 // operate calls do once the cluster is reachable.

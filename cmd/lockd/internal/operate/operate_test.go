@@ -48,8 +48,11 @@ func TestShowCountsUnlisted(t *testing.T) {
 // waiting for.
 func TestShowOwnersAndWaiting(t *testing.T) {
 	var out bytes.Buffer
-	lock := fsm.LockView{Name: "a", Holds: 2, Holders: []fsm.HolderView{{Owner: "~1.7", Mode: fsm.Shared}, {Owner: "cron", Mode: fsm.Shared}}}
-	if err := show(&out, lock); err != nil || strings.Contains(out.String(), "~") || !strings.Contains(out.String(), " cron ") {
+	lock := fsm.LockView{
+		Name: "a", Holds: 2, Holders: []fsm.HolderView{{Owner: "~1.7", Mode: fsm.Shared}, {Owner: "cron", Mode: fsm.Shared}},
+	}
+	if err := show(&out, lock); err != nil || strings.Contains(out.String(), "~") ||
+		!strings.Contains(out.String(), " cron ") {
 		t.Errorf("%v\n%s", err, &out)
 	}
 	out.Reset()
@@ -59,7 +62,9 @@ func TestShowOwnersAndWaiting(t *testing.T) {
 	}
 	out.Reset()
 	bad := "\x1b]0;x\a" // a node's output is untrusted
-	if err := printStatus(&out, admin.Status{ClusterID: bad, Leader: bad, Node: bad, Waiting: bad, Nodes: []admin.NodeStatus{{ID: bad, Address: bad}}}); err != nil || strings.ContainsAny(out.String(), bad[:1]+"\a") {
+	if err := printStatus(&out, admin.Status{
+		ClusterID: bad, Leader: bad, Node: bad, Waiting: bad, Nodes: []admin.NodeStatus{{ID: bad, Address: bad}},
+	}); err != nil || strings.ContainsAny(out.String(), bad[:1]+"\a") {
 		t.Errorf("%v\n%q", err, &out)
 	}
 	if err := printStatus(&out, admin.Status{Node: "n1", Waiting: "found 1 of 3"}); err != nil || !strings.Contains(out.String(), "n1: found 1 of 3\n") {

@@ -33,7 +33,8 @@ func (f *sessionFlags) add(command *cobra.Command) {
 	f.AddFlags(command)
 	flags := command.Flags()
 	flags.StringVar(&f.client, "client", "", "only sessions whose label contains this `text`, such as a host name")
-	flags.StringVar(&f.identity, "identity", "", "only what belongs to this `identity`: a name in the policy, or an address")
+	flags.StringVar(&f.identity, "identity", "",
+		"only what belongs to this `identity`: a name in the policy, or an address")
 	flags.BoolVar(&f.asJSON, "json", false, "print one JSON object")
 }
 
@@ -130,7 +131,8 @@ Exits with 1 if there was nothing to end. The action is audited.`,
 				ended := 0
 				for _, path := range paths {
 					n, err := end(ctx, w, path)
-					if err != nil && (len(args) > 0 || !errors.Is(err, lockapi.ErrSessionGone)) { // a listed session can end on its own
+					// a listed session can end on its own
+					if err != nil && (len(args) > 0 || !errors.Is(err, lockapi.ErrSessionGone)) {
 						return cli.Error(cli.ExitFailure, fmt.Errorf("%s: %w", what(path), err))
 					}
 					ended += n
@@ -228,7 +230,10 @@ func (f *sessionFlags) list(ctx context.Context, w *remote.Web) (all web.Clients
 	all = web.Clients{Sessions: []web.ClientSession{}, Identities: []web.ClientIdentity{}}
 	const limit = 1000
 	for after, afterIdentity := "", ""; ; {
-		query := url.Values{"limit": {fmt.Sprint(limit)}, "after": {after}, "after_identity": {afterIdentity}, "client": {f.client}, "identity": {f.identity}}
+		query := url.Values{
+			"limit": {fmt.Sprint(limit)}, "after": {after}, "after_identity": {afterIdentity}, "client": {f.client},
+			"identity": {f.identity},
+		}
 		page, _, err := nodes.Fetch[web.Clients](ctx, w, "/v1/sessions?"+query.Encode(), "sessions")
 		if err != nil {
 			return all, err
@@ -274,7 +279,8 @@ func printSessions(out io.Writer, all web.Clients) error {
 	fmt.Fprintln(t, "SESSION\tCLIENT\tIDENTITY\tAGE\tHOLDS\tWAITS FOR")
 	for _, s := range all.Sessions {
 		age := (time.Duration(s.AgeMillis) * time.Millisecond).Round(time.Second)
-		fmt.Fprintf(t, "%s\t%s\t%s\t%v\t%s\t%s\n", s.Session, s.Label, cmp.Or(s.Identity, "-"), age, namesOf(s.Holds, s.HoldNames), namesOf(s.Waits, s.WaitNames))
+		fmt.Fprintf(t, "%s\t%s\t%s\t%v\t%s\t%s\n",
+			s.Session, s.Label, cmp.Or(s.Identity, "-"), age, namesOf(s.Holds, s.HoldNames), namesOf(s.Waits, s.WaitNames))
 	}
 	if len(all.HoldNames) > 0 {
 		fmt.Fprintf(t, "\nheld without a session: %s\n", strings.Join(all.HoldNames, " "))

@@ -56,7 +56,8 @@ highest epoch, and then the highest entry.`,
 				return cli.WithExitCode(saveBackup(command, args[0], func(to io.Writer) error {
 					damage, err := cluster.SaveDataDir(dir, to)
 					if damage != nil {
-						fmt.Fprintf(command.ErrOrStderr(), "lockd: warning: part of %s is damaged; the backup contains everything before the damage: %v\n", dir, damage)
+						fmt.Fprintf(command.ErrOrStderr(),
+							"lockd: warning: part of %s is damaged; the backup contains everything before the damage: %v\n", dir, damage)
 					}
 					return err
 				}))
@@ -86,7 +87,8 @@ func saveBackup(command *cobra.Command, path string, write func(io.Writer) error
 		return err
 	}
 	sessions, held, _ := state.Sizes()
-	fmt.Fprintf(command.OutOrStdout(), "saved %s: entry %d, epoch %d, %d sessions, %d locks held\n", path, state.Applied(), state.LastToken().Epoch(), sessions, held)
+	fmt.Fprintf(command.OutOrStdout(), "saved %s: entry %d, epoch %d, %d sessions, %d locks held\n",
+		path, state.Applied(), state.LastToken().Epoch(), sessions, held)
 	return nil
 }
 
@@ -201,8 +203,10 @@ const listedPrefixes = 20
 
 func (c *contents) print(out io.Writer) error {
 	w := table(out)
-	fmt.Fprintf(w, "cluster\t%s\nsaved\t%s by %s\nentry\t%d\nfeature level\t%d\nepoch\t%d\nsessions\t%d\nlocks held\t%d\nwaiting\t%d\netcd keys\t%d\n",
-		c.ClusterID, c.SavedAt.Format(time.DateTime), c.Node, c.Index, c.Level, c.Epoch, c.Sessions, c.Held, c.Waiting, c.Keys)
+	fmt.Fprintf(w, "cluster\t%s\nsaved\t%s by %s\nentry\t%d\nfeature level\t%d\nepoch\t%d\nsessions\t%d\nlocks "+
+		"held\t%d\nwaiting\t%d\netcd keys\t%d\n",
+		c.ClusterID, c.SavedAt.Format(time.DateTime), c.Node, c.Index, c.Level, c.Epoch, c.Sessions, c.Held,
+		c.Waiting, c.Keys)
 	if len(c.Names) > 0 {
 		fmt.Fprintln(w, "\nPREFIX\tNAMES")
 	}
@@ -264,9 +268,12 @@ token's epoch is the token divided by 2^48), and restart all clients.`,
 	}
 	f.add(command, snapshotTimeout)
 	command.Flags().Uint16Var(&epoch, "epoch", 0, "epoch of the new tokens, higher than all earlier ones")
-	command.Flags().BoolVar(&o.SkipEpochs, "skip-epochs", false, "allow an --epoch beyond the backup's next, because another restore used that")
-	command.Flags().BoolVar(&o.ClientsStopped, "clients-stopped", false, "assert that no client of the old cluster is running, and grant locks immediately")
-	command.Flags().DurationVar(&o.LongestTTL, "longest-ttl", 0, "longest TTL of any old client, if above 10s; nothing is granted for this long")
+	command.Flags().BoolVar(&o.SkipEpochs, "skip-epochs", false,
+		"allow an --epoch beyond the backup's next, because another restore used that")
+	command.Flags().BoolVar(&o.ClientsStopped, "clients-stopped", false,
+		"assert that no client of the old cluster is running, and grant locks immediately")
+	command.Flags().DurationVar(&o.LongestTTL, "longest-ttl", 0,
+		"longest TTL of any old client, if above 10s; nothing is granted for this long")
 	command.MarkFlagsMutuallyExclusive("clients-stopped", "longest-ttl")
 	command.Flags().BoolVar(&o.NoBackup, "no-backup", false, "restore without a FILE, only setting the epoch")
 	return command
@@ -278,7 +285,8 @@ func chosenBackup(o admin.Restore, args []string) (file *os.File, origin backup.
 	case o.NoBackup && len(args) > 0:
 		return nil, origin, cli.Usagef("--no-backup cannot be used with a FILE")
 	case o.NoBackup && o.Epoch <= fsm.New().LastToken().Epoch():
-		return nil, origin, cli.Usagef("--no-backup needs --epoch N, higher than any epoch this service has used (2 if it was never restored)")
+		return nil, origin,
+			cli.Usagef("--no-backup needs --epoch N, higher than any epoch this service has used (2 if it was never restored)")
 	case o.NoBackup:
 		return nil, origin, nil
 	case len(args) == 0:
@@ -310,9 +318,11 @@ func checkEpoch(o admin.Restore, last fsm.Epoch) error {
 // printRestored prints what was restored, and what the operator must check.
 func printRestored(out io.Writer, origin backup.Origin, done admin.Restored) {
 	if origin.ClusterID == "" {
-		fmt.Fprintln(out, "the cluster starts without a backup: restart all clients of the lost cluster, because they are waiting for it to return")
+		fmt.Fprintln(out, "the cluster starts without a backup: restart all clients of the lost cluster, because they are "+
+			"waiting for it to return")
 	} else {
-		fmt.Fprintf(out, "restored the backup of cluster %s from %s: %d etcd keys\n", origin.ClusterID, origin.SavedAt.Format(time.DateTime), done.Keys)
+		fmt.Fprintf(out, "restored the backup of cluster %s from %s: %d etcd keys\n",
+			origin.ClusterID, origin.SavedAt.Format(time.DateTime), done.Keys)
 	}
 	if done.Quiet > 0 {
 		fmt.Fprintf(out, `locks are granted again in %v, when the lost cluster's leases have expired
@@ -320,7 +330,8 @@ note: if clients hold locks that are not in the backup and last longer than that
 `, done.Quiet)
 	}
 	if done.Epoch > fsm.EpochExact {
-		fmt.Fprintf(out, "warning: tokens of epoch %d are above 2^53: programs that read them as floating-point numbers, as JavaScript does, cannot tell them apart\n", done.Epoch)
+		fmt.Fprintf(out, "warning: tokens of epoch %d are above 2^53: programs that read them as floating-point numbers, "+
+			"as JavaScript does, cannot tell them apart\n", done.Epoch)
 	}
 	fmt.Fprintf(out, "note: the epoch is now %d, so the next restore must use --epoch %d\n", done.Epoch, done.Epoch+1)
 }

@@ -36,7 +36,8 @@ responding endpoint sees it.` + readHelp,
 func printStatus(out io.Writer, s admin.Status) error {
 	w := table(out)
 	fmt.Fprintf(w, "cluster\t%s\nleader\t%s\nterm\t%d\napplied\t%d (on %s)\nfeature level\t%d\n\n",
-		cli.Printable(cmp.Or(s.ClusterID, "none yet")), cli.Printable(cmp.Or(s.Leader, "none")), s.Term, s.AppliedIndex, cli.Printable(s.Node), s.Level)
+		cli.Printable(cmp.Or(s.ClusterID, "none yet")), cli.Printable(cmp.Or(s.Leader, "none")), s.Term, s.AppliedIndex,
+		cli.Printable(s.Node), s.Level)
 	if len(s.Nodes) > 0 {
 		printMembers(w, s)
 	}

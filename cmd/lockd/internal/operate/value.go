@@ -100,7 +100,8 @@ func printValue(ctx context.Context, client *lockapi.Client, name string, asJSON
 	case err != nil:
 		return err
 	case asJSON:
-		return printJSON(out, jsondoc.NewStored(fsm.Stored{Value: v.Value, Token: fsm.Token(v.Token), Age: fsm.Duration(v.Age)}))
+		return printJSON(out,
+			jsondoc.NewStored(fsm.Stored{Value: v.Value, Token: fsm.Token(v.Token), Age: fsm.Duration(v.Age)}))
 	case cli.IsTerminal(out) && v.Value != "":
 		_, err = fmt.Fprintln(out, cli.PrintableLines(v.Value))
 	default:
@@ -114,8 +115,9 @@ func storeValue(ctx context.Context, client *lockapi.Client, name, value string)
 	err := client.Store(cli.Within(ctx), name, value)
 	switch {
 	case errors.Is(err, lockapi.ErrNotHeld):
-		return cli.Error(cli.ExitNotHeld, fmt.Errorf("%q is not currently held by an enclosing lockd run, so nothing was stored: "+
-			"use lockd run %s -- COMMAND, with the same --endpoints or --backend", name, cli.Printable(name)))
+		return cli.Error(cli.ExitNotHeld,
+			fmt.Errorf("%q is not currently held by an enclosing lockd run, so nothing was stored: "+
+				"use lockd run %s -- COMMAND, with the same --endpoints or --backend", name, cli.Printable(name)))
 	case errors.Is(err, lockapi.ErrUnknown):
 		return fmt.Errorf("%w. The value might have been stored: check with lockd value %s", err, name)
 	}

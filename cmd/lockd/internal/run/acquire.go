@@ -45,7 +45,9 @@ func (f *runFlags) openInTime(ctx context.Context, signals <-chan os.Signal) (ba
 }
 
 // acquire waits for the lock until --wait elapses or a signal arrives.
-func (f *runFlags) acquire(ctx context.Context, b backend.Backend, client *lockapi.Client, signals <-chan os.Signal, stderr io.Writer) (*lockapi.Grant, error) {
+func (f *runFlags) acquire(
+	ctx context.Context, b backend.Backend, client *lockapi.Client, signals <-chan os.Signal, stderr io.Writer,
+) (*lockapi.Grant, error) {
 	start := time.Now()
 	ctx, done := cancelOnSignal(ctx, signals)
 	stop := f.reportWait(ctx, b, stderr)
@@ -107,7 +109,9 @@ func (f *runFlags) heldBy(ctx context.Context, b backend.Backend) (name, by stri
 	return "", "", queued, nil
 }
 
-func (f *runFlags) acquireUntil(ctx context.Context, b backend.Backend, client *lockapi.Client, start time.Time) (*lockapi.Grant, error) {
+func (f *runFlags) acquireUntil(
+	ctx context.Context, b backend.Backend, client *lockapi.Client, start time.Time,
+) (*lockapi.Grant, error) {
 	if err := f.contact(ctx, client); err != nil {
 		return nil, err
 	}
@@ -126,7 +130,8 @@ func (f *runFlags) acquireUntil(ctx context.Context, b backend.Backend, client *
 	grant, err := acquire(ctx)
 	if errors.Is(err, lockapi.ErrNotAcquired) && !f.quiet {
 		if name, by, _, _ := f.heldBy(context.WithoutCancel(ctx), b); by != "" { // it may be free by now
-			return nil, cli.Error(cli.ExitNotAcquired, fmt.Errorf("%q: not acquired: held by another client (--wait %v): %s", name, f.wait.value, by))
+			return nil, cli.Error(cli.ExitNotAcquired, fmt.Errorf("%q: not acquired: held by another client (--wait %v): %s",
+				name, f.wait.value, by))
 		}
 	}
 	return grant, f.acquireError(err, within)
@@ -147,7 +152,8 @@ func (f *runFlags) contact(ctx context.Context, client *lockapi.Client) error {
 	defer cancel()
 	_, err := client.Inspect(ctx, f.request.names[0])
 	if _, unreached := errors.AsType[*remote.UnreachedError](err); errors.Is(err, context.DeadlineExceeded) && !unreached && f.Endpoints() != nil {
-		return cli.Error(cli.ExitUnavailable, fmt.Errorf("%w within %v at %s%s", lockapi.ErrUnavailable, limit, f, f.statusHint()))
+		return cli.Error(cli.ExitUnavailable, fmt.Errorf("%w within %v at %s%s",
+			lockapi.ErrUnavailable, limit, f, f.statusHint()))
 	}
 	if errors.Is(err, lockapi.ErrForbidden) {
 		return nil // the node has a leader; the acquire says which right is missing
@@ -169,13 +175,16 @@ func (f *runFlags) acquireError(err error, within time.Duration) error {
 	case errors.Is(err, lockapi.ErrNotAcquired) && f.quiet:
 		return cli.Error(cli.ExitNotAcquired, nil)
 	case errors.Is(err, lockapi.ErrNotAcquired) && !f.wait.set:
-		return cli.Error(cli.ExitNotAcquired, fmt.Errorf("%s: not acquired: the queue is full (--max-waiters %d)", f.request, f.maxWaiters))
+		return cli.Error(cli.ExitNotAcquired, fmt.Errorf("%s: not acquired: the queue is full (--max-waiters %d)",
+			f.request, f.maxWaiters))
 	case errors.Is(err, lockapi.ErrNotAcquired):
-		return cli.Error(cli.ExitNotAcquired, fmt.Errorf("%s: not acquired: held by another client (--wait %v)", f.request, f.wait.value))
+		return cli.Error(cli.ExitNotAcquired, fmt.Errorf("%s: not acquired: held by another client (--wait %v)",
+			f.request, f.wait.value))
 	case errors.Is(err, lockapi.ErrUnavailable):
 		return fmt.Errorf("%s: %w", f.request, err)
 	case errors.Is(err, context.DeadlineExceeded):
-		return cli.Error(cli.ExitUnavailable, fmt.Errorf("%s: not acquired: no response within %v, so the holder is unknown%s", f.request, within, f.statusHint()))
+		return cli.Error(cli.ExitUnavailable,
+			fmt.Errorf("%s: not acquired: no response within %v, so the holder is unknown%s", f.request, within, f.statusHint()))
 	case errors.Is(err, lockapi.ErrUnknown): // with --at-least
 		return cli.Error(cli.ExitUnavailable, fmt.Errorf("%s: %w", f.request, err))
 	}

@@ -82,17 +82,21 @@ func Command() *cobra.Command {
 	}
 	flags := command.Flags()
 	flags.Var(&f.wait, "wait", "how long to wait for the lock; 0 does not wait (default: no limit)")
-	flags.DurationVar(&f.minHold, "at-least", 0, "hold the lock at least this long, even if COMMAND exits or this host dies")
+	flags.DurationVar(&f.minHold, "at-least", 0,
+		"hold the lock at least this long, even if COMMAND exits or this host dies")
 	flags.Uint32Var(&f.maxWaiters, "max-waiters", 0, "give up if the queue would be longer than this (default: no limit)")
-	flags.Uint32Var(&f.request.need, "need", 0, "acquire only this many of the names, whichever are free first (default: all)")
+	flags.Uint32Var(&f.request.need, "need", 0,
+		"acquire only this many of the names, whichever are free first (default: all)")
 	flags.BoolVar(&f.dry, "dry-run", false, "only report whether the lock is free, and exit with 0 or 75")
 	flags.BoolVar(&f.quiet, "quiet", false, "print nothing if another client holds the lock")
 	flags.Var(&f.onDeadlock, "on-deadlock", "what to do if waiting would deadlock: refuse or wait")
 	flags.BoolVar(&f.request.shared, "shared", false, "acquire in shared mode, as a reader")
 	flags.Uint32Var(&f.request.permits, "permits", 0, "number of semaphore permits to acquire; needs --limit")
 	flags.Uint32Var(&f.request.limit, "limit", 0, "total number of permits of the semaphore")
-	flags.DurationVar(&f.ttl, "ttl", lockapi.DefaultTTL, "how long the lock outlives a crash of this host, 500ms to 24h; below 4s, an election can cost the lock (ignored by local://)")
-	flags.Var(&f.grace, "grace", "time between SIGTERM and SIGKILL when the lock is lost, at most a quarter of --ttl (default: a tenth)")
+	flags.DurationVar(&f.ttl, "ttl", lockapi.DefaultTTL, "how long the lock outlives a crash of this host, 500ms to "+
+		"24h; below 4s, an election can cost the lock (ignored by local://)")
+	flags.Var(&f.grace, "grace",
+		"time between SIGTERM and SIGKILL when the lock is lost, at most a quarter of --ttl (default: a tenth)")
 	f.AddFlags(command)
 	return command
 }
@@ -151,7 +155,9 @@ func (f *runFlags) validate(given func(flag string) bool) error {
 }
 
 // completeNames completes the names of run, and leaves what follows -- to the shell.
-func (f *runFlags) completeNames(command *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+func (f *runFlags) completeNames(
+	command *cobra.Command, args []string, prefix string,
+) ([]string, cobra.ShellCompDirective) {
 	// ArgsLenAtDash is unreliable here, because cobra appends its own --.
 	if slices.Contains(os.Args[:len(os.Args)-1], "--") {
 		return nil, cobra.ShellCompDirectiveDefault

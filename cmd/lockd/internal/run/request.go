@@ -126,7 +126,8 @@ func Variables() []string {
 // identifies them to nested runs.
 func environment(held []heldName, chain string) []string {
 	own := []string{
-		"LOCKD_NAME=" + held[0].Name, "LOCKD_TOKEN=" + held[0].Token.String(), "LOCKD_GRANTS=" + plainJSON(held), cli.WithinVariable + "=" + chain,
+		"LOCKD_NAME=" + held[0].Name, "LOCKD_TOKEN=" + held[0].Token.String(), "LOCKD_GRANTS=" + plainJSON(held),
+		cli.WithinVariable + "=" + chain,
 	}
 	// Some programs use the first of two variables with the same name. In a nested run, that would
 	// be the outer run's token.

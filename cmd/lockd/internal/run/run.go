@@ -33,7 +33,9 @@ func run(ctx context.Context, f *runFlags, stderr io.Writer) error {
 	child.Notify(signals)
 	defer signal.Stop(signals)
 	if how := child.Privileged(f.path); how != "" {
-		fmt.Fprintf(stderr, "lockd: warning: %s is %s: it might keep running after the lock is lost; use sudo lockd run ... instead\n", f.args[0], how)
+		fmt.Fprintf(stderr,
+			"lockd: warning: %s is %s: it might keep running after the lock is lost; use sudo lockd run ... instead\n",
+			f.args[0], how)
 	}
 	b, err := f.openInTime(ctx, signals)
 	if err != nil {
@@ -44,7 +46,9 @@ func run(ctx context.Context, f *runFlags, stderr io.Writer) error {
 		fmt.Fprintf(stderr, "lockd: warning: %s\n", caveat)
 	}
 	// Label the session with the command's name, which says more in listings than "lockd".
-	client, err := lockapi.New(b, lockapi.Options{TTL: f.ttl, Label: session.LabelFor(f.args[0]), WaitInDeadlocks: f.onDeadlock.waits})
+	client, err := lockapi.New(b, lockapi.Options{
+		TTL: f.ttl, Label: session.LabelFor(f.args[0]), WaitInDeadlocks: f.onDeadlock.waits,
+	})
 	if err != nil {
 		return cli.Usagef("%w", err)
 	}
@@ -55,7 +59,8 @@ func run(ctx context.Context, f *runFlags, stderr io.Writer) error {
 	}
 	chain := grant.Chain()
 	result, err := child.Run(grant, child.Command{
-		Path: f.path, Args: f.args, Env: environment(f.request.held(grant.TokenOf), chain), Mark: chain[strings.LastIndexByte(chain, ' ')+1:],
+		Path: f.path, Args: f.args, Env: environment(f.request.held(grant.TokenOf), chain),
+		Mark:  chain[strings.LastIndexByte(chain, ' ')+1:],
 		Files: [3]*os.File{os.Stdin, os.Stdout, os.Stderr}, Grace: f.grace.value, Signals: signals,
 		Warn: func(text string) { fmt.Fprintf(stderr, "lockd: %s: %s\n", f.request, text) },
 	})
@@ -67,7 +72,8 @@ func run(ctx context.Context, f *runFlags, stderr io.Writer) error {
 		closeClient(client, f.ttl, signals)
 		return f.notExecuted(err)
 	case result.Lost:
-		lost := cli.Error(cli.ExitLost, fmt.Errorf("%s: lock lost (%s); %s %s", f.request, lossReason(grant), f.args[0], commandOutcome(result)))
+		lost := cli.Error(cli.ExitLost, fmt.Errorf("%s: lock lost (%s); %s %s",
+			f.request, lossReason(grant), f.args[0], commandOutcome(result)))
 		closeClient(client, closeTimeoutLost, signals)
 		return lost
 	}

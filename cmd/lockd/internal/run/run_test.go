@@ -166,7 +166,8 @@ func TestNestedRunEnvironment(t *testing.T) {
 	t.Setenv("LOCKD_WITHIN", "6:1:0")
 	var own []string
 	for _, v := range environment([]heldName{{Name: "inner", Token: 2, Mode: "exclusive"}}, "7:1:0") {
-		if key, _, _ := strings.Cut(v, "="); key == "LOCKD_NAME" || key == "LOCKD_TOKEN" || key == "LOCKD_GRANTS" || key == "LOCKD_WITHIN" {
+		if key, _, _ := strings.Cut(v, "="); key == "LOCKD_NAME" || key == "LOCKD_TOKEN" || key == "LOCKD_GRANTS" ||
+			key == "LOCKD_WITHIN" {
 			own = append(own, v)
 		}
 	}

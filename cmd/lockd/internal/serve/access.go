@@ -19,7 +19,8 @@ type accessFlags struct {
 }
 
 func (f *accessFlags) add(flags *pflag.FlagSet) {
-	flags.StringVar(&f.policy, "policy", "", "authorize clients by the YAML policy in `FILE`, which is reloaded when it changes")
+	flags.StringVar(&f.policy, "policy", "",
+		"authorize clients by the YAML policy in `FILE`, which is reloaded when it changes")
 	flags.StringVar(&f.audit, "audit-log", "-", "append denied requests and operator actions to `FILE`; - is stderr")
 }
 

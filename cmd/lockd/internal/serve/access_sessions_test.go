@@ -25,7 +25,9 @@ func TestSessionsBelongToIdentities(t *testing.T) {
 	s := startGuarded(t)
 	owner, thief := s.backend(t, "acquire"), s.backend(t, "all")
 	secret := fsm.Secret{1, 2, 3}
-	r, err := owner.Do(t.Context(), fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: 1}, Secret: secret, TTL: fsm.Hour})
+	r, err := owner.Do(t.Context(), fsm.Command{
+		Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: 1}, Secret: secret, TTL: fsm.Hour,
+	})
 	if err != nil || r.Status != fsm.StatusOK {
 		t.Fatalf("%+v, %v", r, err)
 	}

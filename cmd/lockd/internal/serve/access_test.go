@@ -113,7 +113,8 @@ func startGuarded(t *testing.T) *guardedServer {
 		} else if c.rights == access.Admin {
 			prefix = `""`
 		}
-		policy += fmt.Sprintf("  - name: %s\n    tokens: [%s]\n    rules: [{prefix: %s, rights: [%s]}]\n", c.name, access.HashToken(c.name), prefix, rights)
+		policy += fmt.Sprintf("  - name: %s\n    tokens: [%s]\n    rules: [{prefix: %s, rights: [%s]}]\n",
+			c.name, access.HashToken(c.name), prefix, rights)
 	}
 	return startWithGuard(t, accesstest.Open(t, policy))
 }
@@ -227,7 +228,8 @@ func (s *guardedServer) call(t *testing.T, n *access.Need, token, name string) s
 	}
 	ctx, cancel := context.WithCancel(with(t, token))
 	defer cancel()
-	stream, err := s.conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: m.IsStreamingServer(), ClientStreams: true}, method)
+	stream, err := s.conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: m.IsStreamingServer(), ClientStreams: true},
+		method)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -291,7 +293,8 @@ func (s *guardedServer) lease(t *testing.T, key string) int64 {
 // refusal returns the error's message if it is a permission error.
 func refusal(err error) string {
 	s := status.Convert(err)
-	if s.Code() == codes.PermissionDenied || strings.Contains(s.Message(), "user name is empty") || strings.Contains(s.Message(), "table of rights") {
+	if s.Code() == codes.PermissionDenied || strings.Contains(s.Message(), "user name is empty") ||
+		strings.Contains(s.Message(), "table of rights") {
 		return s.Message()
 	}
 	return ""
@@ -342,7 +345,8 @@ func (s *guardedServer) request(t *testing.T, n *access.Need, token, name string
 		return ""
 	}
 	var why struct{ Error, Code string }
-	if err := json.NewDecoder(response.Body).Decode(&why); err != nil || response.StatusCode == http.StatusUnauthorized && token != "" && why.Code != "secret" {
+	if err := json.NewDecoder(response.Body).Decode(&why); err != nil || response.StatusCode == http.StatusUnauthorized &&
+		token != "" && why.Code != "secret" {
 		t.Errorf("%s as %q: %s, %v", n.Action, token, response.Status, err)
 	}
 	if why.Code == "secret" { // the session's secret is missing
@@ -356,8 +360,10 @@ func (s *guardedServer) request(t *testing.T, n *access.Need, token, name string
 func redisWords() map[string]string {
 	return map[string]string{
 		"read or delete one's own key": "PING", // creating one needs more: see TestReleaseWithoutTheRight in transport/resp
-		"read a key":                   "GET KEY", "write a key that is free or one's own": "SET KEY 1 NX", "write another client's key": "SET KEY 2",
-		"delete or expire another client's key": "DEL KEY", "any other command": "PING", "run a script": "SCRIPT EXISTS x", "HELLO": "HELLO", "AUTH": "AUTH x", "QUIT": "QUIT", "RESET": "RESET",
+		"read a key":                   "GET KEY", "write a key that is free or one's own": "SET KEY 1 NX",
+		"write another client's key":            "SET KEY 2",
+		"delete or expire another client's key": "DEL KEY", "any other command": "PING", "run a script": "SCRIPT EXISTS x",
+		"HELLO": "HELLO", "AUTH": "AUTH x", "QUIT": "QUIT", "RESET": "RESET",
 	}
 }
 

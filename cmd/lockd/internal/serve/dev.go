@@ -55,7 +55,8 @@ When a leader is elected, it prints "ready endpoints=...". Ctrl-C stops it.`,
 	}
 	flags := command.Flags()
 	flags.StringVar(&f.dir, "dir", "", "data directory to keep on exit (default: a temporary one)")
-	flags.StringVar(&f.listen, "listen", cli.EndpointDefault, "listen on `HOST:PORT`; the other nodes use PORT+10 and PORT+20")
+	flags.StringVar(&f.listen, "listen", cli.EndpointDefault,
+		"listen on `HOST:PORT`; the other nodes use PORT+10 and PORT+20")
 	f.log.add(command, "error")
 	return command
 }
@@ -140,7 +141,8 @@ func checkDevDir(dir string) error {
 		switch entry.Name() {
 		case "n1", "n2", "n3", "lost+found":
 		default:
-			return cli.Usagef("--dir %s contains %q, which lockd dev did not create. Nothing was changed; use an empty or new directory",
+			return cli.Usagef("--dir %s contains %q, which lockd dev did not create. Nothing was changed; use an "+
+				"empty or new directory",
 				dir, entry.Name())
 		}
 	}
@@ -171,8 +173,10 @@ func printReady(w io.Writer, addresses []string) {
 	if addresses[0] != cli.EndpointDefault {
 		more = "--endpoints " + addresses[0] + " "
 	}
-	fmt.Fprintf(w, "Three nodes are running. In another terminal, hold a lock for ten seconds: %s run %sdemo -- sleep 10\n", os.Args[0], more)
-	fmt.Fprintf(w, "See who holds what: %s ls %s  or  http://%s/ui in a browser\n", os.Args[0], strings.TrimSpace(more), addresses[0])
+	fmt.Fprintf(w, "Three nodes are running. In another terminal, hold a lock for ten seconds: %s "+
+		"run %sdemo -- sleep 10\n", os.Args[0], more)
+	fmt.Fprintf(w, "See who holds what: %s ls %s  or  http://%s/ui in a browser\n",
+		os.Args[0], strings.TrimSpace(more), addresses[0])
 	fmt.Fprintf(w, "Ctrl-C stops the cluster.\nready endpoints=%s\n", strings.Join(addresses, ","))
 }
 
@@ -184,7 +188,8 @@ func devPorts(first string) (ports []*transport.Port, addresses []string, err er
 		return nil, nil, err
 	}
 	if last := number + (devNodes-1)*devPortsStep; last > math.MaxUint16 {
-		return nil, nil, cli.Usagef("--listen %s: the last node would need port %d; leave room for +%d", first, last, (devNodes-1)*devPortsStep)
+		return nil, nil, cli.Usagef("--listen %s: the last node would need port %d; leave room for +%d",
+			first, last, (devNodes-1)*devPortsStep)
 	}
 	for i := range devNodes {
 		port := 0

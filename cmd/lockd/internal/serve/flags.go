@@ -67,27 +67,37 @@ Every flag can also be set as a LOCKD_* variable or as a key in the YAML file.`,
 	flags.StringVar(&f.config.ID, "node-id", "", "permanent name of this node, unique in its cluster")
 	flags.StringVar(&f.config.DataDir, "data-dir", "", "this node's own data directory; initially empty or missing")
 	flags.StringVar(&f.config.Listen, "listen", "", "listen on `HOST:PORT`")
-	flags.StringVar(&f.config.Advertise, "advertise", "", "`HOST:PORT` at which peers and clients reach this node (default: --listen)")
+	flags.StringVar(&f.config.Advertise, "advertise", "",
+		"`HOST:PORT` at which peers and clients reach this node (default: --listen)")
 	flags.StringSliceVar(&f.config.Join, "join", nil, "find other nodes at `HOST:PORT,...`; one reachable node is enough")
 	flags.IntVar(&f.config.BootstrapExpect, "bootstrap-expect", 0, "bootstrap a new cluster of this many nodes")
-	flags.BoolVar(&f.config.BootstrapAlone, "bootstrap-alone", false, "with --bootstrap-expect 1: bootstrap even if nodes in --join do not respond")
-	flags.BoolVar(&f.config.AwaitBackup, "await-backup", false, "grant nothing until a lost cluster's backup is restored (see lockd snapshot restore)")
-	flags.BoolVar(&f.config.AutoFinalize, "auto-finalize", false, "finalize an upgrade as soon as all nodes run this version (see lockd upgrade)")
-	flags.BoolVar(&f.config.Moved, "moved", false, "confirm that this member has moved, and will never run at its old address again")
-	flags.DurationVar(&f.config.ReplaceDeadAfter, "replace-dead-after", 0, "replace a voter with a non-voter after it has been dead this long (default: never)")
+	flags.BoolVar(&f.config.BootstrapAlone, "bootstrap-alone", false,
+		"with --bootstrap-expect 1: bootstrap even if nodes in --join do not respond")
+	flags.BoolVar(&f.config.AwaitBackup, "await-backup", false,
+		"grant nothing until a lost cluster's backup is restored (see lockd snapshot restore)")
+	flags.BoolVar(&f.config.AutoFinalize, "auto-finalize", false,
+		"finalize an upgrade as soon as all nodes run this version (see lockd upgrade)")
+	flags.BoolVar(&f.config.Moved, "moved", false,
+		"confirm that this member has moved, and will never run at its old address again")
+	flags.DurationVar(&f.config.ReplaceDeadAfter, "replace-dead-after", 0,
+		"replace a voter with a non-voter after it has been dead this long (default: never)")
 	flags.StringVar(&f.keyFile, "gossip-key-file", "", "file with the cluster key, which all nodes share")
 	f.addTLS(flags)
 	flags.BoolVar(&f.config.NoGossip, "no-gossip", false, "disable gossip (on PORT+1), and find nodes only through --join")
 	flags.StringVar(&f.pprof, "pprof", "", "serve Go profiles on `HOST:PORT`, which must be loopback")
 	flags.String("config", "", "read flags from a YAML `FILE`")
-	flags.BoolVar(&f.probeOnly, "probe", false, "only check whether the node with these settings is ready; exit with 69 if not")
+	flags.BoolVar(&f.probeOnly, "probe", false,
+		"only check whether the node with these settings is ready; exit with 69 if not")
 	flags.DurationVar(&f.config.HeartbeatTimeout, "heartbeat-timeout", 0,
 		"start an election after this long without a heartbeat; must match on all nodes (default 700ms)")
 	flags.Int64Var(&f.config.SnapshotBytes, "snapshot-bytes", 0, "bytes of log between snapshots (default 64 MiB)")
-	flags.DurationVar(&f.config.SnapshotInterval, "snapshot-interval", 0, "take a snapshot at least this often if anything has changed")
+	flags.DurationVar(&f.config.SnapshotInterval, "snapshot-interval", 0,
+		"take a snapshot at least this often if anything has changed")
 	flags.Uint64Var(&f.config.TrailingLogs, "trailing-logs", 0, "log entries to keep after a snapshot (default 1024)")
-	flags.StringVar(&f.journal, "journal", "", "append a hash of each state to this `FILE`, outside --data-dir, to compare nodes")
-	flags.StringVar(&f.passwordFile, "redis-password-file", "", "require the password in `FILE` from Redis clients (and no other protocol)")
+	flags.StringVar(&f.journal, "journal", "",
+		"append a hash of each state to this `FILE`, outside --data-dir, to compare nodes")
+	flags.StringVar(&f.passwordFile, "redis-password-file", "",
+		"require the password in `FILE` from Redis clients (and no other protocol)")
 	f.access.add(flags)
 	f.mirror.add(flags)
 	f.log.add(command, "info")

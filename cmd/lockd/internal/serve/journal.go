@@ -65,7 +65,10 @@ func openJournal(path string, c *cluster.Config) (stop func(), err error) {
 	if err != nil {
 		return nil, cli.Usagef("--journal: %w", err)
 	}
-	j := &journal{to: file, entries: make(chan history.Entry, journalQueue), stop: make(chan struct{}), stopped: make(chan struct{}), log: c.Logger.With("file", path)}
+	j := &journal{
+		to: file, entries: make(chan history.Entry, journalQueue), stop: make(chan struct{}), stopped: make(chan struct{}),
+		log: c.Logger.With("file", path),
+	}
 	c.Journal = j.add
 	go func() { j.run(); _ = file.Close() }()
 	return j.close, nil

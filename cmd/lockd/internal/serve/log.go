@@ -16,8 +16,11 @@ func (l *logFlags) add(command *cobra.Command, level string) {
 	flags := command.Flags()
 	flags.StringVar(&l.level, "log-level", level, "lowest level to log: debug, info, warn or error")
 	flags.StringVar(&l.format, "log-format", "text", "log format: text or json")
-	for flag, values := range map[string][]string{"log-level": {"debug", "info", "warn", "error"}, "log-format": {"text", "json"}} {
-		_ = command.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)) // fails only for an unknown flag
+	for flag, values := range map[string][]string{
+		"log-level": {"debug", "info", "warn", "error"}, "log-format": {"text", "json"},
+	} {
+		// fails only for an unknown flag
+		_ = command.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
 	}
 }
 

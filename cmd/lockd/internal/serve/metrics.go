@@ -27,8 +27,9 @@ type counts struct {
 	Port    transport.Stats
 	Mirror  mirror.Metrics
 	Scripts script.Counts
-	Watches int       `gauge:"lockd_etcd_watches" help:"etcd watches at this node."`
-	Until   time.Time `gauge:"lockd_certificate_expiry_timestamp_seconds" help:"Earliest expiry in this node's certificate chain."` // zero without TLS
+	Watches int `gauge:"lockd_etcd_watches" help:"etcd watches at this node."`
+	// zero without TLS
+	Until time.Time `gauge:"lockd_certificate_expiry_timestamp_seconds" help:"Earliest expiry in this node's certificate chain."`
 
 	Findings []findings.Count `gauge:"lockd_findings,check severity" help:"Current findings of each check, as this node sees the cluster."`
 }

@@ -28,7 +28,8 @@ func fullCounts() counts {
 	m.LogWrites.Buckets[len(m.LogWrites.Buckets)-1] = 1
 	mirrored := mirror.Metrics{Up: true, Lost: 6}
 	mirrored.Names[mirror.Held] = 8
-	return counts{m, transport.Stats{Accepted: 9, Evicted: 1, Unknown: 2, Refused: 3, Clients: 4}, mirrored, script.Counts{TooLong: 3}, 1, time.Unix(1800000000, 0),
+	return counts{m, transport.Stats{Accepted: 9, Evicted: 1, Unknown: 2, Refused: 3, Clients: 4}, mirrored,
+		script.Counts{TooLong: 3}, 1, time.Unix(1800000000, 0),
 		findings.Counts([]findings.Finding{{Check: "disk"}, {Check: "disk"}})}
 }
 
@@ -49,16 +50,19 @@ func TestMetricsAreAsDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	var documented, shown []string
-	for _, row := range regexp.MustCompile("(?m)^\\| `(lockd_[a-z_]+)` \\| ([a-z]+) \\| (?:`([a-z ]+)`)? ?\\|").FindAllStringSubmatch(string(page), -1) {
+	for _, row := range regexp.MustCompile(
+		"(?m)^\\| `(lockd_[a-z_]+)` \\| ([a-z]+) \\| (?:`([a-z ]+)`)? ?\\|").FindAllStringSubmatch(string(page), -1) {
 		documented = append(documented, row[1]+" "+row[2])
 	}
-	for _, line := range regexp.MustCompile("(?m)^# TYPE (lockd_[a-z_]+) ([a-z]+)$").FindAllStringSubmatch(exposition(t), -1) {
+	for _, line := range regexp.MustCompile("(?m)^# TYPE (lockd_[a-z_]+) ([a-z]+)$").FindAllStringSubmatch(exposition(t),
+		-1) {
 		shown = append(shown, line[1]+" "+line[2])
 	}
 	slices.Sort(documented)
 	slices.Sort(shown)
 	if !slices.Equal(documented, shown) {
-		t.Errorf("docs/metrics.md lists\n%s\nand GET /metrics shows\n%s", strings.Join(documented, "\n"), strings.Join(shown, "\n"))
+		t.Errorf("docs/metrics.md lists\n%s\nand GET /metrics shows\n%s",
+			strings.Join(documented, "\n"), strings.Join(shown, "\n"))
 	}
 	descs := make(map[string]*prometheus.Desc)
 	all := seriesOf(reflect.TypeFor[counts](), nil, descs)
@@ -78,7 +82,8 @@ func TestMetricsAreAsCounted(t *testing.T) {
 		`lockd_commands_total{op="acquire"} 7`, `lockd_responses_total{status="ok"} 5`, `lockd_resent_total{cause="route"} 0`,
 		`lockd_proposal_seconds_bucket{le="0.00025"} 2`, `lockd_proposal_seconds_bucket{le="0.001"} 3`,
 		"lockd_proposal_seconds_sum 0.003", "lockd_proposal_seconds_count 3",
-		"lockd_client_connections 4", "lockd_connections_accepted_total 9", `lockd_connections_closed_total{reason="evicted"} 1`,
+		"lockd_client_connections 4",
+		"lockd_connections_accepted_total 9", `lockd_connections_closed_total{reason="evicted"} 1`,
 		`lockd_connections_closed_total{reason="unknown"} 2`, `lockd_connections_closed_total{reason="refused"} 3`,
 		`lockd_findings{check="disk",severity="critical"} 2`, `lockd_findings{check="wait",severity="advice"} 0`,
 		`lockd_script_workers_ended_total{reason="time"} 3`, "lockd_certificate_expiry_timestamp_seconds 1.8e+09",

@@ -12,10 +12,14 @@ import (
 type mirrorFlags struct{ options mirror.Options }
 
 func (f *mirrorFlags) add(flags *pflag.FlagSet) {
-	flags.StringVar(&f.options.URL, "mirror", "", "mirror locks to the Redis server at `URL` (redis://HOST:PORT/DB); must match on all nodes")
-	flags.StringSliceVar(&f.options.Publish, "publish", nil, "with --mirror: publish the holders of names that start with `PREFIX,...`")
-	flags.StringSliceVar(&f.options.Guard, "guard", nil, "with --mirror: make names that start with `PREFIX,...` exclude Redis lock clients too (SET NX PX)")
-	flags.DurationVar(&f.options.Hold, "guard-hold", 0, "how long clients keep guarded locks while Redis is unreachable (default 30s)")
+	flags.StringVar(&f.options.URL, "mirror", "",
+		"mirror locks to the Redis server at `URL` (redis://HOST:PORT/DB); must match on all nodes")
+	flags.StringSliceVar(&f.options.Publish, "publish", nil,
+		"with --mirror: publish the holders of names that start with `PREFIX,...`")
+	flags.StringSliceVar(&f.options.Guard, "guard", nil,
+		"with --mirror: make names that start with `PREFIX,...` exclude Redis lock clients too (SET NX PX)")
+	flags.DurationVar(&f.options.Hold, "guard-hold", 0,
+		"how long clients keep guarded locks while Redis is unreachable (default 30s)")
 }
 
 func (f *mirrorFlags) check() error {

@@ -65,9 +65,11 @@ func serve(command *cobra.Command, f *serveFlags) error {
 	}
 	defer manager.close()
 	ctx, _ := cli.Interruptible(command.Context())
-	port, err := transport.Listen(f.config.Listen, transport.Options{Logger: f.config.Logger, Credentials: f.config.Credentials})
+	port, err := transport.Listen(f.config.Listen,
+		transport.Options{Logger: f.config.Logger, Credentials: f.config.Credentials})
 	if errors.Is(err, syscall.EADDRNOTAVAIL) { // not exit code 64: a booting host might get the address soon
-		return fmt.Errorf("%w: this host does not have the --listen address; if it is an external address, use --advertise", err)
+		return fmt.Errorf("%w: this host does not have the --listen address; if it is an external address, use --advertise",
+			err)
 	}
 	if err != nil {
 		return err

@@ -47,7 +47,10 @@ func TestOffLoopback(t *testing.T) {
 func TestStuckJournal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		unread, stuck := io.Pipe()
-		j := &journal{to: stuck, entries: make(chan history.Entry, journalQueue), stop: make(chan struct{}), stopped: make(chan struct{}), log: slog.New(slog.DiscardHandler)}
+		j := &journal{
+			to: stuck, entries: make(chan history.Entry, journalQueue), stop: make(chan struct{}), stopped: make(chan struct{}),
+			log: slog.New(slog.DiscardHandler),
+		}
 		go j.run()
 		start := time.Now()
 		for i := range 3 * journalQueue {

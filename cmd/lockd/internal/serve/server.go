@@ -55,7 +55,9 @@ type server struct {
 // startServer starts a node and serves it on port, which it then owns. On error, nothing is left
 // running. c.Logger must already name the node. A nil guard allows everything, and a nil password
 // lets Redis clients in without one.
-func startServer(port *transport.Port, c cluster.Config, guard *access.Guard, password func(user, password string) bool) (*server, error) {
+func startServer(
+	port *transport.Port, c cluster.Config, guard *access.Guard, password func(user, password string) bool,
+) (*server, error) {
 	s := &server{port: port, log: c.Logger}
 	c.Port = port
 	if guard != nil {
@@ -65,7 +67,9 @@ func startServer(port *transport.Port, c cluster.Config, guard *access.Guard, pa
 	if s.node, err = cluster.Open(c); err != nil {
 		return nil, errors.Join(err, port.Close())
 	}
-	if s.service, err = service.New(s.node, service.Options{Logger: s.log, Guard: guard, Panics: port.Panics(), Usage: port.Usage()}); err != nil {
+	if s.service, err = service.New(s.node, service.Options{
+		Logger: s.log, Guard: guard, Panics: port.Panics(), Usage: port.Usage(),
+	}); err != nil {
 		return nil, errors.Join(err, s.close())
 	}
 	s.etcd = etcd.New(s.service, s.node, etcd.Options{Logger: s.log})
@@ -77,7 +81,8 @@ func startServer(port *transport.Port, c cluster.Config, guard *access.Guard, pa
 	http, err := web.New(s.service, web.Options{
 		Logger: s.log, Metrics: metricsHandler(s.counts), Hosts: hosts(c), SubHandler: s.gateway, Advice: s.advisor,
 		Overview: overview.Node{
-			Follow: func(after fsm.Index) (overview.Changes, error) { return s.node.Follow(after) }, Look: s.node.Look, Status: s.node.Status, Survey: s.monitor.Survey,
+			Follow: func(after fsm.Index) (overview.Changes, error) { return s.node.Follow(after) }, Look: s.node.Look,
+			Status: s.node.Status, Survey: s.monitor.Survey,
 		},
 	})
 	if err != nil {

@@ -15,14 +15,16 @@ func (m *model) drawClients(limit int) []line {
 			holder[l.Name] = who(l.Holders[0].Who)
 		}
 	}
-	t := table{columns: []column{{title: "CLIENT"}, {title: "HOLDS", rank: 3}, {title: "WAITS FOR", rank: 1}, {title: "HELD BY", rank: 2}}}
+	t := table{columns: []column{{title: "CLIENT"}, {title: "HOLDS", rank: 3}, {title: "WAITS FOR", rank: 1},
+		{title: "HELD BY", rank: 2}}}
 	for _, s := range m.page.Sessions {
 		blocker := "-"
 		if len(s.Waits) > 0 {
 			blocker = cmp.Or(holder[s.Waits[0]], "-")
 		}
 		t.rows = append(t.rows, row{cells: []string{
-			who(overview.Who{Session: s.Session, Label: s.Label}), names(s.Holds, s.HoldCount), names(s.Waits, s.WaitCount), blocker,
+			who(overview.Who{Session: s.Session, Label: s.Label}), names(s.Holds, s.HoldCount),
+			names(s.Waits, s.WaitCount), blocker,
 		}})
 	}
 	if len(t.rows) == 0 {

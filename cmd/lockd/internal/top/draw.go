@@ -52,7 +52,8 @@ func (m *model) drawProblems(at time.Time) []line {
 		all = append(all, wrap(span{cli.Printable(text), bad}, m.width, max(1, m.height/6))...)
 	}
 	if m.err != nil {
-		say(fmt.Sprintf("No node responds; retrying. Last update %s ago. %s", duration(at.Sub(m.received).Milliseconds()), reasons(m.err)))
+		say(fmt.Sprintf("No node responds; retrying. Last update %s ago. %s",
+			duration(at.Sub(m.received).Milliseconds()), reasons(m.err)))
 	}
 	if m.page.Problem != "" {
 		say(m.page.Problem)
@@ -65,7 +66,8 @@ func (m *model) drawProblems(at time.Time) []line {
 		}
 	}
 	if more := len(m.page.Findings) - shown; more > 0 {
-		all = append(all, wrap(span{plural(more, "other finding") + ": see lockd doctor and lockd advise", plain}, m.width, 1)...)
+		all = append(all, wrap(span{plural(more, "other finding") + ": see lockd doctor and lockd advise", plain},
+			m.width, 1)...)
 	}
 	return all
 }
@@ -86,13 +88,15 @@ func (m *model) drawTotals() []line {
 	if alive < len(p.Nodes) {
 		nodes = span{fmt.Sprintf("%d of %d nodes", alive, len(p.Nodes)), bad}
 	}
-	return flow(m.width, leader, nodes, span{number(p.Totals.Held) + " held", plain}, span{number(p.Totals.Waiting) + " waiting", plain},
+	return flow(m.width, leader, nodes, span{number(p.Totals.Held) + " held", plain},
+		span{number(p.Totals.Waiting) + " waiting", plain},
 		span{rate(p.Totals.Grants) + " grants/s", plain}, span{"seen by " + cli.Printable(p.Cluster.Node), plain})
 }
 
 // drawNodes renders the nodes, within a limit of lines.
 func (m *model) drawNodes(limit int) []line {
-	t := table{columns: []column{{title: "NODE"}, {title: "ROLE", rank: 1}, {title: "BEHIND", right: true, rank: 3}, {title: "DISK FREE", right: true, rank: 4}, {title: "ADDRESS", rank: 2}}}
+	t := table{columns: []column{{title: "NODE"}, {title: "ROLE", rank: 1}, {title: "BEHIND", right: true, rank: 3},
+		{title: "DISK FREE", right: true, rank: 4}, {title: "ADDRESS", rank: 2}}}
 	for _, n := range m.page.Nodes {
 		r := row{cells: []string{cli.Printable(n.ID), "follower", "-", "-", cli.Printable(n.Address)}}
 		switch {
@@ -128,7 +132,8 @@ func (m *model) drawList(at time.Time, limit int) []line {
 		waiting = "↓WAITING"
 	case byName:
 	}
-	t := table{columns: []column{{title: "LOCK"}, {title: "HOLDER", rank: 3}, {title: "HELD", right: true, rank: 4}, {title: waiting, right: true, rank: 1}, {title: traffic, right: true, rank: 2}}}
+	t := table{columns: []column{{title: "LOCK"}, {title: "HOLDER", rank: 3}, {title: "HELD", right: true, rank: 4},
+		{title: waiting, right: true, rank: 1}, {title: traffic, right: true, rank: 2}}}
 	if m.order == byTraffic {
 		t.columns[3].rank, t.columns[4].rank = 2, 1
 	}

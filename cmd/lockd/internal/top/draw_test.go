@@ -13,8 +13,8 @@ import (
 	"github.com/lockd-io/lockd/transport/web/overview"
 )
 
-// Each file scripts a session: "page" arrives from the cluster, "keys" are pressed, "after" advances
-// the time, and "draw" prints the screen with its right edge and its styles.
+// Each file scripts a session: "page" arrives from the cluster, "keys" are pressed, "after"
+// advances the time, and "draw" prints the screen with its right edge and its styles.
 func TestDraw(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, file string) {
 		var m model
@@ -67,7 +67,9 @@ func keyEvent(name string) *tcell.EventKey {
 
 // Every view fits in a terminal of any size.
 func TestEverySize(t *testing.T) {
-	page := &overview.Page{Problem: "the node cannot trust its state", Nodes: make([]overview.Member, 9), Locks: make([]overview.Lock, 40)}
+	page := &overview.Page{
+		Problem: "the node cannot trust its state", Nodes: make([]overview.Member, 9), Locks: make([]overview.Lock, 40),
+	}
 	for i := range page.Locks {
 		page.Locks[i].Name = strings.Repeat("名", i) + strings.Repeat("é\u0301\x00", i)
 	}

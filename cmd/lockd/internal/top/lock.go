@@ -55,13 +55,16 @@ func (m *model) drawLock(at time.Time, limit int) []line {
 }
 
 func (m *model) holders(l *overview.Detail, now int64) *table {
-	t := &table{columns: []column{{title: "HOLDER"}, {title: "MODE", right: true, widthMin: modeWidth, rank: 3}, {title: "TOKEN", right: true, widthMin: tokenWidth, rank: 2}, {title: "HELD", right: true, rank: 1}, {title: "ENDS IN", right: true, rank: 4}}}
+	t := &table{columns: []column{{title: "HOLDER"}, {title: "MODE", right: true, widthMin: modeWidth, rank: 3},
+		{title: "TOKEN", right: true, widthMin: tokenWidth, rank: 2}, {title: "HELD", right: true, rank: 1},
+		{title: "ENDS IN", right: true, rank: 4}}}
 	for _, h := range l.Holders {
 		ends := "-"
 		if h.Ends != nil {
 			ends = duration(*h.Ends - now)
 		}
-		t.rows = append(t.rows, row{cells: []string{who(h.Who), mode(h.Who), h.Token.String(), duration(now - h.Since), ends}})
+		t.rows = append(t.rows,
+			row{cells: []string{who(h.Who), mode(h.Who), h.Token.String(), duration(now - h.Since), ends}})
 	}
 	if l.HolderCount == 0 { // a placeholder row keeps the layout stable
 		t.rows = []row{{cells: []string{"none", "-", "-", "-", "-"}}}
@@ -71,7 +74,8 @@ func (m *model) holders(l *overview.Detail, now int64) *table {
 }
 
 func (m *model) queue(l *overview.Detail, now int64) *table {
-	t := &table{columns: []column{{right: true, rank: 4}, {title: "QUEUE"}, {title: "MODE", right: true, widthMin: modeWidth, rank: 2}, {title: "WAITS", right: true, rank: 1}}}
+	t := &table{columns: []column{{right: true, rank: 4}, {title: "QUEUE"},
+		{title: "MODE", right: true, widthMin: modeWidth, rank: 2}, {title: "WAITS", right: true, rank: 1}}}
 	for i, w := range l.Waiters {
 		t.rows = append(t.rows, row{cells: []string{number(i + 1), who(w), mode(w), duration(now - w.Since)}})
 	}
@@ -85,7 +89,8 @@ func (m *model) queue(l *overview.Detail, now int64) *table {
 func (m *model) recent(l *overview.Detail, now int64) *table {
 	t := &table{columns: []column{{title: "AGO", right: true, rank: 2}, {title: "EVENT"}, {title: "BY", rank: 1}}}
 	for _, e := range l.Recent {
-		t.rows = append(t.rows, row{cells: []string{duration(now - e.At), what(e), who(overview.Who{Session: e.Session, Label: e.Label, Owner: e.Owner})}})
+		t.rows = append(t.rows, row{cells: []string{duration(now - e.At), what(e),
+			who(overview.Who{Session: e.Session, Label: e.Label, Owner: e.Owner})}})
 	}
 	return t
 }

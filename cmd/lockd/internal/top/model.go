@@ -10,8 +10,8 @@ import (
 	"github.com/lockd-io/lockd/transport/web/overview"
 )
 
-// reorderDelay is how long the list keeps its order after the selection has moved, so that the user opens
-// the lock that they see.
+// reorderDelay is how long the list keeps its order after the selection has moved, so that the user
+// opens the lock that they see.
 const reorderDelay = 5 * time.Second
 
 // unlimited exceeds the length of any list or line.

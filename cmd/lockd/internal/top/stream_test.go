@@ -76,7 +76,8 @@ func TestNodesDie(t *testing.T) {
 	if n.err == nil || !errors.Is(n.err, lockapi.ErrUnavailable) {
 		t.Fatalf("%+v", n)
 	}
-	for _, want := range []string{first + ": connection refused", foreign + ": " + nodes.ErrNotLockd.Error(), second + ": "} {
+	for _, want := range []string{first + ": connection refused", foreign + ": " + nodes.ErrNotLockd.Error(),
+		second + ": "} {
 		if !strings.Contains(reasons(n.err), want) {
 			t.Errorf("no %q in %q", want, reasons(n.err))
 		}
@@ -89,17 +90,20 @@ func TestUnexpectedResponses(t *testing.T) {
 		answer http.HandlerFunc
 		want   string
 	}{
-		"another page":        {respondWith(200, "text/html", "<html>"), nodes.ErrNotLockd.Error()},
-		"other JSON":          {respondWith(200, "application/json", `{"cluster":"mine"}`), nodes.ErrNotLockd.Error()},
-		"empty JSON":          {respondWith(200, "application/json", `{}`), nodes.ErrNotLockd.Error()},
-		"an older node":       {respondWith(404, "application/json", `{"error":"no such path","code":"no_such_path"}`), nodes.ErrNotLockd.Error()},
-		"a redirection":       {respondWith(302, "text/html", ""), nodes.ErrNotLockd.Error()},
-		"a node that refuses": {respondWith(403, "application/json", `{"error":"say who you are","code":"forbidden"}`), "say who you are"},
-		"a busy node":         {respondWith(503, "application/json", `{"error":"too many","code":"overloaded"}`), "too many"},
+		"another page": {respondWith(200, "text/html", "<html>"), nodes.ErrNotLockd.Error()},
+		"other JSON":   {respondWith(200, "application/json", `{"cluster":"mine"}`), nodes.ErrNotLockd.Error()},
+		"empty JSON":   {respondWith(200, "application/json", `{}`), nodes.ErrNotLockd.Error()},
+		"an older node": {respondWith(404, "application/json", `{"error":"no such path","code":"no_such_path"}`),
+			nodes.ErrNotLockd.Error()},
+		"a redirection": {respondWith(302, "text/html", ""), nodes.ErrNotLockd.Error()},
+		"a node that refuses": {respondWith(403, "application/json", `{"error":"say who you are","code":"forbidden"}`),
+			"say who you are"},
+		"a busy node": {respondWith(503, "application/json", `{"error":"too many","code":"overloaded"}`), "too many"},
 	} {
 		endpoint, _ := serve(t, c.answer)
 		_, _, err := fetch(t.Context(), open(t, endpoint).web)
-		if err == nil || !strings.Contains(reasons(err), c.want) || errors.Is(err, lockapi.ErrForbidden) != (name == "a node that refuses") {
+		if err == nil || !strings.Contains(reasons(err), c.want) ||
+			errors.Is(err, lockapi.ErrForbidden) != (name == "a node that refuses") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -119,7 +123,8 @@ func TestEndlessResponse(t *testing.T) {
 	s := open(t, endless, wrong)
 	s.follow(t.Context(), "")
 	got := (<-s.updates).err
-	if got == nil || !strings.Contains(reasons(got), "too long") || !strings.Contains(reasons(got), nodes.ErrNotLockd.Error()) {
+	if got == nil || !strings.Contains(reasons(got), "too long") ||
+		!strings.Contains(reasons(got), nodes.ErrNotLockd.Error()) {
 		t.Error(got)
 	}
 }

@@ -64,8 +64,8 @@ func (t *table) draw(width int) []line {
 	return lines
 }
 
-// drawLimited is like draw within a limit of lines, but always keeps the header and one row. If there is
-// room, the last line says how many rows were omitted.
+// drawLimited is like draw within a limit of lines, but always keeps the header and one row. If
+// there is room, the last line says how many rows were omitted.
 func (t *table) drawLimited(width, lines int) []line {
 	all := t.draw(width)
 	if len(all) <= lines && t.missing <= 0 {
@@ -75,7 +75,8 @@ func (t *table) drawLimited(width, lines int) []line {
 		return all[:min(len(all), 2)]
 	}
 	shown := min(len(all), lines-1)
-	return append(all[:shown:shown], line{{elide(fmt.Sprintf("and %s more", number(len(all)-shown+t.missing)), width), plain}})
+	return append(all[:shown:shown],
+		line{{elide(fmt.Sprintf("and %s more", number(len(all)-shown+t.missing)), width), plain}})
 }
 
 // widths fits the columns into width. A dropped column gets 0. Text columns shrink before numbers.

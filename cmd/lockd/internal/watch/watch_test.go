@@ -34,7 +34,8 @@ func TestTooLate(t *testing.T) {
 	if err := command.ExecuteContext(t.Context()); !errors.Is(err, errSeen) {
 		t.Errorf("%v, after %q", err, said.String())
 	}
-	if got := said.String(); !strings.Contains(got, "no longer has the events after 5") || strings.Contains(got, "no node responds") {
+	if got := said.String(); !strings.Contains(got, "no longer has the events after 5") ||
+		strings.Contains(got, "no node responds") {
 		t.Errorf("%q", got)
 	}
 }
@@ -70,7 +71,8 @@ func TestEvents(t *testing.T) {
 	for line := range strings.Lines(out.String()) {
 		got = append(got, line[len("15:04:05 "):])
 	}
-	want := "a\uFFFD[2J (shared): ci/1/x waits\na (2 permits): granted to ci/1/x (o), token 9\na: lost by a client without a session (max_hold)\n"
+	want := "a\uFFFD[2J (shared): ci/1/x waits\na (2 permits): granted to ci/1/x (o), token 9\na: lost by a client " +
+		"without a session (max_hold)\n"
 	if strings.Join(got, "") != want || f.after != 7 {
 		t.Errorf("%q, then after %d", got, f.after)
 	}

@@ -25,7 +25,8 @@ const holdsMax = 1_000_000
 // runClients is a client process. With -resource, one client updates that resource under the lock.
 // Otherwise several clients only lock, and the process prints their history.
 func runClients(ctx context.Context, e *harness.Env) (err error) {
-	kind := e.Flags.String("store", "lockd", "lockd, redis, redlock or etcd; with -resource, also lockapi-redis or lockapi-etcd")
+	kind := e.Flags.String("store", "lockd",
+		"lockd, redis, redlock or etcd; with -resource, also lockapi-redis or lockapi-etcd")
 	addresses := e.Flags.String("addresses", "", "comma-separated server addresses")
 	resource := e.Flags.String("resource", "", "Unix `socket` of the resource to update")
 	number := e.Flags.Int("number", 1, "client number, with -resource")
@@ -141,7 +142,9 @@ func (a *application) update(grant load.Grant) error {
 			return fmt.Errorf("read: %w", err)
 		}
 		time.Sleep(workload.RemoteWork)
-		write := workload.WriteRequest{Client: a.hold, Token: grant.Token, Fenced: seen.Fenced + 1, Unfenced: seen.Unfenced + 1}
+		write := workload.WriteRequest{
+			Client: a.hold, Token: grant.Token, Fenced: seen.Fenced + 1, Unfenced: seen.Unfenced + 1,
+		}
 		if err := a.resource.Write(write); err != nil {
 			return fmt.Errorf("write: %w", err)
 		}

@@ -46,7 +46,9 @@ func etcdLocker(addresses []string, waitMax time.Duration) (locker, error) {
 			stopKeepAlive()
 			return workload.Lease{}, fmt.Errorf("%w: %w", lockapi.ErrUnavailable, err)
 		}
-		q := etcdWaiter{client: client, session: session, mutex: concurrency.NewMutex(session, name), stopKeepAlive: stopKeepAlive}
+		q := etcdWaiter{
+			client: client, session: session, mutex: concurrency.NewMutex(session, name), stopKeepAlive: stopKeepAlive,
+		}
 		if rand.IntN(2) == 0 {
 			err = q.mutex.TryLock(ctx)
 		} else {

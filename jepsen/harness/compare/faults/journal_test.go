@@ -17,7 +17,9 @@ func update(t *testing.T, j *journal, client int) (write func()) {
 		t.Fatal(err)
 	}
 	return func() {
-		if err := j.Write(workload.WriteRequest{Client: client * holdsMax, Fenced: seen.Fenced + 1, Unfenced: seen.Unfenced + 1}); err != nil {
+		if err := j.Write(workload.WriteRequest{
+			Client: client * holdsMax, Fenced: seen.Fenced + 1, Unfenced: seen.Unfenced + 1,
+		}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -14,7 +14,8 @@ import (
 func runWithNative(ctx context.Context, leases *workload.Leases, nodes []string) (h history.History, err error) {
 	record := history.NewRecorder()
 	native := workload.Load{
-		Seed: leases.Seed, Clients: leases.Clients, Pinned: leases.Clients / 2, Time: leases.Time, TTL: leases.TTL, Wait: leases.Wait, Timeout: leases.TTL,
+		Seed: leases.Seed, Clients: leases.Clients, Pinned: leases.Clients / 2, Time: leases.Time, TTL: leases.TTL,
+		Wait: leases.Wait, Timeout: leases.TTL,
 		RenameEvery: 2 * leases.TTL, Rest: leases.TTL / 200, // or they would hold the locks almost constantly
 	}
 	for _, name := range leases.Names {

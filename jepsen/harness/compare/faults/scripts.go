@@ -10,8 +10,10 @@ type scriptSet struct{ lock, unlock, renew *redis.Script }
 var scriptSets = []scriptSet{
 	// From the Redis documentation. The lock is SET NX PX.
 	{
-		unlock: redis.NewScript(`if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end`),
-		renew:  redis.NewScript(`if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("pexpire",KEYS[1],ARGV[2]) else return 0 end`),
+		unlock: redis.NewScript(
+			`if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end`),
+		renew: redis.NewScript(
+			`if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("pexpire",KEYS[1],ARGV[2]) else return 0 end`),
 	},
 	// Local variables, swapped operands, different commands.
 	{
@@ -25,7 +27,8 @@ var scriptSets = []scriptSet{
 			if (ARGV[1] ~= found) then return 0 end
 			redis.call('UNLINK', KEYS[1])
 			return 1`),
-		renew: redis.NewScript(`return ARGV[1] == redis.call('get', KEYS[1]) and redis.call('set', KEYS[1], ARGV[1], 'XX', 'PX', ARGV[2]) and 1 or 0`),
+		renew: redis.NewScript(
+			`return ARGV[1] == redis.call('get', KEYS[1]) and redis.call('set', KEYS[1], ARGV[1], 'XX', 'PX', ARGV[2]) and 1 or 0`),
 	},
 	// A hash of owners and their reentry counts.
 	{

@@ -56,7 +56,8 @@ func withFakeClock(service harness.Service) harness.Service {
 			return err
 		}
 		faketime, err := library("faketime/libfaketime.so.1", "faketime")
-		// libfaketime allocates before jemalloc is initialized; this library provides glibc's malloc.
+		// libfaketime allocates before jemalloc is initialized; this library provides glibc's
+		// malloc.
 		malloc, mallocErr := library("libc_malloc_debug.so.0", "libc6")
 		s.Env = append(s.Env, "LD_PRELOAD="+faketime+" "+malloc, "FAKETIME_DONT_FAKE_MONOTONIC=1", "FAKETIME_NO_CACHE=1")
 		return errors.Join(err, mallocErr)

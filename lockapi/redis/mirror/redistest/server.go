@@ -76,7 +76,8 @@ func (s *Server) Restart() {
 		keep = "yes"
 	}
 	_, port, _ := net.SplitHostPort(s.Address)
-	s.process = exec.Command("redis-server", "--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", keep, "--dir", s.dir)
+	s.process = exec.Command("redis-server", "--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", keep,
+		"--dir", s.dir)
 	s.process.Stdout, s.process.Stderr = &s.output, &s.output
 	if err := s.process.Start(); err != nil {
 		s.t.Fatalf("%v: install redis-server", err)

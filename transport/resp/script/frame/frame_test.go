@@ -19,13 +19,18 @@ func messages() []Message {
 	known := Known{Key: data.Key{Held: true, Value: "v", Foreign: true, Left: time.Second}, Refusal: "NOPERM"}
 	return []Message{
 		&Ready{Warning: "no filter"},
-		&Script{Sum: "5f", Text: "return 1", CompileOnly: true, Prefix: "redis/2/", Keys: []string{"a", ""}, Arguments: []string{"1"}, Known: []Known{known, {}}, Others: []string{"b"}, Interactive: true},
+		&Script{
+			Sum: "5f", Text: "return 1", CompileOnly: true, Prefix: "redis/2/", Keys: []string{"a", ""},
+			Arguments: []string{"1"}, Known: []Known{known, {}}, Others: []string{"b"}, Interactive: true,
+		},
 		&Request{Name: "a", List: true},
 		&Response{Known: known, Names: []string{"a", "b"}, Abort: true},
 		&Result{
 			Outcome: Failed, Text: "ERR", DidRead: true,
-			Reply:    []any{nil, int64(-1), "s", data.Status("OK"), data.Error("ERR"), []any{}, []any{[]any{int64(1) << 62}}},
-			Changes:  []Change{{At: 1, Change: data.Change{Effect: data.Puts, Value: "v", TTL: time.Minute, NewExpiry: true, Timed: true}}},
+			Reply: []any{nil, int64(-1), "s", data.Status("OK"), data.Error("ERR"), []any{}, []any{[]any{int64(1) << 62}}},
+			Changes: []Change{{
+				At: 1, Change: data.Change{Effect: data.Puts, Value: "v", TTL: time.Minute, NewExpiry: true, Timed: true},
+			}},
 			Messages: []data.Message{{Channel: "c", Text: "t"}},
 			Took:     time.Millisecond,
 		},
@@ -68,7 +73,8 @@ func TestTooLargeReply(t *testing.T) {
 
 // A short message cannot make the node allocate much memory, even with nested lists.
 func TestClaimedLists(t *testing.T) {
-	b := append([]byte{0, 0, 0, 0, (*Result)(nil).kind(), 1, 0, 0}, strings.Repeat("\x05\xff\xff\x3b", depthMax)...) // each has nearly as many elements as there are bytes
+	// each has nearly as many elements as there are bytes
+	b := append([]byte{0, 0, 0, 0, (*Result)(nil).kind(), 1, 0, 0}, strings.Repeat("\x05\xff\xff\x3b", depthMax)...)
 	b = append(b, make([]byte, SizeMax-len(b)+sizeBytes)...)
 	binary.LittleEndian.PutUint32(b, uint32(len(b)-sizeBytes))
 	var before, after runtime.MemStats
@@ -99,7 +105,8 @@ func FuzzRead(f *testing.F) {
 
 // A node retains requested names until the script ends, so it rejects long ones.
 func TestLongNameInRequest(t *testing.T) {
-	for _, m := range []*Request{{Name: strings.Repeat("x", NameMax+1)}, {Name: strings.Repeat("x", NameMax+1), List: true}} {
+	for _, m := range []*Request{{Name: strings.Repeat("x", NameMax+1)},
+		{Name: strings.Repeat("x", NameMax+1), List: true}} {
 		if _, _, err := read(Append(nil, 7, m)); !errors.Is(err, ErrInvalid) {
 			t.Errorf("List: %v: %v", m.List, err)
 		}

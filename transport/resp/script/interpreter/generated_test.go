@@ -37,9 +37,12 @@ func TestGenerated(t *testing.T) {
 		want := datatest.Result(client.Eval(t.Context(), text, keys, arguments[0], arguments[1], arguments[2], arguments[3]))
 		got := datatest.Plain(eval(t, w, text, keys, arguments))
 		for _, key := range keys {
-			look := fmt.Sprintf("local k = '%s' local t = redis.call('type', k).ok if t == 'string' then return {t, redis.call('get', k)} elseif t == 'hash' then return {t, redis.call('hgetall', k)} "+
-				"elseif t == 'list' then return {t, redis.call('lrange', k, 0, -1)} elseif t == 'zset' then return {t, redis.call('zrange', k, 0, -1, 'withscores')} end return {t, redis.call('scard', k)}", key)
-			want, got = []any{want, datatest.Result(client.Eval(t.Context(), look, nil))}, []any{got, datatest.Plain(eval(t, w, look, nil, nil))}
+			look := fmt.Sprintf("local k = '%s' local t = redis.call('type', k).ok if t == 'string' then return {t, "+
+				"redis.call('get', k)} elseif t == 'hash' then return {t, redis.call('hgetall', k)} "+
+				"elseif t == 'list' then return {t, redis.call('lrange', k, 0, -1)} elseif t == 'zset' then return {t, "+
+				"redis.call('zrange', k, 0, -1, 'withscores')} end return {t, redis.call('scard', k)}", key)
+			want, got = []any{want, datatest.Result(client.Eval(t.Context(), look, nil))},
+				[]any{got, datatest.Plain(eval(t, w, look, nil, nil))}
 		}
 		if got, want := shown(got), shown(want); got != want {
 			t.Fatalf("seed %d, script %d:\n%s\n%s\nRedis:\n%s", seed, n, text, got, want)
@@ -61,7 +64,8 @@ type author struct {
 
 // usual lists typical lock client calls. K is a key, V any value, and T a TTL that outlasts the
 // test.
-var usual = strings.Split(`get K|set K V|set K V,'NX','PX',T|set K V,'xx','px',T|set K V,'keepttl'|setnx K V|psetex K T,V|getset K V|getdel K|strlen K|append K V|incr K|decr K|incrby K V|mget K,K|msetnx K,V,K V|
+var usual = strings.Split(
+	`get K|set K V|set K V,'NX','PX',T|set K V,'xx','px',T|set K V,'keepttl'|setnx K V|psetex K T,V|getset K V|getdel K|strlen K|append K V|incr K|decr K|incrby K V|mget K,K|msetnx K,V,K V|
 del K|unlink K,K|exists K|exists K,K|type K|expire K T|pexpire K T|persist K|rename K,K|hset K V,V|hset K V,V,V,V|hsetnx K V,V|hget K V|hexists K V|hincrby K V,V|hdel K V|hlen K|hgetall K|hkeys K|hmget K V,V|
 rpush K V|lpush K V,V|lpop K|rpop K|llen K|lindex K V|lrange K 0,-1|lrem K 0,V|ltrim K 0,V|rpoplpush K,K|sadd K V|srem K V|sismember K V|scard K|zadd K V,V|zrem K V|zcard K|zscore K V|zrank K V|zincrby K V,V|
 zrange K 0,-1|zrangebyscore K '-inf','+inf'|zremrangebyscore K '-inf',V|zremrangebyrank K 0,V|zcount K V,V`, "|")

@@ -20,7 +20,8 @@ func TestNothingIsShared(t *testing.T) {
 		for name := range i.natives { // as if the script had used them all
 			r.use(name)
 		}
-		for _, name := range []string{"redis.call", "redis.pcall", "redis.sha1hex", "cjson.encode", "cjson.decode", "cjson.null"} {
+		for _, name := range []string{"redis.call", "redis.pcall", "redis.sha1hex", "cjson.encode", "cjson.decode",
+			"cjson.null"} {
 			r.use(name)
 		}
 		if err := r.lua.PCall(0, 1, nil); err != nil {
@@ -65,7 +66,8 @@ func walk(found map[any]string, v reflect.Value, path string) {
 			walk(found, v.Elem(), path)
 		}
 	case reflect.Pointer:
-		if v.IsNil() || v.Type().Elem().Size() == 0 || v.Type() == reflect.TypeFor[*lua.FunctionProto]() { // Lua's nil and compiled code are immutable
+		// Lua's nil and compiled code are immutable
+		if v.IsNil() || v.Type().Elem().Size() == 0 || v.Type() == reflect.TypeFor[*lua.FunctionProto]() {
 			return
 		}
 		key := [2]any{v.Type(), v.Pointer()}

@@ -16,10 +16,12 @@ type Interpreter struct {
 // offered lists the functions available to scripts: Redis's set, minus any that use a clock or a
 // file, or load code.
 var offered = map[string]string{
-	lua.BaseLibName:   "_VERSION assert error getmetatable ipairs next pairs pcall rawequal rawget select setmetatable tonumber tostring type unpack xpcall",
+	lua.BaseLibName: "_VERSION assert error getmetatable ipairs next pairs pcall rawequal rawget select setmetatable " +
+		"tonumber tostring type unpack xpcall",
 	lua.StringLibName: "byte char find format gmatch gsub len lower match rep reverse sub upper",
 	lua.TabLibName:    "concat getn insert maxn remove sort",
-	lua.MathLibName:   "abs acos asin atan atan2 ceil cos cosh deg exp floor fmod frexp huge ldexp log log10 max min mod modf pi pow rad sin sinh sqrt tan tanh",
+	lua.MathLibName: "abs acos asin atan atan2 ceil cos cosh deg exp floor fmod frexp huge ldexp log log10 max min " +
+		"mod modf pi pow rad sin sinh sqrt tan tanh",
 }
 
 // New returns an interpreter.
@@ -27,7 +29,8 @@ func New() *Interpreter {
 	l := lua.NewState(lua.Options{SkipOpenLibs: true}) // never runs a script
 	natives := make(map[string]lua.LValue)
 	for library, open := range map[string]lua.LGFunction{
-		lua.BaseLibName: lua.OpenBase, lua.StringLibName: lua.OpenString, lua.TabLibName: lua.OpenTable, lua.MathLibName: lua.OpenMath,
+		lua.BaseLibName: lua.OpenBase, lua.StringLibName: lua.OpenString, lua.TabLibName: lua.OpenTable,
+		lua.MathLibName: lua.OpenMath,
 	} {
 		l.Push(l.NewFunction(open))
 		l.Push(lua.LString(library))

@@ -28,8 +28,10 @@ func eval(t testing.TB, w datatest.World, text string, keys, arguments []string)
 // Libraries are read-only, and functions that load code or access files are absent.
 func TestRefused(t *testing.T) {
 	for _, text := range []string{
-		"string.rep = nil", "string.x = 1", "setmetatable(_G, nil)", "x = 1", "redis.call = nil", "getmetatable('').__index = nil", "return load('return 1')", "return io", "return os.time()",
-		"return debug", "return require('os')", "return dofile('/dev/null')", "for i = 'x', 2 do end", "return setmetatable(redis, {})",
+		"string.rep = nil", "string.x = 1", "setmetatable(_G, nil)", "x = 1", "redis.call = nil",
+		"getmetatable('').__index = nil", "return load('return 1')", "return io", "return os.time()",
+		"return debug", "return require('os')", "return dofile('/dev/null')", "for i = 'x', 2 do end",
+		"return setmetatable(redis, {})",
 	} {
 		if reply, failed := eval(t, datatest.World{}, text, nil, nil).(data.Error); !failed {
 			t.Errorf("%s: %v", text, reply)
@@ -55,7 +57,8 @@ func TestUsual(t *testing.T) {
 }
 
 func BenchmarkRelease(b *testing.B) {
-	s, err := interpreter.Compile("if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end", "sum")
+	s, err := interpreter.Compile("if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', "+
+		"KEYS[1]) else return 0 end", "sum")
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -63,7 +66,9 @@ func BenchmarkRelease(b *testing.B) {
 	keys, arguments := []string{"k"}, []string{"1234567890"}
 	b.ReportAllocs()
 	for b.Loop() {
-		tx := data.Tx{Read: func(string) (data.Key, error) { return data.Key{Held: true, Value: arguments[0]}, nil }, Clock: time.Now}
+		tx := data.Tx{Read: func(string) (data.Key, error) {
+			return data.Key{Held: true, Value: arguments[0]}, nil
+		}, Clock: time.Now}
 		if reply, err := i.Run(s, keys, arguments, func(words []string) (any, error) { return tx.Run(words...) }); reply != int64(1) || err != nil {
 			b.Fatal(reply, err)
 		}

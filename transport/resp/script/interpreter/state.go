@@ -39,7 +39,8 @@ type entry struct {
 
 func (i *Interpreter) newRun(call Call) *run {
 	r := &run{Interpreter: i, call: call, lua: lua.NewState(lua.Options{
-		SkipOpenLibs: true, CallStackSize: callsMax, MinimizeStackMemory: true, RegistrySize: stackSize, RegistryGrowStep: stackStep, RegistryMaxSize: stackMax,
+		SkipOpenLibs: true, CallStackSize: callsMax, MinimizeStackMemory: true, RegistrySize: stackSize,
+		RegistryGrowStep: stackStep, RegistryMaxSize: stackMax,
 	})}
 	l := r.lua
 	r.guard = l.CreateTable(0, 3)

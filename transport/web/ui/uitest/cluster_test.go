@@ -72,7 +72,8 @@ func (c *testCluster) url() string { return "http://" + c.endpoints[0] }
 // client returns a client with its own session. The default TTL could expire on a busy machine.
 func (c *testCluster) client(label string) *lockapi.Client {
 	c.t.Helper()
-	client, err := lockapi.Open(context.Background(), "lockd://"+strings.Join(c.endpoints, ",")+c.parameters, lockapi.Options{Label: label, TTL: 5 * time.Minute})
+	client, err := lockapi.Open(context.Background(), "lockd://"+strings.Join(c.endpoints, ",")+c.parameters,
+		lockapi.Options{Label: label, TTL: 5 * time.Minute})
 	if err != nil {
 		c.t.Fatal(err)
 	}

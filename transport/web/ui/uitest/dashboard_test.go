@@ -50,7 +50,8 @@ func TestDashboard(t *testing.T) {
 	quiet(t)
 
 	t.Run("a name is text", func(t *testing.T) {
-		b.until("the name", fmt.Sprintf(`[...document.querySelectorAll('#locks a')].some((a) => a.textContent === %q)`, markup))
+		b.until("the name", fmt.Sprintf(`[...document.querySelectorAll('#locks a')].some((a) => a.textContent === %q)`,
+			markup))
 		b.do(chromedp.Evaluate[chromedp.Void](fmt.Sprintf(`location.hash = 'lock=' + encodeURIComponent(%q)`, markup)))
 		b.until("the details", fmt.Sprintf(`document.querySelector('#lock-title').textContent === %q`, markup))
 		if ask[bool](b, `document.querySelector('img') !== null || 'fooled' in window`) {
@@ -61,7 +62,8 @@ func TestDashboard(t *testing.T) {
 
 	t.Run("live, and the focus stays", func(t *testing.T) {
 		b.do(chromedp.Evaluate[chromedp.Void](`location.hash = 'lock=nightly'`))
-		b.until("the holder", `document.querySelector('#lock-title').textContent === 'nightly' && document.querySelector('#lock tbody').innerText.includes('first')`)
+		b.until("the holder",
+			`document.querySelector('#lock-title').textContent === 'nightly' && document.querySelector('#lock tbody').innerText.includes('first')`)
 		b.do(chromedp.Evaluate[chromedp.Void](`(window.row = document.querySelector('#locks a')).focus()`))
 		if err := grant.Release(context.Background()); err != nil {
 			t.Fatal(err)
@@ -84,7 +86,8 @@ func TestDashboard(t *testing.T) {
 		}
 		b.click(`#lock tr:not(.gone) .danger`)
 		b.click(`#ask .yes`)
-		b.until("a free lock", `!document.querySelector('#ask').open && document.querySelector('#lock .facts').textContent.startsWith('Free')`)
+		b.until("a free lock",
+			`!document.querySelector('#ask').open && document.querySelector('#lock .facts').textContent.startsWith('Free')`)
 		quiet(t)
 	})
 
@@ -92,7 +95,8 @@ func TestDashboard(t *testing.T) {
 		before := ask[string](b, `document.querySelector('#leader').textContent`)
 		b.click(`#nodes tr:not([hidden]) button:not([hidden])`)
 		b.click(`#ask .yes`)
-		b.until("another leader", fmt.Sprintf(`!document.querySelector('#ask').open && /^Leader /.test(document.querySelector('#leader').textContent)
+		b.until("another leader",
+			fmt.Sprintf(`!document.querySelector('#ask').open && /^Leader /.test(document.querySelector('#leader').textContent)
 			&& document.querySelector('#leader').textContent !== %q`, before))
 		quiet(t)
 	})
@@ -122,7 +126,8 @@ func TestDashboard(t *testing.T) {
 			}
 			_, _ = inner.Release(context.Background()), outer.Release(context.Background())
 		}
-		b.until("the order", `document.querySelector('#findings').checkVisibility() && document.querySelector('#findings tbody').innerText.includes('it is a deadlock')`)
+		b.until("the order",
+			`document.querySelector('#findings').checkVisibility() && document.querySelector('#findings tbody').innerText.includes('it is a deadlock')`)
 		if n := ask[int](b, `document.querySelectorAll('#findings a').length`); n != 2 {
 			t.Errorf("%d links to locks", n)
 		}
@@ -194,11 +199,13 @@ func checkAccessible(t *testing.T, b *browser) {
 	if err != nil {
 		t.Fatalf("make deps WITH=browser installs it: %v", err)
 	}
-	if _, err := chromedp.Call(b.ctx, page.SetBypassCSP, page.SetBypassCSPParams{Enabled: true}); err != nil { // the policy forbids what axe does
+	// the policy forbids what axe does
+	if _, err := chromedp.Call(b.ctx, page.SetBypassCSP, page.SetBypassCSPParams{Enabled: true}); err != nil {
 		t.Fatal(err)
 	}
 	b.do(chromedp.Evaluate[chromedp.Void](`location.reload()`))
-	b.until("the page", `document.querySelectorAll('#locks tbody tr').length > 0 && !document.querySelector('#lock').hidden`)
+	b.until("the page",
+		`document.querySelectorAll('#locks tbody tr').length > 0 && !document.querySelector('#lock').hidden`)
 	b.do(chromedp.Evaluate[chromedp.Void](string(axe) + "; undefined"))
 	for _, scheme := range []string{"light", "dark"} {
 		for _, width := range []int64{400, 1300} {
@@ -249,7 +256,8 @@ func checkForeignPage(t *testing.T, b *browser, c *testCluster) {
 				t.Errorf("%s: %s reads %q", host, attempt, read)
 			}
 		}
-		if framed := ask[bool](b, `frames.length > 0 && (() => { try { return frames[0].document.querySelector('#locks') !== null } catch { return false } })()`); framed {
+		if framed := ask[bool](b,
+			`frames.length > 0 && (() => { try { return frames[0].document.querySelector('#locks') !== null } catch { return false } })()`); framed {
 			t.Errorf("%s: the page is in a frame", host)
 		}
 		refused := 0

@@ -23,11 +23,13 @@ func TestLogin(t *testing.T) {
 		t.Fatal(err)
 	}
 	policy := filepath.Join(dir, "policy.yaml")
-	text := fmt.Sprintf("identities:\n  - name: app\n    tokens: [%s]\n    rules: [{prefix: app/, rights: [acquire]}]\n", strings.Fields(string(out))[1])
+	text := fmt.Sprintf("identities:\n  - name: app\n    tokens: [%s]\n    rules: [{prefix: app/, rights: [acquire]}]\n",
+		strings.Fields(string(out))[1])
 	if err := os.WriteFile(policy, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c := run(t, program, "serve", "--node-id", "n1", "--data-dir", filepath.Join(dir, "data"), "--listen", "127.0.0.1:8533", "--bootstrap-expect", "1", "--policy", policy)
+	c := run(t, program, "serve", "--node-id", "n1", "--data-dir", filepath.Join(dir, "data"), "--listen",
+		"127.0.0.1:8533", "--bootstrap-expect", "1", "--policy", policy)
 	c.parameters = "?token-file=" + token
 	c.hold(c.client("worker"), "app/1")
 	file, err := os.ReadFile(token)
@@ -48,7 +50,8 @@ func TestLogin(t *testing.T) {
 	if ask[bool](b, `[...document.querySelectorAll('#nodes button')].some((button) => !button.hidden)`) {
 		t.Error("the page offers what the token does not allow")
 	}
-	if ask[bool](b, fmt.Sprintf(`location.href.includes(%q) || document.cookie !== '' || localStorage.length > 0`, secret)) {
+	if ask[bool](b, fmt.Sprintf(`location.href.includes(%q) || document.cookie !== '' || localStorage.length > 0`,
+		secret)) {
 		t.Error("the token is where it should not be")
 	}
 	b.said() // discard the earlier rejections

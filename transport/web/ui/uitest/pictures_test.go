@@ -18,7 +18,8 @@ var pictures = flag.String("pictures", "../../../../bin", "the directory for the
 // and payments that wait for each other.
 func TestPictures(t *testing.T) {
 	c := start(t, "127.0.0.1:8540")
-	for i, name := range []string{"orders/eu", "orders/us", "orders/asia", "stock/berlin", "stock/oslo", "mail/digest", "search/index", "prices"} {
+	for i, name := range []string{"orders/eu", "orders/us", "orders/asia", "stock/berlin", "stock/oslo", "mail/digest",
+		"search/index", "prices"} {
 		for k := range 2 {
 			c.work(c.client(fmt.Sprintf("web-%d/%d/shop", i%3+1, 2100+i*2+k)), name, time.Duration(5+i*i*6)*time.Millisecond)
 		}

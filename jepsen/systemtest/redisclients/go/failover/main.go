@@ -24,7 +24,8 @@ type locker struct {
 
 func main() {
 	connect := map[string]func(nodes []string) locker{
-		"goredis-single": goredisSingle, "goredis-sentinel": goredisSentinel, "goredis-cluster": goredisCluster, "goredis-asking": goredisAsking,
+		"goredis-single": goredisSingle, "goredis-sentinel": goredisSentinel, "goredis-cluster": goredisCluster,
+		"goredis-asking":   goredisAsking,
 		"rueidis-sentinel": rueidisSentinel, "rueidis-cluster": rueidisCluster,
 		"valkey-sentinel": valkeySentinel, "valkey-cluster": valkeyCluster,
 	}
