@@ -28,6 +28,14 @@ linters:
       # Code, and the examples and directives in comments, may exceed 100 columns.
       - linters: [lll]
         source: '^\s*([^/\s]|/[^/]|//\S|//\t)'
+      # Raw strings and struct tags cannot be broken.
+      - linters: [revive]
+        text: line-length-limit
+        source: '`'
+      # These files have long lines inside multi-line strings, expected output, or aligned tables.
+      - linters: [lll, revive]
+        text: line-length-limit|characters long
+        path: (report/page|rig/log_timeline_test|systemtest/badinput_test|example_locker_test|access/policy_test|interpreter/generated_test|script/script_test)\.go$
 formatters:
   enable: [gofmt]
 issues:

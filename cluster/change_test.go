@@ -164,7 +164,8 @@ func TestHalfDoneChangeWaits(t *testing.T) {
 	q := peers.Request{
 		Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Demote, ID: rest.id},
 	}
-	if err := leader.members.RequestStep(t.Context(), q, true, func(string) {}); !errors.Is(err, backend.ErrRefused) || !leader.isVoter(rest.id) {
+	if err := leader.members.RequestStep(t.Context(), q, true, func(string) {}); !errors.Is(err, backend.ErrRefused) ||
+		!leader.isVoter(rest.id) {
 		t.Errorf("the first step: %v", err)
 	}
 	done, waits := make(chan error, 1), make(chan string, 99)

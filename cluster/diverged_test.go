@@ -117,7 +117,8 @@ func TestMismatchWithoutQuorum(t *testing.T) {
 		if s, err := c.Status(context.Background()); err != nil || s.Waiting == "" {
 			t.Errorf("%s: status %+v, %v", c.id, s, err)
 		}
-		if _, err := c.Inspect(context.Background(), backend.Query{Name: "n", Stale: true}); !errors.Is(err, lockapi.ErrUnavailable) {
+		if _, err := c.Inspect(context.Background(), backend.Query{Name: "n", Stale: true}); !errors.Is(err,
+			lockapi.ErrUnavailable) {
 			t.Errorf("%s: reads: %v", c.id, err)
 		}
 		if _, err := c.machine.Snapshot(); err == nil {

@@ -28,7 +28,8 @@ func (w *testCluster) wantStopped(c *testNode, why error) {
 	if !errors.Is(c.Err(), why) {
 		w.t.Errorf("node %s: %v, want %v", c.id, c.Err(), why)
 	}
-	if _, err := c.Do(context.Background(), *clustertest.Release(1, 1)); !errors.Is(err, lockapi.ErrClosed) || errors.Is(err, lockapi.ErrUnknown) {
+	if _, err := c.Do(context.Background(), *clustertest.Release(1, 1)); !errors.Is(err, lockapi.ErrClosed) ||
+		errors.Is(err, lockapi.ErrUnknown) {
 		w.t.Errorf("node %s, stopped: %v", c.id, err)
 	}
 	if _, err := c.Inspect(context.Background(), backend.Query{Name: "n", Stale: true}); err == nil {
@@ -146,7 +147,8 @@ func TestEmbeddedClientOfAFailedNode(t *testing.T) {
 	alter := func(log *raft.Log) { log.Index = 1 } // which is out of order
 	node.stateMachine.alter.Store(&alter)
 	for range 2 { // one that was sent, and one that was not
-		if g, err := client.Mutex("n").Acquire(t.Context()); !errors.Is(err, lockapi.ErrClosed) || errors.Is(err, lockapi.ErrUnavailable) {
+		if g, err := client.Mutex("n").Acquire(t.Context()); !errors.Is(err, lockapi.ErrClosed) ||
+			errors.Is(err, lockapi.ErrUnavailable) {
 			t.Errorf("%v, %v", g, err)
 		}
 	}

@@ -105,7 +105,8 @@ func fillDisk(t *testing.T, dataDir string) {
 	}
 	for _, entry := range open {
 		number, _ := strconv.Atoi(entry.Name())
-		if to, _ := os.Readlink(filepath.Join("/proc/self/fd", entry.Name())); strings.HasPrefix(to, filepath.Join(dataDir, "log")+"/") {
+		if to, _ := os.Readlink(filepath.Join("/proc/self/fd", entry.Name())); strings.HasPrefix(to,
+			filepath.Join(dataDir, "log")+"/") {
 			if err := unix.Dup3(int(full.Fd()), number, unix.O_CLOEXEC); err != nil {
 				t.Fatal(err)
 			}

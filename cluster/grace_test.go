@@ -38,7 +38,8 @@ func TestGracePeriodAfterRestart(t *testing.T) {
 	opened := w.submit(w.nodes["a"], fsm.Command{
 		Op: fsm.OpOpen, Nonce: backend.NewNonce(), TTL: fsm.Duration(lockapi.DefaultTTL),
 	}).response()
-	if since := opened.result.At.Sub(start); opened.result.Status != fsm.StatusOK || since < fsm.Duration(done.Quiet)*9/10 {
+	if since := opened.result.At.Sub(start); opened.result.Status != fsm.StatusOK ||
+		since < fsm.Duration(done.Quiet)*9/10 {
 		t.Errorf("%v after %v, want after %v", opened.result.Status, since, done.Quiet)
 	}
 }
@@ -51,7 +52,8 @@ func TestReadyAfterGracePeriod(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	a := w.leader()
 	w.ready(a)
-	if _, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(old.save(old.leader())), admin.Restore{Epoch: 2}); err != nil {
+	if _, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(old.save(old.leader())),
+		admin.Restore{Epoch: 2}); err != nil {
 		t.Fatal(err)
 	}
 	if err := a.Ready(); !errors.Is(err, errRecovering) {
@@ -67,7 +69,8 @@ func TestReadyAfterGracePeriod(t *testing.T) {
 // keyspaceRequest sends a request to the keyspace.
 func (w *testCluster) keyspaceRequest(p *testSession, r keyspace.Request) {
 	w.t.Helper()
-	if r := w.do(w.leader(), p.next(fsm.Command{Op: fsm.OpKeyspace, Body: string(fsm.AppendKeyspaceRequest(nil, &r))})); r.Status != fsm.StatusOK {
+	if r := w.do(w.leader(),
+		p.next(fsm.Command{Op: fsm.OpKeyspace, Body: string(fsm.AppendKeyspaceRequest(nil, &r))})); r.Status != fsm.StatusOK {
 		w.t.Fatalf("%+v", r)
 	}
 }
@@ -113,7 +116,8 @@ func TestRestoreWithALongLease(t *testing.T) {
 	if err := w.leader().SaveSnapshot(t.Context(), &file); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.leader().RestoreSnapshot(t.Context(), &file, admin.Restore{Epoch: 2}); !errors.Is(err, backend.ErrRefused) || !strings.Contains(err.Error(), "lease") || w.leader().machine.InGracePeriod() {
+	if _, err := w.leader().RestoreSnapshot(t.Context(), &file, admin.Restore{Epoch: 2}); !errors.Is(err,
+		backend.ErrRefused) || !strings.Contains(err.Error(), "lease") || w.leader().machine.InGracePeriod() {
 		t.Error(err)
 	}
 }

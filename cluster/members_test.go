@@ -178,7 +178,8 @@ func TestNonVoter(t *testing.T) {
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.AddMember, ID: "d", Address: d.address, NonVoter: true})
 	w.ready(d)
 	w.grants(d)
-	if m, _ := w.leader().members.Member("d"); m != (member.Member{ServerAddress: member.ServerAddress{Ref: d.members.Self(), Address: d.address}}) {
+	if m, _ := w.leader().members.Member("d"); m !=
+		(member.Member{ServerAddress: member.ServerAddress{Ref: d.members.Self(), Address: d.address}}) {
 		t.Fatalf("it is %+v", m)
 	}
 	w.mustChange(d, admin.MemberChange{Action: admin.PromoteMember, ID: "d"})
@@ -291,7 +292,8 @@ func TestBackup(t *testing.T) {
 	if err := old.leader().SaveSnapshot(t.Context(), &file); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := old.leader().RestoreSnapshot(t.Context(), bytes.NewReader(file.Bytes()), admin.Restore{Epoch: 2}); !errors.Is(err, backend.ErrRefused) {
+	if _, err := old.leader().RestoreSnapshot(t.Context(), bytes.NewReader(file.Bytes()),
+		admin.Restore{Epoch: 2}); !errors.Is(err, backend.ErrRefused) {
 		t.Errorf("into the cluster itself, which is in use: %v", err)
 	}
 	w := newTestCluster(t, 3, nil)

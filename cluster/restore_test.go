@@ -69,7 +69,8 @@ func TestAwaitBackup(t *testing.T) {
 		if s, err := c.Status(t.Context()); err != nil || s.AwaitsBackup || !slices.Equal(s.Predecessors, []string{lost}) {
 			t.Errorf("%+v, %v", s, err)
 		}
-		if v, err := c.Inspect(t.Context(), backend.Query{Name: "job"}); err != nil || v.Locks[0].Stored.Value != "checkpoint" {
+		if v, err := c.Inspect(t.Context(), backend.Query{Name: "job"}); err != nil ||
+			v.Locks[0].Stored.Value != "checkpoint" {
 			t.Errorf("%+v, %v", v, err)
 		}
 	}
@@ -97,7 +98,8 @@ func storeValue(t *testing.T, b backend.Backend, value string) {
 func TestRestoreWithoutABackup(t *testing.T) {
 	w := newAwaitingCluster(t, 1)
 	a := w.all()[0]
-	if _, err := a.RestoreSnapshot(t.Context(), nil, admin.Restore{NoBackup: true, Epoch: 1}); !errors.Is(err, lockapi.ErrInvalid) {
+	if _, err := a.RestoreSnapshot(t.Context(), nil, admin.Restore{NoBackup: true, Epoch: 1}); !errors.Is(err,
+		lockapi.ErrInvalid) {
 		t.Errorf("the epoch of every new cluster: %v", err)
 	}
 	done, err := a.RestoreSnapshot(t.Context(), nil, admin.Restore{NoBackup: true, Epoch: 5, ClientsStopped: true})
@@ -127,11 +129,13 @@ func TestRestoreRefusesLastingLocks(t *testing.T) {
 	file := old.save(old.leader())
 	w := newTestCluster(t, 1, nil)
 	a := w.leader()
-	if _, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file), admin.Restore{Epoch: 2}); !errors.Is(err, backend.ErrRefused) || !strings.Contains(err.Error(), `"job" by "v"`) {
+	if _, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file), admin.Restore{Epoch: 2}); !errors.Is(err,
+		backend.ErrRefused) || !strings.Contains(err.Error(), `"job" by "v"`) {
 		t.Errorf("%v", err)
 	}
 	w.awaits(a)
-	if _, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file), admin.Restore{Epoch: 2, ClientsStopped: true}); err != nil {
+	if _, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file),
+		admin.Restore{Epoch: 2, ClientsStopped: true}); err != nil {
 		t.Fatal(err)
 	}
 	w.open(a, lockapi.DefaultTTL)

@@ -100,7 +100,8 @@ func TestSaveDataDir(t *testing.T) {
 // grant.
 func TestSaveDataDirOfARunningNode(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
-	if _, err := SaveDataDir(filepath.Join(w.dir, "a"), new(bytes.Buffer)); err == nil || !strings.Contains(err.Error(), "its node is running") {
+	if _, err := SaveDataDir(filepath.Join(w.dir, "a"), new(bytes.Buffer)); err == nil ||
+		!strings.Contains(err.Error(), "its node is running") {
 		t.Errorf("%v", err)
 	}
 }

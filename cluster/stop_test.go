@@ -75,7 +75,8 @@ func TestTransferToANodeThatLags(t *testing.T) {
 	leader, slow := w.withStuckDisk()
 	ctx, cancel := w.context()
 	defer cancel()
-	if err := leader.members.Transfer(ctx, slow.id); !errors.Is(err, membership.ErrNoSuccessor) && leader.raft.State() == raft.Leader {
+	if err := leader.members.Transfer(ctx, slow.id); !errors.Is(err, membership.ErrNoSuccessor) &&
+		leader.raft.State() == raft.Leader {
 		t.Error(err)
 	}
 }

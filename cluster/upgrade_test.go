@@ -78,7 +78,8 @@ func TestFinalize(t *testing.T) {
 			t.Errorf("%+v, %v, want %q", u, err, why)
 		}
 		r := w.do(at, w.open(at, time.Minute).acquireAtLatest())
-		if err := backend.ErrorOf(r); r.Status != fsm.StatusLevel || !strings.Contains(err.Error(), "lockd upgrade finalize") {
+		if err := backend.ErrorOf(r); r.Status != fsm.StatusLevel ||
+			!strings.Contains(err.Error(), "lockd upgrade finalize") {
 			t.Errorf("%+v, %v", r, err)
 		}
 	}

@@ -103,7 +103,8 @@ func (s *State) acquire(ss *session, c *Command, hash uint64) Result {
 	if refusal := s.checkWaitLimits(ss, &r, c); refusal.Status != 0 {
 		return refusal
 	}
-	if position := s.longestQueue(c.Specs) + 1; c.MaxWaiters > 0 && position > c.MaxWaiters && !s.isDuplicate(idempotencyKey{to.id, c.Nonce}) {
+	if position := s.longestQueue(c.Specs) + 1; c.MaxWaiters > 0 && position > c.MaxWaiters &&
+		!s.isDuplicate(idempotencyKey{to.id, c.Nonce}) {
 		s.refuseKey(idempotencyKey{to.id, c.Nonce}, StatusBusy)
 		return Result{Status: StatusBusy, Position: uint32(max(blocked, 1)), Value: uint64(position)}
 	}

@@ -114,7 +114,8 @@ func TestChangesHaveLabels(t *testing.T) {
 			got = append(got, c.Label+" "+c.Kind.String())
 		}
 	}
-	if want := []string{"one granted", "two queued", "one ended", "two left", "two granted", "two ended"}; !slices.Equal(got, want) {
+	if want := []string{"one granted", "two queued", "one ended", "two left", "two granted",
+		"two ended"}; !slices.Equal(got, want) {
 		t.Errorf("%q, not %q", got, want)
 	}
 }

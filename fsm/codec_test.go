@@ -150,7 +150,8 @@ func TestSum(t *testing.T) {
 			t.Fatalf("%x and %x have different sums", later, b)
 		}
 		var e Entry
-		if err := DecodeEntry(encodeEntry(&Entry{Commands: []Command{{Op: OpRead}, c}}), &e); err != nil || e.Sum(1) != Sum(b) || e.Sum(0) == e.Sum(1) {
+		if err := DecodeEntry(encodeEntry(&Entry{Commands: []Command{{Op: OpRead}, c}}), &e); err != nil ||
+			e.Sum(1) != Sum(b) || e.Sum(0) == e.Sum(1) {
 			t.Fatalf("in an entry: %v", err)
 		}
 		for cut := range later {

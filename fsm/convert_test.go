@@ -142,7 +142,8 @@ func TestReleaseDuringConversion(t *testing.T) {
 	}
 	r.do(request(acquireOf(1, Shared, 0)))
 	r.do(request(acquireOf(1, Exclusive, 1)))
-	if got := r.do(request(Command{Op: OpRelease, Session: 1, Grant: 1, Specs: []LockSpec{{Name: "x"}}})); got.Status != StatusNotHeld {
+	if got := r.do(request(Command{Op: OpRelease, Session: 1, Grant: 1, Specs: []LockSpec{{Name: "x"}}})); got.Status !=
+		StatusNotHeld {
 		t.Errorf("%+v", got)
 	}
 	r.do(Command{Op: OpAbandon, Session: 1, Target: 2})

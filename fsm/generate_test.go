@@ -327,7 +327,8 @@ func (h *harness) randomWrite(name string) Write {
 			w.Timed, w.Until = true, g.until+choose(t, "until", Instant(0), 0, 0, 1)
 		}
 		w.Kind = choose(t, "change", WritePut, WritePut, WriteDelete, WriteDelete, WriteEnd, WriteNothing)
-	} else if g := h.s.firstHold(name); g != nil && (w.Kind == WriteNothing || w.Kind == WritePut && rare(t, "takes its place", 2)) {
+	} else if g := h.s.firstHold(name); g != nil &&
+		(w.Kind == WriteNothing || w.Kind == WritePut && rare(t, "takes its place", 2)) {
 		w.Token = g.token
 	}
 	if w.Kind == WritePut || w.Kind == WriteMessage {

@@ -182,7 +182,8 @@ func (c *checker) parked(w *waiter) bool {
 			return c.broken("I5: waiter %d is not found by session %d", w.turn, w.session)
 		}
 	}
-	if old := (GrantRef{Session: w.session, Grant: w.converts}); old.Grant != 0 && (c.s.grant(old.Session, old.Grant) == nil || len(w.within) == 0 || w.within[0] != old) {
+	if old := (GrantRef{Session: w.session, Grant: w.converts}); old.Grant != 0 &&
+		(c.s.grant(old.Session, old.Grant) == nil || len(w.within) == 0 || w.within[0] != old) {
 		return c.broken("I5: waiter %d converts grant %d, which has ended", w.turn, w.converts)
 	}
 	if w.try && w.deadline == 0 || c.s.guardConflict(w.specs, w.mayHaveKey()) > 0 {

@@ -29,7 +29,8 @@ func TestManyDeletesRestore(t *testing.T) {
 	apply := func(r *keyspace.Request) {
 		c := keyspaceCommand(seq, r)
 		c.Mark = seq
-		if out := s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []Command{c}}); out[0].Result.Status != StatusOK || out[0].Result.Body[0] != 0 {
+		if out := s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []Command{c}}); out[0].Result.Status != StatusOK ||
+			out[0].Result.Body[0] != 0 {
 			t.Fatalf("%+v", out[0].Result)
 		}
 		seq++

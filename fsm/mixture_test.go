@@ -275,7 +275,8 @@ func (m *mixture) apply() {
 	if err := DecodeEntry(encodeEntry(&m.e), &m.scratch); err != nil {
 		t.Fatalf("decode %+v: %v", m.e, err)
 	}
-	if again := m.replica.Apply(m.index, m.term, &m.scratch); !slices.Equal(out, again) || !bytes.Equal(snapshot(t, m.s), snapshot(t, m.replica)) {
+	if again := m.replica.Apply(m.index, m.term, &m.scratch); !slices.Equal(out, again) ||
+		!bytes.Equal(snapshot(t, m.s), snapshot(t, m.replica)) {
 		t.Fatalf("the replica differs after %+v", m.e)
 	}
 	if err := m.s.Check(); err != nil {

@@ -67,7 +67,8 @@ func (p *pieces) applyOnce(term Term, e *Entry) {
 	p.replica.budget.scan = 1000 // p.s always has an index, and the replica never
 	at := p.s.applied + 1
 	out := slices.Clone(p.s.Apply(at, term, e))
-	if again := p.replica.Apply(at, term, e); !slices.Equal(out, again) || !bytes.Equal(snapshot(p.t, p.s), snapshot(p.t, p.replica)) {
+	if again := p.replica.Apply(at, term, e); !slices.Equal(out, again) ||
+		!bytes.Equal(snapshot(p.t, p.s), snapshot(p.t, p.replica)) {
 		p.t.Fatalf("entry %+v\noutcomes:\n%+v\nof the replica:\n%+v", e, out, again)
 	}
 	if err := p.s.Check(); err != nil {

@@ -78,7 +78,8 @@ func Restore(from io.Reader) (*State, error) {
 			}
 			break
 		}
-		if level := Level((&coder[[]byte]{in: body}).uvarint()); sr.count == 1 && kind == recordHeader && level > LevelLatest {
+		if level := Level((&coder[[]byte]{in: body}).uvarint()); sr.count == 1 && kind == recordHeader &&
+			level > LevelLatest {
 			return nil, errLevel(level)
 		}
 		if (kind == recordHeader) != (sr.count == 1) || !s.load(kind, x) || x.bad || len(x.in) > 0 {

@@ -23,7 +23,8 @@ func TestValuesSize(t *testing.T) {
 	}
 	s.quotas.Add(nil, quota.KeyBytes, quota.KeyBytesMax-10) // as if others had them
 	first := write(Write{Name: "a", Kind: WritePut, Value: "12345"})
-	if r := write(Write{Name: "b", Kind: WritePut, Value: "123456"}); first.Status != StatusOK || r.Status != StatusLimit || !strings.Contains(r.Limit.String(), "values") {
+	if r := write(Write{Name: "b", Kind: WritePut, Value: "123456"}); first.Status != StatusOK ||
+		r.Status != StatusLimit || !strings.Contains(r.Limit.String(), "values") {
 		t.Errorf("%+v, then %+v", first, r)
 	}
 	write(Write{Name: "a", Kind: WriteDelete, Token: first.Token})

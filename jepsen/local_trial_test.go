@@ -46,7 +46,8 @@ func buildLocalClients(t *testing.T, binary string, fault ...overlay.Edit) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.Command("go", "build", "-overlay", description, "-o", binary, "./localclients").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-overlay", description, "-o", binary,
+		"./localclients").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 }

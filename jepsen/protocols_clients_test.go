@@ -42,7 +42,8 @@ func protocolOf(workload string) *protocol {
 func (p *protocol) command(t *testing.T, endpoints string, seed uint64, lasts time.Duration) []string {
 	t.Helper()
 	binary := filepath.Join(t.TempDir(), "clients")
-	if out, err := exec.Command("go", "build", "-C", "harness/compare/faults", "-o", binary, ".").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-C", "harness/compare/faults", "-o", binary,
+		".").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	return append([]string{binary, "clients", "-addresses", endpoints, "-seed", fmt.Sprint(seed), "-time", lasts.String(),

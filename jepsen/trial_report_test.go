@@ -60,7 +60,8 @@ func (run *trial) writeReport() {
 	var err error
 	if run.page.Holds {
 		// The page already has the clients' own history.
-	} else if run.page.History, err = loadFile(filepath.Join(run.dir, "history", "history.jsonl"), history.Load); errors.Is(err, os.ErrNotExist) {
+	} else if run.page.History,
+		err = loadFile(filepath.Join(run.dir, "history", "history.jsonl"), history.Load); errors.Is(err, os.ErrNotExist) {
 		run.page.Holds = true
 		var beliefs []history.Belief
 		beliefs, err = loadFile(filepath.Join(run.dir, "history", "beliefs.jsonl"), history.LoadBeliefs)

@@ -52,7 +52,8 @@ func TestRequiredCapabilities(t *testing.T) {
 	if err == nil || strings.Count(err.Error(), ", ") != 7 {
 		t.Errorf("not all that is missing: %v", err)
 	}
-	if _, err := lockapi.New(&sessiontest.Limited{Backend: machine, Has: lockapi.Capabilities{}}, lockapi.Options{}); err != nil {
+	if _, err := lockapi.New(&sessiontest.Limited{Backend: machine, Has: lockapi.Capabilities{}},
+		lockapi.Options{}); err != nil {
 		t.Errorf("nothing is required: %v", err)
 	}
 }

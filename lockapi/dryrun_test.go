@@ -30,7 +30,8 @@ func TestDryRun(t *testing.T) {
 		}
 		x, r := w.Acquire(other.Mutex("x")), w.Take(other.RWMutex("r").RAcquire)
 		s := w.Take(other.All(lockapi.Permits("s", 2, 3)).Acquire)
-		if p := dry(c.All(lockapi.Exclusive("free"), lockapi.Exclusive("x"))); p.Position != 1 || p.Lock.Name != "x" || p.Lock.Holders[0].Label != "other" {
+		if p := dry(c.All(lockapi.Exclusive("free"), lockapi.Exclusive("x"))); p.Position != 1 || p.Lock.Name != "x" ||
+			p.Lock.Holders[0].Label != "other" {
 			t.Errorf("%+v", p)
 		}
 		next := w.Begin(other.Mutex("x"))

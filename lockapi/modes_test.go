@@ -84,7 +84,8 @@ func TestReaderReentry(t *testing.T) {
 			conflict.Spec.Name != "x" {
 			t.Errorf("another mode: %v", err)
 		}
-		if want := `the owner holds "x" in shared mode, and requested it in exclusive mode`; !strings.Contains(err.Error(), want) {
+		if want := `the owner holds "x" in shared mode, and requested it in exclusive mode`; !strings.Contains(err.Error(),
+			want) {
 			t.Errorf("%v does not say: %s", err, want)
 		}
 		w.Release(inner)

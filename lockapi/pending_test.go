@@ -116,7 +116,8 @@ func TestCancelInEveryState(t *testing.T) {
 				if g, err := p.Result(); g != nil || !errors.Is(err, context.Canceled) || errors.Is(err, lockapi.ErrUnknown) {
 					t.Errorf("%v, %v", g, err)
 				}
-				if v := w.Show("x"); len(v.Waiters) > 0 || len(v.Holders) > 0 && v.Holders[0].Session != fsm.SessionID(other.Session()) {
+				if v := w.Show("x"); len(v.Waiters) > 0 || len(v.Holders) > 0 &&
+					v.Holders[0].Session != fsm.SessionID(other.Session()) {
 					t.Errorf("when Result has returned: %+v", v)
 				}
 				w.Release(held)

@@ -467,7 +467,8 @@ func TestProgrammerErrors(t *testing.T) {
 			t.Errorf("%+v: sent %q", c, all)
 		}
 	}
-	if e := handshake(participant{id: nodeA, key: someKey}, participant{id: withoutID, key: someKey}); e.dialErr == nil || e.acceptErr == nil {
+	if e := handshake(participant{id: nodeA, key: someKey}, participant{id: withoutID, key: someKey}); e.dialErr == nil ||
+		e.acceptErr == nil {
 		t.Error("an acceptor without an id was accepted")
 	}
 }
@@ -484,7 +485,8 @@ func TestNoKey(t *testing.T) {
 	if _, err := Connect(context.Background(), remoteConn{x}, KindRaft, nodeA, Key{}, nil); !errors.Is(err, errNoKey) {
 		t.Error(err)
 	}
-	if _, err := Accept(context.Background(), remoteConn{y}, fixedIdentity(nodeB), NewKey(nil), nil); !errors.Is(err, errNoKey) {
+	if _, err := Accept(context.Background(), remoteConn{y}, fixedIdentity(nodeB), NewKey(nil), nil); !errors.Is(err,
+		errNoKey) {
 		t.Error(err)
 	}
 }

@@ -298,7 +298,8 @@ func TestClientsMax(t *testing.T) {
 			connect()
 		}
 		synctest.Wait()
-		if d := timeUntilClosed(peers[2]); d != 0 || p.Stats().Evicted != 1 || third.Usage().Admit("bob", usage.Urgent) != nil {
+		if d := timeUntilClosed(peers[2]); d != 0 || p.Stats().Evicted != 1 ||
+			third.Usage().Admit("bob", usage.Urgent) != nil {
 			t.Errorf("the oldest pending one lived for %v; %+v", d, p.Stats())
 		}
 		_, _ = first.Close(), second.Close()

@@ -169,7 +169,8 @@ func TestPlaintextRefusals(t *testing.T) {
 	if status.Code(err) != codes.FailedPrecondition || !strings.Contains(err.Error(), want) {
 		t.Errorf("gRPC: %v", err)
 	}
-	if _, err := Dial(t.Context(), p.Addr().String(), KindRaft, nodeA, someKey, nil, nil); !errors.Is(err, ErrHandshake) || !strings.Contains(err.Error(), "TLS") {
+	if _, err := Dial(t.Context(), p.Addr().String(), KindRaft, nodeA, someKey, nil, nil); !errors.Is(err, ErrHandshake) ||
+		!strings.Contains(err.Error(), "TLS") {
 		t.Errorf("a node: %v", err)
 	}
 }

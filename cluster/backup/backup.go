@@ -47,7 +47,8 @@ func Write(to io.Writer, o Origin, state *fsm.View) error {
 	if err != nil {
 		return err
 	}
-	if _, err := fmt.Fprintf(to, "%s %d %08x %s\n", magic, fsm.FormatVersion, crc32.Checksum(line, castagnoli), line); err != nil {
+	if _, err := fmt.Fprintf(to, "%s %d %08x %s\n", magic, fsm.FormatVersion, crc32.Checksum(line, castagnoli),
+		line); err != nil {
 		return err
 	}
 	_, err = state.WriteTo(to)

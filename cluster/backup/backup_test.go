@@ -51,7 +51,8 @@ func sample(t testing.TB) *fsm.State {
 func write(t testing.TB) []byte {
 	t.Helper()
 	var file bytes.Buffer
-	if err := Write(&file, Origin{ClusterID: "c1", Node: "n1", SavedAt: time.Unix(1, 0).UTC()}, sample(t).View()); err != nil {
+	if err := Write(&file, Origin{ClusterID: "c1", Node: "n1", SavedAt: time.Unix(1, 0).UTC()},
+		sample(t).View()); err != nil {
 		t.Fatal(err)
 	}
 	return file.Bytes()

@@ -88,7 +88,8 @@ func TestEtcdBackendRejectsNode(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer client.Close(t.Context())
-		if _, err := client.Mutex("a").Acquire(t.Context()); !errors.Is(err, lockapi.ErrInvalid) || !strings.Contains(err.Error(), "lockd://") {
+		if _, err := client.Mutex("a").Acquire(t.Context()); !errors.Is(err, lockapi.ErrInvalid) ||
+			!strings.Contains(err.Error(), "lockd://") {
 			t.Errorf("%q: %v", prefix, err)
 		}
 	}

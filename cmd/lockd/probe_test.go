@@ -57,7 +57,8 @@ func TestProbeNotReady(t *testing.T) {
 		}
 	}
 	go func() { _, _ = io.Copy(io.Discard, log) }()
-	if code, said := probe([]string{"serve", "--probe", "--listen", started.Listen}); code != cli.ExitUnavailable || !strings.Contains(said, "not ready: ") {
+	if code, said := probe([]string{"serve", "--probe", "--listen", started.Listen}); code != cli.ExitUnavailable ||
+		!strings.Contains(said, "not ready: ") {
 		t.Errorf("%d, %s", code, said)
 	}
 }

@@ -114,7 +114,8 @@ func TestPausedClerk(t *testing.T) {
 	if err := anna.Process.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
-	if output, err := anna.decide(t, "yes"); output != "" || err == nil || !strings.Contains(anna.errors.String(), fence.ErrStale.Error()) {
+	if output, err := anna.decide(t, "yes"); output != "" || err == nil ||
+		!strings.Contains(anna.errors.String(), fence.ErrStale.Error()) {
 		t.Errorf("anna: %q, %v\n%s", output, err, &anna.errors)
 	}
 	db, err := sql.Open("sqlite", "file:"+database)

@@ -131,7 +131,8 @@ func TestNumbers(t *testing.T) {
 	want(t, s, c, then(count), TooLarge, "")
 	pauses := 0
 	pause := func() error { pauses++; return nil }
-	if a, err := s.View(c.Latest(), 0).Read(&then(count, count).Txn, pause); err != nil || a.Results[1].Count != quota.PairsMax || pauses != 2*quota.PairsMax/pauseSteps {
+	if a, err := s.View(c.Latest(), 0).Read(&then(count, count).Txn, pause); err != nil ||
+		a.Results[1].Count != quota.PairsMax || pauses != 2*quota.PairsMax/pauseSteps {
 		t.Errorf("a view counts %+v with %d pauses: %v", a.Results, pauses, err)
 	}
 	if _, err := s.View(c.Latest(), 0).Read(&then(count).Txn, func() error { return io.EOF }); err != io.EOF {

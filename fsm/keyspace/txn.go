@@ -71,7 +71,8 @@ func (s *State) transact(asked *Request, locks Locks) Response {
 func DuplicateKey(ops []Op) string {
 	for i := range ops {
 		for k := range ops {
-			if a, b := &ops[i], &ops[k]; a.Kind == Put && (b.Kind == Put && k < i && a.Key == b.Key || b.Kind == Delete && b.Has(a.Key)) {
+			if a, b := &ops[i], &ops[k]; a.Kind == Put &&
+				(b.Kind == Put && k < i && a.Key == b.Key || b.Kind == Delete && b.Has(a.Key)) {
 				return a.Key
 			}
 		}

@@ -259,7 +259,8 @@ func (c *chaos) enter(g, before *lockapi.Grant) {
 			if other.grant == before {
 				continue
 			}
-			if exclusive := other.Mode == lockapi.ModeExclusive || mine.Mode == lockapi.ModeExclusive; exclusive && other.Token >= mine.Token {
+			if exclusive := other.Mode == lockapi.ModeExclusive || mine.Mode == lockapi.ModeExclusive; exclusive &&
+				other.Token >= mine.Token {
 				c.t.Errorf("%q: token %d after %d", mine.Name, mine.Token, other.Token)
 			} else if !other.grant.Valid() {
 				continue

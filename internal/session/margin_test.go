@@ -56,7 +56,8 @@ func TestMarginOfAResumedSession(t *testing.T) {
 	}
 	inWorld(t, func(t *testing.T, w *world) { // and before there is a session
 		c, l := w.Client(lockapi.Options{TTL: time.Minute})
-		if _, err := c.Mutex("x").WithMaxHold(5 * time.Second).Acquire(w.Ctx); !errors.Is(err, lockapi.ErrInvalid) || len(l.Sent()) != 0 {
+		if _, err := c.Mutex("x").WithMaxHold(5 * time.Second).Acquire(w.Ctx); !errors.Is(err, lockapi.ErrInvalid) ||
+			len(l.Sent()) != 0 {
 			t.Errorf("%v", err)
 		}
 	})

@@ -376,7 +376,8 @@ func TestCrashAtEveryStep(t *testing.T) {
 						t.Errorf("step %d: resume: %v", step, err)
 					}
 					for _, name := range []string{"a", "b"} {
-						if _, err := c.All(lockapi.Exclusive(name), lockapi.Permits(name+"/p", 1, 1)).WithOwner("me").TryAcquire(ctx); err == nil {
+						if _, err := c.All(lockapi.Exclusive(name),
+							lockapi.Permits(name+"/p", 1, 1)).WithOwner("me").TryAcquire(ctx); err == nil {
 							acquired++
 						}
 					}
@@ -541,7 +542,8 @@ func TestResumedWaits(t *testing.T) {
 		l2.Cut()
 		done, stop2 := context.WithTimeout(w.Ctx, time.Second)
 		defer stop2()
-		if err := found.Waits[2].Abandon(done); !errors.Is(err, lockapi.ErrUnknown) || !errors.Is(err, context.DeadlineExceeded) {
+		if err := found.Waits[2].Abandon(done); !errors.Is(err, lockapi.ErrUnknown) ||
+			!errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("abandon when no node responds: %v", err)
 		}
 		taken := w.Taking(found.Waits[3].Acquire)

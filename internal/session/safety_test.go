@@ -343,7 +343,8 @@ func TestExtend(t *testing.T) {
 			}
 			return pass()
 		}, nil)
-		if err := g.Extend(ctx, time.Minute); !errors.Is(err, lockapi.ErrUnknown) || !errors.Is(err, context.DeadlineExceeded) {
+		if err := g.Extend(ctx, time.Minute); !errors.Is(err, lockapi.ErrUnknown) ||
+			!errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("extend without an answer: %v", err)
 		}
 		time.Sleep(50 * time.Second)

@@ -193,7 +193,8 @@ func TestWarningOptions(t *testing.T) {
 			t.Errorf("%v does not say: %s", err, c.want)
 		}
 	}
-	if _, err := lockapi.New(&sessiontest.Limited{}, lockapi.Options{OnWarning: none, WarnBefore: 4 * time.Second}); err != nil {
+	if _, err := lockapi.New(&sessiontest.Limited{},
+		lockapi.Options{OnWarning: none, WarnBefore: 4 * time.Second}); err != nil {
 		t.Error(err)
 	}
 }

@@ -259,7 +259,8 @@ func (o *Op) validate() error {
 		return fmt.Errorf("unknown kind %q: want open, renew, close, acquire, release, extend, store, inspect, loss or ended",
 			o.Kind)
 	}
-	if meant := strings.ReplaceAll(strings.ToLower(o.Code), "-", "_"); meant != o.Code && slices.Contains(checkedCodes, meant) {
+	if meant := strings.ReplaceAll(strings.ToLower(o.Code), "-", "_"); meant != o.Code &&
+		slices.Contains(checkedCodes, meant) {
 		return fmt.Errorf("code %q is not checked: use %q", o.Code, meant)
 	}
 	for _, w := range o.Wants {

@@ -104,7 +104,8 @@ func TestLoadRefuses(t *testing.T) {
 		"an early return":        {`{"id":1,"kind":"close","call":3,"return":2,"status":"ok"}`, "return precedes call"},
 		"no response":            {`{"id":1,"kind":"close","call":3,"status":"ok"}`, "without a response"},
 		"an acquire of nothing":  {`{"id":1,"kind":"acquire","call":1,"return":2,"status":"ok"}`, "has no locks"},
-		"too few tokens": {`{"id":1,"kind":"acquire","wants":[{"name":"a","mode":"shared"},{"name":"b","mode":"shared"}],"tokens":[1],"call":1,"return":2,"status":"ok"}`,
+		"too few tokens": {
+			`{"id":1,"kind":"acquire","wants":[{"name":"a","mode":"shared"},{"name":"b","mode":"shared"}],"tokens":[1],"call":1,"return":2,"status":"ok"}`,
 			"1 tokens for 2 names"},
 		"no permits": {`{"id":1,"kind":"acquire","wants":[{"name":"a","mode":"permits"}],"call":1,"return":2,"status":"ok"}`,
 			"no permits"},
@@ -117,8 +118,9 @@ func TestLoadRefuses(t *testing.T) {
 			`{"id":1,"kind":"close","call":3,"return":4,"status":"ok"}`, "twice"},
 		"two calls in flight": {`{"id":1,"client":1,"kind":"close","call":1,"return":4,"status":"ok"}` + "\n" +
 			`{"id":2,"client":1,"kind":"close","call":3,"return":5,"status":"ok"}`, "operation pending"},
-		"two without a session": {`{"client":1,"kind":"acquire","wants":[{"name":"a","mode":"exclusive"}],"call":1,"return":2,"status":"ok"}` + "\n" +
-			`{"client":2,"kind":"acquire","wants":[{"name":"a","mode":"exclusive"}],"call":3,"return":4,"status":"ok"}`,
+		"two without a session": {
+			`{"client":1,"kind":"acquire","wants":[{"name":"a","mode":"exclusive"}],"call":1,"return":2,"status":"ok"}` + "\n" +
+				`{"client":2,"kind":"acquire","wants":[{"name":"a","mode":"exclusive"}],"call":3,"return":4,"status":"ok"}`,
 			`a "session" of its own`},
 		"too many errors": {strings.Repeat(`{"id":1,"kind":"seize","call":1,"return":2,"status":"ok"}`+"\n", 100), "more"},
 		"more after the unknown": {`{"id":1,"client":1,"kind":"close","call":1,"status":"unknown"}` + "\n" +

@@ -128,7 +128,8 @@ func (r *Rig) members(ctx context.Context, args ...string) error {
 	command := r.Lockd(ctx, append([]string{"members", "--endpoints", r.Endpoints(), "--timeout", changeTimeout.String()},
 		args...)...)
 	out, err := command.CombinedOutput()
-	if log, failed := os.OpenFile(filepath.Join(r.dir, "members"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600); failed == nil {
+	if log, failed := os.OpenFile(filepath.Join(r.dir, "members"), os.O_APPEND|os.O_CREATE|os.O_WRONLY,
+		0o600); failed == nil {
 		fmt.Fprintf(log, "%s %.1fs %s: %v\n%s", began.UTC().Format(time.RFC3339Nano), time.Since(began).Seconds(),
 			strings.Join(args, " "), err, out)
 		log.Close()

@@ -42,7 +42,8 @@ func TestBackends(t *testing.T) {
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer).AwaitText(t,
 		"serving client traffic")
 	program := filepath.Join(t.TempDir(), "tour")
-	if out, err := exec.Command("go", "build", "-o", program, "github.com/lockd-io/lockd/examples/tour").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-o", program,
+		"github.com/lockd-io/lockd/examples/tour").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	var first string

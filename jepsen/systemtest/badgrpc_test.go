@@ -192,7 +192,8 @@ func reflected(t *testing.T, conn *grpc.ClientConn) ([]string, *protoregistry.Fi
 	}
 	symbol := &reflection.ServerReflectionRequest_FileContainingSymbol{FileContainingSymbol: "lockd.v1.Lockd"}
 	var set descriptorpb.FileDescriptorSet
-	for _, b := range asked(&reflection.ServerReflectionRequest{MessageRequest: symbol}).GetFileDescriptorResponse().GetFileDescriptorProto() {
+	for _, b := range asked(
+		&reflection.ServerReflectionRequest{MessageRequest: symbol}).GetFileDescriptorResponse().GetFileDescriptorProto() {
 		var file descriptorpb.FileDescriptorProto
 		if err := proto.Unmarshal(b, &file); err != nil {
 			t.Fatal(err)

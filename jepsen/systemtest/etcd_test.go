@@ -134,10 +134,12 @@ func TestEtcdRightsOfALock(t *testing.T) {
 		t.Fatal(err)
 	}
 	place, decimal := fmt.Sprintf("jobs/%x", id), "jobs/"+lease
-	if status, answer := curl(t, n, "/v3/lock/lock", fmt.Sprintf(`{"name":%q,"lease":%q}`, key("jobs"), lease), alice); status != "200" {
+	if status, answer := curl(t, n, "/v3/lock/lock", fmt.Sprintf(`{"name":%q,"lease":%q}`, key("jobs"), lease),
+		alice); status != "200" {
 		t.Fatalf("alice does not get the lock: %s %v", status, answer)
 	}
-	if status, answer := curl(t, n, "/v3/kv/put", fmt.Sprintf(`{"key":%q,"lease":%q}`, key(decimal), lease), alice); status == "200" {
+	if status, answer := curl(t, n, "/v3/kv/put", fmt.Sprintf(`{"key":%q,"lease":%q}`, key(decimal), lease),
+		alice); status == "200" {
 		t.Logf("alice has a second queue position: %v", answer)
 	}
 	for _, c := range []struct{ path, body string }{
@@ -156,13 +158,15 @@ func TestEtcdRightsOfALock(t *testing.T) {
 			t.Errorf("bob may do %s %s: %v", c.path, c.body, answer)
 		}
 	}
-	if _, answer := curl(t, n, "/v3/lease/keepalive", fmt.Sprintf(`{"ID":%q}`, lease), bob); strings.Contains(fmt.Sprint(answer), "TTL") {
+	if _, answer := curl(t, n, "/v3/lease/keepalive", fmt.Sprintf(`{"ID":%q}`, lease),
+		bob); strings.Contains(fmt.Sprint(answer), "TTL") {
 		t.Errorf("bob renews the lease of alice: %v", answer)
 	}
 	if !keyExists(t, n, place, alice) {
 		t.Error("alice has lost her lock")
 	}
-	if status, answer := curl(t, n, "/v3/lease/revoke", fmt.Sprintf(`{"ID":%q}`, lease), alice); status != "200" || keyExists(t, n, place, alice) {
+	if status, answer := curl(t, n, "/v3/lease/revoke", fmt.Sprintf(`{"ID":%q}`, lease), alice); status != "200" ||
+		keyExists(t, n, place, alice) {
 		t.Errorf("alice cannot end her lock: %s %v", status, answer)
 	}
 }
@@ -191,7 +195,8 @@ func TestEtcdRightsAtANodeThatIsBehind(t *testing.T) {
 	}
 	lease := etcdLease(t, leads, alice)
 	behind.signal(syscall.SIGSTOP)
-	if status, answer := curl(t, leads, "/v3/lock/lock", fmt.Sprintf(`{"name":%q,"lease":%q}`, key("jobs"), lease), alice); status != "200" {
+	if status, answer := curl(t, leads, "/v3/lock/lock", fmt.Sprintf(`{"name":%q,"lease":%q}`, key("jobs"), lease),
+		alice); status != "200" {
 		t.Fatalf("alice does not get the lock: %s %v", status, answer)
 	}
 	asked := start(t, exec.Command("curl",

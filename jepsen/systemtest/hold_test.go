@@ -29,7 +29,8 @@ func TestHoldOutlivesItsLeader(t *testing.T) {
 	waiting(2)
 	leader := c.leader()
 	leader.kill()
-	if out, err := lockd(t.Context(), "hold", "deploy", "--as", "anna", "--for", "1h", "--endpoints", c.endpoints()); err != nil || !strings.Contains(out, ": freeze") {
+	if out, err := lockd(t.Context(), "hold", "deploy", "--as", "anna", "--for", "1h", "--endpoints",
+		c.endpoints()); err != nil || !strings.Contains(out, ": freeze") {
 		t.Errorf("%v: %s", err, out)
 	}
 	if job.out.String() != "" || !ben.running() {

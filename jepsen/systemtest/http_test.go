@@ -70,7 +70,8 @@ func TestCurlMetricsAndOrigin(t *testing.T) {
 		return leaders == 1
 	})
 	for _, origin := range []string{"http://203.0.113.5", "http://localhost:3000", "null"} {
-		if got, answer := curl(t, c.nodes[0], "/v1/locks/x/acquire", `{"max_hold_ms":60000}`, "Origin: "+origin); got != "403" {
+		if got, answer := curl(t, c.nodes[0], "/v1/locks/x/acquire", `{"max_hold_ms":60000}`,
+			"Origin: "+origin); got != "403" {
 			t.Errorf("a page at %s: %s %v", origin, got, answer)
 		}
 	}

@@ -123,7 +123,8 @@ func TestLocalLocksOfAGroup(t *testing.T) {
 	if code := next.wait(t); code != 0 {
 		t.Errorf("after the holder's death: code %d: %s", code, next.log.String())
 	}
-	if p := run(stranger, stranger, "x", "--", "true"); p.wait(t) == 0 || !strings.Contains(p.log.String(), "with a shared group") {
+	if p := run(stranger, stranger, "x", "--", "true"); p.wait(t) == 0 ||
+		!strings.Contains(p.log.String(), "with a shared group") {
 		t.Errorf("a stranger: %s", p.log.String())
 	}
 }

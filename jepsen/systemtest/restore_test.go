@@ -37,7 +37,8 @@ func TestRestoreWhileClientsLive(t *testing.T) {
 	if early := c.run("--wait", "1s", "x", "--", "true"); early.wait(t) != 69 {
 		t.Errorf("before the backup was restored: %s", early.log.String())
 	}
-	if out, err := lockd(t.Context(), "snapshot", "restore", backup, "--epoch", "2", "--endpoints", c.endpoints()); err != nil {
+	if out, err := lockd(t.Context(), "snapshot", "restore", backup, "--epoch", "2", "--endpoints",
+		c.endpoints()); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 
@@ -86,11 +87,13 @@ func TestLastDisk(t *testing.T) {
 	for _, n := range c.nodes[1:] {
 		n.kill()
 	}
-	if out, err := lockd(t.Context(), "snapshot", "save", backup, "--endpoints", c.endpoints()); err == nil || !strings.Contains(err.Error(), "no response from n2, n3") {
+	if out, err := lockd(t.Context(), "snapshot", "save", backup, "--endpoints", c.endpoints()); err == nil ||
+		!strings.Contains(err.Error(), "no response from n2, n3") {
 		t.Errorf("a backup without a quorum: %v: %s", err, out)
 	}
 	last.kill()
-	if out, err := lockd(t.Context(), "snapshot", "save", "--data-dir", last.dataDir(), backup); err != nil || !strings.Contains(out, "1 locks held") {
+	if out, err := lockd(t.Context(), "snapshot", "save", "--data-dir", last.dataDir(), backup); err != nil ||
+		!strings.Contains(out, "1 locks held") {
 		t.Fatalf("%v: %s", err, out)
 	}
 	for _, n := range c.nodes {
@@ -99,7 +102,8 @@ func TestLastDisk(t *testing.T) {
 		}
 	}
 	c.awaitBackup()
-	if out, err := lockd(t.Context(), "snapshot", "restore", backup, "--epoch", "2", "--endpoints", c.endpoints()); err != nil {
+	if out, err := lockd(t.Context(), "snapshot", "restore", backup, "--epoch", "2", "--endpoints",
+		c.endpoints()); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 

@@ -65,7 +65,8 @@ func TestTLSRotation(t *testing.T) {
 	stop.end()
 
 	old := c.issueClient(t, c.authority, certs.Days(1))
-	if out, err := lockd(t.Context(), "status", "--endpoints", c.endpoints(), "--cert", old.Cert, "--key", old.Key); err == nil {
+	if out, err := lockd(t.Context(), "status", "--endpoints", c.endpoints(), "--cert", old.Cert, "--key",
+		old.Key); err == nil {
 		t.Errorf("a client of the old CA got in: %s", out)
 	}
 }

@@ -72,7 +72,8 @@ func TestLocalLocksInAPrivateTmp(t *testing.T) {
 		}
 		return p.log.String()
 	}
-	if log := run("unshare", "-m", "sh", "-c", `mount --bind "$0" "$1"; shift; exec "$@"`, own, tmp); !strings.Contains(log, "warning: "+tmp+"/locks: only this systemd service") {
+	if log := run("unshare", "-m", "sh", "-c", `mount --bind "$0" "$1"; shift; exec "$@"`, own,
+		tmp); !strings.Contains(log, "warning: "+tmp+"/locks: only this systemd service") {
 		t.Errorf("in the service: %q", log)
 	}
 	if log := run(); strings.Contains(log, "systemd") {

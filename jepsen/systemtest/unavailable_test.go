@@ -30,7 +30,8 @@ func TestUnavailableIsNotHeld(t *testing.T) {
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := client.Mutex("job").TryAcquire(ended); !errors.Is(err, context.Canceled) || errors.Is(err, lockapi.ErrNotAcquired) {
+	if _, err := client.Mutex("job").TryAcquire(ended); !errors.Is(err, context.Canceled) ||
+		errors.Is(err, lockapi.ErrNotAcquired) {
 		t.Errorf("a context that had ended: %v", err)
 	}
 	waits := c.run("--wait", "20s", "held", "--", "true")
@@ -59,7 +60,8 @@ func TestUnavailableIsNotHeld(t *testing.T) {
 		}
 	}
 	c.nodes[0].signal(syscall.SIGCONT) // it responds, but has no leader
-	if status, answer := curl(t, c.nodes[0], "/v1/locks/job/acquire", `{"max_hold_ms":60000}`); status != "503" && status != "504" {
+	if status, answer := curl(t, c.nodes[0], "/v1/locks/job/acquire", `{"max_hold_ms":60000}`); status != "503" &&
+		status != "504" {
 		t.Errorf("over HTTP: %s %v", status, answer)
 	}
 

@@ -99,11 +99,13 @@ func TestRollingUpgrade(t *testing.T) {
 		!strings.Contains(err.Error(), fmt.Sprintf("n3 runs a build that only supports level %d", fsm.LevelFirst)) {
 		t.Errorf("finalize with an older node: %v\n%s", err, out)
 	}
-	if out, _ := lockd(t.Context(), "doctor", "--endpoints", c.endpoints()); !strings.Contains(out, "the nodes run different versions: n1, n2 ") {
+	if out, _ := lockd(t.Context(), "doctor", "--endpoints", c.endpoints()); !strings.Contains(out,
+		"the nodes run different versions: n1, n2 ") {
 		t.Errorf("the doctor does not say that a node is older:\n%s", out)
 	}
 	last.change(next)
-	if out, _ := lockd(t.Context(), "doctor", "--endpoints", c.endpoints()); !strings.Contains(out, "lockd upgrade finalize") {
+	if out, _ := lockd(t.Context(), "doctor", "--endpoints", c.endpoints()); !strings.Contains(out,
+		"lockd upgrade finalize") {
 		t.Errorf("the doctor does not say that the upgrade is not finished:\n%s", out)
 	}
 	out, err := lockd(t.Context(), "upgrade", "finalize", "--endpoints", c.endpoints())
@@ -126,7 +128,8 @@ func TestRollingUpgrade(t *testing.T) {
 	address := fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1)[0])
 	empty := start(t, exec.Command(first, "serve", "--node-id", "n4", "--data-dir", filepath.Join(t.TempDir(), "n4"),
 		"--listen", address, "--join", c.endpoints()))
-	if code := empty.wait(t); code != 70 || !strings.Contains(empty.log.String(), fmt.Sprintf("this build of lockd only supports level %d: install", fsm.LevelFirst)) {
+	if code := empty.wait(t); code != 70 || !strings.Contains(empty.log.String(),
+		fmt.Sprintf("this build of lockd only supports level %d: install", fsm.LevelFirst)) {
 		t.Errorf("a new node of the first build exits %d:\n%s", code, tail(empty.log.String(), 30))
 	}
 	stop()
@@ -152,7 +155,8 @@ func TestRestoreBackupOfFrozenBuild(t *testing.T) {
 	}
 	holder, before, _ := c.holdingRun("x", "30s")
 	backup := filepath.Join(t.TempDir(), "backup")
-	if out, err := exec.Command(first, "snapshot", "save", backup, "--endpoints", c.endpoints()).CombinedOutput(); err != nil {
+	if out, err := exec.Command(first, "snapshot", "save", backup, "--endpoints",
+		c.endpoints()).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	holder.kill()

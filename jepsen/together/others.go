@@ -144,7 +144,8 @@ func (w *world) try(ctx context.Context, token, address, name string, what attem
 	a := history.Act{What: "an intruder is allowed " + what.path, Name: name, From: history.HostClock()}
 	ctx, done := context.WithTimeout(ctx, lateFor)
 	defer done()
-	if _, err := w.nodes.request(ctx, what.method, address, what.path, what.body, "Authorization", "Bearer "+token); err != nil {
+	if _, err := w.nodes.request(ctx, what.method, address, what.path, what.body, "Authorization",
+		"Bearer "+token); err != nil {
 		return
 	}
 	if a.To = history.HostClock(); !what.harmless {

@@ -57,7 +57,8 @@ func Linearizable(h history.History, limit time.Duration) Linear {
 		if porcupine.CheckOperationsTimeout(m, operations(withoutAbandoned(part)), short) == porcupine.Ok {
 			continue
 		}
-		if ops, agrees := narrowed(part, witnessOrder()); agrees && porcupine.CheckOperationsTimeout(m, ops, short) == porcupine.Ok {
+		if ops, agrees := narrowed(part, witnessOrder()); agrees &&
+			porcupine.CheckOperationsTimeout(m, ops, short) == porcupine.Ok {
 			out.Shown += countOps(part)
 			continue
 		}

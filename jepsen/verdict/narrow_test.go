@@ -37,7 +37,8 @@ func TestNarrowedIsSound(t *testing.T) {
 						}
 					}
 				}
-				if ops, agrees := narrowed(part, order); agrees && porcupine.CheckOperationsTimeout(m, ops, time.Minute) == porcupine.Ok {
+				if ops, agrees := narrowed(part, order); agrees &&
+					porcupine.CheckOperationsTimeout(m, ops, time.Minute) == porcupine.Ok {
 					t.Fatalf("%s, %d: an order", name, try)
 				}
 			}

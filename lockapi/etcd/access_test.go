@@ -72,7 +72,8 @@ func TestRestrictedUser(t *testing.T) {
 			t.Errorf("%s: %v", what, err)
 		}
 		short, cancel := context.WithTimeout(ctx, 3*time.Second)
-		if _, err := user(t, url, lockapi.Options{}).Mutex("x").TryAcquire(short); err == nil || errors.Is(err, lockapi.ErrNotAcquired) {
+		if _, err := user(t, url, lockapi.Options{}).Mutex("x").TryAcquire(short); err == nil ||
+			errors.Is(err, lockapi.ErrNotAcquired) {
 			t.Errorf("%s, acquire: %v", what, err)
 		}
 		cancel()
@@ -121,7 +122,8 @@ func TestTLS(t *testing.T) {
 	s := launch(t, 1, "https", clientv3.Config{TLS: trusted}, "--cert-file", cert, "--key-file", key, "--trusted-ca-file",
 		cert, "--client-cert-auth")
 	ctx, url := testContext(t), "etcds://"+s.members[0].address
-	if _, err := user(t, url+"?ca="+cert+"&cert="+cert+"&key="+key, lockapi.Options{}).Mutex("x").Acquire(ctx); err != nil {
+	if _, err := user(t, url+"?ca="+cert+"&cert="+cert+"&key="+key,
+		lockapi.Options{}).Mutex("x").Acquire(ctx); err != nil {
 		t.Error(err)
 	}
 	for what, bad := range map[string]string{
@@ -149,7 +151,8 @@ func TestURL(t *testing.T) {
 // lockd run holds its locks in etcd if --backend selects it.
 func TestCommand(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "lockd")
-	if out, err := exec.Command("go", "build", "-o", program, "github.com/lockd-io/lockd/cmd/lockd").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-o", program,
+		"github.com/lockd-io/lockd/cmd/lockd").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	s, ctx := startServers(t, 1), testContext(t)
@@ -174,7 +177,8 @@ func TestCommand(t *testing.T) {
 		t.Errorf("another client's lock: code %d: %s", code, log)
 	}
 	s.members[0].kill()
-	if code, _, log := run("--wait", "1s", "x", "--", "true"); code != 69 || !strings.Contains(log, "connection refused") && !strings.Contains(log, "unavailable") {
+	if code, _, log := run("--wait", "1s", "x", "--", "true"); code != 69 ||
+		!strings.Contains(log, "connection refused") && !strings.Contains(log, "unavailable") {
 		t.Errorf("without a server: code %d: %s", code, log)
 	}
 }

@@ -81,7 +81,8 @@ func TestNextBoot(t *testing.T) {
 	b.control.lock()
 	b.control.boot[0]++
 	b.control.unlock()
-	if _, err := Open(t.Context(), dir); !errors.Is(err, lockapi.ErrInvalid) || !strings.Contains(err.Error(), "another boot ID or time namespace") {
+	if _, err := Open(t.Context(), dir); !errors.Is(err, lockapi.ErrInvalid) ||
+		!strings.Contains(err.Error(), "another boot ID or time namespace") {
 		t.Errorf("%v", err)
 	}
 	const ahead = 1 << 60 // as if it had been the year 2100

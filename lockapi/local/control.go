@@ -96,14 +96,16 @@ func openControl(ctx context.Context, dir string, reset func(*control) error) (_
 		return nil, errDeleted
 	}
 	magic := make([]byte, 8)
-	if n, _ := c.file.ReadAt(magic, 0); n > 0 && string(magic) != controlMagic && string(magic) != string(make([]byte, 8)) {
+	if n, _ := c.file.ReadAt(magic, 0); n > 0 && string(magic) != controlMagic &&
+		string(magic) != string(make([]byte, 8)) {
 		return nil, fmt.Errorf("%w: %s is not a control file of this lockd build: delete %s once no process uses it",
 			backend.ErrInvalid, c.path, dir)
 	}
 	if err := allocate(c.file, int64(controlSize)); err != nil {
 		return nil, fmt.Errorf("%w: no space for %s: %w", backend.ErrUnavailable, c.path, err)
 	}
-	if c.data, err = unix.Mmap(int(c.file.Fd()), 0, controlSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED); err != nil {
+	if c.data, err = unix.Mmap(int(c.file.Fd()), 0, controlSize, unix.PROT_READ|unix.PROT_WRITE,
+		unix.MAP_SHARED); err != nil {
 		return nil, err
 	}
 	c.controlFile = (*controlFile)(unsafe.Pointer(&c.data[0]))

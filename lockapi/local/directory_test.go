@@ -54,7 +54,8 @@ func TestDeletedDirectory(t *testing.T) {
 	case <-soon.Done():
 		t.Error("the holder was not told")
 	}
-	if err := <-waited; !errors.Is(err, lockapi.ErrClosed) || !strings.Contains(err.Error(), "deleted or replaced: open it again") {
+	if err := <-waited; !errors.Is(err, lockapi.ErrClosed) ||
+		!strings.Contains(err.Error(), "deleted or replaced: open it again") {
 		t.Errorf("the one who waited: %v", err)
 	}
 	for err = nil; err == nil && soon.Err() == nil; { // it checks once a second
@@ -91,7 +92,8 @@ func TestOtherFormat(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := local.Open(t.Context(), dir); !errors.Is(err, lockapi.ErrInvalid) || !strings.Contains(err.Error(), "delete "+dir+" once no process uses it") {
+	if _, err := local.Open(t.Context(), dir); !errors.Is(err, lockapi.ErrInvalid) ||
+		!strings.Contains(err.Error(), "delete "+dir+" once no process uses it") {
 		t.Errorf("%v", err)
 	}
 	if after, err := os.ReadFile(path); err != nil || string(after) != string(before) {

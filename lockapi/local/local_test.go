@@ -78,7 +78,8 @@ func TestDirectories(t *testing.T) {
 	if _, err := local.Open(t.Context(), "locks"); !errors.Is(err, lockapi.ErrInvalid) {
 		t.Errorf("a relative path: %v", err)
 	}
-	if text, err := os.ReadFile(filepath.Join(other, "control")); err != nil || !strings.HasPrefix(string(text), "something else") {
+	if text, err := os.ReadFile(filepath.Join(other, "control")); err != nil ||
+		!strings.HasPrefix(string(text), "something else") {
 		t.Errorf("the file was changed: %q, %v", text, err)
 	}
 }

@@ -30,7 +30,8 @@ func TestConfinedMount(t *testing.T) {
 		{34, container, ""},
 		{3, container, ""},
 	} {
-		if got := confinedMount([]byte(mounts), c.mount, c.pids); (got == "") != (c.says == "") || !strings.Contains(got, c.says) {
+		if got := confinedMount([]byte(mounts), c.mount, c.pids); (got == "") != (c.says == "") ||
+			!strings.Contains(got, c.says) {
 			t.Errorf("mount %d, namespace %#x: %q", c.mount, c.pids, got)
 		}
 	}

@@ -90,7 +90,8 @@ func TestStoppedBackend(t *testing.T) {
 	if r := take(t, other, "x", 2); r.Status != fsm.StatusOK {
 		t.Errorf("%+v", r)
 	}
-	if _, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpRead}); !errors.Is(err, lockapi.ErrClosed) || !errors.Is(err, errDamaged) {
+	if _, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpRead}); !errors.Is(err, lockapi.ErrClosed) ||
+		!errors.Is(err, errDamaged) {
 		t.Errorf("%v", err)
 	}
 	next := mustOpen(t, dir)

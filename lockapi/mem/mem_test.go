@@ -85,7 +85,8 @@ func TestTimerAfterARenewal(t *testing.T) {
 		}
 		time.Sleep(600 * time.Millisecond)
 		renewed := time.Now()
-		if r, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpRenew, Session: r.Session, Incarnation: 1, Seq: 2}); err != nil || r.Status != fsm.StatusOK {
+		if r, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpRenew, Session: r.Session, Incarnation: 1, Seq: 2}); err !=
+			nil || r.Status != fsm.StatusOK {
 			t.Fatalf("%+v, %v", r, err)
 		}
 		select {

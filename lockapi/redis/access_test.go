@@ -102,7 +102,8 @@ func TestTLS(t *testing.T) {
 	for what, bad := range map[string]string{
 		"a client without a certificate": url, "a server with an unknown certificate": "rediss://127.0.0.1:" + port,
 	} {
-		if _, err := open(t, bad).Inspect(ctx, backend.Query{Name: "x"}); err == nil || errors.Is(err, lockapi.ErrUnavailable) || !strings.Contains(err.Error(), "certificate") {
+		if _, err := open(t, bad).Inspect(ctx, backend.Query{Name: "x"}); err == nil ||
+			errors.Is(err, lockapi.ErrUnavailable) || !strings.Contains(err.Error(), "certificate") {
 			t.Errorf("%s: %v", what, err)
 		}
 	}

@@ -60,7 +60,8 @@ func TestCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := u.All(lockapi.Exclusive("a"), lockapi.Exclusive("b")).Acquire(ctx); !errors.Is(err, lockapi.ErrUnsupported) {
+	if _, err := u.All(lockapi.Exclusive("a"), lockapi.Exclusive("b")).Acquire(ctx); !errors.Is(err,
+		lockapi.ErrUnsupported) {
 		t.Errorf("names on different servers: %v", err)
 	}
 	if v, err := list(ctx, other, "x"); err != nil || len(v) != len(held) {

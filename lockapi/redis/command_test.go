@@ -13,7 +13,8 @@ import (
 // lockd run holds its locks in Redis if --backend selects it.
 func TestCommand(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "lockd")
-	if out, err := exec.Command("go", "build", "-o", program, "github.com/lockd-io/lockd/cmd/lockd").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-o", program,
+		"github.com/lockd-io/lockd/cmd/lockd").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	s, ctx := startServer(t), testContext(t)
@@ -27,7 +28,8 @@ func TestCommand(t *testing.T) {
 		_ = c.Run() // the exit code is checked instead
 		return c.ProcessState.ExitCode(), stdout.String(), stderr.String()
 	}
-	if code, out, log := run("x", "--", "redis-cli", "-u", s.url(), "GET", "x"); code != 0 || !strings.HasPrefix(out, "lockd:") {
+	if code, out, log := run("x", "--", "redis-cli", "-u", s.url(), "GET", "x"); code != 0 ||
+		!strings.HasPrefix(out, "lockd:") {
 		t.Errorf("code %d, the key is %q: %s", code, out, log)
 	}
 	if n := s.client.Exists(ctx, "x").Val(); n != 0 {

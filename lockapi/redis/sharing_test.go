@@ -119,7 +119,8 @@ func TestDeadSharer(t *testing.T) {
 func TestConflictsOfProcesses(t *testing.T) {
 	s, ctx := startServer(t), testContext(t)
 	u, other := user(t, s.url(), lockapi.Options{Label: "a:b"}), user(t, s.url(), lockapi.Options{})
-	if _, err := u.All(lockapi.Exclusive("lock"), lockapi.Shared("rw"), lockapi.Permits("pool", 1, 3)).Acquire(ctx); err != nil {
+	if _, err := u.All(lockapi.Exclusive("lock"), lockapi.Shared("rw"),
+		lockapi.Permits("pool", 1, 3)).Acquire(ctx); err != nil {
 		t.Fatal(err)
 	}
 	for _, w := range []lockapi.LockSpec{

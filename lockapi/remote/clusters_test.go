@@ -129,7 +129,8 @@ func TestEndpointLeavesItsCluster(t *testing.T) {
 		t.Error(err)
 	}
 	b.learnCluster("a", "a", &lockdv1.Hello{Node: "a", ClusterId: "c2"})
-	if err := b.clustersError(); !errors.Is(err, lockapi.ErrInvalid) || !strings.Contains(err.Error(), "a to c2, this client to c1") {
+	if err := b.clustersError(); !errors.Is(err, lockapi.ErrInvalid) ||
+		!strings.Contains(err.Error(), "a to c2, this client to c1") {
 		t.Errorf("the endpoints belong to two clusters: %v", err)
 	}
 }

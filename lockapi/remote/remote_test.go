@@ -291,7 +291,8 @@ func TestContextEnds(t *testing.T) {
 	go ask()
 	until(t, "the command is refused", func() bool { return n.commands() > before+4 })
 	cancel()
-	if err := <-failed; !is(err, context.Canceled) || errors.Is(err, lockapi.ErrUnknown) == errors.Is(err, lockapi.ErrUnavailable) {
+	if err := <-failed; !is(err, context.Canceled) ||
+		errors.Is(err, lockapi.ErrUnknown) == errors.Is(err, lockapi.ErrUnavailable) {
 		t.Error(err)
 	}
 	if _, err := b.Do(ctx, c); !is(err, lockapi.ErrUnavailable, context.Canceled) {

@@ -64,7 +64,8 @@ func TestSessionEndsWhileDisconnected(t *testing.T) {
 	go func() { answer <- u.do(c) }()
 	until(t, "the command is sent", func() bool { return w.nodes[0].commands() > before })
 	w.nodes[0].proxy.down(true)
-	if r, err := w.machine.Do(context.Background(), u.number(fsm.Command{Op: fsm.OpClose})); err != nil || r.Status != fsm.StatusOK {
+	if r, err := w.machine.Do(context.Background(), u.number(fsm.Command{Op: fsm.OpClose})); err != nil ||
+		r.Status != fsm.StatusOK {
 		t.Fatal(r, err)
 	}
 	w.nodes[0].setFault(healthy, nil)

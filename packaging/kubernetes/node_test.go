@@ -82,7 +82,8 @@ func checkNodes(t *testing.T, secrets string) {
 		ended := make(chan error, 1)
 		go func() { ended <- node.Wait() }()
 		alive := 0
-		for wait := time.Now().Add(20 * time.Second); alive != http.StatusOK && len(ended) == 0 && time.Now().Before(wait); time.Sleep(50 * time.Millisecond) {
+		for wait := time.Now().Add(20 * time.Second); alive != http.StatusOK && len(ended) == 0 &&
+			time.Now().Before(wait); time.Sleep(50 * time.Millisecond) {
 			alive = probeStatus(m.container().LivenessProbe, port)
 		}
 		started, ready := probeStatus(m.container().StartupProbe, port), probeStatus(m.container().ReadinessProbe, port)

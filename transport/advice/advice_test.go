@@ -277,7 +277,8 @@ func TestWaits(t *testing.T) {
 			waits[1].Holder != "one (o)" || waits[1].Granted != 0 {
 			t.Fatalf("%+v", waits)
 		}
-		if want := `two (o) has waited for "stuck" for 1m20s, and one (o) has held it for 1m20s`; !strings.HasPrefix(waits[1].Text, want) {
+		if want := `two (o) has waited for "stuck" for 1m20s, and one (o) has held it for 1m20s`; !strings.HasPrefix(
+			waits[1].Text, want) {
 			t.Errorf("%s", waits[1].Text)
 		}
 	})
@@ -374,7 +375,8 @@ func TestWork(t *testing.T) {
 			m.inTurn(m.open(fmt.Sprint("other", i), fsm.Hour), "p", "b", "a")
 		}
 		time.Sleep(2 * pollInterval)
-		if all := found(a, unrestricted(t)); !slices.ContainsFunc(all, func(cycle string) bool { return strings.Contains(cycle, "a") }) {
+		if all := found(a, unrestricted(t)); !slices.ContainsFunc(all,
+			func(cycle string) bool { return strings.Contains(cycle, "a") }) {
 			t.Errorf("%q", all)
 		}
 	})

@@ -50,7 +50,8 @@ func TestAgentActsForOthers(t *testing.T) {
 		if v := w.Show("x"); len(v.Holders) != 1 || v.Holders[0].Session != someone.Session {
 			t.Errorf("the grant went with the agent: %+v", v)
 		}
-		if _, err := a.Acquire(w.Ctx, sessiontest.Request(sessiontest.NoSession, "y", 0)); !errors.Is(err, lockapi.ErrClosed) || errors.Is(err, lockapi.ErrUnknown) {
+		if _, err := a.Acquire(w.Ctx, sessiontest.Request(sessiontest.NoSession, "y", 0)); !errors.Is(err,
+			lockapi.ErrClosed) || errors.Is(err, lockapi.ErrUnknown) {
 			t.Errorf("after close: %v", err)
 		}
 	})
@@ -162,7 +163,8 @@ func TestAgentWithdrawsFromAFullWindow(t *testing.T) {
 		name := func(i int) string { return fmt.Sprint("full/", i) }
 		for i := range fsm.WindowSize {
 			wg.Go(func() {
-				if _, err := a.Acquire(ctx, sessiontest.Request(sessiontest.NoSession, name(i), -1)); !errors.Is(err, context.DeadlineExceeded) {
+				if _, err := a.Acquire(ctx, sessiontest.Request(sessiontest.NoSession, name(i), -1)); !errors.Is(err,
+					context.DeadlineExceeded) {
 					t.Errorf("error %v", err)
 				}
 			})
@@ -197,7 +199,8 @@ func TestAgentOutlivesItsSession(t *testing.T) {
 		if got := <-tried; got.Err != nil || got.Status != fsm.StatusTimeout {
 			t.Errorf("whose time was up meanwhile: %+v, %v", got.Result, got.Err)
 		}
-		if r, err := other.Release(w.Ctx, sessiontest.NoSession, "wanted", held.Grant); err != nil || r.Status != fsm.StatusOK {
+		if r, err := other.Release(w.Ctx, sessiontest.NoSession, "wanted", held.Grant); err != nil ||
+			r.Status != fsm.StatusOK {
 			t.Errorf("%+v, %v", r, err)
 		}
 		if got := <-waiting; got.Err != nil || got.Status != fsm.StatusOK {
@@ -311,7 +314,8 @@ func TestAgentKeys(t *testing.T) {
 			}
 		}
 		r.Wait = -1
-		if _, err := one.Acquire(w.Ctx, r); !errors.Is(err, lockapi.ErrInvalid) || !strings.Contains(err.Error(), "must have a limit") {
+		if _, err := one.Acquire(w.Ctx, r); !errors.Is(err, lockapi.ErrInvalid) ||
+			!strings.Contains(err.Error(), "must have a limit") {
 			t.Errorf("%v", err)
 		}
 		if n := len(l.Executed(fsm.OpAbandon)); n != 0 {
@@ -340,7 +344,8 @@ func TestAgentErrors(t *testing.T) {
 		l.Cut()
 		ctx, cancel := context.WithTimeout(w.Ctx, time.Second)
 		defer cancel()
-		if _, err := a.Release(ctx, sessiontest.NoSession, "warm", held.Grant); !errors.Is(err, lockapi.ErrUnknown) || !errors.Is(err, context.DeadlineExceeded) {
+		if _, err := a.Release(ctx, sessiontest.NoSession, "warm", held.Grant); !errors.Is(err, lockapi.ErrUnknown) ||
+			!errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("release without an answer: %v", err)
 		}
 		l.Heal()

@@ -96,7 +96,8 @@ func TestRoles(t *testing.T) {
 			"answers a node":             {pretends, node.CallNode(), c.server},
 			"answers a client as a node": {pretends, issue(a, "client").Call("n1.example"), c.servesClients},
 		} {
-			if _, wrong := handshake(t, is.server, is.client); (wrong == "") != (is.wrong == "") || !strings.Contains(wrong, is.wrong) {
+			if _, wrong := handshake(t, is.server, is.client); (wrong == "") != (is.wrong == "") ||
+				!strings.Contains(wrong, is.wrong) {
 				t.Errorf("%s %s: %q, not %q", who, what, wrong, is.wrong)
 			}
 		}

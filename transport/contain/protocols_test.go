@@ -119,7 +119,8 @@ func TestProtocols(t *testing.T) {
 			return call(func(ctx context.Context, conn *grpc.ClientConn) error {
 				watch, err := pb.NewWatchClient(conn).Watch(ctx)
 				if err == nil {
-					err = watch.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: []byte("bug")}}})
+					err = watch.Send(&pb.WatchRequest{
+						RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: []byte("bug")}}})
 				}
 				if err == nil {
 					_, err = watch.Recv()

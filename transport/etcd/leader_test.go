@@ -49,7 +49,8 @@ func TestWithoutLeader(t *testing.T) {
 	if _, err := fresh.Recv(); status.Convert(err).Message() != noLeader {
 		t.Errorf("a new stream: %v", err)
 	}
-	if _, err := pb.NewKVClient(dial(t, last).ActiveConnection()).Range(ctx, &pb.RangeRequest{Key: []byte("k")}); status.Convert(err).Message() != "etcdserver: request timed out" {
+	if _, err := pb.NewKVClient(dial(t, last).ActiveConnection()).Range(ctx,
+		&pb.RangeRequest{Key: []byte("k")}); status.Convert(err).Message() != "etcdserver: request timed out" {
 		t.Errorf("a read: %v", err)
 	}
 	if _, err := pb.NewKVClient(dial(t, last).ActiveConnection()).Range(ctx,

@@ -186,7 +186,8 @@ func TestLockWithoutItsLease(t *testing.T) {
 	if _, err := n.LeaseRevoke(t.Context(), &pb.LeaseRevokeRequest{ID: 2}); err != nil {
 		t.Fatal(err)
 	}
-	if err := second.refused(); status.Code(err) != codes.Unknown || status.Convert(err).Message() != rpctypes.ErrLeaseNotFound.Error() {
+	if err := second.refused(); status.Code(err) != codes.Unknown ||
+		status.Convert(err).Message() != rpctypes.ErrLeaseNotFound.Error() {
 		t.Error(err)
 	}
 }

@@ -111,7 +111,8 @@ func (s *Server) awaitTurn(ctx context.Context, p *queueEntry) error {
 			p.held = a.Revision
 		default:
 			p.ahead = &ahead[0]
-			if err := s.awaitChange(ctx, a.Revision+1, keyspace.Interval{Key: p.key}, keyspace.Interval{Key: p.ahead.Key}); err != nil {
+			if err := s.awaitChange(ctx, a.Revision+1, keyspace.Interval{Key: p.key},
+				keyspace.Interval{Key: p.ahead.Key}); err != nil {
 				return err
 			}
 		}

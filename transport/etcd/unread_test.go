@@ -126,7 +126,8 @@ func TestLargeResponsesTakeTurns(t *testing.T) {
 		busy int
 	}{{"l", 1}, {"k0", 0}} {
 		ctx, replied := s.service.Arrived(contextOf(t))
-		if _, err := s.Range(ctx, &pb.RangeRequest{Key: []byte("k"), RangeEnd: []byte(c.end)}); err != nil || len(s.largeReads) != c.busy {
+		if _, err := s.Range(ctx, &pb.RangeRequest{Key: []byte("k"), RangeEnd: []byte(c.end)}); err != nil ||
+			len(s.largeReads) != c.busy {
 			t.Errorf("keys up to %s: %d slots are used, %v", c.end, len(s.largeReads), err)
 		}
 		replied()

@@ -167,7 +167,8 @@ func TestWatchStream(t *testing.T) {
 		return fmt.Sprintf("%d created=%t canceled=%t %s", a.WatchId, a.Created, a.Canceled, a.CancelReason)
 	}
 	cancel := func(id int64) *pb.WatchRequest {
-		return &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: id}}}
+		return &pb.WatchRequest{
+			RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: id}}}
 	}
 	for _, c := range []struct {
 		request *pb.WatchRequest

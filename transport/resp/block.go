@@ -54,7 +54,8 @@ func withoutTimeout(name string) func(*call) ([]string, step) {
 // checkTimeout returns keys and do, or replies with an error if the last argument is not a valid
 // timeout.
 func (x *call) checkTimeout(keys []string, do step) ([]string, step) {
-	if seconds, err := strconv.ParseFloat(x.args[len(x.args)-1], 64); err != nil || !(seconds >= 0) || math.IsInf(seconds, 0) {
+	if seconds, err := strconv.ParseFloat(x.args[len(x.args)-1], 64); err != nil || !(seconds >= 0) ||
+		math.IsInf(seconds, 0) {
 		x.fail("ERR timeout is not a float or out of range")
 		return nil, nil
 	}

@@ -144,7 +144,8 @@ func TestConflictingMultiKeyRounds(t *testing.T) {
 	}
 	all.Wait()
 	for k := range total {
-		if got, want := dial(t, address).ask(fmt.Sprint("GET k", k)), fmt.Sprintf("%q", fmt.Sprint(total[k].Load())); got != want {
+		if got, want := dial(t, address).ask(fmt.Sprint("GET k", k)),
+			fmt.Sprintf("%q", fmt.Sprint(total[k].Load())); got != want {
 			t.Errorf("k%d is %s after %s commands", k, got, want)
 		}
 	}

@@ -57,7 +57,8 @@ func TestPipeline(t *testing.T) {
 	inBubbleOver(t, func() backend.Backend { b = newStalling(); return b }, Options{},
 		func(t *testing.T, connect func() *testClient) {
 			c := connect()
-			if _, err := c.Write([]byte("SET a 1 NX\r\nSET b 1 NX\r\nPING\r\nSET a 2 NX\r\nGET b\r\nSET c 1 NX\r\n")); err != nil {
+			if _, err := c.Write([]byte("SET a 1 NX\r\nSET b 1 NX\r\nPING\r\nSET a 2 NX\r\nGET b\r\nSET c 1 NX\r\n")); err !=
+				nil {
 				t.Fatal(err)
 			}
 			synctest.Wait()

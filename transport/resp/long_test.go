@@ -144,7 +144,8 @@ func TestPipelinedLongScripts(t *testing.T) {
 			_, _ = c.Write([]byte(strings.Repeat("INCR k\r\nEVAL \"return redis.call('get', KEYS[1])\" 1 k value\r\n", pairs)))
 		}()
 		for i := range pairs {
-			if number, reply := c.readReply(), c.readReply(); number != fmt.Sprint(":", i+1) || reply != fmt.Sprintf("%q", fmt.Sprint(i+1)) {
+			if number, reply := c.readReply(), c.readReply(); number != fmt.Sprint(":", i+1) ||
+				reply != fmt.Sprintf("%q", fmt.Sprint(i+1)) {
 				t.Fatalf("pair %d: %s, %s", i, number, reply)
 			}
 		}

@@ -116,7 +116,8 @@ func TestOtherMasters(t *testing.T) {
 	c := dial(t, address)
 	before := c.ask("sentinel masters")
 	for _, command := range []string{"get-master-addr-by-name", "master", "replicas", "sentinels", "ckquorum"} {
-		if got := c.ask("sentinel " + command + " other"); !strings.Contains(got, "ERR No such master with that name: it is mymaster") {
+		if got := c.ask("sentinel " + command + " other"); !strings.Contains(got,
+			"ERR No such master with that name: it is mymaster") {
 			t.Errorf("%s: %s", command, got)
 		}
 	}

@@ -273,7 +273,8 @@ func TestPipelineForOneKey(t *testing.T) {
 		synctest.Wait()
 		close(b.gate)
 		for i := range 15 {
-			if n, read := c.readReply(), c.readReply(); n != fmt.Sprint(":", i+1) || read != fmt.Sprintf("%q", strconv.Itoa(i+1)) {
+			if n, read := c.readReply(), c.readReply(); n != fmt.Sprint(":", i+1) ||
+				read != fmt.Sprintf("%q", strconv.Itoa(i+1)) {
 				t.Errorf("command %d: %s, and then %s", i, n, read)
 			}
 		}

@@ -46,13 +46,15 @@ func TestStaleKeys(t *testing.T) {
 // A script cannot make a node read an unlimited number of keys.
 func TestTooManyKeys(t *testing.T) {
 	c := dial(t, startServer(t, Options{}))
-	if got := c.ask("EVAL \"for i = 1, 1100 do redis.pcall('exists', i) end return 1\" 0"); !strings.HasPrefix(got, "-LOCKD one command can use at most 1024 keys") {
+	if got := c.ask("EVAL \"for i = 1, 1100 do redis.pcall('exists', i) end return 1\" 0"); !strings.HasPrefix(got,
+		"-LOCKD one command can use at most 1024 keys") {
 		t.Error(got)
 	}
 	if got := c.ask("EVAL \"for i = 1, 1000 do redis.call('exists', i) end return 1\" 0"); got != ":1" {
 		t.Error(got)
 	}
-	if got := c.ask("EVAL \"for i = 1, 17 do redis.call('keys', '*') end return 1\" 0"); !strings.HasPrefix(got, "-LOCKD one command can call KEYS at most 16 times") {
+	if got := c.ask("EVAL \"for i = 1, 17 do redis.call('keys', '*') end return 1\" 0"); !strings.HasPrefix(got,
+		"-LOCKD one command can call KEYS at most 16 times") {
 		t.Error(got)
 	}
 	for _, begins := range []string{"a", "b"} {

@@ -46,7 +46,8 @@ func TestUnreadReplies(t *testing.T) {
 				func(t *testing.T, s *Server, connect func() *testClient) {
 					s.service.Usage.WithLimit(usage.UnreadBytes, 2*quota)
 					for i := range 8 { // commands for the same key wait for each other
-						if got := connect().ask(fmt.Sprintf(`EVAL "return redis.call('set', KEYS[1], string.rep('v', 32000))" 1 k%d`, i)); got != "+OK" {
+						if got := connect().ask(fmt.Sprintf(`EVAL "return redis.call('set', KEYS[1], string.rep('v', 32000))" 1 k%d`,
+							i)); got != "+OK" {
 							t.Fatal(got)
 						}
 					}

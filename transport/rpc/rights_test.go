@@ -48,7 +48,8 @@ func TestCallRights(t *testing.T) {
 		{"/lockd.v1.Operator/ChangeMembers", &lockdv1.ChangeMembersRequest{}, false},
 		{"/lockd.v1.Operator/SaveSnapshot", &lockdv1.SaveSnapshotRequest{}, false},
 	} {
-		if _, err := s.allow(ctx, c.method, c.request); (err == nil) != c.may || err != nil && !errors.Is(wire.ErrorOf(err), lockapi.ErrForbidden) {
+		if _, err := s.allow(ctx, c.method, c.request); (err == nil) != c.may ||
+			err != nil && !errors.Is(wire.ErrorOf(err), lockapi.ErrForbidden) {
 			t.Errorf("%s %v: %v", c.method, c.request, err)
 		}
 	}

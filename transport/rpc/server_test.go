@@ -266,7 +266,8 @@ func TestCommandsWithoutSecret(t *testing.T) {
 		}
 		// Commands that are reserved for nodes, and one of a later version.
 		for _, op := range []fsm.Op{fsm.OpRead, fsm.OpTakeover, fsm.OpLevel, fsm.OpWrite, 200} {
-			if o := two.do(fsm.Command{Op: op, Session: id, Incarnation: 1}); o.Result.Status != fsm.StatusLevel || m.reached(op) != 0 {
+			if o := two.do(fsm.Command{Op: op, Session: id, Incarnation: 1}); o.Result.Status != fsm.StatusLevel ||
+				m.reached(op) != 0 {
 				t.Errorf("op %d: %+v", op, o)
 			}
 		}
@@ -504,7 +505,8 @@ func TestMalformedStreams(t *testing.T) {
 		for err == nil { // the first frame is a hello
 			err = bad.RecvMsg(&f)
 		}
-		if code := status.Code(err); code != codes.Internal && code != codes.InvalidArgument && code != codes.ResourceExhausted {
+		if code := status.Code(err); code != codes.Internal && code != codes.InvalidArgument &&
+			code != codes.ResourceExhausted {
 			t.Errorf("%d malformed bytes: %v", len(data), err)
 		}
 	}

@@ -207,7 +207,8 @@ func TestIncompleteRequestsEnd(t *testing.T) {
 		var err error
 		var last grpc.ClientStream
 		for range 100 {
-			if last, err = conn.NewStream(t.Context(), &grpc.StreamDesc{ClientStreams: true}, "/lockd.v1.Lockd/Inspect"); err != nil {
+			if last, err = conn.NewStream(t.Context(), &grpc.StreamDesc{ClientStreams: true},
+				"/lockd.v1.Lockd/Inspect"); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -64,7 +64,8 @@ func (s *Service) Hold(
 		}
 		write.Value = next.String()
 		var r fsm.Result
-		if r, err = s.Agent.Write(ctx, who.IdentityOrAddress(), []fsm.Write{write}, expires); err == nil && r.Status == fsm.StatusOK {
+		if r, err = s.Agent.Write(ctx, who.IdentityOrAddress(), []fsm.Write{write}, expires); err == nil &&
+			r.Status == fsm.StatusOK {
 			lock, err = s.lock(ctx, who, h.Name)
 			return true, lock, err
 		}

@@ -261,7 +261,8 @@ func TestHoldIsRefused(t *testing.T) {
 	if _, err := client.Semaphore("x", 3).Acquire(t.Context(), 1); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := p.Hold(t.Context(), p.as(""), admin.Hold{Name: "x", By: admin.Person{User: "anna"}}); !errors.Is(err, lockapi.ErrConflict) {
+	if _, _, err := p.Hold(t.Context(), p.as(""), admin.Hold{Name: "x", By: admin.Person{User: "anna"}}); !errors.Is(err,
+		lockapi.ErrConflict) {
 		t.Error(err)
 	}
 }

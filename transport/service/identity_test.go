@@ -49,7 +49,8 @@ func TestSessionBelongsToAnIdentity(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if v, err := s.Inspect(t.Context(), backend.Query{Name: "x"}); err != nil || v.Locks[0].Holders[0].Identity != "owner" {
+	if v, err := s.Inspect(t.Context(), backend.Query{Name: "x"}); err != nil ||
+		v.Locks[0].Holders[0].Identity != "owner" {
 		t.Errorf("what the session holds belongs to another identity: %+v, %v", v.Locks, err)
 	}
 	attach := attachCommand(opened.Session, 1)

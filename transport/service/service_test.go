@@ -206,7 +206,8 @@ func TestSessionLimit(t *testing.T) {
 	if sp.Submit(attachCommand(id, 1)); len(l.errs) != 2 || l.lastResult.Status != fsm.StatusOK {
 		t.Errorf("a session that is attached already: %v", l.errs)
 	}
-	if sp.Submit(&fsm.Command{Op: fsm.OpClose, Session: id, Incarnation: 1, Seq: 1, Mark: 1}); l.lastResult.Status != fsm.StatusOK {
+	if sp.Submit(&fsm.Command{Op: fsm.OpClose, Session: id, Incarnation: 1, Seq: 1, Mark: 1}); l.lastResult.Status !=
+		fsm.StatusOK {
 		t.Fatalf("%+v", l.lastResult)
 	}
 }

@@ -133,7 +133,8 @@ func TestLockWithoutASession(t *testing.T) {
 	other.expect(409, "kind_conflict", "POST", "/v1/locks/a%2Fb/acquire", `{"max_hold_ms":60000,"permits":1,"limit":2}`)
 
 	grant := fmt.Sprintf(`{"grant":%q,"max_hold_ms":120000}`, first["grant"])
-	if longer := other.expect(200, "", "POST", "/v1/locks/a%2Fb/extend", grant); longer["expires_in_ms"].(float64) <= 60000 {
+	if longer := other.expect(200, "", "POST", "/v1/locks/a%2Fb/extend",
+		grant); longer["expires_in_ms"].(float64) <= 60000 {
 		t.Errorf("extended to %v", longer)
 	}
 	grant = fmt.Sprintf(`{"grant":%q}`, first["grant"])
@@ -143,7 +144,8 @@ func TestLockWithoutASession(t *testing.T) {
 	ts.expect(404, "not_held", "POST", "/v1/locks/a%2Fb/extend",
 		fmt.Sprintf(`{"grant":%q,"max_hold_ms":1000}`, first["grant"]))
 	other.expect(409, "ended", "POST", "/v1/locks/a%2Fb/acquire", body, "Idempotency-Key: k") // a delayed duplicate
-	if next := ts.expect(200, "", "POST", "/v1/locks/a%2Fb/acquire", body, "Idempotency-Key: next"); next["token"] == first["token"] {
+	if next := ts.expect(200, "", "POST", "/v1/locks/a%2Fb/acquire",
+		body, "Idempotency-Key: next"); next["token"] == first["token"] {
 		t.Error("another key has the first one's grant")
 	}
 }

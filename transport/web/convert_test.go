@@ -17,7 +17,8 @@ func TestConvert(t *testing.T) {
 	ts.expect(409, "timeout", "POST", path, fmt.Sprintf(`{"converts":%q,"wait_ms":20}`, reads["grant"]))
 	ts.expect(200, "", "POST", "/v1/locks/x/release", fmt.Sprintf(`{"grant":%q}`, second["grant"]))
 	writes := ts.expect(200, "", "POST", path, upgrade, "Idempotency-Key: k")
-	if again := other.expect(200, "", "POST", path, upgrade, "Idempotency-Key: k"); again["grant"] != writes["grant"] || again["token"] == reads["token"] || again["mode"] != "exclusive" {
+	if again := other.expect(200, "", "POST", path, upgrade, "Idempotency-Key: k"); again["grant"] != writes["grant"] ||
+		again["token"] == reads["token"] || again["mode"] != "exclusive" {
 		t.Errorf("%v, again %v", writes, again)
 	}
 	ts.expect(404, "not_held", "POST", path, upgrade)

@@ -15,10 +15,12 @@ func TestGrantIDIsNotACredential(t *testing.T) {
 	const key = "Idempotency-Key: 5f1c"
 	held := ts.expect(200, "", "POST", "/v1/locks/x/acquire", `{"max_hold_ms":60000}`, key)
 	grant := held["grant"].(string)
-	if again := other.expect(200, "", "POST", "/v1/locks/x/acquire", `{"max_hold_ms":60000}`, key); again["grant"] != grant {
+	if again := other.expect(200, "", "POST", "/v1/locks/x/acquire", `{"max_hold_ms":60000}`,
+		key); again["grant"] != grant {
 		t.Errorf("with the same key, another node returns %v, not %v", again["grant"], grant)
 	}
-	if next := ts.expect(200, "", "POST", "/v1/locks/y/acquire", `{"max_hold_ms":60000}`, key); next["grant"].(string)[1:] == grant[1:] {
+	if next := ts.expect(200, "", "POST", "/v1/locks/y/acquire", `{"max_hold_ms":60000}`,
+		key); next["grant"].(string)[1:] == grant[1:] {
 		t.Error("the grant of another lock has the same proof")
 	}
 	number := grant[:len(grant)-proofDigits]

@@ -263,10 +263,12 @@ func TestAdvice(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if w := get(s.Handler(), "/v1/advice"); w.Code != http.StatusOK || strings.TrimSpace(w.Body.String()) != `{"orders":[],"waits":[],"renewals":[]}` {
+	if w := get(s.Handler(), "/v1/advice"); w.Code != http.StatusOK ||
+		strings.TrimSpace(w.Body.String()) != `{"orders":[],"waits":[],"renewals":[]}` {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
-	if w := get(s.Handler(), "/v1/findings"); w.Code != http.StatusOK || strings.TrimSpace(w.Body.String()) != `{"node":"","findings":[]}` {
+	if w := get(s.Handler(), "/v1/findings"); w.Code != http.StatusOK ||
+		strings.TrimSpace(w.Body.String()) != `{"node":"","findings":[]}` {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
 	if w := get(serverFor(t, &fakeNode{}, Options{}).Handler(), "/v1/advice"); w.Code != http.StatusNotFound {

@@ -99,7 +99,8 @@ func TestTooManyChanges(t *testing.T) {
 	ts := newTestServer(t, newBackend(t))
 	ts.takeAll(usage.Requests, usage.Urgent)
 	refused := ts.expect(429, "limit", "POST", "/v1/locks/x/acquire", `{"max_hold_ms":60000}`)
-	if text := fmt.Sprint(refused["error"]); !strings.Contains(text, "requests and streams in progress at this node: unknown address has reached its quota") {
+	if text := fmt.Sprint(refused["error"]); !strings.Contains(text,
+		"requests and streams in progress at this node: unknown address has reached its quota") {
 		t.Error(text)
 	}
 	ts.account().Free(usage.Requests, 1)

@@ -24,7 +24,8 @@ func TestStore(t *testing.T) {
 	stored(nil)
 	first := ts.expect(200, "", "POST", "/v1/locks/x/acquire", `{"max_hold_ms":60000}`)
 	grant := fmt.Sprintf(`{"grant":%q`, first["grant"])
-	if done := other.expect(200, "", "POST", "/v1/locks/x/store", grant+`,"value":"page 17"}`); done["token"] != first["token"] {
+	if done := other.expect(200, "", "POST", "/v1/locks/x/store", grant+`,"value":"page 17"}`); done["token"] !=
+		first["token"] {
 		t.Errorf("%v", done)
 	}
 	ts.expect(404, "not_held", "POST", "/v1/locks/y/store", grant+`,"value":"v"}`)

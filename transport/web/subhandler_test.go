@@ -43,7 +43,8 @@ func talkToCountedGuest(t *testing.T, count *usage.Conn, serve http.HandlerFunc,
 	s := serverFor(t, &fakeNode{}, Options{SubHandler: fakeSubHandler{serve}})
 	served := make(chan error)
 	go func() { served <- s.Serve(l) }()
-	if _, err := io.WriteString(client, "POST /guest/wait HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2\r\n\r\n{}"); err != nil {
+	if _, err := io.WriteString(client,
+		"POST /guest/wait HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2\r\n\r\n{}"); err != nil {
 		t.Fatal(err)
 	}
 	talk(client)

@@ -109,7 +109,8 @@ func TestForceUnlockOfAnOldLock(t *testing.T) {
 	if w := askForState(s, "UNLOCK", "prod", ""); w.Code != http.StatusOK {
 		t.Error(w.Code, w.Body)
 	}
-	if w := askForState(s, "LOCK", "prod", `{"ID":"3"}`); w.Code != http.StatusLocked || !strings.Contains(w.Body.String(), `"2"`) {
+	if w := askForState(s, "LOCK", "prod", `{"ID":"3"}`); w.Code != http.StatusLocked ||
+		!strings.Contains(w.Body.String(), `"2"`) {
 		t.Error(w.Code, w.Body)
 	}
 }

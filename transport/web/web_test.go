@@ -201,7 +201,8 @@ func TestLocks(t *testing.T) {
 	for _, query := range []string{"limit=0", "limit=1001", "limit=x", "limit=-1", "stale=maybe", "perfix=a",
 		"prefix=a&prefix=b",
 		"prefix=%ff", "after=%00", "prefix=" + strings.Repeat("p", 513), "a=%zz"} {
-		if w := get(h, "/v1/locks?"+query); w.Code != http.StatusBadRequest || !strings.HasPrefix(w.Body.String(), `{"error":`) {
+		if w := get(h, "/v1/locks?"+query); w.Code != http.StatusBadRequest ||
+			!strings.HasPrefix(w.Body.String(), `{"error":`) {
 			t.Errorf("%s: %d %s", query, w.Code, w.Body)
 		}
 	}
@@ -514,7 +515,8 @@ func TestShutdownTimeout(t *testing.T) {
 }
 
 func TestOptions(t *testing.T) {
-	if _, err := newServer(&fakeNode{}, Options{Hosts: []string{"", "a:1"}}); err == nil || strings.Count(err.Error(), "Hosts") != 2 {
+	if _, err := newServer(&fakeNode{}, Options{Hosts: []string{"", "a:1"}}); err == nil ||
+		strings.Count(err.Error(), "Hosts") != 2 {
 		t.Error(err)
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -89,7 +89,8 @@ func (m *Manager) reportMove(ctx context.Context, current *leader.Leader, at mem
 	ctx, cancel := context.WithTimeout(ctx, peers.AddMemberTimeout)
 	defer cancel()
 	step := planner.Step{Action: planner.Move, ID: at.ID, Instance: at.Instance, Address: m.Address}
-	if refusal := m.AskLeader(ctx, peers.Request{Kind: peers.RequestChange, Step: &step, Change: backend.NewNonce()}); refusal != (peers.Refusal{}) {
+	if refusal := m.AskLeader(ctx,
+		peers.Request{Kind: peers.RequestChange, Step: &step, Change: backend.NewNonce()}); refusal != (peers.Refusal{}) {
 		m.Logger.Info("new address not committed yet", "why", refusal.Reason)
 	}
 }

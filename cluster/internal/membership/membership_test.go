@@ -46,7 +46,8 @@ func TestChangeLock(t *testing.T) {
 	var c ChangeLock
 	take := func(change uint64, now time.Duration, want bool) {
 		t.Helper()
-		if other, taken := c.Acquire(fsm.Nonce{Hi: change}, map[uint64]string{1: "one", 2: "two"}[change], now); taken != want || !want && other != "one" {
+		if other, taken := c.Acquire(fsm.Nonce{Hi: change}, map[uint64]string{1: "one", 2: "two"}[change],
+			now); taken != want || !want && other != "one" {
 			t.Errorf("at %v: %q, %t", now, other, taken)
 		}
 	}

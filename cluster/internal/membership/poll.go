@@ -54,7 +54,8 @@ func (m *Manager) pollMembers(ctx context.Context, addresses []string) (removed 
 			if !m.leaving.Load() {
 				_ = m.Peers.HandleRefusal(r.From.ID, r.Refusal)
 			}
-			if at, known := m.Peers.Locate(r.From.ID); known && at.Address != r.From.Address && r.From.Cluster == m.Identity.ClusterID() {
+			if at, known := m.Peers.Locate(r.From.ID); known && at.Address != r.From.Address &&
+				r.From.Cluster == m.Identity.ClusterID() {
 				_ = m.Peers.Check(ctx, r.From) // that node has moved too
 			}
 		})

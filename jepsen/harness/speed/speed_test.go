@@ -46,7 +46,8 @@ func TestBaseline(t *testing.T) {
 	if b, err := parseBaseline(string(text)); err != nil || len(b.commit) != 40 {
 		t.Errorf("%+v, %v", b, err)
 	}
-	if b, err := parseBaseline("# c\nabc\n0.5 | 1 client: cycles/s | two more fsyncs\n"); err != nil || b.commit != "abc" || b.accepted["1 client: cycles/s"] != 0.5 {
+	if b, err := parseBaseline("# c\nabc\n0.5 | 1 client: cycles/s | two more fsyncs\n"); err != nil ||
+		b.commit != "abc" || b.accepted["1 client: cycles/s"] != 0.5 {
 		t.Errorf("%+v, %v", b, err)
 	}
 	for _, wrong := range []string{"", "abc\n0.5 | 1 client: cycles/s", "abc\n0.5 | 2 clients | why",

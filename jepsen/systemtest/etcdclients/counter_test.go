@@ -104,7 +104,8 @@ func (n *counter) count(t *testing.T, line []string) {
 	program.Stderr = &said
 	out, err := program.Output()
 	done, errors := 0, 0
-	if _, bad := fmt.Sscanf(string(out), "done=%d errors=%d", &done, &errors); err != nil || bad != nil || done != increments {
+	if _, bad := fmt.Sscanf(string(out), "done=%d errors=%d", &done, &errors); err != nil || bad != nil ||
+		done != increments {
 		t.Errorf("%v ended with %q, %v\n%s", line, out, err, said.String())
 	} else if errors > 0 {
 		t.Logf("%d errors:\n%s", errors, said.String())

@@ -46,7 +46,8 @@ func sharedMode(t *testing.T, b backend.Backend) {
 	for _, g := range []fsm.GrantID{one.Grant, two.Grant, again.Grant} {
 		s.want(s.do(s.release(g)), fsm.StatusOK)
 	}
-	if o := other.nextIs(events, fsm.OutcomeGranted, fsm.StatusOK); o.Key.Seq != writer.Seq || o.Result.Token <= two.Token {
+	if o := other.nextIs(events, fsm.OutcomeGranted, fsm.StatusOK); o.Key.Seq != writer.Seq ||
+		o.Result.Token <= two.Token {
 		t.Errorf("the writer: %+v", o)
 	}
 }

@@ -81,7 +81,8 @@ func conflicts(t *testing.T, b backend.Backend) {
 	lock, pool := name("lock"), name("pool")
 	s.want(s.do(s.acquireAs("o", 0, backend.Shared(lock))), fsm.StatusOK)
 	s.want(s.do(s.acquireAs("o", 0, backend.Permits(pool, 1, 8))), fsm.StatusOK)
-	if r := s.want(s.do(s.acquireAs("p", 0, backend.Shared(lock), backend.Exclusive(pool))), fsm.StatusKindConflict); r.Position != 2 {
+	if r := s.want(s.do(s.acquireAs("p", 0, backend.Shared(lock), backend.Exclusive(pool))),
+		fsm.StatusKindConflict); r.Position != 2 {
 		t.Errorf("%+v", r)
 	}
 	s.want(s.do(s.acquireAs("o", 0, backend.Exclusive(lock))), fsm.StatusModeConflict)
@@ -100,7 +101,8 @@ func oneConflict(t *testing.T, b backend.Backend) {
 	x, pool := name("x"), name("pool")
 	u.take(some{1, u.Semaphore(pool, 2)})
 	want, conflict := lockapi.Exclusive(pool), new(lockapi.ConflictError)
-	if err := u.refused(u.All(lockapi.Exclusive(x), want), lockapi.ErrConflict); !errors.As(err, &conflict) || conflict.Spec != want {
+	if err := u.refused(u.All(lockapi.Exclusive(x), want), lockapi.ErrConflict); !errors.As(err, &conflict) ||
+		conflict.Spec != want {
 		t.Errorf("%v; want a conflict of %+v", err, want)
 	}
 	u.take(u.Mutex(x))

@@ -64,7 +64,8 @@ func TestFollow(t *testing.T) {
 	}
 	read(t, follow(t, &f, 6), 7, 8)
 	read(t, follow(t, &f, 1), 2, 8)
-	if all, err := follow(t, &f, 5).Next(t.Context(), make([]fsm.Change, 0, 5)); err != nil || len(all) != 4 || all[3].Index != 7 {
+	if all, err := follow(t, &f, 5).Next(t.Context(), make([]fsm.Change, 0, 5)); err != nil || len(all) != 4 ||
+		all[3].Index != 7 {
 		t.Errorf("%+v, %v", all, err)
 	}
 	ahead := follow(t, &f, 9) // where another node was

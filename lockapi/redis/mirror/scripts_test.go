@@ -53,7 +53,8 @@ func TestKeys(t *testing.T) {
 			t.Errorf("%q: taken for turn 7: %v, %v", c.before, answers, err)
 		}
 		value, life := r.Client.Get(ctx, "k").Val(), r.Client.PTTL(ctx, "k").Val()
-		if ours := value == "lockd:c1:7" && (life <= time.Minute) == (c.answer != keyKept); ours != (c.answer != keyInUse) || !ours && value != c.before {
+		if ours := value == "lockd:c1:7" && (life <= time.Minute) == (c.answer != keyKept); ours != (c.answer != keyInUse) ||
+			!ours && value != c.before {
 			t.Errorf("%q is %q after an attempt for turn 7, and lives for %v", c.before, value, life)
 		}
 		prepare()

@@ -67,7 +67,8 @@ func childrenOf(t *testing.T, parent int) (workers []string) {
 		text, _ := os.ReadFile(file)
 		_, rest, _ := strings.Cut(string(text), ") ") // its state and parent follow
 		pid := filepath.Base(filepath.Dir(file))
-		if fields := strings.Fields(rest); len(fields) > 1 && fields[1] == fmt.Sprint(parent) && nameOf(pid) == "lockd-script" {
+		if fields := strings.Fields(rest); len(fields) > 1 && fields[1] == fmt.Sprint(parent) &&
+			nameOf(pid) == "lockd-script" {
 			workers = append(workers, pid)
 		}
 	}

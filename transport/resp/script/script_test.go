@@ -144,7 +144,8 @@ func TestLimits(t *testing.T) {
 		"while true do end": "the script was stopped and had no effect",
 		"pcall(function() while true do end end) return 1": "the script was stopped and had no effect",
 		// on a busy host, it might time out first
-		"local t = {} while true do t[#t + 1] = string.rep('x', 1000000) .. #t end": "the script was stopped and had no effect",
+		"local t = {} while true do t[#t + 1] = string.rep('x', 1000000) .. #t end": "the script was " +
+			"stopped and had no effect",
 	} {
 		c := newClient(r)
 		got := c.eval(context.Background(), "redis.call('set', KEYS[1], 'v') "+text, []string{"k"})
@@ -180,7 +181,8 @@ func TestMemory(t *testing.T) {
 		}
 	})
 	c := newClient(r)
-	if got := c.eval(context.Background(), "while true do end", nil); !strings.Contains(fmt.Sprint(got), "128 MiB of memory") {
+	if got := c.eval(context.Background(), "while true do end", nil); !strings.Contains(fmt.Sprint(got),
+		"128 MiB of memory") {
 		t.Error(got)
 	}
 	large.Store(false)
@@ -255,7 +257,8 @@ func TestEndlessRequests(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if got := newClient(r).eval(ctx, "while true do for i = 1, 10000 do end redis.pcall('keys', 'a*') end", nil); !strings.HasPrefix(fmt.Sprint(got), "TRYAGAIN") {
+	if got := newClient(r).eval(ctx, "while true do for i = 1, 10000 do end redis.pcall('keys', 'a*') end",
+		nil); !strings.HasPrefix(fmt.Sprint(got), "TRYAGAIN") {
 		t.Errorf("after its time: %v", got)
 	}
 }

@@ -234,7 +234,8 @@ func TestStorageOfAnInterruptedCreation(t *testing.T) {
 		t.Fatal(err)
 	}
 	me.Close()
-	if err := os.WriteFile(filepath.Join(dir, datadir.StoreFile+datadir.TemporarySuffix), []byte("rubbish"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, datadir.StoreFile+datadir.TemporarySuffix), []byte("rubbish"),
+		0o600); err != nil {
 		t.Fatal(err)
 	}
 	mustStorage(t, dir)

@@ -38,7 +38,8 @@ func TestVoteIsWrittenOnce(t *testing.T) {
 	if got, err := tryVotes(failed, s.me.Record()); err != nil || got != want {
 		t.Errorf("%+v, %v", got, err)
 	}
-	if stored, sound, _ := readBolt(filepath.Join(failed, datadir.StoreFile), s.votes.file.owner); !sound || stored.hardState == want {
+	if stored, sound, _ := readBolt(filepath.Join(failed, datadir.StoreFile), s.votes.file.owner); !sound ||
+		stored.hardState == want {
 		t.Errorf("raft.db has it already, so that this tests nothing: %+v", stored)
 	}
 	s.votes.change(func(b *hardState) { b.term = 5 })

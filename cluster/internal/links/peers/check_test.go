@@ -26,7 +26,8 @@ func TestCheckMove(t *testing.T) {
 		return said
 	}
 	for _, s := range []MoveState{{}, {Move: 3}, {Move: 4}} {
-		if verdict := a.Check(t.Context(), announce(s)); verdict.Final() != (s.Move < 4) || !strings.Contains(verdict.Reason, "--moved") {
+		if verdict := a.Check(t.Context(), announce(s)); verdict.Final() != (s.Move < 4) ||
+			!strings.Contains(verdict.Reason, "--moved") {
 			t.Errorf("%+v: %+v", s, verdict)
 		}
 	}

@@ -48,7 +48,8 @@ func TestCommitEndsWithTheRequest(t *testing.T) {
 		q := raft.AppendEntriesRequest{
 			Term: 3, PrevLogEntry: 4, PrevLogTerm: 1, LeaderCommitIndex: c.leader, Entries: entriesFrom(5, 5),
 		}
-		if told, err := sendEntries(t, two[0], two[1], q, raft.AppendEntriesResponse{Term: 3, Success: true}); err != nil || told.LeaderCommitIndex != c.want {
+		if told, err := sendEntries(t, two[0], two[1], q, raft.AppendEntriesResponse{Term: 3, Success: true}); err != nil ||
+			told.LeaderCommitIndex != c.want {
 			t.Errorf("the leader has committed %d, and the request ends with 5: Raft got %d, %v",
 				c.leader, told.LeaderCommitIndex, err)
 		}

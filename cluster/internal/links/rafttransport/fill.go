@@ -50,7 +50,8 @@ func (t *Transport) fillUpTo(last uint64, q *raft.AppendEntriesRequest) {
 	for _, e := range q.Entries {
 		size += len(e.Data)
 	}
-	for next := q.PrevLogEntry + uint64(len(q.Entries)) + 1; next <= last && size < fillBytes && len(q.Entries) < fillEntries; next++ {
+	for next := q.PrevLogEntry + uint64(len(q.Entries)) + 1; next <= last && size < fillBytes &&
+		len(q.Entries) < fillEntries; next++ {
 		e := new(raft.Log)
 		if t.layer.Entry(next, e) != nil || e.Type == raft.LogConfiguration {
 			return

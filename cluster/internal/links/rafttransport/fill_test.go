@@ -54,7 +54,8 @@ func TestMessagesAreFilled(t *testing.T) {
 		t.Errorf("%d entries are missing: %v", 5000-4028, err)
 	}
 	a.layer.update(testAddress("b").Server(), func(c *followerState) { c.matched = 3000 })
-	if _, err := a.AppendEntriesPipeline(testAddress("b").Server(), b.LocalAddr()); !errors.Is(err, raft.ErrPipelineReplicationNotSupported) {
+	if _, err := a.AppendEntriesPipeline(testAddress("b").Server(), b.LocalAddr()); !errors.Is(err,
+		raft.ErrPipelineReplicationNotSupported) {
 		t.Errorf("2000 entries are missing: %v", err)
 	}
 }
@@ -76,7 +77,8 @@ func TestFollowerWritesOnceAfterAnElection(t *testing.T) {
 		}
 		a.layer.Entry = func(index uint64, e *raft.Log) error { *e = *log[index-1]; return nil }
 		q := raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 100, PrevLogTerm: 1}
-		if _, err := sendEntries(t, a, b, q, raft.AppendEntriesResponse{Term: 3, LastLog: 20, NoRetryBackoff: true}); err != nil {
+		if _, err := sendEntries(t, a, b, q,
+			raft.AppendEntriesResponse{Term: 3, LastLog: 20, NoRetryBackoff: true}); err != nil {
 			t.Fatal(err)
 		}
 		q = raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 20, PrevLogTerm: 1, Entries: log[20:36:36]}

@@ -588,7 +588,8 @@ func TestReplacedInitialMemberMustBeVoter(t *testing.T) {
 	if err := bootstrapper.raft.Load().AddNonvoter(disk.Server(), disk.Raft(), 0, time.Second).Error(); err != nil {
 		t.Fatal(err)
 	}
-	if err := bootstrapper.driver.AddInitialMember(t.Context(), lost); err == nil || !strings.Contains(err.Error(), "not a voter yet") {
+	if err := bootstrapper.driver.AddInitialMember(t.Context(), lost); err == nil ||
+		!strings.Contains(err.Error(), "not a voter yet") {
 		t.Error(err)
 	}
 }
@@ -843,7 +844,8 @@ func TestDriverRefusesStrangers(t *testing.T) {
 	// The peer is in another cluster with the same key.
 	b := startNode(t, configs[1], nodeTweaks{})
 	wantFormed(t, b)
-	if _, err := a.peers.Dial(t.Context(), transport.KindControl, b.peers.Address); !strings.Contains(fmt.Sprint(err), "another cluster") {
+	if _, err := a.peers.Dial(t.Context(), transport.KindControl, b.peers.Address); !strings.Contains(fmt.Sprint(err),
+		"another cluster") {
 		t.Error(err)
 	}
 }

@@ -186,7 +186,8 @@ func TestFormationAdmit(t *testing.T) {
 			t.Error("admitted by a node of no cluster")
 		}
 		r.Cluster = member.ClusterID{9}
-		if next, refusal := f.admit(r, member.Ref{ID: "n3", Instance: member.Instance{Hi: 99, Lo: 99}}); refusal == "" || next.Cluster.Known() {
+		if next, refusal := f.admit(r, member.Ref{ID: "n3", Instance: member.Instance{Hi: 99, Lo: 99}}); refusal == "" ||
+			next.Cluster.Known() {
 			t.Error("admitted in the place of a node whose disk is gone")
 		}
 		next, refusal := f.admit(r, f.self.Ref)

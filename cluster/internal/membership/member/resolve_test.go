@@ -7,7 +7,8 @@ import (
 
 // Several nodes have one DNS name, like a headless service in Kubernetes: all addresses are used.
 func TestNameOfSeveralNodes(t *testing.T) {
-	if got := withPort([]string{"10.0.0.1", "10.0.0.2", "::1"}, "76"); !slices.Equal(got, []string{"10.0.0.1:76", "10.0.0.2:76", "[::1]:76"}) {
+	if got := withPort([]string{"10.0.0.1", "10.0.0.2", "::1"}, "76"); !slices.Equal(got,
+		[]string{"10.0.0.1:76", "10.0.0.2:76", "[::1]:76"}) {
 		t.Errorf("%v", got)
 	}
 	if got := withPort(slices.Repeat([]string{"10.0.0.1"}, 99), "76"); len(got) != resolvedMax {

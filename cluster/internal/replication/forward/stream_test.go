@@ -228,7 +228,9 @@ func TestServerChecksWhatItProposes(t *testing.T) {
 			t.Fatalf("kind %d, %v", kind, err)
 		}
 		var o fsm.Outcome
-		if rest, at, err := takeOutcome(body, &o); err != nil || len(rest) != 0 || at != (tag{sum: fsm.Sum(fsm.AppendCommand(nil, bad))}) || o.Key != bad.Key() || o.Result.Status != fsm.StatusInvalid {
+		if rest, at, err := takeOutcome(body, &o); err != nil || len(rest) != 0 ||
+			at != (tag{sum: fsm.Sum(fsm.AppendCommand(nil, bad))}) || o.Key != bad.Key() ||
+			o.Result.Status != fsm.StatusInvalid {
 			t.Errorf("%+v, %v", o, err)
 		}
 		synctest.Wait() // the response is sent before the other commands arrive

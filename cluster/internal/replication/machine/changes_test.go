@@ -32,7 +32,8 @@ func TestChangesOfAnInstalledState(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if all, err := early.Next(t.Context(), make([]fsm.Change, 0, 10)); err != nil || len(all) != 6 || all[0].Name != "n2" || all[5].Index != 4 {
+	if all, err := early.Next(t.Context(), make([]fsm.Change, 0, 10)); err != nil || len(all) != 6 ||
+		all[0].Name != "n2" || all[5].Index != 4 {
 		t.Errorf("%+v, %v", all, err)
 	}
 	late, err := other.Changes.Follow(0)

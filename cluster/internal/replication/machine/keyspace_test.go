@@ -30,7 +30,8 @@ func TestNoneCreatedUntil(t *testing.T) {
 	own := change(keyspace.Op{Kind: keyspace.Put, Interval: keyspace.Interval{Key: "n/b"}})
 	check := func(last keyspace.Revision, want bool) {
 		t.Helper()
-		if now, count, none := m.NoneCreatedUntil(last, queue); none != want || none && (now != m.KeyspaceRevision() || count != 1) {
+		if now, count, none := m.NoneCreatedUntil(last, queue); none != want ||
+			none && (now != m.KeyspaceRevision() || count != 1) {
 			t.Errorf("until %d: %d, %d keys, %t", last, now, count, none)
 		}
 	}

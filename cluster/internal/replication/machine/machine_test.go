@@ -176,7 +176,8 @@ func TestMachineKeepsAJournal(t *testing.T) {
 
 func TestMachineRefusesADamagedSnapshot(t *testing.T) {
 	m := newTestMachine(t)
-	if err := m.Restore(io.NopCloser(bytes.NewReader([]byte("not a snapshot")))); !errors.Is(err, failure.ErrCorrupt) || !errors.Is(m.failure, failure.ErrCorrupt) {
+	if err := m.Restore(io.NopCloser(bytes.NewReader([]byte("not a snapshot")))); !errors.Is(err, failure.ErrCorrupt) ||
+		!errors.Is(m.failure, failure.ErrCorrupt) {
 		t.Errorf("%v, failed with %v", err, m.failure)
 	}
 }
@@ -199,7 +200,8 @@ func TestMachineNoticesEndlessInstalls(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := m.Restore(io.NopCloser(bytes.NewReader(b.Bytes()))); !errors.Is(err, failure.ErrStuck) || !errors.Is(m.failure, failure.ErrStuck) {
+	if err := m.Restore(io.NopCloser(bytes.NewReader(b.Bytes()))); !errors.Is(err, failure.ErrStuck) ||
+		!errors.Is(m.failure, failure.ErrStuck) {
 		t.Errorf("%v", err)
 	} else if strings.Contains(err.Error(), "too slow") {
 		t.Errorf("a restore of nothing is not slow: %v", err)

@@ -230,7 +230,8 @@ func TestEventsFromASnapshot(t *testing.T) {
 		}
 	}
 	attached, _ := m.Subs.Counts()
-	if taken, installed := leader.Counts().SnapshotsTaken, m.Counts().SnapshotsInstalled; attached != 0 || taken != 2 || installed != 2 {
+	if taken, installed := leader.Counts().SnapshotsTaken, m.Counts().SnapshotsInstalled; attached != 0 || taken != 2 ||
+		installed != 2 {
 		t.Errorf("%d sessions attached; %d snapshots taken, %d installed", attached, taken, installed)
 	}
 }

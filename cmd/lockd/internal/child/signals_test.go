@@ -80,7 +80,8 @@ func TestSignalsEndAllProcesses(t *testing.T) {
 						t.Errorf("%v: %s is still alive", unix.SignalName(sig), pid)
 					}
 				}
-				if byItself := slices.Contains([]syscall.Signal{unix.SIGINT, unix.SIGQUIT, unix.SIGTERM}, sig); byItself != (status.Signaled() && status.Signal() == sig) ||
+				if byItself := slices.Contains([]syscall.Signal{unix.SIGINT, unix.SIGQUIT, unix.SIGTERM},
+					sig); byItself != (status.Signaled() && status.Signal() == sig) ||
 					exitCode(status) != 128+int(sig) || status.CoreDump() {
 					t.Errorf("%v: the runner ends by %v, code %d", unix.SignalName(sig), status.Signal(), exitCode(status))
 				}

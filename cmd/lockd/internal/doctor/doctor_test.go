@@ -200,7 +200,8 @@ func TestChecks(t *testing.T) {
 			c.happens(w)
 			r := w.diagnose(t)
 			var out strings.Builder
-			if err := r.print(&out, false); (err == nil) != (c.findings == "") || err != nil && cli.ExitCode(err) != cli.ExitProblemsFound {
+			if err := r.print(&out, false); (err == nil) != (c.findings == "") ||
+				err != nil && cli.ExitCode(err) != cli.ExitProblemsFound {
 				t.Errorf("%s: %v\n%s", c.what, err, &out)
 			}
 			findings := r.Findings

@@ -134,7 +134,8 @@ func Post(ctx context.Context, web *remote.Web, endpoint, path string) (io.ReadC
 }
 
 func document(response *http.Response, mediaType string) (io.ReadCloser, error) {
-	if got, _, _ := mime.ParseMediaType(response.Header.Get("Content-Type")); response.StatusCode == http.StatusOK && got == mediaType {
+	if got, _, _ := mime.ParseMediaType(response.Header.Get("Content-Type")); response.StatusCode == http.StatusOK &&
+		got == mediaType {
 		return response.Body, nil
 	}
 	defer response.Body.Close()

@@ -67,7 +67,8 @@ func TestShowOwnersAndWaiting(t *testing.T) {
 	}); err != nil || strings.ContainsAny(out.String(), bad[:1]+"\a") {
 		t.Errorf("%v\n%q", err, &out)
 	}
-	if err := printStatus(&out, admin.Status{Node: "n1", Waiting: "found 1 of 3"}); err != nil || !strings.Contains(out.String(), "n1: found 1 of 3\n") {
+	if err := printStatus(&out, admin.Status{Node: "n1", Waiting: "found 1 of 3"}); err != nil ||
+		!strings.Contains(out.String(), "n1: found 1 of 3\n") {
 		t.Errorf("%v\n%s", err, &out)
 	}
 }

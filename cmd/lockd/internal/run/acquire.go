@@ -151,7 +151,8 @@ func (f *runFlags) contact(ctx context.Context, client *lockapi.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	_, err := client.Inspect(ctx, f.request.names[0])
-	if _, unreached := errors.AsType[*remote.UnreachedError](err); errors.Is(err, context.DeadlineExceeded) && !unreached && f.Endpoints() != nil {
+	if _, unreached := errors.AsType[*remote.UnreachedError](err); errors.Is(err, context.DeadlineExceeded) &&
+		!unreached && f.Endpoints() != nil {
 		return cli.Error(cli.ExitUnavailable, fmt.Errorf("%w within %v at %s%s",
 			lockapi.ErrUnavailable, limit, f, f.statusHint()))
 	}

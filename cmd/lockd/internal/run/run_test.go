@@ -59,7 +59,8 @@ func TestServiceStopsResponding(t *testing.T) {
 				f := runFlags{wait: optionalDuration{test.wait, true}, request: lockRequest{names: []string{"a"}}}
 				start := time.Now()
 				_, err = f.acquire(t.Context(), silentBackend{b, test.from}, client, nil, io.Discard)
-				if code := cli.ExitCode(cli.WithExitCode(err)); code != test.code || strings.Contains(err.Error(), "held by another") {
+				if code := cli.ExitCode(cli.WithExitCode(err)); code != test.code ||
+					strings.Contains(err.Error(), "held by another") {
 					t.Errorf("exit %d, not %d: %v", code, test.code, err)
 				}
 				if took := time.Since(start); took > max(tryTimeout, test.wait)+time.Second {
@@ -171,7 +172,8 @@ func TestNestedRunEnvironment(t *testing.T) {
 			own = append(own, v)
 		}
 	}
-	if got := strings.Join(own, " "); got != `LOCKD_NAME=inner LOCKD_TOKEN=2 LOCKD_GRANTS=[{"name":"inner","token":"2","mode":"exclusive"}] LOCKD_WITHIN=7:1:0` {
+	if got := strings.Join(own, " "); got !=
+		`LOCKD_NAME=inner LOCKD_TOKEN=2 LOCKD_GRANTS=[{"name":"inner","token":"2","mode":"exclusive"}] LOCKD_WITHIN=7:1:0` {
 		t.Errorf("the command sees %s", got)
 	}
 }

@@ -39,7 +39,8 @@ func TestSessionsBelongToIdentities(t *testing.T) {
 	if r, err := thief.Do(t.Context(), resume); err != nil || r.Status != fsm.StatusBadSecret {
 		t.Errorf("resume: %+v, %v", r, err)
 	}
-	if _, err := thief.Inspect(t.Context(), backend.Query{Session: r.Session, Secret: secret}); !errors.Is(err, lockapi.ErrDenied) {
+	if _, err := thief.Inspect(t.Context(), backend.Query{Session: r.Session, Secret: secret}); !errors.Is(err,
+		lockapi.ErrDenied) {
 		t.Errorf("inspect: %v", err)
 	}
 	if _, err := owner.Inspect(t.Context(), backend.Query{Session: r.Session, Secret: secret}); err != nil {

@@ -68,7 +68,8 @@ func TestMetricsAreAsDocumented(t *testing.T) {
 	all := seriesOf(reflect.TypeFor[counts](), nil, descs)
 	for name, d := range descs {
 		i := slices.IndexFunc(all, func(s series) bool { return s.desc == d })
-		if label := all[i].label; label != "" && !regexp.MustCompile("`"+name+"` \\| (counter|gauge) \\| `"+label+"` \\|").Match(page) {
+		if label := all[i].label; label != "" &&
+			!regexp.MustCompile("`"+name+"` \\| (counter|gauge) \\| `"+label+"` \\|").Match(page) {
 			t.Errorf("docs/metrics.md does not say that %s has the label %s", name, label)
 		}
 	}

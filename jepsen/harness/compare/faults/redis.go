@@ -67,7 +67,8 @@ func keyLocker(addresses []string, fenced bool) locker {
 		value, scripts := rand.Text(), scriptSets[mathrand.IntN(len(scriptSets))]
 		if scripts.lock == nil {
 			err = server().SetArgs(ctx, name, value, redis.SetArgs{Mode: "NX", TTL: ttl}).Err()
-		} else if n, failed := scripts.lock.Run(ctx, server(), []string{name}, value, ttl.Milliseconds()).Int(); failed != nil || n == 0 {
+		} else if n, failed := scripts.lock.Run(ctx, server(), []string{name}, value, ttl.Milliseconds()).Int(); failed !=
+			nil || n == 0 {
 			err = cmp.Or(failed, error(redis.Nil))
 		}
 		switch {

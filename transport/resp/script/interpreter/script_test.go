@@ -69,7 +69,8 @@ func BenchmarkRelease(b *testing.B) {
 		tx := data.Tx{Read: func(string) (data.Key, error) {
 			return data.Key{Held: true, Value: arguments[0]}, nil
 		}, Clock: time.Now}
-		if reply, err := i.Run(s, keys, arguments, func(words []string) (any, error) { return tx.Run(words...) }); reply != int64(1) || err != nil {
+		if reply, err := i.Run(s, keys, arguments, func(words []string) (any, error) { return tx.Run(words...) }); reply !=
+			int64(1) || err != nil {
 			b.Fatal(reply, err)
 		}
 	}

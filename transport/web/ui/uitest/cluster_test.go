@@ -27,7 +27,8 @@ type testCluster struct {
 func build(t *testing.T) string {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), "lockd")
-	if out, err := exec.Command("go", "build", "-C", "../../../..", "-o", program, "./cmd/lockd").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-C", "../../../..", "-o", program,
+		"./cmd/lockd").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	return program

@@ -261,7 +261,8 @@ func checkForeignPage(t *testing.T, b *browser, c *testCluster) {
 			t.Errorf("%s: the page is in a frame", host)
 		}
 		refused := 0
-		for end := time.Now().Add(10 * time.Second); refused == 0 && time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+		for end := time.Now().Add(10 * time.Second); refused == 0 &&
+			time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
 			for _, complaint := range b.said() {
 				if strings.Contains(complaint, "frame-ancestors") {
 					refused++
