@@ -121,7 +121,7 @@ func TestApplyRefusesOldIndex(t *testing.T) {
 }
 
 // TestChain: the hash chain covers all outcomes. It is known for the recent indexes, and differs
-// for ever after one outcome has differed.
+// forever after one outcome has differed.
 func TestChain(t *testing.T) {
 	s, other := New(), New()
 	if s.Chain() != (Check{}) {
