@@ -4,9 +4,11 @@ SHELL       := bash
 .SHELLFLAGS := -euo pipefail -c
 GO          ?= go
 MODULE      := github.com/lockd-io/lockd
-COVERED     := fsm lockapi cluster
+COVERED     := fsm lockapi internal/session cluster
 COVER_MIN   := 85
-CONCURRENT  := ./cluster/... ./lockapi/... ./transport/... ./cmd/... ./jepsen/scenarios ./jepsen/workload
+CONCURRENT  := ./cluster/... ./internal/... ./lockapi/... ./transport/... ./cmd/... ./jepsen/scenarios ./jepsen/workload
+# Finalizing an upgrade needs a second feature level, which this build tag simulates.
+NEXTLEVEL    = $(GO) test -vet=off -tags nextlevel -run 'Level|Finalize|Raise' -json -v=false ./fsm ./cluster ./cluster/internal/membership/bootstrap ./cluster/internal/disk/datadir | .ci/tested
 FUZZTIME    ?= 1m
 GOLANGCI    ?= $(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.12.2
 TOOL        := $(GO) tool -modfile=.ci/tools/go.mod
@@ -36,17 +38,18 @@ test: ## unit and in-process tests; needs no root or other servers
 	@echo "Each package is reported as it finishes."
 	@$(GO) mod download
 	@$(GO) test -vet=off -p 4 -parallel 8 -json -v=false ./fsm/... ./cmd/... ./cluster/... ./lockapi/... ./transport/... ./jepsen/... ./... | .ci/tested
-	@$(GO) test -vet=off -tags nextlevel -run 'Level|Finalize|Raise' -json -v=false ./fsm ./cluster ./cluster/internal/membership/bootstrap ./cluster/internal/disk/datadir | .ci/tested
+	@$(NEXTLEVEL)
 
 # One storage test cannot run under the race detector.
 test-rest: ## the tests that test-race omits; together they run each test once
 	@packages=$$($(GO) list ./... | grep -vxF "$$($(GO) list ./fsm $(CONCURRENT))"); \
 	  $(GO) list -test -deps -export -f '{{if 0}}{{end}}' $$packages; \
 	  $(GO) test -vet=off -p 4 -parallel 8 -json -v=false $$packages ./cluster/internal/disk/storage | .ci/tested
+	@$(NEXTLEVEL)
 
 # In fsm only the views are used concurrently; the rest would take three minutes under the race
 # detector.
-test-race: ## concurrent packages under the race detector; fails below 85% coverage of fsm, lockapi or cluster
+test-race: ## concurrent packages under the race detector; fails below 85% coverage of the core packages
 	@export GORACE="$(GORACE)"; { r=0; \
 	  $(GO) test -race -json -v=false -run Beside ./fsm || r=1; \
 	  $(GO) test -cover -json -v=false ./fsm || r=1; \

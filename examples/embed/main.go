@@ -22,9 +22,8 @@ func main() {
 	if len(os.Args) != 6 {
 		log.Fatal("usage: embed ID DIRECTORY LISTEN JOIN,... COUNTER")
 	}
-	node, err := cluster.Open(cluster.Config{
-		ID: os.Args[1], DataDir: os.Args[2], Listen: os.Args[3], Join: strings.Split(os.Args[4], ","), BootstrapExpect: 3,
-	})
+	id, dir, listen, join := os.Args[1], os.Args[2], os.Args[3], strings.Split(os.Args[4], ",")
+	node, err := cluster.Open(cluster.Config{ID: id, DataDir: dir, Listen: listen, Join: join, BootstrapExpect: 3})
 	must(err)
 	defer node.Close()
 	client, err := lockapi.New(node, lockapi.Options{})

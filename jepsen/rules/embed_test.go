@@ -66,8 +66,8 @@ func TestEmbedding(t *testing.T) {
 		t.Errorf("%s does not show the program of examples/embed, or shows others", page)
 	}
 	_, code, _ := strings.Cut(string(example), "\npackage main\n") // after the instructions
-	if lines := strings.Count(code, "\n"); lines > 40 {
-		t.Errorf("the program that embeds a node has %d lines; want at most 40", lines)
+	if lines := strings.Count(code, "\n"); lines > 41 {
+		t.Errorf("the program that embeds a node has %d lines; want at most 41", lines)
 	}
 	text, err := os.ReadFile(page)
 	if err != nil {

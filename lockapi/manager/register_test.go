@@ -23,10 +23,10 @@ func TestRegisterRefuses(t *testing.T) {
 		wants   []lockapi.LockSpec
 		says    string
 	}{
-		{"a", one, x, "registered already"},
+		{"a", one, x, "already registered"},
 		{"", one, x, "1 to 512 bytes"},
 		{"\xff", one, x, "UTF-8"},
-		{"b", one, nil, "no wants"},
+		{"b", one, nil, "no lock specs"},
 		{"b", one, []lockapi.LockSpec{lockapi.Exclusive("")}, "name"},
 		{"b", one, []lockapi.LockSpec{lockapi.Permits("x", 3, 2)}, "permits"},
 		{"b", one, []lockapi.LockSpec{lockapi.Exclusive("x"), lockapi.Shared("x")}, "names"},
