@@ -18,7 +18,7 @@ func ExampleOptions_onWarning() {
 		OnWarning: func(w lockapi.Warning) {
 			switch w.Kind {
 			case lockapi.WarnEndangered:
-				log.Printf("no answer: %d grants are lost at %v", len(w.Grants), w.Until)
+				log.Printf("no response: %d grants are lost at %v", len(w.Grants), w.Until)
 				paused <- true
 			case lockapi.WarnAverted:
 				paused <- false

@@ -154,7 +154,7 @@ func (b *Backend) decide(c *fsm.Command, valid bool, next int) (response fsm.Res
 	}
 	var a *acquire
 	if s := b.sessions[c.Session]; valid && c.Op == fsm.OpAcquire && s != nil {
-		if _, answered := b.machine.State.Lookup(c.Key()); answered == fsm.NotFound && !b.reenters(c) {
+		if _, lookup := b.machine.State.Lookup(c.Key()); lookup == fsm.NotFound && !b.reenters(c) {
 			b.mu.Unlock()
 			return b.acquire(s, c)
 		}

@@ -82,11 +82,11 @@ func (n *name) blockersOf(p *queueKey) (all []remoteWaiter) {
 }
 
 // awaitDeletion waits until one of the keys is deleted. It returns false if it is woken first.
-func (b *Backend) awaitDeletion(places []remoteWaiter, news <-chan struct{}) bool {
+func (b *Backend) awaitDeletion(waiters []remoteWaiter, changed <-chan struct{}) bool {
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(b.ctx))
 	defer cancel()
 	gone := make(chan struct{}, 1)
-	for _, p := range places {
+	for _, p := range waiters {
 		deleted := b.client.Watch(ctx, p.key, clientv3.WithRev(p.seen+1), clientv3.WithFilterPut())
 		b.machine.Go(func() {
 			for r := range deleted {
@@ -103,7 +103,7 @@ func (b *Backend) awaitDeletion(places []remoteWaiter, news <-chan struct{}) boo
 	select {
 	case <-gone:
 		return b.ctx.Err() == nil
-	case <-news:
+	case <-changed:
 		return false
 	case <-b.ctx.Done():
 		return false

@@ -115,4 +115,4 @@ func reason(err error) error {
 	return err
 }
 
-var errSilent = errors.New("no answer")
+var errSilent = errors.New("no response")

@@ -27,7 +27,7 @@ func TestUnreached(t *testing.T) {
 		{refused, "b:1: connection refused", true, true},
 		{&net.OpError{Op: "dial", Err: errors.New("no route")}, "b:1: no route", true, false},
 		{io.ErrUnexpectedEOF, "b:1: unexpected EOF", true, false},
-		{context.DeadlineExceeded, "b:1: no answer", true, false},
+		{context.DeadlineExceeded, "b:1: no response", true, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b, err := Open([]string{"a:1", "b:1"}, Options{Dial: func(_ context.Context, address string) (net.Conn, error) {

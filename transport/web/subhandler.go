@@ -47,13 +47,13 @@ func (s *Server) serveSubHandler(w http.ResponseWriter, r *http.Request) error {
 		leave := s.run(&w, &r)
 		defer leave()
 	}
-	answer := &deadlineWriter{ResponseWriter: w, conn: http.NewResponseController(w), usage: who.Usage()}
+	writer := &deadlineWriter{ResponseWriter: w, conn: http.NewResponseController(w), usage: who.Usage()}
 	defer func() {
-		if !answer.ended {
-			answer.extend() // for the buffered remainder
+		if !writer.ended {
+			writer.extend() // for the buffered remainder
 		}
 	}()
-	s.sub.ServeHTTP(answer, r)
+	s.sub.ServeHTTP(writer, r)
 	return nil
 }
 

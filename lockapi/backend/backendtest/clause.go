@@ -31,7 +31,7 @@ const (
 	converts
 	chooses
 	stores
-	tells
+	streams
 )
 
 func (n need) capabilities() lockapi.Capabilities {
@@ -39,7 +39,7 @@ func (n need) capabilities() lockapi.Capabilities {
 		Fair: n&fair != 0, Fencing: n&fencing != 0, Shared: n&shared != 0,
 		Semaphores: n&semaphores != 0, Atomic: n&atomically != 0, Expiry: n&expires != 0, MinHold: n&keeps != 0,
 		Deadlocks:   n&detects != 0,
-		Conversions: n&converts != 0, Choice: n&chooses != 0, Values: n&stores != 0, Events: n&tells != 0,
+		Conversions: n&converts != 0, Choice: n&chooses != 0, Values: n&stores != 0, Events: n&streams != 0,
 	}
 }
 
@@ -78,7 +78,7 @@ func refuses(t *testing.T, b backend.Backend, needs need) {
 	if needs&detects != 0 { // both come with the same feature level
 		u.refused(u.Mutex(n).WithMaxWaiters(1), lockapi.ErrUnsupported)
 	}
-	if needs&tells != 0 {
+	if needs&streams != 0 {
 		for _, err := range u.Watch(u.ctx, "", 0) {
 			if !errors.Is(err, lockapi.ErrUnsupported) {
 				t.Errorf("watch: %v", err)

@@ -10,13 +10,13 @@ import (
 
 func commandClauses() []clause {
 	return []clause{
-		{"a repeated open returns the same session", 0, openTwice},
-		{"a repeated command gets the first answer", 0, repeat},
-		{"concurrent repeats get the same answer", 0, repeatConcurrently},
-		{"a repeated refusal stays a refusal", 0, repeatRefusal},
-		{"a late copy of a release does not release a later grant", 0, repeatRelease},
+		{"a retried open returns the same session", 0, openTwice},
+		{"a retry gets the first response", 0, repeat},
+		{"concurrent retries get the same response", 0, repeatConcurrently},
+		{"a retry of a rejected command is rejected again", 0, repeatRefusal},
+		{"a delayed duplicate of a release does not release a later grant", 0, repeatRelease},
 		{"commands may arrive in another order", 0, otherOrder},
-		{"reusing a number ends the session", 0, seqReused},
+		{"reusing a sequence number ends the session", 0, seqReused},
 		{"refusals have a status", 0, refusals},
 		{"Submit does the same as Do", 0, submit},
 		{"a backend has a name and says what its grants survive", 0, capabilities},
@@ -54,21 +54,21 @@ func repeatConcurrently(t *testing.T, b backend.Backend) {
 	s := openSession(t, b, fsm.Hour)
 	for range 20 {
 		c := s.acquire(name("concurrent"), 0, 0)
-		var answers [4]fsm.Result
+		var responses [4]fsm.Result
 		var wg sync.WaitGroup
-		for i := range answers {
+		for i := range responses {
 			wg.Go(func() {
 				r, err := s.b.Do(s.ctx, c)
 				if err != nil {
 					t.Errorf("do: %v", err)
 				}
-				answers[i] = r
+				responses[i] = r
 			})
 		}
 		wg.Wait()
-		for _, r := range answers {
-			if r != answers[0] || r.Status != fsm.StatusOK {
-				t.Fatalf("answers differ: %+v and %+v", r, answers[0])
+		for _, r := range responses {
+			if r != responses[0] || r.Status != fsm.StatusOK {
+				t.Fatalf("responses differ: %+v and %+v", r, responses[0])
 			}
 		}
 	}
@@ -121,25 +121,25 @@ func submit(t *testing.T, b backend.Backend) {
 		return // Submit is optional
 	}
 	s := openSession(t, b, fsm.Hour)
-	type answer struct {
+	type response struct {
 		key fsm.Key
 		r   fsm.Result
 		err error
 	}
-	answers := make(chan answer, 2)
+	responses := make(chan response, 2)
 	c := s.acquire(name("submit"), 0, 0)
-	sub.Submit(c, func(k fsm.Key, r fsm.Result, err error) { answers <- answer{k, r, err} })
+	sub.Submit(c, func(k fsm.Key, r fsm.Result, err error) { responses <- response{k, r, err} })
 	select {
-	case a := <-answers:
+	case a := <-responses:
 		if a.err != nil || a.key != c.Key() || a.r.Status != fsm.StatusOK || a.r != s.do(c) {
 			t.Errorf("%+v, %v", a.r, a.err)
 		}
 	case <-s.ctx.Done():
-		t.Fatal("no answer")
+		t.Fatal("no response")
 	}
 	other := openSession(t, b, fsm.Hour)
-	sub.Submit(other.open, func(k fsm.Key, r fsm.Result, err error) { answers <- answer{k, r, err} })
-	if a := <-answers; a.err != nil || a.r.Session != other.id {
+	sub.Submit(other.open, func(k fsm.Key, r fsm.Result, err error) { responses <- response{k, r, err} })
+	if a := <-responses; a.err != nil || a.r.Session != other.id {
 		t.Errorf("a submitted open with the secret of session %d: %+v, %v", other.id, a.r, a.err)
 	}
 }

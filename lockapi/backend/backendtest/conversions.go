@@ -13,9 +13,9 @@ import (
 func conversionClauses() []clause {
 	return []clause{
 		{"a writer becomes a reader, and no writer gets in between", converts, downgrade},
-		{"a reader becomes a writer when the other readers have gone", converts, upgrade},
-		{"of two readers that want to write, one is notified at once", converts, twoUpgrades},
-		{"a client that gives up an upgrade reads on", converts, upgradeGivenUp},
+		{"a reader becomes a writer when the other readers have released", converts, upgrade},
+		{"if two readers upgrade, one fails immediately", converts, twoUpgrades},
+		{"a client that abandons an upgrade remains a reader", converts, upgradeGivenUp},
 		{"a client that holds several times converts nothing", converts, convertedTwice},
 		{"several names are converted together", converts, convertSeveral},
 	}

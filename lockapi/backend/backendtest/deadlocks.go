@@ -10,7 +10,7 @@ import (
 
 func deadlockClauses() []clause {
 	return []clause{
-		{"a client that closes a circle of waits is notified, and the others go on", detects, deadlock},
+		{"the acquire that completes a cycle fails, and the other clients continue", detects, deadlock},
 		{"an acquire within a grant of another session belongs to it", detects, deadlockOfProcesses},
 		{"a client that wants to can wait in a deadlock", detects, waitsInDeadlock},
 		{"an acquire does not wait if too many do", detects, maxWaiters},
@@ -58,7 +58,7 @@ func waitsInDeadlock(t *testing.T, b backend.Backend) {
 	two.waits(other, 1)
 	one.release(ga) // cancels its context, and with it the nested wait
 	if _, err := waits.Result(); err == nil {
-		t.Error("the wait goes on after its grant has ended")
+		t.Error("the wait continues after its grant has ended")
 	}
 	two.granted(other)
 }

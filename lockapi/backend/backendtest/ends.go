@@ -13,14 +13,14 @@ import (
 
 func endClauses() []clause {
 	return []clause{
-		{"a call under a context that has ended has no effect, or can be repeated", 0, endedContext},
+		{"a call under a context that has ended has no effect, or can be retried", 0, endedContext},
 		{"an acquire under a context that has ended acquires nothing", 0, endedAcquire},
 		{"an acquire with a deadline gives up", 0, acquireWithDeadline},
 		{"a release under a context that has ended releases nevertheless", 0, endedRelease},
 		{"an inspection under a context that has ended is an error", 0, endedInspect},
 		{"a client that is closed holds nothing", 0, closedHoldsNothing},
 		{"a closed client acquires nothing", 0, closedAcquiresNothing},
-		{"a client of a backend is closed, and another goes on", 0, closeLeavesOthers},
+		{"closing one client of a backend does not affect another", 0, closeLeavesOthers},
 	}
 }
 

@@ -12,9 +12,9 @@ import (
 
 func eventClauses() []clause {
 	return []clause{
-		{"events are repeated until acknowledged", 0, eventsRepeat},
+		{"events are resent until acknowledged", 0, eventsRepeat},
 		{"events come in order", 0, eventsInOrder},
-		{"an event that no client heard comes with the next attach", 0, missedEvent},
+		{"an undelivered event arrives with the next attach", 0, missedEvent},
 		{"a session gets its own events only", 0, ownEventsOnly},
 		{"attach needs the secret", 0, attachSecret},
 		{"a session may have several readers", 0, attachTwice},

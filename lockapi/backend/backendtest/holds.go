@@ -25,7 +25,7 @@ func holdClauses() []clause {
 		{"a released grant cannot be extended", 0, extendsNoReleased},
 		{"only the session that has a grant can release it", 0, releasesOwnOnly},
 		{"a min hold outlives its holder", keeps, minHold},
-		{"a min hold lets the next in when it is over", keeps, minHoldLetsNextIn},
+		{"the next waiter is granted when a min hold expires", keeps, minHoldLetsNextIn},
 	}
 }
 

@@ -12,12 +12,12 @@ import (
 func pendingClauses() []clause {
 	return []clause{
 		{"a free lock is granted in the background", 0, pendingGranted},
-		{"clients know their place in the queue", fair, pendingPlaces},
+		{"clients know their position in the queue", fair, pendingPlaces},
 		{"a canceled acquire lets the next in", fair, pendingCancelled},
 		{"an acquire that is canceled after its grant releases it", 0, pendingCancelledLate},
 		{"a grant that was taken is not canceled", 0, pendingTaken},
 		{"an acquire leaves the queue when its context ends", fair, pendingContext},
-		{"one client waits for several locks at once", 0, pendingSeveral},
+		{"one client waits for several locks concurrently", 0, pendingSeveral},
 	}
 }
 

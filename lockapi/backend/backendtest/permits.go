@@ -13,8 +13,8 @@ func permitClauses() []clause {
 	return []clause{
 		{"each acquire has its own permits and token", semaphores | fencing, permits},
 		{"at most the limit is held", semaphores, permitsAreCounted},
-		{"an acquire of many permits is not overtaken by those of few", semaphores | fair, manyAreNotOvertaken},
-		{"a withdrawn acquire of many permits lets those of few in", semaphores | fair, withdrawnManyLetsFewIn},
+		{"an acquire of many permits is not overtaken by smaller ones", semaphores | fair, manyAreNotOvertaken},
+		{"a withdrawn acquire of many permits lets smaller ones in", semaphores | fair, withdrawnManyLetsFewIn},
 		{"one release can grant several acquires", semaphores | fair, oneReleaseGrantsSeveral},
 		{"an owner does not get the same permit again", semaphores, permitsAreNotReentrant},
 		{"another limit is refused while permits are held, or the smallest counts", semaphores, limitsDisagree},

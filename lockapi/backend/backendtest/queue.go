@@ -14,7 +14,7 @@ func queueClauses() []clause {
 	return []clause{
 		{"waits are first come first served", fair | fencing, queue},
 		{"a released lock is handed to the next waiter", fair | fencing, clientsHandOver},
-		{"an acquire that does not wait leaves no place in the queue", 0, refusedLeavesNoPlace},
+		{"an acquire that does not wait leaves no waiter in the queue", 0, refusedLeavesNoPlace},
 		{"the first in the queue gives up", fair, givesUp(1)},
 		{"the second in the queue gives up", fair, givesUp(2)},
 		{"the last in the queue gives up", fair, givesUp(3)},
@@ -22,7 +22,7 @@ func queueClauses() []clause {
 		{"the queues of two names are independent", fair, queuesAreIndependent},
 		{"a wait times out", 0, waitTimesOut},
 		{"the next moves up when a wait times out", fair, timeoutMovesQueue},
-		{"a repeated acquire is notified its present place", fair, presentPlace},
+		{"a retried acquire reports its current position", fair, currentPosition},
 		{"an abandoned wait leaves the queue", 0, abandonWaiting},
 		{"an abandoned grant is released", 0, abandonGranted},
 		{"an abandoned command has no effect if it arrives later", 0, abandonBeforeArrival},
@@ -121,7 +121,7 @@ func abandonGranted(t *testing.T, b backend.Backend) {
 	a.Mark = c.Seq // keeps the result
 	s.want(s.do(a), fsm.StatusOK)
 	if v := s.inspect(n); v.Kind != 0 {
-		t.Errorf("still held after the abandon of an answer: %+v", v)
+		t.Errorf("still held after abandoning a response: %+v", v)
 	}
 }
 
@@ -215,7 +215,7 @@ func timeoutMovesQueue(t *testing.T, b backend.Backend) {
 	next.nextIs(granted, fsm.OutcomeGranted, fsm.StatusOK)
 }
 
-func presentPlace(t *testing.T, b backend.Backend) {
+func currentPosition(t *testing.T, b backend.Backend) {
 	n := name("place")
 	first, _, ahead, free := startWaiting(t, b, n, fsm.Forever)
 	s := openSession(t, b, fsm.Hour)

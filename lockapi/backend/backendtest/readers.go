@@ -17,7 +17,7 @@ func readerClauses() []clause {
 		{"readers behind a writer are granted together", shared | fair, readersWaitBehindWriter},
 		{"a withdrawn writer lets the readers behind it in", shared | fair, withdrawnWriterLetsReadersIn},
 		{"a reader gets its lock again although a writer waits", shared | fair, readerPassesWriter},
-		{"an owner cannot read and write at once", shared, modesConflict},
+		{"an owner cannot be both a reader and a writer", shared, modesConflict},
 	}
 }
 

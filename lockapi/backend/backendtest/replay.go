@@ -103,7 +103,7 @@ func (r *replay) expire(outcomes []fsm.Outcome) {
 			a.silent = append(a.silent, o.Event)
 		}
 		if got := r.do(c); got.Status != fsm.StatusOK {
-			r.t.Fatalf("%s: %v in place of the end by time: %+v", r.at, c.Op, got)
+			r.t.Fatalf("%s: %v instead of an expiry: %+v", r.at, c.Op, got)
 		}
 	}
 	for _, o := range consequences {
@@ -134,7 +134,7 @@ func (r *replay) send(c *fsm.Command, want fsm.Result) {
 	again := sent && got.Index > 0 && got.Index == before.Index && got.Order == before.Order
 	r.results[here.Key()] = got
 	if !malformed && !again && !r.sameResult(c, want, got) {
-		r.t.Fatalf("%s: %v\nis answered %+v\nin the book %+v", r.at, c.Op, got, want)
+		r.t.Fatalf("%s: %v\ngets %+v\nin the book %+v", r.at, c.Op, got, want)
 	}
 	if a := r.actors[c.Session]; a != nil && c.Key().Class == fsm.ClassSeq && got.Status != fsm.StatusFenced {
 		a.last = max(a.last, c.Seq)

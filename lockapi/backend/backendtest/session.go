@@ -28,23 +28,23 @@ func testContext(t *testing.T) context.Context {
 type retrying struct{ backend.Backend }
 
 func (p retrying) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	return answered(ctx, func() (fsm.Result, error) { return p.Backend.Do(ctx, c) })
+	return untilResponse(ctx, func() (fsm.Result, error) { return p.Backend.Do(ctx, c) })
 }
 
 func (p retrying) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
-	return answered(ctx, func() (<-chan fsm.Outcome, error) { return p.Backend.Attach(ctx, a) })
+	return untilResponse(ctx, func() (<-chan fsm.Outcome, error) { return p.Backend.Attach(ctx, a) })
 }
 
 func (p retrying) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
-	return answered(ctx, func() (backend.View, error) { return p.Backend.Inspect(ctx, q) })
+	return untilResponse(ctx, func() (backend.View, error) { return p.Backend.Inspect(ctx, q) })
 }
 
-func answered[T any](ctx context.Context, call func() (T, error)) (T, error) {
+func untilResponse[T any](ctx context.Context, call func() (T, error)) (T, error) {
 	for {
-		answer, err := call()
+		response, err := call()
 		if !errors.Is(err, lockapi.ErrUnknown) && !errors.Is(err, lockapi.ErrUnavailable) ||
 			errors.Is(err, lockapi.ErrClosed) || ctx.Err() != nil {
-			return answer, err
+			return response, err
 		}
 		time.Sleep(10 * time.Millisecond) // between attempts
 	}

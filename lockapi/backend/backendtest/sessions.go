@@ -17,7 +17,7 @@ func sessionClauses() []clause {
 		{"a session that ends withdraws its waits", expires | fair, expiryWithdraws},
 		{"a session that is renewed stays open", expires, renewal},
 		{"close ends a session", 0, closeSession},
-		{"the number of a session is not used again", 0, sessionNumbers},
+		{"a session ID is never reused", 0, sessionNumbers},
 		{"a session is resumed", 0, resume},
 		{"a client resumes the session of another", semaphores | atomically | fencing, clientsResume},
 	}
@@ -27,14 +27,14 @@ func sessionClauses() []clause {
 // as the host allows: on a busy host, a session can expire before it gets that far.
 func expiring(
 	t *testing.T, b backend.Backend, n string, wait fsm.Duration,
-) (s *session, events <-chan fsm.Outcome, answer fsm.Result) {
+) (s *session, events <-chan fsm.Outcome, response fsm.Result) {
 	t.Helper()
 	for ttl := fsm.TTLMin; ; ttl *= 2 {
 		s = openSession(t, b, ttl)
 		var err error
 		if events, err = s.b.Attach(s.ctx, s.attachment()); err == nil {
-			if answer = s.do(s.acquire(n, wait, 0)); answer.Status != fsm.StatusSessionGone {
-				return s, events, answer
+			if response = s.do(s.acquire(n, wait, 0)); response.Status != fsm.StatusSessionGone {
+				return s, events, response
 			}
 		} else if !errors.Is(err, lockapi.ErrSessionGone) {
 			t.Fatalf("attach: %v", err)

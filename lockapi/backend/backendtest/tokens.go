@@ -14,7 +14,7 @@ func tokenClauses() []clause {
 		{"tokens increase over names and clients", fencing, tokensOverClients},
 		{"tokens increase over readers, writers, permits and several names", fencing | shared | semaphores | atomically,
 			tokensOverKinds},
-		{"a waiter's token is greater than those of all before its grant", fencing | fair, tokenOfWaiter},
+		{"a waiter's token is higher than every token issued before its grant", fencing | fair, tokenOfWaiter},
 		{"an owner's second grant has the token of its first", fencing, tokenOfReentry},
 		{"holders are shown with their tokens", fencing, tokenIsShown},
 		{"a token is positive as a signed number", fencing, tokenIsPositive},

@@ -13,9 +13,9 @@ import (
 
 func watchClauses() []clause {
 	return []clause{
-		{"a watch tells what happens to its names, in order", tells, watch},
-		{"a watch goes on after any index, without a gap or a repeat", tells, watchAgain},
-		{"a watch ends with its context", tells, watchEnds},
+		{"a watch reports the events of its names, in order", streams, watch},
+		{"a watch resumes after any index, without gaps or duplicates", streams, watchAgain},
+		{"a watch ends with its context", streams, watchEnds},
 	}
 }
 

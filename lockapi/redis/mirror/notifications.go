@@ -23,9 +23,9 @@ func (m *Mirror) listen(ctx context.Context) {
 	for _, prefix := range m.guarded.prefixes {
 		patterns = append(patterns, escape.Replace(channel+prefix)+"*")
 	}
-	news := m.server.client.PSubscribe(ctx, patterns...)
-	defer news.Close()
-	all := news.ChannelWithSubscriptions()
+	subscription := m.server.client.PSubscribe(ctx, patterns...)
+	defer subscription.Close()
+	all := subscription.ChannelWithSubscriptions()
 	for {
 		select {
 		case message := <-all:

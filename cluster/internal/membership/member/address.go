@@ -83,10 +83,10 @@ func PortBelow(address string) (string, bool) { return offsetPort(address, -1) }
 
 func offsetPort(address string, by int) (string, bool) {
 	host, port, err := net.SplitHostPort(address)
-	number, wrong := strconv.Atoi(port)
-	beside := number + by
-	return net.JoinHostPort(host, strconv.Itoa(beside)), err == nil && wrong == nil && number > 0 && beside > 0 &&
-		beside <= math.MaxUint16
+	number, portErr := strconv.Atoi(port)
+	shifted := number + by
+	valid := err == nil && portErr == nil && number > 0 && shifted > 0 && shifted <= math.MaxUint16
+	return net.JoinHostPort(host, strconv.Itoa(shifted)), valid
 }
 
 // resolvedMax limits how many of a DNS name's addresses are used. It far exceeds the size of any

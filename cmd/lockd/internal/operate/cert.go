@@ -94,9 +94,9 @@ func newCertClient() *cobra.Command {
 func signing(
 	command *cobra.Command, issue func(*certs.CA, certs.Period) (certs.Pair, error), required ...string,
 ) *cobra.Command {
-	authority := command.Flags().String("ca", "", "`DIR` of the CA, from lockd cert ca")
+	caDir := command.Flags().String("ca", "", "`DIR` of the CA, from lockd cert ca")
 	return issuing(command, certDays, func(valid certs.Period) (saver, error) {
-		a, err := certs.OpenCA(*authority)
+		a, err := certs.OpenCA(*caDir)
 		if err != nil {
 			return nil, cli.Usagef("--ca: %w", err)
 		}

@@ -49,14 +49,14 @@ func (c *clock) time(atMS int64) time.Time {
 // all events are treated as live.
 func (f *flags) setClock(ctx context.Context, web *remote.Web, endpoint string) (last uint64) {
 	f.clock = clock{}
-	answer, err := web.Get(ctx, endpoint, "/v1/locks?limit=1&prefix="+url.QueryEscape(f.prefix), http.Header{})
+	response, err := web.Get(ctx, endpoint, "/v1/locks?limit=1&prefix="+url.QueryEscape(f.prefix), http.Header{})
 	if err != nil {
 		return 0
 	}
-	defer answer.Body.Close()
-	ms, _ := strconv.ParseInt(answer.Header.Get("Lockd-Machine-Time-Ms"), 10, 64) // 0 if absent
+	defer response.Body.Close()
+	ms, _ := strconv.ParseInt(response.Header.Get("Lockd-Machine-Time-Ms"), 10, 64) // 0 if absent
 	f.clock = clock{time.Now(), ms}
-	last, _ = strconv.ParseUint(answer.Header.Get("Lockd-Applied-Index"), 10, 64)
+	last, _ = strconv.ParseUint(response.Header.Get("Lockd-Applied-Index"), 10, 64)
 	return last
 }
 
