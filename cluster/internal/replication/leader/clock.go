@@ -53,10 +53,8 @@ func newClock(base fsm.Instant, now, heartbeatTimeout time.Duration) clock {
 // advance counts the time since the last advance and returns the machine time. It has no effect if
 // now precedes the last advance.
 func (c *clock) advance(now time.Duration) fsm.Instant {
+	now = max(now, c.last)
 	passed := now - c.last
-	if passed <= 0 {
-		return c.time
-	}
 	counted := passed
 	//fault:outage-counts-as-time false
 	if c.inFlight {

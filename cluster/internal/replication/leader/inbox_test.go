@@ -163,3 +163,44 @@ func acquireOf(seq fsm.Seq) fsm.Command {
 		Specs: []fsm.LockSpec{{Name: "x", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
 	}
 }
+
+// An inbox fills to the last byte, and reports itself full once the largest command no longer fits.
+func TestInboxLimit(t *testing.T) {
+	b, _ := testInbox(0)
+	refusals := 0
+	b.InboxBytes, b.OnFull = fsm.EntrySizeMax+1, func() { refusals++ }
+	for i, c := range []struct {
+		size           int
+		accepted, full bool
+	}{{1, true, false}, {1, true, true}, {fsm.EntrySizeMax, false, true}, {fsm.EntrySizeMax - 1, true, true}} {
+		if got := b.Put(fsm.OpRelease, 1, make([]byte, c.size)); got != c.accepted || (b.Full() != nil) != c.full {
+			t.Errorf("command %d: accepted: %t, %v", i, got, b.Full())
+		}
+	}
+	if b.Size() != b.InboxBytes || refusals != 1 || !b.PutAll(nil, nil) {
+		t.Errorf("%d bytes, %d refusals, or an empty frame was refused", b.Size(), refusals)
+	}
+}
+
+// The proposer is woken only when a batch reaches its minimum size or becomes due sooner.
+func TestInboxWakesOncePerBatch(t *testing.T) {
+	for _, command := range []*fsm.Command{clustertest.Release(1, 1), clustertest.Renewal(1, 1)} {
+		b, _ := testInbox(fsm.Hour)
+		b.take(new(batch), 2)
+		for n := 1; n <= 4; n++ {
+			if b.putCommand(command); woken(b) != (n == 2) {
+				t.Errorf("%v %d: woken: %t", command.Op, n, n != 2)
+			}
+		}
+	}
+}
+
+// Buffers are reused, unless a burst has made them large.
+func TestBatchReset(t *testing.T) {
+	for size, want := range map[int]int{inboxKeepMax: inboxKeepMax, inboxKeepMax + 1: 0} {
+		b := batch{raw: make([]byte, size)}
+		if b.reset(); len(b.raw) != 0 || cap(b.raw) != want {
+			t.Errorf("a buffer of %d bytes keeps %d", size, cap(b.raw))
+		}
+	}
+}

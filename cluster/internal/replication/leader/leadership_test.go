@@ -218,3 +218,39 @@ func TestDependents(t *testing.T) {
 		}
 	})
 }
+
+// A change counts only if another node leads. Uncounted time adds up over all terms.
+func TestLeadershipCounts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestLeadership(t)
+		defer c.close()
+		for _, id := range []string{"a", "", "a", "b"} {
+			c.leader = id
+			c.Publish()
+		}
+		for term := range 2 {
+			c.gains <- true
+			p := c.currentProposer()
+			p.clockMu.Lock()
+			p.clock.uncounted = time.Second
+			p.clockMu.Unlock()
+			if changes, uncounted := c.Counts(); changes != 3 || uncounted != time.Duration(term+1)*time.Second {
+				t.Errorf("term %d: %d changes, %v uncounted", term, changes, uncounted)
+			}
+		}
+	})
+}
+
+// A proposer that keeps failing does not spin.
+func TestTakeoverRetriesArePaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestLeadership(t)
+		defer c.close()
+		c.refuse.Store(&raft.ErrNotLeader)
+		c.gains <- true
+		time.Sleep(time.Second)
+		if synctest.Wait(); c.ends.Load() != 21 {
+			t.Errorf("%d takeovers in one second", c.ends.Load())
+		}
+	})
+}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
+	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm"
 )
 
@@ -184,4 +185,20 @@ func TestDeposedWithTwoEntries(t *testing.T) {
 			t.Errorf("ended with %v, and %d answers", err, len(s.received()))
 		}
 	})
+}
+
+// A second entry needs half the commands of the last two, rounded up. Empty entries do not count.
+func TestBatchMin(t *testing.T) {
+	r := newTestProposer(t, clustertest.Clock())
+	r.Propose = func([]byte) func() (machine.Applied, error) {
+		return func() (machine.Applied, error) { return machine.Applied{}, nil }
+	}
+	for _, c := range [][2]int{{1, 1}, {4, 3}, {0, 3}, {8, 6}} { // commands, minimum
+		for range c[0] {
+			r.arrived.addRaw(write("a", 1, 0))
+		}
+		if r.Proposer.propose(); r.batchMin() != c[1] {
+			t.Errorf("after an entry of %d commands: %d, want %d", c[0], r.batchMin(), c[1])
+		}
+	}
 }

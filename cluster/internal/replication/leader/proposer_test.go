@@ -397,6 +397,9 @@ func TestProposerFailsIfRefusedForever(t *testing.T) {
 		if !errors.Is(r.failure, failure.ErrStuck) {
 			t.Errorf("failed with %v", r.failure)
 		}
+		if got := r.Now(); got != 7020*time.Millisecond {
+			t.Errorf("failed after %v, want at the first retry after ten heartbeat timeouts", got)
+		}
 	})
 }
 

@@ -253,3 +253,88 @@ func TestCommandsKeepTheirOrder(t *testing.T) {
 		t.Errorf("%v", order)
 	}
 }
+
+// A queue's rank is what it has used, plus its recent average for each command in flight.
+func TestQueueCost(t *testing.T) {
+	l := testQueues()
+	q := l.of(write("a", 1, 0))
+	if q.expected() != fsm.CommandSteps {
+		t.Errorf("a new queue expects %d steps", q.expected())
+	}
+	q.charge(fsm.CommandSteps + 10*recentCommands)
+	q.inFlight = 2
+	if want := fsm.CommandSteps + 10; q.expected() != want || q.total() != q.cost+2*want {
+		t.Errorf("%+v expects %d steps, %d in total", q, q.expected(), q.total())
+	}
+}
+
+// Idling earns no credit, and does not cancel a debt: only queues without one are forgotten.
+func TestIdleQueues(t *testing.T) {
+	l := testQueues()
+	add := func(identity string, cost int) *queue {
+		var b batch
+		b.addRaw(write(identity, 1, 0))
+		l.of(b.raw).cost = cost
+		l.add(&b)
+		return l.of(b.raw)
+	}
+	add("lowest", 100)
+	add("higher", 200)
+	l.fill(new(proposal))
+	if q := add("returning", 0); q.cost != 100 {
+		t.Errorf("a returning queue starts at %d", q.cost)
+	}
+	l.of(write("even", 1, 0))
+	l.of(write("debtor", 1, 0)).cost++
+	l.fill(new(proposal))
+	var kept []string
+	for s := range l.bySource {
+		kept = append(kept, s.identity)
+	}
+	if slices.Sort(kept); !slices.Equal(kept, []string{"debtor", "higher", "lowest", "returning"}) {
+		t.Errorf("kept the queues of %q", kept)
+	}
+}
+
+// A command is dropped only if all queues exceed the limit, and its own exceeds an equal share.
+func TestQueueLimit(t *testing.T) {
+	const limit = waitingBytesMax
+	for _, c := range []struct{ all, own, want int }{{limit, limit, 1}, {limit + 1, limit / 2, 1}, {limit + 1, limit/2 + 1, 0}} {
+		l := testQueues()
+		var b batch
+		b.addRaw(write("a", 1, 0))
+		l.of(write("b", 1, 0))
+		q := l.of(b.raw)
+		l.bytes, q.bytes = c.all, c.own
+		l.add(&b)
+		if size := c.want * (commandBytes + len(b.raw)); l.waiting != c.want || l.bytes != c.all+size || q.bytes != c.own+size {
+			t.Errorf("%+v: %d commands, %d bytes in all, %d in its queue", c, l.waiting, l.bytes, q.bytes)
+		}
+	}
+}
+
+// Etcd requests of different kinds have different costs, so they do not share a queue.
+func TestRequestKindsHaveTheirOwnQueues(t *testing.T) {
+	l := testQueues()
+	of := func(op fsm.Op, body string) *queue {
+		return l.of(fsm.AppendCommand(nil, &fsm.Command{Op: op, Session: 1, Incarnation: 1, Seq: 1, Body: body}))
+	}
+	if of(fsm.OpKeyspace, "a1") == of(fsm.OpKeyspace, "b1") || of(fsm.OpKeyspace, "a1") != of(fsm.OpKeyspace, "a2") {
+		t.Error("the queue does not depend on the kind alone")
+	}
+}
+
+// Commands that an entry had no steps for are requeued in order, even if they bypassed the queues.
+func TestCommandsThatDidNotRun(t *testing.T) {
+	p, e := NewProposer(Options{}), new(proposal)
+	for seq := range 3 {
+		p.arrived.addRaw(write("a", seq+1, seq))
+	}
+	p.compose(e)
+	e.done.Costs = []int{entrySteps}
+	p.queues.settle(e)
+	ran := p.queues.runNext(t, func(*fsm.Command) int { return 1 })
+	if len(ran) != 2 || ran[0].Seq != 2 || ran[1].Seq != 3 || len(p.queues.bySource) != 0 {
+		t.Errorf("ran %+v, with %d queues left", ran, len(p.queues.bySource))
+	}
+}

@@ -1,0 +1,71 @@
+package leader
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/clustertest"
+	"github.com/lockd-io/lockd/fsm"
+)
+
+// Reads confirm leadership by waiting for an entry, so none may count as applied too early.
+func TestProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTestProposer(t, clustertest.Clock())
+		commit := make(chan struct{})
+		r.setGate(func() error { <-commit; return nil })
+		var reads atomic.Int32
+		for range 2 {
+			go func() {
+				if r.AwaitApplied(t.Context(), 2) {
+					reads.Add(1)
+				}
+			}()
+		}
+		for i, c := range []struct {
+			step     func()
+			proposed int
+			inFlight bool
+			reads    int32
+		}{
+			{func() {}, 1, true, 0},
+			{r.start, 1, true, 0},
+			{func() { commit <- struct{}{} }, 1, false, 0},
+			{func() { r.putReleases(1, 1) }, 2, true, 0},
+			{func() { commit <- struct{}{} }, 2, false, 2},
+		} {
+			c.step()
+			if synctest.Wait(); r.Proposed() != c.proposed || r.InFlight() != c.inFlight || reads.Load() != c.reads {
+				t.Errorf("step %d: %d proposed, in flight: %t, %d reads", i, r.Proposed(), r.InFlight(), reads.Load())
+			}
+		}
+		r.end()
+	})
+}
+
+// A leader has a reading once its clock runs, and stalls only after a whole heartbeat timeout.
+func TestReadingAndStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTestProposer(t, clustertest.Clock())
+		r.start()
+		if synctest.Wait(); r.Reading() != (Reading{}) {
+			t.Errorf("before any time has passed: %+v", r.Reading())
+		}
+		time.Sleep(time.Second)
+		if synctest.Wait(); r.Reading() != (Reading{Term: 3, Time: fsm.Instant(time.Second)}) {
+			t.Errorf("after one second: %+v", r.Reading())
+		}
+		hold := make(chan struct{})
+		r.setGate(func() error { <-hold; return nil })
+		r.putReleases(1, 1)
+		time.Sleep(r.HeartbeatTimeout)
+		early := r.Stalled()
+		if time.Sleep(1); early || !r.Stalled() {
+			t.Errorf("stalled at the timeout: %t, after it: %t", early, r.Stalled())
+		}
+		close(hold)
+		r.end()
+	})
+}
