@@ -148,3 +148,18 @@ func TestLeaderNeedNotStore(t *testing.T) {
 		}
 	})
 }
+
+// Only entries from first on wait for the fsync, and a quorum of other nodes can release even one.
+func TestAsyncSyncBoundaries(t *testing.T) {
+	var f asyncSync
+	f.begin(&raft.Log{Index: 5, Term: 1})
+	for _, c := range [][2]uint64{{3, 4}, {5, 5}} { // stored by others, committed
+		if f.storedByOthers(1, c[0]); f.bound(9) != c[1] {
+			t.Errorf("other nodes have entry %d: committed %d, want %d", c[0], f.bound(9), c[1])
+		}
+	}
+	f.end(syscall.EIO)
+	if !f.await(4) || f.await(5) || !f.awaitStored(5) || f.awaitStored(6) {
+		t.Error("after the failure, entries up to 4 must be synced, and those up to 5 stored")
+	}
+}

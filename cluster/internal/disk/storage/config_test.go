@@ -69,3 +69,38 @@ func TestSettingsAreChangedOneAtATime(t *testing.T) {
 	})
 	both.Wait()
 }
+
+func TestTimeouts(t *testing.T) {
+	for heartbeat, want := range map[time.Duration]time.Duration{time.Millisecond: time.Second, time.Second: 3 * time.Second} {
+		if got := WriteTimeout(heartbeat); got != want || HangTimeout(got) != 3*want {
+			t.Errorf("heartbeat %v: write timeout %v, hang timeout %v", heartbeat, got, HangTimeout(got))
+		}
+	}
+	o := testRaft()
+	if got := o.config().SnapshotInterval; got < 24*time.Hour {
+		t.Errorf("Raft checks every %v for snapshots that it must not take", got)
+	}
+}
+
+// Reloading works at the shortest election timeout, although it briefly changes both timeouts.
+func TestElectionTimeoutHasAFloor(t *testing.T) {
+	s, o := mustStorage(t, t.TempDir()), testRaft()
+	if err := s.SetElectionTimeout(time.Hour); err != nil {
+		t.Errorf("before Raft has started: %v", err)
+	}
+	_, own := raft.NewInmemTransport("n1")
+	r, err := s.StartRaft(o, noopFSM{}, testTransport{own})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = r.Shutdown().Error() }()
+	for _, d := range []time.Duration{time.Hour, 0} {
+		err := s.SetElectionTimeout(d)
+		if c := r.ReloadableConfig(); err != nil || c.ElectionTimeout != max(d, o.HeartbeatTimeout) {
+			t.Errorf("set to %v: %+v, %v", d, c, err)
+		}
+	}
+	if runs, leads := s.role(); !runs || leads {
+		t.Errorf("a follower runs: %t, leads: %t", runs, leads)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"log/slog"
 	"testing"
 	"time"
 
@@ -96,5 +97,60 @@ func TestContradictedEntriesStayOnAFullDisk(t *testing.T) {
 				t.Error("the last entry is", last, err)
 			}
 		})
+	}
+}
+
+// Only an empty log has placeholders, and only after the snapshot.
+func TestPlaceholderEntries(t *testing.T) {
+	for _, c := range []struct {
+		last, index uint64
+		want        error
+	}{{0, 3, raft.ErrLogNotFound}, {0, 4, nil}, {4, 5, raft.ErrLogNotFound}} {
+		logs, _ := newFailStop(newFakeStore(), time.Hour)
+		if err := logs.StoreLogs(testLogs(4, c.last)); err != nil {
+			t.Fatal(err)
+		}
+		view := logView{logs, func() error { return raftlog.ErrFull }, func() uint64 { return 3 }}
+		if err := view.GetLog(c.index, new(raft.Log)); !errors.Is(err, c.want) {
+			t.Errorf("%+v: %v", c, err)
+		}
+		if err := view.DeleteRange(3, 3); err != nil {
+			t.Errorf("the snapshot's last entry is not deleted on a full disk: %v", err)
+		}
+	}
+}
+
+// The latest entries are served from memory, even when their indexes wrap around.
+func TestLatestEntries(t *testing.T) {
+	var l latestEntries
+	n := uint64(len(l))
+	l.add(testLogs(1, n+1))
+	for i := range n + 3 {
+		var e raft.Log
+		if got := l.get(i, &e); got != (i > 1 && i <= n+1) || got && e.Index != i {
+			t.Errorf("entry %d: %t, %+v", i, got, e)
+		}
+	}
+}
+
+// Writing is true only during a write. Each append is reported with its duration.
+func TestWritesAreReported(t *testing.T) {
+	dir := t.TempDir()
+	mustStorage(t, dir).close(t)
+	var written, stored int
+	s, err := Open(dir, Options{
+		WriteTimeout: time.Hour, Logger: slog.New(slog.DiscardHandler),
+		OnWrite: func(time.Duration) { written++ }, OnStored: func() { stored++ },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	if err := s.failStop.StoreLogs(testLogs(1, 2)); err != nil || written != 1 || stored != 1 {
+		t.Errorf("%d writes and %d appends reported, %v", written, stored, err)
+	}
+	during := false
+	if _ = s.failStop.write("test", func() error { during = s.Writing(); return nil }); !during || s.Writing() {
+		t.Errorf("writing during a write: %t, after it: %t", during, s.Writing())
 	}
 }

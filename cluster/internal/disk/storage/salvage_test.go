@@ -1,39 +1,67 @@
 package storage
 
 import (
+	"fmt"
+	"path/filepath"
+	"strings"
 	"testing"
 
-	"github.com/hashicorp/raft"
-
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// A node died between storing its leader's snapshot and emptying the log that the snapshot
-// supersedes. That log must not be applied on top of the snapshot.
-func TestSalvageAfterAnInterruptedInstall(t *testing.T) {
-	dir := t.TempDir()
-	s := writtenStorage(t, dir)
-	if err := s.failStop.StoreLogs(testLogs(1, 9)); err != nil { // of term 1
-		t.Fatal(err)
+// Salvage returns the longest prefix of the history that the snapshots and the log provide.
+func TestSalvage(t *testing.T) {
+	type snapshot struct {
+		index, term uint64
+		corrupt     bool
 	}
-	state := fsm.New()
-	state.Apply(5, 2, &fsm.Entry{Term: 2})
-	_, trans := raft.NewInmemTransport("")
-	sink, err := s.snaps.Create(1, 5, 2, raft.Configuration{}, 1, trans)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := sink.(privateSink).writeLabel(); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := state.View().WriteTo(sink); err != nil {
-		t.Fatal(err)
-	}
-	if err := sink.Close(); err != nil {
-		t.Fatal(err)
-	}
-	s.close(t)
-	if got, damage := Salvage(dir, s.me.Record()); damage != nil || got.Applied() != 5 {
-		t.Errorf("%v, %v", got, damage)
+	for name, c := range map[string]struct {
+		first, last, corrupt uint64 // entries, all of term 1
+		snapshots            []snapshot
+		applied              fsm.Index // 0 if there is no state
+		err                  string
+	}{
+		"empty":                    {1, 0, 0, nil, 0, "it has no entries"},
+		"only a log":               {1, 3, 0, nil, 3, "<nil>"},
+		"only a snapshot":          {1, 0, 0, []snapshot{{5, 1, false}}, 5, "<nil>"},
+		"overlap":                  {5, 7, 5, []snapshot{{5, 1, false}}, 7, "<nil>"},
+		"no overlap":               {6, 7, 0, []snapshot{{5, 1, false}}, 7, "<nil>"},
+		"gap":                      {8, 9, 0, []snapshot{{5, 1, false}}, 5, "entries 6 to 7 are missing"},
+		"corrupt entry":            {1, 4, 3, nil, 2, "entry 3"},
+		"interrupted install":      {5, 9, 0, []snapshot{{5, 2, false}}, 5, "<nil>"},
+		"corrupt snapshot":         {3, 4, 0, []snapshot{{2, 1, false}, {5, 1, true}}, 4, "snapshot 1-5-"},
+		"log replaces a snapshot":  {3, 5, 0, []snapshot{{2, 1, false}, {5, 1, true}}, 5, "<nil>"},
+		"nothing replaces the log": {3, 5, 0, nil, 0, "entries 1 to 2 are missing"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			s := writtenStorage(t, dir)
+			entries := testLogs(c.first, c.last)
+			for _, e := range entries {
+				if e.Data = fsm.SealEntry(fsm.AppendEntryHeader(nil), 1, 0, fsm.Check{}, 0); e.Index == c.corrupt {
+					e.Data = e.Data[:1]
+				}
+			}
+			if err := s.failStop.StoreLogs(entries); err != nil {
+				t.Fatal(err)
+			}
+			for _, snap := range c.snapshots {
+				state := fsm.New()
+				state.Apply(fsm.Index(snap.index), fsm.Term(snap.term), &fsm.Entry{})
+				id := saveSnapshot(t, s, snap.index, snap.term, state.View())
+				if snap.corrupt {
+					damageFile(t, filepath.Join(dir, datadir.SnapshotDir, id, contentFile), 0)
+				}
+			}
+			s.close(t)
+			state, err := Salvage(dir, s.me.Record())
+			if (state == nil) != (c.applied == 0) || !strings.Contains(fmt.Sprint(err), c.err) {
+				t.Fatalf("got a state: %t; error %v, want %q", state != nil, err, c.err)
+			}
+			if state != nil && state.Applied() != c.applied {
+				t.Errorf("applied %d, want %d", state.Applied(), c.applied)
+			}
+		})
 	}
 }

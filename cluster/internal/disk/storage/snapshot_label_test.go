@@ -1,18 +1,22 @@
 package storage
 
 import (
+	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"reflect"
+	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 )
@@ -121,4 +125,41 @@ func TestDamagedSnapshotStopsTheNode(t *testing.T) {
 	if _, _, err := s.snaps.Open(list[0].ID); !errors.Is(err, failure.ErrStorage) || s.failStop.err() == nil {
 		t.Fatal(err, s.failStop.err())
 	}
+}
+
+// The state machine gets the content after the label, or the reason why the label is invalid.
+func TestRestoreSkipsTheLabel(t *testing.T) {
+	label := func(size uint32) string {
+		head := snapshotLabel(1, 2, 3, raft.Configuration{}, 4)[:len(labelMagic)+labelFixed-4]
+		return string(binary.LittleEndian.AppendUint32(head, size)) + strings.Repeat("c", int(size))
+	}
+	for i, c := range []struct{ content, state, err string }{
+		{label(labelConfigurationMax) + "state", "state", "<nil>"},
+		{label(labelConfigurationMax+1) + "state", "", "a configuration of 1048577 bytes"},
+		{"x" + label(0), "", "bad magic"},
+		{labelMagic, "", "unexpected EOF"},
+	} {
+		m := new(memoryFSM)
+		err := storedFSM{FSM: m}.Restore(io.NopCloser(strings.NewReader(c.content)))
+		if fmt.Sprint(m.state) != c.state || !strings.Contains(fmt.Sprint(err), c.err) {
+			t.Errorf("case %d: restored %.20q, %v", i, m.state, err)
+		}
+	}
+}
+
+// Raft starts from any valid snapshot. If there is none, the error names a corrupt one.
+func TestCheckSnapshots(t *testing.T) {
+	dir := t.TempDir()
+	s := writtenStorage(t, dir)
+	older := saveSnapshot(t, s, 1, 1, strings.NewReader("a"))
+	newer := saveSnapshot(t, s, 2, 1, strings.NewReader("b"))
+	for _, id := range []string{newer, older} {
+		if err := s.checkSnapshots(); err != nil {
+			t.Errorf("while %s is valid: %v", id, err)
+		}
+		damageFile(t, filepath.Join(dir, datadir.SnapshotDir, id, contentFile), 0)
+	}
+	_, trans := raft.NewInmemTransport("n1")
+	_, err := s.StartRaft(testRaft(), noopFSM{}, testTransport{trans})
+	clustertest.WantError(t, err, "snapshot "+older)
 }

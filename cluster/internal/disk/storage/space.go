@@ -51,18 +51,23 @@ func (s *space) stored(err error) {
 	}
 }
 
-// check measures the disk. It creates the reserve if there is room for twice its size, and grows it
-// along with the snapshots.
+// check measures the disk and updates the reserve.
 func (s *space) check(snaps raft.SnapshotStore) (Space, error) {
 	free, total, err := datadir.DiskSpace(s.dir)
 	if err != nil || total == 0 {
 		return s.read(), err // total is 0 on unsupported platforms
 	}
-	need := int64(raftlog.SegmentSize)
+	var snapshot int64
 	if list, err := snaps.List(); err == nil && len(list) > 0 {
-		need += list[0].Size
+		snapshot = list[0].Size
 	}
-	need = min(need, total/reserveShare)
+	return s.update(free, total, snapshot)
+}
+
+// update records the disk's free and total bytes. It creates the reserve if there is room for twice
+// its size, and grows it along with the size of the latest snapshot.
+func (s *space) update(free, total, snapshot int64) (Space, error) {
+	need := min(raftlog.SegmentSize+snapshot, total/reserveShare)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	reserved := int64(0)

@@ -128,3 +128,41 @@ func TestUnreadableEntryEndsRaftsLoop(t *testing.T) {
 		}
 	}
 }
+
+// A disk of 8,000 bytes needs a reserve of 1,000. It is low under 2,000, and recovers at 2,250.
+func TestSpaceThresholds(t *testing.T) {
+	s := &space{dir: t.TempDir()}
+	for i, c := range []struct {
+		free     int64
+		full     bool // an append has just failed
+		low      bool
+		reserved int64
+	}{
+		{1999, false, true, 0}, {2249, false, true, 0}, {2250, false, false, 1000},
+		{1000, false, false, 1000}, {999, false, true, 1000}, // the reserve counts as free
+		{raftlog.SegmentSize - 1, true, true, 1000}, {raftlog.SegmentSize, true, false, 1000},
+	} {
+		s.now.Full = c.full
+		got, err := s.update(c.free, 8000, 0)
+		want := Space{Free: c.free, Size: 8000, Low: c.low, Full: c.full && c.low}
+		if reserve, _ := os.ReadFile(s.reserve()); err != nil || got != want || int64(len(reserve)) != c.reserved {
+			t.Errorf("step %d: %+v with %d bytes reserved, %v", i, got, len(reserve), err)
+		}
+	}
+}
+
+func TestReserveGrowsWithSnapshots(t *testing.T) {
+	s := writtenStorage(t, t.TempDir())
+	takeSnapshot(t, s, 5)
+	list, _ := s.snaps.List()
+	if _, err := s.CheckSpace(); err != nil {
+		t.Fatal(err)
+	}
+	if info, err := os.Stat(s.space.reserve()); err != nil || info.Size() != raftlog.SegmentSize+list[0].Size {
+		t.Errorf("%+v, %v", info, err)
+	}
+	s.space.now.Low = true
+	if err := errors.Join(s.space.release(), s.space.release()); err != nil {
+		t.Errorf("releasing the reserve twice: %v", err)
+	}
+}

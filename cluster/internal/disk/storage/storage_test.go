@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -157,20 +158,45 @@ func takeSnapshot(t *testing.T, s *openedStorage, index uint64) {
 
 func takeSnapshotOf(t *testing.T, s *openedStorage, index, term uint64) {
 	t.Helper()
+	saveSnapshot(t, s, index, term, strings.NewReader("state"))
+}
+
+// saveSnapshot writes a snapshot as Raft does, and returns its ID.
+func saveSnapshot(t *testing.T, s *openedStorage, index, term uint64, state io.WriterTo) string {
+	t.Helper()
 	_, trans := raft.NewInmemTransport("")
 	sink, err := s.snaps.Create(1, index, term, raft.Configuration{}, 1, trans)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := sink.(privateSink).writeLabel(); err != nil {
+	snapshot, err := storedFSM{FSM: &memoryFSM{state: state}}.Snapshot()
+	if err == nil {
+		err = snapshot.Persist(sink)
+	}
+	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := sink.Write([]byte("state")); err != nil {
-		t.Fatal(err)
-	}
-	if err := sink.Close(); err != nil {
-		t.Fatal(err)
-	}
+	return sink.ID()
+}
+
+// A memoryFSM is its own snapshot. Restore replaces its state with a *bytes.Buffer.
+type memoryFSM struct {
+	noopFSM
+	state io.WriterTo
+}
+
+func (m *memoryFSM) Snapshot() (raft.FSMSnapshot, error) { return m, nil }
+func (m *memoryFSM) Release()                            {}
+
+func (m *memoryFSM) Persist(sink raft.SnapshotSink) error {
+	_, err := m.state.WriteTo(sink)
+	return errors.Join(err, sink.Close())
+}
+
+func (m *memoryFSM) Restore(content io.ReadCloser) error {
+	state, err := io.ReadAll(content)
+	m.state = bytes.NewBuffer(state)
+	return errors.Join(err, content.Close())
 }
 
 // A node has a snapshot and entries 3 to 5 of term 1. If it claimed to have the next entry, it

@@ -1,14 +1,18 @@
 package storage
 
 import (
+	"bytes"
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/cluster/raftlog"
 )
 
 // A vote is made durable in one write before the response, even if the power fails before raft.db
@@ -116,5 +120,81 @@ func TestVoteOfAnEarlierTermIsErased(t *testing.T) {
 	}
 	if vote, err := s.failStop.Get([]byte(keyVoteFor)); err != nil || string(vote) != string(candidate) {
 		t.Fatalf("voted for %q: %v", vote, err)
+	}
+}
+
+// The longest candidate name fills a slot exactly, and a truncated record is invalid.
+func TestRecordSize(t *testing.T) {
+	var owner raftlog.Owner
+	b := numberedHardState{hardState{2, 1, strings.Repeat("n", slotSize-headerSize)}, 3}
+	record, err := encodeHardState(b, owner)
+	if got, ok := decodeHardState(record, owner); err != nil || !ok || got != b {
+		t.Fatalf("valid: %t, %v", ok, err)
+	}
+	if _, ok := decodeHardState(record[:slotSize-1], owner); ok {
+		t.Error("a truncated record is valid")
+	}
+	b.candidate += "n"
+	if _, err := encodeHardState(b, owner); err == nil {
+		t.Error("a record exceeds its slot")
+	}
+}
+
+// Writes alternate between the pairs, even across restarts, so a torn write leaves the previous one.
+func TestVotePairsAlternate(t *testing.T) {
+	dir := t.TempDir()
+	for number := uint64(1); number <= 4; number++ {
+		f, err := openVoteFile(dir, datadir.Record{})
+		if err != nil || f.last.number != number-1 || !f.complete {
+			t.Fatalf("before write %d: %+v, %v", number, f, err)
+		}
+		b := numberedHardState{number: number}
+		record, _ := encodeHardState(b, f.owner)
+		if err := errors.Join(f.write(b, record), f.handle.Close()); err != nil {
+			t.Fatal(err)
+		}
+		data, _ := os.ReadFile(filepath.Join(dir, datadir.VoteFile))
+		var got []uint64
+		for slot := range slices.Chunk(data, slotSize) {
+			b, _ := decodeHardState(slot, f.owner)
+			got = append(got, b.number)
+		}
+		if slices.Sort(got); !slices.Equal(got, []uint64{number - 1, number - 1, number, number}) {
+			t.Errorf("after write %d, the slots hold %v", number, got)
+		}
+	}
+}
+
+// Startup rewrites a vote file that is corrupt or older than raft.db, and leaves any other alone.
+func TestVoteFileIsRepaired(t *testing.T) {
+	dir, _, _ := votedDir(t)
+	path := filepath.Join(dir, datadir.VoteFile)
+	old, _ := os.ReadFile(path)
+	s := mustStorage(t, dir)
+	if now, _ := os.ReadFile(path); !bytes.Equal(now, old) {
+		t.Error("a valid file was rewritten")
+	}
+	vote(t, s, 8, "n2")
+	s.close(t)
+	for name, content := range map[string][]byte{"old": old, "corrupt": slices.Concat(old[:pairSize], make([]byte, pairSize))} {
+		writeAll(t, path, content)
+		mustStorage(t, dir).close(t)
+		f, err := openVoteFile(dir, s.me.Record())
+		if err != nil || !f.complete || f.last.term != 8 {
+			t.Fatalf("%s file: %+v, %v", name, f, err)
+		}
+		_ = f.handle.Close()
+	}
+}
+
+// Close releases every file, and reports it if that fails.
+func TestCloseClosesFiles(t *testing.T) {
+	s := mustStorage(t, t.TempDir())
+	s.close(t)
+	if _, err := s.votes.db.Get([]byte(keyHardState)); err == nil || s.votes.file.handle.Close() == nil {
+		t.Error("a vote file is still open")
+	}
+	if err := s.log.StoreLogs(testLogs(1, 1)); err == nil {
+		t.Error("the log is still open")
 	}
 }
