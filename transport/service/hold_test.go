@@ -24,6 +24,7 @@ type interrupting struct {
 	*mem.Backend
 	before  atomic.Pointer[func()]
 	timeout fsm.Duration // request timeout; 0 means none
+	reject  fsm.Status   // if not 0, the status of every write
 }
 
 // Expiry behaves like a node's.
@@ -41,6 +42,9 @@ func (b *interrupting) Do(ctx context.Context, c fsm.Command) (fsm.Result, error
 	if c.Op == fsm.OpWrite {
 		if before := b.before.Swap(nil); before != nil {
 			(*before)()
+		}
+		if b.reject != 0 {
+			return fsm.Result{Status: b.reject}, nil
 		}
 	}
 	return b.Backend.Do(ctx, c)
@@ -308,5 +312,34 @@ func TestHoldShowsNoOtherNames(t *testing.T) {
 		if err != nil || len(lock.WaitChain) == 0 || strings.Contains(fmt.Sprint(lock.WaitChain), "secret") {
 			t.Errorf("%+v, %v", lock.WaitChain, err)
 		}
+	})
+}
+
+// If a write is rejected, Hold gives up its claim immediately, and an existing hold stays.
+func TestRejectedWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPeople(t, nil)
+		p.backend.reject = fsm.StatusInvalid
+		p.want(p.hold("anna", "", 0, 0), "invalid")
+		p.backend.reject = 0
+		p.want(p.hold("ben", "first", 0, 0), "ben: first")
+		p.backend.reject = fsm.StatusInvalid
+		p.want(p.hold("ben", "second", 0, 0), "invalid")
+		p.want(p.free("ben", false), "invalid")
+		p.want(p.hold("anna", "", 0, 0), "ben: first")
+	})
+}
+
+// A claim keeps others out while the note is being written, but not for long.
+func TestClaimExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPeople(t, nil)
+		longest := strings.Repeat("a", personSizeMax)
+		p.want(p.hold(longest+"a", "", 0, 0), "needs a name")
+		p.backend.interrupt(func() {
+			p.want(p.hold("ben", "", 0, 4*time.Second), ", by hand")
+			p.want(p.hold("ben", "", 0, 2*time.Second), "ben: ")
+		})
+		p.want(p.hold(longest, "", 0, 0), "ben: ")
 	})
 }

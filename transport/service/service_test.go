@@ -1,7 +1,6 @@
 package service
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -103,16 +102,7 @@ func (l *recorder) Event(o *fsm.Outcome) bool {
 func newService(t *testing.T) (*Service, *delayingBackend) {
 	t.Helper()
 	b := &delayingBackend{Backend: mem.New()}
-	s, err := New(b, Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := errors.Join(s.Close(context.Background()), b.Close()); err != nil {
-			t.Error(err)
-		}
-	})
-	return s, b
+	return serve(t, b, Options{}), b
 }
 
 var secret = fsm.Secret{1}
