@@ -124,7 +124,7 @@ func TestHold(t *testing.T) {
 		p.want(p.hold("anna", "release", fsm.KeepTTL, 0), "anna for 1h0m0s: release, since 1h0m0s")
 		p.want(p.hold("anna", "", fsm.Duration(3*time.Hour), 0), "anna for 3h0m0s: release, since 1h0m0s")
 		p.want(p.hold("anna", "", 0, 0), "anna: release, since 1h0m0s")
-		time.Sleep(1000 * time.Hour)
+		time.Sleep(4 * time.Hour) // past the previous expiry
 		p.want(p.free("anna", false), "true anna: release")
 		p.want(p.hold("ben", "", fsm.KeepTTL, 0), "ben: , since 0s")
 		p.want(p.free("anna", true), "true ben")

@@ -204,3 +204,11 @@ func TestBatchReset(t *testing.T) {
 		}
 	}
 }
+
+// A frame that cannot be delayed reads neither the clock nor any TTL, which would wait for Apply.
+func TestUrgentFrameIsCheap(t *testing.T) {
+	b := newInbox(Options{Forming: formed}) // reading either would panic
+	if !b.PutAll(nil, encoded(*clustertest.Release(1, 1), *clustertest.Renewal(1, 1))) || !woken(b) {
+		t.Error("the frame was refused, or the proposer was not woken")
+	}
+}

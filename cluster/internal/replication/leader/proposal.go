@@ -121,7 +121,7 @@ func (p *Proposer) finish() error {
 		return e.err
 	}
 	p.progress.end()
-	if e.done.Applied > p.last.Applied {
+	if e.done.Applied > p.last.Applied { //mutant:equivalent >= no two entries have the same index
 		p.last = e.done
 	}
 	awaited := e.done.Awaited

@@ -202,3 +202,35 @@ func TestBatchMin(t *testing.T) {
 		}
 	}
 }
+
+// At most two entries are in flight. If both commit after leadership is lost, both get responses.
+func TestEntriesInFlight(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, s, hold := newTestProposer(t, clustertest.Clock()), new(remoteNode), make(chan struct{})
+		r.start()
+		synctest.Wait()
+		r.setGate(func() error { <-hold; return nil })
+		large := fsm.Encoded{Raw: write("a", 1, 100_000), Op: fsm.OpKeyspace} // two fit into an entry
+		r.Inbox.PutAll(s, slices.Repeat([]fsm.Encoded{large}, 6))
+		synctest.Wait()
+		r.stop()
+		synctest.Wait()
+		close(hold)
+		if err := <-r.over; err != errDeposed || !slices.Equal(r.sizesFrom(1), []int{2, 2}) || len(s.received()) != 4 {
+			t.Errorf("ended with %v after entries of %v commands and %d responses", err, r.sizesFrom(1), len(s.received()))
+		}
+	})
+}
+
+// A session's node is forgotten when an event cannot reach it. A lost response might be for an old
+// command, from a node that the session has since left.
+func TestDisconnectedOrigin(t *testing.T) {
+	p, gone := NewProposer(Options{}), &remoteNode{gone: true}
+	p.noteOrigin(1, gone)
+	for i, kind := range []fsm.OutcomeKind{fsm.OutcomeResponse, fsm.OutcomeGranted} {
+		p.returnOutcomes(1, []fsm.Outcome{{Kind: kind, Key: fsm.Key{Session: 1}}}, []item{{origin: gone}})
+		if len(p.sessionOrigins) != 1-i {
+			t.Errorf("after outcome %d: %v", i, p.sessionOrigins)
+		}
+	}
+}

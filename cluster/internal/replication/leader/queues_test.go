@@ -338,3 +338,18 @@ func TestCommandsThatDidNotRun(t *testing.T) {
 		t.Errorf("ran %+v, with %d queues left", ran, len(p.queues.bySource))
 	}
 }
+
+// An entry is full when its commands' expected steps reach the budget, or at CommandsMax.
+func TestFillStops(t *testing.T) {
+	for expected, want := range map[int]int{entrySteps / 2: 2, 0: fsm.CommandsMax} {
+		l, e := testQueues(), new(proposal)
+		raw := fsm.AppendCommand(nil, clustertest.Renewal(1, 1))
+		q := l.of(raw)
+		q.recent = expected * recentCommands
+		q.deferred = slices.Repeat([]command{{raw: raw}}, want)
+		q.waiting = slices.Clone(q.deferred)
+		if l.fill(e); len(e.items) != want {
+			t.Errorf("%d commands of %d steps, want %d", len(e.items), expected, want)
+		}
+	}
+}
