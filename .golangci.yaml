@@ -6,16 +6,17 @@ linters:
   default: none
   enable: [govet, lll, misspell, revive, staticcheck, unused]
   settings:
-    # lll limits comments (see the exclusions), and revive limits code.
+    # lll limits code. revive limits comments (see the exclusions), and counts a tab as four columns.
     lll:
-      line-length: 100
-      tab-width: 4
+      line-length: 120
     misspell:
       locale: US
+      # Lua scripts get the errors of Redis, which spells "serialise".
+      ignore-rules: [statuser, serialise]
     revive:
       rules:
         - name: line-length-limit
-          arguments: [120]
+          arguments: [100]
         - name: package-comments
         - name: receiver-naming
         - name: error-naming
@@ -26,11 +27,11 @@ linters:
   exclusions:
     rules:
       # Code, and the examples and directives in comments, may exceed 100 columns.
-      - linters: [lll]
-        source: '^\s*([^/\s]|/[^/]|//\S|//\t)'
-      # Raw strings and struct tags cannot be broken.
       - linters: [revive]
         text: line-length-limit
+        source: '^\s*([^/\s]|/[^/]|//\S|//\t)'
+      # Raw strings and struct tags cannot be broken.
+      - linters: [lll]
         source: '`'
       # These files have long lines inside multi-line strings, expected output, or aligned tables.
       - linters: [lll, revive]

@@ -117,7 +117,7 @@ func TestGossipFilterOfStreams(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		key      []byte
-		labelled bool
+		labeled bool
 		said     []byte
 		refused  string
 	}{
@@ -144,7 +144,7 @@ func TestGossipFilterOfStreams(t *testing.T) {
 				there.Write(c.said)
 				there.Close()
 			}()
-			r, err := f.stream(here, c.labelled)
+			r, err := f.stream(here, c.labeled)
 			if (err == nil) != (c.refused == "") ||
 				err != nil && (!errors.Is(err, errGossip) || !strings.Contains(err.Error(), c.refused)) {
 				t.Fatalf("refused with %v", err)

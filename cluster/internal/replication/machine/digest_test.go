@@ -14,9 +14,9 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// labelled opens a session with a different label on each node, which no outcome reveals, and
+// labeled opens a session with a different label on each node, which no outcome reveals, and
 // compares the digests.
-func labelled(t *testing.T, labels map[string]string) *voterGroup {
+func labeled(t *testing.T, labels map[string]string) *voterGroup {
 	ids := slices.Sorted(maps.Keys(labels))
 	j := newVoterGroup(t, ids...)
 	digests := make(map[string]fsm.Check)
@@ -60,7 +60,7 @@ func TestDigests(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				labelled(t, c.labels).want(c.name, c.stopped, nil)
+				labeled(t, c.labels).want(c.name, c.stopped, nil)
 			})
 		})
 	}
