@@ -21,6 +21,7 @@ type grant struct {
 	limit   Permits // of the semaphore, as stated by this holder
 	mode    Mode
 	kind    holderKind // identifies the holder, with session and owner
+	alone   bool       // derived: known to be the only row, see recentRow
 	// count is the number of grants in the hold, shared among them, or nil if the hold was never
 	// re-entered. It is derived state, which no View reads.
 	count *uint32
@@ -130,7 +131,7 @@ func (s *State) grantAll(specs []LockSpec, r *request, key *guard, token Token) 
 	var rest []byte
 	for i := range specs {
 		g := s.addHold(&specs[i], r, token)
-		g.until, g.timer, g.terms = result.Until, timer, kept
+		g.until, g.timer, g.terms, g.alone = result.Until, timer, kept, len(specs) == 1
 		s.noteNew(g, r)
 		if i == 0 {
 			result.Token, result.Count = g.token, g.depth()
@@ -351,42 +352,4 @@ func (s *State) grantOfCommand(ss *session, c *Command) (*grant, Result) {
 		}
 	}
 	return nil, Result{Status: StatusNotHeld}
-}
-
-// namesOf returns the rows of a grant. The slice is valid until the next call.
-func (s *State) namesOf(id SessionID, g GrantID) []*grant {
-	p := &s.probe.grant
-	p.session, p.id, p.name = id, g, ""
-	s.rows = s.rows[:0]
-	s.grants.AscendGreaterOrEqual(p, func(row *grant) bool {
-		if row.session != id || row.id != g {
-			return false
-		}
-		s.rows = append(s.rows, row)
-		return true
-	})
-	s.steps += len(s.rows)
-	return s.rows
-}
-
-// grant returns the first row of a grant, or nil.
-func (s *State) grant(id SessionID, g GrantID) *grant {
-	if rows := s.namesOf(id, g); len(rows) > 0 {
-		return rows[0]
-	}
-	return nil
-}
-
-// grantsOf returns the first row of each of a session's grants.
-func (s *State) grantsOf(id SessionID) []*grant {
-	var all []*grant
-	for g := range from(s.grants, &grant{session: id}) {
-		if g.session != id {
-			break
-		}
-		if n := len(all); n == 0 || all[n-1].id != g.id {
-			all = append(all, g)
-		}
-	}
-	return all
 }

@@ -33,7 +33,7 @@ type State struct {
 	spareEvents spares[event]
 	postponed   map[wakeup]bool // backlog as a set
 	found       found
-	granted     [recentGrants]*lock // see lockOf
+	granted     [recentGrants]*lock // see recentLock
 	lastUsed    *session            // the last session that was looked up
 	numbering   *numbering          // nil unless an external service issues the tokens
 
@@ -232,19 +232,6 @@ func (s *State) lock(name string) *lock {
 		s.found = found{name, l}
 	}
 	return s.found.lock
-}
-
-// recentGrants is how many of the latest grants remember their lock.
-const recentGrants = 1024
-
-// lockOf returns the lock that g holds. Most grants end soon, so it first tries the lock that
-// addHold remembered, which saves a tree lookup. A held lock from the current era is always the one
-// in the tree: only idle locks are deleted, and only those from earlier eras are replaced.
-func (s *State) lockOf(g *grant) *lock {
-	if l := s.granted[g.id%recentGrants]; l != nil && l.era == s.era && l.holds > 0 && l.name == g.name {
-		s.found = found{l.name, l}
-	}
-	return s.lock(g.name)
 }
 
 // putLock adds a lock to the tree, or replaces an older copy of it.
