@@ -15,7 +15,6 @@ import (
 // all fields except cmd and observer.
 type pendingAcquire struct {
 	cmd  fsm.Command
-	spec [1]fsm.LockSpec // backs cmd.Specs for a single lock
 	sent time.Duration
 	// within are the grants in which the acquire is nested.
 	within []fsm.GrantRef
@@ -46,15 +45,17 @@ func (a *pendingAcquire) jobDone() {
 }
 
 func newPendingAcquire(ctx context.Context, c *Client, q *Request, wait bool) *pendingAcquire {
-	a := &pendingAcquire{cmd: fsm.Command{
-		Op: fsm.OpAcquire, Specs: q.Specs, Owner: q.Owner, MaxHold: fsm.Duration(q.MaxHold), MinHold: fsm.Duration(q.MinHold),
-		Wait: waitLimit(ctx, wait),
-	}, observer: q.Observer}
+	a, _ := c.spareAcquires.Get().(*pendingAcquire)
+	if a == nil {
+		a = new(pendingAcquire)
+	}
+	a.cmd.Op, a.cmd.Specs, a.cmd.Owner, a.cmd.Wait = fsm.OpAcquire, q.Specs, q.Owner, waitLimit(ctx, wait)
+	a.cmd.MaxHold, a.cmd.MinHold = fsm.Duration(q.MaxHold), fsm.Duration(q.MinHold)
+	a.observer = q.Observer
 	a.nest(ctx, c, q.Owner != "")
 	a.cmd.MaxWaiters, a.cmd.Need = uint32(q.MaxWaiters), uint32(q.Need)
 	if q.Specs == nil {
-		a.spec[0] = q.Spec
-		a.cmd.Specs = a.spec[:]
+		a.cmd.Specs = []fsm.LockSpec{q.Spec} // not part of a, because a backend may retain it
 	}
 	return a
 }
@@ -83,6 +84,12 @@ func (s *Session) acquire(ctx context.Context, q *Request, wait bool) (*Grant, e
 	}
 	a := newPendingAcquire(ctx, s.client, q, wait)
 	g, err := s.send(ctx, a)
+	if err == nil && a.observer == nil {
+		// a has left s.acquires, and only a withdrawal or an observer could still refer to it.
+		*a = pendingAcquire{}
+		s.client.spareAcquires.Put(a)
+		return g, nil
+	}
 	if s.mayHaveLeftMinHold(a, err) {
 		err = fmt.Errorf("%w: the session ended, and the lock might have been granted just before", backend.ErrUnknown)
 	}

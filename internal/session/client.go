@@ -22,6 +22,9 @@ type Client struct {
 	capabilities backend.Capabilities // read once
 	warnings     warningQueue
 
+	// spareAcquires holds zeroed *pendingAcquire values, the largest allocation of a lock cycle.
+	spareAcquires sync.Pool
+
 	mu          sync.Mutex // guards the fields below; never held across a backend call
 	current     *Session   // nil before the first acquire
 	savedRecord record     // what this client last wrote to or read from its session file
