@@ -22,6 +22,7 @@ type held struct {
 // A hold is a grant with all its locks.
 type hold struct {
 	names  []held
+	first  [1]held // backs names while there is only one
 	within fsm.GrantRef
 }
 
@@ -82,6 +83,7 @@ func (h *holds) begin(c *fsm.Change, by owner, ref fsm.GrantRef) {
 	grant, known := h.grants.get(ref)
 	if !known {
 		grant = &hold{within: c.Within}
+		grant.names = grant.first[:0]
 		h.grants.put(ref, grant)
 		if canHoldSeveral(by) {
 			all, _ := h.owners.get(by)
