@@ -14,11 +14,15 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 )
 
 // ErrNoHistory means that the source tree is not a git repository.
 var ErrNoHistory = errors.New("this source tree has no git history: clone the repository instead")
+
+// building keeps parallel tests from compiling the same commit twice.
+var building sync.Mutex
 
 // Build returns the path of lockd as built from the frozen commit. Without git history, it skips
 // the test and prints a warning.
@@ -69,6 +73,8 @@ func BuildCommit(ctx context.Context, commit string) (program string, err error)
 	}
 	bin := filepath.Join(root, "bin")
 	program = filepath.Join(bin, "lockd-"+hash[:12])
+	building.Lock()
+	defer building.Unlock()
 	if _, err := os.Stat(program); err == nil {
 		return program, nil
 	}

@@ -26,6 +26,7 @@ var mutableVariables = map[string]string{
 	"clustertest.addresses": "ports that tests of one process have used",
 	"clustertest.parallel":  "tests that run in parallel, which package testing does not report",
 	"backend.schemes":       "the scheme table of Open, as in database/sql",
+	"frozen.building":       "serializes builds among the tests of one process",
 	"story.books":           "files that go:embed includes",
 	"ui.files":              "files that go:embed includes",
 }
