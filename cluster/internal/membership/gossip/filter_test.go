@@ -115,11 +115,11 @@ func TestGossipFilterOfStreams(t *testing.T) {
 	}
 	pushPull := append([]byte{6}, make([]byte, 3000)...)
 	for _, c := range []struct {
-		name     string
-		key      []byte
+		name    string
+		key     []byte
 		labeled bool
-		said     []byte
-		refused  string
+		said    []byte
+		refused string
 	}{
 		{"clear, without a key", nil, true, append(bytes.Clone(label), pushPull...), ""},
 		{"an answer", nil, false, pushPull, ""},
