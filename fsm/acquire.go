@@ -100,19 +100,29 @@ func (s *State) acquire(ss *session, c *Command, hash uint64) Result {
 		s.refuseKey(idempotencyKey{to.id, c.Nonce}, StatusBusy)
 		return Result{Status: StatusBusy, Position: uint32(blocked)}
 	}
-	if refusal := s.checkWaitLimits(ss, &r, c); refusal.Status != 0 {
+	if refusal := s.checkWait(ss, &r, c, blocked); refusal.Status != 0 {
 		return refusal
 	}
-	if position := s.longestQueue(c.Specs) + 1; c.MaxWaiters > 0 && position > c.MaxWaiters &&
-		!s.isDuplicate(idempotencyKey{to.id, c.Nonce}) {
-		s.refuseKey(idempotencyKey{to.id, c.Nonce}, StatusBusy)
+	return s.park(r, c.Specs, c.Wait, hash)
+}
+
+// checkWait returns a nonzero refusal if a request may not wait: it exceeds a limit, the queue is
+// longer than it accepts, or it would deadlock. blocked is the 1-based position of the first
+// unavailable name, or 0.
+func (s *State) checkWait(ss *session, r *request, c *Command, blocked int) Result {
+	if refusal := s.checkWaitLimits(ss, r, c); refusal.Status != 0 {
+		return refusal
+	}
+	key := idempotencyKey{r.session, c.Nonce}
+	if position := s.longestQueue(c.Specs) + 1; c.MaxWaiters > 0 && position > c.MaxWaiters && !s.isDuplicate(key) {
+		s.refuseKey(key, StatusBusy)
 		return Result{Status: StatusBusy, Position: uint32(max(blocked, 1)), Value: uint64(position)}
 	}
-	if cycle, closes := s.deadlock(&r, c, blocked > 0); closes {
-		s.refuseKey(idempotencyKey{to.id, c.Nonce}, StatusDeadlock)
+	if cycle, closes := s.deadlock(r, c, blocked > 0); closes {
+		s.refuseKey(key, StatusDeadlock)
 		return Result{Status: StatusDeadlock, Position: uint32(blocked), Body: EncodeLinks(cycle)}
 	}
-	return s.park(r, c.Specs, c.Wait, hash)
+	return Result{}
 }
 
 // checkSpec reports whether one name can be granted to a request now. A nonzero refusal says why it

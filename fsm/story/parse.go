@@ -199,9 +199,6 @@ func parseOption(t testing.TB, c *fsm.Command, key, value string) {
 		c.Grant = fsm.GrantID(Number(t, value, "g"))
 	case "turn":
 		c.Turn = fsm.WaiterID(Number(t, value, ""))
-	case "of", "token", "proof", "part", "epoch", "sessions", "put", "expires", "kept", "detect", "within", "waiters",
-		"need", "converts", "value":
-		parseRareOption(t, c, key, value)
 	case "since":
 		c.Since = fsm.Instant(parseDuration(t, value))
 	case "kind":
@@ -237,7 +234,7 @@ func parseOption(t testing.TB, c *fsm.Command, key, value string) {
 		}
 		c.Specs = append(c.Specs, fsm.LockSpec{Name: value, Kind: fsm.KindLock, Mode: fsm.Exclusive})
 	default:
-		t.Fatalf("no option %q", key)
+		parseRareOption(t, c, key, value)
 	}
 }
 
@@ -282,6 +279,8 @@ func parseRareOption(t testing.TB, c *fsm.Command, key, value string) {
 		c.Body = request(t, []string{"then", "put:" + value})
 	case "value":
 		c.Body = parseText(t, value)
+	default:
+		t.Fatalf("no option %q", key)
 	}
 }
 
