@@ -88,7 +88,7 @@ func TestFromEDNRefuses(t *testing.T) {
 		"two calls in flight":    {text: ask + ask, want: "operation 0 is still pending"},
 		"no invocation":          {text: "{:process 1 :type :ok :f :acquire}", want: "without an :invoke"},
 		"wrong completion":       {text: ask + "{:process 1 :type :ok :f :release}", want: "without an :invoke"},
-		"more after the unknown": {text: ask + "{:process 1 :type :info :f :acquire}" + ask, want: "still pending"},
+		"more after the unknown": {text: ask + "{:process 1 :type :info :f :acquire}" + ask, want: "operation pending"},
 		"no key":                 {text: ask, want: "want [name value]", lock: Lock{Keyed: true}},
 		"two clients":            {text: "{:process 1 :client 1}{:process 1 :client 2}", want: "client 1 and client 2"},
 		"no client":              {text: "{:process 1 :client 1}{:process 2}", want: "process 2 has no :client"},

@@ -20,8 +20,8 @@
 // In count and acquire, an error is a step for which the library returned one. Up to five distinct
 // errors are printed to stderr.
 //
-// The failover programs use Redis clients that know all of a cluster's nodes, while `make test-with
-// WITH=failover` kills leaders:
+// The failover programs use Redis clients that know all of a cluster's nodes, while
+// `make test-with WITH=failover` kills leaders:
 //
 //	PROGRAM CLIENT HOST:PORT,... KEY    Until killed, sets a random key from KEY-0 to KEY-31
 //	                                    for 30 seconds if it is free, and releases it after

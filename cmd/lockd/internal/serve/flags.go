@@ -62,6 +62,12 @@ Every flag can also be set as a LOCKD_* variable or as a key in the YAML file.`,
 			return cli.WithExitCode(serve(command, &f))
 		},
 	}
+	f.add(command)
+	return command
+}
+
+// add defines the flags, in the order in which --help lists them.
+func (f *serveFlags) add(command *cobra.Command) {
 	flags := command.Flags()
 	flags.SortFlags = false
 	flags.StringVar(&f.config.ID, "node-id", "", "permanent name of this node, unique in its cluster")
@@ -101,7 +107,6 @@ Every flag can also be set as a LOCKD_* variable or as a key in the YAML file.`,
 	f.access.add(flags)
 	f.mirror.add(flags)
 	f.log.add(command, "info")
-	return command
 }
 
 // check validates the flags that cluster.Open does not.
