@@ -73,10 +73,11 @@ func TestAuditOutage(t *testing.T) {
 			if err := os.RemoveAll(dir); err != nil {
 				t.Fatal(err)
 			}
-			write()
-			write()
-			if got := log.Take(); strings.Count(got, "level=ERROR") != 1 {
-				t.Errorf("logged %q, want one error", got)
+			for _, want := range []int{1, 0} {
+				write()
+				if got := log.Take(); strings.Count(got, "error=\"open ") != want {
+					t.Errorf("logged %q, want %d errors", got, want)
+				}
 			}
 			if err := os.Mkdir(dir, 0o700); err != nil {
 				t.Fatal(err)

@@ -68,6 +68,7 @@ func (f *asyncSync) begin(first *raft.Log) {
 func (f *asyncSync) storedByOthers(term, index uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	//mutant:equivalent >= waiters would wake up and find no change
 	if f.changed != nil && term == f.term && index >= f.first && index > f.others {
 		f.others = index
 		close(f.changed)
@@ -117,7 +118,7 @@ func (f *asyncSync) awaitUntil(done func() bool) bool {
 func (f *asyncSync) bound(committed uint64) uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.first > 0 {
+	if f.first > 0 { //mutant:equivalent >= first-1 then wraps around, and bounds nothing
 		return min(committed, max(f.others, f.first-1))
 	}
 	return committed

@@ -165,4 +165,38 @@ func TestReserveGrowsWithSnapshots(t *testing.T) {
 	if err := errors.Join(s.space.release(), s.space.release()); err != nil {
 		t.Errorf("releasing the reserve twice: %v", err)
 	}
+	if err := os.MkdirAll(filepath.Join(s.space.reserve(), "x"), 0o700); err != nil || s.space.release() == nil {
+		t.Errorf("a reserve that cannot be removed counts as released: %v", err)
+	}
 }
+
+// After a restart, Raft applies entries that are only on disk, and the storage keeps running.
+func TestEntriesAreAppliedFromDisk(t *testing.T) {
+	s, o := mustStorage(t, t.TempDir()), testRaft()
+	machine := channelFSM{applied: make(chan uint64, 1)}
+	o.HeartbeatTimeout = 20 * time.Millisecond
+	_, own := raft.NewInmemTransport("n1")
+	members := raft.Configuration{Servers: []raft.Server{{ID: "n1", Address: "n1"}}}
+	err := raft.BootstrapCluster(o.config(), s.failStop, s.failStop, s.snaps, own, members)
+	if err := errors.Join(err, s.failStop.StoreLogs(testLogs(2, 2))); err != nil {
+		t.Fatal(err)
+	}
+	s.failStop.latest.clear()
+	r, err := s.StartRaft(o, machine, testTransport{own})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = r.Shutdown().Error() }()
+	select {
+	case <-machine.applied:
+	case err := <-s.failed:
+		t.Error(err)
+	}
+}
+
+type channelFSM struct {
+	noopFSM
+	applied chan uint64
+}
+
+func (m channelFSM) Apply(entry *raft.Log) any { m.applied <- entry.Index; return nil }

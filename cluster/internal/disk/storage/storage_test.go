@@ -210,7 +210,7 @@ func TestStorageHasEntry(t *testing.T) {
 	for _, c := range []struct {
 		index, term uint64
 		want        bool
-	}{{1, 1, true}, {3, 1, true}, {5, 1, true}, {5, 2, false}, {6, 1, false}} {
+	}{{1, 1, true}, {2, 1, true}, {3, 1, true}, {5, 1, true}, {5, 2, false}, {6, 1, false}} {
 		if got := s.HasEntry(c.index, c.term); got != c.want {
 			t.Errorf("entry %d of term %d: %t", c.index, c.term, got)
 		}
@@ -264,7 +264,9 @@ func TestStorageOfAnInterruptedCreation(t *testing.T) {
 		0o600); err != nil {
 		t.Fatal(err)
 	}
-	mustStorage(t, dir)
+	if s := mustStorage(t, dir); s.votes.db == nil {
+		t.Error("raft.db is not open")
+	}
 }
 
 func TestStorageRefusesPartOfADirectory(t *testing.T) {
@@ -355,6 +357,8 @@ func TestStorageReconcilesLogAndSnapshot(t *testing.T) {
 		"trailing entries":              {first: 3, last: 9, index: 5, term: 1, want: [2]uint64{3, 9}},
 		"it ends with the snapshot":     {first: 3, last: 5, index: 5, term: 1, want: [2]uint64{3, 5}},
 		"it begins after it":            {first: 6, last: 9, index: 5, term: 1, want: [2]uint64{6, 9}},
+		"it begins with the snapshot":   {first: 5, last: 9, index: 5, term: 1, want: [2]uint64{5, 9}},
+		"installed over its start":      {first: 5, last: 9, index: 5, term: 2},
 		"a gap":                         {first: 7, last: 9, index: 5, term: 1, refused: "the log begins with entry 7"},
 		"installed far ahead":           {first: 1, last: 4, index: 90, term: 3},
 		"installed over another's":      {first: 1, last: 9, index: 5, term: 2},

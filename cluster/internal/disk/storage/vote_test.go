@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/raftlog"
 )
@@ -153,6 +154,9 @@ func TestVotePairsAlternate(t *testing.T) {
 		if err := errors.Join(f.write(b, record), f.handle.Close()); err != nil {
 			t.Fatal(err)
 		}
+		if f.last != b || f.pair != int(number%pairs) {
+			t.Errorf("after write %d, the next one would replace the wrong pair: %+v", number, f)
+		}
 		data, _ := os.ReadFile(filepath.Join(dir, datadir.VoteFile))
 		var got []uint64
 		for slot := range slices.Chunk(data, slotSize) {
@@ -163,6 +167,11 @@ func TestVotePairsAlternate(t *testing.T) {
 			t.Errorf("after write %d, the slots hold %v", number, got)
 		}
 	}
+	path := filepath.Join(dir, datadir.VoteFile)
+	data, _ := os.ReadFile(path)
+	writeAll(t, path, append(data, 0))
+	_, err := openVoteFile(dir, datadir.Record{})
+	clustertest.WantError(t, err, "not 16384 bytes long")
 }
 
 // Startup rewrites a vote file that is corrupt or older than raft.db, and leaves any other alone.
@@ -178,7 +187,10 @@ func TestVoteFileIsRepaired(t *testing.T) {
 	s.close(t)
 	for name, content := range map[string][]byte{"old": old, "corrupt": slices.Concat(old[:pairSize], make([]byte, pairSize))} {
 		writeAll(t, path, content)
-		mustStorage(t, dir).close(t)
+		s := mustStorage(t, dir)
+		if s.close(t); s.votes.db == nil {
+			t.Errorf("%s file: raft.db was not opened", name)
+		}
 		f, err := openVoteFile(dir, s.me.Record())
 		if err != nil || !f.complete || f.last.term != 8 {
 			t.Fatalf("%s file: %+v, %v", name, f, err)
@@ -196,5 +208,21 @@ func TestCloseClosesFiles(t *testing.T) {
 	}
 	if err := s.log.StoreLogs(testLogs(1, 1)); err == nil {
 		t.Error("the log is still open")
+	}
+}
+
+// raft.db follows every vote, even after its writer has gone idle.
+func TestRaftDBFollows(t *testing.T) {
+	s := mustStorage(t, t.TempDir())
+	for term := uint64(1); term <= 2; term++ {
+		vote(t, s, term, "n2")
+		s.votes.boltWriter.Wait()
+		record, err := s.votes.db.Get([]byte(keyHardState))
+		if got, _ := decodeHardState(record, s.votes.file.owner); err != nil || got.term != term {
+			t.Errorf("term %d: raft.db has %+v, %v", term, got, err)
+		}
+		if !s.votes.hasSaved(term) || s.votes.hasSaved(term+1) {
+			t.Errorf("term %d is not the last one saved", term)
+		}
 	}
 }

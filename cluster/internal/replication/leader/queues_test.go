@@ -278,7 +278,8 @@ func TestIdleQueues(t *testing.T) {
 		l.add(&b)
 		return l.of(b.raw)
 	}
-	add("lowest", 100)
+	l.fill(new(proposal))
+	add("lowest", 100).inFlight = 1000 // their expected cost does not count
 	add("higher", 200)
 	l.fill(new(proposal))
 	if q := add("returning", 0); q.cost != 100 {
@@ -334,8 +335,8 @@ func TestCommandsThatDidNotRun(t *testing.T) {
 	e.done.Costs = []int{entrySteps}
 	p.queues.settle(e)
 	ran := p.queues.runNext(t, func(*fsm.Command) int { return 1 })
-	if len(ran) != 2 || ran[0].Seq != 2 || ran[1].Seq != 3 || len(p.queues.bySource) != 0 {
-		t.Errorf("ran %+v, with %d queues left", ran, len(p.queues.bySource))
+	if len(ran) != 2 || ran[0].Seq != 2 || ran[1].Seq != 3 || len(p.queues.bySource)+p.queues.bytes != 0 {
+		t.Errorf("ran %+v, with %d queues and %d bytes left", ran, len(p.queues.bySource), p.queues.bytes)
 	}
 }
 
