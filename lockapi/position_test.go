@@ -12,8 +12,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// The position is current, even behind more waiters than a listing shows, and refers to the longest
-// queue.
+// The position is current and refers to the longest queue. Far back in a queue, it is the queue's
+// length, even if a listing does not show that many waiters.
 func TestPosition(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
@@ -28,10 +28,10 @@ func TestPosition(t *testing.T) {
 		}
 		synctest.Wait()
 		p := c.All(lockapi.Exclusive("free"), lockapi.Exclusive("x")).AcquireAsync(w.Ctx)
-		synctest.Wait()
-		last := c.Mutex("x").AcquireAsync(w.Ctx)
 		w.WantPosition(p, before+1)
+		last := c.Mutex("x").AcquireAsync(w.Ctx)
 		w.WantPosition(last, before+2)
+		w.WantPosition(p, before+2)
 		leave()
 		queue.Wait()
 		w.WantPosition(p, 1)
