@@ -48,6 +48,7 @@ func run(ctx context.Context, args []string) error {
 		flags.StringVar(&r.args, "args", "", "`flags` for the test binaries")
 		flags.IntVar(&o.sample, "sample", 0, "test `n` random mutants of each package")
 		flags.BoolVar(&o.more, "more", false, "also swap && and ||, += and -=, break and continue")
+		flags.BoolVar(&o.killers, "killers", false, "also print which test kills each mutant")
 		flags.BoolVar(&o.list, "list", false, "only count the mutants")
 	}
 	_ = flags.Parse(args[1:]) // exits on error

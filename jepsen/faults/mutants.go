@@ -29,6 +29,7 @@ type mutantOptions struct {
 	sample           int
 	slow             time.Duration
 	more, list       bool
+	killers          bool
 }
 
 // mutants scores the selected packages, one at a time.
@@ -184,6 +185,9 @@ func (r *runner) score(ctx context.Context, pkg string, mutants []mutant, o *mut
 		case killer != nil:
 			killed++
 			killer.kills[m.File]++
+			if o.killers {
+				fmt.Fprintf(r.out, "%s was killed by %s\n", m, killer.Name)
+			}
 		case m.equivalent != "":
 			equivalent++
 			fmt.Fprintf(r.out, "%s is equivalent: %s\n", m, m.equivalent)
