@@ -18,7 +18,7 @@ import (
 // forbid makes the access policy deny these ops, or all ops.
 func forbid(l *sessiontest.Line, only ...fsm.Op) {
 	l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-		if len(only) == 0 || len(sessiontest.Ops([]sessiontest.Said{{Command: c}}, only...)) > 0 {
+		if len(sessiontest.Ops([]sessiontest.Said{{Command: c}}, only...)) > 0 {
 			return fsm.Result{}, fmt.Errorf("%w: who are you?", lockapi.ErrForbidden)
 		}
 		return pass()

@@ -3,6 +3,7 @@ package sessiontest
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -176,13 +177,12 @@ func (l *Line) Forget() {
 	l.asked, l.done = nil, nil
 }
 
+// Ops returns the commands with one of the given ops, or all commands if no op is given.
 func Ops(all []Said, ops ...fsm.Op) []Said {
 	var some []Said
 	for _, s := range all {
-		for _, op := range ops {
-			if s.Op == op {
-				some = append(some, s)
-			}
+		if len(ops) == 0 || slices.Contains(ops, s.Op) {
+			some = append(some, s)
 		}
 	}
 	return some
@@ -192,13 +192,10 @@ func Ops(all []Said, ops ...fsm.Op) []Said {
 func (l *Line) Executed(only ...fsm.Op) []Said {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(only) == 0 {
-		return append([]Said(nil), l.done...)
-	}
 	return Ops(l.done, only...)
 }
 
-// Sent lists the commands with these ops that the client sent.
+// Sent lists the commands that the client sent, optionally filtered by op.
 func (l *Line) Sent(only ...fsm.Op) []Said {
 	l.mu.Lock()
 	defer l.mu.Unlock()
