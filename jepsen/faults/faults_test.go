@@ -33,6 +33,13 @@ func Count(n int) (count int) {
 }
 
 func Untested(s string, n int) (string, int) { return s + s, n * n }
+
+func Wrap(n int) int {
+	if n > 3 || n < 0 {
+		return n % 4
+	}
+	return n
+}
 `
 
 const sampleTests = `package p
@@ -51,7 +58,7 @@ func TestClamp(t *testing.T) {
 //fault:doubled
 //fault:skipped
 func TestCount(t *testing.T) {
-	if Count(3) != 3 {
+	if Count(3) != 3 || Wrap(3) != 3 {
 		t.Fail()
 	}
 }
@@ -105,7 +112,8 @@ func TestPlanted(t *testing.T) {
 		"zero .* TestRed: NOT DETECTED: the test fails without")
 }
 
-// Failures and endless loops kill a mutant. Compiler errors and tests that always fail do not.
+// Failures and endless loops kill a mutant. Compiler errors and tests that always fail do not. A
+// test runs only against the mutants that it reaches.
 func TestScore(t *testing.T) {
 	t.Parallel()
 	r, out := sampleRunner(t)
@@ -113,6 +121,9 @@ func TestScore(t *testing.T) {
 		{"type": "ARITHMETIC_BASE", "line": 3, "column": 17},
 		{"type": "CONDITIONALS_BOUNDARY", "line": 7, "column": 7},
 		{"type": "CONDITIONALS_NEGATION", "line": 7, "column": 7},
+		{"type": "CONDITIONALS_BOUNDARY", "line": 26, "column": 7},
+		{"type": "CONDITIONALS_BOUNDARY", "line": 26, "column": 16},
+		{"type": "ARITHMETIC_BASE", "line": 27, "column": 12},
 		{"type": "INCREMENT_DECREMENT", "line": 15, "column": 23},
 		{"type": "ARITHMETIC_BASE", "line": 23, "column": 57},
 		{"type": "ARITHMETIC_BASE", "line": 23, "column": 64}
@@ -125,7 +136,8 @@ func TestScore(t *testing.T) {
 	})
 	wantFailure(t, err, out.String(),
 		"leaving out TestRed", "p/p.go:7:7: > to >= is equivalent: both", `p/p.go:23:64: \* to / survived 0 tests`,
-		"75.0 % killed: 3 killed, 1 survived; not counted: 1 equivalent, 1 do not compile")
+		"26:7: > to >= survived 1 tests", "26:16: < to <= survived 0 tests", `27:12: % to \* survived 0 tests`,
+		"42.9 % killed: 3 killed, 4 survived; not counted: 1 equivalent, 1 do not compile")
 }
 
 func TestChangedLines(t *testing.T) {

@@ -99,7 +99,7 @@ func (r *runner) selectMutants(ctx context.Context, o *mutantOptions) (map[strin
 type tracedTest struct {
 	overlay.Test
 	took, cpu time.Duration
-	reached   map[int]bool   // the mutants in the functions that it calls
+	reached   map[int]bool   // the mutants that could change its outcome
 	kills     map[string]int // by file of the mutant; guarded by the mutex in score
 }
 

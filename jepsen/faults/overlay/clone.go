@@ -64,6 +64,47 @@ func (f *source) clone(fn *ast.FuncDecl, name string, edits []Edit) string {
 	return fmt.Sprintf("\n//line /%s:%d\n%s\n", name, f.line(fn.Pos()), text)
 }
 
+// probe returns the edits that record when fn reaches mutant i, which makes the edit e. Most
+// survivors only move a boundary, as from < to <=. They are reached when both operands are equal,
+// and other mutants when their statement begins.
+func (f *source) probe(fn *ast.FuncDecl, i int, e Edit) []Edit {
+	insert := func(at token.Pos, text string) Edit { return Edit{e.File, f.offset(at), f.offset(at), text} }
+	reached := fmt.Sprintf("mutantReached(%d);", i)
+	edits := []Edit{insert(fn.Body.Lbrace+1, reached)}
+	ast.PreorderStack(fn.Body, nil, func(n ast.Node, parents []ast.Node) bool {
+		if e.Start < f.offset(n.Pos()) || f.offset(n.End()) < e.End {
+			return false
+		}
+		if x, ok := n.(*ast.BinaryExpr); ok && f.offset(x.OpPos) == e.Start && boundaries[x.Op] == e.New {
+			edits = []Edit{
+				insert(x.Pos(), fmt.Sprintf("mutantCompare(%d, ", i)), {e.File, e.Start, e.End, ","},
+				insert(x.End(), ") "+x.Op.String()+" 0"),
+			}
+		} else if s, ok := n.(ast.Stmt); ok && len(parents) > 0 && isListed(s, parents[len(parents)-1]) {
+			edits = []Edit{insert(s.Pos(), reached)}
+		}
+		return true
+	})
+	return edits
+}
+
+var boundaries = map[token.Token]string{token.LSS: "<=", token.LEQ: "<", token.GTR: ">=", token.GEQ: ">"}
+
+// isListed reports whether another statement can be inserted before s.
+func isListed(s ast.Stmt, parent ast.Node) bool {
+	switch s.(type) {
+	case *ast.CaseClause, *ast.CommClause:
+		return false
+	}
+	switch parent := parent.(type) {
+	case *ast.BlockStmt, *ast.CaseClause:
+		return true
+	case *ast.CommClause:
+		return s != parent.Comm
+	}
+	return false
+}
+
 // signature returns a function's text up to its body, with a name for each parameter, and
 // statements that call a function %s with the same arguments, and return.
 func (f *source) signature(fn *ast.FuncDecl) (text, call string) {

@@ -137,22 +137,23 @@ func (s *Schemata) combined() map[string]string {
 				continue
 			}
 			signature, call := f.signature(fn)
-			var cases, indexes string
+			var cases string
+			var probes []Edit
 			for _, i := range slices.Sorted(maps.Keys(edits[fn])) {
 				clone := fmt.Sprintf("mutant%d_%d", i, fn.Pos())
 				cases += fmt.Sprintf("case %d: "+call, i, clone)
-				indexes += fmt.Sprint(i, " ")
+				probes = append(probes, f.probe(fn, i, edits[fn][i][0])...)
 				clones.WriteString(f.clone(fn, clone, edits[fn][i]))
 			}
-			once := fmt.Sprintf("reached%s_%d", strings.Fields(indexes)[0], fn.Pos())
-			fmt.Fprintf(&clones, "var %s mutantOnce\n", once)
-			cases += fmt.Sprintf("case %d: mutantsReached(&%s, %q)", Trace, once, indexes)
+			traced := fmt.Sprintf("traced%d_%d", slices.Min(slices.Collect(maps.Keys(edits[fn]))), fn.Pos())
+			cases += fmt.Sprintf("case %d: "+call, Trace, traced)
+			clones.WriteString(f.clone(fn, traced, probes))
 			head := signature + "{ switch selectedMutant { " + cases + " };"
 			switches = append(switches, Edit{name, f.offset(fn.Pos()), f.offset(fn.Body.Lbrace) + 1, head})
 		}
 		texts[name] = f.edited(0, len(f.text), switches) + clones.String()
 		texts[path.Dir(name)+"/mutant_selector.go"] =
-			fmt.Sprintf(selectorFile, f.parsed.Name, selector(None), len(selectorPrefix))
+			fmt.Sprintf(selectorFile, f.parsed.Name, selector(None), len(selectorPrefix), len(s.mutants))
 	}
 	return texts
 }
@@ -160,7 +161,7 @@ func (s *Schemata) combined() map[string]string {
 // Two selections activate no mutant.
 const (
 	None  = -1
-	Trace = -2 // record the calls of mutated functions: see Reached
+	Trace = -2 // record which mutants could have an effect: see Reached
 )
 
 const selectorPrefix = "selected mutant: "
@@ -170,19 +171,26 @@ func selector(i int) string { return fmt.Sprintf("%s%06d", selectorPrefix, i) }
 // selectorFile is added to each mutated package.
 const selectorFile = `package %s
 
-import ("os"; "strconv"; "sync/atomic")
+import ("cmp"; "os"; "strconv"; "sync/atomic")
 
 var selectedMutant, _ = strconv.Atoi(%q[%d:])
 
-type mutantOnce = atomic.Bool
+var mutantsReached [%d]atomic.Bool
 
-func mutantsReached(once *mutantOnce, indexes string) {
-	if once.Load() || once.Swap(true) {
+func mutantCompare[T cmp.Ordered](i int, a, b T) int {
+	if a == b {
+		mutantReached(i)
+	}
+	return cmp.Compare(a, b)
+}
+
+func mutantReached(i int) {
+	if mutantsReached[i].Load() || mutantsReached[i].Swap(true) {
 		return
 	}
 	program, _ := os.Executable()
 	if file, err := os.OpenFile(program+".reached", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o666); err == nil {
-		file.WriteString(indexes)
+		file.WriteString(strconv.Itoa(i) + " ")
 		file.Close()
 	}
 }
@@ -202,8 +210,8 @@ func Select(from, to string, i int) error {
 	return os.WriteFile(to, program, 0o755)
 }
 
-// Reached returns the mutants in the functions that a program with the selection Trace has called
-// since the last call of Reached.
+// Reached returns the mutants that a program with the selection Trace has reached since the last
+// call of Reached. The other mutants would not have changed its behavior.
 func Reached(program string) map[int]bool {
 	indexes, _ := os.ReadFile(program + ".reached") // missing if there were no calls
 	_ = os.Remove(program + ".reached")
