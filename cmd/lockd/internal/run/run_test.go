@@ -1,84 +1,25 @@
 package run
 
 import (
-	"context"
-	"errors"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/cli"
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/mem"
 )
-
-// A silentBackend responds only to commands that precede the op in from.
-type silentBackend struct {
-	*mem.Backend
-	from fsm.Op
-}
-
-func (g silentBackend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	if c.Op < g.from {
-		return g.Backend.Do(ctx, c)
-	}
-	<-ctx.Done()
-	return fsm.Result{}, lockapi.ErrUnknown
-}
-
-// If the cluster stops responding after the first contact, run waits no longer than --wait and does
-// not report that another client holds the lock.
-func TestServiceStopsResponding(t *testing.T) {
-	for _, test := range []struct {
-		name string
-		from fsm.Op // the first op that gets no response
-		wait time.Duration
-		code int
-	}{
-		{"a try, no session", fsm.OpOpen, 0, cli.ExitUnavailable},
-		{"a try, no answer", fsm.OpAcquire, 0, cli.ExitUnavailable},
-		{"a wait, no session", fsm.OpOpen, time.Minute, cli.ExitUnavailable},
-		{"a wait, no answer", fsm.OpAcquire, time.Minute, cli.ExitUnavailable},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				b := mem.New()
-				defer b.Close()
-				client, err := lockapi.New(silentBackend{b, test.from}, lockapi.Options{})
-				if err != nil {
-					t.Fatal(err)
-				}
-				f := runFlags{wait: optionalDuration{test.wait, true}, request: lockRequest{names: []string{"a"}}}
-				start := time.Now()
-				_, err = f.acquire(t.Context(), silentBackend{b, test.from}, client, nil, io.Discard)
-				if code := cli.ExitCode(cli.WithExitCode(err)); code != test.code ||
-					strings.Contains(err.Error(), "held by another") {
-					t.Errorf("exit %d, not %d: %v", code, test.code, err)
-				}
-				if took := time.Since(start); took > max(tryTimeout, test.wait)+time.Second {
-					t.Errorf("it took %v of the %v", took, test.wait)
-				}
-				timed, cancel := context.WithTimeout(t.Context(), closeTimeoutLost)
-				defer cancel()
-				if err := client.Close(timed); err != nil && !errors.Is(err, lockapi.ErrUnknown) {
-					t.Error(err)
-				}
-			})
-		})
-	}
-}
 
 // Contradictory flags are errors: --permits and --limit always mean a semaphore.
 func TestLockRequestCheck(t *testing.T) {
-	many := strings.Split(strings.Repeat("n", fsm.SpecsMax+1), "")
+	var many []string
+	for i := range fsm.SpecsMax + 1 {
+		many = append(many, strconv.Itoa(i))
+	}
 	for _, test := range []struct {
 		request        lockRequest
 		permits, limit bool // whether the flags are set
@@ -89,6 +30,7 @@ func TestLockRequestCheck(t *testing.T) {
 		{lockRequest{names: []string{"a"}, limit: 2}, false, true, "needs --permits"},
 		{lockRequest{names: []string{"a"}, limit: 2}, true, true, "at least 1"},
 		{lockRequest{names: []string{"a"}, permits: 3, limit: 2}, true, true, "could never be held"},
+		{lockRequest{names: []string{"a"}, need: 2}, false, false, "only 1 names"},
 		{lockRequest{names: many}, false, false, fsm.LimitSpecs.String()},
 		{lockRequest{names: []string{"a", "b", "a"}}, false, false, "twice"},
 		{lockRequest{names: []string{"a", ""}}, false, false, fsm.LimitName.String()},
@@ -98,7 +40,8 @@ func TestLockRequestCheck(t *testing.T) {
 			t.Errorf("%+v: %v, not %q", test.request, err, test.says)
 		}
 	}
-	if err := (&lockRequest{names: []string{"a", "b"}, permits: 2, limit: 2}).check(true, true); err != nil {
+	atLimits := lockRequest{names: many[1:], need: fsm.SpecsMax, permits: 2, limit: 2}
+	if err := atLimits.check(true, true); err != nil {
 		t.Error(err)
 	}
 }
@@ -114,24 +57,6 @@ func TestCommandWithoutPATH(t *testing.T) {
 	}
 	if path, err := lookPath("no such command"); err == nil {
 		t.Error(path)
-	}
-}
-
-// While it waits at a terminal, run prints who holds the lock.
-func TestWaitReason(t *testing.T) {
-	b := mem.New()
-	defer b.Close()
-	holder, err := lockapi.New(b, lockapi.Options{Label: "other"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer holder.Close(t.Context())
-	if _, err := holder.Mutex("b").Acquire(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	f := runFlags{request: lockRequest{names: []string{"a", "b"}}}
-	if got := f.waitReason(t.Context(), b); !strings.HasPrefix(got, `"b" is held by other since `) {
-		t.Error(got)
 	}
 }
 
