@@ -21,8 +21,11 @@ func (p *process) descendants() []processInfo {
 // It can miss a process that was forked during the scan by a parent that then exited. That parent
 // remains a zombie until the runner reaps it, so a later scan notices.
 func (p *process) search() (live, zombies []processInfo) {
-	all := processesAndZombies()
-	self := os.Getpid()
+	scan := p.scan
+	if scan == nil {
+		scan = processesAndZombies
+	}
+	all, self := scan(), os.Getpid()
 	for _, r := range all {
 		if r.session != all[self].session || r.pid == self {
 			continue

@@ -7,25 +7,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Privileged returns "set-uid", "set-gid" or "given capabilities" if an executable runs with
-// different privileges than this user's, and "" otherwise. The kernel clears the parent-death
-// signal of such a program, and might not let this user kill it.
-func Privileged(path string) string {
-	info, err := os.Stat(path)
-	if err != nil || os.Geteuid() == 0 || ignoresPrivileges(path) {
-		return ""
-	}
+// Privileged returns "set-uid", "set-gid" or "privileged by file capabilities" if an executable
+// runs with different privileges than this user's, and "" otherwise. The kernel clears the
+// parent-death signal of such a program, and might not let this user kill it.
+func Privileged(path string) string { return privileged(path, os.Geteuid(), os.Getegid()) }
+
+func privileged(path string, uid, gid int) string {
 	var stat unix.Stat_t
-	if err := unix.Stat(path, &stat); err != nil {
+	if unix.Stat(path, &stat) != nil || uid == 0 || ignoresPrivileges(path) {
 		return ""
 	}
-	if info.Mode()&os.ModeSetuid != 0 && int(stat.Uid) != os.Geteuid() {
+	if stat.Mode&unix.S_ISUID != 0 && int(stat.Uid) != uid {
 		return "set-uid"
 	}
-	if info.Mode()&os.ModeSetgid != 0 && info.Mode()&0o010 != 0 && int(stat.Gid) != os.Getegid() {
+	if stat.Mode&unix.S_ISGID != 0 && stat.Mode&unix.S_IXGRP != 0 && int(stat.Gid) != gid {
 		return "set-gid"
 	}
-	if n, err := unix.Getxattr(path, "security.capability", nil); err == nil && n > 0 {
+	if _, err := unix.Getxattr(path, "security.capability", nil); err == nil {
 		return "privileged by file capabilities"
 	}
 	return ""
@@ -68,8 +66,8 @@ func Check(path string, args, environment []string) error {
 	}
 	most := allMax
 	var stack unix.Rlimit
-	if unix.Getrlimit(unix.RLIMIT_STACK, &stack) == nil && stack.Cur/4 < uint64(most) {
-		most = max(allMin, int(stack.Cur/4))
+	if unix.Getrlimit(unix.RLIMIT_STACK, &stack) == nil {
+		most = int(min(max(stack.Cur/4, allMin), allMax))
 	}
 	if all > most {
 		return fmt.Errorf("%s: its arguments and environment total %d bytes; the system allows at most %d: %w",

@@ -1,8 +1,13 @@
 package child
 
 import (
+	"cmp"
 	"errors"
+	"os"
 	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -40,6 +45,11 @@ func TestCheck(t *testing.T) {
 	if err := started(filled(high + 3*interpreterRoom)); !errors.Is(err, unix.E2BIG) {
 		t.Errorf("%d bytes: %v", high+3*interpreterRoom, err)
 	}
+	// Each argument also costs a terminator and a pointer.
+	many := slices.Repeat([]string{"x"}, low/(2+pointerSize)+interpreterRoom)
+	if Check(path, many, nil) == nil || !errors.Is(started(many), unix.E2BIG) {
+		t.Errorf("%d arguments: %v", len(many), Check(path, many, nil))
+	}
 	for size, fits := range map[int]bool{128<<10 - 1: true, 128 << 10: false} {
 		args := []string{"true", strings.Repeat("x", size)}
 		if err := Check(path, args, nil); (err == nil) != fits || !fits && !errors.Is(err, unix.E2BIG) {
@@ -49,4 +59,42 @@ func TestCheck(t *testing.T) {
 			t.Errorf("a word of %d bytes is started: %v", size, err)
 		}
 	}
+}
+
+func TestPrivileged(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "program")
+	var fs unix.Statfs_t
+	if err := errors.Join(os.WriteFile(path, nil, 0o700), unix.Statfs(path, &fs)); err != nil {
+		t.Fatal(err)
+	}
+	if fs.Flags&unix.ST_NOSUID != 0 || strings.Contains(contents(t, "/proc/thread-self/status"), "NoNewPrivs:\t1") {
+		t.Skip("the kernel ignores privileges here")
+	}
+	owner, group, other := cmp.Or(os.Geteuid(), 1000), os.Getegid(), -2 // root gets no warning
+	if err := os.Chown(path, owner, group); err != nil {
+		t.Skip(err) // a user namespace might have no other user
+	}
+	want := func(mode uint32, uid, gid int, how string) {
+		t.Helper()
+		if err := unix.Chmod(path, mode); err != nil || privileged(path, uid, gid) != how {
+			t.Errorf("mode %o for %d:%d: %q, want %q (%v)", mode, uid, gid, privileged(path, uid, gid), how, err)
+		}
+	}
+	want(0o755, other, other, "")
+	want(0o4755, other, group, "set-uid")
+	want(0o4755, owner, other, "")
+	want(0o4755, 0, 0, "")
+	want(0o2755, owner, other, "set-gid")
+	want(0o2755, other, group, "")
+	want(0o2745, other, other, "") // means mandatory locking
+	capabilities := make([]byte, 20)
+	capabilities[3], capabilities[4] = 2, 1 // revision 2, CAP_CHOWN
+	if unix.Setxattr(path, "security.capability", capabilities, 0) == nil {
+		want(0o755, other, other, "privileged by file capabilities")
+	}
+	runtime.LockOSThread() // never unlocked, so that no_new_privs ends with this test's thread
+	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
+		t.Fatal(err)
+	}
+	want(0o4755, other, other, "")
 }

@@ -34,11 +34,29 @@ type guardUpdate struct {
 
 const (
 	// guardUpdateMin is the smallest change of the deadline that is sent to the guard.
-	guardUpdateMin = int64(10 * time.Millisecond)
+	guardUpdateMin = 10 * time.Millisecond
 	// guardDelay is how long after the runner the guard acts, because a renewal might not have
 	// reached it yet. It is half of the smallest margin of a lease.
 	guardDelay = int64(100 * time.Millisecond)
 )
+
+// differs reports whether u is worth sending after last.
+func (u guardUpdate) differs(last guardUpdate) bool {
+	return u.Group != last.Group || time.Duration(u.Until-last.Until).Abs() >= guardUpdateMin
+}
+
+// due reports whether the guard must kill the command at now, by guardClock.
+func (u guardUpdate) due(now int64) bool { return u.Until > 0 && now >= u.Until+guardDelay }
+
+// pollTimeout returns the milliseconds until u is due, or -1 if it has no deadline. It returns at
+// most checkIntervalMax, because poll's timeout stops during system sleep.
+func (u guardUpdate) pollTimeout(now int64) int {
+	if u.Until == 0 {
+		return -1
+	}
+	left := time.Duration(u.Until + guardDelay - now)
+	return int(max(0, min(left+time.Millisecond, checkIntervalMax)) / time.Millisecond)
+}
 
 // startGuard starts a guard for the processes that have the mark in their environment,
 // and for the command's group.
@@ -87,7 +105,7 @@ func (g *guard) update(until time.Time, group int) {
 		return
 	}
 	u := guardUpdate{Until: max(1, guardClock()+int64(time.Until(until))), Group: int64(group)}
-	if moved := u.Until - g.last.Until; u.Group == g.last.Group && -guardUpdateMin < moved && moved < guardUpdateMin {
+	if !u.differs(g.last) {
 		return
 	}
 	g.last = u
@@ -137,45 +155,39 @@ func Guard() {
 	if err != nil {
 		return
 	}
+	find := func(group int) []int { return commandProcesses(group, session, os.Args[2]) }
 	var last guardUpdate
 	for {
 		// Drain the updates before reading the clock, because this process might have been stopped.
-		for awaitUpdate(last.Until) {
+		for awaitUpdate(last.pollTimeout(guardClock())) {
 			if binary.Read(os.Stdin, binary.LittleEndian, &last) != nil {
-				killCommand(int(last.Group), session, os.Args[2])
+				killCommand(int(last.Group), find, unix.Kill)
 				return
 			}
 		}
-		if last.Until > 0 && guardClock() >= last.Until+guardDelay {
-			killCommand(int(last.Group), session, os.Args[2])
+		if last.due(guardClock()) {
+			killCommand(int(last.Group), find, unix.Kill)
 			last.Until = 0 // the runner starts no other command
 		}
 	}
 }
 
-// awaitUpdate returns true when an update arrives or the pipe closes. It returns false at the
-// deadline, if there is one, or after checkIntervalMax, because poll's timeout stops during system
-// sleep.
-func awaitUpdate(until int64) bool {
-	wait := -1
-	if until > 0 {
-		left := time.Duration(until + guardDelay - guardClock())
-		wait = int(max(0, min(left+time.Millisecond, checkIntervalMax)) / time.Millisecond)
-	}
-	n, _ := unix.Poll([]unix.PollFd{{Fd: 0, Events: unix.POLLIN}}, wait)
+// awaitUpdate reports whether an update arrived or the pipe closed before the timeout.
+func awaitUpdate(timeoutMillis int) bool {
+	n, _ := unix.Poll([]unix.PollFd{{Fd: 0, Events: unix.POLLIN}}, timeoutMillis)
 	return n > 0
 }
 
-// killCommand kills the command's group and its other processes until none is left.
-func killCommand(group, session int, mark string) {
+// killCommand kills the command's group and the processes that find returns, until none is left.
+func killCommand(group int, find func(group int) []int, send func(pid int, sig unix.Signal) error) {
 	for pause, none := pollMin, 0; none < emptyScans; pause = min(2*pause, pollMax) {
 		none++
-		all := commandProcesses(group, session, mark) // scan first: killing the group loses the parent links
-		if group > 1 && errors.Is(unix.Kill(-group, unix.SIGKILL), unix.ESRCH) {
+		all := find(group) // scan first: killing the group loses the parent links
+		if group > 1 && errors.Is(send(-group, unix.SIGKILL), unix.ESRCH) {
 			group = 0 // the ID can now be reused
 		}
 		for _, pid := range all {
-			if unix.Kill(pid, unix.SIGKILL) == nil {
+			if send(pid, unix.SIGKILL) == nil {
 				none = 0
 			}
 		}

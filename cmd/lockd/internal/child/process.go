@@ -21,6 +21,14 @@ type process struct {
 	otherChildren map[int]bool     // children of the runner that are not the command's
 
 	send func(pid int, sig unix.Signal) error // kill(2); tests replace it
+	scan func() map[int]processInfo           // in tests, replaces reading /proc
+}
+
+// A processInfo is what /proc shows of a process.
+type processInfo struct {
+	pid, parent, group, session int
+	state                       byte
+	zombie                      bool // it has ended, and its parent has not reaped it yet
 }
 
 func start(c Command, t *terminal) (*process, error) {

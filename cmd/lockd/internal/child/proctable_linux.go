@@ -12,13 +12,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A processInfo is what /proc shows of a process.
-type processInfo struct {
-	pid, parent, group, session int
-	state                       byte
-	zombie                      bool // it has ended, and its parent has not reaped it yet
-}
-
 // threadsField is the number of threads in /proc/PID/stat, counted after the name.
 const threadsField = 17
 
@@ -81,10 +74,9 @@ func youngestFirst(names []string, last int) (pids []int) {
 // lastPID returns the most recently allocated pid, or math.MaxInt if that is unknown.
 func lastPID() int {
 	load, _ := os.ReadFile("/proc/loadavg")
-	if f := bytes.Fields(load); len(f) > 0 {
-		if pid, err := strconv.Atoi(string(f[len(f)-1])); err == nil {
-			return pid
-		}
+	last := bytes.TrimSpace(load[bytes.LastIndexByte(load, ' ')+1:])
+	if pid, err := strconv.Atoi(string(last)); err == nil {
+		return pid
 	}
 	return math.MaxInt
 }

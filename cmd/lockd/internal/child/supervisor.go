@@ -34,11 +34,10 @@ func Run(grant Grant, c Command) (Result, error) {
 	defer stop()
 	g := startGuard(c.Mark, c.Warn)
 	defer g.stop()
-	until := grant.ValidUntil()
-	if grant.Context().Err() != nil || time.Until(until) <= 0 {
+	if expired(grant) {
 		return Result{Lost: true, NotStarted: true}, nil // this process was stopped after it got the lock
 	}
-	g.update(until, 0)
+	g.update(grant.ValidUntil(), 0)
 	p, err := start(c, t)
 	if err != nil {
 		t.reclaim(own, noGroup) // the command's group may have had it for a moment
@@ -174,9 +173,10 @@ func (s *supervisor) killed() bool { return s.terminating && s.killAt.IsZero() }
 
 // lost reports whether the lease has expired, or is so close to expiry that the command was sent
 // SIGTERM.
-func (s *supervisor) lost() bool {
-	return s.terminating || s.grant.Context().Err() != nil || time.Until(s.grant.ValidUntil()) <= 0
-}
+func (s *supervisor) lost() bool { return s.terminating || expired(s.grant) }
+
+// expired reports whether a grant was lost or its local lease has ended.
+func expired(g Grant) bool { return g.Context().Err() != nil || time.Until(g.ValidUntil()) <= 0 }
 
 // result describes the ended command. If the lease has expired by now, the grant counts as lost,
 // because the command might have outlived it.

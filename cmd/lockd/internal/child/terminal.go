@@ -11,7 +11,7 @@ import (
 // A terminal is the runner's controlling terminal, or none. The process group in its
 // foreground may read from it, and gets the signals of Ctrl-C and the like.
 type terminal struct {
-	fd int // -1: there is none
+	fd int // -1 if there is none, so that every system call on it fails
 	// forCommand is set if the command's group, not the runner's, should be in the foreground.
 	forCommand bool
 }
@@ -32,16 +32,9 @@ func openTerminal() *terminal {
 	}
 }
 
-func (t *terminal) close() {
-	if t.fd >= 0 {
-		_ = unix.Close(t.fd)
-	}
-}
+func (t *terminal) close() { _ = unix.Close(t.fd) }
 
 func (t *terminal) foreground() int {
-	if t.fd < 0 {
-		return noGroup
-	}
 	group, err := unix.IoctlGetInt(t.fd, unix.TIOCGPGRP)
 	if err != nil {
 		return noGroup
@@ -68,6 +61,7 @@ func (t *terminal) giveToCommand(own, command int) {
 // or to a dead one. The command might have been a shell that gave the terminal to a job.
 func (t *terminal) reclaim(own, command int) {
 	at := t.foreground()
+	//mutant:equivalent >= kill(2) takes group 0 for the caller's own, which is alive
 	if at > 0 && (at == command || at != own && errors.Is(unix.Kill(-at, 0), unix.ESRCH)) {
 		t.setForeground(own)
 	}

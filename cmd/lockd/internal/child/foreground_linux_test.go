@@ -1,0 +1,45 @@
+package child
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/console"
+)
+
+// The command starts in the foreground only if no other process in the job might need the terminal.
+func TestForegroundAtStart(t *testing.T) {
+	c := console.New(t, "dash", "RUNNER="+os.Args[0])
+	// Fields 5 and 8 are the process group and the terminal's foreground group.
+	report := run(`set -- $(cat /proc/$$/stat); echo f""oreground=$(($5 == $8)).`)
+	c.Type(report + "\n")
+	c.Await("foreground=1.")
+	c.Type(scriptOf(t, "dash", report, "exit $?") + "\n")
+	c.Await("foreground=0.")
+}
+
+// If a command fails while it has the terminal, the user might have interrupted it, so its
+// background processes are terminated.
+func TestFailureAtTerminalEndsBackgroundProcesses(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "pid")
+	c := console.New(t, "dash", "RUNNER="+os.Args[0])
+	for _, code := range []int{0, 1} {
+		c.Type(run(fmt.Sprintf("sleep 60 & echo $! >%s; exit %d", file, code)) + "\n")
+		c.Code(code)
+		if running := alive(t, strings.TrimSpace(contents(t, file))); running != (code == 0) {
+			t.Errorf("exit code %d: running is %t", code, running)
+		}
+	}
+}
+
+// Ctrl-Z stops the script around the runner too, even if only the command received the signal.
+func TestCtrlZStopsScript(t *testing.T) {
+	c := console.New(t, "dash", "RUNNER="+os.Args[0])
+	c.Type(scriptOf(t, "dash", run(`read x; echo u""p; exec sleep 60`), "exit $?") + "\nword\n")
+	c.Await("up")
+	c.Type(console.CtrlZ)
+	c.Await("Stopped")
+}

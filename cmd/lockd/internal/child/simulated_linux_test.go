@@ -1,0 +1,113 @@
+package child
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// commandPID is the pid and group of a simulated command. No real process has such a high pid.
+const commandPID = 1 << 30
+
+// A host simulates /proc and kill(2), so that tests can check on virtual time which signals are
+// sent when. Each of the command's processes is described by words:
+//
+//	job       it has its own process group
+//	stopped   it is stopped already
+//	stubborn  it ignores SIGTERM
+//	blocked   it is in a system call, and does not stop
+//	denied    it belongs to another user
+//	hidden    /proc does not show it
+//	zombie    it has ended
+type host struct {
+	start     time.Time
+	processes map[int]processInfo
+	words     map[int]string
+	received  []string // "index signal@time", for the first time that a process gets a signal
+	warnings  int
+}
+
+// simulate calls test with the supervisor of a simulated command, whose grace period is a second.
+func simulate(t *testing.T, valid time.Duration, processes string, test func(*testing.T, *host, *supervisor)) {
+	t.Run(processes, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			h := &host{start: time.Now(), processes: map[int]processInfo{}, words: map[int]string{}}
+			for i, words := range strings.Split(processes, ",") {
+				r := processInfo{pid: commandPID + i, parent: os.Getpid(), group: commandPID, state: 'S'}
+				h.words[r.pid] = words
+				if r.zombie = h.is(r.pid, "zombie"); h.is(r.pid, "job") {
+					r.group = r.pid
+				}
+				if h.is(r.pid, "stopped") {
+					r.state = 'T'
+				}
+				h.processes[r.pid] = r
+			}
+			test(t, h, &supervisor{
+				grant: newGrant(valid), grace: time.Second, terminal: &terminal{fd: -1},
+				process:   &process{pid: commandPID, send: h.send, scan: h.scan},
+				forwarded: map[unix.Signal]bool{}, warn: func(string) { h.warnings++ },
+			})
+		})
+	})
+}
+
+func (h *host) is(pid int, word string) bool { return strings.Contains(h.words[pid], word) }
+
+func (h *host) scan() map[int]processInfo {
+	visible := maps.Clone(h.processes)
+	maps.DeleteFunc(visible, func(pid int, _ processInfo) bool { return h.is(pid, "hidden") })
+	return visible
+}
+
+func (h *host) send(to int, sig unix.Signal) error {
+	var err error = unix.ESRCH
+	for pid, r := range h.processes {
+		switch {
+		case pid != to && r.group != -to:
+		case !h.is(pid, "denied"):
+			h.deliver(r, sig)
+			err = nil
+		case err != nil:
+			err = unix.EPERM
+		}
+	}
+	return err
+}
+
+func (h *host) deliver(r processInfo, sig unix.Signal) {
+	if r.zombie {
+		return
+	}
+	event := fmt.Sprintf("%d %s@", r.pid-commandPID, unix.SignalName(sig)[len("SIG"):])
+	if !strings.Contains(strings.Join(h.received, ""), event) {
+		h.received = append(h.received, event+time.Since(h.start).String())
+	}
+	switch {
+	case sig == unix.SIGKILL, sig == unix.SIGTERM && !h.is(r.pid, "stubborn"):
+		delete(h.processes, r.pid)
+		return
+	case sig == unix.SIGSTOP && !h.is(r.pid, "blocked"):
+		r.state = 'T'
+	case sig == unix.SIGCONT:
+		r.state = 'S'
+	}
+	h.processes[r.pid] = r
+}
+
+// want checks the elapsed virtual time and the signals that processes have received, in
+// alphabetical order.
+func (h *host) want(t *testing.T, took time.Duration, received string) {
+	t.Helper()
+	got := strings.Join(slices.Sorted(slices.Values(h.received)), ", ")
+	if time.Since(h.start) != took || got != received {
+		t.Errorf("%q after %v, want %q after %v", got, time.Since(h.start), received, took)
+	}
+}
