@@ -90,11 +90,11 @@ func TestGuardedGrantIsKept(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		m := w.guard("x")
 		defer m.stop()
-		c, _ := w.Client(lockapi.Options{})
+		c, l := w.Client(lockapi.Options{})
 		g := w.Acquire(c.Mutex("x"))
 		time.Sleep(10 * time.Minute)
-		if !g.Valid() {
-			t.Fatal("lost although it was confirmed")
+		if polls := len(l.Sent(fsm.OpExtend)); !g.Valid() || polls > 100 {
+			t.Fatalf("valid: %t, after %d polls", g.Valid(), polls)
 		}
 		m.off.Store(true)
 		stopped := time.Now()

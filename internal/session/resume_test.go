@@ -291,11 +291,7 @@ func TestResumeReadsSlowly(t *testing.T) {
 		w.Take(old.Mutex("x").Acquire)
 		l.Cut()
 		slow := &slowly{Line: &sessiontest.Line{Backend: w.Machine.Another()}, by: leaseDuration + 200*time.Millisecond}
-		c, err := lockapi.New(w.Clocked(slow), lockapi.Options{TTL: ttl, Label: "slow", SessionFile: path})
-		if err != nil {
-			t.Fatal(err)
-		}
-		w.Clients = append(w.Clients, c)
+		c := w.clientOf(slow, filed(path))
 		if found := w.resume(c); len(found.Grants) != 1 || !found.Grants[0].Valid() || len(w.Show("x").Holders) != 1 {
 			t.Errorf("%+v", found)
 		}
@@ -313,12 +309,11 @@ func TestUnknownGrantIsIgnored(t *testing.T) {
 		w.dying(old.Mutex("x").Acquire)
 		l.Cut()
 		w.Release(held)
-		c, err := lockapi.New(w.Clocked(&later{&sessiontest.Line{Backend: w.Machine.Another()}}),
-			lockapi.Options{TTL: ttl, SessionFile: path})
-		if err != nil {
-			t.Fatal(err)
-		}
-		w.Clients = append(w.Clients, c)
+		c := w.clientOf(&paged{Backend: w.Machine.Another(), edit: func(v *backend.View) {
+			for i := range v.Session.Grants {
+				v.Session.Grants[i].Names = nil
+			}
+		}}, filed(path))
 		if found := w.resume(c); len(found.Grants) != 0 {
 			t.Errorf("%+v", found.Grants)
 		}
@@ -327,19 +322,6 @@ func TestUnknownGrantIsIgnored(t *testing.T) {
 			t.Errorf("it was given up: %+v", v.Holders)
 		}
 	})
-}
-
-// later shows grants without names.
-type later struct{ *sessiontest.Line }
-
-func (l *later) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
-	v, err := l.Line.Inspect(ctx, q)
-	if v.Session != nil {
-		for i := range v.Session.Grants {
-			v.Session.Grants[i].Names = nil
-		}
-	}
-	return v, err
 }
 
 // slowly delays the first page.

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -88,4 +89,34 @@ func TestSessionFileCannotBeWritten(t *testing.T) {
 			t.Errorf("%q, %v", now, err)
 		}
 	})
+}
+
+// Another process has saved its session in the file. This client neither overwrites it with its
+// next session nor removes it.
+func TestSessionFileOfAnotherProcess(t *testing.T) {
+	for _, expired := range []bool{false, true} {
+		inWorld(t, func(t *testing.T, w *world) {
+			path := sessionFile(t)
+			c, l := w.Client(filed(path))
+			w.Acquire(c.Mutex("x"))
+			if err := os.Remove(path); err != nil {
+				t.Fatal(err)
+			}
+			other, _ := w.Client(filed(path))
+			w.Acquire(other.Mutex("y"))
+			if expired {
+				l.Cut()
+				time.Sleep(2 * ttl)
+				l.Heal()
+				if _, err := c.Mutex("x").Acquire(w.Ctx); !errors.Is(err, lockapi.ErrSessionFile) ||
+					!strings.Contains(err.Error(), "session 2 of another process") {
+					t.Error(err)
+				}
+			}
+			if err := c.Close(w.Ctx); err != nil {
+				t.Error(err)
+			}
+			w.wantFile(path, true)
+		})
+	}
 }

@@ -244,11 +244,7 @@ func TestEventOverflow(t *testing.T) {
 		const n = 100
 		other, _ := w.Client(lockapi.Options{})
 		narrow := &narrow{Backend: w.Machine.Another()}
-		c, err := lockapi.New(w.Clocked(narrow), lockapi.Options{TTL: ttl, Label: "t"})
-		if err != nil {
-			t.Fatal(err)
-		}
-		w.Clients = append(w.Clients, c)
+		c := w.clientOf(narrow, lockapi.Options{})
 		var waits []<-chan *lockapi.Grant
 		for i := range n {
 			name := fmt.Sprint(i)
