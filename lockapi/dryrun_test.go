@@ -5,6 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -39,12 +40,25 @@ func TestDryRun(t *testing.T) {
 		if p := dry(c.All(lockapi.Shared("x"))); p.Position != 2 {
 			t.Errorf("%+v", p)
 		}
+		if p := dry(c.All(lockapi.Exclusive("r"), lockapi.Shared("x"), lockapi.Permits("s", 2, 3))); p.Position != 2 ||
+			p.Lock.Name != "r" {
+			t.Errorf("not the longest queue and the first lock: %+v", p)
+		}
 		dry(c.All(lockapi.Shared("r")))
 		dry(c.All(lockapi.Exclusive("r")))
 		dry(c.All(lockapi.Permits("s", 1, 3)))
 		dry(c.All(lockapi.Permits("s", 2, 3)))
 		if _, err := c.All(lockapi.Exclusive("s")).DryRun(w.Ctx); !errors.Is(err, lockapi.ErrConflict) {
 			t.Error(err)
+		}
+		fixed, err := lockapi.New(&sessiontest.Limited{Backend: w.Machine}, lockapi.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for limit, want := range map[int]error{3: nil, 4: lockapi.ErrConflict} {
+			if _, err := fixed.All(lockapi.Permits("s", 1, limit)).DryRun(w.Ctx); !errors.Is(err, want) {
+				t.Errorf("a limit of %d without resizing: %v", limit, err)
+			}
 		}
 		dry(c.All(lockapi.Permits("s", 1, 2)))
 		dry(c.All(lockapi.Permits("s", 1, 4)))
@@ -54,6 +68,7 @@ func TestDryRun(t *testing.T) {
 		mine := w.Acquire(c.Mutex("mine").WithOwner("me"))
 		dry(c.All(lockapi.Exclusive("mine")).WithOwner("me"))
 		dry(c.All(lockapi.Exclusive("mine")).WithOwner("you"))
+		dry(other.All(lockapi.Exclusive("mine")).WithOwner("me"))
 		w.Release(mine)
 		w.Release(x)
 		w.Release(<-next)

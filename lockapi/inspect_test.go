@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
@@ -81,6 +83,36 @@ func TestList(t *testing.T) {
 		}
 		if n != 0 {
 			t.Error("an invalid prefix yielded no error")
+		}
+	})
+}
+
+// An event names its party and its token, and says why a grant ended unless it was released.
+func TestEvents(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, err := lockapi.New(w.Clocked(w.Machine), lockapi.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		other, _ := w.Client(lockapi.Options{Label: "other"})
+		var got []string
+		var g *lockapi.Grant
+		for batch := range c.Watch(w.Timeout(time.Minute), "s", 0) {
+			if g == nil {
+				s := other.Semaphore("s", 3).WithOwner("me")
+				g = w.Take(sessiontest.PermitsOf(s, 2))
+				w.Release(g)
+				w.Take(sessiontest.PermitsOf(s, 3))
+				a, _ := w.Agent()
+				_, _ = a.Force(w.Ctx, "s", fsm.ReservedSession, 0, 0)
+			}
+			for _, e := range batch.All {
+				got = append(got, fmt.Sprint(e.Kind, " ", e.Permits, e.Token == g.Token, e.Reason != "", e.Party))
+			}
+		}
+		want := []string{"granted 2 true false", "ended 2 true false", "granted 3 false false", "ended 3 false true"}
+		if !slices.EqualFunc(got, want, func(got, want string) bool { return got == want+" {1 other me permits}" }) {
+			t.Errorf("%q", got)
 		}
 	})
 }

@@ -283,6 +283,11 @@ func TestBadRequests(t *testing.T) {
 			"invalid request (owner: at most 128":      c.RWMutex("a").WithOwner(strings.Repeat("o", 129)).RAcquire,
 			"invalid request (max hold: 0..8760h":      c.RWMutex("a").WithMaxHold(-1).Acquire,
 			`lockapi: acquire "0", "1", "2", and 62 m`: c.All(many...).TryAcquire,
+			`"0", "1", "2": invalid request: -1 of 3`:  c.Some(0, many[:3]...).Acquire,
+			"4 of 3 names": c.Some(4, many[:3]...).Acquire,
+			`lock "a" has no valid mode: name 2 of 2`: c.All(many[0], lockapi.LockSpec{Name: "a"}).Acquire,
+			"at most -1 waiters":                      c.Mutex("a").WithMaxWaiters(-1).Acquire,
+			"at most 4294967296 waiters":              c.All(many[0]).WithMaxWaiters(math.MaxUint32 + 1).Acquire,
 		} {
 			_, err := acquire(t.Context())
 			if !errors.Is(err, lockapi.ErrInvalid) || !strings.Contains(err.Error(), want) {
@@ -292,7 +297,10 @@ func TestBadRequests(t *testing.T) {
 		if n := len(l.Sent()); n != 0 {
 			t.Errorf("%d commands were sent", n)
 		}
-		w.Release(w.Take(c.All(many[:fsm.SpecsMax]...).Acquire)) // the maximum
+		const year = time.Duration(fsm.MaxHoldMax)
+		many[0] = lockapi.Permits(strings.Repeat("n", 512), math.MaxUint32, math.MaxUint32)
+		most := c.Some(fsm.SpecsMax, many[:fsm.SpecsMax]...).WithMaxWaiters(math.MaxUint32)
+		w.Take(most.WithMinHold(year).WithMaxHold(year).Acquire) // every limit is inclusive
 	})
 }
 

@@ -115,6 +115,9 @@ func TestBadRequestsAreRefusedBeforeTheyAreSent(t *testing.T) {
 			"negative hold":  m.WithMaxHold(-1),
 			"hold of margin": m.WithMaxHold(sessiontest.MarginOf(ttl)),
 			"hold too long":  m.WithMaxHold(9000 * time.Hour),
+			"negative min":   m.WithMinHold(-1),
+			"min too long":   m.WithMinHold(9000 * time.Hour),
+			"min above max":  m.WithMinHold(time.Hour).WithMaxHold(time.Minute),
 		} {
 			_, err := m.Acquire(t.Context())
 			if !errors.Is(err, lockapi.ErrInvalid) || !strings.HasPrefix(err.Error(), "lockapi: acquire") {

@@ -103,3 +103,22 @@ func TestWithdrawRacesWithResponse(t *testing.T) {
 		}
 	}
 }
+
+// A table keeps a bounded number of small buffers, and never reuses one that Bytes has returned.
+func TestSparesAreBounded(t *testing.T) {
+	for size, want := range map[int]int{spareSizeMax: sparesMax, spareSizeMax + 1: 0} {
+		var table Table[int]
+		for seq := range fsm.Seq(sparesMax + 1) {
+			c, _, _ := table.Add(fsm.Key{Seq: seq}, fsm.OpStore, make([]byte, size), nil)
+			if shared := &c.Bytes()[0] == &c.Raw[0]; shared != (want == 0) {
+				t.Fatalf("%d bytes are shared: %t", size, shared)
+			}
+		}
+		for c := range table.All() {
+			table.Complete(c, &fsm.Result{}, nil, &Responses{})
+		}
+		if len(table.spares) != want {
+			t.Errorf("%d spares of %d bytes, want %d", len(table.spares), size, want)
+		}
+	}
+}
