@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/testsize"
 )
 
 // A corpus has everything that running the storybooks encodes.
@@ -26,8 +28,8 @@ type corpus struct {
 // collected is the result of collect, which runs only once. It must not be changed.
 var collected *corpus
 
-// collect runs the storybooks and keeps the bytes of all commands, outcomes, entries and small
-// snapshots. It leaves out the storybooks about limits, which only repeat the same bytes.
+// collect runs the storybooks and keeps the bytes of all distinct commands, outcomes, entries and
+// small snapshots. It leaves out the storybooks about limits, which only repeat the same bytes.
 func collect(t testing.TB) *corpus {
 	t.Helper()
 	if collected != nil {
@@ -50,6 +52,10 @@ func collect(t testing.TB) *corpus {
 			}
 		}
 		datadriven.RunTestAny(t, book, func(t testing.TB, d *datadriven.TestData) string { return r.run(t, d) })
+	}
+	for _, list := range []*[][]byte{&c.commands, &c.outcomes, &c.entries, &c.snapshots} {
+		slices.SortFunc(*list, bytes.Compare)
+		*list = slices.CompactFunc(*list, bytes.Equal)
 	}
 	collected = c
 	return c
@@ -263,7 +269,7 @@ func TestEntriesRoundTrip(t *testing.T) {
 		if again := encodeEntry(&e); !bytes.Equal(again, b) {
 			t.Fatalf("%+v\nis %x, was %x", e, again, b)
 		}
-		for i := range b {
+		for i := 0; i < len(b); i += 1 + len(b)/testsize.Pick(1<<30, 256) {
 			if err := DecodeEntry(b[:i], &e); !errors.Is(err, ErrCorrupt) {
 				t.Fatalf("%d of %d bytes: %v", i, len(b), err)
 			}
@@ -331,7 +337,7 @@ func TestSnapshotsRoundTrip(t *testing.T) {
 		if _, err := Restore(bytes.NewReader(append(slices.Clone(b), 0))); !errors.Is(err, ErrCorrupt) {
 			t.Fatalf("one byte more: %v", err)
 		}
-		for i := n % 7; i < len(b); i += 1 + len(b)/20 {
+		for i := n % 7; i < len(b); i += 1 + len(b)/testsize.Pick(20, 4) {
 			if _, err := Restore(bytes.NewReader(b[:i])); !errors.Is(err, ErrCorrupt) {
 				t.Fatalf("%d of %d bytes: %v", i, len(b), err)
 			}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/testsize"
 )
 
 var programsOfLocks = flag.Int("programs-of-locks", 200, "how many random programs TestDeadlocksAreFound runs")
@@ -230,7 +232,8 @@ func TestDeadlocksAreFound(t *testing.T) {
 // deadlock can then be missed, but a false one is never reported.
 func TestNoFalseDeadlocksWithNeed(t *testing.T) {
 	found := 0
-	for seed := range uint64(*programsOfLocks) {
+	programs := testsize.Pick(*programsOfLocks, *programsOfLocks/4)
+	for seed := range uint64(programs) {
 		p := newLockers(t, seed)
 		p.choosy = true
 		for range 25 {
@@ -250,7 +253,7 @@ func TestNoFalseDeadlocksWithNeed(t *testing.T) {
 			}
 		}
 	}
-	if found < *programsOfLocks/10 {
+	if found < programs/10 {
 		t.Errorf("only %d deadlocks", found)
 	}
 }

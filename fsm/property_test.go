@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/testsize"
 )
 
 // TestProperties applies random entries to the state machine. After each entry it checks that
@@ -262,8 +264,10 @@ func (h *harness) stateText() string {
 // the verdict counts), and no file for it in the source tree, since the printed seed is enough.
 func TestMain(m *testing.M) {
 	standardSteps.commands = math.MaxInt32 // most tests are about something else: each entry runs all of its commands
+	flag.Parse()                           // for -short; the second call restores the command line's values
 	for name, value := range map[string]string{
-		"rapid.checks": "300", "rapid.shrinktime": cmp.Or(os.Getenv("SHRINK"), "10s"), "rapid.nofailfile": "true",
+		"rapid.checks":     testsize.Pick("300", "750"), // under -short, rapid runs a fifth of these
+		"rapid.shrinktime": cmp.Or(os.Getenv("SHRINK"), "10s"), "rapid.nofailfile": "true",
 	} {
 		if err := flag.Set(name, value); err != nil {
 			panic(err)

@@ -115,14 +115,15 @@ func TestLongestLease(t *testing.T) {
 func TestNumbers(t *testing.T) {
 	s, c := New(), new(counter)
 	*c = 1
+	key := func(i int) string { return strconv.Itoa(10_000_000 + i) } // in order, which loads fastest
 	for i := range quota.PairsMax {
-		s.Load(&Pair{Key: strconv.Itoa(i), Created: 1, Modified: 1, Version: 1})
+		s.Load(&Pair{Key: key(i), Created: 1, Modified: 1, Version: 1})
 	}
 	for i := range quota.LeasesMax {
 		s.Load(&Lease{ID: LeaseID(i + 1), TTL: 60})
 	}
 	want(t, s, c, then(put("x", "", 0)), Full, "etcd clients' keys: 1048576")
-	want(t, s, c, then(put("1", "again", 0)), OK, "")
+	want(t, s, c, then(put(key(1), "again", 0)), OK, "")
 	everything := Op{Kind: Delete, Interval: Interval{Key: "0", End: "\x00"}}
 	want(t, s, c, then(everything), TooLarge, "")
 	want(t, s, c, &Request{Kind: Grant, TTL: 60}, Full, "etcd clients' leases: 1048576")

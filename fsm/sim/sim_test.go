@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -13,12 +14,13 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/testsize"
 )
 
 var (
 	seedFlag  = flag.Uint64("seed", 0, "run only this `seed`")
 	firstFlag = flag.Uint64("first", 1, "the first seed")
-	seedsFlag = flag.Uint64("seeds", 200, "the number of seeds")
+	seedsFlag = flag.Uint64("seeds", 0, "the number of seeds (default 200, or 50 with -short)")
 	linesFlag = flag.Int("lines", 40, "the number of trace lines to print after a failure")
 )
 
@@ -34,6 +36,7 @@ var (
 //fault:retry-executes-again
 //fault:acquire-after-abandon
 func TestSimulation(t *testing.T) {
+	*seedsFlag = cmp.Or(*seedsFlag, testsize.Pick[uint64](200, 50))
 	if *seedFlag != 0 {
 		*firstFlag, *seedsFlag = *seedFlag, 1
 	}

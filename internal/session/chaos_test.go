@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/testsize"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -22,7 +23,7 @@ const poolSize = 4
 // is shared, tokens must increase, and no lock may remain held once the connections heal. A failure
 // prints the seed.
 func TestChaos(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range testsize.Pick[uint64](12, 4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				c := &chaos{t: t, w: w, rng: rand.New(rand.NewPCG(seed, 0)), holders: map[string][]holding{}}

@@ -13,11 +13,12 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/testsize"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// 5,000 concurrent goroutines, each with its own name and one shared name.
+// More concurrent goroutines than the window has slots, each with its own name and one shared name.
 func TestWindowIsNeverExceeded(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
@@ -25,9 +26,10 @@ func TestWindowIsNeverExceeded(t *testing.T) {
 			time.Sleep(time.Millisecond)
 			return pass()
 		}, nil)
+		goroutines := testsize.Pick[int32](5000, 3*fsm.WindowSize/2)
 		var inside, count atomic.Int32
 		var wg sync.WaitGroup
-		for i := range 5000 {
+		for i := range goroutines {
 			wg.Go(func() {
 				own := w.Acquire(c.Mutex(fmt.Sprint("own ", i)))
 				g := w.Acquire(c.Mutex("shared"))
@@ -41,7 +43,7 @@ func TestWindowIsNeverExceeded(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		if count.Load() != 5000 {
+		if count.Load() != goroutines {
 			t.Errorf("%d were inside", count.Load())
 		}
 		w.WantWindowKept(l)

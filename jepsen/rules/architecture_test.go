@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -153,6 +154,7 @@ var layers = []layer{
 
 	// Only for tests.
 	{5, "jepsen/systemtest/logtest", nil},
+	{5, "jepsen/systemtest/testsize", nil},
 	{45, "jepsen/systemtest/sessiontest", nil},
 	{5, "jepsen/systemtest/leaktest", []string{"go.uber.org/goleak"}},
 	{5, "fsm/story", []string{"github.com/cockroachdb/datadriven"}},
@@ -292,9 +294,17 @@ type source struct {
 // at returns n's position, for messages.
 func (f *source) at(n ast.Node) string { return f.fset.Position(n.Pos()).String() }
 
-// sources parses every Go file of the module, whatever its build tags.
+// sources returns every Go file of the module, whatever its build tags. All tests share the result.
 func sources(t *testing.T) []*source {
 	t.Helper()
+	found, err := parseSources()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return found
+}
+
+var parseSources = sync.OnceValues(func() ([]*source, error) {
 	var found []*source
 	fset := token.NewFileSet()
 	err := filepath.WalkDir(".", func(p string, d fs.DirEntry, err error) error {
@@ -322,11 +332,8 @@ func sources(t *testing.T) []*source {
 		})
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return found
-}
+	return found, err
+})
 
 // skipDir skips directories that are not part of this module.
 func skipDir(p, name string) error {

@@ -1,7 +1,6 @@
 package rules
 
 import (
-	"debug/buildinfo"
 	"encoding/json"
 	"os"
 	"os/exec"
@@ -41,7 +40,7 @@ var embedded = []string{
 	"golang.org/x/tools", // for dns's generators: required, not linked
 }
 
-// TestReadme builds the programs in README.md and docs/go.md as a reader would.
+// TestReadme compiles the programs in README.md and docs/go.md, outside this tree.
 func TestReadme(t *testing.T) {
 	for _, page := range []string{"README.md", "docs/go.md"} {
 		programs := programsOf(t, page)
@@ -49,13 +48,13 @@ func TestReadme(t *testing.T) {
 			t.Errorf("%s shows no program", page)
 		}
 		for _, program := range programs {
-			build(t, program)
+			run(t, ".", "list", "-export", filepath.Join(writeFiles(t, map[string]string{"main.go": program}), "main.go"))
 		}
 	}
 }
 
-// TestEmbedding builds the program in docs/embedding.md, which must match examples/embed, and
-// checks its dependencies.
+// TestEmbedding checks that the program in docs/embedding.md matches examples/embed, and what it
+// depends on in a module of its own.
 func TestEmbedding(t *testing.T) {
 	const page = "docs/embedding.md"
 	example, err := os.ReadFile("examples/embed/main.go")
@@ -76,14 +75,14 @@ func TestEmbedding(t *testing.T) {
 	if want := "\n    " + strings.Join(embedded, "\n    ") + "\n\n"; !strings.Contains(string(text), want) {
 		t.Errorf("%s does not list what is linked:%s", page, want)
 	}
-	dir, binary := build(t, string(example))
-	info, err := buildinfo.ReadFile(binary)
-	if err != nil {
-		t.Fatal(err)
+	dir := newModule(t, string(example))
+	linked := strings.Fields(run(t, dir, "list", "-deps", "-f={{with .Module}}{{if not .Main}}{{.Path}}{{end}}{{end}}"))
+	if !slices.Contains(linked, module) {
+		t.Errorf("a program that embeds a node links only %v", linked)
 	}
-	for _, m := range info.Deps {
-		if m.Path != module && !slices.Contains(embedded, m.Path) {
-			t.Errorf("a program that embeds a node links %s", m.Path)
+	for _, m := range slices.Compact(linked) {
+		if m != module && !slices.Contains(embedded, m) {
+			t.Errorf("a program that embeds a node links %s", m)
 		}
 	}
 	for _, m := range required(t, dir) {
@@ -109,9 +108,9 @@ func programsOf(t *testing.T, page string) []string {
 	return programs
 }
 
-// build builds a program in a separate module that points to this tree. It needs no network,
+// newModule puts a program into a separate module that points to this tree. It needs no network,
 // because the program's requirements are a subset of this module's.
-func build(t *testing.T, program string) (dir, binary string) {
+func newModule(t *testing.T, program string) (dir string) {
 	t.Helper()
 	root, err := os.Getwd()
 	if err != nil {
@@ -121,23 +120,28 @@ func build(t *testing.T, program string) (dir, binary string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir = t.TempDir()
-	for name, text := range map[string]string{
+	dir = writeFiles(t, map[string]string{
 		"main.go": program,
 		"go.sum":  string(sums),
 		"go.mod": "module example.com/program\n\ngo 1.26.0\n\nrequire " + module + " v0.0.0\n\nreplace " +
 			module + " => " + root + "\n",
-	} {
+	})
+	// tidy needs -e because it also wants the test dependencies of intermediate packages, which are
+	// not cached. Any real omission fails the next go command.
+	run(t, dir, "mod", "tidy", "-e")
+	return dir
+}
+
+// writeFiles writes files to a new directory.
+func writeFiles(t *testing.T, files map[string]string) (dir string) {
+	t.Helper()
+	dir = t.TempDir()
+	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	// tidy needs -e because it also wants the test dependencies of intermediate packages, which are
-	// not cached. Any real omission fails the build.
-	run(t, dir, "mod", "tidy", "-e")
-	binary = filepath.Join(dir, "program")
-	run(t, dir, "build", "-o", binary, ".")
-	return dir, binary
+	return dir
 }
 
 // required lists the module paths of the tidied go.mod.
@@ -158,11 +162,12 @@ func run(t *testing.T, dir string, args ...string) string {
 	t.Helper()
 	cmd := exec.Command("go", args...)
 	cmd.Dir = dir
-	// Keep the existing flags, such as -race, to reuse the build cache.
-	cmd.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -mod=mod", "GOWORK=off", "GOPROXY=off")
-	out, err := cmd.CombinedOutput()
+	cmd.Env = append(os.Environ(), "GOWORK=off", "GOPROXY=off")
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("go %s: %v\n%s", strings.Join(args, " "), err, out)
+		t.Fatalf("go %s: %v\n%s", strings.Join(args, " "), err, &stderr)
 	}
 	return string(out)
 }

@@ -5,6 +5,8 @@ import (
 	"go/importer"
 	"go/token"
 	"go/types"
+	"io"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -58,7 +60,13 @@ func TestMachineHasNoMapOrder(t *testing.T) {
 		parsed[i] = f.ast
 	}
 	fset := files[0].fset
-	config := types.Config{Importer: importer.ForCompiler(fset, "source", nil)}
+	exports := map[string]string{} // the export data of each dependency, from the build cache
+	for line := range strings.Lines(run(t, ".", "list", "-deps", "-export", "-f={{.ImportPath}} {{.Export}}", "./fsm")) {
+		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
+		exports[path] = file
+	}
+	lookup := func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) }
+	config := types.Config{Importer: importer.ForCompiler(fset, "gc", lookup)}
 	if _, err := config.Check(module+"/fsm", fset, parsed, info); err != nil {
 		t.Fatalf("fsm does not type-check: %v", err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/systemtest/testsize"
 )
 
 // Valid and invalid histories get the same verdict as from the models in Jepsen's suites.
@@ -20,7 +21,8 @@ func TestJepsenLocks(t *testing.T) {
 	for _, rules := range jepsenModels {
 		t.Run(rules.name, func(t *testing.T) {
 			var right, wrong int
-			for seed := range uint64(400) {
+			seeds := testsize.Pick(400, 60)
+			for seed := range uint64(seeds) {
 				ops, text := jepsenRun(rand.New(rand.NewPCG(seed, 2)), rules)
 				h, err := history.FromEDN(strings.NewReader(text), rules.lock)
 				if err != nil {
@@ -40,7 +42,7 @@ func TestJepsenLocks(t *testing.T) {
 					t.Fatalf("seed %d: %v, want %v: %v of\n%s", seed, got.Verdict, want, got.Findings, text)
 				}
 			}
-			if right < 40 || wrong < 40 {
+			if right < seeds/10 || wrong < seeds/10 {
 				t.Fatalf("%d right and %d wrong histories say little", right, wrong)
 			}
 			t.Logf("%d right, %d wrong", right, wrong)

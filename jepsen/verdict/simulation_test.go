@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/systemtest/testsize"
 	"github.com/lockd-io/lockd/jepsen/workload"
 )
 
@@ -273,7 +274,7 @@ func (w *simulation) finish() history.History {
 
 // Every history of the state machine passes.
 func TestMachineHistories(t *testing.T) {
-	const seeds = 200
+	seeds := testsize.Pick(200, 30)
 	seen := map[string]int{}
 	for seed := range uint64(seeds) {
 		w := newSimulation(seed, 2+int(seed%5))
@@ -297,7 +298,7 @@ func TestMachineHistories(t *testing.T) {
 		"acquire unknown ", "acquire fail no_session",
 		"release ok ", "release fail not_held", "release unknown ", "inspect ok ", "renew ok ", "store ok ",
 		"store fail not_held", "store unknown "} {
-		if seen[what] < 100 {
+		if seen[what] < seeds/2 {
 			t.Errorf("%q: only %d in %d histories", what, seen[what], seeds)
 		}
 	}

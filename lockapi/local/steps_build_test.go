@@ -131,8 +131,8 @@ func buildSteps(t *testing.T) (binary string, steps []string) {
 		t.Fatal(err)
 	}
 	binary = filepath.Join(dir, "steps.test")
-	if out, err := exec.Command("go", "test", "-c", "-race=false", "-overlay", config, "-o", binary,
-		".").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "test", "-c", "-race=false", "-vet=off", "-ldflags=-s -w",
+		"-overlay", config, "-o", binary, ".").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	return binary, steps

@@ -418,9 +418,6 @@ func TestDriverCrashesAtEveryStep(t *testing.T) {
 		step       string
 	}
 	steps := []string{"create", "write", "sync", "rename", "sync directory", "done"}
-	if testing.Short() {
-		steps = []string{"rename", "done"} // the last step with the old content, and the first with the new one
-	}
 	var points []point
 	// The bootstrap node saves after it promises, bootstraps, and adds itself, the last node and
 	// all nodes. The other nodes save after they promise and are admitted.

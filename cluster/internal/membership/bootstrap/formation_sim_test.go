@@ -11,6 +11,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/jepsen/systemtest/testsize"
 )
 
 // simWorld simulates the formation of many nodes with lost, delayed and duplicated messages,
@@ -302,10 +303,7 @@ func simSizes() (sizes [][2]int) {
 }
 
 func TestFormationNeverSplitsAndTerminates(t *testing.T) {
-	seeds := uint64(40)
-	if testing.Short() {
-		seeds = 10
-	}
+	seeds := testsize.Pick[uint64](40, 5)
 	for _, size := range simSizes() {
 		for seed := range seeds {
 			w := newSimWorld(seed, size[0], size[1], noFault)

@@ -1,0 +1,13 @@
+// Package testsize scales randomized and exhaustive tests. `make test` passes -short, and CI runs
+// every test at full size. A short test checks the same properties on fewer inputs.
+package testsize
+
+import "testing"
+
+// Pick returns short under -short, and full otherwise. The flags must have been parsed.
+func Pick[T any](full, short T) T {
+	if testing.Short() {
+		return short
+	}
+	return full
+}
