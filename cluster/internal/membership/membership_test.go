@@ -84,11 +84,14 @@ func TestFailureDetector(t *testing.T) {
 		{22 * time.Second, "A -B C s", ""},
 		{24 * time.Second, "A -B C s", ""},
 		{25 * time.Second, "A -B C -s", ""}, // the spare is dead, too
+		{25 * time.Second, "A -B C s", "promote s"},
 		{26 * time.Second, "A -B C s", "promote s"},
 		{27 * time.Second, "A -B C S", "remove b"}, // even if another leader started it
 		{28 * time.Second, "A C S", ""},
 		// This process was paused, and the spare is the first to make contact.
 		{40 * time.Second, "A -B C s", ""},
+		{42500 * time.Millisecond, "A -B C s", ""}, // not a pause yet
+		{45 * time.Second, "A -B C s", "promote s"},
 	} {
 		got := ""
 		if dead, change := w.next(nodes(c.now), c.at, 5*time.Second); dead != "" {

@@ -1,0 +1,154 @@
+package membership
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/cluster/internal/links/peers"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
+	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
+	"github.com/lockd-io/lockd/fsm"
+)
+
+// heartbeat is so long that no timeout that derives from it expires in a test.
+const heartbeat = 8 * time.Hour
+
+// A testManager is the Manager of node c. Its Raft only provides the configuration, and the other
+// nodes respond as the test says. The tests in package cluster run real clusters.
+type testManager struct {
+	*Manager
+	clock    func() time.Duration
+	leaderID string
+	respond  atomic.Pointer[func(id string, q peers.Request) peers.Reply]
+}
+
+// newTestManager returns a manager that knows no leader. In members, capital letters are voters,
+// and a dash marks a node that refuses connections.
+func newTestManager(t *testing.T, members string) *testManager {
+	t.Helper()
+	m := &testManager{clock: func() time.Duration { return 0 }}
+	m.script(func(string, peers.Request) peers.Reply { return peers.Reply{} })
+	var own *peers.Peers
+	var configuration raft.Configuration
+	for word := range strings.FieldsSeq(members) {
+		id := strings.ToLower(strings.TrimPrefix(word, "-"))
+		p := m.startPeer(t, id, word[0] != '-')
+		at := member.ServerAddress{Ref: p.Identity.Record().Ref, Address: p.Address}
+		server := raft.Server{ID: at.Server(), Address: at.Raft()}
+		if strings.Contains(word, id) {
+			server.Suffrage = raft.Nonvoter
+		}
+		if configuration.Servers = append(configuration.Servers, server); id == "c" {
+			own = p
+		}
+	}
+	r := idleRaft(t, own.Identity.Record().Server(), configuration)
+	now := func() time.Duration { return m.clock() }
+	m.Manager = New(t.Context(), Options{
+		ID: "c", Address: own.Address, HeartbeatTimeout: heartbeat, Identity: own.Identity, Peers: own, Now: now,
+		Table: Table{Raft: func() *raft.Raft { return r }}, Logger: slog.New(slog.DiscardHandler),
+		Link: forward.NewLink(forward.Options{}), Server: forward.NewServer(forward.ServerOptions{Now: now}),
+		Hints: func() []string { return nil }, Applied: func() fsm.Index { return 1 },
+		Barrier: func(context.Context) error { return nil },
+		Leadership: leader.NewLeadership(t.Context(), "c", own.Address, func() (id, address string) {
+			at, _ := m.Member(m.leaderID)
+			return m.leaderID, at.Address
+		}),
+	})
+	own.Member = func(id string) (member.ServerAddress, bool) {
+		node, known := m.Member(id)
+		return node.ServerAddress, known
+	}
+	return m
+}
+
+func idleRaft(t *testing.T, id raft.ServerID, members raft.Configuration) *raft.Raft {
+	t.Helper()
+	config, store, snapshots := raft.DefaultConfig(), raft.NewInmemStore(), raft.NewDiscardSnapshotStore()
+	config.LocalID, config.LogOutput, config.HeartbeatTimeout, config.ElectionTimeout = id, io.Discard, heartbeat, heartbeat
+	_, network := raft.NewInmemTransport("")
+	if err := raft.BootstrapCluster(config, store, store, snapshots, network, members); err != nil {
+		t.Fatal(err)
+	}
+	r, err := raft.NewRaft(config, &raft.MockFSM{}, store, store, snapshots, network)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = r.Shutdown().Error() })
+	return r
+}
+
+func (m *testManager) startPeer(t *testing.T, id string, alive bool) *peers.Peers {
+	t.Helper()
+	identity, err := datadir.Open(t.TempDir(), id)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { identity.Close() })
+	p := peers.New(peers.Options{
+		Identity: identity, Address: "127.0.0.1:1", Key: []byte("0123456789abcdef"),
+		Member: func(string) (_ member.ServerAddress, known bool) { return },
+	})
+	if !alive {
+		return p
+	}
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.Address = l.Addr().String()
+	var serving sync.WaitGroup
+	t.Cleanup(func() { l.Close(); serving.Wait() })
+	serving.Go(func() {
+		for nc, err := l.Accept(); err == nil; nc, err = l.Accept() {
+			if c, err := p.Accept(t.Context(), nc); err == nil {
+				_ = peers.Respond(t.Context(), c, func(q peers.Request) peers.Reply {
+					r := (*m.respond.Load())(id, q)
+					r.From = p.SelfReport()
+					return r
+				})
+			}
+		}
+	})
+	return p
+}
+
+// script sets how the other nodes respond.
+func (m *testManager) script(respond func(id string, q peers.Request) peers.Reply) {
+	m.respond.Store(&respond)
+}
+
+// follow makes another node the leader, or none if id is empty.
+func (m *testManager) follow(id string) *leader.Leader {
+	m.leaderID = id
+	m.Leadership.Publish()
+	return m.Leadership.Current()
+}
+
+// lead makes the manager consider itself the leader, although its Raft does not.
+func (m *testManager) lead() {
+	m.Leadership.NewProposer = func() *leader.Proposer { return new(leader.Proposer) }
+	gains := make(chan bool, 1)
+	gains <- true
+	m.Leadership.Watch(gains, nil, m.Leadership.Current().Changed)
+}
+
+// elapse makes the clock read an hour the next time, and d more from then on. It calls then at
+// each of the later readings.
+func (m *testManager) elapse(d time.Duration, then func()) {
+	m.clock = func() time.Duration {
+		m.clock = func() time.Duration { then(); return time.Hour + d }
+		return time.Hour
+	}
+}
