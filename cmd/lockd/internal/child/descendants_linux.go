@@ -110,25 +110,25 @@ const refusedTimeout, stoppingTimeout = 250 * time.Millisecond, 2 * time.Second
 func (p *process) stopAll() bool {
 	for start := time.Now(); ; time.Sleep(time.Millisecond) {
 		_ = p.signalGroup(unix.SIGSTOP)
-		running, refused := 0, 0
+		running, refused := false, false
 		for _, r := range p.descendants() {
 			if r.state == 'T' || r.state == 't' {
 				continue
 			}
-			running++
+			running = true
 			if err := p.send(r.pid, unix.SIGSTOP); errors.Is(err, unix.EPERM) {
-				refused++
+				refused = true
 			} else if r.group != p.pid {
 				p.stoppedPIDs = append(p.stoppedPIDs, r.pid)
 			}
 		}
 		took := time.Since(start)
 		switch {
-		case running == 0:
+		case !running:
 			return true
-		case refused > 0 && took > refusedTimeout:
+		case refused && took > refusedTimeout:
 			return false
-		case refused == 0 && took > stoppingTimeout:
+		case !refused && took > stoppingTimeout:
 			return true
 		}
 	}

@@ -118,7 +118,7 @@ func TestZombieLeadsToItsGroup(t *testing.T) {
 
 // After pids wrap around, the youngest processes have low pids.
 func TestYoungestFirst(t *testing.T) {
-	names := []string{"1", "3", "30", "32767", "9", "loadavg", "self"}
+	names := []string{"3", "1", "30", "32767", "9", "loadavg", "self"}
 	for last, want := range map[int][]int{
 		3: {3, 1, 32767, 30, 9}, 9: {9, 3, 1, 32767, 30}, 32767: {32767, 30, 9, 3, 1},
 	} {

@@ -92,6 +92,9 @@ func TestPrivileged(t *testing.T) {
 	if unix.Setxattr(path, "security.capability", capabilities, 0) == nil {
 		want(0o755, other, other, "privileged by file capabilities")
 	}
+	if unix.Statfs("/proc", &fs) == nil && fs.Flags&unix.ST_NOSUID != 0 && !ignoresPrivileges("/proc") {
+		t.Error("a nosuid mount is not recognized")
+	}
 	runtime.LockOSThread() // never unlocked, so that no_new_privs ends with this test's thread
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		t.Fatal(err)

@@ -43,3 +43,22 @@ func TestCtrlZStopsScript(t *testing.T) {
 	c.Type(console.CtrlZ)
 	c.Await("Stopped")
 }
+
+// If the command reads from the terminal in the background, the script around the runner stops too.
+func TestBackgroundScriptStops(t *testing.T) {
+	c := console.New(t, "dash", "RUNNER="+os.Args[0])
+	c.Type(scriptOf(t, "dash", run("read x"), "exit $?") + " & echo p\"\"id=$!.\n")
+	c.Await("pid=")
+	eventually(t, "the pid is complete", func() bool { return strings.Contains(c.Screen(), ".") })
+	script, _, _ := strings.Cut(c.Screen(), ".")
+	awaitState(t, script, 'T')
+}
+
+// The command is a shell that dies while one of its jobs has the terminal. The script around the
+// runner still gets the terminal back.
+func TestTerminalIsReclaimedFromDeadJob(t *testing.T) {
+	c := console.New(t, "dash", "RUNNER="+os.Args[0])
+	command := run(`read x; set -m; sh -c "kill -KILL \$PPID"; exit 0`)
+	c.Type(scriptOf(t, "dash", command, `read y; echo "got $y"`) + "\none\ntwo\n")
+	c.Await("got two")
+}

@@ -89,3 +89,11 @@ func TestIgnoredSignalsStayIgnored(t *testing.T) {
 		}
 	}
 }
+
+func TestNoWarningsByDefault(t *testing.T) {
+	c := shell("true")
+	c.Warn = func(text string) { t.Error(text) }
+	if _, err := Run(newGrant(time.Hour), c); err != nil {
+		t.Fatal(err)
+	}
+}

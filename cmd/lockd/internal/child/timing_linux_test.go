@@ -109,10 +109,10 @@ func TestKillUntilNoneIsLeft(t *testing.T) {
 		s.killAll()
 		h.want(t, took, "0 KILL@0s, 1 KILL@0s")
 	})
-	simulate(t, time.Hour, "hidden, job", func(t *testing.T, h *host, _ *supervisor) {
+	simulate(t, time.Hour, "hidden, job, hidden", func(t *testing.T, h *host, _ *supervisor) {
 		var lastGroup int
 		killCommand(commandPID, func(group int) []int { lastGroup = group; return []int{commandPID + 1} }, h.send)
-		if h.want(t, took, "0 KILL@0s, 1 KILL@0s"); lastGroup != 0 {
+		if h.want(t, took, "0 KILL@0s, 1 KILL@0s, 2 KILL@0s"); lastGroup != 0 {
 			t.Error("the guard still looks for an empty group, whose ID can be reused")
 		}
 	})

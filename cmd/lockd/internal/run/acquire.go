@@ -50,7 +50,7 @@ func (f *runFlags) acquire(
 ) (*lockapi.Grant, error) {
 	start := time.Now()
 	ctx, done := cancelOnSignal(ctx, signals)
-	stop := f.reportWait(ctx, b, stderr)
+	stop := cli.ShowProgress(ctx, stderr, func(ctx context.Context) { f.reportWait(ctx, b, stderr) })
 	grant, err := f.acquireUntil(ctx, b, client, start)
 	stop()
 	if sig := done(); sig != nil {
@@ -59,18 +59,16 @@ func (f *runFlags) acquire(
 	return grant, err
 }
 
-// reportWait prints once, if stderr is a terminal, what run is waiting for.
-func (f *runFlags) reportWait(ctx context.Context, b backend.Backend, stderr io.Writer) (stop func()) {
-	return cli.ShowProgress(ctx, stderr, func(ctx context.Context) {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(quietMax):
-		}
-		if reason := f.waitReason(ctx, b); ctx.Err() == nil {
-			fmt.Fprintf(stderr, "lockd: waiting for %s: %s\n", f.request, reason)
-		}
-	})
+// reportWait prints once what run is waiting for, unless the wait is short.
+func (f *runFlags) reportWait(ctx context.Context, b backend.Backend, stderr io.Writer) {
+	select {
+	case <-ctx.Done():
+		return
+	case <-time.After(quietMax):
+	}
+	if reason := f.waitReason(ctx, b); ctx.Err() == nil {
+		fmt.Fprintf(stderr, "lockd: waiting for %s: %s\n", f.request, reason)
+	}
 }
 
 // waitReason explains why the locks have not been granted yet.

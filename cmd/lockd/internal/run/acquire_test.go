@@ -2,10 +2,10 @@ package run
 
 import (
 	"context"
-	"errors"
 	"io"
 	"os"
 	"regexp"
+	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -158,22 +158,29 @@ func TestSignalWhileWaiting(t *testing.T) {
 	})
 }
 
-// While it waits at a terminal, run prints why.
-func TestWaitReason(t *testing.T) {
+// After two seconds, run prints why it is waiting.
+func TestReportWait(t *testing.T) {
 	for _, c := range []struct {
-		names []string
+		names string
 		fault fault
+		wait  time.Duration
 		says  string
 	}{
-		{[]string{"held"}, fault{}, `^held by other since `},
-		{[]string{"queued", "held"}, fault{}, `^"held" is held by other since `},
-		{[]string{"queued", "a"}, fault{}, `^other clients are ahead`},
-		{[]string{"a"}, fault{}, `^the service is not granting locks yet; run lockd status$`},
-		{[]string{"held"}, fault{readErr: errors.New("broken")}, `^no response yet from .*: broken$`},
+		{"held", fault{}, time.Minute, `^lockd: waiting for "held": held by other since .*\n$`},
+		{"queued held", fault{}, time.Minute, `: "held" is held by other since `},
+		{"queued a", fault{}, time.Minute, `: other clients are ahead`},
+		{"a", fault{}, time.Minute, `: the service is not granting locks yet; run lockd status\n$`},
+		{"held", fault{downFor: time.Hour}, time.Minute, `: no response yet from `},
+		{"held", fault{}, 1900 * time.Millisecond, `^$`},
+		{"held", fault{downFor: time.Hour}, 2500 * time.Millisecond, `^$`}, // ends during the read
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			f := runFlags{request: lockRequest{names: c.names}}
-			wantExit(t, nil, f.waitReason(t.Context(), newFakeService(t, c.fault)), 0, c.says)
+			ctx, cancel := context.WithTimeout(t.Context(), c.wait)
+			defer cancel()
+			var out strings.Builder
+			f := runFlags{request: lockRequest{names: strings.Fields(c.names)}}
+			f.reportWait(ctx, newFakeService(t, c.fault), &out)
+			wantExit(t, nil, out.String(), 0, c.says)
 		})
 	}
 }

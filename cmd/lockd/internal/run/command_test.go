@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -108,7 +109,7 @@ func TestCommandLines(t *testing.T) {
 func TestCommandsSent(t *testing.T) {
 	sent := make(chan fsm.Command, 100)
 	b := newFakeService(t, fault{before: func(c fsm.Command) error { sent <- c; return nil }})
-	output, err := execute(t, b, "--ttl 1h --at-least 5m --on-deadlock wait a", "exit 1")
+	output, err := execute(t, b, "--ttl 1h --at-least 5m a", "exit 1")
 	wantExit(t, err, output, 1, `^exit code 1$`)
 	byOp := map[fsm.Op]fsm.Command{}
 	for len(sent) > 0 {
@@ -119,11 +120,49 @@ func TestCommandsSent(t *testing.T) {
 	if open.TTL != fsm.Duration(time.Hour) || open.Label != session.LabelFor("sh") {
 		t.Errorf("session with TTL %v and label %q", open.TTL, open.Label)
 	}
-	if acquire.MinHold != fsm.Duration(5*time.Minute) || acquire.Detect {
-		t.Errorf("acquire with MinHold %v and Detect %v", acquire.MinHold, acquire.Detect)
+	if acquire.MinHold != fsm.Duration(5*time.Minute) {
+		t.Errorf("acquire with MinHold %v", acquire.MinHold)
 	}
 	if _, closed := byOp[fsm.OpClose]; !closed {
 		t.Error("the session was not closed")
+	}
+}
+
+// A nested run asks the service to detect deadlocks, unless it is told to wait in them.
+func TestOnDeadlock(t *testing.T) {
+	for choice, detect := range map[string]bool{"refuse": true, "wait": false} {
+		b := newFakeService(t, fault{})
+		outer, err := newClient(t, b.Backend).Mutex("outer").Acquire(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Setenv(cli.WithinVariable, outer.Chain())
+		b.before = func(c fsm.Command) error {
+			if c.Op == fsm.OpAcquire && c.Detect != detect {
+				t.Errorf("--on-deadlock %s: Detect is %t", choice, c.Detect)
+			}
+			return nil
+		}
+		output, err := execute(t, b, "--ttl 1h --on-deadlock "+choice+" a", `echo "$LOCKD_WITHIN"`)
+		wantExit(t, err, output, 0, "^"+outer.Chain()+` \S+\n$`)
+	}
+}
+
+// Names that are already on the command line are not offered again, and none are after --.
+func TestCompletion(t *testing.T) {
+	defer func(args []string) { os.Args = args }(os.Args)
+	for line, want := range map[string]string{"h": "held", "queued h": "held", "held h": "", "a -- h": ""} {
+		synctest.Test(t, func(t *testing.T) {
+			os.Args = strings.Fields(line)
+			command := Command()
+			command.SetContext(context.WithValue(t.Context(), serviceKey{}, newFakeService(t, fault{})))
+			if err := command.ParseFlags([]string{"--backend", "fake://"}); err != nil {
+				t.Fatal(err)
+			}
+			if got, _ := command.ValidArgsFunction(command, os.Args[:len(os.Args)-1], "h"); strings.Join(got, " ") != want {
+				t.Errorf("%s: %q, want %q", line, got, want)
+			}
+		})
 	}
 }
 
