@@ -54,7 +54,7 @@ func (p *etcdLocks) ShowHeld(name string) {
 	s := (*State)(p)
 	if l := s.lock(name); l != nil && l.kind == KindLock && !l.named && s.space.Pair(name) == nil {
 		s.ownLock(l).named = true
-		s.space.AddPlaceholder(name, "", p.Next())
+		s.space.AddPlaceholder(l.name, "", p.Next()) // name might alias the entry
 	}
 }
 

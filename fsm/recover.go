@@ -1,6 +1,6 @@
 package fsm
 
-import "slices"
+import "strings"
 
 // A new cluster can replace a lost one, from a backup of its state. No hold survives, and what
 // happened after the backup is unknown. The new cluster inherits only the ID counters, so that no
@@ -113,7 +113,10 @@ func (s *State) recover(c *Command) Result {
 		r.id, s.epoch = c.Nonce.Hi, past.Epoch // I3: all later tokens are higher
 		s.lastSession, s.lastGrant, s.lastWaiter = max(s.lastSession, past.Session), max(s.lastGrant, past.Grant),
 			max(s.lastWaiter, past.Waiter)
-		r.clusters = slices.Clone(past.Clusters)
+		r.clusters = nil
+		for _, id := range past.Clusters {
+			r.clusters = append(r.clusters, strings.Clone(id)) // do not pin the entry
+		}
 		s.space.Forget((*etcdLocks)(s).Latest()) // or watchers of the lost cluster's keys would wait forever
 	}
 	r.next, r.graceEnd = c.Nonce.Lo+1, instantMax

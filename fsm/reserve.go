@@ -1,6 +1,9 @@
 package fsm
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // Several nodes can keep writing the same key, each for its own clients. A write takes effect only
 // if the key is unchanged since the node read it, so the node closest to the leader would always
@@ -51,7 +54,7 @@ func (s *State) reserve(session SessionID, name string) {
 		}
 	}
 	if !found && len(all) < ReservationsMax {
-		all = append(all, reservation{session, name, s.now.Add(ReservationTime)})
+		all = append(all, reservation{session, strings.Clone(name), s.now.Add(ReservationTime)}) // do not pin the entry
 	}
 	s.reservations = all
 }
