@@ -3,43 +3,122 @@ package fsm
 import (
 	"fmt"
 	"hash/crc32"
+	"io"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
 )
 
-// TestStoriesAreFrozen pins what storybooks do not print, but two builds in one cluster must agree
-// on: the encoding of entries, outcomes and snapshots, the hash chain, and the steps, which decide
-// where an entry stops. Rewrite a line only if its storybook has changed. Any other difference
-// needs a feature level.
-func TestStoriesAreFrozen(t *testing.T) {
-	datadriven.RunTest(t, "testdata/frozen.txt", func(t *testing.T, d *datadriven.TestData) string {
+// These tests pin what storybooks do not print, but two builds in one cluster must agree on:
+// encodings, the hash chain, and the steps, which decide where an entry stops. Use -rewrite only if
+// a test's input has changed. Any other difference needs a feature level.
+
+// frozen compares what print writes with a file.
+func frozen(t *testing.T, name string, print func(w io.Writer)) {
+	datadriven.RunTest(t, "testdata/frozen/"+name+".txt", func(*testing.T, *datadriven.TestData) string {
 		var b strings.Builder
-		for _, book := range strings.Fields(d.Input) {
-			fmt.Fprintf(&b, "%-16s %s\n", book, digest(t, "story/"+book+".txt"))
-		}
+		print(&b)
 		return b.String()
 	})
 }
 
-func digest(t *testing.T, book string) string {
-	s, term, steps := NewAt(LevelFirst), Term(1), 0
-	log, snapshots := crc32.NewIEEE(), crc32.NewIEEE()
+// Each storybook also runs with budgets so small that most work is deferred.
+func TestStoriesAreFrozen(t *testing.T) {
+	small := stepLimits{entry: 60, commands: 15, expiry: 23, backlog: 22, command: 11, waits: 1}
+	frozen(t, "stories", func(w io.Writer) {
+		for _, book := range storybooks(t) {
+			name := strings.TrimSuffix(filepath.Base(book), ".txt")
+			if name != "limits_of_sessions" && name != "pages" && name != "sweep_limit" { // too large
+				fmt.Fprintf(w, "%-16s %s; deferred: %s\n", name, digest(t, book, nodeSteps), digest(t, book, small))
+			}
+		}
+	})
+}
+
+// digest applies a storybook's entries, and returns their steps and a checksum of all bytes that
+// nodes exchange.
+func digest(t *testing.T, book string, budget stepLimits) string {
+	s, term, steps, sum := NewAt(LevelFirst), Term(1), 0, crc32.NewIEEE()
+	s.budget = budget
 	datadriven.RunTest(t, book, func(t *testing.T, d *datadriven.TestData) string {
 		if d.Cmd != "entry" {
 			return d.Expected
 		}
 		var e Entry
 		e, term, _ = parseEntry(t, d, s.Now(), term)
-		for _, o := range s.Apply(s.Applied()+1, term, &e) {
-			log.Write(AppendOutcome(nil, &o))
+		sum.Write(encodeEntry(&e))
+		for more := true; more; more = len(e.Commands) > 0 {
+			for _, o := range s.Apply(s.Applied()+1, term, &e) {
+				sum.Write(AppendOutcome(nil, &o))
+			}
+			e.Commands, steps = e.Commands[s.Ran():], steps+s.Steps()
 		}
-		log.Write(encodeEntry(&e))
-		snapshots.Write(snapshot(t, s))
-		steps += s.Steps()
+		sum.Write(snapshot(t, s)) // includes the hash chain
 		return d.Expected
 	})
-	return fmt.Sprintf("chain %016x, log %08x, snapshots %08x, %d steps",
-		s.Chain().Hash, log.Sum32(), snapshots.Sum32(), steps)
+	return fmt.Sprintf("%5d steps, %08x", steps, sum.Sum32())
+}
+
+// A deadlock search can run out of budget at any visit. All nodes must then stop at the same one,
+// and none may report a deadlock that a complete search does not find.
+func TestSearchesAreFrozen(t *testing.T) {
+	frozen(t, "searches", func(w io.Writer) {
+		sum, deadlocks := crc32.NewIEEE(), 0
+		for seed := range uint64(60) {
+			p := newLockers(t, seed)
+			p.choosy = seed%3 == 0
+			for range 25 {
+				if all := p.grants(); len(all) > 0 && p.r.IntN(4) == 0 {
+					p.s.endGrant(all[p.r.IntN(len(all))], StatusOK)
+					p.s.handOver()
+				}
+				c := p.acquire()
+				searchWithEachBudget(t, p.s, &c, sum)
+				if apply(p.s, c).Status == StatusDeadlock {
+					deadlocks++
+				}
+				fmt.Fprintln(sum, p.s.Chain(), p.s.Steps())
+			}
+		}
+		fmt.Fprintf(w, "%d deadlocks, %08x\n", deadlocks, sum.Sum32())
+	})
+}
+
+func searchWithEachBudget(t *testing.T, s *State, c *Command, w io.Writer) {
+	r := request{holder: holderOf(c), turn: turnLast, need: c.Need, within: s.proven(c.Within)}
+	if c.Converts != 0 && s.convertible(&r, c).Status != 0 {
+		return
+	}
+	s.visitsLeft = deadlockVisitsMax
+	_, complete := s.closesCycle(r, c.Specs)
+	for budget := range min(deadlockVisitsMax-s.visitsLeft+2, 60) {
+		s.visitsLeft = budget
+		cycle, closes := s.closesCycle(r, c.Specs)
+		if closes && !complete {
+			t.Errorf("a search of %d visits reports a false deadlock: %v", budget, cycle)
+		}
+		fmt.Fprintln(w, closes, EncodeLinks(cycle), s.visitsLeft, s.unchecked)
+	}
+}
+
+func TestLimitsAreFrozen(t *testing.T) {
+	frozen(t, "limits", func(w io.Writer) {
+		fmt.Fprintf(w, "steps: %+v\n", nodeSteps)
+		fmt.Fprintln(w, "bytes:", NameSizeMax, ChannelSizeMax, OwnerSizeMax, ValueSizeMax, StoredSizeMax, LabelSizeMax,
+			IdentitySizeMax, EntrySizeMax, KeyspaceSizeMax, recordSizeMax)
+		fmt.Fprintln(w, "commands:", CommandsMax, SpecsMax, WritesMax, WithinMax, WindowSize, freeSlots, ResumesKept)
+		fmt.Fprintln(w, "state:", ReentryMax, SessionHoldsMax, SessionWaitersMax, NameWaitersMax, OwnerWaitersMax,
+			WaitersMax, EventsMax, ReservationsMax, LimitsMax, TombstonesMax, epochMax, EpochExact)
+		fmt.Fprintln(w, "work:", positionVisitsMax, EventsResentMax, ownGrantsMax, deadlockVisitsMax,
+			deadlockVisitsShare, forcedMax, linksMax, SweepMax)
+		fmt.Fprint(w, "time:")
+		for _, d := range []Duration{
+			Forever, ReservationTime, GuardWait, GuardHoldMax, TombstoneTTL, TTLMin, TTLMax, WaitMax, MaxHoldMax,
+		} {
+			fmt.Fprint(w, " ", instant(Instant(d)))
+		}
+		fmt.Fprintln(w)
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"unsafe"
 
 	"github.com/cockroachdb/datadriven"
 )
@@ -47,18 +48,26 @@ func ParseWith(
 func TestStories(t *testing.T) { runStories(t, false) }
 
 // TestStoriesAcrossRestore runs each storybook again. It encodes and decodes every entry, and
-// restores the state machine from its snapshot after each. The output must be the same.
+// restores the state machine from its snapshot after each. The output must be the same, and the
+// state must keep no string that aliases an entry, which would pin up to EntrySizeMax bytes.
 //
 //fault:snapshot-drops-waiters
 //fault:snapshot-drops-grants
 func TestStoriesAcrossRestore(t *testing.T) { runStories(t, true) }
 
-func runStories(t *testing.T, restoring bool) {
-	books, err := filepath.Glob("story/*.txt")
-	if err != nil || len(books) == 0 {
-		t.Fatal("no storybooks", err)
+// storybooks returns the paths of all storybooks. Those about edge cases are not in package story,
+// because backends need not replay them.
+func storybooks(t testing.TB) []string {
+	books, _ := filepath.Glob("story/*.txt")
+	edges, _ := filepath.Glob("testdata/edges/*.txt")
+	if len(books) == 0 || len(edges) == 0 {
+		t.Fatal("no storybooks")
 	}
-	for _, book := range books {
+	return append(books, edges...)
+}
+
+func runStories(t *testing.T, restoring bool) {
+	for _, book := range storybooks(t) {
 		if restoring && strings.Contains(book, "sessions") {
 			continue // its states are too large to restore after each entry
 		}
@@ -137,8 +146,10 @@ func (r *storyRunner) run(t testing.TB, d *datadriven.TestData) string {
 func (r *storyRunner) apply(t testing.TB, d *datadriven.TestData, b *strings.Builder) {
 	e, term, print := parseEntry(t, d, r.s.Now(), r.term)
 	r.term = term
+	var raw []byte
 	if r.restoring {
-		reencode(t, &e)
+		raw = reencode(t, &e)
+		r.s.budget.scan = 0 // always use a seqIndex
 	}
 	r.index++
 	out := r.s.Apply(r.index, r.term, &e)
@@ -156,6 +167,10 @@ func (r *storyRunner) apply(t testing.TB, d *datadriven.TestData, b *strings.Bui
 		}
 	}
 	if r.restoring {
+		before := snapshot(t, r.s)
+		if clear(raw); !bytes.Equal(before, snapshot(t, r.s)) {
+			t.Fatalf("%s: the state keeps the entry's memory", d.Pos)
+		}
 		r.restore(t)
 	}
 }
@@ -200,26 +215,31 @@ func viewBytes(t failer, v *View) []byte {
 	return b.Bytes()
 }
 
-// reencode encodes and decodes the entry, if it is valid.
-func reencode(t testing.TB, e *Entry) {
+// reencode encodes and decodes the entry, if it is valid. Its strings then alias raw.
+func reencode(t testing.TB, e *Entry) (raw []byte) {
 	t.Helper()
 	if len(e.Commands) > CommandsMax {
-		return
+		return nil
 	}
 	for i := range e.Commands {
 		if r := e.Commands[i].Validate(LevelLatest); r.Status != 0 {
-			return
+			return nil
 		}
 	}
 	var decoded Entry
 	if err := DecodeEntry(encodeEntry(e), &decoded); err != nil {
 		t.Fatalf("decode entry: %v", err)
 	}
+	raw = decoded.raw
 	dropEmptySpecs(&decoded)
 	if !reflect.DeepEqual(*e, decoded) {
 		t.Fatalf("entry\n%+v\ndecoded as\n%+v", *e, decoded)
 	}
-	*e = decoded
+	x := coder[string]{in: unsafe.String(unsafe.SliceData(raw), len(raw)), reads: true}
+	for i := range e.Commands {
+		e.Commands[i].code(&x)
+	}
+	return raw
 }
 
 func encodeEntry(e *Entry) []byte {

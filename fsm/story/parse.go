@@ -243,6 +243,10 @@ func parseRareOption(t testing.TB, c *fsm.Command, key, value string) {
 	switch key {
 	case "of":
 		c.For = fsm.SessionID(Number(t, value, "s"))
+	case "target":
+		c.Target = fsm.Seq(Number(t, value, "#"))
+	case "own":
+		c.Own = true
 	case "proof":
 		c.Proof = Number(t, value, "")
 	case "token":

@@ -33,7 +33,7 @@
 //	s1#2 acquire NAME[,NAME...] [wait=0|D|forever] [owner=TEXT] [max=D]
 //	    [min=D] [waiters=N] [detect] [within=s1/g1/SECRET,...] [mode=shared,...]
 //	    [permits=N,... limit=N,...] [for=s2|none key=NONCE secret=TEXT]
-//	s1#3 release g1 [void] [for=s2|none name=NAME secret=TEXT]
+//	s1#3 release g1 [void] [own] [for=s2|none name=NAME secret=TEXT]
 //	s1#4 extend g1 max=D
 //	s1#5 abandon #2
 //	s1#6 close
@@ -42,6 +42,7 @@
 //	s1#9 keyspace lock NAME/LEASE | single NAME LEASE
 //	s1#9 keyspace by=IDENTITY ...
 //	s1#10 force NAME [of=s2] [token=TOKEN] [last=TOKEN]
+//	s1#10 force and=nothing of=s2 [target=#SEQ]
 //	s1#11 store NAME within=s1/g1/SECRET,... [value=TEXT] [expires=INSTANT]
 //	s1 renew NUMBER
 //	s1 attach NONCE [secret=TEXT]

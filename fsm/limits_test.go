@@ -1,0 +1,173 @@
+package fsm
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/lockd-io/lockd/fsm/quota"
+)
+
+// A session's grants and unacknowledged events share a limit. ReservedSession has none.
+func TestSessionHoldsLimit(t *testing.T) {
+	for want, ss := range map[string]*session{
+		"status 0 0":  {id: 1, grants: SessionHoldsMax - 3, events: make([]*event, 1)},
+		"limit 65537": {id: 1, grants: SessionHoldsMax - 3, events: make([]*event, 2)},
+	} {
+		c := &Command{Specs: names(2, Shared)}
+		r := New().checkAcquireLimits(ss, nil, c)
+		wantPrinted(t, want, r.Status, r.Value)
+		ss.id = ReservedSession
+		wantPrinted(t, "status 0", New().checkAcquireLimits(ss, nil, c).Status)
+	}
+}
+
+// Once a queue is half full, an identity may have only as many waiters as there are free positions.
+func TestQueueLeavesRoomForOthers(t *testing.T) {
+	const half = NameWaitersMax / 2
+	for _, row := range []struct {
+		by        string
+		own, free int
+		want      Status
+	}{
+		{"a", half + 1, half + 1, 0}, {"a", half, half, StatusLimit}, {"a", half - 1, half, 0},
+		{"", half, 1, 0}, {"", 0, 0, StatusLimit},
+	} {
+		s := New()
+		by, c := s.quotas.Identify(row.by), &Command{Specs: names(1, Shared)}
+		s.quotas.Add(by, quota.Waiters, row.own)
+		s.useLock(&c.Specs[0]).waiting = uint32(NameWaitersMax - row.free)
+		r := s.checkWaitLimits(&session{}, &request{identity: by}, c)
+		if r.Status != row.want || r.Status != 0 && (r.Position != 1 || int(r.Value) != NameWaitersMax-row.free+1) {
+			t.Errorf("%+v: %+v", row, r)
+		}
+	}
+}
+
+// A session is fenced by the command that grows its window beyond the identity's quota, and not by
+// one that merely finds the quota exceeded. The last incarnation cannot be fenced.
+func TestResponseQuotaFences(t *testing.T) {
+	s := New()
+	play(t, s, "open a identity=i", "open b identity=i", "s1#1 release g1", "s1#17 release g1")
+	s.own(s.session(2)).incarnation = IncarnationMax
+	s.quotas.Add(nil, quota.Responses, quota.ResponsesMax)
+	wantPrinted(t, "not_held", play(t, s, "s1#2 release g1", "s1#3 release g1").Status)
+	wantPrinted(t, "session_gone", play(t, s, "s1#33 release g1", "s1#4 release g1").Status)
+	last := func(seq int) string { return fmt.Sprintf("s2#%d release g1 inc=%d", seq, IncarnationMax) }
+	wantPrinted(t, "not_held", play(t, s, last(1), last(17), last(2)).Status)
+}
+
+// A renewal shrinks a window once the outstanding commands fit into the free slots.
+func TestRenewalShrinksWindow(t *testing.T) {
+	s := New()
+	play(t, s, "open a", "s1#1 release g1", "s1#17 release g1")
+	for i, want := range []int{32 - freeSlots, 0} {
+		play(t, s, fmt.Sprintf("s1 renew 1 mark=%d", 17-freeSlots+i))
+		if got := s.quotas.Total(quota.Responses); got != want {
+			t.Errorf("%d slots are charged with %d commands outstanding, want %d", got, freeSlots+1-i, want)
+		}
+	}
+}
+
+// A holder at its quota can still replace its own value with one that fits into the freed room.
+func TestStoredValueCountsOnce(t *testing.T) {
+	s := New()
+	store := func(seq int, value string) Status {
+		return play(t, s, fmt.Sprintf("s1#%d store x within=s1/g1/a value=%s", seq, value)).Status
+	}
+	play(t, s, "open a", "s1#1 acquire x")
+	store(2, "a")
+	s.quotas.Add(nil, quota.StoredBytes, quota.StoredBytesMax-s.quotas.Total(quota.StoredBytes)-1)
+	wantPrinted(t, "ok limit", store(3, "ab"), store(4, "abc"))
+}
+
+// A semaphore's clients must agree on its limit at LevelBasic.
+func TestBasicLevelHasOneLimit(t *testing.T) {
+	s := NewAt(LevelBasic)
+	play(t, s, "open a", "s1#1 acquire x permits=1 limit=3")
+	wantPrinted(t, "ok limit_conflict",
+		play(t, s, "s1#2 acquire x permits=1 limit=3").Status, play(t, s, "s1#3 acquire x permits=1 limit=4").Status)
+}
+
+// Restore accepts each counter's highest value, and nothing beyond its range.
+func TestRestoreAtLimits(t *testing.T) {
+	for name, set := range map[string]func(s *State, beyond uint8){
+		"epoch":       func(s *State, beyond uint8) { s.epoch = epochMax + Epoch(beyond) },
+		"token":       func(s *State, beyond uint8) { s.lastToken = 1<<tokenCounterBits - 1 + uint64(beyond) },
+		"incarnation": func(s *State, beyond uint8) { s.session(1).incarnation = Incarnation(1 - beyond) },
+		"ended session": func(s *State, beyond uint8) {
+			s.ended.ReplaceOrInsert(&endedSession{id: s.lastSession + SessionID(beyond)})
+		},
+		"first ended session": func(s *State, beyond uint8) {
+			s.ended.ReplaceOrInsert(&endedSession{id: SessionID(2 - 2*beyond)})
+		},
+		"token of a value": func(s *State, beyond uint8) {
+			s.putStored(&stored{name: "x", value: "v", token: Token(1 - beyond)})
+		},
+		"kind of holder": func(s *State, beyond uint8) {
+			s.postpone([]wakeup{{name: "x", holder: holder{kind: holderEnd - 1 + holderKind(beyond)}}})
+		},
+	} {
+		for beyond, want := range []error{nil, ErrCorrupt} {
+			s := New()
+			play(t, s, "open a", "open b", "s2#1 close")
+			set(s, uint8(beyond))
+			if _, err := Restore(bytes.NewReader(snapshot(t, s))); !errors.Is(err, want) {
+				t.Errorf("%s: %v, want %v", name, err, want)
+			}
+		}
+	}
+}
+
+type writeCounter struct{ writes, largest int }
+
+func (w *writeCounter) Write(b []byte) (int, error) {
+	w.writes, w.largest = w.writes+1, max(w.largest, len(b))
+	return len(b), nil
+}
+
+// A snapshot is streamed in large writes, and a backup's values are packed into few commands.
+func TestBatchSizes(t *testing.T) {
+	s, w := storedIn(40, string(make([]byte, StoredSizeMax))), new(writeCounter)
+	if _, err := s.View().WriteTo(w); err != nil || w.writes > 4 || w.largest > 80<<10 {
+		t.Errorf("%+v, %v", w, err)
+	}
+	wantPrinted(t, "3 0", len(s.StoredValues()), len(New().StoredValues()))
+}
+
+// A lock cycle reuses its objects, and only copies the name.
+func TestCycleAllocations(t *testing.T) {
+	s := New()
+	play(t, s, "open a")
+	e := &Entry{Term: 1, Commands: []Command{parseCommand(t, "s1#1 acquire name"), parseCommand(t, "s1#1 release g1")}}
+	acquire, release := &e.Commands[0], &e.Commands[1]
+	if n := testing.AllocsPerRun(100, func() {
+		acquire.Seq, acquire.Mark = release.Seq+1, release.Seq+1
+		release.Seq, release.Grant = release.Seq+2, s.lastGrant+1
+		s.Apply(s.Applied()+1, 1, e)
+	}); n > 1 || s.lastGrant < 100 || s.locks.Len() > 0 {
+		t.Errorf("%v allocations for each of %d cycles", n, s.lastGrant)
+	}
+}
+
+// A client at its quota can still replace a Redis key's value with one that is no larger. Another
+// identity's value then stays charged to that identity.
+func TestKeyValuesAtQuota(t *testing.T) {
+	s := New()
+	write := func(seq int, by, writes string) string {
+		c := parseCommand(t, fmt.Sprintf("s1#%d write %s", seq, writes))
+		c.Identity = by
+		r := apply(s, c)
+		return fmt.Sprint(r.Status, r.Position, s.quotas.Used(s.quotas.Identify("a"), quota.KeyBytes))
+	}
+	play(t, s, "open node")
+	write(1, "a", "x put=aaa y put=aaa z put=aaa")
+	write(2, "", "own put=aaa")
+	s.quotas.Add(nil, quota.KeyBytes, quota.KeyBytesMax-s.quotas.Total(quota.KeyBytes)-1)
+	wantPrinted(t, "limit 2 9", write(3, "b", "x token=t1 put=bbb y token=t2 put=bbbb"))
+	wantPrinted(t, "limit 1 9", write(4, "b", "new put=b"))
+	wantPrinted(t, "ok 0 9", write(5, "b", "x token=t1 put=bbb y token=t2 put=bbb z token=t3 put=aaa"))
+	wantPrinted(t, "ok 0 9", write(6, "", "own token=t4 put=aaaa"))
+	wantPrinted(t, "ok 0 9", write(7, "", "own token=t7 delete other put=aaaa"))
+}

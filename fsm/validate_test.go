@@ -1,0 +1,117 @@
+package fsm
+
+import (
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// A command exactly at a limit is valid and can be read from the log. One beyond it is rejected.
+func TestValidateAtLimits(t *testing.T) {
+	text := func(n int) string { return strings.Repeat("x", n) }
+	writes := func(c *Command, n int) {
+		c.Writes = nil
+		for i := range n {
+			c.Writes = append(c.Writes, Write{Name: strconv.Itoa(i), Kind: WritePut})
+		}
+	}
+	const acquire, write, recover = "s1#1 acquire x", "s1#1 write x put=v", "recover r epoch=2"
+	for _, row := range []struct {
+		command string
+		limit   int
+		set     func(c *Command, n int)
+	}{
+		{acquire, IdentitySizeMax, func(c *Command, n int) { c.Identity = text(n) }},
+		{acquire, SpecsMax, func(c *Command, n int) { c.Specs = names(n, Shared) }},
+		{acquire, WithinMax, func(c *Command, n int) { c.Within = make([]GrantRef, n) }},
+		{acquire, 0, func(c *Command, n int) { c.Wait = WaitMax + Duration(n) }},
+		{acquire, 0, func(c *Command, n int) { c.MaxHold = MaxHoldMax + Duration(n) }},
+		{acquire, 0, func(c *Command, n int) { c.MinHold = MaxHoldMax + Duration(n) }},
+		{acquire + " for=s2", int(behalfEnd) - 1, func(c *Command, n int) {
+			if c.Behalf = Behalf(n); c.Behalf != BehalfAnother {
+				c.For, c.MaxHold = 0, Hour
+			}
+		}},
+		{"s1#1 store x", int(opEnd) - 1, func(c *Command, n int) { c.Op = Op(n) }},
+		{"s1#1 store x", WithinMax, func(c *Command, n int) { c.Within = make([]GrantRef, n) }},
+		{"s1#1 extend g1", 0, func(c *Command, n int) { c.MaxHold = MaxHoldMax + Duration(n) }},
+		{"s1#1 keyspace look 1", KeyspaceSizeMax, func(c *Command, n int) { c.Body = text(n) }},
+		{"guard x", SpecsMax, func(c *Command, n int) { c.Specs = names(n, 0) }},
+		{recover, int(epochMax), func(c *Command, n int) { c.Past.Epoch = Epoch(n) }},
+		{recover, clustersMax, func(c *Command, n int) { c.Past.Clusters = make([]string, n) }},
+		{recover, clusterSizeMax, func(c *Command, n int) { c.Past.Clusters = []string{text(n)} }},
+		{recover, 0, func(c *Command, n int) { c.MaxHold = MaxHoldMax + Duration(n) }},
+		{write, WritesMax, writes},
+		{write, KeyspaceSizeMax, func(c *Command, n int) {
+			writes(c, 4)
+			for i := range c.Writes {
+				c.Writes[i].Identity, c.Writes[i].Value = "i", text((n+i)/4-writeOverhead-2)
+			}
+		}},
+		{write, ValueSizeMax, func(c *Command, n int) { c.Writes[0].Value = text(n) }},
+		{write, IdentitySizeMax, func(c *Command, n int) { c.Writes[0].Identity = text(n) }},
+		{write, 0, func(c *Command, n int) { c.Writes[0].TTL = KeyTTLMax + Duration(n) }},
+		{write, int(writeEnd) - 1, func(c *Command, n int) { c.Writes[0].Kind = WriteKind(n) }},
+		{"s1#1 write x say=v", ChannelSizeMax, func(c *Command, n int) { c.Writes[0].Name = text(n) }},
+	} {
+		c := parseCommand(t, row.command)
+		row.set(&c, row.limit)
+		_, _, err := DecodeCommands(AppendCommand(nil, &c), nil, nil)
+		if r := c.Validate(LevelLatest); r.Status != 0 || err != nil {
+			t.Errorf("%s at the limit %d: %+v, %v", row.command, row.limit, r, err)
+		}
+		if row.set(&c, row.limit+1); c.Validate(LevelLatest).Status == 0 {
+			t.Errorf("%s is valid beyond the limit %d", row.command, row.limit)
+		}
+	}
+}
+
+// A node tells a corrupt command from one that only a newer build, or only a node, can send.
+func TestDecodeClientCommand(t *testing.T) {
+	encoded := func(line string) string {
+		c := parseCommand(t, line)
+		return string(AppendCommand(nil, &c))
+	}
+	release := encoded("s1#2 release g3")
+	for src, want := range map[string]error{
+		release: nil, release + "\x00": ErrLevel, encoded("s1#2 force x"): ErrLevel, "\x7f" + release[1:]: ErrLevel,
+		release[:len(release)-1]: ErrCorrupt, "\x7f": ErrCorrupt,
+	} {
+		var c Command
+		if err := DecodeClientCommand(src, &c); !errors.Is(err, want) || want != ErrCorrupt && c.Key().Seq != 2 {
+			t.Errorf("%x: %v with the key %+v, want %v", src, err, c.Key(), want)
+		}
+	}
+	for level, want := range map[Level]error{LevelLatest: nil, LevelLatest + 1: ErrLevel} {
+		if _, _, err := DecodeCommands(AppendCommand(nil, &Command{Op: OpLevel, Level: level}), nil, nil); !errors.Is(
+			err, want) {
+			t.Errorf("level %d: %v", level, err)
+		}
+	}
+	if _, _, err := DecodeCommands(AppendCommand(nil, &Command{}), nil, nil); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("op 0: %v", err)
+	}
+}
+
+// The largest entry and the largest outcome can be decoded.
+func TestDecodeAtLimits(t *testing.T) {
+	full := Entry{Commands: slices.Repeat([]Command{{Op: OpRead}}, CommandsMax)}
+	if err := DecodeEntry(encodeEntry(&full), &full); err != nil {
+		t.Errorf("a full entry: %v", err)
+	}
+	for _, row := range []struct {
+		tokens int
+		each   Token
+		want   error
+	}{{WritesMax - 1, 1 << 63, nil}, {WritesMax, 1, ErrCorrupt}} {
+		o := Outcome{Kind: OutcomeEnded, Key: Key{Class: ClassNonce}, Result: Result{
+			Status: StatusOK, Rest: Tokens(slices.Repeat(row.each.append(nil), row.tokens)),
+		}}
+		b := AppendOutcome(nil, &o)
+		if n, err := DecodeOutcome(append(b, 0), &o); !errors.Is(err, row.want) || err == nil && n != len(b) {
+			t.Errorf("%d tokens: %d of %d bytes, %v", row.tokens, n, len(b), err)
+		}
+	}
+}
