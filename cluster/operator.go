@@ -105,11 +105,13 @@ func (n *Node) RestoreSnapshot(ctx context.Context, from io.Reader, o admin.Rest
 	if o.LongestTTL < 0 || o.LongestTTL > graceMax {
 		return admin.Restored{}, fmt.Errorf("%w: the longest client TTL must be at most %v", backend.ErrInvalid, graceMax)
 	}
-	// A restore implies a lost cluster whose clients may still be running, so stop granting now,
-	// even if this restore is then rejected. This has no effect if the cluster is in use or the
-	// restore is a retry.
-	if err := n.awaitBackup(ctx); err != nil && !errors.Is(err, backend.ErrRefused) {
-		return admin.Restored{}, err
+	// A restore implies a lost cluster whose clients may still be running, so a new cluster stops
+	// granting now, even if this restore is then rejected. A cluster that has granted locks must
+	// not: it might be an idle production cluster that was named by mistake.
+	if n.machine.View().LastToken() == fsm.New().LastToken() {
+		if err := n.awaitBackup(ctx); err != nil && !errors.Is(err, backend.ErrRefused) {
+			return admin.Restored{}, err
+		}
 	}
 	commands, done := recovery(origin.ClusterID, old, o)
 	if !o.ClientsStopped {
@@ -157,8 +159,8 @@ const (
 // checkLasting rejects a backup with locks whose holders may consider them valid for longer than
 // the cluster can wait.
 func checkLasting(old *fsm.State, quiet time.Duration) error {
-	const remedy = "Stop all clients of the old cluster, then restore with --clients-stopped. Until then this " +
-		"cluster grants nothing"
+	const remedy = "Stop all clients of the old cluster, then restore with --clients-stopped. A new cluster " +
+		"grants nothing until then"
 	if list, all := old.Lasting(fsm.Duration(graceMax), lastingListed); all > 0 {
 		names := make([]string, len(list))
 		for i, l := range list {

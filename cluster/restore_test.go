@@ -139,6 +139,16 @@ func TestRestoreRefusesLastingLocks(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.open(a, lockapi.DefaultTTL)
+
+	// The same command, sent to the wrong cluster while that happens to be idle, changes nothing.
+	a = old.leader()
+	deletion := fsm.Write{Name: "job", Kind: fsm.WriteDelete, Token: a.machine.View().Lock("job").Holders[0].Token}
+	old.do(a, p.next(fsm.Command{Op: fsm.OpWrite, Writes: []fsm.Write{deletion}}))
+	_, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file), admin.Restore{Epoch: 2})
+	_, held, _ := a.machine.View().Sizes()
+	if stopped := a.machine.View().Unrestored(); !errors.Is(err, backend.ErrRefused) || held != 0 || stopped {
+		t.Errorf("%v, with %d locks held; stopped granting: %v", err, held, stopped)
+	}
 }
 
 // The epoch must be the next one unless the operator skips explicitly: there are only 32,767, and
