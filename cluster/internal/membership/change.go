@@ -97,7 +97,8 @@ func (m *Manager) plan(ctx context.Context, c admin.MemberChange) ([]planner.Ste
 // keep waiting, so that a half-done change completes. The error wraps ErrRefused if the step had no
 // effect, and ErrUnknown if the change might be partly applied.
 func (m *Manager) RequestStep(ctx context.Context, q peers.Request, first bool, progress func(string)) error {
-	reported, outcome := "", fmt.Errorf("%w: nothing was changed", backend.ErrRefused)
+	var reason, reported string
+	outcome := fmt.Errorf("%w: nothing was changed", backend.ErrRefused)
 	if !first {
 		outcome = backend.ErrUnknown
 	}
@@ -113,13 +114,16 @@ func (m *Manager) RequestStep(ctx context.Context, q peers.Request, first bool, 
 		case refusal.Code == peers.RefusedInvalidStep,
 			refusal.Code == peers.RefusedUnreachable && first && m.Now()-start > livenessTimeouts*m.HeartbeatTimeout:
 			return fmt.Errorf("%w: %s", backend.ErrRefused, refusal.Reason)
-		case refusal.Reason != reported && ctx.Err() == nil:
-			reported = refusal.Reason
+		case ctx.Err() != nil:
+		case refusal.Code == peers.RefusedUnreachable && m.Now()-start < m.HeartbeatTimeout:
+			reason = refusal.Reason // not reported: the first check only starts a catch-up round
+		case refusal.Reason != reported:
+			reason, reported = refusal.Reason, refusal.Reason
 			progress("  " + reported)
 		}
 		wait.For(ctx, m.ctx.Done(), stepInterval)
 		if ctx.Err() != nil {
-			return fmt.Errorf("%w: %w: %s", outcome, context.Cause(ctx), reported)
+			return fmt.Errorf("%w: %w: %s", outcome, context.Cause(ctx), reason)
 		}
 		if m.ctx.Err() != nil {
 			return fmt.Errorf("%w: this node is shutting down; retry on another node", outcome)
