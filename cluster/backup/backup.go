@@ -83,6 +83,13 @@ func Read(from io.Reader) (o Origin, state *fsm.State, err error) {
 	return o, state, nil
 }
 
+// Detect reports whether from begins like a backup of any format version. It verifies nothing.
+func Detect(from io.Reader) bool {
+	var start [len(magic)]byte
+	_, err := io.ReadFull(from, start[:])
+	return err == nil && string(start[:]) == magic
+}
+
 // Keys returns encoded requests that recreate the persistent keys written by etcd clients, and the
 // number of those keys. It omits leased keys, which end with the sessions, and placeholders and
 // queued keys, which are meaningless without the locks that they refer to.

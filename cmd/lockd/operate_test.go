@@ -1,6 +1,7 @@
 package main
 
 import (
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -18,7 +19,13 @@ func TestOperatorErrorHints(t *testing.T) {
 	if out, err := exec.Command("lockd", "snapshot", "save", file, "--endpoints", endpoint).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
+	key := filepath.Join(t.TempDir(), "key")
+	if err := os.WriteFile(key, []byte("a file that is not a backup"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	for _, c := range []struct{ command, says string }{
+		{"snapshot save " + key, "is not a lockd backup"},
+		{"snapshot save " + data, "is not a regular file"},
 		{"members add b 127.0.0.1:1 --timeout 5s", "nothing was changed"},
 		{"snapshot restore " + file + " --epoch 1", "--epoch must be greater than 1"},
 		{"snapshot restore " + file + " --epoch 3", "--skip-epochs"},

@@ -43,8 +43,9 @@ func newSnapshotSave() *cobra.Command {
 		Use:   "save FILE",
 		Short: "Save a backup",
 		Long: `Save a backup that includes every acknowledged change. Any node can serve it.
-FILE is replaced atomically, and is readable only by its owner because it
-contains the values of Redis locks. With -, the backup goes to standard output.
+An earlier backup in FILE is replaced atomically; any other file is an error.
+FILE is readable only by its owner, because it contains the values of Redis
+locks. With -, the backup goes to standard output.
 
 If the cluster has permanently lost quorum, stop a surviving node and save from
 its disk with --data-dir, which only reads. Among several such backups, use the
@@ -79,6 +80,9 @@ func saveBackup(command *cobra.Command, path string, write func(io.Writer) error
 	if path == "-" {
 		return write(command.OutOrStdout())
 	}
+	if err := checkReplaceable(path); err != nil {
+		return err
+	}
 	if err := saveFile(path, write); err != nil {
 		return err
 	}
@@ -89,6 +93,28 @@ func saveBackup(command *cobra.Command, path string, write func(io.Writer) error
 	sessions, held, _ := state.Sizes()
 	fmt.Fprintf(command.OutOrStdout(), "saved %s: entry %d, epoch %d, %d sessions, %d locks held\n",
 		path, state.Applied(), state.LastToken().Epoch(), sessions, held)
+	return nil
+}
+
+// checkReplaceable rejects a path that holds anything other than a backup or an empty file.
+func checkReplaceable(path string) error {
+	info, err := os.Stat(path)
+	switch {
+	case err != nil: // saveFile creates the file, or reports why it cannot
+		return nil
+	case !info.Mode().IsRegular():
+		return cli.Usagef("%s is not a regular file: specify a file name, or - for standard output", path)
+	case info.Size() == 0:
+		return nil
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if !backup.Detect(file) {
+		return cli.Usagef("%s exists and is not a lockd backup: remove it, or specify another file", path)
+	}
 	return nil
 }
 
