@@ -114,6 +114,9 @@ func unreachedError(e *remote.UnreachedError) error {
 		return errors.As(p.Err, new(*certs.Problem))
 	}) {
 		hint = "check --ca, --cert and --key"
+		if e.Failed() {
+			what = "cannot connect securely to a node"
+		}
 	}
 	if e.Failed() && other >= 0 {
 		hint = "that is not a lockd node; for an etcd server, use --backend etcd://" + e.Endpoints[other].Endpoint

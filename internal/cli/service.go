@@ -82,6 +82,9 @@ func (s *Service) Check() error {
 		return Usagef("--backend is empty: check for an unset variable")
 	}
 	for _, e := range s.endpoints {
+		if strings.HasPrefix(e, "http://") || strings.HasPrefix(e, "https://") {
+			return Usagef("--endpoints takes HOST:PORT, without http:// or https://")
+		}
 		if strings.Contains(e, "://") {
 			return Usagef("--endpoints %s: a URL belongs in --backend", urlUserinfo.ReplaceAllString(e, "$1"))
 		}
@@ -146,7 +149,7 @@ func (s *Service) Web() (*remote.Web, error) {
 	if s.backend != "" {
 		u, err := url.Parse(s.url())
 		if err != nil || u.Scheme != remote.Scheme {
-			return nil, Usagef("%s has no nodes: only a cluster has (lockd://HOST:PORT,...). For its locks, use lockd ls", s)
+			return nil, Usagef("%s has no nodes: this command needs a cluster. To list its locks, use lockd ls", s)
 		}
 		if endpoints, o, err = remote.ParseURL(u); err != nil {
 			return nil, Usagef("--backend: %w", err)

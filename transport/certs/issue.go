@@ -17,6 +17,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -199,6 +200,9 @@ func saveNew(path string, text []byte, mode fs.FileMode) error {
 // OpenCA loads the files that CA.Save wrote to a directory.
 func OpenCA(dir string) (*CA, error) {
 	cert, err := os.ReadFile(filepath.Join(dir, fileCA))
+	if errors.Is(err, syscall.ENOTDIR) {
+		return nil, fmt.Errorf("%s is a file: specify the directory with %s and %s", dir, fileCA, fileCAKey)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -192,7 +192,7 @@ func reasonOf(j *job) data.Error {
 	switch j.fate.cause {
 	case tooLong:
 		return data.Error(fmt.Sprintf("LOCKD the script was stopped and had no effect: it used more than %d "+
-			"ms of CPU time, or %v", timeMax.Milliseconds(), timeMax*wallFactor))
+			"ms of CPU time, or ran for more than %v", timeMax.Milliseconds(), timeMax*wallFactor))
 	case tooLarge:
 		return data.Error(fmt.Sprintf("LOCKD the script was stopped and had no effect: it used more than %d MiB of memory",
 			memoryMax>>20))

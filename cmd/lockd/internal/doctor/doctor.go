@@ -99,7 +99,7 @@ func (r *report) print(out io.Writer, asJSON bool) (err error) {
 	if asJSON {
 		err = printJSON(out, r)
 	} else {
-		err = printList(out, r.Findings, fmt.Sprintf("All is well with %d nodes; the leader is %s.", r.Nodes, r.leader))
+		err = printList(out, r.Findings, fmt.Sprintf("All is well. Nodes: %d. Leader: %s.", r.Nodes, r.leader))
 	}
 	if err == nil && !r.Healthy {
 		return cli.Error(cli.ExitProblemsFound, nil)
